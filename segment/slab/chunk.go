@@ -6,9 +6,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// mapping is ChunkSize bytes from the system.
+type mapping struct {
+	mem  []byte
+	huge bool // a huge page was asked for (pages.go)
+}
+
 // chunk is one mapping, carved into slabs of one class.
 type chunk struct {
-	mem   []byte
+	mapping
 	slabs []*Slab
 	used  int // slabs of it that are not free
 }
@@ -19,20 +25,19 @@ func (p *Pool) mapChunk(c Class) bool {
 	if err != nil {
 		return false
 	}
-	// A huge page saves a quarter of the CPU of copying in and writing out (fewer misses, one page to pin for the
-	// kernel instead of 512). Without support for it this does nothing.
-	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
-	p.carve(mem, c)
+	m := mapping{mem: mem}
+	m.advise(p.demand.brisk)
+	p.carve(m, c)
 	p.mapped += ChunkSize
 	return true
 }
 
 // carve makes free slabs of class c of a chunk's memory.
-func (p *Pool) carve(mem []byte, c Class) {
-	ch := &chunk{mem: mem}
+func (p *Pool) carve(m mapping, c Class) {
+	ch := &chunk{mapping: m}
 	size := c.Bytes()
 	for at := 0; at < ChunkSize; at += size {
-		s := &Slab{mem: mem[at : at+size : at+size], pool: p, chunk: ch, class: c}
+		s := &Slab{mem: m.mem[at : at+size : at+size], pool: p, chunk: ch, class: c}
 		ch.slabs = append(ch.slabs, s)
 		p.free[c].push(s)
 	}
@@ -51,19 +56,19 @@ func (p *Pool) reuse(ch *chunk, c Class) {
 
 // dissolve takes a chunk's slabs out of the pool. Stale pointers to them stay harmless: they have no references and their
 // generation has passed.
-func (p *Pool) dissolve(ch *chunk) (mem []byte) {
+func (p *Pool) dissolve(ch *chunk) (m mapping) {
 	for _, s := range ch.slabs {
 		p.free[s.class].remove(s)
 		s.mem = nil
 	}
 	p.whole[ch.slabs[0].class]--
-	mem, ch.mem = ch.mem, nil
-	return mem
+	m, ch.mapping = ch.mapping, mapping{}
+	return m
 }
 
 // unmap returns a chunk none of whose slabs is in use.
 func (p *Pool) unmap(ch *chunk) {
-	mem := p.dissolve(ch)
+	mem := p.dissolve(ch).mem
 	if err := unix.Munmap(mem); err != nil {
 		panic(fmt.Sprintf("slab: unmap %d bytes: %v", len(mem), err))
 	}

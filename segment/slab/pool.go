@@ -43,6 +43,7 @@ type Pool struct {
 	evictions int64
 	refused   int64
 	closed    bool
+	demand    demand
 
 	spare   int64 // the least memory that was free since spareAt
 	spareAt time.Time
@@ -84,7 +85,20 @@ const urgent = 4 * ChunkSize
 
 func (p *Pool) get(c Class, limit int64) *Slab {
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	s := p.find(c, limit)
+	outgrown := s != nil && p.demand.brisk && !s.chunk.huge
+	if outgrown {
+		s.chunk.advise(true)
+	}
+	p.mu.Unlock()
+	if outgrown {
+		s.chunk.collapse() // the slab's reference keeps it mapped
+	}
+	return s
+}
+
+// find takes a slab, with at most limit bytes mapped. Under mu.
+func (p *Pool) find(c Class, limit int64) *Slab {
 	if p.closed {
 		return nil
 	}
@@ -171,6 +185,7 @@ func (p *Pool) take(s *Slab) *Slab {
 		p.whole[s.class]--
 	}
 	s.chunk.used++
+	p.demand.count(len(s.mem))
 	p.inUse += int64(len(s.mem))
 	p.spare = min(p.spare, p.mapped-p.inUse)
 	s.state.Add(1)

@@ -1,0 +1,39 @@
+package slab
+
+import (
+	"bytes"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestHugePagesAreForMuchDataOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New(4 * ChunkSize)
+		defer p.Close()
+		held, content := p.Get(Large), bytes.Repeat([]byte("kept"), Large.Bytes()/4)
+		defer held.Release()
+		copy(held.Bytes(), content)
+		const slabs = 20
+		onHugePages := func(every time.Duration) (n int) {
+			for range slabs {
+				time.Sleep(every)
+				s := p.Get(Large)
+				if s.chunk.huge {
+					n++
+				}
+				p.Park(s)
+			}
+			return n
+		}
+		if n := onHugePages(50 * time.Millisecond); n != 0 {
+			t.Errorf("20 MB/s: %d slabs on huge pages", n)
+		}
+		if n := onHugePages(5 * time.Millisecond); n < slabs-2 {
+			t.Errorf("200 MB/s after that: %d of %d slabs on huge pages", n, slabs)
+		}
+		if same := bytes.Equal(held.Bytes(), content); !held.chunk.huge || !same {
+			t.Errorf("a slab in use meanwhile: on a huge page %v, with its bytes %v", held.chunk.huge, same)
+		}
+	})
+}
