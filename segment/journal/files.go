@@ -137,7 +137,7 @@ func (j *Journal) create(path string, size int64, rest func(time.Duration) bool)
 const (
 	// calmPiece is how much of a new file is written and flushed at a time: a flush takes as long as all that was written before it, by
 	// whomever, and commits come in between. Written in one go, 256 MiB have commits take 35 ms.
-	calmPiece = 512 << 10
+	calmPiece = 128 << 10
 	// longestRest is the longest pause between pieces.
 	longestRest = 100 * time.Millisecond
 )

@@ -13,10 +13,12 @@ import (
 )
 
 const (
-	// firstBytes is the size of a journal's first file. Each further one is eight times larger, up to the limit, so
-	// that a node with little to do has a small journal.
+	// firstBytes is the size of a journal's first file. Each further one is eight times larger, up to the limit or until half of one
+	// lasts for longEnough, so that a node with little to do has a small journal: commits wait for the zeros of a new file.
 	firstBytes = 1 << 20
 	growth     = 8
+	// longEnough is the time between checkpoints: of two such files one is free again before the other is half full.
+	longEnough = 5 * time.Second
 	// LeastFiles is how few files a journal may be limited to.
 	LeastFiles = 4
 	// Depth is how many turns may be under way at once. Done and Scan count on there being no more than two.
@@ -39,8 +41,9 @@ type Journal struct {
 	mu         sync.Mutex
 	landed     sync.Cond // a turn was placed, or is written, or never will be
 	current    *File
-	full       []*File // oldest generation first; to be recycled
-	spare      []*File // the largest comes last
+	taken      time.Time // when the last one was taken into use
+	full       []*File   // oldest generation first; to be recycled
+	spare      []*File   // the largest comes last
 	files      int
 	names      int
 	generation uint64
@@ -136,7 +139,7 @@ func (j *Journal) Place(t *Turn) Place {
 			panic(fmt.Sprintf("journal: no room for a turn of %d bytes", n))
 		}
 		j.retire()
-		j.current = j.spare[last]
+		j.current, j.taken = j.spare[last], time.Now()
 		j.spare = j.spare[:last]
 		j.generation++
 		j.current.use = use{j.generation, rand.Uint64()}
@@ -331,6 +334,14 @@ func (j *Journal) wanting() bool {
 	return len(j.spare) == 0 || busy && len(j.spare) == 1
 }
 
+// nextBytes is the size of the file that is wanting. Under j.mu.
+func (j *Journal) nextBytes() int64 {
+	if j.current != nil && len(j.full) == 0 && time.Since(j.taken) >= longEnough {
+		return j.largest()
+	}
+	return min(max(j.largest()*growth, firstBytes), j.limit)
+}
+
 // ErrNoRoom: room has refused a file.
 var ErrNoRoom = errors.New("no room for a journal file")
 
@@ -342,11 +353,7 @@ func (j *Journal) Prepare(room func(size int64) bool, rest func(time.Duration) b
 		j.mu.Unlock()
 		return nil
 	}
-	size := int64(firstBytes)
-	if l := j.largest(); l > 0 {
-		size = l * growth
-	}
-	size = min(size, j.limit)
+	size := j.nextBytes()
 	j.mu.Unlock() // the writer asks for it, with a log's lock held
 	if !room(size) {
 		return fmt.Errorf("%w of %d bytes", ErrNoRoom, size)
