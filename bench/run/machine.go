@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/bench/internal/pace"
 )
 
 // describeMachine is what a reader needs to know to place the figures.
@@ -19,11 +22,11 @@ func describeMachine(dir string) string {
 	_ = unix.Uname(&u)
 	kernel := string(bytes.TrimRight(u.Release[:], "\x00"))
 	s := fmt.Sprintf("%d CPUs, %s, Linux %s, %s", runtime.NumCPU(), cpuModel(), kernel, runtime.Version())
-	flush, err := flushTime(dir)
+	disk, err := describeDisk(dir)
 	if err != nil {
 		return s + fmt.Sprintf("; direct durable writes fail here (%v)", err)
 	}
-	return s + fmt.Sprintf("; a durable direct write of 64 KiB takes %v", flush.Round(time.Microsecond))
+	return s + "; " + disk
 }
 
 func cpuModel() string {
@@ -36,34 +39,49 @@ func cpuModel() string {
 	return runtime.GOARCH
 }
 
-// flushTime is the median time of a durable direct write into an allocated file: a flush
-// costs little on some disks and much on others, and flushing before the
-// acknowledgement must be read in that light.
-func flushTime(dir string) (time.Duration, error) {
-	const size, writes = 64 << 10, 51
+// describeDisk says what the disk makes of durable direct writes with no broker in between: a flush costs little on some disks and much
+// on others, and whoever flushes before the acknowledgement is bound by it. It takes about five seconds.
+func describeDisk(dir string) (string, error) {
+	const large, small, fileBytes = 4 << 20, 4 << 10, 1 << 30
 	path := filepath.Join(dir, "flush-probe")
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_DIRECT|unix.O_DSYNC, 0o644)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_TRUNC|unix.O_DIRECT|unix.O_DSYNC, 0o644)
 	if err != nil {
-		return 0, err
+		return "", err
 	}
 	defer os.Remove(path)
 	defer f.Close()
-	if err := unix.Fallocate(int(f.Fd()), 0, 0, size*writes); err != nil {
-		return 0, err
+	if err := unix.Fallocate(int(f.Fd()), 0, 0, fileBytes); err != nil {
+		return "", err
 	}
-	mem, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	mem, err := unix.Mmap(-1, 0, large, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return 0, err
+		return "", err
 	}
 	defer unix.Munmap(mem)
-	times := make([]time.Duration, writes)
-	for i := range times {
-		begin := time.Now()
-		if _, err := f.WriteAt(mem, int64(i*size)); err != nil {
-			return 0, err
+	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
+	rand.Read(mem) // some devices do not write zeros
+
+	begun, written := time.Now(), int64(0)
+	for ; written < fileBytes && time.Since(begun) < 2*time.Second; written += large {
+		if _, err := f.WriteAt(mem, written); err != nil {
+			return "", err
 		}
-		times[i] = time.Since(begin)
+	}
+	mbPerS := float64(written) / 1e6 / time.Since(begun).Seconds()
+
+	// Over blocks that were written before, as a journal's are.
+	var times []time.Duration
+	paced := pace.Pace{Start: time.Now(), Rate: 1000}
+	for i := int64(0); i == 0 || time.Since(paced.Start) < 3*time.Second; i++ {
+		paced.Await(i)
+		begun := time.Now()
+		if _, err := f.WriteAt(mem[:small], i*small%written); err != nil {
+			return "", err
+		}
+		times = append(times, time.Since(begun))
 	}
 	slices.Sort(times)
-	return times[writes/2], nil
+	ms := func(permille int) float64 { return times[len(times)*permille/1000].Seconds() * 1000 }
+	return fmt.Sprintf("bare durable writes, one at a time: %.0f MB/s in pieces of 4 MiB; 4 KiB at 1,000/s take p50 %.2f ms, p99 %.2f, p99.9 %.2f",
+		mbPerS, ms(500), ms(990), ms(999)), nil
 }
