@@ -160,7 +160,7 @@ func (w *writer) completeTurn(t *turnFlight) {
 	w.flying--
 	w.grounded = append(w.grounded, t)
 	ok := t.op.Err == nil && w.dir.offline() == nil
-	w.strain(t)
+	w.dir.strain.count(t.content.Size(), time.Now())
 	shelve, all := w.dir.putsOff() && !w.dir.pool.Roomy(), w.dir.pool.Tight()
 	if w.dir.opts.PutsOff {
 		shelve, all = true, true
