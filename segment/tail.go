@@ -123,6 +123,7 @@ func (t *tail) get(c slab.Class) *slab.Slab {
 
 // write copies p to the end of seg, which is at position pos. Reserve has been called.
 func (t *tail) write(seg *segment, pos int64, p []byte) {
+	t.pool.Filled(len(p))
 	for len(p) > 0 {
 		if t.current && t.slabs[len(t.slabs)-1].seg != seg {
 			t.close()

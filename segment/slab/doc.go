@@ -20,7 +20,8 @@
 // memory from the system up to a quarter of the former, and then evicts before it takes more, until readers come for what was
 // evicted (Missed), up to the budget. When nothing can be evicted, because all of it is being written or sent, it hands out a
 // free slab of another size, then goes over the budget by a quarter of the former or one chunk (appends in flight must be able
-// to finish), and then returns nil: the caller refuses the append, and whoever can wait tries again. Nothing here waits.
+// to finish), and then returns nil: the caller refuses the append, and whoever can wait tries again. Nothing here waits,
+// but for the kernel, once for each chunk, when load has risen so that it gets a huge page (pages.go).
 //
 // All methods may be called from any goroutine. The pool's mutex is the last in the lock order.
 package slab

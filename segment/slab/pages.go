@@ -1,6 +1,10 @@
 package slab
 
 import (
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -10,21 +14,29 @@ import (
 // the append that touches it first waits, with its event loop, until all of it is cleared: 4 to 5 ms where a hypervisor has to find the
 // memory too. So chunks have small pages until so much is written that the CPU matters.
 
-// briskChunk is the time within which ChunkSize bytes of slabs have to be taken for huge pages to be worth it: some 40 MB/s.
-const briskChunk = 50 * time.Millisecond
+// Huge pages are worth it where briskBytes are filled within briskTime: some 40 MB/s.
+const (
+	briskBytes = 4 << 20
+	briskTime  = 100 * time.Millisecond
+)
 
-// demand is how fast slabs are taken. Guarded by Pool.mu.
+// demand is how fast slabs are filled. How fast they are taken would not tell: logs with the same load take theirs at the same time.
 type demand struct {
+	bytes atomic.Int64 // since the last verdict
+
+	// Guarded by Pool.mu.
 	since time.Time
-	bytes int  // taken since
-	brisk bool // the ChunkSize before them went within briskChunk
+	brisk bool
 }
 
-// count takes in a slab of n bytes.
-func (d *demand) count(n int) {
-	if d.bytes += n; d.bytes >= ChunkSize {
-		now := time.Now()
-		*d = demand{since: now, brisk: now.Sub(d.since) < briskChunk}
+// Filled says that n bytes were put into slabs.
+func (p *Pool) Filled(n int) { p.demand.bytes.Add(int64(n)) }
+
+// judge renews brisk, if there is enough to go by.
+func (d *demand) judge() {
+	if took := time.Since(d.since); took >= briskTime || d.bytes.Load() >= briskBytes {
+		d.brisk = float64(d.bytes.Swap(0))/briskBytes >= float64(took)/float64(briskTime)
+		d.since = time.Now()
 	}
 }
 
@@ -40,4 +52,14 @@ func (m *mapping) advise(huge bool) {
 
 // collapse makes a huge page of small ones, with what is in them, which takes as long as the first touch of a new one. Where that fails
 // (before Linux 6.1, or while the disk reads from them) the kernel does it in its own time.
-func (m *mapping) collapse() { _ = unix.Madvise(m.mem, unix.MADV_COLLAPSE) }
+func (m *mapping) collapse() {
+	if hugePagesAllowed() {
+		_ = unix.Madvise(m.mem, unix.MADV_COLLAPSE)
+	}
+}
+
+// hugePagesAllowed says that the operator has not turned them off, which MADV_COLLAPSE would not heed.
+var hugePagesAllowed = sync.OnceValue(func() bool {
+	setting, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
+	return err == nil && !strings.Contains(string(setting), "[never]")
+})

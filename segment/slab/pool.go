@@ -85,6 +85,7 @@ const urgent = 4 * ChunkSize
 
 func (p *Pool) get(c Class, limit int64) *Slab {
 	p.mu.Lock()
+	p.demand.judge()
 	s := p.find(c, limit)
 	outgrown := s != nil && p.demand.brisk && !s.chunk.huge
 	if outgrown {
@@ -185,7 +186,6 @@ func (p *Pool) take(s *Slab) *Slab {
 		p.whole[s.class]--
 	}
 	s.chunk.used++
-	p.demand.count(len(s.mem))
 	p.inUse += int64(len(s.mem))
 	p.spare = min(p.spare, p.mapped-p.inUse)
 	s.state.Add(1)
