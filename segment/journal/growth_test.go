@@ -1,6 +1,7 @@
 package journal_test
 
 import (
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,11 +30,41 @@ func TestAJournalGrowsWithItsLoadAndNotWithItsAge(t *testing.T) {
 				}
 			}
 		}
+		write(2, time.Second)
+		x.j.Cut(true) // as a truncation does
 		if write(200, time.Second); largest != 1<<20 {
 			t.Errorf("30 KB/s: a file of %d bytes", largest)
 		}
 		if write(200, time.Millisecond); largest != limit {
 			t.Errorf("30 MB/s after that: files of %d bytes at most, want %d", largest, limit)
+		}
+	})
+}
+
+// Kept, it would be full in a moment, and the journal grow again for that.
+func TestAFileThatBecomesFreeWhileALargerOneIsMadeGoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newTester(t, t.TempDir(), 8<<20)
+		defer x.j.Close(false)
+		for range 2 {
+			if err := x.j.Prepare(anySize, noRest); err != nil {
+				t.Fatal(err)
+			}
+			x.add("topic-0", 600_000)
+			x.write(t)
+			time.Sleep(time.Minute)
+		}
+		checkpoint := func(time.Duration) bool {
+			if err := x.j.Recycle(x.j.Cut(false)); err != nil {
+				t.Error(err)
+			}
+			return false
+		}
+		if err := x.j.Prepare(anySize, checkpoint); err != nil {
+			t.Fatal(err)
+		}
+		if files, err := os.ReadDir(x.dir); len(files) != 2 || x.j.Room() != 8<<20 {
+			t.Errorf("room for %d bytes in %v (%v), want the current file and the large one", x.j.Room(), files, err)
 		}
 	})
 }

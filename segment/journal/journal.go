@@ -1,10 +1,8 @@
 package journal
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -13,12 +11,6 @@ import (
 )
 
 const (
-	// firstBytes is the size of a journal's first file. Each further one is eight times larger, up to the limit or until half of one
-	// lasts for longEnough, so that a node with little to do has a small journal: commits wait for the zeros of a new file.
-	firstBytes = 1 << 20
-	growth     = 8
-	// longEnough is the time between checkpoints: of two such files one is free again before the other is half full.
-	longEnough = 5 * time.Second
 	// LeastFiles is how few files a journal may be limited to.
 	LeastFiles = 4
 	// Depth is how many turns may be under way at once. Done and Scan count on there being no more than two.
@@ -42,6 +34,7 @@ type Journal struct {
 	landed     sync.Cond // a turn was placed, or is written, or never will be
 	current    *File
 	taken      time.Time // when the last one was taken into use
+	before     int64     // total at that time
 	full       []*File   // oldest generation first; to be recycled
 	spare      []*File   // the largest comes last
 	files      int
@@ -139,7 +132,7 @@ func (j *Journal) Place(t *Turn) Place {
 			panic(fmt.Sprintf("journal: no room for a turn of %d bytes", n))
 		}
 		j.retire()
-		j.current, j.taken = j.spare[last], time.Now()
+		j.current, j.taken, j.before = j.spare[last], time.Now(), j.total
 		j.spare = j.spare[:last]
 		j.generation++
 		j.current.use = use{j.generation, rand.Uint64()}
@@ -298,8 +291,7 @@ func (j *Journal) Recycle(generation uint64) error {
 		if f.size < j.largest() || len(j.spare) >= LeastFiles-1 {
 			j.files--
 			j.mu.Unlock()
-			unix.Close(f.fd)
-			j.doom(f.path)
+			j.drop(f)
 			continue
 		}
 		j.spare = append(j.spare, f)
@@ -316,62 +308,6 @@ func (j *Journal) largest() (size int64) {
 		size = max(size, f.size)
 	}
 	return size
-}
-
-// Wanting says that Prepare should be called: the current file is half full and none is spare, or only one of a journal that has
-// grown to its largest files, since while files are recycled there is nobody to make others.
-func (j *Journal) Wanting() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.wanting()
-}
-
-func (j *Journal) wanting() bool {
-	if j.files == j.most || j.current != nil && j.current.used < j.current.size/2 {
-		return false
-	}
-	busy := j.current != nil && j.current.size == j.limit
-	return len(j.spare) == 0 || busy && len(j.spare) == 1
-}
-
-// nextBytes is the size of the file that is wanting. Under j.mu.
-func (j *Journal) nextBytes() int64 {
-	if j.current != nil && len(j.full) == 0 && time.Since(j.taken) >= longEnough {
-		return j.largest()
-	}
-	return min(max(j.largest()*growth, firstBytes), j.limit)
-}
-
-// ErrNoRoom: room has refused a file.
-var ErrNoRoom = errors.New("no room for a journal file")
-
-// Prepare makes a file if one is wanting, and room says that there may be one of that size. Blocking: it writes the whole file, and
-// leaves the disk to others in between for as long as it tells rest to. False: somebody waits for the caller, and it has to hurry.
-func (j *Journal) Prepare(room func(size int64) bool, rest func(time.Duration) bool) error {
-	j.mu.Lock()
-	if !j.wanting() {
-		j.mu.Unlock()
-		return nil
-	}
-	size := j.nextBytes()
-	j.mu.Unlock() // the writer asks for it, with a log's lock held
-	if !room(size) {
-		return fmt.Errorf("%w of %d bytes", ErrNoRoom, size)
-	}
-	j.mu.Lock()
-	j.names++
-	path := filepath.Join(j.dir, fmt.Sprintf("%08d", j.names))
-	j.files++
-	j.mu.Unlock()
-	f, err := j.create(path, size, rest)
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if err != nil {
-		j.files--
-		return fmt.Errorf("journal file: %w", err)
-	}
-	j.spare = append(j.spare, f)
-	return nil
 }
 
 // Close removes the files. Everything in them is in segment files, on the disk; else they are left for the next start,
