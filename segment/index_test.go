@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,6 +37,15 @@ func TestDamagedIndexesAreRebuilt(t *testing.T) {
 		"cut":     each(func(p string) error { return os.Truncate(p, 15) }),
 		"zeroed":  each(func(p string) error { return os.WriteFile(p, make([]byte, 240), 0o644) }),
 		"garbage": each(func(p string) error { return os.WriteFile(p, []byte(strings.Repeat("garbage!", 30)), 0o644) }),
+		// 24 bytes are whole entries of both indexes.
+		"cut between entries": each(func(p string) error { return os.Truncate(p, 24) }),
+		"shuffled": each(func(p string) error {
+			b, err := os.ReadFile(p)
+			if err != nil || len(b) < 72 {
+				return err
+			}
+			return os.WriteFile(p, slices.Concat(b[:24], b[48:72], b[24:48], b[72:]), 0o644)
+		}),
 		"exchanged": func(t *testing.T, h *harness) {
 			paths := indexFiles(h)
 			half := len(paths) / 2

@@ -41,7 +41,7 @@ func TestLogBehavesLikeAList(t *testing.T) {
 		}, path)
 		h.cfg.SegmentBytes = int32(rapid.SampledFrom([]int{3000, 20_000, 1 << 20}).Draw(rt, "segment bytes"))
 		h.cfg.IndexIntervalBytes = int32(rapid.SampledFrom([]int{0, 200, 4096}).Draw(rt, "index interval"))
-		h.cfg.Durability = rapid.SampledFrom([]segment.Durability{segment.Flush, segment.Flush, segment.Async}).Draw(rt, "durability")
+		h.cfg.Durability = rapid.SampledFrom([]segment.Durability{segment.Flush, segment.Replicated, segment.Async}).Draw(rt, "durability")
 		h.cfg.Compact = rapid.Bool().Draw(rt, "compact")
 		h.opts.SlabBytes = 4 << 20
 		disk := &blocklessDisk{Disk: segmenttest.NewDisk()}
@@ -417,11 +417,8 @@ func (s *listTest) damage(rt *rapid.T) {
 			rt.Fatal(err)
 		}
 		ways := []string{"empty", "zeros", "remove", "text", "cut"}
-		switch filepath.Ext(path) {
-		case ".metadata":
+		if filepath.Ext(path) == ".metadata" {
 			ways = ways[:2]
-		case ".timeindex":
-			ways = ways[:4] // one that ends early looks like a good one
 		}
 		way := rapid.SampledFrom(ways).Draw(rt, filepath.Base(path))
 		switch way {

@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"io/fs"
-	"math"
 	"os"
 )
 
@@ -209,60 +208,6 @@ func (l *Log) unwrittenFor(i int) (age int64, err error) {
 		}
 	}
 	return age, nil
-}
-
-// largestTimestamp is the segment's largest timestamp, -1 if it has none, and the last offset of the batch that has
-// it. Blocking; no lock is held.
-func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
-	l.mu.Lock()
-	if s.timesKnown {
-		defer l.mu.Unlock()
-		return s.maxTimestamp, s.maxTimestampAt, nil
-	}
-	l.mu.Unlock()
-	x, err := l.indexesOf(s, true)
-	if err == nil && x != nil && !l.confirms(s, x) {
-		l.indexIsBad(s)
-		x, err = l.indexesOf(s, true)
-	}
-	if err != nil {
-		return 0, 0, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !s.timesKnown && x != nil {
-		if ts, at, ok := x.times.Last(); ok {
-			s.maxTimestamp, s.maxTimestampAt = ts, at
-		}
-		s.timesKnown = true
-	}
-	return s.maxTimestamp, s.maxTimestampAt, nil
-}
-
-// confirms says that the batch which the last entry of the time index names has the entry's timestamp, or cannot be asked. A
-// segment is deleted by that timestamp, and one wrong bit of a hint must not do it.
-func (l *Log) confirms(seg *segment, x *indexes) bool {
-	ts, at, ok := x.times.Last()
-	if !ok {
-		return true
-	}
-	scan, f, err := l.scanFile(seg)
-	if err != nil {
-		return true
-	}
-	defer f.Release()
-	defer scan.close()
-	pos, least := scan.seek(seg, x, at)
-	for {
-		b, err := scan.batchAt(pos, least, math.MinInt32, false)
-		if err != nil {
-			return true
-		}
-		if b == nil || b.LastOffset() >= at {
-			return b != nil && b.MaxTimestamp() == ts
-		}
-		pos, least = pos+int64(b.Size()), b.NextOffset()
-	}
 }
 
 // dropSegments takes the first n segments out of the log and has their files removed. After an error those are out whose files

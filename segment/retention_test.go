@@ -306,6 +306,53 @@ func TestRecordsDeletedAtTheSecondAttemptStayDeleted(t *testing.T) {
 	}
 }
 
+func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
+	for _, old := range []int{3, 30} { // the young batch is near the last entry, and MiBs behind it
+		h := inMemory(t)
+		h.cfg.SegmentBytes, h.cfg.RetentionMs = int32(old*100_000+150_000), 60_000
+		d := h.open()
+		l := h.log(d, "t")
+		for range old {
+			l.append(build(t, 1, 100_000, h.nowMs()-120_000))
+		}
+		for range 2 { // the second begins a segment
+			l.append(build(t, 1, 100_000, h.nowMs()))
+		}
+		l.settle()
+		if err := errors.Join(d.Close(), os.Truncate(h.logFile("t", 0, ".timeindex"), 12)); err != nil {
+			t.Fatal(err)
+		}
+		l = h.log(h.open(), "t")
+		if _, err := l.ApplyRetention(); err != nil || l.StartOffset() != 0 {
+			t.Errorf("%d old batches: the log starts at %d, %v", old, l.StartOffset(), err)
+		}
+	}
+}
+
+// A wrong digit could delete what nobody asked to, so none is believed.
+func TestDamagedStartOffsetsDeleteNothing(t *testing.T) {
+	h := inMemory(t)
+	d := h.open()
+	l := h.log(d, "t")
+	l.append(build(t, 5, 100, h.nowMs()))
+	l.settle()
+	if err := errors.Join(l.AdvanceStartOffset(1), d.Close()); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(h.path, "log-start-offset-checkpoint")
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b[len("0\n2\nt 0 ")] ^= '1' ^ '3'
+	if err := os.WriteFile(path, b, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if start := h.log(h.open(), "t").StartOffset(); start > 1 {
+		t.Errorf("the log starts at %d", start)
+	}
+}
+
 func TestTruncate(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.SegmentBytes = 11_000
