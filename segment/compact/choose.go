@@ -69,6 +69,9 @@ func (c *Cleaner) failedToLook(l *segment.Log, err error) {
 	c.judge(m, err)
 }
 
+// longestOverdueMs is how long expired tombstones and markers wait for a log to become dirty enough: a week.
+const longestOverdueMs = 7 * 24 * 60 * 60 * 1000
+
 // look decides whether a log is due.
 func (c *Cleaner) look(l *segment.Log) (x candidate, err error) {
 	x = candidate{log: l, state: l.Cleanable(c.opts.Bound(l))}
@@ -99,9 +102,10 @@ func (c *Cleaner) look(l *segment.Log) (x candidate, err error) {
 	more := c.memory[l] != nil && c.memory[l].more
 	c.mu.Unlock()
 	x.now = dirty > 0 && (late || more)
-	// Tombstones go though nothing new comes. If something does they wait for the ratio: the whole log is written again for them,
-	// each time that a day of deletes is over.
-	x.due = x.now || x.ratio > x.state.Config.MinDirtyRatio || dirty == 0 && x.state.HorizonMs <= nowMs
+	// Tombstones go though nothing new comes. If something does they wait for the ratio, though not for ever: else the whole log would be
+	// written again each time that a day of deletes is over.
+	expired := dirty == 0 && x.state.HorizonMs <= nowMs || x.state.HorizonMs <= nowMs-longestOverdueMs
+	x.due = x.now || x.ratio > x.state.Config.MinDirtyRatio || expired
 	return x, nil
 }
 

@@ -135,6 +135,9 @@ func TestATombstoneDoesNotHaveADirtyLogWrittenAnew(t *testing.T) {
 	if s.MaxDirtyRatio > 0.5 || s.Runs != 1 {
 		t.Errorf("%d runs, and %.2f of the log is dirty", s.Runs, s.MaxDirtyRatio)
 	}
+	h.advance(7 * day)
+	await(t, c, "the tombstone has waited long enough", func(s Stats) bool { return s.Runs == 2 && s.MaxDirtyRatio == 0 })
+	h.want("1:a=2 3:c=1 4:d=1 5:e=1 6:f=1 7:g=1 9:z=2 10:z=3")
 }
 
 func TestTheWholeLogIsCompactedThoughTheMapIsSmall(t *testing.T) {
