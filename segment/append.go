@@ -208,7 +208,7 @@ func (l *Log) account(seg *segment, b batch.Batch, base, last int64, leaderEpoch
 	l.sinceCheckpoint += int64(len(b))
 	l.sinceSnapshot += int64(len(b))
 	if l.cfg.Durability == Async {
-		l.countUnflushed(int64(b.Count()), now)
+		l.countUnflushed(int64(b.Count()))
 	}
 	l.extendAhead(seg)
 	if l.dir.checkpointDue(len(b)) || l.sinceCheckpoint >= l.dir.opts.CheckpointBytes && l.pending == nil {
@@ -314,57 +314,6 @@ func (l *Log) submit() {
 	if l.handIn() {
 		l.dir.writer.ring()
 	}
-}
-
-// countUnflushed asks for a flush when flush.messages is reached; flush.ms is watched by housekeeping.
-func (l *Log) countUnflushed(records, now int64) {
-	if l.unflushed == 0 {
-		l.unflushedAt = now
-	}
-	l.unflushed += max(records, 1)
-	l.aimIfMany()
-}
-
-// aimIfMany has an Async log flushed if flush.messages is reached.
-func (l *Log) aimIfMany() {
-	if l.manyUnflushed() && l.aimFlush() {
-		l.pledged = true
-	}
-}
-
-// manyUnflushed says that flush.messages is reached.
-func (l *Log) manyUnflushed() bool {
-	return l.cfg.FlushMessages > 0 && l.unflushed >= l.cfg.FlushMessages
-}
-
-// aimFlush has an Async log flushed up to its end; false if it is being flushed. One target comes after the other: one that
-// moves on is never reached where producers are faster than the disk.
-func (l *Log) aimFlush() bool {
-	if l.flushTarget > l.durable.Load() {
-		return false
-	}
-	l.flushTarget, l.unflushed, l.pledged = l.end.Load(), 0, false
-	return true
-}
-
-// withholds says that an Async log acknowledges nothing more before a flush.
-func (l *Log) withholds() bool {
-	return l.pledged && l.flushTarget > l.durable.Load() || l.manyUnflushed()
-}
-
-// acknowledgeable is up to where records may be acknowledged, as far as they are not yet.
-func (l *Log) acknowledgeable() int64 {
-	if l.cfg.Durability != Async || l.withholds() {
-		return l.durable.Load()
-	}
-	return l.end.Load()
-}
-
-// flushedTo notes that everything below offset is on the disk, and says up to where may be acknowledged now: to be told without the
-// log's mutex (notifyDurable).
-func (l *Log) flushedTo(offset int64) (acknowledged int64) {
-	l.durable.Store(max(l.durable.Load(), offset))
-	return l.acknowledgeable()
 }
 
 // segmentFor returns the segment that takes b, rolled to if need be, with space on disk for it.

@@ -126,9 +126,6 @@ func (l *Log) tend(expire bool) (gain bool) {
 	}
 	now := l.dir.nowMs()
 	l.tail.rest(idleSlab)
-	if l.cfg.Durability == Async && l.unflushed > 0 && passed(&l.unflushedAt, now) >= l.cfg.FlushMs && l.aimFlush() {
-		l.submit()
-	}
 	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && passed(&seg.createdMs, now) > l.cfg.SegmentMs-l.jitterMs {
 		if err := l.rollAside(now); err != nil {
 			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"millrace/segment/producer"
 	"millrace/segment/slab"
@@ -61,9 +62,9 @@ type Log struct {
 	// flushTarget is the offset up to which an Async log was asked to flush. Nothing is committed before it has.
 	flushTarget int64
 	// pledged: flush.messages asked for that flush, and as with Kafka nothing appended since is acknowledged before it is over.
-	pledged     bool
-	unflushed   int64 // records appended since the last flush request, for flush.messages
-	unflushedAt int64 // when the oldest of them was appended, ms
+	pledged    bool
+	unflushed  int64       // records appended since the last flush request, for flush.messages
+	flushTimer *time.Timer // ends flush.ms after the oldest of them was appended; nil until there was such a time
 
 	// The next segment's file, made ahead by the keeper.
 	prepared  *preparedFile
@@ -139,6 +140,9 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.commitAsync()
 		l.flushTarget, l.unflushed, l.pledged = l.end.Load(), 0, true
 		l.submit()
+	}
+	if l.unflushed > 0 && c.FlushMs < l.cfg.FlushMs {
+		l.flushIn(0) // they may be overdue
 	}
 	l.cfg = c
 	l.producers.SetExpiration(c.ProducerExpirationMs)

@@ -146,3 +146,22 @@ func TestAClockThatIsPutBackPutsNothingOff(t *testing.T) {
 		})
 	}
 }
+
+// Each record is flushed for its own sake, and not by a checkpoint or by housekeeping, whose clock stands still here.
+func TestFlushMsBelowASecond(t *testing.T) {
+	h := inMemory(t)
+	h.cfg.Durability = segment.Async
+	d := h.open()
+	l := h.log(d, "t")
+	l.append(build(t, 1, 100, h.nowMs()))
+	h.cfg.FlushMs = 5
+	l.SetConfig(h.cfg)
+	const records = 5
+	for range records {
+		l.append(build(t, 1, 100, h.nowMs()))
+		waitFor(t, func() bool { return l.DurableOffset() == l.EndOffset() })
+	}
+	if n := d.Stats().Checkpoints; n >= records-1 {
+		t.Errorf("it took %d checkpoints", n)
+	}
+}

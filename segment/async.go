@@ -1,0 +1,80 @@
+package segment
+
+import "time"
+
+// When an Async log is flushed, and what it acknowledges meanwhile. Under Log.mu unless it says otherwise.
+
+// countUnflushed asks for a flush when flush.messages or flush.ms is reached.
+func (l *Log) countUnflushed(records int64) {
+	if l.unflushed == 0 {
+		l.flushIn(l.cfg.FlushMs)
+	}
+	l.unflushed += max(records, 1)
+	l.aimIfMany()
+}
+
+// flushIn has an Async log flushed after so many ms. Beyond a day, as by default, that is left to checkpoints.
+func (l *Log) flushIn(ms int64) {
+	switch wait := time.Duration(ms) * time.Millisecond; {
+	case ms > (24 * time.Hour).Milliseconds():
+	case l.flushTimer == nil:
+		l.flushTimer = time.AfterFunc(wait, l.flushDue)
+	default:
+		l.flushTimer.Reset(wait)
+	}
+}
+
+// flushDue is what the timer does. No lock is held.
+func (l *Log) flushDue() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.closed || l.closing || l.cfg.Durability != Async || l.unflushed == 0 || l.dir.offline() != nil:
+	case !l.cutting && l.aimFlush():
+		l.submit()
+	default:
+		l.flushIn(lazyDelay.Milliseconds()) // behind what is under way
+	}
+}
+
+// aimIfMany has an Async log flushed if flush.messages is reached.
+func (l *Log) aimIfMany() {
+	if l.manyUnflushed() && l.aimFlush() {
+		l.pledged = true
+	}
+}
+
+// manyUnflushed says that flush.messages is reached.
+func (l *Log) manyUnflushed() bool {
+	return l.cfg.FlushMessages > 0 && l.unflushed >= l.cfg.FlushMessages
+}
+
+// aimFlush has an Async log flushed up to its end; false if it is being flushed. One target comes after the other: one that
+// moves on is never reached where producers are faster than the disk.
+func (l *Log) aimFlush() bool {
+	if l.flushTarget > l.durable.Load() {
+		return false
+	}
+	l.flushTarget, l.unflushed, l.pledged = l.end.Load(), 0, false
+	return true
+}
+
+// withholds says that an Async log acknowledges nothing more before a flush.
+func (l *Log) withholds() bool {
+	return l.pledged && l.flushTarget > l.durable.Load() || l.manyUnflushed()
+}
+
+// acknowledgeable is up to where records may be acknowledged, as far as they are not yet.
+func (l *Log) acknowledgeable() int64 {
+	if l.cfg.Durability != Async || l.withholds() {
+		return l.durable.Load()
+	}
+	return l.end.Load()
+}
+
+// flushedTo notes that everything below offset is on the disk, and says up to where may be acknowledged now: to be told without the
+// log's mutex (notifyDurable).
+func (l *Log) flushedTo(offset int64) (acknowledged int64) {
+	l.durable.Store(max(l.durable.Load(), offset))
+	return l.acknowledgeable()
+}
