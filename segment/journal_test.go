@@ -53,6 +53,26 @@ func TestLogsShareATurnOfTheJournal(t *testing.T) {
 	}
 }
 
+func TestTheFormOfACommitGoesByItsSize(t *testing.T) {
+	h := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
+	d := h.open()
+	l := h.settledLogs(d, 1)[0]
+	waitFor(t, func() bool { // the journal's first file is made when it is wanted
+		l.append(build(t, 1, 100, h.nowMs()))
+		l.settle()
+		return d.Stats().JournalTurns > 0
+	})
+	for _, c := range []struct{ size, turns, direct int64 }{{100, 1, 0}, {100_000, 0, 1}, {100, 1, 0}} {
+		before := d.Stats()
+		l.append(build(t, 1, int(c.size), h.nowMs()))
+		l.settle()
+		after := d.Stats()
+		if turns, direct := after.JournalTurns-before.JournalTurns, after.DirectCommits-before.DirectCommits; turns != c.turns || direct != c.direct {
+			t.Errorf("%+v: %d turns, %d direct commits", c, turns, direct)
+		}
+	}
+}
+
 // A busy disk has the next turn at hand when it is done with one, and each is acknowledged by itself.
 func TestTwoTurnsAreUnderWayOnABusyDisk(t *testing.T) {
 	h := newHarness(t, combination{"auto", "direct", "journal"}, t.TempDir()) // in the page cache there is one

@@ -133,6 +133,22 @@ func TestALogWithoutItsBeginningNeedsTheSnapshot(t *testing.T) {
 		create(t, s, fmt.Sprintf("after-%d", s.Image().Version), 1)
 		close()
 	}
+	good, err := os.ReadFile(snapshot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, at := range map[string]int{"length": 10, "CRC": 18, "records": len(good) - 2} {
+		good[at] ^= 1
+		if err := os.WriteFile(snapshot, good, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		good[at] ^= 1
+		_, close, err = onDisk(t, path)
+		close()
+		if damaged := new(*meta.CorruptionError); !errors.As(err, damaged) {
+			t.Errorf("a bit flipped in the snapshot's %s: %v", what, err)
+		}
+	}
 	if err := os.Remove(snapshot); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -17,7 +18,8 @@ func TestWritingLeavesFilesForReaders(t *testing.T) {
 	const topics, partitions, each, limit = 100, 4, 3, 256
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Second)
 	defer cancel()
-	n := startNode(t, []string{fmt.Sprint("TEST_OPEN_FILES=", limit)}, "--data-dir", t.TempDir())
+	env, dir := []string{fmt.Sprint("TEST_OPEN_FILES=", limit)}, t.TempDir()
+	n := startNode(t, env, "--data-dir", dir)
 	names := make([]string, topics)
 	for i := range names {
 		names[i] = fmt.Sprint("topic-", i)
@@ -39,16 +41,24 @@ func TestWritingLeavesFilesForReaders(t *testing.T) {
 			t.Errorf("%d of %d files are open, %v", len(open), limit, err)
 		}
 	}
-	consumer := client(t, n.addr, kgo.ConsumeTopics(names...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	for read := 0; read < topics*partitions*each; {
-		fetches := consumer.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			t.Fatalf("%d records were read: %v\n%s", read, err, n.stderr)
+	readAll := func() {
+		consumer := client(t, n.addr, kgo.ConsumeTopics(names...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		for read := 0; read < topics*partitions*each; {
+			fetches := consumer.PollFetches(ctx)
+			if err := fetches.Err(); err != nil {
+				t.Fatalf("%d records were read: %v\n%s", read, err, n.stderr)
+			}
+			read += fetches.NumRecords()
 		}
-		read += fetches.NumRecords()
 	}
+	readAll()
 	n.stop(t)
 	if log := n.stderr.String(); strings.Contains(log, "level=WARN") {
 		t.Errorf("the log has warnings:\n%s", log)
+	}
+	for range 2 { // after a clean stop, and after a kill
+		n = startNode(t, env, "--data-dir", dir)
+		readAll()
+		n.end(t, syscall.SIGKILL)
 	}
 }
