@@ -27,8 +27,8 @@ const (
 	// strainTurn is how long its turns have to be in the mean as well, bytes. One begins as soon as the last is done, so a steady trickle keeps
 	// any disk busy; it is behind only when much gathers meanwhile.
 	strainTurn = 256 << 10
-	// strainRise is how many times the load has to be what the disk has lately kept up with. Else it is behind because it stalled, or because
-	// it writes what was put off before; to put off more for that would never end.
+	// strainRise is how many times the load has to be what the disk has lately kept up with. Else it is behind for other work, such as
+	// writing what was put off before; to put off more for that would never end.
 	strainRise = 2
 	// Lately is about carriedLearned. While the disk is behind that fades, by half in about 5 s: who stays behind is under strain at any load.
 	carriedLearned = time.Second

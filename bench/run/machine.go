@@ -24,7 +24,7 @@ func describeMachine(dir string) string {
 	s := fmt.Sprintf("%d CPUs, %s, Linux %s, %s", runtime.NumCPU(), cpuModel(), kernel, runtime.Version())
 	disk, err := describeDisk(dir)
 	if err != nil {
-		return s + fmt.Sprintf("; direct durable writes fail here (%v)", err)
+		return s + fmt.Sprintf("; the disk could not be measured (%v)", err)
 	}
 	return s + "; " + disk
 }
@@ -48,6 +48,7 @@ func describeDisk(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	defer unix.Sync() // the blocks are given back before anybody is measured
 	defer os.Remove(path)
 	defer f.Close()
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, fileBytes); err != nil {
