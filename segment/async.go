@@ -24,6 +24,13 @@ func (l *Log) flushIn(ms int64) {
 	}
 }
 
+// stopFlushTimer is for a log that is closed, which the timer would keep in memory.
+func (l *Log) stopFlushTimer() {
+	if l.flushTimer != nil {
+		l.flushTimer.Stop()
+	}
+}
+
 // flushDue is what the timer does. No lock is held.
 func (l *Log) flushDue() {
 	l.mu.Lock()
@@ -39,8 +46,8 @@ func (l *Log) flushDue() {
 
 // aimIfMany has an Async log flushed if flush.messages is reached.
 func (l *Log) aimIfMany() {
-	if l.manyUnflushed() && l.aimFlush() {
-		l.pledged = true
+	if l.manyUnflushed() {
+		l.aimFlush()
 	}
 }
 
@@ -55,7 +62,8 @@ func (l *Log) aimFlush() bool {
 	if l.flushTarget > l.durable.Load() {
 		return false
 	}
-	l.flushTarget, l.unflushed, l.pledged = l.end.Load(), 0, false
+	l.pledged = l.manyUnflushed() // also where flush.ms was the first to ask
+	l.flushTarget, l.unflushed = l.end.Load(), 0
 	return true
 }
 

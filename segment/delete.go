@@ -101,6 +101,7 @@ func (l *Log) beginDelete() error {
 		return ErrClosed
 	}
 	l.closed = true
+	l.stopFlushTimer()
 	l.idle.Broadcast()
 	return nil
 }

@@ -13,8 +13,11 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	l.mu.Unlock()
 	x, err := l.indexesOf(s, true)
 	if err == nil && x != nil && !l.confirms(s, x) {
+		refuted := x
 		l.indexIsBad(s)
-		x, err = l.indexesOf(s, true)
+		if x, err = l.indexesOf(s, true); err == nil && x == refuted {
+			err = l.readTimes(s)
+		}
 	}
 	if err != nil {
 		return 0, 0, err
@@ -28,6 +31,17 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 		s.timesKnown = true
 	}
 	return s.maxTimestamp, s.maxTimestampAt, nil
+}
+
+// readTimes is for a segment whose time index is wrong and could not be made anew.
+func (l *Log) readTimes(seg *segment) error {
+	scan, f, err := l.scanFile(seg)
+	if err != nil {
+		return err
+	}
+	defer f.Release()
+	defer scan.close()
+	return l.learnTimes(seg, scan)
 }
 
 // confirms says that the batch which the last entry of the time index names has the entry's timestamp and later ones have no larger, or that
@@ -64,7 +78,7 @@ func (s *scanner) exceeds(seg *segment, x *indexes, pos, ts int64) bool {
 		if err != nil || b == nil {
 			return false
 		}
-		if b.MaxTimestamp() > ts {
+		if b.MaxTimestamp() > ts && b.Count() > 0 { // as countTimestamp
 			return true
 		}
 		if pos += int64(b.Size()); pos > leap {

@@ -151,6 +151,7 @@ func (l *Log) close() error {
 		return nil
 	}
 	l.closed = true
+	l.stopFlushTimer()
 	var errs []error
 	if l.dir.offline() == nil {
 		if !l.absent {

@@ -307,12 +307,15 @@ func TestRecordsDeletedAtTheSecondAttemptStayDeleted(t *testing.T) {
 }
 
 func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
-	for _, old := range []int{3, 30} { // the young batch is near the last entry, and MiBs behind it
+	for name, c := range map[string]struct {
+		old   int // batches before the young one
+		stuck bool
+	}{"near the last entry": {3, false}, "MiBs behind it": {30, false}, "no new index can be made": {3, true}} {
 		h := inMemory(t)
-		h.cfg.SegmentBytes, h.cfg.RetentionMs = int32(old*100_000+150_000), 60_000
+		h.cfg.SegmentBytes, h.cfg.RetentionMs = int32(c.old*100_000+150_000), 60_000
 		d := h.open()
 		l := h.log(d, "t")
-		for range old {
+		for range c.old {
 			l.append(build(t, 1, 100_000, h.nowMs()-120_000))
 		}
 		for range 2 { // the second begins a segment
@@ -323,8 +326,13 @@ func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
 			t.Fatal(err)
 		}
 		l = h.log(h.open(), "t")
+		if c.stuck {
+			if err := os.MkdirAll(h.logFile("t", 0, ".index.tmp/in the way"), 0o755); err != nil {
+				t.Fatal(err)
+			}
+		}
 		if _, err := l.ApplyRetention(); err != nil || l.StartOffset() != 0 {
-			t.Errorf("%d old batches: the log starts at %d, %v", old, l.StartOffset(), err)
+			t.Errorf("%s: the log starts at %d, %v", name, l.StartOffset(), err)
 		}
 	}
 }

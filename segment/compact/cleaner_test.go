@@ -256,3 +256,30 @@ func TestWhatPassesCountsAgainstNoLog(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptiedBatchDoesNotRefuteTheTimeIndex(t *testing.T) {
+	h := newHarness(t, "buffered", t.TempDir())
+	h.open()
+	h.say("a=1")
+	h.advance(time.Second)
+	h.say("b-")
+	h.roll(h.parse("z=1"))
+	h.compact()
+	c := h.start()
+	h.advance(2 * day)
+	await(t, c, "the tombstone is gone", func(s Stats) bool { return s.Runs == 1 })
+	c.Close()
+	h.close()
+	h.open()
+	path := filepath.Join(h.opts.Path, "t-0", "00000000000000000000.timeindex")
+	before, err := os.Stat(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := h.log.MaxTimestamp(); err != nil {
+		t.Fatal(err)
+	}
+	if after, err := os.Stat(path); err != nil || !os.SameFile(before, after) {
+		t.Errorf("the index was made anew (%v)", err)
+	}
+}

@@ -43,6 +43,7 @@ func TestWritingLeavesFilesForReaders(t *testing.T) {
 	}
 	readAll := func() {
 		consumer := client(t, n.addr, kgo.ConsumeTopics(names...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		defer consumer.Close()
 		for read := 0; read < topics*partitions*each; {
 			fetches := consumer.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
