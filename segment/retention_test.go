@@ -347,15 +347,7 @@ func TestDamagedStartOffsetsDeleteNothing(t *testing.T) {
 	if err := errors.Join(l.AdvanceStartOffset(1), d.Close()); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(h.path, "log-start-offset-checkpoint")
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b[len("0\n2\nt 0 ")] ^= '1' ^ '3'
-	if err := os.WriteFile(path, b, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	replaceIn(t, filepath.Join(h.path, "log-start-offset-checkpoint"), "t 0 1\n", "t 0 3\n")
 	if start := h.log(h.open(), "t").StartOffset(); start > 1 {
 		t.Errorf("the log starts at %d", start)
 	}
