@@ -273,6 +273,12 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 		if failed := l.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
 			err = failed // a start removes it
 		}
+		// Else a loss of power could bring this one back without the next, or without its leader epochs. That is risked where
+		// space or descriptors are lacking: deleting is what frees them.
+		if failed := syncDir(l.dir.disk, l.path); failed != nil && !Passing(failed) && !errors.Is(failed, fs.ErrNotExist) {
+			l.dir.failSoon(failed)
+			return paths, i + 1, failed
+		}
 	}
 	return paths, len(segments), err
 }

@@ -160,6 +160,10 @@ func (l *Log) cutFiles(seg *segment, gone []*segment, offset int64) (next int64,
 		if err := removeSegmentFiles(l.dir.disk, s.path); err != nil {
 			return 0, err
 		}
+		// Else a loss of power could bring this one back without the one before it.
+		if err := syncDir(l.dir.disk, l.path); err != nil {
+			return 0, err
+		}
 	}
 	for _, at := range l.snapshots() {
 		if at > offset {

@@ -16,7 +16,7 @@ var (
 	images      = flag.Int("images", 3000, "how many crash images")
 	seed        = flag.Uint64("seed", 1, "of the first run")
 	scenario    = flag.String("scenario", "", "only this one")
-	independent = flag.Bool("independent", false, "let changes of directories be lost out of order")
+	independent = flag.Bool("independent", true, "let changes of directories be lost out of order")
 	replay      = flag.String("replay", "", "check the image in this file, left by a failure, again")
 )
 
