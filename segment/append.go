@@ -266,7 +266,7 @@ func (s *segment) full(c *LogConfig) bool {
 
 // maxIndexBytes is the size of the largest offset index a segment may need.
 func maxIndexBytes(c *LogConfig) int {
-	need := (int64(c.SegmentBytes)/max(int64(c.IndexIntervalBytes), 1) + 2) * 8
+	need := (int64(c.SegmentBytes)/c.IndexStride() + 2) * 8
 	return int(max(min(need, int64(c.SegmentIndexBytes)), 8))
 }
 

@@ -74,7 +74,7 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	for _, s := range c.group {
 		c.most += s.Size
 	}
-	entries := c.most/max(int64(c.cfg.IndexIntervalBytes), 1) + 2
+	entries := c.most/c.cfg.IndexStride() + 2
 	indexBytes := int(min(entries*8, int64(max(c.cfg.SegmentIndexBytes, 8))))
 	if c.x, err = createIndexes(path, cleanedSuffix, c.seg.baseOffset, indexBytes); err != nil {
 		return err

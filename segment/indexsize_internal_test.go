@@ -247,3 +247,22 @@ func TestRetentionFreesAFullDiskOfALogWhoseIndexFoundNoSpace(t *testing.T) {
 		})
 	}
 }
+
+// It was room for an entry for each byte: gigabytes of index for megabytes of log.
+func TestAnIndexOfEveryBatchIsSizedByBatches(t *testing.T) {
+	c := unlimited
+	c.SegmentBytes, c.SegmentIndexBytes, c.IndexIntervalBytes = 1<<30, 1<<30, 0
+	l := openTicking(t, openDir(t, DirOptions{}), c)
+	for range 100 {
+		l.append(20_000)
+	}
+	l.comeToRest()
+	l.append(100)
+	fi, err := os.Stat(l.active().path + offsetSuffix)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if fi.Size() > firstIndexBytes {
+		t.Errorf("an index of %d bytes for 101 batches", fi.Size())
+	}
+}

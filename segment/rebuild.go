@@ -35,7 +35,7 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 // ones, and retention would take the segment for older than it is. After an error the old ones are as they were.
 func (l *Log) replaceIndexes(seg *segment, scan *scanner) (err error) {
 	l.mu.Lock()
-	interval := l.cfg.IndexIntervalBytes
+	interval, entries := l.cfg.IndexIntervalBytes, seg.mostEntries(&l.cfg)
 	l.mu.Unlock()
 	disk, path := l.dir.disk, seg.path
 	defer func() {
@@ -46,7 +46,7 @@ func (l *Log) replaceIndexes(seg *segment, scan *scanner) (err error) {
 			_ = disk.Remove(path + suffix + rebuiltSuffix)
 		}
 	}()
-	x, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, int(seg.size/max(int64(interval), 1)+2)*8)
+	x, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, (entries+2)*8)
 	if err != nil {
 		return err
 	}

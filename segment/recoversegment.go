@@ -105,7 +105,7 @@ func (r *segmentRecovery) cut(fileSize int64) error {
 func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err error) {
 	seg := r.seg
 	bytes := maxIndexBytes(&r.log.cfg)
-	if entries := fileSize/max(int64(r.log.cfg.IndexIntervalBytes), 1) + 2; entries*8 < int64(bytes) {
+	if entries := fileSize/r.log.cfg.IndexStride() + 2; entries*8 < int64(bytes) {
 		bytes = int(entries * 8)
 	}
 	// If it cannot be read that is for readers to find.

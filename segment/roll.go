@@ -326,7 +326,7 @@ func (l *Log) activate(seg *segment) error {
 			return fmt.Errorf("%s: %w", seg.path, err)
 		}
 	}
-	bytes := indexBytesFor(int(seg.size/max(int64(l.cfg.IndexIntervalBytes), 1)), &l.cfg)
+	bytes := indexBytesFor(seg.mostEntries(&l.cfg), &l.cfg)
 	err = l.openForAppend(seg, bytes)
 	if errors.Is(err, unix.ENOSPC) && l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
 		err = l.openForAppend(seg, bytes)

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/index"
+	"millrace/segment/batch"
 )
 
 const (
@@ -31,6 +32,14 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 	s.indexBytes = bytes
 	s.growing, s.growAt = false, bytes/8/2
 	s.indexes.Store(x)
+}
+
+// IndexStride is how many bytes of log lie at least between two index entries: a batch has one at most, whatever index.interval.bytes says.
+func (c *LogConfig) IndexStride() int64 { return max(int64(c.IndexIntervalBytes), batch.HeaderSize) }
+
+// mostEntries is how many index entries the segment's batches can have.
+func (s *segment) mostEntries(c *LogConfig) int {
+	return int(min(s.size/c.IndexStride(), s.nextOffset-s.baseOffset))
 }
 
 // indexBytesFor is the size of an offset index that has n entries: they fill half of it at most, unless it is as large as it

@@ -144,7 +144,7 @@ const mostUnpacked = 512 << 20
 // index may have, and with offsets that fit into 32 bits.
 func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 	c := &p.state.Config
-	mostIndexed := int64(c.SegmentIndexBytes)/8*max(int64(c.IndexIntervalBytes), 1) - 2
+	mostIndexed := int64(c.SegmentIndexBytes)/8*c.IndexStride() - 2
 	var size int64
 	for _, s := range p.state.Segments {
 		if s.BaseOffset >= end {
