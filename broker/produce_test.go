@@ -57,6 +57,7 @@ func TestProduceRefusesWhatMayNotBeAppended(t *testing.T) {
 	c := n.Dial(t)
 	c.CreateTopic("plain", 1)
 	c.CreateTopic("compacted", 1, "cleanup.policy", "compact")
+	c.CreateTopic("shut", 1, "max.message.bytes", "0")
 	c.CreateTopic("small", 1, "max.message.bytes", "200")
 	good := records(t, 3, nil)
 	with := func(f func(b []byte) []byte) []byte { return f(append([]byte(nil), good...)) }
@@ -84,6 +85,7 @@ func TestProduceRefusesWhatMayNotBeAppended(t *testing.T) {
 		{"magic 1", "plain", 11, -1, with(func(b []byte) []byte { b[16] = 1; return b }), kerr.InvalidRecord, -1},
 		{"control batch", "plain", 11, -1, records(t, 1, func(b *batch.Builder) { b.Control = true }), kerr.InvalidRecord, 0},
 		{"too large", "small", 11, -1, records(t, 100, nil), kerr.MessageTooLarge, -1},
+		{"a limit of 0 bytes", "shut", 11, -1, good, kerr.MessageTooLarge, -1},
 		{"no key into a compacted topic", "compacted", 11, -1, built(t, keyless), kerr.InvalidRecord, 0},
 		{"two hours ahead", "plain", 11, -1, built(t, late), kerr.InvalidTimestamp, 0},
 		{"zstd from an old client", "plain", 6, -1, records(t, 1, func(b *batch.Builder) { b.Codec = batch.Zstd }), kerr.UnsupportedCompressionType, -1},

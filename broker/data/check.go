@@ -26,7 +26,8 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 			return nil, kerr.TransactionalIDAuthorizationFailed
 		}
 	}
-	err := batch.Validate(in.Records, batch.Limits{MaxBytes: int(cfg.MaxMessageBytes), CRC32C: op.r.CRC32C})
+	most := max(int(cfg.MaxMessageBytes), 1) // 0 admits nothing in Kafka, and everything in Limits
+	err := batch.Validate(in.Records, batch.Limits{MaxBytes: most, CRC32C: op.r.CRC32C})
 	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
 		return nil, err
 	}
