@@ -84,7 +84,8 @@ func (s *Service) alterLogDir(tp topicPartition, path string) error {
 	switch {
 	case p.Log().Dir() == to: // and a move to another dir is over
 		return nil
-	case cordoned:
+	case cordoned: // the answer has no room for a reason
+		s.log.Warn("replica not moved: the log dir is in cordoned.log.dirs", "topic", tp.topic, "partition", tp.partition, "to", path)
 		return kerr.InvalidReplicaAssignment
 	case m != nil: // on its way
 		return nil

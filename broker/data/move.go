@@ -183,14 +183,17 @@ func (m *move) run() {
 	defer close(m.done)
 	defer m.source.ResumeCompaction()
 	s := m.s
-	err := m.follow()
-	switch log := s.log.With("topic", m.topic.name, "partition", m.p.Index, "to", m.to.Path()); {
+	log := s.log.With("topic", m.topic.name, "partition", m.p.Index, "to", m.to.Path())
+	log.Info("moving a replica to another log dir")
+	switch err := m.follow(); {
 	case err == nil:
 		log.Info("replica moved to another log dir", "bytes", m.p.Log().Size(), "appends waited", m.waited)
 	case s.closing.Load() || m.keep:
 		// The next start goes on with it.
 	default:
-		if !errors.Is(err, context.Canceled) && !errors.Is(err, errMoveGone) {
+		if errors.Is(err, context.Canceled) || errors.Is(err, errMoveGone) {
+			log.Info("move of a replica cancelled")
+		} else {
 			log.Error("replica not moved to another log dir", "error", err)
 		}
 		if err := m.future.Delete(); errors.Is(err, segment.ErrClosed) { // sealed
