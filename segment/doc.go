@@ -51,7 +51,7 @@
 //	stock           makes journal files (stock.go)
 //	fetcher         a few, while there is something to fetch: they write segments from the journal, as the writer does from slabs
 //	keeper          creates, names, extends and seals segments (keeper.go)
-//	housekeeping    a ticker that asks for the above (housekeeping.go)
+//	housekeeping    a ticker that asks for the above, and starts passes of retention, one at a time (housekeeping.go)
 //	reaper          removes files that are no longer needed, large ones bit by bit (reaper.go)
 //	scrubber        reads sealed segments again and notes damaged ranges (scrub.go)
 //

@@ -26,6 +26,8 @@ type housekeeping struct {
 	quit chan struct{}
 	wake chan struct{} // capacity 1: too many files are open, or space was made
 	done chan struct{}
+	// retaining has something in it while a pass of retention is under way.
+	retaining chan struct{}
 
 	lastRetention, lastExpiry, lastCheckpoint time.Time
 
@@ -35,7 +37,7 @@ type housekeeping struct {
 func newHousekeeping(d *Dir) *housekeeping {
 	now := time.Now()
 	return &housekeeping{
-		dir: d, quit: make(chan struct{}), wake: make(chan struct{}, 1), done: make(chan struct{}),
+		dir: d, quit: make(chan struct{}), wake: make(chan struct{}, 1), done: make(chan struct{}), retaining: make(chan struct{}, 1),
 		lastRetention: now, lastExpiry: now, lastCheckpoint: now,
 	}
 }
@@ -61,6 +63,7 @@ func (h *housekeeping) run() {
 func (h *housekeeping) close() {
 	close(h.quit)
 	<-h.done
+	h.retaining <- struct{}{} // when the last pass is over
 }
 
 // turn does what is due.
@@ -90,7 +93,7 @@ func (h *housekeeping) turn(now time.Time) {
 	if hungry {
 		interval = min(interval, hungryRetention)
 	}
-	retain := interval > 0 && due(&h.lastRetention, now, interval)
+	retain := interval > 0 && len(h.retaining) == 0 && due(&h.lastRetention, now, interval)
 	h.dir.relieve()
 	logs := h.dir.lively.list()
 	if expire || retain {
@@ -100,12 +103,22 @@ func (h *housekeeping) turn(now time.Time) {
 		if l.tend(expire) && checkpoint {
 			h.dir.rounds.suggest()
 		}
-		if !retain {
-			continue
+	}
+	if retain {
+		h.retaining <- struct{}{}
+		go h.retain(logs)
+	}
+}
+
+// retain applies retention beside the turns: it flushes for each segment, and there may be thousands.
+func (h *housekeeping) retain(logs []*Log) {
+	defer func() { <-h.retaining }()
+	for _, l := range logs {
+		if h.dir.closed.Load() {
+			return
 		}
-		if _, err := l.ApplyRetention(); err != nil && !l.isClosed() {
-			h.dir.log.Warn("retention", "topic", l.topic, "partition", l.partition, "err", err)
-		}
+		_, err := l.ApplyRetention()
+		l.reportRetention(err)
 	}
 }
 

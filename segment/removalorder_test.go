@@ -19,14 +19,17 @@ type removalDisk struct {
 	segment.RealDisk
 	removed, unsynced atomic.Int64
 	unordered         atomic.Bool
-	syncErr           error // of the flush that follows a removal
+	syncErr           error           // of the flush that follows a removal
+	gates             map[int64]*gate // before the removal of that number, from 1
 }
 
 func (d *removalDisk) removing(path string) {
 	if !strings.HasSuffix(path, ".log") {
 		return
 	}
-	d.removed.Add(1)
+	if g := d.gates[d.removed.Add(1)]; g != nil {
+		g.hold()
+	}
 	if d.unsynced.Add(1) > 1 {
 		d.unordered.Store(true)
 	}
@@ -95,4 +98,29 @@ func TestFailedFlushOfRetentionIsFinal(t *testing.T) {
 	if _, err := l.ApplyRetention(); !errors.Is(err, unix.EIO) || !errors.Is(d.Err(), unix.EIO) {
 		t.Errorf("retention: %v; the dir: %v", err, d.Err())
 	}
+}
+
+// A new segment is named by who deletes old ones, and nothing in it is acknowledged before.
+func TestDeletingManySegmentsHoldsUpNoOtherLog(t *testing.T) {
+	const segments = 20
+	h := onOne(t)
+	h.cfg.SegmentBytes = 11_000
+	d := h.open()
+	filled(t, h, d, segments+1)
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	first, last := newGate(), newGate()
+	defer close(last.pass)
+	h.opts.Disk = &removalDisk{gates: map[int64]*gate{1: first, segments: last}}
+	d = h.open()
+	if err := h.log(d, "t").AdvanceStartOffset(10 * segments); err != nil {
+		t.Fatal(err)
+	}
+	<-first.reached
+	other := h.log(d, "other")
+	other.append(build(t, 1, 1000, h.nowMs()))
+	close(first.pass)
+	<-last.reached
+	other.settle()
 }

@@ -8,16 +8,13 @@ import (
 
 // ApplyRetention deletes the oldest segments that the configuration no longer wants and says how many. One pass;
 // running it again changes nothing. The active segment is rolled first, if all of it is too old or retention.bytes is 0.
-func (l *Log) ApplyRetention() (segments int, err error) { return l.applyRetention(true) }
-
-// applyRetention rolls an active segment that is due only if that is said.
-func (l *Log) applyRetention(roll bool) (segments int, err error) {
+func (l *Log) ApplyRetention() (segments int, err error) {
 	now := l.dir.opts.ExpiryMs()
 	if err := l.learnOldTimes(); err != nil {
 		return 0, err
 	}
 	for {
-		n, err := l.dropDue(now, roll)
+		n, err := l.dropDue(now, true)
 		segments += n
 		if n == 0 || err != nil {
 			return segments, err
@@ -28,11 +25,11 @@ func (l *Log) applyRetention(roll bool) (segments int, err error) {
 // dropAtOnce is how many segments are dropped under one hold of the log's lock: appenders wait meanwhile.
 const dropAtOnce = 4
 
-// dropDue drops the first of the segments that are due and says how many.
+// dropDue drops the first of the segments that are due and says how many. It rolls an active one that is due only if that is said.
 func (l *Log) dropDue(now int64, roll bool) (n int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.closing || l.cutting || l.swapping {
+	if l.closed || l.closing || l.cutting || l.swapping || l.dir.closed.Load() {
 		return 0, nil
 	}
 	n = l.countStart()
@@ -166,9 +163,21 @@ func (l *Log) rollExpired(s *segment, now int64) error {
 }
 
 // retain is ApplyRetention for the keeper. It rolls nothing: with retention.bytes=0 what was appended since the last roll would
-// have it called again and again.
+// have it called again and again. Each segment costs a flush, so after a few the keeper's other jobs have their turn.
 func (l *Log) retain() {
-	if _, err := l.applyRetention(false); err != nil && !l.isClosed() {
+	n, err := 0, l.learnOldTimes()
+	if err == nil {
+		n, err = l.dropDue(l.dir.opts.ExpiryMs(), false)
+	}
+	if n > 0 {
+		l.dir.keeper.later(l.retain)
+	}
+	l.reportRetention(err)
+}
+
+// reportRetention logs the error of a pass that nobody waits for, if it had one.
+func (l *Log) reportRetention(err error) {
+	if err != nil && !l.isClosed() {
 		l.dir.log.Warn("retention", "topic", l.topic, "partition", l.partition, "err", err)
 	}
 }
