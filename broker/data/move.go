@@ -192,7 +192,7 @@ func (m *move) run() {
 		// The next start goes on with it.
 	default:
 		if errors.Is(err, context.Canceled) || errors.Is(err, errMoveGone) {
-			log.Info("move of a replica cancelled")
+			log.Info("move of a replica given up", "cause", err)
 		} else {
 			log.Error("replica not moved to another log dir", "error", err)
 		}
