@@ -51,8 +51,9 @@ type fullRoom struct {
 func (r *fullRoom) AwaitRoom(t server.Task) bool {
 	if !r.open {
 		r.waiting <- t
+		return false
 	}
-	return r.open
+	return true
 }
 
 func TestSerialRestsWhileThereIsNoRoom(t *testing.T) {

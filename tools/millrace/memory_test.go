@@ -148,16 +148,23 @@ func (n *node) tookAtMost(t *testing.T, limitMB int) {
 		t.Fatal(err)
 	}
 	t.Logf("%d MB at most", kb>>10)
-	b, _ := debug.ReadBuildInfo()
-	race := b != nil && slices.Contains(b.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) // takes several times the memory
-	if kb>>10 > limitMB && !race {
+	if kb>>10 > limitMB && !raceDetector() { // which takes several times the memory
 		t.Errorf("the node took %d MB, and may take %d", kb>>10, limitMB)
 	}
 }
 
+func raceDetector() bool {
+	b, _ := debug.ReadBuildInfo()
+	return b != nil && slices.Contains(b.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
 // Small requests may have to be decompressed to many times their size, to be compressed again as the topic wants it.
 func TestFewBatchesAreDecompressedAtATimeWhereMemoryIsShort(t *testing.T) {
-	const limitMB, clients, size = 256, 20, 30 << 20
+	const limitMB, size = 256, 30 << 20
+	clients := 20
+	if raceDetector() {
+		clients = 5 // each takes it seconds, and the node lives for a minute
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Second)
 	defer cancel()
 	n := startNode(t, []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", limitMB)}, "--data-dir", filepath.Join(t.TempDir(), "data"),
@@ -165,7 +172,8 @@ func TestFewBatchesAreDecompressedAtATimeWhereMemoryIsShort(t *testing.T) {
 	value := make([]byte, size)
 	var producers sync.WaitGroup
 	for range clients {
-		c := client(t, n.addr, kgo.ProducerBatchMaxBytes(size+1<<20), kgo.ProducerBatchCompression(kgo.GzipCompression()))
+		c := client(t, n.addr, kgo.ProducerBatchMaxBytes(size+1<<20), kgo.ProducerBatchCompression(kgo.GzipCompression()),
+			kgo.AllowIdempotentProduceCancellation())
 		producers.Go(func() {
 			if err := c.ProduceSync(ctx, &kgo.Record{Value: value}).FirstErr(); err != nil {
 				t.Error(err)
