@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"sync/atomic"
 
@@ -26,10 +27,13 @@ type model struct {
 }
 
 // recordOverhead is about what a record takes beside its value: framing, key, and its share of a batch's header.
-const recordOverhead = 24
+const recordOverhead = 17
+
+// tombstoneEvery is of how many records one has no value.
+const tombstoneEvery = 20
 
 func newModel(o *options) *model {
-	size := int(o.gb*1e9/float64(o.records)) - recordOverhead
+	size := int(math.Ceil((o.gb*1e9/float64(o.records) - recordOverhead) * tombstoneEvery / (tombstoneEvery - 1)))
 	m := &model{keys: uint64(o.keys), padding: bytes.Repeat([]byte{'x'}, max(size-8, 0)), newest: make([]int64, o.keys), settled: make([]int64, o.keys)}
 	for i := range m.newest {
 		m.newest[i], m.settled[i] = -1, -1
@@ -48,9 +52,9 @@ func mix(x uint64) uint64 {
 
 func (m *model) key(i int64) uint64 { return mix(uint64(i)) % m.keys }
 
-// value appends what record i holds, nil for one in twenty: a tombstone.
+// value appends what record i holds, nil for a tombstone.
 func (m *model) value(dst []byte, i int64) []byte {
-	if mix(uint64(i)^1<<63)%20 == 0 {
+	if mix(uint64(i)^1<<63)%tombstoneEvery == 0 {
 		return nil
 	}
 	return append(binary.BigEndian.AppendUint64(dst, uint64(i)), m.padding...)
