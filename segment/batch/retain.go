@@ -82,9 +82,13 @@ type retention struct {
 }
 
 func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, error) {
+	var (
+		rec  Record // one for all: keep makes it escape to the heap
+		size int
+		err  error
+	)
 	for i := range r.b.Count() {
-		rec, size, err := readRecord(records)
-		if err != nil {
+		if rec, size, err = readRecord(records); err != nil {
 			return nil, fmt.Errorf("record %d: %w", i, err)
 		}
 		if keep(&rec) {

@@ -136,3 +136,19 @@ func TestRetainRefusesBombsAndDamage(t *testing.T) {
 		t.Error("half a record is taken")
 	}
 }
+
+// With one for each record the collector ran 30 times a second during compaction, and held up commits.
+func TestRetainAllocatesNothingPerRecord(t *testing.T) {
+	const records = 10_000
+	b := build(t, records)
+	o := RetainOptions{HorizonMs: NoTimestamp, Keep: func(r *Record) bool { return r.OffsetDelta%2 == 0 }}
+	dst := make([]byte, 0, len(b))
+	allocations := testing.AllocsPerRun(5, func() {
+		if _, kept, err := Retain(dst, b, o); kept != records/2 || err != nil {
+			t.Fatalf("%d kept, %v", kept, err)
+		}
+	})
+	if allocations > records/100 { // a pooled buffer may have to grow anew
+		t.Errorf("%.0f allocations for %d records", allocations, records)
+	}
+}
