@@ -44,7 +44,11 @@ func (o *options) compact(ctx context.Context, c *kgo.Client) error {
 		return err
 	}
 	for idle := 0; idle < 5; { // between two passes nothing is under way for a moment
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+		pause := 200 * time.Millisecond
+		if idle == 0 {
+			pause = time.Second // a look takes the broker milliseconds: five a second would be a p99 of their own
+		}
+		if err := sleep(ctx, pause); err != nil {
 			return err
 		}
 		s, err := metrics(ctx, fmt.Sprintf("http://127.0.0.1:%d/metrics", o.port+1))
@@ -68,6 +72,7 @@ func metrics(ctx context.Context, url string) (map[string]float64, error) {
 	if err != nil {
 		return nil, err
 	}
+	req.Header.Set("Accept-Encoding", "identity")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
