@@ -154,6 +154,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 	}
 	defer file.Release()
 	defer scan.close()
+	scan.pread = l.dir.chores.pread
 	pos, least := scan.seek(seg, x, from)
 	for pos < s.Size {
 		b, err := scan.batchAt(pos, least, math.MinInt32, true)

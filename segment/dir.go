@@ -61,6 +61,7 @@ type Dir struct {
 	files   *handleCache
 	house   *housekeeping
 	reaper  *reaper
+	chores  *chores
 	naming  naming
 	// filesMade gives each segment file a name of its own until it has that of its segment.
 	filesMade atomic.Int64
@@ -181,6 +182,7 @@ func (d *Dir) open() (err error) {
 	d.pool = slab.New(d.opts.SlabBytes)
 	mostLively, mostReading := fileLimits(d.opts.Dirs)
 	d.files = &handleCache{max: min(mostReading, defaultOpenFiles), most: mostReading, disk: cold.NewDisk(d.opts.Path), short: d.wantFiles}
+	d.chores = newChores(d.files.disk)
 	d.lively = lively{most: mostLively, logs: map[*Log]struct{}{}}
 	if d.opts.LivelyLogs > 0 {
 		d.lively.most = d.opts.LivelyLogs

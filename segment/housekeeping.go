@@ -78,6 +78,7 @@ func (h *housekeeping) turn(now time.Time) {
 	h.dir.naming.again()
 	h.dir.remakeReserve()
 	h.dir.pool.Trim(idleTail)
+	h.dir.chores.tick(h.dir.stats.appendedBytes.Load())
 	if n := h.dir.writer.famine.Load(); n != 0 {
 		h.dir.stock.bell.ring() // should the last ring have come when it was not due
 		h.dir.rounds.bell.ring()

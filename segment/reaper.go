@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/cold"
 )
 
 const (
@@ -232,12 +234,17 @@ func (r *reaper) ebb(path string, size int64) error {
 		return errRead
 	}
 	for size > 0 && !r.hasty.Load() {
-		size = (size - 1) &^ (ebbStep - 1)
-		began := time.Now()
-		if err := disk.Truncate(fd, size); err != nil {
+		took := r.dir.chores.do(func(small bool) {
+			to := (size - 1) &^ (ebbStep - 1)
+			if small && cold.Evict(fd, to, to+ebbStep) { // there is no folio to lose a part
+				to = (size - 1) &^ (smallShrink - 1)
+			}
+			size, err = to, disk.Truncate(fd, to)
+		})
+		if err != nil {
 			return nil
 		}
-		if !r.breathe(time.Since(began)) {
+		if !r.breathe(took) {
 			return errStopping
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // A large file that is to go shrinks first, but not under somebody who reads it, nor if it has another name.
 func TestOnlyFilesThatNobodyNeedsShrink(t *testing.T) {
-	d := &Dir{disk: RealDisk{}, log: slog.New(slog.DiscardHandler)}
+	d := &Dir{disk: RealDisk{}, chores: besideACommit(t), log: slog.New(slog.DiscardHandler)}
 	r := &reaper{dir: d, quit: make(chan struct{})}
 	dir := t.TempDir()
 	content := bytes.Repeat([]byte("0123456789abcdef"), (ebbFrom+12345)/16)

@@ -123,3 +123,11 @@ func Began(fd int, off, end int64) bool {
 	page := int64(os.Getpagesize())
 	return err != nil || int64(have.Cache) >= (end-1)/page-off/page+1
 }
+
+// Evict throws bytes [off, end) out of the page cache, and says whether all are known to be gone. Pages that a socket still sends from stay.
+func Evict(fd int, off, end int64) bool {
+	_ = unix.Fadvise(fd, off, end-off, unix.FADV_DONTNEED)
+	var have unix.Cachestat_t
+	err := unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)
+	return err == nil && have.Cache == 0
+}
