@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// ebbStep is how much a file shrinks by at a time, bytes. Not less than a folio of the page cache may be with pages of
+	// ebbStep is how much a file shrinks by at a time, bytes, where it may be in the page cache. Not less than a folio may be with pages of
 	// ebbPage: one that loses a part is cleared there, though a socket may still send from it.
 	ebbStep = 2 << 20
 	ebbPage = 4096

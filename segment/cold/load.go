@@ -125,7 +125,12 @@ func Began(fd int, off, end int64) bool {
 }
 
 // Evict throws bytes [off, end) out of the page cache, and says whether all are known to be gone. Pages that a socket still sends from stay.
+// It is known on ext4 and XFS only: of a file on overlayfs cachestat says that it has no pages, because they are those of the file below.
 func Evict(fd int, off, end int64) bool {
+	var fs unix.Statfs_t
+	if unix.Fstatfs(fd, &fs) != nil || fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
+		return false
+	}
 	_ = unix.Fadvise(fd, off, end-off, unix.FADV_DONTNEED)
 	var have unix.Cachestat_t
 	err := unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)

@@ -148,3 +148,15 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A file in memory stands in for one on overlayfs, which an ordinary user cannot mount: cachestat finds no pages of either.
+func TestEvictBelievesOnlyFileSystemsThatItKnows(t *testing.T) {
+	fd, err := unix.MemfdCreate("f", unix.MFD_CLOEXEC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	if Evict(fd, 0, blockSize) {
+		t.Error("pages are said to be gone")
+	}
+}
