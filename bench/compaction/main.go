@@ -113,6 +113,8 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 	p99 := [2]float64{quiet.Millis()["p99"], busy.Millis()["p99"]}
 	fmt.Fprintf(w, "another topic at %.0f records/s: p50 %.2f ms, p99 %.2f ms before; p50 %.2f ms, p99 %.2f ms meanwhile (%d and %d records)\n",
 		o.rate, quiet.Millis()["p50"], p99[0], busy.Millis()["p50"], p99[1], quiet.Count(), busy.Count())
+	fmt.Fprintf(w, "its p99.9 and maximum: %.2f and %.2f ms before, %.2f and %.2f ms meanwhile\n",
+		quiet.Millis()["p99.9"], quiet.Millis()["max"], busy.Millis()["p99.9"], busy.Millis()["max"])
 	if err := m.check(ctx, o, w); err != nil {
 		return err
 	}
