@@ -107,8 +107,9 @@ func (r *rows) printLatency(w io.Writer, want func(row) bool) {
 		return
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "latency, ms\tcase\tbroker\tp50\tp99\tp99.9\tmax\tbroker CPU s\tuser\tsys\tRSS MiB")
+	fmt.Fprintln(t, "latency, ms\tcase\tbroker\tp50\tp99\tp99.9\tmax\tbroker CPU s\tuser\tsys\tRSS MiB\tstolen CPU s")
 	for _, c := range cells {
+		stolen, _ := r.spread(c, func(x row) float64 { return x.StolenCPUS })
 		for _, kind := range []struct {
 			name string
 			ms   func(string) func(row) float64
@@ -121,9 +122,9 @@ func (r *rows) printLatency(w io.Writer, want func(row) bool) {
 				}
 				return s.format(2)
 			}
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%.2f\t%.2f\t%.2f\t%.0f\n", kind.name, caseText(c.partitions, c.setting), c.peer,
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%.2f\t%.2f\t%.2f\t%.0f\t%s\n", kind.name, caseText(c.partitions, c.setting), c.peer,
 				get("p50"), get("p99"), get("p99.9"), get("max"), median(cpuSeconds),
-				median(func(x row) float64 { return x.BrokerUserS }), median(func(x row) float64 { return x.BrokerSysS }), median(rssMiB))
+				median(func(x row) float64 { return x.BrokerUserS }), median(func(x row) float64 { return x.BrokerSysS }), median(rssMiB), stolen.format(2))
 		}
 	}
 	t.Flush()

@@ -16,12 +16,11 @@ import (
 // Stretch is a phase under way. Any goroutine may count; Begin and End belong to the one
 // that runs the phase.
 type Stretch struct {
-	pids   []int
-	start  time.Time
-	broker proc.Usage
-	client proc.Usage
-	// machine is the processor time of everything, in seconds.
-	machine float64
+	pids    []int
+	start   time.Time
+	broker  proc.Usage
+	client  proc.Usage
+	machine proc.Machine
 
 	// Done counts records.
 	Done atomic.Int64
@@ -42,7 +41,7 @@ func Begin(pids []int) (*Stretch, error) {
 	if err != nil {
 		return nil, err
 	}
-	machine, err := proc.MachineBusySeconds()
+	machine, err := proc.OfMachine()
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +67,7 @@ func (s *Stretch) End(x result.Phase, asked int64, publish, endToEnd *histogram.
 	if err != nil {
 		return x, err
 	}
-	machine, err := proc.MachineBusySeconds()
+	machine, err := proc.OfMachine()
 	if err != nil {
 		return x, err
 	}
@@ -80,7 +79,8 @@ func (s *Stretch) End(x result.Phase, asked int64, publish, endToEnd *histogram.
 	x.BrokerCPUS, x.BrokerUserS, x.BrokerSysS = round(used.CPUSeconds(), 2), round(used.UserSeconds, 2), round(used.SysSeconds, 2)
 	x.BrokerRSSMiB, x.BrokerPeakMiB = round(used.RSSMiB, 1), round(used.PeakMiB, 1)
 	x.ClientCPUS = round(own.CPUSeconds(), 2)
-	x.OtherCPUS = round(max(machine-s.machine-used.CPUSeconds()-own.CPUSeconds(), 0), 2)
+	x.OtherCPUS = round(max(machine.BusySeconds-s.machine.BusySeconds-used.CPUSeconds()-own.CPUSeconds(), 0), 2)
+	x.StolenCPUS = round(machine.StolenSeconds-s.machine.StolenSeconds, 2)
 	x.MBPerS = round(x.GB()*1000/seconds, 2)
 	if gb := x.GB(); gb > 0 {
 		x.BrokerCPUGB = round(used.CPUSeconds()/gb, 3)

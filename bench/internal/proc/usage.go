@@ -91,28 +91,29 @@ func kibibytes(status []byte, name string) float64 {
 	return 0
 }
 
-// MachineBusySeconds is the processor time that all processes of the machine have used
-// since it started, the kernel's own included: what is not idle, waiting for a disk, or
-// taken by a hypervisor.
-func MachineBusySeconds() (float64, error) {
+// Machine is processor time of the whole machine since it started.
+type Machine struct {
+	// BusySeconds is what all processes and the kernel have used.
+	BusySeconds float64
+	// StolenSeconds is how long processors had work and a hypervisor did not run them.
+	StolenSeconds float64
+}
+
+// OfMachine reads the machine's times.
+func OfMachine() (Machine, error) {
 	stat, err := os.ReadFile("/proc/stat")
 	if err != nil {
-		return 0, err
+		return Machine{}, err
 	}
-	line, _, _ := strings.Cut(string(stat), "\n")
-	fields := strings.Fields(line)
-	if len(fields) < 8 || fields[0] != "cpu" {
-		return 0, fmt.Errorf("parse /proc/stat: first line is %q", line)
+	return parseMachine(string(stat))
+}
+
+func parseMachine(stat string) (Machine, error) {
+	var user, nice, system, idle, iowait, irq, softirq, steal float64
+	if _, err := fmt.Sscanf(stat, "cpu %f %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &iowait, &irq, &softirq, &steal); err != nil {
+		return Machine{}, fmt.Errorf("parse /proc/stat: %w", err)
 	}
-	busy := 0.0
-	for _, i := range []int{1, 2, 3, 6, 7} { // user, nice, system, irq, softirq
-		v, err := strconv.ParseFloat(fields[i], 64)
-		if err != nil {
-			return 0, fmt.Errorf("parse /proc/stat: %w", err)
-		}
-		busy += v
-	}
-	return busy / ticksPerSecond, nil
+	return Machine{BusySeconds: (user + nice + system + irq + softirq) / ticksPerSecond, StolenSeconds: steal / ticksPerSecond}, nil
 }
 
 // Alive tells whether there is a process with this id that has not ended.

@@ -51,8 +51,18 @@ func TestCPUTicks(t *testing.T) {
 	}
 }
 
+func TestStolenTimeIsToldFromBusyTime(t *testing.T) {
+	got, err := parseMachine("cpu  100 200 400 800 1600 3200 6400 50 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n")
+	if want := (Machine{BusySeconds: 103, StolenSeconds: 0.5}); err != nil || got != want {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+	if _, err := parseMachine("cpu  1 2 3\n"); err == nil {
+		t.Error("no error for a line that is cut short")
+	}
+}
+
 func TestTheMachineIsAtLeastAsBusyAsThisProcess(t *testing.T) {
-	machine, err := MachineBusySeconds()
+	machine, err := OfMachine()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +70,7 @@ func TestTheMachineIsAtLeastAsBusyAsThisProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if machine < own.CPUSeconds() {
-		t.Fatalf("the machine has used %v s, this process %v s", machine, own.CPUSeconds())
+	if machine.BusySeconds < own.CPUSeconds() {
+		t.Fatalf("the machine has used %v s, this process %v s", machine.BusySeconds, own.CPUSeconds())
 	}
 }

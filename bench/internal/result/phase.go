@@ -41,6 +41,8 @@ type Phase struct {
 	// that is much was not measured on a quiet machine. Kernel threads that write back for
 	// the broker count here too.
 	OtherCPUS float64 `json:"other_cpu_s"`
+	// StolenCPUS is how long a hypervisor kept processors from their work meanwhile.
+	StolenCPUS float64 `json:"stolen_cpu_s"`
 }
 
 // GB is the bytes of values moved, in 10^9.
