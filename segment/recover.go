@@ -64,7 +64,7 @@ func (l *Log) recover() error {
 	}
 	l.unsettled, l.recoveredTo = end > rp || len(l.unsynced()) > 0, rp
 	// The batches that tell of an epoch are not read again once the recovery point has passed them.
-	if err := l.keepEpochs(onDisk); err != nil {
+	if err := l.keepEpochs(onDisk, rp); err != nil {
 		l.owed = true
 		l.dir.log.Warn("leader epochs not written", "dir", l.path, "err", err)
 		return nil
@@ -86,12 +86,17 @@ func (l *Log) recover() error {
 }
 
 // keepEpochs makes the leader epochs durable unless they are what is on the disk.
-func (l *Log) keepEpochs(onDisk []byte) error {
+func (l *Log) keepEpochs(onDisk []byte, rp int64) error {
 	content := l.epochs.format()
-	if bytes.Equal(content, onDisk) {
+	path := filepath.Join(l.path, epochFileName)
+	if !bytes.Equal(content, onDisk) {
+		return writeFileDurable(l.dir.disk, path, content)
+	}
+	if l.dir.clean || rp > 0 {
 		return nil
 	}
-	return writeFileDurable(l.dir.disk, filepath.Join(l.path, epochFileName), content)
+	l.loose = true // the first ones are flushed by the first checkpoint, and there has been none
+	return redoFile(l.dir.disk, path)
 }
 
 // lastOffset is one past the last offset in the segments; it is below the end only if data below the log start

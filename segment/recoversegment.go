@@ -28,6 +28,8 @@ type segmentRecovery struct {
 	file  *file
 	x     *indexes // nil if there is no space for them
 	epoch int32
+	// The batches accepted above the recovery point are between these positions.
+	newFrom, newTo int64
 }
 
 func (r *segmentRecovery) run(fileSize int64) (err error) {
@@ -82,7 +84,11 @@ func (r *segmentRecovery) cut(fileSize int64) error {
 	if r.seg.endsBad() {
 		end = fileSize // damage at the end is kept
 	}
-	if end == fileSize && r.seg.nextOffset <= r.rp {
+	if r.log.opening && !r.log.dir.clean {
+		if err := r.redo(end == fileSize); err != nil {
+			return err
+		}
+	} else if end == fileSize && r.seg.nextOffset <= r.rp {
 		return nil // nothing new, nothing changed
 	}
 	if end < fileSize {
@@ -324,6 +330,12 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	seg := r.seg
 	r.epoch = b.LeaderEpoch()
 	last := b.LastOffset()
+	if last >= r.rp {
+		if r.newTo == 0 {
+			r.newFrom = pos
+		}
+		r.newTo = pos + int64(b.Size())
+	}
 	if seg.countTimestamp(b) {
 		seg.timesAt = pos
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment"
 	"millrace/segment/segmenttest"
 )
 
@@ -21,7 +22,7 @@ type failingFlush struct {
 	mu     sync.Mutex
 	left   int             // flushes until the one that fails
 	at     int             // position at which it did; -1: it has not
-	lost   map[uint64]bool // files, by inode, of which no flush counts any more
+	lost   map[uint64]bool // files, by inode, of which no flush counts any more before the restart
 	failed string          // what was flushed
 }
 
@@ -46,20 +47,23 @@ func (d *failingFlush) Fsync(fd int) error {
 		return err
 	}
 	name, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd))
-	if counts, err := d.begin(st.Ino, st.Mode&unix.S_IFMT == unix.S_IFDIR, name); !counts {
-		return err
+	if counts, err := d.begin(st.Ino, st.Mode&unix.S_IFMT == unix.S_IFDIR, name); err != nil {
+		return d.FailFsync(fd)
+	} else if !counts {
+		return nil
 	}
 	return d.Recorder.Fsync(fd)
 }
 
 func (d *failingFlush) Syncfs(fd int) error {
-	if counts, err := d.begin(0, true, "file system"); !counts {
-		return err
+	if _, err := d.begin(0, true, "file system"); err != nil {
+		return d.FailSyncfs()
 	}
 	return d.Recorder.Syncfs(fd)
 }
 
-// Whichever flush fails, once: nothing is acknowledged that relies on it, so that a loss of power costs nothing.
+// Whichever flush fails, once: nothing is acknowledged that relies on it, so that a loss of power costs nothing. Nor after the
+// restart that follows, which finds in the page cache what the disk never got.
 func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 	for i, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
@@ -67,7 +71,7 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 			dir := tempDir(t)
 			total := 0
 			for n := 1; ; n++ {
-				c := &checker{scenario: s.name, seed: uint64(i + n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}}
+				c := &checker{scenario: s.name, seed: uint64(i + n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, settles: true}
 				disk, err := c.runWithFailure(n)
 				if v := (*Violation)(nil); errors.As(err, &v) {
 					file := filepath.Join(os.TempDir(), "crash-image.gob")
@@ -83,6 +87,48 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 				total += c.count.Images
 				if disk.at < 0 { // there are no more
 					t.Logf("%d flushes failed, %d images", n-1, total)
+					return
+				}
+			}
+		})
+	}
+}
+
+// What a failed flush has left in the page cache alone is on the disk before the next start builds on it.
+func TestAStartWritesAgainWhatAFlushHasFailedToWrite(t *testing.T) {
+	async := config(4000)
+	async.Durability = segment.Async
+	for name, script := range map[string]func(w *world){
+		"records": func(w *world) {
+			a := w.create("a", async)
+			a.append(2, 1300)
+			a.append(2, 1300)
+		},
+		"the size of a sealed segment": func(w *world) {
+			a := w.create("a", config(4000))
+			a.append(2, 1300)
+			a.append(2, 1300)
+		},
+		"the first leader epoch": func(w *world) {
+			a := w.create("a", config(4000))
+			a.assignEpoch()
+			a.append(1, 20)
+			a.append(1, 1300)
+			a.append(1, 1300)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for n := 1; ; n++ {
+				c := &checker{scenario: name, seed: 8, dir: tempDir(t), seen: map[uint64]bool{}, settles: true, own: func(w *world) {
+					w.open()
+					script(w)
+					w.shut()
+				}}
+				disk, err := c.runWithFailure(n)
+				if err != nil {
+					t.Fatalf("flush %d, of %s, failed: %v", n, disk.failed, err)
+				}
+				if disk.at < 0 {
 					return
 				}
 			}
@@ -115,5 +161,29 @@ func (c *checker) runWithFailure(n int) (*failingFlush, error) {
 		return disk, err
 	}
 	c.facts = w.facts
-	return disk, c.images(recording, disk.at, 20, false)
+	if err := c.images(recording, disk.at, 20, false); err != nil {
+		return disk, err
+	}
+	return disk, c.restart(w)
+}
+
+// restart starts the closed dir again on the same machine, appends, stops, and takes images of that.
+func (c *checker) restart(w *world) error {
+	w.finish()
+	c.scenario += ", restarted"
+	at := w.rec.Position() + 1 // what failed before it came to the disk has begun all the same
+	r, facts, err := c.resume(w.path, w.rec, at)
+	if r != nil {
+		err = errors.Join(err, r.dir.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("%s, seed %d: %w", c.scenario, c.seed, err)
+	}
+	c.facts = facts
+	recording := w.rec.Recording()
+	// After the stop nothing is pending but what the failed flush has left: where that is missed, it shows here.
+	if err := c.images(recording, recording.Positions()-1, 20, false); err != nil {
+		return err
+	}
+	return c.images(recording, at, 10, false)
 }

@@ -62,9 +62,30 @@ func (c *checker) nested(rec *segmenttest.Recording, s spot, dir string) error {
 		return err
 	}
 	first := recorder.Position()
+	r, facts, err := c.resume(dir, recorder, s.at)
+	if r != nil {
+		defer r.dir.Close()
+	}
+	if err != nil {
+		return &Violation{c.scenario, c.seed, rec, c.facts, s.at, s.choice, appendThenAgain, err.Error()}
+	}
+	inner.facts = facts
+	recording := recorder.Recording()
+	if err := r.dir.Close(); err != nil {
+		return fmt.Errorf("%s: close after recovery: %w", inner.scenario, err)
+	}
+	err = inner.images(recording, first, nestedImages, false)
+	c.count.Images += inner.count.Images
+	c.count.Nested += inner.count.Images
+	return err
+}
+
+// resume recovers and checks a dir as it was left at a position, and has a batch acknowledged by each log. The facts are what
+// holds from then on, by the recorder's positions. The caller closes the dir if there is one, also after an error.
+func (c *checker) resume(dir string, recorder *segmenttest.Recorder, at int) (*recovered, *Facts, error) {
 	var mu sync.Mutex
 	now := map[*LogFacts]*LogFacts{}
-	r, err := c.recoverAndCheck(dir, recorder, s.at, func(f *LogFacts, offset int64) {
+	r, err := c.recoverAndCheck(dir, recorder, at, func(f *LogFacts, offset int64) {
 		at := recorder.Position()
 		mu.Lock()
 		defer mu.Unlock()
@@ -72,15 +93,16 @@ func (c *checker) nested(rec *segmenttest.Recording, s spot, dir string) error {
 			now[f].acknowledge(offset, at)
 		}
 	})
-	if r != nil {
-		defer r.dir.Close()
+	if err == nil && c.settles {
+		err = r.dir.SettleRecovered()
 	}
 	if err != nil {
-		return &Violation{c.scenario, c.seed, rec, c.facts, s.at, s.choice, nothing, err.Error()}
+		return r, nil, err
 	}
-	inner.facts = c.facts.after(s.at, r.states, recorder.Position())
+	returned := recorder.Position()
+	facts := c.facts.after(at, r.states, returned)
 	for l, log := range r.logs {
-		f := inner.facts.living(l.Topic, first)
+		f := facts.living(l.Topic, returned)
 		mu.Lock()
 		now[l] = f
 		mu.Unlock()
@@ -90,22 +112,15 @@ func (c *checker) nested(rec *segmenttest.Recording, s spot, dir string) error {
 			f.Batches = append(f.Batches, b)
 		})
 		if err != nil {
-			return &Violation{c.scenario, c.seed, rec, c.facts, s.at, s.choice, appendThenAgain, err.Error()}
+			return r, nil, err
 		}
 	}
 	for l := range r.logs {
 		if err := r.settle(l); err != nil {
-			return &Violation{c.scenario, c.seed, rec, c.facts, s.at, s.choice, appendThenAgain, err.Error()}
+			return r, nil, err
 		}
 	}
-	recording := recorder.Recording()
-	if err := r.dir.Close(); err != nil {
-		return fmt.Errorf("%s: close after recovery: %w", inner.scenario, err)
-	}
-	err = inner.images(recording, first, nestedImages, false)
-	c.count.Images += inner.count.Images
-	c.count.Nested += inner.count.Images
-	return err
+	return r, facts, nil
 }
 
 var factsSeed = maphash.MakeSeed()

@@ -166,6 +166,7 @@ type checker struct {
 	seed        uint64
 	dir         string
 	independent bool
+	settles     bool              // a recovery that is recorded ends with SettleRecovered; else the first appends come before it
 	own         func(w *world)    // instead of a scenario
 	before      func(path string) // makes what is on the disk when the run begins; nil: nothing
 	facts       *Facts

@@ -82,6 +82,7 @@ func (w *world) open() {
 // shut closes the dir cleanly: all that was appended is then on the disk.
 func (w *world) shut() {
 	w.must(w.dir.Close(), "close")
+	w.must(w.dir.Err(), "close") // Close does not tell again of a failure before it
 	for _, l := range w.logs {
 		l.noteDrops()
 	}

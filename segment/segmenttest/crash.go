@@ -21,7 +21,8 @@ func (rec *Recording) Positions() int { return len(rec.Events) + 1 }
 // Certain is, of a file: what was written with RWF_DSYNC and is done, and all that was done before a sync of the file
 // or the file system began that has ended. Of a directory: the entries made and removed before it was synced. All the
 // rest is pending and may or may not have reached the disk, in any order; a write may have reached it in part, by
-// sectors of 512 bytes. A file may be as long as a pending write makes it and have zeros there.
+// sectors of 512 bytes. A file may be as long as a pending write makes it and have zeros there. What was pending when
+// a sync of its file failed stays so for good.
 type Crash struct {
 	rec *Recording
 	At  int
@@ -43,6 +44,7 @@ type fileAt struct {
 func (rec *Recording) Crash(at int) *Crash {
 	c := &Crash{rec: rec, At: at, mustBe: map[int]bool{}, files: map[int]*fileAt{}}
 	synced, all := rec.syncs(at)
+	forsaken := rec.forsaken(at)
 	for i := range rec.Events[:at] {
 		e := &rec.Events[i]
 		switch {
@@ -59,7 +61,7 @@ func (rec *Recording) Crash(at int) *Crash {
 				f = &fileAt{}
 				c.files[e.Node] = f
 			}
-			certain := e.Done < max(all, synced[e.Node]) || e.Durable && e.Done < at
+			certain := e.Done < max(all, synced[e.Node]) && !forsaken[i] || e.Durable && e.Done < at
 			if certain && len(f.then) == 0 {
 				f.base.apply(e)
 				continue
@@ -92,6 +94,25 @@ func (rec *Recording) syncs(at int) (synced map[int]int, all int) {
 		}
 	}
 	return synced, all
+}
+
+// forsaken finds the changes of contents, as indexes of events, that a sync before a position has failed to bring to the disk.
+func (rec *Recording) forsaken(at int) map[int]bool {
+	out := map[int]bool{}
+	for j := range rec.Events[:at] {
+		failed := &rec.Events[j]
+		if failed.Kind != evSyncFailed && failed.Kind != evSyncfsFailed {
+			continue
+		}
+		synced, _ := rec.syncs(j)
+		for i := range rec.Events[:j] {
+			e := &rec.Events[i]
+			if e.ofContent() && e.Done >= synced[e.Node] && (failed.Kind == evSyncfsFailed || e.Node == failed.Node) {
+				out[i] = true
+			}
+		}
+	}
+	return out
 }
 
 // content is what is in a file. Bytes between len(data) and size are zeros.

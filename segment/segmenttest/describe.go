@@ -7,7 +7,7 @@ import (
 
 var kindNames = [...]string{
 	"write", "write begun", "truncate", "allocate", "fsync", "fdatasync begun", "create", "rename", "remove", "sync directory",
-	"syncfs", "done",
+	"syncfs", "done", "fsync failed", "syncfs failed",
 }
 
 // Describe lists the events before the crash, one a line, and marks with ? those that are pending.

@@ -24,6 +24,8 @@ const (
 	evSyncDir
 	evSyncfs
 	evDone // an operation of the engine is done
+	evSyncFailed
+	evSyncfsFailed
 )
 
 // never is the end of what has not ended.

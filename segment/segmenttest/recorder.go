@@ -235,6 +235,27 @@ func (r *Recorder) Syncfs(int) error {
 	return nil
 }
 
+// FailFsync is an Fsync that fails, with EIO, as on Linux: what was pending of a file's content can still be read, and no later
+// sync brings it to the disk. A directory is not affected: a file system goes on with those, or ends.
+func (r *Recorder) FailFsync(fd int) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := r.fileOf(fd); n != nil {
+		r.lookAll()
+		r.note(event{Kind: evSyncFailed, Node: n.id})
+	}
+	return unix.EIO
+}
+
+// FailSyncfs is FailFsync for all files.
+func (r *Recorder) FailSyncfs() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lookAll()
+	r.note(event{Kind: evSyncfsFailed})
+	return unix.EIO
+}
+
 // Mkdir implements segment.Disk.
 func (r *Recorder) Mkdir(path string) error {
 	r.mu.Lock()
