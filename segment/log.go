@@ -74,6 +74,7 @@ type Log struct {
 	misses      error // why an aborted transaction is in no index: readers would take its records for committed
 	opening     bool  // it is under way, and nobody else knows the log
 	unsettled   bool  // what it found may not be on the disk (settle.go)
+	stirred     bool  // it found new batches, or cut a file
 	recoveredTo int64 // the recovery point when it is
 	replayedTo  int64 // the journal had records up to here; 0 when it is over
 

@@ -37,6 +37,13 @@ func (l *Log) open() error {
 		return err
 	}
 	l.fresh = len(l.segments) == 0
+	if l.fresh && !l.dir.clean { // it may be the flush of this file that has kept the first segment from being written
+		meta := filepath.Join(l.path, partitionMetaFile)
+		if err := l.dir.redoFile(meta); err != nil {
+			return err
+		}
+		l.idNs = changedAt(meta)
+	}
 	return nil
 }
 

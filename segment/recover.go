@@ -96,7 +96,7 @@ func (l *Log) keepEpochs(onDisk []byte, rp int64) error {
 		return nil
 	}
 	l.loose = true // the first ones are flushed by the first checkpoint, and there has been none
-	return redoFile(l.dir.disk, path)
+	return l.dir.redoFile(path)
 }
 
 // lastOffset is one past the last offset in the segments; it is below the end only if data below the log start

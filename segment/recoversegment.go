@@ -28,8 +28,8 @@ type segmentRecovery struct {
 	file  *file
 	x     *indexes // nil if there is no space for them
 	epoch int32
-	// The batches accepted above the recovery point are between these positions.
-	newFrom, newTo int64
+	// The batches between these positions may be in the page cache alone (redo.go).
+	doubtFrom, doubtTo int64
 }
 
 func (r *segmentRecovery) run(fileSize int64) (err error) {
@@ -75,6 +75,9 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	seg.indexes.Store(r.x)
+	if begin > 0 { // else they were made anew
+		return r.redoIndexes()
+	}
 	return nil
 }
 
@@ -84,12 +87,13 @@ func (r *segmentRecovery) cut(fileSize int64) error {
 	if r.seg.endsBad() {
 		end = fileSize // damage at the end is kept
 	}
-	if r.log.opening && !r.log.dir.clean {
+	changed := end != fileSize || r.seg.nextOffset > r.rp
+	if r.redoes() {
 		if err := r.redo(end == fileSize); err != nil {
 			return err
 		}
-	} else if end == fileSize && r.seg.nextOffset <= r.rp {
-		return nil // nothing new, nothing changed
+	} else if !changed {
+		return nil
 	}
 	if end < fileSize {
 		if err := r.log.dir.disk.Truncate(r.file.fd, end); err != nil {
@@ -98,6 +102,7 @@ func (r *segmentRecovery) cut(fileSize int64) error {
 	}
 	if r.log.opening {
 		r.seg.unsynced = true // see settle.go
+		r.log.stirred = r.log.stirred || changed
 		return nil
 	}
 	if err := r.log.dir.disk.Fsync(r.file.fd); err != nil {
@@ -331,10 +336,7 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	r.epoch = b.LeaderEpoch()
 	last := b.LastOffset()
 	if last >= r.rp {
-		if r.newTo == 0 {
-			r.newFrom = pos
-		}
-		r.newTo = pos + int64(b.Size())
+		r.doubt(pos, pos+int64(b.Size()))
 	}
 	if seg.countTimestamp(b) {
 		seg.timesAt = pos

@@ -14,7 +14,25 @@ import (
 // another flush alone would succeed and leave a hole before what is acknowledged next. A start therefore makes those changes again,
 // in place and with the same bytes, which no crash can tear; they are flushed with all that was recovered (settle.go).
 
-// redo writes the batches above the recovery point again and, with size, sets the size that the file has.
+// redoes says that this is a start after such a process.
+func (r *segmentRecovery) redoes() bool { return r.log.opening && !r.log.dir.clean }
+
+// doubt takes in the next batch above the recovery point, by its positions. Of a log that flushes before it acknowledges only the last
+// write is in doubt: what is before it was committed in the segment, or has just been replayed from the journal.
+func (r *segmentRecovery) doubt(from, to int64) {
+	if !r.loose && r.next >= 0 {
+		return
+	}
+	if r.doubtTo == 0 {
+		r.doubtFrom = from
+	}
+	if !r.loose {
+		r.doubtFrom = max(r.doubtFrom, from-maxWrite)
+	}
+	r.doubtTo = to
+}
+
+// redo writes the batches that are in doubt again and, with size, sets the size that the file has.
 func (r *segmentRecovery) redo(size bool) error {
 	d, path := r.log.dir, r.seg.path+logSuffix
 	before, err := os.Stat(path)
@@ -29,18 +47,22 @@ func (r *segmentRecovery) redo(size bool) error {
 	}
 	// Retention goes by this time where timestamps are of no use. If it cannot be set, the segment is kept longer.
 	_ = os.Chtimes(path, time.Time{}, before.ModTime())
-	if noSpace(err) { // where files are copied on write; it must not keep the node from starting
-		d.log.Warn("no space to write again what was recovered", "file", path, "err", err)
-	} else if err != nil {
-		return fmt.Errorf("write again: %w", err)
+	return d.redone(path, err)
+}
+
+// redoIndexes writes the indexes of a rolled segment again: it may be their flush that has kept it from being sealed.
+func (r *segmentRecovery) redoIndexes() error {
+	l := r.log
+	if !r.redoes() || r.seg == l.segments[len(l.segments)-1] {
+		return nil
 	}
-	return nil
+	return errors.Join(l.dir.redoFile(r.seg.path+offsetSuffix), l.dir.redoFile(r.seg.path+timeSuffix))
 }
 
 func (r *segmentRecovery) redoBatches() error {
 	const step = scanWindow - blockSize // fits the window from any position
-	for pos := r.newFrom; pos < r.newTo; pos += step {
-		b, err := r.scan.bytes(pos, int(min(r.newTo-pos, step)))
+	for pos := r.doubtFrom; pos < r.doubtTo; pos += step {
+		b, err := r.scan.bytes(pos, int(min(r.doubtTo-pos, step)))
 		if err != nil {
 			return err
 		}
@@ -52,17 +74,28 @@ func (r *segmentRecovery) redoBatches() error {
 }
 
 // redoFile writes all of a small file again, if it is there.
-func redoFile(disk Disk, path string) error {
+func (d *Dir) redoFile(path string) error {
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	fd, err := disk.Open(path, unix.O_WRONLY)
+	fd, err := d.disk.Open(path, unix.O_WRONLY)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
-	return disk.WriteAt(fd, content, 0)
+	return d.redone(path, d.disk.WriteAt(fd, content, 0))
+}
+
+// redone judges how writing a file again has ended. Where files are copied on write it takes space, want of which must not keep the
+// node from starting.
+func (d *Dir) redone(path string, err error) error {
+	if noSpace(err) {
+		d.log.Warn("no space to write again what was recovered", "file", path, "err", err)
+	} else if err != nil {
+		return fmt.Errorf("write %s again: %w", path, err)
+	}
+	return nil
 }

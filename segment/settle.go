@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sync"
 )
 
@@ -45,7 +46,7 @@ func (d *Dir) SettleRecovered() error {
 }
 
 func (d *Dir) settle(logs []*Log) error {
-	if err := d.flushAll(len(logs), func(i int) error { return d.patiently(logs[i].flushRecovered) }); err != nil {
+	if err := d.flushUnsettled(logs); err != nil {
 		err = fmt.Errorf("flush what was recovered: %w", err)
 		d.fail(err)
 		return err
@@ -63,6 +64,19 @@ func (d *Dir) settle(logs []*Log) error {
 	d.replayed.settled(d)
 	d.keeper.later(func() {}) // it writes the recovery points when it is done
 	return nil
+}
+
+// flushUnsettled flushes the logs. Most were idle, and have merely had their size set again (redo.go): for those a flush of the file
+// system does even where it does not tell of every failure.
+func (d *Dir) flushUnsettled(logs []*Log) error {
+	stirred := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.stirred })
+	if !syncfsTells() && len(logs)-len(stirred) > syncEach {
+		if err := d.syncAll(); err != nil {
+			return err
+		}
+		logs = stirred
+	}
+	return d.flushAll(len(logs), func(i int) error { return d.patiently(logs[i].flushRecovered) })
 }
 
 // flushRecovered flushes all of one log. One that was deleted meanwhile needs nothing.

@@ -1,6 +1,8 @@
 package crashimages
 
 import (
+	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"hash/crc64"
@@ -129,6 +131,9 @@ func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*Lo
 		if !l.lives(at) || f.living(l.Topic, at) != l {
 			continue
 		}
+		if err := l.mustNameItsTopic(path, at); err != nil {
+			return r, err
+		}
 		log, err := d.OpenLog(l.Topic, 0, segment.LogOptions{TopicID: l.ID, Config: l.Config,
 			OnDurable: func(o int64) {
 				if durable != nil {
@@ -176,6 +181,19 @@ func (f *Facts) mustBeGone(path string, gone *LogFacts, at int) error {
 	}
 	if _, err := os.Lstat(filepath.Join(path, gone.Topic+"-0")); !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s: deleted, acknowledged so, and there again (%v)", gone.Topic, err)
+	}
+	return nil
+}
+
+// mustNameItsTopic looks for the topic id in the directory of a log that has acknowledged something: without it a later topic of that
+// name would take the records for its own.
+func (f *LogFacts) mustNameItsTopic(path string, at int) error {
+	if !slices.ContainsFunc(f.Batches, func(b *Batch) bool { return b.must(at) }) {
+		return nil
+	}
+	b, err := os.ReadFile(filepath.Join(path, f.Topic+"-0", "partition.metadata"))
+	if !bytes.Contains(b, base64.RawURLEncoding.AppendEncode(nil, f.ID[:])) {
+		return fmt.Errorf("%s: partition.metadata has %q (%v)", f.Topic, b, err)
 	}
 	return nil
 }
