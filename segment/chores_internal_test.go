@@ -86,7 +86,7 @@ func TestShrinkingClearsNothingThatIsBeingSent(t *testing.T) {
 	f, content := writtenInSteps(t, size)
 	fd := int(f.Fd())
 	cold.Evict(fd, 0, size)
-	if err := cold.NewDisk(t.TempDir()).Load(fd, 0, size, size); err != nil {
+	if err := cold.NewDisk(t.TempDir()).Load(newFile(fd), 0, size, size); err != nil {
 		t.Fatal(err)
 	}
 	out, in, err := os.Pipe()

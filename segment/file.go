@@ -113,7 +113,15 @@ func (f *file) Retain() { f.refs.Add(1) }
 func (f *file) Unreadable() { f.unreadable.Store(true) }
 
 // Load brings n bytes at off into the page cache, waiting for the disk. The error is the disk's.
-func (f *file) Load(off int64, n int) error { return f.cache.disk.Load(f.fd, off, n, f.stable.Load()) }
+func (f *file) Load(off int64, n int) error { return f.cache.disk.Load(f, off, n, f.stable.Load()) }
+
+// WithFd calls use with the descriptor, unless the file is closed. The caller needs no reference.
+func (f *file) WithFd(use func(fd int)) {
+	if f.tryRetain() {
+		defer f.Release()
+		use(f.fd)
+	}
+}
 
 // isStable says that bytes below n are in the file and stay as they are.
 func (f *file) isStable(n int64) {

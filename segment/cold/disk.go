@@ -10,9 +10,11 @@ import (
 const (
 	// wantedFor is how long after a commit others count as waiting for the disk.
 	wantedFor = 5 * time.Millisecond
-	// politeCut is how much is read at a time then, bytes.
+	// politeCut is how much is read at a time then from a disk that is not quick, bytes.
 	politeCut = 512 << 10
-	// longestPause bounds the pause after such a read.
+	// pauseShare is how many times as long as a read beside commits the pause after it is, up to longestPause.
+	pauseShare = 3
+	// longestPause bounds that pause.
 	longestPause = 5 * time.Millisecond
 	// calmAfter is how long after a commit another may come any time.
 	calmAfter = time.Second
@@ -23,19 +25,26 @@ const (
 )
 
 // Disk is how reading gives way to commits in the same log dir. A reader that catches up takes all that the disk gives, and each commit
-// then waits behind several reads. So for a while after a commit there is one large read at a time; and while there are commits it is not
-// that large, with a pause after it that is as long as it took.
+// then waits behind several reads. So for a while after a commit there is one large read at a time; and while there are commits it is one
+// that does not take long, with a pause after it.
 type Disk struct {
 	commits atomic.Int64  // under way
 	last    moment.Moment // when one ended
 	turn    chan struct{} // has something in it while somebody reads
 	readsOn bool          // it has, or may have, a LongReadAhead
+	reads   atomic.Int64  // of whole blocks, under way
+	pace    pace
+	wake    *wake // nil: what was read stays
 }
 
 // NewDisk is the disk that dir is on.
 func NewDisk(dir string) *Disk {
 	a := ReadAheadOf(dir)
-	return &Disk{turn: make(chan struct{}, 1), readsOn: a.Setting == "" || a.KiB >= LongReadAhead}
+	d := &Disk{turn: make(chan struct{}, 1), readsOn: a.Setting == "" || a.KiB >= LongReadAhead}
+	if returnsFreeMemory() {
+		d.wake = new(wake)
+	}
+	return d
 }
 
 // CommitBegins says that somebody waits for a write to the disk, until CommitEnds.
@@ -62,6 +71,6 @@ func (d *Disk) inTurn(read func(polite bool)) {
 	polite, began := d.Wanted(wantedFor), time.Now()
 	read(polite)
 	if polite {
-		time.Sleep(min(time.Since(began), longestPause))
+		time.Sleep(min(pauseShare*time.Since(began), longestPause))
 	}
 }

@@ -6,7 +6,8 @@
 //
 // A block is read so only if all of it stays as it is: direct writes throw out of the page cache what they touch, and wait for
 // it if it is being read. At the end of a file that is being written just the bytes that are asked for are read, and so they are
-// beside commits, to which reading gives way (disk.go).
+// beside commits, to which reading gives way (disk.go), unless the disk is quick with a block (pace.go). What was read stays in the page
+// cache, except on machines where that costs more than to read it again (wake.go).
 //
 // All functions may be called from any goroutine; Load waits for the disk, and longer while there are commits on it.
 package cold

@@ -4,6 +4,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,37 +15,68 @@ const blockSize = 2 << 20
 // smallRead is up to how many bytes a read is in nobody's way.
 const smallRead = 64 << 10
 
-// Load brings n bytes of the file at off into the page cache, and those around them that are read with them. Bytes from stable
+// File is a file that may be closed at any time.
+type File interface {
+	// WithFd calls use with the descriptor, which stays open meanwhile; not at all if it is closed.
+	WithFd(use func(fd int))
+}
+
+// Load brings n bytes of f at off into the page cache, and those around them that are read with them. Bytes from stable
 // on may still change and are left alone. The error is the disk's, after it has tried for seconds maybe.
-func (d *Disk) Load(fd int, off int64, n int, stable int64) (err error) {
-	for end := min(off+int64(n), stable); off < end && err == nil; {
-		block := off &^ (blockSize - 1)
-		next := min(block+blockSize, end)
-		whole := block+blockSize <= stable
-		switch {
-		case !d.Wanted(calmAfter):
-			err = load(fd, off, next, whole)
-		case next-off <= smallRead || Began(fd, off, next):
-			err = loadPages(fd, off, next)
-		default:
-			d.inTurn(func(polite bool) {
-				if polite {
-					next = min(off+politeCut, next)
-				}
-				err = load(fd, off, next, whole && !polite && !(d.readsOn && d.Wanted(busyAfter)))
-			})
+func (d *Disk) Load(f File, off int64, n int, stable int64) (err error) {
+	f.WithFd(func(fd int) {
+		for end := min(off+int64(n), stable); off < end && err == nil; {
+			off, err = d.loadSome(f, fd, off, end, stable)
 		}
-		off = next
-	}
+	})
 	return err
 }
 
-// load reads bytes [off, next) of one block, or with huge all of it, as one page if the kernel can.
-func load(fd int, off, next int64, huge bool) error {
-	if huge && loadBlock(fd, off&^(blockSize-1)) {
-		return nil
+// loadSome reads bytes from off on, up to end or to that of their block at most, and returns how far it got.
+func (d *Disk) loadSome(f File, fd int, off, end, stable int64) (next int64, err error) {
+	block := off &^ (blockSize - 1)
+	next = min(block+blockSize, end)
+	whole := block+blockSize <= stable
+	switch {
+	case !d.Wanted(calmAfter):
+		if !whole || !d.loadBlock(f, fd, block) {
+			err = loadPages(fd, off, next)
+		}
+	case next-off <= smallRead && !d.pace.quick() || Began(fd, off, next):
+		err = loadPages(fd, off, next)
+	default:
+		d.inTurn(func(polite bool) {
+			whole = whole && !(d.readsOn && d.Wanted(busyAfter)) && (!polite || d.pace.allowsBlock())
+			if whole && d.loadBlock(f, fd, block) {
+				return
+			}
+			if polite {
+				next = min(off+politeCut, next)
+			}
+			err = loadPages(fd, off, next)
+		})
 	}
-	return loadPages(fd, off, next)
+	return next, err
+}
+
+// loadBlock reads the block at off as one huge page if the kernel can; false if it did not.
+func (d *Disk) loadBlock(f File, fd int, off int64) bool {
+	if !HugePages() {
+		return false
+	}
+	if Began(fd, off, off+blockSize) { // who waits for the read of another learns nothing about the disk
+		return populateHuge(fd, off)
+	}
+	began, sharing := time.Now(), d.reads.Add(1)
+	ok := populateHuge(fd, off)
+	sharing = max(sharing, d.reads.Add(-1)+1)
+	if !ok {
+		return false
+	}
+	if d.pace.count(time.Since(began) / time.Duration(sharing)); d.wake != nil && d.pace.quick() {
+		d.wake.reach(f, off)
+	}
+	return true
 }
 
 // HugePages says whether the kernel reads a file that is mapped so in huge pages, of blockSize. It does from 5.18 on; before that such
@@ -54,11 +86,8 @@ var HugePages = sync.OnceValue(func() bool {
 	return os.Getpagesize() == 4096 && err != unix.ENOSYS && err != unix.EPERM
 })
 
-// loadBlock reads the block at off as one huge page if the kernel can; false if it did not.
-func loadBlock(fd int, off int64) bool {
-	if !HugePages() {
-		return false
-	}
+// populateHuge is populate for the block at off, as one page.
+func populateHuge(fd int, off int64) bool {
 	// A file of its own, because the kernel takes a reader that goes on where this one was for the same, and reads on for it.
 	own, err := unix.Open("/proc/self/fd/"+strconv.Itoa(fd), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -124,6 +153,9 @@ func Began(fd int, off, end int64) bool {
 	return err != nil || int64(have.Cache) >= (end-1)/page-off/page+1
 }
 
+// giveUp asks the kernel to take bytes [off, end) out of the page cache.
+func giveUp(fd int, off, end int64) { _ = unix.Fadvise(fd, off, end-off, unix.FADV_DONTNEED) }
+
 // Evict throws bytes [off, end) out of the page cache, and says whether all are known to be gone. Pages that a socket still sends from stay.
 // It is known on ext4 and XFS only: of a file on overlayfs cachestat says that it has no pages, because they are those of the file below.
 func Evict(fd int, off, end int64) bool {
@@ -131,7 +163,7 @@ func Evict(fd int, off, end int64) bool {
 	if unix.Fstatfs(fd, &fs) != nil || fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
 		return false
 	}
-	_ = unix.Fadvise(fd, off, end-off, unix.FADV_DONTNEED)
+	giveUp(fd, off, end)
 	var have unix.Cachestat_t
 	err := unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)
 	return err == nil && have.Cache == 0

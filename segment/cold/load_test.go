@@ -31,6 +31,11 @@ func chilled(t testing.TB, size int) *os.File {
 	return f
 }
 
+// descriptor is a file that stays open.
+type descriptor int
+
+func (d descriptor) WithFd(use func(fd int)) { use(int(d)) }
+
 func chill(t testing.TB, f *os.File) {
 	t.Helper()
 	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
@@ -71,7 +76,7 @@ func TestLoadReadsWhatIsAskedForAndNothingThatMayChange(t *testing.T) {
 		off := rapid.Int64Range(0, size-1).Draw(rt, "off")
 		n := rapid.IntRange(1, 5<<20).Draw(rt, "n")
 		stable := rapid.Int64Range(0, size).Draw(rt, "stable")
-		if err := d.Load(int(f.Fd()), off, n, stable); err != nil {
+		if err := d.Load(descriptor(f.Fd()), off, n, stable); err != nil {
 			rt.Fatal(err)
 		}
 		end := min(off+int64(n), stable)
@@ -89,10 +94,10 @@ func TestLoadReadsWhatIsAskedForAndNothingThatMayChange(t *testing.T) {
 func TestLoadTellsOfTheDiskOnly(t *testing.T) {
 	f := chilled(t, 100)
 	d := NewDisk(t.TempDir())
-	if err := d.Load(int(f.Fd()), 0, 1<<20, 1<<30); err != nil {
+	if err := d.Load(descriptor(f.Fd()), 0, 1<<20, 1<<30); err != nil {
 		t.Errorf("a range longer than its file: %v", err)
 	}
-	if err := d.Load(1<<20, 0, blockSize, blockSize); !errors.Is(err, unix.EBADF) {
+	if err := d.Load(descriptor(1<<20), 0, blockSize, blockSize); !errors.Is(err, unix.EBADF) {
 		t.Errorf("no file: %v", err)
 	}
 }
@@ -119,8 +124,8 @@ func TestReadingGivesWayToCommits(t *testing.T) {
 	for range 3 {
 		last = max(last, <-done)
 	}
-	if last < 6*step {
-		t.Errorf("three reads of %v took %v beside commits, want twice as long as one after the other", step, last)
+	if last < 3*(step+min(pauseShare*step, longestPause)) {
+		t.Errorf("three reads of %v took %v beside commits, want a pause after each", step, last)
 	}
 }
 
@@ -129,7 +134,7 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 	d := NewDisk(t.TempDir())
 	d.turn <- struct{}{} // as if somebody read
 	f := chilled(t, 1<<20)
-	if err := d.Load(int(f.Fd()), 0, 1<<20, 1<<20); err != nil { // nobody commits
+	if err := d.Load(descriptor(f.Fd()), 0, 1<<20, 1<<20); err != nil { // nobody commits
 		t.Fatal(err)
 	}
 	f = chilled(t, 1<<20)
@@ -137,7 +142,7 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 	d.CommitEnds()
 	time.Sleep(2 * wantedFor)
 	read := make(chan error)
-	go func() { read <- d.Load(int(f.Fd()), 0, 1<<20, 1<<20) }()
+	go func() { read <- d.Load(descriptor(f.Fd()), 0, 1<<20, 1<<20) }()
 	select {
 	case err := <-read:
 		t.Fatalf("read beside another, %v", err)
