@@ -187,37 +187,56 @@ func (w *walk) all(records []byte, count int32) error {
 }
 
 // skipPlain is readRecord for the record that is nearly every one, valid, with
-// offset delta i and without headers, at a third of the cost; size is 0 for any
-// other.
+// offset delta i, without headers and below 1 MiB, at a fraction of the cost; size
+// is 0 for any other, and may be for the last few of b.
 func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int) {
-	length, n := varint32(b)
-	end := n + int(length)
-	if n <= 0 || length < minRecordSize-1 || end > len(b) {
+	// Lengths are left in zigzag: twice the number, or 1 for null. Other odd ones are negative.
+	const null, head = 1, 1 + binary.MaxVarintLen64 + 3*shortVarint
+	if len(b) < head {
 		return 0, false, 0
 	}
-	r := b[n+1 : end] // without attributes
-	if r[0] < 0x80 {
-		timestampDelta, n = int64(r[0]>>1)^-int64(r[0]&1), 1
-	} else if timestampDelta, n = binary.Varint(r); n <= 0 {
+	length, at := shortUvarint(b, 0)
+	end := at + length>>1
+	if length&1 != 0 || end > len(b) {
 		return 0, false, 0
 	}
-	r = r[n:]
-	offsetDelta, n := varint32(r)
-	if n <= 0 || offsetDelta != i {
+	at++ // attributes
+	if u, next := shortUvarint(b, at); u >= 0 {
+		timestampDelta, at = int64(u>>1)^-int64(u&1), next
+	} else if v, n := binary.Varint(b[at:]); n > 0 {
+		timestampDelta, at = v, at+n
+	} else {
 		return 0, false, 0
 	}
-	r = r[n:]
-	keyLength, n := varint32(r)
-	if n <= 0 || keyLength < -1 || n+int(keyLength) > len(r) {
+	offsetDelta, at := shortUvarint(b, at)
+	keyLength, at := shortUvarint(b, at)
+	if at += keyLength >> 1; offsetDelta != int(i)<<1 || keyLength&1 != 0 && keyLength != null || at+shortVarint > len(b) {
 		return 0, false, 0
 	}
-	r = r[n+int(max(keyLength, 0)):]
-	valueLength, n := varint32(r)
+	valueLength, at := shortUvarint(b, at)
 	// What is left must be the value and a header count of zero.
-	if n <= 0 || valueLength < -1 || n+int(max(valueLength, 0))+1 != len(r) || r[len(r)-1] != 0 {
+	if valueLength&1 != 0 && valueLength != null || at+valueLength>>1+1 != end || b[end-1] != 0 {
 		return 0, false, 0
 	}
-	return timestampDelta, keyLength < 0, end
+	return timestampDelta, keyLength == null, end
+}
+
+// shortVarint is the most bytes that shortUvarint reads.
+const shortVarint = 3
+
+// shortUvarint reads the varint at b[at], where shortVarint bytes are; -1 if it is longer. It is small enough to be inlined, which is what
+// it is for: calls took two thirds of the walk.
+func shortUvarint(b []byte, at int) (u, next int) {
+	if u = int(b[at]); u < 0x80 {
+		return u, at + 1
+	}
+	if u += int(b[at+1])<<7 - 0x80; u < 1<<14 {
+		return u, at + 2
+	}
+	if u += int(b[at+2])<<14 - 1<<14; u < 1<<21 {
+		return u, at + 3
+	}
+	return -1, at
 }
 
 // judge refuses record i, which is outside the limits or may be: a record without
