@@ -56,6 +56,7 @@ type Dir struct {
 	stock   *stock
 	fetcher fetcher
 	strain  strain
+	ration  ration
 	shelved atomic.Bool // something was put on a shelf since the last round of everything
 	keeper  *keeper
 	files   *handleCache

@@ -27,7 +27,8 @@
 //	complete durable offset advances, OnDurable
 //	spill    what the journal made durable goes to the segment in a large write; slabs that are written become the
 //	         evictable hot tail. While the disk has more to commit than it gets done (strain.go) that is put off: slabs are given up
-//	         whose bytes the journal has (shelf.go), and what is wanted later is fetched from there (fetcher.go)
+//	         whose bytes the journal has (shelf.go), and what is wanted later is fetched from there (fetcher.go). When the journal is nearly
+//	         full, turns are paced by how fast its files become free (ration.go)
 //	round    a checkpoint of all logs: segments flushed, recovery points advanced, journal files free again (checkpoint.go)
 //	Read     from slabs while they are there, else ranges of the file; what is on the shelf is brought there first
 //

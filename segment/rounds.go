@@ -28,7 +28,8 @@ type rounds struct {
 	due  atomic.Bool   // a round is wanted
 	last moment.Moment // when the last one of everything ended
 
-	loaded []byte // for a file of the journal; mapped, nil while it is not needed
+	loaded  []byte        // for a file of the journal; mapped, nil while it is not needed
+	freedIn time.Duration // how long the last round took, if it was for the oldest file
 
 	mu      sync.Mutex
 	waiting []chan<- bool // of those who want the journal cut as well; they hear whether it was recycled
@@ -126,8 +127,14 @@ func (r *rounds) needed() bool { return r.dir.journal.Full(r.dir.stock.mayMake()
 func (r *rounds) round(x extent) (ok bool) {
 	d := r.dir
 	if x == oldestFile {
-		return r.oldest()
+		began := time.Now()
+		d.ration.freeing.Store(int64(r.freedIn))
+		ok = r.oldest()
+		d.ration.freeing.Store(0)
+		r.freedIn = time.Since(began)
+		return ok
 	}
+	r.freedIn = 0
 	if d.shelved.Swap(false) {
 		for last := d.journal.Newest(); ; {
 			if g := d.journal.Oldest(); g == 0 || g > last || !r.oldest() {

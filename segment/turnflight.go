@@ -95,6 +95,9 @@ func (w *writer) startTurn() bool {
 	if w.flying == journal.Depth || t.content.Empty() || w.flying > 0 && t.content.Size() < besideTurn && !w.dir.opts.PutsOff {
 		return false
 	}
+	if w.dir.ration.holds(w.engine) {
+		return false
+	}
 	if w.dir.journal.Claim() < int64(t.content.Size()) || w.dir.offline() != nil {
 		w.dir.journal.Unclaim()
 		if w.flying > 0 {
@@ -108,6 +111,9 @@ func (w *writer) startTurn() bool {
 	t.op.Kind, t.op.Fd, t.op.Off = uring.Write, t.place.Fd, t.place.Offset
 	t.op.Iov, t.op.Bytes, t.op.Durable = t.iov[:], len(t.place.Bytes), true
 	t.begun = time.Now()
+	if w.dir.ration.freeing.Load() != 0 {
+		w.dir.ration.take(t.content.Size(), w.dir.journal.Left(w.dir.stock.mayMake()), t.begun)
+	}
 	if w.flying == 0 {
 		w.dir.strain.from = t.begun
 	}

@@ -203,7 +203,7 @@ func (w *writer) run(started chan<- error) {
 		closing := w.take()
 		w.startReady()
 		w.payOwed()
-		if w.underWay == 0 && closing && w.files.len()+w.spills.len()+w.small.len() == 0 {
+		if w.underWay == 0 && closing && w.turn.content.Empty() && w.files.len()+w.spills.len()+w.small.len() == 0 {
 			break
 		}
 		w.sleeping.Store(true)

@@ -175,13 +175,7 @@ func (j *Journal) fill(fd int, size int64, rest func(time.Duration) bool) (done 
 func (j *Journal) outlasts(left, done, since int64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	room := int64(0)
-	if j.current != nil {
-		room = j.current.size - j.current.used
-	}
-	for _, f := range j.spare {
-		room += f.size
-	}
+	room := j.unwritten()
 	return room > 0 && float64(left)*float64(j.total-since) <= 2*float64(room)*float64(done+calmPiece)
 }
 

@@ -217,6 +217,28 @@ func (j *Journal) unused(mayGrow bool) int {
 	return len(j.spare)
 }
 
+// Left is the room for turns until a file is recycled, bytes; with that of the files that there may be, if it may grow.
+func (j *Journal) Left(mayGrow bool) int64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	left := j.unwritten()
+	if mayGrow {
+		left += int64(j.most-j.files) * j.limit
+	}
+	return left
+}
+
+// unwritten is the room in the files there are, bytes. Under j.mu.
+func (j *Journal) unwritten() (room int64) {
+	if j.current != nil {
+		room = j.current.size - j.current.used
+	}
+	for _, f := range j.spare {
+		room += f.size
+	}
+	return room
+}
+
 // FileBytes is the size of the largest file there may be, bytes.
 func (j *Journal) FileBytes() int64 { return j.limit }
 
