@@ -17,17 +17,11 @@ import (
 // redoes says that this is a start after such a process.
 func (r *segmentRecovery) redoes() bool { return r.log.opening && !r.log.dir.clean }
 
-// doubt takes in the next batch above the recovery point, by its positions. Of a log that flushes before it acknowledges only the last
-// write is in doubt: what is before it was committed in the segment, or has just been replayed from the journal.
+// doubt takes in the next batch above the recovery point, by its positions. All of them are in doubt, whatever the log's durability is now:
+// the flush that failed may be the one that was to end its time as an Async log.
 func (r *segmentRecovery) doubt(from, to int64) {
-	if !r.loose && r.next >= 0 {
-		return
-	}
 	if r.doubtTo == 0 {
 		r.doubtFrom = from
-	}
-	if !r.loose {
-		r.doubtFrom = max(r.doubtFrom, from-maxWrite)
 	}
 	r.doubtTo = to
 }
@@ -56,7 +50,7 @@ func (r *segmentRecovery) redoIndexes() error {
 	if !r.redoes() || r.seg == l.segments[len(l.segments)-1] {
 		return nil
 	}
-	return errors.Join(l.dir.redoFile(r.seg.path+offsetSuffix), l.dir.redoFile(r.seg.path+timeSuffix))
+	return errors.Join(l.dir.redoFile(r.seg.path+offsetSuffix), l.dir.redoFile(r.seg.path+timeSuffix), l.dir.redoFile(r.seg.path+txnSuffix))
 }
 
 func (r *segmentRecovery) redoBatches() error {

@@ -63,7 +63,7 @@ func TestAStartWritesAgainWhatIsInDoubtAndNoMore(t *testing.T) {
 		full       bool
 		want       int
 	}{
-		{"flush: the last write", Flush, false, maxWrite + len(b)},
+		{"flush, but maybe async until just before: all above the recovery point", Flush, false, (batches - recoveryPoint) * len(b)},
 		{"async: all above the recovery point", Async, false, (batches - recoveryPoint) * len(b)},
 		{"without space it starts all the same", Flush, true, 0},
 	} {

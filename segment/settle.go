@@ -110,7 +110,7 @@ func (l *Log) flushRecovered() error {
 func (l *Log) unsynced() (files []string) {
 	for _, s := range l.segments {
 		if s.unsynced {
-			files = append(files, s.path+logSuffix, s.path+offsetSuffix, s.path+timeSuffix)
+			files = append(files, s.path+logSuffix, s.path+offsetSuffix, s.path+timeSuffix, s.path+txnSuffix)
 		}
 	}
 	return files
