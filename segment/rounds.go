@@ -29,7 +29,7 @@ type rounds struct {
 	last moment.Moment // when the last one of everything ended
 
 	loaded  []byte        // for a file of the journal; mapped, nil while it is not needed
-	freedIn time.Duration // how long the last round took, if it was for the oldest file
+	freedIn time.Duration // how long oldest took the last time
 
 	mu      sync.Mutex
 	waiting []chan<- bool // of those who want the journal cut as well; they hear whether it was recycled
@@ -127,14 +127,8 @@ func (r *rounds) needed() bool { return r.dir.journal.Full(r.dir.stock.mayMake()
 func (r *rounds) round(x extent) (ok bool) {
 	d := r.dir
 	if x == oldestFile {
-		began := time.Now()
-		d.ration.freeing.Store(int64(r.freedIn))
-		ok = r.oldest()
-		d.ration.freeing.Store(0)
-		r.freedIn = time.Since(began)
-		return ok
+		return r.oldest()
 	}
-	r.freedIn = 0
 	if d.shelved.Swap(false) {
 		for last := d.journal.Newest(); ; {
 			if g := d.journal.Oldest(); g == 0 || g > last || !r.oldest() {
@@ -150,6 +144,11 @@ func (r *rounds) round(x extent) (ok bool) {
 // oldest frees the oldest file.
 func (r *rounds) oldest() bool {
 	d := r.dir
+	d.ration.freeing.Store(int64(r.freedIn))
+	defer func(began time.Time) {
+		d.ration.freeing.Store(0)
+		r.freedIn = time.Since(began)
+	}(time.Now())
 	if d.journal.FileBytes() > min(d.opts.SlabBytes, defaultJournalBytes) { // memory is scarce, or not counted on (LoadBytes)
 		return d.checkpointRound(oldestFile)
 	}
