@@ -12,9 +12,9 @@ const (
 	wantedFor = 5 * time.Millisecond
 	// politeCut is how much is read at a time then from a disk that is not quick, bytes.
 	politeCut = 512 << 10
-	// pauseShare is how many times as long as a read beside commits the pause after it is, up to longestPause.
+	// pauseShare is how many times as long as a whole block beside commits the pause after it is; after a cut it is as long.
 	pauseShare = 3
-	// longestPause bounds that pause.
+	// longestPause bounds the pauses.
 	longestPause = 5 * time.Millisecond
 	// calmAfter is how long after a commit another may come any time.
 	calmAfter = time.Second
@@ -61,16 +61,20 @@ func (d *Disk) Wanted(ago time.Duration) bool {
 	return d.commits.Load() > 0 || d.last.Age() <= ago
 }
 
-// inTurn has read called when no other read is under way that was called so. Beside commits it is to be polite.
-func (d *Disk) inTurn(read func(polite bool)) {
+// inTurn has read called when no other read is under way that was called so. Beside commits it is to be polite. It says whether
+// it has read a whole block.
+func (d *Disk) inTurn(read func(polite bool) (asBlock bool)) {
 	select {
 	case d.turn <- struct{}{}:
 		defer func() { <-d.turn }()
 	case <-time.After(longestWait):
 	}
 	polite, began := d.Wanted(wantedFor), time.Now()
-	read(polite)
+	share := time.Duration(1)
+	if read(polite) {
+		share = pauseShare
+	}
 	if polite {
-		time.Sleep(min(pauseShare*time.Since(began), longestPause))
+		time.Sleep(min(share*time.Since(began), longestPause))
 	}
 }

@@ -42,18 +42,19 @@ func (d *Disk) loadSome(f File, fd int, off, end, stable int64) (next int64, err
 		if !whole || !d.loadBlock(f, fd, block) {
 			err = loadPages(fd, off, next)
 		}
-	case next-off <= smallRead && !d.pace.quick() || Began(fd, off, next):
+	case next-off <= smallRead || Began(fd, off, next):
 		err = loadPages(fd, off, next)
 	default:
-		d.inTurn(func(polite bool) {
+		d.inTurn(func(polite bool) (asBlock bool) {
 			whole = whole && !(d.readsOn && d.Wanted(busyAfter)) && (!polite || d.pace.allowsBlock())
 			if whole && d.loadBlock(f, fd, block) {
-				return
+				return true
 			}
 			if polite {
 				next = min(off+politeCut, next)
 			}
 			err = loadPages(fd, off, next)
+			return false
 		})
 	}
 	return next, err

@@ -111,11 +111,12 @@ func TestReadingGivesWayToCommits(t *testing.T) {
 	began := time.Now()
 	for range 3 {
 		go func() {
-			d.inTurn(func(polite bool) {
+			d.inTurn(func(polite bool) bool {
 				time.Sleep(step)
 				if !polite {
 					t.Error("impolite beside a commit")
 				}
+				return false
 			})
 			done <- time.Since(began)
 		}()
@@ -124,8 +125,8 @@ func TestReadingGivesWayToCommits(t *testing.T) {
 	for range 3 {
 		last = max(last, <-done)
 	}
-	if last < 3*(step+min(pauseShare*step, longestPause)) {
-		t.Errorf("three reads of %v took %v beside commits, want a pause after each", step, last)
+	if last < 6*step {
+		t.Errorf("three reads of %v took %v beside commits, want twice as long as one after the other", step, last)
 	}
 }
 
@@ -151,6 +152,20 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 	<-d.turn
 	if err := <-read; err != nil {
 		t.Fatal(err)
+	}
+}
+
+// Look-ups come by the thousand, all over the disk.
+func TestALookUpBesideCommitsReadsItsPageAndNoBlock(t *testing.T) {
+	f := chilled(t, 2*blockSize)
+	d := NewDisk(t.TempDir())
+	d.readsOn = false
+	d.CommitBegins()
+	if err := d.Load(descriptor(f.Fd()), 0, 4096, 2*blockSize); err != nil {
+		t.Fatal(err)
+	}
+	if n := pages(t, f, 0, 2*blockSize); n != 1 {
+		t.Errorf("%d pages read for one", n)
 	}
 }
 
