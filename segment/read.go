@@ -57,6 +57,11 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 		}
 		budget = at.size
 	}
+	if at.seg.doubted.Load() {
+		if err := l.vouch(at, block); err != nil {
+			return dst, l.unlessTrimmed(offset, err)
+		}
+	}
 	found := len(dst)
 	dst, err = l.collect(dst, at, limit, budget, block)
 	if outOfFiles(err) && bytesIn(dst[found:]) >= at.size {

@@ -131,6 +131,26 @@ func TestScrubbingFindsDamageAndWhatIsGoodIsServed(t *testing.T) {
 	}
 }
 
+// Most clients do not check CRCs, and the first read comes before the scrub that it asks for.
+func TestDamageThatWasFoundIsNotServedAfterAStart(t *testing.T) {
+	h := scrubbing(onOne(t))
+	d := h.open()
+	_, batches := sealedLog(t, h, d)
+	corruptAt(t, h.logFile("t", 0, ".log"), 200, 201)
+	waitFor(t, func() bool { return d.Stats().CorruptRanges > 0 })
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	h.opts.ScrubBytesPerSecond, h.opts.ScrubInterval = 1, time.Hour // it gets nowhere
+	l := h.log(h.open(), "t")
+	if got, err := readAt(t, l, 0); !errors.Is(err, segment.ErrCorrupt) {
+		t.Errorf("the damaged batch: %d bytes, %v", len(got), err)
+	}
+	if got, err := readAt(t, l, batches[1].BaseOffset()); err != nil || string(got) != string(batches[1]) {
+		t.Errorf("the batch behind it: %d bytes, %v", len(got), err)
+	}
+}
+
 // The ends of the last writes are remembered, and a read that begins at one needs no search. It must not miss the damage there:
 // without an error and without records a consumer would wait for ever.
 func TestAReadThatNeedsNoSearchFindsDamage(t *testing.T) {
