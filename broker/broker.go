@@ -179,7 +179,7 @@ func (b *Broker) openPlanes(starting func()) (err error) {
 func (b *Broker) setOrphansAside(image *meta.Image) error {
 	removed := b.meta.TakeRemoved()
 	for _, d := range b.dirs {
-		aside, err := d.Orphans(func(topic string, partition int32, id [16]byte) bool {
+		_, err := d.Orphans(func(topic string, partition int32, id [16]byte) bool {
 			if topic == meta.ClusterMetadata {
 				return true
 			}
@@ -194,9 +194,6 @@ func (b *Broker) setOrphansAside(image *meta.Image) error {
 		})
 		if err != nil {
 			return err
-		}
-		for _, name := range aside {
-			b.log.Warn("partition directory is not in the metadata log; renamed aside", "directory", name)
 		}
 	}
 	return nil

@@ -66,6 +66,7 @@ func (l *Log) dropUnborn() error {
 func (l *Log) forgetPredecessor() error {
 	if rp, _ := l.dir.recoveryPoints.get(l.topic, l.partition); rp > 0 {
 		l.dir.log.Error("directory of the partition is missing, made anew and empty", "dir", l.path, "was", rp)
+		l.dir.stats.corruptRanges.Add(1)
 	}
 	for _, c := range []*offsetCheckpoint{l.dir.recoveryPoints, l.dir.startOffsets} {
 		if o, ok := c.get(l.topic, l.partition); ok && o == 0 {

@@ -32,7 +32,8 @@ func (l *Log) dropDue(now int64, roll bool) (n int, err error) {
 	if l.closed || l.closing || l.cutting || l.swapping || l.dir.closed.Load() {
 		return 0, nil
 	}
-	n = l.countStart()
+	passed := l.countStart()
+	n = passed
 	if n == 0 && l.holdsOnlyDeleted() {
 		return 0, l.rollExpired(l.segments[0], now)
 	}
@@ -50,6 +51,8 @@ func (l *Log) dropDue(now int64, roll bool) (n int, err error) {
 	if err := l.dropSegments(n); err != nil {
 		return 0, err
 	}
+	l.dir.log.Info("segments deleted", "topic", l.topic, "partition", l.partition, "segments", n, "startOffset", l.start.Load(),
+		"belowStartOffset", min(passed, n), "byRetention", max(n-passed, 0))
 	return n, nil
 }
 
@@ -350,6 +353,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	}
 	// Only now: retention deletes what is below, and a start after a crash that did not know would begin the offsets anew.
 	l.deletedTo = offset
+	l.dir.log.Info("records deleted on request", "topic", l.topic, "partition", l.partition, "below", offset)
 	l.start.Store(max(l.start.Load(), offset))
 	l.epochs.cutStart(offset)
 	l.dir.keeper.later(l.retain)

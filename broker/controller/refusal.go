@@ -39,9 +39,15 @@ func (r *refusal) result() (int16, *string) {
 // commit runs one commit. A rejected change is the client's fault and told so; a log
 // that cannot be written is logged, and the client may try again.
 func (c *Controller) commit(what string, build func(im *meta.Image) []meta.Change) *refusal {
-	err := c.store.Commit(func(im *meta.Image) ([]meta.Change, error) { return build(im), nil })
+	var before *meta.Image
+	var changes []meta.Change
+	err := c.store.Commit(func(im *meta.Image) ([]meta.Change, error) {
+		before, changes = im, build(im)
+		return changes, nil
+	})
 	switch {
 	case err == nil:
+		c.tell(before, changes)
 		return nil
 	case errors.Is(err, meta.ErrRejected):
 		return refuse(kerr.InvalidRequest, "%v", err)
