@@ -188,7 +188,7 @@ func (l *Log) pointSnapshot(c *checkpoint) {
 	}
 	l.pointing = true
 	l.mu.Unlock()
-	if err := replaceFile(l.dir.disk, path, snapshot, false); err == nil { // else the next start looks through more; that is all
+	if err := l.replaceSnapshot(path, snapshot); err == nil { // else the next start looks through more; that is all
 		c.path = path
 	}
 	l.mu.Lock()
@@ -378,6 +378,11 @@ func (l *Log) endCheckpoint(c *checkpoint) {
 	if c.obsolete == c.path {
 		c.obsolete = ""
 	}
+}
+
+// replaceSnapshot writes a producer snapshot, not durably. It only makes a start quicker, which is not what the reserve is for.
+func (l *Log) replaceSnapshot(path string, snapshot []byte) error {
+	return l.dir.unlessReserved(&l.opts.Config, func() error { return replaceFile(l.dir.disk, path, snapshot, false) })
 }
 
 // writeSnapshot writes a producer snapshot durably. Without one the next start reads more; that is all.

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 )
 
 // open recovers the log from its directory. Nobody else knows the log yet. A log that has none is empty, and gets one with
@@ -86,13 +84,6 @@ func (l *Log) makeDirectory() error {
 		return nil
 	}
 	make := func() error {
-		if !l.cfg.KeepsNodeGoing {
-			l.dir.reserveMu.RLock() // as in allocate
-			defer l.dir.reserveMu.RUnlock()
-			if l.dir.reserveGone.Load() {
-				return unix.ENOSPC
-			}
-		}
 		if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
 			return err
 		}
@@ -101,7 +92,7 @@ func (l *Log) makeDirectory() error {
 		}
 		return makeFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.format(), false)
 	}
-	err := make()
+	err := l.dir.unlessReserved(&l.cfg, make)
 	if noSpace(err) {
 		l.dir.hungry.Store(true)
 		if l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
@@ -170,6 +161,9 @@ func (l *Log) close() error {
 	for _, s := range l.segments {
 		s.closeOut()
 		s.closeHandle()
+		if x := s.indexes.Load(); x != nil && l.staysYoung(x) {
+			s.forgetIndexes()
+		}
 		s.closeIndexes()
 	}
 	if l.prepared != nil {
@@ -202,7 +196,8 @@ func (l *Log) closeCleanly() error {
 		return nil
 	}
 	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 {
-		if err := replaceFile(l.dir.disk, path, l.producers.AppendSnapshot(nil), false); err != nil {
+		// Without space the next start has them from the file of stopped logs, or from the batches.
+		if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !noSpace(err) {
 			return fmt.Errorf("producer snapshot: %w", err)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"millrace/segment/batch"
 )
 
@@ -46,6 +48,9 @@ func (l *Log) replaceIndexes(seg *segment, scan *scanner) (err error) {
 			_ = disk.Remove(path + suffix + rebuiltSuffix)
 		}
 	}()
+	if !l.dir.mayRebuild((entries + 2) * 8) {
+		return unix.ENOSPC
+	}
 	x, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, (entries+2)*8)
 	if err != nil {
 		return err

@@ -77,7 +77,7 @@ func (l *Log) recover() error {
 		return nil // the next start reads that much again sooner than every log's snapshot is written
 	}
 	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
-	if err := replaceFile(l.dir.disk, path, l.producers.AppendSnapshot(nil), false); err != nil {
+	if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil {
 		l.dir.log.Warn("producer snapshot not written", "file", path, "err", err)
 	} else {
 		l.snapshotAt, l.sinceSnapshot = path, 0

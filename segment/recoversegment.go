@@ -135,7 +135,11 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 		x.offsets.Release()
 		x.times.Release()
 	}
-	r.x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
+	if r.log.dir.mayRebuild(bytes) {
+		r.x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
+	} else if err = removeIndexes(r.log.dir.disk, seg.path); err == nil {
+		err = unix.ENOSPC
+	}
 	if errors.Is(err, unix.ENOSPC) {
 		// A full disk must not keep the log from being read: that is what an operator starts it for.
 		r.log.dir.log.Warn("no space for an index; reads scan until it is rebuilt", "file", seg.path, "err", err)

@@ -122,6 +122,26 @@ func (d *Dir) allocate(fd int, from, to, least int64, c *LogConfig) (end int64, 
 	return to, err
 }
 
+// unlessReserved does f, which takes a little space for a log, or answers ENOSPC while the reserve is given up and is not for that log:
+// thousands of logs with a few KiB each would take all of it. f must not give up the reserve.
+func (d *Dir) unlessReserved(c *LogConfig, f func() error) error {
+	if !c.KeepsNodeGoing {
+		d.reserveMu.RLock() // as in allocate
+		defer d.reserveMu.RUnlock()
+		if d.reserveGone.Load() {
+			d.hungry.Store(true)
+			return unix.ENOSPC
+		}
+	}
+	return f()
+}
+
+// mayRebuild says that indexes for readers may be made, of which that of offsets has so many bytes: reading has to go on, but not at the
+// cost of deleting.
+func (d *Dir) mayRebuild(bytes int) bool {
+	return !d.reserveGone.Load() || d.leaves(lastBytes, int64(bytes+timeIndexBytes(bytes)+2*blockSize))
+}
+
 // sparing does f, which writes something small that does not belong to a log's data, once more with the reserve given up
 // for it if the disk is full.
 func (d *Dir) sparing(f func() error) error {

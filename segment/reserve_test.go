@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment"
+	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
 )
 
@@ -118,4 +119,70 @@ func TestALogDeletedOnAFullDiskFreesItsSpaceAndItsName(t *testing.T) {
 		return err == nil
 	})
 	l.settle()
+}
+
+// blocksBelow is the space that the files of a partition take, bytes.
+func blocksBelow(t *testing.T, dir string) (n int64) {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join(dir, "*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		var st unix.Stat_t
+		if err := unix.Stat(name, &st); err != nil {
+			t.Fatal(err)
+		}
+		n += st.Blocks * 512
+	}
+	return n
+}
+
+// With thousands of partitions, indexes and snapshots of a few KiB each took all of it, and no topic could be deleted any more.
+func TestWhatIsLeftOfTheReserveIsNotForIndexesAndSnapshots(t *testing.T) {
+	h := onOne(t)
+	disk := reserveDisk{segmenttest.NewDisk()}
+	h.opts.Disk = disk
+	first := build(t, 1, 9000, h.nowMs(), func(b *batch.Builder) { b.ProducerID, b.ProducerEpoch, b.BaseSequence = 7, 0, 0 })
+	write := func(l *watched) {
+		l.append(first)
+		l.append(build(t, 1, 9000, h.nowMs()))
+		l.settle()
+	}
+	d := h.open()
+	write(h.log(d, "resting"))
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	d = h.open()
+	resting := h.log(d, "resting")
+	write(h.log(d, "written"))
+	h.cfg.KeepsNodeGoing = true
+	disk.SetFree(0)
+	offsets := h.log(d, "offsets")
+	h.cfg.KeepsNodeGoing = false
+	offsets.append(build(t, 1, 100, h.nowMs()))
+	offsets.settle()
+
+	before := blocksBelow(t, filepath.Join(h.path, "resting-0"))
+	if _, err := resting.Append(build(t, 1, 9000, h.nowMs()), 0); !errors.Is(err, segment.ErrNoSpace) {
+		t.Errorf("append without a reserve: %v", err)
+	}
+	if after := blocksBelow(t, filepath.Join(h.path, "resting-0")); after != before {
+		t.Errorf("a refused append has taken %d bytes", after-before)
+	}
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, suffix := range []string{".snapshot", ".index"} {
+		if names, _ := filepath.Glob(filepath.Join(h.path, "written-0", "*"+suffix)); len(names) > 0 {
+			t.Errorf("the stop has written %s", names)
+		}
+	}
+
+	disk.SetFree(-1)
+	l := h.log(h.open(), "written")
+	if info := l.append(first); !info.Duplicate || len(l.contents()) != 2 {
+		t.Errorf("after the start: %d batches, and the first one again is %+v", len(l.contents()), info)
+	}
 }

@@ -188,7 +188,7 @@ func (l *Log) rest() bool {
 		l.dir.log.Warn("idle segment not cut to size", "file", seg.path+logSuffix, "err", err)
 		return false
 	}
-	if x := seg.indexes.Load(); x != nil { // else there was no space for any
+	if x := seg.indexes.Load(); x != nil && !l.staysYoung(x) { // nil: there was no space for any
 		if seg.maxTimestamp >= 0 {
 			_ = x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // a full index merely lacks its last entry
 		}

@@ -327,7 +327,7 @@ func (l *Log) activate(seg *segment) error {
 		}
 	}
 	bytes := indexBytesFor(seg.mostEntries(&l.cfg), &l.cfg)
-	err = l.openForAppend(seg, bytes)
+	err = l.dir.unlessReserved(&l.cfg, func() error { return l.openForAppend(seg, bytes) })
 	if errors.Is(err, unix.ENOSPC) && l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
 		err = l.openForAppend(seg, bytes)
 	}

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"io/fs"
 
 	"golang.org/x/sys/unix"
 
@@ -75,6 +76,16 @@ func createIndexes(path, state string, base int64, bytes int) (*indexes, error) 
 	return &indexes{offsets, times}, nil
 }
 
+// removeIndexes removes the offset and the time index of the segment at path, if it has them.
+func removeIndexes(disk Disk, path string) error {
+	for _, suffix := range []string{offsetSuffix, timeSuffix} {
+		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
 // openIndexes opens the indexes of a segment for look-ups; it reads and checks them, and cuts them to size if the segment is
 // sealed. One that rests may be appended to again meanwhile.
 func openIndexes(path string, base int64, sealed bool) (*indexes, error) {
@@ -121,6 +132,11 @@ func (x *indexes) larger(bytes int) (*indexes, error) {
 	return &indexes{offsets, times}, nil
 }
 
+// staysYoung says that indexes without files get none now, because what space is left is not for them.
+func (l *Log) staysYoung(x *indexes) bool {
+	return x.offsets.Young() && x.times.Young() && l.dir.reserveGone.Load() && !l.opts.Config.KeepsNodeGoing
+}
+
 // growIndexes makes the indexes large enough for what they have and what waits, on the keeper. Entries appended meanwhile wait.
 func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
@@ -137,9 +153,11 @@ func (l *Log) growIndexes(seg *segment) {
 		return
 	}
 	var larger *indexes
-	err := l.dir.patiently(func() (err error) {
-		larger, err = x.larger(bytes)
-		return err
+	err := l.dir.patiently(func() error {
+		return l.dir.unlessReserved(&l.opts.Config, func() (err error) {
+			larger, err = x.larger(bytes)
+			return err
+		})
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
