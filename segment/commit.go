@@ -86,7 +86,7 @@ func (w *writer) commitForm(l *Log) form {
 		w.dir.rounds.bell.ring()
 		// A few are better off with writes of their own than with waiting for a file. Many are not, and would have the file wait for them. But
 		// the checkpoint that makes room waits for those that are pending, and may itself wait for what takes long.
-		waits := owes && l.putsOff(before) || w.files.len() >= writeDepth && l.pending == nil && !w.impatient.Load()
+		waits := owes && (before.isShelved() || l.putsOff(before)) || w.files.len() >= writeDepth && l.pending == nil && !w.impatient.Load()
 		if n := pending + journal.Overhead(l.name()); waits && n <= maxTurn && w.dir.journal.Promises(n+journal.Block, w.dir.stock.mayMake()) {
 			w.awaitRoom(l)
 			return noCommit

@@ -18,7 +18,8 @@ import (
 //	recovery points are advanced, on the disk
 //	the journal's files up to the one that was ended are free again
 //
-// While spills are put off (shelf.go) a round that the journal needs is for its oldest files only: the rest would take too long.
+// While spills are put off (shelf.go) a round that the journal needs is for its oldest files only: the rest would take too long. Any
+// other round goes through the files one by one first, and ends there if load has filled more of them meanwhile.
 type rounds struct {
 	dir  *Dir
 	bell bell
@@ -130,15 +131,26 @@ func (r *rounds) round(x extent) (ok bool) {
 		return r.oldest()
 	}
 	if d.shelved.Swap(false) {
-		for last := d.journal.Newest(); ; {
-			if g := d.journal.Oldest(); g == 0 || g > last || !r.oldest() {
-				break
-			}
+		// If files have been filled meanwhile, the round ends with what there was when it began. To take those along would be piece by
+		// piece, with no file free and no commit until the end.
+		if r.freeUpTo(d.journal.Cut(true)) && d.journal.Oldest() != 0 && d.shelved.Load() {
+			r.last.Mark()
+			return true
 		}
 	}
 	ok = d.checkpointRound(x)
 	r.last.Mark()
 	return ok
+}
+
+// freeUpTo frees the files up to a generation, one by one. False: one of them could not be.
+func (r *rounds) freeUpTo(last uint64) bool {
+	for g := r.dir.journal.Oldest(); g != 0 && g <= last; g = r.dir.journal.Oldest() {
+		if !r.oldest() {
+			return false
+		}
+	}
+	return true
 }
 
 // oldest frees the oldest file.

@@ -1,6 +1,11 @@
 package segment
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"millrace/segment/batch"
@@ -46,4 +51,77 @@ func TestWhatIsPutOffIsThereForWhoTakesWhatIsGood(t *testing.T) {
 	if err := l.ReadGood(0, 3, func(batch.Batch) error { found++; return nil }); err != nil || found != 3 {
 		t.Errorf("%d batches, %v", found, err)
 	}
+}
+
+// commitPieces appends n batches of 16 KiB, each durable before the next.
+func commitPieces(t *testing.T, l *Log, n int) {
+	t.Helper()
+	b := oneRecord(t, 16<<10)
+	for i := range n {
+		if _, err := l.Append(b, 0); err != nil {
+			t.Fatalf("batch %d: %v", i, err)
+		}
+		awaitDurable(t, l)
+	}
+}
+
+// heldWrites is a disk on which what is fetched from the journal waits until open is closed.
+type heldWrites struct {
+	RealDisk
+	open    chan struct{}
+	waiting atomic.Bool
+}
+
+func (d *heldWrites) WriteAt(fd int, b []byte, off int64) error {
+	if path, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd)); filepath.Ext(path) == logSuffix {
+		d.waiting.Store(true)
+		<-d.open
+	}
+	return d.RealDisk.WriteAt(fd, b, off)
+}
+
+// A round that went on to what had come during it freed no file until it had all of that, and all commits stood still for 15 s and more.
+func TestARoundUnderLoadEndsWithWhatThereWasWhenItBegan(t *testing.T) {
+	disk := &heldWrites{open: make(chan struct{})}
+	d := openDir(t, DirOptions{PutsOff: true, Disk: disk})
+	release := sync.OnceFunc(func() { close(disk.open) })
+	defer release()
+	early, late := openLog(t, d, "early", unlimited), openLog(t, d, "late", unlimited)
+	until(t, func() bool { commitPieces(t, early, 1); return d.shelved.Load() })
+	first := d.journal.Cut(true)
+	recycled := make(chan bool, 1)
+	go func() { recycled <- d.rounds.recycle() }()
+	until(t, disk.waiting.Load)
+	for turns := d.stats.turns.Load(); d.stats.turns.Load() == turns; { // the first may go to the segment, for want of a file
+		commitPieces(t, late, 1)
+	}
+	d.journal.Cut(true) // as if it were full
+	release()
+	if !<-recycled || d.journal.Live() <= first {
+		t.Error("the journal's file of before the round is not free")
+	}
+	late.mu.Lock()
+	defer late.mu.Unlock()
+	if late.firstUnspilled() == nil {
+		t.Error("what came later was written too")
+	}
+}
+
+// After a burst it takes many seconds until all that was put off is in the segments, and load goes on meanwhile.
+func TestWhatComesBehindAShelfDoesNotFillTheMemory(t *testing.T) {
+	const memory = 4 << 20
+	d := openDir(t, DirOptions{SlabBytes: memory, JournalBytes: 32 << 20})
+	l := openLog(t, d, "t", unlimited)
+	until(t, func() bool { d.strain.seen.Mark(); commitPieces(t, l, 1); return d.shelved.Load() })
+	l.mu.Lock()
+	l.spillQueued = true // as if thousands of others were to be fetched first
+	l.mu.Unlock()
+	defer func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.spillQueued = false
+		l.submit()
+	}()
+	until(t, func() bool { return !d.putsOff() })
+	commitPieces(t, l, 2*memory/(16<<10))
 }

@@ -96,6 +96,7 @@ func (w *writer) startTurn() bool {
 		return false
 	}
 	if w.dir.ration.holds(w.engine) {
+		w.dir.strain.seen.Mark() // turns that are paced leave the disk looking idle
 		return false
 	}
 	if w.dir.journal.Claim() < int64(t.content.Size()) || w.dir.offline() != nil {
@@ -167,7 +168,7 @@ func (w *writer) completeTurn(t *turnFlight) {
 	w.grounded = append(w.grounded, t)
 	ok := t.op.Err == nil && w.dir.offline() == nil
 	w.dir.strain.count(t.content.Size(), time.Now())
-	shelve, all := w.dir.putsOff() && !w.dir.pool.Roomy(), w.dir.pool.Tight()
+	shelve, all := !w.dir.pool.Roomy(), w.dir.pool.Tight()
 	if w.dir.opts.PutsOff {
 		shelve, all = true, true
 	}
@@ -178,7 +179,8 @@ func (w *writer) completeTurn(t *turnFlight) {
 		p.log.committedTo(p.upTo)
 		p.log.journaled, p.upTo.seg.journaled = t.place.Generation, t.place.Generation
 		p.upTo.seg.remember(shelved{p.from, p.upTo.offset, t.place.File, t.place.Offset + p.at, t.place.Generation}, p.upTo.pos)
-		if shelve && !p.log.writing && p.log.putsOff(p.upTo.seg) && p.log.tail.shelve(all) {
+		// Also when nothing is put off any more: what is behind a shelf cannot be written before that, and would fill the memory.
+		if shelve && !p.log.writing && (p.upTo.seg.isShelved() || p.log.putsOff(p.upTo.seg)) && p.log.tail.shelve(all) {
 			w.dir.shelved.Store(true)
 		}
 		return p.upTo.offset

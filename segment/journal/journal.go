@@ -252,16 +252,6 @@ func (j *Journal) Promises(n int64, mayGrow bool) bool {
 	return j.unused(mayGrow) <= j.most/4 && slices.ContainsFunc(j.full, func(f *File) bool { return n <= f.size && f.size >= j.largest() })
 }
 
-// Newest is the highest generation of a full file, 0 if none is.
-func (j *Journal) Newest() uint64 {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if len(j.full) == 0 {
-		return 0
-	}
-	return j.full[len(j.full)-1].generation
-}
-
 // Oldest is the generation of the oldest full file, 0 if none is.
 func (j *Journal) Oldest() uint64 {
 	j.mu.Lock()
