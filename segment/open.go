@@ -192,10 +192,7 @@ func (l *Log) closeCleanly() error {
 	}
 	end := l.end.Load()
 	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
-	if l.snapshotAt == path {
-		return nil
-	}
-	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 {
+	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 && l.snapshotAt != path {
 		// Without space the next start has them from the file of stopped logs, or from the batches.
 		if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !noSpace(err) {
 			return fmt.Errorf("producer snapshot: %w", err)

@@ -16,6 +16,9 @@ const reserveBytes = 4 << 20
 // go on until all is taken.
 const lastBytes = 1 << 20
 
+// rebuildBytes is the part of it that indexes may take which are made for readers.
+const rebuildBytes = 1 << 20
+
 // makeReserve allocates the reserve, if there is room for it.
 func (d *Dir) makeReserve() error {
 	path := filepath.Join(d.opts.Path, reserveFile)
@@ -51,6 +54,9 @@ func (d *Dir) releaseReserve() bool {
 
 // remakeReserve puts the reserve back once there is space for it; other logs may then grow again.
 func (d *Dir) remakeReserve() {
+	if !d.reserveGone.Load() {
+		return // to wait for the lock would have all who allocate wait, event loops among them
+	}
 	d.reserveMu.Lock()
 	defer d.reserveMu.Unlock()
 	if d.reserveGone.Load() && d.makeReserve() == nil {
@@ -136,10 +142,10 @@ func (d *Dir) unlessReserved(c *LogConfig, f func() error) error {
 	return f()
 }
 
-// mayRebuild says that indexes for readers may be made, of which that of offsets has so many bytes: reading has to go on, but not at the
-// cost of deleting.
+// mayRebuild says that indexes for readers may be made, of which that of offsets has so many bytes: reading goes on without them, slowly,
+// and commits of offsets do not without space.
 func (d *Dir) mayRebuild(bytes int) bool {
-	return !d.reserveGone.Load() || d.leaves(lastBytes, int64(bytes+timeIndexBytes(bytes)+2*blockSize))
+	return !d.reserveGone.Load() || d.leaves(reserveBytes-rebuildBytes, int64(bytes+timeIndexBytes(bytes)+2*blockSize))
 }
 
 // sparing does f, which writes something small that does not belong to a log's data, once more with the reserve given up

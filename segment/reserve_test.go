@@ -19,8 +19,9 @@ import (
 type reserveDisk struct{ *segmenttest.Disk }
 
 func (d reserveDisk) Remove(path string) error {
+	fi, _ := os.Stat(path)
 	err := d.Disk.Remove(path)
-	if err == nil && filepath.Base(path) == ".reserve" {
+	if err == nil && filepath.Base(path) == ".reserve" && fi.Size() > 0 { // not one that could not be made
 		d.SetFree(4 << 20)
 	}
 	return err
@@ -181,6 +182,14 @@ func TestWhatIsLeftOfTheReserveIsNotForIndexesAndSnapshots(t *testing.T) {
 	}
 
 	disk.SetFree(-1)
+	d = h.open()
+	h.log(d, "written")
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(h.logFile("written", 2, ".snapshot")); err != nil {
+		t.Errorf("after a stop with space: %v", err)
+	}
 	l := h.log(h.open(), "written")
 	if info := l.append(first); !info.Duplicate || len(l.contents()) != 2 {
 		t.Errorf("after the start: %d batches, and the first one again is %+v", len(l.contents()), info)

@@ -188,14 +188,15 @@ func (l *Log) rest() bool {
 		l.dir.log.Warn("idle segment not cut to size", "file", seg.path+logSuffix, "err", err)
 		return false
 	}
-	if x := seg.indexes.Load(); x != nil && !l.staysYoung(x) { // nil: there was no space for any
+	if x := seg.indexes.Load(); x != nil { // else there was no space for any
 		if seg.maxTimestamp >= 0 {
 			_ = x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // a full index merely lacks its last entry
 		}
 		// What is not sealed is cut when it is opened. Small ones that find no space for their files stay in memory.
-		err := errors.Join(x.offsets.Seal(), x.times.Seal())
-		if err != nil {
-			l.dir.log.Warn("index of an idle segment not written", "file", seg.path, "err", err)
+		if !l.staysYoung(x) {
+			if err := errors.Join(x.offsets.Seal(), x.times.Seal()); err != nil {
+				l.dir.log.Warn("index of an idle segment not written", "file", seg.path, "err", err)
+			}
 		}
 		x.offsets.Release()
 		x.times.Release()

@@ -223,7 +223,9 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		err = errors.New("it has no entries")
 	}
 	if err != nil {
-		l.dir.log.Warn("index unusable, rebuilding it from the log", "file", seg.path, "err", err)
+		if !l.dir.reserveGone.Load() { // else it may be so at each look-up
+			l.dir.log.Warn("index unusable, rebuilding it from the log", "file", seg.path, "err", err)
+		}
 		if x, err = l.mendIndexes(seg); errors.Is(err, unix.ENOSPC) {
 			return nil, nil
 		} else if err != nil {

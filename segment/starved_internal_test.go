@@ -63,3 +63,14 @@ func TestWhoWaitsForTheJournalDoesNotWaitForAll(t *testing.T) {
 		}
 	}
 }
+
+// Who waits to make the reserve has all wait who allocate, for as long as the slowest snapshot takes.
+func TestAReserveThatIsThereIsNotWaitedFor(t *testing.T) {
+	d := openDir(t, DirOptions{})
+	_ = d.unlessReserved(&LogConfig{}, func() error {
+		done := make(chan struct{}, 1)
+		go func() { d.remakeReserve(); done <- struct{}{} }()
+		until(t, func() bool { return len(done) > 0 })
+		return nil
+	})
+}
