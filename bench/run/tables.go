@@ -15,17 +15,25 @@ import (
 // disturbed.
 const quiet = 0.15
 
-// printDisturbed names the phases that were not measured on a quiet machine.
+// printDisturbed counts the phases that were not measured on a quiet machine.
 func (r *rows) printDisturbed(w io.Writer) {
-	n := 0
+	var shared, stolen int
 	for _, x := range r.all {
-		if !x.Together && x.OtherCPUS > quiet*x.Seconds*float64(runtime.NumCPU()) {
-			n++
+		most := quiet * x.Seconds * float64(runtime.NumCPU())
+		if !x.Together && x.OtherCPUS > most {
+			shared++
+		}
+		if x.StolenCPUS > most {
+			stolen++
 		}
 	}
-	if n > 0 {
-		fmt.Fprintf(w, "WARNING: in %d of %d phases other processes used more than %.0f %% of the machine; these figures are not to be relied on\n\n", n, len(r.all), 100*quiet)
+	warn := func(phases int, who string) {
+		if phases > 0 {
+			fmt.Fprintf(w, "WARNING: in %d of %d phases %s more than %.0f %% of the machine; these figures are not to be relied on\n\n", phases, len(r.all), who, 100*quiet)
+		}
 	}
+	warn(shared, "other processes used")
+	warn(stolen, "the hypervisor took")
 }
 
 // printNotes tells of phases that had errors or no time to finish.
