@@ -36,7 +36,14 @@ func TestWhoWaitsForTheJournalDoesNotKeepItFromBeingRecycled(t *testing.T) {
 
 // Nor do they wait for longer than a moment where that checkpoint itself waits: here for the keeper.
 func TestWhoWaitsForTheJournalDoesNotWaitForAll(t *testing.T) {
-	d := openDir(t, DirOptions{SlabBytes: 256 << 20, JournalBytes: 8 << 20, Disk: slowWrites{durable: true}})
+	for name, putsOff := range map[string]bool{"in memory": false, "on the shelf": true} {
+		t.Run(name, func(t *testing.T) {
+			commitBesideABusyKeeper(t, openDir(t, DirOptions{SlabBytes: 256 << 20, JournalBytes: 8 << 20, Disk: slowWrites{durable: true}, PutsOff: putsOff}))
+		})
+	}
+}
+
+func commitBesideABusyKeeper(t *testing.T, d *Dir) {
 	b := oneRecord(t, 64_000)
 	var logs []*Log
 	for i := range 60 {
