@@ -55,7 +55,8 @@ const (
 )
 
 // checkpointRound is one round. It says whether the journal's files that were full, or ended, are free again; with oldestFile that one.
-func (d *Dir) checkpointRound(x extent) bool {
+func (d *Dir) checkpointRound(x extent) (freed bool) {
+	defer func() { d.headway.retrying.Store(!freed) }()
 	generation, upTo := d.journal.Cut(x == everythingCut), uint64(math.MaxUint64)
 	if x == oldestFile {
 		generation = d.journal.Oldest()
@@ -69,6 +70,7 @@ func (d *Dir) checkpointRound(x extent) bool {
 		if c != nil {
 			c.log.pointSnapshot(c) // before the next log's is made: all of them may be more than there is memory
 			points = append(points, c)
+			d.headway.steps.Add(1)
 		}
 	}
 	written := points[:0]
@@ -78,6 +80,7 @@ func (d *Dir) checkpointRound(x extent) bool {
 		} else {
 			recyclable = false
 		}
+		d.headway.steps.Add(1)
 	}
 	points = written
 	d.keeper.drain() // segments that were rolled are sealed: recovery points must not pass others
@@ -243,12 +246,14 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	for _, t := range times {
 		paths = append(paths, t.seg.path+timeSuffix)
 	}
+	d.headway.atDisk.Store(true)
 	err := d.flushAll(len(files)+len(paths), func(i int) error {
 		if i < len(files) {
 			return files[i].out.flush(files[i].log, files[i].seg.path)
 		}
 		return flushIfThere(d.disk, paths[i-len(files)])
 	})
+	d.headway.leftDisk()
 	for _, f := range files {
 		f.out.Release()
 		if err == nil {

@@ -86,12 +86,10 @@ func (w *writer) commitForm(l *Log) form {
 		w.dir.rounds.bell.ring()
 		// A few are better off with writes of their own than with waiting for a file. Many are not, and would have the file wait for them. But
 		// the checkpoint that makes room waits for those that are pending, and may itself wait for what takes long.
-		// Then nobody waits, but shelves are fetched a few at a time: all at once would hold up a checkpoint that is merely slow.
-		impatient := w.impatient.Load()
-		waits := owes && (before.isShelved() || l.putsOff(before)) && (!impatient || w.dir.fetcher.behind()) ||
-			w.files.len() >= writeDepth && l.pending == nil && !impatient
+		waits := owes && (before.isShelved() || l.putsOff(before)) && w.patience < exhausted ||
+			w.files.len() >= writeDepth && l.pending == nil && w.patience == patient
 		if n := pending + journal.Overhead(l.name()); waits && n <= maxTurn && w.dir.journal.Promises(n+journal.Block, w.dir.stock.mayMake()) {
-			w.awaitRoom(l)
+			w.awaitRoom(l, n)
 			return noCommit
 		}
 	}

@@ -69,6 +69,7 @@ type Dir struct {
 	lazy      lazy
 	relief    relief
 	stats     dirStats
+	headway   headway
 	// scrubber looks for damage in the background (scrub.go).
 	scrubber *scrubber
 

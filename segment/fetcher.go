@@ -35,13 +35,6 @@ func (f *fetcher) push(l *Log) {
 	}
 }
 
-// behind says that enough logs wait for their turn to keep all workers busy.
-func (f *fetcher) behind() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.logs.len() >= fetchAtOnce
-}
-
 // close waits for what is under way and does nothing more. All logs are drained, or never will be.
 func (f *fetcher) close() {
 	f.mu.Lock()
@@ -121,6 +114,7 @@ func (l *Log) fetch(mem, scratch []byte) {
 			seg.shelf.edge = f.edge
 		}
 		l.dir.stats.fetchedBytes.Add(upTo.pos - f.written)
+		l.dir.headway.steps.Add(1)
 		l.sealWhenWritten(seg)
 		l.fetchAgain()
 	}

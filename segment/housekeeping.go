@@ -31,7 +31,7 @@ type housekeeping struct {
 
 	lastRetention, lastExpiry, lastCheckpoint time.Time
 
-	famine uint64 // the writer's at the last look
+	watch famineWatch
 }
 
 func newHousekeeping(d *Dir) *housekeeping {
@@ -79,14 +79,14 @@ func (h *housekeeping) turn(now time.Time) {
 	h.dir.remakeReserve()
 	h.dir.pool.Trim(idleTail)
 	h.dir.chores.tick(h.dir.stats.appendedBytes.Load())
-	if n := h.dir.writer.famine.Load(); n != 0 {
+	famine := h.dir.writer.famine.Load()
+	if famine != 0 {
 		h.dir.stock.bell.ring() // should the last ring have come when it was not due
 		h.dir.rounds.bell.ring()
-		if n == h.famine { // it was there a second ago
-			h.dir.writer.impatient.Store(true)
-			h.dir.writer.ring()
-		}
-		h.famine = n
+	}
+	if left := h.watch.look(famine, h.dir.headway.sample()); left != patient {
+		h.dir.writer.advised.Store(int32(left))
+		h.dir.writer.ring()
 	}
 	checkpoint := due(&h.lastCheckpoint, now, checkpointEvery)
 	expire := due(&h.lastExpiry, now, expireEvery)

@@ -173,9 +173,11 @@ func (r *rounds) oldest() bool {
 		r.loaded = mem
 	}
 	generation := d.journal.Oldest()
+	d.headway.atDisk.Store(true)
 	if err := d.journal.Load(generation, r.loaded); err != nil {
 		d.log.Warn("journal file not read at once", "err", err) // whoever needs what cannot be read will find out
 	}
+	d.headway.leftDisk()
 	ok := d.checkpointRound(oldestFile)
 	d.journal.Unload(generation)
 	return ok

@@ -36,9 +36,14 @@ func TestWhoWaitsForTheJournalDoesNotKeepItFromBeingRecycled(t *testing.T) {
 
 // Nor do they wait for longer than a moment where that checkpoint itself waits: here for the keeper.
 func TestWhoWaitsForTheJournalDoesNotWaitForAll(t *testing.T) {
-	for name, putsOff := range map[string]bool{"in memory": false, "on the shelf": true} {
+	for name, opts := range map[string]DirOptions{
+		"in memory":          {JournalBytes: 8 << 20},
+		"on the shelf":       {JournalBytes: 8 << 20, PutsOff: true},
+		"files below a turn": {JournalBytes: 2 << 20, PutsOff: true},
+	} {
 		t.Run(name, func(t *testing.T) {
-			commitBesideABusyKeeper(t, openDir(t, DirOptions{SlabBytes: 256 << 20, JournalBytes: 8 << 20, Disk: slowWrites{durable: true}, PutsOff: putsOff}))
+			opts.SlabBytes, opts.Disk = 256<<20, slowWrites{durable: true}
+			commitBesideABusyKeeper(t, openDir(t, opts))
 		})
 	}
 }
@@ -67,6 +72,25 @@ func commitBesideABusyKeeper(t *testing.T, d *Dir) {
 		appendAll()
 		for _, l := range logs {
 			awaitDurable(t, l)
+		}
+	}
+}
+
+func TestASlowCheckpointIsToldFromOneThatHangs(t *testing.T) {
+	var watch famineWatch
+	for i, tick := range []struct {
+		famine uint64
+		steps  int64
+		want   patience
+	}{
+		{0, 0, patient}, {0, 0, patient}, // nobody waits
+		{1, 0, patient}, {2, 0, patient}, // there was room in between
+		{2, 7, impatient}, {2, 8, impatient},
+		{2, 8, exhausted},
+		{3, 8, patient},
+	} {
+		if got := watch.look(tick.famine, tick.steps); got != tick.want {
+			t.Errorf("tick %d: patience %d, want %d", i, got, tick.want)
 		}
 	}
 }

@@ -57,14 +57,15 @@ type writer struct {
 	stopped  chan struct{} // closed when the goroutine has ended
 	dead     atomic.Bool   // the engine failed: what is under way never lands
 	famine   atomic.Uint64 // the number of the present time in which logs wait for room in the journal; 0: none do
-	// impatient: that takes long, and logs that need not wait do not.
-	impatient atomic.Bool
+	advised  atomic.Int32  // the patience that housekeeping finds it deserves
 
 	// Of the goroutine only.
 	taken    []*Log
 	small    queue[*Log] // wait for a place in a turn of the journal
 	roomless []*Log      // wait until the journal has room
-	famines  uint64      // times in which there were any
+	famines  uint64      // that room has ended
+	wanted   int64       // the most room one of them needs, bytes
+	patience patience    // with which they came to wait
 	files    queue[*Log] // to be committed by a write or a flush of their own; wait for a free flight
 	spills   queue[*Log] // to be spilled, likewise; these come second
 	free     []*flight
@@ -156,41 +157,6 @@ func (w *writer) take() (closing bool) {
 	return closing
 }
 
-// awaitRoom has the log looked at again when the journal has room: what it has there already, and is not in its segment, cannot be
-// written before what is to be committed. Under Log.mu.
-func (w *writer) awaitRoom(l *Log) {
-	if !l.roomless {
-		l.roomless = true
-		w.roomless = append(w.roomless, l)
-		if len(w.roomless) == 1 {
-			w.famines++
-			w.famine.Store(w.famines)
-		}
-	}
-}
-
-func (w *writer) lookForRoom() {
-	if len(w.roomless) == 0 && !w.impatient.Load() {
-		return
-	}
-	if w.dir.journal.Room() >= maxTurn {
-		w.impatient.Store(false)
-	} else if !w.impatient.Load() && w.dir.journal.Promises(maxTurn, w.dir.stock.mayMake()) {
-		return
-	}
-	waiting := w.roomless
-	w.roomless = nil
-	w.famine.Store(0)
-	for _, l := range waiting {
-		l.mu.Lock()
-		l.roomless = false
-		if !l.queued {
-			w.enqueue(l)
-		}
-		l.mu.Unlock()
-	}
-}
-
 // run is the goroutine.
 func (w *writer) run(started chan<- error) {
 	defer close(w.stopped)
@@ -277,7 +243,7 @@ func (w *writer) takeDone() {
 func (w *writer) mustNotSleep(closing bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.pending) > 0 || w.closing != closing || len(w.roomless) > 0 && w.dir.journal.Room() >= maxTurn
+	return len(w.pending) > 0 || w.closing != closing || w.mayEndWait()
 }
 
 // enqueue puts the log where its next operations wait. Under Log.mu, with l.queued false.
