@@ -101,7 +101,7 @@ func (h *housekeeping) turn(now time.Time) {
 		logs = h.dir.all()
 	}
 	for _, l := range logs {
-		if l.tend(expire) && checkpoint {
+		if l.tend(expire, hungry) && checkpoint {
 			h.dir.rounds.suggest()
 		}
 	}
@@ -132,7 +132,7 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 }
 
 // tend looks after one log. It says whether a checkpoint would gain something.
-func (l *Log) tend(expire bool) (gain bool) {
+func (l *Log) tend(expire, hungry bool) (gain bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || l.closing || l.cutting || l.dir.offline() != nil {
@@ -153,7 +153,11 @@ func (l *Log) tend(expire bool) (gain bool) {
 	if expire {
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
-	if passed(&l.appendedMs, now) > idleFiles.Milliseconds() {
+	idle := idleFiles
+	if hungry && !l.cfg.KeepsNodeGoing {
+		idle = hungryIdle
+	}
+	if passed(&l.appendedMs, now) > idle.Milliseconds() {
 		if l.recoveryPoint < l.end.Load() {
 			l.dir.rounds.suggest() // so that a start need not open it
 		} else {

@@ -61,7 +61,7 @@ func (d *Dir) remakeReserve() {
 	defer d.reserveMu.Unlock()
 	if d.reserveGone.Load() && d.makeReserve() == nil {
 		d.reserveGone.Store(false)
-		d.log.Info("disk has space again", "dir", d.opts.Path)
+		d.log.Info("the reserve is back; logs may take what space is left beside it", "dir", d.opts.Path)
 	}
 }
 

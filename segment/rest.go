@@ -19,6 +19,9 @@ import (
 // idleFiles is how long after its last append a log rests.
 const idleFiles = time.Minute
 
+// hungryIdle is the same while the disk is full: what it has preallocated may be all that others lack.
+const hungryIdle = 2 * time.Second
+
 // restAtOnce is how many logs rest together, or half of those there are, if there are too many: first they need a checkpoint.
 const restAtOnce = 256
 

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"time"
 )
@@ -104,4 +105,26 @@ func TestAReserveThatIsThereIsNotWaitedFor(t *testing.T) {
 		until(t, func() bool { return len(done) > 0 })
 		return nil
 	})
+}
+
+// Producers were refused for a minute on a disk that was full of the space that other logs had preallocated.
+func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
+	disk := &fullDisk{}
+	d := openDir(t, DirOptions{Disk: disk})
+	b, idle, refused := oneRecord(t, 100), openLog(t, d, "idle", unlimited), openLog(t, d, "refused", unlimited)
+	if _, err := idle.Append(b, 0); err != nil {
+		t.Fatal(err)
+	}
+	awaitDurable(t, idle)
+	appended := time.Now()
+	disk.full.Store(true)
+	defer disk.full.Store(false)
+	until(t, func() bool {
+		_, _ = refused.Append(b, 0) // a producer that keeps trying
+		fi, err := os.Stat(newSegment(idle.path, 0).path + logSuffix)
+		return err == nil && fi.Size() == int64(len(b))
+	})
+	if time.Since(appended) >= idleFiles {
+		t.Error("it rested only when it would have with space to spare")
+	}
 }

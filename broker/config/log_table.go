@@ -47,7 +47,7 @@ var logTable = []Option{
 		Doc: "What writes them: ring (io_uring), pwritev2, or auto for the ring where the kernel allows it. Millrace only."},
 	{Name: "log.commit", Type: String, Default: "auto", Bounds: oneOf("auto", "direct", "journal"),
 		Doc: "How new bytes become durable: direct (a write to each segment), journal (those of all logs of the dir in one write to its commit journal, and to the segments later), or auto for the journal where a log has little to write at a time. Millrace only."},
-	{Name: "log.journal.file.bytes", Type: Long, Default: "0", Bounds: atLeast(0),
+	{Name: "log.journal.file.bytes", Type: Long, Default: "0", Bounds: between(0, 1<<40),
 		Doc: "The size of the largest of at most four files of the commit journal; 0 is 256 MiB, or less on a small file system, and up to 16 files while the disk is busy, if they are no more than a sixteenth of it. Millrace only."},
 	{Name: "log.slab.bytes", Type: Long, Default: "268435456", Bounds: atLeast(8 << 20),
 		Doc: "The memory for writing and for serving the tail, bytes for each log dir. Millrace only."},
