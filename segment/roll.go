@@ -67,10 +67,11 @@ func (l *Log) extend(seg *segment, need int64) error {
 	return nil
 }
 
-// allocationFailed turns a full disk into ErrNoSpace.
+// allocationFailed turns a full disk into ErrNoSpace, and has housekeeping make space.
 func (l *Log) allocationFailed(path string, at int64, err error) error {
 	if noSpace(err) {
 		l.dir.stats.noSpace.Add(1)
+		l.dir.hungry.Store(true)
 		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
 	}
 	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
@@ -328,12 +329,12 @@ func (l *Log) activate(seg *segment) error {
 	}
 	bytes := indexBytesFor(seg.mostEntries(&l.cfg), &l.cfg)
 	err = l.dir.unlessReserved(&l.cfg, func() error { return l.openForAppend(seg, bytes) })
-	if errors.Is(err, unix.ENOSPC) && l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
+	if noSpace(err) && l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
 		err = l.openForAppend(seg, bytes)
 	}
 	if err != nil {
 		out.Release()
-		if errors.Is(err, unix.ENOSPC) {
+		if noSpace(err) {
 			return l.allocationFailed(seg.path, seg.size, err)
 		}
 		return err

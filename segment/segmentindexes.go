@@ -176,7 +176,7 @@ func (l *Log) growIndexes(seg *segment) {
 // openForAppend makes the segment's indexes writable. Damaged ones were rebuilt by recovery or are found by look-ups.
 func (l *Log) openForAppend(seg *segment, bytes int) error {
 	x, err := reopenIndexes(seg.path, seg.baseOffset, bytes)
-	if err != nil && !errors.Is(err, unix.ENOSPC) && !outOfFiles(err) {
+	if err != nil && !noSpace(err) && !outOfFiles(err) {
 		x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
 	}
 	if err != nil {

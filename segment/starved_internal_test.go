@@ -1,10 +1,13 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Logs that wait for room in the journal do not keep the checkpoint waiting that makes it.
@@ -126,5 +129,15 @@ func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
 	})
 	if time.Since(appended) >= idleFiles {
 		t.Error("it rested only when it would have with space to spare")
+	}
+}
+
+// A log that rests is refused for its indexes, before anything is allocated for records.
+func TestEveryRefusalForSpaceHurriesHousekeeping(t *testing.T) {
+	for _, cause := range []error{unix.ENOSPC, unix.EDQUOT} {
+		l := &Log{dir: &Dir{}}
+		if err := l.allocationFailed("index", 0, cause); !errors.Is(err, ErrNoSpace) || !l.dir.hungry.Load() {
+			t.Errorf("%v: %v, hungry %v", cause, err, l.dir.hungry.Load())
+		}
 	}
 }
