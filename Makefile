@@ -12,7 +12,7 @@ DATA_DIR  ?= data
 ARGS      ?=
 FUZZTIME  ?= 10s
 # Rounds of kill -9 under load in `make test`. How long a restart with 1 GB takes is printed there, and held to a second
-# by tools/crash/run.sh itself, on a machine that does nothing else.
+# by tools/test/crash/run.sh itself, on a machine that does nothing else.
 CRASH_ROUNDS ?= 10
 # Crash images of the log, and the seed of what is done to it.
 IMAGES    ?= 100000
@@ -66,20 +66,20 @@ test-go:
 
 ## test-clients: kcat, Java, Python, Node and Go clients against a broker, each reading what the others wrote
 test-clients: build
-	tools/clients/install.sh
-	tools/clients/run.sh
+	tools/test/clients/install.sh
+	tools/test/clients/run.sh
 
 ## test-crash: kill -9 under load (CRASH_ROUNDS times), then everything acknowledged is there, once and in order
 test-crash: build
-	tools/crash/run.sh $(CRASH_ROUNDS) --big-log-limit 10s
+	tools/test/crash/run.sh $(CRASH_ROUNDS) --big-log-limit 10s
 
 ## test-diskfull: a 64 MB disk filled to the last block and freed (DISKFULL_ROUNDS times), with restarts in between
 test-diskfull: build
-	tools/diskfull/run.sh $(DISKFULL_ROUNDS)
+	tools/test/diskfull/run.sh $(DISKFULL_ROUNDS)
 
 ## soak: everything at once with kills and restarts for an hour: nothing lost, nothing grows (ARGS="--minutes 2" for less)
 soak: build
-	go run ./tools/soak $(ARGS)
+	go run ./tools/test/soak $(ARGS)
 
 ## crash-images: IMAGES (100,000) images of what a loss of power leaves of the log, each recovered and checked (SEED)
 crash-images:
@@ -124,7 +124,7 @@ bench-conns: build
 
 ## bench-partitions: 100,000 partitions, 1,000 written, and 4,096 written ones: starts, memory, open files (ARGS)
 bench-partitions: build
-	go run ./tools/partitions $(ARGS)
+	go run ./tools/test/partitions $(ARGS)
 
 ## bench-compaction: 5 GB of 50 million records compacted within 1 GB, checked one by one (ARGS="--records N --gb X")
 bench-compaction: build
@@ -132,7 +132,7 @@ bench-compaction: build
 
 ## conformance: the franz-go suite and the comparison with Apache Kafka, probe by probe
 conformance: build
-	go run ./tools/conformance $(ARGS)
+	go run ./tools/test/conformance $(ARGS)
 
 ## lint: gofmt, go vet, staticcheck, and golangci-lint where it is installed
 lint:

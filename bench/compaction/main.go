@@ -12,7 +12,7 @@ import (
 
 	"millrace/bench/internal/launch"
 	"millrace/bench/internal/proc"
-	"millrace/tools/program"
+	"millrace/tools/test/program"
 )
 
 // options is one run, as the flags gave it.

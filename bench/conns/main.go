@@ -11,7 +11,7 @@ import (
 
 	"millrace/bench/internal/launch"
 	"millrace/bench/internal/proc"
-	"millrace/tools/program"
+	"millrace/tools/test/program"
 )
 
 func main() {

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"millrace/bench/internal/launch"
-	"millrace/tools/program"
+	"millrace/tools/test/program"
 )
 
 func main() {

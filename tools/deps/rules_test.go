@@ -30,10 +30,10 @@ const rules = `
 
 	# Programs and tools.
 	broker < broker/brokertest;
-	tools/program < tools/crash/... tools/diskfull/... tools/soak/... tools/partitions bench/...;
-	tools/rig/history < tools/rig;
-	tools/rig tools/rig/history < tools/crash/... tools/diskfull/... tools/soak/... tools/partitions;
-	broker < tools/millrace/... tools/crash/... tools/diskfull/... tools/soak/... tools/partitions tools/conformance/... tools/clients/... tools/systemd tools/deps bench/...;
+	tools/test/program < tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
+	tools/test/rig/history < tools/test/rig;
+	tools/test/rig tools/test/rig/history < tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions;
+	broker < tools/millrace/... tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions tools/test/conformance/... tools/test/clients/... tools/systemd tools/deps bench/...;
 `
 
 // testSupport are the packages that only tests import, and what they are built on.

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/test/rig"
+)
+
+const (
+	bigTopic = "big"
+	bigValue = 1024
+	// bigReadLimit is how long reading everything back may take.
+	bigReadLimit = 5 * time.Minute
+)
+
+// bigLog fills a log of o.bigGB over some partitions, kills the broker while more is
+// coming, and returns how long the restart took until it served. No partition may end
+// before what was acknowledged, and each must have all its records.
+func bigLog(ctx context.Context, o *options, dir string, partitions int, out io.Writer) (time.Duration, error) {
+	b := o.broker(dir)
+	defer b.Kill()
+	if _, err := b.StartServing(ctx, "", 0); err != nil {
+		return 0, err
+	}
+	if err := rig.CreateTopic(ctx, o.listen, bigTopic, partitions, nil); err != nil {
+		return 0, b.Explain(err)
+	}
+	acked, err := fill(ctx, o, b)
+	if err != nil {
+		return 0, b.Explain(err)
+	}
+	took, err := b.StartServing(ctx, bigTopic, partitions)
+	if err != nil {
+		return 0, err
+	}
+	fmt.Fprintf(out, "%.1f GB in %d partitions: serving %v after kill -9\n", o.bigGB, partitions, took.Round(time.Millisecond))
+	err = rig.WithAdmin(o.listen, func(adm *kadm.Client) error {
+		ends, err := rig.EndOffsets(ctx, adm, bigTopic)
+		if err != nil {
+			return err
+		}
+		if err := reach(ends, acked); err != nil {
+			return err
+		}
+		return readBig(ctx, o.listen, ends, out)
+	})
+	return took, b.Explain(err)
+}
+
+// reach compares the end of each partition with one past its highest acknowledged offset.
+func reach(ends, acked map[int32]int64) (failed error) {
+	for p, want := range acked {
+		if ends[p] < want {
+			failed = errors.Join(failed, fmt.Errorf("partition %d ends at %d after the restart, acknowledged were offsets up to %d", p, ends[p], want-1))
+		}
+	}
+	return failed
+}
+
+// readBig reads every partition in full, one after the other; the client checks the CRC of each batch. It takes seconds
+// for a GB, and counts as failed after bigReadLimit.
+func readBig(ctx context.Context, addr string, ends map[int32]int64, out io.Writer) error {
+	ctx, cancel := context.WithTimeout(ctx, bigReadLimit)
+	defer cancel()
+	begin, total := time.Now(), int64(0)
+	for p, end := range ends {
+		var failed error
+		err := consecutive(rig.ReadRecords(ctx, addr, bigTopic, p, 0, end, &failed), end)
+		if err = errors.Join(failed, err); err != nil {
+			return fmt.Errorf("read partition %d back: %w", p, err)
+		}
+		total += end
+	}
+	fmt.Fprintf(out, "%d records read back in %v\n", total, time.Since(begin).Round(time.Millisecond))
+	return nil
+}
+
+// consecutive wants each offset from 0 to end once, with all of its value.
+func consecutive(records iter.Seq[*kgo.Record], end int64) error {
+	next := int64(0)
+	for r := range records {
+		if r.Offset != next {
+			return fmt.Errorf("offset %d where %d was due", r.Offset, next)
+		}
+		if len(r.Value) != bigValue {
+			return fmt.Errorf("offset %d has a value of %d bytes, written were %d", r.Offset, len(r.Value), bigValue)
+		}
+		next++
+	}
+	if next < end {
+		return fmt.Errorf("nothing from offset %d on, the log ends at %d", next, end)
+	}
+	return nil
+}
+
+// fill produces until o.bigGB have been acknowledged, then kills the broker while the
+// producer goes on. It returns one past the highest acknowledged offset of each partition.
+func fill(ctx context.Context, o *options, b *rig.Broker) (map[int32]int64, error) {
+	cl, err := kgo.NewClient(append(rig.ClientOptions(o.listen), kgo.DefaultProduceTopic(bigTopic),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))...) // bytes of values are bytes of log
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	want := int64(o.bigGB * 1e9 / bigValue)
+	var acked, failed atomic.Int64
+	var mu sync.Mutex
+	ends := map[int32]int64{}
+	full := make(chan struct{})
+	producing, stop := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for i := 0; producing.Err() == nil; i++ {
+			value := make([]byte, bigValue)
+			for j := range value {
+				value[j] = byte(i >> (j % 8))
+			}
+			cl.Produce(producing, &kgo.Record{Value: value}, func(r *kgo.Record, err error) {
+				if err != nil {
+					failed.Add(1)
+					return
+				}
+				mu.Lock()
+				ends[r.Partition] = max(ends[r.Partition], r.Offset+1)
+				mu.Unlock()
+				if acked.Add(1) == want {
+					close(full)
+				}
+			})
+		}
+	}()
+	select {
+	case <-full:
+	case <-ctx.Done():
+		err = fmt.Errorf("%d of %d records acknowledged, %d failed: %w", acked.Load(), want, failed.Load(), ctx.Err())
+	case <-b.Ended():
+		err = errors.New("broker ended by itself")
+	}
+	if err == nil {
+		err = b.Kill()
+	}
+	stop()
+	<-done
+	mu.Lock()
+	defer mu.Unlock()
+	return maps.Clone(ends), err
+}

@@ -1,0 +1,251 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/test/rig/history"
+)
+
+// commitTimeout bounds one commit, so that one into a dead broker ends as unknown soon.
+const commitTimeout = 5 * time.Second
+
+// Consumer is the one member of a group on one topic, which is not compacted. It commits what it has read, and
+// notes in the history what it was given.
+type Consumer struct {
+	topic, group string
+	cl           *kgo.Client
+	commits      *history.Commits
+	h            *history.History
+	found        *Findings
+	records      atomic.Int64
+}
+
+// NewConsumer makes the member for a topic whose records h knows; what it sees that must not be goes to found.
+func NewConsumer(addr, topic, group string, h *history.History, found *Findings) (*Consumer, error) {
+	commits := history.NewCommits()
+	lose := func(_ context.Context, _ *kgo.Client, lost map[string][]int32) {
+		for _, partition := range lost[topic] {
+			commits.Lose(partition)
+		}
+	}
+	cl, err := kgo.NewClient(append(ClientOptions(addr),
+		kgo.ConsumerGroup(group),
+		kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.DisableAutoCommit(),
+		kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.OnPartitionsLost(lose),
+		kgo.OnPartitionsRevoked(lose),
+		kgo.BlockRebalanceOnPoll(), // no loss between a poll and the judgement of what it gave
+	)...)
+	if err != nil {
+		return nil, err
+	}
+	return &Consumer{topic: topic, group: group, cl: cl, commits: commits, h: h, found: found}, nil
+}
+
+// Run reads and commits until ctx ends. Reading does not wait for commits: a commit becomes durable after what was
+// fetched before it, so that a record shown too early would always be durable by the next poll, and nobody would notice.
+func (c *Consumer) Run(ctx context.Context) {
+	due := make(chan map[int32]kgo.EpochOffset, 1) // what to commit next
+	var committing sync.WaitGroup
+	defer committing.Wait()
+	defer close(due)
+	committing.Go(func() {
+		for ends := range due {
+			// The client gives a commit up when the broker is gone, and there may be nothing more to read.
+			for !c.commit(ctx, ends) && ctx.Err() == nil {
+				select {
+				case later := <-due:
+					maps.Copy(ends, later)
+				case <-time.After(20 * time.Millisecond):
+				}
+			}
+		}
+	})
+	for ctx.Err() == nil {
+		fetches := c.cl.PollRecords(ctx, 5000)
+		c.noteLosses(fetches)
+		ends := map[int32]kgo.EpochOffset{}
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			if len(p.Records) == 0 {
+				return
+			}
+			first, last := p.Records[0], p.Records[len(p.Records)-1]
+			c.found.Add(c.commits.Give(p.Partition, first.Offset)...)
+			c.found.Add(c.h.Show(p.Partition, values(p.Records))...)
+			ends[p.Partition] = kgo.EpochOffset{Epoch: last.LeaderEpoch, Offset: last.Offset + 1}
+			c.records.Add(int64(len(p.Records)))
+		})
+		c.cl.AllowRebalance()
+		if len(ends) == 0 {
+			continue
+		}
+		select {
+		case earlier := <-due: // not begun yet: one commit for both
+			maps.Copy(earlier, ends)
+			ends = earlier
+		default:
+		}
+		due <- ends
+	}
+}
+
+// noteLosses notes what the client itself has found out: that the log ends before what it has read.
+func (c *Consumer) noteLosses(fetches kgo.Fetches) {
+	fetches.EachError(func(_ string, partition int32, err error) {
+		var loss *kgo.ErrDataLoss
+		if errors.As(err, &loss) {
+			c.found.Add(history.Violation{Kind: history.Lost, Partition: partition, Text: err.Error()})
+		}
+	})
+}
+
+// values are the records as the history wants them.
+func values(records []*kgo.Record) iter.Seq[history.Record] {
+	return func(yield func(history.Record) bool) {
+		for _, r := range records {
+			if !yield(history.Record{Offset: r.Offset, Key: r.Key, Value: r.Value}) {
+				return
+			}
+		}
+	}
+}
+
+// Records is the number of records read.
+func (c *Consumer) Records() int64 { return c.records.Load() }
+
+// AwaitReading returns when the group has read something; an error if that takes longer than d.
+func (c *Consumer) AwaitReading(ctx context.Context, d time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	for c.Records() == 0 {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("group %s reads nothing: %w", c.group, context.Cause(ctx))
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+// Close leaves the group.
+func (c *Consumer) Close() { c.cl.CloseAllowingRebalance() }
+
+// commit asks for one commit and notes what was confirmed of it; all says that it was everything.
+func (c *Consumer) commit(ctx context.Context, ends map[int32]kgo.EpochOffset) (all bool) {
+	confirmed := 0
+	for partition, end := range ends {
+		c.commits.Ask(partition, end.Offset)
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	c.cl.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{c.topic: ends},
+		func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+			if err != nil || resp == nil {
+				return
+			}
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == 0 {
+						c.commits.Acknowledge(p.Partition, ends[p.Partition].Offset)
+						confirmed++
+					}
+				}
+			}
+		})
+	return confirmed == len(ends)
+}
+
+// Observe asks the broker for the group's committed offsets and judges them, and where the group has jumped forward.
+func (c *Consumer) Observe(ctx context.Context, adm *kadm.Client, partitions int) (map[int32]int64, error) {
+	confirmed := make([]int64, partitions)
+	for p := range confirmed {
+		confirmed[p] = c.commits.Acknowledged(int32(p))
+	}
+	offsets, err := fetchOffsets(ctx, adm, c.group)
+	if err != nil {
+		return nil, fmt.Errorf("fetch committed offsets: %w", err)
+	}
+	out := map[int32]int64{}
+	for p, at := range confirmed {
+		got := int64(-1)
+		if o, ok := offsets.Lookup(c.topic, int32(p)); ok {
+			if o.Err != nil {
+				return nil, fmt.Errorf("fetch committed offset of partition %d: %w", p, o.Err)
+			}
+			got = o.At
+		}
+		out[int32(p)] = got
+		c.found.Add(c.commits.Observe(int32(p), at, got)...)
+	}
+	return out, c.judgeJumps(ctx, adm) // last, so that it has all that was committed
+}
+
+func (c *Consumer) judgeJumps(ctx context.Context, adm *kadm.Client) error {
+	n := c.h.Jumps()
+	if n == 0 {
+		return nil
+	}
+	starts, err := StartOffsets(ctx, adm, c.topic)
+	if err != nil {
+		return err
+	}
+	c.found.Add(c.h.JudgeJumps(n, starts)...)
+	return nil
+}
+
+// fetchOffsets asks until there is an answer: after a restart the coordinator has to read what was committed, which takes
+// the longer the more that is.
+func fetchOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm.OffsetResponses, error) {
+	for {
+		offsets, err := adm.FetchOffsets(ctx, group)
+		if err == nil || !kerr.IsRetriable(err) {
+			return offsets, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// CatchUp waits until the group has committed the end of every partition: after the last
+// crash it must be able to go on.
+func (c *Consumer) CatchUp(ctx context.Context, adm *kadm.Client, ends map[int32]int64) error {
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		at, err := c.Observe(ctx, adm, len(ends))
+		if err != nil && !kerr.IsRetriable(err) {
+			return err
+		}
+		behind := 0
+		for p, end := range ends {
+			if end > 0 && at[p] < end {
+				behind++
+			}
+		}
+		if err == nil && behind == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the group does not reach the end of the log: committed %v of %v", at, ends)
+		case <-tick.C:
+		}
+	}
+}
