@@ -9,11 +9,6 @@ import (
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "serve" {
-		if err := slowMonitor(); err != nil {
-			fmt.Fprintln(os.Stderr, "millrace: the Go scheduler's monitor will take more CPU than it should:", err)
-		}
-	}
 	os.Exit(run(os.Args[1:]))
 }
 

@@ -24,20 +24,16 @@ import (
 
 // TestMain is the program itself when the tests start it, so that they run the real thing in a process of its own.
 func TestMain(m *testing.M) {
-	switch os.Getenv("MILLRACE_TEST_PROGRAM") {
-	case "":
+	if os.Getenv("MILLRACE_TEST_PROGRAM") == "" {
 		os.Exit(m.Run())
-	case "slow monitor":
-		reportThreads()
-	default:
-		os.Unsetenv("MILLRACE_TEST_PROGRAM")
-		if n, err := strconv.ParseUint(os.Getenv("TEST_OPEN_FILES"), 10, 64); err == nil {
-			if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: n, Max: n}); err != nil {
-				panic(err)
-			}
-		}
-		os.Exit(run(os.Args[1:]))
 	}
+	os.Unsetenv("MILLRACE_TEST_PROGRAM")
+	if n, err := strconv.ParseUint(os.Getenv("TEST_OPEN_FILES"), 10, 64); err == nil {
+		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: n, Max: n}); err != nil {
+			panic(err)
+		}
+	}
+	os.Exit(run(os.Args[1:]))
 }
 
 // node is a running millrace serve.

@@ -29,8 +29,6 @@ func spreadThreads(cfg *config.Broker) (cores int) {
 	if loops == 0 {
 		loops = cores
 	}
-	processors := cores + loops + segment.WriterThreads(cfg.LogEngine)*len(cfg.LogDirs) + server.DefaultReaders
-	runtime.GOMAXPROCS(processors)
-	punctualThreads(min(2*processors, 64))
+	runtime.GOMAXPROCS(cores + loops + segment.WriterThreads(cfg.LogEngine)*len(cfg.LogDirs) + server.DefaultReaders)
 	return cores
 }
