@@ -25,56 +25,56 @@ import (
 	"millrace/segment/compact"
 )
 
-// Options of a node.
+// Options configures a broker.
 type Options struct {
 	Config     *config.Broker
-	Properties map[string]string // what Config was made from, for reports
+	Properties map[string]string // the properties that Config was parsed from, for reports
 	Logger     *slog.Logger
 	Version    string
-	Disk       func(dir string) segment.Disk // of a log dir; nil, or giving nil: the real one. For tests
-	Cores      int                           // event loops unless net.event.loops says otherwise; 0: GOMAXPROCS
-	Memory     int64                         // what the process may take, bytes; 0: no limit
-	Starting   func()                        // called now and then while a long start goes on; may be nil
+	Disk       func(dir string) segment.Disk // for tests: the disk of a log dir; nil or a nil result is the real disk
+	Cores      int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
+	Memory     int64                         // memory limit of the process in bytes; 0 means none
+	Starting   func()                        // called periodically while a long start makes progress; may be nil
 }
 
-// Broker is a running node.
+// Broker is a running Millrace node.
 type Broker struct {
-	config    *config.Broker
-	clusterID string
-	log       *slog.Logger
-	started   time.Time
-	took      time.Duration
-	expiry    *expiryClock
-	memory    memory
+	config        *config.Broker
+	clusterID     string
+	log           *slog.Logger
+	started       time.Time
+	startDuration time.Duration
+	expiry        *expiryClock
+	memory        memoryBudget
 
-	dirs        []*segment.Dir
-	lost        []lostDir    // log dirs that could not be opened
-	metadata    *segment.Dir // the one of dirs that holds the metadata log
-	meta        *meta.Store
-	data        *data.Service
-	groups      *group.Service
-	controller  *controller.Controller
-	admin       *admin.Admin
-	producerIDs *txn.ProducerIDs
-	cleaner     *compact.Cleaner // nil: switched off
-	bells       server.Bells
-	unpacking   chan struct{} // holds a value for each batch that is decompressed now
-	server      *server.Server
-	http        *http.Server
+	dirs               []*segment.Dir
+	lost               []lostDir    // log dirs that could not be opened
+	metadata           *segment.Dir // the member of dirs that holds the metadata log
+	meta               *meta.Store
+	data               *data.Service
+	groups             *group.Service
+	controller         *controller.Controller
+	admin              *admin.Admin
+	producerIDs        *txn.ProducerIDs
+	cleaner            *compact.Cleaner // nil if compaction is disabled
+	wakeups            server.WakeupBatcher
+	decompressionSlots chan struct{} // semaphore: one element per batch being decompressed
+	server             *server.Server
+	http               *http.Server
 
 	failed   chan error
 	stopping sync.Once
 	stopErr  error
 }
 
-// Start opens the log dirs, recovers what is in them, and serves. It returns when
-// the node answers requests. What was opened is closed again on error.
+// Start opens and recovers the log dirs and starts the listeners. It returns once the broker answers requests. On error
+// it closes everything that it opened.
 func Start(ctx context.Context, o Options) (b *Broker, err error) {
 	b = &Broker{config: o.Config, log: o.Logger, started: time.Now(), failed: make(chan error, 1)}
-	b.expiry = newExpiryClock(o.Logger, bothClocks)
-	b.expiry.resume(lastUsed(o.Config.LogDirs))
-	b.memory = shareMemory(o.Config, o.Memory)
-	b.unpacking = make(chan struct{}, min(cmp.Or(b.memory.unpack, math.MaxInt), runtime.GOMAXPROCS(0)))
+	b.expiry = newExpiryClock(o.Logger, readClocks)
+	b.expiry.resume(loadClockState(o.Config.LogDirs))
+	b.memory = newMemoryBudget(o.Config, o.Memory)
+	b.decompressionSlots = make(chan struct{}, min(cmp.Or(b.memory.decompressions, math.MaxInt), runtime.GOMAXPROCS(0)))
 	if o.Memory > 0 {
 		b.memory.limitHeap(o.Memory, len(o.Config.LogDirs))
 	}
@@ -87,22 +87,22 @@ func Start(ctx context.Context, o Options) (b *Broker, err error) {
 	if err := b.openDirs(o); err != nil {
 		return b, err
 	}
-	if err := b.countStart(); err != nil {
+	if err := b.checkStartCounts(); err != nil {
 		return b, err
 	}
-	b.expiry.keepIn(o.Config.LogDirs)
-	if err := b.openPlanes(o.Starting); err != nil {
+	b.expiry.persistIn(o.Config.LogDirs)
+	if err := b.openServices(o.Starting); err != nil {
 		return b, err
 	}
 	if err := b.serve(o); err != nil {
 		return b, err
 	}
-	b.took = time.Since(b.started)
+	b.startDuration = time.Since(b.started)
 	return b, nil
 }
 
-// logDirOffline ends the node when no log dir is left. One of them also holds the
-// metadata log: without it nothing can be created, but what is open goes on; /readyz says so.
+// logDirOffline is called when a log dir fails, and stops the broker if that was the last one. If only the dir with the
+// metadata log fails, open partitions are still served but nothing can be created; /readyz reports that.
 func (b *Broker) logDirOffline(err error) {
 	for _, d := range b.dirs {
 		if d.Err() == nil {
@@ -110,14 +110,14 @@ func (b *Broker) logDirOffline(err error) {
 		}
 	}
 	select {
-	case b.failed <- fmt.Errorf("no log dir is left: %w", err):
-	default: // said already
+	case b.failed <- fmt.Errorf("all log dirs are offline: %w", err):
+	default: // already reported
 	}
 }
 
-// openPlanes replays the metadata log, opens the partitions it names and starts
-// the coordinators. starting may be nil.
-func (b *Broker) openPlanes(starting func()) (err error) {
+// openServices replays the metadata log, opens the partitions that it lists and starts the log cleaner. starting may be
+// nil.
+func (b *Broker) openServices(starting func()) (err error) {
 	if b.metadata, err = b.metadataDir(); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (b *Broker) openPlanes(starting func()) (err error) {
 	}); err != nil {
 		return err
 	}
-	if err := b.nameDirs(b.meta.Image()); err != nil {
+	if err := b.restoreDirIDs(b.meta.Image()); err != nil {
 		return err
 	}
 	for _, d := range b.dirs {
@@ -135,7 +135,7 @@ func (b *Broker) openPlanes(starting func()) (err error) {
 			continue
 		}
 		if err := d.NoteMetadataDir(b.metadata.Path()); err != nil {
-			b.log.Warn("log dir does not know where the metadata log is, and cannot warn when that is missing", "dir", d.Path(), "error", err)
+			b.log.Warn("failed to record the location of the metadata log in a log dir; a missing metadata log may go unnoticed", "dir", d.Path(), "error", err)
 		}
 	}
 	image := b.meta.Image()
@@ -146,11 +146,11 @@ func (b *Broker) openPlanes(starting func()) (err error) {
 		SessionSlots: int(image.Config.FetchSessionSlots),
 		AskingBytes:  b.memory.decode,
 		Opening:      starting,
-		Unpacking:    b.unpacking,
+		Unpacking:    b.decompressionSlots,
 		Logger:       b.log,
 		Now:          time.Now,
 	})
-	// Before anything is opened: a directory of a deleted topic may have the name of one created since.
+	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
 	if err := b.setOrphansAside(image); err != nil {
 		return err
 	}
@@ -167,15 +167,15 @@ func (b *Broker) openPlanes(starting func()) (err error) {
 	return nil
 }
 
-// setOrphansAside renames partition directories that the metadata log does not
-// know: a topic exists because the log says so, never because a directory is
-// there, and a directory is never deleted because the log does not know it. One that
-// has the name of a topic but cannot be its own by damage or by a mix-up, since it says
-// no topic id, a damaged one or that of another living topic, stays: opening it is refused,
-// each time, until somebody has looked. Aside it would be replaced by an empty one.
+// setOrphansAside renames partition directories that the metadata log does not list. Only the metadata log decides
+// which topics exist, but an unlisted directory is never deleted.
 //
-// Directories of topics that the log says were deleted are removed: a crash had come in
-// between, or their log dir was offline.
+// A directory that has the name of a live topic and a missing topic ID, a corrupt one, or that of another live topic
+// stays in place, and fails to open until an operator repairs it. Renaming it would silently replace it with an empty
+// log.
+//
+// Directories of topics that the metadata log records as deleted are removed. They are left over from a crash, or from
+// a log dir that was offline during the deletion.
 func (b *Broker) setOrphansAside(image *meta.Image) error {
 	removed := b.meta.TakeRemoved()
 	for _, d := range b.dirs {
@@ -203,7 +203,7 @@ func (b *Broker) setOrphansAside(image *meta.Image) error {
 func (b *Broker) serve(o Options) error {
 	image := b.meta.Image()
 	cfg := image.Config
-	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Placer: b.data, Room: b.room})
+	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Placer: b.data, Room: b.partitionCapacity})
 	b.admin = admin.New(b.meta, b.controller, logDirs{b})
 	b.groups = group.New(group.Options{
 		Topics:   internalTopics{b},
@@ -213,7 +213,7 @@ func (b *Broker) serve(o Options) error {
 		Now:      time.Now,
 		ExpiryMs: b.expiry.nowMs,
 	})
-	b.meta.Subscribe(b.forgetOffsets)
+	b.meta.Subscribe(b.deleteOffsetsOfDeletedTopics)
 	b.groups.Start()
 
 	d := newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.log)
@@ -225,8 +225,8 @@ func (b *Broker) serve(o Options) error {
 	return b.serveHTTP(o.Version)
 }
 
-// forgetOffsets removes what groups committed for topics that are gone.
-func (b *Broker) forgetOffsets(prev, next *meta.Image) {
+// deleteOffsetsOfDeletedTopics removes the offsets that groups committed for topics deleted between prev and next.
+func (b *Broker) deleteOffsetsOfDeletedTopics(prev, next *meta.Image) {
 	var gone []string
 	next.EachChanged(prev, func(old, now *meta.Topic) {
 		if old != nil && (now == nil || now.ID != old.ID) {
@@ -238,27 +238,27 @@ func (b *Broker) forgetOffsets(prev, next *meta.Image) {
 	}
 }
 
-// Shutdown stops taking requests, answers what is under way until ctx ends, writes
-// what is left and marks the log dirs clean. A second call waits for the first.
+// Shutdown stops accepting requests, answers those in flight until ctx is done, flushes the logs and marks the log dirs
+// as cleanly shut down. A second call waits for the first and returns its result.
 func (b *Broker) Shutdown(ctx context.Context) error {
 	b.stopping.Do(func() { b.stopErr = b.close(ctx) })
 	return b.stopErr
 }
 
-// close ends everything that was started, top down. Parts that were not started
-// are nil.
+// close stops the components from the top down. Components that were never started are nil.
 func (b *Broker) close(ctx context.Context) error {
 	var errs []error
 	b.expiry.stop()
 	if b.groups != nil {
-		b.groups.Close() // joins and syncs that wait are answered, so that draining ends
+		b.groups.Close() // answers waiting JoinGroup and SyncGroup requests, so that connections can drain
 	}
 	if b.data != nil {
-		b.data.EndWaits() // likewise fetches
+		b.data.EndWaits() // likewise for waiting fetches
 	}
 	if b.server != nil {
-		if err := b.server.Shutdown(ctx); err != nil { // clients that did not read their answers are no failure of the stop
-			b.log.Warn("connections cut off", "error", err)
+		// A client that does not read its responses does not make the shutdown fail.
+		if err := b.server.Shutdown(ctx); err != nil {
+			b.log.Warn("closed connections with unsent responses at shutdown", "error", err)
 		}
 	}
 	if b.controller != nil {
@@ -279,6 +279,5 @@ func (b *Broker) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Done gives an error when the node cannot go on: every log dir is offline. The
-// caller then shuts down.
+// Done returns a channel that receives an error when every log dir is offline. The caller should then call Shutdown.
 func (b *Broker) Done() <-chan error { return b.failed }

@@ -60,8 +60,8 @@ func (c *expiryClock) resume(past pastClock) {
 		"by", time.Duration(wall-past.lastMs)*time.Millisecond)
 }
 
-// bothClocks reads the wall clock and the time since the machine was started, in which it may have been suspended.
-func bothClocks() (wallMs, upMs int64) {
+// readClocks reads the wall clock and the time since the machine was started, in which it may have been suspended.
+func readClocks() (wallMs, upMs int64) {
 	var up unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) // it exists since Linux 2.6.39
 	return time.Now().UnixMilli(), up.Nano() / 1_000_000

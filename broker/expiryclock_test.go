@@ -75,8 +75,8 @@ func TestTheDayOfDoubtGoesOnAfterARestart(t *testing.T) {
 	for start, behind := range []int64{72 * hour, 72 * hour, 0, 0} {
 		up := int64(5)
 		c := newExpiryClock(slog.New(slog.DiscardHandler), func() (int64, int64) { return wall, up })
-		c.resume(lastUsed([]string{stale, fresh}))
-		c.keepIn([]string{fresh})
+		c.resume(loadClockState([]string{stale, fresh}))
+		c.persistIn([]string{fresh})
 		if got := wall - c.nowMs(); max(got-behind, behind-got) > hour/60 {
 			t.Errorf("start %d: %d ms behind, want %d", start, got, behind)
 		}
@@ -94,8 +94,8 @@ func TestOnlyTimeThatWasSeenCountsForTheDayOfDoubt(t *testing.T) {
 	wall, up := time.Now().UnixMilli(), int64(5)
 	run := func() *expiryClock {
 		c := newExpiryClock(slog.New(slog.DiscardHandler), func() (int64, int64) { return wall, up })
-		c.resume(lastUsed([]string{dir}))
-		c.keepIn([]string{dir})
+		c.resume(loadClockState([]string{dir}))
+		c.persistIn([]string{dir})
 		return c
 	}
 	written := wall - hour

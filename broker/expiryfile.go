@@ -24,8 +24,8 @@ type pastClock struct {
 // keepEvery is how often the times are set.
 const keepEvery = time.Minute
 
-// lastUsed reads it from the dir that was used last. Apache Kafka leaves no such file, but writes checkpoints.
-func lastUsed(dirs []string) (past pastClock) {
+// loadClockState reads it from the dir that was used last. Apache Kafka leaves no such file, but writes checkpoints.
+func loadClockState(dirs []string) (past pastClock) {
 	for _, dir := range dirs {
 		for _, name := range []string{clockFile, "recovery-point-offset-checkpoint"} {
 			path := filepath.Join(dir, name)
@@ -53,8 +53,8 @@ func (p *pastClock) readDoubt(path string) {
 	}
 }
 
-// keepIn has the times set in dirs from now on, until stop.
-func (c *expiryClock) keepIn(dirs []string) {
+// persistIn has the times set in dirs from now on, until stop.
+func (c *expiryClock) persistIn(dirs []string) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	c.dirs = dirs

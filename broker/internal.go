@@ -15,12 +15,12 @@ import (
 	"millrace/segment/batch"
 )
 
-// internalTopics is what coordinators see of the topics they keep their state in.
+// internalTopics gives coordinators access to the internal topics that store their state.
 type internalTopics struct{ b *Broker }
 
 var _ coordinator.Topics = internalTopics{}
 
-// Partition returns a led partition of an internal topic, nil if there is none.
+// Partition returns a partition that this broker leads, or nil.
 func (t internalTopics) Partition(topic string, index int32) coordinator.Partition {
 	p := t.b.data.Partition(topic, index)
 	if p == nil {
@@ -29,7 +29,7 @@ func (t internalTopics) Partition(topic string, index int32) coordinator.Partiti
 	return internalPartition{p, t.b.log}
 }
 
-// EnsureInternal creates the topic if it is missing. It waits for the disk.
+// EnsureInternal creates the topic if it does not exist and returns its partition count. It may block on disk I/O.
 func (t internalTopics) EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error) {
 	if m := t.b.meta.Image().Topic(topic); m != nil {
 		return int32(len(m.Partitions)), nil
@@ -64,10 +64,11 @@ type internalPartition struct {
 	log *slog.Logger
 }
 
-// ReadAll calls f with each batch from log start to the high watermark. Where something is damaged, or a sector cannot be read
-// any more, it begins once more and calls f with all that is good: what is lost sends some consumers back to an earlier commit,
-// and without the rest no group of the partition would have a coordinator again. If nothing can be read it is the disk that is
-// gone, which says nothing about what was on it.
+// ReadAll calls f with each batch from the log start offset to the high watermark.
+//
+// If it meets corrupt data or an unreadable sector, it starts over and calls f with every intact batch. Losing some
+// commits rewinds a few consumers, whereas failing would leave all groups of the partition without a coordinator. If
+// nothing at all is readable the disk has failed, and ReadAll returns the error instead of an empty state.
 func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	log, end := p.Partition.Log(), p.HighWatermark()
 	start := log.StartOffset()
@@ -84,18 +85,18 @@ func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 		return err
 	}
 	if unreadable && log.ReadBatches(start, end, func(batch.Batch) error { return nil }) == nil {
-		return log.ReadBatches(start, end, f) // the disk was away for a moment, and what was left out is there
+		return log.ReadBatches(start, end, f) // the I/O error was transient: replay the skipped batches too
 	}
-	p.log.Error("state of coordinators is damaged; what was written there is lost", "partition", fmt.Sprintf("%s-%d", p.Topic, p.Index), "error", err)
+	p.log.Error("internal topic is corrupt; the group state and committed offsets in the corrupt range are lost", "partition", fmt.Sprintf("%s-%d", p.Topic, p.Index), "error", err)
 	return nil
 }
 
-// appendPatience is how long an append waits for memory or a file descriptor, as those of producers do.
-const appendPatience = 10 * time.Second
+// appendTimeout is how long an append waits for memory or a file descriptor. Producers have the same limit.
+const appendTimeout = 10 * time.Second
 
-// Append appends one batch; done is called when it counts as written.
+// Append appends one batch and calls done, on another goroutine, when the batch is acknowledged or has failed.
 func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err error)) {
-	p.append(b, done, time.Now().Add(appendPatience))
+	p.append(b, done, time.Now().Add(appendTimeout))
 }
 
 func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err error), until time.Time) {
@@ -103,9 +104,9 @@ func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err
 	info, err := p.AppendAsLeader(b, a, 0)
 	left := time.Until(until)
 	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && left > 0 {
-		go func() { // this may be an event loop, on which a member's connection ended
+		go func() { // the caller may be an event loop that is handling a member's disconnect
 			if !p.Await(err, left) {
-				time.Sleep(min(left, 100*time.Millisecond)) // others have waited in vain, and it may come all the same
+				time.Sleep(min(left, 100*time.Millisecond)) // Await can give up early, so back off and retry
 			}
 			p.append(b, done, until)
 		}()
@@ -113,29 +114,29 @@ func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err
 	}
 	if err != nil {
 		err = fmt.Errorf("append to %s-%d: %w", p.Topic, p.Index, err)
-		go done(-1, err) // the caller may hold what done takes
+		go done(-1, err) // the caller may hold a lock that done takes
 		return
 	}
 	a.base = info.BaseOffset
-	if a.halves.Add(1) == 2 {
+	if a.inputs.Add(1) == 2 {
 		go done(a.base, a.err)
 	}
 }
 
-// internalAppend joins the two things done needs: the offset, which Append knows
-// when it returns, and the acknowledgement, which may come before or after that.
+// internalAppend calls done once both of its inputs are known: the base offset, set when AppendAsLeader returns, and
+// the acknowledgement, which may arrive before or after that.
 type internalAppend struct {
 	done   func(int64, error)
 	base   int64
 	err    error
-	halves atomic.Int32
+	inputs atomic.Int32
 }
 
-// Appended is called by the partition, on the goroutine that writes its log dir, which has to go on with that and not with what
-// done does: it takes the coordinator's lock, answers, and appends the next batch.
+// Appended is called on the log dir's writer goroutine. done runs on a new goroutine so that it cannot delay the
+// writer: it takes the coordinator's lock, sends responses and appends the next batch.
 func (a *internalAppend) Appended(_ int, err error) {
 	a.err = err
-	if a.halves.Add(1) == 2 {
+	if a.inputs.Add(1) == 2 {
 		go a.done(a.base, a.err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 func TestWhoWritesDoesNotWaitForCoordinators(t *testing.T) {
 	told, goOn := make(chan struct{}), make(chan struct{})
 	a := &internalAppend{done: func(int64, error) { close(told); <-goOn }}
-	a.halves.Add(1)
+	a.inputs.Add(1)
 	returned := make(chan struct{})
 	go func() { a.Appended(0, nil); close(returned) }()
 	select {

@@ -10,7 +10,7 @@ import (
 // logDirs describes the log dirs of this node for DescribeLogDirs.
 type logDirs struct{ b *Broker }
 
-// Working lists the ids of the dirs that are not offline.
+// Working returns the IDs of the log dirs that are online.
 func (l logDirs) Working() []meta.ID {
 	ids := make([]meta.ID, 0, len(l.b.dirs))
 	for _, d := range l.b.dirs {
@@ -21,7 +21,7 @@ func (l logDirs) Working() []meta.ID {
 	return ids
 }
 
-// LogDirs lists each dir with the size of every replica in it, and of those being moved to it.
+// LogDirs returns each log dir with the sizes of its replicas, including future replicas being moved to it.
 func (l logDirs) LogDirs() []admin.LogDir {
 	cordoned := l.b.data.Cordoned(l.b.meta.Image())
 	out := make([]admin.LogDir, 0, len(l.b.dirs)+len(l.b.lost))

@@ -447,7 +447,7 @@ func TestTheLogDirOfTheMetadataLogIsNotReplacedByAnotherOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.Remove(first + ".file") })
-	refused(t, n, "no log dir that can be used holds the metadata log", first+".file")
+	refused(t, n, "the metadata log is not in any usable log dir", first+".file")
 	n.Set("log.dirs", first+","+other)
 	n.Restart(t)
 	expectFilled(t, n, second)

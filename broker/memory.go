@@ -10,16 +10,16 @@ import (
 	"millrace/segment"
 )
 
-// memory is what the parts of the node may take, bytes. What is configured holds where there is memory for it.
-type memory struct {
-	slabs  int64 // log.slab.bytes of each log dir
-	dedupe int64 // log.cleaner.dedupe.buffer.size, which can be altered at run time
-	input  int64 // requests that are not answered
-	output int64 // answers that clients have not taken, without the records in them
-	queue  int   // requests of a connection whose answers it has not taken; 0: the server's default
-	frame  int64 // the largest request
-	unpack int   // batches that are decompressed at a time; 0: one for each processor
-	decode int64 // control requests that are decoded at a time, and as much of fetches of many partitions
+// memoryBudget is what the parts of the node may take, bytes. What is configured holds where there is memory for it.
+type memoryBudget struct {
+	slabs          int64 // log.slab.bytes of each log dir
+	dedupe         int64 // log.cleaner.dedupe.buffer.size, which can be altered at run time
+	input          int64 // requests that are not answered
+	output         int64 // answers that clients have not taken, without the records in them
+	queue          int   // requests of a connection whose answers it has not taken; 0: the server's default
+	frame          int64 // the largest request
+	decompressions int   // batches that are decompressed at a time; 0: one for each processor
+	decode         int64 // control requests that are decoded at a time, and as much of fetches of many partitions
 
 	partitions int // there may be
 }
@@ -36,10 +36,10 @@ const partitionBytes = 4 << 10
 // requestsEach is the memory there should be for each request that one connection may have queued.
 const requestsEach = 4 << 20
 
-// shareMemory divides limit, which the process may not pass or the kernel ends it; 0: there is none.
-func shareMemory(c *config.Broker, limit int64) memory {
+// newMemoryBudget divides limit, which the process may not pass or the kernel ends it; 0: there is none.
+func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 	dirs := int64(len(c.LogDirs))
-	m := memory{
+	m := memoryBudget{
 		slabs:  c.SlabBytes,
 		dedupe: math.MaxInt64,
 		output: maxOutputBytes,
@@ -54,7 +54,7 @@ func shareMemory(c *config.Broker, limit int64) memory {
 		m.output = min(m.output, limit/16)
 		m.queue = int(min(max(limit/requestsEach, 16), 1000)) // small answers are not counted
 		m.frame = min(m.frame, limit/16)                      // while one arrives, it may be there twice
-		m.unpack = int(max(limit/unpackBytes, 1))
+		m.decompressions = int(max(limit/unpackBytes, 1))
 		m.decode = min(m.decode, limit/128)
 		m.partitions = int(limit / 4 / partitionBytes)
 	}
@@ -68,7 +68,7 @@ func shareMemory(c *config.Broker, limit int64) memory {
 }
 
 // short says what is less than was configured, if anything is.
-func (m *memory) short(c *config.Broker) []string {
+func (m *memoryBudget) short(c *config.Broker) []string {
 	if m.slabs >= c.SlabBytes && m.frame >= int64(c.SocketRequestMaxBytes) {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (m *memory) short(c *config.Broker) []string {
 // limitHeap has Go collect garbage before the process reaches limit, rather than when the heap has doubled. What is not Go's are
 // the slabs, with what they may take beyond their budget, a file of each journal, stacks of threads, and what
 // the kernel counts.
-func (m *memory) limitHeap(limit int64, dirs int) {
+func (m *memoryBudget) limitHeap(limit int64, dirs int) {
 	server.KeepBytes = min(server.KeepBytes, int(limit/32))
 	others := (m.slabs/4*5+segment.LoadBytes(m.slabs))*int64(dirs) + limit/8
 	debug.SetMemoryLimit(max(limit-others, limit/4))

@@ -14,18 +14,18 @@ import (
 	"millrace/segment"
 )
 
-// serveHTTP starts the port for metrics, health and profiles, if one is configured.
+// serveHTTP starts the HTTP server for metrics, health checks and profiles, if an address is configured.
 func (b *Broker) serveHTTP(version string) error {
 	if b.config.HTTPAddr == "" {
 		return nil
 	}
 	s, err := http.Start(http.Options{
 		Addr:       b.config.HTTPAddr,
-		Remote:     !b.config.HTTPLoopback(), // the configuration has warned of it
+		Remote:     !b.config.HTTPLoopback(), // package config has already warned about a remote address
 		Metrics:    b.metrics(version),
 		Partitions: b.partitionMetrics(),
 		Live:       b.live,
-		Ready:      b.ready, // the port opens when the node serves
+		Ready:      b.ready, // the port is only opened once the broker serves requests
 		Logger:     b.log,
 	})
 	if err != nil {
@@ -35,7 +35,7 @@ func (b *Broker) serveHTTP(version string) error {
 	return nil
 }
 
-// live says why the node cannot go on: no log dir is left.
+// live is the liveness check. It fails when every log dir is offline.
 func (b *Broker) live() error {
 	var errs []error
 	for _, d := range b.dirs {
@@ -49,26 +49,27 @@ func (b *Broker) live() error {
 	return errors.Join(errs...)
 }
 
-// ready says why a node that goes on should be looked at: without its metadata log it serves what there is, but makes no topic,
-// alters no config, and soon has no ids for new producers.
+// ready is the readiness check. It also fails when the metadata log is offline: the broker then serves existing
+// partitions, but cannot create topics or alter configs, and eventually runs out of producer IDs.
 func (b *Broker) ready() error {
 	if err := b.live(); err != nil {
 		return err
 	}
 	if err := b.metadata.Err(); err != nil {
-		return fmt.Errorf("the metadata log cannot be written, so topics, configs and new producers are refused until a restart: log dir %s: %w", b.metadata.Path(), err)
+		return fmt.Errorf("the metadata log is offline; topic changes, config changes and new producers are refused "+
+			"until a restart: log dir %s: %w", b.metadata.Path(), err)
 	}
 	return nil
 }
 
-// metrics is every row of /metrics.
+// metrics returns every metric of /metrics.
 func (b *Broker) metrics(version string) []http.Metric {
 	rows := []http.Metric{{
-		Name: "build_info", Help: "Always 1; the version is a label.", Kind: http.Gauge, Labels: []string{"version"},
+		Name: "build_info", Help: "Always 1. The version label holds the broker's version.", Kind: http.Gauge, Labels: []string{"version"},
 		Read: func(emit func(float64, ...string)) { emit(1, version) },
 	}}
 	rows = append(rows, networkMetrics(b.server.Stats)...)
-	rows = append(rows, requestMetrics(b.server), http.Value("offline_partitions", "Partitions that are not open, for want of their log dir or because of damage.",
+	rows = append(rows, requestMetrics(b.server), http.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
 		http.Gauge, func() int64 { return max(int64(b.meta.Image().PartitionCount)-b.data.Stats().Partitions, 0) }))
 	rows = append(rows, dataMetrics(b.data.Stats)...)
 	rows = append(rows, b.storageMetrics()...)
@@ -82,18 +83,18 @@ func networkMetrics(read func() server.Stats) []http.Metric {
 	}
 	return []http.Metric{
 		row("connections", "Open connections.", http.Gauge, func(s server.Stats) int64 { return s.Connections }),
-		row("requests_in_flight", "Requests not yet answered and sent.", http.Gauge, func(s server.Stats) int64 { return s.InFlight }),
-		row("paused_connections", "Connections whose input is held back.", http.Gauge, func(s server.Stats) int64 { return s.Paused }),
-		row("input_bytes", "Memory of unanswered requests, bytes.", http.Gauge, func(s server.Stats) int64 { return s.InputBytes }),
-		row("output_bytes", "Memory of answers that are not sent, bytes; without records.", http.Gauge, func(s server.Stats) int64 { return s.OutputBytes }),
+		row("requests_in_flight", "Requests whose response has not been sent yet.", http.Gauge, func(s server.Stats) int64 { return s.InFlight }),
+		row("paused_connections", "Connections that are not being read because of backpressure.", http.Gauge, func(s server.Stats) int64 { return s.Paused }),
+		row("input_bytes", "Bytes of memory held by unanswered requests.", http.Gauge, func(s server.Stats) int64 { return s.InputBytes }),
+		row("output_bytes", "Bytes of memory held by unsent responses, excluding record data.", http.Gauge, func(s server.Stats) int64 { return s.OutputBytes }),
 		row("accepted_total", "Connections accepted.", http.Counter, func(s server.Stats) int64 { return s.Accepted }),
-		row("refused_total", "Connections over a limit.", http.Counter, func(s server.Stats) int64 { return s.Refused }),
-		row("accept_errors_total", "Accepts that failed, mostly for want of file descriptors.", http.Counter, func(s server.Stats) int64 { return s.AcceptErrors }),
-		row("requests_total", "Requests.", http.Counter, func(s server.Stats) int64 { return s.Requests }),
+		row("refused_total", "Connections refused because of a connection limit.", http.Counter, func(s server.Stats) int64 { return s.Refused }),
+		row("accept_errors_total", "Failed accept calls, usually for lack of file descriptors.", http.Counter, func(s server.Stats) int64 { return s.AcceptErrors }),
+		row("requests_total", "Requests received.", http.Counter, func(s server.Stats) int64 { return s.Requests }),
 		row("received_bytes_total", "Bytes received.", http.Counter, func(s server.Stats) int64 { return s.BytesIn }),
 		row("sent_bytes_total", "Bytes sent.", http.Counter, func(s server.Stats) int64 { return s.BytesOut }),
 		row("sendfile_bytes_total", "Bytes sent by sendfile.", http.Counter, func(s server.Stats) int64 { return s.FileBytes }),
-		row("cold_reads_total", "File ranges that were not in the page cache.", http.Counter, func(s server.Stats) int64 { return s.ColdReads }),
+		row("cold_reads_total", "File ranges that had to be read from disk before sending.", http.Counter, func(s server.Stats) int64 { return s.ColdReads }),
 		{
 			Name: "net_closed_total", Help: "Connections closed by the broker, by reason.", Kind: http.Counter, Labels: []string{"reason"},
 			Read: func(emit func(float64, ...string)) {
@@ -103,7 +104,7 @@ func networkMetrics(read func() server.Stats) []http.Metric {
 					n      int64
 				}{
 					{"slow sender", s.SlowSenders}, {"slow reader", s.SlowReaders}, {"idle", s.Idle}, {"frame too large", s.TooLarge},
-					{"malformed", s.Malformed}, {"memory", s.Shed}, {"refused request", s.Failed}, {"panic", s.Panics},
+					{"malformed", s.Malformed}, {"memory", s.Shed}, {"refused request", s.Failed},
 				} {
 					emit(float64(x.n), x.reason)
 				}
@@ -112,9 +113,9 @@ func networkMetrics(read func() server.Stats) []http.Metric {
 	}
 }
 
-// requestMetrics tells how long requests took. Those of one API that has not been asked for have no row.
+// requestMetrics returns the histogram of request latency. An API that has not been called has no series.
 func requestMetrics(s *server.Server) http.Metric {
-	help := "From the last byte of a request to its answer, by API; a Fetch may wait for data meanwhile."
+	help := "Time from receiving a request until its response is ready, by API. Includes the time a Fetch waits for data."
 	return http.Metric{Name: "request_duration_seconds", Help: help, Labels: []string{"api"}, ReadHistogram: func(emit func(http.Histogram, ...string)) {
 		for key, d := range s.Durations() {
 			emit(histogram(d.Sum, d.Buckets[:], server.DurationBound), kmsg.NameForKey(key))
@@ -128,20 +129,20 @@ func dataMetrics(read func() data.Stats) []http.Metric {
 	}
 	return []http.Metric{
 		row("partitions", "Open partitions.", http.Gauge, func(s data.Stats) int64 { return s.Partitions }),
-		row("produce_requests_total", "Produce requests.", http.Counter, func(s data.Stats) int64 { return s.ProduceRequests }),
+		row("produce_requests_total", "Produce requests received.", http.Counter, func(s data.Stats) int64 { return s.ProduceRequests }),
 		row("produced_batches_total", "Record batches appended by producers.", http.Counter, func(s data.Stats) int64 { return s.Batches }),
 		row("produced_records_total", "Records appended by producers.", http.Counter, func(s data.Stats) int64 { return s.Records }),
 		row("produced_bytes_total", "Bytes of batches appended by producers.", http.Counter, func(s data.Stats) int64 { return s.Bytes }),
-		row("rejected_batches_total", "Batches refused.", http.Counter, func(s data.Stats) int64 { return s.Rejected }),
-		row("fetch_requests_total", "Fetch requests.", http.Counter, func(s data.Stats) int64 { return s.FetchRequests }),
-		row("fetched_bytes_total", "Bytes of records in fetch answers.", http.Counter, func(s data.Stats) int64 { return s.FetchedBytes }),
-		row("parked_fetches", "Fetches that wait for data.", http.Gauge, func(s data.Stats) int64 { return s.Parked }),
-		row("cold_fetches_total", "Fetches that looked something up on the disk.", http.Counter, func(s data.Stats) int64 { return s.ColdFetches }),
-		row("fetch_sessions", "Fetch sessions.", http.Gauge, func(s data.Stats) int64 { return s.Sessions }),
+		row("rejected_batches_total", "Produced record batches that were rejected.", http.Counter, func(s data.Stats) int64 { return s.Rejected }),
+		row("fetch_requests_total", "Fetch requests received.", http.Counter, func(s data.Stats) int64 { return s.FetchRequests }),
+		row("fetched_bytes_total", "Bytes of records in Fetch responses.", http.Counter, func(s data.Stats) int64 { return s.FetchedBytes }),
+		row("parked_fetches", "Fetch requests waiting for data.", http.Gauge, func(s data.Stats) int64 { return s.Parked }),
+		row("cold_fetches_total", "Fetch requests that needed a disk read to locate their offset.", http.Counter, func(s data.Stats) int64 { return s.ColdFetches }),
+		row("fetch_sessions", "Cached fetch sessions.", http.Gauge, func(s data.Stats) int64 { return s.Sessions }),
 	}
 }
 
-// storageMetrics has a label for the log dir.
+// storageMetrics returns the metrics that are labelled by log dir.
 func (b *Broker) storageMetrics() []http.Metric {
 	row := func(name, help string, kind http.Kind, f func(segment.DirStats) int64) http.Metric {
 		return http.Metric{Name: "log_" + name, Help: help, Kind: kind, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
@@ -151,7 +152,7 @@ func (b *Broker) storageMetrics() []http.Metric {
 		}}
 	}
 	return []http.Metric{
-		{Name: "log_dir_offline", Help: "1 if the log dir can no longer be written.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
+		{Name: "log_dir_offline", Help: "1 if the log dir is offline, otherwise 0.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
 			for _, d := range b.dirs {
 				offline := 0.0
 				if d.Err() != nil {
@@ -169,41 +170,41 @@ func (b *Broker) storageMetrics() []http.Metric {
 				emit(float64(usable), d.Path())
 			}
 		}},
-		{Name: "log_write_duration_seconds", Help: "How long write operations took.", Labels: []string{"dir"}, ReadHistogram: func(emit func(http.Histogram, ...string)) {
+		{Name: "log_write_duration_seconds", Help: "Latency of disk writes.", Labels: []string{"dir"}, ReadHistogram: func(emit func(http.Histogram, ...string)) {
 			for _, d := range b.dirs {
 				emit(writeDurations(d.Stats()), d.Path())
 			}
 		}},
 		row("appended_batches_total", "Batches appended.", http.Counter, func(s segment.DirStats) int64 { return s.AppendedBatches }),
 		row("appended_bytes_total", "Bytes appended.", http.Counter, func(s segment.DirStats) int64 { return s.AppendedBytes }),
-		row("writes_total", "Write operations.", http.Counter, func(s segment.DirStats) int64 { return s.Writes }),
-		row("written_bytes_total", "Bytes written, with the blocks written again.", http.Counter, func(s segment.DirStats) int64 { return s.WrittenBytes }),
-		row("flushes_total", "Durable write operations.", http.Counter, func(s segment.DirStats) int64 { return s.Flushes }),
-		row("queued_logs", "Logs that wait for the writer.", http.Gauge, func(s segment.DirStats) int64 { return s.QueuedLogs }),
-		row("writes_in_flight", "Write operations under way.", http.Gauge, func(s segment.DirStats) int64 { return s.InFlight }),
-		row("segment_rolls_total", "Segments begun.", http.Counter, func(s segment.DirStats) int64 { return s.SegmentRolls }),
+		row("writes_total", "Disk writes.", http.Counter, func(s segment.DirStats) int64 { return s.Writes }),
+		row("written_bytes_total", "Bytes written to disk, including rewrites of partial blocks.", http.Counter, func(s segment.DirStats) int64 { return s.WrittenBytes }),
+		row("flushes_total", "Disk writes that were durable on completion.", http.Counter, func(s segment.DirStats) int64 { return s.Flushes }),
+		row("queued_logs", "Logs waiting for the log dir's writer.", http.Gauge, func(s segment.DirStats) int64 { return s.QueuedLogs }),
+		row("writes_in_flight", "Disk writes in progress.", http.Gauge, func(s segment.DirStats) int64 { return s.InFlight }),
+		row("segment_rolls_total", "Segments created.", http.Counter, func(s segment.DirStats) int64 { return s.SegmentRolls }),
 		row("segments_deleted_total", "Segments deleted.", http.Counter, func(s segment.DirStats) int64 { return s.SegmentsDeleted }),
-		row("no_space_total", "Allocations refused by a full disk.", http.Counter, func(s segment.DirStats) int64 { return s.NoSpace }),
+		row("no_space_total", "Space allocations that failed because the disk was full.", http.Counter, func(s segment.DirStats) int64 { return s.NoSpace }),
 		row("slab_read_bytes_total", "Bytes served from memory.", http.Counter, func(s segment.DirStats) int64 { return s.SlabReadBytes }),
 		row("file_read_bytes_total", "Bytes served as file ranges.", http.Counter, func(s segment.DirStats) int64 { return s.FileReadBytes }),
-		row("journal_turns_total", "Commits by the journal, each of one log or many.", http.Counter, func(s segment.DirStats) int64 { return s.JournalTurns }),
-		row("journal_logs_total", "Logs in the turns of the journal.", http.Counter, func(s segment.DirStats) int64 { return s.JournalLogs }),
-		row("journal_bytes_total", "Bytes of the turns of the journal.", http.Counter, func(s segment.DirStats) int64 { return s.JournalBytes }),
-		row("direct_commits_total", "Commits by a write to the segment itself.", http.Counter, func(s segment.DirStats) int64 { return s.DirectCommits }),
-		row("spills_total", "Writes to segments that are no commits: of what the journal has, or with durability=async.", http.Counter, func(s segment.DirStats) int64 { return s.Spills }),
-		row("spilled_bytes_total", "Bytes of writes to segments that are no commits.", http.Counter, func(s segment.DirStats) int64 { return s.SpilledBytes }),
-		row("fetched_bytes_total", "Bytes written to segments that had to be read from the journal for it.", http.Counter, func(s segment.DirStats) int64 { return s.FetchedBytes }),
-		row("checkpoints_total", "Checkpoints of all logs of the dir.", http.Counter, func(s segment.DirStats) int64 { return s.Checkpoints }),
-		row("replayed_bytes_total", "Bytes taken from the journal when the dir was opened.", http.Counter, func(s segment.DirStats) int64 { return s.ReplayedBytes }),
-		row("recovered_bytes_total", "Bytes that recovery read when the dir was opened.", http.Counter, func(s segment.DirStats) int64 { return s.RecoveredBytes }),
-		row("corrupt_reads_total", "Reads that met damage.", http.Counter, func(s segment.DirStats) int64 { return s.CorruptReads }),
-		row("corrupt_ranges_total", "Damaged ranges found since the start, by recovery and by scrubbing.", http.Counter, func(s segment.DirStats) int64 { return s.CorruptRanges }),
-		row("scrubbed_bytes_total", "Bytes of closed segments read again and checked.", http.Counter, func(s segment.DirStats) int64 { return s.ScrubbedBytes }),
-		row("scrub_passes_total", "Times that all closed segments were checked.", http.Counter, func(s segment.DirStats) int64 { return s.ScrubPasses }),
-		row("scrub_last_pass_timestamp_seconds", "When all closed segments were last checked, seconds since the epoch; 0 if never.", http.Gauge, func(s segment.DirStats) int64 { return s.ScrubPassEndMs / 1000 }),
-		row("slab_mapped_bytes", "Memory mapped for slabs.", http.Gauge, func(s segment.DirStats) int64 { return s.Slabs.Mapped }),
-		row("slab_used_bytes", "Memory of slabs in use.", http.Gauge, func(s segment.DirStats) int64 { return s.Slabs.InUse }),
-		row("slab_refused_total", "Appends refused for want of slabs.", http.Counter, func(s segment.DirStats) int64 { return s.Slabs.Refused }),
+		row("journal_writes_total", "Group commits written to the journal (the write-ahead log).", http.Counter, func(s segment.DirStats) int64 { return s.JournalTurns }),
+		row("journal_logs_total", "Logs included in journal writes, summed over all writes.", http.Counter, func(s segment.DirStats) int64 { return s.JournalLogs }),
+		row("journal_bytes_total", "Bytes written to the journal.", http.Counter, func(s segment.DirStats) int64 { return s.JournalBytes }),
+		row("direct_commits_total", "Commits written directly to a segment, bypassing the journal.", http.Counter, func(s segment.DirStats) int64 { return s.DirectCommits }),
+		row("writebacks_total", "Background writes to segments, of journaled data or with durability=async.", http.Counter, func(s segment.DirStats) int64 { return s.Spills }),
+		row("writeback_bytes_total", "Bytes of background writes to segments.", http.Counter, func(s segment.DirStats) int64 { return s.SpilledBytes }),
+		row("journal_read_bytes_total", "Bytes read back from the journal for write-back to segments.", http.Counter, func(s segment.DirStats) int64 { return s.FetchedBytes }),
+		row("checkpoints_total", "Checkpoints of the log dir.", http.Counter, func(s segment.DirStats) int64 { return s.Checkpoints }),
+		row("replayed_bytes_total", "Bytes replayed from the journal at startup.", http.Counter, func(s segment.DirStats) int64 { return s.ReplayedBytes }),
+		row("recovered_bytes_total", "Bytes read by log recovery at startup.", http.Counter, func(s segment.DirStats) int64 { return s.RecoveredBytes }),
+		row("corrupt_reads_total", "Reads that encountered corrupt data.", http.Counter, func(s segment.DirStats) int64 { return s.CorruptReads }),
+		row("corrupt_ranges_total", "Corrupt ranges found by recovery and scrubbing.", http.Counter, func(s segment.DirStats) int64 { return s.CorruptRanges }),
+		row("scrubbed_bytes_total", "Bytes of closed segments verified by scrubbing.", http.Counter, func(s segment.DirStats) int64 { return s.ScrubbedBytes }),
+		row("scrub_passes_total", "Completed scrub passes over all closed segments.", http.Counter, func(s segment.DirStats) int64 { return s.ScrubPasses }),
+		row("scrub_last_pass_timestamp_seconds", "Unix time at which the last scrub pass completed, or 0 if none has.", http.Gauge, func(s segment.DirStats) int64 { return s.ScrubPassEndMs / 1000 }),
+		row("slab_mapped_bytes", "Bytes of memory mapped for slabs, the buffers that hold the log tails.", http.Gauge, func(s segment.DirStats) int64 { return s.Slabs.Mapped }),
+		row("slab_used_bytes", "Bytes of slab memory in use.", http.Gauge, func(s segment.DirStats) int64 { return s.Slabs.InUse }),
+		row("slab_refused_total", "Appends delayed or refused for lack of slab memory.", http.Counter, func(s segment.DirStats) int64 { return s.Slabs.Refused }),
 	}
 }
 
@@ -211,7 +212,7 @@ func writeDurations(s segment.DirStats) http.Histogram {
 	return histogram(time.Duration(s.WriteLatencySumNs), s.WriteLatency[:], segment.LatencyBound)
 }
 
-// histogram adds up the buckets, as Prometheus wants them.
+// histogram converts per-bucket counts to the cumulative counts that Prometheus expects.
 func histogram(sum time.Duration, counts []int64, bound func(int) time.Duration) http.Histogram {
 	h := http.Histogram{Sum: sum.Seconds(), Buckets: map[float64]uint64{}}
 	for i, n := range counts {
@@ -231,6 +232,6 @@ func groupMetrics(read func() group.Stats) []http.Metric {
 			}
 		}},
 		http.Value("group_members", "Members of all groups.", http.Gauge, func() int64 { return int64(read().Members) }),
-		http.Value("committed_offsets", "Committed offsets kept.", http.Gauge, func() int64 { return int64(read().Offsets) }),
+		http.Value("committed_offsets", "Committed offsets stored, over all groups and partitions.", http.Gauge, func() int64 { return int64(read().Offsets) }),
 	}
 }

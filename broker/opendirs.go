@@ -24,16 +24,17 @@ type lostDir struct {
 	err  error
 }
 
-// openDirs opens every log dir, under one cluster id. From here on a dir has its absolute path, as clients see it in
-// DescribeLogDirs. A dir whose disk does not answer is left out, as by Kafka: what is in it is offline, and the others
-// serve. One that belongs to somebody else, or that is there twice, is a mistake that ends the start.
+// openDirs opens every log dir under one cluster ID. From here on a dir is known by its absolute path, which clients
+// see in DescribeLogDirs. As in Kafka, a dir on a failed disk is skipped: its partitions are offline and the other dirs
+// are served. A dir that belongs to another node or cluster, or is listed twice, is a configuration error and fails the
+// start.
 func (b *Broker) openDirs(o Options) error {
 	paths, err := distinctDirs(b.config.LogDirs)
 	if err != nil {
 		return err
 	}
-	begins := false
-	if b.clusterID, begins, err = clusterID(paths); err != nil {
+	newCluster := false
+	if b.clusterID, newCluster, err = clusterID(paths); err != nil {
 		return err
 	}
 	ids := map[string]string{}
@@ -61,10 +62,10 @@ func (b *Broker) openDirs(o Options) error {
 			Disk:                   o.Disk(path),
 			Dirs:                   len(paths),
 			OnOffline:              b.logDirOffline,
-			Burst:                  &b.bells,
-			Unpacking:              b.unpacking,
+			Burst:                  &b.wakeups,
+			Unpacking:              b.decompressionSlots,
 		})
-		if unusable(err) {
+		if isDiskFailure(err) {
 			b.lost = append(b.lost, lostDir{path, err})
 			continue
 		}
@@ -73,10 +74,11 @@ func (b *Broker) openDirs(o Options) error {
 		}
 		b.dirs = append(b.dirs, d)
 		if owner := foreignOwner(path); owner >= 0 {
-			b.log.Warn("log dir belongs to another user, who cannot open what is written now: run as that user", "dir", path, "uid", owner)
+			b.log.Warn("running as root in a log dir owned by another user, who will be unable to open new files; run as that user", "dir", path, "uid", owner)
 		}
 		if other, taken := ids[d.ID()]; taken {
-			return fmt.Errorf("log dirs %s and %s have the same directory.id %s in meta.properties: one is a copy of the other, and only one of them can be used", other, path, d.ID())
+			return fmt.Errorf("log dirs %s and %s have the same directory.id %s in meta.properties: "+
+				"one is a copy of the other; remove one from log.dirs", other, path, d.ID())
 		}
 		ids[d.ID()] = path
 	}
@@ -84,16 +86,16 @@ func (b *Broker) openDirs(o Options) error {
 		if len(b.dirs) == 0 {
 			return l.err
 		}
-		b.log.Error("log dir cannot be used; its partitions are offline", "dir", l.path, "error", l.err)
+		b.log.Error("failed to open log dir; its partitions are offline", "dir", l.path, "error", l.err)
 	}
-	if begins {
-		b.log.Info("nothing is in the log dirs yet: a new cluster begins there", "dirs", strings.Join(paths, ","))
+	if newCluster {
+		b.log.Info("log dirs are empty; creating a new cluster", "dirs", strings.Join(paths, ","))
 	}
 	return nil
 }
 
-// foreignOwner is the user that a log dir belongs to if this process is root and that is another, else -1. Apache Kafka could not
-// go on with the files that root makes.
+// foreignOwner returns the UID that owns dir if this process runs as root and the owner is not root, and -1 otherwise.
+// Apache Kafka, running as that owner, could not use files created by root.
 func foreignOwner(dir string) int {
 	fi, err := os.Stat(dir)
 	if err != nil || os.Geteuid() != 0 {
@@ -112,9 +114,9 @@ func (b *Broker) lostPaths() (paths []string) {
 	return paths
 }
 
-// unusable tells whether a log dir could not be opened because of the machine: a disk that fails, is read-only or is
-// not there.
-func unusable(err error) bool {
+// isDiskFailure reports whether err means that a log dir's disk is failing, read-only or missing, as opposed to a
+// configuration error.
+func isDiskFailure(err error) bool {
 	var onPath *fs.PathError
 	var onLink *os.LinkError
 	if errors.As(err, &onPath) || errors.As(err, &onLink) {
@@ -128,8 +130,8 @@ func unusable(err error) bool {
 	return false
 }
 
-// distinctDirs makes paths absolute and refuses two that are one directory, by a link or a second mount, and one that another
-// would take for a partition.
+// distinctDirs returns the absolute paths of dirs. It rejects two paths to the same directory (through a symbolic link
+// or a second mount), and a log dir that another log dir would mistake for one of its partitions.
 func distinctDirs(dirs []string) ([]string, error) {
 	var paths []string
 	var seen []fs.FileInfo
@@ -145,22 +147,22 @@ func distinctDirs(dirs []string) ([]string, error) {
 			}
 		}
 		if err != nil {
-			fi = nil // made when it is opened, or not
+			fi = nil // OpenDir creates the directory or reports the error
 		}
 		paths, seen = append(paths, path), append(seen, fi)
 	}
 	for _, path := range paths {
-		// The start would rename it, as a partition of no topic.
+		// Startup would rename such a directory as an orphaned partition.
 		if in := filepath.Dir(path); in != path && slices.Contains(paths, in) && segment.NamesPartition(filepath.Base(path)) {
-			return nil, fmt.Errorf("log dir %s is in log dir %s, and has the name of a partition there: place it elsewhere", path, in)
+			return nil, fmt.Errorf("log dir %s is inside log dir %s and is named like a partition; move it elsewhere", path, in)
 		}
 	}
 	return paths, nil
 }
 
-// clusterID is the id in the meta.properties of the log dirs. If none has one a new cluster begins, with a new
-// id, once the dirs are open.
-func clusterID(dirs []string) (id string, begins bool, err error) {
+// clusterID returns the cluster ID from the meta.properties files of the log dirs. If none has one, it generates an ID
+// and reports that the cluster is new.
+func clusterID(dirs []string) (id string, isNew bool, err error) {
 	for _, dir := range dirs {
 		f, err := os.Open(filepath.Join(dir, "meta.properties"))
 		if err != nil {
@@ -168,7 +170,7 @@ func clusterID(dirs []string) (id string, begins bool, err error) {
 		}
 		props, err := config.ParseProperties(f)
 		f.Close()
-		if unusable(err) {
+		if isDiskFailure(err) {
 			continue
 		}
 		if err != nil {
@@ -183,9 +185,9 @@ func clusterID(dirs []string) (id string, begins bool, err error) {
 	return base64.RawURLEncoding.EncodeToString(random[:]), true, nil
 }
 
-// metadataDir is the log dir that holds the metadata log: the first one when the node is new, and that one ever after,
-// whatever the order of log.dirs has become. Where the log is missing but something else says that there was one, a new
-// one is not begun: it would know of no topics.
+// metadataDir returns the log dir that holds the metadata log. A new node uses the first dir and keeps it even if
+// log.dirs is reordered. If the log is missing but there is evidence that one existed, metadataDir fails: an empty
+// metadata log would make every topic disappear.
 func (b *Broker) metadataDir() (*segment.Dir, error) {
 	var found *segment.Dir
 	for _, d := range b.dirs {
@@ -201,11 +203,12 @@ func (b *Broker) metadataDir() (*segment.Dir, error) {
 		return found, nil
 	}
 	if len(b.lost) > 0 {
-		return nil, fmt.Errorf("no log dir that can be used holds the metadata log: %w", b.lost[0].err)
+		return nil, fmt.Errorf("the metadata log is not in any usable log dir: %w", b.lost[0].err)
 	}
 	for _, d := range b.dirs {
 		if path := d.MetadataDir(); path != "" {
-			return nil, fmt.Errorf("log dir %s says that the metadata log is in %s, and it is not there: is the disk mounted, and the dir in log.dirs? Without that log there are no topics", d.Path(), path)
+			return nil, fmt.Errorf("log dir %s records that the metadata log is in %s, but it was not found: "+
+				"is the disk mounted, and is that dir listed in log.dirs?", d.Path(), path)
 		}
 		if err := meta.RefuseLostLog(d.Path()); err != nil {
 			return nil, err
@@ -214,9 +217,9 @@ func (b *Broker) metadataDir() (*segment.Dir, error) {
 	return b.dirs[0], nil
 }
 
-// nameDirs gives log dirs whose meta.properties was lost their directory.id back. The metadata names the dir of each partition by
-// it; under a new one all that is there would be offline.
-func (b *Broker) nameDirs(im *meta.Image) error {
+// restoreDirIDs restores the directory.id of log dirs that lost their meta.properties. The metadata assigns partitions
+// to dirs by that ID, so under a new ID all of a dir's partitions would be offline.
+func (b *Broker) restoreDirIDs(im *meta.Image) error {
 	for _, d := range b.dirs {
 		if !d.Nameless() {
 			continue
@@ -224,7 +227,7 @@ func (b *Broker) nameDirs(im *meta.Image) error {
 		id, was := d.ID(), b.formerID(d, im)
 		if !was.IsZero() {
 			id = was.String()
-			b.log.Warn("log dir had lost its meta.properties, and is known by its partitions", "dir", d.Path(), "directory.id", id, "cluster.id", b.clusterID)
+			b.log.Warn("meta.properties was missing; restored the directory ID from the partitions in the log dir", "dir", d.Path(), "directory.id", id, "cluster.id", b.clusterID)
 		}
 		if err := d.Name(id); err != nil {
 			return fmt.Errorf("log dir %s: %w", d.Path(), err)
@@ -233,8 +236,8 @@ func (b *Broker) nameDirs(im *meta.Image) error {
 	return nil
 }
 
-// formerID is the directory.id by which the metadata knows most of what is in the dir, of those that no other dir has; zero if
-// there is none.
+// formerID returns the directory.id to which the metadata assigns most of the partitions found in d, ignoring IDs of
+// other open dirs. It returns zero if there is none.
 func (b *Broker) formerID(d *segment.Dir, im *meta.Image) (former meta.ID) {
 	taken := map[meta.ID]bool{{}: true}
 	for _, other := range b.dirs {

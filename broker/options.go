@@ -58,7 +58,7 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 	o := server.Options{
 		Handler:         h,
 		Logger:          b.log,
-		Bells:           &b.bells,
+		Wakeups:         &b.wakeups,
 		Loops:           cmp.Or(c.EventLoops, cores),
 		MaxFrameBytes:   int(b.memory.frame),
 		MaxControlBytes: int(min(b.memory.decode, b.memory.frame)),

@@ -7,10 +7,10 @@ import (
 	"millrace/segment"
 )
 
-// countStart refuses a log dir that is an older copy of what was there at the last start, and counts this one. What was acknowledged
+// checkStartCounts refuses a log dir that is an older copy of what was there at the last start, and counts this one. What was acknowledged
 // since the copy was made would be missing, with nobody told, and its offsets be given out anew. A dir that was away meanwhile is no
 // such copy: the others do not say that it was there.
-func (b *Broker) countStart() error {
+func (b *Broker) checkStartCounts() error {
 	if len(b.dirs) < 2 {
 		return nil // an older copy of everything cannot be told
 	}

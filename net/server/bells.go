@@ -7,23 +7,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Bells lets a goroutine that is about to answer many requests wake each event loop once, afterwards. Otherwise the first
+// WakeupBatcher lets a goroutine that is about to answer many requests wake each event loop once, afterwards. Otherwise the first
 // answer wakes a loop, which on a busy core takes the answering thread's place, finds one answer, and is woken again for
 // the next. Hold and Release go in pairs; several goroutines may use them, but one at a time has the benefit.
-type Bells struct {
+type WakeupBatcher struct {
 	holder  atomic.Int32 // thread id; 0: nobody
 	waiting []*loop      // to be rung by the holder; its thread only
 }
 
 // Hold puts off what the calling goroutine would ring until Release. It must not wait for anything in between: loops may
 // wait for it.
-func (b *Bells) Hold() {
+func (b *WakeupBatcher) Hold() {
 	runtime.LockOSThread()
 	b.holder.CompareAndSwap(0, thread())
 }
 
 // Release rings what was put off.
-func (b *Bells) Release() {
+func (b *WakeupBatcher) Release() {
 	if b.mine() {
 		for i, l := range b.waiting {
 			l.sendBell()
@@ -36,7 +36,7 @@ func (b *Bells) Release() {
 }
 
 // putOff takes over the ring of l if the calling goroutine has said Hold.
-func (b *Bells) putOff(l *loop) bool {
+func (b *WakeupBatcher) putOff(l *loop) bool {
 	if b == nil || !b.mine() {
 		return false
 	}
@@ -44,7 +44,7 @@ func (b *Bells) putOff(l *loop) bool {
 	return true
 }
 
-func (b *Bells) mine() bool {
+func (b *WakeupBatcher) mine() bool {
 	h := b.holder.Load()
 	return h != 0 && h == thread()
 }

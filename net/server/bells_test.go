@@ -3,8 +3,8 @@ package server
 import "testing"
 
 func TestWhoHoldsTheBellsRingsOnceAtTheEnd(t *testing.T) {
-	p, bells := newParked(), &Bells{}
-	s := startServer(t, Options{Handler: p, Loops: 1, Bells: bells})
+	p, bells := newParked(), &WakeupBatcher{}
+	s := startServer(t, Options{Handler: p, Loops: 1, Wakeups: bells})
 	c := dial(t, s)
 	for i := range int32(3) {
 		c.send(requestFrame(0, i, nil))

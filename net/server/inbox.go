@@ -59,7 +59,7 @@ func (l *loop) ring() {
 	if l.passing() {
 		return
 	}
-	if l.belled.CompareAndSwap(false, true) && !l.s.o.Bells.putOff(l) {
+	if l.belled.CompareAndSwap(false, true) && !l.s.o.Wakeups.putOff(l) {
 		l.sendBell()
 	}
 }

@@ -22,10 +22,10 @@ type ListenerConfig struct {
 type Options struct {
 	Listeners []ListenerConfig
 	Handler   Handler
-	Logger    *slog.Logger // default slog.Default()
-	Loops     int          // event loops; default GOMAXPROCS; at most MaxLoops
-	Bells     *Bells       // what others hold while they answer; nil: nobody does
-	Readers   int          // goroutines that read file ranges which are not in the page cache; default DefaultReaders
+	Logger    *slog.Logger   // default slog.Default()
+	Loops     int            // event loops; default GOMAXPROCS; at most MaxLoops
+	Wakeups   *WakeupBatcher // what others hold while they answer; nil: nobody does
+	Readers   int            // goroutines that read file ranges which are not in the page cache; default DefaultReaders
 
 	MaxFrameBytes   int // socket.request.max.bytes; default 100 MiB
 	MaxControlBytes int // the same for requests that are not Produce; default 16 MiB

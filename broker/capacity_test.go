@@ -22,14 +22,14 @@ func TestFewOpenFilesLeaveRoomForFewPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Setrlimit(unix.RLIMIT_NOFILE, &was)
-	n, limit := (&Broker{memory: shareMemory(&config.Broker{}, 0)}).room(meta.NewImage(nil, ""))
+	n, limit := (&Broker{memory: newMemoryBudget(&config.Broker{}, 0)}).partitionCapacity(meta.NewImage(nil, ""))
 	if n <= 0 || n >= math.MaxInt32 || n > 500*perLively || !strings.Contains(limit, "LimitNOFILE") {
 		t.Errorf("room for %d partitions by %q", n, limit)
 	}
 }
 
 func TestALittleMemoryHasRoomForFewPartitions(t *testing.T) {
-	n, limit := (&Broker{memory: shareMemory(&config.Broker{LogDirs: []string{"a"}}, 128<<20)}).room(meta.NewImage(nil, ""))
+	n, limit := (&Broker{memory: newMemoryBudget(&config.Broker{LogDirs: []string{"a"}}, 128<<20)}).partitionCapacity(meta.NewImage(nil, ""))
 	if n != 8192 || !strings.Contains(limit, "MemoryMax") {
 		t.Errorf("room for %d partitions by %q", n, limit)
 	}

@@ -19,8 +19,8 @@ const (
 	perLively = 22
 )
 
-// room says how many partitions this machine has room for, those there are included, and which limit says so.
-func (b *Broker) room(im *meta.Image) (partitions int, limit string) {
+// partitionCapacity says how many partitions this machine has room for, those there are included, and which limit says so.
+func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string) {
 	lively := segment.LivelyLogs(1)
 	partitions, limit = lively*perLively, fmt.Sprintf("the limit of open files lets %d be written at once; LimitNOFILE in the unit, or ulimit -n", lively)
 	if lively == math.MaxInt32 {
@@ -53,7 +53,7 @@ func (b *Broker) partitionLimits() (out []string) {
 		out = append(out, fmt.Sprintf("open files: %d of %d partitions can be written at once without opening and closing files; "+
 			"LimitNOFILE=1048576 in the unit, or ulimit -n", lively, im.PartitionCount))
 	}
-	if most, why := b.room(im); im.PartitionCount > most-most/10 {
+	if most, why := b.partitionCapacity(im); im.PartitionCount > most-most/10 {
 		out = append(out, fmt.Sprintf("%d partitions of at most %d: %s", im.PartitionCount, most, why))
 	}
 	return out
