@@ -124,6 +124,20 @@ func notTiered(_ *Option, v any) error {
 	return nil
 }
 
+// unsupported bounds a config that turns on a security feature that Millrace lacks. Ignoring such a config would leave
+// the broker open while its operator believes that it is protected. The empty value and the values in off are allowed.
+// The error omits the value, which may be a secret.
+func unsupported(feature string, off ...string) bound {
+	return func(o *Option, v any) error {
+		text := format(v)
+		if text == "" || slices.ContainsFunc(off, func(s string) bool { return strings.EqualFold(s, text) }) {
+			return nil
+		}
+		return Refusal(fmt.Sprintf("%s is set, but Millrace does not support %s and every client has full access; "+
+			"remove this config to run without that protection", o.Name, feature))
+	}
+}
+
 // hostPortOrEmpty is HOST:PORT, or empty for off.
 func hostPortOrEmpty(o *Option, v any) error {
 	if v.(string) == "" {

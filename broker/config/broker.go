@@ -73,7 +73,7 @@ type Broker struct {
 }
 
 // fill sets the typed fields from the layers, whose values have been checked.
-func (b *Broker) fill() (warnings []string, err error) {
+func (b *Broker) fill() (warnings []Warning, err error) {
 	b.NodeID = int32(b.num("node.id"))
 	b.Rack = b.str("broker.rack")
 	b.LogDirs = b.logDirs()

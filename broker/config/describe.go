@@ -22,7 +22,7 @@ type SynonymEntry struct {
 // Entries describes this broker's configs. names nil: all. Unknown names are left out.
 func (b *Broker) Entries(names []string) []Entry {
 	var out []Entry
-	for _, o := range selected(brokerRows, names) {
+	for _, o := range selected(rowsFor(b.static, b.clusterDefault, b.perBroker), names) {
 		value, source, ok := b.effective(o)
 		if o.Unlisted && source == Default {
 			continue
@@ -41,7 +41,7 @@ func (b *Broker) Entries(names []string) []Entry {
 // not fit and has no effect, since tools delete only what they see.
 func ClusterDefaultEntries(stored map[string]string) []Entry {
 	var out []Entry
-	for _, o := range brokerRows {
+	for _, o := range rowsFor(stored) {
 		value, ok := stored[o.Name]
 		if !ok {
 			continue
@@ -118,7 +118,7 @@ func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 			return
 		}
 		e := SynonymEntry{Name: name, Source: source}
-		if !brokerByName[name].Sensitive() {
+		if !BrokerOption(name).Sensitive() {
 			e.Value = &value
 		}
 		out = append(out, e)
@@ -134,7 +134,7 @@ func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 		}
 	}
 	for _, name := range names {
-		if o := brokerByName[name]; !o.Null {
+		if o := BrokerOption(name); !o.Null {
 			add(name, o.Default, Default)
 		}
 	}

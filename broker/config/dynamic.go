@@ -70,7 +70,7 @@ func (b *Broker) WithAltered(now, was Layers) (*Broker, error) {
 func known(layer map[string]string) map[string]string {
 	m := make(map[string]string, len(layer))
 	for k, v := range layer {
-		if brokerByName[k] != nil {
+		if BrokerOption(k) != nil {
 			m[k] = v
 		}
 	}
@@ -81,22 +81,27 @@ func known(layer map[string]string) map[string]string {
 // broker (perBroker) or for all, and whether the values are allowed by themselves. Whether they are together with the others
 // WithAltered says.
 func (b *Broker) ValidateDynamic(changes map[string]string, perBroker bool) error {
-	var unknown, fixed, local []string
+	var unknown, fixed, unprefixed, local []string
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
-		switch o := brokerByName[name]; {
+		switch o := BrokerOption(name); {
 		case o == nil:
 			unknown = append(unknown, name)
 		case o.Dynamic == ReadOnly:
 			fixed = append(fixed, name)
+		case o.Dynamic == PerListener:
+			unprefixed = append(unprefixed, name)
 		case o.Dynamic == PerBroker && !perBroker:
 			local = append(local, name)
 		}
 	}
 	switch {
 	case len(unknown) > 0:
-		return Refusal("Unknown broker config name: [" + strings.Join(unknown, ", ") + "]")
+		return Refusal("Unknown broker config name: [" + strings.Join(unknown, ", ") + "]" + didYouMean(unknown[0], brokerRows))
 	case len(fixed) > 0:
 		return Refusal("Cannot update these configs dynamically: [" + strings.Join(fixed, ", ") + "]")
+	case len(unprefixed) > 0:
+		return Refusal("These security configs can be dynamically updated only per-listener using the listener prefix: [" +
+			strings.Join(unprefixed, ", ") + "]")
 	case len(local) > 0:
 		return Refusal("Cannot update these configs at default cluster level, broker id must be specified: [" + strings.Join(local, ", ") + "]")
 	}

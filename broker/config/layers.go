@@ -5,7 +5,7 @@ import "fmt"
 // Value returns the value in effect of a broker config and where it comes from. ok is false if the name is not in
 // the table or the config has no value.
 func (b *Broker) Value(name string) (value string, source Source, ok bool) {
-	o := brokerByName[name]
+	o := BrokerOption(name)
 	if o == nil {
 		return "", Default, false
 	}

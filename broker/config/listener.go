@@ -66,7 +66,7 @@ func parseEndpoint(s string) (endpoint, error) {
 }
 
 // listeners parses listeners, advertised.listeners and the protocol map. Controller listeners are left out.
-func (b *Broker) listeners() (found []Listener, warnings []string, err error) {
+func (b *Broker) listeners() (found []Listener, warnings []Warning, err error) {
 	protocols, err := parseProtocolMap(b.str("listener.security.protocol.map"))
 	if err != nil {
 		return nil, nil, err
@@ -84,7 +84,8 @@ func (b *Broker) listeners() (found []Listener, warnings []string, err error) {
 	}
 	for _, e := range bound {
 		if isController(e.name) {
-			warnings = append(warnings, "listeners: the controller listener "+e.name+" is not opened: Millrace keeps its metadata itself")
+			warnings = append(warnings, warn("not opening the controller listener: Millrace has no separate controller",
+				"listener", e.name))
 			continue
 		}
 		l := Listener{Name: e.name, Protocol: protocols[e.name], Host: e.host, Port: e.port}
@@ -130,7 +131,7 @@ func (b *Broker) endpoints(config string) ([]endpoint, error) {
 }
 
 // advertise fills in the address that clients are told, and says what is doubtful about it.
-func (l *Listener) advertise(advertised []endpoint) (warnings []string) {
+func (l *Listener) advertise(advertised []endpoint) (warnings []Warning) {
 	l.AdvertisedHost, l.AdvertisedPort = l.Host, l.Port
 	i := slices.IndexFunc(advertised, func(e endpoint) bool { return e.name == l.Name })
 	if i >= 0 {
@@ -147,16 +148,12 @@ func (l *Listener) advertise(advertised []endpoint) (warnings []string) {
 		return nil
 	}
 	if l.Protocol == "PLAINTEXT" {
-		warnings = append(warnings, fmt.Sprintf("listener %s (%s) is reachable from other machines WITHOUT AUTHENTICATION OR "+
-			"ENCRYPTION: anyone who reaches it may read, write and delete everything", l.Name, l.Address()))
+		warnings = append(warnings, warn("listener is reachable from other machines WITHOUT AUTHENTICATION OR ENCRYPTION: "+
+			"any client can read, write and delete all data", "listener", l.Name, "address", l.Address()))
 	}
-	switch {
-	case isUnspecified(l.AdvertisedHost):
-		warnings = append(warnings, fmt.Sprintf("listener %s advertises %s, which no client on another machine can connect to: "+
-			"set advertised.listeners", l.Name, l.AdvertisedHost))
-	case isLoopback(l.AdvertisedHost):
-		warnings = append(warnings, fmt.Sprintf("listener %s (%s) advertises %s, so that clients on other machines connect to "+
-			"themselves: set advertised.listeners", l.Name, l.Address(), l.AdvertisedHost))
+	if isUnspecified(l.AdvertisedHost) || isLoopback(l.AdvertisedHost) {
+		warnings = append(warnings, warn("clients on other machines cannot reach the advertised host: set advertised.listeners",
+			"listener", l.Name, "address", l.Address(), "advertised", l.AdvertisedHost))
 	}
 	return warnings
 }

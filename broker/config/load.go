@@ -1,25 +1,37 @@
 package config
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 )
 
-// Load checks the static properties of a node and gives them their types. The warnings are sentences for the log:
-// unknown keys, keys of Kafka without effect, and settings that are allowed but seldom meant. The error names the
-// first key with a bad value, in the order of the table.
-func Load(props map[string]string) (*Broker, []string, error) {
-	b := &Broker{static: map[string]string{}}
-	warnings := b.takeStatic(props)
-	if err := check(b.static); err != nil {
+// Warning describes a configuration that is allowed but probably not what the operator meant.
+type Warning struct {
+	Message string // constant, so that operators can search for it
+	Attrs   []any  // alternating keys and values, as slog takes them
+}
+
+func warn(message string, attrs ...any) Warning { return Warning{message, attrs} }
+
+// Load builds a Broker from a node's static properties. It resolves config provider placeholders, converts values with
+// units to plain numbers, and validates the result. The error names the first invalid key. Load does not modify props.
+func Load(props map[string]string) (*Broker, []Warning, error) {
+	static, warnings := knownProperties(props)
+	if err := resolvePlaceholders(static); err != nil {
 		return nil, nil, err
 	}
-	if err := b.identify(); err != nil {
+	if err := convertUnits(static); err != nil {
 		return nil, nil, err
 	}
-	warnings = append(warnings, b.oneBroker()...)
+	if err := check(static); err != nil {
+		return nil, nil, err
+	}
+	b := &Broker{static: static}
+	if err := b.reconcileNodeID(); err != nil {
+		return nil, nil, err
+	}
+	warnings = append(warnings, b.replicationWarnings()...)
 	more, err := b.fill()
 	if err != nil {
 		return nil, nil, err
@@ -27,54 +39,53 @@ func Load(props map[string]string) (*Broker, []string, error) {
 	if _, err := b.cordonedDirs(); err != nil {
 		return nil, nil, err
 	}
-	if b.HTTPAddr != "" {
-		if !b.HTTPLoopback() {
-			more = append(more, fmt.Sprintf("http.listen=%s: metrics and profiles are reachable from other machines without authentication", b.HTTPAddr))
-		}
+	if b.HTTPAddr != "" && !b.HTTPLoopback() {
+		more = append(more, warn("metrics and profiles are reachable from other machines without authentication",
+			"http.listen", b.HTTPAddr))
 	}
 	return b, append(warnings, more...), nil
 }
 
-// Known reports whether a config of that name means something to Load or, though it has no effect here, to Kafka.
-func Known(name string) bool {
-	return brokerByName[name] != nil || topicByName[name] != nil || isKafkaKey(name)
+// CheckName returns an error, which suggests the nearest name, if no broker or topic config has the given name.
+func CheckName(name string) error {
+	if BrokerOption(name) != nil || topicByName[name] != nil {
+		return nil
+	}
+	return Refusal("unknown config " + name + didYouMean(name, brokerRows))
 }
 
-// takeStatic keeps the known keys and says what becomes of the others.
-func (b *Broker) takeStatic(props map[string]string) (warnings []string) {
+// knownProperties returns the broker configs in props, and warnings about the keys that are unknown or have no effect.
+func knownProperties(props map[string]string) (static map[string]string, warnings []Warning) {
+	static = map[string]string{}
 	var unused []string
 	for _, name := range slices.Sorted(maps.Keys(props)) {
-		o := brokerByName[name]
-		switch {
-		case o != nil:
-			b.static[name] = props[name]
+		if o := BrokerOption(name); o != nil {
+			static[name] = props[name]
 			if o.Unused {
 				unused = append(unused, name)
 			}
-		case isKafkaKey(name):
-			unused = append(unused, name)
-		case topicByName[name] != nil:
-			warnings = append(warnings, fmt.Sprintf("%s is a topic config and ignored here; the default of all topics is %s", name, defaultName(topicByName[name])))
-		default:
-			warnings = append(warnings, "unknown config "+name+" is ignored")
+			continue
 		}
+		w := warn("ignoring unknown config", "key", name)
+		if o := topicByName[name]; o != nil {
+			w.Message = "ignoring topic config in the broker configuration"
+			if len(o.Synonyms) > 0 {
+				w.Attrs = append(w.Attrs, "did_you_mean", o.Synonyms[0].Name)
+			}
+		} else if near := nearestName(name, brokerRows); near != "" {
+			w.Attrs = append(w.Attrs, "did_you_mean", near)
+		}
+		warnings = append(warnings, w)
 	}
 	if len(unused) > 0 {
-		warnings = append(warnings, "configs of Kafka without effect here: "+strings.Join(unused, ", "))
+		warnings = append(warnings, warn("these Kafka configs have no effect in Millrace", "keys", strings.Join(unused, ",")))
 	}
-	return warnings
+	return static, warnings
 }
 
-func defaultName(o *Option) string {
-	if len(o.Synonyms) == 0 {
-		return "not to be set"
-	}
-	return o.Synonyms[0].Name
-}
-
-// check parses every known value of a layer.
+// check validates every known value of a layer, in table order.
 func check(layer map[string]string) error {
-	for _, o := range brokerRows {
+	for _, o := range rowsFor(layer) {
 		if v, ok := layer[o.Name]; ok {
 			if _, err := o.Parse(v); err != nil {
 				return err
@@ -84,8 +95,8 @@ func check(layer map[string]string) error {
 	return nil
 }
 
-// identify makes node.id and its older name broker.id agree, as Kafka does.
-func (b *Broker) identify() error {
+// reconcileNodeID makes node.id and its older name broker.id agree, as Kafka does.
+func (b *Broker) reconcileNodeID() error {
 	node, hasNode := b.static["node.id"]
 	broker, hasBroker := b.static["broker.id"]
 	switch {
@@ -99,15 +110,16 @@ func (b *Broker) identify() error {
 	return nil
 }
 
-// oneBroker notes the replication factors that a cluster of one broker cannot keep.
-func (b *Broker) oneBroker() (notes []string) {
+// replicationWarnings reports the replication factors that a single broker cannot provide.
+func (b *Broker) replicationWarnings() (warnings []Warning) {
 	for _, name := range []string{
 		"default.replication.factor", "offsets.topic.replication.factor",
 		"transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor",
 	} {
 		if _, set := b.static[name]; set && b.num(name) > 1 {
-			notes = append(notes, fmt.Sprintf("%s=%d is taken as 1: this cluster has one broker", name, b.num(name)))
+			warnings = append(warnings, warn("using replication factor 1 because the cluster has one broker",
+				"key", name, "configured", b.num(name)))
 		}
 	}
-	return notes
+	return warnings
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ func TestNothingSetIsAWorkingNode(t *testing.T) {
 	if b.NodeID != 1 || b.NumPartitions != 1 || !b.AutoCreateTopics || b.HTTPAddr != "127.0.0.1:9644" || len(b.Listeners) != 1 || b.Listeners[0].Port != 9092 {
 		t.Errorf("got %+v", b)
 	}
-	if len(warnings) != 1 || !strings.Contains(warnings[0], "WITHOUT AUTHENTICATION") {
+	if len(warnings) != 1 || !strings.Contains(warnings[0].Message, "WITHOUT AUTHENTICATION") {
 		t.Errorf("warnings %q", warnings)
 	}
 }
@@ -62,16 +63,16 @@ retention.ms=5
 	if len(b.Listeners) != 1 || b.Listeners[0].AdvertisedHost != "localhost" || b.RecoveryThreads != 1 || !slices.Equal(b.LogDirs, []string{"/tmp/kraft-combined-logs"}) {
 		t.Errorf("got %+v", b)
 	}
-	all := strings.Join(warnings, "\n")
+	all := fmt.Sprint(warnings)
 	for _, want := range []string{
-		"unknown config my.plugin is ignored",
-		"retention.ms is a topic config and ignored here; the default of all topics is log.retention.ms",
-		"configs of Kafka without effect here: controller.quorum.bootstrap.servers, ",
+		"ignoring unknown config [key my.plugin]",
+		"ignoring topic config in the broker configuration [key retention.ms did_you_mean log.retention.ms]",
+		"have no effect in Millrace [keys controller.quorum.bootstrap.servers,",
 		"ssl.keystore.location",
-		"controller listener CONTROLLER is not opened",
-		"advertises localhost, so that clients on other machines connect to themselves",
+		"no separate controller [listener CONTROLLER]",
+		"set advertised.listeners [listener PLAINTEXT address :9092 advertised localhost]",
 		"WITHOUT AUTHENTICATION",
-		"offsets.topic.replication.factor=3 is taken as 1",
+		"one broker [key offsets.topic.replication.factor configured 3]",
 	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("no warning %q in\n%s", want, all)
@@ -112,7 +113,7 @@ func TestTheAddressOfAllInterfacesIsNotAdvertised(t *testing.T) {
 		}
 	}
 	_, warnings, err := Load(map[string]string{"listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://0.0.0.0:9092"})
-	if err != nil || !strings.Contains(strings.Join(warnings, " "), "advertises 0.0.0.0") {
+	if err != nil || !strings.Contains(fmt.Sprint(warnings), "advertised 0.0.0.0") {
 		t.Errorf("warnings %q, %v", warnings, err)
 	}
 }
@@ -230,9 +231,6 @@ func TestTheTableIsWhole(t *testing.T) {
 			if BrokerOption(s.Name) == nil {
 				t.Errorf("%s: no broker config %s", o.Name, s.Name)
 			}
-		}
-		if isKafkaKey(o.Name) && kafkaKeys[o.Name] {
-			t.Errorf("%s is in the table and among the keys without effect", o.Name)
 		}
 	}
 	if len(byName(brokerRows)) != len(brokerRows) || len(byName(topicRows)) != len(topicRows) {

@@ -95,7 +95,7 @@ var logTable = []Option{
 		Doc: "How often Kafka writes its recovery points."},
 	{Name: "log.flush.start.offset.checkpoint.interval.ms", Type: Int, Default: "60000", Bounds: atLeast(0), Unused: true,
 		Doc: "How often Kafka writes its log start offsets; Millrace writes one before it answers DeleteRecords."},
-	{Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", Bounds: atLeast(1), Dynamic: ClusterWide,
+	{Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", Bounds: atLeast(1), Dynamic: ClusterWide, StartupOnly: true,
 		Doc: "How many partitions of a log dir are recovered at once at start. What is altered at run time has no effect: set it in the file."},
 	{Name: "log.dir.failure.timeout.ms", Type: Long, Default: "30000", Bounds: atLeast(1), Unused: true,
 		Doc: "How long Kafka tries to report a failed log dir, milliseconds."},

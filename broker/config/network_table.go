@@ -1,6 +1,9 @@
 package config
 
-const defaultProtocolMap = "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"
+const (
+	defaultProtocolMap      = "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"
+	defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
+)
 
 // networkTable: who the node is, where it listens, what it accepts from the network.
 var networkTable = []Option{
@@ -31,7 +34,7 @@ var networkTable = []Option{
 		Doc: "The security protocol of each listener name; this version serves PLAINTEXT."},
 	{Name: "inter.broker.listener.name", Type: String, Null: true, Unused: true,
 		Doc: "The listener that other brokers use."},
-	{Name: "security.inter.broker.protocol", Type: String, Default: "PLAINTEXT", Bounds: oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), Unused: true,
+	{Name: "security.inter.broker.protocol", Type: String, Default: "PLAINTEXT", Bounds: unsupported("TLS or SASL", "PLAINTEXT"), Unused: true,
 		Doc: "The protocol that other brokers use."},
 	{Name: "net.event.loops", Type: Int, Default: "0", Bounds: between(0, 256),
 		Doc: "How many event loops carry the connections; 0 is one for each core, up to 256. Millrace only."},
@@ -72,17 +75,28 @@ var networkTable = []Option{
 	{Name: "max.request.partition.size.limit", Type: Int, Default: "2000", Bounds: atLeast(1),
 		Doc: "The most partitions one answer to a paged request has."},
 
-	{Name: "authorizer.class.name", Type: String, Default: "", Unused: true,
-		Doc: "The authorizer of a Kafka broker."},
-	{Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", Unused: true,
-		Doc: "The SASL mechanisms of SASL listeners."},
-	{Name: "sasl.mechanism.inter.broker.protocol", Type: String, Default: "GSSAPI", Unused: true,
+	{Name: providersKey, Type: List, Default: "", Dynamic: ClusterWide, StartupOnly: true,
+		Doc: "The names of the config providers that resolve ${provider:path:key} placeholders in the static configuration."},
+
+	{Name: "authorizer.class.name", Type: String, Default: "", Bounds: unsupported("ACLs"), Unused: true,
+		Doc: "Kafka's authorizer. Must be empty, because Millrace has no ACLs."},
+	{Name: "create.topic.policy.class.name", Type: Class, Null: true, Bounds: unsupported("policies"), Unused: true,
+		Doc: "Kafka's policy for new topics. Must be empty, because Millrace would not enforce it."},
+	{Name: "alter.config.policy.class.name", Type: Class, Null: true, Bounds: unsupported("policies"), Unused: true,
+		Doc: "Kafka's policy for config changes. Must be empty, because Millrace would not enforce it."},
+	{Name: "principal.builder.class", Type: Class, Default: defaultPrincipalBuilder, Bounds: unsupported("authentication", defaultPrincipalBuilder), Dynamic: PerBroker, Unused: true,
+		Doc: "The class that derives a client's principal. Must be empty or the default, because Millrace has no authentication."},
+	{Name: "sasl.enabled.mechanisms", Type: List, Default: "GSSAPI", Bounds: unsupported("authentication", "GSSAPI"), Dynamic: PerBroker, Unused: true,
+		Doc: "The SASL mechanisms of SASL listeners. Must be empty or the default, because Millrace has no authentication."},
+	{Name: "sasl.jaas.config", Type: Password, Null: true, Bounds: unsupported("authentication"), Dynamic: PerBroker, Unused: true,
+		Doc: "The JAAS login configuration. Must be empty, because Millrace has no authentication."},
+	{Name: "sasl.mechanism.inter.broker.protocol", Type: String, Default: "GSSAPI", Dynamic: PerBroker, Unused: true,
 		Doc: "The SASL mechanism between brokers."},
 	{Name: "connections.max.reauth.ms", Type: Long, Default: "0", Unused: true,
 		Doc: "How long an authenticated session lives, milliseconds."},
-	{Name: "ssl.client.auth", Type: String, Default: "none", Bounds: oneOf("required", "requested", "none"), Unused: true,
+	{Name: "ssl.client.auth", Type: String, Default: "none", Bounds: unsupported("TLS", "none"), Dynamic: PerBroker, Unused: true,
 		Doc: "Whether clients of SSL listeners need a certificate."},
-	{Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Unused: true,
+	{Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Dynamic: PerBroker, Unused: true,
 		Doc: "The TLS versions of SSL listeners."},
 	{Name: "delegation.token.max.lifetime.ms", Type: Long, Default: "604800000", Bounds: atLeast(1), Unused: true,
 		Doc: "The longest life of a delegation token, milliseconds."},

@@ -1,5 +1,10 @@
 package config
 
+import (
+	"maps"
+	"slices"
+)
+
 // Source says where a value came from, in the codes of DescribeConfigs.
 type Source int8
 
@@ -33,6 +38,7 @@ type Dynamic int8
 const (
 	ReadOnly    Dynamic = iota // at start only
 	PerBroker                  // on a named broker only
+	PerListener                // on a named broker only, and only with the prefix listener.name.NAME.
 	ClusterWide                // on a named broker, or as the default of all brokers
 )
 
@@ -48,6 +54,8 @@ type Option struct {
 	Synonyms []Synonym
 	// Unused marks a config of Kafka that is accepted, checked and described but changes nothing.
 	Unused bool
+	// StartupOnly marks a config that Kafka lets clients alter at run time but that Millrace reads only at startup.
+	StartupOnly bool
 	// Unlisted marks a config that is described only where it is set, as Kafka does with its replication quotas.
 	Unlisted bool
 	Doc      string
@@ -65,12 +73,24 @@ func (o *Option) Sensitive() bool { return o.Type == Password }
 // TopicOption returns the row of a topic config, nil if there is none.
 func TopicOption(name string) *Option { return topicByName[name] }
 
-// BrokerOption returns the row of a broker config, nil if there is none.
-func BrokerOption(name string) *Option { return brokerByName[name] }
+// BrokerOption returns the row of a broker config, or nil if the name is unknown. It is the single test of whether a
+// broker config exists, for the config file and the admin API alike.
+func BrokerOption(name string) *Option {
+	if o := brokerByName[name]; o != nil {
+		return o
+	}
+	return prefixedOption(name)
+}
+
+// IgnoredAtRunTime reports whether altering a broker config through the admin API has no effect.
+func IgnoredAtRunTime(name string) bool {
+	o := BrokerOption(name)
+	return o == nil || o.Unused || o.StartupOnly
+}
 
 var (
 	topicRows    = rows(topicTable)
-	brokerRows   = rows(networkTable, logTable, groupTable)
+	brokerRows   = rows(networkTable, logTable, groupTable, kafkaTable)
 	topicByName  = byName(topicRows)
 	brokerByName = byName(brokerRows)
 )
@@ -81,6 +101,26 @@ func rows(tables ...[]Option) []*Option {
 		for i := range t {
 			out = append(out, &t[i])
 		}
+	}
+	return out
+}
+
+// rowsFor returns all rows of the broker table, followed by the rows of the prefixed names in the layers.
+func rowsFor(layers ...map[string]string) []*Option {
+	prefixed := map[string]*Option{}
+	for _, layer := range layers {
+		for name := range layer {
+			if brokerByName[name] != nil {
+				continue
+			}
+			if o := prefixedOption(name); o != nil {
+				prefixed[name] = o
+			}
+		}
+	}
+	out := slices.Clip(brokerRows)
+	for _, name := range slices.Sorted(maps.Keys(prefixed)) {
+		out = append(out, prefixed[name])
 	}
 	return out
 }

@@ -17,10 +17,6 @@ var differs = map[string]string{
 	"controller.listener.names":             "has a default",
 	"log.dir":                               "another default",
 	"group.coordinator.rebalance.protocols": "the protocols that are served",
-	"sasl.enabled.mechanisms":               "no authentication yet, so that altering it is refused",
-	"sasl.mechanism.inter.broker.protocol":  "likewise",
-	"ssl.client.auth":                       "likewise",
-	"ssl.enabled.protocols":                 "likewise",
 }
 
 func oracleBroker(t *testing.T) *Broker {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"os"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -11,6 +12,20 @@ import (
 
 // maxPropertiesLine bounds a logical line of a properties file, bytes.
 const maxPropertiesLine = 1 << 20
+
+// ReadProperties reads a properties file.
+func ReadProperties(path string) (map[string]string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	props, err := ParseProperties(f)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return props, nil
+}
 
 // ParseProperties reads the syntax of java.util.Properties, in UTF-8: a key and a value are separated by =, : or
 // blanks; a line that begins with # or ! is a comment; a backslash at its end continues a line; \t \n \r \f \uXXXX

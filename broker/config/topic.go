@@ -49,7 +49,7 @@ func ValidateTopic(b *Broker, overrides map[string]string) error {
 func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		if topicByName[name] == nil {
-			return nil, Refusal("Unknown topic config name: " + name)
+			return nil, Refusal("Unknown topic config name: " + name + didYouMean(name, topicRows))
 		}
 	}
 	v := make(map[string]any, len(topicRows))

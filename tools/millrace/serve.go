@@ -74,7 +74,7 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 		return err
 	}
 	for _, w := range warnings {
-		log.Warn(w)
+		log.Warn(w.Message, w.Attrs...)
 	}
 	// Whoever reads the log may go away, and the node goes on: Go ends a process that writes to a broken pipe as its stderr.
 	signal.Ignore(syscall.SIGPIPE)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 
 	"millrace/broker/config"
@@ -46,7 +45,7 @@ func (s *settings) properties(environ []string) (map[string]string, error) {
 	}
 	if s.file != "" {
 		var err error
-		if file, err = readConfig(s.file); err != nil {
+		if file, err = config.ReadProperties(s.file); err != nil {
 			return nil, err
 		}
 	}
@@ -67,26 +66,13 @@ func (s *settings) properties(environ []string) (map[string]string, error) {
 	}
 	for name := range set {
 		// A file may be shared with other programs; what somebody types here is meant for this one.
-		if !config.Known(name) {
-			return nil, fmt.Errorf("--set %s: there is no config of that name", name)
+		if err := config.CheckName(name); err != nil {
+			return nil, fmt.Errorf("--set: %w", err)
 		}
 	}
 	props := config.Merge(dev, file, config.FromEnvironment(environ), flags, set)
 	if props["log.dirs"] == "" && props["log.dir"] == "" {
 		return nil, errors.New("where is the data to be? Give --config FILE with log.dirs, --data-dir DIR, or --dev for ./data")
-	}
-	return props, nil
-}
-
-func readConfig(path string) (map[string]string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	props, err := config.ParseProperties(f)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return props, nil
 }

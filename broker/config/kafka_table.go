@@ -1,0 +1,173 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// kafkaTable holds the remaining broker configs of Kafka 4.4. They have no effect. They are accepted wherever Kafka
+// accepts them, so that existing server.properties files and provisioning tools keep working. Tests compare the names,
+// types and update modes with the transcripts in testdata.
+var kafkaTable = slices.Concat(
+	unusedRows(ClusterWide, Boolean, `
+		follower.fetch.last.tiered.offset.enable`),
+	unusedRows(ClusterWide, Int, `
+		group.coordinator.cached.buffer.max.bytes group.share.assignment.interval.ms
+		group.streams.assignment.interval.ms remote.fetch.max.wait.ms remote.log.manager.copier.thread.pool.size
+		remote.log.manager.expiration.thread.pool.size remote.log.manager.follower.thread.pool.size
+		remote.log.reader.threads share.coordinator.cached.buffer.max.bytes`),
+	unusedRows(ClusterWide, Long, `
+		remote.list.offsets.request.timeout.ms remote.log.index.file.cache.total.size.bytes
+		remote.log.manager.copy.max.bytes.per.second remote.log.manager.fetch.max.bytes.per.second`),
+	unusedRows(ClusterWide, List, `
+		metric.reporters`),
+
+	unusedRows(PerBroker, String, `
+		sasl.kerberos.kinit.cmd sasl.kerberos.service.name ssl.endpoint.identification.algorithm
+		ssl.keymanager.algorithm ssl.protocol ssl.provider ssl.secure.random.implementation ssl.trustmanager.algorithm`),
+	unusedRows(PerBroker, Short, `
+		sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds`),
+	unusedRows(PerBroker, Long, `
+		sasl.kerberos.min.time.before.relogin`),
+	unusedRows(PerBroker, Double, `
+		sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor sasl.login.refresh.window.factor
+		sasl.login.refresh.window.jitter`),
+	unusedRows(PerBroker, List, `
+		sasl.kerberos.principal.to.local.rules ssl.cipher.suites`),
+	unusedRows(PerBroker, Class, `
+		ssl.engine.factory.class`),
+
+	unusedRows(PerListener, String, `
+		ssl.keystore.location ssl.keystore.type ssl.truststore.location ssl.truststore.type`),
+	unusedRows(PerListener, Password, `
+		ssl.key.password ssl.keystore.certificate.chain ssl.keystore.key ssl.keystore.password
+		ssl.truststore.certificates ssl.truststore.password`),
+
+	unusedRows(ReadOnly, Boolean, `
+		controller.quorum.auto.join.enable remote.log.storage.system.enable sasl.oauthbearer.allow.unverified.audience
+		sasl.oauthbearer.allow.unverified.issuer sasl.oauthbearer.assertion.claim.jti.include ssl.allow.dn.changes
+		ssl.allow.san.changes`),
+	unusedRows(ReadOnly, String, `
+		metrics.recording.level remote.log.metadata.manager.class.name remote.log.metadata.manager.class.path
+		remote.log.metadata.manager.impl.prefix remote.log.metadata.manager.listener.name
+		remote.log.storage.manager.class.name remote.log.storage.manager.class.path
+		remote.log.storage.manager.impl.prefix sasl.mechanism.controller.protocol sasl.oauthbearer.assertion.algorithm
+		sasl.oauthbearer.assertion.claim.aud sasl.oauthbearer.assertion.claim.iss sasl.oauthbearer.assertion.claim.sub
+		sasl.oauthbearer.assertion.file sasl.oauthbearer.assertion.private.key.file
+		sasl.oauthbearer.assertion.template.file sasl.oauthbearer.client.credentials.client.id
+		sasl.oauthbearer.expected.issuer sasl.oauthbearer.jwks.endpoint.url sasl.oauthbearer.scope
+		sasl.oauthbearer.scope.claim.name sasl.oauthbearer.sub.claim.name sasl.oauthbearer.token.endpoint.url
+		security.providers ssl.principal.mapping.rules`),
+	unusedRows(ReadOnly, Int, `
+		add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms
+		alter.log.dirs.replication.quota.window.num alter.log.dirs.replication.quota.window.size.seconds
+		connection.failed.authentication.delay.ms controller.quorum.append.linger.ms
+		controller.quorum.election.backoff.max.ms controller.quorum.election.timeout.ms
+		controller.quorum.fetch.max.bytes controller.quorum.fetch.snapshot.max.bytes
+		controller.quorum.fetch.timeout.ms controller.quorum.request.timeout.ms controller.quorum.retry.backoff.ms
+		controller.quota.window.num controller.quota.window.size.seconds controller.socket.timeout.ms
+		delete.records.purgatory.purge.interval.requests fetch.purgatory.purge.interval.requests
+		group.consumer.max.assignment.interval.ms group.consumer.max.heartbeat.interval.ms
+		group.consumer.max.session.timeout.ms group.consumer.min.assignment.interval.ms
+		group.consumer.min.heartbeat.interval.ms group.consumer.min.session.timeout.ms
+		group.coordinator.append.linger.ms group.coordinator.background.threads group.coordinator.threads
+		group.share.max.assignment.interval.ms group.share.max.delivery.count.limit
+		group.share.max.heartbeat.interval.ms group.share.max.partition.max.record.locks
+		group.share.max.record.lock.duration.ms group.share.max.session.timeout.ms
+		group.share.min.assignment.interval.ms group.share.min.delivery.count.limit
+		group.share.min.heartbeat.interval.ms group.share.min.partition.max.record.locks
+		group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms
+		group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
+		group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size
+		group.streams.max.standby.replicas group.streams.min.assignment.interval.ms
+		group.streams.min.heartbeat.interval.ms group.streams.min.session.timeout.ms
+		initial.broker.registration.timeout.ms kafka.metrics.polling.interval.secs metadata.log.segment.bytes
+		metadata.max.idle.interval.ms metrics.num.samples num.replica.alter.log.dirs.threads
+		producer.purgatory.purge.interval.requests remote.log.manager.copy.quota.window.num
+		remote.log.manager.copy.quota.window.size.seconds remote.log.manager.fetch.quota.window.num
+		remote.log.manager.fetch.quota.window.size.seconds remote.log.manager.thread.pool.size
+		remote.log.metadata.custom.metadata.max.bytes remote.log.reader.max.pending.tasks
+		replica.socket.receive.buffer.bytes replica.socket.timeout.ms replication.quota.window.num
+		replication.quota.window.size.seconds sasl.login.connect.timeout.ms sasl.login.read.timeout.ms
+		sasl.oauthbearer.assertion.claim.exp.seconds sasl.oauthbearer.assertion.claim.nbf.seconds
+		sasl.oauthbearer.clock.skew.seconds sasl.server.max.receive.size share.coordinator.append.linger.ms
+		share.coordinator.load.buffer.size share.coordinator.snapshot.update.records.per.snapshot
+		share.coordinator.state.topic.compression.codec share.coordinator.state.topic.segment.bytes
+		share.coordinator.threads share.coordinator.write.timeout.ms share.fetch.purgatory.purge.interval.requests
+		transaction.abort.timed.out.transaction.cleanup.interval.ms
+		transaction.remove.expired.transaction.cleanup.interval.ms transaction.state.log.load.buffer.size
+		transaction.state.log.segment.bytes`),
+	unusedRows(ReadOnly, Long, `
+		delegation.token.expiry.check.interval.ms delegation.token.expiry.time.ms
+		metadata.log.max.record.bytes.between.snapshots metadata.log.max.snapshot.interval.ms metadata.log.segment.ms
+		metadata.max.retention.bytes metadata.max.retention.ms metrics.sample.window.ms queued.max.request.bytes
+		remote.log.manager.task.interval.ms sasl.login.retry.backoff.max.ms sasl.login.retry.backoff.ms
+		sasl.oauthbearer.jwks.endpoint.refresh.ms sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms
+		sasl.oauthbearer.jwks.endpoint.retry.backoff.ms socket.connection.setup.timeout.max.ms
+		socket.connection.setup.timeout.ms`),
+	unusedRows(ReadOnly, List, `
+		early.start.listeners group.share.assignors group.streams.rack.aware.assignment.tags kafka.metrics.reporters
+		sasl.oauthbearer.expected.audience`),
+	unusedRows(ReadOnly, Class, `
+		client.quota.callback.class group.streams.topology.description.plugin.class sasl.client.callback.handler.class
+		sasl.login.callback.handler.class sasl.login.class sasl.oauthbearer.jwt.retriever.class
+		sasl.oauthbearer.jwt.validator.class sasl.server.callback.handler.class`),
+	unusedRows(ReadOnly, Password, `
+		delegation.token.secret.key sasl.oauthbearer.assertion.private.key.passphrase
+		sasl.oauthbearer.client.credentials.client.secret`),
+
+	// Configs of older Kafka versions, and those of the authorizer, which mean nothing without authorizer.class.name.
+	unusedRows(ReadOnly, String, `
+		inter.broker.protocol.version log.message.format.version log.message.timestamp.difference.max.ms
+		log.message.downconversion.enable reserved.broker.max.id broker.id.generation.enable super.users
+		allow.everyone.if.no.acl.found`),
+	unusedRows(ReadOnly, Password, `
+		password.encoder.secret`),
+)
+
+// pluginPrefixes begin the names of configs that Kafka passes to plugins or no longer uses. Any name may follow.
+var pluginPrefixes = []string{
+	providersKey + ".", "rlmm.config.", "rsm.config.", "remote.log.metadata.", "metrics.context.", "metrics.jmx.",
+	"zookeeper.", "confluent.",
+}
+
+// unusedRows returns a row without effect for each of the whitespace-separated names.
+func unusedRows(mode Dynamic, typ Type, names string) (rows []Option) {
+	for name := range strings.FieldsSeq(names) {
+		rows = append(rows, unusedRow(mode, typ, name))
+	}
+	return rows
+}
+
+func unusedRow(mode Dynamic, typ Type, name string) Option {
+	return Option{Name: name, Type: typ, Null: true, Dynamic: mode, Unused: true, Unlisted: true,
+		Doc: "Accepted for compatibility with Kafka."}
+}
+
+// prefixedOption builds the row of a config whose name is not fixed: a plugin's config or a per-listener override. It
+// returns nil for any other name.
+func prefixedOption(name string) *Option {
+	if slices.ContainsFunc(pluginPrefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
+		// Like Kafka, treat a value of unknown type as a secret.
+		o := unusedRow(ClusterWide, Password, name)
+		o.Unused = !strings.HasPrefix(name, providersKey+".")
+		o.StartupOnly = !o.Unused
+		return &o
+	}
+	rest, ok := strings.CutPrefix(name, "listener.name.")
+	if !ok {
+		return nil
+	}
+	for range 2 { // skip the listener name, then an optional SASL mechanism
+		_, rest, _ = strings.Cut(rest, ".")
+		if base := brokerByName[rest]; base != nil {
+			o := unusedRow(PerBroker, base.Type, name)
+			o.Bounds = base.Bounds
+			if base.Dynamic == ClusterWide {
+				o.Dynamic = ClusterWide
+			}
+			return &o
+		}
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package config
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func TestEveryKafkaKeyIsKnownWithItsType(t *testing.T) {
+	for name, rest := range oracleLines(t, "testdata/kafka-broker.tsv") {
+		want := strings.Split(rest, "\t")[1]
+		if o := BrokerOption(name); o == nil {
+			t.Errorf("%s is unknown", name)
+		} else if got := strconv.Itoa(int(o.Type)); got != want {
+			t.Errorf("%s has type %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestDynamicKeysAreAcceptedAsByKafka(t *testing.T) {
+	differs := map[string]string{
+		"listeners":                      "listeners cannot be altered at run time",
+		"listener.security.protocol.map": "likewise",
+		"sasl.jaas.config":               "promises authentication",
+		"min.insync.replicas":            "Kafka refuses a per-broker value while eligible leader replicas are enabled",
+		"ssl.engine.factory.class":       "Kafka tries to load the class",
+	}
+	b := mustLoad(t, nil)
+	for name, rest := range oracleLines(t, "testdata/kafka-dynamic.tsv") {
+		if differs[name] != "" {
+			continue
+		}
+		fields := strings.Split(rest, "\t")
+		for i, perBroker := range []bool{true, false} {
+			err := b.ValidateDynamic(map[string]string{name: fields[0]}, perBroker)
+			if code := fields[1+i]; (err == nil) != (code == "0") {
+				t.Errorf("%s, per broker %v: got %v, Kafka's error code is %s", name, perBroker, err, code)
+			}
+		}
+	}
+}
+
+// kafka-configs deletes only the keys that DescribeConfigs returns.
+func TestStoredKeysWithoutEffectAreDescribed(t *testing.T) {
+	stored := map[string]string{"metric.reporters": "com.example.Reporter", "listener.name.plaintext.max.connections": "5"}
+	b, err := mustLoad(t, nil).WithDynamic(stored, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entries := range [][]Entry{b.Entries(nil), ClusterDefaultEntries(stored)} {
+		found := 0
+		for _, e := range entries {
+			if want, ok := stored[e.Name]; ok && e.Value != nil && *e.Value == want && !e.ReadOnly {
+				found++
+			}
+		}
+		if found != len(stored) {
+			t.Errorf("%d of %d stored keys are described", found, len(stored))
+		}
+	}
+}
+
+func TestKeysThatPromiseSecurityAreRefused(t *testing.T) {
+	b := mustLoad(t, nil)
+	for _, c := range []struct{ key, value, want string }{
+		{"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "ACLs"},
+		{"create.topic.policy.class.name", "com.example.Policy", "policies"},
+		{"alter.config.policy.class.name", "com.example.Policy", "policies"},
+		{"principal.builder.class", "com.example.Builder", "authentication"},
+		{"sasl.enabled.mechanisms", "SCRAM-SHA-512", "authentication"},
+		{"sasl.jaas.config", "PlainLoginModule required;", "authentication"},
+		{"listener.name.plaintext.plain.sasl.jaas.config", "PlainLoginModule required;", "authentication"},
+		{"ssl.client.auth", "required", "TLS"},
+		{"listener.name.plaintext.ssl.client.auth", "required", "TLS"},
+		{"security.inter.broker.protocol", "SSL", "TLS"},
+	} {
+		props := map[string]string{c.key: c.value}
+		_, _, atStart := Load(props)
+		for _, err := range []error{atStart, b.ValidateDynamic(props, true)} {
+			if err == nil || !strings.Contains(err.Error(), c.key) {
+				t.Errorf("%s: got %v", c.key, err)
+			}
+		}
+		if atStart != nil && !strings.Contains(atStart.Error(), "Millrace does not support "+c.want) {
+			t.Errorf("%s: %q does not give the reason", c.key, atStart)
+		}
+	}
+	// Generated files often spell out the values that turn these features off.
+	mustLoad(t, map[string]string{
+		"authorizer.class.name": "", "ssl.client.auth": "none", "sasl.enabled.mechanisms": "", "super.users": "User:admin",
+		"security.inter.broker.protocol": "PLAINTEXT",
+	})
+}
+
+func TestAMistypedKeyGetsASuggestion(t *testing.T) {
+	b := mustLoad(t, nil)
+	for typo, want := range map[string]string{
+		"log.retention.hour": "log.retention.hours",
+		"log.durabilty":      "log.durability",
+		"num.partitons":      "num.partitions",
+		"metadata.log.dirs":  "metadata.log.dir",
+		"LOG_RETENTION_MS":   "log.retention.ms",
+	} {
+		props := map[string]string{typo: "1"}
+		_, warnings, _ := Load(props)
+		for _, said := range []string{fmt.Sprint(warnings), fmt.Sprint(b.ValidateDynamic(props, true))} {
+			if !strings.Contains(strings.Replace(said, typo, "", 1), want) {
+				t.Errorf("%s: %q does not suggest %s", typo, said, want)
+			}
+		}
+	}
+	const want = "Unknown topic config name: retenion.ms; did you mean retention.ms?"
+	if err := ValidateTopic(b, map[string]string{"retenion.ms": "1"}); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
