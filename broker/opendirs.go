@@ -176,8 +176,12 @@ func clusterID(dirs []string) (id string, isNew bool, err error) {
 		if err != nil {
 			return "", false, fmt.Errorf("read cluster id from %s: %w", f.Name(), err)
 		}
-		if id := props["cluster.id"]; id != "" {
+		if id, ok := props["cluster.id"]; ok { // an empty ID is valid, as in Kafka
 			return id, false, nil
+		}
+		if props["version"] == "1" {
+			return "", false, fmt.Errorf("%s has no cluster.id: add the line cluster.id=ID, with the ID in the other log "+
+				"dirs of this node or, if there is none, with any ID", f.Name())
 		}
 	}
 	var random [16]byte

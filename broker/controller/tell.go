@@ -1,6 +1,9 @@
 package controller
 
-import "millrace/broker/meta"
+import (
+	"millrace/broker/config"
+	"millrace/broker/meta"
+)
 
 // mostNamed is how many topics one line of the log names: a request may have a hundred thousand.
 const mostNamed = 100
@@ -17,6 +20,8 @@ func (c *Controller) tell(before *meta.Image, changes []meta.Change) {
 			deleted = append(deleted, before.TopicByID(r.ID).Name)
 		case *meta.ConfigRecord:
 			switch {
+			case r.Type == meta.BrokerResource && r.Value != nil && config.IgnoredAtRunTime(r.Key):
+				c.log.Warn("config is stored but has no effect in the running broker", "broker", r.Name, "key", r.Key)
 			case r.Type != meta.TopicResource:
 				c.log.Info("config changed", "resourceType", int(r.Type), "resource", r.Name, "key", r.Key, "deleted", r.Value == nil)
 			case before.Topic(r.Name) == nil: // it is made with it
