@@ -21,7 +21,7 @@ const (
 
 // partitionCapacity says how many partitions this machine has room for, those there are included, and which limit says so.
 func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string) {
-	lively := segment.LivelyLogs(1)
+	lively := segment.MaxOpenLogs(1)
 	partitions, limit = lively*perLively, fmt.Sprintf("the limit of open files lets %d be written at once; LimitNOFILE in the unit, or ulimit -n", lively)
 	if lively == math.MaxInt32 {
 		partitions = math.MaxInt
@@ -49,7 +49,7 @@ func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string
 // partitionLimits is what is too low for the partitions there are, each with what changes it.
 func (b *Broker) partitionLimits() (out []string) {
 	im := b.meta.Image()
-	if lively := segment.LivelyLogs(1); im.PartitionCount > lively {
+	if lively := segment.MaxOpenLogs(1); im.PartitionCount > lively {
 		out = append(out, fmt.Sprintf("open files: %d of %d partitions can be written at once without opening and closing files; "+
 			"LimitNOFILE=1048576 in the unit, or ulimit -n", lively, im.PartitionCount))
 	}

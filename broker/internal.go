@@ -71,7 +71,7 @@ type internalPartition struct {
 // nothing at all is readable the disk has failed, and ReadAll returns the error instead of an empty state.
 func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	log, end := p.Partition.Log(), p.HighWatermark()
-	start := log.StartOffset()
+	start := log.LogStartOffset()
 	err := log.ReadBatches(start, end, f)
 	unreadable := errors.Is(err, unix.EIO)
 	if !unreadable && !errors.Is(err, segment.ErrCorrupt) {

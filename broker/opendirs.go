@@ -63,7 +63,7 @@ func (b *Broker) openDirs(o Options) error {
 			Dirs:                   len(paths),
 			OnOffline:              b.logDirOffline,
 			Burst:                  &b.wakeups,
-			Unpacking:              b.decompressionSlots,
+			DecompressionSlots:     b.decompressionSlots,
 		})
 		if isDiskFailure(err) {
 			b.lost = append(b.lost, lostDir{path, err})

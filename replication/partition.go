@@ -139,10 +139,10 @@ func (p *Partition) HighWatermark() int64 { return p.highWatermark.Load() }
 func (p *Partition) LastStableOffset() int64 { return p.highWatermark.Load() }
 
 // LogStartOffset is the first offset that may be read.
-func (p *Partition) LogStartOffset() int64 { return p.Log().StartOffset() }
+func (p *Partition) LogStartOffset() int64 { return p.Log().LogStartOffset() }
 
 // LogEndOffset is one past the last appended record.
-func (p *Partition) LogEndOffset() int64 { return p.Log().EndOffset() }
+func (p *Partition) LogEndOffset() int64 { return p.Log().LogEndOffset() }
 
 // Log is the log under the partition, for look-ups that need no role:
 // timestamps, epochs, sizes, producers. It may be replaced by one in another log dir at
@@ -166,7 +166,7 @@ func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Is
 	bound := p.readBound(iso)
 	for {
 		log := p.Log()
-		if offset < log.StartOffset() || offset > log.EndOffset() {
+		if offset < log.LogStartOffset() || offset > log.LogEndOffset() {
 			return dst, segment.ErrOffsetOutOfRange
 		}
 		if offset >= bound {
@@ -199,7 +199,7 @@ func (p *Partition) Aborted(dst []segment.AbortedTxn, offset int64, maxBytes int
 // ReadAll calls f with each batch from log start to the high watermark. Blocking.
 func (p *Partition) ReadAll(f func(batch.Batch) error) error {
 	log := p.Log()
-	return log.ReadBatches(log.StartOffset(), p.HighWatermark(), f)
+	return log.ReadBatches(log.LogStartOffset(), p.HighWatermark(), f)
 }
 
 // DeleteRecords moves the log start to offset (-1: the high watermark) and returns
@@ -217,7 +217,7 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if err := log.AdvanceStartOffset(offset); err != nil {
 		return -1, fmt.Errorf("delete records of %s-%d before %d: %w", p.Topic, p.Index, offset, err)
 	}
-	return log.StartOffset(), nil
+	return log.LogStartOffset(), nil
 }
 
 // Delete ends partitions: waiters are told, the logs are renamed aside and removed. It gives an error, or nil, for each.

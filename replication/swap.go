@@ -43,8 +43,8 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	p := s.p
 	was := p.log.Load()
 	next, err := p.openLog(dir, cfg)
-	if err == nil && next.EndOffset() != was.EndOffset() {
-		err = fmt.Errorf("log of %s-%d in %s ends at offset %d, the one it replaces at %d", p.Topic, p.Index, dir.Path(), next.EndOffset(), was.EndOffset())
+	if err == nil && next.LogEndOffset() != was.LogEndOffset() {
+		err = fmt.Errorf("log of %s-%d in %s ends at offset %d, the one it replaces at %d", p.Topic, p.Index, dir.Path(), next.LogEndOffset(), was.LogEndOffset())
 	}
 	if err != nil {
 		s.Fail(err)

@@ -3,9 +3,16 @@ package segment
 import (
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"millrace/index"
 )
+
+// abortState is what a log knows about its aborted transactions.
+type abortState struct {
+	end      atomic.Int64 // an offset at or after the end of the last aborted transaction, or abortsUnknown
+	indexErr error        // why an aborted transaction is in no index; guarded by Log.mu
+}
 
 // abortsUnknown is Log.abortedTo before a reader has asked: there may be aborted transactions anywhere.
 const abortsUnknown = math.MaxInt64
@@ -14,7 +21,7 @@ const abortsUnknown = math.MaxInt64
 // behind it. It comes before that read: a segment that is compacted or deleted in between takes its transactions along. With
 // block false it answers ErrWouldBlock if files must be looked at; behind the last of them that is not so.
 func (l *Log) Aborted(dst []AbortedTxn, offset int64, maxBytes int, block bool) ([]AbortedTxn, error) {
-	if offset >= l.abortedTo.Load() {
+	if offset >= l.aborts.end.Load() {
 		return dst, nil
 	}
 	if !block {
@@ -31,12 +38,12 @@ func (l *Log) Aborted(dst []AbortedTxn, offset int64, maxBytes int, block bool) 
 		rest -= segments[i].size
 	}
 	l.mu.Unlock()
-	if l.abortedTo.Load() == abortsUnknown {
+	if l.aborts.end.Load() == abortsUnknown {
 		found, err := endOfAborted(segments)
 		if err != nil {
 			return dst, err
 		}
-		l.abortedTo.CompareAndSwap(abortsUnknown, found) // unless one was appended meanwhile
+		l.aborts.end.CompareAndSwap(abortsUnknown, found) // unless one was appended meanwhile
 	}
 	return collectAborted(dst, segments[min(first, len(segments)):], offset, upTo)
 }

@@ -38,8 +38,8 @@ func (l *Log) TryAppend(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 	l.mu.Lock()
 	info, next, err := l.append(b, leaderEpoch)
 	l.mu.Unlock()
-	if next.ring {
-		l.dir.writer.ring()
+	if next.wakeWriter {
+		l.dir.writer.wake()
 	}
 	if next.durable {
 		l.notifyDurable(info.LastOffset + 1)
@@ -50,8 +50,8 @@ func (l *Log) TryAppend(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 // afterAppend is what an append leaves to be done without the log's mutex. Waking the writer under it would wake it to wait
 // for that mutex, which takes a detour through the scheduler that can be longer than a small write.
 type afterAppend struct {
-	ring    bool // the writer has something to do
-	durable bool // the batch counts as durable already
+	wakeWriter bool // the writer has something to do
+	durable    bool // the batch counts as durable already
 }
 
 func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next afterAppend, err error) {
@@ -90,7 +90,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	}
 	l.copyIn(seg, b, base, leaderEpoch)
 	l.account(seg, b, base, last, leaderEpoch, now)
-	next = l.hand(seg)
+	next = l.scheduleWrite(seg)
 	info = AppendInfo{BaseOffset: base, LastOffset: last, LogStartOffset: l.start.Load(), AppendTimeMs: -1}
 	if b.IsLogAppendTime() {
 		info.AppendTimeMs = b.MaxTimestamp()
@@ -115,7 +115,7 @@ func (l *Log) AwaitAppends() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitAppends()
-	if l.unopened() && !l.closed && !l.closing && l.dir.offline() == nil {
+	if l.unopened() && !l.lifecycle.stopping() && l.dir.offline() == nil {
 		l.mayOpen = !l.opened()
 	}
 }
@@ -141,20 +141,22 @@ func (l *Log) unopened() bool {
 }
 
 func (l *Log) awaitAppends() {
-	for l.withheld() {
-		l.idle.Wait()
+	for l.appendsBlocked() {
+		l.changed.Wait()
 	}
 }
 
-// withheld says that the log is being truncated, or the indexes that a batch would be entered in are being rebuilt.
-func (l *Log) withheld() bool { return (l.cutting || l.mending()) && !l.closed }
+// appendsBlocked says that the log is being truncated, or the indexes that a batch would be entered in are being rebuilt.
+func (l *Log) appendsBlocked() bool {
+	return (l.truncating() || l.rebuildingIndex()) && !l.lifecycle.closed()
+}
 
 // writable says why the log takes no batch now. From here on until the batch has its offsets nothing gives up l.mu.
 func (l *Log) writable(leaderEpoch int32) error {
-	if l.withheld() {
+	if l.appendsBlocked() {
 		return ErrWouldBlock
 	}
-	if l.closed || l.closing || l.dir.closed.Load() {
+	if l.lifecycle.stopping() || l.dir.closed.Load() {
 		return ErrClosed
 	}
 	if leaderEpoch < l.epochs.latest() {
@@ -163,10 +165,10 @@ func (l *Log) writable(leaderEpoch int32) error {
 	return l.dir.offline()
 }
 
-// mending says that the indexes of the last segment are being rebuilt.
-func (l *Log) mending() bool {
+// rebuildingIndex says that the indexes of the last segment are being rebuilt.
+func (l *Log) rebuildingIndex() bool {
 	seg := l.active()
-	return seg != nil && seg.mending
+	return seg != nil && seg.rebuildingIndex
 }
 
 // copyIn copies the batch to the tail with base offset and leader epoch in place; the CRC does not cover them.
@@ -191,28 +193,29 @@ func (l *Log) account(seg *segment, b batch.Batch, base, last int64, leaderEpoch
 	}
 	if seg.addIndexEntry(last, pos, len(b), l.cfg.IndexIntervalBytes) && seg.indexBytes < maxIndexBytes(&l.cfg) {
 		seg.growAt = math.MaxInt
-		l.dir.keeper.soon(func() { l.growIndexes(seg) })
+		l.dir.fileWorker.submitUrgent(func() { l.growIndexes(seg) })
 	}
 	seg.size += int64(len(b))
 	seg.nextOffset = last + 1
 	if leaderEpoch > l.epochs.latest() {
 		l.epochs.assign(leaderEpoch, base)
-		l.dir.keeper.later(l.saveEpochs)
+		l.dir.fileWorker.submit(l.saveEpochs)
 	}
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
 		l.abortedTxn(seg, done.ProducerID, done.FirstOffset, done.LastOffset)
 	}
-	l.marks.add(mark{seg, seg.size, last + 1})
+	l.write.marks.add(mark{seg, seg.size, last + 1})
 	l.end.Store(last + 1)
-	l.appendedMs = now
-	l.sinceCheckpoint += int64(len(b))
-	l.sinceSnapshot += int64(len(b))
+	l.checkOffsets()
+	l.rollover.lastAppendMs = now
+	l.checkpoint.bytesSinceCheckpoint += int64(len(b))
+	l.checkpoint.bytesSinceSnapshot += int64(len(b))
 	if l.cfg.Durability == Async {
 		l.countUnflushed(int64(b.Count()))
 	}
 	l.extendAhead(seg)
-	if l.dir.checkpointDue(len(b)) || l.sinceCheckpoint >= l.dir.opts.CheckpointBytes && l.pending == nil {
-		l.dir.rounds.suggest()
+	if l.dir.checkpointDue(len(b)) || l.checkpoint.bytesSinceCheckpoint >= l.dir.opts.CheckpointBytes && l.checkpoint.pending == nil {
+		l.dir.checkpointer.suggest()
 	}
 	l.dir.stats.appendedBatches.Add(1)
 	l.dir.stats.appendedBytes.Add(int64(len(b)))
@@ -280,39 +283,39 @@ func (l *Log) abortedTxn(seg *segment, producerID, first, last int64) {
 		}
 		err = x.Append(index.AbortedTxn{ProducerID: producerID, FirstOffset: first, LastOffset: last, LastStableOffset: stable})
 	}
-	l.abortedTo.Store(last + 1)
+	l.aborts.end.Store(last + 1)
 	if err != nil {
-		l.misses = fmt.Errorf("aborted transaction not entered in %s: %w", seg.path+txnSuffix, err)
+		l.aborts.indexErr = fmt.Errorf("aborted transaction not entered in %s: %w", seg.path+txnSuffix, err)
 		l.dir.log.Error("aborted transaction not entered in the transaction index", "file", seg.path+txnSuffix, "err", err)
 	}
 }
 
-// hand sees to it that what was appended is written.
-func (l *Log) hand(seg *segment) afterAppend {
+// scheduleWrite sees to it that what was appended is written.
+func (l *Log) scheduleWrite(seg *segment) afterAppend {
 	next := afterAppend{durable: l.cfg.Durability == Async && !l.withholds()}
 	if l.mayWait(seg) {
-		l.dir.lazy.add(l)
+		l.dir.asyncCoalescer.add(l)
 	} else {
-		next.ring = l.handIn()
+		next.wakeWriter = l.enqueue()
 	}
 	return next
 }
 
-// handIn puts the log on the writer's list unless it is there or will be looked at when the write under way is done. True:
+// enqueue puts the log on the writer's list unless it is there or will be looked at when the write under way is done. True:
 // the writer has to be rung.
-func (l *Log) handIn() bool {
-	if l.queued || l.inFlight {
+func (l *Log) enqueue() bool {
+	if l.write.queued || l.write.inFlight {
 		return false
 	}
-	l.queued = true
+	l.write.queued = true
 	l.dir.writer.push(l)
 	return true
 }
 
 // submit hands the log in and rings.
 func (l *Log) submit() {
-	if l.handIn() {
-		l.dir.writer.ring()
+	if l.enqueue() {
+		l.dir.writer.wake()
 	}
 }
 
@@ -357,7 +360,7 @@ func (l *Log) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
 		return last-seg.baseOffset > math.MaxInt32
 	}
 	return seg.size+size > int64(l.cfg.SegmentBytes) ||
-		l.waitedMs(seg, maxTimestamp, now) > l.cfg.SegmentMs-l.jitterMs ||
+		l.waitedMs(seg, maxTimestamp, now) > l.cfg.SegmentMs-l.rollover.jitterMs ||
 		seg.full(&l.cfg) ||
 		last-seg.baseOffset > math.MaxInt32
 }

@@ -2,14 +2,25 @@ package segment
 
 import "time"
 
+// asyncState tracks the flushes of a log whose durability is Async. Guarded by Log.mu.
+type asyncState struct {
+	// flushTarget is the offset up to which a flush was requested. Nothing is committed until that flush is done.
+	flushTarget int64
+	// ackAfterFlush is set if flush.messages requested that flush. As in Kafka, later appends are then not
+	// acknowledged until the flush is done.
+	ackAfterFlush    bool
+	unflushedRecords int64       // appended since the last flush request, for flush.messages
+	timer            *time.Timer // fires flush.ms after the oldest unflushed record was appended; nil until first used
+}
+
 // When an Async log is flushed, and what it acknowledges meanwhile. Under Log.mu unless it says otherwise.
 
 // countUnflushed asks for a flush when flush.messages or flush.ms is reached.
 func (l *Log) countUnflushed(records int64) {
-	if l.unflushed == 0 {
+	if l.async.unflushedRecords == 0 {
 		l.flushIn(l.cfg.FlushMs)
 	}
-	l.unflushed += max(records, 1)
+	l.async.unflushedRecords += max(records, 1)
 	l.aimIfMany()
 }
 
@@ -17,17 +28,17 @@ func (l *Log) countUnflushed(records int64) {
 func (l *Log) flushIn(ms int64) {
 	switch wait := time.Duration(ms) * time.Millisecond; {
 	case ms > (24 * time.Hour).Milliseconds():
-	case l.flushTimer == nil:
-		l.flushTimer = time.AfterFunc(wait, l.flushDue)
+	case l.async.timer == nil:
+		l.async.timer = time.AfterFunc(wait, l.flushDue)
 	default:
-		l.flushTimer.Reset(wait)
+		l.async.timer.Reset(wait)
 	}
 }
 
 // stopFlushTimer is for a log that is closed, which the timer would keep in memory.
 func (l *Log) stopFlushTimer() {
-	if l.flushTimer != nil {
-		l.flushTimer.Stop()
+	if l.async.timer != nil {
+		l.async.timer.Stop()
 	}
 }
 
@@ -36,11 +47,11 @@ func (l *Log) flushDue() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.closed || l.closing || l.cfg.Durability != Async || l.unflushed == 0 || l.dir.offline() != nil:
-	case !l.cutting && l.aimFlush():
+	case l.lifecycle.stopping() || l.cfg.Durability != Async || l.async.unflushedRecords == 0 || l.dir.offline() != nil:
+	case !l.truncating() && l.aimFlush():
 		l.submit()
 	default:
-		l.flushIn(lazyDelay.Milliseconds()) // behind what is under way
+		l.flushIn(asyncCoalesceDelay.Milliseconds()) // behind what is under way
 	}
 }
 
@@ -53,23 +64,23 @@ func (l *Log) aimIfMany() {
 
 // manyUnflushed says that flush.messages is reached.
 func (l *Log) manyUnflushed() bool {
-	return l.cfg.FlushMessages > 0 && l.unflushed >= l.cfg.FlushMessages
+	return l.cfg.FlushMessages > 0 && l.async.unflushedRecords >= l.cfg.FlushMessages
 }
 
 // aimFlush has an Async log flushed up to its end; false if it is being flushed. One target comes after the other: one that
 // moves on is never reached where producers are faster than the disk.
 func (l *Log) aimFlush() bool {
-	if l.flushTarget > l.durable.Load() {
+	if l.async.flushTarget > l.durable.Load() {
 		return false
 	}
-	l.pledged = l.manyUnflushed() // also where flush.ms was the first to ask
-	l.flushTarget, l.unflushed = l.end.Load(), 0
+	l.async.ackAfterFlush = l.manyUnflushed() // also where flush.ms was the first to ask
+	l.async.flushTarget, l.async.unflushedRecords = l.end.Load(), 0
 	return true
 }
 
 // withholds says that an Async log acknowledges nothing more before a flush.
 func (l *Log) withholds() bool {
-	return l.pledged && l.flushTarget > l.durable.Load() || l.manyUnflushed()
+	return l.async.ackAfterFlush && l.async.flushTarget > l.durable.Load() || l.manyUnflushed()
 }
 
 // acknowledgeable is up to where records may be acknowledged, as far as they are not yet.
@@ -84,5 +95,6 @@ func (l *Log) acknowledgeable() int64 {
 // log's mutex (notifyDurable).
 func (l *Log) flushedTo(offset int64) (acknowledged int64) {
 	l.durable.Store(max(l.durable.Load(), offset))
+	l.checkOffsets()
 	return l.acknowledgeable()
 }

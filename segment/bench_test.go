@@ -64,7 +64,7 @@ func BenchmarkAppend(b *testing.B) {
 						await(l.DurableOffset() + 1)
 					}
 				}
-				await(l.EndOffset())
+				await(l.LogEndOffset())
 				b.ReportMetric((processCPU()-cpu).Seconds()*1e9/float64(b.N*len(one)), "cpu-s/GB")
 			})
 		}
@@ -74,7 +74,7 @@ func BenchmarkAppend(b *testing.B) {
 func benchRead(b *testing.B, open func(d *segment.Dir, h *harness) *segment.Log, h *harness, d *segment.Dir) {
 	l := open(d, h)
 	ranges := make([]segment.Range, 0, 64)
-	end := l.EndOffset()
+	end := l.LogEndOffset()
 	b.ReportAllocs()
 	for i := int64(0); b.Loop(); i++ {
 		var err error
@@ -94,7 +94,7 @@ func readable1KiB(b *testing.B, h *harness, d *segment.Dir) *segment.Log {
 		b.Fatal(err)
 	}
 	one := build(b, 1, 1000, 0)
-	for l.EndOffset() < 10_000 {
+	for l.LogEndOffset() < 10_000 {
 		if _, err := l.Append(one, 0); err != nil {
 			b.Fatal(err)
 		}

@@ -8,6 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// checkpointState is the recovery point of one log, and its progress towards the next. Guarded by Log.mu.
+type checkpointState struct {
+	recoveryPoint        int64
+	pending              *checkpoint // the checkpoint in progress, or nil
+	bytesSinceCheckpoint int64       // appended since the last checkpoint began
+	bytesSinceSnapshot   int64       // appended since the last producer snapshot; recovery scans these for producers
+	snapshotPath         string      // of the newest producer snapshot that a checkpoint wrote
+	writingSnapshot      bool        // a checkpoint is writing its producer snapshot
+}
+
 // What is appended since the last checkpoint is what a restart after kill -9 has to read again, so it is bounded, in
 // bytes: for each log, and for all logs of a dir together. To that comes what is written while a checkpoint is taken.
 const (
@@ -28,7 +38,7 @@ const checkpointShare = 128
 // checkpointDue counts n appended bytes and says whether the logs of the dir need a checkpoint.
 func (d *Dir) checkpointDue(n int) bool {
 	sum := d.uncheckpointed.Add(int64(n))
-	if sum < 2*d.opts.CheckpointBytes || sum < d.lively.count.Load()*(d.opts.CheckpointBytes/checkpointShare) {
+	if sum < 2*d.opts.CheckpointBytes || sum < d.openLogs.count.Load()*(d.opts.CheckpointBytes/checkpointShare) {
 		return false
 	}
 	return d.uncheckpointed.CompareAndSwap(sum, 0)
@@ -45,17 +55,17 @@ type checkpoint struct {
 	epochs   int    // which writing of the leader epochs is flushed too; 0: none
 }
 
-// extent says what a round is for.
-type extent int8
+// checkpointScope says what a round is for.
+type checkpointScope int8
 
 const (
-	everything    extent = iota
-	everythingCut        // and the journal's file is ended, however little is in it
-	oldestFile           // what the journal's oldest file has, so that it can be used again
+	everything    checkpointScope = iota
+	everythingCut                 // and the journal's file is ended, however little is in it
+	oldestFile                    // what the journal's oldest file has, so that it can be used again
 )
 
-// checkpointRound is one round. It says whether the journal's files that were full, or ended, are free again; with oldestFile that one.
-func (d *Dir) checkpointRound(x extent) (freed bool) {
+// runCheckpoint is one round. It says whether the journal's files that were full, or ended, are free again; with oldestFile that one.
+func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 	defer func() { d.headway.retrying.Store(!freed) }()
 	generation, upTo := d.journal.Cut(x == everythingCut), uint64(math.MaxUint64)
 	if x == oldestFile {
@@ -83,13 +93,13 @@ func (d *Dir) checkpointRound(x extent) (freed bool) {
 		d.headway.steps.Add(1)
 	}
 	points = written
-	d.keeper.drain() // segments that were rolled are sealed: recovery points must not pass others
+	d.fileWorker.drain() // segments that were rolled are sealed: recovery points must not pass others
 	if d.offline() != nil {
 		return false // what failed may be what is relied on below; asking again would not tell
 	}
 	if err := d.flushWritten(points); outOfFiles(err) {
 		d.log.Warn("no checkpoint for want of open files; it is tried again", "dir", d.opts.Path, "err", err)
-		d.house.ring()
+		d.housekeeping.wakeUp()
 		return false
 	} else if err != nil {
 		d.fail(err)
@@ -131,48 +141,48 @@ func (d *Dir) checkpointRound(x extent) (freed bool) {
 func (l *Log) beginCheckpoint(upTo uint64) (c *checkpoint, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
-		return nil, !l.abandoned // what an abandoned log has in the journal is nowhere else
+	if l.lifecycle.closed() {
+		return nil, l.lifecycle != logAbandoned // what an abandoned log has in the journal is nowhere else
 	}
-	if l.cutting {
-		return nil, l.journaled < l.dir.journal.Live() || l.firstUnflushed() == nil
+	if l.truncating() {
+		return nil, l.write.journalGeneration < l.dir.journal.Live() || l.firstUnflushed() == nil
 	}
 	end := l.end.Load()
-	if l.unsettled || l.firstUnflushed() == nil && end <= l.recoveryPoint {
+	if l.recovery.needsSync || l.firstUnflushed() == nil && end <= l.checkpoint.recoveryPoint {
 		return nil, true
 	}
 	c = &checkpoint{log: l, offset: end}
-	if part, ok := l.shelvedUpTo(upTo); ok {
+	if part, ok := l.journalOnlyUpTo(upTo); ok {
 		if l.first(func(s *segment) bool {
-			return s.flushed < s.written || s.writtenOffset < part && s.written < s.committed
+			return s.flushed < s.written || s.writtenOffset < part && s.written < s.durablePos
 		}) == nil {
 			return nil, true
 		}
 		c.offset = part
-		l.pending = c
+		l.checkpoint.pending = c
 		l.submit()
 		return c, true
 	}
 	if unborn := l.first(func(s *segment) bool { return !s.named }); unborn != nil {
 		// It waits for its name, on a full disk for long, and nothing of it is committed.
-		if unborn.baseOffset <= l.recoveryPoint {
+		if unborn.baseOffset <= l.checkpoint.recoveryPoint {
 			return nil, true
 		}
 		c.offset = unborn.baseOffset
 	} else if l.snapshotDue() {
 		c.snapshot = l.producers.AppendSnapshot(nil)
 		c.path = filepath.Join(l.path, baseName(end)+snapshotSuffix)
-		l.sinceSnapshot = 0
+		l.checkpoint.bytesSinceSnapshot = 0
 	}
-	l.pending = c
-	l.sinceCheckpoint = 0
+	l.checkpoint.pending = c
+	l.checkpoint.bytesSinceCheckpoint = 0
 	l.submit()
 	return c, true
 }
 
 // snapshotDue says that so much was appended since the last producer snapshot that there should be another. Under l.mu.
 func (l *Log) snapshotDue() bool {
-	return l.sinceSnapshot >= max(snapshotBytes, snapshotShare*int64(l.producers.SnapshotBytes()))
+	return l.checkpoint.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(l.producers.SnapshotBytes()))
 }
 
 // pointSnapshot writes the snapshot of a checkpoint, if it has one, unless the log has ended or was cut meanwhile. Whoever does
@@ -185,19 +195,19 @@ func (l *Log) pointSnapshot(c *checkpoint) {
 	snapshot, path := c.snapshot, c.path
 	c.snapshot, c.path = nil, ""
 	l.mu.Lock()
-	if l.closed || l.cutting || l.pending != c {
+	if !l.canModify() || l.checkpoint.pending != c {
 		l.mu.Unlock()
 		return
 	}
-	l.pointing = true
+	l.checkpoint.writingSnapshot = true
 	l.mu.Unlock()
 	if err := l.replaceSnapshot(path, snapshot); err == nil { // else the next start looks through more; that is all
 		c.path = path
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pointing = false
-	l.idle.Broadcast()
+	l.checkpoint.writingSnapshot = false
+	l.changed.Broadcast()
 }
 
 // awaitWritten waits until everything below the checkpoint is in segment files, which the writer sees to. False: that is
@@ -206,16 +216,16 @@ func (l *Log) awaitWritten(c *checkpoint) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		if l.closed {
-			return !l.abandoned
+		if l.lifecycle.closed() {
+			return l.lifecycle != logAbandoned
 		}
-		if l.pending != c || l.dir.offline() != nil {
+		if l.checkpoint.pending != c || l.dir.offline() != nil {
 			return false
 		}
 		if seg := l.firstUnwritten(); seg == nil || seg.writtenOffset >= c.offset {
 			return true
 		}
-		l.idle.Wait()
+		l.changed.Wait()
 	}
 }
 
@@ -239,7 +249,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 		if c.path != "" {
 			paths = append(paths, c.path)
 		}
-		if c.epochs = c.log.looseEpochs(); c.epochs != 0 {
+		if c.epochs = c.log.unsyncedEpochVersion(); c.epochs != 0 {
 			paths = append(paths, filepath.Join(c.log.path, epochFileName))
 		}
 	}
@@ -267,7 +277,7 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	}
 	for _, c := range points {
 		if c.epochs != 0 && err == nil {
-			c.log.fastenEpochs(c.epochs)
+			c.log.markEpochsSynced(c.epochs)
 		}
 	}
 	return err
@@ -289,12 +299,12 @@ type agedTime struct {
 func (l *Log) agedTimes(times []agedTime) []agedTime {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed; i-- {
+	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		s := l.segments[i]
 		if s.timesAt < 0 || s.size-s.timesAt <= timesWindow/2 {
 			continue
 		}
-		entered := s.resting
+		entered := s.idle()
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()
 			entered = ok && ts == s.maxTimestamp && !x.times.Young() // without a file a start reads all of the segment
@@ -331,9 +341,9 @@ func flushIfThere(disk Disk, path string) error {
 func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed; i-- {
+	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		s := l.segments[i]
-		if l.closed || s.flushed >= s.written {
+		if l.lifecycle.closed() || s.flushed >= s.written {
 			continue
 		}
 		if out := s.retainOut(); out != nil {
@@ -347,7 +357,7 @@ func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 func (f *unflushed) flushed() {
 	l := f.log
 	l.mu.Lock()
-	if l.closed || f.seg.dropped {
+	if l.lifecycle.closed() || f.seg.dropped {
 		l.mu.Unlock()
 		return
 	}
@@ -356,7 +366,7 @@ func (f *unflushed) flushed() {
 	if oldest := l.firstUnflushed(); l.cfg.Durability == Async && (oldest == nil || oldest == f.seg) {
 		owed = l.flushedTo(f.offset)
 	}
-	l.idle.Broadcast()
+	l.changed.Broadcast()
 	l.mu.Unlock()
 	l.notifyDurable(owed)
 }
@@ -365,16 +375,16 @@ func (f *unflushed) flushed() {
 func (l *Log) endCheckpoint(c *checkpoint) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pending != c || l.closed || l.cutting {
+	if l.checkpoint.pending != c || !l.canModify() {
 		return
 	}
-	l.pending = nil
+	l.checkpoint.pending = nil
 	l.advanceRecoveryPoint(c.offset)
 	if c.path == "" {
 		return
 	}
-	c.obsolete = l.snapshotAt
-	l.snapshotAt = c.path
+	c.obsolete = l.checkpoint.snapshotPath
+	l.checkpoint.snapshotPath = c.path
 	for _, s := range l.segments {
 		if c.obsolete == s.path+snapshotSuffix {
 			c.obsolete = ""
@@ -411,20 +421,20 @@ func (l *Log) epochsFixed() bool {
 func (l *Log) isClosed() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.closed
+	return l.lifecycle.closed()
 }
 
 func (l *Log) isClosing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.closed || l.closing
+	return l.lifecycle.stopping()
 }
 
 // advanceRecoveryPoint notes that everything below offset is on the disk and need not be read at the next start.
 // Under l.mu. The file is written at the end of the round, or when the keeper is done with what it has.
 func (l *Log) advanceRecoveryPoint(offset int64) {
-	if offset > l.recoveryPoint {
-		l.recoveryPoint = offset
+	if offset > l.checkpoint.recoveryPoint {
+		l.checkpoint.recoveryPoint = offset
 		l.dir.recoveryPoints.set(l.topic, l.partition, offset)
 	}
 }

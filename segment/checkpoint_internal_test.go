@@ -127,7 +127,7 @@ func TestACheckpointWithoutDescriptorsIsTriedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendDurably(t, l, 3)
-	d.keeper.drain() // the keeper may be making the indexes, and would wait for descriptors
+	d.fileWorker.drain() // the keeper may be making the indexes, and would wait for descriptors
 	var was unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &was); err != nil {
 		t.Fatal(err)
@@ -135,14 +135,14 @@ func TestACheckpointWithoutDescriptorsIsTriedAgain(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: was.Max}); err != nil {
 		t.Fatal(err)
 	}
-	d.rounds.recycle()
+	d.checkpointer.recycle()
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &was); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.Err(); err != nil {
 		t.Fatalf("offline: %v", err)
 	}
-	if !d.rounds.recycle() {
+	if !d.checkpointer.recycle() {
 		t.Error("no checkpoint with descriptors either")
 	}
 }
@@ -163,7 +163,7 @@ func (d noEpochs) Open(path string, flags int) (int, error) {
 // The recovery point passes the batches that tell of the epochs only when the file does.
 func TestLeaderEpochsThatAStartCouldNotWrite(t *testing.T) {
 	for name, end := range map[string]func(*Dir){
-		"checkpoint": func(d *Dir) { d.rounds.recycle() },
+		"checkpoint": func(d *Dir) { d.checkpointer.recycle() },
 		"stop":       func(d *Dir) { d.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -264,7 +264,7 @@ func TestLargeCommitsDoNotHoldUpTheJournal(t *testing.T) {
 		l := openLog(t, d, fmt.Sprint("busy", i), busy)
 		wg.Go(func() {
 			for !stop.Load() {
-				if l.EndOffset()-l.DurableOffset() >= 2 || l.EndOffset() > 300 {
+				if l.LogEndOffset()-l.DurableOffset() >= 2 || l.LogEndOffset() > 300 {
 					time.Sleep(100 * time.Microsecond)
 				} else if _, err := l.Append(b, 0); err != nil {
 					time.Sleep(time.Millisecond)
@@ -275,7 +275,7 @@ func TestLargeCommitsDoNotHoldUpTheJournal(t *testing.T) {
 	until(t, func() bool { return d.Stats().InFlight >= writeDepth-1 })
 	appendDurably(t, small, 0)
 	recycled := make(chan bool, 1)
-	go func() { recycled <- d.rounds.recycle() }()
+	go func() { recycled <- d.checkpointer.recycle() }()
 	select {
 	case ok := <-recycled:
 		if !ok {
@@ -412,7 +412,7 @@ func TestSnapshotsOfManyProducersAreRare(t *testing.T) {
 	}
 	for _, c := range []struct{ appended, snapshots int }{{1 << 20, 0}, {2 << 20, 1}} {
 		appendAll(oneRecord(t, c.appended))
-		d.rounds.recycle()
+		d.checkpointer.recycle()
 		if got := l.snapshots(); len(got) != c.snapshots {
 			t.Errorf("another %d bytes: snapshots at %d", c.appended, got)
 		}

@@ -55,7 +55,7 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := Cleanable{Config: l.cfg, HorizonMs: NoHorizon}
-	if !l.cfg.Compact || l.uncompacted > 0 || l.closed || l.closing || l.cutting || l.dir.offline() != nil {
+	if !l.cfg.Compact || l.compaction.pauses > 0 || !l.canMaintain() {
 		return c
 	}
 	start := l.start.Load()
@@ -66,12 +66,12 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 	if ms, ok := l.dir.compaction.horizons.get(l.topic, l.partition); ok {
 		c.HorizonMs = ms
 	}
-	bound = min(bound, l.durable.Load(), l.recoveryPoint)
+	bound = min(bound, l.durable.Load(), l.checkpoint.recoveryPoint)
 	if unstable, ok := l.producers.FirstUnstableOffset(); ok {
 		bound = min(bound, unstable)
 	}
 	for _, s := range l.segments {
-		if !s.sealed || s.nextOffset > bound {
+		if !s.sealed() || s.nextOffset > bound {
 			break
 		}
 		if s.nextOffset > start {
@@ -174,7 +174,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 		}
 	}
 	l.mu.Lock()
-	legal := l.gapsBelow
+	legal := l.compaction.gapsBelow
 	l.mu.Unlock()
 	if least != s.NextOffset && s.NextOffset > legal {
 		return fmt.Errorf("%w: it ends before offset %d, the next one begins at %d", ErrCorrupt, least, s.NextOffset)
@@ -200,7 +200,7 @@ func (s Sealed) unlessGone(err error) error {
 	}
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
-	if s.log.closed || s.log.cutting || s.seg.dropped {
+	if !s.log.canModify() || s.seg.dropped {
 		return fmt.Errorf("%w: %w", ErrSegmentGone, err)
 	}
 	if errors.Is(err, fs.ErrNotExist) {

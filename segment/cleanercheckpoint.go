@@ -8,6 +8,14 @@ import (
 	"path/filepath"
 )
 
+// logCompactionState is what one log knows about its compaction. Guarded by Log.mu.
+type logCompactionState struct {
+	// gapsBelow is the offset below which there may be gaps between segments, because Kafka compacted them.
+	gapsBelow int64
+	pauses    int  // calls of PauseCompaction without a matching ResumeCompaction
+	swapping  bool // segments are being removed from the log, or replaced
+}
+
 // Checkpoints of compaction in a log dir. The first is Kafka's; the second has its format, and milliseconds in the place
 // of offsets.
 const (
@@ -108,9 +116,9 @@ func (c *compactionState) take(l *Log, from *compactionState, other *Log) {
 func (l *Log) PauseCompaction() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.uncompacted++
-	for l.swapping {
-		l.idle.Wait()
+	l.compaction.pauses++
+	for l.compaction.swapping {
+		l.changed.Wait()
 	}
 }
 
@@ -118,7 +126,7 @@ func (l *Log) PauseCompaction() {
 func (l *Log) ResumeCompaction() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.uncompacted--
+	l.compaction.pauses--
 }
 
 // forget is remove, and when it returns nil there is no entry on the disk either.
@@ -126,8 +134,8 @@ func (c *compactionState) forget(l *Log) error {
 	return errors.Join(c.firstDirty.forget(l.topic, l.partition), c.horizons.forget(l.topic, l.partition))
 }
 
-// cutEnd notes that a log ends at offset.
-func (c *compactionState) cutEnd(l *Log, offset int64) {
+// truncateFromEnd notes that a log ends at offset.
+func (c *compactionState) truncateFromEnd(l *Log, offset int64) {
 	if o, ok := c.firstDirty.get(l.topic, l.partition); ok && o > offset {
 		c.firstDirty.set(l.topic, l.partition, offset)
 	}
@@ -146,13 +154,13 @@ func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.write() }
 func (l *Log) BeginCompaction(firstDirty int64) error {
 	c := &l.dir.compaction
 	l.mu.Lock()
-	if l.closed { // as in Compacted: a successor would be taken for compacted up to there
+	if l.lifecycle.closed() { // as in Compacted: a successor would be taken for compacted up to there
 		l.mu.Unlock()
 		return ErrClosed
 	}
 	if _, ok := c.firstDirty.get(l.topic, l.partition); !ok {
 		c.firstDirty.set(l.topic, l.partition, firstDirty)
-		if l.gapsBelow == 0 {
+		if l.compaction.gapsBelow == 0 {
 			c.horizons.set(l.topic, l.partition, NoHorizon)
 		}
 	}
@@ -171,14 +179,14 @@ func (l *Log) WasCompacted() bool {
 func (l *Log) Compacted(firstDirty, horizonMs int64) error {
 	c := &l.dir.compaction
 	l.mu.Lock()
-	if l.closed { // the entries may be those of a successor
+	if l.lifecycle.closed() { // the entries may be those of a successor
 		l.mu.Unlock()
 		return ErrClosed
 	}
 	c.firstDirty.set(l.topic, l.partition, min(firstDirty, l.end.Load()))
-	if firstDirty >= l.gapsBelow {
+	if firstDirty >= l.compaction.gapsBelow {
 		c.horizons.set(l.topic, l.partition, max(horizonMs, 0))
-		l.gapsBelow = 0
+		l.compaction.gapsBelow = 0
 	}
 	l.mu.Unlock()
 	return c.write()

@@ -38,7 +38,7 @@ func TestColdRangesAreReadWhileTheLogIsWritten(t *testing.T) {
 		chillFile(t, path)
 		files := 0
 		for offset := int64(0); offset < 40; offset += 3 {
-			ranges, err := l.Read(nil, offset, 1<<20, l.EndOffset(), true, true)
+			ranges, err := l.Read(nil, offset, 1<<20, l.LogEndOffset(), true, true)
 			if err != nil {
 				t.Fatal(err)
 			}

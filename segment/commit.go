@@ -2,6 +2,21 @@ package segment
 
 import "millrace/segment/journal"
 
+// writeState is what the writer knows about one log. Guarded by Log.mu.
+type writeState struct {
+	queued            bool   // in one of the writer's lists, to be committed
+	inFlight          bool   // a commit or flush is in flight
+	coalescing        bool   // in the list of the asyncCoalescer
+	writebackQueued   bool   // in one of the writer's lists, for write-back
+	stalled           bool   // waits for room in the journal
+	writingSegment    bool   // a write to a segment file is in flight: a commit or a write-back
+	meanCommitBytes   int    // moving average of the size of commits
+	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
+	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
+	marks             markRing
+	points            pointRing
+}
+
 // How far a segment of a log is:
 //
 //	0 ... flushed ... written ... committed ... size
@@ -14,15 +29,15 @@ import "millrace/segment/journal"
 // spill advances written to committed. A checkpoint (checkpoint.go) advances flushed to written. For an Async log nothing has
 // to happen for bytes to count as committed.
 
-// form is how new bytes of a log are committed, or what else is done with its segment file.
-type form int8
+// commitPath is how new bytes of a log are committed, or what else is done with its segment file.
+type commitPath int8
 
 const (
-	noCommit   form = iota
-	viaSegment      // one durable write to the segment
-	viaJournal      // part of a turn of the journal
-	flushOnly       // an Async log is flushed
-	spilling        // committed bytes are written to the segment, not durably
+	noCommit   commitPath = iota
+	viaSegment            // one durable write to the segment
+	viaJournal            // part of a turn of the journal
+	flushOnly             // an Async log is flushed
+	writeback             // committed bytes are written to the segment, not durably
 )
 
 // What DirOptions.Commit can be.
@@ -37,24 +52,24 @@ const (
 	// the conversion of the extent it falls in, which many at a time share; the journal costs a copy and a second write.
 	// Measured with 16 partitions and 2 GB: 0.8 broker CPU s/GB from 64 KiB on, 1.0 from 256 KiB, 1.2 with the journal only.
 	directBytes = 64 << 10
-	// spillBytes is how many bytes that only the journal has are worth a write to the segment.
-	spillBytes = 256 << 10
-	// maxSpill is the most of one spill, so that it does not keep the disk from commits.
-	maxSpill = 1 << 20
+	// writebackBytes is how many bytes that only the journal has are worth a write to the segment.
+	writebackBytes = 256 << 10
+	// maxWritebackBytes is the most of one spill, so that it does not keep the disk from commits.
+	maxWritebackBytes = 1 << 20
 )
 
-// commitForm says how the log's next bytes are to be committed now; noCommit if there is nothing to commit, or if it
+// commitPathFor says how the log's next bytes are to be committed now; noCommit if there is nothing to commit, or if it
 // has to wait for what is under way. Under Log.mu, on the writer.
-func (w *writer) commitForm(l *Log) form {
-	if l.closed || l.cutting || l.inFlight || w.dir.offline() != nil {
+func (w *writer) commitPathFor(l *Log) commitPath {
+	if !l.canModify() || l.write.inFlight || w.dir.offline() != nil {
 		return noCommit
 	}
 	if l.cfg.Durability == Async {
 		l.commitAsync()
 		l.aimIfMany() // what came during the last flush
 	}
-	if l.flushTarget > l.durable.Load() {
-		if seg := l.firstUnspilled(); seg != nil && seg.writtenOffset < l.flushTarget {
+	if l.async.flushTarget > l.durable.Load() {
+		if seg := l.firstAwaitingWriteback(); seg != nil && seg.writtenOffset < l.async.flushTarget {
 			return noCommit // its spill comes first
 		}
 		if seg := l.first(func(s *segment) bool { return s.flushed < s.written }); seg != nil {
@@ -63,40 +78,40 @@ func (w *writer) commitForm(l *Log) form {
 			}
 			return flushOnly
 		}
-		l.durable.Store(l.flushTarget) // a checkpoint has been quicker
+		l.durable.Store(l.async.flushTarget) // a checkpoint has been quicker
 		w.owed = append(w.owed, l)
 		if l.cfg.Durability == Async && l.manyUnflushed() {
-			return w.commitForm(l) // what came since has to be flushed too
+			return w.commitPathFor(l) // what came since has to be flushed too
 		}
 	}
 	seg := l.firstUncommitted()
 	if seg == nil || !seg.named {
 		return noCommit
 	}
-	pending, mode := seg.size-seg.committed, w.dir.opts.Commit
+	pending, mode := seg.size-seg.durablePos, w.dir.opts.Commit
 	// All of a segment before this one has to be in its file first: this one may be sealed as soon as it is written, and what
 	// is before a sealed segment is not looked at any more.
-	before := l.firstUnspilled()
-	owes := before != nil && (before != seg || seg.isShelved() || seg.committed-seg.written > maxSpill)
-	if mode == commitJournal || mode == commitAuto && (pending < directBytes || owes && l.putsOff(before)) {
-		if w.turnTakes(l, pending) {
+	before := l.firstAwaitingWriteback()
+	owes := before != nil && (before != seg || seg.hasJournalOnlyData() || seg.durablePos-seg.written > maxWritebackBytes)
+	if mode == commitJournal || mode == commitAuto && (pending < directBytes || owes && l.deferWriteback(before)) {
+		if w.groupAccepts(l, pending) {
 			return viaJournal
 		}
-		w.dir.stock.bell.ring()
-		w.dir.rounds.bell.ring()
+		w.dir.preallocator.notifier.wake()
+		w.dir.checkpointer.notifier.wake()
 		// A few are better off with writes of their own than with waiting for a file. Many are not, and would have the file wait for them. But
 		// the checkpoint that makes room waits for those that are pending, and may itself wait for what takes long.
-		waits := owes && (before.isShelved() || l.putsOff(before)) && w.patience < exhausted ||
-			w.files.len() >= writeDepth && l.pending == nil && w.patience == patient
-		if n := pending + journal.Overhead(l.name()); waits && n <= maxTurn && w.dir.journal.Promises(n+journal.Block, w.dir.stock.mayMake()) {
+		waits := owes && (before.hasJournalOnlyData() || l.deferWriteback(before)) && w.patience < exhausted ||
+			w.files.len() >= writeDepth && l.checkpoint.pending == nil && w.patience == patient
+		if n := pending + journal.Overhead(l.name()); waits && n <= maxGroupBytes && w.dir.journal.Promises(n+journal.Block, w.dir.preallocator.canAllocate()) {
 			w.awaitRoom(l, n)
 			return noCommit
 		}
 	}
 	if owes {
-		l.wantSpilled(before)
+		l.requestWriteback(before)
 	}
-	if owes || l.writing {
+	if owes || l.write.writingSegment {
 		return noCommit // after the spill
 	}
 	if w.dir.buffered() && !seg.mayFlush() {
@@ -114,39 +129,39 @@ func (d *Dir) buffered() bool { return d.directFlag == 0 }
 
 // commitAsync counts everything appended as committed.
 func (l *Log) commitAsync() {
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed; i-- {
+	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		s := l.segments[i]
-		s.committed, s.committedOffset = s.size, s.nextOffset
+		s.durablePos, s.durableOffset = s.size, s.nextOffset
 	}
-	l.marks.reset()
+	l.write.marks.reset()
 }
 
-// spillDue says that committed bytes should be written to their segment now. Under Log.mu.
-func (l *Log) spillDue() bool {
-	if l.closed || l.writing || l.cutting && !l.emptying || l.dir.offline() != nil {
+// writebackDue says that committed bytes should be written to their segment now. Under Log.mu.
+func (l *Log) writebackDue() bool {
+	if l.lifecycle.closed() || l.write.writingSegment || l.truncation == truncationCutting || l.dir.offline() != nil {
 		return false
 	}
-	seg := l.firstUnspilled()
+	seg := l.firstAwaitingWriteback()
 	if seg == nil || !seg.named {
 		return false
 	}
-	if seg.rolled || l.closing || l.emptying || l.cfg.Durability == Async || l.spillTo > seg.writtenOffset ||
-		l.flushTarget > max(l.durable.Load(), seg.writtenOffset) ||
-		l.pending != nil && l.pending.offset > seg.writtenOffset {
+	if seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining || l.cfg.Durability == Async || l.write.writebackTo > seg.writtenOffset ||
+		l.async.flushTarget > max(l.durable.Load(), seg.writtenOffset) ||
+		l.checkpoint.pending != nil && l.checkpoint.pending.offset > seg.writtenOffset {
 		return true
 	}
-	if l.putsOff(seg) {
+	if l.deferWriteback(seg) {
 		return false
 	}
 	// Thousands of logs with little each may hold all memory there is. So the shorter it is the smaller is what is worth it, and
 	// spills are as large as they can be.
-	debt := seg.committed - seg.written
-	return debt >= spillBytes>>l.dir.pool.Pressure() || debt >= l.tail.firstFull(seg)
+	debt := seg.durablePos - seg.written
+	return debt >= writebackBytes>>l.dir.pool.Pressure() || debt >= l.tail.firstFull(seg)
 }
 
 // first returns the oldest segment that is not sealed and has what is asked for.
 func (l *Log) first(has func(s *segment) bool) (found *segment) {
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed; i-- {
+	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		if s := l.segments[i]; has(s) {
 			found = s
 		}
@@ -156,12 +171,12 @@ func (l *Log) first(has func(s *segment) bool) (found *segment) {
 
 // firstUncommitted is the oldest segment with bytes that are not committed.
 func (l *Log) firstUncommitted() *segment {
-	return l.first(func(s *segment) bool { return s.committed < s.size })
+	return l.first(func(s *segment) bool { return s.durablePos < s.size })
 }
 
-// firstUnspilled is the oldest segment with committed bytes that are not in its file.
-func (l *Log) firstUnspilled() *segment {
-	return l.first(func(s *segment) bool { return s.written < s.committed })
+// firstAwaitingWriteback is the oldest segment with committed bytes that are not in its file.
+func (l *Log) firstAwaitingWriteback() *segment {
+	return l.first(func(s *segment) bool { return s.written < s.durablePos })
 }
 
 // firstUnwritten is the oldest segment with bytes that are not in its file.
@@ -176,10 +191,11 @@ func (l *Log) firstUnflushed() *segment {
 
 // committedTo advances the log to a batch boundary whose bytes are durable. Under Log.mu.
 func (l *Log) committedTo(m mark) {
-	if m.pos > m.seg.committed { // unless the log became Async meanwhile
-		m.seg.committed, m.seg.committedOffset = m.pos, m.offset
+	if m.pos > m.seg.durablePos { // unless the log became Async meanwhile
+		m.seg.durablePos, m.seg.durableOffset = m.pos, m.offset
 	}
-	l.marks.written(m)
-	l.points.add(m)
+	l.write.marks.written(m)
+	l.write.points.add(m)
 	l.durable.Store(m.offset)
+	l.checkOffsets()
 }

@@ -23,7 +23,7 @@ func TestNoCommitIsUnderWayWhenAllIsDurable(t *testing.T) {
 			}
 		}
 		for _, l := range logs {
-			for l.DurableOffset() < l.EndOffset() {
+			for l.DurableOffset() < l.LogEndOffset() {
 				time.Sleep(50 * time.Microsecond)
 			}
 		}

@@ -49,8 +49,8 @@ func TestADamagedRecoveryPointIsNotBelieved(t *testing.T) {
 		h := onlyInTheJournal(t)
 		replaceIn(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"), "t 0 3\n", wrong)
 		l := h.log(h.open(), "t")
-		if n, err := readable(l, 0, 13); n != 11 || err != nil || l.EndOffset() != 13 {
-			t.Errorf("%q: %d batches, %v, end offset %d", wrong, n, err, l.EndOffset())
+		if n, err := readable(l, 0, 13); n != 11 || err != nil || l.LogEndOffset() != 13 {
+			t.Errorf("%q: %d batches, %v, end offset %d", wrong, n, err, l.LogEndOffset())
 		}
 	}
 }
@@ -110,8 +110,8 @@ func TestAStartThatFoundDamageIsKilled(t *testing.T) {
 				h.crash()
 			}
 			l := h.log(h.open(), "t")
-			if n, err := readable(l, 8, 13); n != 5 || err != nil || l.EndOffset() != 13 {
-				t.Errorf("behind the damage: %d batches, %v; end offset %d", n, err, l.EndOffset())
+			if n, err := readable(l, 8, 13); n != 5 || err != nil || l.LogEndOffset() != 13 {
+				t.Errorf("behind the damage: %d batches, %v; end offset %d", n, err, l.LogEndOffset())
 			}
 		})
 	}
@@ -123,11 +123,11 @@ func TestASuccessorNeedNotReachWhatTheJournalHad(t *testing.T) {
 	corruptAt(t, filepath.Join(h.path, ".journal", "00000001"), 4*journal.Block, 4*journal.Block+8)
 	d := h.open()
 	l := h.log(d, "t")
-	if err := d.SettleRecovered(); err != nil {
+	if err := d.SyncRecovered(); err != nil {
 		t.Fatal(err)
 	}
-	if l := afterSuccessor(t, h, d, l); l.EndOffset() != 1 {
-		t.Errorf("end offset %d", l.EndOffset())
+	if l := afterSuccessor(t, h, d, l); l.LogEndOffset() != 1 {
+		t.Errorf("end offset %d", l.LogEndOffset())
 	}
 	if _, err := os.Stat(filepath.Join(h.path, ".millrace_replayed")); err == nil {
 		t.Error("the file is left")

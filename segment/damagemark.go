@@ -12,8 +12,8 @@ import (
 // first read asks for: each read gives one batch, which was looked up and held against its CRC.
 const damagedSuffix = ".damaged"
 
-// vouch says why the batch at p of a doubted segment must not be served, nil if it may.
-func (l *Log) vouch(p place, block bool) error {
+// verifyBatch says why the batch at p of a doubted segment must not be served, nil if it may.
+func (l *Log) verifyBatch(p place, block bool) error {
 	l.mu.Lock()
 	written := p.seg.written
 	l.mu.Unlock()

@@ -60,7 +60,7 @@ func (d *Dir) delete(list []*deletion) {
 		x.log.awaitLanded()
 	}
 	// No job and no reader may be half way when the names become free: it would touch files of logs made anew under them.
-	d.keeper.drain()
+	d.fileWorker.drain()
 	for _, x := range list {
 		if x.aside, *x.err = x.log.setAside(); *x.err != nil {
 			*x.err = fmt.Errorf("delete log: %w", *x.err)
@@ -79,7 +79,7 @@ func (d *Dir) delete(list []*deletion) {
 	}
 	err := syncDir(d.disk, d.opts.Path)
 	if err == nil {
-		err = d.sparing(d.startOffsets.write)
+		err = d.retryWithReserve(d.startOffsets.write)
 	}
 	// Whatever could not be written: on a full disk it is these files' space that is missing.
 	doomed := map[time.Duration][]string{}
@@ -97,12 +97,12 @@ func (d *Dir) delete(list []*deletion) {
 func (l *Log) beginDelete() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.lifecycle.closed() {
 		return ErrClosed
 	}
-	l.closed = true
+	l.setLifecycle(logClosed)
 	l.stopFlushTimer()
-	l.idle.Broadcast()
+	l.changed.Broadcast()
 	return nil
 }
 
@@ -110,11 +110,11 @@ func (l *Log) beginDelete() error {
 func (l *Log) awaitLanded() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.cutting { // it gives up, or is done soon
-		l.idle.Wait()
+	for l.truncating() { // it gives up, or is done soon
+		l.changed.Wait()
 	}
 	l.waitLanded()
-	l.idle.Broadcast()
+	l.changed.Broadcast()
 }
 
 // setAside renames the log's directory and lets go of its files and memory. aside is empty if there is no directory, or if it
@@ -128,8 +128,8 @@ func (l *Log) setAside() (aside string, err error) {
 		s.shut = true
 		s.openMu.Unlock()
 	}
-	l.epochMu.Lock() // nor may a checkpoint that writes epochs
-	defer l.epochMu.Unlock()
+	l.epochFile.mu.Lock() // nor may a checkpoint that writes epochs
+	defer l.epochFile.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tail.drop()
@@ -139,11 +139,11 @@ func (l *Log) setAside() (aside string, err error) {
 		s.closeHandle()
 		s.forgetIndexes()
 	}
-	if l.prepared != nil {
-		l.prepared.discard(l.dir.disk)
-		l.prepared = nil
+	if l.rollover.prepared != nil {
+		l.rollover.prepared.discard(l.dir.disk)
+		l.rollover.prepared = nil
 	}
-	if l.absent {
+	if l.directory.absent() {
 		return "", nil
 	}
 	// Last: files that are open keep their space.
@@ -170,7 +170,7 @@ func (d *Dir) renameAside(path string) (aside string, err error) {
 	if aside, err = asideName(path); err != nil {
 		return "", err
 	}
-	err = d.sparing(func() error { return d.disk.Rename(path, aside) })
+	err = d.retryWithReserve(func() error { return d.disk.Rename(path, aside) })
 	if noSpace(err) { // what is to go later makes the space for that
 		files, _ := filepath.Glob(filepath.Join(path, "*"+logSuffix))
 		for _, f := range files {
@@ -306,7 +306,7 @@ func (d *Dir) ForgetGone() {
 func (d *Dir) SetAside(name string) (to string, err error) {
 	path := filepath.Join(d.opts.Path, name)
 	to = orphanName(path, d.opts.Now())
-	if err := d.sparing(func() error { return d.disk.Rename(path, to) }); err != nil {
+	if err := d.retryWithReserve(func() error { return d.disk.Rename(path, to) }); err != nil {
 		return "", fmt.Errorf("set orphan aside: %w", err)
 	}
 	d.log.Warn("partition directory unknown to the metadata, set aside", "dir", to)

@@ -31,7 +31,7 @@ func TestAReaderOfADeletedLogLeavesItsSuccessorAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	anew := written(12) // so large that its index has a file
-	d.keeper.drain()
+	d.fileWorker.drain()
 	index := anew.segments[0].path + offsetSuffix
 	before, err := os.Stat(index)
 	if err != nil {
@@ -59,7 +59,7 @@ func TestAReaderOfADeletedLogLeavesItsSuccessorAlone(t *testing.T) {
 
 func awaitDurable(t *testing.T, l *Log) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); l.DurableOffset() < l.EndOffset(); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Second); l.DurableOffset() < l.LogEndOffset(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("not durable")
 		}

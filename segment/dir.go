@@ -51,29 +51,29 @@ type Dir struct {
 	pool   *slab.Pool
 	writer *writer
 	// journal is where commits of many logs go together.
-	journal *journal.Journal
-	rounds  *rounds
-	stock   *stock
-	fetcher fetcher
-	strain  strain
-	ration  ration
-	shelved atomic.Bool // something was put on a shelf since the last round of everything
-	keeper  *keeper
-	files   *handleCache
-	house   *housekeeping
-	reaper  *reaper
-	chores  *chores
-	naming  naming
+	journal            *journal.Journal
+	checkpointer       *checkpointer
+	preallocator       *journalPreallocator
+	journalReader      journalReader
+	strain             strain
+	ration             ration
+	hasJournalOnlyData atomic.Bool // something was put on a shelf since the last round of everything
+	fileWorker         *fileWorker
+	files              *handleCache
+	housekeeping       *housekeeping
+	reaper             *reaper
+	chores             *chores
+	segmentCreator     segmentCreator
 	// filesMade gives each segment file a name of its own until it has that of its segment.
-	filesMade atomic.Int64
-	lazy      lazy
-	relief    relief
-	stats     dirStats
-	headway   headway
+	filesMade      atomic.Int64
+	asyncCoalescer asyncCoalescer
+	memoryWaiters  memoryWaiters
+	stats          dirStats
+	headway        headway
 	// scrubber looks for damage in the background (scrub.go).
 	scrubber *scrubber
 
-	lively    lively
+	openLogs  openLogs
 	stopped   stopped // what the last clean stop left
 	replayed  replayed
 	unsettled unsettled
@@ -85,23 +85,23 @@ type Dir struct {
 	failure atomic.Pointer[error]
 	syncing sync.Mutex // held by syncAll
 	// uncheckpointed is the bytes appended to any log since the last checkpoints of all.
-	uncheckpointed atomic.Int64
-	starved        atomic.Bool // wantMemory was called and not answered yet
+	uncheckpointed       atomic.Int64
+	memoryReclaimPending atomic.Bool // wantMemory was called and not answered yet
 	// reserveGone: the reserve was given up and could not be made again yet.
 	reserveGone atomic.Bool
-	// hungry: space was asked for and refused since housekeeping last looked.
-	hungry      atomic.Bool
-	reserveMu   sync.RWMutex  // guards making and giving it up, and:
-	reserveLeft time.Time     // when it was given up
-	opening     chan struct{} // holds a value for each log being opened
-	recovering  chan struct{} // and for each that has much to be read
-	unpacking   chan struct{} // and for each look-up by time that decompresses
+	// diskFull: space was asked for and refused since housekeeping last looked.
+	diskFull           atomic.Bool
+	reserveMu          sync.RWMutex  // guards making and giving it up, and:
+	reserveLeft        time.Time     // when it was given up
+	opening            chan struct{} // holds a value for each log being opened
+	recovering         chan struct{} // and for each that has much to be read
+	decompressionSlots chan struct{} // and for each look-up by time that decompresses
 
 	mu   sync.Mutex
 	logs map[topicPartition]*Log
-	// ghosts are logs deleted while the journal had something of them: the generation of its file.
-	ghosts map[topicPartition]uint64
-	closed atomic.Bool // Close has begun: nothing is opened or appended any more; set under mu
+	// deletedInJournal are logs deleted while the journal had something of them: the generation of its file.
+	deletedInJournal map[topicPartition]uint64
+	closed           atomic.Bool // Close has begun: nothing is opened or appended any more; set under mu
 }
 
 // OpenDir takes a log dir into use, making it if need be: lock file, meta.properties, probe of engine and I/O
@@ -109,7 +109,7 @@ type Dir struct {
 // OpenLog.
 func OpenDir(o DirOptions) (*Dir, error) {
 	o = o.withDefaults()
-	d := &Dir{opts: o, log: o.Logger, disk: o.Disk, logs: map[topicPartition]*Log{}, ghosts: map[topicPartition]uint64{}}
+	d := &Dir{opts: o, log: o.Logger, disk: o.Disk, logs: map[topicPartition]*Log{}, deletedInJournal: map[topicPartition]uint64{}}
 	if err := d.open(); err != nil {
 		if d.lock != nil {
 			d.lock.Close()
@@ -177,26 +177,26 @@ func (d *Dir) open() (err error) {
 	if err := d.openJournal(); err != nil {
 		return err
 	}
-	d.rounds, d.stock = newRounds(d), newStock(d)
+	d.checkpointer, d.preallocator = newCheckpointer(d), newJournalPreallocator(d)
 	if d.opts.Commit == commitJournal {
-		d.stock.make()
+		d.preallocator.allocate()
 	}
 	d.pool = slab.New(d.opts.SlabBytes)
 	mostLively, mostReading := fileLimits(d.opts.Dirs)
 	d.files = &handleCache{max: min(mostReading, defaultOpenFiles), most: mostReading, disk: cold.NewDisk(d.opts.Path), short: d.wantFiles}
 	d.chores = newChores(d.files.disk)
-	d.lively = lively{most: mostLively, logs: map[*Log]struct{}{}}
-	if d.opts.LivelyLogs > 0 {
-		d.lively.most = d.opts.LivelyLogs
+	d.openLogs = openLogs{most: mostLively, logs: map[*Log]struct{}{}}
+	if d.opts.MaxOpenLogs > 0 {
+		d.openLogs.most = d.opts.MaxOpenLogs
 	}
 	d.opening = make(chan struct{}, max(openAtOnce, d.opts.RecoveryThreads))
 	d.recovering = make(chan struct{}, d.opts.RecoveryThreads)
-	if d.unpacking = d.opts.Unpacking; d.unpacking == nil {
-		d.unpacking = make(chan struct{}, runtime.GOMAXPROCS(0))
+	if d.decompressionSlots = d.opts.DecompressionSlots; d.decompressionSlots == nil {
+		d.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 	}
-	d.naming.dir = d
-	d.fetcher.dir = d
-	d.keeper = newKeeper(d.saveRecoveryPoints)
+	d.segmentCreator.dir = d
+	d.journalReader.dir = d
+	d.fileWorker = newFileWorker(d.saveRecoveryPoints)
 	if d.writer, err = newWriter(d, d.disk.Engine(engine)); err != nil {
 		return err
 	}
@@ -205,13 +205,13 @@ func (d *Dir) open() (err error) {
 	if err := <-started; err != nil {
 		return fmt.Errorf("I/O engine %s: %w", engine.Name(), err)
 	}
-	go d.keeper.run()
-	go d.rounds.run()
-	go d.stock.run()
+	go d.fileWorker.run()
+	go d.checkpointer.run()
+	go d.preallocator.run()
 	d.scrubber = startScrubber(d)
-	d.house = newHousekeeping(d)
+	d.housekeeping = newHousekeeping(d)
 	d.reaper = startReaper(d)
-	go d.house.run()
+	go d.housekeeping.run()
 	return nil
 }
 
@@ -266,7 +266,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	d.AwaitName(tp.topic, tp.partition)
 	d.opening <- struct{}{}
 	var l *Log
-	err := d.sparing(func() error {
+	err := d.retryWithReserve(func() error {
 		l = create()
 		return l.open()
 	})
@@ -288,9 +288,9 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	}
 	d.logs[tp] = l
 	d.replayed.forget(l.name()) // it may be cut now
-	if (l.unsettled || d.replayed.kept.Load()) && d.unsettled.add(l) {
+	if (l.recovery.needsSync || d.replayed.kept.Load()) && d.unsettled.add(l) {
 		d.mu.Unlock()
-		err = d.settle([]*Log{l})
+		err = d.syncRecovered([]*Log{l})
 		d.mu.Lock()
 	}
 	return l, err
@@ -300,10 +300,10 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 // name next. OpenLog and Promote do so too; who holds up others during these comes here before. It takes a checkpoint, or none. Blocking.
 func (d *Dir) AwaitName(topic string, partition int32) {
 	d.mu.Lock()
-	ghost := d.ghosts[topicPartition{topic, partition}]
+	ghost := d.deletedInJournal[topicPartition{topic, partition}]
 	d.mu.Unlock()
 	for ghost != 0 && ghost >= d.journal.Live() && d.offline() == nil && !d.closed.Load() {
-		d.rounds.recycle()
+		d.checkpointer.recycle()
 	}
 }
 
@@ -313,7 +313,7 @@ func (d *Dir) logPath(tp topicPartition) string {
 }
 
 func (d *Dir) forget(tp topicPartition, l *Log) {
-	d.lively.remove(l)
+	d.openLogs.remove(l)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.logs[tp] == l {
@@ -326,14 +326,14 @@ func (d *Dir) remember(deleted []*deletion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	live := d.journal.Live()
-	for tp, generation := range d.ghosts {
+	for tp, generation := range d.deletedInJournal {
 		if generation < live {
-			delete(d.ghosts, tp)
+			delete(d.deletedInJournal, tp)
 		}
 	}
 	for _, x := range deleted {
-		if l := x.log; l.journaled >= live {
-			d.ghosts[topicPartition{l.topic, l.partition}] = l.journaled
+		if l := x.log; l.write.journalGeneration >= live {
+			d.deletedInJournal[topicPartition{l.topic, l.partition}] = l.write.journalGeneration
 		}
 	}
 }
@@ -387,19 +387,19 @@ func (d *Dir) nowMs() int64 { return d.opts.Now().UnixMilli() }
 
 // wantMemory has slabs of idle logs given back, on the keeper. Called under a log's lock.
 func (d *Dir) wantMemory() {
-	if d.starved.Swap(true) {
+	if d.memoryReclaimPending.Swap(true) {
 		return
 	}
-	d.keeper.soon(func() {
-		d.starved.Store(false)
-		for _, l := range d.lively.list() {
+	d.fileWorker.submitUrgent(func() {
+		d.memoryReclaimPending.Store(false)
+		for _, l := range d.openLogs.list() {
 			l.mu.Lock()
-			l.tail.rest(0)
-			if l.spillDue() { // there was more memory when it was looked at last
+			l.tail.releaseIdle(0)
+			if l.writebackDue() { // there was more memory when it was looked at last
 				l.submit()
 			}
 			l.mu.Unlock()
 		}
-		d.rounds.request() // what only the journal has is in slabs
+		d.checkpointer.request() // what only the journal has is in slabs
 	})
 }

@@ -19,12 +19,12 @@ func (d *Dir) Close() error {
 	d.mu.Unlock()
 	failed := d.Err() != nil // and whoever had to know does
 	d.scrubber.close()
-	d.house.close()
+	d.housekeeping.close()
 	d.reaper.close()
-	d.naming.close()
+	d.segmentCreator.close()
 	var errs []error
-	if d.shelved.Load() && d.Err() == nil {
-		d.rounds.recycle() // quicker than each log by itself
+	if d.hasJournalOnlyData.Load() && d.Err() == nil {
+		d.checkpointer.recycle() // quicker than each log by itself
 	}
 	logs := d.all()
 	for _, l := range logs {
@@ -35,10 +35,10 @@ func (d *Dir) Close() error {
 			errs = append(errs, err)
 		}
 	}
-	d.rounds.close()
-	d.stock.close()
-	d.fetcher.close()
-	d.keeper.drain()
+	d.checkpointer.close()
+	d.preallocator.close()
+	d.journalReader.close()
+	d.fileWorker.drain()
 	if d.reserveGone.Load() || d.full() {
 		d.releaseReserve() // what makes the next start quick is worth it, and the reserve is made anew then
 	}
@@ -49,13 +49,13 @@ func (d *Dir) Close() error {
 	}
 	abandoned := false
 	for _, l := range logs {
-		if l.abandoned {
+		if l.lifecycle == logAbandoned {
 			abandoned = true
 		} else if errors.Join(errs...) == nil && d.Err() == nil {
 			l.closedCleanly()
 		}
 	}
-	d.keeper.close()
+	d.fileWorker.close()
 	if err := d.startOffsets.write(); err != nil {
 		errs = append(errs, err)
 	}

@@ -10,7 +10,16 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 )
+
+// epochFile is the state of a log's leader-epoch-checkpoint. Guarded by Log.mu.
+type epochFile struct {
+	mu          sync.Mutex // serializes writes of the file; taken before Log.mu
+	version     int        // counts writes of the file
+	unsynced    bool       // the file is up to date, but may not be on disk
+	writeFailed bool       // the file could not be written
+}
 
 const epochFileName = "leader-epoch-checkpoint"
 
@@ -71,8 +80,8 @@ func (c *epochCache) at(offset int64) int32 {
 	return -1
 }
 
-// cutEnd forgets epochs that start at or after offset.
-func (c *epochCache) cutEnd(offset int64) {
+// truncateFromEnd forgets epochs that start at or after offset.
+func (c *epochCache) truncateFromEnd(offset int64) {
 	for n := len(c.entries); n > 0 && c.entries[n-1].start >= offset; n-- {
 		c.entries = c.entries[:n-1]
 	}
@@ -93,8 +102,8 @@ func (c *epochCache) contradicted(last int32, next, from int64) bool {
 	return true
 }
 
-// cutStart forgets epochs that end at or before offset; the one that offset is in then starts there.
-func (c *epochCache) cutStart(offset int64) {
+// truncateFromStart forgets epochs that end at or before offset; the one that offset is in then starts there.
+func (c *epochCache) truncateFromStart(offset int64) {
 	i := len(c.entries) - 1
 	for i >= 0 && c.entries[i].start > offset {
 		i--
@@ -184,7 +193,7 @@ func (l *Log) LeaderEpoch() int32 {
 // disk, unless nothing was ever appended to the log. Blocking.
 func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	l.mu.Lock()
-	if l.closed {
+	if l.lifecycle.closed() {
 		l.mu.Unlock()
 		return ErrClosed
 	}
@@ -197,12 +206,12 @@ func (l *Log) AssignLeaderEpoch(epoch int32) error {
 }
 
 func (l *Log) writeEpochs() error {
-	l.epochMu.Lock()
-	defer l.epochMu.Unlock()
+	l.epochFile.mu.Lock()
+	defer l.epochFile.mu.Unlock()
 	l.mu.Lock()
-	path, content, closed, absent, fresh := filepath.Join(l.path, epochFileName), l.epochs.format(), l.closed, l.absent, l.fresh
-	l.loose = l.loose || fresh
-	l.epochN++
+	path, content, closed, absent, fresh := filepath.Join(l.path, epochFileName), l.epochs.format(), l.lifecycle.closed(), l.directory.absent(), !l.directory.durable()
+	l.epochFile.unsynced = l.epochFile.unsynced || fresh
+	l.epochFile.version++
 	l.mu.Unlock()
 	if closed {
 		return ErrClosed
@@ -215,10 +224,10 @@ func (l *Log) writeEpochs() error {
 		// Nothing was written in any epoch: there is nothing to be protected yet.
 		write = func(disk Disk, path string, content []byte) error { return replaceFile(disk, path, content, false) }
 	}
-	err := l.dir.sparing(func() error { return write(l.dir.disk, path, content) })
+	err := l.dir.retryWithReserve(func() error { return write(l.dir.disk, path, content) })
 	l.mu.Lock()
-	l.owed = err != nil
-	l.loose = l.loose && (fresh || err != nil)
+	l.epochFile.writeFailed = err != nil
+	l.epochFile.unsynced = l.epochFile.unsynced && (fresh || err != nil)
 	l.mu.Unlock()
 	if err != nil {
 		return fmt.Errorf("write leader epochs: %w", err)
@@ -230,7 +239,7 @@ func (l *Log) writeEpochs() error {
 // point is about to pass the batches that tell of them.
 func (l *Log) fixEpochs() error {
 	l.mu.Lock()
-	fixed := !l.loose && !l.owed
+	fixed := !l.epochFile.unsynced && !l.epochFile.writeFailed
 	l.mu.Unlock()
 	if fixed {
 		return nil
@@ -238,21 +247,21 @@ func (l *Log) fixEpochs() error {
 	return l.writeEpochs()
 }
 
-// looseEpochs says which writing of the leader epochs only has to be flushed, above 0; 0: there is none.
-func (l *Log) looseEpochs() int {
+// unsyncedEpochVersion says which writing of the leader epochs only has to be flushed, above 0; 0: there is none.
+func (l *Log) unsyncedEpochVersion() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.loose || l.owed || l.closed {
+	if !l.epochFile.unsynced || l.epochFile.writeFailed || l.lifecycle.closed() {
 		return 0
 	}
-	return l.epochN + 1
+	return l.epochFile.version + 1
 }
 
-// fastenEpochs notes that it was flushed.
-func (l *Log) fastenEpochs(n int) {
+// markEpochsSynced notes that it was flushed.
+func (l *Log) markEpochsSynced(n int) {
 	l.mu.Lock()
-	if n == l.epochN+1 {
-		l.loose = false
+	if n == l.epochFile.version+1 {
+		l.epochFile.unsynced = false
 	}
 	l.mu.Unlock()
 }

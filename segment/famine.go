@@ -64,8 +64,8 @@ func (f *famineWatch) look(famine uint64, steps int64) patience {
 // be written before what is to be committed. Under Log.mu.
 func (w *writer) awaitRoom(l *Log, n int64) {
 	w.wanted = max(w.wanted, n)
-	if !l.roomless {
-		l.roomless = true
+	if !l.write.stalled {
+		l.write.stalled = true
 		w.roomless = append(w.roomless, l)
 		w.famine.Store(w.famines + 1)
 	}
@@ -73,7 +73,7 @@ func (w *writer) awaitRoom(l *Log, n int64) {
 
 // plenty is the room that ends a famine, bytes. Small journal files never have that of a whole turn.
 func (w *writer) plenty() int64 {
-	return min(maxTurn, max(w.wanted, w.dir.journal.FileBytes()/2))
+	return min(maxGroupBytes, max(w.wanted, w.dir.journal.FileBytes()/2))
 }
 
 // mayEndWait says that lookForRoom has news for those who wait.
@@ -95,7 +95,7 @@ func (w *writer) lookForRoom() {
 		w.advised.Store(int32(patient))
 	case advised > w.patience:
 		w.patience = advised
-	case w.dir.journal.Promises(w.plenty(), w.dir.stock.mayMake()):
+	case w.dir.journal.Promises(w.plenty(), w.dir.preallocator.canAllocate()):
 		return
 	}
 	waiting := w.roomless
@@ -103,8 +103,8 @@ func (w *writer) lookForRoom() {
 	w.famine.Store(0)
 	for _, l := range waiting {
 		l.mu.Lock()
-		l.roomless = false
-		if !l.queued {
+		l.write.stalled = false
+		if !l.write.queued {
 			w.enqueue(l)
 		}
 		l.mu.Unlock()

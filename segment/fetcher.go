@@ -12,9 +12,9 @@ import (
 // fetchAtOnce is how many logs have bytes fetched from the journal at the same time. Most of that is waiting for the disk.
 const fetchAtOnce = 12
 
-// fetcher writes to segments what the journal alone has of them (shelf.go), in the writer's place: it reads, and so it may wait. Its
+// journalReader writes to segments what the journal alone has of them (shelf.go), in the writer's place: it reads, and so it may wait. Its
 // goroutines and their memory are there while there is something to fetch.
-type fetcher struct {
+type journalReader struct {
 	dir *Dir
 
 	mu      sync.Mutex
@@ -25,7 +25,7 @@ type fetcher struct {
 }
 
 // push hands in a log with bytes on the shelf. Under Log.mu, by who has set l.spillQueued.
-func (f *fetcher) push(l *Log) {
+func (f *journalReader) push(l *Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.logs.push(l)
@@ -36,14 +36,14 @@ func (f *fetcher) push(l *Log) {
 }
 
 // close waits for what is under way and does nothing more. All logs are drained, or never will be.
-func (f *fetcher) close() {
+func (f *journalReader) close() {
 	f.mu.Lock()
 	f.closed = true
 	f.mu.Unlock()
 	f.ended.Wait()
 }
 
-func (f *fetcher) next() *Log {
+func (f *journalReader) next() *Log {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed || f.logs.len() == 0 {
@@ -53,8 +53,8 @@ func (f *fetcher) next() *Log {
 	return f.logs.pop()
 }
 
-func (f *fetcher) work() {
-	const room = maxSpill + 2*blockSize
+func (f *journalReader) work() {
+	const room = maxWritebackBytes + 2*blockSize
 	mem, err := unix.Mmap(-1, 0, 2*room, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		f.dir.fail(fmt.Errorf("memory for %d bytes of the journal: %w", 2*room, err))
@@ -73,22 +73,22 @@ func (f *fetcher) work() {
 func (l *Log) fetch(mem, scratch []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spillQueued = false
-	seg := l.firstUnspilled()
-	if !l.spillDue() || !seg.isShelved() {
+	l.write.writebackQueued = false
+	seg := l.firstAwaitingWriteback()
+	if !l.writebackDue() || !seg.hasJournalOnlyData() {
 		l.submit()
-		l.idle.Broadcast()
+		l.changed.Broadcast()
 		return
 	}
 	out := seg.retainOut()
 	if out == nil {
-		l.idle.Broadcast()
+		l.changed.Broadcast()
 		return
 	}
 	defer out.Release()
-	f := fetching{written: seg.written, from: seg.written - seg.written%l.dir.align, edge: seg.shelf.edge, align: l.dir.align}
+	f := fetching{written: seg.written, from: seg.written - seg.written%l.dir.align, edge: seg.journalOnly.edge, align: l.dir.align}
 	var upTo mark
-	f.pieces, upTo = seg.nextShelved(f.from + maxSpill)
+	f.pieces, upTo = seg.nextShelved(f.from + maxWritebackBytes)
 	if !f.pieces[0].file.Hold() {
 		l.mu.Unlock()
 		time.Sleep(time.Millisecond)
@@ -96,7 +96,7 @@ func (l *Log) fetch(mem, scratch []byte) {
 		l.fetchAgain()
 		return
 	}
-	l.writing = true
+	l.write.writingSegment = true
 	l.mu.Unlock()
 	b, err := f.read(out.fd, mem, scratch)
 	f.pieces[0].file.Release()
@@ -107,37 +107,37 @@ func (l *Log) fetch(mem, scratch []byte) {
 		l.dir.fail(fmt.Errorf("take bytes %d to %d of %s from the journal: %w", f.written, upTo.pos, seg.path+logSuffix, err))
 	}
 	l.mu.Lock()
-	l.writing = false
-	if err == nil && !l.closed && l.dir.offline() == nil {
+	l.write.writingSegment = false
+	if err == nil && !l.lifecycle.closed() && l.dir.offline() == nil {
 		l.wrote(upTo)
-		if seg.isShelved() {
-			seg.shelf.edge = f.edge
+		if seg.hasJournalOnlyData() {
+			seg.journalOnly.edge = f.edge
 		}
 		l.dir.stats.fetchedBytes.Add(upTo.pos - f.written)
 		l.dir.headway.steps.Add(1)
 		l.sealWhenWritten(seg)
 		l.fetchAgain()
 	}
-	l.idle.Broadcast()
+	l.changed.Broadcast()
 }
 
 // fetchAgain hands the log in for what is left. Under l.mu.
 func (l *Log) fetchAgain() {
-	if !l.spillQueued && l.spillDue() && l.firstUnspilled().isShelved() { // the writer may not come to look at it before that
-		l.spillQueued = true
-		l.dir.fetcher.push(l)
+	if !l.write.writebackQueued && l.writebackDue() && l.firstAwaitingWriteback().hasJournalOnlyData() { // the writer may not come to look at it before that
+		l.write.writebackQueued = true
+		l.dir.journalReader.push(l)
 	}
 	l.submit()
 }
 
 // nextShelved returns the pieces of the shelf from written on that are in one file and end at or below most, one behind them that says
 // where that is, and how far the segment is written with them. At least one, if need be only a part of it. Under Log.mu.
-func (s *segment) nextShelved(most int64) (pieces []shelved, upTo mark) {
-	h := &s.shelf
-	for i, p := range h.pieces {
+func (s *segment) nextShelved(most int64) (pieces []journalExtent, upTo mark) {
+	h := &s.journalOnly
+	for i, p := range h.extents {
 		end := h.end
-		if i+1 < len(h.pieces) {
-			end = h.pieces[i+1].pos
+		if i+1 < len(h.extents) {
+			end = h.extents[i+1].pos
 		}
 		if p.pos >= h.to || i > 0 && (end > most || p.file != pieces[0].file) {
 			break
@@ -148,15 +148,15 @@ func (s *segment) nextShelved(most int64) (pieces []shelved, upTo mark) {
 		s.aim()
 		upTo = mark{s, most, s.writtenOffset}
 	}
-	return append(pieces, shelved{pos: upTo.pos}), upTo
+	return append(pieces, journalExtent{pos: upTo.pos}), upTo
 }
 
 // fetching is bytes of a segment on their way from the journal.
 type fetching struct {
-	from    int64     // where the block begins that the file ends in
-	written int64     // where the file ends
-	edge    []byte    // what is between, if it is known; then the same for where it will end
-	pieces  []shelved // from written on, in one journal file, and one that says where they end
+	from    int64           // where the block begins that the file ends in
+	written int64           // where the file ends
+	edge    []byte          // what is between, if it is known; then the same for where it will end
+	pieces  []journalExtent // from written on, in one journal file, and one that says where they end
 	align   int64
 }
 

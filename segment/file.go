@@ -58,7 +58,7 @@ func (f *file) flush(l *Log, path string) error {
 	l.mu.Lock()
 	f.wanted = true
 	for f.writerHas && l.dir.offline() == nil {
-		l.idle.Wait()
+		l.changed.Wait()
 	}
 	l.mu.Unlock()
 	err := l.dir.offline()
@@ -71,7 +71,7 @@ func (f *file) flush(l *Log, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.wanted = false
-	if !l.closed {
+	if !l.lifecycle.closed() {
 		l.submit() // what the writer has put off
 	}
 	return err

@@ -8,12 +8,12 @@ import (
 	"millrace/segment/uring"
 )
 
-// flight is one operation on a segment file under way.
-type flight struct {
+// writeOp is one operation on a segment file under way.
+type writeOp struct {
 	op     uring.Op
 	iov    []unix.Iovec
 	bounce []byte // mapped memory: the last, partial block of a direct write, padded
-	form   form
+	path   commitPath
 	log    *Log
 	seg    *segment
 	out    *file
@@ -23,38 +23,38 @@ type flight struct {
 }
 
 // begin takes hold of the segment's file. False: it is not open. Under Log.mu, like the functions that follow.
-func (f *flight) begin(l *Log, seg *segment, k form) bool {
+func (f *writeOp) begin(l *Log, seg *segment, k commitPath) bool {
 	if f.out = seg.retainOut(); f.out == nil {
 		return false
 	}
-	f.form, f.log, f.seg, f.from = k, l, seg, seg.written
+	f.path, f.log, f.seg, f.from = k, l, seg, seg.written
 	f.op.Fd = f.out.fd
 	return true
 }
 
 // prepareCommit fills in a durable write of the oldest segment with uncommitted bytes, with what the journal had of it
 // before.
-func (f *flight) prepareCommit(l *Log) bool {
+func (f *writeOp) prepareCommit(l *Log) bool {
 	seg := l.firstUncommitted()
 	if !f.begin(l, seg, viaSegment) {
 		return false
 	}
-	f.upTo = l.marks.upTo(seg, max(seg.written+maxWrite, seg.committed+1))
-	l.countCommit(int(f.upTo.pos - seg.committed))
+	f.upTo = l.write.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1))
+	l.countCommit(int(f.upTo.pos - seg.durablePos))
 	f.gather(l)
 	f.op.Durable = true
 	return true
 }
 
-// prepareSpill fills in a write of committed bytes of the oldest segment that has some not in its file.
-func (f *flight) prepareSpill(l *Log) bool {
-	seg := l.firstUnspilled()
-	if !f.begin(l, seg, spilling) {
+// prepareWriteback fills in a write of committed bytes of the oldest segment that has some not in its file.
+func (f *writeOp) prepareWriteback(l *Log) bool {
+	seg := l.firstAwaitingWriteback()
+	if !f.begin(l, seg, writeback) {
 		return false
 	}
-	f.upTo = mark{seg, seg.committed, seg.committedOffset}
-	if f.upTo.pos-seg.written > maxSpill {
-		f.upTo = mark{seg, alignUp(seg.written, blockSize) + maxSpill - blockSize, seg.writtenOffset}
+	f.upTo = mark{seg, seg.durablePos, seg.durableOffset}
+	if f.upTo.pos-seg.written > maxWritebackBytes {
+		f.upTo = mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset}
 		seg.aim()
 	}
 	f.gather(l)
@@ -65,12 +65,12 @@ func (f *flight) prepareSpill(l *Log) bool {
 // aim notes where writes in pieces are on their way to.
 func (s *segment) aim() {
 	if s.goal.pos <= s.written {
-		s.goal = mark{s, s.committed, s.committedOffset}
+		s.goal = mark{s, s.durablePos, s.durableOffset}
 	}
 }
 
 // prepareFlush fills in a flush of the oldest segment with unflushed bytes.
-func (f *flight) prepareFlush(l *Log) bool {
+func (f *writeOp) prepareFlush(l *Log) bool {
 	seg := l.first(func(s *segment) bool { return s.flushed < s.written })
 	if !f.begin(l, seg, flushOnly) {
 		return false
@@ -81,7 +81,7 @@ func (f *flight) prepareFlush(l *Log) bool {
 }
 
 // gather builds the iovecs for bytes [seg.written, upTo.pos), widened to whole blocks with direct I/O.
-func (f *flight) gather(l *Log) {
+func (f *writeOp) gather(l *Log) {
 	from := f.seg.written - f.seg.written%l.dir.align
 	end := f.upTo.pos
 	whole := end - end%l.dir.align
@@ -104,15 +104,15 @@ func (f *flight) gather(l *Log) {
 }
 
 // completed advances the log past the finished operation. It returns the new durable offset, -1 if that is as it was.
-func (f *flight) completed() (durable int64) {
+func (f *writeOp) completed() (durable int64) {
 	l, seg := f.log, f.seg
-	if f.form == flushOnly {
+	if f.path == flushOnly {
 		seg.flushed = max(seg.flushed, f.upTo.pos)
 		return l.flushedTo(f.upTo.offset)
 	}
 	l.wrote(f.upTo)
 	durable = -1
-	if f.form == viaSegment {
+	if f.path == viaSegment {
 		// Such a write may reach the disk without a flush of what the device holds of others: what was spilled before
 		// it is on the disk only if it was flushed.
 		if seg.flushed == f.from {
@@ -136,10 +136,10 @@ func (l *Log) wrote(m mark) {
 		m.seg.writtenOffset = max(m.offset, g.offset)
 		*g = mark{}
 	}
-	m.seg.shelf.edge = nil
+	m.seg.journalOnly.edge = nil
 	m.seg.forget()
 	l.tail.park()
 	if l.dir.pool.Tight() {
-		l.tail.rest(0)
+		l.tail.releaseIdle(0)
 	}
 }

@@ -25,8 +25,8 @@ func (l *Log) AppendAsFollower(b batch.Batch) error {
 	l.awaitAppends()
 	next, err := l.appendAt(b)
 	l.mu.Unlock()
-	if next.ring {
-		l.dir.writer.ring()
+	if next.wakeWriter {
+		l.dir.writer.wake()
 	}
 	if next.durable {
 		l.notifyDurable(b.NextOffset())
@@ -55,7 +55,7 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	}
 	l.copyIn(seg, b, base, b.LeaderEpoch())
 	l.account(seg, b, base, last, b.LeaderEpoch(), now)
-	return l.hand(seg), nil
+	return l.scheduleWrite(seg), nil
 }
 
 // BeginAt moves a log that has no segments yet on to offset, for a copy of a log that starts there. Compaction may have taken away

@@ -29,7 +29,7 @@ func TestACopyOfALogWithWideGapsCanBeReadFromAnyOffset(t *testing.T) {
 func wantNext(t *testing.T, l *watched, from, base int64) {
 	t.Helper()
 	got := int64(-1)
-	err := l.ReadBatches(from, l.EndOffset(), func(b batch.Batch) error {
+	err := l.ReadBatches(from, l.LogEndOffset(), func(b batch.Batch) error {
 		if got < 0 {
 			got = b.BaseOffset()
 		}

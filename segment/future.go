@@ -117,14 +117,14 @@ func (l *Log) Seal(current *Log) error {
 
 func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 	l.beginClose()
-	err := errors.Join(l.misses, l.drain())
-	l.dir.keeper.drain()
+	err := errors.Join(l.aborts.indexErr, l.drain())
+	l.dir.fileWorker.drain()
 	if l.start.Load() < start {
 		l.start.Store(start)
 	}
 	var unsynced []string
 	for _, s := range l.segments {
-		if !s.sealed {
+		if !s.sealed() {
 			unsynced = append(unsynced, s.path)
 		}
 	}
@@ -154,9 +154,9 @@ func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 	if err := replaceFile(disk, filepath.Join(l.path, baseName(end)+snapshotSuffix), producers, true); err != nil {
 		return err
 	}
-	l.epochMu.Lock() // a checkpoint may be writing them
+	l.epochFile.mu.Lock() // a checkpoint may be writing them
 	err = replaceFile(disk, filepath.Join(l.path, epochFileName), epochs, true)
-	l.epochMu.Unlock()
+	l.epochFile.mu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -185,8 +185,8 @@ func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 // and may take the reserve of a full disk.
 func (d *Dir) Promote(name, topic string, partition int32) error {
 	d.AwaitName(topic, partition)
-	return d.patiently(func() error {
-		return d.sparing(func() error { return d.promote(name, topic, partition) })
+	return d.retryOnEMFILE(func() error {
+		return d.retryWithReserve(func() error { return d.promote(name, topic, partition) })
 	})
 }
 

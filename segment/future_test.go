@@ -17,8 +17,8 @@ import (
 // copyTo appends to a follower all that a log has and it lacks.
 func copyTo(t *testing.T, from *watched, to *segment.Log) {
 	t.Helper()
-	to.BeginAt(from.StartOffset())
-	err := from.ReadBatches(max(to.EndOffset(), from.StartOffset()), from.EndOffset(), func(b batch.Batch) error { return to.AppendAsFollower(b) })
+	to.BeginAt(from.LogStartOffset())
+	err := from.ReadBatches(max(to.LogEndOffset(), from.LogStartOffset()), from.LogEndOffset(), func(b batch.Batch) error { return to.AppendAsFollower(b) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,8 +75,8 @@ func TestAFollowerKeepsOffsetsEpochsAndBytes(t *testing.T) {
 		if err := f.AppendAsFollower(older); err != nil {
 			t.Errorf("a batch behind a gap: %v", err)
 		}
-		if f.EndOffset() != older.NextOffset() {
-			t.Errorf("end %d, want %d", f.EndOffset(), older.NextOffset())
+		if f.LogEndOffset() != older.NextOffset() {
+			t.Errorf("end %d, want %d", f.LogEndOffset(), older.NextOffset())
 		}
 	})
 }
@@ -136,8 +136,8 @@ func TestAFutureLogTakesThePlaceOfTheLog(t *testing.T) {
 					d = h.open()
 				}
 				got := h.log(d, "t")
-				if got.StartOffset() != 31 || got.EndOffset() != l.EndOffset() || got.DurableOffset() != l.EndOffset() {
-					t.Errorf("offsets %d, %d, %d, want 31 to %d", got.StartOffset(), got.DurableOffset(), got.EndOffset(), l.EndOffset())
+				if got.LogStartOffset() != 31 || got.LogEndOffset() != l.LogEndOffset() || got.DurableOffset() != l.LogEndOffset() {
+					t.Errorf("offsets %d, %d, %d, want 31 to %d", got.LogStartOffset(), got.DurableOffset(), got.LogEndOffset(), l.LogEndOffset())
 				}
 				want, have := l.contents(), got.contents()
 				if len(want) != len(have) {
@@ -154,7 +154,7 @@ func TestAFutureLogTakesThePlaceOfTheLog(t *testing.T) {
 				if list, err := d.Futures(); err != nil || len(list) != 0 {
 					t.Errorf("futures left: %v, %v", list, err)
 				}
-				if info, err := got.Append(build(t, 1, 100, h.nowMs()), 5); err != nil || info.BaseOffset != l.EndOffset() {
+				if info, err := got.Append(build(t, 1, 100, h.nowMs()), 5); err != nil || info.BaseOffset != l.LogEndOffset() {
 					t.Errorf("appended at %d, %v", info.BaseOffset, err)
 				}
 			})
@@ -184,8 +184,8 @@ func TestAFutureLogOfALogWithoutRecordsKeepsItsOffsets(t *testing.T) {
 		}
 		for range 2 {
 			got := h.log(d, "t")
-			if got.StartOffset() != 70 || got.EndOffset() != 70 {
-				t.Errorf("offsets %d to %d, want 70 to 70", got.StartOffset(), got.EndOffset())
+			if got.LogStartOffset() != 70 || got.LogEndOffset() != 70 {
+				t.Errorf("offsets %d to %d, want 70 to 70", got.LogStartOffset(), got.LogEndOffset())
 			}
 			h.crash()
 			d = h.open()
@@ -311,8 +311,8 @@ func TestACopyBeginsWhereTheLogDoesThoughItsFirstRecordsAreGone(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := h.log(d, "t")
-		if got.StartOffset() != 0 || got.EndOffset() != 1001 {
-			t.Errorf("offsets %d to %d, want 0 to 1001", got.StartOffset(), got.EndOffset())
+		if got.LogStartOffset() != 0 || got.LogEndOffset() != 1001 {
+			t.Errorf("offsets %d to %d, want 0 to 1001", got.LogStartOffset(), got.LogEndOffset())
 		}
 		wantNext(t, got, 5, 1000)
 	})
@@ -340,8 +340,8 @@ func TestAFutureLogIsNotForgotten(t *testing.T) {
 	if err := d.Promote(f.Topic(), "t", 0); err != nil {
 		t.Fatal(err)
 	}
-	if got := h.log(d, "t"); got.StartOffset() != 70 || got.EndOffset() != 70 {
-		t.Errorf("offsets %d to %d, want 70 to 70", got.StartOffset(), got.EndOffset())
+	if got := h.log(d, "t"); got.LogStartOffset() != 70 || got.LogEndOffset() != 70 {
+		t.Errorf("offsets %d to %d, want 70 to 70", got.LogStartOffset(), got.LogEndOffset())
 	}
 }
 
@@ -387,7 +387,7 @@ func TestAReplicaThatComesBackLeavesItsPastBehind(t *testing.T) {
 	}
 	h.crash()
 	again := h.log(h.open(), "t")
-	if n := len(again.contents()); n != 1 || again.EndOffset() != 3 {
-		t.Errorf("%d batches up to offset %d", n, again.EndOffset())
+	if n := len(again.contents()); n != 1 || again.LogEndOffset() != 3 {
+		t.Errorf("%d batches up to offset %d", n, again.LogEndOffset())
 	}
 }

@@ -110,16 +110,16 @@ func startOn(t *testing.T, root string, recoveryPoint int64) int64 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l.EndOffset() < recoveryPoint {
-		t.Fatalf("end offset %d below the recovery point %d", l.EndOffset(), recoveryPoint)
+	if l.LogEndOffset() < recoveryPoint {
+		t.Fatalf("end offset %d below the recovery point %d", l.LogEndOffset(), recoveryPoint)
 	}
 	next := int64(0)
-	_ = l.ReadBatches(l.StartOffset(), l.EndOffset(), func(b batch.Batch) error {
+	_ = l.ReadBatches(l.LogStartOffset(), l.LogEndOffset(), func(b batch.Batch) error {
 		if b.BaseOffset() < next {
 			t.Fatalf("offset %d after %d", b.BaseOffset(), next)
 		}
 		next = b.NextOffset()
 		return nil
 	})
-	return l.EndOffset()
+	return l.LogEndOffset()
 }

@@ -90,7 +90,7 @@ func options(path string, c combination) segment.DirOptions {
 		c.commit = "journal"
 	}
 	return segment.DirOptions{
-		PutsOff: putsOff, Path: path, NodeID: 1, ClusterID: "cluster", Engine: c.engine, IO: c.io, Commit: c.commit, SlabBytes: 16 << 20,
+		AlwaysDeferWriteback: putsOff, Path: path, NodeID: 1, ClusterID: "cluster", Engine: c.engine, IO: c.io, Commit: c.commit, SlabBytes: 16 << 20,
 		JournalBytes: 256 << 10,
 		Logger:       quiet, RetentionCheckInterval: -1,
 	}
@@ -200,7 +200,7 @@ func (w *watched) settle() {
 	w.t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for w.durable < w.EndOffset() && w.failed == nil {
+	for w.durable < w.LogEndOffset() && w.failed == nil {
 		w.changed.Wait()
 	}
 	if w.failed != nil {
@@ -226,7 +226,7 @@ func (w *watched) truncate(offset int64) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.durable = min(w.durable, w.EndOffset())
+	w.durable = min(w.durable, w.LogEndOffset())
 }
 
 func (w *watched) durableSeen() int64 {
@@ -292,7 +292,7 @@ func bytesOf(ranges []segment.Range) ([]byte, error) {
 func (w *watched) contents() (batches []batch.Batch) {
 	w.t.Helper()
 	next := int64(-1)
-	err := w.ReadBatches(w.StartOffset(), w.EndOffset(), func(b batch.Batch) error {
+	err := w.ReadBatches(w.LogStartOffset(), w.LogEndOffset(), func(b batch.Batch) error {
 		if !b.ValidCRC() {
 			return fmt.Errorf("CRC of batch at %d", b.BaseOffset())
 		}
@@ -304,10 +304,10 @@ func (w *watched) contents() (batches []batch.Batch) {
 		return nil
 	})
 	if err != nil {
-		w.t.Fatalf("read %d to %d: %v", w.StartOffset(), w.EndOffset(), err)
+		w.t.Fatalf("read %d to %d: %v", w.LogStartOffset(), w.LogEndOffset(), err)
 	}
-	if len(batches) > 0 && next != w.EndOffset() {
-		w.t.Fatalf("read to %d of %d", next, w.EndOffset())
+	if len(batches) > 0 && next != w.LogEndOffset() {
+		w.t.Fatalf("read to %d of %d", next, w.LogEndOffset())
 	}
 	return batches
 }

@@ -51,9 +51,9 @@ func (h *housekeeping) run() {
 		case <-h.quit:
 			return
 		case <-h.wake:
-			h.dir.naming.again()
+			h.dir.segmentCreator.again()
 			h.dir.remakeReserve()
-			h.dir.relieve()
+			h.dir.evictIdle()
 		case now := <-tick.C:
 			h.turn(now)
 		}
@@ -71,22 +71,22 @@ func (h *housekeeping) close() {
 // On a full disk nothing deleted is kept for its delay: readers hold what they read open, and a producer that is refused
 // is worth more than files that somebody might want back.
 func (h *housekeeping) turn(now time.Time) {
-	hungry := h.dir.hungry.Swap(false) || h.dir.reserveGone.Load()
+	hungry := h.dir.diskFull.Swap(false) || h.dir.reserveGone.Load()
 	if hungry {
 		h.dir.reaper.hurry()
 	}
-	h.dir.naming.again()
+	h.dir.segmentCreator.again()
 	h.dir.remakeReserve()
 	h.dir.pool.Trim(idleTail)
 	h.dir.chores.tick(h.dir.stats.appendedBytes.Load())
 	famine := h.dir.writer.famine.Load()
 	if famine != 0 {
-		h.dir.stock.bell.ring() // should the last ring have come when it was not due
-		h.dir.rounds.bell.ring()
+		h.dir.preallocator.notifier.wake() // should the last ring have come when it was not due
+		h.dir.checkpointer.notifier.wake()
 	}
 	if left := h.watch.look(famine, h.dir.headway.sample()); left != patient {
 		h.dir.writer.advised.Store(int32(left))
-		h.dir.writer.ring()
+		h.dir.writer.wake()
 	}
 	checkpoint := due(&h.lastCheckpoint, now, checkpointEvery)
 	expire := due(&h.lastExpiry, now, expireEvery)
@@ -95,14 +95,14 @@ func (h *housekeeping) turn(now time.Time) {
 		interval = min(interval, hungryRetention)
 	}
 	retain := interval > 0 && len(h.retaining) == 0 && due(&h.lastRetention, now, interval)
-	h.dir.relieve()
-	logs := h.dir.lively.list()
+	h.dir.evictIdle()
+	logs := h.dir.openLogs.list()
 	if expire || retain {
 		logs = h.dir.all()
 	}
 	for _, l := range logs {
 		if l.tend(expire, hungry) && checkpoint {
-			h.dir.rounds.suggest()
+			h.dir.checkpointer.suggest()
 		}
 	}
 	if retain {
@@ -135,49 +135,49 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 func (l *Log) tend(expire, hungry bool) (gain bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.closing || l.cutting || l.dir.offline() != nil {
+	if !l.canMaintain() {
 		return false
 	}
 	now := l.dir.nowMs()
-	l.tail.rest(idleSlab)
-	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && passed(&seg.createdMs, now) > l.cfg.SegmentMs-l.jitterMs {
+	l.tail.releaseIdle(idleSlab)
+	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && passed(&seg.createdMs, now) > l.cfg.SegmentMs-l.rollover.jitterMs {
 		if err := l.rollAside(now); err != nil {
 			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
 		}
 	}
-	if seg := l.active(); seg != nil && !l.swapping && l.overdue(seg, now) {
-		if err := l.rollAtRest(seg, now); err != nil {
+	if seg := l.active(); seg != nil && !l.compaction.swapping && l.overdue(seg, now) {
+		if err := l.rollIdle(seg, now); err != nil {
 			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
 		}
 	}
 	if expire {
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
-	idle := idleFiles
+	idle := idleTimeout
 	if hungry && !l.cfg.KeepsNodeGoing {
-		idle = hungryIdle
+		idle = idleTimeoutDiskFull
 	}
-	if passed(&l.appendedMs, now) > idle.Milliseconds() {
-		if l.recoveryPoint < l.end.Load() {
-			l.dir.rounds.suggest() // so that a start need not open it
+	if passed(&l.rollover.lastAppendMs, now) > idle.Milliseconds() {
+		if l.checkpoint.recoveryPoint < l.end.Load() {
+			l.dir.checkpointer.suggest() // so that a start need not open it
 		} else {
-			l.rest()
+			l.closeIdle()
 		}
 	}
-	return l.sinceCheckpoint > 0
+	return l.checkpoint.bytesSinceCheckpoint > 0
 }
 
 // overdue says that a segment nobody appends to any more keeps records from being compacted for longer than they may wait. Under
 // l.mu.
 func (l *Log) overdue(seg *segment, now int64) bool {
-	if !l.cfg.Compact || l.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.resting || seg.mending || seg.size == 0 {
+	if !l.cfg.Compact || l.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.idle() || seg.rebuildingIndex || seg.size == 0 {
 		return false
 	}
 	since := seg.createdMs
-	if l.appendedMs == 0 && seg.firstTimestamp >= 0 {
+	if l.rollover.lastAppendMs == 0 && seg.firstTimestamp >= 0 {
 		since = min(since, seg.firstTimestamp) // it is as old as this process only because that was started anew
 	}
-	return now-since > l.cfg.SegmentMs-l.jitterMs
+	return now-since > l.cfg.SegmentMs-l.rollover.jitterMs
 }
 
 // passed is how much time has passed since a moment, ms. If the clock was put back meanwhile, the moment is now: nothing waits
@@ -187,8 +187,8 @@ func passed(since *int64, now int64) int64 {
 	return now - *since
 }
 
-// ring has it look for what is to be done at once. Any goroutine, with any lock held.
-func (h *housekeeping) ring() {
+// wakeUp has it look for what is to be done at once. Any goroutine, with any lock held.
+func (h *housekeeping) wakeUp() {
 	select {
 	case h.wake <- struct{}{}:
 	default:

@@ -90,8 +90,8 @@ func TestDamagedIndexesAreRebuilt(t *testing.T) {
 				if n := len(l.contents()); n != 100 {
 					t.Fatalf("%d batches", n)
 				}
-				for o := range l.EndOffset() {
-					ranges, err := l.Read(nil, o, 61, l.EndOffset(), true, true)
+				for o := range l.LogEndOffset() {
+					ranges, err := l.Read(nil, o, 61, l.LogEndOffset(), true, true)
 					if err != nil {
 						t.Fatalf("offset %d: %v", o, err)
 					}

@@ -48,7 +48,7 @@ func (l *ticking) roll() *segment {
 	until(l.t, func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return first.sealed
+		return first.sealed()
 	})
 	return first
 }
@@ -56,10 +56,10 @@ func (l *ticking) roll() *segment {
 func (l *ticking) comeToRest() {
 	l.t.Helper()
 	until(l.t, func() bool {
-		l.dir.rounds.request() // what is not on the disk keeps it from resting
+		l.dir.checkpointer.request() // what is not on the disk keeps it from resting
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.rest()
+		return l.closeIdle()
 	})
 }
 
@@ -102,7 +102,7 @@ func TestAnIndexThatIsMadeLateHasAllThatWaitedForIt(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openTicking(t, d, ticks)
 	busy := make(chan struct{})
-	d.keeper.soon(func() { <-busy })
+	d.fileWorker.submitUrgent(func() { <-busy })
 	for range 3000 { // more than an index has room for at first
 		l.append(100)
 	}
@@ -131,7 +131,7 @@ func TestAnIndexThatCouldNotGrowGrowsLater(t *testing.T) {
 				l.append(100)
 			}
 		}
-		d.keeper.drain()
+		d.fileWorker.drain()
 		if err := os.Rename(file+".away", file); err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +169,7 @@ func (l *ticking) appendUntilIndexed() {
 	l.t.Helper()
 	for l.active() == nil || l.active().indexes.Load().offsets.Young() {
 		l.append(100)
-		l.dir.keeper.drain()
+		l.dir.fileWorker.drain()
 	}
 	l.append(100)
 }
@@ -191,7 +191,7 @@ func withoutIndexSpace(t *testing.T, d *Dir, none bool) *ticking {
 	for l.n < 1500 {
 		l.append(100)
 	}
-	d.keeper.drain()
+	d.fileWorker.drain()
 	if err := os.RemoveAll(file); err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +243,7 @@ func TestRetentionFreesAFullDiskOfALogWhoseIndexFoundNoSpace(t *testing.T) {
 			if _, err := l.ApplyRetention(); err != nil && !errors.Is(err, ErrNoSpace) {
 				t.Fatal(err)
 			}
-			return l.StartOffset() == l.n
+			return l.LogStartOffset() == l.n
 		})
 	}
 }

@@ -77,7 +77,7 @@ func TestTheFormOfACommitGoesByItsSize(t *testing.T) {
 func TestTwoTurnsAreUnderWayOnABusyDisk(t *testing.T) {
 	h := newHarness(t, combination{"auto", "direct", "journal"}, t.TempDir()) // in the page cache there is one
 	disk := segmenttest.NewDisk()
-	h.opts.Disk, h.opts.PutsOff = disk, true
+	h.opts.Disk, h.opts.AlwaysDeferWriteback = disk, true
 	d := h.open()
 	logs := h.settledLogs(d, 3)
 	disk.Hold()
@@ -524,7 +524,7 @@ func TestDurabilityChangesUnderWay(t *testing.T) {
 		l.SetConfig(h.cfg)
 		l.append(build(t, 1, 500, h.nowMs()))
 		l.settle()
-		waitFor(t, func() bool { return l.DurableOffset() == l.EndOffset() })
+		waitFor(t, func() bool { return l.DurableOffset() == l.LogEndOffset() })
 		h.crash()
 		if n := len(h.log(h.open(), "t").contents()); n != 201 {
 			t.Errorf("%d batches", n)
@@ -561,11 +561,11 @@ func TestADamagedLastTurnMakesNoShorterLog(t *testing.T) {
 			for _, start := range []string{"after the crash", "after another"} {
 				d := h.open()
 				l, other = h.log(d, "t"), h.log(d, "u")
-				if n, err := readable(l, 0, 5); n != c.want || err != nil && !errors.Is(err, segment.ErrCorrupt) || l.EndOffset() != 5 {
-					t.Errorf("%s: %d batches up to offset %d, %v", start, n, l.EndOffset(), err)
+				if n, err := readable(l, 0, 5); n != c.want || err != nil && !errors.Is(err, segment.ErrCorrupt) || l.LogEndOffset() != 5 {
+					t.Errorf("%s: %d batches up to offset %d, %v", start, n, l.LogEndOffset(), err)
 				}
-				if other.EndOffset() != 1 {
-					t.Errorf("%s: the other log ends at %d", start, other.EndOffset())
+				if other.LogEndOffset() != 1 {
+					t.Errorf("%s: the other log ends at %d", start, other.LogEndOffset())
 				}
 				h.crash()
 			}
@@ -612,8 +612,8 @@ func TestADamagedTurnCostsItsOwnRecordsOnly(t *testing.T) {
 			d := h.open()
 			for _, start := range []string{"after the crash", "after a clean stop", "after another crash"} {
 				l = h.log(d, "t")
-				if l.EndOffset() != all {
-					t.Fatalf("%s: end offset %d, want %d", start, l.EndOffset(), all)
+				if l.LogEndOffset() != all {
+					t.Fatalf("%s: end offset %d, want %d", start, l.LogEndOffset(), all)
 				}
 				if n, err := readable(l, 0, all); int64(n) != c.damaged || !errors.Is(err, segment.ErrCorrupt) {
 					t.Errorf("%s, from the start: %d batches, %v", start, n, err)

@@ -35,7 +35,7 @@ const killedLogs = 4
 // appendForEver appends numbered batches to all logs and prints each log's number with its durable offsets.
 func appendForEver(path, engine string) {
 	o := options(path, combination{engine, "auto", "journal"})
-	o.PutsOff = rand.IntN(2) == 0 // and turns of the journal overlap
+	o.AlwaysDeferWriteback = rand.IntN(2) == 0 // and turns of the journal overlap
 	d, err := segment.OpenDir(o)
 	if err != nil {
 		fmt.Println("error", err)
@@ -71,7 +71,7 @@ func appendNumbered(l *segment.Log) error {
 	w.ProducerID, w.ProducerEpoch = 9, 0
 	for {
 		w.Reset()
-		w.BaseSequence = int32(l.EndOffset())
+		w.BaseSequence = int32(l.LogEndOffset())
 		for range 1 + rand.IntN(3) {
 			w.Add(time.Now().UnixMilli(), nil, make([]byte, rand.IntN(2000)))
 		}
@@ -82,7 +82,7 @@ func appendNumbered(l *segment.Log) error {
 		if err != nil {
 			return err
 		}
-		for l.EndOffset()-l.DurableOffset() > 50 {
+		for l.LogEndOffset()-l.DurableOffset() > 50 {
 			runtime.Gosched()
 		}
 	}
@@ -99,10 +99,10 @@ func TestKilledProcessLosesNothingDurable(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if l.EndOffset() < acked {
-				t.Fatalf("round %d: durable %d, found %d", round, acked, l.EndOffset())
+			if l.LogEndOffset() < acked {
+				t.Fatalf("round %d: durable %d, found %d", round, acked, l.LogEndOffset())
 			}
-			if l.EndOffset() == 0 {
+			if l.LogEndOffset() == 0 {
 				continue
 			}
 			w := &watched{Log: l, t: t}
@@ -110,8 +110,8 @@ func TestKilledProcessLosesNothingDurable(t *testing.T) {
 			if last := batches[len(batches)-1]; int64(last.LastSequence()) != last.LastOffset() {
 				t.Errorf("sequence %d at offset %d", last.LastSequence(), last.LastOffset())
 			}
-			if p := l.Producers(); len(p) != 1 || int64(p[0].LastSequence) != l.EndOffset()-1 {
-				t.Errorf("producers %+v at end %d", p, l.EndOffset())
+			if p := l.Producers(); len(p) != 1 || int64(p[0].LastSequence) != l.LogEndOffset()-1 {
+				t.Errorf("producers %+v at end %d", p, l.LogEndOffset())
 			}
 		}
 		if round%3 == 0 {

@@ -40,7 +40,7 @@ func TestALogWithoutRecordsCostsTheDiskNothing(t *testing.T) {
 	_ = d.Close()
 	d = h.open()
 	l = h.log(d, "t")
-	if end, epoch := l.EndOffset(), l.LeaderEpoch(); end != 1 || epoch != 4 {
+	if end, epoch := l.LogEndOffset(), l.LeaderEpoch(); end != 1 || epoch != 4 {
 		t.Errorf("after a crash the log ends at %d in epoch %d", end, epoch)
 	}
 	empty := h.log(d, "empty")
@@ -64,7 +64,7 @@ func TestWhatWasRecoveredIsSettledOnce(t *testing.T) {
 		a, b := h.log(d, "a"), h.log(d, "b")
 		a.append(build(t, 1, 100, h.nowMs())) // before it was settled
 		a.settle()
-		if err := d.SettleRecovered(); err != nil {
+		if err := d.SyncRecovered(); err != nil {
 			t.Fatal(err)
 		}
 		b.append(build(t, 1, 100, h.nowMs()))
@@ -73,11 +73,11 @@ func TestWhatWasRecoveredIsSettledOnce(t *testing.T) {
 		_ = d.Close()
 		d = h.open()
 		for _, name := range []string{"a", "b"} {
-			if l := h.log(d, name); l.EndOffset() != 2 || len(l.contents()) != 2 {
-				t.Errorf("%s ends at %d", name, l.EndOffset())
+			if l := h.log(d, name); l.LogEndOffset() != 2 || len(l.contents()) != 2 {
+				t.Errorf("%s ends at %d", name, l.LogEndOffset())
 			}
 		}
-		if err := d.SettleRecovered(); err != nil {
+		if err := d.SyncRecovered(); err != nil {
 			t.Fatal(err)
 		}
 		waitFor(t, func() bool {

@@ -47,7 +47,7 @@ func (l *Log) locate(offset int64, block bool) (place, error) {
 		l.mu.Unlock()
 		return place{}, err
 	}
-	if m, ok := l.points.find(offset); ok {
+	if m, ok := l.write.points.find(offset); ok {
 		// The end of a write is where the next batch begins.
 		if p, ok := l.at(m); ok {
 			l.mu.Unlock()
@@ -65,7 +65,7 @@ func (l *Log) locate(offset int64, block bool) (place, error) {
 		return p, err
 	}
 	l.mu.Lock()
-	next, size, legal := l.after(seg), seg.size, l.gapsBelow
+	next, size, legal := l.after(seg), seg.size, l.compaction.gapsBelow
 	l.mu.Unlock()
 	switch {
 	case seg.replaced.Load():
@@ -81,13 +81,13 @@ func (l *Log) locate(offset int64, block bool) (place, error) {
 
 // readable says why the log cannot be read now. It waits for a truncation if block says so. Under l.mu.
 func (l *Log) readable(block bool) error {
-	for l.cutting && !l.closed {
+	for l.truncating() && !l.lifecycle.closed() {
 		if !block {
 			return ErrWouldBlock
 		}
-		l.idle.Wait()
+		l.changed.Wait()
 	}
-	if l.closed {
+	if l.lifecycle.closed() {
 		return ErrClosed
 	}
 	return nil
@@ -179,8 +179,8 @@ func (l *Log) scan(seg *segment, pos, least, offset int64, checked, block bool) 
 		more, written := 0, seg.written
 		if n := l.tail.copyOut(seg, pos, w.b[:headerSize]); n == headerSize {
 			h, have = w.b[:headerSize], 0
-		} else if seg.isShelved() && pos+headerSize > written {
-			err := l.unshelve(seg, block)
+		} else if seg.hasJournalOnlyData() && pos+headerSize > written {
+			err := l.restoreFromJournal(seg, block)
 			l.mu.Unlock()
 			if err != nil {
 				return place{}, false, err
@@ -275,7 +275,7 @@ func (l *Log) gone(seg *segment, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.closed:
+	case l.lifecycle.closed():
 		return ErrClosed
 	case seg.replaced.Load():
 		return errReplaced

@@ -73,8 +73,8 @@ func TestEachOffsetIsFoundInMemoryAndInFiles(t *testing.T) {
 		l.settle()
 		check := func(l *watched) {
 			t.Helper()
-			for o := int64(0); o < l.EndOffset(); o++ {
-				ranges, err := l.Read(nil, o, 61, l.EndOffset(), true, true)
+			for o := int64(0); o < l.LogEndOffset(); o++ {
+				ranges, err := l.Read(nil, o, 61, l.LogEndOffset(), true, true)
 				if err != nil {
 					t.Fatalf("offset %d: %v", o, err)
 				}
@@ -121,7 +121,7 @@ func TestABatchLargerThanTheLimitComesWholeOrNotAtAll(t *testing.T) {
 				{0, false, 0}, {1, false, 0}, {len(b) - 1, false, 0}, {len(b), false, len(b)}, {len(b) + 1, false, len(b) + 1},
 				{0, true, len(b)}, {1, true, len(b)}, {len(b) - 1, true, len(b)}, {len(b) + 1, true, len(b) + 1},
 			} {
-				ranges, err := l.Read(nil, 0, c.maxBytes, l.EndOffset(), c.minOne, true)
+				ranges, err := l.Read(nil, 0, c.maxBytes, l.LogEndOffset(), c.minOne, true)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -171,9 +171,9 @@ func TestReadEndsBeforeUpTo(t *testing.T) {
 		offset, upTo int64
 		err          error
 	}{
-		{l.EndOffset(), l.EndOffset(), nil},
+		{l.LogEndOffset(), l.LogEndOffset(), nil},
 		{5, 5, nil},
-		{l.EndOffset() + 1, l.EndOffset() + 5, segment.ErrOffsetOutOfRange},
+		{l.LogEndOffset() + 1, l.LogEndOffset() + 5, segment.ErrOffsetOutOfRange},
 		{-1, 5, segment.ErrOffsetOutOfRange},
 	} {
 		ranges, err := l.Read(nil, c.offset, 100, c.upTo, true, false)
@@ -322,8 +322,8 @@ func TestIdempotentRetryIsRecognisedAlsoAfterRestart(t *testing.T) {
 				if _, err := send(l, 20); !errors.Is(err, segment.ErrOutOfOrderSequence) {
 					t.Errorf("gap: %v", err)
 				}
-				if l.EndOffset() != 16 {
-					t.Errorf("end offset %d", l.EndOffset())
+				if l.LogEndOffset() != 16 {
+					t.Errorf("end offset %d", l.LogEndOffset())
 				}
 			}
 			check(l)
@@ -361,17 +361,17 @@ func TestReadThatWouldWaitSaysSo(t *testing.T) {
 	d = h.open()
 	l = h.log(d, "t")
 	// The file is closed and its index not mapped.
-	if _, err := l.Read(nil, 3, 1000, l.EndOffset(), true, false); !errors.Is(err, segment.ErrWouldBlock) {
+	if _, err := l.Read(nil, 3, 1000, l.LogEndOffset(), true, false); !errors.Is(err, segment.ErrWouldBlock) {
 		t.Errorf("cold read: %v", err)
 	}
-	ranges, err := l.Read(nil, 3, 1000, l.EndOffset(), true, true)
+	ranges, err := l.Read(nil, 3, 1000, l.LogEndOffset(), true, true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := bytesOf(ranges); err != nil {
 		t.Fatal(err)
 	}
-	ranges, err = l.Read(nil, 3, 1000, l.EndOffset(), true, false)
+	ranges, err = l.Read(nil, 3, 1000, l.LogEndOffset(), true, false)
 	if err != nil {
 		t.Errorf("warm read: %v", err)
 	}
@@ -400,7 +400,7 @@ func TestAsyncLogReportsAtOnceAndFlushesOnRequest(t *testing.T) {
 		if err := d.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if got := h.log(h.open(), "t").EndOffset(); got != 11 {
+		if got := h.log(h.open(), "t").LogEndOffset(); got != 11 {
 			t.Errorf("after restart end offset %d", got)
 		}
 	})

@@ -26,7 +26,7 @@ func sealedSegments(t *testing.T, h *harness) (bases []int64, end int64) {
 		l.append(build(t, 3, 100, h.nowMs()))
 	}
 	l.settle()
-	end = l.EndOffset()
+	end = l.LogEndOffset()
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +47,8 @@ func sealedSegments(t *testing.T, h *harness) (bases []int64, end int64) {
 // readOn reads from an offset on as a client does and returns how far it came. Each batch must be the next.
 func (w *watched) readOn(next int64) (int64, error) {
 	w.t.Helper()
-	for next < w.EndOffset() {
-		ranges, err := w.Read(nil, next, 1<<20, w.EndOffset(), true, true)
+	for next < w.LogEndOffset() {
+		ranges, err := w.Read(nil, next, 1<<20, w.LogEndOffset(), true, true)
 		if err != nil {
 			return next, err
 		}
@@ -88,8 +88,8 @@ func TestWhatALostFileHeldIsNotSkipped(t *testing.T) {
 					t.Fatal(err)
 				}
 				l := h.log(h.open(), "t")
-				if l.EndOffset() != end {
-					t.Errorf("the log ends at %d, it was %d", l.EndOffset(), end)
+				if l.LogEndOffset() != end {
+					t.Errorf("the log ends at %d, it was %d", l.LogEndOffset(), end)
 				}
 				next, err := l.readOn(0)
 				if !errors.Is(err, segment.ErrCorrupt) || next < bases[1] || next >= bases[2] {

@@ -18,8 +18,8 @@ func TestAppendsWaitForAnIndexBeforeTheyTakeTheirOffsets(t *testing.T) {
 	mend := func(on bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.active().mending = on
-		l.idle.Broadcast()
+		l.active().rebuildingIndex = on
+		l.changed.Broadcast()
 	}
 	mend(true)
 	const n = 8
@@ -40,8 +40,8 @@ func TestAppendsWaitForAnIndexBeforeTheyTakeTheirOffsets(t *testing.T) {
 	for range n {
 		seen[<-offsets] = true
 	}
-	if len(seen) != n || l.EndOffset() != n+1 {
-		t.Errorf("%d appends got offsets %v, the log ends at %d", n, seen, l.EndOffset())
+	if len(seen) != n || l.LogEndOffset() != n+1 {
+		t.Errorf("%d appends got offsets %v, the log ends at %d", n, seen, l.LogEndOffset())
 	}
 }
 
@@ -73,9 +73,9 @@ func TestTheEndOfABurstIsFlushed(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond) // so that some come while others are flushed, the last among them
 		}
-		for deadline := time.Now().Add(2 * time.Second); l.DurableOffset() < l.EndOffset(); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(2 * time.Second); l.DurableOffset() < l.LogEndOffset(); time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Fatalf("flushed up to %d of %d", l.DurableOffset(), l.EndOffset())
+				t.Fatalf("flushed up to %d of %d", l.DurableOffset(), l.LogEndOffset())
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func TestAnAsyncLogIsFlushedWhileProducersOutrunTheDisk(t *testing.T) {
 			time.Sleep(100 * time.Microsecond) // no memory: the disk is behind
 		}
 		if time.Now().After(deadline) || l.active().baseOffset > 0 {
-			t.Fatalf("flushed up to %d of %d", l.DurableOffset(), l.EndOffset())
+			t.Fatalf("flushed up to %d of %d", l.DurableOffset(), l.LogEndOffset())
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (d *Dir) Nameless() bool { return d.nameless }
 // Name has a nameless dir known by an id from now on. Call it before the dir is used by others.
 func (d *Dir) Name(id string) error {
 	d.id, d.nameless = id, false
-	return d.sparing(func() error { return writeFileDurable(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
+	return d.retryWithReserve(func() error { return writeFileDurable(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
 // Holds says whether there is a directory of that partition, of the topic with that id.
@@ -153,7 +153,7 @@ func (d *Dir) NoteMetadataDir(path string) error {
 		return nil
 	}
 	d.metadataDir = path
-	return d.sparing(func() error { return writeFileDurable(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
+	return d.retryWithReserve(func() error { return writeFileDurable(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
 // newDirectoryID is a random UUID in Kafka's form. Ids that begin with '-' would be taken for options.
@@ -198,7 +198,7 @@ func readProperties(path string) (map[string]string, error) {
 func (l *Log) checkPartitionMeta() error {
 	err := l.takePartitionMeta()
 	if err == nil {
-		l.idNs = changedAt(filepath.Join(l.path, partitionMetaFile))
+		l.directory.metadataCtimeNs = changedAt(filepath.Join(l.path, partitionMetaFile))
 	}
 	return err
 }

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// newcomer is a segment whose file has to get its name and a durable directory entry before it is written.
-type newcomer struct {
+// pendingSegment is a segment whose file has to get its name and a durable directory entry before it is written.
+type pendingSegment struct {
 	log  *Log
 	seg  *segment
 	from string // present path of the file
@@ -21,16 +21,16 @@ type newcomer struct {
 	last bool
 }
 
-// naming collects newcomers, so that the first appends to a thousand partitions share flushes.
-type naming struct {
+// segmentCreator collects newcomers, so that the first appends to a thousand partitions share flushes.
+type segmentCreator struct {
 	dir *Dir
 
 	mu      sync.Mutex
-	waiting []newcomer
-	hungry  []newcomer // those that wait for space
-	closing bool       // there will be no space in time any more
-	seen    int        // how many waited at the last look
-	since   time.Time  // when the first look at them was
+	waiting []pendingSegment
+	hungry  []pendingSegment // those that wait for space
+	closing bool             // there will be no space in time any more
+	seen    int              // how many waited at the last look
+	since   time.Time        // when the first look at them was
 }
 
 const (
@@ -44,7 +44,7 @@ const (
 )
 
 // rushed says that more newcomers are coming in, and has the keeper look again. Under mu.
-func (n *naming) rushed() bool {
+func (n *segmentCreator) rushed() bool {
 	now, more := time.Now(), len(n.waiting)-n.seen
 	if n.seen == 0 {
 		n.since = now
@@ -54,24 +54,24 @@ func (n *naming) rushed() bool {
 		return false
 	}
 	n.seen = len(n.waiting)
-	time.AfterFunc(rushLook, func() { n.dir.keeper.soon(n.run) })
+	time.AfterFunc(rushLook, func() { n.dir.fileWorker.submitUrgent(n.run) })
 	return true
 }
 
 // add hands a segment over; the keeper names it and lets the writer begin. Under the log's lock.
-func (n *naming) add(c newcomer) {
+func (n *segmentCreator) add(c pendingSegment) {
 	n.mu.Lock()
 	n.waiting = append(n.waiting, c)
 	first := len(n.waiting) == 1
 	n.mu.Unlock()
 	if first {
-		n.dir.keeper.soon(n.run)
+		n.dir.fileWorker.submitUrgent(n.run)
 	}
 }
 
 // run names all that wait, on the keeper. Those of a log one after the other: if a crash left a later one alone the log would begin with it,
 // behind offsets that consumers still have to read.
-func (n *naming) run() {
+func (n *segmentCreator) run() {
 	n.mu.Lock()
 	if n.rushed() {
 		n.mu.Unlock()
@@ -83,7 +83,7 @@ func (n *naming) run() {
 	errs := make([]error, len(batch))
 	fresh := make([]bool, len(batch))
 	together := len(batch) > syncEach && syncfsTells()
-	slices.SortFunc(batch, func(a, b newcomer) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
+	slices.SortFunc(batch, func(a, b pendingSegment) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
 	byLog := map[*Log][]int{}
 	for i, c := range batch {
 		byLog[c.log] = append(byLog[c.log], i)
@@ -96,7 +96,7 @@ func (n *naming) run() {
 				errs[i] = unix.ENOSPC // it waits for another
 				continue
 			}
-			errs[i] = n.dir.patiently(func() (err error) {
+			errs[i] = n.dir.retryOnEMFILE(func() (err error) {
 				fresh[i], err = batch[i].name(!together)
 				return err
 			})
@@ -110,7 +110,7 @@ func (n *naming) run() {
 	if together {
 		rootErr = n.dir.syncAll()
 	} else if slices.Contains(fresh, true) {
-		rootErr = n.dir.patiently(func() error { return syncDir(n.dir.disk, n.dir.opts.Path) })
+		rootErr = n.dir.retryOnEMFILE(func() error { return syncDir(n.dir.disk, n.dir.opts.Path) })
 	}
 	for i, c := range batch {
 		if errs[i] == nil && (fresh[i] || together) {
@@ -126,8 +126,8 @@ func (n *naming) run() {
 
 // putOff keeps a newcomer until there may be space: what was appended to it is not acknowledged meanwhile. Nothing has
 // failed that would take the dir offline.
-func (n *naming) putOff(c newcomer) {
-	n.dir.hungry.Store(true)
+func (n *segmentCreator) putOff(c pendingSegment) {
+	n.dir.diskFull.Store(true)
 	n.mu.Lock()
 	closing := n.closing
 	if !closing {
@@ -147,7 +147,7 @@ func (n *naming) putOff(c newcomer) {
 
 // close has those that were put off tried a last time, with the reserve if need be (putOff): a log whose new segment finds no space even now
 // ends where its last one does.
-func (n *naming) close() {
+func (n *segmentCreator) close() {
 	n.mu.Lock()
 	n.closing = true
 	n.mu.Unlock()
@@ -155,14 +155,14 @@ func (n *naming) close() {
 }
 
 // again has the keeper try those that were put off. Called by housekeeping.
-func (n *naming) again() {
+func (n *segmentCreator) again() {
 	n.mu.Lock()
 	retry := len(n.hungry) > 0
 	n.waiting = append(n.waiting, n.hungry...)
 	n.hungry = nil
 	n.mu.Unlock()
 	if retry {
-		n.dir.keeper.soon(n.run)
+		n.dir.fileWorker.submitUrgent(n.run)
 	}
 }
 
@@ -170,7 +170,7 @@ func (n *naming) again() {
 func (l *Log) unnamed() (waiting []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed && !l.closed; i-- {
+	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed() && !l.lifecycle.closed(); i-- {
 		if s := l.segments[i]; !s.named {
 			waiting = append(waiting, s)
 		}
@@ -181,10 +181,10 @@ func (l *Log) unnamed() (waiting []*segment) {
 
 // name gives the file its name and makes the log's directory durable, unless sync is false. fresh: the dir's own entry has to
 // follow.
-func (c *newcomer) name(sync bool) (fresh bool, err error) {
+func (c *pendingSegment) name(sync bool) (fresh bool, err error) {
 	l := c.log
 	l.mu.Lock()
-	path, gone, fresh := c.seg.path, l.closed || c.seg.dropped, l.fresh
+	path, gone, fresh := c.seg.path, l.lifecycle.closed() || c.seg.dropped, !l.directory.durable()
 	l.mu.Unlock()
 	if gone {
 		return false, nil
@@ -207,12 +207,13 @@ func (c *newcomer) name(sync bool) (fresh bool, err error) {
 }
 
 // named lets the writer begin, or takes the dir offline because files cannot be made in it.
-func (c newcomer) named(err error) {
+func (c pendingSegment) named(err error) {
 	l := c.log
 	l.mu.Lock()
-	gone := l.closed || c.seg.dropped
+	gone := l.lifecycle.closed() || c.seg.dropped
 	if err == nil && !gone {
-		c.seg.named, l.fresh = true, false
+		c.seg.named = true
+		l.directory.set(directoryDurable)
 		l.submit()
 	}
 	l.mu.Unlock()
@@ -222,12 +223,14 @@ func (c newcomer) named(err error) {
 }
 
 // abandon closes the log, whose last batches cannot be written any more, so that Dir.Close does not wait for them.
-func (c newcomer) abandon() {
+func (c pendingSegment) abandon() {
 	l := c.log
 	l.mu.Lock()
 	lost := l.end.Load() - c.seg.baseOffset
-	l.closed, l.abandoned = true, true
-	l.idle.Broadcast()
+	if !l.lifecycle.closed() {
+		l.setLifecycle(logAbandoned)
+	}
+	l.changed.Broadcast()
 	l.mu.Unlock()
 	l.dir.log.Error("disk is full; records that wait for a segment are not written", "file", c.seg.path+logSuffix, "records", lost)
 }

@@ -135,7 +135,7 @@ func TestRetentionFreesAFullDiskThoughTheActiveSegmentIsOldToo(t *testing.T) {
 	c.DeleteByRetention, c.RetentionMs = true, 1000
 	l.SetConfig(c)
 	h.advance(time.Hour)
-	waitFor(t, func() bool { _, _ = l.ApplyRetention(); return l.StartOffset() == 3 })
+	waitFor(t, func() bool { _, _ = l.ApplyRetention(); return l.LogStartOffset() == 3 })
 }
 
 // Where each log has one segment there is nothing to delete but active ones, and no space for those that come after them.
@@ -158,7 +158,7 @@ func TestRetentionFreesAFullDiskOfLogsWithOneSegment(t *testing.T) {
 		waitFor(t, func() bool { // its start moves on first
 			_, _ = l.ApplyRetention()
 			_, err := os.Stat(h.logFile(fmt.Sprintf("t%d", i), 0, ".log"))
-			return l.StartOffset() == 1 && err != nil
+			return l.LogStartOffset() == 1 && err != nil
 		})
 	}
 	disk.full.Store(false)
@@ -168,8 +168,8 @@ func TestRetentionFreesAFullDiskOfLogsWithOneSegment(t *testing.T) {
 	d = h.open()
 	for i, end := range []int64{2, 1, 1} {
 		l := h.log(d, fmt.Sprintf("t%d", i))
-		if l.StartOffset() != 1 || l.EndOffset() != end || len(l.contents()) != int(end-1) {
-			t.Errorf("log %d after a crash: %d to %d", i, l.StartOffset(), l.EndOffset())
+		if l.LogStartOffset() != 1 || l.LogEndOffset() != end || len(l.contents()) != int(end-1) {
+			t.Errorf("log %d after a crash: %d to %d", i, l.LogStartOffset(), l.LogEndOffset())
 		}
 		l.append(build(t, 1, 100, h.nowMs()))
 		l.settle()
@@ -189,7 +189,7 @@ func TestRetentionFreesAFullDiskOfLogsThatDoNotRest(t *testing.T) {
 	}
 	h.advance(5 * time.Second)
 	for _, l := range logs {
-		waitFor(t, func() bool { _, _ = l.ApplyRetention(); return l.StartOffset() == 1 })
+		waitFor(t, func() bool { _, _ = l.ApplyRetention(); return l.LogStartOffset() == 1 })
 	}
 	disk.full.Store(false)
 	for _, l := range logs {
@@ -289,11 +289,11 @@ func TestRecordsThatWereNotDeletedForWantOfSpaceAreKept(t *testing.T) {
 	}
 	h.crash()
 	l = h.log(h.open(), "t")
-	if start, end, epoch := l.StartOffset(), l.EndOffset(), l.EpochForOffset(0); start != 0 || end != 3 || epoch != 0 {
+	if start, end, epoch := l.LogStartOffset(), l.LogEndOffset(), l.EpochForOffset(0); start != 0 || end != 3 || epoch != 0 {
 		t.Errorf("the log is %d to %d, the epoch of its first record %d", start, end, epoch)
 	}
-	if err := l.AdvanceStartOffset(3); err != nil || l.StartOffset() != 3 {
-		t.Errorf("records not deleted though there is space: start %d, %v", l.StartOffset(), err)
+	if err := l.AdvanceStartOffset(3); err != nil || l.LogStartOffset() != 3 {
+		t.Errorf("records not deleted though there is space: start %d, %v", l.LogStartOffset(), err)
 	}
 }
 
@@ -360,8 +360,8 @@ func TestSegmentsGetTheirNamesInOrder(t *testing.T) {
 	h.crash()
 	disk.full.Store(false)
 	l = h.log(h.open(), "t")
-	if l.StartOffset() != 1 || l.EndOffset() != 1 {
-		t.Errorf("the log is %d to %d, was 1 to 1 on the disk", l.StartOffset(), l.EndOffset())
+	if l.LogStartOffset() != 1 || l.LogEndOffset() != 1 {
+		t.Errorf("the log is %d to %d, was 1 to 1 on the disk", l.LogStartOffset(), l.LogEndOffset())
 	}
 }
 
@@ -401,7 +401,7 @@ func TestASegmentThatCannotBeDeletedKeepsItsAbortedTransactions(t *testing.T) {
 	disk.full.Store(false)
 	h.cfg.RetentionBytes = -1
 	l = h.log(h.open(), "t")
-	if aborted, err := l.Aborted(nil, 0, 1<<20, true); len(aborted) != 1 || err != nil || l.StartOffset() != 0 {
-		t.Errorf("the log begins at %d with %d aborted transactions, %v", l.StartOffset(), len(aborted), err)
+	if aborted, err := l.Aborted(nil, 0, 1<<20, true); len(aborted) != 1 || err != nil || l.LogStartOffset() != 0 {
+		t.Errorf("the log begins at %d with %d aborted transactions, %v", l.LogStartOffset(), len(aborted), err)
 	}
 }

@@ -29,7 +29,7 @@ func (d *Dir) tellFailed(err error) {
 	d.log.Error("log dir offline", "dir", d.opts.Path, "err", err)
 	for _, l := range d.all() {
 		l.mu.Lock()
-		l.idle.Broadcast()
+		l.changed.Broadcast()
 		l.mu.Unlock()
 		l.fail(err)
 	}

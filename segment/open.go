@@ -10,13 +10,15 @@ import (
 // open recovers the log from its directory. Nobody else knows the log yet. A log that has none is empty, and gets one with
 // its first segment (makeDirectory): a hundred thousand partitions that nothing was written to cost the disk nothing.
 func (l *Log) open() error {
+	defer l.setLifecycle(logOpen)
 	if _, err := os.Lstat(l.path); errors.Is(err, os.ErrNotExist) {
-		l.absent, l.fresh = true, true
 		return l.forgetPredecessor()
 	} else if err != nil {
 		return err
 	}
-	if s := l.dir.stopped.take(l); s != nil && l.resume(s) {
+	l.directory.set(directoryCreated)
+	if s := l.dir.stopped.take(l); s != nil && l.openFromManifest(s) {
+		l.directory.set(directoryDurable)
 		return nil
 	}
 	if err := l.checkPartitionMeta(); err != nil {
@@ -25,22 +27,23 @@ func (l *Log) open() error {
 	if start, ok := l.dir.startOffsets.get(l.topic, l.partition); ok {
 		l.start.Store(start)
 	}
-	l.opening, l.replayedTo = true, l.dir.replayed.end(l.name())
+	l.recovery.replayedTo = l.dir.replayed.end(l.name())
 	err := l.recover()
-	l.opening, l.replayedTo = false, 0
+	l.recovery.replayedTo = 0
 	if err != nil {
 		return err
 	}
 	if err := l.dropUnborn(); err != nil {
 		return err
 	}
-	l.fresh = len(l.segments) == 0
-	if l.fresh && !l.dir.clean { // it may be the flush of this file that has kept the first segment from being written
+	if len(l.segments) > 0 {
+		l.directory.set(directoryDurable)
+	} else if !l.dir.clean { // it may be the flush of this file that has kept the first segment from being written
 		meta := filepath.Join(l.path, partitionMetaFile)
 		if err := l.dir.redoFile(meta); err != nil {
 			return err
 		}
-		l.idNs = changedAt(meta)
+		l.directory.metadataCtimeNs = changedAt(meta)
 	}
 	return nil
 }
@@ -80,7 +83,7 @@ func (l *Log) forgetPredecessor() error {
 // makeDirectory makes the directory of a log that has none. It reaches the disk together with the first segment
 // (naming.go): before that there is nothing in it to lose. ErrNoSpace. Under l.mu.
 func (l *Log) makeDirectory() error {
-	if !l.absent {
+	if !l.directory.absent() {
 		return nil
 	}
 	make := func() error {
@@ -94,7 +97,7 @@ func (l *Log) makeDirectory() error {
 	}
 	err := l.dir.unlessReserved(&l.cfg, make)
 	if noSpace(err) {
-		l.dir.hungry.Store(true)
+		l.dir.diskFull.Store(true)
 		if l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
 			err = make()
 		}
@@ -108,7 +111,8 @@ func (l *Log) makeDirectory() error {
 	if err != nil {
 		return fmt.Errorf("make directory of the partition: %w", err)
 	}
-	l.absent, l.loose = false, true
+	l.directory.set(directoryCreated)
+	l.epochFile.unsynced = true
 	return nil
 }
 
@@ -116,10 +120,10 @@ func (l *Log) makeDirectory() error {
 func (l *Log) beginClose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.closed {
-		l.closing = true
+	if !l.lifecycle.closed() {
+		l.setLifecycle(logClosing)
 		if l.cfg.Durability == Async {
-			l.flushTarget = l.end.Load()
+			l.async.flushTarget = l.end.Load()
 		}
 		l.submit()
 	}
@@ -129,11 +133,11 @@ func (l *Log) beginClose() {
 func (l *Log) drain() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for !l.closed && (l.durable.Load() < l.end.Load() || l.firstUnwritten() != nil) {
+	for !l.lifecycle.closed() && (l.durable.Load() < l.end.Load() || l.firstUnwritten() != nil) {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
-		l.idle.Wait()
+		l.changed.Wait()
 	}
 	return nil
 }
@@ -143,17 +147,17 @@ func (l *Log) drain() error {
 func (l *Log) close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.swapping || l.cutting || l.pointing {
-		l.idle.Wait()
+	for l.compaction.swapping || l.truncating() || l.checkpoint.writingSnapshot {
+		l.changed.Wait()
 	}
-	if l.closed {
+	if l.lifecycle.closed() {
 		return nil
 	}
-	l.closed = true
+	l.setLifecycle(logClosed)
 	l.stopFlushTimer()
 	var errs []error
 	if l.dir.offline() == nil {
-		if !l.absent {
+		if !l.directory.absent() {
 			errs = append(errs, l.closeCleanly())
 		}
 		l.tail.drop()
@@ -166,8 +170,8 @@ func (l *Log) close() error {
 		}
 		s.closeIndexes()
 	}
-	if l.prepared != nil {
-		l.prepared.discard(l.dir.disk)
+	if l.rollover.prepared != nil {
+		l.rollover.prepared.discard(l.dir.disk)
 	}
 	return errors.Join(errs...)
 }
@@ -185,14 +189,14 @@ func (l *Log) closeCleanly() error {
 			_ = x.times.Append(s.maxTimestamp, s.maxTimestampAt)
 		}
 	}
-	if l.owed {
+	if l.epochFile.writeFailed {
 		if err := replaceFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.format(), true); err != nil {
 			return fmt.Errorf("leader epochs: %w", err)
 		}
 	}
 	end := l.end.Load()
 	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
-	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 && l.snapshotAt != path {
+	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 && l.checkpoint.snapshotPath != path {
 		// Without space the next start has them from the file of stopped logs, or from the batches.
 		if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !noSpace(err) {
 			return fmt.Errorf("producer snapshot: %w", err)
@@ -203,11 +207,11 @@ func (l *Log) closeCleanly() error {
 
 // closedCleanly notes that all of the closed log is on the disk.
 func (l *Log) closedCleanly() {
-	if l.absent {
+	if l.directory.absent() {
 		return
 	}
-	l.recoveryPoint = l.end.Load()
-	l.dir.recoveryPoints.set(l.topic, l.partition, l.recoveryPoint)
+	l.checkpoint.recoveryPoint = l.end.Load()
+	l.dir.recoveryPoints.set(l.topic, l.partition, l.checkpoint.recoveryPoint)
 }
 
 // closeIndexes seals and unmaps the indexes.

@@ -32,12 +32,12 @@ type DirOptions struct {
 	RecoveryThreads        int           // logs with much to read that are recovered at once; 0: number of CPUs
 	CheckpointBytes        int64         // appended to a log between recovery points, bytes; at least twice that to all logs; 0: 64 MiB
 	Dirs                   int           // log dirs of the process, which share its open files; 0: one
-	LivelyLogs             int           // with an open active segment at once; 0: by the process's limit of open files
-	Unpacking              chan struct{} // holds a value for each batch that is decompressed now, in all of the process; nil: one for each CPU
+	MaxOpenLogs            int           // with an open active segment at once; 0: by the process's limit of open files
+	DecompressionSlots     chan struct{} // holds a value for each batch that is decompressed now, in all of the process; nil: one for each CPU
 	Disk                   Disk          // nil: the real one
 	Commit                 string        // "auto" | "direct" | "journal": how new bytes become durable; "": auto
 	JournalBytes           int64         // of the largest file of the commit journal; 0: 256 MiB, less on a small file system
-	PutsOff                bool          // as if the disk had no time and memory were short: the journal's bytes are written to segments late; for tests
+	AlwaysDeferWriteback   bool          // as if the disk had no time and memory were short: the journal's bytes are written to segments late; for tests
 	// OnOffline is called once, after every log's OnFailed, when the dir can no longer be written. Any goroutine; nil: nobody.
 	OnOffline func(error)
 	// Burst is told before and after the OnDurable calls of writes that were completed together, on the writer goroutine:

@@ -110,8 +110,8 @@ func (s *listTest) append(rt *rapid.T) {
 }
 
 func (s *listTest) check() {
-	if s.l.EndOffset() != s.m.end || s.l.StartOffset() < s.m.start {
-		s.rt.Fatalf("log %d to %d, model %d to %d", s.l.StartOffset(), s.l.EndOffset(), s.m.start, s.m.end)
+	if s.l.LogEndOffset() != s.m.end || s.l.LogStartOffset() < s.m.start {
+		s.rt.Fatalf("log %d to %d, model %d to %d", s.l.LogStartOffset(), s.l.LogEndOffset(), s.m.start, s.m.end)
 	}
 	if d := s.l.DurableOffset(); d > s.m.end {
 		s.rt.Fatalf("durable %d of %d", d, s.m.end)
@@ -129,10 +129,10 @@ func (m *model) at(offset int64) int {
 }
 
 func (s *listTest) read(rt *rapid.T) {
-	if s.l.StartOffset() == s.m.end {
+	if s.l.LogStartOffset() == s.m.end {
 		return
 	}
-	offset := rapid.Int64Range(s.l.StartOffset(), s.m.end-1).Draw(rt, "offset")
+	offset := rapid.Int64Range(s.l.LogStartOffset(), s.m.end-1).Draw(rt, "offset")
 	upTo := s.m.batches[rapid.IntRange(s.m.at(offset), len(s.m.batches)-1).Draw(rt, "up to")].NextOffset()
 	limit := rapid.IntRange(1, 5000).Draw(rt, "limit")
 	ranges, err := s.l.Read(nil, offset, limit, upTo, true, true)
@@ -159,16 +159,16 @@ func (s *listTest) read(rt *rapid.T) {
 
 func (s *listTest) readAll() {
 	var got []batch.Batch
-	if s.l.StartOffset() < s.m.end {
-		err := s.l.ReadBatches(s.l.StartOffset(), s.m.end, func(b batch.Batch) error {
+	if s.l.LogStartOffset() < s.m.end {
+		err := s.l.ReadBatches(s.l.LogStartOffset(), s.m.end, func(b batch.Batch) error {
 			got = append(got, bytes.Clone(b))
 			return nil
 		})
 		if err != nil {
-			s.rt.Fatalf("read %d to %d: %v", s.l.StartOffset(), s.m.end, err)
+			s.rt.Fatalf("read %d to %d: %v", s.l.LogStartOffset(), s.m.end, err)
 		}
 	}
-	want := s.m.batches[s.m.at(s.l.StartOffset()):]
+	want := s.m.batches[s.m.at(s.l.LogStartOffset()):]
 	if len(got) != len(want) {
 		s.rt.Fatalf("%d batches, expected %d", len(got), len(want))
 	}
@@ -183,25 +183,25 @@ func (s *listTest) truncate(rt *rapid.T) {
 	if s.disk.full.Load() {
 		return // it would take the dir offline
 	}
-	to := rapid.Int64Range(s.l.StartOffset(), s.m.end).Draw(rt, "to")
+	to := rapid.Int64Range(s.l.LogStartOffset(), s.m.end).Draw(rt, "to")
 	s.l.truncate(to)
 	keep := s.m.at(to)
 	s.m.batches = s.m.batches[:keep]
-	s.m.end = s.l.EndOffset()
-	if keep > 0 && s.m.end != max(s.m.batches[keep-1].NextOffset(), s.l.StartOffset()) {
+	s.m.end = s.l.LogEndOffset()
+	if keep > 0 && s.m.end != max(s.m.batches[keep-1].NextOffset(), s.l.LogStartOffset()) {
 		rt.Fatalf("truncated to %d: end %d", to, s.m.end)
 	}
 	s.m.sequence = 0
 	for _, p := range s.l.Producers() {
 		s.m.sequence = p.LastSequence + 1
 	}
-	if len(s.l.Producers()) > 0 && keep > 0 && s.l.StartOffset() < s.m.end && s.m.sequence != s.m.batches[keep-1].LastSequence()+1 {
-		rt.Fatalf("sequence %d after truncation to %d, want %d; start %d end %d keep %d last base %d, producers %+v", s.m.sequence, to, s.m.batches[keep-1].LastSequence()+1, s.l.StartOffset(), s.m.end, keep, s.m.batches[keep-1].BaseOffset(), s.l.Producers())
+	if len(s.l.Producers()) > 0 && keep > 0 && s.l.LogStartOffset() < s.m.end && s.m.sequence != s.m.batches[keep-1].LastSequence()+1 {
+		rt.Fatalf("sequence %d after truncation to %d, want %d; start %d end %d keep %d last base %d, producers %+v", s.m.sequence, to, s.m.batches[keep-1].LastSequence()+1, s.l.LogStartOffset(), s.m.end, keep, s.m.batches[keep-1].BaseOffset(), s.l.Producers())
 	}
 }
 
 func (s *listTest) deleteRecords(rt *rapid.T) {
-	to := rapid.Int64Range(s.l.StartOffset(), s.m.end).Draw(rt, "to")
+	to := rapid.Int64Range(s.l.LogStartOffset(), s.m.end).Draw(rt, "to")
 	switch err := s.l.AdvanceStartOffset(to); {
 	case err == nil:
 		s.m.start = to
@@ -219,7 +219,7 @@ func (s *listTest) retain(rt *rapid.T) {
 	}
 	s.l.SetConfig(s.h.cfg)
 	if !s.short { // else it may not be on the disk
-		s.m.start = s.l.StartOffset()
+		s.m.start = s.l.LogStartOffset()
 	}
 }
 
@@ -280,16 +280,16 @@ func (s *listTest) recovered(rt *rapid.T, durable int64) {
 	if err != nil {
 		rt.Fatal(err)
 	}
-	end := s.l.EndOffset()
+	end := s.l.LogEndOffset()
 	if end < durable || end > s.m.end {
 		rt.Fatalf("the log ends at %d; durable were %d, appended %d", end, durable, s.m.end)
 	}
-	if end < s.m.end || s.l.StartOffset() == end {
+	if end < s.m.end || s.l.LogStartOffset() == end {
 		s.m.batches, s.m.end, s.m.sequence = s.m.batches[:s.m.at(end)], end, 0
 		for _, p := range s.l.Producers() {
 			s.m.sequence = p.LastSequence + 1
 		}
-		if n := len(s.m.batches); n > 0 && s.l.StartOffset() < end && s.m.sequence != s.m.batches[n-1].LastSequence()+1 {
+		if n := len(s.m.batches); n > 0 && s.l.LogStartOffset() < end && s.m.sequence != s.m.batches[n-1].LastSequence()+1 {
 			rt.Fatalf("sequence %d, the last batch ends with %d", s.m.sequence, s.m.batches[n-1].LastSequence())
 		}
 	}
@@ -298,8 +298,8 @@ func (s *listTest) recovered(rt *rapid.T, durable int64) {
 
 func (s *listTest) opened(rt *rapid.T) {
 	s.check()
-	s.m.start = s.l.StartOffset()
-	if len(s.m.batches) > 0 && s.l.StartOffset() < s.m.end {
+	s.m.start = s.l.LogStartOffset()
+	if len(s.m.batches) > 0 && s.l.LogStartOffset() < s.m.end {
 		// A retry of the newest batch is recognised.
 		b := s.m.batches[len(s.m.batches)-1]
 		info, err := s.l.Append(b, s.m.epoch)
@@ -313,7 +313,7 @@ func (s *listTest) opened(rt *rapid.T) {
 
 func (s *listTest) checkEpochs(rt *rapid.T) {
 	for _, b := range s.m.batches {
-		if b.LastOffset() < s.l.StartOffset() {
+		if b.LastOffset() < s.l.LogStartOffset() {
 			continue
 		}
 		if e := s.l.EpochForOffset(b.LastOffset()); e != b.LeaderEpoch() && !(e == -1 && s.m.forgetful) {
@@ -356,7 +356,7 @@ func (s *listTest) recreate(rt *rapid.T) {
 
 // records calls f with offset and timestamp of each record that can be read.
 func (s *listTest) records(f func(offset, ts int64) bool) {
-	start := s.l.StartOffset()
+	start := s.l.LogStartOffset()
 	for _, b := range s.m.batches {
 		for i := range int64(b.Count()) {
 			if o := b.BaseOffset() + i; o >= start && !f(o, b.BaseTimestamp()+i) {

@@ -13,11 +13,11 @@ func TestRationedRoomLastsUntilThereIsMore(t *testing.T) {
 	now, left, written := time.Now(), int64(4*file), 0
 	for range 20 {
 		for freed := now.Add(freeing); now.Before(freed); now = r.until {
-			if left -= maxTurn; left < 0 {
+			if left -= maxGroupBytes; left < 0 {
 				t.Fatalf("no room after %d bytes", written)
 			}
-			written += maxTurn
-			r.take(maxTurn, left, now)
+			written += maxGroupBytes
+			r.take(maxGroupBytes, left, now)
 		}
 		left += file
 	}

@@ -57,8 +57,8 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 		}
 		budget = at.size
 	}
-	if at.seg.doubted.Load() {
-		if err := l.vouch(at, block); err != nil {
+	if at.seg.suspect.Load() {
+		if err := l.verifyBatch(at, block); err != nil {
 			return dst, l.unlessTrimmed(offset, err)
 		}
 	}
@@ -104,7 +104,7 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 		l.mu.Unlock()
 		return m, nil
 	}
-	m, ok := l.points.find(upTo)
+	m, ok := l.write.points.find(upTo)
 	if !ok {
 		if seg := l.segments[l.segmentIndex(upTo)]; seg.baseOffset == upTo {
 			m, ok = mark{seg, 0, upTo}, true // its first batch may be damaged, which is nothing to those before it
@@ -135,8 +135,8 @@ func (l *Log) collect(dst []Range, at place, limit mark, budget int64, block boo
 		if bad, ok := seg.badAt(pos); ok {
 			end, last = min(end, bad.from), true
 		}
-		if seg.doubted.Load() {
-			if !seg.sought.Swap(true) { // once: it may not be readable to its end
+		if seg.suspect.Load() {
+			if !seg.scrubRequested.Swap(true) { // once: it may not be readable to its end
 				l.dir.scrubber.suspect(l, seg)
 			}
 			if seg != at.seg {
@@ -168,9 +168,9 @@ func (l *Log) collect(dst []Range, at place, limit mark, budget int64, block boo
 			l.dir.stats.slabReadBytes.Add(n)
 		}
 		written := seg.written
-		if !ok && seg.isShelved() {
+		if !ok && seg.hasJournalOnlyData() {
 			if pos >= written {
-				err := l.unshelve(seg, block)
+				err := l.restoreFromJournal(seg, block)
 				l.mu.Unlock()
 				if err != nil {
 					return dst, err
@@ -205,19 +205,19 @@ func (l *Log) after(seg *segment) *segment {
 	return nil
 }
 
-// GoesOnBehind says whether a read at offset may have stopped before upTo with more to read: where the segment ends, or behind its first
+// HasMoreAfter says whether a read at offset may have stopped before upTo with more to read: where the segment ends, or behind its first
 // batch if the segment is doubted.
-func (l *Log) GoesOnBehind(offset, upTo int64) bool {
+func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := l.segmentIndex(offset)
-	return i < len(l.segments) && l.segments[i].doubted.Load() || i+1 < len(l.segments) && l.segments[i+1].baseOffset < upTo
+	return i < len(l.segments) && l.segments[i].suspect.Load() || i+1 < len(l.segments) && l.segments[i+1].baseOffset < upTo
 }
 
-// Crowded says that readers hold so much of the dir's memory that writers could go without, so many files that others wait, or maybe
+// UnderPressure says that readers hold so much of the dir's memory that writers could go without, so many files that others wait, or maybe
 // the space of deleted segments on a full disk.
-func (d *Dir) Crowded() bool {
-	return d.pool.Crowded() || d.files.wanted() || d.reserveGone.Load() || d.hungry.Load()
+func (d *Dir) UnderPressure() bool {
+	return d.pool.Crowded() || d.files.wanted() || d.reserveGone.Load() || d.diskFull.Load()
 }
 
 // openToRead returns the segment's file with a reference for the caller, opened if need be and block allows.
@@ -242,7 +242,7 @@ func (l *Log) openAnew(seg *segment, block bool) (*file, error) {
 		return nil, l.gone(seg, err)
 	}
 	l.mu.Lock()
-	closed, dropped := l.closed, seg.dropped
+	closed, dropped := l.lifecycle.closed(), seg.dropped
 	l.mu.Unlock()
 	if closed || dropped {
 		seg.closeHandle() // nobody else would, and the space would stay taken
@@ -263,7 +263,7 @@ func (l *Log) ReadBatches(offset, upTo int64, f func(batch.Batch) error) error {
 	var ranges []Range
 	var buf []byte
 	for offset < upTo {
-		err := l.dir.patiently(func() (err error) {
+		err := l.dir.retryOnEMFILE(func() (err error) {
 			ranges, err = l.Read(ranges[:0], offset, readChunk, upTo, true, true)
 			return err
 		})

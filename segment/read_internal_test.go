@@ -12,7 +12,7 @@ func spilled(t *testing.T, l *Log, size int) {
 		t.Fatal(err)
 	}
 	until(t, func() bool {
-		l.dir.rounds.request()
+		l.dir.checkpointer.request()
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.firstUnwritten() == nil && l.durable.Load() == l.end.Load()
@@ -64,7 +64,7 @@ func TestAHeaderHalfOfWhichIsWrittenIsFound(t *testing.T) {
 			t.Fatalf("the segment has %d bytes, the slab ends at %d", l.active().size, end)
 		}
 	}
-	offset := l.EndOffset()
+	offset := l.LogEndOffset()
 	spilled(t, l, 5000)
 	seg := l.active()
 	l.mu.Lock()

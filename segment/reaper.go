@@ -123,7 +123,7 @@ func (r *reaper) ripe() *doomed {
 	}
 	if all {
 		r.hasty.Store(false)
-		r.dir.house.ring()
+		r.dir.housekeeping.wakeUp()
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ func (l *Log) replaceIndexes(seg *segment, scan *scanner) (err error) {
 func (l *Log) nameRebuilt(seg *segment, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.cutting || seg.dropped {
+	if !l.canModify() || seg.dropped {
 		return ErrClosed
 	}
 	for _, suffix := range []string{offsetSuffix, timeSuffix} {
@@ -126,7 +126,7 @@ func (s *segment) eachGood(scan *scanner, f func(b batch.Batch, pos int64)) erro
 // the files, which first get what is committed. Blocking.
 func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
-	l.awaitSpilled()
+	l.awaitWriteback()
 	segments := slices.Clone(l.segments[l.segmentIndex(offset):])
 	l.mu.Unlock()
 	for _, seg := range segments {
@@ -152,11 +152,11 @@ func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 // mendIndexes rebuilds the indexes of a segment that is not written. seg.openMu is held.
 func (l *Log) mendIndexes(seg *segment) (*indexes, error) {
 	l.mu.Lock()
-	if !seg.sealed && !seg.resting {
+	if !seg.sealed() && !seg.idle() {
 		defer l.mu.Unlock()
 		return seg.indexes.Load(), nil
 	}
-	seg.mending = true
+	seg.rebuildingIndex = true
 	l.mu.Unlock()
 	x, err := l.rebuildIndexes(seg)
 	if err == nil {
@@ -164,8 +164,8 @@ func (l *Log) mendIndexes(seg *segment) (*indexes, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	seg.mending = false
-	l.idle.Broadcast()
+	seg.rebuildingIndex = false
+	l.changed.Broadcast()
 	return x, err
 }
 
@@ -197,7 +197,7 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 // indexIsBad has the indexes of a sealed segment rebuilt, once, by the next look-up that may wait.
 func (l *Log) indexIsBad(seg *segment) {
 	l.mu.Lock()
-	usable := seg.sealed || seg.resting
+	usable := seg.sealed() || seg.idle()
 	l.mu.Unlock()
 	if !usable {
 		return

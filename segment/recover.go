@@ -17,6 +17,14 @@ import (
 	"millrace/segment/producer"
 )
 
+// recoveryState is what recovery knows about a log until its findings are on disk. Guarded by Log.mu.
+type recoveryState struct {
+	needsSync   bool  // what recovery found may not be on disk yet
+	modified    bool  // recovery found new batches or truncated a file
+	recoveredTo int64 // becomes the recovery point after the sync
+	replayedTo  int64 // the journal held records up to this offset; 0 once the log is open
+}
+
 // recover brings the log up from its directory. Segments wholly below the recovery point are taken as they are;
 // the rest is read, and a batch accepted only by length, CRC, offsets that rise and epochs that do not fall. It is
 // idempotent: a crash in it leaves what it can start from again.
@@ -30,12 +38,12 @@ func (l *Log) recover() error {
 	}
 	onDisk := l.epochs.format()
 	rp, _ := l.dir.recoveryPoints.get(l.topic, l.partition)
-	l.recoveryPoint = rp
+	l.checkpoint.recoveryPoint = rp
 	for _, base := range bases {
 		l.segments = append(l.segments, newSegment(l.path, base))
 	}
 	if n := len(bases); n > 0 {
-		l.gapsBelow = l.dir.compaction.gapsBelow(l, bases[n-1])
+		l.compaction.gapsBelow = l.dir.compaction.gapsBelow(l, bases[n-1])
 	}
 	for i := 0; i < len(l.segments); i++ {
 		if err := l.recoverAt(i, rp); err != nil {
@@ -54,7 +62,7 @@ func (l *Log) recover() error {
 	end = max(end, l.start.Load())
 	l.end.Store(end)
 	l.durable.Store(end)
-	l.epochs.cutEnd(end + 1) // an epoch that starts at the end has no batch yet
+	l.epochs.truncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
 	if err := l.recoverProducers(end); err != nil {
 		return err
 	}
@@ -62,17 +70,17 @@ func (l *Log) recover() error {
 		// Deleted records were lost, and nobody knows how far their producers were: any next batch is as good as for a new one.
 		l.producers = producer.New(l.cfg.ProducerExpirationMs)
 	}
-	l.unsettled, l.recoveredTo = end > rp || len(l.unsynced()) > 0, rp
+	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsynced()) > 0, rp
 	// The batches that tell of an epoch are not read again once the recovery point has passed them.
 	if err := l.keepEpochs(onDisk, rp); err != nil {
-		l.owed = true
+		l.epochFile.writeFailed = true
 		l.dir.log.Warn("leader epochs not written", "dir", l.path, "err", err)
 		return nil
 	}
-	if !l.unsettled {
+	if !l.recovery.needsSync {
 		return nil
 	}
-	l.recoveredTo = min(end, l.lastOffset())
+	l.recovery.recoveredTo = min(end, l.lastOffset())
 	if !l.snapshotDue() {
 		return nil // the next start reads that much again sooner than every log's snapshot is written
 	}
@@ -80,7 +88,7 @@ func (l *Log) recover() error {
 	if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil {
 		l.dir.log.Warn("producer snapshot not written", "file", path, "err", err)
 	} else {
-		l.snapshotAt, l.sinceSnapshot = path, 0
+		l.checkpoint.snapshotPath, l.checkpoint.bytesSinceSnapshot = path, 0
 	}
 	return nil
 }
@@ -95,7 +103,7 @@ func (l *Log) keepEpochs(onDisk []byte, rp int64) error {
 	if l.dir.clean || rp > 0 {
 		return nil
 	}
-	l.loose = true // the first ones are flushed by the first checkpoint, and there has been none
+	l.epochFile.unsynced = true // the first ones are flushed by the first checkpoint, and there has been none
 	return l.dir.redoFile(path)
 }
 
@@ -166,11 +174,11 @@ func (l *Log) recoverAt(i int, rp int64) error {
 	// A recovery point behind the base of the next segment was set after this one was sealed. One right there may
 	// be older than the roll: the file may still have its preallocated tail.
 	last := i == len(l.segments)-1
-	seg.doubted.Store(seg.wasDamaged())
-	seg.sought.Store(false) // a truncation comes here, too
+	seg.suspect.Store(seg.wasDamaged())
+	seg.scrubRequested.Store(false) // a truncation comes here, too
 	if !last && l.segments[i+1].baseOffset < rp {
 		if i > 0 && fi.Size() == 0 {
-			return l.dropHollow(i, rp)
+			return l.dropEmptySegment(i, rp)
 		}
 		seg.size = fi.Size()
 		seg.nextOffset = l.segments[i+1].baseOffset
@@ -186,7 +194,7 @@ func (l *Log) recoverAt(i int, rp int64) error {
 			return err
 		}
 	}
-	if begun || !last && l.replayedTo > l.segments[i+1].baseOffset { // also if it begins with damage
+	if begun || !last && l.recovery.replayedTo > l.segments[i+1].baseOffset { // also if it begins with damage
 		next = l.segments[i+1].baseOffset
 	}
 	r := &segmentRecovery{log: l, seg: seg, rp: rp, next: next, loose: l.cfg.Durability == Async}
@@ -218,17 +226,17 @@ func (l *Log) recoverAt(i int, rp int64) error {
 	}
 	l.asSealed(seg)
 	if i == len(l.segments)-1 && !seg.endsBad() {
-		seg.rolled, seg.sealed, seg.resting = false, false, true // appended to again
+		seg.setState(segmentIdle) // appended to again
 	}
 	return nil
 }
 
-// dropHollow removes segment i, an empty file amid the log, and recovers the one that takes its place. Either Kafka's cleaner
+// dropEmptySegment removes segment i, an empty file amid the log, and recovers the one that takes its place. Either Kafka's cleaner
 // has left nothing in it, or it is no segment of this log, or all of it is lost; then reads find that the one before it ends
 // too early.
-func (l *Log) dropHollow(i int, rp int64) error {
+func (l *Log) dropEmptySegment(i int, rp int64) error {
 	seg := l.segments[i]
-	if l.segments[i+1].baseOffset > l.gapsBelow {
+	if l.segments[i+1].baseOffset > l.compaction.gapsBelow {
 		l.dir.log.Error("segment amid the log is empty; removed, what was in it answers an error", "file", seg.path+logSuffix)
 	}
 	if err := removeSegmentFiles(l.dir.disk, seg.path); err != nil {
@@ -240,9 +248,9 @@ func (l *Log) dropHollow(i int, rp int64) error {
 }
 
 func (l *Log) asSealed(seg *segment) {
-	seg.rolled, seg.sealed, seg.named = true, true, true
-	seg.committed, seg.written, seg.flushed, seg.allocated = seg.size, seg.size, seg.size, seg.size
-	seg.committedOffset, seg.writtenOffset = seg.nextOffset, seg.nextOffset
+	seg.state, seg.named = segmentSealed, true
+	seg.durablePos, seg.written, seg.flushed, seg.allocated = seg.size, seg.size, seg.size, seg.size
+	seg.durableOffset, seg.writtenOffset = seg.nextOffset, seg.nextOffset
 }
 
 // dropEmpty removes the segments behind i, none of which has a batch that counts, but for one that begins where i ends.

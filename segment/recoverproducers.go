@@ -35,7 +35,7 @@ func (l *Log) recoverProducers(end int64) error {
 			_ = l.dir.disk.Remove(path)
 			continue
 		}
-		l.snapshotAt = path
+		l.checkpoint.snapshotPath = path
 		from = max(from, at)
 		loaded = true
 	}
@@ -47,9 +47,9 @@ func (l *Log) recoverProducers(end int64) error {
 		}
 	}
 	now := l.dir.nowMs()
-	l.sinceSnapshot = 0
+	l.checkpoint.bytesSinceSnapshot = 0
 	return l.eachHeader(from, func(b batch.Batch) error {
-		l.sinceSnapshot += int64(b.Size())
+		l.checkpoint.bytesSinceSnapshot += int64(b.Size())
 		if b.HasProducer() {
 			l.producers.Update(b, b.BaseOffset(), now)
 		}
@@ -99,7 +99,7 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 	defer s.close()
 	s.forgoSome(func(int64) bool { return true }) // a lost sector is damage like any other
 	x := seg.indexes.Load()
-	if x == nil && from > seg.baseOffset && (seg.sealed || seg.resting) {
+	if x == nil && from > seg.baseOffset && (seg.sealed() || seg.idle()) {
 		// Not kept: most segments are never looked up.
 		if opened, err := openIndexes(seg.path, seg.baseOffset, true); err == nil {
 			defer opened.offsets.Release()

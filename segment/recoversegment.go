@@ -100,9 +100,9 @@ func (r *segmentRecovery) cut(fileSize int64) error {
 			return fmt.Errorf("truncate to %d: %w", end, err)
 		}
 	}
-	if r.log.opening {
+	if r.log.lifecycle == logRecovering {
 		r.seg.unsynced = true // see settle.go
-		r.log.stirred = r.log.stirred || changed
+		r.log.recovery.modified = r.log.recovery.modified || changed
 		return nil
 	}
 	if err := r.log.dir.disk.Fsync(r.file.fd); err != nil {
@@ -205,7 +205,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 				return 0, 0, err
 			}
 		}
-		if b != nil && r.leaps(b, least) {
+		if b != nil && r.hasGap(b, least) {
 			if to, offset, wrong, err := r.misplaced(b, pos, least); err != nil {
 				return 0, 0, err
 			} else if wrong {
@@ -231,7 +231,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		r.isBad(badRange{pos, to, least, offset})
 		pos, least = to, offset
 	}
-	if r.misses(least) && !(r.next >= 0 && r.next <= r.log.gapsBelow) {
+	if r.misses(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
 		// The file is whole as far as it goes and too short.
 		r.log.dir.log.Error("log is shorter than it was", "file", r.seg.path+logSuffix, "position", pos, "offset", least, "was", r.lost())
 		r.seg.bad = append(r.seg.bad, badRange{pos, pos + 1, least, r.lost()})
@@ -250,13 +250,13 @@ func (r *segmentRecovery) isBad(b badRange) {
 	r.log.dir.stats.corruptRanges.Add(1)
 }
 
-// leaps says that a batch has another offset or a later leader epoch than what is before it has one expect. The CRC covers neither.
-func (r *segmentRecovery) leaps(b batch.Batch, least int64) bool {
+// hasGap says that a batch has another offset or a later leader epoch than what is before it has one expect. The CRC covers neither.
+func (r *segmentRecovery) hasGap(b batch.Batch, least int64) bool {
 	return b.BaseOffset() != least || b.LeaderEpoch() > r.epoch
 }
 
-// widestElection is more than the leader epochs between two records of a partition that nobody noted.
-const widestElection = 1000
+// maxEpochJump is more than the leader epochs between two records of a partition that nobody noted.
+const maxEpochJump = 1000
 
 // misplaced asks the batch behind one that leaps, b at pos, whether it goes on from there. If it goes on from what was before, the
 // first one's header is wrong: with it everything behind would count as torn. Where nothing follows it is wrong if there
@@ -269,7 +269,7 @@ func (r *segmentRecovery) misplaced(b batch.Batch, pos, least int64) (to, offset
 		return 0, 0, false, err
 	}
 	if behind == nil {
-		return to, offset, r.next >= 0 && next > r.next || epoch > max(r.log.epochs.latest(), 0)+widestElection, nil
+		return to, offset, r.next >= 0 && next > r.next || epoch > max(r.log.epochs.latest(), 0)+maxEpochJump, nil
 	}
 	return to, behind.BaseOffset(), behind.BaseOffset() < next || behind.LeaderEpoch() < epoch, nil
 }
@@ -282,7 +282,7 @@ func (r *segmentRecovery) lost() int64 {
 	case r.next >= 0:
 		return r.next
 	}
-	return max(r.rp, r.log.replayedTo)
+	return max(r.rp, r.log.recovery.replayedTo)
 }
 
 // misses says that a segment without anything from offset least on is shorter than it was. What was deleted is not missed: an

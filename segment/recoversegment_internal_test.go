@@ -35,7 +35,7 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 		}
 		return unix.Pread(fd, b, off)
 	}
-	r := &segmentRecovery{log: l, seg: newSegment(l.path, 0), rp: l.EndOffset(), next: -1, scan: scan}
+	r := &segmentRecovery{log: l, seg: newSegment(l.path, 0), rp: l.LogEndOffset(), next: -1, scan: scan}
 	if pos, _, ok := r.trusted(seg.indexes.Load()); !ok || pos != int64(at) {
 		t.Errorf("it begins at %d, want %d: %v", pos, at, ok)
 	}
@@ -73,8 +73,8 @@ func TestALogWithAnUnreadableSectorOpens(t *testing.T) {
 		}
 		l = openLog(t, openDir(t, DirOptions{Path: path}), "t", unlimited)
 		preadFile = unix.Pread
-		if l.EndOffset() != 100 {
-			t.Errorf("sector at %d: the log ends at %d", sector, l.EndOffset())
+		if l.LogEndOffset() != 100 {
+			t.Errorf("sector at %d: the log ends at %d", sector, l.LogEndOffset())
 		}
 	}
 }

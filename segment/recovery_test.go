@@ -87,7 +87,7 @@ func TestTornTailAtEachByteIsCut(t *testing.T) {
 			if got := len(l.contents()); got != want {
 				t.Fatalf("%s at %d: %d batches, expected %d", way.name, cut, got, want)
 			}
-			next := l.EndOffset()
+			next := l.LogEndOffset()
 			if info := l.append(build(t, 1, 5, h.nowMs())); info.BaseOffset != next {
 				t.Fatalf("%s at %d: appended at %d, expected %d", way.name, cut, info.BaseOffset, next)
 			}
@@ -148,8 +148,8 @@ func TestDamageBelowTheRecoveryPointIsReported(t *testing.T) {
 			corruptAt(t, h.logFile("t", 0, ".log"), at[20], at[21]+100) // headers of two batches
 			d = h.open()
 			l = h.log(d, "t")
-			if l.EndOffset() != 50 {
-				t.Fatalf("end offset %d", l.EndOffset())
+			if l.LogEndOffset() != 50 {
+				t.Fatalf("end offset %d", l.LogEndOffset())
 			}
 			if n, err := readable(l, 0, 50); n != 20 || err != nil && !errors.Is(err, segment.ErrCorrupt) {
 				t.Errorf("from the start: %d batches, %v", n, err)
@@ -187,8 +187,8 @@ func TestFileShorterThanTheRecoveryPointIsReported(t *testing.T) {
 	for range 2 {
 		d = h.open()
 		l = h.log(d, "t")
-		if l.EndOffset() != 10 {
-			t.Fatalf("end offset %d", l.EndOffset())
+		if l.LogEndOffset() != 10 {
+			t.Fatalf("end offset %d", l.LogEndOffset())
 		}
 		if _, err := l.Read(nil, 7, 100, 10, true, true); !errors.Is(err, segment.ErrCorrupt) {
 			t.Errorf("lost offset: %v", err)
@@ -355,7 +355,7 @@ func TestLogsAreOpenedInParallel(t *testing.T) {
 	for i := range 20 {
 		wg.Go(func() {
 			l, err := h.tryLog(d, fmt.Sprintf("t%d", i))
-			if err != nil || l.EndOffset() != 1 {
+			if err != nil || l.LogEndOffset() != 1 {
 				t.Errorf("log %d: %v", i, err)
 			}
 		})
@@ -397,7 +397,7 @@ func TestASnapshotFromBeforeDeletedBatchesIsNotUsed(t *testing.T) {
 			if _, err := l.ApplyRetention(); err != nil {
 				t.Fatal(err)
 			}
-			return l.StartOffset() >= 16
+			return l.LogStartOffset() >= 16
 		})
 		h.crash()
 		dir := filepath.Dir(h.logFile("t", 0, ""))
@@ -409,8 +409,8 @@ func TestASnapshotFromBeforeDeletedBatchesIsNotUsed(t *testing.T) {
 		d.Close()
 
 		l = h.log(h.open(), "t")
-		next := int32(l.StartOffset())
-		l.truncate(l.StartOffset())
+		next := int32(l.LogStartOffset())
+		l.truncate(l.LogStartOffset())
 		if p := l.Producers(); len(p) != 0 && p[0].LastSequence != next-1 {
 			t.Errorf("%+v, and batches up to %d were acknowledged", p, next-1)
 		}
@@ -471,7 +471,7 @@ func TestRecoveredIndexesOutliveALossOfPower(t *testing.T) {
 	h.opts.Disk = disk
 	d := h.open()
 	h.log(d, "t")
-	if err := d.SettleRecovered(); err != nil {
+	if err := d.SyncRecovered(); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, func() bool {
@@ -611,8 +611,8 @@ func TestAWrongOffsetBelowTheRecoveryPointCostsNoOther(t *testing.T) {
 	const bad = n - 500
 	corruptAt(t, h.logFile("t", 0, ".log"), int64(bad*size+2), int64(bad*size+3))
 	l = h.log(h.open(), "t")
-	if l.EndOffset() != n {
-		t.Fatalf("the log ends at %d", l.EndOffset())
+	if l.LogEndOffset() != n {
+		t.Fatalf("the log ends at %d", l.LogEndOffset())
 	}
 	wantNext(t, l, bad+100, bad+100)
 }
@@ -643,8 +643,8 @@ func TestOneWrongBitAfterAKillCostsOneBatch(t *testing.T) {
 			_ = os.Remove(filepath.Join(h.path, "recovery-point-offset-checkpoint")) // there may be none yet
 			corruptAt(t, h.logFile("t", 0, ".log"), int64(bad*size)+at, int64(bad*size)+at+1)
 			l = h.log(h.open(), "t")
-			if l.EndOffset() != n || l.LeaderEpoch() != 0 {
-				t.Fatalf("the log ends at %d, in epoch %d", l.EndOffset(), l.LeaderEpoch())
+			if l.LogEndOffset() != n || l.LeaderEpoch() != 0 {
+				t.Fatalf("the log ends at %d, in epoch %d", l.LogEndOffset(), l.LeaderEpoch())
 			}
 			for offset := range int64(n) {
 				if _, err := readAt(t, l, offset); (err == nil) != (offset != int64(bad)) {

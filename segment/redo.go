@@ -15,7 +15,7 @@ import (
 // in place and with the same bytes, which no crash can tear; they are flushed with all that was recovered (settle.go).
 
 // redoes says that this is a start after such a process.
-func (r *segmentRecovery) redoes() bool { return r.log.opening && !r.log.dir.clean }
+func (r *segmentRecovery) redoes() bool { return r.log.lifecycle == logRecovering && !r.log.dir.clean }
 
 // doubt takes in the next batch above the recovery point, by its positions. All of them are in doubt, whatever the log's durability is now:
 // the flush that failed may be the one that was to end its time as an Async log.

@@ -81,7 +81,7 @@ func TestAStartWritesAgainWhatIsInDoubtAndNoMore(t *testing.T) {
 			d.recoveryPoints.set("t", 0, recoveryPoint)
 			cfg := redoConfig
 			cfg.Durability = c.durability
-			if end := openLog(t, d, "t", cfg).EndOffset(); end != batches {
+			if end := openLog(t, d, "t", cfg).LogEndOffset(); end != batches {
 				t.Errorf("ends at %d, want %d", end, batches)
 			}
 			disk.mu.Lock()
@@ -107,7 +107,7 @@ func TestIdleLogsShareAFlushAfterACrashOnOldKernelsToo(t *testing.T) {
 	for i := range logs {
 		openLog(t, d, fmt.Sprint("t", i), redoConfig)
 	}
-	if err := d.SettleRecovered(); err != nil {
+	if err := d.SyncRecovered(); err != nil {
 		t.Fatal(err)
 	}
 	if n := disk.flushes.Load(); n >= logs {

@@ -54,8 +54,8 @@ func TestARefusedSegmentIsNoneAfterTheCrash(t *testing.T) {
 				}
 			}
 			l = h.log(h.open(), "t")
-			if n := len(l.contents()); n != 4 || l.EndOffset() != 4 {
-				t.Errorf("%d batches up to offset %d, want 4", n, l.EndOffset())
+			if n := len(l.contents()); n != 4 || l.LogEndOffset() != 4 {
+				t.Errorf("%d batches up to offset %d, want 4", n, l.LogEndOffset())
 			}
 			if logs, _ := filepath.Glob(filepath.Join(filepath.Dir(h.logFile("t", 0, "")), "*.log*")); len(logs) != 1 {
 				t.Errorf("files: %v", logs)

@@ -7,22 +7,22 @@ import (
 	"millrace/segment/slab"
 )
 
-// relief lets those wait whose batches find no memory, until what is on its way to the disk has freed some.
-type relief struct {
-	mu      sync.Mutex
-	coming  chan struct{} // closed when there is memory again; nil if nobody waits
-	since   time.Time     // when somebody first waited for that; zero if nobody has
-	despair bool          // that was too long ago
+// memoryWaiters lets those wait whose batches find no memory, until what is on its way to the disk has freed some.
+type memoryWaiters struct {
+	mu       sync.Mutex
+	coming   chan struct{} // closed when there is memory again; nil if nobody waits
+	since    time.Time     // when somebody first waited for that; zero if nobody has
+	timedOut bool          // that was too long ago
 }
 
-// hopeless is how long memory is short before nobody waits for it any more.
-const hopeless = 10 * time.Second
+// memoryWaitTimeout is how long memory is short before nobody waits for it any more.
+const memoryWaitTimeout = 10 * time.Second
 
 // wait returns what is closed when there is memory again; nil if that takes too long already.
-func (r *relief) wait() <-chan struct{} {
+func (r *memoryWaiters) wait() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.despair {
+	if r.timedOut {
 		return nil
 	}
 	if r.coming == nil {
@@ -35,13 +35,13 @@ func (r *relief) wait() <-chan struct{} {
 }
 
 // look tells those who wait if there is memory.
-func (r *relief) look(full func() bool) {
+func (r *memoryWaiters) look(full func() bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if (r.coming == nil && !r.despair) || full() {
+	if (r.coming == nil && !r.timedOut) || full() {
 		return
 	}
-	r.since, r.despair = time.Time{}, false
+	r.since, r.timedOut = time.Time{}, false
 	if r.coming != nil {
 		close(r.coming)
 		r.coming = nil
@@ -50,11 +50,11 @@ func (r *relief) look(full func() bool) {
 
 // giveUp is called by who does not wait any longer. The others do, unless it has been too long for anybody: a client may be in a
 // hurry that they are not in.
-func (r *relief) giveUp() {
+func (r *memoryWaiters) giveUp() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.since.IsZero() && time.Since(r.since) >= hopeless { // else there has just been some
-		r.despair = true
+	if !r.since.IsZero() && time.Since(r.since) >= memoryWaitTimeout { // else there has just been some
+		r.timedOut = true
 	}
 }
 
@@ -80,16 +80,16 @@ func (l *Log) AwaitMemory(most time.Duration) bool {
 	again := time.NewTicker(min(lookAgain, most))
 	defer again.Stop()
 	for {
-		coming := d.relief.wait()
+		coming := d.memoryWaiters.wait()
 		// Whoever freed some may have looked before that.
-		if d.relief.look(d.memoryFull); !d.memoryFull() || d.offline() != nil {
+		if d.memoryWaiters.look(d.memoryFull); !d.memoryFull() || d.offline() != nil {
 			return true
 		}
 		if coming == nil {
 			return false
 		}
 		if !time.Now().Before(end) {
-			d.relief.giveUp()
+			d.memoryWaiters.giveUp()
 			return false
 		}
 		select {

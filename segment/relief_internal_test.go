@@ -4,17 +4,17 @@ import "testing"
 
 // Who comes after somebody who has waited in vain does not wait as well, if that was long.
 func TestOnlyALongShortageSendsEverybodyAway(t *testing.T) {
-	var r relief
+	var r memoryWaiters
 	coming := r.wait()
 	if r.giveUp(); coming == nil || r.wait() != coming {
 		t.Error("one who had little time has ended the waiting of all")
 	}
-	r.since = r.since.Add(-hopeless)
+	r.since = r.since.Add(-memoryWaitTimeout)
 	if r.giveUp(); r.wait() != nil {
 		t.Error("others still wait")
 	}
 	r.look(func() bool { return false })
-	if _, open := <-coming; open || r.despair {
+	if _, open := <-coming; open || r.timedOut {
 		t.Error("there is memory, and nobody is told")
 	}
 	if r.giveUp(); r.wait() == nil {

@@ -49,7 +49,7 @@ func (d *Dir) openJournal() error {
 	if err := journal.Discard(d.disk, path); err != nil {
 		return err
 	}
-	if err := d.sparing(func() error { return d.disk.Mkdir(path) }); err == nil {
+	if err := d.retryWithReserve(func() error { return d.disk.Mkdir(path) }); err == nil {
 		err = syncDir(d.disk, d.opts.Path)
 		if err != nil {
 			return err

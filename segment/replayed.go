@@ -46,7 +46,7 @@ func (r *replayed) forget(name string) { r.remove(name, 0) }
 // keep has the next start know, too.
 func (r *replayed) keep(d *Dir) {
 	r.kept.Store(true)
-	if err := d.sparing(r.write); err != nil {
+	if err := d.retryWithReserve(r.write); err != nil {
 		d.log.Error("if this start is killed the next one may cut records behind damage to the journal", "err", err)
 	}
 }

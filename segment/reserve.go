@@ -103,7 +103,7 @@ func (d *Dir) allocate(fd int, from, to, least int64, c *LogConfig) (end int64, 
 	}
 	if d.reserveGone.Load() {
 		if !c.KeepsNodeGoing {
-			d.hungry.Store(true)
+			d.diskFull.Store(true)
 			return 0, unix.ENOSPC
 		}
 		to = least
@@ -120,7 +120,7 @@ func (d *Dir) allocate(fd int, from, to, least int64, c *LogConfig) (end int64, 
 		err = d.disk.Fallocate(fd, from, to-from)
 	}
 	if noSpace(err) {
-		d.hungry.Store(true)
+		d.diskFull.Store(true)
 		if c.KeepsNodeGoing && d.releaseReserve() {
 			err = d.disk.Fallocate(fd, from, to-from)
 		}
@@ -135,7 +135,7 @@ func (d *Dir) unlessReserved(c *LogConfig, f func() error) error {
 		d.reserveMu.RLock() // as in allocate
 		defer d.reserveMu.RUnlock()
 		if d.reserveGone.Load() {
-			d.hungry.Store(true)
+			d.diskFull.Store(true)
 			return unix.ENOSPC
 		}
 	}
@@ -148,12 +148,12 @@ func (d *Dir) mayRebuild(bytes int) bool {
 	return !d.reserveGone.Load() || d.leaves(reserveBytes-rebuildBytes, int64(bytes+timeIndexBytes(bytes)+2*blockSize))
 }
 
-// sparing does f, which writes something small that does not belong to a log's data, once more with the reserve given up
+// retryWithReserve does f, which writes something small that does not belong to a log's data, once more with the reserve given up
 // for it if the disk is full.
-func (d *Dir) sparing(f func() error) error {
+func (d *Dir) retryWithReserve(f func() error) error {
 	err := f()
 	if noSpace(err) {
-		d.hungry.Store(true)
+		d.diskFull.Store(true)
 		if d.releaseReserve() {
 			err = f()
 		}
@@ -161,8 +161,10 @@ func (d *Dir) sparing(f func() error) error {
 	return err
 }
 
-// Passing says that an error is over once there is space, or a file descriptor, again: what was refused is worth another try.
-func Passing(err error) bool { return errors.Is(err, ErrNoSpace) || noSpace(err) || outOfFiles(err) }
+// IsTransient says that an error is over once there is space, or a file descriptor, again: what was refused is worth another try.
+func IsTransient(err error) bool {
+	return errors.Is(err, ErrNoSpace) || noSpace(err) || outOfFiles(err)
+}
 
 // noSpace says that an error comes from a full disk or an exhausted quota.
 func noSpace(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }

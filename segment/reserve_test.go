@@ -112,7 +112,7 @@ func TestALogDeletedOnAFullDiskFreesItsSpaceAndItsName(t *testing.T) {
 	}
 	disk.full.Store(false)
 	l = h.log(d, "t")
-	if end := l.EndOffset(); end != 0 {
+	if end := l.LogEndOffset(); end != 0 {
 		t.Errorf("the new log begins at %d", end)
 	}
 	waitFor(t, func() bool { // for the reserve to be made again

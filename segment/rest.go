@@ -16,17 +16,17 @@ import (
 // looks as it would after a clean stop. The next append opens its files again (activate). When very many logs are
 // appended to, those that were not for longest rest sooner, so that the process keeps within its limit of open files.
 
-// idleFiles is how long after its last append a log rests.
-const idleFiles = time.Minute
+// idleTimeout is how long after its last append a log rests.
+const idleTimeout = time.Minute
 
-// hungryIdle is the same while the disk is full: what it has preallocated may be all that others lack.
-const hungryIdle = 2 * time.Second
+// idleTimeoutDiskFull is the same while the disk is full: what it has preallocated may be all that others lack.
+const idleTimeoutDiskFull = 2 * time.Second
 
-// restAtOnce is how many logs rest together, or half of those there are, if there are too many: first they need a checkpoint.
-const restAtOnce = 256
+// evictBatchSize is how many logs rest together, or half of those there are, if there are too many: first they need a checkpoint.
+const evictBatchSize = 256
 
-// lively is the logs whose active segment is open: the ones housekeeping has to look after each second.
-type lively struct {
+// openLogs is the logs whose active segment is open: the ones housekeeping has to look after each second.
+type openLogs struct {
 	most  int         // there are to be at once
 	short atomic.Bool // the process was out of descriptors, however few there are
 
@@ -36,7 +36,7 @@ type lively struct {
 }
 
 // add enters a log and says whether there are so many that others should rest. Under Log.mu.
-func (v *lively) add(l *Log) (crowded bool) {
+func (v *openLogs) add(l *Log) (crowded bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.logs[l] = struct{}{}
@@ -45,7 +45,7 @@ func (v *lively) add(l *Log) (crowded bool) {
 }
 
 // admits says that the log may be one of them: it is, or there is room.
-func (v *lively) admits(l *Log) bool {
+func (v *openLogs) admits(l *Log) bool {
 	if v.count.Load() < int64(v.most) {
 		return true
 	}
@@ -56,16 +56,16 @@ func (v *lively) admits(l *Log) bool {
 }
 
 // many says that there are so many that none should have files for its next segment as well.
-func (v *lively) many() bool { return v.count.Load() > int64(v.most/8) }
+func (v *openLogs) many() bool { return v.count.Load() > int64(v.most/8) }
 
-func (v *lively) remove(l *Log) {
+func (v *openLogs) remove(l *Log) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	delete(v.logs, l)
 	v.count.Store(int64(len(v.logs)))
 }
 
-func (v *lively) list() []*Log {
+func (v *openLogs) list() []*Log {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	out := make([]*Log, 0, len(v.logs))
@@ -75,13 +75,13 @@ func (v *lively) list() []*Log {
 	return out
 }
 
-// livelyShare of the open files the process may have go to active segments, an eighth as many to those after them, and
+// openLogShare of the open files the process may have go to active segments, an eighth as many to those after them, and
 // readShare to files open for reading. The rest is for connections, for what is open for a moment, and for some thirty that
 // every node has.
 const (
-	livelyShare = 0.57
-	readShare   = 0.15
-	leastLively = 16
+	openLogShare = 0.57
+	readShare    = 0.15
+	minOpenLogs  = 16
 )
 
 // fileLimits is how many logs may be lively, and how many files open for reading, with dirs log dirs.
@@ -90,15 +90,15 @@ func fileLimits(dirs int) (logs, reading int) {
 	var r unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) == nil && r.Cur < math.MaxInt32 {
 		share := float64(r.Cur) / float64(max(dirs, 1))
-		logs = max(int(share*livelyShare), leastLively)
-		reading = max(int(share*readShare), leastLively)
+		logs = max(int(share*openLogShare), minOpenLogs)
+		reading = max(int(share*readShare), minOpenLogs)
 	}
 	return logs, reading
 }
 
-// LivelyLogs is how many logs of the process can have their files open for appending at once, in all of its log dirs
+// MaxOpenLogs is how many logs of the process can have their files open for appending at once, in all of its log dirs
 // together or, with the number of dirs, in each.
-func LivelyLogs(dirs int) int {
+func MaxOpenLogs(dirs int) int {
 	logs, _ := fileLimits(dirs)
 	return logs
 }
@@ -110,35 +110,35 @@ func FilesForOne(dirs int) int {
 	return max(reading/8, 1)
 }
 
-// mayEnliven refuses to open the active segment while as many logs as may be have theirs open: readers and connections would
+// checkOpenLimit refuses to open the active segment while as many logs as may be have theirs open: readers and connections would
 // have no files. ErrBusy: others are asked to rest. Under l.mu.
-func (l *Log) mayEnliven() error {
-	if l.cfg.KeepsNodeGoing || l.dir.lively.admits(l) {
+func (l *Log) checkOpenLimit() error {
+	if l.cfg.KeepsNodeGoing || l.dir.openLogs.admits(l) {
 		return nil
 	}
-	l.dir.house.ring()
+	l.dir.housekeeping.wakeUp()
 	return ErrBusy
 }
 
-// enliven notes that the active segment was opened. Under l.mu.
-func (l *Log) enliven() {
-	l.appendedMs = l.dir.nowMs()
-	if l.dir.lively.add(l) {
-		l.dir.house.ring()
+// markOpen notes that the active segment was opened. Under l.mu.
+func (l *Log) markOpen() {
+	l.rollover.lastAppendMs = l.dir.nowMs()
+	if l.dir.openLogs.add(l) {
+		l.dir.housekeeping.wakeUp()
 	}
 }
 
-// relieve has the logs rest that were not appended to for longest, if too many are lively.
-func (d *Dir) relieve() {
-	logs, most := d.lively.list(), d.lively.most
-	if d.lively.short.Swap(false) {
+// evictIdle has the logs rest that were not appended to for longest, if too many are lively.
+func (d *Dir) evictIdle() {
+	logs, most := d.openLogs.list(), d.openLogs.most
+	if d.openLogs.short.Swap(false) {
 		most = min(most, len(logs)) // clients have the rest
 		d.files.clear()
 	}
 	if len(logs) <= most*9/10 {
 		return
 	}
-	excess := max(len(logs)-most*8/10, min(len(logs)/2, restAtOnce))
+	excess := max(len(logs)-most*8/10, min(len(logs)/2, evictBatchSize))
 	type aged struct {
 		log *Log
 		at  int64
@@ -146,7 +146,7 @@ func (d *Dir) relieve() {
 	all := make([]aged, len(logs))
 	for i, l := range logs {
 		l.mu.Lock()
-		all[i] = aged{l, l.appendedMs}
+		all[i] = aged{l, l.rollover.lastAppendMs}
 		l.mu.Unlock()
 	}
 	slices.SortFunc(all, func(a, b aged) int { return cmp.Compare(a.at, b.at) })
@@ -155,34 +155,34 @@ func (d *Dir) relieve() {
 			return
 		}
 		a.log.mu.Lock()
-		if a.log.rest() {
+		if a.log.closeIdle() {
 			excess--
 		}
 		a.log.mu.Unlock()
 	}
-	d.rounds.request() // what is in the journal alone keeps a log from resting
+	d.checkpointer.request() // what is in the journal alone keeps a log from resting
 }
 
-// restless says that something of the log is under way, or not on the disk in its own files. Under l.mu.
-func (l *Log) restless(seg *segment) bool {
-	return l.closed || l.closing || l.cutting || l.swapping || l.queued || l.spillQueued || l.inFlight || l.writing ||
-		l.pending != nil || l.preparing || l.unsettled || l.durable.Load() < l.end.Load() || l.firstUnflushed() != nil ||
+// busy says that something of the log is under way, or not on the disk in its own files. Under l.mu.
+func (l *Log) busy(seg *segment) bool {
+	return l.lifecycle.stopping() || l.truncating() || l.compaction.swapping || l.write.queued || l.write.writebackQueued || l.write.inFlight || l.write.writingSegment ||
+		l.checkpoint.pending != nil || l.rollover.preparing || l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.firstUnflushed() != nil ||
 		!seg.named || seg.extending || seg.growing ||
-		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed
+		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
 }
 
-// rest closes the files of the active segment, if nothing keeps it from that. Index entries that found no space do not: they
+// closeIdle closes the files of the active segment, if nothing keeps it from that. Index entries that found no space do not: they
 // wait for activate. On a full disk retention may be what makes space, and it takes a single segment only when that rests
 // (rollAtRest). Under l.mu.
-func (l *Log) rest() bool {
+func (l *Log) closeIdle() bool {
 	seg := l.active()
 	if seg == nil || seg.out == nil {
-		if seg != nil && seg.resting {
-			l.dir.lively.remove(l)
+		if seg != nil && seg.idle() {
+			l.dir.openLogs.remove(l)
 		}
 		return false
 	}
-	if l.restless(seg) {
+	if l.busy(seg) {
 		return false
 	}
 	l.atFiles.Add(1) // cutting files waits for the file system, whose own journal may be busy
@@ -209,15 +209,16 @@ func (l *Log) rest() bool {
 	}
 	seg.closeOut()
 	seg.closeHandle()
-	seg.allocated, seg.resting = seg.size, true
-	if l.prepared != nil {
-		l.prepared.discard(l.dir.disk)
-		l.prepared = nil
+	seg.allocated = seg.size
+	seg.setState(segmentIdle)
+	if l.rollover.prepared != nil {
+		l.rollover.prepared.discard(l.dir.disk)
+		l.rollover.prepared = nil
 	}
 	l.tail.drop()
 	l.tail.slabs = nil
-	l.marks, l.points, seg.shelf = markRing{}, pointRing{}, shelf{}
-	l.dir.lively.remove(l)
+	l.write.marks, l.write.points, seg.journalOnly = markRing{}, pointRing{}, journalExtents{}
+	l.dir.openLogs.remove(l)
 	l.dir.stats.rests.Add(1)
 	return true
 }
@@ -225,9 +226,9 @@ func (l *Log) rest() bool {
 // outOfFiles says that the process, or the machine, has no file descriptor left.
 func outOfFiles(err error) bool { return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) }
 
-// patiently does f, on the keeper or another goroutine that may wait, until it does not lack file descriptors: clients can take
+// retryOnEMFILE does f, on the keeper or another goroutine that may wait, until it does not lack file descriptors: clients can take
 // them all, and nothing has failed then that would take the dir offline.
-func (d *Dir) patiently(f func() error) error {
+func (d *Dir) retryOnEMFILE(f func() error) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := f()
 		if !outOfFiles(err) || d.offline() != nil {
@@ -243,8 +244,8 @@ func (d *Dir) patiently(f func() error) error {
 
 // wantFiles has logs and readers give up descriptors that they can do without. Any lock may be held.
 func (d *Dir) wantFiles() {
-	d.lively.short.Store(true)
-	d.house.ring()
+	d.openLogs.short.Store(true)
+	d.housekeeping.wakeUp()
 }
 
 // busyWithoutFiles turns the lack of file descriptors into ErrBusy, and has other logs give up theirs.

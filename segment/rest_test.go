@@ -37,8 +37,8 @@ func TestAnIdleLogHoldsNothing(t *testing.T) {
 		l.settle()
 		h.crash()
 		_ = d.Close()
-		if l := h.log(h.open(), "t"); l.EndOffset() != 5 || len(l.contents()) != 3 {
-			t.Errorf("after a crash the log ends at %d", l.EndOffset())
+		if l := h.log(h.open(), "t"); l.LogEndOffset() != 5 || len(l.contents()) != 3 {
+			t.Errorf("after a crash the log ends at %d", l.LogEndOffset())
 		}
 	})
 }
@@ -90,7 +90,7 @@ func TestNobodyWaitsForALogThatGoesToRest(t *testing.T) {
 
 func TestWithFewFilesLogsAreOpenInTurn(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
-		h.opts.LivelyLogs = 10
+		h.opts.MaxOpenLogs = 10
 		d := h.open()
 		var logs []*watched
 		for i := range 40 {
@@ -159,7 +159,7 @@ func TestFlushMsBelowASecond(t *testing.T) {
 	const records = 5
 	for range records {
 		l.append(build(t, 1, 100, h.nowMs()))
-		waitFor(t, func() bool { return l.DurableOffset() == l.EndOffset() })
+		waitFor(t, func() bool { return l.DurableOffset() == l.LogEndOffset() })
 	}
 	if n := d.Stats().Checkpoints; n >= records-1 {
 		t.Errorf("it took %d checkpoints", n)

@@ -4,7 +4,14 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"sync"
 )
+
+// trimState is the state of AdvanceStartOffset.
+type trimState struct {
+	mu        sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
+	deletedTo int64      // highest start offset that it has stored on disk since the log was opened
+}
 
 // ApplyRetention deletes the oldest segments that the configuration no longer wants and says how many. One pass;
 // running it again changes nothing. The active segment is rolled first, if all of it is too old or retention.bytes is 0.
@@ -29,7 +36,7 @@ const dropAtOnce = 4
 func (l *Log) dropDue(now int64, roll bool) (n int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.closing || l.cutting || l.swapping || l.dir.closed.Load() {
+	if l.lifecycle.stopping() || l.truncating() || l.compaction.swapping || l.dir.closed.Load() {
 		return 0, nil
 	}
 	passed := l.countStart()
@@ -67,7 +74,7 @@ func (l *Log) holdsOnlyDeleted() bool {
 		return false
 	}
 	s := l.segments[0]
-	return !s.sealed && !s.rolled && !s.mending && s.size > 0 && s.nextOffset <= min(l.start.Load(), l.durable.Load()) &&
+	return !s.sealed() && !s.rolled() && !s.rebuildingIndex && s.size > 0 && s.nextOffset <= min(l.start.Load(), l.durable.Load()) &&
 		(s.size >= worthRolling || l.dir.reserveGone.Load())
 }
 
@@ -77,13 +84,13 @@ func (l *Log) followed(n int) bool {
 	if n == len(l.segments) || l.segments[n].named {
 		return true
 	}
-	return l.recoveryPoint >= l.segments[n].baseOffset && l.dir.sparing(l.dir.recoveryPoints.write) == nil
+	return l.checkpoint.recoveryPoint >= l.segments[n].baseOffset && l.dir.retryWithReserve(l.dir.recoveryPoints.write) == nil
 }
 
 // countStart is how many segments are wholly below the log start offset.
 func (l *Log) countStart() (n int) {
 	start := l.start.Load()
-	for n < len(l.segments)-1 && l.segments[n+1].baseOffset <= start && l.segments[n].sealed {
+	for n < len(l.segments)-1 && l.segments[n+1].baseOffset <= start && l.segments[n].sealed() {
 		n++
 	}
 	return n
@@ -125,7 +132,7 @@ func (l *Log) countRetained(n int, now int64, roll bool) (int, error) {
 	}
 	for ; n < len(l.segments); n++ {
 		s := l.segments[n]
-		if s.nextOffset > durable || s.size == 0 && !s.sealed {
+		if s.nextOffset > durable || s.size == 0 && !s.sealed() {
 			break
 		}
 		bySize := excess >= s.size && excess > 0
@@ -135,11 +142,11 @@ func (l *Log) countRetained(n int, now int64, roll bool) (int, error) {
 				return n, err
 			}
 		}
-		if !s.sealed {
+		if !s.sealed() {
 			if n > 0 {
 				return n, nil // those before it first: on a full disk the next one finds room only then
 			}
-			if s.rolled || s.mending || !roll {
+			if s.rolled() || s.rebuildingIndex || !roll {
 				break // next time
 			}
 			return n, l.rollExpired(s, now) // the next pass takes it
@@ -154,13 +161,13 @@ func (l *Log) countRetained(n int, now int64, roll bool) (int, error) {
 // rests begins a segment without space. Under l.mu.
 func (l *Log) rollExpired(s *segment, now int64) error {
 	var err error
-	if s.resting || l.rest() {
-		err = l.rollAtRest(s, now)
+	if s.idle() || l.closeIdle() {
+		err = l.rollIdle(s, now)
 	} else if err = l.rollAside(now); errors.Is(err, ErrNoSpace) {
-		l.dir.rounds.request() // what is not in its own file yet keeps the log from resting
+		l.dir.checkpointer.request() // what is not in its own file yet keeps the log from resting
 	}
 	if err == nil {
-		l.dir.keeper.later(l.retain) // after it is sealed
+		l.dir.fileWorker.submit(l.retain) // after it is sealed
 	}
 	return err
 }
@@ -173,7 +180,7 @@ func (l *Log) retain() {
 		n, err = l.dropDue(l.dir.opts.ExpiryMs(), false)
 	}
 	if n > 0 {
-		l.dir.keeper.later(l.retain)
+		l.dir.fileWorker.submit(l.retain)
 	}
 	l.reportRetention(err)
 }
@@ -210,7 +217,7 @@ func (l *Log) tooOld(i int) (bool, error) {
 // unwrittenFor is how long segment i was not written any more, ms, by the time of its file. If that lies in the future the clock of
 // this machine was wrong, and that of the first sealed one behind it counts which was written with a right one.
 func (l *Log) unwrittenFor(i int) (age int64, err error) {
-	for j := i; j < len(l.segments) && (j == i || l.segments[j].sealed); j++ {
+	for j := i; j < len(l.segments) && (j == i || l.segments[j].sealed()); j++ {
 		fi, err := os.Stat(l.segments[j].path + logSuffix)
 		if err != nil {
 			return 0, err
@@ -244,24 +251,24 @@ func (l *Log) dropSegments(n int) error {
 	delay := l.cfg.deleteDelay()
 	apart := len(l.segments) > 0 // else the next append could give the name of the last one to a new segment
 	if apart {
-		l.swapping = true
+		l.compaction.swapping = true
 		l.mu.Unlock()
 	}
 	paths, n, err := l.renameDropped(gone)
 	if apart {
 		l.mu.Lock()
-		l.swapping = false
-		l.idle.Broadcast()
+		l.compaction.swapping = false
+		l.changed.Broadcast()
 	}
 	if stay := gone[n:]; len(stay) > 0 {
 		for _, s := range stay {
 			s.dropped = false
 		}
 		l.segments = append(stay, l.segments...)
-		l.start.CompareAndSwap(start, max(before, stay[0].baseOffset, l.deletedTo))
+		l.start.CompareAndSwap(start, max(before, stay[0].baseOffset, l.trim.deletedTo))
 	}
-	l.epochs.cutStart(l.start.Load())
-	l.dir.keeper.later(l.saveEpochs)
+	l.epochs.truncateFromStart(l.start.Load())
+	l.dir.fileWorker.submit(l.saveEpochs)
 	l.dir.stats.segmentsDeleted.Add(int64(n))
 	l.dir.reaper.doom(delay, paths...)
 	if l.dir.reserveGone.Load() {
@@ -274,7 +281,7 @@ func (l *Log) dropSegments(n int) error {
 // one whose files cannot be renamed.
 func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err error) {
 	for i, s := range segments {
-		renamed, failed := l.dir.renameDeleted(s.path, l.dir.sparing)
+		renamed, failed := l.dir.renameDeleted(s.path, l.dir.retryWithReserve)
 		paths = append(paths, renamed...)
 		if failed != nil {
 			return paths, i, failed
@@ -287,7 +294,7 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 		}
 		// Else a loss of power could bring this one back without the next, or without its leader epochs. That is risked where
 		// space or descriptors are lacking: deleting is what frees them.
-		if failed := syncDir(l.dir.disk, l.path); failed != nil && !Passing(failed) && !errors.Is(failed, fs.ErrNotExist) {
+		if failed := syncDir(l.dir.disk, l.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
 			l.dir.failSoon(failed)
 			return paths, i + 1, failed
 		}
@@ -321,10 +328,10 @@ func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed 
 // disk; after an error all is there as before, but a start after a crash may have deleted it. Segments wholly below are
 // deleted by the next retention pass, which it asks for. Blocking. The offset may be inside a batch; the batch then still comes whole. Going back does nothing.
 func (l *Log) AdvanceStartOffset(offset int64) error {
-	l.startMu.Lock()
-	defer l.startMu.Unlock()
+	l.trim.mu.Lock()
+	defer l.trim.mu.Unlock()
 	l.mu.Lock()
-	if l.closed {
+	if l.lifecycle.closed() {
 		l.mu.Unlock()
 		return ErrClosed
 	}
@@ -339,23 +346,24 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	}
 	l.dir.startOffsets.set(l.topic, l.partition, offset)
 	l.mu.Unlock()
-	err := l.dir.sparing(l.dir.startOffsets.write)
+	err := l.dir.retryWithReserve(l.dir.startOffsets.write)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil && offset > l.end.Load() {
 		err = ErrOffsetOutOfRange // it was truncated meanwhile
 	}
 	if err != nil {
-		if !l.closed { // else the entry is gone, or another log's
+		if !l.lifecycle.closed() { // else the entry is gone, or another log's
 			l.dir.startOffsets.set(l.topic, l.partition, l.start.Load())
 		}
 		return err
 	}
 	// Only now: retention deletes what is below, and a start after a crash that did not know would begin the offsets anew.
-	l.deletedTo = offset
+	l.trim.deletedTo = offset
 	l.dir.log.Info("records deleted on request", "topic", l.topic, "partition", l.partition, "below", offset)
 	l.start.Store(max(l.start.Load(), offset))
-	l.epochs.cutStart(offset)
-	l.dir.keeper.later(l.retain)
+	l.checkOffsets()
+	l.epochs.truncateFromStart(offset)
+	l.dir.fileWorker.submit(l.retain)
 	return nil
 }

@@ -73,7 +73,7 @@ func TestTheLastSegmentWithANameStaysUntilAStartCanDoWithoutIt(t *testing.T) {
 	l.mu.Lock()
 	next.named = false
 	l.start.Store(next.baseOffset)
-	l.dir.recoveryPoints.set(l.topic, l.partition, l.recoveryPoint)
+	l.dir.recoveryPoints.set(l.topic, l.partition, l.checkpoint.recoveryPoint)
 	l.mu.Unlock()
 	disk.full.Store(true)
 	if n, err := l.ApplyRetention(); n != 0 || err != nil || second.dropped {
@@ -101,9 +101,9 @@ func TestARecordThatRetentionHasJustTakenIsNotSkipped(t *testing.T) {
 	}
 	l.mu.Lock()
 	l.segments = l.segments[1:]
-	l.points = pointRing{}
+	l.write.points = pointRing{}
 	l.mu.Unlock()
-	if ranges, err := l.read(nil, 0, 1<<20, l.EndOffset(), true, true); !errors.Is(err, ErrOffsetOutOfRange) {
+	if ranges, err := l.read(nil, 0, 1<<20, l.LogEndOffset(), true, true); !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Errorf("%d ranges, %v", len(ranges), err)
 	}
 }

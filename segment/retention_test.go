@@ -35,15 +35,15 @@ func retainUntil(t *testing.T, l *watched, start int64) {
 		if _, err := l.ApplyRetention(); err != nil {
 			t.Fatal(err)
 		}
-		return l.StartOffset() >= start
+		return l.LogStartOffset() >= start
 	})
 	for range 3 {
 		if n, err := l.ApplyRetention(); n != 0 || err != nil {
 			t.Errorf("another pass deleted %d: %v", n, err)
 		}
 	}
-	if l.StartOffset() != start {
-		t.Errorf("start offset %d, expected %d", l.StartOffset(), start)
+	if l.LogStartOffset() != start {
+		t.Errorf("start offset %d, expected %d", l.LogStartOffset(), start)
 	}
 }
 
@@ -95,8 +95,8 @@ func TestRetention(t *testing.T) {
 				if err := d.Close(); err != nil {
 					t.Fatal(err)
 				}
-				if l := h.log(h.open(), "t"); l.StartOffset() != c.start || l.EndOffset() != 51 {
-					t.Errorf("after restart %d to %d", l.StartOffset(), l.EndOffset())
+				if l := h.log(h.open(), "t"); l.LogStartOffset() != c.start || l.LogEndOffset() != 51 {
+					t.Errorf("after restart %d to %d", l.LogStartOffset(), l.LogEndOffset())
 				}
 			})
 		}
@@ -130,8 +130,8 @@ func TestExpiredSegmentsGoThoughTheNextOneCannot(t *testing.T) {
 		_, err := l.ApplyRetention()
 		return errors.Is(err, unix.ENOSPC)
 	})
-	if l.StartOffset() != 20 {
-		t.Errorf("the log starts at %d", l.StartOffset())
+	if l.LogStartOffset() != 20 {
+		t.Errorf("the log starts at %d", l.LogStartOffset())
 	}
 	waitFor(t, func() bool {
 		left, _ := filepath.Glob(h.logFile("t", 0, ".*"))
@@ -211,8 +211,8 @@ func TestDeletingAllRecordsFreesTheirSpace(t *testing.T) {
 		l.settle()
 		h.crash()
 		_ = d.Close()
-		if l := h.log(h.open(), "t"); l.StartOffset() != 3 || l.EndOffset() != 4 || l.Size() > 1000 {
-			t.Errorf("after a crash the log has offsets %d to %d in %d bytes", l.StartOffset(), l.EndOffset(), l.Size())
+		if l := h.log(h.open(), "t"); l.LogStartOffset() != 3 || l.LogEndOffset() != 4 || l.Size() > 1000 {
+			t.Errorf("after a crash the log has offsets %d to %d in %d bytes", l.LogStartOffset(), l.LogEndOffset(), l.Size())
 		}
 	})
 }
@@ -228,8 +228,8 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 	if err := l.AdvanceStartOffset(25); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.AdvanceStartOffset(7); err != nil || l.StartOffset() != 25 {
-		t.Errorf("backwards: %v, start %d", err, l.StartOffset())
+	if err := l.AdvanceStartOffset(7); err != nil || l.LogStartOffset() != 25 {
+		t.Errorf("backwards: %v, start %d", err, l.LogStartOffset())
 	}
 	waitFor(t, func() bool { _, err := os.Stat(h.logFile("t", 10, ".log")); return err != nil })
 	if _, err := l.Read(nil, 24, 10, 50, true, true); !errors.Is(err, segment.ErrOffsetOutOfRange) {
@@ -238,8 +238,8 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 	h.crash()
 	d = h.open()
 	l = h.log(d, "t")
-	if l.StartOffset() != 25 || len(l.contents()) != 25 {
-		t.Errorf("after kill: start %d", l.StartOffset())
+	if l.LogStartOffset() != 25 || len(l.contents()) != 25 {
+		t.Errorf("after kill: start %d", l.LogStartOffset())
 	}
 	if err := l.AdvanceStartOffset(50); err != nil {
 		t.Fatal(err)
@@ -248,8 +248,8 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = h.log(h.open(), "t")
-	if l.StartOffset() != 50 || l.EndOffset() != 50 {
-		t.Errorf("%d to %d", l.StartOffset(), l.EndOffset())
+	if l.LogStartOffset() != 50 || l.LogEndOffset() != 50 {
+		t.Errorf("%d to %d", l.LogStartOffset(), l.LogEndOffset())
 	}
 	if info := l.append(build(t, 1, 10, 0)); info.BaseOffset != 50 {
 		t.Errorf("appended at %d", info.BaseOffset)
@@ -277,7 +277,7 @@ func TestAnEmptyFirstSegmentIsNotInTheWayOfRetention(t *testing.T) {
 				if _, err := l.ApplyRetention(); err != nil {
 					t.Fatal(err)
 				}
-				return l.StartOffset() >= bases[len(bases)-1]
+				return l.LogStartOffset() >= bases[len(bases)-1]
 			})
 		})
 	}
@@ -301,8 +301,8 @@ func TestRecordsDeletedAtTheSecondAttemptStayDeleted(t *testing.T) {
 		t.Fatalf("second attempt: %v", err)
 	}
 	h.crash()
-	if l := h.log(h.open(), "t"); l.StartOffset() != 1 {
-		t.Errorf("after a crash the log starts at %d", l.StartOffset())
+	if l := h.log(h.open(), "t"); l.LogStartOffset() != 1 {
+		t.Errorf("after a crash the log starts at %d", l.LogStartOffset())
 	}
 }
 
@@ -331,8 +331,8 @@ func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := l.ApplyRetention(); err != nil || l.StartOffset() != 0 {
-			t.Errorf("%s: the log starts at %d, %v", name, l.StartOffset(), err)
+		if _, err := l.ApplyRetention(); err != nil || l.LogStartOffset() != 0 {
+			t.Errorf("%s: the log starts at %d, %v", name, l.LogStartOffset(), err)
 		}
 	}
 }
@@ -348,7 +348,7 @@ func TestDamagedStartOffsetsDeleteNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	replaceIn(t, filepath.Join(h.path, "log-start-offset-checkpoint"), "t 0 1\n", "t 0 3\n")
-	if start := h.log(h.open(), "t").StartOffset(); start > 1 {
+	if start := h.log(h.open(), "t").LogStartOffset(); start > 1 {
 		t.Errorf("the log starts at %d", start)
 	}
 }
@@ -371,8 +371,8 @@ func TestTruncate(t *testing.T) {
 			epoch   int32
 		}{{100, 60, 2}, {55, 54, 2}, {40, 40, 1}, {33, 32, 1}, {20, 20, 0}} {
 			l.truncate(c.to)
-			if l.EndOffset() != c.end || l.DurableOffset() != c.end || l.LeaderEpoch() != c.epoch {
-				t.Errorf("to %d: end %d, durable %d, epoch %d", c.to, l.EndOffset(), l.DurableOffset(), l.LeaderEpoch())
+			if l.LogEndOffset() != c.end || l.DurableOffset() != c.end || l.LeaderEpoch() != c.epoch {
+				t.Errorf("to %d: end %d, durable %d, epoch %d", c.to, l.LogEndOffset(), l.DurableOffset(), l.LeaderEpoch())
 			}
 			if got := len(l.contents()); int64(got) != c.end/2 {
 				t.Errorf("to %d: %d batches", c.to, got)
@@ -389,8 +389,8 @@ func TestTruncate(t *testing.T) {
 		h.crash()
 		l = h.log(h.open(), "t")
 		got := l.contents()
-		if l.EndOffset() != 21 || !samePayload(got[len(got)-1], other) {
-			t.Errorf("after kill: end %d", l.EndOffset())
+		if l.LogEndOffset() != 21 || !samePayload(got[len(got)-1], other) {
+			t.Errorf("after kill: end %d", l.LogEndOffset())
 		}
 		if epoch, end := l.EndOffsetForEpoch(6); epoch != 0 || end != 20 {
 			t.Errorf("epoch 6 ends as %d at %d", epoch, end)
@@ -403,8 +403,8 @@ func TestDeletedLogCanBeMadeAnew(t *testing.T) {
 		d := h.open()
 		for i := range 10 {
 			l := h.log(d, "t")
-			if l.EndOffset() != 0 {
-				t.Fatalf("round %d: end offset %d", i, l.EndOffset())
+			if l.LogEndOffset() != 0 {
+				t.Fatalf("round %d: end offset %d", i, l.LogEndOffset())
 			}
 			for range 3 {
 				l.append(build(t, 1, 100+i, h.nowMs()))
@@ -453,7 +453,7 @@ func TestOrphansAreSetAsideAndDeletedTopicsRemoved(t *testing.T) {
 	if again, err := d.Orphans(func(string, int32, [16]byte) bool { return true }, never); err != nil || len(again) != 0 {
 		t.Errorf("second time: %v, %v", again, err)
 	}
-	if l := h.log(d, "unknown"); l.EndOffset() != 0 {
+	if l := h.log(d, "unknown"); l.LogEndOffset() != 0 {
 		t.Error("orphan came back")
 	}
 	if err := d.Close(); err != nil {
@@ -678,7 +678,7 @@ func TestALogIsServedWhileSegmentsAreBeingDeleted(t *testing.T) {
 	defer release()
 	deleted := make(chan error, 1)
 	go func() {
-		for l.StartOffset() < 40 {
+		for l.LogStartOffset() < 40 {
 			if _, err := l.ApplyRetention(); err != nil {
 				deleted <- err
 				return
@@ -690,7 +690,7 @@ func TestALogIsServedWhileSegmentsAreBeingDeleted(t *testing.T) {
 	served := make(chan int64)
 	go func() {
 		info := l.append(build(t, 1, 10, h.nowMs()))
-		if ranges, err := l.Read(nil, 45, 100, l.EndOffset(), true, true); err != nil {
+		if ranges, err := l.Read(nil, 45, 100, l.LogEndOffset(), true, true); err != nil {
 			t.Error(err)
 		} else if _, err := bytesOf(ranges); err != nil {
 			t.Error(err)
@@ -710,7 +710,7 @@ func TestALogIsServedWhileSegmentsAreBeingDeleted(t *testing.T) {
 		t.Error(err)
 	}
 	l.settle()
-	if got := l.contents(); len(got) != 11 || l.StartOffset() != 40 {
-		t.Errorf("%d batches from offset %d on", len(got), l.StartOffset())
+	if got := l.contents(); len(got) != 11 || l.LogStartOffset() != 40 {
+		t.Errorf("%d batches from offset %d on", len(got), l.LogStartOffset())
 	}
 }

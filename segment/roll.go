@@ -8,6 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// rolloverState is what a log needs to decide when to roll, and the file that it rolls to. Guarded by Log.mu.
+type rolloverState struct {
+	lastAppendMs int64         // when the last batch was appended, or the active segment was opened
+	jitterMs     int64         // subtracted from segment.ms; drawn anew for each segment
+	prepared     *preparedFile // the next segment's file, or nil
+	preparing    bool          // the file worker is creating that file
+}
+
 // Steps in which a segment file is allocated, so that thousands of small partitions do not eat the disk and a
 // busy one seldom asks.
 const (
@@ -71,7 +79,7 @@ func (l *Log) extend(seg *segment, need int64) error {
 func (l *Log) allocationFailed(path string, at int64, err error) error {
 	if noSpace(err) {
 		l.dir.stats.noSpace.Add(1)
-		l.dir.hungry.Store(true)
+		l.dir.diskFull.Store(true)
 		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
 	}
 	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
@@ -86,11 +94,11 @@ func (l *Log) extendAhead(seg *segment) {
 	if seg.allocated < int64(l.cfg.SegmentBytes) {
 		if !seg.extending {
 			seg.extending = true
-			l.dir.keeper.soon(func() { l.extendStep(seg) })
+			l.dir.fileWorker.submitUrgent(func() { l.extendStep(seg) })
 		}
-	} else if l.prepared == nil && !l.preparing && !l.dir.lively.many() {
-		l.preparing = true
-		l.dir.keeper.soon(l.prepare)
+	} else if l.rollover.prepared == nil && !l.rollover.preparing && !l.dir.openLogs.many() {
+		l.rollover.preparing = true
+		l.dir.fileWorker.submitUrgent(l.prepare)
 	}
 }
 
@@ -101,7 +109,7 @@ func (l *Log) extendStep(seg *segment) {
 	cfg.KeepsNodeGoing = false // the reserve is not for what is not needed yet
 	to := allocateTo(from, seg.size, &cfg)
 	out := seg.retainOut()
-	if seg.rolled || l.closed || l.cutting || to <= from || out == nil {
+	if seg.rolled() || !l.canModify() || to <= from || out == nil {
 		seg.extending = false
 		l.mu.Unlock()
 		if out != nil {
@@ -118,7 +126,7 @@ func (l *Log) extendStep(seg *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg.extending = false
-	if err == nil && !l.cutting && seg.out == out {
+	if err == nil && !l.truncating() && seg.out == out {
 		seg.allocated = max(seg.allocated, to)
 	}
 }
@@ -126,7 +134,7 @@ func (l *Log) extendStep(seg *segment) {
 // prepare makes the file of the segment after the active one, on the keeper.
 func (l *Log) prepare() {
 	l.mu.Lock()
-	cfg, path, skip := l.cfg, l.path, l.closed
+	cfg, path, skip := l.cfg, l.path, l.lifecycle.closed()
 	l.mu.Unlock()
 	cfg.KeepsNodeGoing = false // as in extendStep
 	var p *preparedFile
@@ -138,12 +146,12 @@ func (l *Log) prepare() {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.preparing = false
-	if l.closed && p != nil {
+	l.rollover.preparing = false
+	if l.lifecycle.closed() && p != nil {
 		p.discard(l.dir.disk)
 		return
 	}
-	l.prepared = p
+	l.rollover.prepared = p
 }
 
 // unnamedFile is a name in dir for a segment file, which a start removes: where there is no space for it the log goes on in the segment
@@ -157,7 +165,7 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC
 	fd, err := l.dir.disk.Open(path, flags|l.dir.directFlag)
 	if noSpace(err) { // XFS makes no file when few blocks are left
-		l.dir.hungry.Store(true)
+		l.dir.diskFull.Store(true)
 		if c.KeepsNodeGoing && l.dir.releaseReserve() {
 			fd, err = l.dir.disk.Open(path, flags|l.dir.directFlag)
 		}
@@ -186,18 +194,18 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 // newActive starts a segment at the end offset. Its file gets its name and a durable directory entry by the keeper; the writer
 // waits for that, the appender does not.
 func (l *Log) newActive(now int64) (*segment, error) {
-	if err := l.mayEnliven(); err != nil {
+	if err := l.checkOpenLimit(); err != nil {
 		return nil, err
 	}
 	if err := l.makeDirectory(); err != nil {
 		return nil, err
 	}
-	if err := l.settleToAppend(); err != nil {
+	if err := l.syncBeforeAppend(); err != nil {
 		return nil, err
 	}
 	seg := newSegment(l.path, l.end.Load())
-	p := l.prepared
-	l.prepared = nil
+	p := l.rollover.prepared
+	l.rollover.prepared = nil
 	if p == nil {
 		var err error
 		path := l.unnamedFile(l.path)
@@ -221,8 +229,8 @@ func (l *Log) newActive(now int64) (*segment, error) {
 	l.dir.files.add(seg)
 	l.segments = append(l.segments, seg)
 	l.drawJitter()
-	l.dir.naming.add(newcomer{log: l, seg: seg, from: p.path})
-	l.enliven()
+	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, from: p.path})
+	l.markOpen()
 	l.dir.stats.segmentsCreated.Add(1)
 	return seg, nil
 }
@@ -230,11 +238,10 @@ func (l *Log) newActive(now int64) (*segment, error) {
 // roll ends the active segment and starts the next one at the end offset.
 func (l *Log) roll(now int64) error {
 	old := l.active()
-	old.rolled = true
 	if _, err := l.newActive(now); err != nil {
-		old.rolled = false
 		return err
 	}
+	old.setState(segmentRolled)
 	l.tail.close()
 	l.tail.partial = nil
 	l.endSegment(old)
@@ -248,13 +255,13 @@ func (l *Log) rollAside(now int64) error {
 	return l.roll(now)
 }
 
-// rollAtRest is roll for a log that rests, and goes on resting: the next segment is an empty file without indexes until
+// rollIdle is roll for a log that rests, and goes on resting: the next segment is an empty file without indexes until
 // it is appended to. On a full disk there is no space for more before the old one is deleted, and maybe nothing else to
 // delete.
-func (l *Log) rollAtRest(old *segment, now int64) error {
+func (l *Log) rollIdle(old *segment, now int64) error {
 	l.atFiles.Add(1)
 	defer l.atFiles.Add(-1)
-	if err := l.settleToAppend(); err != nil {
+	if err := l.syncBeforeAppend(); err != nil {
 		return err
 	}
 	out, err := l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR) // it is sealed through it
@@ -262,7 +269,7 @@ func (l *Log) rollAtRest(old *segment, now int64) error {
 		return err
 	}
 	next := newSegment(l.path, l.end.Load())
-	err = l.dir.sparing(func() error {
+	err = l.dir.retryWithReserve(func() error {
 		fd, err := l.dir.disk.Open(next.path+logSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC)
 		if err == nil {
 			unix.Close(fd)
@@ -277,11 +284,12 @@ func (l *Log) rollAtRest(old *segment, now int64) error {
 		x.offsets.Release()
 		x.times.Release()
 	}
-	old.out, old.rolled, old.resting = newFile(out), true, false
-	next.resting, next.timesKnown, next.createdMs = true, true, now
+	old.out = newFile(out)
+	old.setState(segmentRolled)
+	next.state, next.timesKnown, next.createdMs = segmentIdle, true, now
 	l.segments = append(l.segments, next)
 	l.drawJitter()
-	l.dir.naming.add(newcomer{log: l, seg: next, from: next.path + logSuffix})
+	l.dir.segmentCreator.add(pendingSegment{log: l, seg: next, from: next.path + logSuffix})
 	l.dir.stats.segmentsCreated.Add(1)
 	l.endSegment(old)
 	return nil
@@ -289,10 +297,10 @@ func (l *Log) rollAtRest(old *segment, now int64) error {
 
 // endSegment has a segment that was rolled sealed, and the producers as they were at its end written.
 func (l *Log) endSegment(old *segment) {
-	l.sinceSnapshot = 0
+	l.checkpoint.bytesSinceSnapshot = 0
 	snapshot, at := l.producers.AppendSnapshot(nil), l.end.Load()
 	path := filepath.Join(l.path, baseName(at)+snapshotSuffix)
-	l.dir.keeper.later(func() { l.writeSnapshot(path, snapshot) })
+	l.dir.fileWorker.submit(func() { l.writeSnapshot(path, snapshot) })
 	l.tail.park()
 	l.sealWhenWritten(old)
 	l.dir.stats.rolls.Add(1)
@@ -301,10 +309,10 @@ func (l *Log) endSegment(old *segment) {
 // activate opens the files of the last segment to append to it again, after a start or a rest. Its indexes are not being
 // rebuilt. Under l.mu, which it does not give up.
 func (l *Log) activate(seg *segment) error {
-	if err := l.mayEnliven(); err != nil {
+	if err := l.checkOpenLimit(); err != nil {
 		return err
 	}
-	if err := l.settleToAppend(); err != nil {
+	if err := l.syncBeforeAppend(); err != nil {
 		return err
 	}
 	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|l.dir.directFlag)
@@ -340,8 +348,8 @@ func (l *Log) activate(seg *segment) error {
 		return err
 	}
 	seg.out = out
-	seg.resting = false
+	seg.setState(segmentActive)
 	l.tail.partial = partial
-	l.enliven()
+	l.markOpen()
 	return nil
 }

@@ -73,8 +73,8 @@ func TestALogMayRollWithAnyJitter(t *testing.T) {
 	l := h.log(h.open(), "t")
 	l.append(build(t, 1, 10, h.nowMs()))
 	l.settle()
-	if l.EndOffset() != 1 {
-		t.Errorf("end offset %d", l.EndOffset())
+	if l.LogEndOffset() != 1 {
+		t.Errorf("end offset %d", l.LogEndOffset())
 	}
 }
 
@@ -90,7 +90,7 @@ func TestBatchThatFitsNoSegmentIsRefused(t *testing.T) {
 			t.Errorf("%d bytes: %v", len(b), err)
 		}
 	}
-	if l.EndOffset() != 0 {
-		t.Errorf("end offset %d", l.EndOffset())
+	if l.LogEndOffset() != 0 {
+		t.Errorf("end offset %d", l.LogEndOffset())
 	}
 }

@@ -36,8 +36,8 @@ func TestRecoveryPointAtTheEndOfAnUnsealedSegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = h.log(h.open(), "t")
-	if n := len(l.contents()); n != 11 || l.EndOffset() != 11 {
-		t.Fatalf("%d batches up to offset %d, want 11", n, l.EndOffset())
+	if n := len(l.contents()); n != 11 || l.LogEndOffset() != 11 {
+		t.Fatalf("%d batches up to offset %d, want 11", n, l.LogEndOffset())
 	}
 }
 
@@ -63,7 +63,7 @@ func TestSegmentRolledByTheFirstAppendAfterAStartIsSealed(t *testing.T) {
 		if _, err := l.ApplyRetention(); err != nil {
 			t.Fatal(err)
 		}
-		return l.StartOffset() > 0
+		return l.LogStartOffset() > 0
 	})
 }
 
@@ -93,8 +93,8 @@ func TestRecoveryPointOfADeletedLogIsForgotten(t *testing.T) {
 	l.settle()
 	h.crash()
 	l = h.log(h.open(), "t")
-	if l.StartOffset() != 0 || l.EndOffset() != 1 || len(l.contents()) != 1 {
-		t.Fatalf("offsets %d to %d, want 0 to 1", l.StartOffset(), l.EndOffset())
+	if l.LogStartOffset() != 0 || l.LogEndOffset() != 1 || len(l.contents()) != 1 {
+		t.Fatalf("offsets %d to %d, want 0 to 1", l.LogStartOffset(), l.LogEndOffset())
 	}
 }
 
@@ -113,7 +113,7 @@ func TestTruncationDoesNotKeepSegmentsFromBeingSealed(t *testing.T) {
 		if _, err := l.ApplyRetention(); err != nil {
 			t.Fatal(err)
 		}
-		return l.StartOffset() >= n-3
+		return l.LogStartOffset() >= n-3
 	})
 }
 
@@ -141,8 +141,8 @@ func TestRetentionMayTakeTheLastSegment(t *testing.T) {
 		t.Fatalf("deleted %d segments: %v", n, err)
 	}
 	for range 2 {
-		if l.StartOffset() != 10 || l.EndOffset() != 10 {
-			t.Fatalf("offsets %d to %d, want 10 to 10", l.StartOffset(), l.EndOffset())
+		if l.LogStartOffset() != 10 || l.LogEndOffset() != 10 {
+			t.Fatalf("offsets %d to %d, want 10 to 10", l.LogStartOffset(), l.LogEndOffset())
 		}
 		if err := d.Close(); err != nil {
 			t.Fatal(err)

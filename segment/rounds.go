@@ -10,7 +10,7 @@ import (
 	"millrace/segment/moment"
 )
 
-// rounds is the dir's goroutine for checkpoints. In each round, for all logs at once:
+// checkpointer is the dir's goroutine for checkpoints. In each round, for all logs at once:
 //
 //	the journal's file is ended, if it is nearly full or somebody waits for it to be recycled
 //	what is committed goes to the segment files, and is flushed
@@ -20,11 +20,11 @@ import (
 //
 // While spills are put off (shelf.go) a round that the journal needs is for its oldest files only: the rest would take too long. Any
 // other round goes through the files one by one first, and ends there if load has filled more of them meanwhile.
-type rounds struct {
-	dir  *Dir
-	bell bell
-	quit chan struct{}
-	done chan struct{}
+type checkpointer struct {
+	dir      *Dir
+	notifier notifier
+	quit     chan struct{}
+	done     chan struct{}
 
 	due  atomic.Bool   // a round is wanted
 	last moment.Moment // when the last one of everything ended
@@ -36,22 +36,22 @@ type rounds struct {
 	waiting []chan<- bool // of those who want the journal cut as well; they hear whether it was recycled
 }
 
-func newRounds(d *Dir) *rounds {
-	r := &rounds{dir: d, bell: newBell(), quit: make(chan struct{}), done: make(chan struct{})}
+func newCheckpointer(d *Dir) *checkpointer {
+	r := &checkpointer{dir: d, notifier: newNotifier(), quit: make(chan struct{}), done: make(chan struct{})}
 	r.last.Mark()
 	return r
 }
 
 // request asks for a round.
-func (r *rounds) request() {
+func (r *checkpointer) request() {
 	if !r.due.Swap(true) {
-		r.bell.ring()
+		r.notifier.wake()
 	}
 }
 
 // suggest asks for a round, unless the disk is busy: that is for what merely makes the next start quicker.
-func (r *rounds) suggest() {
-	if !r.dir.putsOff() || r.last.Age() > longestPutOff {
+func (r *checkpointer) suggest() {
+	if !r.dir.deferWriteback() || r.last.Age() > longestPutOff {
 		r.request()
 	}
 }
@@ -59,12 +59,12 @@ func (r *rounds) suggest() {
 // recycle waits for a round that ends the journal's file, and says whether everything that was in the journal
 // before was recycled. False: a log is being truncated, there is no descriptor for the round, or the dir is offline or closed; it
 // has paused then, so that it may be called again at once. No lock is held.
-func (r *rounds) recycle() bool {
+func (r *checkpointer) recycle() bool {
 	answer := make(chan bool, 1)
 	r.mu.Lock()
 	r.waiting = append(r.waiting, answer)
 	r.mu.Unlock()
-	r.bell.ring()
+	r.notifier.wake()
 	select {
 	case ok := <-answer:
 		if !ok {
@@ -76,9 +76,9 @@ func (r *rounds) recycle() bool {
 	}
 }
 
-func (r *rounds) run() {
+func (r *checkpointer) run() {
 	defer close(r.done)
-	for r.bell.wait(r.quit) {
+	for r.notifier.wait(r.quit) {
 		r.mu.Lock()
 		waiting := r.waiting
 		r.waiting = nil
@@ -89,11 +89,11 @@ func (r *rounds) run() {
 			x = everythingCut
 		case due:
 		case r.needed():
-			if r.dir.putsOff() {
+			if r.dir.deferWriteback() {
 				x = oldestFile
 			}
 		default:
-			if !r.dir.putsOff() {
+			if !r.dir.deferWriteback() {
 				r.unload()
 			}
 			continue
@@ -104,47 +104,47 @@ func (r *rounds) run() {
 		}
 		next := func() {
 			if r.needed() && r.dir.offline() == nil {
-				r.bell.ring()
+				r.notifier.wake()
 			}
-			r.dir.writer.ring() // for who waits for room in the journal
+			r.dir.writer.wake() // for who waits for room in the journal
 		}
 		if ok {
 			next()
-			r.dir.stock.bell.ring()
+			r.dir.preallocator.notifier.wake()
 		} else {
 			time.AfterFunc(roundAgain, next)
 		}
 		if r.loaded != nil {
-			time.AfterFunc(calmAfter, r.bell.ring) // to give it back
+			time.AfterFunc(calmAfter, r.notifier.wake) // to give it back
 		}
 	}
 	r.unload()
 }
 
-func (r *rounds) needed() bool { return r.dir.journal.Full(r.dir.stock.mayMake()) }
+func (r *checkpointer) needed() bool { return r.dir.journal.Full(r.dir.preallocator.canAllocate()) }
 
 // round does what is asked. What was put off is read from the journal file by file: many pieces of one by themselves take several times
 // as long.
-func (r *rounds) round(x extent) (ok bool) {
+func (r *checkpointer) round(x checkpointScope) (ok bool) {
 	d := r.dir
 	if x == oldestFile {
 		return r.oldest()
 	}
-	if d.shelved.Swap(false) {
+	if d.hasJournalOnlyData.Swap(false) {
 		// If files have been filled meanwhile, the round ends with what there was when it began. To take those along would be piece by
 		// piece, with no file free and no commit until the end.
-		if r.freeUpTo(d.journal.Cut(true)) && d.journal.Oldest() != 0 && d.shelved.Load() {
+		if r.freeUpTo(d.journal.Cut(true)) && d.journal.Oldest() != 0 && d.hasJournalOnlyData.Load() {
 			r.last.Mark()
 			return true
 		}
 	}
-	ok = d.checkpointRound(x)
+	ok = d.runCheckpoint(x)
 	r.last.Mark()
 	return ok
 }
 
 // freeUpTo frees the files up to a generation, one by one. False: one of them could not be.
-func (r *rounds) freeUpTo(last uint64) bool {
+func (r *checkpointer) freeUpTo(last uint64) bool {
 	for g := r.dir.journal.Oldest(); g != 0 && g <= last; g = r.dir.journal.Oldest() {
 		if !r.oldest() {
 			return false
@@ -154,7 +154,7 @@ func (r *rounds) freeUpTo(last uint64) bool {
 }
 
 // oldest frees the oldest file.
-func (r *rounds) oldest() bool {
+func (r *checkpointer) oldest() bool {
 	d := r.dir
 	d.ration.freeing.Store(int64(r.freedIn))
 	defer func(began time.Time) {
@@ -162,12 +162,12 @@ func (r *rounds) oldest() bool {
 		r.freedIn = time.Since(began)
 	}(time.Now())
 	if d.journal.FileBytes() > min(d.opts.SlabBytes, defaultJournalBytes) { // memory is scarce, or not counted on (LoadBytes)
-		return d.checkpointRound(oldestFile)
+		return d.runCheckpoint(oldestFile)
 	}
 	if r.loaded == nil {
 		mem, err := unix.Mmap(-1, 0, int(d.journal.FileBytes()), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 		if err != nil {
-			return d.checkpointRound(oldestFile)
+			return d.runCheckpoint(oldestFile)
 		}
 		_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
 		r.loaded = mem
@@ -178,13 +178,13 @@ func (r *rounds) oldest() bool {
 		d.log.Warn("journal file not read at once", "err", err) // whoever needs what cannot be read will find out
 	}
 	d.headway.leftDisk()
-	ok := d.checkpointRound(oldestFile)
+	ok := d.runCheckpoint(oldestFile)
 	d.journal.Unload(generation)
 	return ok
 }
 
 // unload gives the memory back that a journal file is read into.
-func (r *rounds) unload() {
+func (r *checkpointer) unload() {
 	if r.loaded != nil {
 		_ = unix.Munmap(r.loaded)
 		r.loaded = nil
@@ -194,34 +194,34 @@ func (r *rounds) unload() {
 // roundAgain is when a round that could not recycle the journal is repeated.
 const roundAgain = 50 * time.Millisecond
 
-func (r *rounds) close() {
+func (r *checkpointer) close() {
 	close(r.quit)
 	<-r.done
 }
 
-// bell has a goroutine look whether there is something to do.
-type bell struct {
-	rung *atomic.Bool
-	wake chan struct{} // capacity 1
+// notifier has a goroutine look whether there is something to do.
+type notifier struct {
+	pending *atomic.Bool
+	signal  chan struct{} // capacity 1
 }
 
-func newBell() bell { return bell{new(atomic.Bool), make(chan struct{}, 1)} }
+func newNotifier() notifier { return notifier{new(atomic.Bool), make(chan struct{}, 1)} }
 
-// ring may be called from any goroutine, with any lock held.
-func (b bell) ring() {
-	if b.rung.Load() || b.rung.Swap(true) {
+// wake may be called from any goroutine, with any lock held.
+func (b notifier) wake() {
+	if b.pending.Load() || b.pending.Swap(true) {
 		return
 	}
-	b.wake <- struct{}{} // there is room: nobody else has rung since the last look
+	b.signal <- struct{}{} // there is room: nobody else has rung since the last look
 }
 
 // wait waits until it is rung; false: quit was closed.
-func (b bell) wait(quit <-chan struct{}) bool {
+func (b notifier) wait(quit <-chan struct{}) bool {
 	select {
 	case <-quit:
 		return false
-	case <-b.wake:
-		b.rung.Store(false)
+	case <-b.signal:
+		b.pending.Store(false)
 		return true
 	}
 }

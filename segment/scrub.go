@@ -168,7 +168,7 @@ func (l *Log) sealedSegments() (out []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, seg := range l.segments {
-		if seg.sealed && seg.size > 0 {
+		if seg.sealed() && seg.size > 0 {
 			out = append(out, seg)
 		}
 	}
@@ -204,7 +204,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		l.markDamaged(seg)
 	}
 	told := l.publishBad(seg, pass.size, pass.found)
-	if err == nil && told && seg.doubted.Swap(false) && len(seg.badRanges()) == 0 {
+	if err == nil && told && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
 		l.isWhole(seg)
 	}
 	return true
@@ -214,7 +214,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 func (s *segment) seekAgainLater() {
 	time.AfterFunc(seekAgain, func() {
 		s.reported.Store(false)
-		s.sought.Store(false)
+		s.scrubRequested.Store(false)
 	})
 }
 

@@ -61,7 +61,7 @@ func passed(t *testing.T, d *segment.Dir) {
 // readAt is what a reader is given at an offset.
 func readAt(t *testing.T, l *watched, offset int64) ([]byte, error) {
 	t.Helper()
-	ranges, err := l.Read(nil, offset, 1<<20, l.EndOffset(), true, true)
+	ranges, err := l.Read(nil, offset, 1<<20, l.LogEndOffset(), true, true)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,7 @@ func TestDamageThatASenderMeetsIsMeasuredSoon(t *testing.T) {
 func consumeUntil(t *testing.T, l *watched, good int) (failed int) {
 	t.Helper()
 	waitFor(t, func() bool {
-		ranges, err := l.Read(nil, 0, 1<<20, l.EndOffset(), true, true)
+		ranges, err := l.Read(nil, 0, 1<<20, l.LogEndOffset(), true, true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -364,7 +364,7 @@ func TestScrubbingIsNotFooledByChange(t *testing.T) {
 		l.settle()
 		switch round % 3 {
 		case 0:
-			l.truncate(max(l.EndOffset()-90, l.StartOffset()))
+			l.truncate(max(l.LogEndOffset()-90, l.LogStartOffset()))
 		case 1:
 			if _, err := l.ApplyRetention(); err != nil {
 				t.Fatal(err)

@@ -178,10 +178,10 @@ func (p *segmentScrub) behind(pos, least int64) (next, offset int64, err error) 
 func (l *Log) endSuspect(seg *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if seg.sealed || seg.dropped || l.closed || l.closing || l.cutting || l.dir.offline() != nil {
+	if seg.sealed() || seg.dropped || !l.canMaintain() {
 		return true
 	}
-	if seg.rolled || seg.mending || l.swapping {
+	if seg.rolled() || seg.rebuildingIndex || l.compaction.swapping {
 		return false
 	}
 	return seg.size == 0 || l.rollExpired(seg, l.dir.nowMs()) != nil
@@ -195,7 +195,7 @@ func (l *Log) stillSealed(seg *segment, size int64) bool {
 }
 
 func (l *Log) stillSealedLocked(seg *segment, size int64) bool {
-	return !l.closed && !l.cutting && !seg.dropped && seg.sealed && seg.size == size && slices.Contains(l.segments, seg)
+	return l.canModify() && !seg.dropped && seg.sealed() && seg.size == size && slices.Contains(l.segments, seg)
 }
 
 // publishBad makes damaged ranges known to readers. What was truncated or deleted while it was read says nothing: false.

@@ -8,12 +8,12 @@ import (
 
 // sealWhenWritten hands a rolled segment to the keeper once all of it is written.
 func (l *Log) sealWhenWritten(seg *segment) {
-	if seg.rolled && !seg.sealing && !seg.dropped && seg.written == seg.size {
-		seg.sealing = true
+	if seg.state == segmentRolled && !seg.dropped && seg.written == seg.size {
+		seg.setState(segmentSealing)
 		if len(seg.waiting) > 0 { // for larger indexes, which the keeper makes before it seals them
-			l.dir.keeper.soon(func() { l.growIndexes(seg) })
+			l.dir.fileWorker.submitUrgent(func() { l.growIndexes(seg) })
 		}
-		l.dir.keeper.later(func() { l.seal(seg) })
+		l.dir.fileWorker.submit(func() { l.seal(seg) })
 	}
 }
 
@@ -22,7 +22,7 @@ func (l *Log) sealWhenWritten(seg *segment) {
 func (l *Log) seal(seg *segment) {
 	l.mu.Lock()
 	out := seg.retainOut()
-	skip := seg.dropped || l.closed || l.cutting || out == nil
+	skip := seg.dropped || !l.canModify() || out == nil
 	l.mu.Unlock()
 	if out == nil {
 		return
@@ -31,26 +31,27 @@ func (l *Log) seal(seg *segment) {
 	if skip {
 		return
 	}
-	err := l.dir.patiently(func() error { return l.sealFiles(seg, out) })
+	err := l.dir.retryOnEMFILE(func() error { return l.sealFiles(seg, out) })
 	epochsFixed := l.epochsFixed()
 	owed := int64(-1)
 	defer func() { l.notifyDurable(owed) }() // without the lock
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || seg.dropped || l.cutting || l.dir.offline() != nil { // it may be a segment before this one that failed
+	if !l.canModify() || seg.dropped || l.dir.offline() != nil { // it may be a segment before this one that failed
 		return
 	}
 	if err != nil {
 		l.dir.failSoon(fmt.Errorf("seal segment %s: %w", seg.path, err))
 		return
 	}
-	seg.sealed, seg.allocated, seg.committed, seg.flushed = true, seg.size, seg.size, seg.size
-	seg.shelf = shelf{}
+	seg.setState(segmentSealed)
+	seg.allocated, seg.durablePos, seg.flushed = seg.size, seg.size, seg.size
+	seg.journalOnly = journalExtents{}
 	seg.waiting = nil // if they found no space even now, the index is sparser at its end
 	seg.closeOut()
 	if l.durable.Load() < seg.nextOffset {
 		owed = l.flushedTo(seg.nextOffset) // an Async log: nothing else flushed it
-		l.idle.Broadcast()
+		l.changed.Broadcast()
 	}
 	if epochsFixed {
 		l.advanceRecoveryPoint(seg.nextOffset)

@@ -27,15 +27,15 @@ type segment struct {
 	path       string // directory and base name without suffix; changes only when the log is deleted
 
 	// How far it is, bytes; see commit.go. flushed <= written <= committed <= size <= allocated (once active).
-	flushed, written, committed, size int64
-	allocated                         int64
-	nextOffset                        int64 // one past the last offset in it; baseOffset if empty
-	committedOffset                   int64 // one past the last offset below committed
-	writtenOffset                     int64 // one past an offset below written: the last one, or one before
+	flushed, written, durablePos, size int64
+	allocated                          int64
+	nextOffset                         int64 // one past the last offset in it; baseOffset if empty
+	durableOffset                      int64 // one past the last offset below committed
+	writtenOffset                      int64 // one past an offset below written: the last one, or one before
 	// goal is a boundary that writes in pieces, which end anywhere, are on their way to: writtenOffset gets there with them.
-	goal      mark
-	shelf     shelf // what of it the journal alone may have
-	baseEpoch int32 // of the first batch; for looking at, -1 unknown
+	goal        mark
+	journalOnly journalExtents // what of it the journal alone may have
+	baseEpoch   int32          // of the first batch; for looking at, -1 unknown
 
 	firstTimestamp int64 // max timestamp of the first batch, -1: unknown or empty
 	maxTimestamp   int64 // -1: none
@@ -52,11 +52,9 @@ type segment struct {
 	out *file
 	// named: the file has its final name and its directory entry is on the disk, so that writes may begin.
 	named bool
-	// rolled: no longer active; sealing: handed to the keeper; sealed: cut to size, indexes sealed, on the disk.
-	rolled, sealing, sealed bool
-	// resting: the active segment, but its files are as those of a sealed one, cut to size and opened for readers on
-	// demand; activate ends it. mending: its indexes are being rebuilt, which appends wait for.
-	resting, mending bool
+	state segmentState
+	// rebuildingIndex is set while the indexes are being rebuilt. Appends wait for that.
+	rebuildingIndex bool
 	// extending: the keeper is allocating the next step.
 	extending bool
 	// dropped: retention or truncation took it out of the log.
@@ -90,9 +88,9 @@ type segment struct {
 	// list is not changed, but replaced by a longer one, under Log.mu, and read without.
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
-	// doubted: there was damage before the start, and where is not known until the segment is scrubbed (damagemark.go).
+	// suspect: there was damage before the start, and where is not known until the segment is scrubbed (damagemark.go).
 	// sought: that was asked for.
-	doubted, sought atomic.Bool
+	suspect, scrubRequested atomic.Bool
 }
 
 // indexes are the two sparse indexes of a segment.
@@ -118,16 +116,16 @@ type badRange struct {
 
 func newSegment(dir string, baseOffset int64) *segment {
 	return &segment{
-		baseOffset:      baseOffset,
-		path:            filepath.Join(dir, baseName(baseOffset)),
-		nextOffset:      baseOffset,
-		committedOffset: baseOffset,
-		writtenOffset:   baseOffset,
-		baseEpoch:       -1,
-		firstTimestamp:  -1,
-		maxTimestamp:    -1,
-		maxTimestampAt:  -1,
-		timesAt:         -1,
+		baseOffset:     baseOffset,
+		path:           filepath.Join(dir, baseName(baseOffset)),
+		nextOffset:     baseOffset,
+		durableOffset:  baseOffset,
+		writtenOffset:  baseOffset,
+		baseEpoch:      -1,
+		firstTimestamp: -1,
+		maxTimestamp:   -1,
+		maxTimestampAt: -1,
+		timesAt:        -1,
 	}
 }
 

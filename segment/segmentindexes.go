@@ -142,7 +142,7 @@ func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
 	x, entries := seg.indexes.Load(), seg.indexEntries()
 	bytes := indexBytesFor(entries, &l.cfg)
-	skip := x == nil || seg.resting || seg.sealed || seg.dropped || l.closed || l.cutting || bytes <= seg.indexBytes
+	skip := x == nil || seg.idle() || seg.sealed() || seg.dropped || !l.canModify() || bytes <= seg.indexBytes
 	seg.growing = !skip
 	path := seg.path
 	if skip {
@@ -153,7 +153,7 @@ func (l *Log) growIndexes(seg *segment) {
 		return
 	}
 	var larger *indexes
-	err := l.dir.patiently(func() error {
+	err := l.dir.retryOnEMFILE(func() error {
 		return l.dir.unlessReserved(&l.opts.Config, func() (err error) {
 			larger, err = x.larger(bytes)
 			return err
@@ -198,7 +198,7 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		return x, nil
 	}
 	l.mu.Lock()
-	sealed, usable := seg.sealed, seg.sealed || seg.resting
+	sealed, usable := seg.sealed(), seg.sealed() || seg.idle()
 	l.mu.Unlock()
 	if !usable {
 		return nil, nil
@@ -240,7 +240,7 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 func (l *Log) adopt(seg *segment, x *indexes) *indexes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !seg.sealed && !seg.resting { // appended to again
+	if !seg.sealed() && !seg.idle() { // appended to again
 		x.offsets.Release()
 		x.times.Release()
 		return seg.indexes.Load()

@@ -31,9 +31,9 @@ func (u *unsettled) add(l *Log) (now bool) {
 	return u.started
 }
 
-// SettleRecovered makes durable what was recovered of the logs opened so far, so that the next start need not read it
+// SyncRecovered makes durable what was recovered of the logs opened so far, so that the next start need not read it
 // again. After an error the dir is offline. Blocking; to be called once, when the logs of a start are open.
-func (d *Dir) SettleRecovered() error {
+func (d *Dir) SyncRecovered() error {
 	d.unsettled.mu.Lock()
 	logs := d.unsettled.logs
 	d.unsettled.logs, d.unsettled.started = nil, true
@@ -42,10 +42,10 @@ func (d *Dir) SettleRecovered() error {
 		d.replayed.settled(d)
 		return nil
 	}
-	return d.settle(logs)
+	return d.syncRecovered(logs)
 }
 
-func (d *Dir) settle(logs []*Log) error {
+func (d *Dir) syncRecovered(logs []*Log) error {
 	if err := d.flushUnsettled(logs); err != nil {
 		err = fmt.Errorf("flush what was recovered: %w", err)
 		d.fail(err)
@@ -53,41 +53,41 @@ func (d *Dir) settle(logs []*Log) error {
 	}
 	for _, l := range logs {
 		l.mu.Lock()
-		if l.unsettled && !l.closed && !l.cutting {
-			l.unsettled = false
-			if !l.owed {
-				l.advanceRecoveryPoint(l.recoveredTo)
+		if l.recovery.needsSync && l.canModify() {
+			l.recovery.needsSync = false
+			if !l.epochFile.writeFailed {
+				l.advanceRecoveryPoint(l.recovery.recoveredTo)
 			}
 		}
 		l.mu.Unlock()
 	}
 	d.replayed.settled(d)
-	d.keeper.later(func() {}) // it writes the recovery points when it is done
+	d.fileWorker.submit(func() {}) // it writes the recovery points when it is done
 	return nil
 }
 
 // flushUnsettled flushes the logs. Most were idle, and have merely had their size set again (redo.go): for those a flush of the file
 // system does even where it does not tell of every failure.
 func (d *Dir) flushUnsettled(logs []*Log) error {
-	stirred := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.stirred })
+	stirred := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
 	if !syncfsTells() && len(logs)-len(stirred) > syncEach {
 		if err := d.syncAll(); err != nil {
 			return err
 		}
 		logs = stirred
 	}
-	return d.flushAll(len(logs), func(i int) error { return d.patiently(logs[i].flushRecovered) })
+	return d.flushAll(len(logs), func(i int) error { return d.retryOnEMFILE(logs[i].flushRecovered) })
 }
 
 // flushRecovered flushes all of one log. One that was deleted meanwhile needs nothing.
 func (l *Log) flushRecovered() error {
 	l.mu.Lock()
 	var files []string
-	if l.unsettled && !l.closed {
+	if l.recovery.needsSync && !l.lifecycle.closed() {
 		files = l.unsynced()
 		files = append(files, filepath.Join(l.path, epochFileName))
-		if l.snapshotAt != "" {
-			files = append(files, l.snapshotAt)
+		if l.checkpoint.snapshotPath != "" {
+			files = append(files, l.checkpoint.snapshotPath)
 		}
 	}
 	l.mu.Unlock()
@@ -116,10 +116,10 @@ func (l *Log) unsynced() (files []string) {
 	return files
 }
 
-// settleToAppend flushes the segments of a log that was not settled yet: what they end with must not change by a crash
+// syncBeforeAppend flushes the segments of a log that was not settled yet: what they end with must not change by a crash
 // once there is something behind it. The recovery point is left to the next checkpoint. Under l.mu.
-func (l *Log) settleToAppend() error {
-	if !l.unsettled {
+func (l *Log) syncBeforeAppend() error {
+	if !l.recovery.needsSync {
 		return nil
 	}
 	for _, path := range l.unsynced() {
@@ -130,6 +130,6 @@ func (l *Log) settleToAppend() error {
 			return err
 		}
 	}
-	l.unsettled, l.loose = false, true
+	l.recovery.needsSync, l.epochFile.unsynced = false, true
 	return nil
 }

@@ -10,23 +10,23 @@ import (
 // until there is time, or until the journal is nearly full. It would fill the memory, so slabs are given up meanwhile whose bytes are
 // in the journal, and a segment remembers where they are there. Such bytes are on the shelf: fetcher.go brings them to the segment.
 
-// leastShelved is how large pieces on the shelf have to be in the mean, bytes: each has to be remembered, and read by itself. Smaller ones
+// minMeanExtentBytes is how large pieces on the shelf have to be in the mean, bytes: each has to be remembered, and read by itself. Smaller ones
 // stay in slabs.
-const leastShelved = 4 << 10
+const minMeanExtentBytes = 4 << 10
 
-// shelf says where the journal has bytes of a segment that its file does not have. Guarded by Log.mu.
-type shelf struct {
-	pieces []shelved // ascending, one begins where the one before ends
+// journalExtents says where the journal has bytes of a segment that its file does not have. Guarded by Log.mu.
+type journalExtents struct {
+	extents []journalExtent // ascending, one begins where the one before ends
 	// to is up to where slabs may be gone. Above segment.written: what is between is in the journal alone.
 	to   int64
 	end  int64  // of the last piece, in the segment
 	edge []byte // the part of a block that the file ends with, if it was fetched; nil: not known
-	// crumbs: not all that is committed and not written is remembered, so what is not on the shelf yet has to stay in slabs.
-	crumbs bool
+	// fragmented: not all that is committed and not written is remembered, so what is not on the shelf yet has to stay in slabs.
+	fragmented bool
 }
 
-// shelved is a piece of a segment in the journal.
-type shelved struct {
+// journalExtent is a piece of a segment in the journal.
+type journalExtent struct {
 	pos        int64 // in the segment
 	next       int64 // offset behind it
 	file       *journal.File
@@ -34,48 +34,48 @@ type shelved struct {
 	generation uint64
 }
 
-// isShelved says that some bytes are in the journal alone: the writer cannot write the segment before they are fetched. Under Log.mu.
-func (s *segment) isShelved() bool { return s.written < s.shelf.to }
+// hasJournalOnlyData says that some bytes are in the journal alone: the writer cannot write the segment before they are fetched. Under Log.mu.
+func (s *segment) hasJournalOnlyData() bool { return s.written < s.journalOnly.to }
 
 // remember notes where the journal has what it has just got, from p.pos to end. Under Log.mu.
-func (s *segment) remember(p shelved, end int64) {
-	h := &s.shelf
-	if len(h.pieces) == 0 {
-		h.crumbs = h.crumbs || p.pos > s.written
+func (s *segment) remember(p journalExtent, end int64) {
+	h := &s.journalOnly
+	if len(h.extents) == 0 {
+		h.fragmented = h.fragmented || p.pos > s.written
 	} else {
-		few := int64(len(h.pieces)) < 64 || end-h.pieces[0].pos >= int64(len(h.pieces))*leastShelved
-		h.crumbs = h.crumbs || p.pos != h.end || !few // it may have been Async in between
+		few := int64(len(h.extents)) < 64 || end-h.extents[0].pos >= int64(len(h.extents))*minMeanExtentBytes
+		h.fragmented = h.fragmented || p.pos != h.end || !few // it may have been Async in between
 	}
-	if !h.crumbs {
-		h.pieces, h.end = append(h.pieces, p), end
-	} else if !s.isShelved() {
-		h.pieces = nil
+	if !h.fragmented {
+		h.extents, h.end = append(h.extents, p), end
+	} else if !s.hasJournalOnlyData() {
+		h.extents = nil
 	}
 }
 
 // forget drops what the file has by now. Under Log.mu.
 func (s *segment) forget() {
-	h := &s.shelf
-	if s.written >= s.committed {
-		h.pieces, h.crumbs, h.edge = h.pieces[:0], false, nil
-		if cap(h.pieces) > 64 {
-			h.pieces = nil
+	h := &s.journalOnly
+	if s.written >= s.durablePos {
+		h.extents, h.fragmented, h.edge = h.extents[:0], false, nil
+		if cap(h.extents) > 64 {
+			h.extents = nil
 		}
 		return
 	}
 	n := 0
-	for n+1 < len(h.pieces) && h.pieces[n+1].pos <= s.written {
+	for n+1 < len(h.extents) && h.extents[n+1].pos <= s.written {
 		n++
 	}
-	h.pieces = slices.Delete(h.pieces, 0, n)
+	h.extents = slices.Delete(h.extents, 0, n)
 }
 
-// shelve gives slabs up whose bytes are committed, written or not, and says whether some are not. All: the one that takes more bytes as
+// releaseJournaled gives slabs up whose bytes are committed, written or not, and says whether some are not. All: the one that takes more bytes as
 // well. Nothing of the log is being written from slabs. Under Log.mu.
-func (t *tail) shelve(all bool) (shelved bool) {
+func (t *tail) releaseJournaled(all bool) (shelved bool) {
 	for t.owned < len(t.slabs) {
 		ts := &t.slabs[t.owned]
-		if h := &ts.seg.shelf; ts.end() > ts.seg.written && (h.crumbs || len(h.pieces) == 0 || ts.end() > h.end) {
+		if h := &ts.seg.journalOnly; ts.end() > ts.seg.written && (h.fragmented || len(h.extents) == 0 || ts.end() > h.end) {
 			return shelved
 		}
 		if t.current && t.owned == len(t.slabs)-1 {
@@ -85,50 +85,50 @@ func (t *tail) shelve(all bool) (shelved bool) {
 			t.keepPartial()
 			t.current = false
 		}
-		ts.seg.shelf.to = max(ts.seg.shelf.to, ts.end())
-		shelved = shelved || ts.seg.isShelved()
+		ts.seg.journalOnly.to = max(ts.seg.journalOnly.to, ts.end())
+		shelved = shelved || ts.seg.hasJournalOnlyData()
 		t.pool.Park(ts.slab)
 		t.owned++
 	}
 	return shelved
 }
 
-// unshelve has what is on the segment's shelf brought to its file, and waits for that, or answers ErrWouldBlock. The segment has to be
+// restoreFromJournal has what is on the segment's shelf brought to its file, and waits for that, or answers ErrWouldBlock. The segment has to be
 // looked at again then. Under l.mu, which it gives up.
-func (l *Log) unshelve(seg *segment, block bool) error {
+func (l *Log) restoreFromJournal(seg *segment, block bool) error {
 	if !block {
 		return ErrWouldBlock
 	}
-	l.wantSpilled(seg)
+	l.requestWriteback(seg)
 	l.submit()
-	for to := seg.shelf.to; seg.written < to && !l.closed && !seg.dropped; {
+	for to := seg.journalOnly.to; seg.written < to && !l.lifecycle.closed() && !seg.dropped; {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
-		l.idle.Wait()
+		l.changed.Wait()
 	}
-	if l.closed {
+	if l.lifecycle.closed() {
 		return ErrClosed
 	}
 	return nil
 }
 
-// shelvedUpTo is the offset behind what the journal has of the log up to a generation. False: it is not known that there is more, or
+// journalOnlyUpTo is the offset behind what the journal has of the log up to a generation. False: it is not known that there is more, or
 // where the journal has it. Under l.mu.
-func (l *Log) shelvedUpTo(generation uint64) (next int64, ok bool) {
+func (l *Log) journalOnlyUpTo(generation uint64) (next int64, ok bool) {
 	first := len(l.segments)
-	for first > 0 && !l.segments[first-1].sealed {
+	for first > 0 && !l.segments[first-1].sealed() {
 		first--
 	}
 	for _, s := range l.segments[first:] {
-		if s.written == s.committed {
+		if s.written == s.durablePos {
 			continue
 		}
-		if s.shelf.crumbs || len(s.shelf.pieces) == 0 {
+		if s.journalOnly.fragmented || len(s.journalOnly.extents) == 0 {
 			return 0, false
 		}
 		next = s.writtenOffset
-		for _, p := range s.shelf.pieces {
+		for _, p := range s.journalOnly.extents {
 			if p.generation > generation {
 				return next, true
 			}
@@ -138,18 +138,20 @@ func (l *Log) shelvedUpTo(generation uint64) (next int64, ok bool) {
 	return 0, false
 }
 
-// awaitSpilled waits until what is committed now is in the segment files, or will not be. Under l.mu, which it gives up.
-func (l *Log) awaitSpilled() {
+// awaitWriteback waits until what is committed now is in the segment files, or will not be. Under l.mu, which it gives up.
+func (l *Log) awaitWriteback() {
 	end := l.durable.Load()
-	l.spillTo = max(l.spillTo, end)
+	l.write.writebackTo = max(l.write.writebackTo, end)
 	l.submit()
-	for !l.closed && l.dir.offline() == nil {
-		if seg := l.firstUnspilled(); seg == nil || seg.writtenOffset >= end {
+	for !l.lifecycle.closed() && l.dir.offline() == nil {
+		if seg := l.firstAwaitingWriteback(); seg == nil || seg.writtenOffset >= end {
 			return
 		}
-		l.idle.Wait()
+		l.changed.Wait()
 	}
 }
 
-// wantSpilled has what is committed of the segment written to its file, however much the disk has to do. Under l.mu.
-func (l *Log) wantSpilled(seg *segment) { l.spillTo = max(l.spillTo, seg.committedOffset) }
+// requestWriteback has what is committed of the segment written to its file, however much the disk has to do. Under l.mu.
+func (l *Log) requestWriteback(seg *segment) {
+	l.write.writebackTo = max(l.write.writebackTo, seg.durableOffset)
+}

@@ -15,20 +15,20 @@ import (
 func TestARoundIsNotForgottenBesideAnAwaitedOne(t *testing.T) {
 	d := openDir(t, DirOptions{Commit: commitDirect})
 	answer := make(chan bool, 1)
-	d.rounds.mu.Lock()
-	d.rounds.request()
-	d.rounds.waiting = append(d.rounds.waiting, answer)
-	d.rounds.mu.Unlock()
+	d.checkpointer.mu.Lock()
+	d.checkpointer.request()
+	d.checkpointer.waiting = append(d.checkpointer.waiting, answer)
+	d.checkpointer.mu.Unlock()
 	<-answer
 	for range 3 {
 		before := d.stats.rounds.Load()
-		until(t, func() bool { d.rounds.request(); return d.stats.rounds.Load() > before })
+		until(t, func() bool { d.checkpointer.request(); return d.stats.rounds.Load() > before })
 	}
 }
 
 // What the journal has no room for, and never will have, does not wait for it behind what is there already.
 func TestABatchTooLargeForTheJournalIsCommitted(t *testing.T) {
-	d := openDir(t, DirOptions{PutsOff: true, JournalBytes: 512 << 10})
+	d := openDir(t, DirOptions{AlwaysDeferWriteback: true, JournalBytes: 512 << 10})
 	l := openLog(t, d, "t", unlimited)
 	for _, n := range []int{10_000, 10_000, 10_000, 600_000, 10_000} {
 		if _, err := l.Append(oneRecord(t, n), 0); err != nil {
@@ -39,7 +39,7 @@ func TestABatchTooLargeForTheJournalIsCommitted(t *testing.T) {
 }
 
 func TestWhatIsPutOffIsThereForWhoTakesWhatIsGood(t *testing.T) {
-	d := openDir(t, DirOptions{PutsOff: true, Commit: commitJournal})
+	d := openDir(t, DirOptions{AlwaysDeferWriteback: true, Commit: commitJournal})
 	l := openLog(t, d, "t", unlimited)
 	for range 3 {
 		if _, err := l.Append(oneRecord(t, 5000), 0); err != nil {
@@ -83,14 +83,14 @@ func (d *heldWrites) WriteAt(fd int, b []byte, off int64) error {
 // A round that went on to what had come during it freed no file until it had all of that, and all commits stood still for 15 s and more.
 func TestARoundUnderLoadEndsWithWhatThereWasWhenItBegan(t *testing.T) {
 	disk := &heldWrites{open: make(chan struct{})}
-	d := openDir(t, DirOptions{PutsOff: true, Disk: disk})
+	d := openDir(t, DirOptions{AlwaysDeferWriteback: true, Disk: disk})
 	release := sync.OnceFunc(func() { close(disk.open) })
 	defer release()
 	early, late := openLog(t, d, "early", unlimited), openLog(t, d, "late", unlimited)
-	until(t, func() bool { commitPieces(t, early, 1); return d.shelved.Load() })
+	until(t, func() bool { commitPieces(t, early, 1); return d.hasJournalOnlyData.Load() })
 	first := d.journal.Cut(true)
 	recycled := make(chan bool, 1)
-	go func() { recycled <- d.rounds.recycle() }()
+	go func() { recycled <- d.checkpointer.recycle() }()
 	until(t, disk.waiting.Load)
 	for turns := d.stats.turns.Load(); d.stats.turns.Load() == turns; { // the first may go to the segment, for want of a file
 		commitPieces(t, late, 1)
@@ -102,7 +102,7 @@ func TestARoundUnderLoadEndsWithWhatThereWasWhenItBegan(t *testing.T) {
 	}
 	late.mu.Lock()
 	defer late.mu.Unlock()
-	if late.firstUnspilled() == nil {
+	if late.firstAwaitingWriteback() == nil {
 		t.Error("what came later was written too")
 	}
 }
@@ -112,16 +112,16 @@ func TestWhatComesBehindAShelfDoesNotFillTheMemory(t *testing.T) {
 	const memory = 4 << 20
 	d := openDir(t, DirOptions{SlabBytes: memory, JournalBytes: 32 << 20})
 	l := openLog(t, d, "t", unlimited)
-	until(t, func() bool { d.strain.seen.Mark(); commitPieces(t, l, 1); return d.shelved.Load() })
+	until(t, func() bool { d.strain.seen.Mark(); commitPieces(t, l, 1); return d.hasJournalOnlyData.Load() })
 	l.mu.Lock()
-	l.spillQueued = true // as if thousands of others were to be fetched first
+	l.write.writebackQueued = true // as if thousands of others were to be fetched first
 	l.mu.Unlock()
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.spillQueued = false
+		l.write.writebackQueued = false
 		l.submit()
 	}()
-	until(t, func() bool { return !d.putsOff() })
+	until(t, func() bool { return !d.deferWriteback() })
 	commitPieces(t, l, 2*memory/(16<<10))
 }

@@ -34,7 +34,7 @@ func (d *Dir) Starts() (n int64, beside []string) {
 // NoteStart notes that the dir sees start n of the node, beside others. It is on the disk when it returns.
 func (d *Dir) NoteStart(n int64, beside []string) error {
 	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, beside...), " "))
-	return d.sparing(func() error { return writeFileDurable(d.disk, d.StartsFile(), content) })
+	return d.retryWithReserve(func() error { return writeFileDurable(d.disk, d.StartsFile(), content) })
 }
 
 // StartsFile is where it is noted. Without it the dir is taken as it is.

@@ -22,7 +22,7 @@ func TestWhoWaitsForTheJournalDoesNotKeepItFromBeingRecycled(t *testing.T) {
 				if _, err := l.Append(b, 0); err == nil { // else there is no memory now
 					n++
 				}
-				for l.DurableOffset() < l.EndOffset() {
+				for l.DurableOffset() < l.LogEndOffset() {
 					time.Sleep(time.Millisecond)
 				}
 			}
@@ -42,8 +42,8 @@ func TestWhoWaitsForTheJournalDoesNotKeepItFromBeingRecycled(t *testing.T) {
 func TestWhoWaitsForTheJournalDoesNotWaitForAll(t *testing.T) {
 	for name, opts := range map[string]DirOptions{
 		"in memory":          {JournalBytes: 8 << 20},
-		"on the shelf":       {JournalBytes: 8 << 20, PutsOff: true},
-		"files below a turn": {JournalBytes: 2 << 20, PutsOff: true},
+		"on the shelf":       {JournalBytes: 8 << 20, AlwaysDeferWriteback: true},
+		"files below a turn": {JournalBytes: 2 << 20, AlwaysDeferWriteback: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			opts.SlabBytes, opts.Disk = 256<<20, slowWrites{durable: true}
@@ -71,7 +71,7 @@ func commitBesideABusyKeeper(t *testing.T, d *Dir) {
 	}
 	busy := make(chan struct{})
 	defer close(busy)
-	d.keeper.later(func() { <-busy })
+	d.fileWorker.submit(func() { <-busy })
 	for range 20 { // 72 MB, of which the journal takes 32
 		appendAll()
 		for _, l := range logs {
@@ -127,7 +127,7 @@ func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
 		fi, err := os.Stat(newSegment(idle.path, 0).path + logSuffix)
 		return err == nil && fi.Size() == int64(len(b))
 	})
-	if time.Since(appended) >= idleFiles {
+	if time.Since(appended) >= idleTimeout {
 		t.Error("it rested only when it would have with space to spare")
 	}
 }
@@ -136,8 +136,8 @@ func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
 func TestEveryRefusalForSpaceHurriesHousekeeping(t *testing.T) {
 	for _, cause := range []error{unix.ENOSPC, unix.EDQUOT} {
 		l := &Log{dir: &Dir{}}
-		if err := l.allocationFailed("index", 0, cause); !errors.Is(err, ErrNoSpace) || !l.dir.hungry.Load() {
-			t.Errorf("%v: %v, hungry %v", cause, err, l.dir.hungry.Load())
+		if err := l.allocationFailed("index", 0, cause); !errors.Is(err, ErrNoSpace) || !l.dir.diskFull.Load() {
+			t.Errorf("%v: %v, hungry %v", cause, err, l.dir.diskFull.Load())
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (d *Dir) Stats() DirStats {
 	d.writer.mu.Lock()
 	out.QueuedLogs = int64(len(d.writer.pending))
 	d.writer.mu.Unlock()
-	out.LivelyLogs, out.Rests = len(d.lively.list()), s.rests.Load()
+	out.LivelyLogs, out.Rests = len(d.openLogs.list()), s.rests.Load()
 	d.mu.Lock()
 	out.Logs = len(d.logs)
 	d.mu.Unlock()

@@ -6,26 +6,26 @@ import (
 	"millrace/segment/moment"
 )
 
-// stock is the dir's goroutine that makes journal files before they are needed, which may take writing them.
-type stock struct {
-	dir  *Dir
-	bell bell
-	quit chan struct{}
-	done chan struct{}
+// journalPreallocator is the dir's goroutine that makes journal files before they are needed, which may take writing them.
+type journalPreallocator struct {
+	dir      *Dir
+	notifier notifier
+	quit     chan struct{}
+	done     chan struct{}
 
 	failed moment.Moment // when a file could not be made
 	told   bool          // the log says so
 }
 
-func newStock(d *Dir) *stock {
-	return &stock{dir: d, bell: newBell(), quit: make(chan struct{}), done: make(chan struct{})}
+func newJournalPreallocator(d *Dir) *journalPreallocator {
+	return &journalPreallocator{dir: d, notifier: newNotifier(), quit: make(chan struct{}), done: make(chan struct{})}
 }
 
-func (s *stock) run() {
+func (s *journalPreallocator) run() {
 	defer close(s.done)
-	for s.bell.wait(s.quit) {
+	for s.notifier.wait(s.quit) {
 		if s.dir.offline() == nil {
-			s.make()
+			s.allocate()
 		}
 	}
 }
@@ -33,16 +33,16 @@ func (s *stock) run() {
 // makeAgain is when a journal file that could not be made is tried again.
 const makeAgain = 5 * time.Second
 
-// mayMake says that nothing speaks against another journal file.
-func (s *stock) mayMake() bool {
+// canAllocate says that nothing speaks against another journal file.
+func (s *journalPreallocator) canAllocate() bool {
 	return s.failed.Age() >= makeAgain && !s.dir.reserveGone.Load()
 }
 
-// make makes journal files as long as one is wanting. Without one commits go to the segments.
-func (s *stock) make() {
+// allocate makes journal files as long as one is wanting. Without one commits go to the segments.
+func (s *journalPreallocator) allocate() {
 	d := s.dir
-	for d.opts.Commit != commitDirect && d.journal.Wanting() && s.mayMake() {
-		hurry := func() bool { return d.putsOff() || d.writer != nil && d.writer.famine.Load() != 0 }
+	for d.opts.Commit != commitDirect && d.journal.Wanting() && s.canAllocate() {
+		hurry := func() bool { return d.deferWriteback() || d.writer != nil && d.writer.famine.Load() != 0 }
 		rest := func(t time.Duration) bool { return !hurry() && pause(s.quit, t) && !hurry() }
 		err := d.journal.Prepare(d.hasRoom, rest) // logs need what is left
 		if err != nil {
@@ -53,15 +53,15 @@ func (s *stock) make() {
 		}
 		s.told = err != nil
 		if d.writer != nil {
-			d.writer.ring() // logs may wait for the file
+			d.writer.wake() // logs may wait for the file
 		}
 	}
 	if d.journal.Wanting() {
-		d.rounds.bell.ring() // it has to do with the files there are
+		d.checkpointer.notifier.wake() // it has to do with the files there are
 	}
 }
 
-func (s *stock) close() {
+func (s *journalPreallocator) close() {
 	close(s.quit)
 	<-s.done
 }

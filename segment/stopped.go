@@ -74,18 +74,18 @@ func (s *stopped) forget(tp topicPartition) *stoppedLog {
 // stoppedAs describes a log that was closed, nil if its files have to be looked at by the next start.
 func (l *Log) stoppedAs(doomed map[string]bool) *stoppedLog {
 	n := len(l.segments)
-	if n == 0 || l.absent || l.abandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || doomed[l.path] {
+	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || doomed[l.path] {
 		return nil
 	}
 	s := &stoppedLog{topic: l.topic, partition: l.partition, topicID: l.opts.TopicID, epochs: l.epochs.entries}
 	for i, seg := range l.segments {
-		if len(seg.badRanges()) > 0 || seg.doubted.Load() || seg.mending || i < n-1 && !seg.sealed {
+		if len(seg.badRanges()) > 0 || seg.suspect.Load() || seg.rebuildingIndex || i < n-1 && !seg.sealed() {
 			return nil
 		}
 		s.segments = append(s.segments, stoppedSegment{seg.baseOffset, seg.size})
 	}
 	last := l.segments[n-1]
-	if !last.timesKnown || last.rolled || len(last.waiting) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
+	if !last.timesKnown || last.rolled() || len(last.waiting) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
 		return nil
 	}
 	s.nextOffset, s.baseEpoch = last.nextOffset, last.baseEpoch
@@ -95,7 +95,7 @@ func (l *Log) stoppedAs(doomed map[string]bool) *stoppedLog {
 			return nil
 		}
 	}
-	s.changedNs, s.idNs = changedAt(l.path), l.idNs
+	s.changedNs, s.idNs = changedAt(l.path), l.directory.metadataCtimeNs
 	if s.changedNs == 0 || s.idNs == 0 {
 		return nil
 	}
@@ -122,8 +122,8 @@ func (s *stopped) topicID(topic string, partition int32, path string) (id [16]by
 	return found.topicID, true
 }
 
-// resume takes the log over as it was stopped. False: it is not like that any more, and nothing has changed.
-func (l *Log) resume(s *stoppedLog) bool {
+// openFromManifest takes the log over as it was stopped. False: it is not like that any more, and nothing has changed.
+func (l *Log) openFromManifest(s *stoppedLog) bool {
 	rp, known := l.dir.recoveryPoints.get(l.topic, l.partition)
 	start, _ := l.dir.startOffsets.get(l.topic, l.partition)
 	start = max(start, s.segments[0].base)
@@ -149,20 +149,20 @@ func (l *Log) resume(s *stoppedLog) bool {
 		return false
 	}
 	last := segments[len(segments)-1]
-	last.rolled, last.sealed, last.resting = false, false, true
+	last.setState(segmentIdle)
 	last.timesKnown, last.createdMs, last.baseEpoch = true, l.dir.nowMs(), s.baseEpoch
 	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt
 	l.segments, l.epochs = segments, epochCache{s.epochs}
-	l.epochs.cutEnd(end + 1)
+	l.epochs.truncateFromEnd(end + 1)
 	l.start.Store(start)
 	l.end.Store(end)
 	l.durable.Store(end)
 	if !known { // their file was damaged
 		l.dir.recoveryPoints.set(l.topic, l.partition, end)
 	}
-	l.recoveryPoint, l.idNs = end, s.idNs
-	l.gapsBelow = l.dir.compaction.gapsBelow(l, last.baseOffset)
-	l.snapshotAt = filepath.Join(l.path, baseName(end)+snapshotSuffix)
+	l.checkpoint.recoveryPoint, l.directory.metadataCtimeNs = end, s.idNs
+	l.compaction.gapsBelow = l.dir.compaction.gapsBelow(l, last.baseOffset)
+	l.checkpoint.snapshotPath = filepath.Join(l.path, baseName(end)+snapshotSuffix)
 	return true
 }
 

@@ -59,7 +59,7 @@ func TestAfterACleanStopNoFileOfALogIsNeededToOpenIt(t *testing.T) {
 		payload := stoppedWithoutFiles(t, h)
 		d := h.open()
 		l := h.log(d, "t")
-		if end, epoch := l.EndOffset(), l.LeaderEpoch(); end != 3 || epoch != 7 {
+		if end, epoch := l.LogEndOffset(), l.LeaderEpoch(); end != 3 || epoch != 7 {
 			t.Errorf("the log ends at %d in epoch %d", end, epoch)
 		}
 		if info, err := l.Append(payload, 7); err != nil || !info.Duplicate || info.BaseOffset != 0 {
@@ -78,8 +78,8 @@ func TestAfterACleanStopNoFileOfALogIsNeededToOpenIt(t *testing.T) {
 		// What was left is used up: after a crash the files count.
 		h.crash()
 		_ = d.Close()
-		if l := h.log(h.open(), "t"); l.EndOffset() != 4 {
-			t.Errorf("after a crash the log ends at %d", l.EndOffset())
+		if l := h.log(h.open(), "t"); l.LogEndOffset() != 4 {
+			t.Errorf("after a crash the log ends at %d", l.LogEndOffset())
 		}
 	})
 }
@@ -91,8 +91,8 @@ func TestDamagedRecoveryPointsAfterACleanStop(t *testing.T) {
 	replaceIn(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"), "t 0 3\n", "t 0 8\n")
 	d := h.open()
 	l := h.log(d, "t")
-	if _, err := os.Stat(h.logFile("t", 0, ".index")); err == nil || l.EndOffset() != 3 {
-		t.Errorf("opened by its files: %v; end offset %d", err == nil, l.EndOffset())
+	if _, err := os.Stat(h.logFile("t", 0, ".index")); err == nil || l.LogEndOffset() != 3 {
+		t.Errorf("opened by its files: %v; end offset %d", err == nil, l.LogEndOffset())
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
@@ -167,8 +167,8 @@ func TestATopicMadeAnewDoesNotResumeItsPredecessor(t *testing.T) {
 	if err := h.log(d, "t").Delete(); err != nil {
 		t.Fatal(err)
 	}
-	if l := h.log(d, "t"); l.EndOffset() != 0 || l.LeaderEpoch() != -1 {
-		t.Errorf("a new log ends at %d in epoch %d", l.EndOffset(), l.LeaderEpoch())
+	if l := h.log(d, "t"); l.LogEndOffset() != 0 || l.LeaderEpoch() != -1 {
+		t.Errorf("a new log ends at %d in epoch %d", l.LogEndOffset(), l.LeaderEpoch())
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)

@@ -39,19 +39,19 @@ const (
 	longestPutOff = time.Minute
 )
 
-// putsOff says that committed bytes should not be written to their segments now, but left to the journal.
-func (d *Dir) putsOff() bool {
-	return d.opts.PutsOff || d.strain.seen.Age() < calmAfter
+// deferWriteback says that committed bytes should not be written to their segments now, but left to the journal.
+func (d *Dir) deferWriteback() bool {
+	return d.opts.AlwaysDeferWriteback || d.strain.seen.Age() < calmAfter
 }
 
-// putsOff says that what the log has committed of its oldest unwritten segment is left to the journal for now. Not where commits are so
+// deferWriteback says that what the log has committed of its oldest unwritten segment is left to the journal for now. Not where commits are so
 // large that they are worth a write of their own, which takes along what the journal has had until then. Under Log.mu.
-func (l *Log) putsOff(seg *segment) bool {
-	return (seg.isShelved() || !seg.shelf.crumbs && l.usual < directBytes/2) && l.dir.putsOff()
+func (l *Log) deferWriteback(seg *segment) bool {
+	return (seg.hasJournalOnlyData() || !seg.journalOnly.fragmented && l.write.meanCommitBytes < directBytes/2) && l.dir.deferWriteback()
 }
 
 // countCommit takes in the size of a commit, bytes. Under Log.mu.
-func (l *Log) countCommit(n int) { l.usual += (n - l.usual) / 8 }
+func (l *Log) countCommit(n int) { l.write.meanCommitBytes += (n - l.write.meanCommitBytes) / 8 }
 
 // count takes in a turn of so many bytes that was done at now. Others may be under way. On the writer.
 func (s *strain) count(bytes int, now time.Time) {

@@ -38,7 +38,7 @@ func TestOnlyADiskThatIsBehindPutsWritesOff(t *testing.T) {
 					d.strain.count(s.bytes, now.Add(s.takes))
 				}
 			}
-			if got := d.putsOff(); got != c.want {
+			if got := d.deferWriteback(); got != c.want {
 				t.Errorf("puts off: %v, want %v", got, c.want)
 			}
 		})

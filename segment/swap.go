@@ -64,7 +64,7 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 // again, if it cannot tell what is in them.
 func (l *Log) awaitUnjournaled(group []Sealed) {
 	for l.isJournaled(group) && !l.isClosing() && l.dir.offline() == nil {
-		l.dir.rounds.recycle()
+		l.dir.checkpointer.recycle()
 	}
 }
 
@@ -80,21 +80,21 @@ func (l *Log) isJournaled(group []Sealed) bool {
 func (l *Log) beginSwap(group []Sealed) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.closing || l.cutting || l.swapping || l.uncompacted > 0 || !l.cfg.Compact || l.dir.offline() != nil || l.groupAt(group) < 0 {
+	if !l.canMaintain() || l.compaction.swapping || l.compaction.pauses > 0 || !l.cfg.Compact || l.groupAt(group) < 0 {
 		return false
 	}
-	if last := group[len(group)-1]; last.NextOffset > l.recoveryPoint {
+	if last := group[len(group)-1]; last.NextOffset > l.checkpoint.recoveryPoint {
 		return false
 	}
-	l.swapping = true
+	l.compaction.swapping = true
 	return true
 }
 
 func (l *Log) endSwap() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.swapping = false
-	l.idle.Broadcast()
+	l.compaction.swapping = false
+	l.changed.Broadcast()
 }
 
 // groupAt is where the group begins in l.segments, -1 if it is not there as a whole. Under l.mu.
@@ -143,7 +143,7 @@ func (c *Cleaned) commit() error {
 func (c *Cleaned) install(ctx context.Context) error {
 	l, seg := c.log, c.seg
 	var read *file
-	err := l.dir.patiently(func() (err error) {
+	err := l.dir.retryOnEMFILE(func() (err error) {
 		read, err = openFile(seg.path+logSuffix+swapSuffix, l.dir.files)
 		return err
 	})
@@ -167,7 +167,7 @@ func (c *Cleaned) install(ctx context.Context) error {
 		s.seg.replaced.Store(true)
 		s.seg.dropped = true
 	}
-	keep := l.snapshotAt
+	keep := l.checkpoint.snapshotPath
 	delay := l.cfg.deleteDelay()
 	l.mu.Unlock()
 	for _, s := range c.group {
@@ -214,7 +214,7 @@ func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try 
 // ctx is done: the next start goes on with it then.
 func (l *Log) insistently(ctx context.Context, f func() error) error {
 	for {
-		err := l.dir.patiently(func() error { return l.dir.sparing(f) })
+		err := l.dir.retryOnEMFILE(func() error { return l.dir.retryWithReserve(f) })
 		if !noSpace(err) || l.dir.offline() != nil || l.isClosing() {
 			return err
 		}
@@ -301,7 +301,7 @@ func (l *Log) redoSwap(path string, base int64, names []string) error {
 	if err := syncDir(disk, l.path); err != nil {
 		return err
 	}
-	return l.nameSwapped(path, l.dir.sparing)
+	return l.nameSwapped(path, l.dir.retryWithReserve)
 }
 
 // endOf is one past the last offset in a segment file.

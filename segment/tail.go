@@ -204,9 +204,9 @@ func (t *tail) firstFull(seg *segment) int64 {
 	return t.slabs[t.owned].end() - seg.written
 }
 
-// rest gives up the current slab of a log that has fallen idle, if everything in it is written. The partial
+// releaseIdle gives up the current slab of a log that has fallen idle, if everything in it is written. The partial
 // block is kept aside for the next append.
-func (t *tail) rest(idle time.Duration) {
+func (t *tail) releaseIdle(idle time.Duration) {
 	if !t.current || t.owned != len(t.slabs)-1 || time.Since(t.openedAt) < idle {
 		return
 	}

@@ -128,8 +128,8 @@ func (l *Log) largestFrom(start, upTo int64) (ts int64, err error) {
 // client that asks.
 func (l *Log) forEach(b batch.Batch, f func(*batch.Record) error) error {
 	if b.Codec() != batch.None {
-		l.dir.unpacking <- struct{}{}
-		defer func() { <-l.dir.unpacking }()
+		l.dir.decompressionSlots <- struct{}{}
+		defer func() { <-l.dir.decompressionSlots }()
 	}
 	return batch.ForEach(b, maxDecompressed, f)
 }

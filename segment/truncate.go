@@ -16,10 +16,10 @@ import (
 func (l *Log) Truncate(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.cutting && !l.closed {
-		l.idle.Wait()
+	for l.truncating() && !l.lifecycle.closed() {
+		l.changed.Wait()
 	}
-	if l.closed || l.closing {
+	if l.lifecycle.stopping() {
 		return ErrClosed
 	}
 	if err := l.dir.offline(); err != nil {
@@ -32,35 +32,35 @@ func (l *Log) Truncate(offset int64) error {
 		return ErrOffsetOutOfRange
 	}
 	// What stays has to be in the files.
-	for l.durable.Load() < l.end.Load() && !l.closed {
+	for l.durable.Load() < l.end.Load() && !l.lifecycle.closed() {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
 		if l.cfg.Durability == Async {
-			l.flushTarget = l.end.Load()
+			l.async.flushTarget = l.end.Load()
 		}
 		l.submit()
-		l.idle.Wait()
+		l.changed.Wait()
 	}
-	if l.closed {
+	if l.lifecycle.closed() {
 		return ErrClosed
 	}
-	l.cutting = true
+	l.setTruncation(truncationDraining)
 	err := l.leaveJournal()
 	l.waitLanded()
-	if err == nil && (l.closed || l.closing) {
+	if err == nil && (l.lifecycle.stopping()) {
 		err = ErrClosed
 	}
 	if err == nil {
 		err = l.cutAt(offset)
 	}
-	l.cutting = false
-	l.idle.Broadcast()
+	l.setTruncation(truncationNone)
+	l.changed.Broadcast()
 	for _, s := range l.segments {
-		if s.rolled && !s.sealed { // the keeper met the truncation
-			s.sealing = false
-			l.sealWhenWritten(s)
+		if s.state == segmentSealing { // the file worker skips its job during a truncation
+			s.setState(segmentRolled)
 		}
+		l.sealWhenWritten(s)
 	}
 	if err != nil && !errors.Is(err, ErrClosed) {
 		err = fmt.Errorf("truncate %s to offset %d: %w", l.path, offset, err)
@@ -71,24 +71,23 @@ func (l *Log) Truncate(offset int64) error {
 
 // waitLanded waits until nothing of the log is under way, or never will be again. Under l.mu.
 func (l *Log) waitLanded() {
-	for l.swapping || l.pointing || (l.inFlight || l.writing) && !l.dir.writer.dead.Load() {
-		l.idle.Wait()
+	for l.compaction.swapping || l.checkpoint.writingSnapshot || (l.write.inFlight || l.write.writingSegment) && !l.dir.writer.dead.Load() {
+		l.changed.Wait()
 	}
 }
 
 // leaveJournal brings everything committed to the segment files, on the disk, and waits until the journal has nothing of the
-// log any more: a start would write it again over what is changed now. Nothing is appended meanwhile, since l.cutting is set.
+// log any more: a start would write it again over what is changed now. Nothing is appended meanwhile, since l.truncating() is set.
 // Under l.mu, which it releases.
 func (l *Log) leaveJournal() error {
-	l.emptying = true
-	for l.firstUnwritten() != nil && !l.closed {
+	for l.firstUnwritten() != nil && !l.lifecycle.closed() {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
 		l.submit()
-		l.idle.Wait()
+		l.changed.Wait()
 	}
-	l.emptying = false
+	l.setTruncation(truncationCutting)
 	l.mu.Unlock()
 	defer l.mu.Lock()
 	var err error
@@ -100,8 +99,8 @@ func (l *Log) leaveJournal() error {
 		}
 		f.out.Release()
 	}
-	for err == nil && l.journaled >= l.dir.journal.Live() {
-		if !l.dir.rounds.recycle() {
+	for err == nil && l.write.journalGeneration >= l.dir.journal.Live() {
+		if !l.dir.checkpointer.recycle() {
 			if err = l.dir.offline(); err == nil && l.isClosing() {
 				err = ErrClosed
 			}
@@ -110,20 +109,20 @@ func (l *Log) leaveJournal() error {
 	return err
 }
 
-// cutAt does Truncate's work. l.mu is held at the beginning and the end and released while files are changed: l.cutting
+// cutAt does Truncate's work. l.mu is held at the beginning and the end and released while files are changed: l.truncating()
 // keeps everybody else away.
 func (l *Log) cutAt(offset int64) error {
 	// Jobs of the keeper that were under way when cutting began must be over.
 	l.mu.Unlock()
-	l.dir.keeper.drain()
+	l.dir.fileWorker.drain()
 	l.mu.Lock()
 	l.tail.drop()
-	l.marks.reset()
-	l.points.reset()
-	l.pending = nil
-	if l.prepared != nil {
-		l.prepared.discard(l.dir.disk)
-		l.prepared = nil
+	l.write.marks.reset()
+	l.write.points.reset()
+	l.checkpoint.pending = nil
+	if l.rollover.prepared != nil {
+		l.rollover.prepared.discard(l.dir.disk)
+		l.rollover.prepared = nil
 	}
 	keep := l.segmentIndex(offset)
 	gone := l.segments[keep+1:]
@@ -192,11 +191,11 @@ func (l *Log) cutFiles(seg *segment, gone []*segment, offset int64) (next int64,
 // lowerRecoveryPoint takes the recovery point back to offset, on the disk.
 func (l *Log) lowerRecoveryPoint(offset int64) error {
 	l.mu.Lock()
-	higher := l.recoveryPoint > offset
+	higher := l.checkpoint.recoveryPoint > offset
 	if higher {
-		l.recoveryPoint = offset
+		l.checkpoint.recoveryPoint = offset
 		l.dir.recoveryPoints.set(l.topic, l.partition, offset)
-		l.dir.compaction.cutEnd(l, offset)
+		l.dir.compaction.truncateFromEnd(l, offset)
 	}
 	l.mu.Unlock()
 	if !higher {
@@ -241,10 +240,11 @@ func (l *Log) afterCut(seg *segment, next int64) error {
 	end := max(fresh.nextOffset, l.start.Load())
 	l.end.Store(end)
 	l.durable.Store(end)
-	l.notified.Store(min(l.notified.Load(), end))
-	l.flushTarget = min(l.flushTarget, end)
-	l.epochs.cutEnd(end)
-	l.dir.keeper.later(l.saveEpochs)
+	l.checkOffsets()
+	l.callbacks.notified.Store(min(l.callbacks.notified.Load(), end))
+	l.async.flushTarget = min(l.async.flushTarget, end)
+	l.epochs.truncateFromEnd(end)
+	l.dir.fileWorker.submit(l.saveEpochs)
 	l.producers = producer.New(l.cfg.ProducerExpirationMs)
 	return l.recoverProducers(end)
 }

@@ -17,12 +17,12 @@ const (
 	// writeDepth is how many segment files are written at once. Their flushes are merged below us: with 16 partitions, 16 at
 	// once were a sixth to a third faster than 4.
 	writeDepth = 16
-	// spillDepth is how many spills are under way at once. Nobody waits for them, but commits share the disk with them: with
+	// writebackDepth is how many spills are under way at once. Nobody waits for them, but commits share the disk with them: with
 	// 1,024 partitions 6 instead of 15 were a quarter faster. Where memory is short appends wait for them, and all may fly.
-	spillDepth = 6
-	// surestSpills is how many are, however much there is to commit: logs that share the journal, and the journal itself, wait for
+	writebackDepth = 6
+	// reservedWritebacks is how many are, however much there is to commit: logs that share the journal, and the journal itself, wait for
 	// theirs, and with enough large commits there is never a free flight.
-	surestSpills = 2
+	reservedWritebacks = 2
 	// maxWrite is the most bytes of one write, unless a single batch is larger.
 	maxWrite = 4 << 20
 )
@@ -60,24 +60,24 @@ type writer struct {
 	advised  atomic.Int32  // the patience that housekeeping finds it deserves
 
 	// Of the goroutine only.
-	taken    []*Log
-	small    queue[*Log] // wait for a place in a turn of the journal
-	roomless []*Log      // wait until the journal has room
-	famines  uint64      // that room has ended
-	wanted   int64       // the most room one of them needs, bytes
-	patience patience    // with which they came to wait
-	files    queue[*Log] // to be committed by a write or a flush of their own; wait for a free flight
-	spills   queue[*Log] // to be spilled, likewise; these come second
-	free     []*flight
-	turn     *turnFlight   // being put together
-	flying   int           // how many are under way
-	grounded []*turnFlight // the others
-	room     int64         // for a turn, while logs are added to one; else noRoom
-	done     []*uring.Op
-	owed     []*Log // Async logs whose flush a checkpoint has done: acknowledgements may wait for it
-	yielded  time.Time
-	underWay int
-	spilling int // spills under way
+	taken              []*Log
+	small              queue[*Log] // wait for a place in a turn of the journal
+	roomless           []*Log      // wait until the journal has room
+	famines            uint64      // that room has ended
+	wanted             int64       // the most room one of them needs, bytes
+	patience           patience    // with which they came to wait
+	files              queue[*Log] // to be committed by a write or a flush of their own; wait for a free flight
+	writebacks         queue[*Log] // to be spilled, likewise; these come second
+	free               []*writeOp
+	group              *journalWrite   // being put together
+	groupsInFlight     int             // how many are under way
+	freeGroups         []*journalWrite // the others
+	room               int64           // for a turn, while logs are added to one; else noRoom
+	done               []*uring.Op
+	owed               []*Log // Async logs whose flush a checkpoint has done: acknowledgements may wait for it
+	yielded            time.Time
+	inFlight           int
+	writebacksInFlight int // spills under way
 }
 
 func newWriter(d *Dir, e Engine) (*writer, error) {
@@ -88,19 +88,19 @@ func newWriter(d *Dir, e Engine) (*writer, error) {
 			w.unmap()
 			return nil, fmt.Errorf("mmap: %w", err)
 		}
-		f := &flight{bounce: mem}
+		f := &writeOp{bounce: mem}
 		f.op.Owner = f
 		w.free = append(w.free, f)
 	}
 	for range journal.Depth + 1 {
-		t, err := newTurnFlight()
+		t, err := newJournalWrite()
 		if err != nil {
 			w.unmap()
 			return nil, err
 		}
-		w.grounded = append(w.grounded, t)
+		w.freeGroups = append(w.freeGroups, t)
 	}
-	w.nextTurn()
+	w.nextGroup()
 	return w, nil
 }
 
@@ -109,10 +109,10 @@ func (w *writer) unmap() {
 		_ = unix.Munmap(f.bounce)
 	}
 	w.free = nil
-	if w.turn != nil {
-		w.turn.content.Free()
+	if w.group != nil {
+		w.group.content.Free()
 	}
-	for _, t := range w.grounded {
+	for _, t := range w.freeGroups {
 		t.content.Free()
 	}
 }
@@ -124,8 +124,8 @@ func (w *writer) push(l *Log) {
 	w.mu.Unlock()
 }
 
-// ring wakes the goroutine if it sleeps.
-func (w *writer) ring() {
+// wake wakes the goroutine if it sleeps.
+func (w *writer) wake() {
 	if w.sleeping.Load() && w.sleeping.CompareAndSwap(true, false) {
 		w.engine.Wake()
 	}
@@ -136,7 +136,7 @@ func (w *writer) close() {
 	w.mu.Lock()
 	w.closing = true
 	w.mu.Unlock()
-	w.ring()
+	w.wake()
 	<-w.stopped
 }
 
@@ -149,7 +149,7 @@ func (w *writer) take() (closing bool) {
 	w.lookForRoom()
 	for i, l := range w.taken {
 		l.mu.Lock()
-		l.queued = false
+		l.write.queued = false
 		w.enqueue(l)
 		l.mu.Unlock()
 		w.taken[i] = nil
@@ -169,7 +169,7 @@ func (w *writer) run(started chan<- error) {
 		closing := w.take()
 		w.startReady()
 		w.payOwed()
-		if w.underWay == 0 && closing && w.turn.content.Empty() && w.files.len()+w.spills.len()+w.small.len() == 0 {
+		if w.inFlight == 0 && closing && w.group.content.Empty() && w.files.len()+w.writebacks.len()+w.small.len() == 0 {
 			break
 		}
 		w.sleeping.Store(true)
@@ -227,16 +227,16 @@ func (w *writer) takeDone() {
 		defer b.Release()
 	}
 	for i, op := range w.done {
-		w.underWay--
+		w.inFlight--
 		switch owner := op.Owner.(type) {
-		case *flight:
+		case *writeOp:
 			w.complete(owner)
-		case *turnFlight:
-			w.completeTurn(owner)
+		case *journalWrite:
+			w.completeGroup(owner)
 		}
 		w.done[i] = nil
 	}
-	w.dir.relief.look(w.dir.memoryFull)
+	w.dir.memoryWaiters.look(w.dir.memoryFull)
 }
 
 // mustNotSleep looks again, after sleeping was announced, for work that was pushed before.
@@ -248,29 +248,29 @@ func (w *writer) mustNotSleep(closing bool) bool {
 
 // enqueue puts the log where its next operations wait. Under Log.mu, with l.queued false.
 func (w *writer) enqueue(l *Log) {
-	switch w.commitForm(l) {
+	switch w.commitPathFor(l) {
 	case viaJournal:
-		l.queued = true
+		l.write.queued = true
 		w.small.push(l)
 	case viaSegment, flushOnly:
-		l.queued = true
+		l.write.queued = true
 		w.files.push(l)
 	case noCommit:
-		l.idle.Broadcast()
+		l.changed.Broadcast()
 	}
-	w.queueSpill(l)
+	w.queueWriteback(l)
 }
 
-// queueSpill hands the log in to be spilled, if that is due: from slabs, or from the journal what is on the shelf. Under Log.mu.
-func (w *writer) queueSpill(l *Log) {
-	if l.spillQueued || !l.spillDue() {
+// queueWriteback hands the log in to be spilled, if that is due: from slabs, or from the journal what is on the shelf. Under Log.mu.
+func (w *writer) queueWriteback(l *Log) {
+	if l.write.writebackQueued || !l.writebackDue() {
 		return
 	}
-	l.spillQueued = true
-	if l.firstUnspilled().isShelved() {
-		w.dir.fetcher.push(l)
+	l.write.writebackQueued = true
+	if l.firstAwaitingWriteback().hasJournalOnlyData() {
+		w.dir.journalReader.push(l)
 	} else {
-		w.spills.push(l)
+		w.writebacks.push(l)
 	}
 }
 
@@ -278,28 +278,28 @@ func (w *writer) queueSpill(l *Log) {
 // would, but they leave room for the surest spills. The others leave one flight to commits.
 func (w *writer) startReady() {
 	for again := true; again; {
-		for w.mayCommit() {
+		for w.canStartCommit() {
 			w.startCommit(w.files.pop())
 		}
-		w.fillTurn() // some may be better written by themselves
-		if again = w.startTurn() && w.small.len() > 0 || w.mayCommit(); again {
+		w.fillGroup() // some may be better written by themselves
+		if again = w.submitGroup() && w.small.len() > 0 || w.canStartCommit(); again {
 			continue
 		}
-		for w.maySpill() {
-			w.startSpill(w.spills.pop())
+		for w.canStartWriteback() {
+			w.startWriteback(w.writebacks.pop())
 		}
-		again = w.mayCommit() // some spills were done with
+		again = w.canStartCommit() // some spills were done with
 	}
 }
 
-func (w *writer) maySpill() bool {
-	return w.spills.len() > 0 && (len(w.free) > 1 || len(w.free) == 1 && w.spilling < surestSpills) &&
-		(w.spilling < spillDepth || w.dir.pool.Tight())
+func (w *writer) canStartWriteback() bool {
+	return w.writebacks.len() > 0 && (len(w.free) > 1 || len(w.free) == 1 && w.writebacksInFlight < reservedWritebacks) &&
+		(w.writebacksInFlight < writebackDepth || w.dir.pool.Tight())
 }
 
-// mayCommit says that a log waits for a flight, and there is one for it.
-func (w *writer) mayCommit() bool {
-	return w.files.len() > 0 && len(w.free) > min(w.spills.len(), max(surestSpills-w.spilling, 0))
+// canStartCommit says that a log waits for a flight, and there is one for it.
+func (w *writer) canStartCommit() bool {
+	return w.files.len() > 0 && len(w.free) > min(w.writebacks.len(), max(reservedWritebacks-w.writebacksInFlight, 0))
 }
 
 // startCommit begins a write or flush that makes new bytes of the log durable, if it is still wanted.
@@ -307,12 +307,12 @@ func (w *writer) startCommit(l *Log) {
 	f := w.free[len(w.free)-1]
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queued = false
+	l.write.queued = false
 	ok := false
-	switch w.commitForm(l) {
+	switch w.commitPathFor(l) {
 	case viaSegment:
 		ok = f.prepareCommit(l)
-		l.writing = l.writing || ok
+		l.write.writingSegment = l.write.writingSegment || ok
 	case flushOnly:
 		ok = f.prepareFlush(l)
 	default:
@@ -321,41 +321,41 @@ func (w *writer) startCommit(l *Log) {
 		return
 	}
 	if !ok {
-		l.idle.Broadcast()
+		l.changed.Broadcast()
 		return
 	}
-	l.inFlight = true
-	f.out.writerHas = f.form == flushOnly || w.dir.buffered()
-	w.fly(f)
+	l.write.inFlight = true
+	f.out.writerHas = f.path == flushOnly || w.dir.buffered()
+	w.submit(f)
 }
 
-// startSpill begins a write of committed bytes, if it is still wanted.
-func (w *writer) startSpill(l *Log) {
+// startWriteback begins a write of committed bytes, if it is still wanted.
+func (w *writer) startWriteback(l *Log) {
 	f := w.free[len(w.free)-1]
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spillQueued = false
-	if seg := l.firstUnspilled(); seg != nil && seg.isShelved() { // since it was queued
-		w.queueSpill(l)
+	l.write.writebackQueued = false
+	if seg := l.firstAwaitingWriteback(); seg != nil && seg.hasJournalOnlyData() { // since it was queued
+		w.queueWriteback(l)
 		return
 	}
-	if !l.spillDue() || !f.prepareSpill(l) {
-		l.idle.Broadcast()
+	if !l.writebackDue() || !f.prepareWriteback(l) {
+		l.changed.Broadcast()
 		return
 	}
-	l.writing = true
-	w.spilling++
-	w.fly(f)
+	l.write.writingSegment = true
+	w.writebacksInFlight++
+	w.submit(f)
 }
 
-func (w *writer) fly(f *flight) {
+func (w *writer) submit(f *writeOp) {
 	w.free = w.free[:len(w.free)-1]
 	f.begun = time.Now()
 	w.launch(&f.op, f.begun)
 }
 
 func (w *writer) launch(op *uring.Op, begun time.Time) {
-	w.underWay++
+	w.inFlight++
 	w.dir.stats.inFlight.Add(1)
 	if op.Durable {
 		w.dir.files.disk.CommitBegins()
@@ -364,28 +364,28 @@ func (w *writer) launch(op *uring.Op, begun time.Time) {
 }
 
 // complete takes in a finished operation on a segment file: the durable offset advances and the owner is told, once.
-func (w *writer) complete(f *flight) {
+func (w *writer) complete(f *writeOp) {
 	l, seg := f.log, f.seg
 	w.account(&f.op, f.begun)
 	if f.op.Err != nil {
 		// A failed write or flush is final: what the kernel dropped is not found out by asking again.
 		w.dir.fail(fmt.Errorf("%s %s at %d: %w", opName(f.op.Kind), seg.path+logSuffix, f.op.Off, f.op.Err))
 	}
-	if f.form == spilling {
-		w.spilling--
+	if f.path == writeback {
+		w.writebacksInFlight--
 	}
 	l.mu.Lock()
-	l.inFlight = l.inFlight && f.form == spilling
-	f.out.writerHas = f.out.writerHas && f.form == spilling
-	l.writing = l.writing && f.form == flushOnly
+	l.write.inFlight = l.write.inFlight && f.path == writeback
+	f.out.writerHas = f.out.writerHas && f.path == writeback
+	l.write.writingSegment = l.write.writingSegment && f.path == flushOnly
 	durable := int64(-1)
 	if f.op.Err == nil && w.dir.offline() == nil {
 		durable = f.completed()
 	}
-	if !l.queued {
+	if !l.write.queued {
 		w.enqueue(l)
 	}
-	l.idle.Broadcast()
+	l.changed.Broadcast()
 	l.mu.Unlock()
 	f.out.Release()
 	f.log, f.seg, f.out, f.upTo = nil, nil, nil, mark{}

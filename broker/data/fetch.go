@@ -244,7 +244,7 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	case err == nil:
 	case err == segment.ErrWouldBlock:
 		return err
-	case segment.Passing(err):
+	case segment.IsTransient(err):
 		op.drop(e.first)
 		op.wanting = true
 		return nil
@@ -274,7 +274,7 @@ func (op *fetchOp) cutShort(e *fetchEntry, first bool) bool {
 	case e.bytes >= int(e.fetch.maxBytes):
 		return true
 	}
-	return e.bytes < op.minBytes() && e.partition.Log().GoesOnBehind(e.fetch.fetchOffset, op.bound(e))
+	return e.bytes < op.minBytes() && e.partition.Log().HasMoreAfter(e.fetch.fetchOffset, op.bound(e))
 }
 
 // bound is the offset that this reader may not reach in the partition of an entry.

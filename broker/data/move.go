@@ -106,7 +106,7 @@ func (s *Service) startMove(t *topic, p *replication.Partition, to *segment.Dir,
 // meanwhile. A copy of a compacted log may have records whose tombstone has come and gone since; an Async log may have lost its
 // end in a crash, and have other records there. The copy's index of aborted transactions is flushed with its segment only.
 func onlyGrows(l *segment.Log) bool {
-	if aborted, err := l.Aborted(nil, l.StartOffset(), math.MaxInt, true); err != nil || len(aborted) > 0 {
+	if aborted, err := l.Aborted(nil, l.LogStartOffset(), math.MaxInt, true); err != nil || len(aborted) > 0 {
 		return false
 	}
 	return !l.WasCompacted() && l.Config().Durability != segment.Async
@@ -114,11 +114,11 @@ func onlyGrows(l *segment.Log) bool {
 
 // begins says that a copy is the beginning of the log: its last batch is there, too.
 func begins(copied, l *segment.Log) bool {
-	end := copied.EndOffset()
-	if end <= l.StartOffset() || copied.Size() == 0 {
+	end := copied.LogEndOffset()
+	if end <= l.LogStartOffset() || copied.Size() == 0 {
 		return true // nothing of it counts
 	}
-	if end > l.EndOffset() {
+	if end > l.LogEndOffset() {
 		return false
 	}
 	type identity struct {
@@ -251,13 +251,13 @@ func (m *move) copy(end func() int64) (bytes int64, err error) {
 
 func (m *move) pass(log *segment.Log, upTo int64) (bytes int64, err error) {
 	for {
-		if m.future.EndOffset() < log.StartOffset() && m.future.Size() > 0 {
+		if m.future.LogEndOffset() < log.LogStartOffset() && m.future.Size() > 0 {
 			if err := m.restart(); err != nil { // all that was copied has been deleted
 				return bytes, err
 			}
 		}
-		m.future.BeginAt(log.StartOffset())
-		from := max(m.future.EndOffset(), log.StartOffset())
+		m.future.BeginAt(log.LogStartOffset())
+		from := max(m.future.LogEndOffset(), log.LogStartOffset())
 		if from >= upTo {
 			return bytes, m.settle()
 		}
@@ -265,7 +265,7 @@ func (m *move) pass(log *segment.Log, upTo int64) (bytes int64, err error) {
 			bytes += int64(len(b))
 			return m.append(b)
 		})
-		if errors.Is(err, segment.ErrOffsetOutOfRange) && log.StartOffset() > from {
+		if errors.Is(err, segment.ErrOffsetOutOfRange) && log.LogStartOffset() > from {
 			continue // retention was here
 		}
 		if err != nil {
@@ -337,7 +337,7 @@ func (m *move) settle() error {
 	if m.hurry { // the swap goes through; but for a new segment there may be no space
 		done, late = nil, time.After(longestSwap)
 	}
-	for m.future.DurableOffset() < m.future.EndOffset() {
+	for m.future.DurableOffset() < m.future.LogEndOffset() {
 		if err := m.failed.Load(); err != nil {
 			return fmt.Errorf("%w: %w", segment.ErrDirOffline, *err)
 		}
@@ -376,7 +376,7 @@ func (s *Service) MovesTo(d *segment.Dir) (out []Move) {
 	defer s.placement.Unlock()
 	for p, m := range s.moves {
 		if m.to == d && p.Log().Dir() != d {
-			out = append(out, Move{p.Topic, p.Index, m.future.Size(), max(0, p.LogEndOffset()-m.future.EndOffset())})
+			out = append(out, Move{p.Topic, p.Index, m.future.Size(), max(0, p.LogEndOffset()-m.future.LogEndOffset())})
 		}
 	}
 	return out

@@ -47,7 +47,7 @@ func TestACopyWithOtherRecordsIsNotTheBeginningOfItsLog(t *testing.T) {
 		{log("a", "b", "c", "d"), false},
 	} {
 		if got := begins(c.copied, l); got != c.want {
-			t.Errorf("a copy with %d records: %v", c.copied.EndOffset(), got)
+			t.Errorf("a copy with %d records: %v", c.copied.LogEndOffset(), got)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func (m *move) swap() (done bool, err error) {
 		m.hurry, m.began = true, time.Now()
 		defer func() { m.hurry = false }()
 		current := m.p.Log()
-		if _, err := m.pass(current, current.EndOffset()); err != nil {
+		if _, err := m.pass(current, current.LogEndOffset()); err != nil {
 			return nil, err
 		}
 		sealed = true
@@ -54,7 +54,7 @@ func (m *move) swap() (done bool, err error) {
 			return false, errors.Join(err, again)
 		}
 	}
-	if segment.Passing(err) || errors.Is(err, segment.ErrBusy) {
+	if segment.IsTransient(err) || errors.Is(err, segment.ErrBusy) {
 		return false, nil
 	}
 	return false, err

@@ -239,7 +239,7 @@ func (s *Service) open(list []opening) {
 				opened.Add(1)
 				if err != nil {
 					s.log.Error("partition cannot be opened", "topic", o.meta.Name, "partition", o.index, "error", err)
-					if segment.Passing(err) {
+					if segment.IsTransient(err) {
 						s.retryOpen(o)
 					}
 					continue

@@ -70,7 +70,7 @@ func TestAMovedReplicaIsNotMadeAnewWhenItsLastStepFails(t *testing.T) {
 	}
 	s := New(Options{Dirs: []*segment.Dir{from, to}, Logger: slog.Default(), Now: time.Now})
 	o := opening{meta: &meta.Topic{Name: "t", ID: id}, cfg: config, home: home{to, future.Topic()}}
-	if err := s.openPartition(&o); !errors.Is(err, unix.ENOSPC) || !segment.Passing(err) {
+	if err := s.openPartition(&o); !errors.Is(err, unix.ENOSPC) || !segment.IsTransient(err) {
 		t.Fatalf("with a full disk: %v", err)
 	}
 	full = false

@@ -58,7 +58,7 @@ func (s *Service) reopen() {
 		}
 		o.meta, o.cfg, o.epoch = m, logConfigOf(m, image.Config), m.Partitions[o.index].LeaderEpoch
 		err := s.openPartition(&o)
-		if err != nil && segment.Passing(err) {
+		if err != nil && segment.IsTransient(err) {
 			// The others would hardly fare better.
 			s.retryOpen(o)
 			for _, x := range list[i+1:] {

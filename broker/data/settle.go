@@ -13,7 +13,7 @@ import (
 // and before the first request. Blocking.
 func (s *Service) Settle() error {
 	for _, d := range s.dirs {
-		if err := d.SettleRecovered(); err != nil {
+		if err := d.SyncRecovered(); err != nil {
 			s.log.Error("log dir cannot be used", "dir", d.Path(), "error", err)
 		}
 	}

@@ -105,7 +105,7 @@ func (l *SegmentLog) Append(b batch.Batch) (int64, error) {
 	if errors.Is(err, segment.ErrBusy) {
 		// The write buffers are full of what others write. What is ours among it will be
 		// gone when it is on the disk.
-		if err := l.WaitDurable(l.log.EndOffset()); err != nil {
+		if err := l.WaitDurable(l.log.LogEndOffset()); err != nil {
 			return 0, err
 		}
 		info, err = l.log.Append(b, l.log.LeaderEpoch())
@@ -132,10 +132,10 @@ func (l *SegmentLog) ReadBatches(offset, upTo int64, f func(batch.Batch) error) 
 }
 
 // StartOffset implements Log.
-func (l *SegmentLog) StartOffset() int64 { return l.log.StartOffset() }
+func (l *SegmentLog) StartOffset() int64 { return l.log.LogStartOffset() }
 
 // EndOffset implements Log.
-func (l *SegmentLog) EndOffset() int64 { return l.log.EndOffset() }
+func (l *SegmentLog) EndOffset() int64 { return l.log.LogEndOffset() }
 
 // Path implements Log.
 func (l *SegmentLog) Path() string { return l.path }

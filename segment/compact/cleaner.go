@@ -145,7 +145,7 @@ func (c *Cleaner) clean(j candidate, cfg Config) {
 		log.Debug("compacted", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
 	case m.failed != nil && said == nil:
 		log.Error("log cannot be compacted; it is tried again later", "error", err)
-	case segment.Passing(err):
+	case segment.IsTransient(err):
 		log.Warn("no space, or no open files, to compact", "error", err)
 	}
 }
@@ -166,7 +166,7 @@ func (c *Cleaner) judge(m *memory, err error) {
 		errors.Is(err, context.Canceled):
 		// Nothing is wrong with the log. It is looked at again, if it is still there.
 		m.retryAt = now.Add(time.Second)
-	case segment.Passing(err):
+	case segment.IsTransient(err):
 		c.stats.noSpace.Add(1)
 		m.retryAt = now.Add(firstRetry)
 	default:

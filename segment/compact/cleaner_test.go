@@ -205,7 +205,7 @@ func TestLogsChangeUnderAPass(t *testing.T) {
 				t.Errorf("retention: %v", err)
 			}
 			if i%50 == 0 {
-				if err := h.log.Truncate(max(h.log.EndOffset()-5, h.log.StartOffset())); err != nil {
+				if err := h.log.Truncate(max(h.log.LogEndOffset()-5, h.log.LogStartOffset())); err != nil {
 					t.Errorf("truncate: %v", err)
 				}
 			}

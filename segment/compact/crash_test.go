@@ -179,7 +179,7 @@ func survivors(t *testing.T, h *harness) (out []string) {
 			kept = append(kept, s)
 		}
 	}
-	return append(kept, fmt.Sprintf("end %d", h.log.EndOffset()))
+	return append(kept, fmt.Sprintf("end %d", h.log.LogEndOffset()))
 }
 
 // The journal still has what segments had before they were compacted. It is not written over them, also where nothing says any

@@ -138,7 +138,7 @@ func (h *harness) roll(b batch.Batch) segment.AppendInfo {
 func (h *harness) settle() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for h.log.DurableOffset() < h.log.EndOffset() {
+	for h.log.DurableOffset() < h.log.LogEndOffset() {
 		h.changed.Wait()
 	}
 }
@@ -171,8 +171,8 @@ func (h *harness) compact() {
 // batches reads the whole log.
 func (h *harness) batches() (out []batch.Batch) {
 	h.t.Helper()
-	next := h.log.StartOffset()
-	err := h.log.ReadBatches(next, h.log.EndOffset(), func(b batch.Batch) error {
+	next := h.log.LogStartOffset()
+	err := h.log.ReadBatches(next, h.log.LogEndOffset(), func(b batch.Batch) error {
 		if b.BaseOffset() < next {
 			return fmt.Errorf("batch at %d after offset %d", b.BaseOffset(), next)
 		}
@@ -180,8 +180,8 @@ func (h *harness) batches() (out []batch.Batch) {
 		out = append(out, bytes.Clone(b))
 		return nil
 	})
-	if err != nil || next != h.log.EndOffset() {
-		h.t.Fatalf("read up to %d of %d: %v", next, h.log.EndOffset(), err)
+	if err != nil || next != h.log.LogEndOffset() {
+		h.t.Fatalf("read up to %d of %d: %v", next, h.log.LogEndOffset(), err)
 	}
 	return out
 }

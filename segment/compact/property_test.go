@@ -164,7 +164,7 @@ func (m *modelTest) pass(rt *rapid.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		clean := m.h.log.Cleanable(m.h.log.EndOffset()).FirstDirty
+		clean := m.h.log.Cleanable(m.h.log.LogEndOffset()).FirstDirty
 		if clean < m.clean || more && clean == m.clean {
 			rt.Fatalf("compacted below %d, before it was %d (more: %v)", clean, m.clean, more)
 		}
@@ -224,7 +224,7 @@ func (m *modelTest) undecided() (out []record) {
 
 // readFrom reads from any offset on.
 func (m *modelTest) readFrom(rt *rapid.T) {
-	end := m.h.log.EndOffset()
+	end := m.h.log.LogEndOffset()
 	if end == 0 {
 		return
 	}
@@ -280,7 +280,7 @@ func (m *modelTest) afterKafka(rt *rapid.T) {
 func (m *modelTest) start(rt *rapid.T) {
 	m.damage(rt)
 	m.h.open()
-	if err := m.h.dir.SettleRecovered(); err != nil {
+	if err := m.h.dir.SyncRecovered(); err != nil {
 		rt.Fatal(err)
 	}
 	m.clean = min(m.clean, m.h.log.Cleanable(segment.NoHorizon).FirstDirty)

@@ -71,7 +71,7 @@ func TestReadersDoNotNoticeCompaction(t *testing.T) {
 // readThrough reads the whole log in small pieces and compares what it ends with. patient: it waits for the disk.
 func readThrough(l *segment.Log, newest []int, patient bool) error {
 	got := make([]string, len(newest))
-	offset, end := l.StartOffset(), l.EndOffset()
+	offset, end := l.LogStartOffset(), l.LogEndOffset()
 	for offset < end {
 		ranges, err := l.Read(nil, offset, 700, end, true, patient)
 		if err == segment.ErrWouldBlock {

@@ -27,7 +27,7 @@ func TestTheNewestRecordOfAKeyStays(t *testing.T) {
 		h.roll(h.parse("d=1"))
 		h.compact()
 		h.want("5:b=2 6:c=2 7:a=9 8:d=1")
-		if h.log.EndOffset() != 9 || h.append(h.parse("e=1")).BaseOffset != 9 {
+		if h.log.LogEndOffset() != 9 || h.append(h.parse("e=1")).BaseOffset != 9 {
 			t.Error("offsets are renumbered")
 		}
 	})
@@ -334,7 +334,7 @@ func TestALostSegmentOfACompactedLogIsNotSkipped(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.open()
-	err := h.log.ReadBatches(0, h.log.EndOffset(), func(batch.Batch) error { return nil })
+	err := h.log.ReadBatches(0, h.log.LogEndOffset(), func(batch.Batch) error { return nil })
 	if !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("read over the gap: %v", err)
 	}
@@ -469,7 +469,7 @@ func TestGapsOfAPassThatKafkaDidNotEndAreReadAndCompacted(t *testing.T) {
 				t.Fatal(err)
 			}
 			h.open()
-			if err := h.log.ReadBatches(0, h.log.EndOffset(), func(batch.Batch) error { return nil }); !errors.Is(err, segment.ErrCorrupt) {
+			if err := h.log.ReadBatches(0, h.log.LogEndOffset(), func(batch.Batch) error { return nil }); !errors.Is(err, segment.ErrCorrupt) {
 				t.Errorf("read over a lost segment, once there are no gaps any more: %v", err)
 			}
 		})

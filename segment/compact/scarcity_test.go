@@ -86,7 +86,7 @@ func (l *scarceLog) append(rnd *rand.Rand, nowMs int64) error {
 		if err == nil {
 			return nil
 		}
-		if segment.Passing(err) || errors.Is(err, segment.ErrBusy) {
+		if segment.IsTransient(err) || errors.Is(err, segment.ErrBusy) {
 			time.Sleep(time.Millisecond)
 			err = nil
 		}
@@ -99,11 +99,11 @@ func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if start := from.StartOffset(); start > l.deleted && !l.cfg.DeleteByRetention {
+	if start := from.LogStartOffset(); start > l.deleted && !l.cfg.DeleteByRetention {
 		t.Errorf("%s begins at %d, deleted were those below %d", from.Topic(), start, l.deleted)
 	}
 	var found []batch.Batch
-	if err := from.ReadBatches(from.StartOffset(), end, func(b batch.Batch) error {
+	if err := from.ReadBatches(from.LogStartOffset(), end, func(b batch.Batch) error {
 		found = append(found, append(batch.Batch(nil), b...))
 		return nil
 	}); errors.Is(err, segment.ErrOffsetOutOfRange) && l.cfg.DeleteByRetention {
@@ -119,7 +119,7 @@ func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 		}
 	}
 	newest := map[string]bool{}
-	for at := end - 1; at >= from.StartOffset(); at-- {
+	for at := end - 1; at >= from.LogStartOffset(); at-- {
 		key := l.records[at].key
 		if !have[at] && (!l.cfg.Compact || !newest[key]) {
 			t.Errorf("%s: the record at offset %d is lost", from.Topic(), at)
@@ -142,7 +142,7 @@ func scarcity(t *testing.T, rnd *rand.Rand, round int) {
 	h.opts.Disk, h.opts.Engine, h.opts.JournalBytes, h.opts.CheckpointBytes = disk, "auto", 256<<10, 64<<10
 	h.opts.RetentionCheckInterval = 100 * time.Millisecond
 	h.opts.Commit = []string{"auto", "direct", "journal", "journal"}[round%4]
-	h.opts.PutsOff, h.opts.LivelyLogs = round%4 == 3, 3*rnd.IntN(2)
+	h.opts.AlwaysDeferWriteback, h.opts.MaxOpenLogs = round%4 == 3, 3*rnd.IntN(2)
 	d, err := segment.OpenDir(h.opts)
 	if err != nil {
 		t.Fatal(err)
@@ -238,12 +238,12 @@ func scarcity(t *testing.T, rnd *rand.Rand, round int) {
 		t.Fatalf("%d changes refused; %v", disk.refused.Load(), d.Err())
 	}
 	for _, l := range logs {
-		for deadline := time.Now().Add(20 * time.Second); l.DurableOffset() < l.EndOffset(); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(20 * time.Second); l.DurableOffset() < l.LogEndOffset(); time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Fatalf("%s is durable up to %d of %d though there is space", l.Topic(), l.DurableOffset(), l.EndOffset())
+				t.Fatalf("%s is durable up to %d of %d though there is space", l.Topic(), l.DurableOffset(), l.LogEndOffset())
 			}
 		}
-		l.check(t, l.Log, l.EndOffset())
+		l.check(t, l.Log, l.LogEndOffset())
 	}
 
 	h.opts.Path, h.opts.Disk = killed, nil
@@ -254,10 +254,10 @@ func scarcity(t *testing.T, rnd *rand.Rand, round int) {
 		}
 		for i, l := range logs {
 			after := open(d, i, l.cfg)
-			if after.EndOffset() < durable[i] {
-				t.Errorf("%s ends at %d, was durable up to %d", after.Topic(), after.EndOffset(), durable[i])
+			if after.LogEndOffset() < durable[i] {
+				t.Errorf("%s ends at %d, was durable up to %d", after.Topic(), after.LogEndOffset(), durable[i])
 			}
-			l.check(t, after, after.EndOffset())
+			l.check(t, after, after.LogEndOffset())
 		}
 		if err := d.Close(); err != nil {
 			t.Fatal(err)

@@ -54,7 +54,7 @@ func dirOptions(path string, disk segment.Disk, commit string) segment.DirOption
 	return segment.DirOptions{
 		Path: path, NodeID: 1, ClusterID: "cluster", Engine: "pwritev2", IO: "buffered", SlabBytes: 1 << 20,
 		Logger: slog.New(slog.DiscardHandler), RetentionCheckInterval: -1, RecoveryThreads: 1, Disk: disk,
-		CheckpointBytes: 6000, Commit: commit, PutsOff: putsOff, JournalBytes: 16 << 10,
+		CheckpointBytes: 6000, Commit: commit, AlwaysDeferWriteback: putsOff, JournalBytes: 16 << 10,
 		Now: func() time.Time { return time.UnixMilli(1_700_000_000_000) },
 	}
 }
@@ -74,7 +74,7 @@ type recovered struct {
 func (r *recovered) settle(f *LogFacts) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.durable[f] < r.logs[f].EndOffset() {
+	for r.durable[f] < r.logs[f].LogEndOffset() {
 		if err := r.dir.Err(); err != nil {
 			return err
 		}
@@ -200,7 +200,7 @@ func (f *LogFacts) mustNameItsTopic(path string, at int) error {
 
 // look reads all that a log shows, and checks that it hangs together.
 func look(l *segment.Log) (*state, error) {
-	s := &state{start: l.StartOffset(), end: l.EndOffset(), epoch: int64(l.LeaderEpoch()), producers: l.Producers()}
+	s := &state{start: l.LogStartOffset(), end: l.LogEndOffset(), epoch: int64(l.LeaderEpoch()), producers: l.Producers()}
 	slices.SortFunc(s.producers, func(a, b segment.ProducerInfo) int { return int(a.ProducerID - b.ProducerID) })
 	if d := l.DurableOffset(); d != s.end {
 		return s, fmt.Errorf("durable up to %d, ends at %d", d, s.end)

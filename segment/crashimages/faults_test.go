@@ -85,7 +85,7 @@ func TestCrashKeepsTheFirstEpoch(t *testing.T) {
 			l.append(1, 1300)
 		}
 		l.settle()
-		l.truncate(l.EndOffset() - 1) // waits for what is done in the background
+		l.truncate(l.LogEndOffset() - 1) // waits for what is done in the background
 	})
 }
 
@@ -102,7 +102,7 @@ func TestCrashOfAsyncLogIsNoDamage(t *testing.T) {
 		}
 		w.interesting()
 		l.retain()
-		l.truncate(l.EndOffset() - 1)
+		l.truncate(l.LogEndOffset() - 1)
 	})
 }
 

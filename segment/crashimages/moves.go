@@ -63,8 +63,8 @@ func moves(w *world) {
 
 // copyTo has the copy go on to the end of the log.
 func (l *liveLog) copyTo(future *segment.Log) {
-	future.BeginAt(l.StartOffset())
-	l.w.must(l.ReadBatches(max(future.EndOffset(), l.StartOffset()), l.EndOffset(), func(b batch.Batch) error {
+	future.BeginAt(l.LogStartOffset())
+	l.w.must(l.ReadBatches(max(future.LogEndOffset(), l.LogStartOffset()), l.LogEndOffset(), func(b batch.Batch) error {
 		return future.AppendAsFollower(b)
 	}), "copy")
 }
@@ -73,11 +73,11 @@ func (l *liveLog) copyTo(future *segment.Log) {
 func (l *liveLog) moved(topic string, id [16]byte, cfg segment.LogConfig) *liveLog {
 	w, at := l.w, l.w.rec.Position()
 	facts := &LogFacts{Topic: topic, ID: id, Config: cfg, Created: at, Deleted: span{never, never}}
-	facts.Starts = []change{{Value: l.StartOffset(), Span: span{-1, at}}}
+	facts.Starts = []change{{Value: l.LogStartOffset(), Span: span{-1, at}}}
 	for _, b := range l.facts.Batches {
 		c := *b
 		c.Durable = at
-		if b.Last < l.StartOffset() { // was not copied
+		if b.Last < l.LogStartOffset() { // was not copied
 			c.Durable = never
 		}
 		facts.Batches = append(facts.Batches, &c)

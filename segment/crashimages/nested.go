@@ -32,14 +32,14 @@ func (r *recovered) appendToAll() error {
 // appendOne appends a small batch. before is told of it.
 func appendOne(l *segment.Log, before func(*Batch)) error {
 	build := batch.NewBuilder()
-	build.Add(1_700_000_000_000, nil, fmt.Appendf(nil, "after recovery, at %d", l.EndOffset()))
+	build.Add(1_700_000_000_000, nil, fmt.Appendf(nil, "after recovery, at %d", l.LogEndOffset()))
 	b, err := build.Build(nil)
 	if err != nil {
 		return err
 	}
 	if before != nil {
 		before(&Batch{
-			Base: l.EndOffset(), Last: l.EndOffset(), Sum: sum(b), Durable: never, Cut: span{never, never},
+			Base: l.LogEndOffset(), Last: l.LogEndOffset(), Sum: sum(b), Durable: never, Cut: span{never, never},
 			Compacted: span{never, never}, Producer: batch.NoProducerID,
 		})
 	}
@@ -94,7 +94,7 @@ func (c *checker) resume(dir string, recorder *segmenttest.Recorder, at int) (*r
 		}
 	})
 	if err == nil && c.settles {
-		err = r.dir.SettleRecovered()
+		err = r.dir.SyncRecovered()
 	}
 	if err != nil {
 		return r, nil, err

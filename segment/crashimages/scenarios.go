@@ -45,7 +45,7 @@ func (w *world) either(logs ...*liveLog) *liveLog { return logs[w.rnd.IntN(len(l
 
 // within is an offset between the start and the end of the log, one of the two at times.
 func (l *liveLog) within() int64 {
-	start, end := l.StartOffset(), l.EndOffset()
+	start, end := l.LogStartOffset(), l.LogEndOffset()
 	return start + l.w.rnd.Int64N(end-start+1)
 }
 

@@ -71,7 +71,7 @@ func (w *world) open() {
 	}
 	var err error
 	o := dirOptions(w.path, w.disk, w.facts.Commit)
-	o.LivelyLogs = w.most
+	o.MaxOpenLogs = w.most
 	w.dir, err = segment.OpenDir(o)
 	w.must(err, "open")
 	for _, l := range w.logs {
@@ -146,7 +146,7 @@ func (f *LogFacts) acknowledge(below int64, at int) {
 // append appends a batch of n records. It does not wait.
 func (l *liveLog) append(n, size int) {
 	w := l.w
-	b := &Batch{Base: l.EndOffset(), Durable: never, Cut: span{never, never}, Compacted: span{never, never}, Producer: batch.NoProducerID}
+	b := &Batch{Base: l.LogEndOffset(), Durable: never, Cut: span{never, never}, Compacted: span{never, never}, Producer: batch.NoProducerID}
 	build := batch.NewBuilder()
 	if w.rnd.IntN(2) == 0 {
 		b.Producer = 10 + int64(w.rnd.IntN(2))
@@ -246,9 +246,9 @@ func (l *liveLog) advance(offset int64) {
 func (l *liveLog) assignEpoch() {
 	w := l.w
 	l.epoch++
-	l.facts.Epochs = append(l.facts.Epochs, change{int64(l.epoch), span{w.rec.Position(), never}, l.EndOffset()})
+	l.facts.Epochs = append(l.facts.Epochs, change{int64(l.epoch), span{w.rec.Position(), never}, l.LogEndOffset()})
 	w.must(l.AssignLeaderEpoch(l.epoch), "assign leader epoch")
-	if l.EndOffset() > 0 { // else nothing was ever appended
+	if l.LogEndOffset() > 0 { // else nothing was ever appended
 		l.facts.Epochs[len(l.facts.Epochs)-1].Span.To = w.rec.Position()
 	}
 }
@@ -256,7 +256,7 @@ func (l *liveLog) assignEpoch() {
 // noteDrops notes how far retention has come. It works in the background, too.
 func (l *liveLog) noteDrops() {
 	if l.facts.Config.RetentionBytes >= 0 {
-		l.facts.DropsUpTo = max(l.facts.DropsUpTo, l.StartOffset())
+		l.facts.DropsUpTo = max(l.facts.DropsUpTo, l.LogStartOffset())
 	}
 }
 

@@ -2,5 +2,5 @@
 
 package invariant
 
-// Enabled says that this build checks.
+// Enabled reports whether this build checks assertions.
 const Enabled = false

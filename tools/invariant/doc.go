@@ -1,17 +1,18 @@
-// Package invariant is the switch for assertions that are too dear for production: they are compiled in with the build
-// tag invariants, which make race sets, and are gone without it.
+// Package invariant holds assertions that are too expensive for production. The build tag "invariants", which
+// `make race` sets, compiles them in; without the tag they cost nothing.
 //
 //	if invariant.Enabled {
 //		invariant.Check(highWatermark <= logEndOffset, "high watermark %d passed log end offset %d", highWatermark, logEndOffset)
 //	}
 //
-// It is for what we did wrong. What a client sends or a disk returns is never asserted.
+// Assertions are for programming errors. Never assert anything about what a client sends or a disk returns.
+// Any goroutine may call this package.
 package invariant
 
 import "fmt"
 
-// Check panics with the numbers if what must hold does not. It does nothing unless Enabled; guard it with Enabled where
-// the arguments are dear.
+// Check panics with the formatted message if holds is false. It does nothing unless Enabled. Guard the call with
+// Enabled where the arguments are expensive or would escape to the heap.
 func Check(holds bool, format string, args ...any) {
 	if Enabled && !holds {
 		panic("invariant: " + fmt.Sprintf(format, args...))

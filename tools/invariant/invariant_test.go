@@ -12,3 +12,16 @@ func TestCheckStopsOnlyWhereItIsEnabled(t *testing.T) {
 	Check(true, "never")
 	Check(5 <= 4, "%d passed %d", 5, 4)
 }
+
+func TestMoveRefusesAnIllegalTransitionOnlyWhereItIsEnabled(t *testing.T) {
+	door := Transitions[string]{"open": {"closed"}, "closed": {"open", "locked"}}
+	state := "open"
+	door.Move(&state, "closed")
+	door.Move(&state, "locked")
+	defer func() {
+		if got := recover(); (got != nil) != Enabled {
+			t.Errorf("enabled %v, got %v", Enabled, got)
+		}
+	}()
+	door.Move(&state, "open")
+}
