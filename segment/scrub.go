@@ -17,7 +17,7 @@ import (
 //
 // A damaged piece becomes a badRange of its segment, as in recovery: reads end before it, an offset in it answers
 // ErrCorrupt, and what is behind it is served. Nothing is changed on the disk but for a mark, which has the segment scrubbed when it is read
-// after the next start (damagemark.go). Without one the next pass finds the ranges again, or a look-up that meets them, or a response that
+// after the next start (scrub_marker.go). Without one the next pass finds the ranges again, or a look-up that meets them, or a response that
 // cannot be sent to its end.
 
 const (

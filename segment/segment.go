@@ -26,7 +26,7 @@ type segment struct {
 	baseOffset int64  // immutable
 	path       string // directory and base name without suffix; changes only when the log is deleted
 
-	// How far it is, bytes; see commit.go. flushed <= written <= committed <= size <= allocated (once active).
+	// How far it is, bytes; see writer_commit.go. flushed <= written <= committed <= size <= allocated (once active).
 	flushed, written, durablePos, size int64
 	allocated                          int64
 	nextOffset                         int64 // one past the last offset in it; baseOffset if empty
@@ -88,7 +88,7 @@ type segment struct {
 	// list is not changed, but replaced by a longer one, under Log.mu, and read without.
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
-	// suspect: there was damage before the start, and where is not known until the segment is scrubbed (damagemark.go).
+	// suspect: there was damage before the start, and where is not known until the segment is scrubbed (scrub_marker.go).
 	// sought: that was asked for.
 	suspect, scrubRequested atomic.Bool
 }

@@ -41,7 +41,7 @@ type Engine = uring.Engine
 // writer is the one goroutine that writes the log files of a dir, and its commit journal.
 //
 // Appenders put logs with something to write on a list and ring only if the writer sleeps. In each turn it decides
-// for each log how its new bytes are committed (commit.go): by one write to its segment, or together with those of
+// for each log how its new bytes are committed (writer_commit.go): by one write to its segment, or together with those of
 // other logs by one write to the journal. It takes everything pending of a log and leaves it alone until that is done, so
 // that the next write grows meanwhile. There is no linger and no timer. What was committed by the journal goes to
 // its segment later (spill).

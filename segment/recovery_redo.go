@@ -12,7 +12,7 @@ import (
 
 // A process that did not stop cleanly may have had a flush fail. Linux goes on showing what was to be flushed and calls it clean, so
 // another flush alone would succeed and leave a hole before what is acknowledged next. A start therefore makes those changes again,
-// in place and with the same bytes, which no crash can tear; they are flushed with all that was recovered (settle.go).
+// in place and with the same bytes, which no crash can tear; they are flushed with all that was recovered (recovery_sync.go).
 
 // redoes says that this is a start after such a process.
 func (r *segmentRecovery) redoes() bool { return r.log.lifecycle == logRecovering && !r.log.dir.clean }

@@ -18,7 +18,7 @@ import (
 //	recovery points are advanced, on the disk
 //	the journal's files up to the one that was ended are free again
 //
-// While spills are put off (shelf.go) a round that the journal needs is for its oldest files only: the rest would take too long. Any
+// While spills are put off (writer_deferred.go) a round that the journal needs is for its oldest files only: the rest would take too long. Any
 // other round goes through the files one by one first, and ends there if load has filled more of them meanwhile.
 type checkpointer struct {
 	dir      *Dir

@@ -12,7 +12,7 @@ import (
 // fetchAtOnce is how many logs have bytes fetched from the journal at the same time. Most of that is waiting for the disk.
 const fetchAtOnce = 12
 
-// journalReader writes to segments what the journal alone has of them (shelf.go), in the writer's place: it reads, and so it may wait. Its
+// journalReader writes to segments what the journal alone has of them (writer_deferred.go), in the writer's place: it reads, and so it may wait. Its
 // goroutines and their memory are there while there is something to fetch.
 type journalReader struct {
 	dir *Dir

@@ -28,7 +28,7 @@ type segmentRecovery struct {
 	file  *file
 	x     *indexes // nil if there is no space for them
 	epoch int32
-	// The batches between these positions may be in the page cache alone (redo.go).
+	// The batches between these positions may be in the page cache alone (recovery_redo.go).
 	doubtFrom, doubtTo int64
 }
 
@@ -101,7 +101,7 @@ func (r *segmentRecovery) cut(fileSize int64) error {
 		}
 	}
 	if r.log.lifecycle == logRecovering {
-		r.seg.unsynced = true // see settle.go
+		r.seg.unsynced = true // see recovery_sync.go
 		r.log.recovery.modified = r.log.recovery.modified || changed
 		return nil
 	}

@@ -66,7 +66,7 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 	return nil
 }
 
-// flushUnsettled flushes the logs. Most were idle, and have merely had their size set again (redo.go): for those a flush of the file
+// flushUnsettled flushes the logs. Most were idle, and have merely had their size set again (recovery_redo.go): for those a flush of the file
 // system does even where it does not tell of every failure.
 func (d *Dir) flushUnsettled(logs []*Log) error {
 	stirred := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })

@@ -8,7 +8,7 @@ import (
 
 // While the disk has more to commit than it gets done, what the journal has is not written a second time at once: that is put off
 // until there is time, or until the journal is nearly full. It would fill the memory, so slabs are given up meanwhile whose bytes are
-// in the journal, and a segment remembers where they are there. Such bytes are on the shelf: fetcher.go brings them to the segment.
+// in the journal, and a segment remembers where they are there. Such bytes are on the shelf: writer_journalreader.go brings them to the segment.
 
 // minMeanExtentBytes is how large pieces on the shelf have to be in the mean, bytes: each has to be remembered, and read by itself. Smaller ones
 // stay in slabs.

@@ -81,7 +81,7 @@ func (l *Log) forgetPredecessor() error {
 }
 
 // makeDirectory makes the directory of a log that has none. It reaches the disk together with the first segment
-// (naming.go): before that there is nothing in it to lose. ErrNoSpace. Under l.mu.
+// (segment_creator.go): before that there is nothing in it to lose. ErrNoSpace. Under l.mu.
 func (l *Log) makeDirectory() error {
 	if !l.directory.absent() {
 		return nil
