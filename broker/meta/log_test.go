@@ -101,7 +101,7 @@ func TestALogThatKafkaHasLedIsWrittenOn(t *testing.T) {
 
 // Apache Kafka deletes the beginning of the metadata log once it has a snapshot of it.
 func TestALogWithoutItsBeginningNeedsTheSnapshot(t *testing.T) {
-	path := t.TempDir()
+	path := filepath.Join(t.TempDir(), "data[1]") // not a glob pattern
 	s, close, err := onDisk(t, path)
 	if err != nil {
 		t.Fatal(err)
@@ -168,7 +168,7 @@ func TestDamagedFileStopsTheStartAndIsNamed(t *testing.T) {
 		"last batch zeroed":             func(data []byte) ([]byte, int) { clear(data[len(data)-100:]); return data, len(data) - 100 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			path := t.TempDir()
+			path := filepath.Join(t.TempDir(), "data[1]") // not a glob pattern
 			s, close, err := onDisk(t, path)
 			if err != nil {
 				t.Fatal(err)

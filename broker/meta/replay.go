@@ -69,9 +69,9 @@ func (s *Store) replay(clusterID string) (im *Image, unfinished bool, err error)
 // offset and epoch that it goes up to. Of several it takes the first, so that the log is read as far as it is there.
 func (s *Store) replaySnapshot(r *replayer) error {
 	start := s.log.StartOffset()
-	files, err := filepath.Glob(filepath.Join(s.log.Path(), "*-*.checkpoint"))
+	files, err := filesWithSuffix(s.log.Path(), ".checkpoint")
 	if err != nil {
-		return err
+		return fmt.Errorf("list metadata snapshots: %w", err)
 	}
 	for _, f := range files { // sorted; the numbers have leading zeros
 		name, _, _ := strings.Cut(filepath.Base(f), "-")
@@ -155,7 +155,7 @@ func (r *replayer) record(value []byte) error {
 // corruption finds the segment file and the position in it of the batch at offset.
 func (s *Store) corruption(offset int64, cause error) error {
 	e := &CorruptionError{Path: s.log.Path(), Offset: offset, Position: -1, Err: cause}
-	files, err := filepath.Glob(filepath.Join(s.log.Path(), "*.log"))
+	files, err := filesWithSuffix(s.log.Path(), ".log")
 	if err != nil {
 		return e
 	}
@@ -194,11 +194,27 @@ func positionOf(file string, offset int64) int64 {
 	}
 }
 
+// filesWithSuffix returns the sorted paths of the files in dir whose names end in suffix. It does not use
+// filepath.Glob, which would treat characters such as '[' in dir as a pattern.
+func filesWithSuffix(dir, suffix string) ([]string, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), suffix) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, nil
+}
+
 var partitionDir = regexp.MustCompile(`^(.+)-\d+$`)
 
 // HasLog tells whether a log dir has a metadata log, empty or not.
 func HasLog(dir string) bool {
-	segments, err := filepath.Glob(filepath.Join(dir, ClusterMetadata+"-0", "*.log"))
+	segments, err := filesWithSuffix(filepath.Join(dir, ClusterMetadata+"-0"), ".log")
 	return err == nil && len(segments) > 0
 }
 

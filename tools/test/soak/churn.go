@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"io/fs"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -137,7 +138,7 @@ func (c *churn) gone(ctx context.Context, data string) error {
 			}
 		}
 		for {
-			left, err := filepath.Glob(filepath.Join(data, churnPrefix+"*"))
+			left, err := fs.Glob(os.DirFS(data), churnPrefix+"*")
 			if err != nil || len(left) == 0 {
 				return err
 			}

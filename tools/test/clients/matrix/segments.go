@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -59,7 +60,7 @@ func (m *matrix) segments(ctx context.Context) error {
 // cutPreallocated cuts the zeros that a killed broker leaves after the last batch of a preallocated segment, as Kafka
 // does (log.preallocate): kafka-dump-log takes them for damage. Anything but zeros there is an error.
 func cutPreallocated(data string) (logs int, err error) {
-	files, err := filepath.Glob(filepath.Join(data, "*", "*.log"))
+	files, err := partitionFiles(data, "*.log")
 	if err != nil {
 		return 0, err
 	}
@@ -94,7 +95,7 @@ var batchLine = regexp.MustCompile(`(?m)^baseOffset: \d+ lastOffset: \d+ count: 
 
 // dumpLogs reads every log file with all its records, and counts those that the clients wrote.
 func (m *matrix) dumpLogs(ctx context.Context, data string) error {
-	files, err := filepath.Glob(filepath.Join(data, "*", "*.log"))
+	files, err := partitionFiles(data, "*.log")
 	if err != nil || len(files) == 0 {
 		return fmt.Errorf("no log files in %s (%v)", data, err)
 	}
@@ -132,7 +133,7 @@ func (m *matrix) dumpLogs(ctx context.Context, data string) error {
 func (m *matrix) dumpIndexes(ctx context.Context, check string) error {
 	var files []string
 	for _, kind := range []string{"*.index", "*.timeindex", "*.txnindex"} {
-		found, err := filepath.Glob(filepath.Join(m.broker.data(), "*", kind))
+		found, err := partitionFiles(m.broker.data(), kind)
 		if err != nil {
 			return err
 		}
@@ -159,4 +160,13 @@ func complaints(out []byte) error {
 		return fmt.Errorf("%d complaints, the first: %s", len(found), found[0])
 	}
 	return nil
+}
+
+// partitionFiles returns the paths of the files that match pattern in all partitions of the log dir data.
+func partitionFiles(data, pattern string) ([]string, error) {
+	files, err := fs.Glob(os.DirFS(data), "*/"+pattern)
+	for i, name := range files {
+		files[i] = filepath.Join(data, name)
+	}
+	return files, err
 }
