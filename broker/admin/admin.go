@@ -13,8 +13,11 @@ import (
 // Images gives the current state of the cluster.
 type Images interface{ Image() *meta.Image }
 
-// TopicCreator creates topics on demand, without waiting.
-type TopicCreator interface{ AutoCreate(names []string) }
+// TopicCreator creates topics on demand.
+type TopicCreator interface {
+	// AutoCreate starts to create the topics. The returned channel is closed when the attempt is over.
+	AutoCreate(names []string) <-chan struct{}
+}
 
 // Admin serves the requests that read the cluster's state.
 type Admin struct {

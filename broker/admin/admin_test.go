@@ -20,9 +20,14 @@ type bench struct {
 	dirs    []admin.LogDir
 }
 
-func (b *bench) AutoCreate(names []string) { b.created = append(b.created, names...) }
-func (b *bench) Working() []meta.ID        { return nil }
-func (b *bench) LogDirs() []admin.LogDir   { return b.dirs }
+// AutoCreate records the names and never finishes, like a controller whose disk hangs.
+func (b *bench) AutoCreate(names []string) <-chan struct{} {
+	b.created = append(b.created, names...)
+	return nil
+}
+
+func (b *bench) Working() []meta.ID      { return nil }
+func (b *bench) LogDirs() []admin.LogDir { return b.dirs }
 
 // open has the topics a (3 partitions), b.b (1), __consumer_offsets (2).
 func open(t *testing.T, props map[string]string) *bench {

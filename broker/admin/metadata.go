@@ -2,6 +2,7 @@ package admin
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,10 +19,30 @@ type allTopics struct {
 	withOp []kmsg.MetadataResponseTopic // with authorized operations
 }
 
-// Metadata (key 3, versions 0-13).
+// autoCreateWait bounds how long Metadata waits for the topics that it creates. Creation normally takes milliseconds.
+const autoCreateWait = time.Second
+
+// Metadata handles the Metadata request (key 3, versions 0-13).
+//
+// If the request auto-creates topics, Metadata blocks until they exist, for at most autoCreateWait. Kafka answers
+// UNKNOWN_TOPIC_OR_PARTITION at once, and some group leaders then assign no partitions and never ask again.
 func (a *Admin) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	im := a.state()
-	resp := req.ResponseKind().(*kmsg.MetadataResponse)
+	resp, missing := a.metadata(im, c, req)
+	if len(missing) == 0 || !im.Config.AutoCreateTopics || req.Version >= 4 && !req.AllowAutoTopicCreation {
+		return resp
+	}
+	select {
+	case <-a.creator.AutoCreate(missing):
+		resp, _ = a.metadata(a.state(), c, req)
+	case <-time.After(autoCreateWait):
+	}
+	return resp
+}
+
+// metadata builds the response from one state. missing lists the requested topics that could be created.
+func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, missing []string) {
+	resp = req.ResponseKind().(*kmsg.MetadataResponse)
 	for _, b := range brokers(im.Image, c.Listener) {
 		out := kmsg.NewMetadataResponseBroker()
 		out.NodeID, out.Host, out.Port, out.Rack = b.id, b.host, b.port, b.rack
@@ -34,9 +55,9 @@ func (a *Admin) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.Metad
 	case req.Topics == nil || req.Version == 0 && len(req.Topics) == 0:
 		resp.Topics = a.everyTopic(im, req.IncludeTopicAuthorizedOperations)
 	default:
-		resp.Topics = a.namedTopics(im, req)
+		resp.Topics, missing = namedTopics(im, req)
 	}
-	return resp
+	return resp, missing
 }
 
 func (a *Admin) everyTopic(im state, withOp bool) []kmsg.MetadataResponseTopic {
@@ -65,17 +86,16 @@ func (a *Admin) everyTopic(im state, withOp bool) []kmsg.MetadataResponseTopic {
 	return topics
 }
 
-// namedTopics answers topics by id, if the request has any ids, else by name, each
-// once and in the order asked. What is missing may be created.
-func (a *Admin) namedTopics(im state, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
+// namedTopics describes each requested topic once, in request order. It looks topics up by ID if the request has any
+// IDs, and otherwise by name. missing lists the legal names that do not exist.
+func namedTopics(im state, req *kmsg.MetadataRequest) (out []kmsg.MetadataResponseTopic, missing []string) {
 	byID := false
 	for _, t := range req.Topics {
 		if t.TopicID != (meta.ID{}) {
 			byID = true
 		}
 	}
-	out := []kmsg.MetadataResponseTopic{}
-	var missing []string
+	out = []kmsg.MetadataResponseTopic{}
 	seenIDs, seenNames := make(map[meta.ID]bool), make(map[string]bool)
 	for _, t := range req.Topics {
 		switch {
@@ -108,10 +128,7 @@ func (a *Admin) namedTopics(im state, req *kmsg.MetadataRequest) []kmsg.Metadata
 			out = append(out, metadataError(e, t.Topic, meta.ID{}, req))
 		}
 	}
-	if len(missing) > 0 && im.Config.AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation) {
-		a.creator.AutoCreate(missing)
-	}
-	return out
+	return out, missing
 }
 
 func metadataTopic(im state, t *meta.Topic, withOp bool) kmsg.MetadataResponseTopic {

@@ -10,57 +10,69 @@ import (
 	"millrace/broker/meta"
 )
 
-// AutoCreate starts the creation of topics that a client asked for and that do not
-// exist. It does not wait: the client finds them when it asks again. Names that are
-// waiting already are not added twice, and past a bound the rest is dropped, to be
-// asked for again. Any goroutine.
-func (c *Controller) AutoCreate(names []string) {
+// creationBatch is a set of topics that the auto-creation worker creates in one commit.
+type creationBatch struct {
+	names map[string]struct{}
+	done  chan struct{} // closed when the commit has succeeded or failed
+}
+
+func newCreationBatch() creationBatch {
+	return creationBatch{names: map[string]struct{}{}, done: make(chan struct{})}
+}
+
+// AutoCreate starts to create topics that a client asked for and that do not exist. It does not block. The returned
+// channel is closed when the attempt is over; the current image then shows which topics were created. Names beyond
+// maxPendingAutoCreate are dropped, and the client will ask for them again. Any goroutine may call AutoCreate.
+func (c *Controller) AutoCreate(names []string) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return
+		return c.pending.done // closed by Close
 	}
 	for _, name := range names {
-		if len(c.pending) >= maxPendingAutoCreate {
+		if len(c.pending.names) >= maxPendingAutoCreate {
 			break
 		}
-		c.pending[name] = struct{}{}
+		c.pending.names[name] = struct{}{}
 	}
-	if !c.working && len(c.pending) > 0 {
+	if !c.working && len(c.pending.names) > 0 {
 		c.working = true
 		go c.autoCreate()
 	}
+	return c.pending.done
 }
 
-// autoCreate is the worker: it creates what has gathered, in one commit, until
-// nothing is left.
+// autoCreate is the worker goroutine. It creates one batch after another until no names are pending.
 func (c *Controller) autoCreate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.pending) > 0 {
-		names := slices.Sorted(maps.Keys(c.pending))
+	for len(c.pending.names) > 0 {
+		batch := c.pending
+		c.pending = newCreationBatch()
 		c.mu.Unlock()
-		c.createMissing(names)
+		c.createMissing(slices.Sorted(maps.Keys(batch.names)))
+		close(batch.done)
 		c.mu.Lock()
-		for _, name := range names {
-			delete(c.pending, name)
-		}
 	}
 	c.working = false
 	c.idle.Broadcast()
 }
 
+// createMissing creates the named topics with the broker's defaults. Topics that already exist are left alone.
 func (c *Controller) createMissing(names []string) {
 	im := c.store.Image()
 	var topics []*newTopic
 	partitions := 0
 	for _, name := range names {
+		if im.Topic(name) != nil {
+			continue // created by the previous batch
+		}
 		t := &newTopic{name: name, partitions: im.Config.NumPartitions, replication: -1}
 		if meta.IsInternal(name) {
 			t = internalTopic(name, im)
 		}
 		if partitions += int(t.partitions); partitions > maxPartitionsPerRequest && len(topics) > 0 {
-			break // the rest is asked for again
+			break // clients will ask for the remaining topics again
 		}
 		topics = append(topics, t)
 	}
@@ -73,9 +85,10 @@ func (c *Controller) createMissing(names []string) {
 			n++
 		}
 	}
-	// Clients ask again several times a second.
+	// Clients retry several times a second, so log at most once a minute.
 	if n > 0 && time.Since(c.toldRefused) >= time.Minute {
 		c.toldRefused = time.Now()
-		c.log.Warn("topics were not created on demand; others are not told of for a minute", "topics", n, "one", refused.name, "reason", *refused.refused.message)
+		c.log.Warn("failed to auto-create topics; further failures are not logged for a minute",
+			"count", n, "example", refused.name, "reason", *refused.refused.message)
 	}
 }

@@ -46,14 +46,14 @@ type Controller struct {
 	mu          sync.Mutex
 	idle        sync.Cond
 	toldRefused time.Time // when the log last said that a topic was not created on demand; of the worker
-	pending     map[string]struct{}
+	pending     creationBatch
 	working     bool
 	closed      bool
 }
 
 // New makes a Controller on a store.
 func New(store Store, o Options) *Controller {
-	c := &Controller{store: store, log: o.Logger, maxPartitions: o.MaxPartitions, room: o.Room, placer: o.Placer, pending: make(map[string]struct{})}
+	c := &Controller{store: store, log: o.Logger, maxPartitions: o.MaxPartitions, room: o.Room, placer: o.Placer, pending: newCreationBatch()}
 	if c.log == nil {
 		c.log = slog.Default()
 	}
@@ -68,8 +68,11 @@ func New(store Store, o Options) *Controller {
 func (c *Controller) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closed = true
-	clear(c.pending)
+	if !c.closed {
+		c.closed = true
+		clear(c.pending.names)
+		close(c.pending.done)
+	}
 	for c.working {
 		c.idle.Wait()
 	}

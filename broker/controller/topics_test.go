@@ -192,7 +192,7 @@ func TestAutoCreateMakesTopicsSoonAndOnce(t *testing.T) {
 	if len(offsets.Partitions) != 7 || !offsets.Config.Compact || offsets.Config.Delete || offsets.Config.SegmentBytes != 104857600 {
 		t.Errorf("__consumer_offsets has %d partitions and config %+v", len(offsets.Partitions), offsets.Config)
 	}
-	b.AutoCreate([]string{"late"})
+	<-b.AutoCreate([]string{"late"})
 	if b.image().Topic("late") != nil {
 		t.Error("created after Close")
 	}
