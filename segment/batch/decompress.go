@@ -14,8 +14,13 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// Buffers of more than keepBytes are left to the collector.
-const keepBytes = 4 << 20
+// MaxDecompressedBytes is the largest decompressed size of a batch that the broker accepts from a producer. Code that
+// reads stored batches uses it as its limit, so that every accepted batch can be read.
+const MaxDecompressedBytes = 512 << 20
+
+// maxPooledBytes is the capacity of the largest buffer that is reused. It holds a batch of the default maximum size at
+// a typical compression ratio.
+const maxPooledBytes = 16 << 20
 
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -26,84 +31,84 @@ func getBuffer() *[]byte {
 }
 
 func putBuffer(b *[]byte) {
-	if cap(*b) <= keepBytes {
+	if cap(*b) <= maxPooledBytes {
 		buffers.Put(b)
 	}
 }
 
-// decompress returns at most limit bytes in a buffer that goes back by putBuffer.
-// No size that the input claims is believed: memory grows with what has really
-// been decompressed, or stays within what the input can possibly hold.
+// decompress returns the contents of src in a pooled buffer, which the caller returns with putBuffer. It fails with
+// ErrBomb if they exceed limit bytes, and with ErrInvalidRecord if src is malformed.
 func decompress(c Codec, src []byte, limit int) (*[]byte, error) {
 	buf := getBuffer()
 	var err error
-	switch c {
-	case Gzip:
-		err = gunzip(buf, src, limit)
-	case Snappy:
-		err = unsnappy(buf, src, limit)
-	case LZ4:
-		err = unlz4(buf, src, limit)
-	case Zstd:
-		err = unzstd(buf, src, limit)
-	default:
-		err = fmt.Errorf("%w: %d", ErrUnsupportedCodec, c)
-	}
-	if err == nil {
+	if *buf, err = decompressInto(*buf, c, src, limit); err == nil {
 		return buf, nil
 	}
 	putBuffer(buf)
-	if errors.Is(err, ErrBomb) {
+	switch {
+	case errors.Is(err, ErrBomb):
 		return nil, fmt.Errorf("%w of %d bytes", ErrBomb, limit)
-	}
-	if errors.Is(err, ErrUnsupportedCodec) {
+	case errors.Is(err, ErrUnsupportedCodec):
 		return nil, err
 	}
 	return nil, fmt.Errorf("%w: decompress %s: %w", ErrInvalidRecord, c, err)
 }
 
-// readAll appends r to buf until EOF, ErrBomb beyond limit.
-func readAll(buf *[]byte, r io.Reader, limit int) error {
-	b := *buf
-	defer func() { *buf = b }()
+// decompressInto decompresses src into the empty slice dst, which it grows as needed and returns even on error. A size
+// declared in src is never allocated unless src is long enough to expand to that size.
+func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) {
+	switch c {
+	case Gzip:
+		return decodeGzip(dst, src, limit)
+	case Snappy:
+		return decodeSnappy(dst, src, limit)
+	case LZ4:
+		return decodeLZ4(dst, src, limit)
+	case Zstd:
+		return decodeZstd(dst, src, limit)
+	}
+	return dst, fmt.Errorf("%w: %d", ErrUnsupportedCodec, c)
+}
+
+// readAll appends r to dst until EOF. It fails with ErrBomb after more than limit bytes.
+func readAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 	for {
-		if len(b) > limit {
-			return ErrBomb
+		if len(dst) == cap(dst) {
+			dst = append(dst, make([]byte, max(len(dst), 4096))...)[:len(dst)]
 		}
-		if len(b) == cap(b) {
-			b = append(b, make([]byte, max(len(b), 4096))...)[:len(b)]
-		}
-		n, err := r.Read(b[len(b):min(cap(b), limit+1)])
-		b = b[:len(b)+n]
+		n, err := r.Read(dst[len(dst):min(cap(dst), limit+1)])
+		dst = dst[:len(dst)+n]
 		switch {
-		case len(b) > limit:
-			return ErrBomb
+		case len(dst) > limit:
+			return dst, ErrBomb
 		case err == io.EOF:
-			return nil
+			return dst, nil
 		case err != nil:
-			return err
+			return dst, err
 		}
 	}
 }
 
-// gzipMagic, lz4Magic and zstdMagic begin what the codec writes. The LZ4 reader
-// would take legacy and skippable frames, too, which Kafka's consumers do not.
+// The first bytes of a stream in each codec.
 var (
 	gzipMagic = []byte{0x1f, 0x8b, 8}
 	lz4Magic  = []byte{0x04, 0x22, 0x4d, 0x18}
 	zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
 )
 
-// What Java reads of LZ4's frames says so in their flags: version 1, blocks that do not need each other, no reserved bit.
+// Bits of the flag byte that follows lz4Magic.
 const (
-	lz4Strict      = 0xe3
-	lz4Independent = 0x60
+	lz4ContentChecksum = 0x04
+	lz4ContentSize     = 0x08
+	lz4BlockChecksums  = 0x10
+
+	// The Java consumer reads only frames of version 1 with independent blocks, no dictionary and no reserved bit.
+	lz4JavaMask  = 0xe3
+	lz4JavaFlags = 0x60
 )
 
-// plausible is the part of decompressing that costs nothing: does src begin as the
-// codec does? It keeps out a batch with the wrong codec in its attributes, which no
-// consumer could read.
-func plausible(c Codec, src []byte) bool {
+// hasCodecHeader reports whether src begins like a stream in codec c that the Java consumer can read.
+func hasCodecHeader(c Codec, src []byte) bool {
 	switch c {
 	case Gzip:
 		return bytes.HasPrefix(src, gzipMagic)
@@ -111,39 +116,77 @@ func plausible(c Codec, src []byte) bool {
 		n, err := snappy.DecodedLen(src)
 		return bytes.HasPrefix(src, xerialHeader[:xerialMagicSize]) || err == nil && n <= maxSnappyRatio*len(src)
 	case LZ4:
-		return bytes.HasPrefix(src, lz4Magic) && len(src) > len(lz4Magic) && src[len(lz4Magic)]&lz4Strict == lz4Independent
+		return bytes.HasPrefix(src, lz4Magic) && len(src) > len(lz4Magic) && src[len(lz4Magic)]&lz4JavaMask == lz4JavaFlags
 	case Zstd:
 		return bytes.HasPrefix(src, zstdMagic)
 	}
 	return true
 }
 
-var gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
-
-func gunzip(buf *[]byte, src []byte, limit int) error {
-	r := gzipReaders.Get().(*gzip.Reader)
-	defer gzipReaders.Put(r)
-	if err := r.Reset(bytes.NewReader(src)); err != nil {
-		return err
-	}
-	return readAll(buf, r, limit)
+// gzipDecoder is pooled together with its source, so that decoding a batch allocates neither.
+type gzipDecoder struct {
+	src bytes.Reader
+	r   gzip.Reader
 }
 
-var lz4Readers = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
+var gzipDecoders = sync.Pool{New: func() any { return new(gzipDecoder) }}
 
-func unlz4(buf *[]byte, src []byte, limit int) error {
-	if !bytes.HasPrefix(src, lz4Magic) {
-		return errors.New("no frame")
+func decodeGzip(dst, src []byte, limit int) ([]byte, error) {
+	d := gzipDecoders.Get().(*gzipDecoder)
+	defer gzipDecoders.Put(d)
+	d.src.Reset(src)
+	defer d.src.Reset(nil)
+	if err := d.r.Reset(&d.src); err != nil {
+		return dst, err
 	}
-	r := lz4Readers.Get().(*lz4.Reader)
-	defer lz4Readers.Put(r)
-	r.Reset(bytes.NewReader(src))
-	return readAll(buf, r, limit)
+	return readAll(dst, &d.r, limit)
 }
 
-// zstdDecoders are for one goroutine each. A decoder keeps the last memory that it decoded into, so one that has made much is
-// not used again. The window limit is what zstd itself accepts by default (level 22 asks for it); decoding into a slice
-// allocates no window.
+// lz4Decoder is pooled together with its source, like gzipDecoder.
+type lz4Decoder struct {
+	src bytes.Reader
+	r   *lz4.Reader
+}
+
+var lz4Decoders = sync.Pool{New: func() any { return &lz4Decoder{r: lz4.NewReader(nil)} }}
+
+func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
+	if !isOneLZ4Frame(src) {
+		return dst, errors.New("not exactly one complete frame")
+	}
+	d := lz4Decoders.Get().(*lz4Decoder)
+	defer lz4Decoders.Put(d)
+	d.src.Reset(src)
+	defer d.src.Reset(nil)
+	d.r.Reset(&d.src)
+	return readAll(dst, d.r, limit)
+}
+
+// isOneLZ4Frame reports whether src is a single standard frame, complete with its end mark. The library also reads
+// legacy, skippable and concatenated frames, which the Java consumer does not.
+func isOneLZ4Frame(src []byte) bool {
+	const headerSize, uncompressedBit = 7, 1 << 31
+	if len(src) < headerSize || !bytes.HasPrefix(src, lz4Magic) {
+		return false
+	}
+	optional := func(flag byte, size int) int {
+		if src[len(lz4Magic)]&flag == 0 {
+			return 0
+		}
+		return size
+	}
+	for at := headerSize + optional(lz4ContentSize, 8); at+4 <= len(src); {
+		block := binary.LittleEndian.Uint32(src[at:])
+		if block == 0 {
+			return at+4+optional(lz4ContentChecksum, 4) == len(src)
+		}
+		at += 4 + int(block&^uncompressedBit) + optional(lz4BlockChecksums, 4)
+	}
+	return false
+}
+
+// zstdDecoders holds decoders that serve one goroutine at a time. The window limit is zstd's own default, which level 22
+// needs. Decoding into a slice allocates no window.
 var zstdDecoders = sync.Pool{New: func() any {
 	d, err := zstd.NewReader(nil,
 		zstd.WithDecoderConcurrency(1),
@@ -155,121 +198,119 @@ var zstdDecoders = sync.Pool{New: func() any {
 	return d
 }}
 
-// zstdBlock is the most that a block can become; it takes at least 4 bytes.
-const zstdBlock = 128 << 10
+const (
+	// zstdMaxBlock is the largest decompressed size of a block. A compressed block takes at least 4 bytes.
+	zstdMaxBlock = 128 << 10
+	// zstdHeadroom is enough spare capacity for any one block, including the decoder's overlapping copies.
+	zstdHeadroom = zstdMaxBlock + 64
+)
 
-// unzstd decodes into what room there is and starts again with more when it was
-// too little. The content size of the first frame is a hint for the first try. No
-// try gets more room than the input can possibly fill, so that a size that is a
-// plain lie costs nothing.
-func unzstd(buf *[]byte, src []byte, limit int) error {
+func decodeZstd(dst, src []byte, limit int) ([]byte, error) {
 	d, ok := zstdDecoders.Get().(*zstd.Decoder)
 	if !ok {
-		return errors.New("no decoder")
+		return dst, errors.New("failed to create decoder")
 	}
-	defer func() {
-		if cap(*buf) <= keepBytes {
-			zstdDecoders.Put(d)
-		} else {
-			d.Close()
-		}
-	}()
-	most := min(limit, (len(src)/4+1)*zstdBlock)
-	room := max(cap(*buf), 4*len(src), 16<<10)
+	dst, err := decodeZstdWith(d, dst, src, limit)
+	// A decoder keeps a reference to its last output, so it is dropped with a buffer that is too large for the pool.
+	if cap(dst) <= maxPooledBytes {
+		zstdDecoders.Put(d)
+	} else {
+		d.Close()
+	}
+	return dst, err
+}
+
+// decodeZstdWith decodes src into dst, and starts again with a larger buffer if dst is too small. Streaming encoders
+// do not declare the content size. The library's streaming decoder would need no second attempt, but it copies every
+// byte and allocates whatever window the frame asks for.
+//
+// The library reports a full buffer with several errors, some of which also mean corrupt input. So each attempt has
+// headroom for one block beyond the expected size: a failure before the output passes that size is not for lack of
+// space.
+func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error) {
 	var h zstd.Header
 	if err := h.Decode(src); err != nil {
-		return err
+		return dst, err
 	}
-	if h.HasFCS {
-		if h.FrameContentSize > uint64(limit) {
-			return ErrBomb
-		}
-		room = max(room, int(h.FrameContentSize))
+	if h.FrameContentSize > uint64(limit) {
+		return dst, ErrBomb
 	}
-	for {
-		room = min(room, most)
-		if cap(*buf) < room {
-			*buf = make([]byte, 0, room)
+	maxSize := min(limit, int(maxExpansion(Zstd, int64(len(src)))))
+	for size := max(cap(dst)-zstdHeadroom, 4*len(src), int(h.FrameContentSize)); ; size = max(4*size, zstdMaxBlock) {
+		size = min(size, maxSize)
+		if cap(dst) < size+zstdHeadroom {
+			dst = make([]byte, 0, size+zstdHeadroom)
 		}
-		out, err := d.DecodeAll(src, (*buf)[:0:room])
-		if err == nil {
-			*buf = out
-			return nil
-		}
+		out, err := d.DecodeAll(src, dst[:0:size+zstdHeadroom])
+		tooSmall := len(out) > size || errors.Is(err, zstd.ErrDecoderSizeExceeded)
 		switch {
-		case !errors.Is(err, zstd.ErrDecoderSizeExceeded):
-			return err
-		case room == limit:
-			return ErrBomb
-		case room == most:
-			return err
+		case tooSmall && size == limit, len(out) > limit:
+			return dst, ErrBomb
+		case err == nil:
+			return dst[:len(out)], nil
+		case !tooSmall || size == maxSize:
+			return dst, err
 		}
-		room *= 4
 	}
 }
 
-// xerialHeader begins the framing of snappy-java, which Java clients write: the
-// magic, version and lowest compatible version, both 1. Blocks follow, each with
-// its length in 4 bytes, big-endian. Others write one raw snappy block.
+// xerialHeader begins the framing of snappy-java, which Java clients write: the magic, the version and the lowest
+// compatible version, both 1. Each block follows its length, a big-endian uint32. Other clients write one raw block.
 var xerialHeader = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1}
 
 const xerialMagicSize = 8
 
-func unsnappy(buf *[]byte, src []byte, limit int) error {
+func decodeSnappy(dst, src []byte, limit int) (_ []byte, err error) {
 	if !bytes.HasPrefix(src, xerialHeader[:xerialMagicSize]) {
-		return unsnappyBlock(buf, src, limit)
+		return appendSnappyBlock(dst, src, limit)
 	}
 	for len(src) > 0 {
-		// Streams may be joined, header and all.
+		// Streams may be concatenated, each with its header.
 		if bytes.HasPrefix(src, xerialHeader[:xerialMagicSize]) {
 			if len(src) < len(xerialHeader) {
-				return io.ErrUnexpectedEOF
+				return dst, io.ErrUnexpectedEOF
 			}
 			if v := binary.BigEndian.Uint32(src[12:]); v != 1 {
-				return fmt.Errorf("xerial framing for version %d", v)
+				return dst, fmt.Errorf("unsupported xerial framing version %d", v)
 			}
 			src = src[len(xerialHeader):]
 			continue
 		}
 		if len(src) < 4 {
-			return io.ErrUnexpectedEOF
+			return dst, io.ErrUnexpectedEOF
 		}
 		n := int64(binary.BigEndian.Uint32(src))
 		src = src[4:]
 		if n > int64(len(src)) {
-			return io.ErrUnexpectedEOF
+			return dst, io.ErrUnexpectedEOF
 		}
-		if err := unsnappyBlock(buf, src[:n], limit); err != nil {
-			return err
+		if dst, err = appendSnappyBlock(dst, src[:n], limit); err != nil {
+			return dst, err
 		}
 		src = src[n:]
 	}
-	return nil
+	return dst, nil
 }
 
-// maxSnappyRatio is above what snappy can reach: a copy of 64 bytes takes three.
+// maxSnappyRatio bounds snappy's compression ratio: a copy of 64 bytes is encoded in three.
 const maxSnappyRatio = 22
 
-// unsnappyBlock appends one raw block.
-func unsnappyBlock(buf *[]byte, src []byte, limit int) error {
+// appendSnappyBlock appends the contents of one raw block to dst.
+func appendSnappyBlock(dst, src []byte, limit int) ([]byte, error) {
 	n, err := snappy.DecodedLen(src)
 	if err != nil {
-		return err
+		return dst, err
 	}
-	b := *buf
-	if n > limit-len(b) {
-		return ErrBomb
+	if n > limit-len(dst) {
+		return dst, ErrBomb
 	}
 	if n > maxSnappyRatio*len(src) {
-		return fmt.Errorf("%d bytes out of %d", n, len(src))
+		return dst, fmt.Errorf("block of %d bytes declares %d decompressed bytes", len(src), n)
 	}
-	if cap(b)-len(b) < n {
-		b = append(make([]byte, 0, max(len(b)+n, 2*cap(b))), b...)
+	if cap(dst)-len(dst) < n {
+		dst = append(make([]byte, 0, max(len(dst)+n, 2*cap(dst))), dst...)
 	}
-	out, err := snappy.Decode(b[len(b):len(b)+n], src)
-	if err != nil {
-		return err
-	}
-	*buf = b[:len(b)+len(out)]
-	return nil
+	// snappy.Decode would also accept the S2 extensions, which other snappy libraries cannot read.
+	out, err := snappy.DecodeStrict(dst[len(dst):len(dst)+n], src)
+	return dst[:len(dst)+len(out)], err
 }

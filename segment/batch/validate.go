@@ -48,7 +48,7 @@ func Validate(b []byte, lim Limits) error {
 	if err := h.validateAttributes(); err != nil {
 		return err
 	}
-	if !plausible(h.Codec(), h.Records()) {
+	if !hasCodecHeader(h.Codec(), h.Records()) {
 		return fmt.Errorf("%w: records are not %s", ErrInvalidRecord, h.Codec())
 	}
 	return nil
@@ -95,15 +95,15 @@ func (b Batch) validateCounts() error {
 		return fmt.Errorf("%w: record count %d", ErrInvalidRecord, count)
 	case b.LastOffsetDelta() != count-1:
 		return fmt.Errorf("%w: last offset delta %d with %d records", ErrInvalidRecord, b.LastOffsetDelta(), count)
-	case int64(count)*minRecordSize > mostBytes(b.Codec(), int64(b.Size()-HeaderSize)):
+	case int64(count)*minRecordSize > maxExpansion(b.Codec(), int64(b.Size()-HeaderSize)):
 		return fmt.Errorf("%w: %d records in %d bytes", ErrInvalidRecord, count, b.Size()-HeaderSize)
 	}
 	return nil
 }
 
-// mostBytes is what n bytes can possibly be once they are decompressed. A count beyond
+// maxExpansion is what n bytes can possibly be once they are decompressed. A count beyond
 // it would use up offsets that nobody has, and roll a segment for each batch.
-func mostBytes(c Codec, n int64) int64 {
+func maxExpansion(c Codec, n int64) int64 {
 	switch c {
 	case Gzip:
 		return n * 1032
@@ -112,7 +112,7 @@ func mostBytes(c Codec, n int64) int64 {
 	case LZ4:
 		return n * 255
 	case Zstd:
-		return (n/4 + 1) * zstdBlock
+		return (n/4 + 1) * zstdMaxBlock
 	}
 	return n
 }

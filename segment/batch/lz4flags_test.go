@@ -18,11 +18,11 @@ func TestLZ4FramesAreThoseThatJavaReads(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := frame.Bytes()
-	if !plausible(LZ4, b) {
+	if !hasCodecHeader(LZ4, b) {
 		t.Error("a frame of independent blocks is refused")
 	}
 	b[4] &^= 0x20
-	if plausible(LZ4, b) || plausible(LZ4, b[:4]) {
+	if hasCodecHeader(LZ4, b) || hasCodecHeader(LZ4, b[:4]) {
 		t.Error("a frame that Java does not read is accepted")
 	}
 }
