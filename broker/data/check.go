@@ -14,9 +14,8 @@ import (
 // zstdSince is the first version of Produce that may carry zstd (KIP-110).
 const zstdSince = 7
 
-// check decides whether the records of one partition may be appended, and gives
-// the batch to append: the records as they came, but for what the topic's
-// configuration changes (timestamps, codec).
+// check validates the records of one partition and returns the batch to append: the producer's batch, with the
+// timestamp type and codec that the topic requires. It may block if needsCodec is true for the records.
 func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *produceResult) (batch.Batch, error) {
 	if in.Null {
 		return nil, fmt.Errorf("%w: no records", batch.ErrInvalidRecord)
@@ -26,8 +25,8 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 			return nil, kerr.TransactionalIDAuthorizationFailed
 		}
 	}
-	most := max(int(cfg.MaxMessageBytes), 1) // 0 admits nothing in Kafka, and everything in Limits
-	err := batch.Validate(in.Records, batch.Limits{MaxBytes: most, CRC32C: op.r.CRC32C})
+	maxBytes := max(int(cfg.MaxMessageBytes), 1) // 0 admits nothing in Kafka, but means no limit in batch.Limits
+	err := batch.Validate(in.Records, batch.Limits{MaxBytes: maxBytes, CRC32C: op.r.CRC32C})
 	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
 		return nil, err
 	}
@@ -39,8 +38,14 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 		return nil, err
 	}
 	if b.IsTransactional() || op.req.TransactionalID != nil {
-		res.message = "transactions are not served by this version of Millrace"
+		res.message = "transactions are not supported by this version of Millrace"
 		return nil, kerr.InvalidTxnState
+	}
+	if needsCodec(cfg, b) {
+		// The slots bound the memory that decompressed batches take. A slot is held for one batch only, so that a
+		// request with many batches does not delay other connections.
+		op.s.working <- struct{}{}
+		defer func() { <-op.s.working }()
 	}
 	nowMs := op.s.now().UnixMilli()
 	errs, err := batch.ValidateRecords(b, deepOptions(cfg, b, nowMs))
@@ -56,32 +61,32 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 			return nil, err
 		}
 		if len(b) > int(cfg.MaxMessageBytes) {
-			return nil, fmt.Errorf("%w: %d bytes as %s, limit is %d", batch.ErrTooLarge, len(b), cfg.CompressionType, cfg.MaxMessageBytes)
+			return nil, fmt.Errorf("%w: %d bytes after conversion to %s, limit is %d",
+				batch.ErrTooLarge, len(b), cfg.CompressionType, cfg.MaxMessageBytes)
 		}
 	}
 	if cfg.LogAppendTime {
 		b.SetLogAppendTime(nowMs)
-	} else if b.IsLogAppendTime() { // no client's claim to make
+	} else if b.IsLogAppendTime() { // only the broker may set this attribute
 		b.ClearLogAppendTime()
 	}
 	return b, nil
 }
 
-// maxExplained is how many records of a request are told what was wrong with them: a batch of a few bytes can have a hundred, and a
-// request a hundred thousand such batches.
+// maxExplained bounds the per-record errors in one response. A batch of a few bytes can have a hundred of them, and a
+// request can have a hundred thousand such batches.
 const maxExplained = 1000
 
-// Bounds of what one batch may become in memory, whatever the topic allows: its
-// default is 2 GiB, and Kafka, which never holds a batch whole, can afford that.
+// Limits on the decompressed size of a batch, which apply on top of max.decompressed.message.bytes. That config defaults
+// to 2 GiB, which suits Kafka because Kafka never holds a whole decompressed batch in memory.
 const (
-	anyDecompressed  = 64 << 20
-	mostDecompressed = 512 << 20
-	mostRatio        = 100 // beyond anyDecompressed
+	baseDecompressedBytes = 64 << 20 // allowed for a batch of any size
+	maxCompressionRatio   = 100      // allowed beyond baseDecompressedBytes
 )
 
-// maxDecompressed is the limit for a batch of size bytes.
+// maxDecompressed returns the limit on the decompressed size of a batch of size bytes.
 func maxDecompressed(cfg *config.Topic, size int) int {
-	return min(int(cfg.MaxDecompressedBytes), max(anyDecompressed, mostRatio*size), mostDecompressed)
+	return min(int(cfg.MaxDecompressedBytes), max(baseDecompressedBytes, maxCompressionRatio*size), batch.MaxDecompressedBytes)
 }
 
 func deepOptions(cfg *config.Topic, b batch.Batch, nowMs int64) batch.DeepOptions {
@@ -91,19 +96,20 @@ func deepOptions(cfg *config.Topic, b batch.Batch, nowMs int64) batch.DeepOption
 		AfterMaxMs:           cfg.TimestampAfterMaxMs,
 		LogAppendTime:        cfg.LogAppendTime,
 		Compacted:            cfg.Compact,
-		Rewritten:            targetCodec(cfg, b.Codec()) != b.Codec(),
 		MaxDecompressedBytes: maxDecompressed(cfg, len(b)),
 	}
 }
 
-// needsWorker says whether a batch has to be decompressed or compressed before it
-// can be appended. It looks at the header only.
-func needsWorker(cfg *config.Topic, b batch.Batch, nowMs int64) bool {
-	o := deepOptions(cfg, b, nowMs)
-	return o.Rewritten || batch.NeedsDecompression(b, o)
+// needsCodec reports whether check has to decompress or compress records, which an event loop must not do. The records
+// need not have been validated.
+func needsCodec(cfg *config.Topic, records []byte) bool {
+	if len(records) < batch.HeaderSize {
+		return false
+	}
+	return batch.Batch(records).Codec() != batch.None || targetCodec(cfg, batch.None) != batch.None
 }
 
-// targetCodec is the codec a topic stores a batch in that came in codec c.
+// targetCodec returns the codec in which the topic stores a batch that was produced in codec c.
 func targetCodec(cfg *config.Topic, c batch.Codec) batch.Codec {
 	switch cfg.CompressionType {
 	case "uncompressed":

@@ -32,8 +32,7 @@ type produceOp struct {
 	checked   checkedBatch
 	names     []byte // the topics' names, once the frame is given back
 
-	waits  bool // begin may wait for memory, or until a log takes appends
-	worker bool // begin holds a place in Service.working
+	waits bool // begin may wait for memory, or until a log takes appends
 
 	// pending counts appends that are not yet acknowledged, plus one while begin
 	// still walks the request. Whoever brings it to zero finishes.
@@ -90,16 +89,7 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 		op.begin()
 		r.State = op
 	}
-	heavy := op.heavy()
-	if heavy && !wait {
-		return false
-	}
-	if heavy {
-		// More at a time would be no faster and take the memory of that many batches.
-		s.working <- struct{}{}
-		defer func() { <-s.working }()
-	}
-	op.waits, op.worker = wait, heavy
+	op.waits = wait
 	if !op.appendAll() {
 		return false
 	}
@@ -175,32 +165,9 @@ func (op *produceOp) beingAdded(t *topic, index int32) bool {
 
 // awaitMade waits until there says that what the metadata know can be asked for. The change may not have begun to be applied.
 func (op *produceOp) awaitMade(there func() bool) {
-	if op.worker {
-		<-op.s.working
-		defer func() { op.s.working <- struct{}{} }()
-	}
 	for op.s.awaitApplied(); !there() && time.Since(op.r.Arrived) < memoryPatience && !op.r.Conn.Closed(); op.s.awaitApplied() {
 		time.Sleep(time.Millisecond)
 	}
-}
-
-// heavy says whether a batch of the request needs more than a look at its bytes.
-func (op *produceOp) heavy() bool {
-	nowMs := op.s.now().UnixMilli()
-	for i := range op.req.Topics {
-		t := &op.req.Topics[i]
-		x, err := op.topic(t)
-		if err != nil {
-			continue
-		}
-		cfg := x.config.Load()
-		for j := range t.Partitions {
-			if b := batch.Batch(t.Partitions[j].Records); len(b) >= batch.HeaderSize && needsWorker(cfg, b, nowMs) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // appendAll appends each batch of the request in order, from where it ended the last time, and notes the outcome. False: the next
@@ -269,6 +236,9 @@ func (op *produceOp) appendOne(t *topic, in *wire.ProducePartition, slot int, re
 	}
 	cfg, b := t.config.Load(), op.checked.of(slot)
 	if b == nil {
+		if !op.waits && needsCodec(cfg, in.Records) {
+			return false
+		}
 		b, err = op.check(cfg, in, res)
 	}
 	if err != nil {
@@ -326,10 +296,6 @@ func (op *produceOp) await(p *replication.Partition, err error) bool {
 	left := min(memoryPatience, time.Duration(op.req.TimeoutMs)*time.Millisecond) - time.Since(op.r.Arrived)
 	if errors.Is(err, segment.ErrBusy) && (left <= 0 || op.r.Conn.Closed()) {
 		return false
-	}
-	if op.worker { // others may have a partition that takes batches
-		<-op.s.working
-		defer func() { op.s.working <- struct{}{} }()
 	}
 	return p.Await(err, left)
 }

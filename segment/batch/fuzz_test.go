@@ -3,7 +3,6 @@ package batch
 import (
 	"bytes"
 	"errors"
-	"math"
 	"testing"
 )
 
@@ -42,9 +41,7 @@ func FuzzValidate(f *testing.F) {
 		if x == nil || Validate(x, Limits{}) != nil {
 			return
 		}
-		o := anyTime
-		o.BeforeMaxMs, o.NowMs = math.MaxInt64-1, math.MaxInt64 // walk also what is compressed
-		_, err := ValidateRecords(x, o)
+		_, err := ValidateRecords(x, anyTime)
 		if err != nil && !errors.Is(err, ErrInvalidTimestamp) {
 			return
 		}

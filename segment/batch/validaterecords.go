@@ -17,8 +17,6 @@ type DeepOptions struct {
 	LogAppendTime bool
 	// Compacted says that each record must have a key.
 	Compacted bool
-	// Rewritten says that the records will be stored in another codec: the broker answers for them then, whatever came.
-	Rewritten bool
 	// MaxDecompressedBytes bounds the memory for a compressed batch; ErrBomb beyond.
 	MaxDecompressedBytes int
 }
@@ -44,25 +42,6 @@ func (r *rejection) Unwrap() error { return r.kind }
 // maxRecordErrors bounds the answer to a batch of which every record is wrong.
 const maxRecordErrors = 100
 
-// NeedsDecompression says whether ValidateRecords would have to decompress b:
-// then it is not for an event loop.
-func NeedsDecompression(b Batch, o DeepOptions) bool {
-	return b.Codec() != None && (o.Compacted || o.Rewritten || o.checksTimestamps(b))
-}
-
-// checksTimestamps says whether a record of b can be outside the limits, as far as
-// the header tells. Records may be older than the base timestamp, so a lower limit
-// must be checked one by one. A max timestamp before the base, which is the first
-// record's, is none: sarama before 1.45.1 leaves it at -1. Retention would take the
-// records for as old as what was there before them, and look-ups by time miss them.
-func (o *DeepOptions) checksTimestamps(b Batch) bool {
-	if o.LogAppendTime {
-		return false
-	}
-	return o.BeforeMaxMs < o.NowMs && b.BaseTimestamp() != NoTimestamp ||
-		b.MaxTimestamp() > o.latest() || b.MaxTimestamp() < b.BaseTimestamp()
-}
-
 // earliest and latest are the limits; a record may have a time in between.
 func (o *DeepOptions) earliest() int64 {
 	if o.BeforeMaxMs >= o.NowMs { // would be before 1970, and may overflow
@@ -78,26 +57,21 @@ func (o *DeepOptions) latest() int64 {
 	return o.NowMs + o.AfterMaxMs
 }
 
-// ValidateRecords checks the records of a batch that passed Validate: their
-// structure, offset deltas 0 to n-1, timestamps within the limits, keys where
-// needed. It returns at most one error for each record that breaks a rule of the
-// topic, and up to 100 of them; err is for the batch as a whole: ErrInvalidRecord,
-// ErrInvalidTimestamp (with record errors, or for the header's), ErrBomb.
+// ValidateRecords checks the records of a batch that passed Validate: their structure, that the offset deltas run from 0
+// to count-1, that timestamps are within the limits, and that keys are present if the topic is compacted. The rules are
+// the same for every codec. A compressed batch is decompressed first, which must not happen on an event loop.
 //
-// The records of an uncompressed batch are always walked, which costs a part of
-// what the CRC costs. A compressed batch is decompressed only if
-// NeedsDecompression; otherwise its records are taken as they are. A max timestamp
-// in the header that is not the maximum of the records walked is put right in
-// place, with the CRC: time look-ups and retention go by it.
+// The error applies to the whole batch and matches ErrInvalidRecord, ErrInvalidTimestamp or ErrBomb. The slice describes
+// up to 100 of the records that break a rule of the topic.
+//
+// If the max timestamp in the header differs from that of the records, ValidateRecords corrects it and the CRC in place,
+// because retention and lookups by time rely on it. For example, sarama before 1.45.1 leaves it at -1.
 func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 	if o.LogAppendTime && b.IsLogAppendTime() {
 		return refuseLogAppendTime(b)
 	}
 	records := b.Records()
 	if b.Codec() != None {
-		if !NeedsDecompression(b, o) {
-			return nil, nil
-		}
 		buf, err := decompress(b.Codec(), records, o.MaxDecompressedBytes)
 		if err != nil {
 			return nil, err
@@ -246,9 +220,13 @@ func (w *walk) judge(i int32, ts int64, nullKey bool) {
 	case nullKey && w.keys:
 		w.refuse(i, ErrInvalidRecord, "Compacted topic cannot accept message without key")
 	case ts != NoTimestamp:
-		w.refuse(i, ErrInvalidTimestamp, fmt.Sprintf(
-			"Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
-			ts, i, w.shownEarliest, w.shownLatest))
+		message := ""
+		if len(w.errors) < maxRecordErrors { // a small compressed batch can hold millions of records
+			message = fmt.Sprintf(
+				"Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
+				ts, i, w.shownEarliest, w.shownLatest)
+		}
+		w.refuse(i, ErrInvalidTimestamp, message)
 	}
 }
 

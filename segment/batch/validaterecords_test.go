@@ -35,7 +35,7 @@ func TestTimestampLimits(t *testing.T) {
 		if _, err := ValidateRecords(b, DeepOptions{NowMs: now, LogAppendTime: true, MaxDecompressedBytes: testLimit}); err != nil {
 			t.Errorf("log append time: %v", err)
 		}
-		if _, err := ValidateRecords(b, DeepOptions{NowMs: now, BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64}); err != nil {
+		if _, err := ValidateRecords(b, DeepOptions{NowMs: now, BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64, MaxDecompressedBytes: testLimit}); err != nil {
 			t.Errorf("no limits: %v", err)
 		}
 	}
@@ -101,16 +101,13 @@ func TestLyingMaxTimestampIsPutRight(t *testing.T) {
 }
 
 // sarama before 1.45.1 leaves the max timestamp of its batches at -1.
-func TestMaxTimestampBeforeTheBaseIsPutRightUnderEachCodec(t *testing.T) {
+func TestWrongMaxTimestampIsCorrectedInEveryCodec(t *testing.T) {
 	for codec := Gzip; codec <= Zstd; codec++ {
-		for _, lie := range []int64{5, -1} {
+		for _, lie := range []int64{5, -1, 1001, now} {
 			b := build(t, 3, func(w *Builder) { w.Codec = codec })
 			want := b.MaxTimestamp()
 			b.SetMaxTimestamp(lie)
 			b.FixCRC()
-			if !NeedsDecompression(b, anyTime) {
-				t.Errorf("%v, max timestamp %d: left to an event loop", codec, lie)
-			}
 			if _, err := ValidateRecords(b, anyTime); err != nil {
 				t.Fatal(err)
 			}
@@ -118,16 +115,6 @@ func TestMaxTimestampBeforeTheBaseIsPutRightUnderEachCodec(t *testing.T) {
 				t.Errorf("%v: max timestamp %d, want %d; CRC valid: %v", codec, b.MaxTimestamp(), want, b.ValidCRC())
 			}
 		}
-	}
-	w := NewBuilder()
-	w.Codec = Gzip
-	w.Add(NoTimestamp, nil, nil)
-	b, err := w.Build(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if NeedsDecompression(b, anyTime) {
-		t.Error("a batch without timestamps is decompressed to find one")
 	}
 }
 
@@ -176,9 +163,7 @@ func TestRecordStructureIsChecked(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o := anyTime
-			o.BeforeMaxMs, o.NowMs = math.MaxInt64-1, math.MaxInt64 // walk it
-			if _, err := ValidateRecords(packed, o); (err == nil) != c.ok {
+			if _, err := ValidateRecords(packed, anyTime); (err == nil) != c.ok {
 				t.Errorf("%s in %v: %v", c.name, codec, err)
 			}
 		}
