@@ -19,6 +19,7 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/http"
 	"millrace/broker/meta"
+	"millrace/broker/replica"
 	"millrace/broker/txn"
 	"millrace/net/server"
 	"millrace/segment"
@@ -51,6 +52,7 @@ type Broker struct {
 	lost               []lostDir    // log dirs that could not be opened
 	metadata           *segment.Dir // the member of dirs that holds the metadata log
 	meta               *meta.Store
+	replicas           *replica.Manager
 	data               *data.Service
 	groups             *group.Service
 	controller         *controller.Controller
@@ -139,31 +141,37 @@ func (b *Broker) openServices(starting func()) (err error) {
 		}
 	}
 	image := b.meta.Image()
+	b.replicas = replica.New(replica.Options{
+		Dirs:           b.dirs,
+		LostDirs:       b.lostPaths(),
+		Metadata:       b.meta,
+		Logger:         b.log,
+		OnLoadProgress: starting,
+	})
 	b.data = data.New(data.Options{
-		Dirs:         b.dirs,
-		Metadata:     b.meta,
-		Lost:         b.lostPaths(),
-		SessionSlots: int(image.Config.FetchSessionSlots),
-		AskingBytes:  b.memory.decode,
-		Opening:      starting,
-		Unpacking:    b.decompressionSlots,
-		Logger:       b.log,
-		Now:          time.Now,
+		Replicas:         b.replicas,
+		LogDirs:          len(b.dirs),
+		Metadata:         b.meta,
+		SessionSlots:     int(image.Config.FetchSessionSlots),
+		FetchBudgetBytes: b.memory.decode,
+		Unpacking:        b.decompressionSlots,
+		Logger:           b.log,
+		Now:              time.Now,
 	})
 	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
 	if err := b.setOrphansAside(image); err != nil {
 		return err
 	}
-	b.data.Apply(nil, image)
-	b.meta.Subscribe(b.data.Apply)
+	b.replicas.Load(image)
+	b.meta.Subscribe(b.replicas.Apply)
 	for _, d := range b.dirs {
 		d.ForgetGone()
 	}
-	if err := b.data.Settle(); err != nil {
+	if err := b.replicas.FinishStartup(); err != nil {
 		return err
 	}
 	b.startCleaner()
-	b.producerIDs = txn.New(b.meta, b.data.LargestProducerID, b.log)
+	b.producerIDs = txn.New(b.meta, b.replicas.LargestProducerID, b.log)
 	return nil
 }
 
@@ -203,7 +211,7 @@ func (b *Broker) setOrphansAside(image *meta.Image) error {
 func (b *Broker) serve(o Options) error {
 	image := b.meta.Image()
 	cfg := image.Config
-	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Placer: b.data, Room: b.partitionCapacity})
+	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Placer: b.replicas, Room: b.partitionCapacity})
 	b.admin = admin.New(b.meta, b.controller, logDirs{b})
 	b.groups = group.New(group.Options{
 		Topics:   internalTopics{b},
@@ -268,6 +276,7 @@ func (b *Broker) close(ctx context.Context) error {
 		b.cleaner.Close()
 	}
 	if b.data != nil {
+		b.replicas.Close()
 		b.data.Close()
 	}
 	if b.http != nil {

@@ -23,7 +23,7 @@ func (b *Broker) startCleaner() {
 			return logs
 		},
 		Bound: func(l *segment.Log) int64 {
-			p := b.data.Partition(l.Topic(), l.Partition())
+			p := b.replicas.Partition(l.Topic(), l.Partition())
 			if p == nil || p.Log() != l {
 				return 0 // it is opened, moved or deleted just now
 			}

@@ -45,7 +45,7 @@ func TestALoopGoesOnWhileAPartitionTakesNoAppends(t *testing.T) {
 		opened bool // by the first append
 	}{
 		{"it moves to another log dir", func(t *testing.T, n *brokertest.Node, _ *gate) func() {
-			swap, err := n.Data().Partition("held", 0).BeginSwap()
+			swap, err := n.Replicas().Partition("held", 0).BeginSwap()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -105,7 +105,7 @@ func TestALoopGoesOnWhileAPartitionTakesNoAppends(t *testing.T) {
 			if p := produce(n.Dial(t), "other", records(t, 1, nil)); p.ErrorCode != 0 {
 				t.Errorf("other partition: error %d", p.ErrorCode)
 			}
-			if end := n.Data().Partition("held", 0).LogEndOffset(); end != 1 {
+			if end := n.Replicas().Partition("held", 0).LogEndOffset(); end != 1 {
 				t.Errorf("log end offset %d: nothing was held back", end)
 			}
 			release()
@@ -114,7 +114,7 @@ func TestALoopGoesOnWhileAPartitionTakesNoAppends(t *testing.T) {
 					t.Errorf("batch %d: error %d, offset %d", i, p.ErrorCode, p.BaseOffset)
 				}
 			}
-			if end := n.Data().Partition("held", 0).LogEndOffset(); end != 4 {
+			if end := n.Replicas().Partition("held", 0).LogEndOffset(); end != 4 {
 				t.Errorf("log end offset %d", end)
 			}
 		})

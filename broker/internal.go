@@ -22,7 +22,7 @@ var _ coordinator.Topics = internalTopics{}
 
 // Partition returns a partition that this broker leads, or nil.
 func (t internalTopics) Partition(topic string, index int32) coordinator.Partition {
-	p := t.b.data.Partition(topic, index)
+	p := t.b.replicas.Partition(topic, index)
 	if p == nil {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 
 	"millrace/broker/admin"
 	"millrace/broker/meta"
+	"millrace/broker/replica"
 )
 
 // logDirs describes the log dirs of this node for DescribeLogDirs.
@@ -23,13 +24,13 @@ func (l logDirs) Working() []meta.ID {
 
 // LogDirs returns each log dir with the sizes of its replicas, including future replicas being moved to it.
 func (l logDirs) LogDirs() []admin.LogDir {
-	cordoned := l.b.data.Cordoned(l.b.meta.Image())
+	cordoned := replica.CordonedDirs(l.b.meta.Image())
 	out := make([]admin.LogDir, 0, len(l.b.dirs)+len(l.b.lost))
 	for _, d := range l.b.dirs {
 		x := admin.LogDir{Path: d.Path(), Offline: d.Err() != nil, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path())}
 		if !x.Offline {
 			x.TotalBytes, x.UsableBytes = d.Usage()
-			for _, p := range l.b.data.PartitionsIn(d) {
+			for _, p := range l.b.replicas.PartitionsIn(d) {
 				x.Partitions = append(x.Partitions, admin.PartitionSize{
 					Topic:     p.Topic,
 					Partition: p.Index,
@@ -37,7 +38,7 @@ func (l logDirs) LogDirs() []admin.LogDir {
 					OffsetLag: max(0, p.HighWatermark()-p.LogEndOffset()),
 				})
 			}
-			for _, m := range l.b.data.MovesTo(d) {
+			for _, m := range l.b.replicas.MovesTo(d) {
 				x.Partitions = append(x.Partitions, admin.PartitionSize{
 					Topic: m.Topic, Partition: m.Partition, Size: m.Size, OffsetLag: m.OffsetLag, Future: true,
 				})

@@ -100,11 +100,11 @@ func TestASlowDiskHoldsUpOnlyThoseWhoNeedIt(t *testing.T) {
 			tail.MaxWaitMillis = 60_000
 			reader.Send(tail)
 			await(t, "all is appended, and the disk has something to do", func() bool {
-				return n.Data().Partition("t", slow).LogEndOffset() == 16 && n.ParkedFetches() == 1 && disk.Operations() > begun
+				return n.Replicas().Partition("t", slow).LogEndOffset() == 16 && n.ParkedFetches() == 1 && disk.Operations() > begun
 			})
 
 			expectServed(t, n, slow)
-			if hw := n.Data().Partition("t", slow).HighWatermark(); hw != 4 {
+			if hw := n.Replicas().Partition("t", slow).HighWatermark(); hw != 4 {
 				t.Errorf("high watermark %d before anything is on the disk", hw)
 			}
 
@@ -121,7 +121,7 @@ func TestASlowDiskHoldsUpOnlyThoseWhoNeedIt(t *testing.T) {
 			disk.hold()
 			last := produceRequest(11, -1, "t", slow, large)
 			producer.Send(last)
-			await(t, "it is appended", func() bool { return n.Data().Partition("t", slow).LogEndOffset() == 18 })
+			await(t, "it is appended", func() bool { return n.Replicas().Partition("t", slow).LogEndOffset() == 18 })
 			down := make(chan error, 1)
 			go func() {
 				ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -228,7 +228,7 @@ func TestChangesThatWaitForASlowDiskHoldUpNobodyElse(t *testing.T) {
 		waiting[x] = req
 	}
 	await(t, "the disk has something to do", func() bool {
-		return disk.Operations() > begun && n.Data().Partition("t", 0).LogEndOffset() == 3
+		return disk.Operations() > begun && n.Replicas().Partition("t", 0).LogEndOffset() == 3
 	})
 
 	for range 3 {

@@ -3,6 +3,7 @@ package data
 import (
 	"errors"
 
+	"millrace/broker/replica"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -16,6 +17,11 @@ var errorCodes = []struct {
 	err  error
 	code *kerr.Error
 }{
+	{replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
+	{replica.ErrOpening, kerr.NotLeaderForPartition},
+	{replica.ErrOffline, kerr.KafkaStorageError},
+	{replica.ErrLogDirNotFound, kerr.LogDirNotFound},
+	{replica.ErrLogDirCordoned, kerr.InvalidReplicaAssignment},
 	{segment.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
 	{segment.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{segment.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},

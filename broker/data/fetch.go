@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/replica"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
@@ -43,7 +44,7 @@ type fetchOp struct {
 	wanting bool
 	files   int // in ranges
 
-	asked    int64      // taken of Service.asking
+	asked    int64      // taken of Service.fetchBudget
 	wait     *fetchWait // while parked
 	returned bool       // from a reader, without an answer
 }
@@ -86,8 +87,8 @@ func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
 	case many && !wait:
 		return false
 	case many:
-		n := min(int64(len(r.Body)), s.askingBytes)
-		_ = s.asking.Acquire(context.Background(), n) // fails only with its context
+		n := min(int64(len(r.Body)), s.fetchBudgetBytes)
+		_ = s.fetchBudget.Acquire(context.Background(), n) // fails only with its context
 		r.Conn.Post(fetchTurn{s, r, n})
 	case wait:
 		r.Conn.Post(fetchTurn{s, r, 0})
@@ -106,7 +107,7 @@ func (s *Service) beginFetch(r *server.Request, asked int64) {
 		return
 	}
 	s.fetched.requests.Add(1)
-	op.maxBytes = int(min(op.req.MaxBytes, s.images.Image().Config.FetchMaxBytes))
+	op.maxBytes = int(min(op.req.MaxBytes, s.metadata.Image().Config.FetchMaxBytes))
 	if op.continues() {
 		if x := s.sessions.use(op.req.SessionID, s.now()); x != nil && !x.enter(op) {
 			if op.turn == nil {
@@ -229,7 +230,7 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 		if e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > p.LogEndOffset() {
 			err = segment.ErrOffsetOutOfRange
 		}
-	} else if op.files >= op.s.filesEach && e.fetch.fetchOffset < op.bound(e) {
+	} else if op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e) {
 		op.wanting = true
 		return nil
 	} else {
@@ -290,15 +291,15 @@ func (op *fetchOp) find(e *fetchEntry) (*replication.Partition, error) {
 	if op.req.ReplicaID >= 0 { // no followers: nobody may read as one
 		return nil, kerr.NotLeaderForPartition
 	}
-	var t *topic
+	var t *replica.Topic
 	if op.r.Header.APIVersion >= 13 {
-		if t = op.s.topics.id(e.key.id); t == nil {
+		if t = op.s.replicas.TopicByID(e.key.id); t == nil {
 			return nil, kerr.UnknownTopicID
 		}
-	} else if t = op.s.topics.name([]byte(e.key.name)); t == nil {
+	} else if t = op.s.replicas.Topic([]byte(e.key.name)); t == nil {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	return t.led(e.key.index)
+	return t.Lookup(e.key.index)
 }
 
 // diverged says whether the reader's last epoch ended before its offset: it then
@@ -339,7 +340,7 @@ func (op *fetchOp) free() {
 		op.turn.leave()
 	}
 	if op.asked > 0 {
-		op.s.asking.Release(op.asked)
+		op.s.fetchBudget.Release(op.asked)
 		*op = fetchOp{} // nobody else needs so much memory
 		return
 	}

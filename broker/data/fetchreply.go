@@ -170,7 +170,7 @@ func (op *fetchOp) leaderHint(e *fetchEntry, leader *wire.LeaderHint) bool {
 	if op.r.Header.APIVersion < leaderHintSince || e.err != kerr.NotLeaderForPartition.Code && e.err != kerr.FencedLeaderEpoch.Code {
 		return false
 	}
-	t := op.s.images.Image().TopicByID(e.key.id)
+	t := op.s.metadata.Image().TopicByID(e.key.id)
 	if t == nil || e.key.index < 0 || int(e.key.index) >= len(t.Partitions) {
 		return false
 	}

@@ -120,8 +120,8 @@ func (op *fetchOp) eachForgotten(f func(partitionKey)) {
 // topicName is the topic's name as a string that outlives the frame: the open
 // topic's own, without a copy, if it is known.
 func (op *fetchOp) topicName(name []byte) string {
-	if t := op.s.topics.name(name); t != nil {
-		return t.name
+	if t := op.s.replicas.Topic(name); t != nil {
+		return t.Name()
 	}
 	return string(name)
 }

@@ -29,14 +29,10 @@ var specialSince = map[int64]int16{
 // for the disk.
 func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	type place struct {
-		topic string
-		index int32
-	}
-	asked := map[place]int{}
+	asked := map[topicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			asked[place{t.Topic, p.Partition}]++
+			asked[topicPartition{t.Topic, p.Partition}]++
 		}
 	}
 	for _, t := range req.Topics {
@@ -45,7 +41,7 @@ func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *km
 		for _, p := range t.Partitions {
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
-			if asked[place{t.Topic, p.Partition}] > 1 { // two answers for one partition could not be told apart
+			if asked[topicPartition{t.Topic, p.Partition}] > 1 { // two answers for one partition could not be told apart
 				rp.ErrorCode = kerr.InvalidRequest.Code
 			} else {
 				rp.ErrorCode = ErrorCode(s.listOffset(req, t.Topic, p, &rp))
@@ -58,7 +54,7 @@ func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *km
 }
 
 func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
-	p, err := s.led(name, q.Partition)
+	p, err := s.replicas.Lookup(name, q.Partition)
 	if err != nil {
 		return err
 	}
@@ -142,28 +138,4 @@ func (s signal) Advanced(*replication.Partition) {
 	case s <- struct{}{}:
 	default:
 	}
-}
-
-// led returns a partition this broker leads, or the protocol error for it.
-func (s *Service) led(name string, index int32) (*replication.Partition, error) {
-	t := s.topics.name([]byte(name))
-	if t == nil {
-		return nil, kerr.UnknownTopicOrPartition
-	}
-	return t.led(index)
-}
-
-// led returns partition i, or the error for one that does not exist, could not be opened or is in a log dir that has
-// gone offline. What could still be read there is not served, as by Kafka: a client is to notice.
-func (t *topic) led(i int32) (*replication.Partition, error) {
-	if p := t.partition(i); p != nil {
-		if err := p.Err(); err != nil {
-			return nil, err
-		}
-		return p, nil
-	}
-	if ps := *t.partitions.Load(); i >= 0 && int(i) < len(ps) {
-		return nil, kerr.KafkaStorageError
-	}
-	return nil, kerr.UnknownTopicOrPartition
 }

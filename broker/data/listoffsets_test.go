@@ -2,8 +2,6 @@ package data
 
 import (
 	"errors"
-	"io"
-	"log/slog"
 	"testing"
 	"time"
 
@@ -35,25 +33,10 @@ func appendAt(t *testing.T, p *replication.Partition, timestamp int64) {
 
 func TestTheLargestTimestampIsFoundWhileItsRecordIsBeingWritten(t *testing.T) {
 	disk := segmenttest.NewDisk()
-	d, err := segment.OpenDir(segment.DirOptions{Path: t.TempDir(), NodeID: 1, ClusterID: "cluster", RetentionCheckInterval: -1,
-		Disk: disk, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer d.Close()
+	s := newFixture(t, disk)
 	defer disk.Resume()
-	p, err := replication.Open(d, "t", [16]byte{1}, 0, segment.LogConfig{
-		SegmentBytes: 1 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 20, IndexIntervalBytes: 4096,
-		RetentionMs: -1, RetentionBytes: -1, FlushMessages: 1 << 60, FlushMs: 1 << 60, ProducerExpirationMs: 1 << 40})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.BecomeLeader(0); err != nil {
-		t.Fatal(err)
-	}
-	s, served := &Service{}, &topic{name: "t"}
-	served.partitions.Store(&[]*replication.Partition{p})
-	s.topics.put(served)
+	s.publish(t, "t", 1)()
+	p := s.replicas.Partition("t", 0)
 
 	disk.Hold()
 	appendAt(t, p, 5000)

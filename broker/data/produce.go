@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/replica"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
@@ -136,14 +137,14 @@ func (op *produceOp) keepNames() {
 }
 
 // topic resolves a topic of the request: by id from version 13 on, by name before.
-func (op *produceOp) topic(t *wire.ProduceTopic) (*topic, *kerr.Error) {
+func (op *produceOp) topic(t *wire.ProduceTopic) (*replica.Topic, *kerr.Error) {
 	if op.r.Header.APIVersion >= 13 {
-		if x := op.s.topics.id(t.TopicID); x != nil {
+		if x := op.s.replicas.TopicByID(t.TopicID); x != nil {
 			return x, nil
 		}
 		return nil, kerr.UnknownTopicID
 	}
-	if x := op.s.topics.name(t.Name); x != nil {
+	if x := op.s.replicas.Topic(t.Name); x != nil {
 		return x, nil
 	}
 	return nil, kerr.UnknownTopicOrPartition
@@ -152,21 +153,28 @@ func (op *produceOp) topic(t *wire.ProduceTopic) (*topic, *kerr.Error) {
 // beingMade says that the metadata know a topic that cannot be asked for yet.
 func (op *produceOp) beingMade(t *wire.ProduceTopic) bool {
 	if op.r.Header.APIVersion >= 13 {
-		return op.s.images.Image().TopicByID(t.TopicID) != nil
+		return op.s.metadata.Image().TopicByID(t.TopicID) != nil
 	}
-	return op.s.images.Image().TopicBytes(t.Name) != nil
+	return op.s.metadata.Image().TopicBytes(t.Name) != nil
 }
 
 // beingAdded says the same of a partition.
-func (op *produceOp) beingAdded(t *topic, index int32) bool {
-	m := op.s.images.Image().TopicByID(t.id)
+func (op *produceOp) beingAdded(t *replica.Topic, index int32) bool {
+	m := op.s.metadata.Image().TopicByID(t.ID())
 	return m != nil && index >= 0 && int(index) < len(m.Partitions)
 }
 
 // awaitMade waits until there says that what the metadata know can be asked for. The change may not have begun to be applied.
 func (op *produceOp) awaitMade(there func() bool) {
-	for op.s.awaitApplied(); !there() && time.Since(op.r.Arrived) < memoryPatience && !op.r.Conn.Closed(); op.s.awaitApplied() {
-		time.Sleep(time.Millisecond)
+	for time.Since(op.r.Arrived) < memoryPatience {
+		changed := op.s.replicas.Changed()
+		if there() {
+			return
+		}
+		select {
+		case <-changed:
+		case <-time.After(memoryPatience - time.Since(op.r.Arrived)):
+		}
 	}
 }
 
@@ -216,15 +224,15 @@ func (op *produceOp) appendAll() bool {
 
 // appendOne checks and appends one batch. res.err is set before an acknowledgement
 // can arrive, and not touched after a successful append. False: it has to wait, which is not allowed here, and nothing was done.
-func (op *produceOp) appendOne(t *topic, in *wire.ProducePartition, slot int, res *produceResult) bool {
-	p, err := t.led(in.Index)
-	if err == kerr.UnknownTopicOrPartition && op.beingAdded(t, in.Index) { // as with a topic that is being made
+func (op *produceOp) appendOne(t *replica.Topic, in *wire.ProducePartition, slot int, res *produceResult) bool {
+	p, err := t.Lookup(in.Index)
+	if err == replica.ErrOpening || err == replica.ErrUnknownPartition && op.beingAdded(t, in.Index) { // as with a topic that is being made
 		if !op.waits {
 			return false
 		}
 		op.awaitMade(func() bool {
-			p, err = t.led(in.Index)
-			return err != kerr.UnknownTopicOrPartition
+			p, err = t.Lookup(in.Index)
+			return err != replica.ErrOpening && err != replica.ErrUnknownPartition
 		})
 	}
 	if err == nil {
@@ -234,7 +242,7 @@ func (op *produceOp) appendOne(t *topic, in *wire.ProducePartition, slot int, re
 		res.err = ErrorCode(err)
 		return true
 	}
-	cfg, b := t.config.Load(), op.checked.of(slot)
+	cfg, b := t.Config(), op.checked.of(slot)
 	if b == nil {
 		if !op.waits && needsCodec(cfg, in.Records) {
 			return false
@@ -303,9 +311,9 @@ func (op *produceOp) await(p *replication.Partition, err error) bool {
 // adminClientID is the client id Kafka lets write to internal topics.
 const adminClientID = "__admin_client"
 
-func (op *produceOp) mayAppend(t *topic) error {
-	if len(t.name) > 2 && t.name[:2] == "__" && string(op.r.Header.ClientID) != adminClientID {
-		if m := op.s.images.Image().Topic(t.name); m != nil && m.Internal {
+func (op *produceOp) mayAppend(t *replica.Topic) error {
+	if len(t.Name()) > 2 && t.Name()[:2] == "__" && string(op.r.Header.ClientID) != adminClientID {
+		if m := op.s.metadata.Image().Topic(t.Name()); m != nil && m.Internal {
 			return kerr.InvalidTopicException
 		}
 	}

@@ -5,11 +5,8 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/net/wire"
-	"millrace/replication"
-	"millrace/segment"
 	"millrace/segment/batch"
 )
 
@@ -24,44 +21,28 @@ func oneRecord(t *testing.T, value string) batch.Batch {
 	return b
 }
 
-// known is metadata that do not change.
-type known struct{ image *meta.Image }
-
-func (k known) Image() *meta.Image { return k.image }
-
-func (known) Commit(func(*meta.Image) ([]meta.Change, error)) error { return nil }
-
 // Refused, the first batch of a producer would come again behind its second.
-func TestABatchForATopicThatIsBeingMadeWaitsForIt(t *testing.T) {
-	waitsToBeMade(t, nil)
+func TestABatchForATopicThatIsBeingCreatedWaitsForIt(t *testing.T) {
+	waitsForCreation(t, newFixture(t, nil))
 }
 
 func TestABatchForAPartitionThatIsBeingAddedWaitsForIt(t *testing.T) {
-	waitsToBeMade(t, &topic{name: "t"})
+	f := newFixture(t, nil)
+	f.publish(t, "t", 1)()
+	waitsForCreation(t, f)
 }
 
-// waitsToBeMade sends a batch for partition 0 of a topic that the metadata know. there is what can be asked for: nothing, or the
-// topic without the partition.
-func waitsToBeMade(t *testing.T, there *topic) {
-	m := &meta.Topic{Name: "t", ID: meta.NewID()}
-	if there != nil {
-		m.Partitions = make([]meta.Partition, 1)
-	}
-	im := meta.NewImage(&config.Broker{NodeID: 1}, "c", m)
-	s := &Service{now: time.Now, images: known{im}}
-	if there != nil {
-		there.id = m.ID
-		there.config.Store(&config.Topic{})
-		there.partitions.Store(&[]*replication.Partition{})
-		s.topics.put(there)
-	}
-	op := &produceOp{s: s, r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}}}
-	op.req = wire.ProduceRequest{Acks: -1, Topics: []wire.ProduceTopic{{Name: []byte("t"), Partitions: make([]wire.ProducePartition, 1)}}}
+// waitsForCreation sends a batch for a partition that is in the metadata but has not been opened.
+func waitsForCreation(t *testing.T, f *fixture) {
+	apply := f.publish(t, "t", 2)
+	op := &produceOp{s: f.Service, r: &server.Request{Header: wire.RequestHeader{APIVersion: 9}, Arrived: time.Now()}}
+	op.req = wire.ProduceRequest{Acks: -1, TimeoutMs: 60_000, Topics: []wire.ProduceTopic{
+		{Name: []byte("t"), Partitions: []wire.ProducePartition{{Index: 1, Records: oneRecord(t, "first")}}},
+	}}
 	op.begin()
 	if op.appendAll() {
 		t.Fatalf("answered with %d on an event loop", op.results[0].err)
 	}
-	s.applying.Lock()
 	answered := make(chan bool, 1)
 	go func() {
 		op.waits = true
@@ -69,16 +50,12 @@ func waitsToBeMade(t *testing.T, there *topic) {
 	}()
 	select {
 	case <-answered:
-		t.Error("answered before the topic was there")
+		t.Fatal("answered before the topic was there")
 	case <-time.After(20 * time.Millisecond):
 	}
-	x := &topic{name: "t", id: m.ID}
-	x.config.Store(&config.Topic{})
-	x.partitions.Store(&[]*replication.Partition{})
-	s.topics.put(x)
-	s.applying.Unlock()
-	if !<-answered {
-		t.Error("it has to wait again")
+	apply()
+	if !<-answered || op.results[0].err != 0 {
+		t.Errorf("not appended: error %d", op.results[0].err)
 	}
 }
 
@@ -109,31 +86,9 @@ func TestTheErrorsOfARequestAreBounded(t *testing.T) {
 
 // A batch that waited for memory belongs to its partition. If that is gone when there is some, the next one gets its own.
 func TestBatchThatWaitedGoesNowhereElse(t *testing.T) {
-	broker, _, err := config.Load(map[string]string{"log.dirs": t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg, err := broker.ResolveTopic(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := segment.OpenDir(segment.DirOptions{Path: broker.LogDirs[0], NodeID: 1, ClusterID: "c", RetentionCheckInterval: -1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dir.Close()
-	p, err := replication.Open(dir, "there", [16]byte{1}, 0, logConfig(cfg, broker))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.BecomeLeader(0); err != nil {
-		t.Fatal(err)
-	}
-	there := &topic{name: "there"}
-	there.config.Store(cfg)
-	there.partitions.Store(&[]*replication.Partition{p})
-	s := &Service{now: time.Now, images: known{meta.NewImage(broker, "c")}}
-	s.topics.put(there)
+	f := newFixture(t, nil)
+	f.publish(t, "there", 1)()
+	s, p := f.Service, f.replicas.Partition("there", 0)
 
 	one := func(topic, value string) wire.ProduceTopic {
 		return wire.ProduceTopic{Name: []byte(topic), Partitions: []wire.ProducePartition{{Records: oneRecord(t, value)}}}
@@ -149,7 +104,7 @@ func TestBatchThatWaitedGoesNowhereElse(t *testing.T) {
 	for p.HighWatermark() < 1 {
 		time.Sleep(time.Millisecond)
 	}
-	err = p.ReadAll(func(b batch.Batch) error {
+	err := p.ReadAll(func(b batch.Batch) error {
 		return batch.ForEach(b, 1<<20, func(r *batch.Record) error {
 			if string(r.Value) != "own" {
 				t.Errorf("partition has %q", r.Value)

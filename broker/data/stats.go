@@ -18,6 +18,7 @@ type Stats struct {
 // Stats reads the counters, each by itself.
 func (s *Service) Stats() Stats {
 	st := Stats{
+		Partitions:      s.replicas.OnlinePartitions(),
 		ProduceRequests: s.produced.requests.Load(),
 		Batches:         s.produced.batches.Load(),
 		Records:         s.produced.records.Load(),
@@ -29,23 +30,5 @@ func (s *Service) Stats() Stats {
 		ColdFetches:     s.fetched.cold.Load(),
 		Sessions:        int64(s.sessions.len()),
 	}
-	s.placement.Lock()
-	for d, ps := range s.perDir {
-		if d.Err() == nil {
-			st.Partitions += int64(len(ps))
-		}
-	}
-	s.placement.Unlock()
 	return st
-}
-
-// LargestProducerID is the largest that any log knows, -1 if there is none.
-func (s *Service) LargestProducerID() int64 {
-	largest := int64(-1)
-	for _, d := range s.dirs {
-		for _, l := range d.Logs() {
-			largest = max(largest, l.LargestProducerID())
-		}
-	}
-	return largest
 }

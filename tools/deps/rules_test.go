@@ -13,7 +13,7 @@ const rules = `
 	segment/moment < segment/cold segment;
 	segment/batch < segment/producer;
 	index segment/batch segment/producer segment/slab segment/cold segment/uring segment/journal < segment;
-	segment/throttle < segment/compact broker/data;
+	segment/throttle < segment/compact broker/replica;
 	segment < segment/compact replication;
 
 	# Bytes in and out. It knows frames, not topics.
@@ -24,6 +24,8 @@ const rules = `
 	# What the protocol means.
 	replication < broker/config broker/auth broker/quota broker/purgatory broker/http broker/coordinator;
 	broker/config < broker/meta;
+	broker/meta < broker/replica;
+	broker/replica < broker/data;
 	broker/meta broker/auth broker/quota broker/purgatory < broker/data broker/controller broker/admin;
 	broker/meta broker/coordinator < broker/group broker/txn broker/share broker/streams;
 	segment/compact broker/data broker/controller broker/admin broker/group broker/txn broker/share broker/streams broker/http < broker;

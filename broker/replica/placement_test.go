@@ -1,4 +1,4 @@
-package data
+package replica
 
 import (
 	"log/slog"
@@ -21,7 +21,7 @@ func TestNewPartitionsGoWhereTheMostSpaceIs(t *testing.T) {
 		{"all are full", []int64{0, 0, 0}, []int{4, 4, 4}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := &Service{preferred: map[topicPartition]*segment.Dir{}}
+			s := newPlacement(nil, nil, slog.Default())
 			free := map[*segment.Dir]int64{}
 			for _, usable := range c.usable {
 				d, err := segment.OpenDir(segment.DirOptions{Path: t.TempDir(), ClusterID: "c", Logger: slog.New(slog.DiscardHandler)})
@@ -31,7 +31,7 @@ func TestNewPartitionsGoWhereTheMostSpaceIs(t *testing.T) {
 				t.Cleanup(func() { d.Close() })
 				s.dirs, free[d] = append(s.dirs, d), usable
 			}
-			s.usable = func(d *segment.Dir) int64 { return free[d] }
+			s.usableBytes = func(d *segment.Dir) int64 { return free[d] }
 			next := s.plan(meta.NewImage(&config.Broker{}, "c"))
 			got := map[*segment.Dir]int{}
 			for i := range int32(12) {

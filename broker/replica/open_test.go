@@ -1,4 +1,4 @@
-package data
+package replica
 
 import (
 	"errors"
@@ -6,11 +6,9 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/meta"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -68,16 +66,16 @@ func TestAMovedReplicaIsNotMadeAnewWhenItsLastStepFails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Dirs: []*segment.Dir{from, to}, Logger: slog.Default(), Now: time.Now})
-	o := opening{meta: &meta.Topic{Name: "t", ID: id}, cfg: config, home: home{to, future.Topic()}}
-	if err := s.openPartition(&o); !errors.Is(err, unix.ENOSPC) || !segment.IsTransient(err) {
+	m := New(Options{Dirs: []*segment.Dir{from, to}, Logger: slog.Default()})
+	r := &localReplica{topic: &Topic{name: "t", id: id}, location: location{to, future.Topic()}}
+	if err := m.openAndLead(r, config); !errors.Is(err, unix.ENOSPC) || !segment.IsTransient(err) {
 		t.Fatalf("with a full disk: %v", err)
 	}
 	full = false
-	if err := s.openPartition(&o); err != nil {
+	if err := m.openAndLead(r, config); err != nil {
 		t.Fatal(err)
 	}
-	if end := o.opened.LogEndOffset(); end != 1 {
+	if end := r.partition.LogEndOffset(); end != 1 {
 		t.Errorf("the partition ends at %d", end)
 	}
 }

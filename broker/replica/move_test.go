@@ -1,4 +1,4 @@
-package data
+package replica
 
 import (
 	"fmt"
@@ -46,7 +46,7 @@ func TestACopyWithOtherRecordsIsNotTheBeginningOfItsLog(t *testing.T) {
 		{log("a", "x"), false},
 		{log("a", "b", "c", "d"), false},
 	} {
-		if got := begins(c.copied, l); got != c.want {
+		if got := isPrefix(c.copied, l); got != c.want {
 			t.Errorf("a copy with %d records: %v", c.copied.LogEndOffset(), got)
 		}
 	}
@@ -79,11 +79,22 @@ func TestACopyOfAbortedTransactionsBeginsAnew(t *testing.T) {
 		}
 	}
 	append([]byte("x"), func(w *batch.Builder) { w.BaseSequence = 0 })
-	if !onlyGrows(l) {
+	if !appendOnly(l) {
 		t.Error("a log without aborted transactions")
 	}
 	append(make([]byte, 6), func(w *batch.Builder) { w.Control = true })
-	if onlyGrows(l) {
+	if appendOnly(l) {
 		t.Error("a log with one")
 	}
+}
+
+func oneRecord(t *testing.T, value string) batch.Batch {
+	t.Helper()
+	w := batch.NewBuilder()
+	w.Add(1, nil, []byte(value))
+	b, err := w.Build(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
 }

@@ -1,0 +1,41 @@
+package data
+
+import (
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// AlterReplicaLogDirs starts moving replicas to other log dirs of this broker. Naming the dir that a replica is already
+// in cancels its move. It may wait for the disk.
+func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
+	resp := req.ResponseKind().(*kmsg.AlterReplicaLogDirsResponse)
+	wanted := map[topicPartition]string{}
+	var order []topicPartition
+	for _, d := range req.Dirs {
+		for _, t := range d.Topics {
+			for _, i := range t.Partitions {
+				tp := topicPartition{t.Topic, i}
+				if _, twice := wanted[tp]; !twice {
+					order = append(order, tp)
+				}
+				wanted[tp] = d.Dir // the last mention wins
+			}
+		}
+	}
+	at := map[string]int{}
+	for _, tp := range order {
+		i, ok := at[tp.topic]
+		if !ok {
+			rt := kmsg.NewAlterReplicaLogDirsResponseTopic()
+			rt.Topic = tp.topic
+			i = len(resp.Topics)
+			at[tp.topic], resp.Topics = i, append(resp.Topics, rt)
+		}
+		rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
+		rp.Partition = tp.partition
+		rp.ErrorCode = ErrorCode(s.replicas.AlterLogDir(tp.topic, tp.partition, wanted[tp]))
+		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, rp)
+	}
+	return resp
+}

@@ -1,0 +1,63 @@
+package data
+
+import (
+	"millrace/broker/meta"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// DescribeProducers lists the active producers of partitions (KIP-664).
+func (s *Service) DescribeProducers(_ server.Client, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
+	described := make(map[topicPartition]bool)
+	for _, t := range req.Topics {
+		rt := kmsg.NewDescribeProducersResponseTopic()
+		rt.Topic = t.Topic
+		topicErr := s.checkDescribable(t.Topic)
+		for _, i := range t.Partitions {
+			// Each partition is described once: four bytes of the request can yield 100,000 producers.
+			tp := topicPartition{t.Topic, i}
+			if described[tp] {
+				continue
+			}
+			described[tp] = true
+			rp := kmsg.NewDescribeProducersResponseTopicPartition()
+			rp.Partition = i
+			if topicErr != nil { // as in Kafka, a missing topic gets an error message but a missing partition does not
+				rp.ErrorCode, rp.ErrorMessage = topicErr.Code, &topicErr.Description
+				rt.Partitions = append(rt.Partitions, rp)
+				continue
+			}
+			partition, err := s.replicas.Lookup(t.Topic, i)
+			if err == nil {
+				for _, x := range partition.Log().Producers() {
+					rp.ActiveProducers = append(rp.ActiveProducers, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
+						ProducerID:            x.ProducerID,
+						ProducerEpoch:         x.ProducerEpoch,
+						LastSequence:          x.LastSequence,
+						LastTimestamp:         x.LastTimestamp,
+						CoordinatorEpoch:      x.CoordinatorEpoch,
+						CurrentTxnStartOffset: x.CurrentTxnStartOffset,
+					})
+				}
+			}
+			rp.ErrorCode = ErrorCode(err)
+			rt.Partitions = append(rt.Partitions, rp)
+		}
+		resp.Topics = append(resp.Topics, rt)
+	}
+	return resp
+}
+
+// checkDescribable returns the error that applies to all partitions of a topic, or nil.
+func (s *Service) checkDescribable(name string) *kerr.Error {
+	switch {
+	case meta.ValidateTopicName(name) != nil:
+		return kerr.InvalidTopicException
+	case s.replicas.Topic([]byte(name)) == nil:
+		return kerr.UnknownTopicOrPartition
+	}
+	return nil
+}

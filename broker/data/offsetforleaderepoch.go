@@ -1,0 +1,42 @@
+package data
+
+import (
+	"millrace/net/server"
+	"millrace/replication"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// OffsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101, KIP-279, KIP-320).
+func (s *Service) OffsetForLeaderEpoch(_ server.Client, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	for _, t := range req.Topics {
+		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
+		rt.Topic = t.Topic
+		for _, p := range t.Partitions {
+			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, -1
+			partition, err := s.replicas.Lookup(t.Topic, p.Partition)
+			if err == nil {
+				err = partition.CheckLeaderEpoch(p.CurrentLeaderEpoch)
+			}
+			if err == nil {
+				rp.LeaderEpoch, rp.EndOffset = endOfEpoch(partition, p.LeaderEpoch)
+			}
+			rp.ErrorCode = ErrorCode(err)
+			rt.Partitions = append(rt.Partitions, rp)
+		}
+		resp.Topics = append(resp.Topics, rt)
+	}
+	return resp
+}
+
+// endOfEpoch returns the largest epoch that is not above the requested one, and its end offset. The current epoch ends
+// at the log end offset. The result is -1, -1 if the log has no such epoch, or if the requested epoch is newer than all
+// that the log knows.
+func endOfEpoch(p *replication.Partition, requested int32) (epoch int32, end int64) {
+	if requested > p.Log().LeaderEpoch() {
+		return -1, -1
+	}
+	return p.Log().EndOffsetForEpoch(requested)
+}

@@ -1,0 +1,78 @@
+package replica
+
+import (
+	"sync"
+	"time"
+
+	"millrace/segment"
+)
+
+// dirQueue runs the tasks that open and delete logs in one log dir, one at a time and in the order of submission. It
+// has no goroutine while it is empty.
+type dirQueue struct {
+	dir *segment.Dir
+
+	mu           sync.Mutex
+	last         chan struct{} // closed when the most recently submitted task has finished
+	lastProgress time.Time
+}
+
+func newDirQueue(d *segment.Dir) *dirQueue {
+	q := &dirQueue{dir: d, last: make(chan struct{})}
+	close(q.last)
+	return q
+}
+
+// submit queues a task and returns a channel that is closed when the task has finished. It does not block.
+func (q *dirQueue) submit(task func()) <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	previous, done := q.last, make(chan struct{})
+	select {
+	case <-previous:
+		q.lastProgress = time.Now() // time spent idle is not a stall
+	default:
+	}
+	q.last = done
+	go func() {
+		defer close(done)
+		<-previous
+		task()
+		q.progress()
+	}()
+	return done
+}
+
+// progress records that the disk has responded. A long task calls it after each step.
+func (q *dirQueue) progress() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.lastProgress = time.Now()
+}
+
+func (q *dirQueue) sinceProgress() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Since(q.lastProgress)
+}
+
+// drained returns a channel that is closed when all tasks submitted so far have finished.
+func (q *dirQueue) drained() <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.last
+}
+
+// wait reports whether the tasks submitted so far have finished. It gives up once the queue has made no progress for
+// the given time, and so returns at once if the queue has already been stalled for that long.
+func (q *dirQueue) wait(timeout time.Duration) bool {
+	done := q.drained()
+	for left := timeout - q.sinceProgress(); left > 0; left = timeout - q.sinceProgress() {
+		select {
+		case <-done:
+			return true
+		case <-time.After(left):
+		}
+	}
+	return false
+}

@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"millrace/broker/config"
+	"millrace/broker/meta"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// logConfig returns the part of a topic's configuration that applies to its logs.
+func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
+	d := segment.Flush
+	switch t.Durability {
+	case "replicated":
+		d = segment.Replicated
+	case "async":
+		d = segment.Async
+	}
+	segmentMs := t.SegmentMs
+	if t.Compact {
+		segmentMs = min(segmentMs, t.MaxCompactionLagMs) // the active segment is never compacted
+	}
+	return segment.LogConfig{
+		SegmentBytes:         t.SegmentBytes,
+		SegmentMs:            segmentMs,
+		SegmentJitterMs:      t.SegmentJitterMs,
+		SegmentIndexBytes:    t.SegmentIndexBytes,
+		IndexIntervalBytes:   t.IndexIntervalBytes,
+		RetentionMs:          t.RetentionMs,
+		RetentionBytes:       t.RetentionBytes,
+		DeleteByRetention:    t.Delete,
+		Compact:              t.Compact,
+		MinDirtyRatio:        t.MinCleanableDirtyRatio,
+		MinCompactionLagMs:   t.MinCompactionLagMs,
+		MaxCompactionLagMs:   t.MaxCompactionLagMs,
+		DeleteRetentionMs:    t.DeleteRetentionMs,
+		CompressionLevels:    [5]int{batch.Gzip: t.GzipLevel, batch.LZ4: t.LZ4Level, batch.Zstd: t.ZstdLevel},
+		FlushMessages:        t.FlushMessages,
+		FlushMs:              t.FlushMs,
+		FileDeleteDelayMs:    t.FileDeleteDelayMs,
+		Preallocate:          t.Preallocate,
+		Durability:           d,
+		ProducerExpirationMs: b.ProducerIDExpirationMs,
+	}
+}
+
+// logConfigOf is like logConfig, but also gives internal topics priority on a full disk.
+func logConfigOf(m *meta.Topic, b *config.Broker) segment.LogConfig {
+	c := logConfig(m.Config, b)
+	c.KeepsNodeGoing = m.Internal
+	return c
+}

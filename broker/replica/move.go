@@ -1,0 +1,282 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// A move takes a replica to another log dir while the partition is being read and written. The steps are those of
+// Kafka (KIP-858):
+//
+//  1. Copy the log to a future log in the target dir, in passes, until a pass is short.
+//  2. Block appends, copy the rest and seal the future log on disk.
+//  3. Commit the new log dir to the metadata log.
+//  4. Rename the future log, open it in place of the source log and unblock appends.
+//  5. Delete the source log.
+//
+// Step 3 is the commit point. Before it the future log is only a copy; after it the source log is. Startup resumes or
+// completes an interrupted move (Manager.resumeMove, placement.locate).
+type move struct {
+	mover     *mover
+	topic     *Topic
+	partition *replication.Partition
+	source    *segment.Log // its compaction is paused for the duration of the move
+	to        *segment.Dir
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	done   chan struct{} // closed when the move's goroutine has ended
+
+	// future is replaced when the copy restarts, and when a swap is aborted after the log was sealed.
+	future atomic.Pointer[segment.Log]
+	// swapping is set while the metadata log may name the target dir: from the start of step 2 until the swap is aborted.
+	swapping atomic.Bool
+	copier
+}
+
+// copier is the state of the copy loop.
+type copier struct {
+	config    segment.LogConfig // of the future log
+	unflushed int               // bytes appended since the future log was last fully durable
+	warned    bool              // the warning about a full target disk has been logged
+	progress  chan struct{}     // signalled when the future log's durable offset advances or the log fails
+	failure   atomic.Pointer[error]
+}
+
+// passKind distinguishes the passes of step 1 from the final pass of step 2.
+type passKind int
+
+const (
+	backgroundPass passKind = iota // throttled; waits for memory and disk space
+	finalPass                      // appends are blocked, so it is not throttled and gives up instead of waiting
+)
+
+const (
+	// maxUnflushedBytes limits the bytes of a move that wait in the target dir's slabs to be written.
+	maxUnflushedBytes = 8 << 20
+	// The swap starts after a pass that copied at most shortPassBytes. If the partition is written about as fast as it
+	// is copied, passes do not get shorter. The limit therefore doubles every passesPerDoubling passes, up to
+	// longPassBytes, at the price of blocking appends for longer.
+	shortPassBytes    = 1 << 20
+	longPassBytes     = 32 << 20
+	passesPerDoubling = 4
+	// moveRetryInterval is the pause after a transient failure such as a full disk.
+	moveRetryInterval = time.Second
+)
+
+var errPartitionDeleted = errors.New("the partition was deleted")
+
+func (m *move) logOptions() segment.LogOptions {
+	signal := func() {
+		select {
+		case m.progress <- struct{}{}:
+		default:
+		}
+	}
+	return segment.LogOptions{
+		TopicID: m.topic.id, Config: m.config,
+		OnDurable: func(int64) { signal() },
+		OnFailed: func(err error) {
+			m.failure.Store(&err)
+			signal()
+		},
+	}
+}
+
+func (m *move) logger() *slog.Logger {
+	return m.mover.log.With("topic", m.topic.name, "partition", m.partition.Index, "dir", m.to.Path())
+}
+
+// futureName identifies the future log in the target dir.
+func (m *move) futureName() segment.Future {
+	return segment.Future{Name: m.future.Load().Topic(), TopicID: m.topic.id, Partition: m.partition.Index}
+}
+
+// run is the goroutine of the move.
+func (m *move) run() {
+	defer close(m.done)
+	defer m.source.ResumeCompaction()
+	defer m.cancel()
+	defer m.mover.forget(m)
+	log := m.logger()
+	log.Info("started moving replica to another log dir")
+	switch blocked, err := m.copyAndSwap(); {
+	case err == nil:
+		log.Info("moved replica to another log dir", "bytes", m.partition.Log().Size(), "appends_blocked", blocked)
+	case m.swapping.Load(): // the future log may be the valid one
+		log.Error("failed to complete replica move; the partition is offline until the broker restarts", "err", err)
+	case m.mover.closed.Load(): // the next startup resumes the move
+	case errors.Is(err, context.Canceled) || errors.Is(err, errPartitionDeleted):
+		log.Info("canceled replica move", "cause", err)
+		m.deleteFuture()
+	default:
+		log.Error("failed to move replica to another log dir", "err", err)
+		m.deleteFuture()
+	}
+}
+
+func (m *move) deleteFuture() {
+	err := m.future.Load().Delete()
+	if errors.Is(err, segment.ErrClosed) { // it was sealed
+		err = m.to.Discard(m.futureName().Name)
+	}
+	if err != nil {
+		m.logger().Warn("failed to delete the future log of an abandoned replica move", "err", err)
+	}
+}
+
+// stop cancels the move and waits for it to end. If the move was already committed, it completes.
+func (m *move) stop() {
+	m.cancel()
+	<-m.done
+}
+
+// copyAndSwap copies until the partition is served from the target dir, and returns how long appends were blocked.
+func (m *move) copyAndSwap() (blocked time.Duration, err error) {
+	m.to.AwaitName(m.topic.name, m.partition.Index) // otherwise the swap would wait for this with appends blocked
+	for pass := 0; ; pass++ {
+		n, err := m.catchUp()
+		if err != nil {
+			return 0, err
+		}
+		if n > min(int64(shortPassBytes)<<min(pass/passesPerDoubling, 30), longPassBytes) {
+			continue
+		}
+		if blocked, err := m.swap(); err != errRetrySwap {
+			return blocked, err
+		}
+		if err := m.sleep(moveRetryInterval); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// catchUp runs one background pass up to the high watermark.
+func (m *move) catchUp() (bytes int64, err error) {
+	select {
+	case m.mover.copying <- struct{}{}:
+		defer func() { <-m.mover.copying }()
+	case <-m.ctx.Done():
+		return 0, m.ctx.Err()
+	}
+	return m.copyUpTo(m.partition.HighWatermark(), backgroundPass)
+}
+
+// copyUpTo appends the missing batches below end to the future log and waits until they are durable.
+func (m *move) copyUpTo(end int64, kind passKind) (bytes int64, err error) {
+	for {
+		if future := m.future.Load(); future.LogEndOffset() < m.source.LogStartOffset() && future.Size() > 0 {
+			if err := m.restart(); err != nil { // the source has deleted everything that was copied
+				return bytes, err
+			}
+		}
+		future := m.future.Load()
+		future.BeginAt(m.source.LogStartOffset())
+		from := max(future.LogEndOffset(), m.source.LogStartOffset())
+		if from >= end {
+			return bytes, m.awaitDurable()
+		}
+		err := m.source.ReadBatches(from, end, func(b batch.Batch) error {
+			bytes += int64(len(b))
+			return m.append(b, kind)
+		})
+		if errors.Is(err, segment.ErrOffsetOutOfRange) && m.source.LogStartOffset() > from {
+			continue // retention overtook the copy
+		}
+		if err != nil {
+			return bytes, err
+		}
+		return bytes, m.awaitDurable()
+	}
+}
+
+// restart replaces the future log with an empty one.
+func (m *move) restart() error {
+	if err := m.future.Load().Delete(); err != nil {
+		return err
+	}
+	future, err := m.to.CreateFuture(m.topic.name, m.partition.Index, m.logOptions())
+	if err != nil {
+		return err
+	}
+	m.future.Store(future)
+	return nil
+}
+
+// append appends one batch to the future log.
+func (m *move) append(b batch.Batch, kind passKind) error {
+	if kind == backgroundPass {
+		if err := m.mover.throttle.Take(m.ctx, len(b), m.bytesPerSecond); err != nil {
+			return err
+		}
+	}
+	future := m.future.Load()
+	if len(b) > int(m.config.SegmentBytes) { // written when segment.bytes was larger
+		m.config.SegmentBytes = int32(len(b))
+		future.SetConfig(m.config)
+	}
+	for {
+		if err := m.ctx.Err(); err != nil {
+			return err
+		}
+		switch err := future.AppendAsFollower(b); {
+		case err == nil:
+			if m.unflushed += len(b); m.unflushed < maxUnflushedBytes {
+				return nil
+			}
+			return m.awaitDurable()
+		case errors.Is(err, segment.ErrBusy) && kind == backgroundPass:
+			if err := errors.Join(m.awaitDurable(), m.sleep(10*time.Millisecond)); err != nil {
+				return err
+			}
+		case errors.Is(err, segment.ErrNoSpace) && kind == backgroundPass:
+			if !m.warned {
+				m.warned = true
+				m.logger().Warn("replica move is waiting for space in the target log dir")
+			}
+			if err := m.sleep(moveRetryInterval); err != nil {
+				return err
+			}
+		default:
+			return err
+		}
+	}
+}
+
+func (m *move) bytesPerSecond() float64 {
+	return float64(m.mover.metadata.Image().Config.AlterLogDirsBytesPerSecond)
+}
+
+// awaitDurable waits until the whole future log is on disk.
+func (m *move) awaitDurable() error {
+	for future := m.future.Load(); future.DurableOffset() < future.LogEndOffset(); {
+		if err := m.failure.Load(); err != nil {
+			return fmt.Errorf("%w: %w", segment.ErrDirOffline, *err)
+		}
+		select {
+		case <-m.progress:
+		case <-m.ctx.Done():
+			return m.ctx.Err()
+		}
+	}
+	m.unflushed = 0
+	return nil
+}
+
+// sleep waits for d or until the move is canceled.
+func (m *move) sleep(d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-m.ctx.Done():
+		return m.ctx.Err()
+	}
+}

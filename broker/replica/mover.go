@@ -1,0 +1,255 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+	"millrace/segment/throttle"
+)
+
+// Errors returned by AlterLogDir.
+var (
+	ErrLogDirNotFound = errors.New("no such log dir")
+	ErrLogDirCordoned = errors.New("log dir is cordoned")
+)
+
+// maxConcurrentCopies is the number of moves that may copy data at the same time.
+const maxConcurrentCopies = 4
+
+// mover tracks the replicas that are being moved between log dirs.
+type mover struct {
+	metadata  Metadata
+	placement *placement
+	log       *slog.Logger
+
+	requests sync.Mutex    // serializes starting and stopping moves
+	closed   atomic.Bool   // set under requests
+	copying  chan struct{} // semaphore of maxConcurrentCopies
+	throttle throttle.Throttle
+
+	mu    sync.Mutex
+	moves map[*replication.Partition]*move
+}
+
+func newMover(metadata Metadata, pl *placement, log *slog.Logger) *mover {
+	return &mover{
+		metadata: metadata, placement: pl, log: log,
+		copying: make(chan struct{}, maxConcurrentCopies),
+		moves:   map[*replication.Partition]*move{},
+	}
+}
+
+// AlterLogDir starts moving a replica to the log dir at path. If the replica is already there, it cancels any move to
+// another dir. If the partition does not exist, AlterLogDir returns ErrUnknownPartition and remembers the dir for the
+// partition's creation, as Kafka does.
+func (m *Manager) AlterLogDir(topic string, partition int32, path string) error {
+	m.mover.requests.Lock()
+	defer m.mover.requests.Unlock()
+	at := slices.IndexFunc(m.dirs, func(d *segment.Dir) bool { return d.Path() == path })
+	switch {
+	case at < 0 && !slices.Contains(m.placement.lost, path):
+		return ErrLogDirNotFound
+	case at < 0 || m.dirs[at].Err() != nil || m.mover.closed.Load():
+		return segment.ErrDirOffline
+	}
+	to := m.dirs[at]
+	cordoned := slices.Contains(CordonedDirs(m.metadata.Image()), path)
+	t := m.topics.byName([]byte(topic))
+	if t == nil || t.replica(partition) == nil {
+		if cordoned {
+			return ErrLogDirCordoned
+		}
+		m.placement.prefer(topicPartition{topic, partition}, to)
+		return ErrUnknownPartition
+	}
+	p, err := t.Lookup(partition)
+	if err != nil {
+		return err
+	}
+	current := m.mover.moveOf(p)
+	if current != nil && current.to != to {
+		current.stop()
+		current = nil
+	}
+	switch {
+	case p.Log().Dir() == to:
+		return nil
+	case cordoned: // logged because the response has no field for the reason
+		m.log.Warn("refused to move replica to a log dir in cordoned.log.dirs", "topic", topic, "partition", partition, "dir", path)
+		return ErrLogDirCordoned
+	case current != nil:
+		return nil
+	}
+	if err := m.mover.start(t, p, to, nil); err != nil {
+		m.log.Error("failed to start replica move", "err", err)
+		return segment.ErrDirOffline
+	}
+	return nil
+}
+
+// start starts a move, or resumes one if resume is not nil. The caller holds mr.requests.
+func (mr *mover) start(t *Topic, p *replication.Partition, to *segment.Dir, resume *segment.Future) error {
+	m := &move{
+		mover: mr, topic: t, partition: p, source: p.Log(), to: to,
+		done: make(chan struct{}), copier: copier{config: mr.futureConfig(t), progress: make(chan struct{}, 1)},
+	}
+	m.source.PauseCompaction()
+	future, err := m.openOrCreateFuture(resume)
+	if err != nil {
+		m.source.ResumeCompaction()
+		return fmt.Errorf("move %s-%d to %s: %w", t.name, p.Index, to.Path(), err)
+	}
+	m.future.Store(future)
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	mr.mu.Lock()
+	mr.moves[p] = m
+	mr.mu.Unlock()
+	go m.run()
+	return nil
+}
+
+// openOrCreateFuture reuses the future log of an interrupted move if that is safe, and otherwise creates an empty one.
+func (m *move) openOrCreateFuture(resume *segment.Future) (*segment.Log, error) {
+	if resume != nil && appendOnly(m.source) {
+		future, err := m.to.OpenFuture(*resume, m.logOptions())
+		if err != nil || isPrefix(future, m.source) {
+			return future, err
+		}
+		// The source lost records in a crash that the copy still has.
+		if err := future.Delete(); err != nil {
+			return nil, err
+		}
+	}
+	// Future logs of earlier moves must go, because startup promotes whichever one it finds.
+	stale, err := m.to.Futures()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range stale {
+		if f.TopicID == m.topic.id && f.Partition == m.partition.Index {
+			if err := m.to.Discard(f.Name); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return m.to.CreateFuture(m.topic.name, m.partition.Index, m.logOptions())
+}
+
+// appendOnly reports whether an old copy of the log can be trusted to be a prefix of it, even if the broker has run
+// without the copy's log dir in the meantime. That is not so in three cases. A copy of a compacted log may hold records
+// whose tombstones have since been removed. An Async log may have lost its end in a crash and been rewritten. And a
+// copy's index of aborted transactions may be incomplete after a crash.
+func appendOnly(l *segment.Log) bool {
+	if aborted, err := l.Aborted(nil, l.LogStartOffset(), math.MaxInt, true); err != nil || len(aborted) > 0 {
+		return false
+	}
+	return !l.WasCompacted() && l.Config().Durability != segment.Async
+}
+
+// isPrefix reports whether copied is a prefix of l, judging by the last batch of the copy.
+func isPrefix(copied, l *segment.Log) bool {
+	end := copied.LogEndOffset()
+	if end <= l.LogStartOffset() || copied.Size() == 0 {
+		return true // the copy has nothing that l retains
+	}
+	if end > l.LogEndOffset() {
+		return false
+	}
+	type identity struct {
+		base int64
+		crc  uint32
+	}
+	last := func(l *segment.Log) (id identity, err error) {
+		err = l.ReadBatches(end-1, end, func(b batch.Batch) error {
+			id = identity{b.BaseOffset(), b.CRC()}
+			return nil
+		})
+		return id, err
+	}
+	here, err := last(copied)
+	there, err2 := last(l)
+	return err == nil && err2 == nil && here == there
+}
+
+// futureConfig returns the configuration of a future log: flushed, and exempt from retention and compaction.
+func (mr *mover) futureConfig(t *Topic) segment.LogConfig {
+	cfg := logConfig(t.Config(), mr.metadata.Image().Config)
+	cfg.Durability, cfg.Compact = segment.Flush, false
+	cfg.RetentionMs, cfg.RetentionBytes, cfg.DeleteByRetention, cfg.FileDeleteDelayMs = -1, -1, false, 0
+	return cfg
+}
+
+// currentConfig returns the log configuration of a topic according to the latest image.
+func (mr *mover) currentConfig(t *Topic) segment.LogConfig {
+	im := mr.metadata.Image()
+	if m := im.TopicByID(t.id); m != nil {
+		return logConfigOf(m, im.Config)
+	}
+	return logConfig(t.Config(), im.Config) // the topic has been deleted
+}
+
+// moveOf returns the move of a partition, or nil.
+func (mr *mover) moveOf(p *replication.Partition) *move {
+	mr.mu.Lock()
+	defer mr.mu.Unlock()
+	return mr.moves[p]
+}
+
+// cancel asks the move of a partition to stop, without waiting. It returns the move, or nil.
+func (mr *mover) cancel(p *replication.Partition) *move {
+	m := mr.moveOf(p)
+	if m != nil {
+		m.cancel()
+	}
+	return m
+}
+
+func (mr *mover) forget(m *move) {
+	mr.mu.Lock()
+	defer mr.mu.Unlock()
+	delete(mr.moves, m.partition)
+}
+
+func (mr *mover) list() []*move {
+	mr.mu.Lock()
+	defer mr.mu.Unlock()
+	return slices.Collect(maps.Values(mr.moves))
+}
+
+// close stops all moves. The next startup resumes them.
+func (mr *mover) close() {
+	mr.requests.Lock()
+	defer mr.requests.Unlock()
+	mr.closed.Store(true)
+	for _, m := range mr.list() {
+		m.stop()
+	}
+}
+
+// Move describes the progress of a replica move.
+type Move struct {
+	Topic     string
+	Partition int32
+	Size      int64 // bytes copied
+	OffsetLag int64 // offsets still to be copied
+}
+
+// MovesTo returns the replicas that are being moved to a log dir, in no particular order.
+func (m *Manager) MovesTo(d *segment.Dir) (out []Move) {
+	for _, mv := range m.mover.list() {
+		if p, future := mv.partition, mv.future.Load(); mv.to == d && p.Log().Dir() != d {
+			out = append(out, Move{p.Topic, p.Index, future.Size(), max(0, p.LogEndOffset()-future.LogEndOffset())})
+		}
+	}
+	return out
+}

@@ -1,0 +1,170 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"millrace/broker/meta"
+	"millrace/segment"
+)
+
+// dirScan lists what the log dirs contained at startup. It belongs to the goroutine that calls Load and FinishStartup.
+type dirScan struct {
+	directories map[*segment.Dir]map[string]bool
+	futures     map[*segment.Dir][]segment.Future
+	// unrecorded are the partitions whose log dir is missing from the metadata or differs from it.
+	unrecorded []assignment
+}
+
+func scanDirs(dirs []*segment.Dir, log *slog.Logger) *dirScan {
+	s := &dirScan{directories: map[*segment.Dir]map[string]bool{}, futures: map[*segment.Dir][]segment.Future{}}
+	for _, d := range dirs {
+		entries, err := os.ReadDir(d.Path())
+		if err != nil {
+			log.Error("failed to list log dir", "dir", d.Path(), "err", err)
+		}
+		s.directories[d] = map[string]bool{}
+		for _, e := range entries {
+			if e.IsDir() {
+				s.directories[d][e.Name()] = true
+			}
+		}
+		if s.futures[d], err = d.Futures(); err != nil {
+			log.Error("failed to list log dir", "dir", d.Path(), "err", err)
+		}
+	}
+	return s
+}
+
+// takeFuture removes the future log of a partition from the scan of d and returns it. d may be nil.
+func (s *dirScan) takeFuture(d *segment.Dir, id meta.ID, index int32) (segment.Future, bool) {
+	i := slices.IndexFunc(s.futures[d], func(f segment.Future) bool { return f.TopicID == id && f.Partition == index })
+	if i < 0 {
+		return segment.Future{}, false
+	}
+	f := s.futures[d][i]
+	s.futures[d] = slices.Delete(s.futures[d], i, i+1)
+	return f, true
+}
+
+// swapScan replaces the startup scan and returns the previous one.
+func (pl *placement) swapScan(s *dirScan) *dirScan {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	s, pl.scan = pl.scan, s
+	return s
+}
+
+// loadReportInterval is the time between progress reports during Load.
+const loadReportInterval = 10 * time.Second
+
+// Load opens the partitions of the first image. Unlike Apply, it waits however long that takes: after a crash of
+// Apache Kafka, recovery reads up to a whole segment of each partition.
+func (m *Manager) Load(im *meta.Image) {
+	m.placement.swapScan(scanDirs(m.dirs, m.log))
+	report := time.NewTicker(loadReportInterval)
+	defer report.Stop()
+	var before int64
+	for _, q := range m.apply(nil, im) {
+		for done := q.drained(); done != nil; {
+			select {
+			case <-done:
+				done = nil
+			case <-report.C:
+				opened := m.OnlinePartitions()
+				m.log.Info("opening partitions", "opened", opened, "total", im.PartitionCount)
+				if opened > before && m.onLoadProgress != nil {
+					m.onLoadProgress()
+				}
+				before = opened
+			}
+		}
+	}
+}
+
+// FinishStartup makes the recovered logs durable, records the log dir of each partition for which the metadata is
+// missing or wrong, deletes the source logs of completed moves, and resumes interrupted moves. It must be called once,
+// after Load and before the first request.
+func (m *Manager) FinishStartup() error {
+	for _, d := range m.dirs {
+		if err := d.SyncRecovered(); err != nil {
+			m.log.Error("failed to sync recovered logs; the log dir cannot be used", "dir", d.Path(), "err", err)
+		}
+	}
+	scan := m.placement.swapScan(nil)
+	if err := m.recordAssignments(scan.unrecorded); err != nil {
+		return err
+	}
+	m.mover.requests.Lock()
+	defer m.mover.requests.Unlock()
+	// Stale logs go first, because a resumed move may put its log where the scan found a stale one.
+	if len(m.dirs) > 1 {
+		m.deleteMovedLogs(scan)
+	}
+	for d, futures := range scan.futures {
+		for _, f := range futures {
+			if err := m.resumeMove(d, f); err != nil {
+				m.log.Error("failed to resume replica move", "dir", d.Path(), "future_log", f.Name, "err", err)
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Manager) recordAssignments(list []assignment) error {
+	if len(list) == 0 {
+		return nil
+	}
+	err := m.metadata.Commit(func(im *meta.Image) ([]meta.Change, error) {
+		var changes []meta.Change
+		for _, a := range list {
+			if c := a.change(im); c != nil {
+				changes = append(changes, c)
+			}
+		}
+		return changes, nil
+	})
+	if err != nil && !errors.Is(err, segment.ErrNoSpace) {
+		return fmt.Errorf("record the log dirs of partitions: %w", err)
+	}
+	return nil // if the disk is full, the next startup tries again
+}
+
+// resumeMove resumes the move that left future log f in d, or deletes f if the move is obsolete.
+func (m *Manager) resumeMove(d *segment.Dir, f segment.Future) error {
+	t := m.topics.byID(f.TopicID)
+	if t == nil || t.replica(f.Partition) == nil {
+		return d.Discard(f.Name)
+	}
+	p := t.replica(f.Partition).online()
+	switch {
+	case p == nil:
+		return nil // the partition is offline; keep the copy for the operator
+	case p.Log().Dir() == d || m.mover.moveOf(p) != nil:
+		return d.Discard(f.Name)
+	}
+	return m.mover.start(t, p, d, &f)
+}
+
+// deleteMovedLogs deletes the logs of partitions that are served from another dir. Such a log remains when the process
+// ends just before the last step of a move.
+func (m *Manager) deleteMovedLogs(scan *dirScan) {
+	for _, current := range m.dirs {
+		for _, p := range m.PartitionsIn(current) {
+			name := topicPartition{p.Topic, p.Index}.String()
+			for d, directories := range scan.directories {
+				if d == current || !directories[name] || d.TopicIDOf(name) != p.TopicID {
+					continue
+				}
+				m.log.Warn("deleting the old log of a moved replica", "partition", name, "dir", d.Path(), "current_dir", current.Path())
+				if err := d.Discard(name); err != nil {
+					m.log.Error("failed to delete the old log of a moved replica", "partition", name, "dir", d.Path(), "err", err)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"errors"
+	"maps"
+	"strconv"
+	"sync/atomic"
+
+	"millrace/broker/config"
+	"millrace/broker/meta"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/tools/invariant"
+)
+
+// Errors returned by lookups.
+var (
+	ErrUnknownPartition = errors.New("unknown topic or partition")
+	ErrOpening          = errors.New("partition is still being opened")
+	ErrOffline          = errors.New("partition is offline")
+)
+
+// Topic holds the local replicas of one topic. Its methods may be called from any goroutine and never block.
+type Topic struct {
+	name   string
+	id     meta.ID
+	config atomic.Pointer[config.Topic]
+	// replicas is indexed by partition. When partitions are added, the slice is replaced, not modified.
+	replicas atomic.Pointer[[]*localReplica]
+
+	// Guarded by Manager.mu.
+	logConfig segment.LogConfig
+	deleted   bool
+}
+
+// Name returns the name of the topic.
+func (t *Topic) Name() string { return t.name }
+
+// ID returns the topic ID.
+func (t *Topic) ID() meta.ID { return t.id }
+
+// Config returns the current configuration of the topic. The caller must not modify it.
+func (t *Topic) Config() *config.Topic { return t.config.Load() }
+
+// Lookup returns the partition if it can be served. As in Kafka, a partition in an offline log dir is not served even
+// if its records could still be read, so that clients notice the failure.
+func (t *Topic) Lookup(partition int32) (*replication.Partition, error) {
+	r := t.replica(partition)
+	if r == nil {
+		return nil, ErrUnknownPartition
+	}
+	switch r.loadState() {
+	case opening:
+		return nil, ErrOpening
+	case offline:
+		return nil, ErrOffline
+	}
+	if err := r.partition.Err(); err != nil {
+		return nil, err
+	}
+	return r.partition, nil
+}
+
+// replica returns nil if the topic has no such partition.
+func (t *Topic) replica(partition int32) *localReplica {
+	all := *t.replicas.Load()
+	if partition < 0 || int(partition) >= len(all) {
+		return nil
+	}
+	return all[partition]
+}
+
+type replicaState int32
+
+const (
+	opening replicaState = iota
+	offline
+	online
+)
+
+// localReplica is this broker's replica of one partition.
+type localReplica struct {
+	topic *Topic
+	index int32
+	state atomic.Int32 // a replicaState; written under Manager.mu
+
+	// The fields below are set by Apply and then belong to the tasks on the queue of location.dir. Any goroutine may
+	// read partition once the state is online.
+	leaderEpoch int32
+	location    location               // where the log is first opened; dir is nil if no log dir can be used
+	partition   *replication.Partition // nil until the log is open
+}
+
+func (r *localReplica) loadState() replicaState { return replicaState(r.state.Load()) }
+
+// transition changes the state. The caller holds Manager.mu.
+func (r *localReplica) transition(to replicaState) {
+	if invariant.Enabled {
+		from := r.loadState()
+		invariant.Check(from != online && to != opening, "replica %s cannot go from state %d to %d", r.name(), from, to)
+	}
+	r.state.Store(int32(to))
+}
+
+// online returns the partition, or nil if it is not open. r may be nil.
+func (r *localReplica) online() *replication.Partition {
+	if r == nil || r.loadState() != online {
+		return nil
+	}
+	return r.partition
+}
+
+func (r *localReplica) name() topicPartition { return topicPartition{r.topic.name, r.index} }
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// String returns the name of the partition's directory.
+func (tp topicPartition) String() string { return tp.topic + "-" + strconv.Itoa(int(tp.partition)) }
+
+// tableShards limits the cost of adding a topic: only one of this many maps is copied.
+const tableShards = 256
+
+// topicTable is a copy-on-write index of topics by name and by ID. Readers take no lock; writers hold Manager.mu.
+type topicTable struct {
+	names [tableShards]atomic.Pointer[map[string]*Topic]
+	ids   [tableShards]atomic.Pointer[map[meta.ID]*Topic]
+}
+
+// shardOf hashes a topic name with FNV-1a.
+func shardOf[T string | []byte](name T) int {
+	h := uint32(2166136261)
+	for i := 0; i < len(name); i++ {
+		h = (h ^ uint32(name[i])) * 16777619
+	}
+	return int(h % tableShards)
+}
+
+func (t *topicTable) byName(name []byte) *Topic {
+	m := t.names[shardOf(name)].Load()
+	if m == nil {
+		return nil
+	}
+	return (*m)[string(name)]
+}
+
+func (t *topicTable) byID(id meta.ID) *Topic {
+	m := t.ids[id[0]].Load()
+	if m == nil {
+		return nil
+	}
+	return (*m)[id]
+}
+
+func (t *topicTable) put(x *Topic) {
+	replaceEntry(&t.names[shardOf(x.name)], x.name, x)
+	replaceEntry(&t.ids[x.id[0]], x.id, x)
+}
+
+func (t *topicTable) remove(x *Topic) {
+	if t.byName([]byte(x.name)) == x { // a newer topic may have taken the name
+		replaceEntry(&t.names[shardOf(x.name)], x.name, nil)
+	}
+	replaceEntry(&t.ids[x.id[0]], x.id, nil)
+}
+
+// replaceEntry publishes a copy of the shard in which key maps to v, or is absent if v is nil.
+func replaceEntry[K comparable](shard *atomic.Pointer[map[K]*Topic], key K, v *Topic) {
+	next := map[K]*Topic{}
+	if m := shard.Load(); m != nil {
+		maps.Copy(next, *m)
+	}
+	if v == nil {
+		delete(next, key)
+	} else {
+		next[key] = v
+	}
+	shard.Store(&next)
+}
