@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 
-	"millrace/index"
 	"millrace/segment/batch"
 )
 
@@ -271,23 +270,6 @@ func (s *segment) full(c *LogConfig) bool {
 func maxIndexBytes(c *LogConfig) int {
 	need := (int64(c.SegmentBytes)/c.IndexStride() + 2) * 8
 	return int(max(min(need, int64(c.SegmentIndexBytes)), 8))
-}
-
-// abortedTxn enters an aborted transaction into the segment's transaction index.
-func (l *Log) abortedTxn(seg *segment, producerID, first, last int64) {
-	x, err := index.OpenTxn(seg.path+txnSuffix, seg.baseOffset)
-	if err == nil {
-		stable := l.end.Load()
-		if open, ok := l.producers.FirstUnstableOffset(); ok {
-			stable = open
-		}
-		err = x.Append(index.AbortedTxn{ProducerID: producerID, FirstOffset: first, LastOffset: last, LastStableOffset: stable})
-	}
-	l.aborts.end.Store(last + 1)
-	if err != nil {
-		l.aborts.indexErr = fmt.Errorf("aborted transaction not entered in %s: %w", seg.path+txnSuffix, err)
-		l.dir.log.Error("aborted transaction not entered in the transaction index", "file", seg.path+txnSuffix, "err", err)
-	}
 }
 
 // scheduleWrite sees to it that what was appended is written.

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -74,4 +75,21 @@ func collectAborted(dst []AbortedTxn, segments []*segment, offset, upTo int64) (
 		}
 	}
 	return dst, nil
+}
+
+// abortedTxn enters an aborted transaction into the segment's transaction index.
+func (l *Log) abortedTxn(seg *segment, producerID, first, last int64) {
+	x, err := index.OpenTxn(seg.path+txnSuffix, seg.baseOffset)
+	if err == nil {
+		stable := l.end.Load()
+		if open, ok := l.producers.FirstUnstableOffset(); ok {
+			stable = open
+		}
+		err = x.Append(index.AbortedTxn{ProducerID: producerID, FirstOffset: first, LastOffset: last, LastStableOffset: stable})
+	}
+	l.aborts.end.Store(last + 1)
+	if err != nil {
+		l.aborts.indexErr = fmt.Errorf("aborted transaction not entered in %s: %w", seg.path+txnSuffix, err)
+		l.dir.log.Error("aborted transaction not entered in the transaction index", "file", seg.path+txnSuffix, "err", err)
+	}
 }
