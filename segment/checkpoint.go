@@ -59,16 +59,16 @@ type checkpoint struct {
 type checkpointScope int8
 
 const (
-	everything    checkpointScope = iota
-	everythingCut                 // and the journal's file is ended, however little is in it
-	oldestFile                    // what the journal's oldest file has, so that it can be used again
+	scopeAll          checkpointScope = iota
+	scopeAllAndRotate                 // and the journal's file is ended, however little is in it
+	scopeOldestFile                   // what the journal's oldest file has, so that it can be used again
 )
 
 // runCheckpoint is one round. It says whether the journal's files that were full, or ended, are free again; with oldestFile that one.
 func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 	defer func() { d.headway.retrying.Store(!freed) }()
-	generation, upTo := d.journal.Cut(x == everythingCut), uint64(math.MaxUint64)
-	if x == oldestFile {
+	generation, upTo := d.journal.Rotate(x == scopeAllAndRotate), uint64(math.MaxUint64)
+	if x == scopeOldestFile {
 		generation = d.journal.Oldest()
 		upTo = generation
 	}
@@ -78,7 +78,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		c, ok := l.beginCheckpoint(upTo)
 		recyclable = recyclable && ok
 		if c != nil {
-			c.log.pointSnapshot(c) // before the next log's is made: all of them may be more than there is memory
+			c.log.writeCheckpointSnapshot(c) // before the next log's is made: all of them may be more than there is memory
 			points = append(points, c)
 			d.headway.steps.Add(1)
 		}
@@ -109,7 +109,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		return false
 	}
 	for _, c := range points {
-		if c.log.epochsFixed() {
+		if c.log.ensureEpochsWritten() {
 			c.log.endCheckpoint(c)
 		}
 	}
@@ -125,7 +125,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 			_ = d.disk.Remove(c.obsolete)
 		}
 	}
-	d.stats.rounds.Add(1)
+	d.stats.checkpoints.Add(1)
 	if !recyclable || generation == 0 || d.offline() != nil {
 		return recyclable && d.offline() == nil
 	}
@@ -185,10 +185,10 @@ func (l *Log) snapshotDue() bool {
 	return l.checkpoint.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(l.producers.SnapshotBytes()))
 }
 
-// pointSnapshot writes the snapshot of a checkpoint, if it has one, unless the log has ended or was cut meanwhile. Whoever does
+// writeCheckpointSnapshot writes the snapshot of a checkpoint, if it has one, unless the log has ended or was cut meanwhile. Whoever does
 // either waits for it: the file may be one that closing writes as well, and its name that of a log made anew. A start does
 // not believe it before what it tells of is on the disk.
-func (l *Log) pointSnapshot(c *checkpoint) {
+func (l *Log) writeCheckpointSnapshot(c *checkpoint) {
 	if c.snapshot == nil {
 		return
 	}
@@ -241,11 +241,11 @@ type unflushed struct {
 // flushWritten flushes the segment files that need it, and with them the snapshots and leader epochs.
 func (d *Dir) flushWritten(points []*checkpoint) error {
 	var files []unflushed
-	var times []agedTime
+	var times []unsyncedTimeIndex
 	var paths []string // with their directories
 	for _, c := range points {
 		files = c.log.unflushedFiles(files)
-		times = c.log.agedTimes(times)
+		times = c.log.unsyncedTimeIndexes(times)
 		if c.path != "" {
 			paths = append(paths, c.path)
 		}
@@ -283,25 +283,25 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	return err
 }
 
-// timesWindow is how many bytes before the recovery point a start looks through for the largest timestamp: the time index may have
+// timestampScanBytes is how many bytes before the recovery point a start looks through for the largest timestamp: the time index may have
 // reached the disk later than the log. By that timestamp a segment is deleted, so one that is older than half of the window is on
 // the disk in the index before the recovery point moves on.
-const timesWindow = 1 << 20
+const timestampScanBytes = 1 << 20
 
-// agedTime is a segment whose largest timestamp is that of a batch at position at, long before its end.
-type agedTime struct {
+// unsyncedTimeIndex is a segment whose largest timestamp is that of a batch at position at, long before its end.
+type unsyncedTimeIndex struct {
 	log *Log
 	seg *segment
 	at  int64
 }
 
-// agedTimes appends the log's.
-func (l *Log) agedTimes(times []agedTime) []agedTime {
+// unsyncedTimeIndexes appends the log's.
+func (l *Log) unsyncedTimeIndexes(times []unsyncedTimeIndex) []unsyncedTimeIndex {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		s := l.segments[i]
-		if s.timesAt < 0 || s.size-s.timesAt <= timesWindow/2 {
+		if s.timesAt < 0 || s.size-s.timesAt <= timestampScanBytes/2 {
 			continue
 		}
 		entered := s.idle()
@@ -310,14 +310,14 @@ func (l *Log) agedTimes(times []agedTime) []agedTime {
 			entered = ok && ts == s.maxTimestamp && !x.times.Young() // without a file a start reads all of the segment
 		}
 		if entered {
-			times = append(times, agedTime{l, s, s.timesAt})
+			times = append(times, unsyncedTimeIndex{l, s, s.timesAt})
 		}
 	}
 	return times
 }
 
 // flushed notes that the time index has it on the disk.
-func (t *agedTime) flushed() {
+func (t *unsyncedTimeIndex) flushed() {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()
 	if t.seg.timesAt == t.at {
@@ -409,8 +409,8 @@ func (l *Log) writeSnapshot(path string, snapshot []byte) bool {
 	return err == nil
 }
 
-// epochsFixed is fixEpochs; without the epochs the recovery point stays where it is.
-func (l *Log) epochsFixed() bool {
+// ensureEpochsWritten is fixEpochs; without the epochs the recovery point stays where it is.
+func (l *Log) ensureEpochsWritten() bool {
 	err := l.fixEpochs()
 	if err != nil && !l.isClosed() {
 		l.dir.log.Warn("leader epochs not written", "dir", l.path, "err", err)

@@ -68,7 +68,7 @@ func (r *checkpointer) recycle() bool {
 	select {
 	case ok := <-answer:
 		if !ok {
-			time.Sleep(roundAgain)
+			time.Sleep(checkpointRetryDelay)
 		}
 		return ok
 	case <-r.done:
@@ -83,14 +83,14 @@ func (r *checkpointer) run() {
 		waiting := r.waiting
 		r.waiting = nil
 		r.mu.Unlock()
-		x, due := everything, r.due.Swap(false)
+		x, due := scopeAll, r.due.Swap(false)
 		switch {
 		case len(waiting) > 0:
-			x = everythingCut
+			x = scopeAllAndRotate
 		case due:
 		case r.needed():
 			if r.dir.deferWriteback() {
-				x = oldestFile
+				x = scopeOldestFile
 			}
 		default:
 			if !r.dir.deferWriteback() {
@@ -98,7 +98,7 @@ func (r *checkpointer) run() {
 			}
 			continue
 		}
-		ok := r.dir.offline() == nil && r.round(x)
+		ok := r.dir.offline() == nil && r.checkpoint(x)
 		for _, c := range waiting {
 			c <- ok
 		}
@@ -112,7 +112,7 @@ func (r *checkpointer) run() {
 			next()
 			r.dir.preallocator.notifier.wake()
 		} else {
-			time.AfterFunc(roundAgain, next)
+			time.AfterFunc(checkpointRetryDelay, next)
 		}
 		if r.loaded != nil {
 			time.AfterFunc(calmAfter, r.notifier.wake) // to give it back
@@ -123,17 +123,17 @@ func (r *checkpointer) run() {
 
 func (r *checkpointer) needed() bool { return r.dir.journal.Full(r.dir.preallocator.canAllocate()) }
 
-// round does what is asked. What was put off is read from the journal file by file: many pieces of one by themselves take several times
+// checkpoint does what is asked. What was put off is read from the journal file by file: many pieces of one by themselves take several times
 // as long.
-func (r *checkpointer) round(x checkpointScope) (ok bool) {
+func (r *checkpointer) checkpoint(x checkpointScope) (ok bool) {
 	d := r.dir
-	if x == oldestFile {
-		return r.oldest()
+	if x == scopeOldestFile {
+		return r.freeOldest()
 	}
 	if d.hasJournalOnlyData.Swap(false) {
 		// If files have been filled meanwhile, the round ends with what there was when it began. To take those along would be piece by
 		// piece, with no file free and no commit until the end.
-		if r.freeUpTo(d.journal.Cut(true)) && d.journal.Oldest() != 0 && d.hasJournalOnlyData.Load() {
+		if r.freeUpTo(d.journal.Rotate(true)) && d.journal.Oldest() != 0 && d.hasJournalOnlyData.Load() {
 			r.last.Mark()
 			return true
 		}
@@ -146,15 +146,15 @@ func (r *checkpointer) round(x checkpointScope) (ok bool) {
 // freeUpTo frees the files up to a generation, one by one. False: one of them could not be.
 func (r *checkpointer) freeUpTo(last uint64) bool {
 	for g := r.dir.journal.Oldest(); g != 0 && g <= last; g = r.dir.journal.Oldest() {
-		if !r.oldest() {
+		if !r.freeOldest() {
 			return false
 		}
 	}
 	return true
 }
 
-// oldest frees the oldest file.
-func (r *checkpointer) oldest() bool {
+// freeOldest frees the oldest file.
+func (r *checkpointer) freeOldest() bool {
 	d := r.dir
 	d.ration.freeing.Store(int64(r.freedIn))
 	defer func(began time.Time) {
@@ -162,12 +162,12 @@ func (r *checkpointer) oldest() bool {
 		r.freedIn = time.Since(began)
 	}(time.Now())
 	if d.journal.FileBytes() > min(d.opts.SlabBytes, defaultJournalBytes) { // memory is scarce, or not counted on (LoadBytes)
-		return d.runCheckpoint(oldestFile)
+		return d.runCheckpoint(scopeOldestFile)
 	}
 	if r.loaded == nil {
 		mem, err := unix.Mmap(-1, 0, int(d.journal.FileBytes()), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 		if err != nil {
-			return d.runCheckpoint(oldestFile)
+			return d.runCheckpoint(scopeOldestFile)
 		}
 		_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
 		r.loaded = mem
@@ -178,7 +178,7 @@ func (r *checkpointer) oldest() bool {
 		d.log.Warn("journal file not read at once", "err", err) // whoever needs what cannot be read will find out
 	}
 	d.headway.leftDisk()
-	ok := d.runCheckpoint(oldestFile)
+	ok := d.runCheckpoint(scopeOldestFile)
 	d.journal.Unload(generation)
 	return ok
 }
@@ -191,8 +191,8 @@ func (r *checkpointer) unload() {
 	}
 }
 
-// roundAgain is when a round that could not recycle the journal is repeated.
-const roundAgain = 50 * time.Millisecond
+// checkpointRetryDelay is when a round that could not recycle the journal is repeated.
+const checkpointRetryDelay = 50 * time.Millisecond
 
 func (r *checkpointer) close() {
 	close(r.quit)

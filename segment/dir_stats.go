@@ -29,57 +29,57 @@ func (h *histogram) observe(d time.Duration) {
 
 // dirStats are the counters behind DirStats.
 type dirStats struct {
-	appendedBatches, appendedBytes atomic.Int64
-	writes, writtenBytes, flushes  atomic.Int64
-	inFlight                       atomic.Int64
-	segmentsCreated, rolls, rests  atomic.Int64
-	segmentsDeleted, noSpace       atomic.Int64
-	slabReadBytes, fileReadBytes   atomic.Int64
-	corruptReads, corruptRanges    atomic.Int64
-	recoveredBytes, replayedBytes  atomic.Int64
-	turns, turnLogs, turnBytes     atomic.Int64
-	directCommits                  atomic.Int64
-	spills, spilledBytes, rounds   atomic.Int64
-	fetchedBytes                   atomic.Int64
-	scrubbedBytes, scrubPasses     atomic.Int64
-	scrubPassEndMs                 atomic.Int64
-	latency                        histogram
+	appendedBatches, appendedBytes           atomic.Int64
+	writes, writtenBytes, flushes            atomic.Int64
+	inFlight                                 atomic.Int64
+	segmentsCreated, rolls, rests            atomic.Int64
+	segmentsDeleted, noSpace                 atomic.Int64
+	slabReadBytes, fileReadBytes             atomic.Int64
+	corruptReads, corruptRanges              atomic.Int64
+	recoveredBytes, replayedBytes            atomic.Int64
+	journalWrites, journalLogs, journalBytes atomic.Int64
+	directCommits                            atomic.Int64
+	writebacks, writebackBytes, checkpoints  atomic.Int64
+	journalReadBytes                         atomic.Int64
+	scrubbedBytes, scrubPasses               atomic.Int64
+	scrubPassEndMs                           atomic.Int64
+	latency                                  histogram
 }
 
 // DirStats is a snapshot of a dir's counters since it was opened; bytes unless the name says otherwise.
 type DirStats struct {
-	Logs            int
-	LivelyLogs      int   // with an open active segment
-	Rests           int64 // of active segments that were closed
-	AppendedBatches int64
-	AppendedBytes   int64
-	Writes          int64 // write operations; AppendedBatches/Writes is how well commits are grouped
-	WrittenBytes    int64 // with the blocks written again
-	Flushes         int64 // operations that were durable, or made what is before them durable
-	QueuedLogs      int64 // logs waiting for the writer now
-	InFlight        int64 // operations under way now
-	SegmentsCreated int64
-	SegmentRolls    int64
-	SegmentsDeleted int64
-	NoSpace         int64 // allocations refused by a full disk
-	SlabReadBytes   int64 // read from memory
-	FileReadBytes   int64 // handed out as file ranges
-	CorruptReads    int64 // reads that met damage
-	CorruptRanges   int64 // damaged ranges found at start and by scrubbing
-	RecoveredBytes  int64 // read by recovery
-	ReplayedBytes   int64 // taken from the commit journal at start
-	JournalTurns    int64 // commits that went to the journal, each for one log or many
-	JournalLogs     int64 // logs in them
-	JournalBytes    int64 // of the turns, padded; not the zeros that are written for later ones
-	DirectCommits   int64 // commits that went to a segment
-	Spills          int64 // writes to segments of what the journal had
-	SpilledBytes    int64
-	FetchedBytes    int64 // read from the journal for that, and written
-	Checkpoints     int64
-	ScrubbedBytes   int64 // of sealed segments, held against their CRCs
-	ScrubPasses     int64 // times that all of them were
-	ScrubPassEndMs  int64 // when the last such pass ended, ms since the epoch; 0: none has
-	Slabs           slab.Stats
+	Logs             int
+	LivelyLogs       int   // with an open active segment
+	Rests            int64 // of active segments that were closed
+	AppendedBatches  int64
+	AppendedBytes    int64
+	Writes           int64 // write operations; AppendedBatches/Writes is how well commits are grouped
+	WrittenBytes     int64 // with the blocks written again
+	Flushes          int64 // operations that were durable, or made what is before them durable
+	QueuedLogs       int64 // logs waiting for the writer now
+	InFlight         int64 // operations under way now
+	SegmentsCreated  int64
+	SegmentRolls     int64
+	SegmentsDeleted  int64
+	NoSpace          int64 // allocations refused by a full disk
+	SlabReadBytes    int64 // read from memory
+	FileReadBytes    int64 // handed out as file ranges
+	CorruptReads     int64 // reads that met damage
+	CorruptRanges    int64 // damaged ranges found at start and by scrubbing
+	RecoveredBytes   int64 // read by recovery
+	ReplayedBytes    int64 // taken from the commit journal at start
+	JournalWrites    int64 // commits that went to the journal, each for one log or many
+	JournalLogs      int64 // logs in them
+	JournalBytes     int64 // of the turns, padded; not the zeros that are written for later ones
+	DirectCommits    int64 // commits that went to a segment
+	Writebacks       int64 // writes to segments of what the journal had
+	WritebackBytes   int64
+	JournalReadBytes int64 // read from the journal for that, and written
+	Checkpoints      int64
+	ScrubbedBytes    int64 // of sealed segments, held against their CRCs
+	ScrubPasses      int64 // times that all of them were
+	ScrubPassEndMs   int64 // when the last such pass ended, ms since the epoch; 0: none has
+	Slabs            slab.Stats
 
 	// WriteLatency counts operations by duration, see LatencyBound.
 	WriteLatency      [LatencyBuckets]int64
@@ -90,34 +90,34 @@ type DirStats struct {
 func (d *Dir) Stats() DirStats {
 	s := &d.stats
 	out := DirStats{
-		AppendedBatches: s.appendedBatches.Load(),
-		AppendedBytes:   s.appendedBytes.Load(),
-		Writes:          s.writes.Load(),
-		WrittenBytes:    s.writtenBytes.Load(),
-		Flushes:         s.flushes.Load(),
-		InFlight:        s.inFlight.Load(),
-		SegmentsCreated: s.segmentsCreated.Load(),
-		SegmentRolls:    s.rolls.Load(),
-		SegmentsDeleted: s.segmentsDeleted.Load(),
-		NoSpace:         s.noSpace.Load(),
-		SlabReadBytes:   s.slabReadBytes.Load(),
-		FileReadBytes:   s.fileReadBytes.Load(),
-		CorruptReads:    s.corruptReads.Load(),
-		CorruptRanges:   s.corruptRanges.Load(),
-		RecoveredBytes:  s.recoveredBytes.Load(),
-		ReplayedBytes:   s.replayedBytes.Load(),
-		JournalTurns:    s.turns.Load(),
-		JournalLogs:     s.turnLogs.Load(),
-		JournalBytes:    s.turnBytes.Load(),
-		DirectCommits:   s.directCommits.Load(),
-		Spills:          s.spills.Load(),
-		SpilledBytes:    s.spilledBytes.Load(),
-		FetchedBytes:    s.fetchedBytes.Load(),
-		Checkpoints:     s.rounds.Load(),
-		ScrubbedBytes:   s.scrubbedBytes.Load(),
-		ScrubPasses:     s.scrubPasses.Load(),
-		ScrubPassEndMs:  s.scrubPassEndMs.Load(),
-		Slabs:           d.pool.Stats(),
+		AppendedBatches:  s.appendedBatches.Load(),
+		AppendedBytes:    s.appendedBytes.Load(),
+		Writes:           s.writes.Load(),
+		WrittenBytes:     s.writtenBytes.Load(),
+		Flushes:          s.flushes.Load(),
+		InFlight:         s.inFlight.Load(),
+		SegmentsCreated:  s.segmentsCreated.Load(),
+		SegmentRolls:     s.rolls.Load(),
+		SegmentsDeleted:  s.segmentsDeleted.Load(),
+		NoSpace:          s.noSpace.Load(),
+		SlabReadBytes:    s.slabReadBytes.Load(),
+		FileReadBytes:    s.fileReadBytes.Load(),
+		CorruptReads:     s.corruptReads.Load(),
+		CorruptRanges:    s.corruptRanges.Load(),
+		RecoveredBytes:   s.recoveredBytes.Load(),
+		ReplayedBytes:    s.replayedBytes.Load(),
+		JournalWrites:    s.journalWrites.Load(),
+		JournalLogs:      s.journalLogs.Load(),
+		JournalBytes:     s.journalBytes.Load(),
+		DirectCommits:    s.directCommits.Load(),
+		Writebacks:       s.writebacks.Load(),
+		WritebackBytes:   s.writebackBytes.Load(),
+		JournalReadBytes: s.journalReadBytes.Load(),
+		Checkpoints:      s.checkpoints.Load(),
+		ScrubbedBytes:    s.scrubbedBytes.Load(),
+		ScrubPasses:      s.scrubPasses.Load(),
+		ScrubPassEndMs:   s.scrubPassEndMs.Load(),
+		Slabs:            d.pool.Stats(),
 
 		WriteLatencySumNs: s.latency.sumNs.Load(),
 	}

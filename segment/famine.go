@@ -95,7 +95,7 @@ func (w *writer) lookForRoom() {
 		w.advised.Store(int32(patient))
 	case advised > w.patience:
 		w.patience = advised
-	case w.dir.journal.Promises(w.plenty(), w.dir.preallocator.canAllocate()):
+	case w.dir.journal.ExpectsRoom(w.plenty(), w.dir.preallocator.canAllocate()):
 		return
 	}
 	waiting := w.roomless

@@ -45,7 +45,7 @@ func TestLogsShareATurnOfTheJournal(t *testing.T) {
 		l.settle()
 	}
 	after := d.Stats()
-	if turns, n := after.JournalTurns-before.JournalTurns, after.JournalLogs-before.JournalLogs; turns != 2 || n != 40 {
+	if turns, n := after.JournalWrites-before.JournalWrites, after.JournalLogs-before.JournalLogs; turns != 2 || n != 40 {
 		t.Errorf("%d turns for %d logs", turns, n)
 	}
 	if n := after.DirectCommits - before.DirectCommits; n != 0 {
@@ -60,14 +60,14 @@ func TestTheFormOfACommitGoesByItsSize(t *testing.T) {
 	waitFor(t, func() bool { // the journal's first file is made when it is wanted
 		l.append(build(t, 1, 100, h.nowMs()))
 		l.settle()
-		return d.Stats().JournalTurns > 0
+		return d.Stats().JournalWrites > 0
 	})
 	for _, c := range []struct{ size, turns, direct int64 }{{100, 1, 0}, {100_000, 0, 1}, {100, 1, 0}} {
 		before := d.Stats()
 		l.append(build(t, 1, int(c.size), h.nowMs()))
 		l.settle()
 		after := d.Stats()
-		if turns, direct := after.JournalTurns-before.JournalTurns, after.DirectCommits-before.DirectCommits; turns != c.turns || direct != c.direct {
+		if turns, direct := after.JournalWrites-before.JournalWrites, after.DirectCommits-before.DirectCommits; turns != c.turns || direct != c.direct {
 			t.Errorf("%+v: %d turns, %d direct commits", c, turns, direct)
 		}
 	}
@@ -253,8 +253,8 @@ func TestNoSpaceForTheJournal(t *testing.T) {
 	l := h.log(d, "t")
 	l.append(build(t, 1, 100, h.nowMs()))
 	l.settle()
-	if s := d.Stats(); s.DirectCommits != 1 || s.JournalTurns != 0 {
-		t.Errorf("%d commits to the segment, %d turns", s.DirectCommits, s.JournalTurns)
+	if s := d.Stats(); s.DirectCommits != 1 || s.JournalWrites != 0 {
+		t.Errorf("%d commits to the segment, %d turns", s.DirectCommits, s.JournalWrites)
 	}
 }
 

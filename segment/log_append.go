@@ -274,8 +274,8 @@ func maxIndexBytes(c *LogConfig) int {
 
 // scheduleWrite sees to it that what was appended is written.
 func (l *Log) scheduleWrite(seg *segment) afterAppend {
-	next := afterAppend{durable: l.cfg.Durability == Async && !l.withholds()}
-	if l.mayWait(seg) {
+	next := afterAppend{durable: l.cfg.Durability == Async && !l.acksBlocked()}
+	if l.canCoalesce(seg) {
 		l.dir.asyncCoalescer.add(l)
 	} else {
 		next.wakeWriter = l.enqueue()

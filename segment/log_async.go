@@ -21,7 +21,7 @@ func (l *Log) countUnflushed(records int64) {
 		l.flushIn(l.cfg.FlushMs)
 	}
 	l.async.unflushedRecords += max(records, 1)
-	l.aimIfMany()
+	l.checkFlushMessages()
 }
 
 // flushIn has an Async log flushed after so many ms. Beyond a day, as by default, that is left to checkpoints.
@@ -48,17 +48,17 @@ func (l *Log) flushDue() {
 	defer l.mu.Unlock()
 	switch {
 	case l.lifecycle.stopping() || l.cfg.Durability != Async || l.async.unflushedRecords == 0 || l.dir.offline() != nil:
-	case !l.truncating() && l.aimFlush():
+	case !l.truncating() && l.requestFlush():
 		l.submit()
 	default:
 		l.flushIn(asyncCoalesceDelay.Milliseconds()) // behind what is under way
 	}
 }
 
-// aimIfMany has an Async log flushed if flush.messages is reached.
-func (l *Log) aimIfMany() {
+// checkFlushMessages has an Async log flushed if flush.messages is reached.
+func (l *Log) checkFlushMessages() {
 	if l.manyUnflushed() {
-		l.aimFlush()
+		l.requestFlush()
 	}
 }
 
@@ -67,9 +67,9 @@ func (l *Log) manyUnflushed() bool {
 	return l.cfg.FlushMessages > 0 && l.async.unflushedRecords >= l.cfg.FlushMessages
 }
 
-// aimFlush has an Async log flushed up to its end; false if it is being flushed. One target comes after the other: one that
+// requestFlush has an Async log flushed up to its end; false if it is being flushed. One target comes after the other: one that
 // moves on is never reached where producers are faster than the disk.
-func (l *Log) aimFlush() bool {
+func (l *Log) requestFlush() bool {
 	if l.async.flushTarget > l.durable.Load() {
 		return false
 	}
@@ -78,14 +78,14 @@ func (l *Log) aimFlush() bool {
 	return true
 }
 
-// withholds says that an Async log acknowledges nothing more before a flush.
-func (l *Log) withholds() bool {
+// acksBlocked says that an Async log acknowledges nothing more before a flush.
+func (l *Log) acksBlocked() bool {
 	return l.async.ackAfterFlush && l.async.flushTarget > l.durable.Load() || l.manyUnflushed()
 }
 
 // acknowledgeable is up to where records may be acknowledged, as far as they are not yet.
 func (l *Log) acknowledgeable() int64 {
-	if l.cfg.Durability != Async || l.withholds() {
+	if l.cfg.Durability != Async || l.acksBlocked() {
 		return l.durable.Load()
 	}
 	return l.end.Load()

@@ -157,7 +157,7 @@ func (l *Log) collect(dst []Range, at place, limit mark, budget int64, block boo
 		}
 		n := min(budget, end-pos)
 		i, until, ok := 0, seg.written, false
-		if pos >= seg.written || !l.tail.pool.Crowded() {
+		if pos >= seg.written || !l.tail.pool.HeldByReaders() {
 			i, until, ok = l.tail.find(seg, pos)
 		}
 		if ok {
@@ -217,7 +217,7 @@ func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 // UnderPressure says that readers hold so much of the dir's memory that writers could go without, so many files that others wait, or maybe
 // the space of deleted segments on a full disk.
 func (d *Dir) UnderPressure() bool {
-	return d.pool.Crowded() || d.files.wanted() || d.reserveGone.Load() || d.diskFull.Load()
+	return d.pool.HeldByReaders() || d.files.wanted() || d.reserveGone.Load() || d.diskFull.Load()
 }
 
 // openToRead returns the segment's file with a reference for the caller, opened if need be and block allows.

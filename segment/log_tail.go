@@ -67,9 +67,9 @@ func (t *tail) reserve(seg *segment, n int) bool {
 			return true
 		}
 		switch filled := time.Since(t.openedAt); {
-		case t.class > slab.Small && (filled > 8*fastFill || !t.pool.Roomy()):
+		case t.class > slab.Small && (filled > 8*fastFill || !t.pool.LowUsage()):
 			t.class--
-		case t.class < slab.Large && filled < fastFill && t.pool.Roomy():
+		case t.class < slab.Large && filled < fastFill && t.pool.LowUsage():
 			t.class++
 		}
 	} else {
@@ -79,35 +79,35 @@ func (t *tail) reserve(seg *segment, n int) bool {
 		need -= len(s.Bytes())
 	}
 	class := t.class
-	for class < slab.Large && fewPieces*class.Bytes() < need {
+	for class < slab.Large && targetSlabsPerBatch*class.Bytes() < need {
 		class++
 	}
 	for need > 0 {
 		s := t.get(class)
 		if s == nil {
-			t.giveUp()
+			t.releaseSpare()
 			return false
 		}
 		t.spare = append(t.spare, s)
 		need -= len(s.Bytes())
-		if len(t.spare) > mostSpare { // each would be a piece of the write
-			t.giveUp()
+		if len(t.spare) > maxSlabsPerBatch { // each would be a piece of the write
+			t.releaseSpare()
 			return false
 		}
 	}
 	return true
 }
 
-// mostSpare is how many slabs one batch may lie in, which matters where memory is short and slabs are smaller than asked for:
+// maxSlabsPerBatch is how many slabs one batch may lie in, which matters where memory is short and slabs are smaller than asked for:
 // its write has a piece for each, besides those of its neighbours.
-const mostSpare = uring.MaxIovecs / 2
+const maxSlabsPerBatch = uring.MaxIovecs / 2
 
-// fewPieces is how many slabs a batch may lie in before they are larger ones. With one, thousands of logs whose batches are a
+// targetSlabsPerBatch is how many slabs a batch may lie in before they are larger ones. With one, thousands of logs whose batches are a
 // little larger than the smallest slab took eight times the memory that they had bytes for.
-const fewPieces = 4
+const targetSlabsPerBatch = 4
 
-// giveUp returns the spare slabs.
-func (t *tail) giveUp() {
+// releaseSpare returns the spare slabs.
+func (t *tail) releaseSpare() {
 	for _, s := range t.spare {
 		s.Release()
 	}

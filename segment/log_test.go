@@ -461,7 +461,7 @@ func TestASealedSegmentIsAFlushToo(t *testing.T) {
 	d := h.open()
 	l := h.log(d, "t")
 	l.append(build(t, 1, 3000, h.nowMs()))
-	waitFor(t, func() bool { return d.Stats().SpilledBytes == l.Size() })
+	waitFor(t, func() bool { return d.Stats().WritebackBytes == l.Size() })
 	b.on.Store(true)
 	l.append(build(t, 1, 3000, h.nowMs())) // asks for the flush
 	<-b.reached
@@ -483,10 +483,10 @@ func TestAsyncBytesReachTheFileWithoutBeingAskedFor(t *testing.T) {
 		for range 20 {
 			l.append(build(t, 1, 10, h.nowMs()))
 		}
-		waitFor(t, func() bool { return d.Stats().SpilledBytes == l.Size() })
+		waitFor(t, func() bool { return d.Stats().WritebackBytes == l.Size() })
 		// Later ones as well: the timer runs again.
 		l.append(build(t, 1, 10, h.nowMs()))
-		waitFor(t, func() bool { return d.Stats().SpilledBytes == l.Size() })
+		waitFor(t, func() bool { return d.Stats().WritebackBytes == l.Size() })
 	})
 }
 

@@ -281,7 +281,7 @@ func (l *Log) confirms(seg *segment, x *indexes) bool {
 // exceeds says that a batch behind the one at pos has a larger timestamp than ts. Where timestamps rise there is little behind the largest.
 // Else it looks through timesWindow bytes and the segment's end only, so that a look-up by time does not read whole logs.
 func (s *scanner) exceeds(seg *segment, x *indexes, pos, ts int64) bool {
-	for leap := pos + timesWindow; ; {
+	for leap := pos + timestampScanBytes; ; {
 		b, err := s.batchAt(pos, seg.baseOffset, math.MinInt32, false)
 		if err != nil || b == nil {
 			return false

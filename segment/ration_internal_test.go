@@ -33,7 +33,7 @@ func TestATurnThatWasHeldIsWritten(t *testing.T) {
 	d.ration.freeing.Store(int64(1000 * time.Hour)) // any turn has the longest wait behind it
 	began := time.Now()
 	const more = 3
-	for d.stats.turns.Load() <= more {
+	for d.stats.journalWrites.Load() <= more {
 		if _, err := l.Append(oneRecord(t, 10_000), 0); err != nil {
 			t.Fatal(err)
 		}

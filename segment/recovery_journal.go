@@ -42,7 +42,7 @@ func (d *Dir) openJournal() error {
 		if err := d.replay(found.Entries); err != nil {
 			return fmt.Errorf("replay journal: %w", err)
 		}
-		d.log.Info("commit journal replayed", "dir", d.opts.Path, "turns", found.Turns, "entries", len(found.Entries), "bytes", found.Bytes)
+		d.log.Info("commit journal replayed", "dir", d.opts.Path, "turns", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
 	}
 	if found.Missing > 0 || d.replayed.kept.Load() {
 		d.replayed.keep(d)
@@ -86,10 +86,10 @@ func (d *Dir) journalSize() (bytes int64, files int) {
 	total, _ := d.Usage()
 	share := total / 16
 	if d.opts.JournalBytes > 0 {
-		return alignUp(d.opts.JournalBytes, blockSize), journal.LeastFiles
+		return alignUp(d.opts.JournalBytes, blockSize), journal.MinFiles
 	}
-	bytes = alignUp(max(min(share/journal.LeastFiles, defaultJournalBytes), leastJournalBytes), blockSize)
-	return bytes, int(max(min(share/bytes, journalFiles), journal.LeastFiles))
+	bytes = alignUp(max(min(share/journal.MinFiles, defaultJournalBytes), leastJournalBytes), blockSize)
+	return bytes, int(max(min(share/bytes, journalFiles), journal.MinFiles))
 }
 
 // replay writes the entries to their segment files, and those to the disk.
@@ -169,11 +169,11 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 			defer unix.Close(fd)
 		}
 		pieces := soundBatches
-		if !e.Doubted {
+		if !e.Suspect {
 			pieces = whole
 		}
 		for at, b := range pieces(&e) {
-			if e.Doubted && hasBatch(fd, e.Position+at, b) {
+			if e.Suspect && hasBatch(fd, e.Position+at, b) {
 				continue
 			}
 			if err := d.disk.WriteAt(fd, b, e.Position+at); err != nil {

@@ -27,7 +27,7 @@ func TestATornTurnDoesNotSpoilWhatTheSegmentHas(t *testing.T) {
 	}
 	torn := bytes.Clone(good)
 	clear(torn[:len(first)+8])
-	e := journal.Entry{Name: "t-0", Data: torn, End: 2, Doubted: true}
+	e := journal.Entry{Name: "t-0", Data: torn, End: 2, Suspect: true}
 	if !batch.Batch(torn[len(first):]).ValidCRC() {
 		t.Fatal("it would not be taken for a batch")
 	}

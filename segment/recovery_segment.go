@@ -177,7 +177,7 @@ func (r *segmentRecovery) trusted(x *indexes) (pos, least int64, ok bool) {
 // though the offset index goes further. Whatever cannot be read ends it, and is left for readers to find.
 func (r *segmentRecovery) lateTimes(x *indexes, at int64) {
 	seg := r.seg
-	entry, from := x.offsets.LookupPosition(uint32(max(at, timesWindow) - timesWindow))
+	entry, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
 	for pos, least := int64(from), seg.baseOffset; pos < at; {
 		b, err := r.scan.batchAt(pos, least, math.MinInt32, true)
 		if err != nil || b == nil || b.NextOffset() > r.rp || pos == int64(from) && from > 0 && b.LastOffset() != entry {

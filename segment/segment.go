@@ -32,10 +32,10 @@ type segment struct {
 	nextOffset                         int64 // one past the last offset in it; baseOffset if empty
 	durableOffset                      int64 // one past the last offset below committed
 	writtenOffset                      int64 // one past an offset below written: the last one, or one before
-	// goal is a boundary that writes in pieces, which end anywhere, are on their way to: writtenOffset gets there with them.
-	goal        mark
-	journalOnly journalExtents // what of it the journal alone may have
-	baseEpoch   int32          // of the first batch; for looking at, -1 unknown
+	// writebackTarget is a boundary that writes in pieces, which end anywhere, are on their way to: writtenOffset gets there with them.
+	writebackTarget mark
+	journalOnly     journalExtents // what of it the journal alone may have
+	baseEpoch       int32          // of the first batch; for looking at, -1 unknown
 
 	firstTimestamp int64 // max timestamp of the first batch, -1: unknown or empty
 	maxTimestamp   int64 // -1: none

@@ -32,7 +32,7 @@ func (l *Log) seal(seg *segment) {
 		return
 	}
 	err := l.dir.retryOnEMFILE(func() error { return l.sealFiles(seg, out) })
-	epochsFixed := l.epochsFixed()
+	epochsFixed := l.ensureEpochsWritten()
 	owed := int64(-1)
 	defer func() { l.notifyDurable(owed) }() // without the lock
 	l.mu.Lock()

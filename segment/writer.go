@@ -187,7 +187,7 @@ func (w *writer) run(started chan<- error) {
 			// Nothing can be said about what is under way: it stays unacknowledged, and its memory stays the
 			// engine's.
 			w.dead.Store(true)
-			w.dir.journal.Break()
+			w.dir.journal.Abort()
 			w.dir.fail(fmt.Errorf("I/O engine %s: %w", w.engine.Name(), err))
 			return
 		}
@@ -294,7 +294,7 @@ func (w *writer) startReady() {
 
 func (w *writer) canStartWriteback() bool {
 	return w.writebacks.len() > 0 && (len(w.free) > 1 || len(w.free) == 1 && w.writebacksInFlight < reservedWritebacks) &&
-		(w.writebacksInFlight < writebackDepth || w.dir.pool.Tight())
+		(w.writebacksInFlight < writebackDepth || w.dir.pool.HighUsage())
 }
 
 // canStartCommit says that a log waits for a flight, and there is one for it.

@@ -17,8 +17,8 @@ type asyncCoalescer struct {
 	timer *time.Timer // runs while logs has any
 }
 
-// mayWait says that what was appended last may wait. Under Log.mu.
-func (l *Log) mayWait(seg *segment) bool {
+// canCoalesce says that what was appended last may wait. Under Log.mu.
+func (l *Log) canCoalesce(seg *segment) bool {
 	n := len(l.segments)
 	return l.cfg.Durability == Async && seg.size-seg.written < directBytes && l.async.flushTarget <= l.durable.Load() &&
 		seg.named && !l.lifecycle.stopping() && (n < 2 || l.segments[n-2].sealed())

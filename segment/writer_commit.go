@@ -66,14 +66,14 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 	}
 	if l.cfg.Durability == Async {
 		l.commitAsync()
-		l.aimIfMany() // what came during the last flush
+		l.checkFlushMessages() // what came during the last flush
 	}
 	if l.async.flushTarget > l.durable.Load() {
 		if seg := l.firstAwaitingWriteback(); seg != nil && seg.writtenOffset < l.async.flushTarget {
 			return noCommit // its spill comes first
 		}
 		if seg := l.first(func(s *segment) bool { return s.flushed < s.written }); seg != nil {
-			if !seg.mayFlush() {
+			if !seg.writerMayFlush() {
 				return noCommit
 			}
 			return flushOnly
@@ -103,7 +103,7 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 		// the checkpoint that makes room waits for those that are pending, and may itself wait for what takes long.
 		waits := owes && (before.hasJournalOnlyData() || l.deferWriteback(before)) && w.patience < exhausted ||
 			w.files.len() >= writeDepth && l.checkpoint.pending == nil && w.patience == patient
-		if n := pending + journal.Overhead(l.name()); waits && n <= maxGroupBytes && w.dir.journal.Promises(n+journal.Block, w.dir.preallocator.canAllocate()) {
+		if n := pending + journal.Overhead(l.name()); waits && n <= maxGroupBytes && w.dir.journal.ExpectsRoom(n+journal.Block, w.dir.preallocator.canAllocate()) {
 			w.awaitRoom(l, n)
 			return noCommit
 		}
@@ -114,15 +114,15 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 	if owes || l.write.writingSegment {
 		return noCommit // after the spill
 	}
-	if w.dir.buffered() && !seg.mayFlush() {
+	if w.dir.buffered() && !seg.writerMayFlush() {
 		return noCommit
 	}
 	return viaSegment
 }
 
-// mayFlush says that nobody but the writer flushes the segment's file now; whoever does hands the log in again when that is done.
+// writerMayFlush says that nobody but the writer flushes the segment's file now; whoever does hands the log in again when that is done.
 // Under Log.mu.
-func (s *segment) mayFlush() bool { return s.out == nil || !s.out.wanted }
+func (s *segment) writerMayFlush() bool { return s.out == nil || !s.out.wanted }
 
 // buffered says that a durable write is told of what became of earlier ones, as a flush is. A direct one is told of itself.
 func (d *Dir) buffered() bool { return d.directFlag == 0 }

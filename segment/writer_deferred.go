@@ -37,8 +37,8 @@ type journalExtent struct {
 // hasJournalOnlyData says that some bytes are in the journal alone: the writer cannot write the segment before they are fetched. Under Log.mu.
 func (s *segment) hasJournalOnlyData() bool { return s.written < s.journalOnly.to }
 
-// remember notes where the journal has what it has just got, from p.pos to end. Under Log.mu.
-func (s *segment) remember(p journalExtent, end int64) {
+// addJournalExtent notes where the journal has what it has just got, from p.pos to end. Under Log.mu.
+func (s *segment) addJournalExtent(p journalExtent, end int64) {
 	h := &s.journalOnly
 	if len(h.extents) == 0 {
 		h.fragmented = h.fragmented || p.pos > s.written
@@ -53,8 +53,8 @@ func (s *segment) remember(p journalExtent, end int64) {
 	}
 }
 
-// forget drops what the file has by now. Under Log.mu.
-func (s *segment) forget() {
+// dropWrittenExtents drops what the file has by now. Under Log.mu.
+func (s *segment) dropWrittenExtents() {
 	h := &s.journalOnly
 	if s.written >= s.durablePos {
 		h.extents, h.fragmented, h.edge = h.extents[:0], false, nil

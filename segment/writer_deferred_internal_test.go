@@ -21,8 +21,8 @@ func TestARoundIsNotForgottenBesideAnAwaitedOne(t *testing.T) {
 	d.checkpointer.mu.Unlock()
 	<-answer
 	for range 3 {
-		before := d.stats.rounds.Load()
-		until(t, func() bool { d.checkpointer.request(); return d.stats.rounds.Load() > before })
+		before := d.stats.checkpoints.Load()
+		until(t, func() bool { d.checkpointer.request(); return d.stats.checkpoints.Load() > before })
 	}
 }
 
@@ -88,14 +88,14 @@ func TestARoundUnderLoadEndsWithWhatThereWasWhenItBegan(t *testing.T) {
 	defer release()
 	early, late := openLog(t, d, "early", unlimited), openLog(t, d, "late", unlimited)
 	until(t, func() bool { commitPieces(t, early, 1); return d.hasJournalOnlyData.Load() })
-	first := d.journal.Cut(true)
+	first := d.journal.Rotate(true)
 	recycled := make(chan bool, 1)
 	go func() { recycled <- d.checkpointer.recycle() }()
 	until(t, disk.waiting.Load)
-	for turns := d.stats.turns.Load(); d.stats.turns.Load() == turns; { // the first may go to the segment, for want of a file
+	for turns := d.stats.journalWrites.Load(); d.stats.journalWrites.Load() == turns; { // the first may go to the segment, for want of a file
 		commitPieces(t, late, 1)
 	}
-	d.journal.Cut(true) // as if it were full
+	d.journal.Rotate(true) // as if it were full
 	release()
 	if !<-recycled || d.journal.Live() <= first {
 		t.Error("the journal's file of before the round is not free")

@@ -44,11 +44,11 @@ func TestWhatIsPutOffIsNotMissed(t *testing.T) {
 						}
 					}
 				}
-				if s := d.Stats(); x.journal > 1<<20 && s.FetchedBytes > s.AppendedBytes/2 {
-					t.Errorf("%d of %d bytes fetched before anybody wanted them", s.FetchedBytes, s.AppendedBytes)
+				if s := d.Stats(); x.journal > 1<<20 && s.JournalReadBytes > s.AppendedBytes/2 {
+					t.Errorf("%d of %d bytes fetched before anybody wanted them", s.JournalReadBytes, s.AppendedBytes)
 				}
 				check(all[:logs/2])
-				if s := d.Stats(); s.FetchedBytes == 0 {
+				if s := d.Stats(); s.JournalReadBytes == 0 {
 					t.Error("all of it was in memory")
 				}
 				h.crash()

@@ -24,7 +24,7 @@ const (
 type journalWrite struct {
 	op      uring.Op
 	iov     [1]unix.Iovec
-	content *journal.Turn
+	content *journal.Group
 	parts   []groupMember
 	place   journal.Place
 	begun   time.Time
@@ -39,7 +39,7 @@ type groupMember struct {
 }
 
 func newJournalWrite() (*journalWrite, error) {
-	content, err := journal.NewTurn(maxGroupBytes)
+	content, err := journal.NewGroup(maxGroupBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (w *writer) submitGroup() bool {
 	t.op.Iov, t.op.Bytes, t.op.Durable = t.iov[:], len(t.place.Bytes), true
 	t.begun = time.Now()
 	if w.dir.ration.freeing.Load() != 0 {
-		w.dir.ration.take(t.content.Size(), w.dir.journal.Left(w.dir.preallocator.canAllocate()), t.begun)
+		w.dir.ration.take(t.content.Size(), w.dir.journal.Remaining(w.dir.preallocator.canAllocate()), t.begun)
 	}
 	if w.groupsInFlight == 0 {
 		w.dir.strain.from = t.begun
@@ -150,14 +150,14 @@ func (w *writer) addToGroup(l *Log) bool {
 func (w *writer) completeGroup(t *journalWrite) {
 	w.account(&t.op, t.begun)
 	if t.op.Err != nil {
-		w.dir.journal.Break()
+		w.dir.journal.Abort()
 		w.dir.fail(fmt.Errorf("write journal at %d: %w", t.op.Off, t.op.Err))
 	} else {
 		w.dir.journal.Done(t.place)
-		w.dir.stats.turns.Add(1)
-		w.dir.stats.turnLogs.Add(int64(len(t.parts)))
-		w.dir.stats.turnBytes.Add(int64(t.content.Size()))
-		if w.dir.journal.Wanting() {
+		w.dir.stats.journalWrites.Add(1)
+		w.dir.stats.journalLogs.Add(int64(len(t.parts)))
+		w.dir.stats.journalBytes.Add(int64(t.content.Size()))
+		if w.dir.journal.NeedsFile() {
 			w.dir.preallocator.notifier.wake()
 		}
 		if w.dir.journal.Full(w.dir.preallocator.canAllocate()) {
@@ -168,7 +168,7 @@ func (w *writer) completeGroup(t *journalWrite) {
 	w.freeGroups = append(w.freeGroups, t)
 	ok := t.op.Err == nil && w.dir.offline() == nil
 	w.dir.strain.count(t.content.Size(), time.Now())
-	shelve, all := !w.dir.pool.Roomy(), w.dir.pool.Tight()
+	shelve, all := !w.dir.pool.LowUsage(), w.dir.pool.HighUsage()
 	if w.dir.opts.AlwaysDeferWriteback {
 		shelve, all = true, true
 	}
@@ -178,7 +178,7 @@ func (w *writer) completeGroup(t *journalWrite) {
 		}
 		p.log.committedTo(p.upTo)
 		p.log.write.journalGeneration, p.upTo.seg.journaled = t.place.Generation, t.place.Generation
-		p.upTo.seg.remember(journalExtent{p.from, p.upTo.offset, t.place.File, t.place.Offset + p.at, t.place.Generation}, p.upTo.pos)
+		p.upTo.seg.addJournalExtent(journalExtent{p.from, p.upTo.offset, t.place.File, t.place.Offset + p.at, t.place.Generation}, p.upTo.pos)
 		// Also when nothing is put off any more: what is behind a shelf cannot be written before that, and would fill the memory.
 		if shelve && !p.log.write.writingSegment && (p.upTo.seg.hasJournalOnlyData() || p.log.deferWriteback(p.upTo.seg)) && p.log.tail.releaseJournaled(all) {
 			w.dir.hasJournalOnlyData.Store(true)

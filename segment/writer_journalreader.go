@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fetchAtOnce is how many logs have bytes fetched from the journal at the same time. Most of that is waiting for the disk.
-const fetchAtOnce = 12
+// maxJournalReaders is how many logs have bytes fetched from the journal at the same time. Most of that is waiting for the disk.
+const maxJournalReaders = 12
 
 // journalReader writes to segments what the journal alone has of them (writer_deferred.go), in the writer's place: it reads, and so it may wait. Its
 // goroutines and their memory are there while there is something to fetch.
@@ -29,7 +29,7 @@ func (f *journalReader) push(l *Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.logs.push(l)
-	if f.workers < fetchAtOnce && !f.closed {
+	if f.workers < maxJournalReaders && !f.closed {
 		f.workers++
 		f.ended.Go(f.work)
 	}
@@ -63,14 +63,14 @@ func (f *journalReader) work() {
 	}
 	for l := f.next(); l != nil; l = f.next() {
 		if err == nil {
-			l.fetch(mem[:room], mem[room:])
+			l.writeBackFromJournal(mem[:room], mem[room:])
 		}
 	}
 }
 
-// fetch writes the oldest bytes on the log's shelf to their segment, maxSpill at most. The log is handed to the writer then, which sees
+// writeBackFromJournal writes the oldest bytes on the log's shelf to their segment, maxSpill at most. The log is handed to the writer then, which sees
 // whether there is more. mem and scratch are aligned memory.
-func (l *Log) fetch(mem, scratch []byte) {
+func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.write.writebackQueued = false
@@ -86,20 +86,20 @@ func (l *Log) fetch(mem, scratch []byte) {
 		return
 	}
 	defer out.Release()
-	f := fetching{written: seg.written, from: seg.written - seg.written%l.dir.align, edge: seg.journalOnly.edge, align: l.dir.align}
+	f := journalCopy{written: seg.written, from: seg.written - seg.written%l.dir.align, edge: seg.journalOnly.edge, align: l.dir.align}
 	var upTo mark
-	f.pieces, upTo = seg.nextShelved(f.from + maxWritebackBytes)
-	if !f.pieces[0].file.Hold() {
+	f.extents, upTo = seg.nextJournalExtents(f.from + maxWritebackBytes)
+	if !f.extents[0].file.Hold() {
 		l.mu.Unlock()
 		time.Sleep(time.Millisecond)
 		l.mu.Lock()
-		l.fetchAgain()
+		l.continueWriteback()
 		return
 	}
 	l.write.writingSegment = true
 	l.mu.Unlock()
 	b, err := f.read(out.fd, mem, scratch)
-	f.pieces[0].file.Release()
+	f.extents[0].file.Release()
 	if err == nil {
 		err = l.dir.disk.WriteAt(out.fd, b, f.from)
 	}
@@ -113,16 +113,16 @@ func (l *Log) fetch(mem, scratch []byte) {
 		if seg.hasJournalOnlyData() {
 			seg.journalOnly.edge = f.edge
 		}
-		l.dir.stats.fetchedBytes.Add(upTo.pos - f.written)
+		l.dir.stats.journalReadBytes.Add(upTo.pos - f.written)
 		l.dir.headway.steps.Add(1)
 		l.sealWhenWritten(seg)
-		l.fetchAgain()
+		l.continueWriteback()
 	}
 	l.changed.Broadcast()
 }
 
-// fetchAgain hands the log in for what is left. Under l.mu.
-func (l *Log) fetchAgain() {
+// continueWriteback hands the log in for what is left. Under l.mu.
+func (l *Log) continueWriteback() {
 	if !l.write.writebackQueued && l.writebackDue() && l.firstAwaitingWriteback().hasJournalOnlyData() { // the writer may not come to look at it before that
 		l.write.writebackQueued = true
 		l.dir.journalReader.push(l)
@@ -130,9 +130,9 @@ func (l *Log) fetchAgain() {
 	l.submit()
 }
 
-// nextShelved returns the pieces of the shelf from written on that are in one file and end at or below most, one behind them that says
+// nextJournalExtents returns the pieces of the shelf from written on that are in one file and end at or below most, one behind them that says
 // where that is, and how far the segment is written with them. At least one, if need be only a part of it. Under Log.mu.
-func (s *segment) nextShelved(most int64) (pieces []journalExtent, upTo mark) {
+func (s *segment) nextJournalExtents(most int64) (pieces []journalExtent, upTo mark) {
 	h := &s.journalOnly
 	for i, p := range h.extents {
 		end := h.end
@@ -145,31 +145,31 @@ func (s *segment) nextShelved(most int64) (pieces []journalExtent, upTo mark) {
 		pieces, upTo = append(pieces, p), mark{s, end, p.next}
 	}
 	if upTo.pos > most {
-		s.aim()
+		s.setWritebackTarget()
 		upTo = mark{s, most, s.writtenOffset}
 	}
 	return append(pieces, journalExtent{pos: upTo.pos}), upTo
 }
 
-// fetching is bytes of a segment on their way from the journal.
-type fetching struct {
+// journalCopy is bytes of a segment on their way from the journal.
+type journalCopy struct {
 	from    int64           // where the block begins that the file ends in
 	written int64           // where the file ends
 	edge    []byte          // what is between, if it is known; then the same for where it will end
-	pieces  []journalExtent // from written on, in one journal file, and one that says where they end
+	extents []journalExtent // from written on, in one journal file, and one that says where they end
 	align   int64
 }
 
 // read puts them together in mem, from f.from on, in whole blocks.
-func (f *fetching) read(fd int, mem, scratch []byte) ([]byte, error) {
+func (f *journalCopy) read(fd int, mem, scratch []byte) ([]byte, error) {
 	if n := int(f.written - f.from); len(f.edge) == n {
 		copy(mem, f.edge)
 	} else if err := readSome(fd, mem[:blockSize], n, f.from); err != nil {
 		return nil, err
 	}
-	end := f.pieces[len(f.pieces)-1].pos
-	for i, p := range f.pieces[:len(f.pieces)-1] {
-		begin, next := max(p.pos, f.written), min(f.pieces[i+1].pos, end)
+	end := f.extents[len(f.extents)-1].pos
+	for i, p := range f.extents[:len(f.extents)-1] {
+		begin, next := max(p.pos, f.written), min(f.extents[i+1].pos, end)
 		if next <= begin {
 			continue
 		}

@@ -55,17 +55,17 @@ func (f *writeOp) prepareWriteback(l *Log) bool {
 	f.upTo = mark{seg, seg.durablePos, seg.durableOffset}
 	if f.upTo.pos-seg.written > maxWritebackBytes {
 		f.upTo = mark{seg, alignUp(seg.written, blockSize) + maxWritebackBytes - blockSize, seg.writtenOffset}
-		seg.aim()
+		seg.setWritebackTarget()
 	}
 	f.gather(l)
 	f.op.Durable = false
 	return true
 }
 
-// aim notes where writes in pieces are on their way to.
-func (s *segment) aim() {
-	if s.goal.pos <= s.written {
-		s.goal = mark{s, s.durablePos, s.durableOffset}
+// setWritebackTarget notes where writes in pieces are on their way to.
+func (s *segment) setWritebackTarget() {
+	if s.writebackTarget.pos <= s.written {
+		s.writebackTarget = mark{s, s.durablePos, s.durableOffset}
 	}
 }
 
@@ -122,8 +122,8 @@ func (f *writeOp) completed() (durable int64) {
 		durable = f.upTo.offset
 		l.dir.stats.directCommits.Add(1)
 	} else {
-		l.dir.stats.spills.Add(1)
-		l.dir.stats.spilledBytes.Add(f.upTo.pos - f.from)
+		l.dir.stats.writebacks.Add(1)
+		l.dir.stats.writebackBytes.Add(f.upTo.pos - f.from)
 	}
 	l.sealWhenWritten(seg)
 	return durable
@@ -132,14 +132,14 @@ func (f *writeOp) completed() (durable int64) {
 // wrote advances what is in the segment's file.
 func (l *Log) wrote(m mark) {
 	m.seg.written, m.seg.writtenOffset = m.pos, m.offset
-	if g := &m.seg.goal; g.pos > 0 && g.pos <= m.pos {
+	if g := &m.seg.writebackTarget; g.pos > 0 && g.pos <= m.pos {
 		m.seg.writtenOffset = max(m.offset, g.offset)
 		*g = mark{}
 	}
 	m.seg.journalOnly.edge = nil
-	m.seg.forget()
+	m.seg.dropWrittenExtents()
 	l.tail.park()
-	if l.dir.pool.Tight() {
+	if l.dir.pool.HighUsage() {
 		l.tail.releaseIdle(0)
 	}
 }

@@ -14,7 +14,7 @@ type journalPreallocator struct {
 	done     chan struct{}
 
 	failed moment.Moment // when a file could not be made
-	told   bool          // the log says so
+	warned bool          // the log says so
 }
 
 func newJournalPreallocator(d *Dir) *journalPreallocator {
@@ -30,33 +30,33 @@ func (s *journalPreallocator) run() {
 	}
 }
 
-// makeAgain is when a journal file that could not be made is tried again.
-const makeAgain = 5 * time.Second
+// allocateRetryDelay is when a journal file that could not be made is tried again.
+const allocateRetryDelay = 5 * time.Second
 
 // canAllocate says that nothing speaks against another journal file.
 func (s *journalPreallocator) canAllocate() bool {
-	return s.failed.Age() >= makeAgain && !s.dir.reserveGone.Load()
+	return s.failed.Age() >= allocateRetryDelay && !s.dir.reserveGone.Load()
 }
 
 // allocate makes journal files as long as one is wanting. Without one commits go to the segments.
 func (s *journalPreallocator) allocate() {
 	d := s.dir
-	for d.opts.Commit != commitDirect && d.journal.Wanting() && s.canAllocate() {
+	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
 		hurry := func() bool { return d.deferWriteback() || d.writer != nil && d.writer.famine.Load() != 0 }
 		rest := func(t time.Duration) bool { return !hurry() && pause(s.quit, t) && !hurry() }
 		err := d.journal.Prepare(d.hasRoom, rest) // logs need what is left
 		if err != nil {
-			if !s.told {
+			if !s.warned {
 				d.log.Warn("no journal file; commits go to the segments", "dir", d.opts.Path, "err", err)
 			}
 			s.failed.Mark()
 		}
-		s.told = err != nil
+		s.warned = err != nil
 		if d.writer != nil {
 			d.writer.wake() // logs may wait for the file
 		}
 	}
-	if d.journal.Wanting() {
+	if d.journal.NeedsFile() {
 		d.checkpointer.notifier.wake() // it has to do with the files there are
 	}
 }

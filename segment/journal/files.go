@@ -28,7 +28,7 @@ type File struct {
 	size    int64
 	used    int64
 	written int64 // the blocks before it have been, in this use or before
-	use
+	incarnation
 
 	readers sync.RWMutex // held to read by who reads, and to write before the file is used again
 	loaded  []byte       // its content while there are many readers; changes under readers
@@ -72,8 +72,8 @@ func (f *File) readFull(b []byte, off int64) error {
 	return nil
 }
 
-// loadPiece is how much Load reads at a time, so that commits come in between.
-const loadPiece = 1 << 20
+// loadChunkBytes is how much Load reads at a time, so that commits come in between.
+const loadChunkBytes = 1 << 20
 
 // Load reads the full file of a generation into mem, page-aligned and as large as the largest file, for who reads it in small pieces: a
 // disk may take as long for one of 16 KiB as for 256. Until Unload, or until the file is used again.
@@ -83,8 +83,8 @@ func (j *Journal) Load(generation uint64, mem []byte) error {
 		return nil
 	}
 	mem = mem[:f.used]
-	for at := int64(0); at < f.used; at += loadPiece {
-		if err := f.readFull(mem[at:min(at+loadPiece, f.used)], at); err != nil {
+	for at := int64(0); at < f.used; at += loadChunkBytes {
+		if err := f.readFull(mem[at:min(at+loadChunkBytes, f.used)], at); err != nil {
 			return err
 		}
 	}
@@ -135,11 +135,11 @@ func (j *Journal) create(path string, size int64, rest func(time.Duration) bool)
 }
 
 const (
-	// calmPiece is how much of a new file is written and flushed at a time: a flush takes as long as all that was written before it, by
+	// fillChunkBytes is how much of a new file is written and flushed at a time: a flush takes as long as all that was written before it, by
 	// whomever, and commits come in between. Written in one go, 256 MiB have commits take 35 ms.
-	calmPiece = 128 << 10
-	// longestRest is the longest pause between pieces.
-	longestRest = 100 * time.Millisecond
+	fillChunkBytes = 128 << 10
+	// maxFillPause is the longest pause between pieces.
+	maxFillPause = 100 * time.Millisecond
 )
 
 // fill writes zeros, so that later writes neither allocate nor convert anything. It leaves the disk to commits as long as the journal
@@ -149,13 +149,13 @@ func (j *Journal) fill(fd int, size int64, rest func(time.Duration) bool) (done 
 	if err := j.disk.Fallocate(fd, 0, size); err != nil {
 		return 0, err
 	}
-	zeros, err := unix.Mmap(-1, 0, int(min(size, calmPiece)), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	zeros, err := unix.Mmap(-1, 0, int(min(size, fillChunkBytes)), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		return 0, err
 	}
 	defer unix.Munmap(zeros)
 	before := j.placed()
-	for done < size && j.outlasts(size-done, done, before) {
+	for done < size && j.roomOutlastsFill(size-done, done, before) {
 		piece, begun := zeros[:min(size-done, int64(len(zeros)))], time.Now()
 		if err := j.disk.WriteAt(fd, piece, done); err != nil {
 			return 0, err
@@ -163,20 +163,20 @@ func (j *Journal) fill(fd int, size int64, rest func(time.Duration) bool) (done 
 		if err := j.disk.Fsync(fd); err != nil {
 			return 0, err
 		}
-		if done += int64(len(piece)); done < size && !rest(min(3*time.Since(begun), longestRest)) {
+		if done += int64(len(piece)); done < size && !rest(min(3*time.Since(begun), maxFillPause)) {
 			break
 		}
 	}
 	return done, j.disk.Fsync(fd)
 }
 
-// outlasts says that the room there is lasts until a new file is full, or half as long: left bytes of it are missing, if turns come as
+// roomOutlastsFill says that the room there is lasts until a new file is full, or half as long: left bytes of it are missing, if turns come as
 // they did while done bytes were written. Before that, placed was since.
-func (j *Journal) outlasts(left, done, since int64) bool {
+func (j *Journal) roomOutlastsFill(left, done, since int64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	room := j.unwritten()
-	return room > 0 && float64(left)*float64(j.total-since) <= 2*float64(room)*float64(done+calmPiece)
+	return room > 0 && float64(left)*float64(j.total-since) <= 2*float64(room)*float64(done+fillChunkBytes)
 }
 
 // placed is the bytes of all turns so far.
@@ -197,7 +197,7 @@ func (j *Journal) invalidate(fd int) error {
 	if _, err := unix.Pread(fd, block, 0); err != nil {
 		clear(block) // nobody needs what cannot be read
 	}
-	clear(block[:turnHeader])
+	clear(block[:groupHeader])
 	if err := j.disk.WriteAt(fd, block, 0); err != nil {
 		return err
 	}

@@ -14,34 +14,34 @@ const (
 	// lasts for longEnough, so that a node with little to do has a small journal: commits wait for the zeros of a new file.
 	firstBytes = 1 << 20
 	growth     = 8
-	// longEnough is about the time between checkpoints: of two such files one is then free again before the other is half full. If not,
+	// targetFillTime is about the time between checkpoints: of two such files one is then free again before the other is half full. If not,
 	// the journal grows.
-	longEnough = 5 * time.Second
+	targetFillTime = 5 * time.Second
 )
 
-// Wanting says that Prepare should be called: the current file is half full and none is spare, or only one of a journal that has
+// NeedsFile says that Prepare should be called: the current file is half full and none is spare, or only one of a journal that has
 // grown to its largest files, since while files are recycled there is nobody to make others.
-func (j *Journal) Wanting() bool {
+func (j *Journal) NeedsFile() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.wanting()
+	return j.needsFile()
 }
 
-func (j *Journal) wanting() bool {
-	if j.files == j.most || j.current != nil && j.current.used < j.current.size/2 {
+func (j *Journal) needsFile() bool {
+	if j.files == j.maxFiles || j.current != nil && j.current.used < j.current.size/2 {
 		return false
 	}
-	busy := j.current != nil && j.current.size == j.limit
+	busy := j.current != nil && j.current.size == j.maxFileBytes
 	return len(j.spare) == 0 || busy && len(j.spare) == 1
 }
 
 // nextBytes is the size of the file that is wanting. Under j.mu.
 func (j *Journal) nextBytes() int64 {
 	size := j.largest()
-	if j.files == 1 && float64(j.total-j.before)/float64(size/2) <= float64(time.Since(j.taken))/float64(longEnough) {
+	if j.files == 1 && float64(j.total-j.totalAtRotation)/float64(size/2) <= float64(time.Since(j.currentSince))/float64(targetFillTime) {
 		return size
 	}
-	return min(max(size*growth, firstBytes), j.limit)
+	return min(max(size*growth, firstBytes), j.maxFileBytes)
 }
 
 // ErrNoRoom: room has refused a file.
@@ -51,7 +51,7 @@ var ErrNoRoom = errors.New("no room for a journal file")
 // leaves the disk to others in between for as long as it tells rest to. False: somebody waits for the caller, and it has to hurry.
 func (j *Journal) Prepare(room func(size int64) bool, rest func(time.Duration) bool) error {
 	j.mu.Lock()
-	if !j.wanting() {
+	if !j.needsFile() {
 		j.mu.Unlock()
 		return nil
 	}
@@ -88,5 +88,5 @@ func (j *Journal) Prepare(room func(size int64) bool, rest func(time.Duration) b
 // drop gives up a file that has nothing valid, and is in no list any more.
 func (j *Journal) drop(f *File) {
 	unix.Close(f.fd)
-	j.doom(f.path)
+	j.scheduleRemoval(f.path)
 }

@@ -24,14 +24,14 @@ func TestAJournalGrowsWithItsLoadAndNotWithItsAge(t *testing.T) {
 				time.Sleep(every)
 				if time.Since(checkpoint) >= 5*time.Second {
 					checkpoint = time.Now()
-					if err := x.j.Recycle(x.j.Cut(false)); err != nil {
+					if err := x.j.Recycle(x.j.Rotate(false)); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
 		}
 		write(2, time.Second)
-		x.j.Cut(true) // as a truncation does
+		x.j.Rotate(true) // as a truncation does
 		if write(200, time.Second); largest != 1<<20 {
 			t.Errorf("30 KB/s: a file of %d bytes", largest)
 		}
@@ -55,7 +55,7 @@ func TestAFileThatBecomesFreeWhileALargerOneIsMadeGoes(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		checkpoint := func(time.Duration) bool {
-			if err := x.j.Recycle(x.j.Cut(false)); err != nil {
+			if err := x.j.Recycle(x.j.Rotate(false)); err != nil {
 				t.Error(err)
 			}
 			return false

@@ -11,43 +11,43 @@ import (
 )
 
 const (
-	// LeastFiles is how few files a journal may be limited to.
-	LeastFiles = 4
+	// MinFiles is how few files a journal may be limited to.
+	MinFiles = 4
 	// Depth is how many turns may be under way at once. Done and Scan count on there being no more than two.
 	Depth = 2
-	// stretchBytes is how far blocks are written at a time that were only allocated. The first write to one changes metadata, which takes
+	// zeroFillBytes is how far blocks are written at a time that were only allocated. The first write to one changes metadata, which takes
 	// as long again as the write of a small turn; so such a turn, of smallTurn at most, takes along the zeros for those behind it.
-	stretchBytes = 256 << 10
-	smallTurn    = stretchBytes / 8
+	zeroFillBytes   = 256 << 10
+	smallGroupBytes = zeroFillBytes / 8
 )
 
 // Journal is the files that turns go to.
 type Journal struct {
-	disk  Files
-	dir   string
-	limit int64 // bytes of the largest file
-	most  int   // files
-	flags int   // O_DIRECT or 0
-	doom  func(path string)
+	disk            Files
+	dir             string
+	maxFileBytes    int64 // bytes of the largest file
+	maxFiles        int   // files
+	flags           int   // O_DIRECT or 0
+	scheduleRemoval func(path string)
 
-	mu         sync.Mutex
-	landed     sync.Cond // a turn was placed, or is written, or never will be
-	current    *File
-	taken      time.Time // when the last one was taken into use
-	before     int64     // total at that time
-	full       []*File   // oldest generation first; to be recycled
-	spare      []*File   // the largest comes last
-	files      int
-	names      int
-	generation uint64
-	sequence   uint64 // of the last turn placed
-	first      uint64 // of the first one in the current file
-	stretched  uint64 // of the last one that was written with zeros behind it
-	done       uint64 // up to here all turns are written
-	ahead      bool   // and the one behind the next is
-	total      int64  // bytes of all turns placed
-	claimed    bool   // the writer is putting together a turn for the room it was told
-	broken     bool
+	mu              sync.Mutex
+	changed         sync.Cond // a turn was placed, or is written, or never will be
+	current         *File
+	currentSince    time.Time // when the last one was taken into use
+	totalAtRotation int64     // total at that time
+	full            []*File   // oldest generation first; to be recycled
+	spare           []*File   // the largest comes last
+	files           int
+	names           int
+	generation      uint64
+	sequence        uint64 // of the last turn placed
+	first           uint64 // of the first one in the current file
+	lastZeroFill    uint64 // of the last one that was written with zeros behind it
+	done            uint64 // up to here all turns are written
+	doneOutOfOrder  bool   // and the one behind the next is
+	total           int64  // bytes of all turns placed
+	claimed         bool   // the writer is putting together a turn for the room it was told
+	aborted         bool
 }
 
 // Place is where a turn goes.
@@ -64,8 +64,8 @@ type Place struct {
 // of at most limit bytes, a multiple of Block. direct says that they are written with O_DIRECT. doom removes a file in its own time: to
 // give back the blocks of a large one at once has commits wait, 60 ms for 64 MiB.
 func New(disk Files, dir string, limit int64, most int, direct bool, doom func(path string)) *Journal {
-	j := &Journal{disk: disk, dir: dir, limit: limit, most: most, doom: doom}
-	j.landed.L = &j.mu
+	j := &Journal{disk: disk, dir: dir, maxFileBytes: limit, maxFiles: most, scheduleRemoval: doom}
+	j.changed.L = &j.mu
 	if direct {
 		j.flags = unix.O_DIRECT
 	}
@@ -92,7 +92,7 @@ func (j *Journal) Claim() int64 {
 	switch underWay := j.sequence - j.done; {
 	case underWay == 0:
 		return j.room()
-	case underWay == Depth || j.flags == 0 || j.current == nil || max(j.first, j.stretched) > j.done:
+	case underWay == Depth || j.flags == 0 || j.current == nil || max(j.first, j.lastZeroFill) > j.done:
 		return 0
 	}
 	return j.current.size - j.current.used
@@ -103,7 +103,7 @@ func (j *Journal) Unclaim() {
 	j.mu.Lock()
 	j.claimed = false
 	j.mu.Unlock()
-	j.landed.Broadcast()
+	j.changed.Broadcast()
 }
 
 func (j *Journal) room() int64 {
@@ -118,7 +118,7 @@ func (j *Journal) room() int64 {
 }
 
 // Place seals the turn, which is at most as long as Claim said, and says where it has to be written. Done follows. The writer only.
-func (j *Journal) Place(t *Turn) Place {
+func (j *Journal) Place(t *Group) Place {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.claimed = false
@@ -132,27 +132,27 @@ func (j *Journal) Place(t *Turn) Place {
 			panic(fmt.Sprintf("journal: no room for a turn of %d bytes", n))
 		}
 		j.retire()
-		j.current, j.taken, j.before = j.spare[last], time.Now(), j.total
+		j.current, j.currentSince, j.totalAtRotation = j.spare[last], time.Now(), j.total
 		j.spare = j.spare[:last]
 		j.generation++
-		j.current.use = use{j.generation, rand.Uint64()}
+		j.current.incarnation = incarnation{j.generation, rand.Uint64()}
 		j.first = j.sequence + 1
 	}
 	f := j.current
 	j.sequence++
 	beside := j.done != j.sequence-1
-	p := Place{f, f.fd, f.used, t.seal(f.use, j.sequence, beside), f.generation, j.sequence}
+	p := Place{f, f.fd, f.used, t.seal(f.incarnation, j.sequence, beside), f.generation, j.sequence}
 	f.used += n
 	if f.used > f.written {
 		f.written = f.used
-		if n <= smallTurn {
-			p.Bytes = t.stretch(min((f.used/stretchBytes+1)*stretchBytes, f.size) - p.Offset)
+		if n <= smallGroupBytes {
+			p.Bytes = t.zeroFill(min((f.used/zeroFillBytes+1)*zeroFillBytes, f.size) - p.Offset)
 			f.written = p.Offset + int64(len(p.Bytes))
-			j.stretched = j.sequence
+			j.lastZeroFill = j.sequence
 		}
 	}
 	j.total += n
-	j.landed.Broadcast()
+	j.changed.Broadcast()
 	return p
 }
 
@@ -169,22 +169,22 @@ func (j *Journal) Done(p Place) {
 	j.mu.Lock()
 	switch {
 	case p.sequence != j.done+1:
-		j.ahead = true
-	case j.ahead:
-		j.done, j.ahead = j.done+2, false
+		j.doneOutOfOrder = true
+	case j.doneOutOfOrder:
+		j.done, j.doneOutOfOrder = j.done+2, false
 	default:
 		j.done++
 	}
 	j.mu.Unlock()
-	j.landed.Broadcast()
+	j.changed.Broadcast()
 }
 
-// Break says that turns under way, if there are any, may never land: Cut does not wait for them.
-func (j *Journal) Break() {
+// Abort says that turns under way, if there are any, may never land: Cut does not wait for them.
+func (j *Journal) Abort() {
 	j.mu.Lock()
-	j.broken = true
+	j.aborted = true
 	j.mu.Unlock()
-	j.landed.Broadcast()
+	j.changed.Broadcast()
 }
 
 // Live is the lowest generation that holds what may not be in segment files yet; one that is not in use if there is
@@ -206,24 +206,24 @@ func (j *Journal) Live() uint64 {
 func (j *Journal) Full(mayGrow bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return len(j.full) > 0 && j.unused(mayGrow) <= j.most/4
+	return len(j.full) > 0 && j.unused(mayGrow) <= j.maxFiles/4
 }
 
 // unused is how many files there are or may be that nothing is in. Under j.mu.
 func (j *Journal) unused(mayGrow bool) int {
 	if mayGrow {
-		return len(j.spare) + j.most - j.files
+		return len(j.spare) + j.maxFiles - j.files
 	}
 	return len(j.spare)
 }
 
-// Left is the room for turns until a file is recycled, bytes; with that of the files that there may be, if it may grow.
-func (j *Journal) Left(mayGrow bool) int64 {
+// Remaining is the room for turns until a file is recycled, bytes; with that of the files that there may be, if it may grow.
+func (j *Journal) Remaining(mayGrow bool) int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	left := j.unwritten()
 	if mayGrow {
-		left += int64(j.most-j.files) * j.limit
+		left += int64(j.maxFiles-j.files) * j.maxFileBytes
 	}
 	return left
 }
@@ -240,16 +240,16 @@ func (j *Journal) unwritten() (room int64) {
 }
 
 // FileBytes is the size of the largest file there may be, bytes.
-func (j *Journal) FileBytes() int64 { return j.limit }
+func (j *Journal) FileBytes() int64 { return j.maxFileBytes }
 
-// Promises says that there will be room for a turn of n bytes soon: files are due to be recycled, or another to be made, if it may be.
-func (j *Journal) Promises(n int64, mayGrow bool) bool {
+// ExpectsRoom says that there will be room for a turn of n bytes soon: files are due to be recycled, or another to be made, if it may be.
+func (j *Journal) ExpectsRoom(n int64, mayGrow bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if mayGrow && j.wanting() {
-		return n <= j.limit
+	if mayGrow && j.needsFile() {
+		return n <= j.maxFileBytes
 	}
-	return j.unused(mayGrow) <= j.most/4 && slices.ContainsFunc(j.full, func(f *File) bool { return n <= f.size && f.size >= j.largest() })
+	return j.unused(mayGrow) <= j.maxFiles/4 && slices.ContainsFunc(j.full, func(f *File) bool { return n <= f.size && f.size >= j.largest() })
 }
 
 // Oldest is the generation of the oldest full file, 0 if none is.
@@ -262,14 +262,14 @@ func (j *Journal) Oldest() uint64 {
 	return j.full[0].generation
 }
 
-// Cut ends the current file, if everything says so or it is nearly full, waits until the turns under way are written, and
+// Rotate ends the current file, if everything says so or it is nearly full, waits until the turns under way are written, and
 // returns the highest generation that takes no more turns, 0 if there is none. Once everything committed by then is in
 // segment files, on the disk, it may be recycled.
-func (j *Journal) Cut(everything bool) (generation uint64) {
+func (j *Journal) Rotate(everything bool) (generation uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for j.claimed && !j.broken {
-		j.landed.Wait()
+	for j.claimed && !j.aborted {
+		j.changed.Wait()
 	}
 	if f := j.current; f != nil && (everything || f.used >= f.size-f.size/4) {
 		j.retire()
@@ -277,8 +277,8 @@ func (j *Journal) Cut(everything bool) (generation uint64) {
 	if n := len(j.full); n > 0 {
 		generation = j.full[n-1].generation
 	}
-	for last := j.sequence; j.done < last && !j.broken; {
-		j.landed.Wait()
+	for last := j.sequence; j.done < last && !j.aborted; {
+		j.changed.Wait()
 	}
 	return generation
 }
@@ -299,8 +299,8 @@ func (j *Journal) Recycle(generation uint64) error {
 		}
 		j.mu.Lock()
 		j.full = j.full[1:]
-		f.used, f.use = 0, use{}
-		if f.size < j.largest() || len(j.spare) >= LeastFiles-1 {
+		f.used, f.incarnation = 0, incarnation{}
+		if f.size < j.largest() || len(j.spare) >= MinFiles-1 {
 			j.files--
 			j.mu.Unlock()
 			j.drop(f)

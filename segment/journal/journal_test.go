@@ -34,16 +34,16 @@ func (files) WriteAt(fd int, b []byte, off int64) (err error) {
 type tester struct {
 	dir string
 	j   *journal.Journal
-	t   *journal.Turn
+	t   *journal.Group
 }
 
 func newTester(t testing.TB, dir string, limit int64) *tester {
-	turn, err := journal.NewTurn(1 << 20)
+	turn, err := journal.NewGroup(1 << 20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(turn.Free)
-	return &tester{dir, journal.New(files{}, dir, limit, journal.LeastFiles, true, func(path string) { os.Remove(path) }), turn}
+	return &tester{dir, journal.New(files{}, dir, limit, journal.MinFiles, true, func(path string) { os.Remove(path) }), turn}
 }
 
 // write places what the turn holds.
@@ -138,7 +138,7 @@ func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
 				}
 			},
 			"recycle": func(rt *rapid.T) {
-				g := x.j.Cut(rapid.Bool().Draw(rt, "everything"))
+				g := x.j.Rotate(rapid.Bool().Draw(rt, "everything"))
 				if err := x.j.Recycle(g); err != nil {
 					rt.Fatal(err)
 				}
@@ -180,7 +180,7 @@ func TestAFileThatWasBeingMadeFreeHasAllOrNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := x.j.Recycle(x.j.Cut(true)); err != nil {
+	if err := x.j.Recycle(x.j.Rotate(true)); err != nil {
 		t.Fatal(err)
 	}
 	after, err := os.ReadFile(path)
@@ -238,7 +238,7 @@ func TestTornTurns(t *testing.T) {
 
 // damaged is an entry of which the turn is damaged, with what is there of its data now.
 func damaged(e journal.Entry, data []byte) journal.Entry {
-	e.Data, e.Doubted = data, true
+	e.Data, e.Suspect = data, true
 	return e
 }
 
@@ -465,7 +465,7 @@ func TestSmallTurnsWriteBlocksForThoseBehindThem(t *testing.T) {
 	if turns, stretched := fill(); stretched == 0 || stretched > turns/8 {
 		t.Errorf("%d of %d turns wrote new blocks", stretched, turns)
 	}
-	if err := x.j.Recycle(x.j.Cut(true)); err != nil {
+	if err := x.j.Recycle(x.j.Rotate(true)); err != nil {
 		t.Fatal(err)
 	}
 	if turns, stretched := fill(); stretched != 0 {

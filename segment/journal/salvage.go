@@ -18,10 +18,10 @@ func checkEntry(b []byte) uint16 {
 
 // salvage takes what it can of damaged turns, the first of which begins at b. They were written to their ends, but for the one with the sequence
 // torn, if that is not 0: there may be entries of an earlier use behind what was written of it.
-func (s *Scanned) salvage(b []byte, of use, torn uint64) {
-	for len(b) >= turnHeader {
-		u, _ := useOf(b)
-		sound := soundHeader(b)
+func (s *Scanned) salvage(b []byte, of incarnation, torn uint64) {
+	for len(b) >= groupHeader {
+		u, _ := incarnationOf(b)
+		sound := validHeader(b)
 		if !of.resembles(u) || torn != 0 && (!sound || sequenceIn(b) == torn) {
 			return
 		}
@@ -29,13 +29,13 @@ func (s *Scanned) salvage(b []byte, of use, torn uint64) {
 		if sound {
 			end = min(sizeIn(b), end)
 		}
-		at := int64(turnHeader)
+		at := int64(groupHeader)
 		for {
 			e, size, ok := parseEntry(b[at:end])
 			if !ok || binary.LittleEndian.Uint16(b[at+6:]) != checkEntry(b[at:][:entryHeader+len(e.Name)]) {
 				break
 			}
-			e.Doubted = true
+			e.Suspect = true
 			s.Entries = append(s.Entries, e)
 			at += size
 		}

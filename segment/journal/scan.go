@@ -22,7 +22,7 @@ var errEntry = errors.New("journal entry with impossible sizes")
 type Scanned struct {
 	// Entries are in the order they were written.
 	Entries []Entry
-	Turns   int
+	Groups  int
 	Bytes   int64 // in entries
 	// Missing is how many turns between others are not there: damage. One that was under way beside the last is not counted, since it may
 	// never have been written. That it was, and is damaged, cannot be told, and no more of the last turn itself.
@@ -66,50 +66,50 @@ func Read(paths ...string) (s Scanned, err error) {
 			s.Close()
 		}
 	}()
-	defer faults("files", debug.SetPanicOnFault(true), &err)
-	read, errs := make([]used, len(paths)), make([]error, len(paths))
+	defer recoverFault("files", debug.SetPanicOnFault(true), &err)
+	read, errs := make([]scannedFile, len(paths)), make([]error, len(paths))
 	var wg sync.WaitGroup
 	for i, path := range paths {
-		wg.Go(func() { read[i], errs[i] = readTurns(path) })
+		wg.Go(func() { read[i], errs[i] = readGroups(path) })
 	}
 	wg.Wait()
-	var files []used
+	var files []scannedFile
 	for _, f := range read {
 		if f.content != nil {
 			s.files = append(s.files, f.content)
 		}
-		if len(f.turns) > 0 {
+		if len(f.groups) > 0 {
 			files = append(files, f)
-		} else if f.content != nil && !soundHeader(f.content) {
+		} else if f.content != nil && !validHeader(f.content) {
 			s.Missing++ // at least: which turns are of its last use is not known any more
 		}
-		if f.cut {
+		if f.truncated {
 			s.Missing++ // at least
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
 		return s, err
 	}
-	slices.SortFunc(files, func(a, b used) int { return cmp.Compare(a.turns[0].generation, b.turns[0].generation) })
+	slices.SortFunc(files, func(a, b scannedFile) int { return cmp.Compare(a.groups[0].generation, b.groups[0].generation) })
 	err = s.join(files)
 	return s, err
 }
 
 // join puts the turns of files in the order they were written together.
-func (s *Scanned) join(files []used) (err error) {
+func (s *Scanned) join(files []scannedFile) (err error) {
 	last := uint64(0)
-	var unwritten *turn // maybe the one before this never was
+	var unwritten *parsedGroup // maybe the one before this never was
 	for i := range files {
-		for k := range files[i].turns {
-			t := &files[i].turns[k]
+		for k := range files[i].groups {
+			t := &files[i].groups[k]
 			if unwritten != nil { // it was: another turn was placed after it
 				s.Missing++
-				s.salvage(unwritten.before, t.use, 0)
+				s.salvage(unwritten.before, t.incarnation, 0)
 				unwritten = nil
 			}
 			missing := uint64(0)
 			switch {
-			case last != 0 && t.sequence == last+2 && t.beside:
+			case last != 0 && t.sequence == last+2 && t.concurrent:
 				unwritten = t
 			case last != 0:
 				missing = max(t.sequence, last+1) - last - 1
@@ -119,16 +119,16 @@ func (s *Scanned) join(files []used) (err error) {
 			if missing > 0 {
 				s.Missing += missing
 				if k == 0 && i > 0 {
-					s.salvage(files[i-1].behind, files[i-1].turns[0].use, 0)
+					s.salvage(files[i-1].rest, files[i-1].groups[0].incarnation, 0)
 				}
 				torn := uint64(0)
-				if t.beside {
+				if t.concurrent {
 					torn = t.sequence - 1
 				}
-				s.salvage(t.before, t.use, torn)
+				s.salvage(t.before, t.incarnation, torn)
 			}
 			last = t.sequence
-			s.Turns++
+			s.Groups++
 			if s.Entries, err = t.appendTo(s.Entries); err != nil {
 				return fmt.Errorf("journal turn %d: %w", t.sequence, err)
 			}
@@ -140,25 +140,25 @@ func (s *Scanned) join(files []used) (err error) {
 	return nil
 }
 
-// faults is deferred, with what debug.SetPanicOnFault(true) has returned: what cannot be read is an error, and not the end of the
+// recoverFault is deferred, with what debug.SetPanicOnFault(true) has returned: what cannot be read is an error, and not the end of the
 // process. It may be the only copy of records, so it is not passed over either.
-func faults(path string, old bool, err *error) {
+func recoverFault(path string, old bool, err *error) {
 	debug.SetPanicOnFault(old)
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("read journal %s: %w: %v", path, unix.EIO, p)
 	}
 }
 
-// used is a file that has turns, or nothing.
-type used struct {
-	content []byte // mapped, also after an error
-	turns   []turn // whose bodies are in it
-	behind  []byte // the last one
-	cut     bool   // it was longer
+// scannedFile is a file that has turns, or nothing.
+type scannedFile struct {
+	content   []byte        // mapped, also after an error
+	groups    []parsedGroup // whose bodies are in it
+	rest      []byte        // the last one
+	truncated bool          // it was longer
 }
 
-func readTurns(path string) (f used, err error) {
-	defer faults(path, debug.SetPanicOnFault(true), &err)
+func readGroups(path string) (f scannedFile, err error) {
+	defer recoverFault(path, debug.SetPanicOnFault(true), &err)
 	if f.content, err = readUsed(path); err == nil {
 		f.parse()
 	}
@@ -173,14 +173,14 @@ func readUsed(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	var head [turnHeader]byte
+	var head [groupHeader]byte
 	if n, err := f.ReadAt(head[:], 0); n < len(head) {
 		if errors.Is(err, io.EOF) {
 			err = nil
 		}
 		return nil, err
 	}
-	if head == [turnHeader]byte{} {
+	if head == [groupHeader]byte{} {
 		return nil, nil
 	}
 	info, err := f.Stat()
@@ -201,11 +201,11 @@ func readUsed(path string) ([]byte, error) {
 
 // isOfAnotherVersion says that a file begins with a turn of a version that we do not know. If one of ours follows that is damage.
 func isOfAnotherVersion(b []byte) bool {
-	if _, ok := useOf(b); ok || !strings.HasPrefix(string(b[:turnHeader]), magicFamily) {
+	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
 		return false
 	}
-	for ; len(b) >= turnHeader; b = b[min(Block, len(b)):] {
-		if soundHeader(b) {
+	for ; len(b) >= groupHeader; b = b[min(Block, len(b)):] {
+		if validHeader(b) {
 			return false
 		}
 	}
@@ -216,24 +216,24 @@ func isOfAnotherVersion(b []byte) bool {
 // A turn that is not whole ends them, unless another follows: then it is damage, and what follows counts. The first header
 // need not be whole: turns that it does not speak of have another salt, and not by a few bits. It is cut if a turn is longer than the
 // rest of it.
-func (f *used) parse() {
+func (f *scannedFile) parse() {
 	b := f.content
-	u, _ := useOf(b)
-	sure := soundHeader(b)
-	f.behind = b
+	u, _ := incarnationOf(b)
+	sure := validHeader(b)
+	f.rest = b
 	for last := uint64(0); len(b) > 0; {
-		t, ok := parseTurn(b)
-		if ok && !sure && u.resembles(t.use) {
-			u, sure = t.use, true
+		t, ok := parseGroup(b)
+		if ok && !sure && u.resembles(t.incarnation) {
+			u, sure = t.incarnation, true
 		}
-		if !ok && soundHeader(b) && t.use == u && sizeIn(b) > int64(len(b)) {
-			f.cut = true
+		if !ok && validHeader(b) && t.incarnation == u && sizeIn(b) > int64(len(b)) {
+			f.truncated = true
 		}
-		if ok && t.use == u && t.sequence > last {
-			t.before = f.behind[:len(f.behind)-len(b)]
-			f.turns = append(f.turns, t)
+		if ok && t.incarnation == u && t.sequence > last {
+			t.before = f.rest[:len(f.rest)-len(b)]
+			f.groups = append(f.groups, t)
 			last = t.sequence
-			f.behind = b[min(t.size, int64(len(b))):]
+			f.rest = b[min(t.size, int64(len(b))):]
 		} else {
 			t.size = Block
 		}

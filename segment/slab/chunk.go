@@ -26,7 +26,7 @@ func (p *Pool) mapChunk(c Class) bool {
 		return false
 	}
 	m := mapping{mem: mem}
-	m.advise(p.demand.brisk)
+	m.advise(p.throughput.high)
 	p.carve(m, c)
 	p.mapped += ChunkSize
 	return true
@@ -41,7 +41,7 @@ func (p *Pool) carve(m mapping, c Class) {
 		ch.slabs = append(ch.slabs, s)
 		p.free[c].push(s)
 	}
-	p.whole[c]++
+	p.emptyChunks[c]++
 }
 
 // reuse makes slabs of class c of a chunk none of whose slabs is in use: fresh memory would have to be cleared. Beyond the budget
@@ -61,7 +61,7 @@ func (p *Pool) dissolve(ch *chunk) (m mapping) {
 		p.free[s.class].remove(s)
 		s.mem = nil
 	}
-	p.whole[ch.slabs[0].class]--
+	p.emptyChunks[ch.slabs[0].class]--
 	m, ch.mapping = ch.mapping, mapping{}
 	return m
 }

@@ -16,26 +16,26 @@ import (
 
 // Huge pages are worth it where briskBytes are filled within briskTime: some 40 MB/s.
 const (
-	briskBytes = 4 << 20
-	briskTime  = 100 * time.Millisecond
+	highThroughputBytes = 4 << 20
+	throughputWindow    = 100 * time.Millisecond
 )
 
-// demand is how fast slabs are filled. How fast they are taken would not tell: logs with the same load take theirs at the same time.
-type demand struct {
+// throughput is how fast slabs are filled. How fast they are taken would not tell: logs with the same load take theirs at the same time.
+type throughput struct {
 	bytes atomic.Int64 // since the last verdict
 
 	// Guarded by Pool.mu.
 	since time.Time
-	brisk bool
+	high  bool
 }
 
 // Filled says that n bytes were put into slabs.
-func (p *Pool) Filled(n int) { p.demand.bytes.Add(int64(n)) }
+func (p *Pool) Filled(n int) { p.throughput.bytes.Add(int64(n)) }
 
-// judge renews brisk, if there is enough to go by.
-func (d *demand) judge() {
-	if took := time.Since(d.since); took >= briskTime || d.bytes.Load() >= briskBytes {
-		d.brisk = float64(d.bytes.Swap(0))/briskBytes >= float64(took)/float64(briskTime)
+// update renews brisk, if there is enough to go by.
+func (d *throughput) update() {
+	if took := time.Since(d.since); took >= throughputWindow || d.bytes.Load() >= highThroughputBytes {
+		d.high = float64(d.bytes.Swap(0))/highThroughputBytes >= float64(took)/float64(throughputWindow)
 		d.since = time.Now()
 	}
 }

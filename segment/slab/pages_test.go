@@ -33,7 +33,7 @@ func TestHugePagesAreForMuchDataOnly(t *testing.T) {
 		if n := onHugePages(1<<20, 50*time.Millisecond); n != 0 {
 			t.Errorf("20 MB/s: %d slabs on huge pages", n)
 		}
-		if n := onHugePages(1<<20, 5*time.Millisecond); n < slabs-briskBytes>>20 {
+		if n := onHugePages(1<<20, 5*time.Millisecond); n < slabs-highThroughputBytes>>20 {
 			t.Errorf("200 MB/s after that: %d of %d slabs on huge pages", n, slabs)
 		}
 		if same := bytes.Equal(held.Bytes(), content); !held.chunk.huge || !same {

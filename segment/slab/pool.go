@@ -26,27 +26,27 @@ type Pool struct {
 	limit   int64 // budget and over-commit
 	modest  int64 // what want begins with
 
-	// crowded says that readers hold so much that writers could go without.
-	crowded atomic.Bool
+	// heldByReaders says that readers hold so much that writers could go without.
+	heldByReaders atomic.Bool
 	// held is the bytes of slabs that have more than one reference: readers are at them.
 	held atomic.Int64
 
-	mu        sync.Mutex
-	free      [classes]list // carved, unused
-	whole     [classes]int  // chunks none of whose slabs is in use
-	oldest    list          // parked, oldest first
-	want      int64         // up to here a new chunk comes before evicting
-	missedAt  time.Time     // when want was last found too small, or lowered
-	mapped    int64
-	inUse     int64
-	parked    int64
-	evictions int64
-	refused   int64
-	closed    bool
-	demand    demand
+	mu          sync.Mutex
+	free        [classes]list // carved, unused
+	emptyChunks [classes]int  // chunks none of whose slabs is in use
+	oldest      list          // parked, oldest first
+	want        int64         // up to here a new chunk comes before evicting
+	missedAt    time.Time     // when want was last found too small, or lowered
+	mapped      int64
+	inUse       int64
+	parked      int64
+	evictions   int64
+	refused     int64
+	closed      bool
+	throughput  throughput
 
-	spare   int64 // the least memory that was free since spareAt
-	spareAt time.Time
+	minFree      int64 // the least memory that was free since spareAt
+	minFreeSince time.Time
 }
 
 // New makes a pool. Nothing is mapped until the first Get.
@@ -78,16 +78,16 @@ func (p *Pool) Missed() {
 func (p *Pool) Get(c Class) *Slab { return p.get(c, p.limit) }
 
 // GetUrgent is Get for those without whom the memory would not become free: for them there is some more.
-func (p *Pool) GetUrgent(c Class) *Slab { return p.get(c, p.limit+urgent) }
+func (p *Pool) GetUrgent(c Class) *Slab { return p.get(c, p.limit+urgentBytes) }
 
-// urgent is the memory beyond the limit, bytes.
-const urgent = 4 * ChunkSize
+// urgentBytes is the memory beyond the limit, bytes.
+const urgentBytes = 4 * ChunkSize
 
 func (p *Pool) get(c Class, limit int64) *Slab {
 	p.mu.Lock()
-	p.demand.judge()
+	p.throughput.update()
 	s := p.find(c, limit)
-	outgrown := s != nil && p.demand.brisk && !s.chunk.huge
+	outgrown := s != nil && p.throughput.high && !s.chunk.huge
 	if outgrown {
 		s.chunk.advise(true)
 	}
@@ -119,7 +119,7 @@ func (p *Pool) find(c Class, limit int64) *Slab {
 		if s := p.otherFree(c); s != nil {
 			return p.take(s)
 		}
-		p.crowded.Store(true)
+		p.heldByReaders.Store(true)
 		if p.mapped+ChunkSize <= limit && p.mapChunk(c) {
 			continue
 		}
@@ -144,21 +144,21 @@ func (p *Pool) otherFree(c Class) *Slab {
 	return nil
 }
 
-// Crowded says that memory is short because of readers: what is in a file as well is
+// HeldByReaders says that memory is short because of readers: what is in a file as well is
 // better read from there, since a slow reader holds what it was handed.
-func (p *Pool) Crowded() bool { return p.crowded.Load() }
+func (p *Pool) HeldByReaders() bool { return p.heldByReaders.Load() }
 
-// Roomy says that slabs being written hold little of what they may: a log may take larger ones. Where logs are many, a
+// LowUsage says that slabs being written hold little of what they may: a log may take larger ones. Where logs are many, a
 // large slab each would not fit.
-func (p *Pool) Roomy() bool {
+func (p *Pool) LowUsage() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.inUse-p.parked < p.working/4
 }
 
-// Tight says that slabs being written hold more than half of what they may: a log should give up one that is written rather
+// HighUsage says that slabs being written hold more than half of what they may: a log should give up one that is written rather
 // than keep it for what comes next.
-func (p *Pool) Tight() bool {
+func (p *Pool) HighUsage() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.inUse-p.parked > p.working/2
@@ -183,11 +183,11 @@ const Full = 5
 func (p *Pool) take(s *Slab) *Slab {
 	p.free[s.class].remove(s)
 	if s.chunk.used == 0 {
-		p.whole[s.class]--
+		p.emptyChunks[s.class]--
 	}
 	s.chunk.used++
 	p.inUse += int64(len(s.mem))
-	p.spare = min(p.spare, p.mapped-p.inUse)
+	p.minFree = min(p.minFree, p.mapped-p.inUse)
 	s.state.Add(1)
 	return s
 }
@@ -222,7 +222,7 @@ func (p *Pool) reclaim(c Class) bool {
 	}
 	// Free pieces of other classes may make up a whole chunk.
 	for k := range p.free {
-		if Class(k) == c || p.whole[k] == 0 {
+		if Class(k) == c || p.emptyChunks[k] == 0 {
 			continue
 		}
 		for f := p.free[k].first(); f != nil; f = f.next {
@@ -239,7 +239,7 @@ func (p *Pool) reclaim(c Class) bool {
 func (p *Pool) put(s *Slab) {
 	p.inUse -= int64(len(s.mem))
 	if s.chunk.used--; s.chunk.used == 0 {
-		p.whole[s.class]++
+		p.emptyChunks[s.class]++
 	}
 	p.free[s.class].pushFront(s) // the warmest is taken first
 	if p.closed && s.chunk.used == 0 {
@@ -289,7 +289,7 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 // dropLocked gives one reference back under p.mu.
 func (p *Pool) dropLocked(s *Slab) {
 	v := s.state.Add(^uint64(0))
-	s.letGo(v)
+	s.countRelease(v)
 	if uint32(v) == 0 {
 		s.state.Store((v>>32 + 1) << 32)
 		p.put(s)
@@ -317,23 +317,23 @@ func (p *Pool) Trim(idle time.Duration) {
 		}
 		s = next
 	}
-	p.crowded.Store(p.held.Load() > p.budget/2)
+	p.heldByReaders.Store(p.held.Load() > p.budget/2)
 	if now.Sub(p.missedAt) >= idle {
 		p.missedAt = now
 		p.want = max(p.want/2, p.modest)
 	}
 	if idle == 0 {
-		p.spare = p.mapped - p.inUse
+		p.minFree = p.mapped - p.inUse
 	}
-	if now.Sub(p.spareAt) >= idle {
-		p.spareAt = now
-		p.giveBack(p.spare)
-		p.spare = p.mapped - p.inUse
+	if now.Sub(p.minFreeSince) >= idle {
+		p.minFreeSince = now
+		p.unmapFree(p.minFree)
+		p.minFree = p.mapped - p.inUse
 	}
 }
 
-// giveBack returns free chunks, up to so many bytes.
-func (p *Pool) giveBack(bytes int64) {
+// unmapFree returns free chunks, up to so many bytes.
+func (p *Pool) unmapFree(bytes int64) {
 	for k := range p.free {
 		for s := p.free[k].last(); s != nil && bytes >= ChunkSize; {
 			if s.chunk.used != 0 {

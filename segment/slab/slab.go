@@ -70,7 +70,7 @@ func (s *Slab) TryRetain(generation uint32) bool {
 // Release gives one reference back. The last one recycles the slab.
 func (s *Slab) Release() {
 	v := s.state.Add(^uint64(0))
-	s.letGo(v)
+	s.countRelease(v)
 	if uint32(v) == 0 {
 		s.pool.recycle(s)
 	} else if uint32(v) == ^uint32(0) {
@@ -78,8 +78,8 @@ func (s *Slab) Release() {
 	}
 }
 
-// letGo counts that a reference was given back, which left the state v.
-func (s *Slab) letGo(v uint64) {
+// countRelease counts that a reference was given back, which left the state v.
+func (s *Slab) countRelease(v uint64) {
 	if uint32(v) == 1 {
 		s.pool.held.Add(-int64(s.class.Bytes()))
 	}

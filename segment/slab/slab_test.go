@@ -153,14 +153,14 @@ func TestReadersThatHoldMuchCrowdThePool(t *testing.T) {
 		read = append(read, s)
 	}
 	p.Trim(time.Hour)
-	if !p.Crowded() {
+	if !p.HeldByReaders() {
 		t.Errorf("readers hold %d of %d bytes, and there is room", len(read)*Large.Bytes(), 8<<20)
 	}
 	for _, s := range read {
 		s.Release()
 	}
 	p.Trim(time.Hour)
-	if p.Crowded() {
+	if p.HeldByReaders() {
 		t.Error("crowded by readers that are gone")
 	}
 }

@@ -23,8 +23,8 @@ import (
 //     has been read, and the doorbell's buffer is mapped memory.
 //   - A CQE is copied before CQESeen; its result is checked against what was asked for.
 
-// doorbellTag is the user data of the read that is always armed on the eventfd.
-const doorbellTag = ^uint64(0)
+// wakeTag is the user data of the read that is always armed on the eventfd.
+const wakeTag = ^uint64(0)
 
 type ring struct {
 	depth int
@@ -32,8 +32,8 @@ type ring struct {
 	mu    sync.Mutex // guards efd against being closed while it is written
 	efd   int        // -1: closed
 	buf   []byte     // the eventfd's 8 bytes, in mapped memory
-	// rung says that the eventfd has been written since it was last read: more writes would be wasted calls.
-	rung atomic.Bool
+	// wakePending says that the eventfd has been written since it was last read: more writes would be wasted calls.
+	wakePending atomic.Bool
 
 	// Of the owning goroutine only.
 	r        *giouring.Ring
@@ -142,7 +142,7 @@ func (g *ring) prepare(op *Op) {
 func (g *ring) arm() {
 	sqe := g.entry()
 	sqe.PrepareRead(g.efd, uintptr(unsafe.Pointer(&g.buf[0])), 8, 0)
-	sqe.UserData = doorbellTag
+	sqe.UserData = wakeTag
 	g.unarmed = false
 }
 
@@ -163,11 +163,11 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 			}
 			tag, res := cqe.UserData, cqe.Res
 			g.r.CQESeen(cqe)
-			if tag == doorbellTag {
+			if tag == wakeTag {
 				if res < 0 && unix.Errno(-res) != unix.EINTR && unix.Errno(-res) != unix.EAGAIN {
 					return done, fmt.Errorf("read doorbell: %w", unix.Errno(-res))
 				}
-				g.rung.Store(false)
+				g.wakePending.Store(false)
 				g.unarmed, rang = true, true
 				continue
 			}
@@ -207,7 +207,7 @@ func (g *ring) finish(op *Op, res int32) bool {
 var one = []byte{1, 0, 0, 0, 0, 0, 0, 0}
 
 func (g *ring) Wake() {
-	if g.rung.Swap(true) {
+	if g.wakePending.Swap(true) {
 		return
 	}
 	g.mu.Lock()

@@ -18,7 +18,7 @@ func dumpJournal(w io.Writer, path string) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	defer s.Close()
-	fmt.Fprintf(w, "turns: %d entries: %d bytes: %d missingTurns: %d\n", s.Turns, len(s.Entries), s.Bytes, s.Missing)
+	fmt.Fprintf(w, "turns: %d entries: %d bytes: %d missingTurns: %d\n", s.Groups, len(s.Entries), s.Bytes, s.Missing)
 	for _, e := range s.Entries {
 		fmt.Fprintf(w, "partition: %s topicId: %s segment: %d position: %d size: %d endOffset: %d\n",
 			e.Name, base64.RawURLEncoding.EncodeToString(e.TopicID[:]), e.Segment, e.Position, len(e.Data), e.End)

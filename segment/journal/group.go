@@ -13,13 +13,13 @@ const (
 	// Block is the alignment of turns in a file, and of their memory, bytes.
 	Block = 4096
 
-	magic       = "MILLJRN4"
-	magicBefore = "MILLJRN3" // one turn at a time
-	magicFamily = "MILLJRN"
-	turnHeader  = 48
-	entryHeader = 48
-	// besideFlag is set in the number of entries of a turn that was placed while the one before it was under way.
-	besideFlag = 1 << 31
+	magic         = "MILLJRN4"
+	previousMagic = "MILLJRN3" // one turn at a time
+	magicFamily   = "MILLJRN"
+	groupHeader   = 48
+	entryHeader   = 48
+	// concurrentFlag is set in the number of entries of a turn that was placed while the one before it was under way.
+	concurrentFlag = 1 << 31
 	// maxName is the longest name of a partition directory, bytes.
 	maxName = 255
 )
@@ -27,7 +27,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Overhead is what a turn with one entry for the partition directory name needs besides the entry's bytes, without padding.
-func Overhead(name string) int64 { return int64(turnHeader + entryHeader + len(name)) }
+func Overhead(name string) int64 { return int64(groupHeader + entryHeader + len(name)) }
 
 // Entry is a piece of one segment file.
 type Entry struct {
@@ -37,12 +37,12 @@ type Entry struct {
 	Position int64 // in the segment file, bytes
 	End      int64 // offset behind the last record
 	Data     []byte
-	// Doubted: its turn is damaged, and Data may be. The rest is as it was written.
-	Doubted bool
+	// Suspect: its turn is damaged, and Data may be. The rest is as it was written.
+	Suspect bool
 }
 
-// Turn is one write of the journal while it is put together, in memory that may be handed to the kernel.
-type Turn struct {
+// Group is one write of the journal while it is put together, in memory that may be handed to the kernel.
+type Group struct {
 	mem     []byte // mapped
 	n       int
 	entries uint32
@@ -50,37 +50,37 @@ type Turn struct {
 	sum     uint32 // is the CRC of the entries
 }
 
-// NewTurn makes an empty turn of at most size bytes, a multiple of Block.
-func NewTurn(size int) (*Turn, error) {
+// NewGroup makes an empty turn of at most size bytes, a multiple of Block.
+func NewGroup(size int) (*Group, error) {
 	mem, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		return nil, fmt.Errorf("mmap %d bytes: %w", size, err)
 	}
 	// On pages of 4 KiB a device that takes 256 pieces at a time writes 1 MiB of it, and then the next.
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
-	t := &Turn{mem: mem}
+	t := &Group{mem: mem}
 	t.Reset()
 	return t, nil
 }
 
 // Free gives the memory back. Nothing may be using it.
-func (t *Turn) Free() {
+func (t *Group) Free() {
 	_ = unix.Munmap(t.mem)
 	t.mem = nil
 }
 
 // Empty says that there is no entry yet.
-func (t *Turn) Empty() bool { return t.entries == 0 }
+func (t *Group) Empty() bool { return t.entries == 0 }
 
 // Fits says whether an entry of n bytes can be added so that the turn is at most limit bytes long, padding included.
-func (t *Turn) Fits(name string, n int, limit int64) bool {
+func (t *Group) Fits(name string, n int, limit int64) bool {
 	end := t.n + entryHeader + len(name) + n
 	return end <= len(t.mem) && padded(end) <= limit && len(name) <= maxName
 }
 
 // Add adds an entry of n bytes that Fits and returns where they go, in memory and in the turn; the caller fills all of it. e.Data is not
 // used.
-func (t *Turn) Add(e *Entry, n int) (data []byte, at int64) {
+func (t *Group) Add(e *Entry, n int) (data []byte, at int64) {
 	h := t.mem[t.n:][:entryHeader]
 	binary.LittleEndian.PutUint32(h, uint32(n))
 	binary.LittleEndian.PutUint16(h[4:], uint16(len(e.Name)))
@@ -98,21 +98,21 @@ func (t *Turn) Add(e *Entry, n int) (data []byte, at int64) {
 }
 
 // Sum has the entries added so far checksummed now, while their bytes are in the processor's cache. Else it is done at the end.
-func (t *Turn) Sum() {
+func (t *Group) Sum() {
 	t.sum = crc32.Update(t.sum, castagnoli, t.mem[t.summed:t.n])
 	t.summed = t.n
 }
 
 // Size is how long the turn is now, padding included.
-func (t *Turn) Size() int { return int(padded(t.n)) }
+func (t *Group) Size() int { return int(padded(t.n)) }
 
 // seal completes the turn for its place and returns what is to be written there. Beside: while the one before is under way.
-func (t *Turn) seal(u use, sequence uint64, beside bool) []byte {
+func (t *Group) seal(u incarnation, sequence uint64, beside bool) []byte {
 	entries := t.entries
 	if beside {
-		entries |= besideFlag
+		entries |= concurrentFlag
 	}
-	h := t.mem[:turnHeader]
+	h := t.mem[:groupHeader]
 	copy(h, magic)
 	binary.LittleEndian.PutUint32(h[12:], uint32(t.n))
 	binary.LittleEndian.PutUint64(h[16:], u.generation)
@@ -127,51 +127,51 @@ func (t *Turn) seal(u use, sequence uint64, beside bool) []byte {
 	return out
 }
 
-// stretch is the sealed turn with zeros behind it, n bytes in all, or fewer if its memory ends before.
-func (t *Turn) stretch(n int64) []byte {
+// zeroFill is the sealed turn with zeros behind it, n bytes in all, or fewer if its memory ends before.
+func (t *Group) zeroFill(n int64) []byte {
 	out := t.mem[:min(n, int64(len(t.mem)))]
 	clear(out[t.Size():])
 	return out
 }
 
 // Reset empties the turn.
-func (t *Turn) Reset() { t.n, t.entries, t.summed, t.sum = turnHeader, 0, turnHeader, 0 }
+func (t *Group) Reset() { t.n, t.entries, t.summed, t.sum = groupHeader, 0, groupHeader, 0 }
 
 func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
 
-// use is one use of a file from its beginning on. Turns of another use, and records that look like turns, do not have
+// incarnation is one use of a file from its beginning on. Turns of another use, and records that look like turns, do not have
 // its salt.
-type use struct{ generation, salt uint64 }
+type incarnation struct{ generation, salt uint64 }
 
 // resembles says that u is v but for damage.
-func (u use) resembles(v use) bool {
+func (u incarnation) resembles(v incarnation) bool {
 	return u.salt == v.salt || u.generation == v.generation && bits.OnesCount64(u.salt^v.salt) <= 8
 }
 
-// turn is a turn that was read.
-type turn struct {
-	use
-	sequence uint64
-	size     int64 // in the file, padding included
-	body     []byte
-	entries  int
-	beside   bool   // the one before it may not have been written
-	before   []byte // in the file, behind the whole turn before it: damage, if anything
+// parsedGroup is a turn that was read.
+type parsedGroup struct {
+	incarnation
+	sequence   uint64
+	size       int64 // in the file, padding included
+	body       []byte
+	entries    int
+	concurrent bool   // the one before it may not have been written
+	before     []byte // in the file, behind the whole turn before it: damage, if anything
 }
 
-// useOf is the use that a header speaks of, be the turn whole or not. False: it is no header, or its magic is damaged.
-func useOf(b []byte) (u use, ok bool) {
-	if len(b) < turnHeader {
+// incarnationOf is the use that a header speaks of, be the turn whole or not. False: it is no header, or its magic is damaged.
+func incarnationOf(b []byte) (u incarnation, ok bool) {
+	if len(b) < groupHeader {
 		return u, false
 	}
-	u = use{binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[40:])}
-	return u, string(b[:8]) == magic || string(b[:8]) == magicBefore
+	u = incarnation{binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[40:])}
+	return u, string(b[:8]) == magic || string(b[:8]) == previousMagic
 }
 
-// soundHeader says that b begins with a header as it was written, be the rest of the turn whole or not.
-func soundHeader(b []byte) bool {
-	_, ok := useOf(b)
-	return ok && crc32.Checksum(b[12:turnHeader], castagnoli) == binary.LittleEndian.Uint32(b[8:])
+// validHeader says that b begins with a header as it was written, be the rest of the turn whole or not.
+func validHeader(b []byte) bool {
+	_, ok := incarnationOf(b)
+	return ok && crc32.Checksum(b[12:groupHeader], castagnoli) == binary.LittleEndian.Uint32(b[8:])
 }
 
 // sizeIn is how long the turn is that a sound header speaks of, without padding.
@@ -180,30 +180,30 @@ func sizeIn(b []byte) int64 { return int64(binary.LittleEndian.Uint32(b[12:])) }
 // sequenceIn is the sequence of that turn.
 func sequenceIn(b []byte) uint64 { return binary.LittleEndian.Uint64(b[24:]) }
 
-// parseTurn reads the turn that b begins with. False: there is none, or not all of it.
-func parseTurn(b []byte) (t turn, ok bool) {
-	if t.use, ok = useOf(b); !ok {
+// parseGroup reads the turn that b begins with. False: there is none, or not all of it.
+func parseGroup(b []byte) (t parsedGroup, ok bool) {
+	if t.incarnation, ok = incarnationOf(b); !ok {
 		return t, false
 	}
 	n := int64(binary.LittleEndian.Uint32(b[12:]))
-	if n < turnHeader || n > int64(len(b)) {
+	if n < groupHeader || n > int64(len(b)) {
 		return t, false
 	}
 	crc, sum := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[36:])
-	if crc32.Checksum(b[12:turnHeader], castagnoli) != crc || crc32.Checksum(b[turnHeader:n], castagnoli) != sum {
+	if crc32.Checksum(b[12:groupHeader], castagnoli) != crc || crc32.Checksum(b[groupHeader:n], castagnoli) != sum {
 		return t, false
 	}
 	t.sequence = sequenceIn(b)
 	entries := binary.LittleEndian.Uint32(b[32:])
-	t.entries, t.beside = int(entries&^besideFlag), entries&besideFlag != 0
+	t.entries, t.concurrent = int(entries&^concurrentFlag), entries&concurrentFlag != 0
 	t.size = padded(int(n))
-	t.body = b[turnHeader:n]
+	t.body = b[groupHeader:n]
 	return t, true
 }
 
 // appendTo appends the entries. Their data is part of what was read. A turn with a valid CRC that makes no sense was
 // not written by this program, and is an error.
-func (t *turn) appendTo(entries []Entry) ([]Entry, error) {
+func (t *parsedGroup) appendTo(entries []Entry) ([]Entry, error) {
 	b := t.body
 	for range t.entries {
 		e, size, ok := parseEntry(b)
