@@ -39,11 +39,6 @@
 // would starve every socket. A doorbell has its turn among the sockets. A pass goes
 // round without a ring for as long as no socket has an event.
 //
-// # Waiting
-//
-// At the end of a turn a loop waits for its sockets itself, for a while
-// (linger_linux.go), because gnet's way to wait gives the loop to another thread.
-//
 // # Shutting down
 //
 // Requests that have begun are answered, others never begin. A connection is not closed

@@ -48,7 +48,7 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 			return gnet.Close
 		}
 		c.pass()
-		c.linger()
+		c.yieldIfDue()
 	case *witness:
 		if _, err := g.Discard(-1); err != nil {
 			return gnet.Close
@@ -57,7 +57,7 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 	case *Conn:
 		action := c.loop.traffic(c)
 		if action == gnet.None {
-			c.loop.linger()
+			c.loop.yieldIfDue()
 		}
 		return action
 	}

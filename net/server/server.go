@@ -28,7 +28,6 @@ type Server struct {
 	limits    limits
 
 	stopping   atomic.Bool  // gnet is being stopped
-	tasks      atomic.Int32 // loops may have tasks in gnet's queue (linger_linux.go)
 	inputBytes atomic.Int64 // memory of requests that are not answered
 	outBytes   atomic.Int64 // memory of responses that are not sent
 	lastConn   atomic.Uint64
@@ -94,8 +93,6 @@ func (s *Server) startLoops() error {
 		return fmt.Errorf("event loops: %w", err)
 	}
 	s.gnet = client
-	s.tasks.Add(1)
-	defer s.tasks.Add(-1)
 	for i := range s.o.Loops {
 		l := &loop{s: s, index: i}
 		ours, theirs, err := socketPair()
@@ -166,7 +163,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // loops' lists.
 func (s *Server) stopAll() {
 	if s.gnet != nil {
-		s.tasks.Add(1) // for good
 		s.stopping.Store(true)
 		if err := s.gnet.Stop(); err != nil {
 			s.log.Debug("event loops stopped", "err", err)
