@@ -43,6 +43,7 @@ type Broker struct {
 	config        *config.Broker
 	clusterID     string
 	log           *slog.Logger
+	badRequests   *badRequestLog
 	started       time.Time
 	startDuration time.Duration
 	expiry        *expiryClock
@@ -73,6 +74,7 @@ type Broker struct {
 // it closes everything that it opened.
 func Start(ctx context.Context, o Options) (b *Broker, err error) {
 	b = &Broker{config: o.Config, log: o.Logger, started: time.Now(), failed: make(chan error, 1)}
+	b.badRequests = newBadRequestLog(o.Logger, time.Now)
 	b.expiry = newExpiryClock(o.Logger, readClocks)
 	b.expiry.resume(loadClockState(o.Config.LogDirs))
 	b.memory = newMemoryBudget(o.Config, o.Memory)
@@ -154,6 +156,7 @@ func (b *Broker) openServices(starting func()) (err error) {
 		Metadata:         b.meta,
 		SessionSlots:     int(image.Config.FetchSessionSlots),
 		FetchBudgetBytes: b.memory.decode,
+		BadRequests:      b.badRequests,
 		Unpacking:        b.decompressionSlots,
 		Logger:           b.log,
 		Now:              time.Now,
@@ -224,7 +227,7 @@ func (b *Broker) serve(o Options) error {
 	b.meta.Subscribe(b.deleteOffsetsOfDeletedTopics)
 	b.groups.Start()
 
-	d := newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.log)
+	d := newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.badRequests)
 	d.serve(b.table(d))
 	var err error
 	if b.server, err = server.Start(b.serverOptions(cfg, o.Cores, d)); err != nil {

@@ -3,9 +3,6 @@ package broker
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"runtime/debug"
-	"time"
 
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -23,13 +20,12 @@ type connection struct {
 // dispatcher routes frames to handlers. It is the server.Handler. Nothing in it
 // changes after serve.
 type dispatcher struct {
-	apis      [maxAPIKey + 1]*api
-	clusterID string
-	nodeID    int32
-	decoding  *semaphore.Weighted // bytes, of decode
-	decode    int64
-	log       *slog.Logger
-	odd       *oddities
+	apis        [maxAPIKey + 1]*api
+	clusterID   string
+	nodeID      int32
+	decoding    *semaphore.Weighted // bytes, of decode
+	decode      int64
+	badRequests *badRequestLog
 
 	// disconnected is told of each connection that had a request and is gone, on its
 	// loop.
@@ -37,10 +33,10 @@ type dispatcher struct {
 }
 
 // newDispatcher makes a dispatcher that serves nothing until serve.
-func newDispatcher(clusterID string, nodeID int32, decode int64, disconnected func(uint64), log *slog.Logger) *dispatcher {
+func newDispatcher(clusterID string, nodeID int32, decode int64, disconnected func(uint64), log *badRequestLog) *dispatcher {
 	return &dispatcher{
-		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, log: log,
-		decoding: semaphore.NewWeighted(decode), decode: decode, odd: newOddities(log, time.Now),
+		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, badRequests: log,
+		decoding: semaphore.NewWeighted(decode), decode: decode,
 	}
 }
 
@@ -60,7 +56,7 @@ func (d *dispatcher) Begin(r *server.Request) {
 		a = d.apis[h.APIKey]
 	}
 	if a == nil || h.APIVersion < a.min || h.APIVersion > a.max {
-		d.unsupported(r)
+		d.unsupported(r, a)
 		return
 	}
 	c, ok := r.Conn.State.(*connection)
@@ -75,23 +71,10 @@ func (d *dispatcher) Begin(r *server.Request) {
 		if c.control.idle() && a.hot(r, false) {
 			return
 		}
-		c.control.push(func() { d.guard(r, func() { a.hot(r, true) }) })
+		c.control.push(func() { a.hot(r, true) })
 		return
 	}
-	c.control.push(func() { d.guard(r, func() { d.run(a, r) }) })
-}
-
-// guard keeps a fault in a handler from ending the process: the connection is
-// closed and the fault logged with its stack.
-func (d *dispatcher) guard(r *server.Request, f func()) {
-	defer func() {
-		if x := recover(); x != nil {
-			d.log.Error("request handler failed", "fault", x, "stack", string(debug.Stack()))
-			defer func() { _ = recover() }() // the handler may have replied before it failed
-			r.Fail("internal error")
-		}
-	}()
-	f()
+	c.control.push(func() { d.run(a, r) })
 }
 
 // A decoded request can take many times the memory of its frame: a count of empty
@@ -102,6 +85,9 @@ const (
 	decodeBudget = 8 << 20
 	decodeFree   = 4 << 10
 )
+
+// newRequest returns an empty request for an API key. Tests replace it to inject a faulty decoder.
+var newRequest = kmsg.RequestForKey
 
 // run decodes one control request, calls its handler and sends the reply.
 func (d *dispatcher) run(a *api, r *server.Request) {
@@ -114,10 +100,10 @@ func (d *dispatcher) run(a *api, r *server.Request) {
 		_ = d.decoding.Acquire(context.Background(), n) // fails only with its context
 		defer d.decoding.Release(n)
 	}
-	req := kmsg.RequestForKey(r.Header.APIKey)
+	req := newRequest(r.Header.APIKey)
 	req.SetVersion(r.Header.APIVersion)
-	if err := req.ReadFrom(r.Body); err != nil {
-		d.odd.malformed(r, err)
+	if err := wire.Guard(func() error { return req.ReadFrom(r.Body) }); err != nil {
+		d.badRequests.Malformed(r, err)
 		r.Fail(fmt.Sprintf("malformed %s request", kmsg.NameForKey(r.Header.APIKey)))
 		return
 	}
@@ -140,15 +126,18 @@ func reply(r *server.Request, resp kmsg.Response) {
 	encodings.Put(b)
 }
 
-// unsupported answers what is not in the table. An unknown version of ApiVersions
-// is answered so that the client can go on (KIP-511); for everything else Kafka
-// closes the connection, and so do we, with a line in the log.
-func (d *dispatcher) unsupported(r *server.Request) {
-	if r.Header.APIKey == kmsg.ApiVersions.Int16() {
+// unsupported handles a request for an unknown API (a is nil) or version. As in Kafka, an unknown version of ApiVersions
+// gets a response so that the client can retry with an older one (KIP-511), and anything else closes the connection.
+func (d *dispatcher) unsupported(r *server.Request, a *api) {
+	switch {
+	case a == nil:
+		d.badRequests.unsupportedAPI(r)
+		r.Fail("unsupported API")
+	case a.key == kmsg.ApiVersions.Int16():
 		r.Header.APIVersion = 0
-		reply(r, unsupportedAPIVersions(d.apis[kmsg.ApiVersions.Int16()]))
-		return
+		reply(r, unsupportedAPIVersions(a))
+	default:
+		d.badRequests.unsupportedVersion(r, a)
+		r.Fail("unsupported API version")
 	}
-	d.odd.unsupported(r)
-	r.Fail("unsupported API or version")
 }

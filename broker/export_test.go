@@ -14,3 +14,9 @@ func (b *Broker) Data() *data.Service { return b.data }
 
 // Network counts what the connections did and hold.
 func (b *Broker) Network() server.Stats { return b.server.Stats() }
+
+// NewRequest lets a test replace the decoder of an API before it starts a broker.
+var NewRequest = &newRequest
+
+// LogClock lets a test replace the clock of the log dirs before it starts a broker.
+var LogClock = &logClock

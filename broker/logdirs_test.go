@@ -225,7 +225,7 @@ func TestALogDirThatIsThereTwiceIsRefused(t *testing.T) {
 func TestALogDirThatLooksLikeAPartitionOfAnotherIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	inner := filepath.Join(dir, "disk-1")
-	refused(t, brokertest.New(t, []string{dir, inner}, nil), inner, "has the name of a partition")
+	refused(t, brokertest.New(t, []string{dir, inner}, nil), inner, "is named like a partition")
 	n := brokertest.New(t, []string{dir, filepath.Join(dir, "disk1")}, nil)
 	for range 2 {
 		n.Restart(t)

@@ -18,6 +18,9 @@ import (
 	"millrace/segment"
 )
 
+// logClock is the clock of the log dirs. Tests replace it to run code inside an append.
+var logClock = time.Now
+
 // lostDir is a log dir that could not be opened.
 type lostDir struct {
 	path string
@@ -51,7 +54,7 @@ func (b *Broker) openDirs(o Options) error {
 			Commit:                 b.config.LogCommit,
 			JournalBytes:           b.config.JournalBytes,
 			SlabBytes:              b.memory.slabs,
-			Now:                    time.Now,
+			Now:                    logClock,
 			ExpiryMs:               b.expiry.nowMs,
 			AgeMs:                  b.expiry.ageMs,
 			Logger:                 b.log,
@@ -166,7 +169,7 @@ func clusterID(dirs []string) (id string, isNew bool, err error) {
 	for _, dir := range dirs {
 		f, err := os.Open(filepath.Join(dir, "meta.properties"))
 		if err != nil {
-			continue // new, or opening the dir will say what is wrong with it
+			continue // the dir is new, or OpenDir will report the error
 		}
 		props, err := config.ParseProperties(f)
 		f.Close()

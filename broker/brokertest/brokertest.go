@@ -11,7 +11,9 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -32,6 +34,7 @@ type Node struct {
 	Options broker.Options
 
 	props map[string]string
+	log   testLog
 }
 
 // Start runs a broker in a temporary log dir, with props over defaults that suit
@@ -56,6 +59,8 @@ func New(t testing.TB, dirs []string, props map[string]string) *Node {
 	}}
 	n.props["log.dirs"] = strings.Join(dirs, ",")
 	maps.Copy(n.props, props)
+	n.log.t = t
+	t.Cleanup(n.log.detach)
 	t.Cleanup(func() { n.Stop(t) })
 	return n
 }
@@ -72,7 +77,7 @@ func (n *Node) TryStart(t testing.TB) error {
 	}
 	o := n.Options
 	o.Config, o.Properties, o.Version = cfg, n.props, "test"
-	o.Logger = slog.New(slog.NewTextHandler(logged{t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	o.Logger = slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	b, err := broker.Start(t.Context(), o)
 	if err != nil {
 		return err
@@ -109,13 +114,36 @@ func (n *Node) Restart(t testing.TB) {
 	n.start(t)
 }
 
-// logged sends the broker's warnings to the test's log.
-type logged struct{ t testing.TB }
+// LogLines returns the warnings and errors that the broker has logged, across restarts.
+func (n *Node) LogLines() []string {
+	n.log.mu.Lock()
+	defer n.log.mu.Unlock()
+	return slices.Clone(n.log.lines)
+}
 
-func (l logged) Write(b []byte) (int, error) {
-	defer func() { _ = recover() }() // the test may be over
-	l.t.Log(strings.TrimSpace(string(b)))
+// testLog records the broker's log lines and copies them to the test's log.
+type testLog struct {
+	mu    sync.Mutex
+	t     testing.TB // nil once the test has ended
+	lines []string
+}
+
+func (l *testLog) Write(b []byte) (int, error) {
+	line := strings.TrimSpace(string(b))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, line)
+	if l.t != nil {
+		l.t.Log(line)
+	}
 	return len(b), nil
+}
+
+// detach stops copying lines, because logging to a test that has ended panics.
+func (l *testLog) detach() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.t = nil
 }
 
 // Conn is one raw connection to a broker.

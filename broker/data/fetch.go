@@ -101,7 +101,8 @@ func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
 func (s *Service) beginFetch(r *server.Request, asked int64) {
 	op := fetchOps.Get().(*fetchOp)
 	op.s, op.r, op.asked = s, r, asked
-	if err := op.req.Decode(r.Header.APIVersion, r.Body); err != nil {
+	if err := wire.Guard(func() error { return op.req.Decode(r.Header.APIVersion, r.Body) }); err != nil {
+		s.badRequests.Malformed(r, err)
 		op.free()
 		r.Fail("malformed Fetch request: " + err.Error())
 		return
@@ -141,7 +142,6 @@ type fetchTurn struct {
 
 // Run is called on the connection's loop.
 func (t fetchTurn) Run() {
-	defer contain(t.s.log, t.r)
 	t.s.beginFetch(t.r, t.asked)
 }
 
@@ -150,7 +150,6 @@ type sessionTurn struct{ op *fetchOp }
 
 // Run is called on the connection's loop.
 func (t sessionTurn) Run() {
-	defer contain(t.op.s.log, t.op.r)
 	if t.op.r.Conn.Closed() {
 		t.op.abandon()
 		return

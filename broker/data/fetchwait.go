@@ -43,7 +43,6 @@ func (w *fetchWait) wake() {
 func (w *fetchWait) Run() {
 	w.posted.Store(false)
 	if op := w.op; op != nil {
-		defer contain(op.s.log, op.r)
 		op.resume()
 	}
 }

@@ -82,7 +82,8 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 	if !begun {
 		op = produceOps.Get().(*produceOp)
 		op.s, op.r = s, r
-		if err := op.req.Decode(r.Header.APIVersion, r.Body); err != nil {
+		if err := wire.Guard(func() error { return op.req.Decode(r.Header.APIVersion, r.Body) }); err != nil {
+			s.badRequests.Malformed(r, err)
 			op.free()
 			r.Fail("malformed Produce request: " + err.Error())
 			return true
@@ -214,6 +215,7 @@ func (op *produceOp) appendAll() bool {
 			}
 			if res.err != 0 {
 				op.s.produced.rejected.Add(1)
+				op.logRejected(x, t, t.Partitions[j].Index, res)
 			}
 			k++
 			op.appended = k

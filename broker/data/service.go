@@ -16,10 +16,11 @@ import (
 
 // Service handles the data-plane requests of one broker.
 type Service struct {
-	replicas *replica.Manager
-	metadata Metadata
-	log      *slog.Logger
-	now      func() time.Time
+	replicas    *replica.Manager
+	metadata    Metadata
+	log         *slog.Logger
+	badRequests BadRequestLog
+	now         func() time.Time
 
 	working  chan struct{} // semaphore: one slot for each request whose batches are being decompressed
 	produced produceCounters
@@ -55,6 +56,7 @@ type Options struct {
 	// FetchBudgetBytes limits the total request size of the large fetches in progress. The default is 8 MiB.
 	FetchBudgetBytes int64
 	Logger           *slog.Logger
+	BadRequests      BadRequestLog
 	Now              func() time.Time
 }
 
@@ -64,6 +66,7 @@ func New(o Options) *Service {
 		replicas:         o.Replicas,
 		metadata:         o.Metadata,
 		log:              o.Logger,
+		badRequests:      o.BadRequests,
 		now:              o.Now,
 		working:          o.Unpacking,
 		fetchBudgetBytes: cmp.Or(o.FetchBudgetBytes, 8<<20),

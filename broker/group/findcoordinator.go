@@ -57,9 +57,6 @@ func (s *Service) coordinates(keyType int8, key string) (*kerr.Error, string) {
 	switch keyType {
 	case keyGroup:
 	case keyTxn:
-		s.noTxns.Do(func() {
-			s.log.Warn("a client asks for transactions, which this broker does not serve; it is refused", "transactionalId", key)
-		})
 		// Of all errors the one at which every client gives up at once.
 		return kerr.TransactionalIDAuthorizationFailed, "This broker does not serve transactions."
 	case keyShare:

@@ -17,7 +17,6 @@ import (
 type Service struct {
 	opts    Options
 	log     *slog.Logger
-	noTxns  sync.Once // the log says that there are no transactions
 	now     func() time.Time
 	started time.Time
 	stood   atomic.Int64 // time that does not count, ns; see mono

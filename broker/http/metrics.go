@@ -58,6 +58,10 @@ func (t *table) Describe(out chan<- *prometheus.Desc) {
 }
 
 func (t *table) Collect(out chan<- prometheus.Metric) {
+	runUnrecovered(func() { t.collect(out) })
+}
+
+func (t *table) collect(out chan<- prometheus.Metric) {
 	for i, m := range t.rows {
 		send := func(c prometheus.Metric, err error) {
 			if err != nil {

@@ -133,13 +133,26 @@ func handler(o Options) (http.Handler, error) {
 	return guard(mux, o.Remote), nil
 }
 
+// runUnrecovered calls f on a new goroutine and waits for it, so that a panic in f ends the process. net/http and the
+// Prometheus client recover panics, which could leave one of the broker's mutexes locked.
+func runUnrecovered(f func()) {
+	done := make(chan struct{})
+	go func() {
+		f()
+		close(done)
+	}()
+	<-done
+}
+
 // state answers a probe.
 func state(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		if check != nil {
-			if err := check(); err != nil {
+			var err error
+			runUnrecovered(func() { err = check() })
+			if err != nil {
 				w.WriteHeader(http.StatusServiceUnavailable)
 				fmt.Fprintln(w, err)
 				return

@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"net/netip"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -145,7 +144,7 @@ func (c *Conn) runClosers() {
 	c.mu.Unlock()
 	c.goOn()
 	for _, cl := range closers {
-		c.loop.runTask(taskFunc(cl.f))
+		cl.f()
 	}
 }
 
@@ -168,7 +167,10 @@ func (c *Conn) clientID(view []byte) string {
 // the loop. The frame is in r.frame or inline.
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
-	header, body, err := wire.ParseRequestHeader(frame)
+	err := wire.Guard(func() (err error) {
+		r.Header, r.Body, err = wire.ParseRequestHeader(frame)
+		return err
+	})
 	if err != nil {
 		l.n.malformed.Add(1)
 		l.s.hint(c, frame, err.Error())
@@ -176,16 +178,10 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 		r.drop()
 		return fmt.Errorf("%w: %w", errFrame, err)
 	}
-	r.Header, r.Body = header, body
 	c.push(r)
 	l.n.requests.Add(1)
 	r.state.Store(stateBegin)
-	if err := c.handle(r); err != nil {
-		if r.state.Load() == stateAnswered {
-			l.reply(r)
-		}
-		return err
-	}
+	l.s.handler.Begin(r)
 	if !r.state.CompareAndSwap(stateBegin, stateWaiting) {
 		l.reply(r)
 	}
@@ -202,26 +198,6 @@ func (c *Conn) push(r *Request) {
 	c.tail = r
 	c.inFlight++
 	c.loop.n.inFlight.Add(1)
-}
-
-// handle calls the handler and contains its panics: the request is abandoned and the
-// connection closed, other connections do not notice.
-func (c *Conn) handle(r *Request) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			l := c.loop
-			if r.state.CompareAndSwap(stateBegin, stateAbandoned) {
-				l.s.uncharge(c, r.charge)
-				l.n.inFlight.Add(-1)
-			}
-			l.n.panics.Add(1)
-			l.s.log.Error("panic in a request handler; its connection is closed", "api", r.Header.APIKey, "version", r.Header.APIVersion,
-				"client", c.clientID(r.Header.ClientID), "remote", c.remote, "panic", p, "stack", string(debug.Stack()))
-			err = fmt.Errorf("panic: %v", p)
-		}
-	}()
-	c.loop.s.handler.Begin(r)
-	return nil
 }
 
 // reply takes an answered request back on the loop: its frame is given back, and its

@@ -5,7 +5,7 @@ type Handler interface {
 	// Begin is called on the connection's event loop, once for each frame, in
 	// arrival order. It must not block. It owns r until it has called exactly one
 	// of r.Reply, r.ReplyBytes, r.ReplyNothing or r.Fail, from any goroutine, now or
-	// later. A panic closes the connection and nothing else.
+	// later. A panic ends the process.
 	Begin(r *Request)
 }
 

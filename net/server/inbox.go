@@ -1,7 +1,5 @@
 package server
 
-import "runtime/debug"
-
 // How other goroutines reach a loop: lists that take a push without a lock, and a doorbell.
 
 // answered is called by whoever replies, on any goroutine. The first to push on an
@@ -115,23 +113,12 @@ func (l *loop) runPosted() {
 	l.posted, l.sparePosted = l.sparePosted[:0], nil
 	l.mu.Unlock()
 	for _, t := range posted {
-		l.runTask(t)
+		t.Run()
 	}
 	clear(posted)
 	l.mu.Lock()
 	l.sparePosted = posted
 	l.mu.Unlock()
-}
-
-// runTask contains a panic: it is the fault of one request, and there are others.
-func (l *loop) runTask(t Task) {
-	defer func() {
-		if p := recover(); p != nil {
-			l.n.panics.Add(1)
-			l.s.log.Error("panic in a task on an event loop", "panic", p, "stack", string(debug.Stack()))
-		}
-	}()
-	t.Run()
 }
 
 // empty reports whether nobody waits for the loop.

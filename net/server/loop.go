@@ -1,10 +1,8 @@
 package server
 
 import (
-	"fmt"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,10 +58,7 @@ type loop struct {
 	prober   prober
 	poll     [1]unix.PollFd
 	noTime   unix.Timespec
-	skip     int // turns without lingering
 	yielded  time.Time
-	// lingerFor is changed by the kernel.
-	lingerFor unix.Timespec
 }
 
 // passing says whether the caller is the loop's own pass, or called by it.
@@ -189,7 +184,6 @@ func (l *loop) serve(c *Conn) {
 }
 
 func (l *loop) serveTurn(c *Conn) (err error) {
-	defer l.contain(c, &err)
 	if c.paused && l.resumable(c) {
 		c.turn = true
 		err = l.resume(c)
@@ -222,7 +216,6 @@ func (l *loop) traffic(c *Conn) gnet.Action {
 }
 
 func (l *loop) trafficTurn(c *Conn, data []byte) (err error) {
-	defer l.contain(c, &err)
 	c.turn = true
 	switch { // gnet may have had another read under way when c was paused
 	case c.refused:
@@ -239,16 +232,6 @@ func (l *loop) trafficTurn(c *Conn, data []byte) (err error) {
 		return err
 	}
 	return l.flush(c)
-}
-
-// contain turns a panic of our own parsing or sending into the end of one connection.
-func (l *loop) contain(c *Conn, err *error) {
-	if p := recover(); p != nil {
-		c.turn = false
-		l.n.panics.Add(1)
-		l.s.log.Error("panic on a connection; it is closed", "remote", c.remote, "panic", p, "stack", string(debug.Stack()))
-		*err = fmt.Errorf("panic: %v", p)
-	}
 }
 
 // close closes c from outside its own read turn.

@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"encoding/binary"
-	"log/slog"
 	"math/rand"
 	"sync"
 	"sync/atomic"
@@ -218,28 +217,6 @@ func TestRepliesBeforeARefusedFrameAreSent(t *testing.T) {
 				t.Errorf("%d requests were begun", n)
 			}
 		})
-	}
-}
-
-// panicky is memory whose end is a fault of ours.
-type panicky struct{}
-
-func (panicky) Release() { panic("released too often") }
-
-func TestAPanicWhileSendingStaysOnItsConnection(t *testing.T) {
-	s := startServer(t, Options{Loops: 1, Handler: handlerFunc(func(r *Request) {
-		if r.Header.CorrelationID == 13 {
-			r.Reply(Part{Bytes: frameOf(13, []byte("of the first client")), Ref: panicky{}})
-			return
-		}
-		respond(r, r.Body)
-	}), Logger: slog.New(slog.DiscardHandler)})
-	other := dial(t, s)
-	for i := range int32(3) {
-		dial(t, s).send(requestFrame(0, 13, nil))
-		eventually(t, "it panics", func() bool { return s.Stats().Panics == int64(i+1) })
-		other.send(requestFrame(0, i, []byte("of the second")))
-		other.want(i, []byte("of the second"))
 	}
 }
 

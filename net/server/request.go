@@ -18,7 +18,6 @@ const (
 	stateBegin
 	stateWaiting
 	stateAnswered
-	stateAbandoned // Begin panicked; whatever comes is dropped
 )
 
 // inlineFrame is the size up to which a frame lies in its Request, bytes.
@@ -154,12 +153,8 @@ func (r *Request) complete() {
 		r.Conn.out.answered(r)
 		return
 	}
-	if s := r.state.Load(); s != stateAbandoned {
-		panic(fmt.Sprintf("server: request of api %d, correlation id %d, answered in state %d: a request is answered once",
-			r.Header.APIKey, r.Header.CorrelationID, s))
-	}
-	r.releaseParts()
-	r.Conn.loop.unchargeOutput(r)
+	panic(fmt.Sprintf("server: request with API key %d and correlation ID %d was answered twice (state %d)",
+		r.Header.APIKey, r.Header.CorrelationID, r.state.Load()))
 }
 
 // releaseParts gives back the references of parts that are not sent.
@@ -179,10 +174,9 @@ func (r *Request) freeFrame() {
 	}
 }
 
-// drop ends one life and recycles the request with the last. An abandoned one is
-// left to the collector: the handler may still reply to it.
+// drop ends one life and recycles the request with the last.
 func (r *Request) drop() {
-	if r.lives.Add(-1) > 0 || r.state.Load() == stateAbandoned {
+	if r.lives.Add(-1) > 0 {
 		return
 	}
 	r.frame.free()

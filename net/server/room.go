@@ -93,7 +93,7 @@ func (c *Conn) goOn() {
 	c.held.Store(false)
 	c.mu.Unlock()
 	if t != nil {
-		c.loop.runTask(t)
+		t.Run()
 	}
 }
 

@@ -79,47 +79,11 @@ func TestABusyPortIsAClearError(t *testing.T) {
 	}
 }
 
-func TestAPanicInAHandlerEndsOneConnection(t *testing.T) {
-	var log logBuffer
-	late := make(chan *Request, 1)
-	s := startServer(t, Options{Loops: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)), Handler: handlerFunc(func(r *Request) {
-		switch r.Header.CorrelationID {
-		case 13:
-			late <- r
-			panic("unlucky")
-		case 14:
-			respond(r, nil)
-			panic("after the answer")
-		}
-		respond(r, nil)
-	})})
-	good := dial(t, s)
-	for _, id := range []int32{13, 14} {
-		bad := dial(t, s)
-		bad.send(requestFrame(0, id, make([]byte, 1000)))
-		bad.wantClosed()
-		good.send(requestFrame(0, id+100, nil))
-		good.want(id+100, nil)
-	}
-	var ref counted
-	(<-late).Reply(Part{Bytes: []byte("too late"), Ref: &ref})
-	if ref.n.Load() != 1 {
-		t.Error("the late reply was not released")
-	}
-	eventually(t, "all is over", func() bool {
-		st := s.Stats()
-		return st.Panics == 2 && st.InFlight == 0 && st.InputBytes == 0 && st.Connections == 1
-	})
-	if !strings.Contains(log.String(), "unlucky") || !strings.Contains(log.String(), "api=0") {
-		t.Errorf("log: %s", log.String())
-	}
-}
-
 func TestOnCloseRunsOnceOnTheLoop(t *testing.T) {
 	var kept, cancelled atomic.Int32
 	conns := make(chan *Conn, 1)
 	s := startServer(t, Options{Handler: handlerFunc(func(r *Request) {
-		r.Conn.OnClose(func() { kept.Add(1); panic("contained") })
+		r.Conn.OnClose(func() { kept.Add(1) })
 		r.Conn.OnClose(func() { cancelled.Add(1) })()
 		r.Conn.OnClose(func() { kept.Add(1) })
 		r.Conn.SetSoftware("kcat", "1.7.1")

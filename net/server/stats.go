@@ -29,7 +29,6 @@ type Stats struct {
 	Malformed   int64 // connections closed: bad length or header
 	Shed        int64 // connections closed: memory for input or output exhausted
 	Failed      int64 // connections closed by the handler
-	Panics      int64 // of the handler
 }
 
 // counters are the statistics of one loop, so that loops do not share cache lines.
@@ -38,7 +37,7 @@ type counters struct {
 	inFlight, paused                                    atomic.Int64
 	requests, bytesIn, bytesOut, fileBytes, coldReads   atomic.Int64
 	slowSenders, slowReaders, idle, tooLarge, malformed atomic.Int64
-	shed, failed, panics                                atomic.Int64
+	shed, failed                                        atomic.Int64
 	_                                                   [64]byte
 }
 
@@ -68,7 +67,6 @@ func (s *Server) Stats() Stats {
 		st.Malformed += n.malformed.Load()
 		st.Shed += n.shed.Load()
 		st.Failed += n.failed.Load()
-		st.Panics += n.panics.Load()
 	}
 	return st
 }

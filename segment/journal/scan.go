@@ -145,6 +145,9 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 func recoverFault(path string, old bool, err *error) {
 	debug.SetPanicOnFault(old)
 	if p := recover(); p != nil {
+		if _, fault := p.(interface{ Addr() uintptr }); !fault {
+			panic(p)
+		}
 		*err = fmt.Errorf("read journal %s: %w: %v", path, unix.EIO, p)
 	}
 }

@@ -1,0 +1,127 @@
+package broker
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// badRequestInterval is how long a repeated refusal stays out of the log.
+	badRequestInterval = time.Minute
+	// maxLinesPerKind bounds the lines per interval for one kind of refusal, however many clients and topics cause it.
+	maxLinesPerKind = 20
+	// maxNameBytes truncates names that clients choose. It is longer than any legal topic name.
+	maxNameBytes = 256
+)
+
+// badRequestLog tells the operator why clients are refused. In each interval it logs a refusal once per client and
+// subject, and at most maxLinesPerKind times in all, so one kind of refusal can neither fill the log nor hide another.
+// Its methods may be called from any goroutine, including event loops.
+type badRequestLog struct {
+	log *slog.Logger
+	now func() time.Time
+
+	mu     sync.Mutex
+	start  time.Time                 // of the current interval
+	logged map[string]map[cause]bool // by kind of refusal
+}
+
+// cause identifies repetitions of a refusal.
+type cause struct {
+	clientID, host string
+	subject        string // an API, a topic or a transactional ID
+}
+
+func newBadRequestLog(log *slog.Logger, now func() time.Time) *badRequestLog {
+	return &badRequestLog{log: log, now: now, logged: map[string]map[cause]bool{}}
+}
+
+// admit reports whether a refusal should be logged, and records it if so. Kinds must come from a bounded set.
+func (l *badRequestLog) admit(kind string, c server.Client, subject string) bool {
+	key, now := cause{c.ID, c.Host, subject}, l.now()
+	l.mu.Lock()
+	if now.Sub(l.start) >= badRequestInterval {
+		l.start = now
+		clear(l.logged)
+	}
+	causes := l.logged[kind]
+	if causes[key] || len(causes) > maxLinesPerKind {
+		l.mu.Unlock()
+		return false
+	}
+	if causes == nil {
+		causes = map[cause]bool{}
+		l.logged[kind] = causes
+	}
+	causes[key] = true
+	overLimit := len(causes) > maxLinesPerKind
+	l.mu.Unlock()
+	if overLimit {
+		l.log.Warn("too many refused requests; suppressing messages of this kind for up to a minute", "kind", kind)
+	}
+	return !overLimit
+}
+
+// unsupportedAPI logs a request for an API that the broker does not implement.
+func (l *badRequestLog) unsupportedAPI(r *server.Request) {
+	c, name := r.Client(), kmsg.NameForKey(r.Header.APIKey)
+	if l.admit("unsupported API", c, name) {
+		l.log.Warn("unsupported API; closing the connection", "client", c.ID, "host", c.Host,
+			"api", name, "api_key", r.Header.APIKey, "version", r.Header.APIVersion)
+	}
+}
+
+// unsupportedVersion logs a request whose version is outside the range of a.
+func (l *badRequestLog) unsupportedVersion(r *server.Request, a *api) {
+	c, name := r.Client(), kmsg.NameForKey(a.key)
+	if l.admit("unsupported API version", c, name) {
+		l.log.Warn("unsupported API version; closing the connection", "client", c.ID, "host", c.Host,
+			"api", name, "version", r.Header.APIVersion, "supported_versions", fmt.Sprintf("%d-%d", a.min, a.max))
+	}
+}
+
+// Malformed logs a request that could not be decoded.
+func (l *badRequestLog) Malformed(r *server.Request, err error) {
+	c, name := r.Client(), kmsg.NameForKey(r.Header.APIKey)
+	if l.admit("malformed request", c, name) {
+		l.log.Warn("malformed request; closing the connection", "client", c.ID, "host", c.Host,
+			"api", name, "version", r.Header.APIVersion, "error", err)
+	}
+}
+
+// BatchRejected logs a produced batch that was answered with an error code. reason may be empty.
+func (l *badRequestLog) BatchRejected(r *server.Request, topic string, partition int32, code int16, reason string) {
+	c, err := r.Client(), kerr.TypedErrorForCode(code)
+	topic = truncateName(topic)
+	if !l.admit(err.Message, c, topic) {
+		return
+	}
+	if reason == "" {
+		reason = err.Description
+	}
+	l.log.Warn("rejected a produced batch", "client", c.ID, "host", c.Host,
+		"topic", topic, "partition", partition, "code", err.Message, "reason", reason)
+}
+
+// transactionalProducer logs a producer that tried to start using transactions.
+func (l *badRequestLog) transactionalProducer(c server.Client, transactionalID string) {
+	transactionalID = truncateName(transactionalID)
+	if l.admit("transactional producer", c, transactionalID) {
+		l.log.Warn("refused a transactional producer: transactions are not supported", "client", c.ID, "host", c.Host,
+			"transactional_id", transactionalID)
+	}
+}
+
+func truncateName(name string) string {
+	if len(name) > maxNameBytes {
+		return name[:maxNameBytes] + "..."
+	}
+	return name
+}
