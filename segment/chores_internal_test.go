@@ -73,9 +73,9 @@ func TestSmallStepsWriteAndReadEverything(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer scan.close()
-	scan.pread = besideACommit(t).pread
-	if got, err := scan.bytes(100, len(content)); err != nil || !bytes.Equal(got, content[100:]) {
+	defer scan.Close()
+	scan.Pread = besideACommit(t).pread
+	if got, err := scan.Bytes(100, len(content)); err != nil || !bytes.Equal(got, content[100:]) {
 		t.Errorf("%d bytes that are not the %d written, %v", len(got), len(content)-100, err)
 	}
 }

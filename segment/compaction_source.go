@@ -115,8 +115,8 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 		return 0, s.unlessGone(err)
 	}
 	defer f.Release()
-	defer scan.close()
-	b, err := scan.batchAt(0, s.BaseOffset, math.MinInt32, false)
+	defer scan.Close()
+	b, err := scan.BatchAt(0, s.BaseOffset, math.MinInt32, false)
 	if err != nil || b == nil {
 		return -1, s.unlessGone(err)
 	}
@@ -153,11 +153,11 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 		return err
 	}
 	defer file.Release()
-	defer scan.close()
-	scan.pread = l.dir.chores.pread
-	pos, least := scan.seek(seg, x, from)
+	defer scan.Close()
+	scan.Pread = l.dir.chores.pread
+	pos, least := seg.seek(scan, x, from)
 	for pos < s.Size {
-		b, err := scan.batchAt(pos, least, math.MinInt32, true)
+		b, err := scan.BatchAt(pos, least, math.MinInt32, true)
 		if err != nil {
 			return err
 		}

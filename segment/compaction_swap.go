@@ -319,9 +319,9 @@ func (l *Log) endOf(path string, base int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer s.close()
+	defer s.Close()
 	for pos := int64(0); pos < st.Size; {
-		b, err := s.batchAt(pos, base, -1<<31, false)
+		b, err := s.BatchAt(pos, base, -1<<31, false)
 		if err != nil {
 			return 0, err
 		}

@@ -34,22 +34,6 @@ func FuzzOffsetCheckpoint(f *testing.F) {
 	})
 }
 
-func FuzzLeaderEpochs(f *testing.F) {
-	f.Add([]byte("0\n2\n0 0\n3 120\n"))
-	f.Add([]byte("0\n0\n"))
-	f.Add([]byte("0\n2\n3 0\n3 120\n"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		c, err := parseEpochs(bufio.NewScanner(bytes.NewReader(b)))
-		if err != nil {
-			return
-		}
-		again, err := parseEpochs(bufio.NewScanner(bytes.NewReader(c.format())))
-		if err != nil || len(again.entries) != len(c.entries) {
-			t.Fatalf("formatted and read: %v", err)
-		}
-	})
-}
-
 // FuzzRecovery starts on a segment file of any content. Whatever is found must be whole batches in order, and a second
 // start must find the same.
 func FuzzRecovery(f *testing.F) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/segment/epoch"
 	"millrace/segment/producer"
 	"millrace/segment/slab"
 )
@@ -43,7 +44,7 @@ type Log struct {
 	tail      tail
 	producers *producer.State
 	aborts    abortState
-	epochs    epochCache
+	epochs    epoch.Cache
 	epochFile epochFile
 
 	write      writeState

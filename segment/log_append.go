@@ -158,8 +158,8 @@ func (l *Log) writable(leaderEpoch int32) error {
 	if l.lifecycle.stopping() || l.dir.closed.Load() {
 		return ErrClosed
 	}
-	if leaderEpoch < l.epochs.latest() {
-		return fmt.Errorf("append to %s: leader epoch %d after %d", l.path, leaderEpoch, l.epochs.latest())
+	if leaderEpoch < l.epochs.Latest() {
+		return fmt.Errorf("append to %s: leader epoch %d after %d", l.path, leaderEpoch, l.epochs.Latest())
 	}
 	return l.dir.offline()
 }
@@ -196,8 +196,8 @@ func (l *Log) account(seg *segment, b batch.Batch, base, last int64, leaderEpoch
 	}
 	seg.size += int64(len(b))
 	seg.nextOffset = last + 1
-	if leaderEpoch > l.epochs.latest() {
-		l.epochs.assign(leaderEpoch, base)
+	if leaderEpoch > l.epochs.Latest() {
+		l.epochs.Assign(leaderEpoch, base)
 		l.dir.fileWorker.submit(l.saveEpochs)
 	}
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {

@@ -79,7 +79,7 @@ func (l *Log) beginAt(offset int64) {
 func (l *Log) bridge(b batch.Batch) error {
 	for b.LastOffset()-l.end.Load() > math.MaxInt32 {
 		l.mu.Lock()
-		end, epoch := l.end.Load(), l.epochs.latest()
+		end, epoch := l.end.Load(), l.epochs.Latest()
 		l.mu.Unlock()
 		if epoch < 0 { // there is no batch yet
 			epoch = b.LeaderEpoch()

@@ -104,7 +104,7 @@ func futureName(topic string, partition int32) (string, error) {
 func (l *Log) Seal(current *Log) error {
 	current.mu.Lock()
 	start, end := current.start.Load(), current.end.Load()
-	producers, epochs := current.producers.AppendSnapshot(nil), current.epochs.format()
+	producers, epochs := current.producers.AppendSnapshot(nil), current.epochs.Format()
 	current.mu.Unlock()
 	l.dir.compaction.take(l, &current.dir.compaction, current)
 	err := l.seals(start, end, producers, epochs)

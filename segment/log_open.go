@@ -90,10 +90,10 @@ func (l *Log) makeDirectory() error {
 		if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
 			return err
 		}
-		if err := l.checkPartitionMeta(); err != nil || len(l.epochs.entries) == 0 {
+		if err := l.checkPartitionMeta(); err != nil || l.epochs.Latest() < 0 {
 			return err
 		}
-		return makeFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.format(), false)
+		return makeFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), false)
 	}
 	err := l.dir.unlessReserved(&l.cfg, make)
 	if noSpace(err) {
@@ -190,7 +190,7 @@ func (l *Log) closeCleanly() error {
 		}
 	}
 	if l.epochFile.writeFailed {
-		if err := replaceFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.format(), true); err != nil {
+		if err := replaceFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true); err != nil {
 			return fmt.Errorf("leader epochs: %w", err)
 		}
 	}

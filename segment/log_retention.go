@@ -267,7 +267,7 @@ func (l *Log) dropSegments(n int) error {
 		l.segments = append(stay, l.segments...)
 		l.start.CompareAndSwap(start, max(before, stay[0].baseOffset, l.trim.deletedTo))
 	}
-	l.epochs.truncateFromStart(l.start.Load())
+	l.epochs.TruncateFromStart(l.start.Load())
 	l.dir.fileWorker.submit(l.saveEpochs)
 	l.dir.stats.segmentsDeleted.Add(int64(n))
 	l.dir.reaper.doom(delay, paths...)
@@ -363,7 +363,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	l.dir.log.Info("records deleted on request", "topic", l.topic, "partition", l.partition, "below", offset)
 	l.start.Store(max(l.start.Load(), offset))
 	l.checkOffsets()
-	l.epochs.truncateFromStart(offset)
+	l.epochs.TruncateFromStart(offset)
 	l.dir.fileWorker.submit(l.retain)
 	return nil
 }

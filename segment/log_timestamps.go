@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"millrace/segment/batch"
+	"millrace/segment/scan"
 )
 
 // maxDecompressed bounds what a look-up by time decompresses of one batch, bytes. Of a larger one, or one that cannot be
@@ -248,7 +249,7 @@ func (l *Log) readTimes(seg *segment) error {
 		return err
 	}
 	defer f.Release()
-	defer scan.close()
+	defer scan.Close()
 	return l.learnTimes(seg, scan)
 }
 
@@ -264,15 +265,15 @@ func (l *Log) confirms(seg *segment, x *indexes) bool {
 		return true
 	}
 	defer f.Release()
-	defer scan.close()
-	pos, least := scan.seek(seg, x, at)
+	defer scan.Close()
+	pos, least := seg.seek(scan, x, at)
 	for {
-		b, err := scan.batchAt(pos, least, math.MinInt32, false)
+		b, err := scan.BatchAt(pos, least, math.MinInt32, false)
 		if err != nil {
 			return true
 		}
 		if b == nil || b.LastOffset() >= at {
-			return b != nil && b.MaxTimestamp() == ts && !scan.exceeds(seg, x, pos, ts)
+			return b != nil && b.MaxTimestamp() == ts && !seg.exceeds(scan, x, pos, ts)
 		}
 		pos, least = pos+int64(b.Size()), b.NextOffset()
 	}
@@ -280,9 +281,9 @@ func (l *Log) confirms(seg *segment, x *indexes) bool {
 
 // exceeds says that a batch behind the one at pos has a larger timestamp than ts. Where timestamps rise there is little behind the largest.
 // Else it looks through timesWindow bytes and the segment's end only, so that a look-up by time does not read whole logs.
-func (s *scanner) exceeds(seg *segment, x *indexes, pos, ts int64) bool {
+func (s *segment) exceeds(sc *scan.Scanner, x *indexes, pos, ts int64) bool {
 	for leap := pos + timestampScanBytes; ; {
-		b, err := s.batchAt(pos, seg.baseOffset, math.MinInt32, false)
+		b, err := sc.BatchAt(pos, s.baseOffset, math.MinInt32, false)
 		if err != nil || b == nil {
 			return false
 		}
@@ -290,7 +291,7 @@ func (s *scanner) exceeds(seg *segment, x *indexes, pos, ts int64) bool {
 			return true
 		}
 		if pos += int64(b.Size()); pos > leap {
-			last, _ := s.seek(seg, x, seg.baseOffset+math.MaxInt32)
+			last, _ := s.seek(sc, x, s.baseOffset+math.MaxInt32)
 			pos, leap = max(pos, last), math.MaxInt64
 		}
 	}

@@ -214,10 +214,10 @@ func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error
 		return 0, 0, err
 	}
 	defer f.Release()
-	defer scan.close()
-	pos, least := scan.seek(seg, seg.indexes.Load(), offset-1)
+	defer scan.Close()
+	pos, least := seg.seek(scan, seg.indexes.Load(), offset-1)
 	for pos < seg.size {
-		b, err := scan.batchAt(pos, least, math.MinInt32, false)
+		b, err := scan.BatchAt(pos, least, math.MinInt32, false)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -243,7 +243,7 @@ func (l *Log) afterCut(seg *segment, next int64) error {
 	l.checkOffsets()
 	l.callbacks.notified.Store(min(l.callbacks.notified.Load(), end))
 	l.async.flushTarget = min(l.async.flushTarget, end)
-	l.epochs.truncateFromEnd(end)
+	l.epochs.TruncateFromEnd(end)
 	l.dir.fileWorker.submit(l.saveEpochs)
 	l.producers = producer.New(l.cfg.ProducerExpirationMs)
 	return l.recoverProducers(end)

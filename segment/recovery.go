@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"millrace/segment/epoch"
 	"millrace/segment/producer"
+	"millrace/segment/scan"
 )
 
 // recoveryState is what recovery knows about a log until its findings are on disk. Guarded by Log.mu.
@@ -33,10 +33,10 @@ func (l *Log) recover() error {
 	if err != nil {
 		return err
 	}
-	if l.epochs, err = readEpochs(filepath.Join(l.path, epochFileName)); err != nil {
+	if l.epochs, err = epoch.ReadFile(filepath.Join(l.path, epochFileName)); err != nil {
 		l.dir.log.Warn("leader epochs unreadable, taken from the batches", "err", err)
 	}
-	onDisk := l.epochs.format()
+	onDisk := l.epochs.Format()
 	rp, _ := l.dir.recoveryPoints.get(l.topic, l.partition)
 	l.checkpoint.recoveryPoint = rp
 	for _, base := range bases {
@@ -62,7 +62,7 @@ func (l *Log) recover() error {
 	end = max(end, l.start.Load())
 	l.end.Store(end)
 	l.durable.Store(end)
-	l.epochs.truncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
+	l.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
 	if err := l.recoverProducers(end); err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (l *Log) recover() error {
 
 // keepEpochs makes the leader epochs durable unless they are what is on the disk.
 func (l *Log) keepEpochs(onDisk []byte, rp int64) error {
-	content := l.epochs.format()
+	content := l.epochs.Format()
 	path := filepath.Join(l.path, epochFileName)
 	if !bytes.Equal(content, onDisk) {
 		return writeFileDurable(l.dir.disk, path, content)
@@ -202,7 +202,7 @@ func (l *Log) recoverAt(i int, rp int64) error {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
 	l.dir.stats.recoveredBytes.Add(r.read)
-	if len(seg.bad) == 0 && l.epochs.contradicted(r.epoch, seg.nextOffset, seg.baseOffset) {
+	if len(seg.bad) == 0 && l.epochs.DropContradicted(r.epoch, seg.nextOffset, seg.baseOffset) {
 		l.dir.log.Warn("leader epochs newer than the batches are not believed", "dir", l.path, "epoch", r.epoch)
 	}
 	if next >= 0 && seg.nextOffset > next && !begun {
@@ -291,8 +291,8 @@ func (l *Log) hasBatch(seg *segment) (bool, error) {
 		return false, err
 	}
 	defer f.Release()
-	defer s.close()
-	b, err := s.batchAt(0, seg.baseOffset, math.MinInt32, true)
+	defer s.Close()
+	b, err := s.BatchAt(0, seg.baseOffset, math.MinInt32, true)
 	return b != nil, err
 }
 
@@ -303,33 +303,13 @@ func (l *Log) areBlank(segments []*segment) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		b, err := s.bytes(0, headerSize)
-		blank := allZero(b)
-		s.close()
+		b, err := s.Bytes(0, headerSize)
+		blank := scan.AllZero(b)
+		s.Close()
 		f.Release()
 		if err != nil || !blank {
 			return false, err
 		}
 	}
 	return true, nil
-}
-
-// scanFile opens a segment for reading from front to back.
-func (l *Log) scanFile(seg *segment) (*scanner, *file, error) {
-	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|l.dir.directFlag)
-	if err != nil {
-		return nil, nil, err
-	}
-	f := newFile(fd)
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		f.Release()
-		return nil, nil, fmt.Errorf("stat %s: %w", seg.path+logSuffix, err)
-	}
-	s, err := newScanner(fd, st.Size)
-	if err != nil {
-		f.Release()
-		return nil, nil, err
-	}
-	return s, f, nil
 }

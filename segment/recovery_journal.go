@@ -16,6 +16,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/journal"
+	"millrace/segment/scan"
 )
 
 // journalDir is where the files of the commit journal are, in the log dir.
@@ -204,7 +205,7 @@ func hasBatch(fd int, pos int64, b batch.Batch) bool {
 		return false
 	}
 	head := own[:min((sector-pos%sector)%sector, crcAt)]
-	return len(head) == crcAt || !allZero(head) || allZero(b[:len(head)])
+	return len(head) == crcAt || !scan.AllZero(head) || scan.AllZero(b[:len(head)])
 }
 
 // whole is the entry's data, at 0.

@@ -17,6 +17,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/epoch"
 )
 
 // A clean stop leaves a file with all that opening the logs takes, .millrace_stopped, so that the next start opens none of
@@ -42,7 +44,7 @@ type stoppedLog struct {
 	topicID   [16]byte
 	changedNs int64 // when the directory was changed last, by the stop
 	idNs      int64 // and partition.metadata, as it was last read or written
-	epochs    []epochEntry
+	epochs    []epoch.Entry
 	producers []byte // snapshot at the end offset; empty: there are none
 	segments  []stoppedSegment
 
@@ -79,7 +81,7 @@ func (l *Log) stoppedAs(doomed map[string]bool) *stoppedLog {
 	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || doomed[l.path] {
 		return nil
 	}
-	s := &stoppedLog{topic: l.topic, partition: l.partition, topicID: l.opts.TopicID, epochs: l.epochs.entries}
+	s := &stoppedLog{topic: l.topic, partition: l.partition, topicID: l.opts.TopicID, epochs: l.epochs.Entries()}
 	for i, seg := range l.segments {
 		if len(seg.badRanges()) > 0 || seg.suspect.Load() || seg.rebuildingIndex || i < n-1 && !seg.sealed() {
 			return nil
@@ -154,8 +156,8 @@ func (l *Log) openFromManifest(s *stoppedLog) bool {
 	last.setState(segmentIdle)
 	last.timesKnown, last.createdMs, last.baseEpoch = true, l.dir.nowMs(), s.baseEpoch
 	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt
-	l.segments, l.epochs = segments, epochCache{s.epochs}
-	l.epochs.truncateFromEnd(end + 1)
+	l.segments, l.epochs = segments, epoch.NewCache(s.epochs)
+	l.epochs.TruncateFromEnd(end + 1)
 	l.start.Store(start)
 	l.end.Store(end)
 	l.durable.Store(end)
@@ -275,7 +277,7 @@ func (s *stoppedLog) append(b []byte) []byte {
 	b = append(b, s.topicID[:]...)
 	put(s.changedNs, s.idNs, s.nextOffset, s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt, int64(s.baseEpoch), int64(len(s.epochs)))
 	for _, e := range s.epochs {
-		put(int64(e.epoch), e.start)
+		put(int64(e.Epoch), e.StartOffset)
 	}
 	put(int64(len(s.segments)))
 	for _, seg := range s.segments {
@@ -364,7 +366,7 @@ func decodeStoppedLog(b []byte) (*stoppedLog, bool) {
 	s.changedNs, s.idNs, s.nextOffset = r.next(), r.next(), r.next()
 	s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt, s.baseEpoch = r.next(), r.next(), r.next(), int32(r.next())
 	for range r.count(2) {
-		s.epochs = append(s.epochs, epochEntry{int32(r.next()), r.next()})
+		s.epochs = append(s.epochs, epoch.Entry{Epoch: int32(r.next()), StartOffset: r.next()})
 	}
 	for range r.count(2) {
 		s.segments = append(s.segments, stoppedSegment{r.next(), r.next()})

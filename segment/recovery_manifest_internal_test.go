@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"millrace/segment/epoch"
 )
 
 // Who opens the indexes of a segment waits for the log's lock in the end. An append that had that and waited for the other way
@@ -39,7 +41,7 @@ func FuzzStopped(f *testing.F) {
 	id := [16]byte{1, 2}
 	f.Add(encodeStopped(id, nil)[stoppedHeader:])
 	f.Add((&stoppedLog{
-		topic: "orders", partition: 3, topicID: [16]byte{4}, changedNs: 1e18, epochs: []epochEntry{{0, 0}, {2, 70}},
+		topic: "orders", partition: 3, topicID: [16]byte{4}, changedNs: 1e18, epochs: []epoch.Entry{{Epoch: 0, StartOffset: 0}, {Epoch: 2, StartOffset: 70}},
 		producers: []byte("snapshot"), segments: []stoppedSegment{{0, 4096}, {50, 100}}, nextOffset: 90, maxTimestamp: 8, baseEpoch: -1,
 	}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {

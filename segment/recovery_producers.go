@@ -96,8 +96,8 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 		return err
 	}
 	defer file.Release()
-	defer s.close()
-	s.forgoSome(func(int64) bool { return true }) // a lost sector is damage like any other
+	defer s.Close()
+	skipUnreadable(s, func(int64) bool { return true }) // a lost sector is damage like any other
 	x := seg.indexes.Load()
 	if x == nil && from > seg.baseOffset && (seg.sealed() || seg.idle()) {
 		// Not kept: most segments are never looked up.
@@ -106,13 +106,13 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 			x = opened
 		}
 	}
-	pos, least := s.seek(seg, x, from)
+	pos, least := seg.seek(s, x, from)
 	for pos < seg.size {
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.from {
 			pos, least = bad.to, bad.toOffset
 			continue
 		}
-		b, err := s.batchAt(pos, least, math.MinInt32, false)
+		b, err := s.BatchAt(pos, least, math.MinInt32, false)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 		size, next := int64(b.Size()), b.NextOffset()
 		if next > from {
 			if b.IsControl() {
-				if b, err = s.batchAt(pos, least, math.MinInt32, true); err != nil {
+				if b, err = s.BatchAt(pos, least, math.MinInt32, true); err != nil {
 					return err
 				}
 			}

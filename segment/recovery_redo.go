@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/scan"
 )
 
 // A process that did not stop cleanly may have had a flush fail. Linux goes on showing what was to be flushed and calls it clean, so
@@ -54,9 +56,9 @@ func (r *segmentRecovery) redoIndexes() error {
 }
 
 func (r *segmentRecovery) redoBatches() error {
-	const step = scanWindow - blockSize // fits the window from any position
+	const step = scan.WindowBytes - blockSize // fits the window from any position
 	for pos := r.doubtFrom; pos < r.doubtTo; pos += step {
-		b, err := r.scan.bytes(pos, int(min(r.doubtTo-pos, step)))
+		b, err := r.scan.Bytes(pos, int(min(r.doubtTo-pos, step)))
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
+	"millrace/segment/scan"
 )
 
 // muchToRead is from how many bytes on a segment is recovered by one of the recovery threads, bytes.
@@ -24,7 +25,7 @@ type segmentRecovery struct {
 	// the first one is.
 	loose bool
 
-	scan  *scanner
+	scan  *scan.Scanner
 	file  *file
 	x     *indexes // nil if there is no space for them
 	epoch int32
@@ -37,7 +38,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	defer r.file.Release()
-	defer r.scan.close()
+	defer r.scan.Close()
 	pos, least, err := r.openIndexes(fileSize)
 	if err != nil {
 		return err
@@ -120,7 +121,7 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 		bytes = int(entries * 8)
 	}
 	// If it cannot be read that is for readers to find.
-	if first, err := r.scan.batchAt(0, seg.baseOffset, math.MinInt32, false); err == nil && first != nil {
+	if first, err := r.scan.BatchAt(0, seg.baseOffset, math.MinInt32, false); err == nil && first != nil {
 		seg.firstTimestamp, seg.baseEpoch = first.MaxTimestamp(), first.LeaderEpoch()
 	}
 	if x, err := reopenIndexes(seg.path, seg.baseOffset, bytes); err == nil {
@@ -156,7 +157,7 @@ func (r *segmentRecovery) trusted(x *indexes) (pos, least int64, ok bool) {
 	if at == 0 || r.rp <= seg.baseOffset || x.times.Entries() == 0 && seg.firstTimestamp >= 0 {
 		return 0, 0, false
 	}
-	b, err := r.scan.batchAt(int64(at), seg.baseOffset, math.MinInt32, false)
+	b, err := r.scan.BatchAt(int64(at), seg.baseOffset, math.MinInt32, false)
 	if err != nil || b == nil || b.LastOffset() != entry {
 		return 0, 0, false
 	}
@@ -179,7 +180,7 @@ func (r *segmentRecovery) lateTimes(x *indexes, at int64) {
 	seg := r.seg
 	entry, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
 	for pos, least := int64(from), seg.baseOffset; pos < at; {
-		b, err := r.scan.batchAt(pos, least, math.MinInt32, true)
+		b, err := r.scan.BatchAt(pos, least, math.MinInt32, true)
 		if err != nil || b == nil || b.NextOffset() > r.rp || pos == int64(from) && from > 0 && b.LastOffset() != entry {
 			return
 		}
@@ -196,12 +197,12 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		r.epoch = math.MinInt32
 	}
 	for pos < fileSize {
-		b, err := r.scan.batchAt(pos, least, r.epoch, false)
+		b, err := r.scan.BatchAt(pos, least, r.epoch, false)
 		if err != nil {
 			return 0, 0, err
 		}
 		if b != nil && b.LastOffset() >= r.rp {
-			if b, err = r.scan.batchAt(pos, least, r.epoch, true); err != nil {
+			if b, err = r.scan.BatchAt(pos, least, r.epoch, true); err != nil {
 				return 0, 0, err
 			}
 		}
@@ -213,7 +214,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 				pos, least = to, offset
 				continue
 			}
-			if b, err = r.scan.batchAt(pos, least, r.epoch, false); err != nil { // the window has moved on
+			if b, err = r.scan.BatchAt(pos, least, r.epoch, false); err != nil { // the window has moved on
 				return 0, 0, err
 			}
 		}
@@ -264,12 +265,12 @@ const maxEpochJump = 1000
 func (r *segmentRecovery) misplaced(b batch.Batch, pos, least int64) (to, offset int64, wrong bool, err error) {
 	next, epoch := b.NextOffset(), b.LeaderEpoch()
 	to, offset = pos+int64(b.Size()), least+int64(b.LastOffsetDelta())+1
-	behind, err := r.scan.batchAt(to, least, r.epoch, true) // b is not valid any more
+	behind, err := r.scan.BatchAt(to, least, r.epoch, true) // b is not valid any more
 	if err != nil {
 		return 0, 0, false, err
 	}
 	if behind == nil {
-		return to, offset, r.next >= 0 && next > r.next || epoch > max(r.log.epochs.latest(), 0)+maxEpochJump, nil
+		return to, offset, r.next >= 0 && next > r.next || epoch > max(r.log.epochs.Latest(), 0)+maxEpochJump, nil
 	}
 	return to, behind.BaseOffset(), behind.BaseOffset() < next || behind.LeaderEpoch() < epoch, nil
 }
@@ -303,19 +304,19 @@ func (r *segmentRecovery) followed() bool {
 // any order. So valid batches within that distance may belong to the same write, never acknowledged; if there is one
 // further away it was written after this was done.
 func (r *segmentRecovery) damage(pos, least, fileSize int64) (to, offset int64, found bool, err error) {
-	at, later, zeros, err := r.scan.next(pos+1, least, r.epoch)
+	at, later, zeros, err := r.scan.Next(pos+1, least, r.epoch)
 	if err != nil {
 		return 0, 0, false, err
 	}
 	if later {
-		b, err := r.scan.batchAt(at, least, r.epoch, false)
+		b, err := r.scan.BatchAt(at, least, r.epoch, false)
 		if err != nil {
 			return 0, 0, false, err
 		}
 		offset := b.BaseOffset()
 		far := at-pos > maxWrite+blockSize
 		if !far && !r.loose && least >= r.lost() {
-			if _, far, _, err = r.scan.next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
+			if _, far, _, err = r.scan.Next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
 				return 0, 0, false, err
 			}
 		}
@@ -348,8 +349,8 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	seg.indexes.Store(r.x)
 	seg.addIndexEntry(last, pos, b.Size(), r.log.cfg.IndexIntervalBytes)
 	// The epochs on the disk may be older than the batches, also where a truncation took some of them back.
-	if e := b.LeaderEpoch(); last >= r.log.start.Load() && e > r.log.epochs.at(last) {
-		r.log.epochs.assign(e, b.BaseOffset())
+	if e := b.LeaderEpoch(); last >= r.log.start.Load() && e > r.log.epochs.At(last) {
+		r.log.epochs.Assign(e, b.BaseOffset())
 	}
 	return pos + int64(b.Size()), last + 1
 }

@@ -25,10 +25,10 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Release()
-	defer scan.close()
+	defer scan.Close()
 	_, at, _ := seg.indexes.Load().offsets.Last()
 	read := 0
-	scan.pread = func(fd int, b []byte, off int64) (int, error) {
+	scan.Pread = func(fd int, b []byte, off int64) (int, error) {
 		if off+int64(len(b)) <= int64(at)-int64(at)%blockSize {
 			read++
 			return 0, unix.EIO

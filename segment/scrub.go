@@ -230,8 +230,8 @@ func (d *Dir) answers() bool {
 	if err != nil {
 		return false
 	}
-	defer scan.close()
-	b, err := scan.bytes(0, 1)
+	defer scan.Close()
+	b, err := scan.Bytes(0, 1)
 	return err == nil && len(b) == 1 && d.offline() == nil
 }
 

@@ -29,7 +29,7 @@ func scrubWith(t *testing.T, segmentBytes int32, b batch.Batch, pread func(fd in
 		t.Fatal(pass, err)
 	}
 	defer pass.close()
-	pass.scan.pread = pread
+	pass.scan.Pread = pread
 	return pass, pass.walk()
 }
 

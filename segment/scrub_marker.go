@@ -32,8 +32,8 @@ func (l *Log) verifyBatch(p place, block bool) error {
 	if err != nil {
 		return err
 	}
-	defer scan.close()
-	sound, err := scan.sound(p.pos, p.size)
+	defer scan.Close()
+	sound, err := scan.CheckCRC(p.pos, p.size)
 	if errors.Is(err, unix.EIO) || err == nil && !sound {
 		return l.corrupt(p.seg, badRange{from: p.pos, to: p.pos + p.size, fromOffset: p.base, toOffset: p.last + 1})
 	}

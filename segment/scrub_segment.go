@@ -8,12 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
+	"millrace/segment/scan"
 )
 
 // segmentScrub is one reading of one segment.
 type segmentScrub struct {
 	seg  *segment
-	scan *scanner
+	scan *scan.Scanner
 	file *file
 	wait func(n int64) bool
 	good func(b batch.Batch, pos int64) // called with each good batch
@@ -61,22 +62,22 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 		f.Release()
 		return nil, err
 	}
-	scan.forgoSome(wait)
+	skipUnreadable(scan, wait)
 	ignore := func(batch.Batch, int64) {}
 	return &segmentScrub{seg: seg, scan: scan, file: f, wait: wait, good: ignore, size: size, nextOffset: next}, nil
 }
 
-// forgoSome has the scanner go on behind blocks that cannot be read, unless there are too many or wait says no.
-func (s *scanner) forgoSome(wait func(n int64) bool) {
+// skipUnreadable has the scanner go on behind blocks that cannot be read, unless there are too many or wait says no.
+func skipUnreadable(s *scan.Scanner, wait func(n int64) bool) {
 	unreadable := 0
-	s.forgo = func() bool {
+	s.SkipUnreadable = func() bool {
 		unreadable++
 		return unreadable <= mostUnreadable && wait(blockSize)
 	}
 }
 
 func (p *segmentScrub) close() {
-	p.scan.close()
+	p.scan.Close()
 	p.file.Release()
 }
 
@@ -91,7 +92,7 @@ func (p *segmentScrub) walk() error {
 		}
 		b, err := p.valid(pos, least)
 		if err == nil && b == nil {
-			p.scan.forget() // once more from the disk
+			p.scan.Invalidate() // once more from the disk
 			b, err = p.valid(pos, least)
 		}
 		if err == nil && b == nil && last.base > last.least { // else that one is where it belongs
@@ -128,7 +129,7 @@ func (p *segmentScrub) walk() error {
 
 // valid returns the good batch at pos, nil if there is none.
 func (p *segmentScrub) valid(pos, least int64) (batch.Batch, error) {
-	b, err := p.scan.batchAt(pos, least, math.MinInt32, true)
+	b, err := p.scan.BatchAt(pos, least, math.MinInt32, true)
 	if err != nil || b == nil || b.NextOffset() > p.nextOffset {
 		return nil, err
 	}
@@ -138,7 +139,7 @@ func (p *segmentScrub) valid(pos, least int64) (batch.Batch, error) {
 // misplaced says whether the batch before pos has another's base offset, which the CRC does not cover: the one at pos is good,
 // and has offsets that are free, from before on, but that one claims them. offset is where the one at pos begins.
 func (p *segmentScrub) misplaced(pos, before, least int64) (offset int64, yes bool, err error) {
-	b, err := p.scan.batchAt(pos, before, math.MinInt32, true)
+	b, err := p.scan.BatchAt(pos, before, math.MinInt32, true)
 	if err != nil || b == nil || b.BaseOffset() >= least {
 		return 0, false, err
 	}
@@ -149,24 +150,24 @@ func (p *segmentScrub) misplaced(pos, before, least int64) (offset int64, yes bo
 func (p *segmentScrub) behind(pos, least int64) (next, offset int64, err error) {
 	// Mostly the length is good, and the next batch where it says. What lies between is not looked at then: the value of a
 	// record may look like a batch.
-	if h, err := p.scan.batchAt(pos, least, math.MinInt32, false); err != nil {
+	if h, err := p.scan.BatchAt(pos, least, math.MinInt32, false); err != nil {
 		return 0, 0, err
 	} else if h != nil {
 		at := pos + int64(h.Size())
 		if at == p.size {
 			return p.size, p.nextOffset, nil
 		}
-		if b, err := p.scan.batchAt(at, least, math.MinInt32, true); err != nil {
+		if b, err := p.scan.BatchAt(at, least, math.MinInt32, true); err != nil {
 			return 0, 0, err
 		} else if b != nil && b.NextOffset() <= p.nextOffset {
 			return at, b.BaseOffset(), nil
 		}
 	}
-	at, found, _, err := p.scan.next(pos+1, least, math.MinInt32)
+	at, found, _, err := p.scan.Next(pos+1, least, math.MinInt32)
 	if err != nil || !found {
 		return p.size, p.nextOffset, err
 	}
-	b, err := p.scan.batchAt(at, least, math.MinInt32, false)
+	b, err := p.scan.BatchAt(at, least, math.MinInt32, false)
 	if err != nil || b == nil || b.NextOffset() > p.nextOffset {
 		return p.size, p.nextOffset, err
 	}

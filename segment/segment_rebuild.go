@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
+	"millrace/segment/scan"
 )
 
 // rebuiltSuffix ends the names of indexes that are being rebuilt. A start removes what is left of them.
@@ -22,7 +23,7 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 		return nil, err
 	}
 	defer f.Release()
-	defer scan.close()
+	defer scan.Close()
 	err = l.replaceIndexes(seg, scan)
 	if noSpace(err) {
 		err = errors.Join(err, l.learnTimes(seg, scan))
@@ -35,7 +36,7 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 
 // replaceIndexes gives the new indexes their names when they are whole and on the disk. Ones that end early look like good
 // ones, and retention would take the segment for older than it is. After an error the old ones are as they were.
-func (l *Log) replaceIndexes(seg *segment, scan *scanner) (err error) {
+func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	l.mu.Lock()
 	interval, entries := l.cfg.IndexIntervalBytes, seg.mostEntries(&l.cfg)
 	l.mu.Unlock()
@@ -96,7 +97,7 @@ func (l *Log) nameRebuilt(seg *segment, path string) error {
 
 // learnTimes is for a segment whose times nobody knows, and that can have no index: the disk is full, and retention may be what
 // makes space.
-func (l *Log) learnTimes(seg *segment, scan *scanner) error {
+func (l *Log) learnTimes(seg *segment, scan *scan.Scanner) error {
 	l.mu.Lock()
 	known := seg.timesKnown
 	l.mu.Unlock()
@@ -114,9 +115,9 @@ func (l *Log) learnTimes(seg *segment, scan *scanner) error {
 }
 
 // eachGood calls f with the batches of a segment and where they begin. What is damaged or cannot be read is left out.
-func (s *segment) eachGood(scan *scanner, f func(b batch.Batch, pos int64)) error {
+func (s *segment) eachGood(scan *scan.Scanner, f func(b batch.Batch, pos int64)) error {
 	onward := func(int64) bool { return true }
-	scan.forgoSome(onward)
+	skipUnreadable(scan, onward)
 	// With CRCs: damage may be why the index did not match.
 	p := segmentScrub{seg: s, scan: scan, wait: onward, good: f, size: s.size, nextOffset: s.nextOffset}
 	return p.walk()
@@ -140,7 +141,7 @@ func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 				failed = f(b)
 			}
 		})
-		scan.close()
+		scan.Close()
 		file.Release()
 		if err = errors.Join(err, failed); err != nil {
 			return err
@@ -189,8 +190,8 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 		return false
 	}
 	defer f.Release()
-	defer scan.close()
-	first, err := scan.batchAt(0, seg.baseOffset, math.MinInt32, false)
+	defer scan.Close()
+	first, err := scan.BatchAt(0, seg.baseOffset, math.MinInt32, false)
 	return err == nil && first != nil && first.MaxTimestamp() >= 0 && first.Count() > 0
 }
 

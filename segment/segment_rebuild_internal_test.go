@@ -29,7 +29,7 @@ func TestAnIndexIsRebuiltToItsEndOrNotAtAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		scan.pread = func(fd int, b []byte, off int64) (int, error) {
+		scan.Pread = func(fd int, b []byte, off int64) (int, error) {
 			if c.got != nil && off < middle+c.length && middle < off+int64(len(b)) {
 				return 0, c.got
 			}
@@ -38,7 +38,7 @@ func TestAnIndexIsRebuiltToItsEndOrNotAtAll(t *testing.T) {
 		if err := l.replaceIndexes(seg, scan); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		scan.close()
+		scan.Close()
 		f.Release()
 		x, err := openIndexes(seg.path, seg.baseOffset, true)
 		if err != nil {

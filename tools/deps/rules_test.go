@@ -12,6 +12,8 @@ const rules = `
 	tools/invariant < index segment/batch segment/slab segment/cold segment/uring segment/journal segment/segmenttest;
 	segment/moment < segment/cold segment;
 	segment/batch < segment/producer;
+	segment/batch < segment/scan;
+	segment/epoch segment/scan < segment;
 	index segment/batch segment/producer segment/slab segment/cold segment/uring segment/journal < segment;
 	segment/throttle < segment/compact broker/replica;
 	segment < segment/compact replication;

@@ -1,4 +1,4 @@
-package segment
+package scan
 
 import (
 	"encoding/binary"
@@ -6,10 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"millrace/segment/batch"
 )
 
 // fileOf makes a file that begins with b and has size bytes, and scans it.
-func fileOf(t *testing.T, b []byte, size int64) *scanner {
+func fileOf(t *testing.T, b []byte, size int64) *Scanner {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
@@ -22,36 +24,36 @@ func fileOf(t *testing.T, b []byte, size int64) *scanner {
 	if err := f.Truncate(size); err != nil {
 		t.Fatal(err)
 	}
-	s, err := newScanner(int(f.Fd()), size)
+	s, err := New(int(f.Fd()), size)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.close)
+	t.Cleanup(s.Close)
 	return s
 }
 
 // A flipped bit in a length is not worth hundreds of megabytes, which a small container does not have.
-func TestADamagedLengthTakesNoMemory(t *testing.T) {
+func TestACorruptLengthTakesNoMemory(t *testing.T) {
 	b := oneRecord(t, 100)
 	binary.BigEndian.PutUint32(b[8:], 60<<20)
 	s := fileOf(t, b, 64<<20)
-	if got, err := s.batchAt(0, 0, math.MinInt32, true); got != nil || err != nil {
+	if got, err := s.BatchAt(0, 0, math.MinInt32, true); got != nil || err != nil {
 		t.Errorf("a batch of %d bytes, %v", len(got), err)
 	}
-	if len(s.buf) > scanWindow {
+	if len(s.buf) > WindowBytes {
 		t.Errorf("it took %d bytes of memory", len(s.buf))
 	}
 }
 
 func TestABatchLargerThanTheWindowIsRead(t *testing.T) {
-	b := oneRecord(t, 3*scanWindow)
+	b := oneRecord(t, 3*WindowBytes)
 	s := fileOf(t, append(make([]byte, 777), b...), int64(len(b))+5000)
-	if got, err := s.batchAt(777, 0, math.MinInt32, true); err != nil || string(got) != string(b) {
+	if got, err := s.BatchAt(777, 0, math.MinInt32, true); err != nil || string(got) != string(b) {
 		t.Errorf("%d bytes of %d, %v", len(got), len(b), err)
 	}
 }
 
-// What follows a damaged batch is looked for in compressed records, where many places could be the start of one by their length.
+// What follows a corrupt batch is looked for in compressed records, where many places could be the start of one by their length.
 func TestPlacesThatHaveNoOffsetOfTheLogAreNotRead(t *testing.T) {
 	const size = 16 << 20
 	content := make([]byte, 1<<20)
@@ -62,16 +64,26 @@ func TestPlacesThatHaveNoOffsetOfTheLogAreNotRead(t *testing.T) {
 		binary.BigEndian.PutUint32(content[at+8:], 8<<20)
 	}
 	s := fileOf(t, content, size)
-	read, pread := 0, s.pread
-	s.pread = func(fd int, b []byte, off int64) (int, error) {
+	read, pread := 0, s.Pread
+	s.Pread = func(fd int, b []byte, off int64) (int, error) {
 		n, err := pread(fd, b, off)
 		read += n
 		return n, err
 	}
-	if at, found, _, err := s.next(1, 0, math.MinInt32); found || err != nil {
+	if at, found, _, err := s.Next(1, 0, math.MinInt32); found || err != nil {
 		t.Errorf("found one at %d, %v", at, err)
 	}
 	if read > 3*size {
 		t.Errorf("%d bytes read of a file of %d", read, size)
 	}
+}
+
+func oneRecord(t *testing.T, size int) batch.Batch {
+	w := batch.NewBuilder()
+	w.Add(1, nil, make([]byte, size))
+	b, err := w.Build(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
 }

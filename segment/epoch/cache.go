@@ -1,0 +1,107 @@
+package epoch
+
+// Entry is a leader epoch and the first offset that was, or will be, written in it.
+type Entry struct {
+	Epoch       int32
+	StartOffset int64
+}
+
+// Cache is the leader epochs of one log. The zero value is empty.
+type Cache struct{ entries []Entry }
+
+// NewCache returns a cache of entries, which must be in ascending order. The cache keeps the slice.
+func NewCache(entries []Entry) Cache { return Cache{entries} }
+
+// Entries returns the entries in ascending order. The slice is valid until the cache changes.
+func (c *Cache) Entries() []Entry { return c.entries }
+
+// Latest returns the newest epoch, or -1 if the cache is empty.
+func (c *Cache) Latest() int32 {
+	if len(c.entries) == 0 {
+		return -1
+	}
+	return c.entries[len(c.entries)-1].Epoch
+}
+
+// Assign begins an epoch at offset start, and reports whether the cache changed. It removes the entries that conflict
+// with the new one: those whose epoch or start offset is the same or higher.
+func (c *Cache) Assign(epoch int32, start int64) bool {
+	n := len(c.entries)
+	if n > 0 && c.entries[n-1].Epoch == epoch && c.entries[n-1].StartOffset <= start {
+		return false
+	}
+	for n > 0 && (c.entries[n-1].Epoch >= epoch || c.entries[n-1].StartOffset >= start) {
+		n--
+	}
+	c.entries = append(c.entries[:n], Entry{epoch, start})
+	return true
+}
+
+// EndOffsetFor returns the largest epoch at or below the given one, and its end offset: the start of the next epoch, or
+// end for the latest. An epoch older than all entries ends where the first entry begins, because its records were deleted
+// and not truncated. The result is -1, -1 if the cache is empty or epoch is negative.
+func (c *Cache) EndOffsetFor(epoch int32, end int64) (int32, int64) {
+	for i := len(c.entries) - 1; i >= 0; i-- {
+		if c.entries[i].Epoch > epoch {
+			continue
+		}
+		if i+1 < len(c.entries) {
+			return c.entries[i].Epoch, c.entries[i+1].StartOffset
+		}
+		return c.entries[i].Epoch, end
+	}
+	if epoch >= 0 && len(c.entries) > 0 {
+		return epoch, c.entries[0].StartOffset
+	}
+	return -1, -1
+}
+
+// At returns the epoch of the record at offset, or -1 if it is not known.
+func (c *Cache) At(offset int64) int32 {
+	for i := len(c.entries) - 1; i >= 0; i-- {
+		if c.entries[i].StartOffset <= offset {
+			return c.entries[i].Epoch
+		}
+	}
+	return -1
+}
+
+// TruncateFromEnd removes the epochs that start at or after offset, and reports whether there were any.
+func (c *Cache) TruncateFromEnd(offset int64) bool {
+	n := len(c.entries)
+	for n > 0 && c.entries[n-1].StartOffset >= offset {
+		n--
+	}
+	changed := n < len(c.entries)
+	c.entries = c.entries[:n]
+	return changed
+}
+
+// TruncateFromStart removes the epochs that end at or before offset. The epoch that contains offset then starts there.
+func (c *Cache) TruncateFromStart(offset int64) {
+	i := len(c.entries) - 1
+	for i >= 0 && c.entries[i].StartOffset > offset {
+		i--
+	}
+	if i < 0 {
+		return
+	}
+	c.entries = append(c.entries[:0], c.entries[i:]...)
+	c.entries[0].StartOffset = offset
+}
+
+// DropContradicted is told that the batch that ends just before offset next has epoch last. It removes the newer epochs
+// that claim to start before next, which would cause every append to be refused, and reports whether there were any. If
+// epoch last is not in the cache after that, it is assigned at offset from.
+func (c *Cache) DropContradicted(last int32, next, from int64) bool {
+	n := len(c.entries)
+	for n > 0 && c.entries[n-1].Epoch > last && c.entries[n-1].StartOffset < next {
+		n--
+	}
+	if last < 0 || n == len(c.entries) {
+		return false
+	}
+	c.entries = c.entries[:n]
+	c.Assign(last, from)
+	return true
+}

@@ -1,0 +1,76 @@
+package epoch
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// Format returns the content of the leader-epoch-checkpoint file for the cache.
+func (c *Cache) Format() []byte {
+	b := fmt.Appendf(nil, "0\n%d\n", len(c.entries))
+	for _, e := range c.entries {
+		b = fmt.Appendf(b, "%d %d\n", e.Epoch, e.StartOffset)
+	}
+	return b
+}
+
+// ReadFile reads a leader-epoch-checkpoint file. A missing file is an empty cache, and so is the result after an error.
+func ReadFile(path string) (Cache, error) {
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Cache{}, nil
+	}
+	if err != nil {
+		return Cache{}, err
+	}
+	c, err := parse(b)
+	if err != nil {
+		return Cache{}, fmt.Errorf("%s is corrupt: %w", path, err)
+	}
+	return c, nil
+}
+
+func parse(b []byte) (Cache, error) {
+	var c Cache
+	text, whole := strings.CutSuffix(string(b), "\n")
+	if !whole {
+		return c, errors.New("the last line is incomplete") // its offset may lack digits
+	}
+	lines := strings.Split(text, "\n")
+	var header [2]int
+	for i := range header {
+		if i >= len(lines) {
+			return c, fmt.Errorf("line %d is missing", i+1)
+		}
+		n, err := strconv.Atoi(strings.TrimSpace(lines[i]))
+		if err != nil {
+			return c, fmt.Errorf("line %d: %w", i+1, err)
+		}
+		header[i] = n
+	}
+	if header[0] != 0 {
+		return c, fmt.Errorf("unknown version %d", header[0])
+	}
+	for _, line := range lines[len(header):] {
+		f := strings.Fields(line)
+		if len(f) != 2 {
+			return c, fmt.Errorf("invalid entry %q", line)
+		}
+		epoch, err1 := strconv.ParseInt(f[0], 10, 32)
+		start, err2 := strconv.ParseInt(f[1], 10, 64)
+		n := len(c.entries)
+		if err1 != nil || err2 != nil || epoch < 0 || start < 0 ||
+			n > 0 && (int32(epoch) <= c.entries[n-1].Epoch || start < c.entries[n-1].StartOffset) {
+			return c, fmt.Errorf("invalid entry %q", line)
+		}
+		c.entries = append(c.entries, Entry{int32(epoch), start})
+	}
+	if len(c.entries) != header[1] {
+		return c, fmt.Errorf("found %d entries, expected %d", len(c.entries), header[1])
+	}
+	return c, nil
+}

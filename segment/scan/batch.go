@@ -1,0 +1,113 @@
+package scan
+
+import (
+	"hash/crc32"
+
+	"millrace/segment/batch"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// crcStart is the position in a batch of the first byte that its CRC covers.
+const crcStart = 21
+
+// BatchAt returns the batch at pos, or nil if there is none. A batch must have magic 2, lie within the file, and have a
+// base offset and leader epoch of at least minOffset and minEpoch. If check is set, its CRC must match too and the result
+// is the whole batch; otherwise the result is only the header.
+func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, check bool) (batch.Batch, error) {
+	h, err := s.Bytes(pos, batch.HeaderSize)
+	if err != nil || len(h) < batch.HeaderSize {
+		return nil, err
+	}
+	b := batch.Batch(h)
+	size := int64(b.Length()) + batch.LogOverhead
+	if b.Magic() != 2 || size < batch.HeaderSize || pos+size > s.size || b.LastOffsetDelta() < 0 ||
+		b.BaseOffset() < minOffset || b.LeaderEpoch() < minEpoch {
+		return nil, nil
+	}
+	if !check {
+		return b, nil
+	}
+	if size > WindowBytes {
+		// The length itself may be corrupt, so the window does not grow before the CRC has confirmed it.
+		if ok, err := s.CheckCRC(pos, size); err != nil || !ok {
+			return nil, err
+		}
+	}
+	whole, err := s.Bytes(pos, int(size))
+	if err != nil || int64(len(whole)) < size {
+		return nil, err
+	}
+	b = batch.Batch(whole)
+	if crc32.Checksum(b[crcStart:], castagnoli) != b.CRC() {
+		return nil, nil
+	}
+	return b, nil
+}
+
+// CheckCRC reports whether the batch of size bytes at pos matches its CRC. It reads a piece at a time.
+func (s *Scanner) CheckCRC(pos, size int64) (bool, error) {
+	h, err := s.Bytes(pos, batch.HeaderSize)
+	if err != nil || len(h) < batch.HeaderSize {
+		return false, err
+	}
+	want, sum := batch.Batch(h).CRC(), uint32(0)
+	for at := pos + crcStart; at < pos+size; {
+		piece, err := s.Bytes(at, int(min(pos+size-at, WindowBytes/2)))
+		if err != nil || len(piece) == 0 {
+			return false, err
+		}
+		sum = crc32.Update(sum, castagnoli, piece)
+		at += int64(len(piece))
+	}
+	return sum == want, nil
+}
+
+// maxOffsetGap exceeds any gap between the offsets of two batches in a segment. Many positions in compressed records
+// look like a header, and each would be read whole for its CRC; this bound rules out nearly all of them.
+const maxOffsetGap = 1 << 40
+
+// Next returns the position of the first valid batch at or after pos, trying every byte position. If there is none,
+// found is false, and zeros reports whether the rest of the file holds only zeros.
+func (s *Scanner) Next(pos, minOffset int64, minEpoch int32) (at int64, found, zeros bool, err error) {
+	zeros = true
+	for pos = s.skipHole(pos); pos < s.size; pos = s.skipHole(pos) {
+		chunk, err := s.Bytes(pos, min(WindowBytes/2, int(s.size-pos)))
+		if err != nil {
+			return 0, false, false, err
+		}
+		if len(chunk) == 0 {
+			break
+		}
+		if AllZero(chunk) {
+			pos += max(int64(len(chunk)-batch.HeaderSize), 1)
+			continue
+		}
+		zeros = false
+		// Checking a candidate overwrites the window, so collect all plausible headers first.
+		var candidates []int64
+		for i := 0; i+batch.HeaderSize <= len(chunk); i++ {
+			if chunk[i+16] != 2 {
+				continue
+			}
+			b := batch.Batch(chunk[i:])
+			size := int64(b.Length()) + batch.LogOverhead
+			if size >= batch.HeaderSize && pos+int64(i)+size <= s.size && b.LastOffsetDelta() >= 0 &&
+				b.BaseOffset() >= minOffset && b.BaseOffset()-minOffset < maxOffsetGap {
+				candidates = append(candidates, pos+int64(i))
+			}
+		}
+		step := int64(max(len(chunk)-batch.HeaderSize+1, 1))
+		for _, c := range candidates {
+			b, err := s.BatchAt(c, minOffset, minEpoch, true)
+			if err != nil {
+				return 0, false, false, err
+			}
+			if b != nil {
+				return c, true, false, nil
+			}
+		}
+		pos += step
+	}
+	return 0, false, zeros, nil
+}

@@ -1,0 +1,172 @@
+package scan
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// WindowBytes is the size of a scanner's window, unless a larger batch makes it grow.
+	WindowBytes = 1 << 20
+
+	blockSize      = 4096 // the alignment of direct I/O
+	firstReadBytes = 32 << 10
+)
+
+// Scanner reads one file. Slices that it returns are valid until its next call.
+type Scanner struct {
+	// Pread reads the file. The default is unix.Pread.
+	Pread func(fd int, b []byte, off int64) (int, error)
+	// SkipUnreadable is called for each block that the disk cannot read (EIO). If it returns true the scan goes on, and
+	// the block reads as garbage. If it is nil or returns false the read fails.
+	SkipUnreadable func() bool
+
+	fd   int
+	size int64  // of the file
+	buf  []byte // the window; anonymous mapped memory
+	from int64  // file position of buf[0]
+	have int    // valid bytes in buf
+	// ahead is the size of the next read. It starts small, because most recovered logs have little to read.
+	ahead int
+}
+
+// spareWindows holds windows for reuse, because a new one costs a page fault for every 4 KiB. It has room for as many
+// as there are logs being opened at once.
+var spareWindows = make(chan []byte, 16)
+
+// New returns a scanner over the first size bytes of the file. The caller must Close it.
+func New(fd int, size int64) (*Scanner, error) {
+	s := &Scanner{fd: fd, size: size, ahead: firstReadBytes, Pread: unix.Pread}
+	select {
+	case s.buf = <-spareWindows:
+		return s, nil
+	default:
+		return s, s.grow(WindowBytes)
+	}
+}
+
+func (s *Scanner) grow(n int) error {
+	mem, err := unix.Mmap(-1, 0, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	if err != nil {
+		return fmt.Errorf("mmap %d bytes: %w", n, err)
+	}
+	s.Close()
+	s.buf, s.have = mem, 0
+	return nil
+}
+
+// Close releases the window. It does not close the descriptor.
+func (s *Scanner) Close() {
+	buf := s.buf
+	s.buf = nil
+	if len(buf) == WindowBytes {
+		select {
+		case spareWindows <- buf:
+			return
+		default:
+		}
+	}
+	if buf != nil {
+		_ = unix.Munmap(buf)
+	}
+}
+
+// Invalidate empties the window, so that the next call reads the file again.
+func (s *Scanner) Invalidate() { s.have = 0 }
+
+// Bytes returns n bytes at pos, or fewer if the file ends.
+func (s *Scanner) Bytes(pos int64, n int) ([]byte, error) {
+	if pos >= s.from && pos+int64(n) <= s.from+int64(s.have) {
+		return s.buf[pos-s.from:][:n], nil
+	}
+	n = int(max(min(int64(n), s.size-pos), 0))
+	if n == 0 {
+		return nil, nil
+	}
+	start := pos - pos%blockSize
+	need := alignUp(int(pos-start)+n, blockSize)
+	if need > len(s.buf) {
+		if err := s.grow(alignUp(need, WindowBytes)); err != nil {
+			return nil, err
+		}
+	}
+	until := min(max(need, s.ahead), len(s.buf))
+	s.ahead = min(s.ahead*4, WindowBytes)
+	s.from, s.have = start, 0
+	for s.have < until && start+int64(s.have) < s.size {
+		k, err := s.Pread(s.fd, s.buf[s.have:until], start+int64(s.have))
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if errors.Is(err, unix.EIO) && s.SkipUnreadable != nil {
+			k, err = s.salvage(s.buf[s.have:until], start+int64(s.have))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read at %d: %w", start+int64(s.have), err)
+		}
+		if k == 0 {
+			break
+		}
+		s.have += k
+		if s.have%blockSize != 0 {
+			break // the end of the file
+		}
+	}
+	return s.buf[pos-start:][:max(min(n, s.have-int(pos-start)), 0)], nil
+}
+
+func alignUp(n, to int) int { return (n + to - 1) / to * to }
+
+// lostBlock replaces a block that cannot be read. Zeros would not do: a record may hold zeros there, and then its CRC
+// would match.
+var lostBlock = bytes.Repeat([]byte("unreadable block"), blockSize/16)
+
+// salvage reads b block by block, and substitutes lostBlock for the blocks that cannot be read.
+func (s *Scanner) salvage(b []byte, off int64) (n int, err error) {
+	for n < len(b) {
+		block := b[n : n+blockSize]
+		k, err := s.Pread(s.fd, block, off+int64(n))
+		if errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if errors.Is(err, unix.EIO) && s.SkipUnreadable() {
+			k, err = copy(block, lostBlock), nil
+		}
+		if err != nil {
+			return n, err
+		}
+		n += k
+		if k < blockSize {
+			break // the end of the file
+		}
+	}
+	return n, nil
+}
+
+// skipHole returns the first position at or after pos that was ever written, or the size of the file. Most of an active
+// segment is only preallocated, and reading those zeros would take as long as reading data.
+func (s *Scanner) skipHole(pos int64) int64 {
+	at, err := unix.Seek(s.fd, pos, unix.SEEK_DATA)
+	if errors.Is(err, unix.ENXIO) {
+		return s.size
+	}
+	if err != nil {
+		return pos // the file system cannot tell
+	}
+	return at
+}
+
+var zeroBlock [blockSize]byte
+
+// AllZero reports whether b holds only zeros.
+func AllZero(b []byte) bool {
+	for ; len(b) > blockSize; b = b[blockSize:] {
+		if !bytes.Equal(b[:blockSize], zeroBlock[:]) {
+			return false
+		}
+	}
+	return bytes.Equal(b, zeroBlock[:len(b)])
+}
