@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// bound says why the parsed value of o is not allowed; nil: it is allowed.
+// bound checks the parsed value of o and returns an error if the value is not allowed.
 type bound func(o *Option, v any) error
 
-// refuse is the InvalidError for a parsed value, printed as Kafka prints it.
+// refuse returns the InvalidError for a parsed value, formatted as Kafka formats it.
 func refuse(o *Option, v any, reason string) error {
 	text := format(v)
 	if items, ok := v.([]string); ok {
@@ -21,7 +21,7 @@ func refuse(o *Option, v any, reason string) error {
 	return &InvalidError{o.Name, text, reason}
 }
 
-// atLeast and between hold numbers; both ends are allowed.
+// atLeast and between bound integers. Both limits are inclusive.
 func atLeast(low int64) bound { return between(low, math.MaxInt64) }
 
 func between(low, high int64) bound {
@@ -36,7 +36,7 @@ func between(low, high int64) bound {
 	}
 }
 
-// ratio is a DOUBLE from 0 to 1.
+// ratio allows a DOUBLE from 0 to 1.
 func ratio(o *Option, v any) error {
 	switch f := v.(float64); {
 	case f < 0:
@@ -47,7 +47,7 @@ func ratio(o *Option, v any) error {
 	return nil
 }
 
-// minusOneOr allows -1 beside low to high.
+// minusOneOr allows -1 and the range from low to high.
 func minusOneOr(low, high int64) bound {
 	return func(o *Option, v any) error {
 		if n := v.(int64); n != -1 && (n < low || n > high) {
@@ -57,8 +57,8 @@ func minusOneOr(low, high int64) bound {
 	}
 }
 
-// unlimitedOrPositive is a retention: everything but 0, which would delete records as they come. All negative
-// numbers mean no limit.
+// unlimitedOrPositive bounds a retention time. It rejects 0, which would delete records as they arrive. Any negative
+// value means no limit.
 func unlimitedOrPositive(o *Option, v any) error {
 	if v.(int64) == 0 {
 		return refuse(o, v, "must be unlimited (-1) or, greater than or equal to 1")
@@ -66,7 +66,7 @@ func unlimitedOrPositive(o *Option, v any) error {
 	return nil
 }
 
-// oneOf is a STRING out of a fixed set.
+// oneOf allows a STRING from a fixed set.
 func oneOf(allowed ...string) bound {
 	return func(o *Option, v any) error {
 		if !slices.Contains(allowed, v.(string)) {
@@ -76,7 +76,7 @@ func oneOf(allowed ...string) bound {
 	}
 }
 
-// listOf is a LIST whose items come from a fixed set.
+// listOf allows a LIST whose items come from a fixed set.
 func listOf(allowed ...string) bound {
 	return func(o *Option, v any) error {
 		for _, item := range v.([]string) {
@@ -91,7 +91,7 @@ func listOf(allowed ...string) bound {
 	}
 }
 
-// notEmpty is a LIST of at least one item.
+// notEmpty allows a LIST with at least one item.
 func notEmpty(o *Option, v any) error {
 	if len(v.([]string)) == 0 {
 		return Refusal("Configuration '" + o.Name + "' must not be empty. Valid values include: any non-empty value")
@@ -101,7 +101,7 @@ func notEmpty(o *Option, v any) error {
 
 var throttledReplica = regexp.MustCompile(`^[0-9]+:[0-9]+$`)
 
-// throttledReplicas is "*" or a list of partition:broker.
+// throttledReplicas allows "*" or a list of partition:broker pairs.
 func throttledReplicas(o *Option, v any) error {
 	items := v.([]string)
 	if len(items) == 1 && items[0] == "*" {
@@ -138,7 +138,7 @@ func unsupported(feature string, off ...string) bound {
 	}
 }
 
-// hostPortOrEmpty is HOST:PORT, or empty for off.
+// hostPortOrEmpty allows HOST:PORT or the empty string.
 func hostPortOrEmpty(o *Option, v any) error {
 	if v.(string) == "" {
 		return nil

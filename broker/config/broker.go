@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// Broker is the typed view of a node's static and dynamic configuration: immutable; a change makes a new one.
-// Fields are named after the config in Go form; units are the config's own.
+// Broker is the typed view of a node's static and dynamic configuration. It is immutable; a change creates a new
+// Broker. Fields are named after their configs and have the same units.
 type Broker struct {
 	NodeID    int32
 	Rack      string
 	LogDirs   []string
-	Cordoned  []string // those of LogDirs that get no new partitions: cordoned.log.dirs, and metadata.log.dir if it is no log dir
+	Cordoned  []string // the LogDirs that get no new partitions: cordoned.log.dirs and a separate metadata.log.dir
 	Listeners []Listener
 
 	SocketRequestMaxBytes   int32
@@ -54,10 +54,10 @@ type Broker struct {
 	CleanerBytesPerSecond float64
 	CleanerBackoffMs      int64
 
-	// Millrace's own.
+	// Configs that only Millrace has.
 	LogIO     string // log.io: auto | direct | buffered
 	LogCommit string // log.commit: auto | direct | journal
-	// JournalBytes is log.journal.file.bytes; 0: by the size of the file system.
+	// JournalBytes is log.journal.file.bytes; 0 means that the size depends on the file system.
 	JournalBytes int64
 	LogEngine    string // log.engine: auto | ring | pwritev2
 	SlabBytes    int64  // log.slab.bytes: budget per log dir
@@ -66,7 +66,7 @@ type Broker struct {
 	// log.scrub.bytes.per.second and log.scrub.interval.ms
 	ScrubBytesPerSecond, ScrubIntervalMs int64
 
-	// The layers, as given, without unknown keys. Never changed once the Broker is built.
+	// The layers hold the known keys as strings. They never change once the Broker is built.
 	static         map[string]string
 	clusterDefault map[string]string
 	perBroker      map[string]string
@@ -77,10 +77,11 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.NodeID = int32(b.num("node.id"))
 	b.Rack = b.str("broker.rack")
 	b.LogDirs = b.logDirs()
-	// A dir that is cordoned, emptied and taken out of log.dirs must not keep the node from starting.
+	// Ignore the error: a cordoned dir that was emptied and removed from log.dirs must not prevent startup.
 	b.Cordoned, _ = b.cordonedDirs()
 	if dir := b.str("metadata.log.dir"); dir != "" && !slices.ContainsFunc(b.LogDirs, func(d string) bool { return absolute(d) == absolute(dir) }) {
-		// The first, where a new node begins its metadata log. Apache Kafka looks for no partitions there.
+		// Put metadata.log.dir first, where a new node creates its metadata log. Cordon it, because Kafka does not look
+		// for partitions there.
 		b.LogDirs, b.Cordoned = append([]string{dir}, b.LogDirs...), append([]string{dir}, b.Cordoned...)
 	}
 	if b.Listeners, warnings, err = b.listeners(); err != nil {
@@ -100,8 +101,8 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 
 	b.NumPartitions = int32(b.num("num.partitions"))
 	b.DefaultReplicationFactor = int16(b.num("default.replication.factor"))
-	b.AutoCreateTopics = b.yes("auto.create.topics.enable")
-	b.DeleteTopicEnable = b.yes("delete.topic.enable")
+	b.AutoCreateTopics = b.boolean("auto.create.topics.enable")
+	b.DeleteTopicEnable = b.boolean("delete.topic.enable")
 
 	b.GroupMinSessionTimeoutMs = int32(b.num("group.min.session.timeout.ms"))
 	b.GroupMaxSessionTimeoutMs = int32(b.num("group.max.session.timeout.ms"))
@@ -119,7 +120,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.ProducerIDExpirationMs = b.num("producer.id.expiration.ms")
 	b.AlterLogDirsBytesPerSecond = b.num("replica.alter.log.dirs.io.max.bytes.per.second")
 
-	b.CleanerEnable = b.yes("log.cleaner.enable")
+	b.CleanerEnable = b.boolean("log.cleaner.enable")
 	b.CleanerThreads = int32(b.num("log.cleaner.threads"))
 	b.CleanerDedupeBytes = b.num("log.cleaner.dedupe.buffer.size")
 	b.CleanerIOBufferBytes = int32(b.num("log.cleaner.io.buffer.size"))
@@ -145,7 +146,8 @@ func (b *Broker) logDirs() []string {
 	return b.list("log.dir")
 }
 
-// cordonedDirs is the log dirs that cordoned.log.dirs names, as log.dirs has them. The error is about the others.
+// cordonedDirs returns the log dirs that cordoned.log.dirs names, spelled as in log.dirs. The error lists the entries
+// that are not log dirs.
 func (b *Broker) cordonedDirs() ([]string, error) {
 	names := b.list("cordoned.log.dirs")
 	if slices.Contains(names, "*") {
@@ -178,22 +180,22 @@ func absolute(path string) string {
 	return path
 }
 
-// conflicts finds values that are allowed each but not together.
+// conflicts returns an error for values that are valid individually but not together.
 func (b *Broker) conflicts() error {
 	if b.GroupMinSessionTimeoutMs > b.GroupMaxSessionTimeoutMs {
 		return b.invalid("group.min.session.timeout.ms", "must not be more than group.max.session.timeout.ms")
 	}
-	if err := b.lockout(); err != nil {
+	if err := b.checkConnectionLimits(); err != nil {
 		return err
 	}
 	seen := map[string]bool{}
 	for _, dir := range b.LogDirs {
 		if dir == "" || seen[dir] {
-			return b.invalid("log.dirs", "each log dir must be named, and once")
+			return b.invalid("log.dirs", "log dirs must not be empty or repeated")
 		}
 		seen[dir] = true
 	}
-	// The defaults of topics must be a valid topic.
+	// The topic defaults must form a valid topic configuration.
 	_, err := b.ResolveTopic(nil)
 	return err
 }

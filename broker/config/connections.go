@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// ConnectionLimits says how many connections there may be, in all and from that address.
+// ConnectionLimits returns the maximum number of connections in total and from the given address.
 func (b *Broker) ConnectionLimits(from netip.Addr) (all, perIP int) {
 	if n, ok := b.MaxConnectionsOf[from]; ok {
 		return int(b.MaxConnections), int(n)
@@ -14,24 +14,24 @@ func (b *Broker) ConnectionLimits(from netip.Addr) (all, perIP int) {
 	return int(b.MaxConnections), int(b.MaxConnectionsPerIP)
 }
 
-// lockout refuses limits under which nobody could connect. Those that are altered at run time hold after a restart too, and
-// only a client can alter them back.
-func (b *Broker) lockout() error {
+// checkConnectionLimits rejects limits under which no client could connect. Dynamic limits survive a restart, and only
+// a client can change them back.
+func (b *Broker) checkConnectionLimits() error {
 	if b.MaxConnections == 0 {
-		return b.invalid("max.connections", "nobody could connect, not even to change that")
+		return b.invalid("max.connections", "no client could connect, not even to change this config")
 	}
 	most := b.MaxConnectionsPerIP
 	for _, n := range b.MaxConnectionsOf {
 		most = max(most, n)
 	}
 	if most == 0 {
-		return b.invalid("max.connections.per.ip", "it can be zero only if max.connections.per.ip.overrides lets some address connect")
+		return b.invalid("max.connections.per.ip", "0 is allowed only if max.connections.per.ip.overrides lets some address connect")
 	}
 	return nil
 }
 
-// connectionOverrides reads ADDRESS:COUNT,... Names are refused, though Kafka looks them up: whom they let in would depend on an
-// answer of the name service at some time.
+// connectionOverrides parses a list of ADDRESS:COUNT. Unlike Kafka, it rejects host names: the set of admitted clients
+// would depend on a DNS answer at an arbitrary time.
 func (b *Broker) connectionOverrides() (map[netip.Addr]int32, error) {
 	const name = "max.connections.per.ip.overrides"
 	limits := map[netip.Addr]int32{}
@@ -42,7 +42,7 @@ func (b *Broker) connectionOverrides() (map[netip.Addr]int32, error) {
 		}
 		address, err := netip.ParseAddr(strings.Trim(strings.TrimSpace(item[:colon]), "[]"))
 		if err != nil {
-			return nil, b.invalid(name, item[:colon]+" is not an IP address; names of hosts are not looked up")
+			return nil, b.invalid(name, item[:colon]+" is not an IP address; host names are not resolved")
 		}
 		count, err := strconv.ParseInt(strings.TrimSpace(item[colon+1:]), 10, 32)
 		if err != nil || count < 0 {

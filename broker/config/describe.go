@@ -1,25 +1,25 @@
 package config
 
-// Entry is one config as DescribeConfigs answers it.
+// Entry is one config in a DescribeConfigs response.
 type Entry struct {
 	Name      string
-	Value     *string // nil: null, or sensitive
+	Value     *string // nil if the config is null or sensitive
 	Source    Source
 	Type      Type
 	ReadOnly  bool
 	Sensitive bool
 	Doc       string
-	Synonyms  []SynonymEntry // where the value comes from, the one in effect first
+	Synonyms  []SynonymEntry // the sources of the value, in order of precedence
 }
 
-// SynonymEntry is one place a value may come from.
+// SynonymEntry is one source of a config's value.
 type SynonymEntry struct {
 	Name   string
 	Value  *string
 	Source Source
 }
 
-// Entries describes this broker's configs. names nil: all. Unknown names are left out.
+// Entries describes the named broker configs, or all of them if names is nil. Unknown names are skipped.
 func (b *Broker) Entries(names []string) []Entry {
 	var out []Entry
 	for _, o := range selected(rowsFor(b.static, b.clusterDefault, b.perBroker), names) {
@@ -37,8 +37,8 @@ func (b *Broker) Entries(names []string) []Entry {
 	return out
 }
 
-// ClusterDefaultEntries describes the dynamic configs that are the default of all brokers, as they are stored: also one that does
-// not fit and has no effect, since tools delete only what they see.
+// ClusterDefaultEntries describes the stored cluster-wide dynamic configs. It includes invalid ones that are being
+// ignored, because admin tools delete only the configs that they can see.
 func ClusterDefaultEntries(stored map[string]string) []Entry {
 	var out []Entry
 	for _, o := range rowsFor(stored) {
@@ -54,7 +54,7 @@ func ClusterDefaultEntries(stored map[string]string) []Entry {
 	return out
 }
 
-// TopicEntries describes the configs of a topic with the given overrides on this broker, all of them.
+// TopicEntries describes all configs of a topic that has the given overrides.
 func TopicEntries(b *Broker, overrides map[string]string) []Entry {
 	out := make([]Entry, 0, len(topicRows))
 	for _, o := range topicRows {
@@ -64,13 +64,14 @@ func TopicEntries(b *Broker, overrides map[string]string) []Entry {
 			text := format(v)
 			e.Value = &text
 		} else if text, ok := overrides[o.Name]; ok {
-			e.Value = &text // stored by a version with other bounds: show what is there
+			e.Value = &text // stored by a version with different bounds
 		}
 		if _, ok := overrides[o.Name]; ok {
 			e.Synonyms = append(e.Synonyms, SynonymEntry{o.Name, e.Value, DynamicTopic})
 		}
 		e.Synonyms = append(e.Synonyms, b.topicSynonyms(o)...)
-		// It can be altered, and is not said to be: MirrorMaker would give it to Apache Kafka, which refuses the topic then.
+		// durability can be altered but is reported as read-only. Otherwise MirrorMaker would copy it to Kafka, which
+		// would reject the topic.
 		e.ReadOnly = o.Name == "durability"
 		e.finish()
 		out = append(out, e)
@@ -78,8 +79,8 @@ func TopicEntries(b *Broker, overrides map[string]string) []Entry {
 	return out
 }
 
-// topicSynonyms is the chain of the broker config behind a topic config. Kafka names only the first synonym; older
-// ones (log.retention.hours) appear after it, and not at all if it is not set, which is kept for comparability.
+// topicSynonyms returns the sources of the broker config that gives a topic config its default. Like Kafka, it lists
+// secondary synonyms such as log.retention.hours only after an entry for the primary one.
 func (b *Broker) topicSynonyms(o *Option) []SynonymEntry {
 	if len(o.Synonyms) == 0 {
 		return nil
@@ -91,7 +92,7 @@ func (b *Broker) topicSynonyms(o *Option) []SynonymEntry {
 	return b.chain(names[0], names)
 }
 
-// brokerSynonyms are the configs that stand in for a broker config, itself first; nil: only itself.
+// brokerSynonyms returns name followed by its lower-priority synonyms, or nil if name has no synonyms.
 func brokerSynonyms(name string) []string {
 	for _, o := range topicRows {
 		if len(o.Synonyms) < 2 {
@@ -111,7 +112,8 @@ func brokerSynonyms(name string) []string {
 	return nil
 }
 
-// chain lists where the named configs are set, layer by layer, beginning with the first entry of first.
+// chain lists the values of the named configs in order of precedence. It skips everything before the first value of
+// first.
 func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 	add := func(name, value string, source Source) {
 		if len(out) == 0 && name != first {
@@ -149,7 +151,7 @@ func entry(o *Option, value string, ok bool, synonyms []SynonymEntry) Entry {
 	return e
 }
 
-// finish takes the source from the head of the chain.
+// finish sets the entry's source to that of its first synonym.
 func (e *Entry) finish() {
 	e.Source = Default
 	if len(e.Synonyms) > 0 {

@@ -1,16 +1,19 @@
-// Package config is the one table of configs: name, type, default, bounds, when a change takes effect, and one
-// sentence of documentation. Parsing, validation, DescribeConfigs and the command line read the same rows.
+// Package config owns the table of broker and topic configs. Each row has a name, a type, a default, bounds, an update
+// mode and a description. Parsing, validation, DescribeConfigs and docs/configuration.md all use the same rows.
 //
-// There are two scopes. Broker rows (table_*.go) configure a node: from a server.properties file, the environment,
-// flags, and at run time from the dynamic configs of the metadata log. Topic rows (topic_table.go) configure one
-// topic; each names its broker synonyms, in the order in which they are asked for a default:
+// Broker rows (the *_table.go files) are set statically, from a server.properties file, the environment and flags, or
+// dynamically, through the metadata log. Topic rows (topic_table.go) name the broker configs that provide their
+// default. The first of these sources that has a value wins:
 //
-//	topic override > dynamic per broker > dynamic cluster-wide > static (file, environment, flags) > default
+//	topic override > dynamic per broker > dynamic cluster-wide > static > default
 //
-// All values are kept as the strings that were given, as Kafka does, and parsed where they are used; a Broker or a
-// Topic is the typed result, immutable and safe for any goroutine. A change of configuration makes a new one.
+// Values are stored as strings, as in Kafka. Load resolves provider placeholders (providers.go) and units (units.go)
+// in static values first; dynamic values are stored as the client sent them.
 //
-// Keys of Kafka that have no effect here are accepted and listed in a note (kafka_keys.go); unknown keys give a
-// warning, never a failure, because a server.properties file is often shared with plugins. A key that is known and
-// has a bad value is always an error that names the key and says what is allowed, in Kafka's own words.
+// A Kafka config that has no effect here is accepted with a warning (kafka_table.go), unless it turns on a security
+// feature that Millrace lacks. An unknown static key causes only a warning, because plugins often share the file. An
+// invalid value is always an error, in Kafka's wording where Kafka has one.
+//
+// Broker and Topic are the typed results. They are immutable and safe for concurrent use; a config change creates new
+// ones. Only Load and ReadProperties read files, so event loops must not call them.
 package config

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// WithDynamic returns a Broker with the same static configuration and the given dynamic ones: those of this broker,
-// and the defaults of all brokers. It fails if a value is not allowed; b is not changed.
+// WithDynamic returns a new Broker with b's static configuration and the given dynamic configs. It fails if a value is
+// not allowed.
 func (b *Broker) WithDynamic(perBroker, clusterDefault map[string]string) (*Broker, error) {
 	n := &Broker{static: b.static, perBroker: known(perBroker), clusterDefault: known(clusterDefault)}
 	for _, layer := range []map[string]string{n.perBroker, n.clusterDefault} {
@@ -21,13 +21,13 @@ func (b *Broker) WithDynamic(perBroker, clusterDefault map[string]string) (*Brok
 	return n, nil
 }
 
-// Layers is the dynamic configs of a broker: its own, and the defaults of all brokers.
+// Layers holds a broker's dynamic configs: the per-broker values and the cluster-wide defaults.
 type Layers struct{ PerBroker, ClusterDefault map[string]string }
 
-// Usable is the part of d that fits the static configuration and each other.
+// Usable returns the configs in d that are valid together with the static configuration and with each other.
 func (b *Broker) Usable(d Layers) Layers {
 	usable := Layers{map[string]string{}, map[string]string{}}
-	for more := true; more; { // one may fit only beside another
+	for more := true; more; { // accepting one config can make another valid
 		more = false
 		for _, layer := range []struct{ from, to map[string]string }{{d.PerBroker, usable.PerBroker}, {d.ClusterDefault, usable.ClusterDefault}} {
 			for _, k := range slices.Sorted(maps.Keys(layer.from)) {
@@ -46,8 +46,8 @@ func (b *Broker) Usable(d Layers) Layers {
 	return usable
 }
 
-// WithAltered is WithDynamic for configs that take the place of others. What was there already and did not fit then, as when the
-// file has changed, is left out as before: it keeps nobody from altering the rest.
+// WithAltered is WithDynamic for a change from was to now. A stored config that was already invalid, for example
+// because the config file has changed, stays ignored and does not prevent other changes.
 func (b *Broker) WithAltered(now, was Layers) (*Broker, error) {
 	n, err := b.WithDynamic(now.PerBroker, now.ClusterDefault)
 	if err == nil {
@@ -66,7 +66,7 @@ func (b *Broker) WithAltered(now, was Layers) (*Broker, error) {
 	return b.WithDynamic(without(now.PerBroker, was.PerBroker, usable.PerBroker), without(now.ClusterDefault, was.ClusterDefault, usable.ClusterDefault))
 }
 
-// known copies the keys of a layer that are in the table: another version may have stored others.
+// known returns a copy of layer without the unknown keys, which another version may have stored.
 func known(layer map[string]string) map[string]string {
 	m := make(map[string]string, len(layer))
 	for k, v := range layer {
@@ -77,9 +77,8 @@ func known(layer map[string]string) map[string]string {
 	return m
 }
 
-// ValidateDynamic checks dynamic configs before they are stored: whether they may be altered at run time on one
-// broker (perBroker) or for all, and whether the values are allowed by themselves. Whether they are together with the others
-// WithAltered says.
+// ValidateDynamic checks that each changed config may be altered at run time, for one broker if perBroker is set and
+// otherwise cluster-wide, and that each value is valid on its own. WithAltered checks the values in combination.
 func (b *Broker) ValidateDynamic(changes map[string]string, perBroker bool) error {
 	var unknown, fixed, unprefixed, local []string
 	for _, name := range slices.Sorted(maps.Keys(changes)) {

@@ -2,8 +2,8 @@ package config
 
 import "fmt"
 
-// Value returns the value in effect of a broker config and where it comes from. ok is false if the name is not in
-// the table or the config has no value.
+// Value returns the effective value of a broker config and its source. ok is false if the name is unknown or the config
+// has no value.
 func (b *Broker) Value(name string) (value string, source Source, ok bool) {
 	o := BrokerOption(name)
 	if o == nil {
@@ -25,8 +25,8 @@ func (b *Broker) effective(o *Option) (string, Source, bool) {
 	return o.Default, Default, !o.Null
 }
 
-// parsed returns the value in effect of a row, nil if there is none. All layers were checked when the Broker was
-// made, so that a name or a value that does not parse is an error in this package.
+// parsed returns the effective value of a config, or nil if it has none. Every layer was validated when the Broker was
+// built, so an unknown name or an invalid value is a bug in this package.
 func (b *Broker) parsed(name string) any {
 	o := brokerByName[name]
 	if o == nil {
@@ -48,14 +48,14 @@ func (b *Broker) float(name string) float64 {
 	v, _ := b.parsed(name).(float64)
 	return v
 }
-func (b *Broker) yes(name string) bool { v, _ := b.parsed(name).(bool); return v }
+func (b *Broker) boolean(name string) bool { v, _ := b.parsed(name).(bool); return v }
 func (b *Broker) str(name string) string {
 	v, _ := b.parsed(name).(string)
 	return v
 }
 func (b *Broker) list(name string) []string { v, _ := b.parsed(name).([]string); return v }
 
-// invalid is an InvalidError for the value in effect.
+// invalid returns an InvalidError for the effective value of a config.
 func (b *Broker) invalid(name, reason string) error {
 	value, _, _ := b.Value(name)
 	return &InvalidError{name, value, reason}

@@ -16,10 +16,10 @@ type Listener struct {
 	Host           string // without brackets; empty: all interfaces
 	Port           int32  // 0: the kernel chooses
 	AdvertisedHost string
-	AdvertisedPort int32 // 0: as bound
+	AdvertisedPort int32 // 0: the bound port
 }
 
-// Address is HOST:PORT, as net.Listen takes it.
+// Address returns HOST:PORT in the form that net.Listen takes.
 func (l *Listener) Address() string { return net.JoinHostPort(l.Host, fmt.Sprint(l.Port)) }
 
 // Loopback reports whether only this machine can reach the listener.
@@ -90,10 +90,10 @@ func (b *Broker) listeners() (found []Listener, warnings []Warning, err error) {
 		}
 		l := Listener{Name: e.name, Protocol: protocols[e.name], Host: e.host, Port: e.port}
 		if l.Protocol == "" {
-			return nil, nil, b.invalid("listener.security.protocol.map", "it has no security protocol for listener "+e.name)
+			return nil, nil, b.invalid("listener.security.protocol.map", "there is no security protocol for listener "+e.name)
 		}
 		if l.Protocol != "PLAINTEXT" {
-			return nil, nil, b.invalid("listeners", fmt.Sprintf("listener %s has the security protocol %s; this version serves PLAINTEXT only", e.name, l.Protocol))
+			return nil, nil, b.invalid("listeners", fmt.Sprintf("listener %s has the security protocol %s; Millrace supports only PLAINTEXT", e.name, l.Protocol))
 		}
 		warnings = append(warnings, l.advertise(advertised)...)
 		found = append(found, l)
@@ -109,7 +109,7 @@ func (b *Broker) listeners() (found []Listener, warnings []Warning, err error) {
 	return found, warnings, nil
 }
 
-// endpoints parses a list of endpoints, in which no name and no address may come twice.
+// endpoints parses a list of endpoints. Names must be unique, and so must the addresses in listeners.
 func (b *Broker) endpoints(config string) ([]endpoint, error) {
 	var out []endpoint
 	for _, s := range b.list(config) {
@@ -130,7 +130,8 @@ func (b *Broker) endpoints(config string) ([]endpoint, error) {
 	return out, nil
 }
 
-// advertise fills in the address that clients are told, and says what is doubtful about it.
+// advertise sets the address that is advertised to clients. It returns warnings about an unprotected listener and about
+// an address that clients cannot reach.
 func (l *Listener) advertise(advertised []endpoint) (warnings []Warning) {
 	l.AdvertisedHost, l.AdvertisedPort = l.Host, l.Port
 	i := slices.IndexFunc(advertised, func(e endpoint) bool { return e.name == l.Name })

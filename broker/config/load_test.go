@@ -140,7 +140,7 @@ func TestBadBrokerConfigsNameTheKey(t *testing.T) {
 		{map[string]string{"listeners": "9092"}, "Unable to parse 9092 to a broker endpoint"},
 		{map[string]string{"listeners": "PLAINTEXT://::1:9092"}, "IPv6 address in brackets"},
 		{map[string]string{"listeners": "PLAINTEXT://h:70000"}, "port must be a number from 0 to 65535"},
-		{map[string]string{"listeners": "SSL://127.0.0.1:9092"}, "this version serves PLAINTEXT only"},
+		{map[string]string{"listeners": "SSL://127.0.0.1:9092"}, "Millrace supports only PLAINTEXT"},
 		{map[string]string{"listeners": "OTHER://127.0.0.1:9092"}, "no security protocol for listener OTHER"},
 		{map[string]string{"listeners": "PLAINTEXT://a:1,PLAINTEXT://b:2"}, "Each listener must have a different name"},
 		{map[string]string{"listeners": "A://a:1,B://a:1", "listener.security.protocol.map": "A:PLAINTEXT,B:PLAINTEXT"}, "Each listener must have a different address"},
@@ -150,7 +150,7 @@ func TestBadBrokerConfigsNameTheKey(t *testing.T) {
 		{map[string]string{"listeners": "C://a:1", "controller.listener.names": "C"}, "there is no listener for clients"},
 		{map[string]string{"http.listen": "9644"}, "http.listen: must be HOST:PORT"},
 		{map[string]string{"node.id": "1", "broker.id": "2"}, "node.id"},
-		{map[string]string{"log.dirs": "a,a"}, "each log dir must be named, and once"},
+		{map[string]string{"log.dirs": "a,a"}, "log dirs must not be empty or repeated"},
 		{map[string]string{"group.min.session.timeout.ms": "7000000"}, "must not be more than group.max.session.timeout.ms"},
 		{map[string]string{"log.cleaner.min.compaction.lag.ms": "5", "log.cleaner.max.compaction.lag.ms": "3"}, "conflict topic config setting"},
 	} {
@@ -215,7 +215,7 @@ func TestDynamicConfigs(t *testing.T) {
 	}
 }
 
-func TestTheTableIsWhole(t *testing.T) {
+func TestTheTableIsConsistent(t *testing.T) {
 	for _, o := range append(slices.Clone(brokerRows), topicRows...) {
 		if !o.Null {
 			if v, err := o.Parse(o.Default); err != nil {

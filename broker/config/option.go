@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Source says where a value came from, in the codes of DescribeConfigs.
+// Source identifies where a value came from. The values are those of the DescribeConfigs API.
 type Source int8
 
 const (
@@ -17,7 +17,7 @@ const (
 	DynamicGroup         Source = 8
 )
 
-// Type is the type of a config, in the codes of DescribeConfigs.
+// Type is the type of a config. The values are those of the DescribeConfigs API.
 type Type int8
 
 const (
@@ -32,11 +32,11 @@ const (
 	Password Type = 9
 )
 
-// Dynamic says whether and how a config may be altered while the broker runs.
+// Dynamic is a config's update mode: whether and how it may be altered while the broker runs.
 type Dynamic int8
 
 const (
-	ReadOnly    Dynamic = iota // at start only
+	ReadOnly    Dynamic = iota // at startup only
 	PerBroker                  // on a named broker only
 	PerListener                // on a named broker only, and only with the prefix listener.name.NAME.
 	ClusterWide                // on a named broker, or as the default of all brokers
@@ -48,15 +48,15 @@ type Option struct {
 	Type    Type
 	Default string // as DescribeConfigs prints it
 	Null    bool   // there is no default; Default is empty
-	Bounds  bound  // nil: every value of the type
+	Bounds  bound  // nil allows every value of the type
 	Dynamic Dynamic
-	// Synonyms are, for a topic config, the broker configs that give its default, the first one set winning.
+	// Synonyms are the broker configs that give a topic config its default. The first one that is set wins.
 	Synonyms []Synonym
-	// Unused marks a config of Kafka that is accepted, checked and described but changes nothing.
+	// Unused marks a Kafka config that is accepted, validated and described but has no effect.
 	Unused bool
 	// StartupOnly marks a config that Kafka lets clients alter at run time but that Millrace reads only at startup.
 	StartupOnly bool
-	// Unlisted marks a config that is described only where it is set, as Kafka does with its replication quotas.
+	// Unlisted marks a config that DescribeConfigs returns only if it is set.
 	Unlisted bool
 	Doc      string
 }
@@ -64,13 +64,13 @@ type Option struct {
 // Synonym is a broker config that gives a topic config its default.
 type Synonym struct {
 	Name string
-	Unit int64 // how many of the topic config's unit one of this one is; 0: the value is taken as it is
+	Unit int64 // the factor that converts the value to the topic config's unit; 0 means no conversion
 }
 
 // Sensitive reports whether the value must never be shown or logged.
 func (o *Option) Sensitive() bool { return o.Type == Password }
 
-// TopicOption returns the row of a topic config, nil if there is none.
+// TopicOption returns the row of a topic config, or nil if the name is unknown.
 func TopicOption(name string) *Option { return topicByName[name] }
 
 // BrokerOption returns the row of a broker config, or nil if the name is unknown. It is the single test of whether a

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// maxPropertiesLine bounds a logical line of a properties file, bytes.
+// maxPropertiesLine is the maximum length of a logical line of a properties file, in bytes.
 const maxPropertiesLine = 1 << 20
 
 // ReadProperties reads a properties file.
@@ -29,7 +29,7 @@ func ReadProperties(path string) (map[string]string, error) {
 
 // ParseProperties reads the syntax of java.util.Properties, in UTF-8: a key and a value are separated by =, : or
 // blanks; a line that begins with # or ! is a comment; a backslash at its end continues a line; \t \n \r \f \uXXXX
-// and \ before any other character are escapes. The last of several values of a key counts.
+// and \ before any other character are escapes. If a key is repeated, the last value wins.
 func ParseProperties(r io.Reader) (map[string]string, error) {
 	props := map[string]string{}
 	lines := bufio.NewScanner(r)
@@ -102,7 +102,7 @@ func splitAnyNewline(data []byte, atEOF bool) (advance int, token []byte, err er
 			if atEOF {
 				return i + 1, data[:i], nil
 			}
-			return 0, nil, nil // the \n may be still to come
+			return 0, nil, nil // a \n may follow
 		}
 	}
 	if atEOF && len(data) > 0 {
@@ -117,7 +117,7 @@ func endsInBackslash(line string) bool {
 	return n%2 == 1
 }
 
-// splitProperty cuts a logical line at its first separator that is not escaped.
+// splitProperty splits a logical line at its first unescaped separator.
 func splitProperty(line string) (key, value string) {
 	i := 0
 	for i < len(line) && !strings.ContainsRune("=: \t\f", rune(line[i])) {
@@ -170,7 +170,7 @@ func unescape(s string) (string, error) {
 	return b.String(), nil
 }
 
-// unicodeEscape reads what follows \u: four hexadecimal digits, and the other half if they are half of a pair.
+// unicodeEscape parses the four hexadecimal digits after \u, and the following escape if the two form a surrogate pair.
 func unicodeEscape(s string) (r rune, used int, err error) {
 	unit := func(s string) (uint64, error) {
 		if len(s) < 4 {

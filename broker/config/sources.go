@@ -5,11 +5,12 @@ import (
 	"strings"
 )
 
-// EnvironmentPrefix begins the names of environment variables that set a config.
+// EnvironmentPrefix is the prefix of the environment variables that set a config.
 const EnvironmentPrefix = "MILLRACE_"
 
-// FromEnvironment returns the configs that environment variables of the form KEY=value set: after the prefix, the
-// config's name in capitals with _ for each dot (MILLRACE_LOG_RETENTION_MS is log.retention.ms).
+// FromEnvironment returns the configs that are set in environ, a list of KEY=value. A variable's name is the prefix
+// followed by the config's name in upper case with underscores for dots: MILLRACE_LOG_RETENTION_MS sets
+// log.retention.ms.
 func FromEnvironment(environ []string) map[string]string {
 	props := map[string]string{}
 	for _, v := range environ {
@@ -34,13 +35,13 @@ func ParseAssignments(args []string) (map[string]string, error) {
 	return props, nil
 }
 
-// Merge lays one set of properties over another: later layers win. A config that a later layer sets also hides its
-// synonyms in earlier ones, so that MILLRACE_LOG_RETENTION_HOURS=1 is not overruled by log.retention.ms in a file.
+// Merge combines layers of properties; later layers win. A config in a later layer also hides its synonyms in earlier
+// layers, so that log.retention.ms in a file does not override MILLRACE_LOG_RETENTION_HOURS.
 func Merge(layers ...map[string]string) map[string]string {
 	out := map[string]string{}
 	for _, layer := range layers {
 		for name := range layer {
-			for _, s := range family(name) {
+			for _, s := range synonymsOf(name) {
 				delete(out, s)
 			}
 		}
@@ -51,8 +52,8 @@ func Merge(layers ...map[string]string) map[string]string {
 	return out
 }
 
-// family lists the broker configs that mean the same thing as name in another unit or under another name.
-func family(name string) []string {
+// synonymsOf returns name and the broker configs that set the same value under another name or in another unit.
+func synonymsOf(name string) []string {
 	for _, names := range [][]string{{"log.dirs", "log.dir"}, {"node.id", "broker.id"}} {
 		if names[0] == name || names[1] == name {
 			return names

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Topic is the resolved configuration of one topic: immutable.
+// Topic is the resolved configuration of one topic. It is immutable.
 type Topic struct {
 	SegmentBytes           int32
 	SegmentMs              int64
@@ -36,7 +36,7 @@ type Topic struct {
 	LogAppendTime          bool
 	TimestampBeforeMaxMs   int64
 	TimestampAfterMaxMs    int64
-	Durability             string // flush | replicated | async (Millrace's own)
+	Durability             string // flush | replicated | async (Millrace only)
 }
 
 // ValidateTopic checks a topic's overrides. The error names the key and says what is allowed.
@@ -45,7 +45,7 @@ func ValidateTopic(b *Broker, overrides map[string]string) error {
 	return err
 }
 
-// ResolveTopic gives a topic's overrides, and this broker's defaults for the others, their types.
+// ResolveTopic returns the typed configuration of a topic with the given overrides, using b for the defaults.
 func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		if topicByName[name] == nil {
@@ -97,7 +97,7 @@ func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 	return t, nil
 }
 
-// topicValue is the override of a topic config, parsed, or else the broker's default.
+// topicValue returns the parsed override of a topic config, or the broker's default if there is no override.
 func (b *Broker) topicValue(o *Option, overrides map[string]string) (any, error) {
 	if text, ok := overrides[o.Name]; ok {
 		return o.Parse(text)
@@ -105,7 +105,7 @@ func (b *Broker) topicValue(o *Option, overrides map[string]string) (any, error)
 	return b.topicDefault(o)
 }
 
-// topicDefault is the value of the first synonym that is set, in the topic config's unit.
+// topicDefault returns the value of the first synonym that is set, converted to the topic config's unit.
 func (b *Broker) topicDefault(o *Option) (any, error) {
 	for _, s := range o.Synonyms {
 		v := b.parsed(s.Name)

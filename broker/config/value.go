@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// InvalidError says which config has a bad value and what is allowed. Its text is Kafka's, so that an admin tool
-// shows what its user is used to.
+// InvalidError reports an invalid config value. Its text matches Kafka's, so admin tools show a familiar message.
 type InvalidError struct {
 	Name   string
 	Value  string
@@ -22,13 +21,13 @@ func (e *InvalidError) Error() string {
 	return fmt.Sprintf("Invalid value %s for configuration %s: %s", e.Value, e.Name, e.Reason)
 }
 
-// Refusal is the text of a refused configuration that is not about one value.
+// Refusal is a configuration error with free-form text, for cases that InvalidError does not fit.
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
 
-// Parse turns the text of a value into a bool, int64, float64, string or []string by the row's type, and holds it
-// against the row's bounds. The error is an *InvalidError or a Refusal; the value of a password is not in it.
+// Parse converts text to a bool, int64, float64, string or []string, according to the row's type, and checks the row's
+// bounds. The error is an *InvalidError or a Refusal and never contains a password.
 func (o *Option) Parse(text string) (any, error) {
 	v, reason := o.parseType(strings.TrimSpace(text))
 	if reason != "" {
@@ -79,7 +78,7 @@ func parseInt(s string, bits int, name string) (any, string) {
 	return n, ""
 }
 
-// splitList splits at commas; blanks around the items are dropped, an empty text is an empty list.
+// splitList splits s at commas and trims the items. A blank string is an empty list.
 func splitList(s string) []string {
 	if strings.TrimSpace(s) == "" {
 		return []string{}
@@ -107,7 +106,8 @@ func format(v any) string {
 	}
 }
 
-// formatDouble is Java's Double.toString: always a fraction digit, and an exponent outside 10^-3 to 10^7.
+// formatDouble formats f like Java's Double.toString: with at least one fraction digit, and with an exponent outside
+// the range 10^-3 to 10^7.
 func formatDouble(f float64) string {
 	if a := math.Abs(f); f == 0 || a >= 1e-3 && a < 1e7 {
 		s := strconv.FormatFloat(f, 'f', -1, 64)
