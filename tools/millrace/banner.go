@@ -10,14 +10,15 @@ import (
 	"millrace/broker/config"
 )
 
-// durabilities says what each policy promises.
+// durabilities describes what each durability policy guarantees.
 var durabilities = map[string]string{
-	"flush":      "on disk before any acknowledgement",
-	"replicated": "on one node the same as flush: on disk before any acknowledgement",
-	"async":      "in memory of the leader before an acknowledgement; NOT on disk",
+	"flush":      "records are on disk before they are acknowledged",
+	"replicated": "on a single node, records are on disk before they are acknowledged",
+	"async":      "records are acknowledged BEFORE they are on disk; a crash can lose them",
 }
 
-// printBanner says, for a person, where the node listens and how it works.
+// printBanner prints a summary of the started node for the operator: its addresses, storage settings and any limits
+// that are too low.
 func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 	line := func(name, value string) { fmt.Fprintf(w, "  %-11s %s\n", name, value) }
 	fmt.Fprintf(w, "millrace %s, node %d, ready in %d ms\n", versionString(), cfg.NodeID, r.StartMs)
@@ -40,7 +41,7 @@ func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 	line("engine", r.Engine)
 	line("writes", r.IO)
 	line("durability", r.Durability+explain(r.Durability))
-	limits := append(append([]string(nil), r.Limits...), wantingLimits(readLimits(dirs))...)
+	limits := append(append([]string(nil), r.Limits...), limitWarnings(readLimits(dirs))...)
 	for i, l := range limits {
 		line([]string{"limits", ""}[min(i, 1)], l)
 	}

@@ -1,4 +1,6 @@
-// Command millrace is the broker and its tools: serve runs a node, dump prints the files of a log dir, verify checks
-// them, version says what is built. Each verb is a file of its own; what a node does is in package broker, which
-// tests start in their own process.
+// Command millrace is the broker and its offline tools. The subcommand serve runs a node, dump prints the files of a
+// log dir, verify checks them for corruption, and version describes the build.
+//
+// This package handles only what belongs to the process: flags, signals, logging, resource limits and systemd. The
+// broker itself is package broker, which tests start in-process.
 package main

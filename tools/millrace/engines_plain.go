@@ -2,5 +2,5 @@
 
 package main
 
-// engines are the writers this build has: the ring needs -tags=uring -ldflags=-checklinkname=0.
+// engines lists the I/O engines of this build. io_uring needs -tags=uring -ldflags=-checklinkname=0.
 const engines = "pwritev2"

@@ -2,5 +2,5 @@
 
 package main
 
-// engines are the writers this build has.
+// engines lists the I/O engines of this build.
 const engines = "ring, pwritev2"

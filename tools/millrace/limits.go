@@ -12,13 +12,13 @@ import (
 	"millrace/segment/cold"
 )
 
-// What a node with many partitions and connections needs. Below, it works, but not for long.
+// The limits below which a node with many partitions and connections runs short.
 const (
-	wantedFiles = 65_536
-	wantedMaps  = 65_530 // the kernel's default; indexes beyond it are unmapped and mapped again
+	minOpenFiles  = 65_536
+	minMemoryMaps = 65_530 // the kernel's default; with fewer, indexes are remapped more often
 )
 
-// limits are those of the process, the kernel and the disks. 0: not known.
+// limits holds the resource limits of the process, the kernel and the disks. Zero means unknown.
 type limits struct {
 	files uint64
 	maps  uint64
@@ -42,18 +42,21 @@ func readLimits(logDirs []string) limits {
 	return l
 }
 
-// wantingLimits names the limits that do not suit a broker with much to do, and what to change.
-func wantingLimits(l limits) []string {
+// limitWarnings describes each limit that is unsuitable for a busy broker, and how to change it.
+func limitWarnings(l limits) []string {
 	var out []string
-	if l.files != 0 && l.files < wantedFiles {
-		out = append(out, fmt.Sprintf("%d open files at most: a partition takes a few, a connection one; LimitNOFILE=1048576 in the unit, or ulimit -n", l.files))
+	if l.files != 0 && l.files < minOpenFiles {
+		out = append(out, fmt.Sprintf("the open file limit of %d is low for many partitions or connections; "+
+			"set LimitNOFILE=1048576 in the systemd unit, or raise ulimit -n", l.files))
 	}
-	if l.maps != 0 && l.maps < wantedMaps {
-		out = append(out, fmt.Sprintf("%d memory maps: many partitions map and unmap their indexes all the time; sysctl vm.max_map_count=1048576", l.maps))
+	if l.maps != 0 && l.maps < minMemoryMaps {
+		out = append(out, fmt.Sprintf("the memory map limit of %d is low for many partitions; "+
+			"run sysctl vm.max_map_count=1048576", l.maps))
 	}
 	for _, a := range l.ahead {
 		if a.KiB >= cold.LongReadAhead {
-			out = append(out, fmt.Sprintf("%d KiB read ahead: producers may wait for consumers of old data; 1024 in %s is better, see OPERATIONS.md", a.KiB, a.Setting))
+			out = append(out, fmt.Sprintf("a disk read-ahead of %d KiB lets consumers of old data delay producers; "+
+				"set 1024 in %s (see OPERATIONS.md)", a.KiB, a.Setting))
 		}
 	}
 	return out

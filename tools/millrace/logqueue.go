@@ -8,29 +8,30 @@ import (
 	"time"
 )
 
-// logQueue writes log lines for goroutines that must not wait: whoever reads stderr may stop reading, and a coordinator that logs
-// would keep its clients waiting for that. Lines that find no room are counted and left out.
+// logQueue is a log writer that never blocks. If the reader of stderr stalls, a blocking write would stall the
+// goroutine that logs, and with it that goroutine's clients. Lines that do not fit in the queue are dropped and
+// counted.
 type logQueue struct {
 	lines chan []byte
 	lost  atomic.Int64
-	gap   string // format of the line that stands for those left out
+	gap   string // format of the line that reports dropped lines
 	idle  chan chan struct{}
 }
 
-// queuedLines is how many lines may wait.
-const queuedLines = 4096
+// maxQueuedLines is the capacity of a logQueue.
+const maxQueuedLines = 4096
 
 func newLogQueue(to io.Writer, asJSON bool) *logQueue {
-	q := &logQueue{lines: make(chan []byte, queuedLines), idle: make(chan chan struct{})}
-	q.gap = "level=WARN msg=\"log lines are missing here: nobody read them in time\" lines=%d\n"
+	q := &logQueue{lines: make(chan []byte, maxQueuedLines), idle: make(chan chan struct{})}
+	q.gap = "level=WARN msg=\"dropped log lines because stderr was not read fast enough\" lines=%d\n"
 	if asJSON {
-		q.gap = `{"level":"WARN","msg":"log lines are missing here: nobody read them in time","lines":%d}` + "\n"
+		q.gap = `{"level":"WARN","msg":"dropped log lines because stderr was not read fast enough","lines":%d}` + "\n"
 	}
 	go q.run(to)
 	return q
 }
 
-// Write takes one line. It never waits and never fails.
+// Write queues one line. It never blocks and never fails.
 func (q *logQueue) Write(line []byte) (int, error) {
 	select {
 	case q.lines <- bytes.Clone(line):
@@ -61,7 +62,7 @@ func (q *logQueue) write(to io.Writer, line []byte) {
 	}
 }
 
-// flush waits until everything is written, but not for long: the process ends.
+// flush waits up to a second for the queued lines to be written. It is called before the process exits.
 func (q *logQueue) flush() {
 	end := time.NewTimer(time.Second)
 	defer end.Stop()

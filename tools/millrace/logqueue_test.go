@@ -12,7 +12,7 @@ import (
 func TestWhoeverLogsWaitsForNoReader(t *testing.T) {
 	r, w := io.Pipe()
 	q := newLogQueue(w, false)
-	for i := range 2 * queuedLines { // blocks for ever if it waits
+	for i := range 2 * maxQueuedLines { // blocks for ever if it waits
 		fmt.Fprintf(q, "line %d\n", i)
 	}
 	read := make(chan string)
@@ -24,10 +24,10 @@ func TestWhoeverLogsWaitsForNoReader(t *testing.T) {
 	q.flush()
 	w.Close()
 	got := <-read
-	if !strings.HasPrefix(got, "line 0\n") || !strings.Contains(got, "log lines are missing here") {
+	if !strings.HasPrefix(got, "line 0\n") || !strings.Contains(got, "dropped log lines") {
 		t.Errorf("%d bytes, from %.60q on", len(got), got)
 	}
-	if n := strings.Count(got, "line "); n < queuedLines {
-		t.Errorf("%d lines of %d that had room", n, queuedLines)
+	if n := strings.Count(got, "line "); n < maxQueuedLines {
+		t.Errorf("%d lines of %d that had room", n, maxQueuedLines)
 	}
 }

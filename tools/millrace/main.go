@@ -12,7 +12,8 @@ func main() {
 	os.Exit(run(os.Args[1:]))
 }
 
-// run executes a command line and returns the exit status: 0, 1 for a failure, or what an exitStatus says.
+// run executes a command line and returns the exit status: 0 on success, the value of an exitStatus error, or 1 for any
+// other error.
 func run(args []string) int {
 	root := rootCommand()
 	root.SetArgs(args)
@@ -42,7 +43,7 @@ func rootCommand() *cobra.Command {
 	return root
 }
 
-// exitStatus ends the program with a status and without a further message.
+// exitStatus is an error that ends the program with the given status and prints no message.
 type exitStatus int
 
 func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }

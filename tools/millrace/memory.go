@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// memoryLimit is how much memory the process may take before the kernel ends it, bytes: what the machine has, or the limit of the
-// process's cgroup or of one above it. GOMEMLIMIT in the environment can lower it.
+// memoryLimit returns the number of bytes that the process may use: the smallest of the machine's memory, the limits of
+// the process's cgroup and its ancestors, and GOMEMLIMIT.
 func memoryLimit() int64 {
 	limit := debug.SetMemoryLimit(-1)
 	var s unix.Sysinfo_t
@@ -23,7 +23,8 @@ func memoryLimit() int64 {
 	return min(limit, cgroupLimit("/"))
 }
 
-// cgroupLimit reads the least limit of the process's cgroups, of version 2 and 1, below root; MaxInt64 if there is none.
+// cgroupLimit returns the smallest memory limit of the process's cgroups (v1 and v2), or MaxInt64 if there is none.
+// root is the root of the file system, which tests replace.
 func cgroupLimit(root string) int64 {
 	limit := int64(math.MaxInt64)
 	groups, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
@@ -39,7 +40,8 @@ func cgroupLimit(root string) int64 {
 		if fields[1] != "" && fields[1] != "memory" {
 			continue
 		}
-		// In a container the path may be that of the host, and the container's own group is where the hierarchy is mounted.
+		// Walk up to the root. In a container the path may be the host's, while the container's own cgroup is mounted
+		// as the root.
 		for group := path.Join("/", fields[2]); ; group = path.Dir(group) {
 			for _, mount := range mounts {
 				for _, file := range files {

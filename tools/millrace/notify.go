@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// notify sends a state to systemd by the protocol of sd_notify(3): a datagram to the socket in NOTIFY_SOCKET, whose
-// name begins with @ if it is abstract. Without that variable it does nothing.
+// notify sends a state to systemd as described in sd_notify(3): a datagram to the socket named by NOTIFY_SOCKET, where
+// a leading @ means an abstract socket. It does nothing if the variable is not set.
 func notify(state string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {

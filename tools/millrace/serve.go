@@ -26,12 +26,16 @@ func serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a broker",
-		Long: "Run a broker until SIGTERM, SIGINT or SIGHUP, then answer what is under way, flush, and exit 0. A second signal\n" +
-			"exits at once, non-zero; acknowledged records are on disk either way, but for the last ones of topics with\n" +
-			"durability=async.\n\n" +
-			"A config comes from the file, is overridden by an environment variable (MILLRACE_LOG_RETENTION_MS is\n" +
-			"log.retention.ms), that by a flag, and all by --set.\n" +
-			"What was altered at run time with kafka-configs overrides even that.",
+		Long: "Run a broker until SIGTERM, SIGINT or SIGHUP. The broker then finishes the requests in progress, flushes its\n" +
+			"logs and exits with status 0. A second signal makes it exit immediately with status 1. Acknowledged records\n" +
+			"survive either way, except that an immediate exit can lose the newest records of topics with durability=async.\n\n" +
+			"Configuration sources, from lowest to highest precedence:\n" +
+			"  1. --dev\n" +
+			"  2. the file given with --config\n" +
+			"  3. environment variables (MILLRACE_LOG_RETENTION_MS sets log.retention.ms)\n" +
+			"  4. --data-dir, --listen and --http\n" +
+			"  5. --set\n" +
+			"  6. dynamic configs set at run time, for example with kafka-configs",
 		Example: "  millrace serve --dev\n  millrace serve --config /etc/millrace/millrace.properties --set log.retention.hours=24",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,9 +53,9 @@ func serveCommand() *cobra.Command {
 		},
 	}
 	s.register(cmd.Flags())
-	cmd.Flags().StringVar(&logLevel, "log-level", "info", "debug, info, warn or error")
+	cmd.Flags().StringVar(&logLevel, "log-level", "info", "minimum log `LEVEL`: debug, info, warn or error")
 	cmd.Flags().BoolVar(&logJSON, "log-json", false, "log JSON instead of text")
-	cmd.Flags().DurationVar(&drain, "drain-timeout", 30*time.Second, "how long a shutdown waits for requests under way; flushing comes after that")
+	cmd.Flags().DurationVar(&drain, "drain-timeout", 30*time.Second, "how long shutdown waits for requests in progress before it flushes the logs")
 	return cmd
 }
 
@@ -67,7 +71,8 @@ func logger(to io.Writer, level string, asJSON bool) (*slog.Logger, error) {
 	return slog.New(slog.NewTextHandler(to, o)), nil
 }
 
-// serve runs a node until a signal or a failure. It returns nil after a clean shutdown only. flush has log written to its end.
+// serve runs a node until a signal arrives or the node fails. It returns nil only after a clean shutdown. flush writes
+// out the queued log lines.
 func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush func(), drain time.Duration) error {
 	cfg, warnings, err := config.Load(props)
 	if err != nil {
@@ -76,32 +81,32 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 	for _, w := range warnings {
 		log.Warn(w.Message, w.Attrs...)
 	}
-	// Whoever reads the log may go away, and the node goes on: Go ends a process that writes to a broken pipe as its stderr.
+	// Keep running if the reader of the log goes away. By default, Go exits when stderr is a broken pipe.
 	signal.Ignore(syscall.SIGPIPE)
-	// Before the start, so that a signal during a long recovery is not lost.
+	// Catch signals before starting, so that one sent during a long recovery is not lost.
 	stopped := stopSignal(log, flush)
 
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
 	b, err := broker.Start(ctx, broker.Options{
-		Config: cfg, Properties: props, Logger: log, Version: versionString(), Cores: spreadThreads(cfg), Memory: memoryLimit(),
-		Starting: func() { _ = notify("EXTEND_TIMEOUT_USEC=600000000") }, // as long as the unit's TimeoutStartSec
+		Config: cfg, Properties: props, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit(),
+		Starting: func() { _ = notify("EXTEND_TIMEOUT_USEC=600000000") }, // equal to the unit's TimeoutStartSec
 	})
 	if err != nil {
 		return err
 	}
 	printBanner(cmd.OutOrStdout(), cfg, b.Report())
 	if err := notify("READY=1"); err != nil {
-		log.Warn("systemd was not told of the start", "error", err)
+		log.Warn("failed to notify systemd of startup", "error", err)
 	}
 
 	var failure error
 	select {
 	case <-stopped:
 	case failure = <-b.Done():
-		log.Error("the broker cannot go on", "error", failure)
+		log.Error("broker failed; shutting down", "error", failure)
 	}
-	// What systemd misses now, it sees when the process ends.
+	// If this fails, systemd still notices when the process exits.
 	_ = notify("STOPPING=1")
 	stop, cancelStop := context.WithTimeout(context.Background(), drain)
 	defer cancelStop()
@@ -111,31 +116,31 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 	if failure != nil {
 		return failure
 	}
-	log.Info("stopped: everything is on disk")
+	log.Info("shutdown complete; all data is on disk")
 	return nil
 }
 
-// sameSignal is how long after the first signal another one is taken for the same: timeout(1) and some shells deliver
-// one to the process and to its group.
-const sameSignal = 250 * time.Millisecond
+// duplicateSignalWindow is the time after the first signal during which another one counts as a duplicate. timeout(1)
+// and some shells signal both the process and its group.
+const duplicateSignalWindow = 250 * time.Millisecond
 
-// stopSignal returns what is closed by the first SIGTERM, SIGINT or SIGHUP; under nohup the last is ignored. The second one ends
-// the process, whatever it is doing: what was acknowledged is on the disk.
+// stopSignal returns a channel that the first SIGTERM, SIGINT or SIGHUP closes. SIGHUP stays ignored under nohup. A
+// second signal exits the process immediately, which is as safe as a crash.
 func stopSignal(log *slog.Logger, flush func()) <-chan struct{} {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(signals, syscall.SIGHUP) // the terminal is closed
+		signal.Notify(signals, syscall.SIGHUP) // sent when the terminal closes
 	}
 	stopped := make(chan struct{})
 	go func() {
 		s := <-signals
 		first := time.Now()
-		log.Info("shutting down; a second signal exits at once", "signal", s.String())
+		log.Info("shutting down; send a second signal to exit immediately", "signal", s.String())
 		close(stopped)
 		for s := range signals {
-			if time.Since(first) > sameSignal {
-				log.Error("exiting at once", "signal", s.String())
+			if time.Since(first) > duplicateSignalWindow {
+				log.Error("exiting immediately without a clean shutdown", "signal", s.String())
 				flush()
 				os.Exit(1)
 			}

@@ -132,13 +132,13 @@ func TestServeKeepsWhatItAcknowledged(t *testing.T) {
 		t.Fatalf("exit status %d\n%s", code, first.stderr)
 	}
 	banner := strings.Join(first.banner, "\n")
-	for _, want := range []string{"listening   PLAINTEXT://127.0.0.1:", "engine ", "writes ", "durability  flush: on disk before any acknowledgement", "data        " + dir} {
+	for _, want := range []string{"listening   PLAINTEXT://127.0.0.1:", "engine ", "writes ", "durability  flush: records are on disk before they are acknowledged", "data        " + dir} {
 		if !strings.Contains(banner, want) {
 			t.Errorf("no %q in\n%s", want, banner)
 		}
 	}
 
-	if status, out := command(t, "verify", dir); status != 0 || !strings.Contains(out, "no damage") {
+	if status, out := command(t, "verify", dir); status != 0 || !strings.Contains(out, "no corruption found") {
 		t.Errorf("verify: status %d\n%s", status, out)
 	}
 	status, out := command(t, "dump", "--records", dir)
@@ -220,7 +220,7 @@ func TestServeSaysWhyItDoesNotStart(t *testing.T) {
 		args []string
 		want string
 	}{
-		{nil, "where is the data to be?"},
+		{nil, "no log dir is configured"},
 		{[]string{"--config", file}, "Invalid value none for configuration num.partitions: Not a number of type INT"},
 		{[]string{"--config", file + ".none"}, "no such file"},
 		{[]string{"--dev", "--set", "novalue"}, "must be key=value"},
@@ -341,7 +341,7 @@ func TestASecondSignalEndsAStartThatHangs(t *testing.T) {
 	defer f.Close()
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()
-	again := time.NewTicker(sameSignal / 2)
+	again := time.NewTicker(duplicateSignalWindow / 2)
 	defer again.Stop()
 	for deadline := time.After(time.Minute); ; {
 		select {

@@ -22,12 +22,12 @@ type settings struct {
 }
 
 func (s *settings) register(f *pflag.FlagSet) {
-	f.StringVarP(&s.file, "config", "c", "", "`FILE` in the form of Kafka's server.properties")
-	f.BoolVar(&s.dev, "dev", false, "run without a file: on 127.0.0.1:9092, data in ./data, groups that balance at once")
-	f.StringVar(&s.dataDir, "data-dir", "", "`DIR` for the log; several by --set log.dirs=A,B")
-	f.StringVar(&s.listen, "listen", "", "`HOST:PORT` for clients (listeners)")
-	f.StringVar(&s.http, "http", "", "`HOST:PORT` for metrics, health and profiles (http.listen); off turns it off")
-	f.StringArrayVar(&s.set, "set", nil, "`KEY=VALUE` sets any config; may be repeated")
+	f.StringVarP(&s.file, "config", "c", "", "read the configuration from `FILE`, in the format of Kafka's server.properties")
+	f.BoolVar(&s.dev, "dev", false, "use development defaults: 127.0.0.1:9092, data in ./data, no initial rebalance delay")
+	f.StringVar(&s.dataDir, "data-dir", "", "store data in `DIR`; for several log dirs use --set log.dirs=A,B")
+	f.StringVar(&s.listen, "listen", "", "listen for clients on `HOST:PORT` (sets listeners)")
+	f.StringVar(&s.http, "http", "", "serve metrics, health checks and profiles on `HOST:PORT`, or off (sets http.listen)")
+	f.StringArrayVar(&s.set, "set", nil, "set a config, as `KEY=VALUE`; may be repeated")
 }
 
 // devProperties are the configs of --dev.
@@ -37,7 +37,8 @@ var devProperties = map[string]string{
 	"group.initial.rebalance.delay.ms": "0",
 }
 
-// properties lays the sources of configuration over one another: --dev, the file, the environment, the flags, --set.
+// properties merges the configuration sources in order of increasing precedence: --dev, the file, the environment, the
+// flags and --set.
 func (s *settings) properties(environ []string) (map[string]string, error) {
 	var dev, file map[string]string
 	if s.dev {
@@ -53,7 +54,8 @@ func (s *settings) properties(environ []string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	// What goes with the file's own: a copy that is tried beside the original would send clients there, and write to its metadata.
+	// These flags also override the related keys in the file. Otherwise a copy of a node that runs beside the original
+	// would send its clients to the original and write to the original's metadata log.
 	if s.listen != "" {
 		delete(file, "advertised.listeners")
 	}
@@ -65,26 +67,26 @@ func (s *settings) properties(environ []string) (map[string]string, error) {
 		return nil, fmt.Errorf("--set %w", err)
 	}
 	for name := range set {
-		// A file may be shared with other programs; what somebody types here is meant for this one.
+		// A file may be shared with other programs, but an unknown key on the command line is a typo.
 		if err := config.CheckName(name); err != nil {
 			return nil, fmt.Errorf("--set: %w", err)
 		}
 	}
 	props := config.Merge(dev, file, config.FromEnvironment(environ), flags, set)
 	if props["log.dirs"] == "" && props["log.dir"] == "" {
-		return nil, errors.New("where is the data to be? Give --config FILE with log.dirs, --data-dir DIR, or --dev for ./data")
+		return nil, errors.New("no log dir is configured: use --data-dir DIR, --config FILE with log.dirs, or --dev for ./data")
 	}
 	return props, nil
 }
 
-// flags are the configs that have a flag of their own.
+// flags returns the configs that are set by their own flags.
 func (s *settings) flags() (map[string]string, error) {
 	props := map[string]string{}
 	if s.dataDir != "" {
 		props["log.dirs"] = s.dataDir
 	}
 	if s.listen != "" {
-		const plaintext = "PLAINTEXT://" // as in listeners, from where an address is often copied
+		const plaintext = "PLAINTEXT://" // optional, because the address is often copied from listeners
 		address := strings.TrimPrefix(s.listen, plaintext)
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			return nil, fmt.Errorf("--listen must be HOST:PORT, with an IPv6 address in brackets: %w", err)

@@ -45,7 +45,6 @@ func TestListenTakesAnAddressAsListenersHasIt(t *testing.T) {
 	}
 }
 
-// A key that was mistyped is no wish fulfilled.
 // A copy of a node is tried beside it, with the node's own file.
 func TestFlagsMoveTheWholeNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "server.properties")
@@ -84,7 +83,7 @@ func TestVerifyAndDumpSayWhatIsWrong(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Repeat("garbage ", 20)), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	if status, out := command(t, "verify", path); status != 1 || !strings.Contains(out, path+": at 0: ") || !strings.Contains(out, "damaged places: 1") {
+	if status, out := command(t, "verify", path); status != 1 || !strings.Contains(out, path+": at 0: ") || !strings.Contains(out, "problems found: 1") {
 		t.Errorf("verify: %d\n%s", status, out)
 	}
 	if status, out := command(t, "dump", path); status != 1 || !strings.Contains(out, "at 0: ") {
@@ -97,7 +96,7 @@ func TestVerifyAndDumpSayWhatIsWrong(t *testing.T) {
 		if status, _ := command(t, verb, filepath.Join(dir, "none")); status != 1 {
 			t.Errorf("%s of nothing: %d", verb, status)
 		}
-		if status, out := command(t, verb); status != 1 || !strings.Contains(out, "which data?") {
+		if status, out := command(t, verb); status != 1 || !strings.Contains(out, "missing PATH") {
 			t.Errorf("%s without a path: %d\n%s", verb, status, out)
 		}
 	}
@@ -114,7 +113,7 @@ func TestVersion(t *testing.T) {
 	}
 }
 
-func TestWantingLimits(t *testing.T) {
+func TestLimitWarnings(t *testing.T) {
 	for _, c := range []struct {
 		limits limits
 		want   []string
@@ -124,7 +123,7 @@ func TestWantingLimits(t *testing.T) {
 		{limits{files: 1024, maps: 100}, []string{"LimitNOFILE=1048576", "sysctl vm.max_map_count=1048576"}},
 		{limits{ahead: []cold.ReadAhead{{KiB: 4096, Setting: "sda"}, {KiB: 1024, Setting: "sdb"}}}, []string{"1024 in sda"}},
 	} {
-		got := wantingLimits(c.limits)
+		got := limitWarnings(c.limits)
 		if len(got) != len(c.want) {
 			t.Errorf("%+v: %q", c.limits, got)
 			continue

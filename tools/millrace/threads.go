@@ -9,18 +9,13 @@ import (
 	"millrace/segment"
 )
 
-// spreadThreads gives the Go scheduler a processor for each thread that sits in a
-// system call most of the time, and returns the number of cores.
+// raiseMaxProcs raises GOMAXPROCS by one for each thread that spends most of its time in a system call, and returns
+// the number of cores. It changes nothing if GOMAXPROCS is set in the environment.
 //
-// An event loop waits in epoll_wait and a log dir's writer in io_uring_enter, each
-// holding a processor of the scheduler that others then wait for until the
-// scheduler's monitor takes it away, 20 us to 10 ms later; and the monitor, kept
-// awake by that, burns a sixth of the broker's time. With as many processors as
-// there are cores this was measured at 1,000 records/s, end to end, against three
-// times as many: p50 0.78 and 0.68 ms, p99 6.2 and 3.2 ms, CPU 1.8 and 1.4 s. With one for each reader of cold files as
-// well, consuming and producing with 16 partitions were a tenth faster.
-// GOMAXPROCS in the environment is left as it is.
-func spreadThreads(cfg *config.Broker) (cores int) {
+// Event loops block in epoll_wait, log dir writers in io_uring_enter, and cold readers in file reads. Each holds one of
+// the Go scheduler's processors until sysmon retakes it, 20 us to 10 ms later, and runnable goroutines wait meanwhile.
+// At 1,000 records/s, the extra processors lowered the end-to-end p99 latency from 6.2 to 3.2 ms.
+func raiseMaxProcs(cfg *config.Broker) (cores int) {
 	cores = runtime.GOMAXPROCS(0)
 	if os.Getenv("GOMAXPROCS") != "" {
 		return cores

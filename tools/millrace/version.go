@@ -11,7 +11,7 @@ import (
 // version is set by the linker for a release (-X main.version=1.2.3).
 var version = ""
 
-// versionString is the release, or what the build knows of its source.
+// versionString returns the release version or, for a development build, the source revision.
 func versionString() string {
 	if version != "" {
 		return version
@@ -35,7 +35,7 @@ func versionString() string {
 	return "devel-" + revision[:min(12, len(revision))] + dirty
 }
 
-// versionLine says what this program is, on one line.
+// versionLine describes the build in one line.
 func versionLine() string {
 	return fmt.Sprintf("millrace %s, %s %s/%s, engines: %s", versionString(), runtime.Version(), runtime.GOOS, runtime.GOARCH, engines)
 }

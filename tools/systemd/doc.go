@@ -1,3 +1,3 @@
-// Package systemd holds the unit of the service and an example of its configuration; its test lets systemd and the
-// broker's own parser read them.
+// Package systemd holds the service unit and an example configuration. Its tests check both, with systemd-analyze and
+// with the broker's config parser.
 package systemd

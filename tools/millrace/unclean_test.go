@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestSayUnfinished(t *testing.T) {
+func TestWarnIfUnclean(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "events-0", "00000000000000000000.log")
 	for _, path := range []string{filepath.Join(dir, ".lock"), file, filepath.Join(dir, ".journal", "00000001")} {
@@ -20,8 +20,8 @@ func TestSayUnfinished(t *testing.T) {
 	}
 	for _, path := range []string{file, filepath.Dir(file), dir} {
 		var said strings.Builder
-		sayUnfinished(&said, path)
-		if !strings.Contains(said.String(), path+" was not stopped cleanly: ") {
+		warnIfUnclean(&said, path)
+		if !strings.Contains(said.String(), path+" was not shut down cleanly: ") {
 			t.Errorf("%s: %q", path, &said)
 		}
 	}
@@ -29,7 +29,7 @@ func TestSayUnfinished(t *testing.T) {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	if sayUnfinished(&said, file); said.Len() > 0 {
+	if warnIfUnclean(&said, file); said.Len() > 0 {
 		t.Errorf("after a clean stop: %q", &said)
 	}
 }
