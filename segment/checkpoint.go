@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 // checkpointState is the recovery point of one log, and its progress towards the next. Guarded by Log.mu.
@@ -114,7 +116,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		}
 	}
 	err := d.recoveryPoints.write()
-	if errors.Is(err, unix.ENOSPC) && d.releaseReserve() {
+	if errors.Is(err, unix.ENOSPC) && d.space.Release() {
 		err = d.recoveryPoints.write()
 	}
 	if err != nil {
@@ -327,9 +329,9 @@ func (t *unsyncedTimeIndex) flushed() {
 
 // flushIfThere flushes a file and its directory. A log that was deleted meanwhile took it along.
 func flushIfThere(disk Disk, path string) error {
-	err := syncFile(disk, path)
+	err := vfs.SyncFile(disk, path)
 	if err == nil {
-		err = syncDir(disk, filepath.Dir(path))
+		err = vfs.SyncDir(disk, filepath.Dir(path))
 	}
 	if errors.Is(err, unix.ENOENT) {
 		return nil
@@ -397,12 +399,12 @@ func (l *Log) endCheckpoint(c *checkpoint) {
 
 // replaceSnapshot writes a producer snapshot, not durably. It only makes a start quicker, which is not what the reserve is for.
 func (l *Log) replaceSnapshot(path string, snapshot []byte) error {
-	return l.dir.unlessReserved(&l.opts.Config, func() error { return replaceFile(l.dir.disk, path, snapshot, false) })
+	return l.dir.space.Admit(l.opts.Config.SpacePriority, func() error { return vfs.Replace(l.dir.disk, path, snapshot, false) })
 }
 
 // writeSnapshot writes a producer snapshot durably. Without one the next start reads more; that is all.
 func (l *Log) writeSnapshot(path string, snapshot []byte) bool {
-	err := writeFileDurable(l.dir.disk, path, snapshot)
+	err := vfs.WriteAtomic(l.dir.disk, path, snapshot)
 	if err != nil && !l.isClosed() {
 		l.dir.log.Warn("producer snapshot not written", "file", path, "err", err)
 	}

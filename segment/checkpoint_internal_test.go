@@ -19,7 +19,9 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/slab"
+	"millrace/segment/space"
 	"millrace/segment/uring"
+	"millrace/segment/vfs"
 )
 
 var unlimited = LogConfig{
@@ -292,7 +294,7 @@ func TestLargeCommitsDoNotHoldUpTheJournal(t *testing.T) {
 func TestAsyncLogsDoNotHoldUpTheJournal(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 16 << 20, Commit: commitJournal, JournalBytes: 1 << 20, Disk: slowWrites{}})
 	urgent := unlimited
-	urgent.KeepsNodeGoing = true
+	urgent.SpacePriority = space.Internal
 	flushed := openLog(t, d, "flushed", urgent)
 	appendDurably(t, flushed, 0)
 	async := unlimited
@@ -440,7 +442,7 @@ func (d *tellsOnce) Syncfs(int) error {
 func TestAFileSystemThatCannotBeFlushedIsSoForAll(t *testing.T) {
 	disk := &tellsOnce{asked: make(chan struct{}), tell: make(chan struct{})}
 	d := openDir(t, DirOptions{Disk: disk})
-	flush := func(result chan<- error) { result <- d.flushAll(syncEach+1, nil) }
+	flush := func(result chan<- error) { result <- d.flushAll(vfs.MaxSingleSyncs+1, nil) }
 	first, second := make(chan error, 1), make(chan error, 1)
 	go flush(first)
 	<-disk.asked

@@ -6,6 +6,8 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+
+	"millrace/segment/vfs"
 )
 
 // logCompactionState is what one log knows about its compaction. Guarded by Log.mu.
@@ -78,8 +80,8 @@ func (c *compactionState) gapsBelow(l *Log, last int64) int64 {
 func (c *compactionState) distrust() error {
 	if !c.kafka {
 		c.kafka = true
-		err := writeFileDurable(c.horizons.disk, filepath.Join(filepath.Dir(c.horizons.path), kafkaFile), nil)
-		if err != nil && !noSpace(err) { // without it the next start may take a gap of Kafka's for damage, and answer it so
+		err := vfs.WriteAtomic(c.horizons.disk, filepath.Join(filepath.Dir(c.horizons.path), kafkaFile), nil)
+		if err != nil && !vfs.IsNoSpace(err) { // without it the next start may take a gap of Kafka's for damage, and answer it so
 			return err
 		}
 	}
@@ -88,7 +90,7 @@ func (c *compactionState) distrust() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return errors.Join(err, syncDir(c.horizons.disk, filepath.Dir(c.horizons.path)))
+	return errors.Join(err, vfs.SyncDir(c.horizons.disk, filepath.Dir(c.horizons.path)))
 }
 
 // checkpoints are all that have an entry for a log.

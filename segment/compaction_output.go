@@ -10,6 +10,7 @@ import (
 
 	"millrace/index"
 	"millrace/segment/batch"
+	"millrace/segment/vfs"
 )
 
 // Suffixes of the files of a segment that compaction makes: while it is written, and from when it takes the place of
@@ -89,7 +90,7 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 
 // explained makes a full disk ErrNoSpace, and says what was being done.
 func (c *Cleaned) explained(err error) error {
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		c.log.dir.stats.noSpace.Add(1)
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
@@ -166,7 +167,7 @@ func (c *Cleaned) allocate(need int64) error {
 	if need <= c.allocated {
 		return nil
 	}
-	if c.log.dir.reserveGone.Load() {
+	if c.log.dir.space.Released() {
 		return unix.ENOSPC
 	}
 	to := max(need, min(c.allocated+cleanedStep, alignUp(c.most, blockSize)))
@@ -209,7 +210,7 @@ func (c *Cleaned) finish() error {
 		suffixes = append(suffixes, txnSuffix)
 	}
 	for _, suffix := range suffixes {
-		if err := syncFile(disk, seg.path+suffix+cleanedSuffix); err != nil {
+		if err := vfs.SyncFile(disk, seg.path+suffix+cleanedSuffix); err != nil {
 			return err
 		}
 	}

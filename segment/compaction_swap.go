@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 // How a segment takes the place of a group of others. B is the base offset of both; C that of another of the group.
@@ -50,7 +52,7 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	if err := c.commit(); err != nil {
 		return c.explained(err)
 	}
-	if err := c.install(ctx); noSpace(err) && l.isClosed() {
+	if err := c.install(ctx); vfs.IsNoSpace(err) && l.isClosed() {
 		return ErrClosed // deleted; while it is merely being closed the dir must not count as stopped cleanly
 	} else if err != nil {
 		err = fmt.Errorf("replace %s: %w", c.seg.path, err)
@@ -126,7 +128,7 @@ func (c *Cleaned) commit() error {
 			}
 			done = append(done, suffix)
 		}
-		return syncDir(disk, c.log.path)
+		return vfs.SyncDir(disk, c.log.path)
 	}()
 	if err == nil {
 		c.named = true
@@ -204,7 +206,7 @@ func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try 
 	if first, err = l.dir.renameDeleted(path, try); err != nil {
 		return first, rest, err
 	}
-	if err := try(func() error { return syncDir(disk, l.path) }); err != nil {
+	if err := try(func() error { return vfs.SyncDir(disk, l.path) }); err != nil {
 		return first, rest, err
 	}
 	return first, rest, l.nameSwapped(path, try)
@@ -214,8 +216,8 @@ func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try 
 // ctx is done: the next start goes on with it then.
 func (l *Log) insistently(ctx context.Context, f func() error) error {
 	for {
-		err := l.dir.retryOnEMFILE(func() error { return l.dir.retryWithReserve(f) })
-		if !noSpace(err) || l.dir.offline() != nil || l.isClosing() {
+		err := l.dir.retryOnEMFILE(func() error { return l.dir.space.RetryWithReserve(f) })
+		if !vfs.IsNoSpace(err) || l.dir.offline() != nil || l.isClosing() {
 			return err
 		}
 		l.dir.reaper.hurry()
@@ -234,7 +236,7 @@ func (l *Log) nameSwapped(path string, try func(func() error) error) error {
 			return err
 		}
 	}
-	return try(func() error { return syncDir(disk, l.path) })
+	return try(func() error { return vfs.SyncDir(disk, l.path) })
 }
 
 // recoverSwaps finishes or undoes what a crash has interrupted, before segments are listed. It may be interrupted itself.
@@ -273,7 +275,7 @@ func (l *Log) recoverSwaps(names []string) error {
 		return nil
 	}
 	// Before the .cleaned files go: they say that the indexes were to be removed.
-	return syncDir(disk, l.path)
+	return vfs.SyncDir(disk, l.path)
 }
 
 // redoSwap does steps 2 and 3 for the .log.swap of path.
@@ -298,15 +300,15 @@ func (l *Log) redoSwap(path string, base int64, names []string) error {
 			return err
 		}
 	}
-	if err := syncDir(disk, l.path); err != nil {
+	if err := vfs.SyncDir(disk, l.path); err != nil {
 		return err
 	}
-	return l.nameSwapped(path, l.dir.retryWithReserve)
+	return l.nameSwapped(path, l.dir.space.RetryWithReserve)
 }
 
 // endOf is one past the last offset in a segment file.
 func (l *Log) endOf(path string, base int64) (int64, error) {
-	fd, err := openFd(path, unix.O_RDONLY|l.dir.directFlag)
+	fd, err := vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
 	if err != nil {
 		return 0, err
 	}

@@ -16,7 +16,9 @@ import (
 	"millrace/segment/cold"
 	"millrace/segment/journal"
 	"millrace/segment/slab"
+	"millrace/segment/space"
 	"millrace/segment/uring"
+	"millrace/segment/vfs"
 )
 
 // blockSize is the alignment of direct writes: positions, lengths and memory, bytes.
@@ -48,6 +50,7 @@ type Dir struct {
 	// metadataDir is where the node's metadata log is, if not here; as meta.properties has it.
 	metadataDir string
 
+	space  *space.Manager
 	pool   *slab.Pool
 	writer *writer
 	// journal is where commits of many logs go together.
@@ -86,16 +89,10 @@ type Dir struct {
 	syncing sync.Mutex // held by syncAll
 	// uncheckpointed is the bytes appended to any log since the last checkpoints of all.
 	uncheckpointed       atomic.Int64
-	memoryReclaimPending atomic.Bool // wantMemory was called and not answered yet
-	// reserveGone: the reserve was given up and could not be made again yet.
-	reserveGone atomic.Bool
-	// diskFull: space was asked for and refused since housekeeping last looked.
-	diskFull           atomic.Bool
-	reserveMu          sync.RWMutex  // guards making and giving it up, and:
-	reserveLeft        time.Time     // when it was given up
-	opening            chan struct{} // holds a value for each log being opened
-	recovering         chan struct{} // and for each that has much to be read
-	decompressionSlots chan struct{} // and for each look-up by time that decompresses
+	memoryReclaimPending atomic.Bool   // wantMemory was called and not answered yet
+	opening              chan struct{} // holds a value for each log being opened
+	recovering           chan struct{} // and for each that has much to be read
+	decompressionSlots   chan struct{} // and for each look-up by time that decompresses
 
 	mu   sync.Mutex
 	logs map[topicPartition]*Log
@@ -110,6 +107,7 @@ type Dir struct {
 func OpenDir(o DirOptions) (*Dir, error) {
 	o = o.withDefaults()
 	d := &Dir{opts: o, log: o.Logger, disk: o.Disk, logs: map[topicPartition]*Log{}, deletedInJournal: map[topicPartition]uint64{}}
+	d.space = space.NewManager(d.disk, o.Path, d.log)
 	if err := d.open(); err != nil {
 		if d.lock != nil {
 			d.lock.Close()
@@ -237,10 +235,7 @@ func (d *Dir) loadState() (err error) {
 	if d.clean, err = d.takeMarker(); err != nil {
 		return err
 	}
-	if err := d.makeReserve(); err != nil {
-		d.log.Warn("no space for the reserve", "dir", d.opts.Path, "err", err)
-		d.reserveGone.Store(errors.Is(err, unix.ENOSPC))
-	}
+	d.space.CreateReserve()
 	return nil
 }
 
@@ -266,11 +261,11 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	d.AwaitName(tp.topic, tp.partition)
 	d.opening <- struct{}{}
 	var l *Log
-	err := d.retryWithReserve(func() error {
+	err := d.space.RetryWithReserve(func() error {
 		l = create()
 		return l.open()
 	})
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	<-d.opening
@@ -280,7 +275,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 		err = ErrClosed
 	}
 	if err != nil {
-		if noSpace(err) {
+		if vfs.IsNoSpace(err) {
 			_ = d.disk.Remove(l.path) // it goes only if it is empty: half made
 		}
 		delete(d.logs, tp)

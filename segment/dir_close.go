@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"millrace/segment/vfs"
 )
 
 // Close drains and flushes all logs, cuts files to size, writes producer snapshots and checkpoints and, if all went
@@ -39,10 +41,10 @@ func (d *Dir) Close() error {
 	d.preallocator.close()
 	d.journalReader.close()
 	d.fileWorker.drain()
-	if d.reserveGone.Load() || d.full() {
-		d.releaseReserve() // what makes the next start quick is worth it, and the reserve is made anew then
+	if d.space.Low() {
+		d.space.Release() // what makes the next start quick is worth it, and the reserve is made anew then
 	}
-	errs = append(errs, atOnce(len(logs), func(i int) error { return logs[i].close() }))
+	errs = append(errs, vfs.Parallel(len(logs), func(i int) error { return logs[i].close() }))
 	d.writer.close()
 	if err := d.disk.Syncfs(int(d.lock.Fd())); err != nil {
 		errs = append(errs, fmt.Errorf("syncfs: %w", err))

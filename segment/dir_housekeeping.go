@@ -52,7 +52,7 @@ func (h *housekeeping) run() {
 			return
 		case <-h.wake:
 			h.dir.segmentCreator.again()
-			h.dir.remakeReserve()
+			h.dir.space.Restore()
 			h.dir.evictIdle()
 		case now := <-tick.C:
 			h.turn(now)
@@ -71,12 +71,12 @@ func (h *housekeeping) close() {
 // On a full disk nothing deleted is kept for its delay: readers hold what they read open, and a producer that is refused
 // is worth more than files that somebody might want back.
 func (h *housekeeping) turn(now time.Time) {
-	hungry := h.dir.diskFull.Swap(false) || h.dir.reserveGone.Load()
+	hungry := h.dir.space.ClearFull()
 	if hungry {
 		h.dir.reaper.hurry()
 	}
 	h.dir.segmentCreator.again()
-	h.dir.remakeReserve()
+	h.dir.space.Restore()
 	h.dir.pool.Trim(idleTail)
 	h.dir.chores.tick(h.dir.stats.appendedBytes.Load())
 	famine := h.dir.writer.famine.Load()
@@ -154,7 +154,7 @@ func (l *Log) tend(expire, hungry bool) (gain bool) {
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
 	idle := idleTimeout
-	if hungry && !l.cfg.KeepsNodeGoing {
+	if hungry && !l.cfg.SpacePriority.UsesReserve() {
 		idle = idleTimeoutDiskFull
 	}
 	if passed(&l.rollover.lastAppendMs, now) > idle.Milliseconds() {

@@ -16,16 +16,17 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
-// Files in a log dir, named as Kafka names them (but for the reserve).
+// Files in a log dir, named as Kafka names them.
 const (
 	lockFile          = ".lock"
 	metaFile          = "meta.properties"
 	recoveryPointFile = "recovery-point-offset-checkpoint"
 	startOffsetFile   = "log-start-offset-checkpoint"
 	cleanShutdownFile = ".kafka_cleanshutdown"
-	reserveFile       = ".reserve"
 	stoppedFile       = ".millrace_stopped"
 
 	partitionMetaFile = "partition.metadata" // in each partition's directory
@@ -110,7 +111,7 @@ func (d *Dir) writeMeta(path string) error {
 		return err
 	}
 	d.nameless = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && NamesPartition(e.Name()) })
-	return writeFileDurable(d.disk, path, d.meta())
+	return vfs.WriteAtomic(d.disk, path, d.meta())
 }
 
 // Nameless says that the dir has partitions and had no directory.id: its meta.properties was lost, or is of a Kafka that knew
@@ -120,7 +121,7 @@ func (d *Dir) Nameless() bool { return d.nameless }
 // Name has a nameless dir known by an id from now on. Call it before the dir is used by others.
 func (d *Dir) Name(id string) error {
 	d.id, d.nameless = id, false
-	return d.retryWithReserve(func() error { return writeFileDurable(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
+	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
 // Holds says whether there is a directory of that partition, of the topic with that id.
@@ -153,7 +154,7 @@ func (d *Dir) NoteMetadataDir(path string) error {
 		return nil
 	}
 	d.metadataDir = path
-	return d.retryWithReserve(func() error { return writeFileDurable(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
+	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
 // newDirectoryID is a random UUID in Kafka's form. Ids that begin with '-' would be taken for options.
@@ -209,13 +210,13 @@ func (l *Log) takePartitionMeta() error {
 	content := []byte("version: 0\ntopic_id: " + id)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return makeFile(l.dir.disk, path, content, false) // made durable with the first segment
+		return vfs.Create(l.dir.disk, path, content, false) // made durable with the first segment
 	}
 	if err != nil {
 		return err
 	}
 	if len(bytes.Trim(b, "\x00")) == 0 {
-		return replaceFile(l.dir.disk, path, content, false) // an empty file, or one of zeros, is what a power cut before that leaves
+		return vfs.Replace(l.dir.disk, path, content, false) // an empty file, or one of zeros, is what a power cut before that leaves
 	}
 	if found := topicIDIn(b); found != id {
 		return fmt.Errorf("%s: belongs to topic id %q, this is %q", path, found, id)
@@ -284,7 +285,7 @@ func (d *Dir) Starts() (n int64, beside []string) {
 // NoteStart notes that the dir sees start n of the node, beside others. It is on the disk when it returns.
 func (d *Dir) NoteStart(n int64, beside []string) error {
 	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, beside...), " "))
-	return d.retryWithReserve(func() error { return writeFileDurable(d.disk, d.StartsFile(), content) })
+	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, d.StartsFile(), content) })
 }
 
 // StartsFile is where it is noted. Without it the dir is taken as it is.

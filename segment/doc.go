@@ -10,7 +10,7 @@
 // log-start-offset-checkpoint, .kafka_cleanshutdown, the files of the commit journal in .journal (package journal),
 // .millrace_replayed between damage to the journal and the end of the start that found it (replayed.go), and
 // .reserve, disk space that is given up when the disk is full so that metadata and recovery can still be written
-// (reserve.go). Until there is a reserve again, other logs are given no space.
+// (package space). Until there is a reserve again, other logs are given no space.
 //
 // Compaction (package segment/compact; what it needs of a log is in compaction_source.go, compaction_output.go and compaction_swap.go) adds
 // cleaner-offset-checkpoint, delete-horizon-checkpoint, .millrace_after_kafka once Apache Kafka may have compacted here, and

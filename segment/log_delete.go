@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"millrace/segment/vfs"
 )
 
 // Suffixes of partition directories on their way out.
@@ -77,9 +79,9 @@ func (d *Dir) delete(list []*deletion) {
 			c.remove(x.log.topic, x.log.partition)
 		}
 	}
-	err := syncDir(d.disk, d.opts.Path)
+	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
-		err = d.retryWithReserve(d.startOffsets.write)
+		err = d.space.RetryWithReserve(d.startOffsets.write)
 	}
 	// Whatever could not be written: on a full disk it is these files' space that is missing.
 	doomed := map[time.Duration][]string{}
@@ -170,8 +172,8 @@ func (d *Dir) renameAside(path string) (aside string, err error) {
 	if aside, err = asideName(path); err != nil {
 		return "", err
 	}
-	err = d.retryWithReserve(func() error { return d.disk.Rename(path, aside) })
-	if noSpace(err) { // what is to go later makes the space for that
+	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, aside) })
+	if vfs.IsNoSpace(err) { // what is to go later makes the space for that
 		files, _ := filepath.Glob(filepath.Join(path, "*"+logSuffix))
 		for _, f := range files {
 			_ = d.disk.Remove(f)
@@ -264,7 +266,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 			continue
 		}
 		to, err := d.SetAside(e.Name())
-		if noSpace(err) {
+		if vfs.IsNoSpace(err) {
 			d.log.Error("partition directory unknown to the metadata keeps its name until the next start", "dir", path, "err", err)
 			continue
 		}
@@ -279,7 +281,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 	if len(aside)+late == 0 {
 		return nil, nil
 	}
-	return aside, syncDir(d.disk, d.opts.Path)
+	return aside, vfs.SyncDir(d.disk, d.opts.Path)
 }
 
 // ForgetGone removes from the checkpoints what they say of logs that are neither open nor have a directory: they were deleted, or
@@ -306,7 +308,7 @@ func (d *Dir) ForgetGone() {
 func (d *Dir) SetAside(name string) (to string, err error) {
 	path := filepath.Join(d.opts.Path, name)
 	to = orphanName(path, d.opts.Now())
-	if err := d.retryWithReserve(func() error { return d.disk.Rename(path, to) }); err != nil {
+	if err := d.space.RetryWithReserve(func() error { return d.disk.Rename(path, to) }); err != nil {
 		return "", fmt.Errorf("set orphan aside: %w", err)
 	}
 	d.log.Warn("partition directory unknown to the metadata, set aside", "dir", to)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+
+	"millrace/segment/vfs"
 )
 
 // epochFile is the state of a log's leader-epoch-checkpoint. Guarded by Log.mu.
@@ -54,12 +56,12 @@ func (l *Log) writeEpochs() error {
 	if absent {
 		return nil // they are written when the directory is made
 	}
-	write := writeFileDurable
+	write := vfs.WriteAtomic
 	if fresh {
 		// Nothing was written in any epoch: there is nothing to be protected yet.
-		write = func(disk Disk, path string, content []byte) error { return replaceFile(disk, path, content, false) }
+		write = func(disk Disk, path string, content []byte) error { return vfs.Replace(disk, path, content, false) }
 	}
-	err := l.dir.retryWithReserve(func() error { return write(l.dir.disk, path, content) })
+	err := l.dir.space.RetryWithReserve(func() error { return write(l.dir.disk, path, content) })
 	l.mu.Lock()
 	l.epochFile.writeFailed = err != nil
 	l.epochFile.unsynced = l.epochFile.unsynced && (fresh || err != nil)

@@ -11,6 +11,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 // A future log is the copy of a partition's log that is to take its place, in another log dir. It has Kafka's name for
@@ -130,7 +132,7 @@ func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 	}
 	// On the disk before it counts as closed: what a closed log has in the journal is given up.
 	for _, path := range unsynced {
-		if e := syncFile(l.dir.disk, path+logSuffix); e != nil && !errors.Is(e, unix.ENOENT) {
+		if e := vfs.SyncFile(l.dir.disk, path+logSuffix); e != nil && !errors.Is(e, unix.ENOENT) {
 			err = errors.Join(err, e)
 		}
 	}
@@ -146,24 +148,24 @@ func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 	disk := l.dir.disk
 	for _, path := range unsynced {
 		for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix} {
-			if err := syncFile(disk, path+suffix); err != nil && !errors.Is(err, unix.ENOENT) {
+			if err := vfs.SyncFile(disk, path+suffix); err != nil && !errors.Is(err, unix.ENOENT) {
 				return err
 			}
 		}
 	}
-	if err := replaceFile(disk, filepath.Join(l.path, baseName(end)+snapshotSuffix), producers, true); err != nil {
+	if err := vfs.Replace(disk, filepath.Join(l.path, baseName(end)+snapshotSuffix), producers, true); err != nil {
 		return err
 	}
 	l.epochFile.mu.Lock() // a checkpoint may be writing them
-	err = replaceFile(disk, filepath.Join(l.path, epochFileName), epochs, true)
+	err = vfs.Replace(disk, filepath.Join(l.path, epochFileName), epochs, true)
 	l.epochFile.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	if err := syncFile(disk, filepath.Join(l.path, partitionMetaFile)); err != nil {
+	if err := vfs.SyncFile(disk, filepath.Join(l.path, partitionMetaFile)); err != nil {
 		return err
 	}
-	if err := syncDir(disk, l.path); err != nil {
+	if err := vfs.SyncDir(disk, l.path); err != nil {
 		return err
 	}
 	l.closedCleanly()
@@ -177,7 +179,7 @@ func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 	if err := l.dir.compaction.write(); err != nil {
 		return err
 	}
-	return syncDir(disk, l.dir.opts.Path)
+	return vfs.SyncDir(disk, l.dir.opts.Path)
 }
 
 // Promote gives a sealed future log the partition's name; OpenLog opens it. Whatever else has that name is set aside.
@@ -186,7 +188,7 @@ func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 func (d *Dir) Promote(name, topic string, partition int32) error {
 	d.AwaitName(topic, partition)
 	return d.retryOnEMFILE(func() error {
-		return d.retryWithReserve(func() error { return d.promote(name, topic, partition) })
+		return d.space.RetryWithReserve(func() error { return d.promote(name, topic, partition) })
 	})
 }
 
@@ -224,7 +226,7 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 
 // forgetFuture is the last step of Promote, when the log has its name.
 func (d *Dir) forgetFuture(name string, partition int32) error {
-	if err := syncDir(d.disk, d.opts.Path); err != nil {
+	if err := vfs.SyncDir(d.disk, d.opts.Path); err != nil {
 		return err
 	}
 	for _, c := range d.checkpoints() {
@@ -259,5 +261,5 @@ func (d *Dir) Discard(name string) error {
 		}
 	}
 	d.reaper.doom(0, aside)
-	return syncDir(d.disk, d.opts.Path)
+	return vfs.SyncDir(d.disk, d.opts.Path)
 }

@@ -113,7 +113,7 @@ func FilesForOne(dirs int) int {
 // checkOpenLimit refuses to open the active segment while as many logs as may be have theirs open: readers and connections would
 // have no files. ErrBusy: others are asked to rest. Under l.mu.
 func (l *Log) checkOpenLimit() error {
-	if l.cfg.KeepsNodeGoing || l.dir.openLogs.admits(l) {
+	if l.cfg.SpacePriority.UsesReserve() || l.dir.openLogs.admits(l) {
 		return nil
 	}
 	l.dir.housekeeping.wakeUp()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"millrace/segment/vfs"
 )
 
 // open recovers the log from its directory. Nobody else knows the log yet. A log that has none is empty, and gets one with
@@ -93,16 +95,16 @@ func (l *Log) makeDirectory() error {
 		if err := l.checkPartitionMeta(); err != nil || l.epochs.Latest() < 0 {
 			return err
 		}
-		return makeFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), false)
+		return vfs.Create(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), false)
 	}
-	err := l.dir.unlessReserved(&l.cfg, make)
-	if noSpace(err) {
-		l.dir.diskFull.Store(true)
-		if l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
+	err := l.dir.space.Admit(l.cfg.SpacePriority, make)
+	if vfs.IsNoSpace(err) {
+		l.dir.space.NoteFull()
+		if l.cfg.SpacePriority.UsesReserve() && l.dir.space.Release() {
 			err = make()
 		}
 	}
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		// A topic that is made anew under the name would find whose it was.
 		_ = l.dir.disk.Remove(filepath.Join(l.path, partitionMetaFile))
 		_ = l.dir.disk.Remove(l.path) // it goes only if it is empty
@@ -190,7 +192,7 @@ func (l *Log) closeCleanly() error {
 		}
 	}
 	if l.epochFile.writeFailed {
-		if err := replaceFile(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true); err != nil {
+		if err := vfs.Replace(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true); err != nil {
 			return fmt.Errorf("leader epochs: %w", err)
 		}
 	}
@@ -198,7 +200,7 @@ func (l *Log) closeCleanly() error {
 	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
 	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 && l.checkpoint.snapshotPath != path {
 		// Without space the next start has them from the file of stopped logs, or from the batches.
-		if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !noSpace(err) {
+		if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !vfs.IsNoSpace(err) {
 			return fmt.Errorf("producer snapshot: %w", err)
 		}
 	}

@@ -217,7 +217,7 @@ func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 // UnderPressure says that readers hold so much of the dir's memory that writers could go without, so many files that others wait, or maybe
 // the space of deleted segments on a full disk.
 func (d *Dir) UnderPressure() bool {
-	return d.pool.HeldByReaders() || d.files.wanted() || d.reserveGone.Load() || d.diskFull.Load()
+	return d.pool.HeldByReaders() || d.files.wanted() || d.space.Full()
 }
 
 // openToRead returns the segment's file with a reference for the caller, opened if need be and block allows.

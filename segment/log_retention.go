@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+
+	"millrace/segment/vfs"
 )
 
 // trimState is the state of AdvanceStartOffset.
@@ -75,7 +77,7 @@ func (l *Log) holdsOnlyDeleted() bool {
 	}
 	s := l.segments[0]
 	return !s.sealed() && !s.rolled() && !s.rebuildingIndex && s.size > 0 && s.nextOffset <= min(l.start.Load(), l.durable.Load()) &&
-		(s.size >= worthRolling || l.dir.reserveGone.Load())
+		(s.size >= worthRolling || l.dir.space.Released())
 }
 
 // followed says that a start would know where the log goes on without its first n segments: by the next one, or by the recovery
@@ -84,7 +86,7 @@ func (l *Log) followed(n int) bool {
 	if n == len(l.segments) || l.segments[n].named {
 		return true
 	}
-	return l.checkpoint.recoveryPoint >= l.segments[n].baseOffset && l.dir.retryWithReserve(l.dir.recoveryPoints.write) == nil
+	return l.checkpoint.recoveryPoint >= l.segments[n].baseOffset && l.dir.space.RetryWithReserve(l.dir.recoveryPoints.write) == nil
 }
 
 // countStart is how many segments are wholly below the log start offset.
@@ -271,7 +273,7 @@ func (l *Log) dropSegments(n int) error {
 	l.dir.fileWorker.submit(l.saveEpochs)
 	l.dir.stats.segmentsDeleted.Add(int64(n))
 	l.dir.reaper.doom(delay, paths...)
-	if l.dir.reserveGone.Load() {
+	if l.dir.space.Released() {
 		l.dir.reaper.hurry()
 	}
 	return err
@@ -281,7 +283,7 @@ func (l *Log) dropSegments(n int) error {
 // one whose files cannot be renamed.
 func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err error) {
 	for i, s := range segments {
-		renamed, failed := l.dir.renameDeleted(s.path, l.dir.retryWithReserve)
+		renamed, failed := l.dir.renameDeleted(s.path, l.dir.space.RetryWithReserve)
 		paths = append(paths, renamed...)
 		if failed != nil {
 			return paths, i, failed
@@ -294,7 +296,7 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 		}
 		// Else a loss of power could bring this one back without the next, or without its leader epochs. That is risked where
 		// space or descriptors are lacking: deleting is what frees them.
-		if failed := syncDir(l.dir.disk, l.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
+		if failed := vfs.SyncDir(l.dir.disk, l.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
 			l.dir.failSoon(failed)
 			return paths, i + 1, failed
 		}
@@ -346,7 +348,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	}
 	l.dir.startOffsets.set(l.topic, l.partition, offset)
 	l.mu.Unlock()
-	err := l.dir.retryWithReserve(l.dir.startOffsets.write)
+	err := l.dir.space.RetryWithReserve(l.dir.startOffsets.write)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil && offset > l.end.Load() {

@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/space"
+	"millrace/segment/vfs"
 )
 
 // rolloverState is what a log needs to decide when to roll, and the file that it rolls to. Guarded by Log.mu.
@@ -67,7 +70,7 @@ func (l *Log) extend(seg *segment, need int64) error {
 	if need = alignUp(need, blockSize); need <= seg.allocated {
 		return nil
 	}
-	to, err := l.dir.allocate(seg.out.fd, seg.allocated, allocateTo(seg.allocated, need, &l.cfg), need, &l.cfg)
+	to, err := l.dir.space.Allocate(seg.out.fd, seg.allocated, allocateTo(seg.allocated, need, &l.cfg), need, l.cfg.SpacePriority)
 	if err != nil {
 		return l.allocationFailed(seg.path+logSuffix, seg.allocated, err)
 	}
@@ -77,9 +80,9 @@ func (l *Log) extend(seg *segment, need int64) error {
 
 // allocationFailed turns a full disk into ErrNoSpace, and has housekeeping make space.
 func (l *Log) allocationFailed(path string, at int64, err error) error {
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		l.dir.stats.noSpace.Add(1)
-		l.dir.diskFull.Store(true)
+		l.dir.space.NoteFull()
 		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
 	}
 	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
@@ -106,7 +109,7 @@ func (l *Log) extendAhead(seg *segment) {
 func (l *Log) extendStep(seg *segment) {
 	l.mu.Lock()
 	from, cfg := seg.allocated, l.cfg
-	cfg.KeepsNodeGoing = false // the reserve is not for what is not needed yet
+	cfg.SpacePriority = space.Data // the reserve is not for what is not needed yet
 	to := allocateTo(from, seg.size, &cfg)
 	out := seg.retainOut()
 	if seg.rolled() || !l.canModify() || to <= from || out == nil {
@@ -119,8 +122,8 @@ func (l *Log) extendStep(seg *segment) {
 	}
 	l.mu.Unlock()
 	err := error(unix.ENOSPC)
-	if l.dir.hasRoom(to - from) {
-		to, err = l.dir.allocate(out.fd, from, to, to, &cfg)
+	if l.dir.space.HasRoom(to - from) {
+		to, err = l.dir.space.Allocate(out.fd, from, to, to, cfg.SpacePriority)
 	}
 	out.Release()
 	l.mu.Lock()
@@ -136,7 +139,7 @@ func (l *Log) prepare() {
 	l.mu.Lock()
 	cfg, path, skip := l.cfg, l.path, l.lifecycle.closed()
 	l.mu.Unlock()
-	cfg.KeepsNodeGoing = false // as in extendStep
+	cfg.SpacePriority = space.Data // as in extendStep
 	var p *preparedFile
 	if !skip {
 		var err error
@@ -164,19 +167,19 @@ func (l *Log) unnamedFile(dir string) string {
 func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC
 	fd, err := l.dir.disk.Open(path, flags|l.dir.directFlag)
-	if noSpace(err) { // XFS makes no file when few blocks are left
-		l.dir.diskFull.Store(true)
-		if c.KeepsNodeGoing && l.dir.releaseReserve() {
+	if vfs.IsNoSpace(err) { // XFS makes no file when few blocks are left
+		l.dir.space.NoteFull()
+		if c.SpacePriority.UsesReserve() && l.dir.space.Release() {
 			fd, err = l.dir.disk.Open(path, flags|l.dir.directFlag)
 		}
 	}
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		return nil, l.allocationFailed(path, 0, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	to, err := l.dir.allocate(fd, 0, allocateTo(0, 1, c), leastStep, c)
+	to, err := l.dir.space.Allocate(fd, 0, allocateTo(0, 1, c), leastStep, c.SpacePriority)
 	if err != nil {
 		unix.Close(fd)
 		_ = l.dir.disk.Remove(path)
@@ -269,7 +272,7 @@ func (l *Log) rollIdle(old *segment, now int64) error {
 		return err
 	}
 	next := newSegment(l.path, l.end.Load())
-	err = l.dir.retryWithReserve(func() error {
+	err = l.dir.space.RetryWithReserve(func() error {
 		fd, err := l.dir.disk.Open(next.path+logSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC)
 		if err == nil {
 			unix.Close(fd)
@@ -336,13 +339,13 @@ func (l *Log) activate(seg *segment) error {
 		}
 	}
 	bytes := indexBytesFor(seg.mostEntries(&l.cfg), &l.cfg)
-	err = l.dir.unlessReserved(&l.cfg, func() error { return l.openForAppend(seg, bytes) })
-	if noSpace(err) && l.cfg.KeepsNodeGoing && l.dir.releaseReserve() {
+	err = l.dir.space.Admit(l.cfg.SpacePriority, func() error { return l.openForAppend(seg, bytes) })
+	if vfs.IsNoSpace(err) && l.cfg.SpacePriority.UsesReserve() && l.dir.space.Release() {
 		err = l.openForAppend(seg, bytes)
 	}
 	if err != nil {
 		out.Release()
-		if noSpace(err) {
+		if vfs.IsNoSpace(err) {
 			return l.allocationFailed(seg.path, seg.size, err)
 		}
 		return err

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/producer"
+	"millrace/segment/vfs"
 )
 
 // Truncate drops everything from offset on; a batch that offset is inside of goes whole. When it returns nil the
@@ -160,7 +161,7 @@ func (l *Log) cutFiles(seg *segment, gone []*segment, offset int64) (next int64,
 			return 0, err
 		}
 		// Else a loss of power could bring this one back without the one before it.
-		if err := syncDir(l.dir.disk, l.path); err != nil {
+		if err := vfs.SyncDir(l.dir.disk, l.path); err != nil {
 			return 0, err
 		}
 	}
@@ -171,7 +172,7 @@ func (l *Log) cutFiles(seg *segment, gone []*segment, offset int64) (next int64,
 			}
 		}
 	}
-	if err := syncDir(l.dir.disk, l.path); err != nil {
+	if err := vfs.SyncDir(l.dir.disk, l.path); err != nil {
 		return 0, err
 	}
 	seg.closeOut()

@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"millrace/segment/vfs"
 )
 
 type topicPartition struct {
@@ -193,7 +195,7 @@ func (c *offsetCheckpoint) write() error {
 	c.dirty, c.leaving, c.removed = false, c.removed, nil
 	c.mu.Unlock()
 	sort.Strings(lines)
-	err := writeFileDurable(c.disk, c.path, c.format(lines))
+	err := vfs.WriteAtomic(c.disk, c.path, c.format(lines))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	left := c.leaving

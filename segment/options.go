@@ -3,6 +3,8 @@ package segment
 import (
 	"log/slog"
 	"time"
+
+	"millrace/segment/space"
 )
 
 // Durability says when an appended batch counts as written.
@@ -67,9 +69,8 @@ type LogConfig struct {
 	FlushMessages        int64
 	FlushMs              int64
 	FileDeleteDelayMs    int64
-	Preallocate          bool // allocate segments whole instead of in steps
-	KeepsNodeGoing       bool // metadata and offsets: on a full disk it may take the reserve
-	TakesLast            bool // metadata: it may take all of that; others leave a part, with which topics can be deleted
+	Preallocate          bool           // allocate segments whole instead of in steps
+	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
 	Durability           Durability
 	ProducerExpirationMs int64
 }

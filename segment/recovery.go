@@ -15,6 +15,7 @@ import (
 	"millrace/segment/epoch"
 	"millrace/segment/producer"
 	"millrace/segment/scan"
+	"millrace/segment/vfs"
 )
 
 // recoveryState is what recovery knows about a log until its findings are on disk. Guarded by Log.mu.
@@ -98,7 +99,7 @@ func (l *Log) keepEpochs(onDisk []byte, rp int64) error {
 	content := l.epochs.Format()
 	path := filepath.Join(l.path, epochFileName)
 	if !bytes.Equal(content, onDisk) {
-		return writeFileDurable(l.dir.disk, path, content)
+		return vfs.WriteAtomic(l.dir.disk, path, content)
 	}
 	if l.dir.clean || rp > 0 {
 		return nil
@@ -271,7 +272,7 @@ func (l *Log) dropEmpty(i int) error {
 		return nil
 	}
 	l.segments = l.segments[:keep]
-	return syncDir(l.dir.disk, l.path)
+	return vfs.SyncDir(l.dir.disk, l.path)
 }
 
 // removeSegmentFiles unlinks a segment's files.

@@ -17,6 +17,7 @@ import (
 	"millrace/segment/batch"
 	"millrace/segment/journal"
 	"millrace/segment/scan"
+	"millrace/segment/vfs"
 )
 
 // journalDir is where the files of the commit journal are, in the log dir.
@@ -51,8 +52,8 @@ func (d *Dir) openJournal() error {
 	if err := journal.Discard(d.disk, path); err != nil {
 		return err
 	}
-	if err := d.retryWithReserve(func() error { return d.disk.Mkdir(path) }); err == nil {
-		err = syncDir(d.disk, d.opts.Path)
+	if err := d.space.RetryWithReserve(func() error { return d.disk.Mkdir(path) }); err == nil {
+		err = vfs.SyncDir(d.disk, d.opts.Path)
 		if err != nil {
 			return err
 		}
@@ -100,11 +101,11 @@ func (d *Dir) replay(entries []journal.Entry) error {
 		byName[e.Name] = append(byName[e.Name], e)
 	}
 	names := slices.Collect(maps.Keys(byName))
-	flush, together := d.disk.Fsync, len(names) > syncEach && syncfsTells()
+	flush, together := d.disk.Fsync, vfs.PreferSyncfs(d.disk, len(names))
 	if together {
 		flush = func(int) error { return nil }
 	}
-	err := atOnce(len(names), func(i int) error { return d.replayLog(names[i], byName[names[i]], flush) })
+	err := vfs.Parallel(len(names), func(i int) error { return d.replayLog(names[i], byName[names[i]], flush) })
 	if err == nil && together {
 		err = d.disk.Syncfs(int(d.lock.Fd()))
 	}
@@ -273,7 +274,7 @@ func (r *replayed) forget(name string) { r.remove(name, 0) }
 // keep has the next start know, too.
 func (r *replayed) keep(d *Dir) {
 	r.kept.Store(true)
-	if err := d.retryWithReserve(r.write); err != nil {
+	if err := d.space.RetryWithReserve(r.write); err != nil {
 		d.log.Error("if this start is killed the next one may cut records behind damage to the journal", "err", err)
 	}
 }

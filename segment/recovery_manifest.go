@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/epoch"
+	"millrace/segment/vfs"
 )
 
 // A clean stop leaves a file with all that opening the logs takes, .millrace_stopped, so that the next start opens none of
@@ -181,7 +182,7 @@ type marker struct {
 func (d *Dir) leaveMarker(logs []*Log) error {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
-	if err := writeFileDurable(d.disk, filepath.Join(d.opts.Path, stoppedFile), encodeStopped(id, d.stoppedLogs(logs))); err != nil {
+	if err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, stoppedFile), encodeStopped(id, d.stoppedLogs(logs))); err != nil {
 		d.log.Warn("state of the logs not written; the next start looks at their files", "dir", d.opts.Path, "err", err)
 	}
 	m := marker{BrokerEpoch: -1, Stopped: hex.EncodeToString(id[:])} // also without the file: it says whose marker this is
@@ -189,7 +190,7 @@ func (d *Dir) leaveMarker(logs []*Log) error {
 	if err != nil {
 		return err
 	}
-	return writeFileDurable(d.disk, filepath.Join(d.opts.Path, cleanShutdownFile), content)
+	return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, cleanShutdownFile), content)
 }
 
 func (d *Dir) stoppedLogs(logs []*Log) (list []*stoppedLog) {
@@ -236,7 +237,7 @@ func (d *Dir) takeMarker() (clean bool, err error) {
 		}
 	}
 	if removed {
-		err = syncDir(d.disk, d.opts.Path)
+		err = vfs.SyncDir(d.disk, d.opts.Path)
 		return clean, err
 	}
 	return clean, nil

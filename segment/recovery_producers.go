@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"millrace/segment/batch"
+	"millrace/segment/vfs"
 )
 
 // recoverProducers loads the newest usable snapshot and replays the batches after it.
@@ -42,7 +43,7 @@ func (l *Log) recoverProducers(end int64) error {
 	if beyond {
 		// If it came back after another crash, when others have been appended in the place of those batches, it would be
 		// believed.
-		if err := syncDir(l.dir.disk, l.path); err != nil {
+		if err := vfs.SyncDir(l.dir.disk, l.path); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/scan"
+	"millrace/segment/vfs"
 )
 
 // A process that did not stop cleanly may have had a flush fail. Linux goes on showing what was to be flushed and calls it clean, so
@@ -88,7 +89,7 @@ func (d *Dir) redoFile(path string) error {
 // redone judges how writing a file again has ended. Where files are copied on write it takes space, want of which must not keep the
 // node from starting.
 func (d *Dir) redone(path string, err error) error {
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		d.log.Warn("no space to write again what was recovered", "file", path, "err", err)
 	} else if err != nil {
 		return fmt.Errorf("write %s again: %w", path, err)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 // tally counts what a start does to the disk.
@@ -93,17 +95,19 @@ func TestAStartWritesAgainWhatIsInDoubtAndNoMore(t *testing.T) {
 	}
 }
 
+// oldKernel is a disk whose syncfs may hide errors.
+type oldKernel struct{ Disk }
+
+func (oldKernel) SyncfsReportsErrors() bool { return false }
+
 func TestIdleLogsShareAFlushAfterACrashOnOldKernelsToo(t *testing.T) {
-	const logs = syncEach + 1
-	tells := syncfsTells
-	t.Cleanup(func() { syncfsTells = tells })
-	syncfsTells = func() bool { return false }
+	const logs = vfs.MaxSingleSyncs + 1
 	d := openDir(t, DirOptions{})
 	for i := range logs {
 		appendDurably(t, openLog(t, d, fmt.Sprint("t", i), redoConfig), 0)
 	}
 	disk := &tally{written: map[string]int{}}
-	d = openDir(t, DirOptions{Path: stopUncleanly(t, d), Disk: disk})
+	d = openDir(t, DirOptions{Path: stopUncleanly(t, d), Disk: oldKernel{disk}})
 	for i := range logs {
 		openLog(t, d, fmt.Sprint("t", i), redoConfig)
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"millrace/segment/vfs"
 )
 
 // What recovery found behind the recovery point may be in the page cache only, and where it cut a file the disk may not know
@@ -70,7 +72,7 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 // system does even where it does not tell of every failure.
 func (d *Dir) flushUnsettled(logs []*Log) error {
 	stirred := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
-	if !syncfsTells() && len(logs)-len(stirred) > syncEach {
+	if !d.disk.SyncfsReportsErrors() && len(logs)-len(stirred) > vfs.MaxSingleSyncs {
 		if err := d.syncAll(); err != nil {
 			return err
 		}
@@ -92,14 +94,14 @@ func (l *Log) flushRecovered() error {
 	}
 	l.mu.Unlock()
 	for _, path := range files {
-		if err := syncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := vfs.SyncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
 	if len(files) == 0 {
 		return nil
 	}
-	if err := syncDir(l.dir.disk, l.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := vfs.SyncDir(l.dir.disk, l.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -123,7 +125,7 @@ func (l *Log) syncBeforeAppend() error {
 		return nil
 	}
 	for _, path := range l.unsynced() {
-		if err := syncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := vfs.SyncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			if !outOfFiles(err) {
 				l.dir.failSoon(err)
 			}

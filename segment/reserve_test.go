@@ -13,6 +13,7 @@ import (
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
+	"millrace/segment/space"
 )
 
 // reserveDisk gets the reserve's space back when that is removed; it counts no other removal.
@@ -34,7 +35,7 @@ func TestOnAFullDiskTheReserveIsForMetadataAndOffsetsOnly(t *testing.T) {
 	h.cfg.SegmentBytes = 1 << 20
 	d := h.open()
 	user, late := h.log(d, "t"), h.log(d, "late")
-	h.cfg.KeepsNodeGoing = true
+	h.cfg.SpacePriority = space.Internal
 	offsets := h.log(d, "offsets")
 	reserve := filepath.Join(h.path, ".reserve")
 	if _, err := os.Stat(reserve); err != nil {
@@ -73,7 +74,7 @@ func TestTheReserveLastsForManyLogs(t *testing.T) {
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}
 	h.opts.Disk = disk
-	h.cfg.KeepsNodeGoing = true
+	h.cfg.SpacePriority = space.Internal
 	d := h.open()
 	disk.SetFree(0)
 	for i := range 20 {
@@ -158,10 +159,10 @@ func TestWhatIsLeftOfTheReserveIsNotForIndexesAndSnapshots(t *testing.T) {
 	d = h.open()
 	resting := h.log(d, "resting")
 	write(h.log(d, "written"))
-	h.cfg.KeepsNodeGoing = true
+	h.cfg.SpacePriority = space.Internal
 	disk.SetFree(0)
 	offsets := h.log(d, "offsets")
-	h.cfg.KeepsNodeGoing = false
+	h.cfg.SpacePriority = space.Data
 	offsets.append(build(t, 1, 100, h.nowMs()))
 	offsets.settle()
 

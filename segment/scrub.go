@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 // A disk may lose or change what it has stored, and nobody notices until it is read, or the copy that could have replaced
@@ -220,7 +222,7 @@ func (s *segment) seekAgainLater() {
 
 // answers says that the dir's disk can be read at all: at the beginning of a file that each dir has, past the page cache.
 func (d *Dir) answers() bool {
-	fd, err := openFd(filepath.Join(d.opts.Path, metaFile), unix.O_RDONLY|d.directFlag)
+	fd, err := vfs.Open(filepath.Join(d.opts.Path, metaFile), unix.O_RDONLY|d.directFlag)
 	if err != nil {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/scan"
+	"millrace/segment/vfs"
 )
 
 // segmentScrub is one reading of one segment.
@@ -37,7 +38,7 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 	seg.openMu.Lock() // while it takes the place of others, the name is still that of an old one
 	fd, err := -1, seg.nameless()
 	if err == nil {
-		fd, err = openFd(path, unix.O_RDONLY|l.dir.directFlag)
+		fd, err = vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
 	}
 	seg.openMu.Unlock()
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 // pendingSegment is a segment whose file has to get its name and a durable directory entry before it is written.
@@ -82,14 +84,14 @@ func (n *segmentCreator) run() {
 	n.mu.Unlock()
 	errs := make([]error, len(batch))
 	fresh := make([]bool, len(batch))
-	together := len(batch) > syncEach && syncfsTells()
+	together := vfs.PreferSyncfs(n.dir.disk, len(batch))
 	slices.SortFunc(batch, func(a, b pendingSegment) int { return cmp.Compare(a.seg.baseOffset, b.seg.baseOffset) })
 	byLog := map[*Log][]int{}
 	for i, c := range batch {
 		byLog[c.log] = append(byLog[c.log], i)
 	}
 	logs := slices.Collect(maps.Keys(byLog))
-	_ = atOnce(len(logs), func(k int) error {
+	_ = vfs.Parallel(len(logs), func(k int) error {
 		next := logs[k].unnamed()
 		for _, i := range byLog[logs[k]] {
 			if len(next) > 0 && next[0] != batch[i].seg {
@@ -110,13 +112,13 @@ func (n *segmentCreator) run() {
 	if together {
 		rootErr = n.dir.syncAll()
 	} else if slices.Contains(fresh, true) {
-		rootErr = n.dir.retryOnEMFILE(func() error { return syncDir(n.dir.disk, n.dir.opts.Path) })
+		rootErr = n.dir.retryOnEMFILE(func() error { return vfs.SyncDir(n.dir.disk, n.dir.opts.Path) })
 	}
 	for i, c := range batch {
 		if errs[i] == nil && (fresh[i] || together) {
 			errs[i] = rootErr
 		}
-		if noSpace(errs[i]) {
+		if vfs.IsNoSpace(errs[i]) {
 			n.putOff(c)
 		} else {
 			c.named(errs[i])
@@ -127,7 +129,7 @@ func (n *segmentCreator) run() {
 // putOff keeps a newcomer until there may be space: what was appended to it is not acknowledged meanwhile. Nothing has
 // failed that would take the dir offline.
 func (n *segmentCreator) putOff(c pendingSegment) {
-	n.dir.diskFull.Store(true)
+	n.dir.space.NoteFull()
 	n.mu.Lock()
 	closing := n.closing
 	if !closing {
@@ -140,7 +142,7 @@ func (n *segmentCreator) putOff(c pendingSegment) {
 		c.abandon() // which takes the log's lock, and that comes first
 	default:
 		c.last = true
-		n.dir.releaseReserve()
+		n.dir.space.Release()
 		n.add(c)
 	}
 }
@@ -199,11 +201,11 @@ func (c *pendingSegment) name(sync bool) (fresh bool, err error) {
 		return fresh, nil
 	}
 	if fresh {
-		if err := syncFile(l.dir.disk, filepath.Join(filepath.Dir(path), partitionMetaFile)); err != nil {
+		if err := vfs.SyncFile(l.dir.disk, filepath.Join(filepath.Dir(path), partitionMetaFile)); err != nil {
 			return false, err
 		}
 	}
-	return fresh, syncDir(l.dir.disk, filepath.Dir(path))
+	return fresh, vfs.SyncDir(l.dir.disk, filepath.Dir(path))
 }
 
 // named lets the writer begin, or takes the dir offline because files cannot be made in it.

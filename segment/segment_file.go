@@ -3,7 +3,6 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 
 	"millrace/segment/cold"
 	"millrace/segment/moment"
+	"millrace/segment/vfs"
 )
 
 // file is an open segment file with counted holders. The segment holds one reference; each Range handed out
@@ -36,7 +36,7 @@ type file struct {
 
 // openFile opens path for reading with one reference, the caller's. The cache counts it.
 func openFile(path string, cache *handleCache) (*file, error) {
-	fd, err := openFd(path, unix.O_RDONLY)
+	fd, err := vfs.Open(path, unix.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
@@ -134,28 +134,6 @@ func (f *file) isStable(n int64) {
 		if n <= old || f.stable.CompareAndSwap(old, n) {
 			return
 		}
-	}
-}
-
-// openFd opens a file; the descriptor is never 0, which a Range takes for "none".
-func openFd(path string, flags int) (int, error) {
-	for {
-		fd, err := unix.Open(path, flags|unix.O_CLOEXEC, 0o644)
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if err != nil {
-			return -1, &os.PathError{Op: "open", Path: path, Err: err}
-		}
-		if fd != 0 {
-			return fd, nil
-		}
-		other, err := unix.FcntlInt(0, unix.F_DUPFD_CLOEXEC, 3)
-		unix.Close(0)
-		if err != nil {
-			return -1, &os.PathError{Op: "open", Path: path, Err: err}
-		}
-		return other, nil
 	}
 }
 

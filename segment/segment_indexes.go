@@ -8,6 +8,7 @@ import (
 
 	"millrace/index"
 	"millrace/segment/batch"
+	"millrace/segment/vfs"
 )
 
 const (
@@ -134,7 +135,7 @@ func (x *indexes) larger(bytes int) (*indexes, error) {
 
 // staysYoung says that indexes without files get none now, because what space is left is not for them.
 func (l *Log) staysYoung(x *indexes) bool {
-	return x.offsets.Young() && x.times.Young() && l.dir.reserveGone.Load() && !l.opts.Config.KeepsNodeGoing
+	return x.offsets.Young() && x.times.Young() && l.dir.space.Released() && !l.opts.Config.SpacePriority.UsesReserve()
 }
 
 // growIndexes makes the indexes large enough for what they have and what waits, on the keeper. Entries appended meanwhile wait.
@@ -154,7 +155,7 @@ func (l *Log) growIndexes(seg *segment) {
 	}
 	var larger *indexes
 	err := l.dir.retryOnEMFILE(func() error {
-		return l.dir.unlessReserved(&l.opts.Config, func() (err error) {
+		return l.dir.space.Admit(l.opts.Config.SpacePriority, func() (err error) {
 			larger, err = x.larger(bytes)
 			return err
 		})
@@ -176,7 +177,7 @@ func (l *Log) growIndexes(seg *segment) {
 // openForAppend makes the segment's indexes writable. Damaged ones were rebuilt by recovery or are found by look-ups.
 func (l *Log) openForAppend(seg *segment, bytes int) error {
 	x, err := reopenIndexes(seg.path, seg.baseOffset, bytes)
-	if err != nil && !noSpace(err) && !outOfFiles(err) {
+	if err != nil && !vfs.IsNoSpace(err) && !outOfFiles(err) {
 		x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
 	}
 	if err != nil {
@@ -223,7 +224,7 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		err = errors.New("it has no entries")
 	}
 	if err != nil {
-		if !l.dir.reserveGone.Load() { // else it may be so at each look-up
+		if !l.dir.space.Released() { // else it may be so at each look-up
 			l.dir.log.Warn("index unusable, rebuilding it from the log", "file", seg.path, "err", err)
 		}
 		if x, err = l.mendIndexes(seg); errors.Is(err, unix.ENOSPC) {

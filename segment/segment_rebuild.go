@@ -11,6 +11,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/scan"
+	"millrace/segment/vfs"
 )
 
 // rebuiltSuffix ends the names of indexes that are being rebuilt. A start removes what is left of them.
@@ -25,7 +26,7 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 	defer f.Release()
 	defer scan.Close()
 	err = l.replaceIndexes(seg, scan)
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		err = errors.Join(err, l.learnTimes(seg, scan))
 	}
 	if err != nil {
@@ -69,14 +70,14 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 		return err
 	}
 	for _, suffix := range []string{offsetSuffix, timeSuffix} {
-		if err := syncFile(disk, path+suffix+rebuiltSuffix); err != nil {
+		if err := vfs.SyncFile(disk, path+suffix+rebuiltSuffix); err != nil {
 			return err
 		}
 	}
 	if err := l.nameRebuilt(seg, path); err != nil {
 		return err
 	}
-	return syncDir(disk, filepath.Dir(path))
+	return vfs.SyncDir(disk, filepath.Dir(path))
 }
 
 // nameRebuilt puts the new indexes in the place of the old ones, unless the segment is gone or being cut: then the names are
@@ -212,4 +213,10 @@ func (l *Log) indexIsBad(seg *segment) {
 	if _, err := l.mendIndexes(seg); err != nil {
 		l.dir.log.Warn("index not rebuilt", "file", seg.path, "err", err)
 	}
+}
+
+// mayRebuild reports whether there is space to rebuild the indexes of a segment whose offset index has the given size.
+// Reads work without indexes, though slowly, whereas offset commits fail without space.
+func (d *Dir) mayRebuild(bytes int) bool {
+	return d.space.CanSpare(int64(bytes + timeIndexBytes(bytes) + 2*blockSize))
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+
+	"millrace/segment/vfs"
 )
 
 // sealWhenWritten hands a rolled segment to the keeper once all of it is written.
@@ -78,7 +80,7 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 	}
 	// The recovery point passes the segment: after that its indexes are believed.
 	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix} {
-		if err := syncFile(l.dir.disk, seg.path+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := vfs.SyncFile(l.dir.disk, seg.path+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("sync index: %w", err)
 		}
 	}
@@ -88,7 +90,7 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 // sealIndexes ends the indexes of a segment. Small ones that find no space for their files stay in memory, and a later start makes them anew.
 func (l *Log) sealIndexes(seg *segment, x *indexes) error {
 	err := errors.Join(x.offsets.Seal(), x.times.Seal())
-	if noSpace(err) {
+	if vfs.IsNoSpace(err) {
 		l.dir.log.Warn("no space for an index; it is rebuilt after the next start", "file", seg.path, "err", err)
 		return nil
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/space"
 )
 
 // Logs that wait for room in the journal do not keep the checkpoint waiting that makes it.
@@ -99,17 +101,6 @@ func TestASlowCheckpointIsToldFromOneThatHangs(t *testing.T) {
 	}
 }
 
-// Who waits to make the reserve has all wait who allocate, for as long as the slowest snapshot takes.
-func TestAReserveThatIsThereIsNotWaitedFor(t *testing.T) {
-	d := openDir(t, DirOptions{})
-	_ = d.unlessReserved(&LogConfig{}, func() error {
-		done := make(chan struct{}, 1)
-		go func() { d.remakeReserve(); done <- struct{}{} }()
-		until(t, func() bool { return len(done) > 0 })
-		return nil
-	})
-}
-
 // Producers were refused for a minute on a disk that was full of the space that other logs had preallocated.
 func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
 	disk := &fullDisk{}
@@ -135,9 +126,9 @@ func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
 // A log that rests is refused for its indexes, before anything is allocated for records.
 func TestEveryRefusalForSpaceHurriesHousekeeping(t *testing.T) {
 	for _, cause := range []error{unix.ENOSPC, unix.EDQUOT} {
-		l := &Log{dir: &Dir{}}
-		if err := l.allocationFailed("index", 0, cause); !errors.Is(err, ErrNoSpace) || !l.dir.diskFull.Load() {
-			t.Errorf("%v: %v, hungry %v", cause, err, l.dir.diskFull.Load())
+		l := &Log{dir: &Dir{space: space.NewManager(RealDisk{}, t.TempDir(), nil)}}
+		if err := l.allocationFailed("index", 0, cause); !errors.Is(err, ErrNoSpace) || !l.dir.space.Full() {
+			t.Errorf("%v: %v, disk full %v", cause, err, l.dir.space.Full())
 		}
 	}
 }

@@ -35,7 +35,7 @@ const allocateRetryDelay = 5 * time.Second
 
 // canAllocate says that nothing speaks against another journal file.
 func (s *journalPreallocator) canAllocate() bool {
-	return s.failed.Age() >= allocateRetryDelay && !s.dir.reserveGone.Load()
+	return s.failed.Age() >= allocateRetryDelay && !s.dir.space.Released()
 }
 
 // allocate makes journal files as long as one is wanting. Without one commits go to the segments.
@@ -44,7 +44,7 @@ func (s *journalPreallocator) allocate() {
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
 		hurry := func() bool { return d.deferWriteback() || d.writer != nil && d.writer.famine.Load() != 0 }
 		rest := func(t time.Duration) bool { return !hurry() && pause(s.quit, t) && !hurry() }
-		err := d.journal.Prepare(d.hasRoom, rest) // logs need what is left
+		err := d.journal.Prepare(d.space.HasRoom, rest) // logs need what is left
 		if err != nil {
 			if !s.warned {
 				d.log.Warn("no journal file; commits go to the segments", "dir", d.opts.Path, "err", err)

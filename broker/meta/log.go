@@ -10,6 +10,7 @@ import (
 
 	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/space"
 )
 
 // Log is what the Store needs of the metadata log. One goroutine appends.
@@ -65,8 +66,7 @@ func OpenLog(dir *segment.Dir) (*SegmentLog, error) {
 			FlushMs:              math.MaxInt64,
 			Durability:           segment.Flush,
 			ProducerExpirationMs: math.MaxInt64,
-			KeepsNodeGoing:       true,
-			TakesLast:            true,
+			SpacePriority:        space.Metadata,
 		},
 		OnDurable: l.advance,
 		OnFailed:  l.fail,

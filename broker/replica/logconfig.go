@@ -5,6 +5,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/space"
 )
 
 // logConfig returns the part of a topic's configuration that applies to its logs.
@@ -47,6 +48,8 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 // logConfigOf is like logConfig, but also gives internal topics priority on a full disk.
 func logConfigOf(m *meta.Topic, b *config.Broker) segment.LogConfig {
 	c := logConfig(m.Config, b)
-	c.KeepsNodeGoing = m.Internal
+	if m.Internal {
+		c.SpacePriority = space.Internal
+	}
 	return c
 }

@@ -11,6 +11,9 @@ const rules = `
 	# Where a record is, and how it gets to the disk.
 	tools/invariant < index segment/batch segment/slab segment/cold segment/uring segment/journal segment/segmenttest;
 	segment/moment < segment/cold segment;
+	segment/uring < segment/vfs;
+	segment/vfs < segment/space;
+	segment/space < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;
 	segment/epoch segment/scan < segment;

@@ -1,0 +1,48 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"millrace/segment/space"
+	"millrace/segment/vfs"
+)
+
+// Disk is the type of DirOptions.Disk, and RealDisk its default.
+type (
+	Disk     = vfs.FS
+	RealDisk = vfs.OS
+)
+
+// IsTransient reports whether err is caused by a lack of disk space or file descriptors, so that a retry may succeed.
+func IsTransient(err error) bool {
+	return errors.Is(err, ErrNoSpace) || vfs.IsNoSpace(err) || outOfFiles(err)
+}
+
+// chooseIO decides between direct and buffered I/O.
+func (d *Dir) chooseIO() error {
+	mode, err := vfs.ProbeIO(d.opts.IO, d.opts.Path, filepath.Join(d.opts.Path, space.ReserveFile))
+	d.directFlag, d.align, d.ioName = mode.Flag, mode.Align, mode.Name
+	return err
+}
+
+// flushAll makes n files or logs durable: by calling each for every one, or by syncAll if there are many.
+func (d *Dir) flushAll(n int, each func(i int) error) error {
+	return vfs.SyncMany(d.disk, n, each, d.syncAll)
+}
+
+// syncAll syncs the file system of the log dir. The kernel reports a failure only once, so the failure takes the log
+// dir offline before the next caller can sync and see success (see also file.flush). ENOSPC is left to the caller.
+func (d *Dir) syncAll() error {
+	d.syncing.Lock()
+	defer d.syncing.Unlock()
+	if err := d.offline(); err != nil {
+		return err
+	}
+	err := d.disk.Syncfs(int(d.lock.Fd()))
+	if err != nil && !vfs.IsNoSpace(err) {
+		d.failSoon(fmt.Errorf("sync file system: %w", err))
+	}
+	return err
+}

@@ -1,0 +1,17 @@
+// Package space decides who may allocate disk space in a log dir when the disk is nearly full.
+//
+// Each log dir keeps a small preallocated file, the reserve. When the disk is full and something important has to be
+// written, the reserve is released, that is, its file is removed. Until there is room to restore it, space is handed
+// out by Priority:
+//
+//	Data      gets nothing, because producers would use up the released space at once
+//	Marker    leaves half of the reserve
+//	Internal  leaves a quarter
+//	Metadata  may take everything
+//
+// So on a full disk transactions can still end, groups can still commit offsets, and topics can still be deleted.
+//
+// Any goroutine may call a Manager. Released, Full, NoteFull and ClearFull are atomic operations that never block, so
+// they may be called on an event loop and under any lock. All other methods call the file system, or wait for a
+// goroutine that does.
+package space

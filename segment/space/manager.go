@@ -1,0 +1,216 @@
+package space
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
+)
+
+const (
+	// ReserveFile is the name of the reserve in a log dir.
+	ReserveFile = ".reserve"
+
+	reserveBytes = 4 << 20
+	// optionalBytes is the part of the released reserve that optional files may take (see CanSpare).
+	optionalBytes = 1 << 20
+)
+
+// Priority says how much of the released reserve an allocation may use.
+type Priority uint8
+
+const (
+	Data     Priority = iota // records of ordinary topics
+	Marker                   // transaction markers in ordinary topics
+	Internal                 // internal topics, such as __consumer_offsets
+	Metadata                 // the metadata log, without which no topic can be deleted
+)
+
+// UsesReserve reports whether an allocation of this priority may release and use the reserve.
+func (p Priority) UsesReserve() bool { return p > Data }
+
+// mustLeave is how many bytes of the released reserve each priority leaves for higher ones and for checkpoints.
+var mustLeave = [...]int64{Marker: reserveBytes / 2, Internal: reserveBytes / 4, Metadata: 0}
+
+// Manager owns the reserve of one log dir.
+type Manager struct {
+	fs  vfs.FS
+	dir string
+	log *slog.Logger
+
+	released atomic.Bool // the reserve does not exist
+	full     atomic.Bool // an allocation was refused since the last ClearFull
+
+	// mu is held exclusively while the reserve is released or restored. Allocations of priority Data hold it shared,
+	// so that one that is in flight cannot take the released space.
+	mu         sync.RWMutex
+	releasedAt time.Time
+}
+
+// NewManager returns the Manager of the log dir at path dir. It does not touch the disk.
+func NewManager(fs vfs.FS, dir string, log *slog.Logger) *Manager {
+	return &Manager{fs: fs, dir: dir, log: log}
+}
+
+// CreateReserve creates the reserve at startup, unless it exists. On a full disk the reserve counts as released.
+func (m *Manager) CreateReserve() {
+	if err := m.create(); err != nil {
+		m.log.Warn("failed to create the disk space reserve", "dir", m.dir, "err", err)
+		m.released.Store(errors.Is(err, unix.ENOSPC))
+	}
+}
+
+func (m *Manager) create() error {
+	path := filepath.Join(m.dir, ReserveFile)
+	if fi, err := os.Stat(path); err == nil && fi.Size() >= reserveBytes {
+		return nil
+	}
+	fd, err := m.fs.Open(path, unix.O_RDWR|unix.O_CREAT)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	if err := m.fs.Fallocate(fd, 0, reserveBytes); err != nil {
+		_ = m.fs.Remove(path)
+		return err
+	}
+	return nil
+}
+
+// Release removes the reserve. It reports whether that freed space, in this call or in another one a moment ago, so
+// that a failed allocation is worth retrying.
+func (m *Manager) Release() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.fs.Remove(filepath.Join(m.dir, ReserveFile)) != nil {
+		return time.Since(m.releasedAt) < time.Second
+	}
+	m.releasedAt = time.Now()
+	m.released.Store(true)
+	m.log.Warn("disk is full; released the space reserve for metadata and offsets, other logs cannot grow", "dir", m.dir)
+	return true
+}
+
+// Restore recreates a released reserve if there is room for it. Allocations of priority Data then resume.
+func (m *Manager) Restore() {
+	if !m.released.Load() {
+		return // even waiting for the lock would block all allocations behind the slowest one
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.released.Load() && m.create() == nil {
+		m.released.Store(false)
+		m.log.Info("restored the disk space reserve; all logs can grow again", "dir", m.dir)
+	}
+}
+
+// Released reports whether the reserve is released, so that priority Data gets no space.
+func (m *Manager) Released() bool { return m.released.Load() }
+
+// NoteFull records that something failed for lack of space.
+func (m *Manager) NoteFull() { m.full.Store(true) }
+
+// Full reports whether the reserve is released, or something failed for lack of space since the last ClearFull.
+func (m *Manager) Full() bool { return m.full.Load() || m.released.Load() }
+
+// ClearFull returns Full and forgets the failures so far.
+func (m *Manager) ClearFull() bool { return m.full.Swap(false) || m.released.Load() }
+
+// HasRoom reports whether allocating n more bytes would leave at least as much free as the reserve holds. Ask before
+// a large allocation: a file system that refuses one may leave all of its remaining space attached to the file.
+func (m *Manager) HasRoom(n int64) bool { return m.leaves(reserveBytes, n) }
+
+// CanSpare reports whether n bytes may be used for a file that the broker can do without, such as a rebuilt index.
+func (m *Manager) CanSpare(n int64) bool {
+	return !m.released.Load() || m.leaves(reserveBytes-optionalBytes, n)
+}
+
+// Low reports whether the reserve is released, or the file system has little or an unknown amount of free space.
+func (m *Manager) Low() bool {
+	free, ok := m.freeBytes()
+	return m.released.Load() || !ok || free < reserveBytes
+}
+
+// leaves reports whether allocating n bytes would leave rest bytes free. It assumes so if the free space is unknown.
+func (m *Manager) leaves(rest, n int64) bool {
+	free, ok := m.freeBytes()
+	return !ok || free >= n+rest
+}
+
+// freeBytes returns how much of the file system this process may still use.
+func (m *Manager) freeBytes() (n int64, ok bool) {
+	var st unix.Statfs_t
+	if unix.Statfs(m.dir, &st) != nil {
+		return 0, false
+	}
+	free := st.Bavail
+	if os.Geteuid() == 0 {
+		free = st.Bfree // includes the blocks that are set aside for root
+	}
+	return int64(free) * st.Bsize, true
+}
+
+// Allocate preallocates bytes [from, to) of a file, and returns the end of the allocated range. If space is short, or
+// comes from the reserve, it allocates only [from, least). It returns ENOSPC if priority p gets no space now.
+func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64, err error) {
+	if !p.UsesReserve() {
+		m.mu.RLock()
+		defer m.mu.RUnlock()
+	}
+	if m.released.Load() {
+		to = least
+		if !p.UsesReserve() || mustLeave[p] > 0 && !m.leaves(mustLeave[p], to-from) {
+			m.NoteFull()
+			return 0, unix.ENOSPC
+		}
+	}
+	if to > least && !m.HasRoom(to-from) {
+		to = least
+	}
+	err = m.fs.Fallocate(fd, from, to-from)
+	if vfs.IsNoSpace(err) && to > least {
+		to = least
+		err = m.fs.Fallocate(fd, from, to-from)
+	}
+	if vfs.IsNoSpace(err) {
+		m.NoteFull()
+		if p.UsesReserve() && m.Release() {
+			err = m.fs.Fallocate(fd, from, to-from)
+		}
+	}
+	return to, err
+}
+
+// Admit calls f, which uses a little space for a log. While the reserve is released it returns ENOSPC for priority
+// Data instead, because thousands of logs that take a few KiB each would use up the reserve. f must not call m.
+func (m *Manager) Admit(p Priority, f func() error) error {
+	if !p.UsesReserve() {
+		m.mu.RLock()
+		defer m.mu.RUnlock()
+		if m.released.Load() {
+			m.NoteFull()
+			return unix.ENOSPC
+		}
+	}
+	return f()
+}
+
+// RetryWithReserve calls f, which writes something small other than records. If the disk is full, it releases the
+// reserve and calls f again.
+func (m *Manager) RetryWithReserve(f func() error) error {
+	err := f()
+	if vfs.IsNoSpace(err) {
+		m.NoteFull()
+		if m.Release() {
+			err = f()
+		}
+	}
+	return err
+}

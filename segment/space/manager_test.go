@@ -1,0 +1,75 @@
+package space
+
+import (
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
+)
+
+func newManager(t *testing.T, fs vfs.FS) *Manager {
+	m := NewManager(fs, t.TempDir(), slog.New(slog.DiscardHandler))
+	m.CreateReserve()
+	return m
+}
+
+func TestOnlyDataIsRefusedWhileTheReserveIsReleased(t *testing.T) {
+	m := newManager(t, vfs.OS{})
+	fd, err := vfs.Open(filepath.Join(m.dir, "segment"), unix.O_RDWR|unix.O_CREAT)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	if !m.Release() {
+		t.Fatal("there was no reserve to release")
+	}
+	if _, err := m.Allocate(fd, 0, 1<<20, 4096, Data); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("priority Data: %v, want ENOSPC", err)
+	}
+	for _, p := range []Priority{Marker, Internal, Metadata} {
+		if end, err := m.Allocate(fd, 0, 1<<20, 4096, p); err != nil || end != 4096 {
+			t.Errorf("priority %d: allocated up to %d, %v; want only the minimum", p, end, err)
+		}
+	}
+	m.Restore()
+	if end, err := m.Allocate(fd, 0, 1<<20, 4096, Data); err != nil || end != 1<<20 {
+		t.Errorf("priority Data after Restore: allocated up to %d, %v", end, err)
+	}
+}
+
+// duringRemove calls a function from within each Remove.
+type duringRemove struct {
+	vfs.OS
+	call func()
+}
+
+func (d *duringRemove) Remove(path string) error {
+	d.call()
+	return d.OS.Remove(path)
+}
+
+// The test deadlocks if a query takes the lock that Release holds.
+func TestQueriesDoNotWaitForTheDisk(t *testing.T) {
+	fs := &duringRemove{}
+	m := newManager(t, fs)
+	fs.call = func() {
+		m.NoteFull()
+		if m.Released() || !m.Full() || !m.ClearFull() || m.Full() {
+			t.Error("wrong state while the reserve is being released")
+		}
+	}
+	m.Release()
+}
+
+// Waiting for the lock would block all allocations for as long as the slowest one takes.
+func TestRestoreDoesNotWaitIfTheReserveExists(t *testing.T) {
+	m := newManager(t, vfs.OS{})
+	_ = m.Admit(Data, func() error {
+		m.Restore()
+		return nil
+	})
+}

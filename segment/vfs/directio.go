@@ -1,0 +1,70 @@
+package vfs
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// BlockSize is the alignment of direct I/O in bytes, for file positions, lengths and memory.
+const BlockSize = 4096
+
+// IOMode says how the segment files of a directory are written.
+type IOMode struct {
+	Flag  int    // O_DIRECT or 0, for open(2)
+	Align int64  // of writes: BlockSize, or 1 for buffered I/O
+	Name  string // "direct" or "buffered", with the reason if direct I/O was tried and failed
+}
+
+// ProbeIO chooses between direct and buffered I/O by writing a block in dir. mode is "auto" (or empty), "direct" or
+// "buffered". If the disk is too full for a new file, the probe overwrites the start of the file at scratchPath.
+func ProbeIO(mode, dir, scratchPath string) (IOMode, error) {
+	buffered := IOMode{Align: 1, Name: "buffered"}
+	switch mode {
+	case "buffered":
+	case "direct", "auto", "":
+		err := probe(dir, scratchPath, unix.O_DIRECT)
+		if err == nil {
+			return IOMode{Flag: unix.O_DIRECT, Align: BlockSize, Name: "direct"}, nil
+		}
+		if mode == "direct" {
+			return IOMode{}, fmt.Errorf("log.io is direct, but direct I/O is not available: %v", err)
+		}
+		buffered.Name = fmt.Sprintf("buffered (direct I/O: %v)", err)
+	default:
+		return IOMode{}, fmt.Errorf("unknown I/O mode %q (want auto, direct or buffered)", mode)
+	}
+	// Refuse a file system on which the first commit would fail, as it does in some sandboxes.
+	if err := probe(dir, scratchPath, 0); errors.Is(err, unix.EOPNOTSUPP) {
+		return IOMode{}, fmt.Errorf("the file system does not support durable writes (pwritev2, RWF_DSYNC): %w", err)
+	}
+	return buffered, nil
+}
+
+// probe writes one block with RWF_DSYNC to a file that is opened with the additional flag.
+func probe(dir, scratchPath string, flag int) error {
+	path := filepath.Join(dir, ".probe.tmp")
+	fd, err := Open(path, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC|flag)
+	if err == nil {
+		defer os.Remove(path)
+	} else if IsNoSpace(err) {
+		fd, err = Open(scratchPath, unix.O_RDWR|flag)
+	}
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	mem, err := unix.Mmap(-1, 0, BlockSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	if err != nil {
+		return err
+	}
+	defer unix.Munmap(mem)
+	_, err = unix.Pwritev2(fd, [][]byte{mem}, 0, unix.RWF_DSYNC)
+	if IsNoSpace(err) {
+		return nil // a full disk is no evidence against direct I/O, and must not prevent the start
+	}
+	return err
+}

@@ -1,0 +1,58 @@
+package vfs
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// parallelism is how many files, directories or logs are worked on at once. The disk merges their flushes.
+	parallelism = 16
+	// MaxSingleSyncs is the largest number of files that are synced one by one. For more, the whole file system is
+	// synced: that may also write the dirty data of other programs, but costs only one flush.
+	MaxSingleSyncs = 64
+)
+
+// Parallel calls f for 0 to n-1, with a bounded number of calls in flight, and joins their errors.
+func Parallel(n int, f func(i int) error) error {
+	errs := make([]error, n)
+	slots := make(chan struct{}, parallelism)
+	var wg sync.WaitGroup
+	for i := range n {
+		slots <- struct{}{}
+		wg.Go(func() {
+			errs[i] = f(i)
+			<-slots
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// PreferSyncfs reports whether n files should be made durable by one sync of their file system.
+func PreferSyncfs(fs FS, n int) bool { return n > MaxSingleSyncs && fs.SyncfsReportsErrors() }
+
+// SyncMany makes n files durable. It calls syncAll once if PreferSyncfs says so, and otherwise syncOne for each file,
+// in parallel.
+func SyncMany(fs FS, n int, syncOne func(i int) error, syncAll func() error) error {
+	if PreferSyncfs(fs, n) {
+		return syncAll()
+	}
+	return Parallel(n, syncOne)
+}
+
+// kernelReportsSyncfsErrors reports whether syncfs(2) returns all errors. It has returned write-back errors since
+// Linux 5.8, and errors of the file system's own flush since 5.17.
+var kernelReportsSyncfsErrors = sync.OnceValue(func() bool {
+	var u unix.Utsname
+	return unix.Uname(&u) == nil && atLeastLinux517(unix.ByteSliceToString(u.Release[:]))
+})
+
+func atLeastLinux517(release string) bool {
+	var major, minor int
+	_, err := fmt.Sscanf(release, "%d.%d", &major, &minor)
+	return err == nil && (major > 5 || major == 5 && minor >= 17)
+}
