@@ -6,20 +6,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapping is ChunkSize bytes from the system.
+// mapping is ChunkSize bytes of anonymous memory.
 type mapping struct {
 	mem  []byte
-	huge bool // a huge page was asked for (pages.go)
+	huge bool // a huge page was requested (pages.go)
 }
 
 // chunk is one mapping, carved into slabs of one class.
 type chunk struct {
 	mapping
 	slabs []*Slab
-	used  int // slabs of it that are not free
+	used  int // number of slabs that are not free
 }
 
-// mapChunk maps a chunk and carves it into free slabs of class c. False: the system has no memory.
+// mapChunk maps a chunk and carves it into free slabs of class c. It reports whether the mapping succeeded.
 func (p *Pool) mapChunk(c Class) bool {
 	mem, err := unix.Mmap(-1, 0, ChunkSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
@@ -32,7 +32,7 @@ func (p *Pool) mapChunk(c Class) bool {
 	return true
 }
 
-// carve makes free slabs of class c of a chunk's memory.
+// carve divides a mapping into free slabs of class c.
 func (p *Pool) carve(m mapping, c Class) {
 	ch := &chunk{mapping: m}
 	size := c.Bytes()
@@ -44,8 +44,8 @@ func (p *Pool) carve(m mapping, c Class) {
 	p.emptyChunks[c]++
 }
 
-// reuse makes slabs of class c of a chunk none of whose slabs is in use: fresh memory would have to be cleared. Beyond the budget
-// the memory is returned.
+// reuse carves an empty chunk into slabs of class c, which is cheaper than having the kernel clear fresh memory. If the
+// pool is over its budget, the chunk is unmapped instead.
 func (p *Pool) reuse(ch *chunk, c Class) {
 	if p.mapped > p.budget {
 		p.unmap(ch)
@@ -54,8 +54,8 @@ func (p *Pool) reuse(ch *chunk, c Class) {
 	p.carve(p.dissolve(ch), c)
 }
 
-// dissolve takes a chunk's slabs out of the pool. Stale pointers to them stay harmless: they have no references and their
-// generation has passed.
+// dissolve removes an empty chunk's slabs from the pool. Stale pointers to them are harmless: the slabs have no
+// references, and their generation has advanced.
 func (p *Pool) dissolve(ch *chunk) (m mapping) {
 	for _, s := range ch.slabs {
 		p.free[s.class].remove(s)
@@ -66,7 +66,7 @@ func (p *Pool) dissolve(ch *chunk) (m mapping) {
 	return m
 }
 
-// unmap returns a chunk none of whose slabs is in use.
+// unmap returns an empty chunk to the system.
 func (p *Pool) unmap(ch *chunk) {
 	mem := p.dissolve(ch).mem
 	if err := unix.Munmap(mem); err != nil {

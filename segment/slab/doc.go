@@ -1,27 +1,31 @@
-// Package slab is memory for appended batches: the buffer a write goes to the disk from and, once
-// written, the hot tail that consumers and followers are served from.
+// Package slab provides the memory for appended batches. A slab is first the buffer from which data is written to disk,
+// and then part of the hot tail from which consumers and followers are served.
 //
-// Memory comes from mmap in chunks of ChunkSize, outside the Go heap, page aligned (so that O_DIRECT
-// takes it as it is), and is carved into slabs of three sizes. A partition with little data takes small
-// slabs, so that thousands of quiet partitions fit into the budget; a busy one takes large ones.
+// Memory is mapped outside the Go heap in chunks of ChunkSize. It is page-aligned, as O_DIRECT requires. Each chunk is
+// carved into slabs of one of three sizes. Quiet partitions use small slabs, so that thousands of them fit into the
+// budget, and busy partitions use large ones.
 //
 // A slab is in one of three states:
 //
-//	owned    by the log that fills it; the owner holds one reference
-//	parked   filled and written; the pool holds the reference and takes the slab back, oldest first,
-//	         when memory is wanted. Readers may still Retain it
-//	free     on a free list, or its chunk carved anew or returned to the system
+//	owned    a log is filling or writing the slab, and holds one reference
+//	parked   the pool holds that reference and evicts the slab, oldest first, when it needs memory;
+//	         readers may still retain it
+//	free     the slab is on a free list, or its chunk was carved again or unmapped
 //
-// References keep memory alive: a slab that is read (TryRetain .. Release) is neither recycled nor unmapped,
-// whatever its owner does. A recycled slab has a new generation, so that a stale pointer held in a log's list of
-// tail slabs is found out by TryRetain and nothing has to call back into the log when memory is taken away.
+// A slab with a reader (from TryRetain to Release) is neither recycled nor unmapped. Recycling advances the slab's
+// generation. TryRetain uses the generation to detect a stale pointer, so eviction never calls back into a log.
 //
-// Budget: data on its way to the disk works with up to 256 MiB of it; the rest of a larger budget is for readers. Get takes
-// memory from the system up to a quarter of the former, and then evicts before it takes more, until readers come for what was
-// evicted (Missed), up to the budget. When nothing can be evicted, because all of it is being written or sent, it hands out a
-// free slab of another size, then goes over the budget by a quarter of the former or one chunk (appends in flight must be able
-// to finish), and then returns nil: the caller refuses the append, and whoever can wait tries again. Nothing here waits,
-// but for the kernel, once for each chunk, when load has risen so that it gets a huge page (pages.go).
+// The budget is fixed. Up to 256 MiB of it is meant for unwritten data, and the rest is for readers. Get tries the
+// following in order:
 //
-// All methods may be called from any goroutine. The pool's mutex is the last in the lock order.
+//  1. Use a free slab of the requested size.
+//  2. Map a chunk within the budget.
+//  3. Evict parked slabs.
+//  4. Use a free slab of another size.
+//  5. Exceed the budget by a quarter of the memory for unwritten data, or by one chunk if that is more.
+//
+// If all of these fail, Get returns nil and the caller rejects or retries the append. No method blocks, except that Get
+// waits for the kernel once per chunk when the chunk is converted to a huge page (pages.go).
+//
+// All methods may be called from any goroutine. The pool's mutex is last in the lock order.
 package slab

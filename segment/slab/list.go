@@ -1,6 +1,6 @@
 package slab
 
-// list is a queue of slabs through their own links.
+// list is an intrusive doubly linked list of slabs.
 type list struct{ head, tail *Slab }
 
 func (l *list) first() *Slab { return l.head }

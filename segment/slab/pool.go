@@ -6,37 +6,34 @@ import (
 	"time"
 )
 
-// evictScan bounds how many parked slabs that are being read one Get steps over.
+// evictScan limits how many parked slabs with readers one Get skips while it looks for a slab to evict.
 const evictScan = 512
 
-// Stats is a snapshot of a pool, bytes unless the name says otherwise.
+// Stats is a snapshot of a pool. Sizes are in bytes.
 type Stats struct {
 	Budget    int64
 	Mapped    int64 // mapped from the system
 	InUse     int64 // owned by logs or parked
-	Parked    int64 // of these: written, may be evicted
-	Evictions int64 // count since start
-	Refused   int64 // Gets that returned nil
+	Parked    int64 // the part of InUse that may be evicted
+	Evictions int64 // number of evicted slabs
+	Refused   int64 // number of Gets that returned nil
 }
 
 // Pool hands out slabs under one budget.
 type Pool struct {
 	budget  int64
-	working int64 // of it, what data on its way to the disk may take; the rest is for readers
-	limit   int64 // budget and over-commit
-	modest  int64 // what want begins with
+	working int64 // the part of the budget for unwritten data; the rest is for readers
+	limit   int64 // the budget plus the permitted overcommit
 
-	// heldByReaders says that readers hold so much that writers could go without.
+	// heldByReaders is set while readers hold so much memory that appends may find none.
 	heldByReaders atomic.Bool
-	// held is the bytes of slabs that have more than one reference: readers are at them.
+	// held is the total size of the slabs that have a reader, that is, more than one reference.
 	held atomic.Int64
 
 	mu          sync.Mutex
-	free        [classes]list // carved, unused
-	emptyChunks [classes]int  // chunks none of whose slabs is in use
-	oldest      list          // parked, oldest first
-	want        int64         // up to here a new chunk comes before evicting
-	missedAt    time.Time     // when want was last found too small, or lowered
+	free        [classes]list // unused slabs
+	emptyChunks [classes]int  // number of chunks with no slab in use
+	oldest      list          // parked slabs, oldest first
 	mapped      int64
 	inUse       int64
 	parked      int64
@@ -45,60 +42,46 @@ type Pool struct {
 	closed      bool
 	throughput  throughput
 
-	minFree      int64 // the least memory that was free since spareAt
+	minFree      int64 // lowest amount of free mapped memory since minFreeSince
 	minFreeSince time.Time
 }
 
-// New makes a pool. Nothing is mapped until the first Get.
+// New creates a pool with the given budget in bytes. No memory is mapped until the first Get.
 func New(budget int64) *Pool {
 	budget = max(budget, 2*ChunkSize)
 	working := min(budget, workingBytes)
-	modest := min(budget, max(working/4, modestBytes))
-	return &Pool{budget: budget, working: working, limit: budget + max(working/4, ChunkSize), modest: modest, want: modest}
+	return &Pool{budget: budget, working: working, limit: budget + max(working/4, ChunkSize)}
 }
 
-// workingBytes is how much of a large budget is for data on its way to the disk. More does not make writing faster.
+// workingBytes is the share of a large budget that is meant for unwritten data. More does not make writes faster.
 const workingBytes = 256 << 20
 
-// modestBytes is from how much memory on a pool evicts before it takes more. Fresh memory has to be cleared, under a
-// hypervisor twice, which costs more than the append: producing the first 2 GB to 16 partitions took 1.37 CPU s/GB
-// and 355 MB/s with 256 MB at once, 1.04 and 395 with 64.
-const modestBytes = 16 << 20
-
-// Missed says that a reader came for what was evicted not long ago: more memory would have served it.
-func (p *Pool) Missed() {
-	p.mu.Lock()
-	p.missedAt = time.Now()
-	p.want = min(p.want+ChunkSize, p.budget)
-	p.mu.Unlock()
-}
-
-// Get returns a slab with one reference, which is the caller's. It is of class c unless memory is short, when it may be larger or
-// smaller. Its bytes are not zeroed. Nil: the budget is used up by slabs being written or read.
+// Get returns a slab with one reference, which the caller owns. The slab is of class c, or of any class if memory is
+// short. Its bytes are not zeroed. Get returns nil if the budget is used up by slabs that are being written or read.
 func (p *Pool) Get(c Class) *Slab { return p.get(c, p.limit) }
 
-// GetUrgent is Get for those without whom the memory would not become free: for them there is some more.
+// GetUrgent is like Get, but may exceed the limit by urgentBytes. It is for logs that the broker cannot work without.
 func (p *Pool) GetUrgent(c Class) *Slab { return p.get(c, p.limit+urgentBytes) }
 
-// urgentBytes is the memory beyond the limit, bytes.
+// urgentBytes is how far GetUrgent may exceed the limit.
 const urgentBytes = 4 * ChunkSize
 
 func (p *Pool) get(c Class, limit int64) *Slab {
 	p.mu.Lock()
 	p.throughput.update()
 	s := p.find(c, limit)
-	outgrown := s != nil && p.throughput.high && !s.chunk.huge
-	if outgrown {
+	needsHugePage := s != nil && p.throughput.high && !s.chunk.huge
+	if needsHugePage {
 		s.chunk.advise(true)
 	}
 	p.mu.Unlock()
-	if outgrown {
+	if needsHugePage {
 		s.chunk.collapse() // the slab's reference keeps it mapped
 	}
 	return s
 }
 
-// find takes a slab, with at most limit bytes mapped. Under mu.
+// find allocates a slab while keeping at most limit bytes mapped. p.mu must be held.
 func (p *Pool) find(c Class, limit int64) *Slab {
 	if p.closed {
 		return nil
@@ -107,13 +90,10 @@ func (p *Pool) find(c Class, limit int64) *Slab {
 		if s := p.free[c].first(); s != nil {
 			return p.take(s)
 		}
-		if p.mapped+ChunkSize <= p.want && p.mapChunk(c) {
+		if p.mapped+ChunkSize <= p.budget && p.mapChunk(c) {
 			continue
 		}
 		if p.reclaim(c) {
-			continue
-		}
-		if p.mapped+ChunkSize <= p.budget && p.mapChunk(c) {
 			continue
 		}
 		if s := p.otherFree(c); s != nil {
@@ -128,8 +108,8 @@ func (p *Pool) find(c Class, limit int64) *Slab {
 	}
 }
 
-// otherFree returns a free slab that is not of class c, larger ones first, nil if there is none. When many logs go over to
-// another class at once, each chunk still has a slab of the old one in use, and none can be carved anew.
+// otherFree returns a free slab of another class than c, preferring larger ones, or nil. This is needed when many logs
+// change class at once: every chunk then still has a slab in use, so none can be carved again.
 func (p *Pool) otherFree(c Class) *Slab {
 	for k := c + 1; k < classes; k++ {
 		if s := p.free[k].first(); s != nil {
@@ -144,28 +124,28 @@ func (p *Pool) otherFree(c Class) *Slab {
 	return nil
 }
 
-// HeldByReaders says that memory is short because of readers: what is in a file as well is
-// better read from there, since a slow reader holds what it was handed.
+// HeldByReaders reports whether memory is short because readers hold it. Data that is also in a file should then be
+// served from the file, because a slow reader keeps its slabs from being evicted.
 func (p *Pool) HeldByReaders() bool { return p.heldByReaders.Load() }
 
-// LowUsage says that slabs being written hold little of what they may: a log may take larger ones. Where logs are many, a
-// large slab each would not fit.
+// LowUsage reports whether slabs owned by logs take less than a quarter of the memory for unwritten data. A log may
+// then move to larger slabs. With many logs, one large slab each would not fit.
 func (p *Pool) LowUsage() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.inUse-p.parked < p.working/4
 }
 
-// HighUsage says that slabs being written hold more than half of what they may: a log should give up one that is written rather
-// than keep it for what comes next.
+// HighUsage reports whether slabs owned by logs take more than half of the memory for unwritten data. A log should then
+// give up its partly filled slab once that is written.
 func (p *Pool) HighUsage() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.inUse-p.parked > p.working/2
 }
 
-// Pressure says how short memory is for what is on its way to the disk: 0 while it holds less than three quarters of the
-// budget, then one more for each sixteenth, to Full and beyond.
+// Pressure measures how much of the budget is owned by logs. It is 0 up to three quarters of the budget, and rises by
+// one for each further sixteenth, to Full and beyond.
 func (p *Pool) Pressure() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,10 +156,10 @@ func (p *Pool) Pressure() int {
 	return 1 + int(over/(p.budget/16))
 }
 
-// Full is the Pressure from which on writers should wait. Soon after it they are refused.
+// Full is the Pressure at which appends should wait. Get begins to fail soon after.
 const Full = 5
 
-// take makes a free slab an owned one.
+// take moves a slab from free to owned.
 func (p *Pool) take(s *Slab) *Slab {
 	p.free[s.class].remove(s)
 	if s.chunk.used == 0 {
@@ -192,15 +172,15 @@ func (p *Pool) take(s *Slab) *Slab {
 	return s
 }
 
-// reclaim evicts the oldest parked slabs until one of class c is free, or a chunk has become whole and was carved anew or
-// returned. It says whether it made progress.
+// reclaim evicts the oldest parked slabs until one of class c is free, or until an empty chunk has been carved again or
+// unmapped. It reports whether it made progress.
 func (p *Pool) reclaim(c Class) bool {
 	now := time.Now()
 	s := p.oldest.first()
 	for i := 0; i < evictScan && s != nil; {
 		next := s.next
 		if !s.evict() {
-			// Out of the way of the next look: those behind it may be free of readers.
+			// The slab has a reader. Move it to the back, so that the next scan does not start with it.
 			p.oldest.remove(s)
 			p.oldest.push(s)
 			s.parkedAt = now
@@ -220,7 +200,7 @@ func (p *Pool) reclaim(c Class) bool {
 		}
 		s = next
 	}
-	// Free pieces of other classes may make up a whole chunk.
+	// Another class may have an empty chunk.
 	for k := range p.free {
 		if Class(k) == c || p.emptyChunks[k] == 0 {
 			continue
@@ -235,19 +215,19 @@ func (p *Pool) reclaim(c Class) bool {
 	return false
 }
 
-// put makes an unreferenced slab free. Its generation has been changed already.
+// put adds an unreferenced slab to the free list. The caller has already advanced its generation.
 func (p *Pool) put(s *Slab) {
 	p.inUse -= int64(len(s.mem))
 	if s.chunk.used--; s.chunk.used == 0 {
 		p.emptyChunks[s.class]++
 	}
-	p.free[s.class].pushFront(s) // the warmest is taken first
+	p.free[s.class].pushFront(s) // reuse it first, while it is in the CPU cache
 	if p.closed && s.chunk.used == 0 {
 		p.unmap(s.chunk)
 	}
 }
 
-// recycle is the end of the last reference that was not the pool's.
+// recycle frees a slab whose last reference was released by an owner or a reader.
 func (p *Pool) recycle(s *Slab) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -256,8 +236,7 @@ func (p *Pool) recycle(s *Slab) {
 	p.put(s)
 }
 
-// Park gives the caller's reference to the pool: the slab is filled and written, it stays readable until its
-// memory is wanted.
+// Park transfers the caller's reference to the pool. The slab stays readable until the pool evicts it.
 func (p *Pool) Park(s *Slab) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -274,8 +253,8 @@ func (p *Pool) Park(s *Slab) {
 	p.parked += int64(len(s.mem))
 }
 
-// Drop takes a parked slab out of the hot tail because its data is gone (truncated, deleted). Nothing
-// happens if it was recycled since.
+// Drop removes a parked slab from the hot tail because its data was truncated or deleted. It does nothing if the slab
+// has been recycled since the given generation.
 func (p *Pool) Drop(s *Slab, generation uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -286,7 +265,7 @@ func (p *Pool) Drop(s *Slab, generation uint32) {
 	p.dropLocked(s)
 }
 
-// dropLocked gives one reference back under p.mu.
+// dropLocked releases one reference. p.mu must be held.
 func (p *Pool) dropLocked(s *Slab) {
 	v := s.state.Add(^uint64(0))
 	s.countRelease(v)
@@ -302,8 +281,8 @@ func (p *Pool) unpark(s *Slab) {
 	p.parked -= int64(len(s.mem))
 }
 
-// Trim evicts what was parked before idle ago and returns memory to the system of which nobody has made use for so long,
-// so that an idle process is small. It also looks whether readers still crowd the pool.
+// Trim evicts slabs that have been parked for idle or longer, and unmaps memory that has been unused for as long, so
+// that an idle process stays small. It also updates HeldByReaders.
 func (p *Pool) Trim(idle time.Duration) {
 	now := time.Now()
 	p.mu.Lock()
@@ -318,10 +297,6 @@ func (p *Pool) Trim(idle time.Duration) {
 		s = next
 	}
 	p.heldByReaders.Store(p.held.Load() > p.budget/2)
-	if now.Sub(p.missedAt) >= idle {
-		p.missedAt = now
-		p.want = max(p.want/2, p.modest)
-	}
 	if idle == 0 {
 		p.minFree = p.mapped - p.inUse
 	}
@@ -332,7 +307,7 @@ func (p *Pool) Trim(idle time.Duration) {
 	}
 }
 
-// unmapFree returns free chunks, up to so many bytes.
+// unmapFree unmaps empty chunks, up to the given number of bytes.
 func (p *Pool) unmapFree(bytes int64) {
 	for k := range p.free {
 		for s := p.free[k].last(); s != nil && bytes >= ChunkSize; {
@@ -347,7 +322,7 @@ func (p *Pool) unmapFree(bytes int64) {
 	}
 }
 
-// Close evicts everything and unmaps it; what is still referenced is unmapped by its last Release.
+// Close evicts and unmaps all slabs. A slab that is still referenced is unmapped by its last Release.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
@@ -359,7 +334,7 @@ func (p *Pool) Close() {
 	p.Trim(0)
 }
 
-// Stats may be called at any time.
+// Stats returns a snapshot of the pool's counters.
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,15 +17,15 @@ const (
 )
 
 const (
-	// Align is the alignment of each slab's memory, bytes.
+	// Align is the alignment of each slab's memory, in bytes.
 	Align = 4096
-	// ChunkSize is what is mapped and unmapped at once, bytes: a huge page.
+	// ChunkSize is the unit in which memory is mapped and unmapped. It is the size of a huge page.
 	ChunkSize = 2 << 20
 )
 
 var classBytes = [classes]int{Small: 16 << 10, Medium: 128 << 10, Large: 1 << 20}
 
-// Bytes is the size in bytes of slabs of the class.
+// Bytes returns the size of a slab of this class.
 func (c Class) Bytes() int { return classBytes[c] }
 
 // Slab is a piece of aligned memory with a reference count.
@@ -38,20 +38,20 @@ type Slab struct {
 	// state is generation<<32 | references. The generation changes whenever the slab is recycled.
 	state atomic.Uint64
 
-	// List links and time, guarded by pool.mu. parked says that the slab is in the pool's eviction list.
+	// Guarded by pool.mu. parked is set while the slab is in the pool's eviction list.
 	prev, next *Slab
 	parked     bool
 	parkedAt   time.Time
 }
 
-// Bytes is the whole memory of the slab. Valid while a reference is held.
+// Bytes returns the slab's memory, which is valid while the caller holds a reference.
 func (s *Slab) Bytes() []byte { return s.mem }
 
 // Generation identifies this use of the slab; see TryRetain.
 func (s *Slab) Generation() uint32 { return uint32(s.state.Load() >> 32) }
 
-// TryRetain takes a reference if the slab is still in the given generation. False: it has been recycled
-// and its bytes are somebody else's.
+// TryRetain takes a reference if the slab is still in the given generation. It returns false if the slab has been
+// recycled.
 func (s *Slab) TryRetain(generation uint32) bool {
 	for {
 		v := s.state.Load()
@@ -67,7 +67,7 @@ func (s *Slab) TryRetain(generation uint32) bool {
 	}
 }
 
-// Release gives one reference back. The last one recycles the slab.
+// Release drops one reference. Dropping the last one recycles the slab.
 func (s *Slab) Release() {
 	v := s.state.Add(^uint64(0))
 	s.countRelease(v)
@@ -78,14 +78,14 @@ func (s *Slab) Release() {
 	}
 }
 
-// countRelease counts that a reference was given back, which left the state v.
+// countRelease updates Pool.held after a release that left the slab in state v.
 func (s *Slab) countRelease(v uint64) {
 	if uint32(v) == 1 {
 		s.pool.held.Add(-int64(s.class.Bytes()))
 	}
 }
 
-// evict takes the pool's reference if it is the only one. Caller holds pool.mu.
+// evict drops the pool's reference if it is the only one, and reports whether it did. pool.mu must be held.
 func (s *Slab) evict() bool {
 	v := s.state.Load()
 	return uint32(v) == 1 && s.state.CompareAndSwap(v, (v>>32+1)<<32)

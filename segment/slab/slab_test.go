@@ -140,7 +140,7 @@ func TestMemoryInUseNotLongAgoIsKept(t *testing.T) {
 	}
 }
 
-func TestReadersThatHoldMuchCrowdThePool(t *testing.T) {
+func TestThePoolReportsWhenReadersHoldMostOfIt(t *testing.T) {
 	p := New(8 << 20)
 	defer p.Close()
 	var read []*Slab
@@ -365,34 +365,15 @@ func TestSlabsBeingReadDoNotHideTheOthers(t *testing.T) {
 	}
 }
 
-func TestAPoolGrowsWhenReadersMissWhatWasEvicted(t *testing.T) {
+func TestTheHotTailGetsTheWholeBudgetFromTheStart(t *testing.T) {
 	const budget = 64 << 20
 	p := New(budget)
 	defer p.Close()
-	fill := func(bytes int) {
-		for range bytes / Large.Bytes() {
-			p.Park(p.Get(Large))
-		}
+	for range 2 * budget / Large.Bytes() {
+		p.Park(p.Get(Large))
 	}
-	fill(2 * budget)
-	modest := p.Stats().Mapped
-	if modest != budget/4 {
-		t.Errorf("%d bytes mapped while nobody reads, want %d", modest, budget/4)
-	}
-	for range budget / ChunkSize {
-		p.Missed()
-	}
-	fill(2 * budget)
-	if got := p.Stats().Mapped; got != budget {
-		t.Errorf("%d bytes mapped after readers missed some, want %d", got, budget)
-	}
-	// Nobody misses anything any more: after some looks it is modest again.
-	for range 10 {
-		p.Trim(0)
-	}
-	fill(2 * budget)
-	if got := p.Stats().Mapped; got != modest {
-		t.Errorf("%d bytes mapped when nobody missed any for long, want %d", got, modest)
+	if s := p.Stats(); s.Parked != budget || s.Mapped != budget {
+		t.Errorf("%d bytes readable and %d mapped, want %d", s.Parked, s.Mapped, budget)
 	}
 }
 
@@ -407,18 +388,12 @@ func TestWritersGetTheWholeBudgetWithoutReaders(t *testing.T) {
 	}
 }
 
-func TestASmallSlabDoesNotCostTheTailOfAPoolThatIsToShrink(t *testing.T) {
+func TestASmallSlabEvictsAtMostOneChunk(t *testing.T) {
 	const budget = 64 << 20
 	p := New(budget)
 	defer p.Close()
-	for range budget / ChunkSize {
-		p.Missed()
-	}
 	for range budget / Large.Bytes() {
 		p.Park(p.Get(Large))
-	}
-	for range 10 { // nobody misses anything
-		p.Trim(time.Hour)
 	}
 	s := p.Get(Small)
 	defer s.Release()
