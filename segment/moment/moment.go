@@ -1,5 +1,5 @@
-// Package moment holds when something was last, for any goroutine to ask how long ago that is. It goes by the clock that nobody sets: a
-// machine whose time is corrected by an hour would else wait an hour for what is due in a second.
+// Package moment records when an event last happened. It uses the monotonic clock, so a change of the wall clock does
+// not affect the result.
 package moment
 
 import (
@@ -10,13 +10,14 @@ import (
 
 var start = time.Now()
 
-// Moment is when something was last. The zero value is never. Any goroutine may call.
-type Moment struct{ ns atomic.Int64 } // after start, 0: never
+// Moment is the time of the latest occurrence of an event. The zero value means that the event never happened. A Moment
+// is safe for concurrent use.
+type Moment struct{ ns atomic.Int64 } // nanoseconds after start; 0 means never
 
-// Mark says that it is now.
+// Mark records that the event happened now.
 func (m *Moment) Mark() { m.ns.Store(max(int64(time.Since(start)), 1)) }
 
-// Age is how long ago it was; longer than anything if it never was.
+// Age returns the time since the last Mark, or the largest Duration if Mark was never called.
 func (m *Moment) Age() time.Duration {
 	ns := m.ns.Load()
 	if ns == 0 {

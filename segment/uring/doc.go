@@ -1,18 +1,16 @@
-// Package uring carries writes to files: many in flight, completions collected by the one goroutine that
-// owns the engine.
+// Package uring writes to files asynchronously. Many operations can be in flight, and the goroutine that owns the
+// engine collects their completions.
 //
-// Two engines stand behind one interface. The ring (build tag uring, ring_linux.go) submits with one
-// io_uring_enter per turn. The other (pwrite.go) calls pwritev2 from a few goroutines; it is there where io_uring is
-// forbidden or not built in, and as the tests' oracle.
+// There are two implementations of Engine. The io_uring engine (build tag uring, ring_linux.go) submits all queued
+// operations with one io_uring_enter call. The fallback (pwrite.go) calls pwritev2 from a pool of goroutines. It is
+// used where io_uring is forbidden or not built in, and as the reference in tests.
 //
-// Ownership: one goroutine calls Start, Queue, Wait and Close, in that order, and stays on its OS thread in
-// between (Start locks it). Wake is for any goroutine. An Op belongs to the engine from Queue until Wait returns it:
-// the engine keeps it reachable, and the memory its iovecs point to must neither move nor change nor be unmapped until
-// then.
+// One goroutine calls Start, Queue, Wait and Close. The io_uring engine locks that goroutine to its OS thread from
+// Start to Close. Any goroutine may call Wake. An Op belongs to the engine from Queue until Wait returns it. The engine
+// keeps the Op reachable, and the caller must not move, change or unmap the memory that its iovecs point to.
 //
-// A write counts as done when all its bytes were written: short writes are continued inside. A continuation starts at an
-// aligned position, so that it is valid for files opened with O_DIRECT.
+// A write completes only when all of its bytes are written. The engine continues a short write from an aligned
+// position, so that the continuation is valid for files opened with O_DIRECT.
 //
-// giouring as published has bugs that corrupt data; the rules that avoid them are stated where they are kept, in
-// ring_linux.go.
+// The giouring library has bugs that corrupt data. ring_linux.go lists the rules that avoid them.
 package uring

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kind says what an Op does.
+// Kind is the type of an operation.
 type Kind int8
 
 const (
@@ -23,51 +23,51 @@ const MaxIovecs = 1024
 type Op struct {
 	Kind Kind
 	Fd   int
-	Off  int64 // position in the file, bytes
-	// Iov is what to write. The engine may change it when it continues a short write.
+	Off  int64 // byte position in the file
+	// Iov is the data to write. The engine may modify it when it continues a short write.
 	Iov []unix.Iovec
 	// Bytes is the sum of the lengths in Iov.
 	Bytes int
-	// Durable asks for RWF_DSYNC: the bytes are on the disk when the operation is done.
+	// Durable requests RWF_DSYNC: the bytes are on disk when the operation completes.
 	Durable bool
-	// Owner is for the caller.
+	// Owner is for the caller's use. The engine ignores it.
 	Owner any
 
 	// Err is the result, valid when Wait has returned the Op.
 	Err error
 
 	done int   // bytes written so far, of Bytes
-	slot int32 // place in the ring's in-flight table
+	slot int32 // index in the ring's in-flight table
 }
 
-// Engine carries out operations. See the package comment for who may call what.
+// Engine executes operations. The package comment says which goroutine may call each method.
 type Engine interface {
 	// Name is "ring" or "pwritev2".
 	Name() string
 	// Start is called once by the goroutine that will own the engine.
 	Start() error
-	// Queue takes an operation. At most Depth may be under way at a time.
+	// Queue adds an operation. At most Depth operations may be in flight.
 	Queue(op *Op)
-	// Depth is how many operations may be under way.
+	// Depth returns the maximum number of operations in flight.
 	Depth() int
-	// Wait submits what was queued and blocks until an operation is done or Wake was called, whichever is
-	// first, and appends the operations that are done to done. After an error the engine is unusable and the
-	// fate of what is under way unknown.
+	// Wait submits the queued operations and blocks until one completes or Wake is called. It appends the completed
+	// operations to done. After an error the engine is unusable, and the outcome of the operations in flight is
+	// unknown.
 	Wait(done []*Op) ([]*Op, error)
-	// Wake makes the current or the next Wait return. Any goroutine, at any time; after Close it does nothing.
+	// Wake makes the current or the next Wait return. Any goroutine may call it. After Close it does nothing.
 	Wake()
-	// Close frees the engine. Nothing may be under way.
+	// Close frees the engine. No operation may be in flight.
 	Close()
 }
 
-// UsesRing says whether New with that kind returns the ring, which does without a thread for each operation.
+// UsesRing reports whether New returns the io_uring engine for kind. That engine needs no thread per operation.
 func UsesRing(kind string) bool { return kind == "ring" || kind != "pwritev2" && probeRing() == nil }
 
-// New returns the engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice.
-// "auto" probes the ring and falls back. It is not started yet.
+// New returns an engine of the given kind ("auto", "ring" or "pwritev2") and the reason for the choice. "auto" probes
+// io_uring and falls back to pwritev2. The engine is not started.
 //
-// lock is a file descriptor that stays open, if the process is killed, until the kernel has done with all operations: the
-// ring's go on without the process. 0: there is none.
+// io_uring operations continue after the process is killed. lock is a file descriptor that the kernel keeps open until
+// they have all completed, or 0 for none.
 func New(kind string, depth, lock int) (e Engine, why string, err error) {
 	switch kind {
 	case "pwritev2":
@@ -88,12 +88,12 @@ func New(kind string, depth, lock int) (e Engine, why string, err error) {
 	return nil, "", fmt.Errorf("unknown I/O engine %q (auto, ring, pwritev2)", kind)
 }
 
-// shortWriteAlign is the granularity at which a short write is continued: what O_DIRECT demands.
+// shortWriteAlign is the alignment at which a short write is continued, as O_DIRECT requires.
 const shortWriteAlign = 4096
 
-// advance accounts n more bytes written and trims the iovecs to what is left, down to an aligned position.
-// It says whether the operation is finished. A write that made no progress fails rather than
-// being tried for ever.
+// advance records that n more bytes were written, and trims the iovecs to the remainder, starting at an aligned
+// position. It reports whether the operation is finished. A write that makes no progress fails instead of being retried
+// forever.
 func (op *Op) advance(n int) (finished bool) {
 	if op.done+n >= op.Bytes {
 		op.done = op.Bytes

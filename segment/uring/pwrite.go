@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pwrite is the engine that calls pwritev2 from goroutines of its own, one for each operation that may be
-// under way, so that several files are written at once.
+// pwrite is the engine that calls pwritev2. It has one goroutine for each operation that may be in flight.
 type pwrite struct {
 	depth int
 	work  chan *Op
 	done  chan *Op
-	wake  chan struct{} // capacity 1: a wake-up that is not collected yet
+	wake  chan struct{} // capacity 1; holds a pending wakeup
 }
 
 func newPwrite(depth int) *pwrite {
@@ -71,7 +70,7 @@ func (p *pwrite) Wake() {
 
 func (p *pwrite) Close() { close(p.work) }
 
-// run carries the operation out on this goroutine.
+// run executes the operation on the calling goroutine.
 func (op *Op) run() {
 	if op.Kind == Datasync {
 		op.Err = ignoringEINTR(func() error { return unix.Fdatasync(op.Fd) })
@@ -92,8 +91,7 @@ func (op *Op) run() {
 	}
 }
 
-// pwritev2 makes the system call itself: unix.Pwritev2 wants [][]byte and would build the iovecs
-// again on the heap for each write.
+// pwritev2 makes the system call directly, because unix.Pwritev2 takes [][]byte and allocates iovecs for each write.
 func (op *Op) pwritev2() (int, error) {
 	flags := 0
 	if op.Durable {

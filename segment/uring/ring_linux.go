@@ -14,35 +14,35 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Rules about giouring kept here, each because of a bug that was reproduced:
+// Each of these rules avoids a giouring bug that was reproduced:
 //
-//   - entry is the only caller of GetSQE, and zeroes what it gets: the library leaves flags of the
-//     operation that used the slot before, which corrupts writes as soon as the ring has wrapped.
-//   - No more than one file is registered, timeouts are not used: the library's versions pass wrong memory.
-//   - What an SQE points to is invisible to the garbage collector, so each Op stays in ring.inFlight until its CQE
-//     has been read, and the doorbell's buffer is mapped memory.
-//   - A CQE is copied before CQESeen; its result is checked against what was asked for.
+//   - Submission entries are zeroed after GetSQE. The library keeps the flags of the slot's previous operation, which
+//     corrupts writes once the ring has wrapped.
+//   - At most one file is registered, and timeouts are not used. The library passes the wrong memory for both.
+//   - The garbage collector does not see pointers in an SQE. Each Op therefore stays in ring.inFlight until its CQE
+//     has been read, and the eventfd's buffer is mapped memory.
+//   - A CQE is copied before CQESeen, and its result is checked against the request.
 
-// wakeTag is the user data of the read that is always armed on the eventfd.
+// wakeTag is the user data of the read that is always pending on the eventfd.
 const wakeTag = ^uint64(0)
 
 type ring struct {
 	depth int
 	lock  int        // see New
 	mu    sync.Mutex // guards efd against being closed while it is written
-	efd   int        // -1: closed
+	efd   int        // the eventfd that Wake writes to; -1 after Close
 	buf   []byte     // the eventfd's 8 bytes, in mapped memory
-	// wakePending says that the eventfd has been written since it was last read: more writes would be wasted calls.
+	// wakePending is set if the eventfd was written since it was last read. Further writes are then unnecessary.
 	wakePending atomic.Bool
 
-	// Of the owning goroutine only.
+	// Used by the owning goroutine only.
 	r        *giouring.Ring
 	inFlight []*Op
 	free     []int32
-	unarmed  bool // the doorbell's read has to be queued again
+	unarmed  bool // the read on the eventfd must be queued again
 }
 
-// newRing makes the doorbell at once, so that Wake works before the owner runs; the ring itself is made by Start.
+// newRing creates the eventfd, so that Wake works before the owner runs. Start creates the ring.
 func newRing(depth, lock int) (Engine, error) {
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
 	if err != nil {
@@ -51,10 +51,10 @@ func newRing(depth, lock int) (Engine, error) {
 	return &ring{depth: depth, lock: lock, efd: fd}, nil
 }
 
-// probeRing says whether this process may use io_uring as we need it: kernel, seccomp, sysctl.
+// probeRing returns an error if the kernel version, seccomp or a sysctl rules out the io_uring features that we need.
 func probeRing() error {
 	result := make(chan error, 1)
-	// A goroutine of its own, since it locks its thread and ends with it.
+	// The probe locks its thread and ends with it, so it needs its own goroutine.
 	go func() {
 		runtime.LockOSThread()
 		result <- func() error {
@@ -94,8 +94,8 @@ func (g *ring) Start() (err error) {
 		return fmt.Errorf("mmap: %w", err)
 	}
 	if g.lock > 0 {
-		// A ring lets go of its registered files when nothing is under way any more. The library takes ints where the kernel
-		// wants 32 bits, which is the same for one file, and does not tell of errors.
+		// A ring releases its registered files only when no operation is in flight. The library passes ints where the
+		// kernel expects 32 bits, which works for a single file, and it does not report errors.
 		if _, err := g.r.RegisterFiles([]int{g.lock}); err != nil {
 			return fmt.Errorf("io_uring_register: %w", err)
 		}
@@ -108,11 +108,11 @@ func (g *ring) Start() (err error) {
 	return nil
 }
 
-// entry returns a zeroed submission entry. There is always one: the ring has more entries than depth.
+// entry returns a zeroed submission entry. One is always free, because the ring has more entries than depth.
 func (g *ring) entry() *giouring.SubmissionQueueEntry {
 	sqe := g.r.GetSQE()
 	if sqe == nil {
-		panic(fmt.Sprintf("uring: no submission entry with %d of %d operations under way", g.depth-len(g.free), g.depth))
+		panic(fmt.Sprintf("uring: no submission entry with %d of %d operations in flight", g.depth-len(g.free), g.depth))
 	}
 	*sqe = giouring.SubmissionQueueEntry{}
 	return sqe
@@ -154,7 +154,7 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 		if _, err := g.r.SubmitAndWait(1); err != nil && !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
 			return done, fmt.Errorf("io_uring_enter: %w", err)
 		}
-		rang := false
+		woken := false
 		before := len(done)
 		for g.r.CQReady() > 0 {
 			cqe, err := g.r.PeekCQE()
@@ -165,10 +165,10 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 			g.r.CQESeen(cqe)
 			if tag == wakeTag {
 				if res < 0 && unix.Errno(-res) != unix.EINTR && unix.Errno(-res) != unix.EAGAIN {
-					return done, fmt.Errorf("read doorbell: %w", unix.Errno(-res))
+					return done, fmt.Errorf("read eventfd: %w", unix.Errno(-res))
 				}
 				g.wakePending.Store(false)
-				g.unarmed, rang = true, true
+				g.unarmed, woken = true, true
 				continue
 			}
 			op := g.inFlight[tag]
@@ -179,14 +179,14 @@ func (g *ring) Wait(done []*Op) ([]*Op, error) {
 			g.free = append(g.free, op.slot)
 			done = append(done, op)
 		}
-		if rang || len(done) > before {
-			// What was prepared again goes out with the next Wait.
+		if woken || len(done) > before {
+			// The next Wait submits the operations that were queued again.
 			return done, nil
 		}
 	}
 }
 
-// finish evaluates a completion. False: the operation was prepared again, for its rest.
+// finish handles a completion. It returns false if the operation was queued again, to retry or continue it.
 func (g *ring) finish(op *Op, res int32) bool {
 	if res < 0 {
 		errno := unix.Errno(-res)
@@ -213,7 +213,7 @@ func (g *ring) Wake() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.efd >= 0 {
-		// Fails only with EINTR: the counter cannot overflow, rung keeps it at one.
+		// Only EINTR is possible: wakePending keeps the counter from overflowing.
 		if _, err := unix.Write(g.efd, one); !errors.Is(err, unix.EINTR) {
 			return
 		}
@@ -222,7 +222,8 @@ func (g *ring) Wake() {
 
 func (g *ring) Close() {
 	if g.lock > 0 {
-		_, _ = g.r.UnregisterFiles() // the kernel would let go of it a moment after the process has ended, and an unmount before that fails
+		// Otherwise the kernel releases the file shortly after the process exits, and an unmount until then fails.
+		_, _ = g.r.UnregisterFiles()
 	}
 	// Closing the ring cancels the armed read; the buffer is unmapped after that.
 	g.r.QueueExit()
@@ -231,7 +232,7 @@ func (g *ring) Close() {
 	g.efd = -1
 	g.mu.Unlock()
 	if err := unix.Munmap(g.buf); err != nil {
-		panic(fmt.Sprintf("uring: unmap doorbell: %v", err))
+		panic(fmt.Sprintf("uring: unmap eventfd buffer: %v", err))
 	}
 	runtime.UnlockOSThread()
 }
