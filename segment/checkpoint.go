@@ -115,9 +115,9 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 			c.log.endCheckpoint(c)
 		}
 	}
-	err := d.recoveryPoints.write()
+	err := d.recoveryPoints.Write()
 	if errors.Is(err, unix.ENOSPC) && d.space.Release() {
-		err = d.recoveryPoints.write()
+		err = d.recoveryPoints.Write()
 	}
 	if err != nil {
 		d.log.Warn("recovery points not written; the next start reads more", "err", err)
@@ -437,6 +437,6 @@ func (l *Log) isClosing() bool {
 func (l *Log) advanceRecoveryPoint(offset int64) {
 	if offset > l.checkpoint.recoveryPoint {
 		l.checkpoint.recoveryPoint = offset
-		l.dir.recoveryPoints.set(l.topic, l.partition, offset)
+		l.dir.recoveryPoints.Set(l.topic, l.partition, offset)
 	}
 }

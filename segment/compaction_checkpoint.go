@@ -2,11 +2,11 @@ package segment
 
 import (
 	"errors"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
 
+	"millrace/segment/checkpointfile"
 	"millrace/segment/vfs"
 )
 
@@ -37,14 +37,14 @@ const NoHorizon = math.MaxInt64
 // has left in a log. It has an entry once all that Kafka may have compacted has been compacted again here: Kafka leaves
 // gaps between segments, and Millrace does not.
 type compactionState struct {
-	firstDirty, horizons *offsetCheckpoint
+	firstDirty, horizons *checkpointfile.File
 	kafka                bool // kafkaFile is there
 }
 
 func (c *compactionState) load(d *Dir) (err error) {
-	read := func(name string) (*offsetCheckpoint, error) {
-		x, err := loadOffsetCheckpoint(d.disk, filepath.Join(d.opts.Path, name))
-		if errors.Is(err, ErrCorrupt) {
+	read := func(name string) (*checkpointfile.File, error) {
+		x, err := checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, name))
+		if errors.Is(err, checkpointfile.ErrCorrupt) {
 			d.log.Warn("checkpoint of compaction unreadable; logs are compacted from their start", "err", err)
 			err = nil
 		}
@@ -56,7 +56,6 @@ func (c *compactionState) load(d *Dir) (err error) {
 	if c.horizons, err = read(horizonFile); err != nil {
 		return err
 	}
-	c.firstDirty.summed, c.horizons.summed = true, true // what counts as compacted wrongly may bring deleted keys back
 	_, missing := os.Stat(filepath.Join(d.opts.Path, kafkaFile))
 	c.kafka = missing == nil
 	return nil
@@ -65,51 +64,46 @@ func (c *compactionState) load(d *Dir) (err error) {
 // gapsBelow is the offset below which a log may have gaps between its segments, 0 if nowhere. last is where its last segment
 // begins: Kafka may have been stopped amid a pass, of which its checkpoint does not know.
 func (c *compactionState) gapsBelow(l *Log, last int64) int64 {
-	if _, ours := c.horizons.get(l.topic, l.partition); ours {
+	if _, ours := c.horizons.Get(l.topic, l.partition); ours {
 		return 0
 	}
 	if c.kafka && l.cfg.Compact {
 		return last
 	}
-	offset, _ := c.firstDirty.get(l.topic, l.partition)
+	offset, _ := c.firstDirty.Get(l.topic, l.partition)
 	return offset
 }
 
 // distrust is called when Kafka may have compacted any log since horizons was written, before anything else uses it. When it
 // returns nil that is on the disk.
-func (c *compactionState) distrust() error {
+func (c *compactionState) distrust(d *Dir) error {
 	if !c.kafka {
 		c.kafka = true
-		err := vfs.WriteAtomic(c.horizons.disk, filepath.Join(filepath.Dir(c.horizons.path), kafkaFile), nil)
+		err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, kafkaFile), nil)
 		if err != nil && !vfs.IsNoSpace(err) { // without it the next start may take a gap of Kafka's for damage, and answer it so
 			return err
 		}
 	}
-	clear(c.horizons.entries)
-	err := c.horizons.disk.Remove(c.horizons.path) // takes no space, unlike an empty one in its place
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return errors.Join(err, vfs.SyncDir(c.horizons.disk, filepath.Dir(c.horizons.path)))
+	return c.horizons.Delete()
 }
 
 // checkpoints are all that have an entry for a log.
-func (d *Dir) checkpoints() []*offsetCheckpoint {
-	return []*offsetCheckpoint{d.startOffsets, d.recoveryPoints, d.compaction.firstDirty, d.compaction.horizons}
+func (d *Dir) checkpoints() []*checkpointfile.File {
+	return []*checkpointfile.File{d.startOffsets, d.recoveryPoints, d.compaction.firstDirty, d.compaction.horizons}
 }
 
 // take enters for l, a copy of another log, what is known of that.
 func (c *compactionState) take(l *Log, from *compactionState, other *Log) {
-	dirty, ok := from.firstDirty.get(other.topic, other.partition)
+	dirty, ok := from.firstDirty.Get(other.topic, other.partition)
 	if !ok {
 		return
 	}
-	horizon, ok := from.horizons.get(other.topic, other.partition)
+	horizon, ok := from.horizons.Get(other.topic, other.partition)
 	if !ok {
 		horizon = NoHorizon
 	}
-	c.firstDirty.set(l.topic, l.partition, dirty)
-	c.horizons.set(l.topic, l.partition, horizon)
+	c.firstDirty.Set(l.topic, l.partition, dirty)
+	c.horizons.Set(l.topic, l.partition, horizon)
 }
 
 // PauseCompaction keeps the log's segments from being replaced until ResumeCompaction, which is to be called as often:
@@ -133,24 +127,24 @@ func (l *Log) ResumeCompaction() {
 
 // forget is remove, and when it returns nil there is no entry on the disk either.
 func (c *compactionState) forget(l *Log) error {
-	return errors.Join(c.firstDirty.forget(l.topic, l.partition), c.horizons.forget(l.topic, l.partition))
+	return errors.Join(c.firstDirty.Forget(l.topic, l.partition), c.horizons.Forget(l.topic, l.partition))
 }
 
 // truncateFromEnd notes that a log ends at offset.
 func (c *compactionState) truncateFromEnd(l *Log, offset int64) {
-	if o, ok := c.firstDirty.get(l.topic, l.partition); ok && o > offset {
-		c.firstDirty.set(l.topic, l.partition, offset)
+	if o, ok := c.firstDirty.Get(l.topic, l.partition); ok && o > offset {
+		c.firstDirty.Set(l.topic, l.partition, offset)
 	}
 }
 
 // write makes all changes before it durable.
 func (c *compactionState) write() error {
-	return errors.Join(c.firstDirty.write(), c.horizons.write())
+	return errors.Join(c.firstDirty.Write(), c.horizons.Write())
 }
 
 // SyncRecoveryPoints makes the recovery points reached so far durable: what is below them will not be written again by a
 // restart.
-func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.write() }
+func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.Write() }
 
 // BeginCompaction makes it durable, once, that the log may have gaps between its offsets from now on. Before Replace.
 func (l *Log) BeginCompaction(firstDirty int64) error {
@@ -160,10 +154,10 @@ func (l *Log) BeginCompaction(firstDirty int64) error {
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	if _, ok := c.firstDirty.get(l.topic, l.partition); !ok {
-		c.firstDirty.set(l.topic, l.partition, firstDirty)
+	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
+		c.firstDirty.Set(l.topic, l.partition, firstDirty)
 		if l.compaction.gapsBelow == 0 {
-			c.horizons.set(l.topic, l.partition, NoHorizon)
+			c.horizons.Set(l.topic, l.partition, NoHorizon)
 		}
 	}
 	l.mu.Unlock()
@@ -172,7 +166,7 @@ func (l *Log) BeginCompaction(firstDirty int64) error {
 
 // WasCompacted says that records may have been taken from the log by compaction, whatever its configuration is now.
 func (l *Log) WasCompacted() bool {
-	_, ok := l.dir.compaction.firstDirty.get(l.topic, l.partition)
+	_, ok := l.dir.compaction.firstDirty.Get(l.topic, l.partition)
 	return ok
 }
 
@@ -185,9 +179,9 @@ func (l *Log) Compacted(firstDirty, horizonMs int64) error {
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	c.firstDirty.set(l.topic, l.partition, min(firstDirty, l.end.Load()))
+	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, l.end.Load()))
 	if firstDirty >= l.compaction.gapsBelow {
-		c.horizons.set(l.topic, l.partition, max(horizonMs, 0))
+		c.horizons.Set(l.topic, l.partition, max(horizonMs, 0))
 		l.compaction.gapsBelow = 0
 	}
 	l.mu.Unlock()

@@ -153,8 +153,7 @@ func (c *Cleaned) flush(n int) error {
 	if err := c.allocate(c.written + int64(n)); err != nil {
 		return fmt.Errorf("allocate at %d: %w", c.allocated, err)
 	}
-	d := c.log.dir
-	if err := d.chores.writeAt(d.disk, c.fd, c.buf[:n], c.written); err != nil {
+	if err := c.log.dir.disk.WriteAt(c.fd, c.buf[:n], c.written); err != nil {
 		return fmt.Errorf("at %d: %w", c.written, err)
 	}
 	c.written += int64(n)

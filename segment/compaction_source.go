@@ -60,10 +60,10 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 	}
 	start := l.start.Load()
 	c.FirstDirty = start
-	if o, ok := l.dir.compaction.firstDirty.get(l.topic, l.partition); ok && o <= l.end.Load() {
+	if o, ok := l.dir.compaction.firstDirty.Get(l.topic, l.partition); ok && o <= l.end.Load() {
 		c.FirstDirty = max(o, start)
 	}
-	if ms, ok := l.dir.compaction.horizons.get(l.topic, l.partition); ok {
+	if ms, ok := l.dir.compaction.horizons.Get(l.topic, l.partition); ok {
 		c.HorizonMs = ms
 	}
 	bound = min(bound, l.durable.Load(), l.checkpoint.recoveryPoint)
@@ -154,7 +154,6 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 	}
 	defer file.Release()
 	defer scan.Close()
-	scan.Pread = l.dir.chores.pread
 	pos, least := seg.seek(scan, x, from)
 	for pos < s.Size {
 		b, err := scan.BatchAt(pos, least, math.MinInt32, true)

@@ -184,8 +184,8 @@ func (c *Cleaned) install(ctx context.Context) error {
 		s.seg.closeHandle()
 	}
 	first, rest, err := l.finishSwap(seg.path, c.group[1:], keep, func(f func() error) error { return l.insistently(ctx, f) })
-	l.dir.reaper.doom(0, first...)
-	l.dir.reaper.doom(delay, rest...)
+	l.dir.deleter.Schedule(0, first...)
+	l.dir.deleter.Schedule(delay, rest...)
 	return err
 }
 
@@ -220,7 +220,7 @@ func (l *Log) insistently(ctx context.Context, f func() error) error {
 		if !vfs.IsNoSpace(err) || l.dir.offline() != nil || l.isClosing() {
 			return err
 		}
-		l.dir.reaper.hurry()
+		l.dir.deleter.Expedite()
 		if !pause(ctx.Done(), lookAgain) {
 			return err
 		}

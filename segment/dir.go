@@ -13,7 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/checkpointfile"
 	"millrace/segment/cold"
+	"millrace/segment/deleter"
 	"millrace/segment/journal"
 	"millrace/segment/slab"
 	"millrace/segment/space"
@@ -33,6 +35,11 @@ const (
 	// openAtOnce is how many logs are opened at once: with little to read they wait for the disk most of the time.
 	openAtOnce = 16
 )
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
 
 // Dir is one log dir: the logs in it, their writer, memory and background work.
 type Dir struct {
@@ -64,8 +71,7 @@ type Dir struct {
 	fileWorker         *fileWorker
 	files              *handleCache
 	housekeeping       *housekeeping
-	reaper             *reaper
-	chores             *chores
+	deleter            *deleter.Deleter
 	segmentCreator     segmentCreator
 	// filesMade gives each segment file a name of its own until it has that of its segment.
 	filesMade      atomic.Int64
@@ -81,8 +87,8 @@ type Dir struct {
 	replayed  replayed
 	unsettled unsettled
 
-	recoveryPoints *offsetCheckpoint
-	startOffsets   *offsetCheckpoint
+	recoveryPoints *checkpointfile.File
+	startOffsets   *checkpointfile.File
 	compaction     compactionState
 
 	failure atomic.Pointer[error]
@@ -182,7 +188,6 @@ func (d *Dir) open() (err error) {
 	d.pool = slab.New(d.opts.SlabBytes)
 	mostLively, mostReading := fileLimits(d.opts.Dirs)
 	d.files = &handleCache{max: min(mostReading, defaultOpenFiles), most: mostReading, disk: cold.NewDisk(d.opts.Path), short: d.wantFiles}
-	d.chores = newChores(d.files.disk)
 	d.openLogs = openLogs{most: mostLively, logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.most = d.opts.MaxOpenLogs
@@ -208,7 +213,7 @@ func (d *Dir) open() (err error) {
 	go d.preallocator.run()
 	d.scrubber = startScrubber(d)
 	d.housekeeping = newHousekeeping(d)
-	d.reaper = startReaper(d)
+	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log, OnExpedited: d.housekeeping.wakeUp})
 	go d.housekeeping.run()
 	return nil
 }
@@ -216,19 +221,18 @@ func (d *Dir) open() (err error) {
 // loadState reads the checkpoints and the clean-shutdown marker, removes the marker, and clears away what was
 // deleted before the last stop.
 func (d *Dir) loadState() (err error) {
-	if d.recoveryPoints, err = loadOffsetCheckpoint(d.disk, filepath.Join(d.opts.Path, recoveryPointFile)); err != nil {
-		if !errors.Is(err, ErrCorrupt) {
+	if d.recoveryPoints, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, recoveryPointFile)); err != nil {
+		if !errors.Is(err, checkpointfile.ErrCorrupt) {
 			return err
 		}
 		d.log.Warn("recovery points unreadable; logs are read from their start", "err", err)
 	}
-	if d.startOffsets, err = loadOffsetCheckpoint(d.disk, filepath.Join(d.opts.Path, startOffsetFile)); err != nil {
-		if !errors.Is(err, ErrCorrupt) {
+	if d.startOffsets, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, startOffsetFile)); err != nil {
+		if !errors.Is(err, checkpointfile.ErrCorrupt) {
 			return err
 		}
 		d.log.Error("log start offsets unreadable; deleted records may be visible again", "err", err)
 	}
-	d.recoveryPoints.summed, d.startOffsets.summed = true, true
 	if err := d.compaction.load(d); err != nil {
 		return err
 	}
@@ -348,7 +352,7 @@ func (d *Dir) all() []*Log {
 
 // saveRecoveryPoints writes the recovery points that the keeper has collected.
 func (d *Dir) saveRecoveryPoints() {
-	if err := d.recoveryPoints.write(); err != nil {
+	if err := d.recoveryPoints.Write(); err != nil {
 		d.log.Warn("recovery points not written; the next start reads more", "err", err)
 	}
 }

@@ -22,7 +22,7 @@ func (d *Dir) Close() error {
 	failed := d.Err() != nil // and whoever had to know does
 	d.scrubber.close()
 	d.housekeeping.close()
-	d.reaper.close()
+	d.deleter.Close()
 	d.segmentCreator.close()
 	var errs []error
 	if d.hasJournalOnlyData.Load() && d.Err() == nil {
@@ -58,7 +58,7 @@ func (d *Dir) Close() error {
 		}
 	}
 	d.fileWorker.close()
-	if err := d.startOffsets.write(); err != nil {
+	if err := d.startOffsets.Write(); err != nil {
 		errs = append(errs, err)
 	}
 	if err := d.compaction.write(); err != nil {

@@ -73,12 +73,11 @@ func (h *housekeeping) close() {
 func (h *housekeeping) turn(now time.Time) {
 	hungry := h.dir.space.ClearFull()
 	if hungry {
-		h.dir.reaper.hurry()
+		h.dir.deleter.Expedite()
 	}
 	h.dir.segmentCreator.again()
 	h.dir.space.Restore()
 	h.dir.pool.Trim(idleTail)
-	h.dir.chores.tick(h.dir.stats.appendedBytes.Load())
 	famine := h.dir.writer.famine.Load()
 	if famine != 0 {
 		h.dir.preallocator.notifier.wake() // should the last ring have come when it was not due

@@ -53,7 +53,7 @@
 //	fetcher         a few, while there is something to fetch: they write segments from the journal, as the writer does from slabs
 //	keeper          creates, names, extends and seals segments (dir_fileworker.go)
 //	housekeeping    a ticker that asks for the above, and starts passes of retention, one at a time (dir_housekeeping.go)
-//	reaper          removes files that are no longer needed, large ones bit by bit (reaper.go)
+//	deleter         removes files that are no longer needed, large ones gradually (package deleter)
 //	scrubber        reads sealed segments again and notes damaged ranges (scrub.go)
 //
 // Lock order: a segment's openMu, then Log.mu, then writer.mu, fetcher, journal, slab pool, keeper. OnDurable is called

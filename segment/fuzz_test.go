@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bufio"
 	"bytes"
 	"io"
 	"log/slog"
@@ -10,29 +9,8 @@ import (
 	"testing"
 
 	"millrace/segment/batch"
+	"millrace/segment/checkpointfile"
 )
-
-func FuzzOffsetCheckpoint(f *testing.F) {
-	f.Add([]byte("0\n2\ntopic-a 0 4711\nb 3 0\n"))
-	f.Add([]byte("0\n0\n"))
-	f.Add([]byte("1\n1\nt 0 0\n"))
-	f.Add([]byte("0\n-1\n"))
-	f.Add([]byte("0\n99999999999\nt 0 -5\n"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		entries, err := parseOffsetCheckpoint(bufio.NewScanner(bytes.NewReader(b)))
-		if err != nil {
-			return
-		}
-		c := &offsetCheckpoint{disk: RealDisk{}, path: filepath.Join(t.TempDir(), "c"), entries: entries, dirty: true}
-		if err := c.write(); err != nil {
-			t.Fatal(err)
-		}
-		again, err := loadOffsetCheckpoint(c.disk, c.path)
-		if err != nil || len(again.entries) != len(entries) {
-			t.Fatalf("written and read: %v", err)
-		}
-	})
-}
 
 // FuzzRecovery starts on a segment file of any content. Whatever is found must be whole batches in order, and a second
 // start must find the same.
@@ -66,9 +44,9 @@ func FuzzRecovery(f *testing.F) {
 		if recoveryPoint < 0 || recoveryPoint > 1<<40 {
 			return
 		}
-		cp := &offsetCheckpoint{disk: RealDisk{}, path: filepath.Join(root, recoveryPointFile), entries: map[topicPartition]int64{}}
-		cp.set("t", 0, recoveryPoint)
-		if err := cp.write(); err != nil {
+		cp, _ := checkpointfile.Load(RealDisk{}, filepath.Join(root, recoveryPointFile))
+		cp.Set("t", 0, recoveryPoint)
+		if err := cp.Write(); err != nil {
 			t.Fatal(err)
 		}
 		ends := [2]int64{}

@@ -76,12 +76,12 @@ func (d *Dir) delete(list []*deletion) {
 	}
 	for _, x := range list {
 		for _, c := range d.checkpoints() {
-			c.remove(x.log.topic, x.log.partition)
+			c.Remove(x.log.topic, x.log.partition)
 		}
 	}
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
-		err = d.space.RetryWithReserve(d.startOffsets.write)
+		err = d.space.RetryWithReserve(d.startOffsets.Write)
 	}
 	// Whatever could not be written: on a full disk it is these files' space that is missing.
 	doomed := map[time.Duration][]string{}
@@ -91,7 +91,7 @@ func (d *Dir) delete(list []*deletion) {
 		doomed[delay] = append(doomed[delay], x.aside)
 	}
 	for delay, paths := range doomed {
-		d.reaper.doom(delay, paths...)
+		d.deleter.Schedule(delay, paths...)
 	}
 }
 
@@ -230,7 +230,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 	}
 	var aside, gone []string
 	late := 0 // directories of deleted topics
-	defer func() { d.reaper.doom(0, gone...) }()
+	defer func() { d.deleter.Schedule(0, gone...) }()
 	for _, e := range entries {
 		if !e.IsDir() {
 			continue
@@ -258,7 +258,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 				return aside, fmt.Errorf("delete log of a deleted topic: %w", err)
 			}
 			for _, c := range d.checkpoints() {
-				c.remove(topic, partition)
+				c.Remove(topic, partition)
 			}
 			d.stopped.forget(topicPartition{topic, partition})
 			gone = append(gone, to)
@@ -288,16 +288,16 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 // moved to another dir, and a crash came before that was written. Call it when all logs of the dir are open, and none is being moved.
 func (d *Dir) ForgetGone() {
 	for _, c := range d.checkpoints() {
-		for _, tp := range c.partitions() {
-			if d.isOpen(tp.topic, tp.partition) {
+		for _, tp := range c.Keys() {
+			if d.isOpen(tp.Topic, tp.Partition) {
 				continue
 			}
-			path := d.logPath(tp)
-			if futureDir.MatchString(tp.topic) {
-				path = filepath.Join(d.opts.Path, tp.topic) // a replica that is to be moved goes by the name of its directory
+			path := d.logPath(topicPartition{tp.Topic, tp.Partition})
+			if futureDir.MatchString(tp.Topic) {
+				path = filepath.Join(d.opts.Path, tp.Topic) // a replica that is to be moved goes by the name of its directory
 			}
 			if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-				c.remove(tp.topic, tp.partition)
+				c.Remove(tp.Topic, tp.Partition)
 			}
 		}
 	}

@@ -169,11 +169,11 @@ func (l *Log) seals(start, end int64, producers, epochs []byte) error {
 		return err
 	}
 	l.closedCleanly()
-	l.dir.startOffsets.set(l.topic, l.partition, start)
-	if err := l.dir.startOffsets.write(); err != nil {
+	l.dir.startOffsets.Set(l.topic, l.partition, start)
+	if err := l.dir.startOffsets.Write(); err != nil {
 		return err
 	}
-	if err := l.dir.recoveryPoints.write(); err != nil {
+	if err := l.dir.recoveryPoints.Write(); err != nil {
 		return err
 	}
 	if err := l.dir.compaction.write(); err != nil {
@@ -200,12 +200,12 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 		}
 	}
 	for _, c := range d.checkpoints() {
-		if o, ok := c.get(name, partition); ok {
-			c.set(topic, partition, o)
+		if o, ok := c.Get(name, partition); ok {
+			c.Set(topic, partition, o)
 		} else {
-			c.remove(topic, partition)
+			c.Remove(topic, partition)
 		}
-		if err := c.write(); err != nil {
+		if err := c.Write(); err != nil {
 			return err
 		}
 	}
@@ -230,7 +230,7 @@ func (d *Dir) forgetFuture(name string, partition int32) error {
 		return err
 	}
 	for _, c := range d.checkpoints() {
-		c.remove(name, partition)
+		c.Remove(name, partition)
 	}
 	return nil
 }
@@ -252,14 +252,14 @@ func (d *Dir) Discard(name string) error {
 	if m := futureDir.FindStringSubmatch(name); m != nil {
 		if partition, err := strconv.ParseInt(m[1], 10, 32); err == nil {
 			for _, c := range d.checkpoints() {
-				c.remove(name, int32(partition))
+				c.Remove(name, int32(partition))
 			}
 		}
 	} else if topic, partition, ok := parsePartitionDir(name); ok {
 		for _, c := range d.checkpoints() {
-			c.remove(topic, partition)
+			c.Remove(topic, partition)
 		}
 	}
-	d.reaper.doom(0, aside)
+	d.deleter.Schedule(0, aside)
 	return vfs.SyncDir(d.disk, d.opts.Path)
 }

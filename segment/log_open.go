@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"millrace/segment/checkpointfile"
 	"millrace/segment/vfs"
 )
 
@@ -26,7 +27,7 @@ func (l *Log) open() error {
 	if err := l.checkPartitionMeta(); err != nil {
 		return err
 	}
-	if start, ok := l.dir.startOffsets.get(l.topic, l.partition); ok {
+	if start, ok := l.dir.startOffsets.Get(l.topic, l.partition); ok {
 		l.start.Store(start)
 	}
 	l.recovery.replayedTo = l.dir.replayed.end(l.name())
@@ -67,15 +68,15 @@ func (l *Log) dropUnborn() error {
 // gone, and a start after a crash would believe it of this one. That is on the disk when it returns, since the directory
 // may get there at any time.
 func (l *Log) forgetPredecessor() error {
-	if rp, _ := l.dir.recoveryPoints.get(l.topic, l.partition); rp > 0 {
+	if rp, _ := l.dir.recoveryPoints.Get(l.topic, l.partition); rp > 0 {
 		l.dir.log.Error("directory of the partition is missing, made anew and empty", "dir", l.path, "was", rp)
 		l.dir.stats.corruptRanges.Add(1)
 	}
-	for _, c := range []*offsetCheckpoint{l.dir.recoveryPoints, l.dir.startOffsets} {
-		if o, ok := c.get(l.topic, l.partition); ok && o == 0 {
+	for _, c := range []*checkpointfile.File{l.dir.recoveryPoints, l.dir.startOffsets} {
+		if o, ok := c.Get(l.topic, l.partition); ok && o == 0 {
 			continue // says nothing, and Kafka has one for each partition
 		}
-		if err := c.forget(l.topic, l.partition); err != nil {
+		if err := c.Forget(l.topic, l.partition); err != nil {
 			return err
 		}
 	}
@@ -213,7 +214,7 @@ func (l *Log) closedCleanly() {
 		return
 	}
 	l.checkpoint.recoveryPoint = l.end.Load()
-	l.dir.recoveryPoints.set(l.topic, l.partition, l.checkpoint.recoveryPoint)
+	l.dir.recoveryPoints.Set(l.topic, l.partition, l.checkpoint.recoveryPoint)
 }
 
 // closeIndexes seals and unmaps the indexes.

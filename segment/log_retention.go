@@ -86,7 +86,7 @@ func (l *Log) followed(n int) bool {
 	if n == len(l.segments) || l.segments[n].named {
 		return true
 	}
-	return l.checkpoint.recoveryPoint >= l.segments[n].baseOffset && l.dir.space.RetryWithReserve(l.dir.recoveryPoints.write) == nil
+	return l.checkpoint.recoveryPoint >= l.segments[n].baseOffset && l.dir.space.RetryWithReserve(l.dir.recoveryPoints.Write) == nil
 }
 
 // countStart is how many segments are wholly below the log start offset.
@@ -272,9 +272,9 @@ func (l *Log) dropSegments(n int) error {
 	l.epochs.TruncateFromStart(l.start.Load())
 	l.dir.fileWorker.submit(l.saveEpochs)
 	l.dir.stats.segmentsDeleted.Add(int64(n))
-	l.dir.reaper.doom(delay, paths...)
+	l.dir.deleter.Schedule(delay, paths...)
 	if l.dir.space.Released() {
-		l.dir.reaper.hurry()
+		l.dir.deleter.Expedite()
 	}
 	return err
 }
@@ -342,13 +342,13 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 		return ErrOffsetOutOfRange
 	}
 	// Where retention has moved the start the disk need not know.
-	if there, _ := l.dir.startOffsets.get(l.topic, l.partition); offset <= min(there, l.start.Load()) {
+	if there, _ := l.dir.startOffsets.Get(l.topic, l.partition); offset <= min(there, l.start.Load()) {
 		l.mu.Unlock()
 		return nil
 	}
-	l.dir.startOffsets.set(l.topic, l.partition, offset)
+	l.dir.startOffsets.Set(l.topic, l.partition, offset)
 	l.mu.Unlock()
-	err := l.dir.space.RetryWithReserve(l.dir.startOffsets.write)
+	err := l.dir.space.RetryWithReserve(l.dir.startOffsets.Write)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil && offset > l.end.Load() {
@@ -356,7 +356,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	}
 	if err != nil {
 		if !l.lifecycle.closed() { // else the entry is gone, or another log's
-			l.dir.startOffsets.set(l.topic, l.partition, l.start.Load())
+			l.dir.startOffsets.Set(l.topic, l.partition, l.start.Load())
 		}
 		return err
 	}

@@ -73,7 +73,7 @@ func TestTheLastSegmentWithANameStaysUntilAStartCanDoWithoutIt(t *testing.T) {
 	l.mu.Lock()
 	next.named = false
 	l.start.Store(next.baseOffset)
-	l.dir.recoveryPoints.set(l.topic, l.partition, l.checkpoint.recoveryPoint)
+	l.dir.recoveryPoints.Set(l.topic, l.partition, l.checkpoint.recoveryPoint)
 	l.mu.Unlock()
 	disk.full.Store(true)
 	if n, err := l.ApplyRetention(); n != 0 || err != nil || second.dropped {

@@ -195,14 +195,14 @@ func (l *Log) lowerRecoveryPoint(offset int64) error {
 	higher := l.checkpoint.recoveryPoint > offset
 	if higher {
 		l.checkpoint.recoveryPoint = offset
-		l.dir.recoveryPoints.set(l.topic, l.partition, offset)
+		l.dir.recoveryPoints.Set(l.topic, l.partition, offset)
 		l.dir.compaction.truncateFromEnd(l, offset)
 	}
 	l.mu.Unlock()
 	if !higher {
 		return nil
 	}
-	if err := l.dir.recoveryPoints.write(); err != nil {
+	if err := l.dir.recoveryPoints.Write(); err != nil {
 		return err
 	}
 	return l.dir.compaction.write()

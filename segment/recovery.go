@@ -38,7 +38,7 @@ func (l *Log) recover() error {
 		l.dir.log.Warn("leader epochs unreadable, taken from the batches", "err", err)
 	}
 	onDisk := l.epochs.Format()
-	rp, _ := l.dir.recoveryPoints.get(l.topic, l.partition)
+	rp, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
 	l.checkpoint.recoveryPoint = rp
 	for _, base := range bases {
 		l.segments = append(l.segments, newSegment(l.path, base))

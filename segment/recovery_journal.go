@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
+	"millrace/segment/checkpointfile"
 	"millrace/segment/journal"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
@@ -61,7 +62,7 @@ func (d *Dir) openJournal() error {
 		return err
 	}
 	bytes, files := d.journalSize()
-	d.journal = journal.New(d.disk, path, bytes, files, d.directFlag != 0, func(path string) { d.reaper.doom(0, path) })
+	d.journal = journal.New(d.disk, path, bytes, files, d.directFlag != 0, func(path string) { d.deleter.Schedule(0, path) })
 	return nil
 }
 
@@ -137,7 +138,7 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 	}
 	recovered := int64(0)
 	if topic, partition, ok := parsePartitionDir(name); ok {
-		recovered, _ = d.recoveryPoints.get(topic, partition)
+		recovered, _ = d.recoveryPoints.Get(topic, partition)
 	}
 	for len(entries) > 0 {
 		n := 1
@@ -246,35 +247,34 @@ const replayedFile = ".millrace_replayed"
 // Nothing is missing as long as the journal is whole. Where it was damaged, a start that is killed before it has settled the logs
 // leaves the offsets to the next one: they are the only sign that what lies behind the damage counts.
 type replayed struct {
-	*offsetCheckpoint
+	*checkpointfile.File
 	kept atomic.Bool // some are on the disk
 }
 
 // load takes over what a start that was not finished has left.
 func (r *replayed) load(d *Dir) (err error) {
-	r.offsetCheckpoint, err = loadOffsetCheckpoint(d.disk, filepath.Join(d.opts.Path, replayedFile))
-	r.summed = true
-	r.kept.Store(err != nil || len(r.entries) > 0)
-	if errors.Is(err, ErrCorrupt) {
+	r.File, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, replayedFile))
+	r.kept.Store(err != nil || r.Len() > 0)
+	if errors.Is(err, checkpointfile.ErrCorrupt) {
 		d.log.Error("records behind damage to the journal may be cut", "err", err)
 		return nil
 	}
 	return err
 }
 
-func (r *replayed) add(name string, end int64) { r.set(name, 0, max(r.end(name), end)) }
+func (r *replayed) add(name string, end int64) { r.Set(name, 0, max(r.end(name), end)) }
 
 func (r *replayed) end(name string) int64 {
-	end, _ := r.get(name, 0)
+	end, _ := r.Get(name, 0)
 	return end
 }
 
-func (r *replayed) forget(name string) { r.remove(name, 0) }
+func (r *replayed) forget(name string) { r.Remove(name, 0) }
 
 // keep has the next start know, too.
 func (r *replayed) keep(d *Dir) {
 	r.kept.Store(true)
-	if err := d.space.RetryWithReserve(r.write); err != nil {
+	if err := d.space.RetryWithReserve(r.Write); err != nil {
 		d.log.Error("if this start is killed the next one may cut records behind damage to the journal", "err", err)
 	}
 }
@@ -285,21 +285,15 @@ func (r *replayed) settled(d *Dir) {
 	if !r.kept.Load() {
 		return
 	}
-	err := d.recoveryPoints.write()
+	err := d.recoveryPoints.Write()
 	if err == nil {
-		err = r.write()
+		err = r.Write()
 	}
-	if err == nil && r.isEmpty() {
+	if err == nil && r.Len() == 0 {
 		r.kept.Store(false)
-		err = d.disk.Remove(r.path)
+		err = d.disk.Remove(filepath.Join(d.opts.Path, replayedFile))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.log.Warn("what the journal had is not settled", "dir", d.opts.Path, "err", err)
 	}
-}
-
-func (r *replayed) isEmpty() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.entries) == 0
 }

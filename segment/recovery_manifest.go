@@ -129,8 +129,8 @@ func (s *stopped) topicID(topic string, partition int32, path string) (id [16]by
 
 // openFromManifest takes the log over as it was stopped. False: it is not like that any more, and nothing has changed.
 func (l *Log) openFromManifest(s *stoppedLog) bool {
-	rp, known := l.dir.recoveryPoints.get(l.topic, l.partition)
-	start, _ := l.dir.startOffsets.get(l.topic, l.partition)
+	rp, known := l.dir.recoveryPoints.Get(l.topic, l.partition)
+	start, _ := l.dir.startOffsets.Get(l.topic, l.partition)
 	start = max(start, s.segments[0].base)
 	end := max(s.nextOffset, start)
 	if s.topicID != l.opts.TopicID || known && rp != end || changedAt(l.path) != s.changedNs ||
@@ -163,7 +163,7 @@ func (l *Log) openFromManifest(s *stoppedLog) bool {
 	l.end.Store(end)
 	l.durable.Store(end)
 	if !known { // their file was damaged
-		l.dir.recoveryPoints.set(l.topic, l.partition, end)
+		l.dir.recoveryPoints.Set(l.topic, l.partition, end)
 	}
 	l.checkpoint.recoveryPoint, l.directory.metadataCtimeNs = end, s.idNs
 	l.compaction.gapsBelow = l.dir.compaction.gapsBelow(l, last.baseOffset)
@@ -194,7 +194,7 @@ func (d *Dir) leaveMarker(logs []*Log) error {
 }
 
 func (d *Dir) stoppedLogs(logs []*Log) (list []*stoppedLog) {
-	doomed := d.reaper.doomedIn()
+	doomed := d.deleter.PendingDirs()
 	for _, l := range logs {
 		l.mu.Lock()
 		if s := l.stoppedAs(doomed); s != nil {
@@ -223,7 +223,7 @@ func (d *Dir) takeMarker() (clean bool, err error) {
 	case clean || unused == nil:
 		// Kafka was here since our last stop, and stopped cleanly or did not. Or that stop was cut off between the two files,
 		// which then costs a compaction.
-		if err := d.compaction.distrust(); err != nil {
+		if err := d.compaction.distrust(d); err != nil {
 			return clean, err
 		}
 	}

@@ -80,7 +80,7 @@ func TestAStartWritesAgainWhatIsInDoubtAndNoMore(t *testing.T) {
 			}
 			disk := &tally{full: c.full, written: map[string]int{}}
 			d = openDir(t, DirOptions{Path: stopUncleanly(t, d), Disk: disk})
-			d.recoveryPoints.set("t", 0, recoveryPoint)
+			d.recoveryPoints.Set("t", 0, recoveryPoint)
 			cfg := redoConfig
 			cfg.Durability = c.durability
 			if end := openLog(t, d, "t", cfg).LogEndOffset(); end != batches {

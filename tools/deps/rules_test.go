@@ -12,8 +12,8 @@ const rules = `
 	tools/invariant < index segment/batch segment/slab segment/cold segment/uring segment/journal segment/segmenttest;
 	segment/moment < segment/cold segment;
 	segment/uring < segment/vfs;
-	segment/vfs < segment/space;
-	segment/space < segment;
+	segment/vfs < segment/space segment/checkpointfile segment/deleter;
+	segment/space segment/checkpointfile segment/deleter < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;
 	segment/epoch segment/scan < segment;

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/segment"
+	"millrace/segment/checkpointfile"
 )
 
 // readCheckpoint reads Kafka's checkpoint format: a version, a count, and that many lines of fields. An empty file is
@@ -143,7 +143,7 @@ func verifyCheckpoint(path string, r *Report) error {
 	if err == nil {
 		var b []byte
 		if b, err = os.ReadFile(path); err == nil {
-			err = segment.VerifySum(b)
+			err = checkpointfile.VerifyChecksum(b)
 		}
 	}
 	if err != nil {

@@ -1,0 +1,150 @@
+package checkpointfile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"millrace/segment/vfs"
+)
+
+// ErrCorrupt is wrapped by the error for a file that cannot be parsed or fails its checksum.
+var ErrCorrupt = errors.New("corrupt checkpoint file")
+
+// Key names a partition.
+type Key struct {
+	Topic     string
+	Partition int32
+}
+
+// File is one checkpoint file.
+type File struct {
+	fs   vfs.FS
+	path string
+
+	writeMu sync.Mutex // serializes changes on disk, so that the newest content is written last; taken before mu
+
+	mu      sync.Mutex // guards the fields below; never held across a file system call
+	entries map[Key]int64
+	dirty   bool
+	// removed and removing are entries that are gone from memory but may still be on disk: those that wait for the
+	// next Write, and those that the Write in flight removes.
+	removed, removing map[Key]bool
+}
+
+// Load reads the file at path. A missing file has no entries, and neither has the empty file that Kafka creates. The
+// File is usable, and empty, even if Load returns an error.
+func Load(fs vfs.FS, path string) (*File, error) {
+	f := &File{fs: fs, path: path, entries: map[Key]int64{}, removed: map[Key]bool{}}
+	b, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) || err == nil && len(b) == 0 {
+		return f, nil
+	}
+	if err != nil {
+		return f, err
+	}
+	entries, err := parse(b)
+	if err != nil {
+		return f, fmt.Errorf("%w: %s: %w", ErrCorrupt, path, err)
+	}
+	f.entries = entries
+	return f, nil
+}
+
+// Get returns the offset of a partition, and whether it has an entry.
+func (f *File) Get(topic string, partition int32) (int64, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	offset, ok := f.entries[Key{topic, partition}]
+	return offset, ok
+}
+
+// Set changes an entry in memory. Write makes the change durable.
+func (f *File) Set(topic string, partition int32, offset int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.entries[Key{topic, partition}] = offset
+	f.dirty = true
+}
+
+// Remove removes an entry in memory. Write makes the change durable.
+func (f *File) Remove(topic string, partition int32) {
+	key := Key{topic, partition}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if _, ok := f.entries[key]; ok {
+		delete(f.entries, key)
+		f.dirty, f.removed[key] = true, true
+	}
+}
+
+// Keys returns the partitions that have an entry, in no particular order.
+func (f *File) Keys() []Key {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Keys(f.entries))
+}
+
+// Len returns the number of entries.
+func (f *File) Len() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.entries)
+}
+
+// Forget removes an entry durably. It writes the file only if the entry may be on disk.
+func (f *File) Forget(topic string, partition int32) error {
+	f.Remove(topic, partition)
+	key := Key{topic, partition}
+	f.mu.Lock()
+	onDisk := f.removed[key] || f.removing[key]
+	f.mu.Unlock()
+	if !onDisk {
+		return nil
+	}
+	return f.Write()
+}
+
+// Write makes all earlier changes durable. It does nothing if there are none.
+func (f *File) Write() error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	f.mu.Lock()
+	if !f.dirty {
+		f.mu.Unlock()
+		return nil
+	}
+	entries := maps.Clone(f.entries)
+	f.dirty, f.removing, f.removed = false, f.removed, map[Key]bool{}
+	f.mu.Unlock()
+
+	err := vfs.WriteAtomic(f.fs, f.path, format(entries))
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err != nil {
+		f.dirty = true
+		maps.Copy(f.removed, f.removing)
+		err = fmt.Errorf("write checkpoint: %w", err)
+	}
+	f.removing = nil
+	return err
+}
+
+// Delete removes all entries and the file, durably. Unlike writing an empty file, it needs no disk space.
+func (f *File) Delete() error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	f.mu.Lock()
+	clear(f.entries)
+	f.mu.Unlock()
+	err := f.fs.Remove(f.path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return errors.Join(err, vfs.SyncDir(f.fs, filepath.Dir(f.path)))
+}

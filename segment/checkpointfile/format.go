@@ -1,0 +1,89 @@
+package checkpointfile
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// checksumPrefix begins the line with the checksum.
+	checksumPrefix = "#crc32c 0 "
+	// maxEntries is the largest plausible number of entries.
+	maxEntries = 10_000_000
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// VerifyChecksum checks the content of a checkpoint file against the checksum in its last line, if it has one.
+func VerifyChecksum(b []byte) error {
+	at := bytes.LastIndexByte(b[:max(len(b)-1, 0)], '\n') + 1
+	stored, ok := strings.CutPrefix(string(b[at:]), checksumPrefix)
+	stored = strings.TrimSpace(stored)
+	if computed := crc32.Checksum(b[:at], castagnoli); ok && stored != strconv.FormatUint(uint64(computed), 10) {
+		return fmt.Errorf("stored CRC %s does not match computed CRC %d", stored, computed)
+	}
+	return nil
+}
+
+func parse(b []byte) (map[Key]int64, error) {
+	in := bufio.NewScanner(bytes.NewReader(b))
+	var version, count int
+	for i, field := range []*int{&version, &count} {
+		if !in.Scan() {
+			return nil, fmt.Errorf("line %d is missing", i+1)
+		}
+		var err error
+		if *field, err = strconv.Atoi(strings.TrimSpace(in.Text())); err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
+		}
+	}
+	if version != 0 || count < 0 || count > maxEntries {
+		return nil, fmt.Errorf("invalid header: version %d, %d entries", version, count)
+	}
+	entries, checksums := map[Key]int64{}, 0
+	for in.Scan() {
+		if strings.HasPrefix(in.Text(), checksumPrefix) {
+			checksums++
+			continue
+		}
+		key, offset, ok := parseEntry(in.Text())
+		if !ok {
+			return nil, fmt.Errorf("invalid entry %q", in.Text())
+		}
+		entries[key] = offset
+	}
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	if n := len(entries) + checksums; n != count {
+		return nil, fmt.Errorf("found %d entries, but the header says %d", n, count)
+	}
+	return entries, VerifyChecksum(b)
+}
+
+func parseEntry(line string) (key Key, offset int64, ok bool) {
+	fields := strings.Fields(line)
+	if len(fields) != 3 {
+		return Key{}, 0, false
+	}
+	partition, err := strconv.ParseInt(fields[1], 10, 32)
+	if err == nil {
+		offset, err = strconv.ParseInt(fields[2], 10, 64)
+	}
+	return Key{fields[0], int32(partition)}, offset, err == nil && offset >= 0
+}
+
+func format(entries map[Key]int64) []byte {
+	lines := make([]string, 0, len(entries))
+	for key, offset := range entries {
+		lines = append(lines, fmt.Sprintf("%s %d %d\n", key.Topic, key.Partition, offset))
+	}
+	slices.Sort(lines)
+	b := fmt.Appendf(nil, "0\n%d\n%s", len(lines)+1, strings.Join(lines, ""))
+	return fmt.Appendf(b, "%s%d\n", checksumPrefix, crc32.Checksum(b, castagnoli))
+}

@@ -1,0 +1,212 @@
+package deleter
+
+import (
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/segment/vfs"
+)
+
+const (
+	// inUseRetry is how long the deletion of an open file is postponed at a time, and maxInUseWait how long in total.
+	inUseRetry   = time.Second
+	maxInUseWait = time.Minute
+	// minPause is the shortest pause that is worth taking, because a sleeping thread wakes up late.
+	minPause = time.Millisecond
+	maxPause = 100 * time.Millisecond
+)
+
+var (
+	errClosed = errors.New("deleter is closed")
+	errInUse  = errors.New("file is open for reading")
+)
+
+// Options configures a Deleter.
+type Options struct {
+	FS     vfs.FS
+	Logger *slog.Logger
+	// OnExpedited is called when everything is deleted after Expedite. It must not block.
+	OnExpedited func()
+}
+
+// Deleter deletes the files of one log dir.
+type Deleter struct {
+	opts Options
+	quit chan struct{}
+	wake chan struct{} // capacity 1
+	done chan struct{}
+
+	pauseDebt time.Duration // sum of the pauses that were too short to take; used by run only
+
+	mu        sync.Mutex
+	expedited atomic.Bool // ignore delays and take no pauses; written under mu
+	jobs      []*job      // including the one in progress
+}
+
+// job is a set of paths that are due at the same time.
+type job struct {
+	due      time.Time
+	firstTry time.Time
+	paths    []string
+}
+
+// Start starts a Deleter.
+func Start(o Options) *Deleter {
+	d := &Deleter{opts: o, quit: make(chan struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})}
+	go d.run()
+	return d
+}
+
+// Schedule deletes the paths, with everything in them, after the delay. The files must not be opened again, but a
+// reader that has one open can go on reading it.
+func (d *Deleter) Schedule(delay time.Duration, paths ...string) {
+	if len(paths) == 0 {
+		return
+	}
+	d.mu.Lock()
+	d.jobs = append(d.jobs, &job{due: time.Now().Add(delay), paths: paths})
+	d.mu.Unlock()
+	d.signal()
+}
+
+// Expedite deletes everything that is scheduled as fast as possible, regardless of delays. It is for a full disk.
+func (d *Deleter) Expedite() {
+	d.mu.Lock()
+	d.expedited.Store(true)
+	d.mu.Unlock()
+	d.signal()
+}
+
+// Close stops the Deleter after its current step. Paths that are still scheduled stay on disk.
+func (d *Deleter) Close() {
+	close(d.quit)
+	<-d.done
+}
+
+// PendingDirs returns the set of directories that directly contain a scheduled path.
+func (d *Deleter) PendingDirs() map[string]bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	dirs := map[string]bool{}
+	for _, j := range d.jobs {
+		for _, path := range j.paths {
+			dirs[filepath.Dir(path)] = true
+		}
+	}
+	return dirs
+}
+
+// NextDue returns the time until the next deletion is due, but at most an hour.
+func (d *Deleter) NextDue() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	wait := time.Hour
+	for _, j := range d.jobs {
+		wait = min(wait, time.Until(j.due))
+	}
+	return max(wait, 0)
+}
+
+func (d *Deleter) signal() {
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (d *Deleter) run() {
+	defer close(d.done)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-d.quit:
+			return
+		case <-d.wake:
+		case <-timer.C:
+		}
+		for j := d.dueJob(); j != nil; j = d.dueJob() {
+			if d.runJob(j) != nil {
+				return
+			}
+		}
+		timer.Reset(d.NextDue())
+	}
+}
+
+// dueJob returns a job that is due. If there is none, it ends the effect of Expedite and returns nil.
+func (d *Deleter) dueJob() *job {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now, expedited := time.Now(), d.expedited.Load()
+	for _, j := range d.jobs {
+		if expedited || !j.due.After(now) {
+			return j
+		}
+	}
+	if expedited {
+		d.expedited.Store(false)
+		d.opts.OnExpedited()
+	}
+	return nil
+}
+
+// runJob deletes the paths of a job, and postpones those with open files. Its only error is errClosed.
+func (d *Deleter) runJob(j *job) error {
+	if j.firstTry.IsZero() {
+		j.firstTry = time.Now()
+	}
+	mayPostpone := time.Since(j.firstTry) < maxInUseWait
+	var left []string
+	defer func() { d.reschedule(j, left) }()
+	for i, path := range j.paths {
+		switch err := d.shrink(path); {
+		case errors.Is(err, errClosed):
+			left = append(left, j.paths[i:]...)
+			return errClosed
+		case errors.Is(err, errInUse) && mayPostpone && !d.expedited.Load():
+			left = append(left, path)
+			continue
+		}
+		began := time.Now()
+		if err := d.opts.FS.RemoveAll(path); err != nil {
+			d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
+		}
+		if err := d.pause(time.Since(began)); err != nil {
+			left = append(left, j.paths[i+1:]...)
+			return err
+		}
+	}
+	return nil
+}
+
+// reschedule keeps a job for the paths that are left, or ends it if there are none.
+func (d *Deleter) reschedule(j *job, left []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	j.paths, j.due = left, time.Now().Add(inUseRetry)
+	if len(left) == 0 {
+		d.jobs = slices.DeleteFunc(d.jobs, func(other *job) bool { return other == j })
+	}
+}
+
+// pause leaves the disk to others for as long as the last step used it. Its only error is errClosed.
+func (d *Deleter) pause(took time.Duration) error {
+	select {
+	case <-d.quit:
+		return errClosed
+	default:
+	}
+	if d.expedited.Load() {
+		d.pauseDebt = 0
+	} else if d.pauseDebt += min(took, maxPause); d.pauseDebt >= minPause {
+		time.Sleep(d.pauseDebt)
+		d.pauseDebt = 0
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package deleter
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
+)
+
+// A large file is truncated before it is unlinked, unless it is open for reading or has another hard link.
+func TestOnlyFilesThatNobodyNeedsShrink(t *testing.T) {
+	d := stopped()
+	dir := t.TempDir()
+	content := bytes.Repeat([]byte("0123456789abcdef"), (minShrinkBytes+12345)/16)
+	segment := func(name string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, content, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	whole := func(path string) {
+		t.Helper()
+		if b, err := os.ReadFile(path); err != nil || !bytes.Equal(b, content) {
+			t.Errorf("%s: %d bytes of %d left, %v", path, len(b), len(content), err)
+		}
+	}
+
+	path := segment("read")
+	f, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := d.truncateGradually(path, int64(len(content))); !errors.Is(err, errInUse) {
+		t.Errorf("a file that is read: %v", err)
+	}
+	whole(path)
+	other := segment("other") // is deleted although the first file is open
+	j := &job{paths: []string{path, other}}
+	d.jobs = []*job{j}
+	if d.runJob(j) != nil || len(d.jobs) != 1 || !j.due.After(time.Now()) || !slices.Equal(j.paths, []string{path}) {
+		t.Errorf("not postponed: %+v", j)
+	}
+	whole(path)
+	if _, err := os.Stat(other); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("not removed: %v", err)
+	}
+	f.Close()
+	if err := d.truncateGradually(path, int64(len(content))); err != nil {
+		t.Error(err)
+	}
+	if fi, err := os.Stat(path); err != nil || fi.Size() != 0 {
+		t.Errorf("%v, %v after it shrank", fi, err)
+	}
+	if d.runJob(j) != nil || len(d.jobs) != 0 {
+		t.Errorf("still there: %+v", j)
+	}
+	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("not removed: %v", err)
+	}
+
+	path, backup := segment("linked"), filepath.Join(dir, "backup")
+	if err := os.Link(path, backup); err != nil {
+		t.Fatal(err)
+	}
+	linked := &job{paths: []string{path}}
+	if d.runJob(linked) != nil {
+		t.Error("not removed")
+	}
+	whole(backup)
+}
+
+// stopped returns a Deleter without its goroutine, for the test to drive.
+func stopped() *Deleter {
+	return &Deleter{opts: Options{FS: vfs.OS{}, Logger: slog.New(slog.DiscardHandler)}}
+}
+
+// The kernel zeroes the truncated part of a huge page, even if a socket or a pipe still has to send it.
+func TestShrinkingClearsNothingThatIsBeingSent(t *testing.T) {
+	const size, sent = 2 * stepBytes, 16 << 10
+	content := bytes.Repeat([]byte("0123456789abcdef"), size/16)
+	path := filepath.Join(t.TempDir(), "segment")
+	if err := vfs.Create(vfs.OS{}, path, content, true); err != nil {
+		t.Fatal(err)
+	}
+	fd, err := vfs.Open(path, unix.O_RDONLY)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = unix.Fadvise(fd, 0, size, unix.FADV_DONTNEED)
+	m, err := unix.Mmap(fd, 0, size, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = unix.Madvise(m, unix.MADV_HUGEPAGE) // without kernel support the test runs on small pages
+	_ = unix.Madvise(m, unix.MADV_POPULATE_READ)
+	_ = unix.Munmap(m)
+	out, in, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	off := int64(size - sent)
+	if n, err := unix.Splice(fd, &off, int(in.Fd()), nil, sent, 0); n != sent || err != nil {
+		t.Fatalf("%d bytes sent, %v", n, err)
+	}
+	in.Close()
+	unix.Close(fd)
+	if err := stopped().truncateGradually(path, size); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(out); err != nil || !bytes.Equal(got, content[size-sent:]) {
+		t.Errorf("other bytes arrive than were sent, %v", err)
+	}
+	if fi, err := os.Stat(path); err != nil || fi.Size() != 0 {
+		t.Errorf("%v, %v after it shrank", fi, err)
+	}
+}

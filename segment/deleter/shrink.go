@@ -1,0 +1,84 @@
+package deleter
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// stepBytes is how much is truncated at a time. It must be a multiple of the largest folio of the page cache: the
+	// kernel zeroes the truncated part of a folio, even while a socket is still sending from it.
+	stepBytes = 2 << 20
+	// maxPageBytes is the largest page size with which no folio is larger than stepBytes.
+	maxPageBytes = 4096
+	// minShrinkBytes is the size of the smallest file that is truncated before it is unlinked.
+	minShrinkBytes = 4 * stepBytes
+)
+
+// shrink truncates the large files at or below path. It returns errInUse if it had to skip an open file, and errClosed
+// if it was interrupted. Other errors are ignored, because the removal that follows reports them.
+func (d *Deleter) shrink(path string) error {
+	var inUse error
+	err := filepath.WalkDir(path, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() || d.expedited.Load() || os.Getpagesize() > maxPageBytes {
+			return nil
+		}
+		info, err := e.Info()
+		if err != nil || info.Size() < minShrinkBytes {
+			return nil
+		}
+		if err = d.truncateGradually(path, info.Size()); errors.Is(err, errInUse) {
+			inUse, err = err, nil
+		}
+		return err
+	})
+	return errors.Join(err, inUse)
+}
+
+// truncateGradually truncates a file to nothing in steps, unless its content may still be needed.
+func (d *Deleter) truncateGradually(path string, size int64) error {
+	fd, err := d.opts.FS.Open(path, unix.O_WRONLY)
+	if err != nil {
+		return nil
+	}
+	defer unix.Close(fd)
+	var st unix.Stat_t
+	if err := unix.Fstat(fd, &st); err != nil || st.Nlink != 1 {
+		return nil // another hard link, such as a backup, needs the content
+	}
+	if only, err := onlyDescriptor(fd); err != nil {
+		return nil
+	} else if !only {
+		return errInUse
+	}
+	for size > 0 && !d.expedited.Load() {
+		began := time.Now()
+		size = (size - 1) &^ (stepBytes - 1)
+		if d.opts.FS.Truncate(fd, size) != nil {
+			return nil
+		}
+		if err := d.pause(time.Since(began)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// onlyDescriptor reports whether fd, which is open for writing, is the only open descriptor of its file. The kernel
+// grants a write lease only in that case.
+func onlyDescriptor(fd int) (bool, error) {
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK)
+	if errors.Is(err, unix.EAGAIN) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil, err
+}
