@@ -35,6 +35,14 @@ func (l *Log) flushIn(ms int64) {
 	}
 }
 
+// RequestFlush starts a flush of everything appended so far, without waiting for it: DurableOffset shows the progress.
+// Only an Async log needs it. The caller must not hold Log.mu.
+func (l *Log) RequestFlush() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.flushIn(0)
+}
+
 // stopFlushTimer is for a log that is closed, which the timer would keep in memory.
 func (l *Log) stopFlushTimer() {
 	if l.async.timer != nil {
