@@ -91,6 +91,22 @@ func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	return nil
 }
 
+// Sync blocks until every acknowledged batch is on disk. It has to wait only if the topic has durability=async.
+func (p internalPartition) Sync() error {
+	end, deadline := p.HighWatermark(), time.Now().Add(appendTimeout)
+	for p.Log().DurableOffset() < end {
+		if err := p.Err(); err != nil {
+			return fmt.Errorf("flush %s-%d: %w", p.Topic, p.Index, err)
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("flush %s-%d: timed out after %v", p.Topic, p.Index, appendTimeout)
+		}
+		p.Log().RequestFlush()
+		time.Sleep(5 * time.Millisecond)
+	}
+	return nil
+}
+
 // appendTimeout is how long an append waits for memory or a file descriptor. Producers have the same limit.
 const appendTimeout = 10 * time.Second
 

@@ -1,16 +1,24 @@
 package coordinator
 
-import "unicode/utf16"
+import (
+	"math"
+	"unicode/utf16"
+)
 
-// PartitionFor is the partition of an internal topic with n partitions that key
-// belongs to: Kafka's Utils.abs(key.hashCode()) % n, so that a data directory
-// means the same to both. n must be positive.
+// PartitionFor returns the partition that stores key in an internal topic with n partitions. n must be positive.
+//
+// The rule is Kafka's Utils.abs(key.hashCode()) % n. It must not differ, because either broker can run on the
+// other's log dirs. Utils.abs is the absolute value, and 0 for the smallest int.
 func PartitionFor(key string, n int32) int32 {
-	return (hashCode(key) & 0x7fffffff) % n
+	h := HashCode(key)
+	if h == math.MinInt32 {
+		return 0
+	}
+	return max(h, -h) % n
 }
 
-// hashCode is java.lang.String.hashCode: over UTF-16 code units, wrapping.
-func hashCode(s string) int32 {
+// HashCode returns java.lang.String.hashCode of s, which is computed over UTF-16 code units and wraps on overflow.
+func HashCode(s string) int32 {
 	var h int32
 	for _, r := range s {
 		if r <= 0xffff {

@@ -11,6 +11,8 @@ type Partition interface {
 	// ReadAll calls f with each batch from log start to high watermark, in order. It passes damaged ones over, and may begin
 	// from the log start once more for that. Blocking.
 	ReadAll(f func(b batch.Batch) error) error
+	// Sync blocks until every batch that counts as written is on disk, whatever the topic's durability.
+	Sync() error
 	// LeaderEpoch is the epoch under which this broker leads the partition.
 	LeaderEpoch() int32
 }

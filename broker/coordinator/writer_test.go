@@ -22,6 +22,8 @@ type log struct {
 
 func (l *log) LeaderEpoch() int32 { return 4 }
 
+func (l *log) Sync() error { return nil }
+
 func (l *log) Append(b batch.Batch, done func(int64, error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

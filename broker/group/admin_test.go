@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -218,4 +219,28 @@ func TestAuthorizedOperationsOnlyWhenAsked(t *testing.T) {
 	if len(got) != 3 || got[0].AuthorizedOperations != 3400 || got[1].AuthorizedOperations != 3400 || got[2].AuthorizedOperations != -2147483648 {
 		t.Fatalf("asked for: %+v", got)
 	}
+}
+
+func TestGroupWithoutOffsetsStaysListedUntilItIsDeletedOrExpires(t *testing.T) {
+	b := newBench(t)
+	b.commit(commitRequest("offset deleted", "", -1, "t1", 0, 5))
+	b.commit(commitRequest("topic deleted", "", -1, "t2", 0, 5))
+	b.deleteOffset("offset deleted", 0)
+	b.s.TopicsDeleted("t2")
+	b.settle()
+	wantListed := func(want ...string) {
+		t.Helper()
+		for _, when := range []string{"before", "after"} {
+			if got := b.listed(); !slices.Equal(got, want) {
+				t.Fatalf("%s a restart: groups %q, want %q", when, got, want)
+			}
+			b.restart()
+		}
+	}
+	wantListed("offset deleted:Empty", "topic deleted:Empty")
+	wantCode(t, "DeleteGroups", b.deleteGroups("offset deleted")[0].ErrorCode, 0)
+	wantListed("topic deleted:Empty")
+	b.s.expireOffsets()
+	b.settle()
+	wantListed()
 }

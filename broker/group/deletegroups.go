@@ -89,9 +89,8 @@ func (g *group) delete(done func(*kerr.Error)) {
 				records = append(records, offsetTombstone(g.id, topic, p))
 			}
 		}
-		if g.persisted {
-			records = append(records, groupTombstone(g.id))
-		}
+		// A group without a metadata record needs the tombstone too: replaying its commits would create it again.
+		records = append(records, groupTombstone(g.id))
 		g.sh.append(records, func(err *kerr.Error) {
 			g.deleting = false
 			if err == nil {

@@ -85,6 +85,7 @@ type memPartition struct {
 	readErr error
 	endless bool // it is read until whoever reads has enough
 	next    int64
+	synced  int // number of batches that Sync has made durable
 }
 
 type memAppend struct {
@@ -93,6 +94,13 @@ type memAppend struct {
 }
 
 func (p *memPartition) LeaderEpoch() int32 { return 3 }
+
+func (p *memPartition) Sync() error {
+	p.disk.mu.Lock()
+	defer p.disk.mu.Unlock()
+	p.synced = len(p.batches)
+	return nil
+}
 
 func (p *memPartition) Append(b batch.Batch, done func(int64, error)) {
 	p.disk.mu.Lock()

@@ -59,8 +59,8 @@ type group struct {
 	latest     *commit  // the last of them, nil if there are none
 	idle       []func() // run when committing gets to 0
 
-	// persisted: the log has a group metadata record, so a tombstone is due when
-	// the group goes.
+	// persisted is set once the log has a commit or a metadata record of the group. As in Kafka, the group then
+	// exists, even without members and offsets, until it is deleted or expires.
 	persisted bool
 	// deleting: tombstones are on their way; the group takes no more requests.
 	deleting bool

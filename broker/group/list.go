@@ -23,7 +23,7 @@ func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg
 	}
 	for _, sh := range s.all() {
 		sh.lock()
-		if sh.state == loading {
+		if sh.state == loading || sh.state == loaded {
 			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
 		}
 		if sh.state == active {

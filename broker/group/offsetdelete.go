@@ -89,7 +89,6 @@ func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 			for _, tp := range gone {
 				g.dropOffset(tp.topic, tp.partition)
 			}
-			g.forgetIfTrivial()
 		}
 		done(err)
 	})
@@ -121,7 +120,7 @@ func (s *Service) TopicsDeleted(names ...string) {
 					return ok
 				})
 			}
-		case loading, failed:
+		case loading, loaded, failed:
 			maps.Copy(sh.deleted, deleted)
 		}
 		sh.unlock()

@@ -13,7 +13,9 @@ type offset struct {
 // offsetTable is the committed offsets of a group: topic, then partition.
 type offsetTable map[string]map[int32]offset
 
+// setOffset applies a commit that is in the log.
 func (g *group) setOffset(topic string, partition int32, o offset) {
+	g.persisted = true
 	t := g.offsets[topic]
 	if t == nil {
 		t = map[int32]offset{}

@@ -106,13 +106,40 @@ func keyVersion(key []byte) (int16, error) {
 	return int16(binary.BigEndian.Uint16(key)), nil
 }
 
-// decodeOffsetKey reads a key of version 0 or 1.
-func decodeOffsetKey(key []byte) (kmsg.OffsetCommitKey, error) {
+// recordKind is the kind of a record in __consumer_offsets.
+type recordKind int8
+
+const (
+	otherKind  recordKind = iota // a record of a newer group protocol
+	offsetKind                   // an offset commit
+	groupKind                    // group metadata
+)
+
+// recordKey is a decoded record key.
+type recordKey struct {
+	kind           recordKind
+	group          string // not set for otherKind
+	topicPartition        // set for offsetKind only
+}
+
+// decodeKey decodes a record key of any version.
+func decodeKey(key []byte) (recordKey, error) {
+	version, err := keyVersion(key)
+	switch {
+	case err != nil || version < 0 || version > groupKeyVersion:
+		return recordKey{}, err
+	case version == groupKeyVersion:
+		var k kmsg.GroupMetadataKey
+		if err := k.ReadFrom(key); err != nil {
+			return recordKey{}, fmt.Errorf("decode group metadata key: %w", err)
+		}
+		return recordKey{kind: groupKind, group: k.Group}, nil
+	}
 	var k kmsg.OffsetCommitKey
 	if err := k.ReadFrom(key); err != nil {
-		return k, fmt.Errorf("offset commit key: %w", err)
+		return recordKey{}, fmt.Errorf("decode offset commit key: %w", err)
 	}
-	return k, nil
+	return recordKey{offsetKind, k.Group, topicPartition{k.Topic, k.Partition}}, nil
 }
 
 // decodeOffset reads the value of an offset commit, any version.
@@ -135,15 +162,6 @@ func decodeOffset(value []byte) (offset, error) {
 		o.expireMs = v.ExpireTimestamp
 	}
 	return o, nil
-}
-
-// decodeGroupKey reads a key of version 2.
-func decodeGroupKey(key []byte) (string, error) {
-	var k kmsg.GroupMetadataKey
-	if err := k.ReadFrom(key); err != nil {
-		return "", fmt.Errorf("group metadata key: %w", err)
-	}
-	return k.Group, nil
 }
 
 // decodeGroup reads the value of group metadata, any version.

@@ -90,9 +90,9 @@ func FuzzReplay(f *testing.F) {
 	f.Add([]byte{0, 3}, []byte{0})
 	f.Add([]byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		b := newBench(t)
+		b := newBench(t, func(c *Config) { c.OffsetsTopicPartitions = 1 })
 		sh := b.s.all()[0]
-		replayed := &replay{sh: sh, epoch: sh.epoch}
+		replayed := &replay{sh: sh, epoch: sh.epoch, misplaced: misplacedGroups{}}
 		if err := replayed.record(key, value); err != nil {
 			return
 		}
@@ -118,7 +118,7 @@ func replayedAgain(g *group) error {
 			if _, err := decodeOffset(r.Value); err != nil {
 				return err
 			}
-			if _, err := decodeOffsetKey(r.Key); err != nil {
+			if _, err := decodeKey(r.Key); err != nil {
 				return err
 			}
 		}

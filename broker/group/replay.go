@@ -4,62 +4,63 @@ import (
 	"bytes"
 	"errors"
 
+	"millrace/broker/coordinator"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // replay rebuilds a shard from the records of its partition.
 type replay struct {
-	sh    *shard
-	epoch int // of the load; a shard given up meanwhile takes no more records
-	odd   int // records that could not be read
+	sh         *shard
+	epoch      int // the shard's epoch when the load began; the load stops if it changes
+	unreadable int // number of records that could not be decoded
+	misplaced  misplacedGroups
 }
 
-// record applies one record. Records of kinds that belong to other group
-// protocols are passed over, and so is, loudly, one that cannot be read: all groups of
-// the partition would be without a coordinator for it, for ever.
+// record applies one record. It skips records of other group protocols. It logs and skips a record that cannot be
+// decoded, because failing the load would leave all groups of the partition without a coordinator for good.
 func (r *replay) record(key, value []byte) error {
 	err := r.apply(key, value)
 	if err == nil || errors.Is(err, kerr.NotCoordinator) {
 		return err
 	}
-	if r.odd++; r.odd <= maxOddReports {
-		r.sh.svc.log.Error("record of "+OffsetsTopic+" cannot be read and is passed over", "partition", r.sh.index,
+	if r.unreadable++; r.unreadable <= maxUnreadableLogged {
+		r.sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", r.sh.index,
 			"key", string(key[:min(len(key), 100)]), "error", err)
 	}
 	return nil
 }
 
-// maxOddReports bounds how many unreadable records of a partition are told of.
-const maxOddReports = 10
+// maxUnreadableLogged bounds how many unreadable records of one partition are logged.
+const maxUnreadableLogged = 10
 
 func (r *replay) apply(key, value []byte) error {
-	version, err := keyVersion(key)
+	k, err := decodeKey(key)
 	if err != nil {
 		return err
 	}
 	r.sh.lock()
 	defer r.sh.unlock()
-	if r.sh.epoch != r.epoch || r.sh.svc.stopping() { // a shutdown does not wait for a large partition
+	if r.sh.epoch != r.epoch || r.sh.svc.stopping() { // shutdown does not wait for a large partition
 		return kerr.NotCoordinator
 	}
-	switch {
-	case version < 0 || version > groupKeyVersion:
+	switch owner := coordinator.PartitionFor(k.group, r.sh.partitions); {
+	case k.kind == otherKind:
 		return nil
-	case version == groupKeyVersion:
-		return r.group(key, value)
+	case owner != r.sh.index:
+		return r.misplaced.add(owner, k, value)
+	case k.kind == groupKind:
+		return r.group(k.group, value)
 	}
-	return r.offset(key, value)
+	return r.offset(k, value)
 }
 
-func (r *replay) offset(key, value []byte) error {
-	k, err := decodeOffsetKey(key)
-	if err != nil {
-		return err
-	}
+func (r *replay) offset(k recordKey, value []byte) error {
+	g := r.sh.groups[k.group]
 	if value == nil {
-		if g := r.sh.groups[k.Group]; g != nil {
-			g.dropOffset(k.Topic, k.Partition)
+		if g != nil {
+			g.dropOffset(k.topic, k.partition)
 			g.forgetIfTrivial()
 		}
 		return nil
@@ -68,20 +69,15 @@ func (r *replay) offset(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	g := r.sh.groups[k.Group]
 	if g == nil {
-		g = r.sh.newGroup(k.Group)
+		g = r.sh.newGroup(k.group)
 		g.stateSinceMs = -1
 	}
-	g.setOffset(k.Topic, k.Partition, o)
+	g.setOffset(k.topic, k.partition, o)
 	return nil
 }
 
-func (r *replay) group(key, value []byte) error {
-	id, err := decodeGroupKey(key)
-	if err != nil {
-		return err
-	}
+func (r *replay) group(id string, value []byte) error {
 	g := r.sh.groups[id]
 	if value == nil {
 		if g != nil {

@@ -25,6 +25,8 @@ type Service struct {
 	timers timers
 	parked parked
 
+	migrationMu sync.Mutex // serializes loadEnded; taken before any shard's lock
+
 	deletions atomic.Uint64 // topics deleted; see commit.deletions
 
 	ensuring   atomic.Bool // the offsets topic is being created
@@ -92,6 +94,7 @@ func (s *Service) Elected(partition int32) {
 func (s *Service) Resigned(partition int32) {
 	if all := s.all(); int(partition) < len(all) {
 		all[partition].giveUp()
+		s.loadEnded(all[partition])
 	}
 }
 
@@ -99,7 +102,7 @@ func (s *Service) Resigned(partition int32) {
 func (s *Service) open(n int32) {
 	all := make([]*shard, n)
 	for i := range all {
-		all[i] = newShard(s, int32(i))
+		all[i] = newShard(s, int32(i), n)
 		all[i].state = loading // never NOT_COORDINATOR between here and takeOver
 	}
 	if !s.shards.CompareAndSwap(nil, &all) {
@@ -192,7 +195,11 @@ func (s *Service) shard(group string) (*shard, *kerr.Error) {
 	}
 	sh := all[coordinator.PartitionFor(group, int32(len(all)))]
 	sh.lock()
-	if err := sh.ready(); err != nil {
+	err := sh.ready()
+	if err == nil && sh.groups[group] == nil && mayBeMisplaced(all, group) {
+		err = kerr.CoordinatorNotAvailable
+	}
+	if err != nil {
 		sh.unlock()
 		return nil, err
 	}

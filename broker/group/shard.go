@@ -3,6 +3,7 @@ package group
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/coordinator"
@@ -15,15 +16,20 @@ type shardState int8
 
 const (
 	notLed  shardState = iota // another broker coordinates these groups, or none
-	loading                   // its records are being read
+	loading                   // the partition is being read or migrated
+	loaded                    // read, but waiting for a partition that may hold some of its groups (migration.go)
 	active
 	failed // reading failed; it is tried again
 )
 
 // shard is the groups of one partition of __consumer_offsets.
 type shard struct {
-	svc   *Service
-	index int32
+	svc        *Service
+	index      int32
+	partitions int32 // of the offsets topic
+
+	// legacyChecked is set once the partition is known to hold no groups of its legacyPartner.
+	legacyChecked atomic.Bool
 
 	mu      sync.Mutex
 	effects []func() // run by unlock, after the lock is released
@@ -33,6 +39,9 @@ type shard struct {
 	offsets int // number of committed offsets, all groups
 	writer  *coordinator.Writer
 	failing bool // the last append failed
+
+	// misplaced is the groups found in this partition that belong in another. It is nil unless loaded or active.
+	misplaced misplacedGroups
 
 	// pendingAge is all pending members, the oldest first. It bounds them.
 	pendingAge  *list.List
@@ -50,8 +59,8 @@ type shard struct {
 // oldest go: it would join with an id that is no longer known and start again.
 const maxPendingMembers = 2000
 
-func newShard(s *Service, index int32) *shard {
-	sh := &shard{svc: s, index: index, deleted: map[string]struct{}{}}
+func newShard(s *Service, index, partitions int32) *shard {
+	sh := &shard{svc: s, index: index, partitions: partitions, deleted: map[string]struct{}{}}
 	sh.retry = timer{sh: sh, fire: sh.load}
 	sh.commits.timer = timer{sh: sh, fire: sh.expireCommits}
 	sh.reset()
@@ -62,6 +71,7 @@ func newShard(s *Service, index int32) *shard {
 func (sh *shard) reset() {
 	sh.groups = map[string]*group{}
 	sh.offsets = 0
+	sh.misplaced = nil
 	sh.pendingAge = list.New()
 	sh.pendingElem = map[*pendingMember]*list.Element{}
 }
@@ -87,7 +97,7 @@ func (sh *shard) ready() *kerr.Error {
 	switch sh.state {
 	case active:
 		return nil
-	case loading:
+	case loading, loaded:
 		return kerr.CoordinatorLoadInProgress
 	}
 	return kerr.NotCoordinator
@@ -135,7 +145,7 @@ func (sh *shard) forgetPending(p *pendingMember) {
 func (sh *shard) takeOver() {
 	sh.lock()
 	defer sh.unlock()
-	if sh.state == loading || sh.state == active {
+	if sh.state != notLed && sh.state != failed {
 		return
 	}
 	sh.load()
@@ -168,49 +178,71 @@ func (sh *shard) load() {
 	sh.svc.queueLoad(func() { sh.loadNow(epoch) })
 }
 
-// loadNow reads the partition, on a loading goroutine.
+// loadNow reads the partition. It runs on a loader goroutine.
 func (sh *shard) loadNow(epoch int) {
 	start := sh.svc.mono()
 	part := sh.svc.opts.Topics.Partition(OffsetsTopic, sh.index)
-	r := &replay{sh: sh, epoch: epoch}
+	r := &replay{sh: sh, epoch: epoch, misplaced: misplacedGroups{}}
 	var err error
 	if part != nil {
 		err = coordinator.Load(part, r.record)
 	}
 
 	sh.lock()
-	defer sh.unlock()
-	if sh.epoch != epoch || sh.svc.stopping() {
-		return // given up while it was read, or soon
-	}
 	switch {
+	case sh.epoch != epoch || sh.svc.stopping(): // unloaded during the read, or about to be
 	case part == nil:
 		sh.state = notLed
 	case err != nil:
-		sh.state = failed
-		sh.reset()
-		wait := min(time.Second<<min(sh.retries, 6), time.Minute)
-		sh.retries++
-		sh.svc.log.Error("load "+OffsetsTopic, "partition", sh.index, "error", err, "retry_in", wait)
-		sh.arm(&sh.retry, wait)
+		sh.failLoad(err)
 	default:
-		sh.state = active
-		sh.retries = 0
+		sh.state = loaded
 		sh.writer = coordinator.NewWriter(part, sh.svc.now)
-		for _, g := range sh.groups {
-			g.resume()
-			g.dropOrphans()
-		}
-		clear(sh.deleted)
-		sh.svc.log.Debug("loaded "+OffsetsTopic, "partition", sh.index, "groups", len(sh.groups),
+		sh.setMisplaced(r.misplaced)
+		sh.svc.log.Debug("loaded a partition of "+OffsetsTopic, "partition", sh.index, "groups", len(sh.groups),
 			"offsets", sh.offsets, "took", sh.svc.mono()-start)
 	}
+	sh.unlock()
+	sh.svc.loadEnded(sh)
 }
 
-// giveUp stops serving the partition: every request that waits gets NOT_COORDINATOR.
+// failLoad discards what was loaded and schedules a retry with exponential backoff. The caller must hold the lock.
+func (sh *shard) failLoad(err error) {
+	sh.state = failed
+	sh.reset()
+	wait := min(time.Second<<min(sh.retries, 6), time.Minute)
+	sh.retries++
+	sh.svc.log.Error("failed to load a partition of "+OffsetsTopic+"; its groups are unavailable",
+		"partition", sh.index, "error", err, "retry_in", wait)
+	sh.arm(&sh.retry, wait)
+}
+
+// activate starts to serve the groups of a loaded shard. It does nothing in any other state.
+func (sh *shard) activate() {
+	sh.lock()
+	defer sh.unlock()
+	if sh.state != loaded {
+		return
+	}
+	sh.state = active
+	sh.retries = 0
+	for _, g := range sh.groups {
+		g.resume()
+		g.dropOrphans()
+	}
+	clear(sh.deleted)
+}
+
+// giveUp stops serving the partition.
 func (sh *shard) giveUp() {
 	sh.lock()
 	defer sh.unlock()
+	sh.unload()
+}
+
+// unload discards the shard's groups and answers every waiting request with NOT_COORDINATOR. The caller must hold the
+// lock.
+func (sh *shard) unload() {
 	sh.epoch++
 	sh.state = notLed
 	sh.disarm(&sh.retry)

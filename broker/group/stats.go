@@ -16,7 +16,7 @@ func (s *Service) Stats() Stats {
 	for _, sh := range s.all() {
 		sh.lock()
 		switch sh.state {
-		case loading:
+		case loading, loaded:
 			st.Loading++
 		case active:
 			st.Partitions++
