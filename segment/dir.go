@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/checkpointfile"
-	"millrace/segment/cold"
 	"millrace/segment/deleter"
 	"millrace/segment/journal"
+	"millrace/segment/pagecache"
 	"millrace/segment/slab"
 	"millrace/segment/space"
 	"millrace/segment/uring"
@@ -187,7 +187,7 @@ func (d *Dir) open() (err error) {
 	}
 	d.pool = slab.New(d.opts.SlabBytes)
 	mostLively, mostReading := fileLimits(d.opts.Dirs)
-	d.files = &handleCache{max: min(mostReading, defaultOpenFiles), most: mostReading, disk: cold.NewDisk(d.opts.Path), short: d.wantFiles}
+	d.files = &handleCache{max: min(mostReading, defaultOpenFiles), most: mostReading, loader: pagecache.NewLoader(), short: d.wantFiles}
 	d.openLogs = openLogs{most: mostLively, logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.most = d.opts.MaxOpenLogs

@@ -84,7 +84,7 @@
 //
 // # Cold data
 //
-// A Range of a file has a Ref that can bring it into the page cache (file.Load, package cold), and it is sent from there. A look-up of
+// A Range of a file has a Ref that can bring it into the page cache (file.Load, package pagecache), and it is sent from there. A look-up of
 // a batch that is not there has its surroundings read in the same way, since they are what is wanted next.
 //
 // # Durability

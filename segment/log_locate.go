@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
-	"millrace/segment/cold"
+	"millrace/segment/pagecache"
 )
 
 // place is where a batch is.
@@ -254,7 +254,7 @@ func (l *Log) fill(seg *segment, b []byte, pos, written int64, block bool) (int,
 	defer f.Release()
 	f.isStable(written)
 	n, err := 0, ErrWouldBlock
-	if cold.Began(f.fd, pos, pos+int64(len(b))) {
+	if pagecache.Resident(f.fd, pos, pos+int64(len(b))) {
 		n, err = f.pread(b, pos, false)
 	}
 	if block && (err != nil || n < min(len(b), headerSize)) {

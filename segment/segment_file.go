@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/cold"
 	"millrace/segment/moment"
+	"millrace/segment/pagecache"
 	"millrace/segment/vfs"
 )
 
@@ -117,7 +117,7 @@ func (f *file) Retain() { f.refs.Add(1) }
 func (f *file) Unreadable() { f.unreadable.Store(true) }
 
 // Load brings n bytes at off into the page cache, waiting for the disk. The error is the disk's.
-func (f *file) Load(off int64, n int) error { return f.cache.disk.Load(f, off, n, f.stable.Load()) }
+func (f *file) Load(off int64, n int) error { return f.cache.loader.Load(f, off, n, f.stable.Load()) }
 
 // WithFd calls use with the descriptor, unless the file is closed. The caller needs no reference.
 func (f *file) WithFd(use func(fd int)) {
@@ -158,10 +158,10 @@ func readFull(fd int, b []byte, off int64) error {
 // handleCache bounds how many segment files a dir has open for reading, by the clock algorithm. Files being
 // read stay open, whatever it decides, until their last holder is done.
 type handleCache struct {
-	max   int        // to be kept open while nobody reads them
-	most  int        // to be open at all: beyond that readers wait for each other
-	disk  *cold.Disk // where they are
-	short func()     // is told that the process has no descriptor left
+	max    int               // to be kept open while nobody reads them
+	most   int               // to be open at all: beyond that readers wait for each other
+	loader *pagecache.Loader // where they are
+	short  func()            // is told that the process has no descriptor left
 
 	open    atomic.Int64  // files, until their last holder is done
 	refused moment.Moment // when somebody last had to wait

@@ -357,9 +357,6 @@ func (w *writer) submit(f *writeOp) {
 func (w *writer) launch(op *uring.Op, begun time.Time) {
 	w.inFlight++
 	w.dir.stats.inFlight.Add(1)
-	if op.Durable {
-		w.dir.files.disk.CommitBegins()
-	}
 	w.engine.Queue(op)
 }
 
@@ -400,7 +397,7 @@ func (w *writer) account(op *uring.Op, begun time.Time) {
 	s := &w.dir.stats
 	s.inFlight.Add(-1)
 	if op.Durable {
-		w.dir.files.disk.CommitEnds()
+		w.dir.files.loader.NoteCommit()
 	}
 	s.latency.observe(time.Since(begun))
 	if op.Kind == uring.Datasync {

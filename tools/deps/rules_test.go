@@ -9,15 +9,15 @@ package deps
 // else imports. A package that is not here is an error: put it in its place first.
 const rules = `
 	# Where a record is, and how it gets to the disk.
-	tools/invariant < index segment/batch segment/slab segment/cold segment/uring segment/journal segment/segmenttest;
-	segment/moment < segment/cold segment;
+	tools/invariant < index segment/batch segment/slab segment/pagecache segment/uring segment/journal segment/segmenttest;
+	segment/moment < segment/pagecache segment;
 	segment/uring < segment/vfs;
 	segment/vfs < segment/space segment/checkpointfile segment/deleter;
 	segment/space segment/checkpointfile segment/deleter < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;
 	segment/epoch segment/scan < segment;
-	index segment/batch segment/producer segment/slab segment/cold segment/uring segment/journal < segment;
+	index segment/batch segment/producer segment/slab segment/pagecache segment/uring segment/journal < segment;
 	segment/throttle < segment/compact broker/replica;
 	segment < segment/compact replication;
 

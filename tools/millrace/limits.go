@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/cold"
+	"millrace/segment/pagecache"
 )
 
 // The limits below which a node with many partitions and connections runs short.
@@ -22,13 +22,13 @@ const (
 type limits struct {
 	files uint64
 	maps  uint64
-	ahead []cold.ReadAhead
+	ahead []pagecache.ReadAhead
 }
 
 func readLimits(logDirs []string) limits {
 	var l limits
 	for _, dir := range logDirs {
-		if a := cold.ReadAheadOf(dir); cold.HugePages() && !slices.Contains(l.ahead, a) {
+		if a := pagecache.ReadAheadOf(dir); pagecache.HugePages() && !slices.Contains(l.ahead, a) {
 			l.ahead = append(l.ahead, a)
 		}
 	}
@@ -54,7 +54,7 @@ func limitWarnings(l limits) []string {
 			"run sysctl vm.max_map_count=1048576", l.maps))
 	}
 	for _, a := range l.ahead {
-		if a.KiB >= cold.LongReadAhead {
+		if a.KiB >= pagecache.LongReadAhead {
 			out = append(out, fmt.Sprintf("a disk read-ahead of %d KiB lets consumers of old data delay producers; "+
 				"set 1024 in %s (see OPERATIONS.md)", a.KiB, a.Setting))
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/segment/cold"
+	"millrace/segment/pagecache"
 )
 
 func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
@@ -118,10 +118,10 @@ func TestLimitWarnings(t *testing.T) {
 		limits limits
 		want   []string
 	}{
-		{limits{files: 1 << 20, maps: 1 << 20, ahead: []cold.ReadAhead{{KiB: 128, Setting: "sda"}}}, nil},
+		{limits{files: 1 << 20, maps: 1 << 20, ahead: []pagecache.ReadAhead{{KiB: 128, Setting: "sda"}}}, nil},
 		{limits{}, nil}, // not known
 		{limits{files: 1024, maps: 100}, []string{"LimitNOFILE=1048576", "sysctl vm.max_map_count=1048576"}},
-		{limits{ahead: []cold.ReadAhead{{KiB: 4096, Setting: "sda"}, {KiB: 1024, Setting: "sdb"}}}, []string{"1024 in sda"}},
+		{limits{ahead: []pagecache.ReadAhead{{KiB: 4096, Setting: "sda"}, {KiB: 1024, Setting: "sdb"}}}, []string{"1024 in sda"}},
 	} {
 		got := limitWarnings(c.limits)
 		if len(got) != len(c.want) {

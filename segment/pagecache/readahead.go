@@ -1,4 +1,4 @@
-package cold
+package pagecache
 
 import (
 	"fmt"
@@ -10,17 +10,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LongReadAhead is from how many KiB on a device reads ahead so far that huge pages have the kernel go on by itself: it marks them, for
-// whoever sends from a marked one to have it read on unless a huge page's worth behind it is there. It gives way to nobody.
+// LongReadAhead is the smallest device read-ahead, in KiB, at which sending from a huge page makes the kernel read the
+// following ones by itself. Those reads bypass the limit of one large read at a time.
 const LongReadAhead = blockSize >> 10
 
-// ReadAhead is how far a device reads ahead.
+// ReadAhead is the read-ahead setting of a block device.
 type ReadAhead struct {
-	KiB     uint64 // 0: there is no telling
-	Setting string // the file that says so
+	KiB     uint64 // 0 if unknown
+	Setting string // path of the sysfs file with the setting
 }
 
-// ReadAheadOf is that of the device that dir is on.
+// ReadAheadOf returns the read-ahead of the device that holds dir.
 func ReadAheadOf(dir string) (a ReadAhead) {
 	var st unix.Stat_t
 	if unix.Stat(dir, &st) != nil {
@@ -30,7 +30,7 @@ func ReadAheadOf(dir string) (a ReadAhead) {
 	if err != nil {
 		return a // a file system without a device, or with several
 	}
-	for _, d := range []string{device, filepath.Dir(device)} { // that of a partition is one level higher
+	for _, d := range []string{device, filepath.Dir(device)} { // a partition uses the setting of its parent device
 		setting := filepath.Join("/sys/block", filepath.Base(d), "queue/read_ahead_kb")
 		if b, err := os.ReadFile(setting); err == nil {
 			a.KiB, _ = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)

@@ -1,4 +1,4 @@
-package cold
+package pagecache
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// chilled is a file of so many bytes that are on the disk only.
-func chilled(t testing.TB, size int) *os.File {
+// uncachedFile is a file of so many bytes that are on the disk only.
+func uncachedFile(t testing.TB, size int) *os.File {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "f"))
 	if err != nil {
@@ -27,7 +27,7 @@ func chilled(t testing.TB, size int) *os.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	chill(t, f)
+	uncache(t, f)
 	return f
 }
 
@@ -36,7 +36,7 @@ type descriptor int
 
 func (d descriptor) WithFd(use func(fd int)) { use(int(d)) }
 
-func chill(t testing.TB, f *os.File) {
+func uncache(t testing.TB, f *os.File) {
 	t.Helper()
 	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
 		t.Fatal(err)
@@ -69,10 +69,10 @@ func pages(t testing.TB, f *os.File, from, to int64) int64 {
 // What was asked for is there, and nothing that may still change.
 func TestLoadReadsWhatIsAskedForAndNothingThatMayChange(t *testing.T) {
 	const size, page = 9<<20 + 5000, 4096
-	f := chilled(t, size)
-	d := NewDisk(t.TempDir())
+	f := uncachedFile(t, size)
+	d := NewLoader()
 	rapid.Check(t, func(rt *rapid.T) {
-		chill(t, f)
+		uncache(t, f)
 		off := rapid.Int64Range(0, size-1).Draw(rt, "off")
 		n := rapid.IntRange(1, 5<<20).Draw(rt, "n")
 		stable := rapid.Int64Range(0, size).Draw(rt, "stable")
@@ -91,9 +91,9 @@ func TestLoadReadsWhatIsAskedForAndNothingThatMayChange(t *testing.T) {
 	})
 }
 
-func TestLoadTellsOfTheDiskOnly(t *testing.T) {
-	f := chilled(t, 100)
-	d := NewDisk(t.TempDir())
+func TestLoadReportsOnlyIOErrors(t *testing.T) {
+	f := uncachedFile(t, 100)
+	d := NewLoader()
 	if err := d.Load(descriptor(f.Fd()), 0, 1<<20, 1<<30); err != nil {
 		t.Errorf("a range longer than its file: %v", err)
 	}
@@ -102,46 +102,16 @@ func TestLoadTellsOfTheDiskOnly(t *testing.T) {
 	}
 }
 
-// Beside commits one reads at a time, and the disk is free for as long as it was taken.
-func TestReadingGivesWayToCommits(t *testing.T) {
-	const step = 3 * time.Millisecond
-	d := NewDisk(t.TempDir())
-	d.CommitBegins()
-	done := make(chan time.Duration)
-	began := time.Now()
-	for range 3 {
-		go func() {
-			d.inTurn(func(polite bool) bool {
-				time.Sleep(step)
-				if !polite {
-					t.Error("impolite beside a commit")
-				}
-				return false
-			})
-			done <- time.Since(began)
-		}()
-	}
-	var last time.Duration
-	for range 3 {
-		last = max(last, <-done)
-	}
-	if last < 6*step {
-		t.Errorf("three reads of %v took %v beside commits, want twice as long as one after the other", step, last)
-	}
-}
-
 // A commit waits for all that is being read. So while others may come there is one read at a time.
 func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
-	d := NewDisk(t.TempDir())
-	d.turn <- struct{}{} // as if somebody read
-	f := chilled(t, 1<<20)
+	d := NewLoader()
+	d.readSlot <- struct{}{} // as if somebody read
+	f := uncachedFile(t, 1<<20)
 	if err := d.Load(descriptor(f.Fd()), 0, 1<<20, 1<<20); err != nil { // nobody commits
 		t.Fatal(err)
 	}
-	f = chilled(t, 1<<20)
-	d.CommitBegins()
-	d.CommitEnds()
-	time.Sleep(2 * wantedFor)
+	f = uncachedFile(t, 1<<20)
+	d.NoteCommit()
 	read := make(chan error)
 	go func() { read <- d.Load(descriptor(f.Fd()), 0, 1<<20, 1<<20) }()
 	select {
@@ -149,7 +119,7 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 		t.Fatalf("read beside another, %v", err)
 	case <-time.After(50 * time.Millisecond):
 	}
-	<-d.turn
+	<-d.readSlot
 	if err := <-read; err != nil {
 		t.Fatal(err)
 	}
@@ -157,26 +127,13 @@ func TestOneReadAtATimeWhereCommitsMayCome(t *testing.T) {
 
 // Look-ups come by the thousand, all over the disk.
 func TestALookUpBesideCommitsReadsItsPageAndNoBlock(t *testing.T) {
-	f := chilled(t, 2*blockSize)
-	d := NewDisk(t.TempDir())
-	d.readsOn = false
-	d.CommitBegins()
+	f := uncachedFile(t, 2*blockSize)
+	d := NewLoader()
+	d.NoteCommit()
 	if err := d.Load(descriptor(f.Fd()), 0, 4096, 2*blockSize); err != nil {
 		t.Fatal(err)
 	}
 	if n := pages(t, f, 0, 2*blockSize); n != 1 {
 		t.Errorf("%d pages read for one", n)
-	}
-}
-
-// A file in memory stands in for one on overlayfs, which an ordinary user cannot mount: cachestat finds no pages of either.
-func TestEvictBelievesOnlyFileSystemsThatItKnows(t *testing.T) {
-	fd, err := unix.MemfdCreate("f", unix.MFD_CLOEXEC)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer unix.Close(fd)
-	if Evict(fd, 0, blockSize) {
-		t.Error("pages are said to be gone")
 	}
 }

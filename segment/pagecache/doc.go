@@ -1,0 +1,18 @@
+// Package pagecache loads ranges of segment files into the page cache, so that an event loop can send them with
+// sendfile without waiting for the disk.
+//
+// Filling the page cache page by page costs as much CPU as sending the data, whereas a huge page costs almost nothing.
+// Files are therefore read in aligned blocks of one huge page, through a mapping with MADV_HUGEPAGE. A file system
+// that has only small pages answers the same calls with those.
+//
+// A block is read whole only if none of it can change, because a direct write evicts the pages that it touches and
+// waits for reads of them. At the end of a file that is still being written, only the requested bytes are read.
+//
+// A commit queues behind all reads in flight on its disk. While a log dir has recent commits, it therefore has one
+// large read in flight at a time.
+//
+// Loaded pages stay cached, except on virtual machines where fresh memory costs more than reading again
+// (evictbehind.go).
+//
+// Any goroutine may call the package. Load waits for the disk, so an event loop must not call it.
+package pagecache

@@ -1,0 +1,174 @@
+package pagecache
+
+import (
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/moment"
+)
+
+const (
+	// blockSize is the size and alignment of a large read in bytes: one huge page on the supported machines.
+	blockSize = 2 << 20
+	// smallRead is the largest read that never waits for other reads, in bytes.
+	smallRead = 64 << 10
+	// commitWindow is how long after a commit further commits are expected.
+	commitWindow = time.Second
+	// maxSlotWait bounds the wait for another read, because a disk may retry an unreadable sector for seconds.
+	maxSlotWait = 250 * time.Millisecond
+)
+
+// Loader loads the files of one log dir.
+type Loader struct {
+	lastCommit moment.Moment
+	readSlot   chan struct{} // capacity 1; held during a large read while commits are expected
+	blockReads atomic.Int64  // in flight
+	evictor    *evictor      // nil if loaded pages stay cached
+}
+
+// NewLoader returns a Loader.
+func NewLoader() *Loader {
+	l := &Loader{readSlot: make(chan struct{}, 1)}
+	if reportsFreePages() {
+		l.evictor = new(evictor)
+	}
+	return l
+}
+
+// NoteCommit records that a durable write to the log dir has completed. It does not block.
+func (l *Loader) NoteCommit() { l.lastCommit.Mark() }
+
+// File is a file that may be closed at any time.
+type File interface {
+	// WithFd calls use with the descriptor, which stays open during the call. It does nothing if the file is closed.
+	WithFd(use func(fd int))
+}
+
+// Load brings n bytes of f at off into the page cache, possibly with the rest of their blocks. It does not read bytes
+// from position stable on, which may still change. It returns only I/O errors, which can take the disk seconds.
+func (l *Loader) Load(f File, off int64, n int, stable int64) (err error) {
+	f.WithFd(func(fd int) {
+		for end := min(off+int64(n), stable); off < end && err == nil; {
+			off, err = l.loadSome(f, fd, off, end, stable)
+		}
+	})
+	return err
+}
+
+// loadSome loads bytes from off up to end or to the end of their block, and returns the position that it reached.
+func (l *Loader) loadSome(f File, fd int, off, end, stable int64) (next int64, err error) {
+	block := off &^ (blockSize - 1)
+	next = min(block+blockSize, end)
+	if l.lastCommit.Age() <= commitWindow {
+		if next-off <= smallRead || Resident(fd, off, next) {
+			return next, loadPages(fd, off, next)
+		}
+		select {
+		case l.readSlot <- struct{}{}:
+			defer func() { <-l.readSlot }()
+		case <-time.After(maxSlotWait):
+		}
+	}
+	if block+blockSize <= stable && l.loadBlock(f, fd, block) {
+		return next, nil
+	}
+	return next, loadPages(fd, off, next)
+}
+
+// loadBlock loads the block at off as one huge page if the kernel can, and reports whether the block was loaded.
+func (l *Loader) loadBlock(f File, fd int, off int64) bool {
+	if !HugePages() {
+		return false
+	}
+	// Waiting for a block that another goroutine is reading says nothing about the speed of the disk.
+	if l.evictor == nil || Resident(fd, off, off+blockSize) {
+		return populateHuge(fd, off)
+	}
+	began, concurrent := time.Now(), l.blockReads.Add(1)
+	ok := populateHuge(fd, off)
+	concurrent = max(concurrent, l.blockReads.Add(-1)+1)
+	if ok {
+		l.evictor.blockRead(f, off, time.Since(began)/time.Duration(concurrent))
+	}
+	return ok
+}
+
+// HugePages reports whether the kernel reads a file that is mapped with MADV_HUGEPAGE in pages of blockSize. Linux has
+// done so since 5.18. The presence of cachestat(2), added in 6.5, serves as the version test.
+var HugePages = sync.OnceValue(func() bool {
+	err := unix.Cachestat(^uint(0), &unix.CachestatRange{}, &unix.Cachestat_t{}, 0)
+	return os.Getpagesize() == 4096 && err != unix.ENOSYS && err != unix.EPERM
+})
+
+// populateHuge calls populate for the block at off, asking for one huge page.
+func populateHuge(fd int, off int64) bool {
+	// Open the file again, because the kernel tracks read-ahead per open file. On the shared one it would take the
+	// next reader for a sequential continuation of this one, and read ahead for it.
+	own, err := unix.Open("/proc/self/fd/"+strconv.Itoa(fd), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = unix.Close(own) }()
+	return populate(own, off, off+blockSize, unix.MADV_HUGEPAGE)
+}
+
+// populate waits until the pages of bytes [off, end) are in the page cache, and reports whether it succeeded.
+func populate(fd int, off, end int64, advice ...int) bool {
+	off -= off % int64(os.Getpagesize())
+	m, err := unix.Mmap(fd, off, int(end-off), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = unix.Munmap(m) }()
+	// MADV_RANDOM prevents read-ahead into bytes that may be being written.
+	for _, a := range append(advice, unix.MADV_RANDOM, unix.MADV_POPULATE_READ) {
+		if unix.Madvise(m, a) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// loadPages loads bytes [off, end) in small pages. It requests all of them and then waits for each, so that an
+// unreadable page fails here and not in sendfile on an event loop.
+func loadPages(fd int, off, end int64) error {
+	// The kernel shortens each request to the limit of the device, so repeat it until the last page is being read.
+	const least = 128 << 10
+	for at := off; at < end; at += least {
+		_ = unix.Fadvise(fd, at, end-at, unix.FADV_WILLNEED)
+		if Resident(fd, end-1, end) {
+			break
+		}
+	}
+	if populate(fd, off, end) {
+		return nil
+	}
+	page := int64(os.Getpagesize())
+	var b [1]byte
+	for off < end {
+		switch n, err := unix.Pread(fd, b[:], off); {
+		case err == unix.EINTR:
+			continue
+		case err != nil:
+			return err
+		case n == 0: // end of file
+			return nil
+		}
+		off += page - off%page
+	}
+	return nil
+}
+
+// Resident reports whether all pages of bytes [off, end) are in the page cache or being read into it. It returns true
+// if the kernel cannot tell. Unlike a read with RWF_NOWAIT it starts no I/O, and so no uncontrolled read-ahead.
+func Resident(fd int, off, end int64) bool {
+	var have unix.Cachestat_t
+	err := unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(end - off)}, &have, 0)
+	page := int64(os.Getpagesize())
+	return err != nil || int64(have.Cache) >= (end-1)/page-off/page+1
+}
