@@ -183,7 +183,7 @@ func TestLeaderEpochsThatAStartCouldNotWrite(t *testing.T) {
 				t.Fatal(err)
 			}
 			// What a crash leaves that came before the epochs were written.
-			for _, f := range []string{cleanShutdownFile, stoppedFile, recoveryPointFile} {
+			for _, f := range []string{cleanShutdownFile, manifestFile, recoveryPointFile} {
 				if err := os.Remove(filepath.Join(path, f)); err != nil {
 					t.Fatal(err)
 				}
@@ -363,7 +363,7 @@ func TestSnapshotBehindTheEndStaysRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := d.opts.Path
-	for _, f := range []string{cleanShutdownFile, stoppedFile} {
+	for _, f := range []string{cleanShutdownFile, manifestFile} {
 		if err := os.Remove(filepath.Join(path, f)); err != nil {
 			t.Fatal(err)
 		}
@@ -415,7 +415,7 @@ func TestSnapshotsOfManyProducersAreRare(t *testing.T) {
 	for _, c := range []struct{ appended, snapshots int }{{1 << 20, 0}, {2 << 20, 1}} {
 		appendAll(oneRecord(t, c.appended))
 		d.checkpointer.recycle()
-		if got := l.snapshots(); len(got) != c.snapshots {
+		if got := l.snapshotOffsets(); len(got) != c.snapshots {
 			t.Errorf("another %d bytes: snapshots at %d", c.appended, got)
 		}
 	}

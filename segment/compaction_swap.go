@@ -154,7 +154,7 @@ func (c *Cleaned) install(ctx context.Context) error {
 	}
 	seg.handle.Store(read)
 	seg.timesKnown = true
-	l.asSealed(seg)
+	l.markRecoveredSealed(seg)
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	for _, s := range c.group {

@@ -82,10 +82,10 @@ type Dir struct {
 	// scrubber looks for damage in the background (scrub.go).
 	scrubber *scrubber
 
-	openLogs  openLogs
-	stopped   stopped // what the last clean stop left
-	replayed  replayed
-	unsettled unsettled
+	openLogs     openLogs
+	manifest     manifest // what the last clean stop left
+	replayed     replayedOffsets
+	unsyncedLogs unsyncedLogs
 
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
@@ -236,7 +236,7 @@ func (d *Dir) loadState() (err error) {
 	if err := d.compaction.load(d); err != nil {
 		return err
 	}
-	if d.clean, err = d.takeMarker(); err != nil {
+	if d.clean, err = d.consumeCleanShutdown(); err != nil {
 		return err
 	}
 	d.space.CreateReserve()
@@ -287,7 +287,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	}
 	d.logs[tp] = l
 	d.replayed.forget(l.name()) // it may be cut now
-	if (l.recovery.needsSync || d.replayed.kept.Load()) && d.unsettled.add(l) {
+	if (l.recovery.needsSync || d.replayed.persisted.Load()) && d.unsyncedLogs.add(l) {
 		d.mu.Unlock()
 		err = d.syncRecovered([]*Log{l})
 		d.mu.Lock()

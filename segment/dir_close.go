@@ -70,12 +70,12 @@ func (d *Dir) Close() error {
 		err = d.Err() // something failed after the logs were drained
 	}
 	if err == nil && d.Err() == nil {
-		d.replayed.settled(d)
+		d.replayed.prune(d)
 		// Apache Kafka does not start on a log dir with a directory that is no partition's. After a crash that keeps it from one
 		// of which the journal still has a part.
 		err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
 		if d.clean || d.allOpened() { // else Kafka would take what a crash has left for what a stop does
-			err = errors.Join(err, d.leaveMarker(logs))
+			err = errors.Join(err, d.writeCleanShutdown(logs))
 		}
 	}
 	if !d.writer.dead.Load() {

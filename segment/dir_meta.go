@@ -27,7 +27,7 @@ const (
 	recoveryPointFile = "recovery-point-offset-checkpoint"
 	startOffsetFile   = "log-start-offset-checkpoint"
 	cleanShutdownFile = ".kafka_cleanshutdown"
-	stoppedFile       = ".millrace_stopped"
+	manifestFile      = ".millrace_stopped"
 
 	partitionMetaFile = "partition.metadata" // in each partition's directory
 )
@@ -199,7 +199,7 @@ func readProperties(path string) (map[string]string, error) {
 func (l *Log) checkPartitionMeta() error {
 	err := l.takePartitionMeta()
 	if err == nil {
-		l.directory.metadataCtimeNs = changedAt(filepath.Join(l.path, partitionMetaFile))
+		l.directory.metadataCtimeNs = mtimeNs(filepath.Join(l.path, partitionMetaFile))
 	}
 	return err
 }

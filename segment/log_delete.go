@@ -115,7 +115,7 @@ func (l *Log) awaitLanded() {
 	for l.truncating() { // it gives up, or is done soon
 		l.changed.Wait()
 	}
-	l.waitLanded()
+	l.awaitWritesInFlight()
 	l.changed.Broadcast()
 }
 
@@ -244,7 +244,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		if !ok || d.isOpen(topic, partition) {
 			continue
 		}
-		id, ok := d.stopped.topicID(topic, partition, path)
+		id, ok := d.manifest.topicID(topic, partition, path)
 		if !ok {
 			id, _ = readTopicID(path)
 		}
@@ -260,7 +260,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 			for _, c := range d.checkpoints() {
 				c.Remove(topic, partition)
 			}
-			d.stopped.forget(topicPartition{topic, partition})
+			d.manifest.forget(topicPartition{topic, partition})
 			gone = append(gone, to)
 			late++
 			continue

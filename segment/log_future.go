@@ -209,7 +209,7 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 			return err
 		}
 	}
-	d.stopped.forget(topicPartition{topic, partition})
+	d.manifest.forget(topicPartition{topic, partition})
 	d.replayed.forget(filepath.Base(path))
 	if _, err := os.Lstat(path); err == nil {
 		aside := orphanName(path, d.opts.Now())

@@ -20,7 +20,7 @@ func (l *Log) open() error {
 		return err
 	}
 	l.directory.set(directoryCreated)
-	if s := l.dir.stopped.take(l); s != nil && l.openFromManifest(s) {
+	if s := l.dir.manifest.take(l); s != nil && l.openFromManifest(s) {
 		l.directory.set(directoryDurable)
 		return nil
 	}
@@ -43,10 +43,10 @@ func (l *Log) open() error {
 		l.directory.set(directoryDurable)
 	} else if !l.dir.clean { // it may be the flush of this file that has kept the first segment from being written
 		meta := filepath.Join(l.path, partitionMetaFile)
-		if err := l.dir.redoFile(meta); err != nil {
+		if err := l.dir.rewriteFile(meta); err != nil {
 			return err
 		}
-		l.directory.metadataCtimeNs = changedAt(meta)
+		l.directory.metadataCtimeNs = mtimeNs(meta)
 	}
 	return nil
 }

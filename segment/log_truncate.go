@@ -47,8 +47,8 @@ func (l *Log) Truncate(offset int64) error {
 		return ErrClosed
 	}
 	l.setTruncation(truncationDraining)
-	err := l.leaveJournal()
-	l.waitLanded()
+	err := l.evictFromJournal()
+	l.awaitWritesInFlight()
 	if err == nil && (l.lifecycle.stopping()) {
 		err = ErrClosed
 	}
@@ -70,17 +70,17 @@ func (l *Log) Truncate(offset int64) error {
 	return err
 }
 
-// waitLanded waits until nothing of the log is under way, or never will be again. Under l.mu.
-func (l *Log) waitLanded() {
+// awaitWritesInFlight waits until nothing of the log is under way, or never will be again. Under l.mu.
+func (l *Log) awaitWritesInFlight() {
 	for l.compaction.swapping || l.checkpoint.writingSnapshot || (l.write.inFlight || l.write.writingSegment) && !l.dir.writer.dead.Load() {
 		l.changed.Wait()
 	}
 }
 
-// leaveJournal brings everything committed to the segment files, on the disk, and waits until the journal has nothing of the
+// evictFromJournal brings everything committed to the segment files, on the disk, and waits until the journal has nothing of the
 // log any more: a start would write it again over what is changed now. Nothing is appended meanwhile, since l.truncating() is set.
 // Under l.mu, which it releases.
-func (l *Log) leaveJournal() error {
+func (l *Log) evictFromJournal() error {
 	for l.firstUnwritten() != nil && !l.lifecycle.closed() {
 		if err := l.dir.offline(); err != nil {
 			return err
@@ -165,7 +165,7 @@ func (l *Log) cutFiles(seg *segment, gone []*segment, offset int64) (next int64,
 			return 0, err
 		}
 	}
-	for _, at := range l.snapshots() {
+	for _, at := range l.snapshotOffsets() {
 		if at > offset {
 			if err := l.dir.disk.Remove(filepath.Join(l.path, baseName(at)+snapshotSuffix)); err != nil {
 				return 0, err
@@ -235,7 +235,7 @@ func (l *Log) afterCut(seg *segment, next int64) error {
 	fresh := newSegment(l.path, seg.baseOffset)
 	seg.dropped = true
 	l.segments[len(l.segments)-1] = fresh
-	if err := l.recoverAt(len(l.segments)-1, next); err != nil {
+	if err := l.recoverSegment(len(l.segments)-1, next); err != nil {
 		return err
 	}
 	end := max(fresh.nextOffset, l.start.Load())

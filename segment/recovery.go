@@ -47,7 +47,7 @@ func (l *Log) recover() error {
 		l.compaction.gapsBelow = l.dir.compaction.gapsBelow(l, bases[n-1])
 	}
 	for i := 0; i < len(l.segments); i++ {
-		if err := l.recoverAt(i, rp); err != nil {
+		if err := l.recoverSegment(i, rp); err != nil {
 			return err
 		}
 	}
@@ -67,13 +67,13 @@ func (l *Log) recover() error {
 	if err := l.recoverProducers(end); err != nil {
 		return err
 	}
-	if l.lastOffset() < end {
+	if l.segmentsEndOffset() < end {
 		// Deleted records were lost, and nobody knows how far their producers were: any next batch is as good as for a new one.
 		l.producers = producer.New(l.cfg.ProducerExpirationMs)
 	}
-	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsynced()) > 0, rp
+	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsyncedRecoveredFiles()) > 0, rp
 	// The batches that tell of an epoch are not read again once the recovery point has passed them.
-	if err := l.keepEpochs(onDisk, rp); err != nil {
+	if err := l.saveRecoveredEpochs(onDisk, rp); err != nil {
 		l.epochFile.writeFailed = true
 		l.dir.log.Warn("leader epochs not written", "dir", l.path, "err", err)
 		return nil
@@ -81,7 +81,7 @@ func (l *Log) recover() error {
 	if !l.recovery.needsSync {
 		return nil
 	}
-	l.recovery.recoveredTo = min(end, l.lastOffset())
+	l.recovery.recoveredTo = min(end, l.segmentsEndOffset())
 	if !l.snapshotDue() {
 		return nil // the next start reads that much again sooner than every log's snapshot is written
 	}
@@ -94,8 +94,8 @@ func (l *Log) recover() error {
 	return nil
 }
 
-// keepEpochs makes the leader epochs durable unless they are what is on the disk.
-func (l *Log) keepEpochs(onDisk []byte, rp int64) error {
+// saveRecoveredEpochs makes the leader epochs durable unless they are what is on the disk.
+func (l *Log) saveRecoveredEpochs(onDisk []byte, rp int64) error {
 	content := l.epochs.Format()
 	path := filepath.Join(l.path, epochFileName)
 	if !bytes.Equal(content, onDisk) {
@@ -105,12 +105,12 @@ func (l *Log) keepEpochs(onDisk []byte, rp int64) error {
 		return nil
 	}
 	l.epochFile.unsynced = true // the first ones are flushed by the first checkpoint, and there has been none
-	return l.dir.redoFile(path)
+	return l.dir.rewriteFile(path)
 }
 
-// lastOffset is one past the last offset in the segments; it is below the end only if data below the log start
+// segmentsEndOffset is one past the last offset in the segments; it is below the end only if data below the log start
 // offset was lost.
-func (l *Log) lastOffset() int64 {
+func (l *Log) segmentsEndOffset() int64 {
 	if n := len(l.segments); n > 0 {
 		return l.segments[n-1].nextOffset
 	}
@@ -165,8 +165,8 @@ func splitName(name string) (stem, suffix string) {
 	return name, ""
 }
 
-// recoverAt recovers segment i. It may remove empty segments behind it.
-func (l *Log) recoverAt(i int, rp int64) error {
+// recoverSegment recovers segment i. It may remove empty segments behind it.
+func (l *Log) recoverSegment(i int, rp int64) error {
 	seg := l.segments[i]
 	fi, err := os.Stat(seg.path + logSuffix)
 	if err != nil {
@@ -184,21 +184,21 @@ func (l *Log) recoverAt(i int, rp int64) error {
 		seg.size = fi.Size()
 		seg.nextOffset = l.segments[i+1].baseOffset
 		seg.unread = true
-		l.asSealed(seg)
+		l.markRecoveredSealed(seg)
 		return nil
 	}
 	// What follows decides what damage at the end of this segment means: a later segment is written only
 	// after all of this one.
 	next, begun := int64(-1), false
 	for j := i + 1; j < len(l.segments) && !begun; j++ {
-		if begun, err = l.hasBatch(l.segments[j]); err != nil {
+		if begun, err = l.beginsWithBatch(l.segments[j]); err != nil {
 			return err
 		}
 	}
 	if begun || !last && l.recovery.replayedTo > l.segments[i+1].baseOffset { // also if it begins with damage
 		next = l.segments[i+1].baseOffset
 	}
-	r := &segmentRecovery{log: l, seg: seg, rp: rp, next: next, loose: l.cfg.Durability == Async}
+	r := &segmentRecovery{log: l, seg: seg, recoveryPoint: rp, next: next, async: l.cfg.Durability == Async}
 	if err := r.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
@@ -207,25 +207,25 @@ func (l *Log) recoverAt(i int, rp int64) error {
 		l.dir.log.Warn("leader epochs newer than the batches are not believed", "dir", l.path, "epoch", r.epoch)
 	}
 	if next >= 0 && seg.nextOffset > next && !begun {
-		if blank, err := l.areBlank(l.segments[i+1:]); err != nil {
+		if blank, err := l.allUnwritten(l.segments[i+1:]); err != nil {
 			return err
 		} else if blank {
 			next = -1 // a file was made, and then the log went on without it
 		}
 	}
-	if next >= 0 && !r.followed() {
+	if next >= 0 && !r.hasSuccessor() {
 		l.dir.log.Warn("log was not flushed up to its last segments; they are removed", "file", seg.path+logSuffix,
 			"offset", seg.nextOffset, "next", next)
 		next = -1
 	}
 	if next < 0 {
-		if err := l.dropEmpty(i); err != nil {
+		if err := l.dropSegmentsAfter(i); err != nil {
 			return err
 		}
 	} else if seg.nextOffset > next {
 		return fmt.Errorf("recover %s: %w: offsets up to %d overlap the next segment", seg.path+logSuffix, ErrCorrupt, seg.nextOffset)
 	}
-	l.asSealed(seg)
+	l.markRecoveredSealed(seg)
 	if i == len(l.segments)-1 && !seg.endsBad() {
 		seg.setState(segmentIdle) // appended to again
 	}
@@ -245,17 +245,17 @@ func (l *Log) dropEmptySegment(i int, rp int64) error {
 	}
 	l.segments = append(l.segments[:i], l.segments[i+1:]...)
 	l.segments[i-1].nextOffset = l.segments[i].baseOffset
-	return l.recoverAt(i, rp)
+	return l.recoverSegment(i, rp)
 }
 
-func (l *Log) asSealed(seg *segment) {
+func (l *Log) markRecoveredSealed(seg *segment) {
 	seg.state, seg.named = segmentSealed, true
 	seg.durablePos, seg.written, seg.flushed, seg.allocated = seg.size, seg.size, seg.size, seg.size
 	seg.durableOffset, seg.writtenOffset = seg.nextOffset, seg.nextOffset
 }
 
-// dropEmpty removes the segments behind i, none of which has a batch that counts, but for one that begins where i ends.
-func (l *Log) dropEmpty(i int) error {
+// dropSegmentsAfter removes the segments behind i, none of which has a batch that counts, but for one that begins where i ends.
+func (l *Log) dropSegmentsAfter(i int) error {
 	keep := i + 1
 	for j := i + 1; j < len(l.segments); j++ {
 		s := l.segments[j]
@@ -285,8 +285,8 @@ func removeSegmentFiles(disk Disk, path string) error {
 	return nil
 }
 
-// hasBatch says that a segment begins with a valid batch.
-func (l *Log) hasBatch(seg *segment) (bool, error) {
+// beginsWithBatch says that a segment begins with a valid batch.
+func (l *Log) beginsWithBatch(seg *segment) (bool, error) {
 	s, f, err := l.scanFile(seg)
 	if err != nil {
 		return false, err
@@ -297,8 +297,8 @@ func (l *Log) hasBatch(seg *segment) (bool, error) {
 	return b != nil, err
 }
 
-// areBlank says that nothing was written to the beginnings of segments.
-func (l *Log) areBlank(segments []*segment) (bool, error) {
+// allUnwritten says that nothing was written to the beginnings of segments.
+func (l *Log) allUnwritten(segments []*segment) (bool, error) {
 	for _, seg := range segments {
 		s, f, err := l.scanFile(seg)
 		if err != nil {

@@ -47,8 +47,8 @@ func (d *Dir) openJournal() error {
 		}
 		d.log.Info("commit journal replayed", "dir", d.opts.Path, "turns", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
 	}
-	if found.Missing > 0 || d.replayed.kept.Load() {
-		d.replayed.keep(d)
+	if found.Missing > 0 || d.replayed.persisted.Load() {
+		d.replayed.persist(d)
 	}
 	if err := journal.Discard(d.disk, path); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (d *Dir) openJournal() error {
 
 const (
 	defaultJournalBytes = 256 << 20
-	leastJournalBytes   = 1 << 20
+	minJournalBytes     = 1 << 20
 	// journalFiles is how many files the journal may have where there is space. A start after a crash has to replay them, which took 20 to
 	// 34 s for 3 GB.
 	journalFiles = 16
@@ -91,7 +91,7 @@ func (d *Dir) journalSize() (bytes int64, files int) {
 	if d.opts.JournalBytes > 0 {
 		return alignUp(d.opts.JournalBytes, blockSize), journal.MinFiles
 	}
-	bytes = alignUp(max(min(share/journal.MinFiles, defaultJournalBytes), leastJournalBytes), blockSize)
+	bytes = alignUp(max(min(share/journal.MinFiles, defaultJournalBytes), minJournalBytes), blockSize)
 	return bytes, int(max(min(share/bytes, journalFiles), journal.MinFiles))
 }
 
@@ -171,12 +171,12 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 			}
 			defer unix.Close(fd)
 		}
-		pieces := soundBatches
+		pieces := validBatches
 		if !e.Suspect {
-			pieces = whole
+			pieces = wholeEntry
 		}
 		for at, b := range pieces(&e) {
-			if e.Suspect && hasBatch(fd, e.Position+at, b) {
+			if e.Suspect && containsBatch(fd, e.Position+at, b) {
 				continue
 			}
 			if err := d.disk.WriteAt(fd, b, e.Position+at); err != nil {
@@ -198,9 +198,9 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 	return nil
 }
 
-// hasBatch says that a segment has the batch at pos already. The CRC covers neither its offset nor its leader epoch: the segment's are right
+// containsBatch says that a segment has the batch at pos already. The CRC covers neither its offset nor its leader epoch: the segment's are right
 // unless a crash has torn its header, which leaves zeros up to the next sector.
-func hasBatch(fd int, pos int64, b batch.Batch) bool {
+func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	const sector, crcAt = 512, 17 // the CRC, and all that it covers
 	own := make(batch.Batch, len(b))
 	if readFull(fd, own, pos) != nil || own.Size() != len(b) || !bytes.Equal(own[crcAt:], b[crcAt:]) {
@@ -210,14 +210,14 @@ func hasBatch(fd int, pos int64, b batch.Batch) bool {
 	return len(head) == crcAt || !scan.AllZero(head) || scan.AllZero(b[:len(head)])
 }
 
-// whole is the entry's data, at 0.
-func whole(e *journal.Entry) iter.Seq2[int64, []byte] {
+// wholeEntry is the entry's data, at 0.
+func wholeEntry(e *journal.Entry) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) { yield(0, e.Data) }
 }
 
-// soundBatches are the batches in the data of an entry that may be damaged, and where in it they are. The segment may have the others: they
+// validBatches are the batches in the data of an entry that may be damaged, and where in it they are. The segment may have the others: they
 // are not written over it.
-func soundBatches(e *journal.Entry) iter.Seq2[int64, []byte] {
+func validBatches(e *journal.Entry) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
 		least := e.Segment
 		for at := 0; at+headerSize <= len(e.Data); {
@@ -240,21 +240,21 @@ func soundBatches(e *journal.Entry) iter.Seq2[int64, []byte] {
 // checkpoint, with names of partition directories.
 const replayedFile = ".millrace_replayed"
 
-// replayed is up to which offset the journal had records of logs that were not opened since, by the names of their
+// replayedOffsets is up to which offset the journal had records of logs that were not opened since, by the names of their
 // directories. A log's bytes are in the journal only if all before them are durable: what is missing below that offset was
 // acknowledged. It is no recovery point: above that, each batch has to be checked.
 //
 // Nothing is missing as long as the journal is whole. Where it was damaged, a start that is killed before it has settled the logs
 // leaves the offsets to the next one: they are the only sign that what lies behind the damage counts.
-type replayed struct {
+type replayedOffsets struct {
 	*checkpointfile.File
-	kept atomic.Bool // some are on the disk
+	persisted atomic.Bool // some are on the disk
 }
 
 // load takes over what a start that was not finished has left.
-func (r *replayed) load(d *Dir) (err error) {
+func (r *replayedOffsets) load(d *Dir) (err error) {
 	r.File, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, replayedFile))
-	r.kept.Store(err != nil || r.Len() > 0)
+	r.persisted.Store(err != nil || r.Len() > 0)
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
 		d.log.Error("records behind damage to the journal may be cut", "err", err)
 		return nil
@@ -262,27 +262,27 @@ func (r *replayed) load(d *Dir) (err error) {
 	return err
 }
 
-func (r *replayed) add(name string, end int64) { r.Set(name, 0, max(r.end(name), end)) }
+func (r *replayedOffsets) add(name string, end int64) { r.Set(name, 0, max(r.end(name), end)) }
 
-func (r *replayed) end(name string) int64 {
+func (r *replayedOffsets) end(name string) int64 {
 	end, _ := r.Get(name, 0)
 	return end
 }
 
-func (r *replayed) forget(name string) { r.Remove(name, 0) }
+func (r *replayedOffsets) forget(name string) { r.Remove(name, 0) }
 
-// keep has the next start know, too.
-func (r *replayed) keep(d *Dir) {
-	r.kept.Store(true)
+// persist has the next start know, too.
+func (r *replayedOffsets) persist(d *Dir) {
+	r.persisted.Store(true)
 	if err := d.space.RetryWithReserve(r.Write); err != nil {
 		d.log.Error("if this start is killed the next one may cut records behind damage to the journal", "err", err)
 	}
 }
 
-// settled takes logs that were opened from the disk, once their recovery points are there: a successor, or the log itself once
+// prune takes logs that were opened from the disk, once their recovery points are there: a successor, or the log itself once
 // it is cut, need not reach as far.
-func (r *replayed) settled(d *Dir) {
-	if !r.kept.Load() {
+func (r *replayedOffsets) prune(d *Dir) {
+	if !r.persisted.Load() {
 		return
 	}
 	err := d.recoveryPoints.Write()
@@ -290,7 +290,7 @@ func (r *replayed) settled(d *Dir) {
 		err = r.Write()
 	}
 	if err == nil && r.Len() == 0 {
-		r.kept.Store(false)
+		r.persisted.Store(false)
 		err = d.disk.Remove(filepath.Join(d.opts.Path, replayedFile))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

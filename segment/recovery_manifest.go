@@ -31,23 +31,23 @@ import (
 //	    length uint32 | log, see (*stoppedLog).append; varints
 //	CRC-32C of all that, uint32; big-endian
 const (
-	stoppedMagic   = "MRSTOP"
-	stoppedVersion = 1
-	stoppedHeader  = len(stoppedMagic) + 2 + 16 + 4
+	manifestMagic       = "MRSTOP"
+	manifestVersion     = 1
+	manifestHeaderBytes = len(manifestMagic) + 2 + 16 + 4
 	// A log with a larger producer snapshot is recovered: the file is not to become much larger than what it spares.
-	maxStoppedSnapshot = 64 << 10
+	maxManifestSnapshotBytes = 64 << 10
 )
 
-// stoppedLog is a log as it was closed.
-type stoppedLog struct {
-	topic     string
-	partition int32
-	topicID   [16]byte
-	changedNs int64 // when the directory was changed last, by the stop
-	idNs      int64 // and partition.metadata, as it was last read or written
-	epochs    []epoch.Entry
-	producers []byte // snapshot at the end offset; empty: there are none
-	segments  []stoppedSegment
+// manifestEntry is a log as it was closed.
+type manifestEntry struct {
+	topic           string
+	partition       int32
+	topicID         [16]byte
+	dirMtimeNs      int64 // when the directory was changed last, by the stop
+	metadataMtimeNs int64 // and partition.metadata, as it was last read or written
+	epochs          []epoch.Entry
+	producers       []byte // snapshot at the end offset; empty: there are none
+	segments        []manifestSegment
 
 	// Of the last segment.
 	nextOffset                                   int64
@@ -55,20 +55,20 @@ type stoppedLog struct {
 	baseEpoch                                    int32
 }
 
-type stoppedSegment struct{ base, size int64 }
+type manifestSegment struct{ base, size int64 }
 
-// stopped is the logs of the last clean stop that were not opened yet.
-type stopped struct {
+// manifest is the logs of the last clean stop that were not opened yet.
+type manifest struct {
 	mu   sync.Mutex
-	logs map[topicPartition]*stoppedLog
+	logs map[topicPartition]*manifestEntry
 }
 
 // take gives what is known of a log, once: it says nothing of a successor.
-func (s *stopped) take(l *Log) *stoppedLog {
+func (s *manifest) take(l *Log) *manifestEntry {
 	return s.forget(topicPartition{l.topic, l.partition})
 }
 
-func (s *stopped) forget(tp topicPartition) *stoppedLog {
+func (s *manifest) forget(tp topicPartition) *manifestEntry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	found := s.logs[tp]
@@ -76,18 +76,18 @@ func (s *stopped) forget(tp topicPartition) *stoppedLog {
 	return found
 }
 
-// stoppedAs describes a log that was closed, nil if its files have to be looked at by the next start.
-func (l *Log) stoppedAs(doomed map[string]bool) *stoppedLog {
+// manifestEntry describes a log that was closed, nil if its files have to be looked at by the next start.
+func (l *Log) manifestEntry(doomed map[string]bool) *manifestEntry {
 	n := len(l.segments)
 	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || doomed[l.path] {
 		return nil
 	}
-	s := &stoppedLog{topic: l.topic, partition: l.partition, topicID: l.opts.TopicID, epochs: l.epochs.Entries()}
+	s := &manifestEntry{topic: l.topic, partition: l.partition, topicID: l.opts.TopicID, epochs: l.epochs.Entries()}
 	for i, seg := range l.segments {
 		if len(seg.badRanges()) > 0 || seg.suspect.Load() || seg.rebuildingIndex || i < n-1 && !seg.sealed() {
 			return nil
 		}
-		s.segments = append(s.segments, stoppedSegment{seg.baseOffset, seg.size})
+		s.segments = append(s.segments, manifestSegment{seg.baseOffset, seg.size})
 	}
 	last := l.segments[n-1]
 	if !last.timesKnown || last.rolled() || len(last.waiting) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
@@ -96,19 +96,19 @@ func (l *Log) stoppedAs(doomed map[string]bool) *stoppedLog {
 	s.nextOffset, s.baseEpoch = last.nextOffset, last.baseEpoch
 	s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt = last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt
 	if l.producers.Len() > 0 {
-		if s.producers = l.producers.AppendSnapshot(nil); len(s.producers) > maxStoppedSnapshot {
+		if s.producers = l.producers.AppendSnapshot(nil); len(s.producers) > maxManifestSnapshotBytes {
 			return nil
 		}
 	}
-	s.changedNs, s.idNs = changedAt(l.path), l.directory.metadataCtimeNs
-	if s.changedNs == 0 || s.idNs == 0 {
+	s.dirMtimeNs, s.metadataMtimeNs = mtimeNs(l.path), l.directory.metadataCtimeNs
+	if s.dirMtimeNs == 0 || s.metadataMtimeNs == 0 {
 		return nil
 	}
 	return s
 }
 
-// changedAt is when a file was changed last, ns; 0 if that cannot be asked.
-func changedAt(path string) int64 {
+// mtimeNs is when a file was changed last, ns; 0 if that cannot be asked.
+func mtimeNs(path string) int64 {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {
 		return 0
@@ -117,24 +117,24 @@ func changedAt(path string) int64 {
 }
 
 // topicID is the topic id of a partition's directory if it was not changed since the stop.
-func (s *stopped) topicID(topic string, partition int32, path string) (id [16]byte, ok bool) {
+func (s *manifest) topicID(topic string, partition int32, path string) (id [16]byte, ok bool) {
 	s.mu.Lock()
 	found := s.logs[topicPartition{topic, partition}]
 	s.mu.Unlock()
-	if found == nil || changedAt(path) != found.changedNs || changedAt(filepath.Join(path, partitionMetaFile)) != found.idNs {
+	if found == nil || mtimeNs(path) != found.dirMtimeNs || mtimeNs(filepath.Join(path, partitionMetaFile)) != found.metadataMtimeNs {
 		return id, false
 	}
 	return found.topicID, true
 }
 
 // openFromManifest takes the log over as it was stopped. False: it is not like that any more, and nothing has changed.
-func (l *Log) openFromManifest(s *stoppedLog) bool {
+func (l *Log) openFromManifest(s *manifestEntry) bool {
 	rp, known := l.dir.recoveryPoints.Get(l.topic, l.partition)
 	start, _ := l.dir.startOffsets.Get(l.topic, l.partition)
 	start = max(start, s.segments[0].base)
 	end := max(s.nextOffset, start)
-	if s.topicID != l.opts.TopicID || known && rp != end || changedAt(l.path) != s.changedNs ||
-		changedAt(filepath.Join(l.path, partitionMetaFile)) != s.idNs {
+	if s.topicID != l.opts.TopicID || known && rp != end || mtimeNs(l.path) != s.dirMtimeNs ||
+		mtimeNs(filepath.Join(l.path, partitionMetaFile)) != s.metadataMtimeNs {
 		return false
 	}
 	segments := make([]*segment, len(s.segments))
@@ -147,7 +147,7 @@ func (l *Log) openFromManifest(s *stoppedLog) bool {
 		if i < len(segments)-1 {
 			seg.nextOffset, seg.unread = s.segments[i+1].base, true
 		}
-		l.asSealed(seg)
+		l.markRecoveredSealed(seg)
 		segments[i] = seg
 	}
 	if len(s.producers) > 0 && l.producers.DecodeSnapshot(s.producers) != nil {
@@ -165,27 +165,27 @@ func (l *Log) openFromManifest(s *stoppedLog) bool {
 	if !known { // their file was damaged
 		l.dir.recoveryPoints.Set(l.topic, l.partition, end)
 	}
-	l.checkpoint.recoveryPoint, l.directory.metadataCtimeNs = end, s.idNs
+	l.checkpoint.recoveryPoint, l.directory.metadataCtimeNs = end, s.metadataMtimeNs
 	l.compaction.gapsBelow = l.dir.compaction.gapsBelow(l, last.baseOffset)
 	l.checkpoint.snapshotPath = filepath.Join(l.path, baseName(end)+snapshotSuffix)
 	return true
 }
 
-// marker is the content of the clean-shutdown marker; Kafka's has the first two.
-type marker struct {
+// cleanShutdownMarker is the content of the clean-shutdown marker; Kafka's has the first two.
+type cleanShutdownMarker struct {
 	Version     int    `json:"version"`
 	BrokerEpoch int64  `json:"brokerEpoch"`
-	Stopped     string `json:"millraceStopped,omitempty"` // id of the file of stopped logs; in each marker of ours
+	ManifestID  string `json:"millraceStopped,omitempty"` // id of the file of stopped logs; in each marker of ours
 }
 
-// leaveMarker writes the file of stopped logs and then the marker.
-func (d *Dir) leaveMarker(logs []*Log) error {
+// writeCleanShutdown writes the file of stopped logs and then the marker.
+func (d *Dir) writeCleanShutdown(logs []*Log) error {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
-	if err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, stoppedFile), encodeStopped(id, d.stoppedLogs(logs))); err != nil {
+	if err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, manifestFile), encodeManifest(id, d.manifestEntries(logs))); err != nil {
 		d.log.Warn("state of the logs not written; the next start looks at their files", "dir", d.opts.Path, "err", err)
 	}
-	m := marker{BrokerEpoch: -1, Stopped: hex.EncodeToString(id[:])} // also without the file: it says whose marker this is
+	m := cleanShutdownMarker{BrokerEpoch: -1, ManifestID: hex.EncodeToString(id[:])} // also without the file: it says whose marker this is
 	content, err := json.Marshal(m)
 	if err != nil {
 		return err
@@ -193,11 +193,11 @@ func (d *Dir) leaveMarker(logs []*Log) error {
 	return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, cleanShutdownFile), content)
 }
 
-func (d *Dir) stoppedLogs(logs []*Log) (list []*stoppedLog) {
+func (d *Dir) manifestEntries(logs []*Log) (list []*manifestEntry) {
 	doomed := d.deleter.PendingDirs()
 	for _, l := range logs {
 		l.mu.Lock()
-		if s := l.stoppedAs(doomed); s != nil {
+		if s := l.manifestEntry(doomed); s != nil {
 			list = append(list, s)
 		}
 		l.mu.Unlock()
@@ -205,21 +205,21 @@ func (d *Dir) stoppedLogs(logs []*Log) (list []*stoppedLog) {
 	return list
 }
 
-// takeMarker removes the marker and the file it names, on the disk, and remembers what is in that. It says whether
+// consumeCleanShutdown removes the marker and the file it names, on the disk, and remembers what is in that. It says whether
 // there was a marker.
-func (d *Dir) takeMarker() (clean bool, err error) {
-	path, list := filepath.Join(d.opts.Path, cleanShutdownFile), filepath.Join(d.opts.Path, stoppedFile)
+func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
+	path, list := filepath.Join(d.opts.Path, cleanShutdownFile), filepath.Join(d.opts.Path, manifestFile)
 	content, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
 	clean = err == nil
-	var m marker
+	var m cleanShutdownMarker
 	_ = json.Unmarshal(content, &m) // one that cannot be read names no file
 	_, unused := os.Stat(list)
 	switch {
-	case m.Stopped != "":
-		d.loadStopped(m.Stopped, list)
+	case m.ManifestID != "":
+		d.loadManifest(m.ManifestID, list)
 	case clean || unused == nil:
 		// Kafka was here since our last stop, and stopped cleanly or did not. Or that stop was cut off between the two files,
 		// which then costs a compaction.
@@ -243,20 +243,20 @@ func (d *Dir) takeMarker() (clean bool, err error) {
 	return clean, nil
 }
 
-// loadStopped reads the file of stopped logs that the marker names. Without it the logs are opened from their files.
-func (d *Dir) loadStopped(id, path string) {
+// loadManifest reads the file of stopped logs that the marker names. Without it the logs are opened from their files.
+func (d *Dir) loadManifest(id, path string) {
 	b, err := os.ReadFile(path)
 	if err == nil {
-		d.stopped.logs, err = decodeStopped(b, id)
+		d.manifest.logs, err = decodeManifest(b, id)
 	}
 	if err != nil {
 		d.log.Warn("state of the logs at the last stop not usable; their files are looked at", "file", path, "err", err)
 	}
 }
 
-func encodeStopped(id [16]byte, logs []*stoppedLog) []byte {
+func encodeManifest(id [16]byte, logs []*manifestEntry) []byte {
 	be := binary.BigEndian
-	b := be.AppendUint16([]byte(stoppedMagic), stoppedVersion)
+	b := be.AppendUint16([]byte(manifestMagic), manifestVersion)
 	b = be.AppendUint32(append(b, id[:]...), uint32(len(logs)))
 	for _, s := range logs {
 		at := len(b)
@@ -266,7 +266,7 @@ func encodeStopped(id [16]byte, logs []*stoppedLog) []byte {
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-func (s *stoppedLog) append(b []byte) []byte {
+func (s *manifestEntry) append(b []byte) []byte {
 	put := func(values ...int64) {
 		for _, v := range values {
 			b = binary.AppendVarint(b, v)
@@ -276,7 +276,7 @@ func (s *stoppedLog) append(b []byte) []byte {
 	b = append(b, s.topic...)
 	put(int64(s.partition))
 	b = append(b, s.topicID[:]...)
-	put(s.changedNs, s.idNs, s.nextOffset, s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt, int64(s.baseEpoch), int64(len(s.epochs)))
+	put(s.dirMtimeNs, s.metadataMtimeNs, s.nextOffset, s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt, int64(s.baseEpoch), int64(len(s.epochs)))
 	for _, e := range s.epochs {
 		put(int64(e.Epoch), e.StartOffset)
 	}
@@ -288,28 +288,28 @@ func (s *stoppedLog) append(b []byte) []byte {
 	return append(b, s.producers...)
 }
 
-func decodeStopped(b []byte, id string) (map[topicPartition]*stoppedLog, error) {
+func decodeManifest(b []byte, id string) (map[topicPartition]*manifestEntry, error) {
 	be := binary.BigEndian
-	if len(b) < stoppedHeader+4 || !strings.HasPrefix(string(b), stoppedMagic) {
+	if len(b) < manifestHeaderBytes+4 || !strings.HasPrefix(string(b), manifestMagic) {
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
-	if v := be.Uint16(b[len(stoppedMagic):]); v != stoppedVersion {
+	if v := be.Uint16(b[len(manifestMagic):]); v != manifestVersion {
 		return nil, fmt.Errorf("version %d", v)
 	}
 	if want, got := be.Uint32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
 		return nil, fmt.Errorf("%w: CRC %#x, %#x computed", ErrCorrupt, want, got)
 	}
-	if got := hex.EncodeToString(b[len(stoppedMagic)+2:][:16]); got != id {
+	if got := hex.EncodeToString(b[len(manifestMagic)+2:][:16]); got != id {
 		return nil, fmt.Errorf("it is %s, the marker names %s", got, id)
 	}
-	n := be.Uint32(b[stoppedHeader-4:])
-	logs := make(map[topicPartition]*stoppedLog, min(int(n), len(b)/32))
-	for b = b[stoppedHeader : len(b)-4]; len(b) > 0; {
+	n := be.Uint32(b[manifestHeaderBytes-4:])
+	logs := make(map[topicPartition]*manifestEntry, min(int(n), len(b)/32))
+	for b = b[manifestHeaderBytes : len(b)-4]; len(b) > 0; {
 		if len(b) < 4 || be.Uint32(b) > uint32(len(b)-4) {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
 		}
 		size := int(be.Uint32(b))
-		s, ok := decodeStoppedLog(b[4 : 4+size])
+		s, ok := decodeManifestEntry(b[4 : 4+size])
 		if !ok {
 			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
 		}
@@ -322,13 +322,13 @@ func decodeStopped(b []byte, id string) (map[topicPartition]*stoppedLog, error) 
 	return logs, nil
 }
 
-// varints reads what (*stoppedLog).append wrote; bad is set where it does not fit.
-type varints struct {
+// varintReader reads what (*stoppedLog).append wrote; bad is set where it does not fit.
+type varintReader struct {
 	b   []byte
 	bad bool
 }
 
-func (r *varints) next() int64 {
+func (r *varintReader) next() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
 		r.bad, r.b = true, nil
@@ -339,7 +339,7 @@ func (r *varints) next() int64 {
 }
 
 // count reads how many things of at least size bytes follow.
-func (r *varints) count(size int) int {
+func (r *varintReader) count(size int) int {
 	n := r.next()
 	if n < 0 || n > int64(len(r.b)/size) {
 		r.bad = true
@@ -348,7 +348,7 @@ func (r *varints) count(size int) int {
 	return int(n)
 }
 
-func (r *varints) take(n int) []byte {
+func (r *varintReader) take(n int) []byte {
 	if n > len(r.b) {
 		r.bad = true
 		return make([]byte, n)
@@ -358,19 +358,19 @@ func (r *varints) take(n int) []byte {
 	return out
 }
 
-func decodeStoppedLog(b []byte) (*stoppedLog, bool) {
-	r := &varints{b: b}
-	s := &stoppedLog{}
+func decodeManifestEntry(b []byte) (*manifestEntry, bool) {
+	r := &varintReader{b: b}
+	s := &manifestEntry{}
 	s.topic = string(r.take(r.count(1)))
 	s.partition = int32(r.next())
 	copy(s.topicID[:], r.take(16))
-	s.changedNs, s.idNs, s.nextOffset = r.next(), r.next(), r.next()
+	s.dirMtimeNs, s.metadataMtimeNs, s.nextOffset = r.next(), r.next(), r.next()
 	s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt, s.baseEpoch = r.next(), r.next(), r.next(), int32(r.next())
 	for range r.count(2) {
 		s.epochs = append(s.epochs, epoch.Entry{Epoch: int32(r.next()), StartOffset: r.next()})
 	}
 	for range r.count(2) {
-		s.segments = append(s.segments, stoppedSegment{r.next(), r.next()})
+		s.segments = append(s.segments, manifestSegment{r.next(), r.next()})
 	}
 	s.producers = r.take(r.count(1))
 	ok := !r.bad && len(r.b) == 0 && len(s.segments) > 0
@@ -380,8 +380,8 @@ func decodeStoppedLog(b []byte) (*stoppedLog, bool) {
 	return s, ok && s.nextOffset >= s.segments[len(s.segments)-1].base
 }
 
-// StoppedLog is what a clean stop left written of a log.
-type StoppedLog struct {
+// ManifestLog is what a clean stop left written of a log.
+type ManifestLog struct {
 	Topic      string
 	Partition  int32
 	TopicID    [16]byte
@@ -390,31 +390,31 @@ type StoppedLog struct {
 	Bytes      int64   // in them
 }
 
-// ReadStopped reads the file that a clean stop leaves in a log dir, by topic and partition. A damaged one wraps
+// ReadManifest reads the file that a clean stop leaves in a log dir, by topic and partition. A damaged one wraps
 // ErrCorrupt.
-func ReadStopped(path string) ([]StoppedLog, error) {
+func ReadManifest(path string) ([]ManifestLog, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	id := ""
-	if len(b) >= stoppedHeader {
-		id = hex.EncodeToString(b[len(stoppedMagic)+2:][:16])
+	if len(b) >= manifestHeaderBytes {
+		id = hex.EncodeToString(b[len(manifestMagic)+2:][:16])
 	}
-	logs, err := decodeStopped(b, id)
+	logs, err := decodeManifest(b, id)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	list := make([]StoppedLog, 0, len(logs))
+	list := make([]ManifestLog, 0, len(logs))
 	for _, s := range logs {
-		l := StoppedLog{Topic: s.topic, Partition: s.partition, TopicID: s.topicID, NextOffset: s.nextOffset}
+		l := ManifestLog{Topic: s.topic, Partition: s.partition, TopicID: s.topicID, NextOffset: s.nextOffset}
 		for _, seg := range s.segments {
 			l.Bases = append(l.Bases, seg.base)
 			l.Bytes += seg.size
 		}
 		list = append(list, l)
 	}
-	slices.SortFunc(list, func(a, b StoppedLog) int {
+	slices.SortFunc(list, func(a, b ManifestLog) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return list, nil

@@ -39,17 +39,17 @@ func TestTheFirstAppendAfterAStartWaitsForNoReader(t *testing.T) {
 
 func FuzzStopped(f *testing.F) {
 	id := [16]byte{1, 2}
-	f.Add(encodeStopped(id, nil)[stoppedHeader:])
-	f.Add((&stoppedLog{
-		topic: "orders", partition: 3, topicID: [16]byte{4}, changedNs: 1e18, epochs: []epoch.Entry{{Epoch: 0, StartOffset: 0}, {Epoch: 2, StartOffset: 70}},
-		producers: []byte("snapshot"), segments: []stoppedSegment{{0, 4096}, {50, 100}}, nextOffset: 90, maxTimestamp: 8, baseEpoch: -1,
+	f.Add(encodeManifest(id, nil)[manifestHeaderBytes:])
+	f.Add((&manifestEntry{
+		topic: "orders", partition: 3, topicID: [16]byte{4}, dirMtimeNs: 1e18, epochs: []epoch.Entry{{Epoch: 0, StartOffset: 0}, {Epoch: 2, StartOffset: 70}},
+		producers: []byte("snapshot"), segments: []manifestSegment{{0, 4096}, {50, 100}}, nextOffset: 90, maxTimestamp: 8, baseEpoch: -1,
 	}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, ok := decodeStoppedLog(b)
+		s, ok := decodeManifestEntry(b)
 		if !ok {
 			return
 		}
-		again, err := decodeStopped(encodeStopped(id, []*stoppedLog{s}), hex.EncodeToString(id[:]))
+		again, err := decodeManifest(encodeManifest(id, []*manifestEntry{s}), hex.EncodeToString(id[:]))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,11 +19,11 @@ func (l *Log) recoverProducers(end int64) error {
 		from = l.segments[0].baseOffset
 	}
 	loaded, first, beyond := false, from, false
-	for _, at := range l.snapshots() {
+	for _, at := range l.snapshotOffsets() {
 		path := filepath.Join(l.path, baseName(at)+snapshotSuffix)
 		// One from before the first segment says what was true before batches that retention has deleted. Producers that
 		// have gone on meanwhile would be told that their next batch is out of order; of one that is not known, any is next.
-		if at > end || at < first || loaded && !l.isBase(at) {
+		if at > end || at < first || loaded && !l.isSegmentBase(at) {
 			_ = l.dir.disk.Remove(path) // of batches that were cut, or obsolete
 			beyond = beyond || at > end
 			continue
@@ -58,14 +58,14 @@ func (l *Log) recoverProducers(end int64) error {
 	})
 }
 
-// isBase says that a segment begins at offset.
-func (l *Log) isBase(offset int64) bool {
+// isSegmentBase says that a segment begins at offset.
+func (l *Log) isSegmentBase(offset int64) bool {
 	i := l.segmentIndex(offset)
 	return i < len(l.segments) && l.segments[i].baseOffset == offset
 }
 
-// snapshots lists the offsets of producer snapshots, newest first.
-func (l *Log) snapshots() (offsets []int64) {
+// snapshotOffsets lists the offsets of producer snapshots, newest first.
+func (l *Log) snapshotOffsets() (offsets []int64) {
 	names, _ := filepath.Glob(filepath.Join(l.path, "*"+snapshotSuffix))
 	for _, n := range names {
 		at, err := strconv.ParseInt(strings.TrimSuffix(filepath.Base(n), snapshotSuffix), 10, 64)

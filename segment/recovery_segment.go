@@ -11,26 +11,26 @@ import (
 	"millrace/segment/scan"
 )
 
-// muchToRead is from how many bytes on a segment is recovered by one of the recovery threads, bytes.
-const muchToRead = 1 << 20
+// largeRecoveryBytes is from how many bytes on a segment is recovered by one of the recovery threads, bytes.
+const largeRecoveryBytes = 1 << 20
 
 // segmentRecovery finds the end of one segment and rebuilds what is missing of its indexes.
 type segmentRecovery struct {
-	log  *Log
-	seg  *segment
-	rp   int64 // everything below this offset was on the disk: missing or damaged means corrupt
-	next int64 // base offset of the next segment if that, or one behind it, has batches; else -1
-	read int64 // bytes looked at
-	// loose: above the recovery point nothing was promised, and writes of any age may be missing. The log then ends where
+	log           *Log
+	seg           *segment
+	recoveryPoint int64 // everything below this offset was on the disk: missing or damaged means corrupt
+	next          int64 // base offset of the next segment if that, or one behind it, has batches; else -1
+	read          int64 // bytes looked at
+	// async: above the recovery point nothing was promised, and writes of any age may be missing. The log then ends where
 	// the first one is.
-	loose bool
+	async bool
 
 	scan  *scan.Scanner
 	file  *file
 	x     *indexes // nil if there is no space for them
 	epoch int32
 	// The batches between these positions may be in the page cache alone (recovery_redo.go).
-	doubtFrom, doubtTo int64
+	rewriteFrom, rewriteTo int64
 }
 
 func (r *segmentRecovery) run(fileSize int64) (err error) {
@@ -44,7 +44,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 		return err
 	}
 	begin := pos
-	if fileSize-pos > muchToRead {
+	if fileSize-pos > largeRecoveryBytes {
 		r.log.dir.recovering <- struct{}{}
 		defer func() { <-r.log.dir.recovering }()
 	}
@@ -57,11 +57,11 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	seg.size, seg.nextOffset = pos, least
 	seg.timesKnown = true
 	seg.createdMs = r.log.dir.nowMs()
-	if err := r.cut(fileSize); err != nil {
+	if err := r.truncateFile(fileSize); err != nil {
 		return err
 	}
 	if r.x == nil {
-		if r.followed() {
+		if r.hasSuccessor() {
 			seg.waiting = nil // the first look-up that finds space rebuilds them
 		}
 		return nil
@@ -77,20 +77,20 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	seg.indexes.Store(r.x)
 	if begin > 0 { // else they were made anew
-		return r.redoIndexes()
+		return r.rewriteIndexes()
 	}
 	return nil
 }
 
-// cut makes the file end where the log ends, on the disk, before anything is appended again.
-func (r *segmentRecovery) cut(fileSize int64) error {
+// truncateFile makes the file end where the log ends, on the disk, before anything is appended again.
+func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	end := r.seg.size
 	if r.seg.endsBad() {
 		end = fileSize // damage at the end is kept
 	}
-	changed := end != fileSize || r.seg.nextOffset > r.rp
-	if r.redoes() {
-		if err := r.redo(end == fileSize); err != nil {
+	changed := end != fileSize || r.seg.nextOffset > r.recoveryPoint
+	if r.mustRewrite() {
+		if err := r.rewrite(end == fileSize); err != nil {
 			return err
 		}
 	} else if !changed {
@@ -125,7 +125,7 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 		seg.firstTimestamp, seg.baseEpoch = first.MaxTimestamp(), first.LeaderEpoch()
 	}
 	if x, err := reopenIndexes(seg.path, seg.baseOffset, bytes); err == nil {
-		if pos, least, ok := r.trusted(x); ok {
+		if pos, least, ok := r.lastTrustedEntry(x); ok {
 			r.x = x
 			return pos, least, nil
 		}
@@ -150,11 +150,11 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 	return 0, seg.baseOffset, nil
 }
 
-// trusted finds the last entry below the recovery point, checks it against the log and drops those after it.
-func (r *segmentRecovery) trusted(x *indexes) (pos, least int64, ok bool) {
+// lastTrustedEntry finds the last entry below the recovery point, checks it against the log and drops those after it.
+func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, least int64, ok bool) {
 	seg := r.seg
-	entry, at := x.offsets.Lookup(r.rp - 1)
-	if at == 0 || r.rp <= seg.baseOffset || x.times.Entries() == 0 && seg.firstTimestamp >= 0 {
+	entry, at := x.offsets.Lookup(r.recoveryPoint - 1)
+	if at == 0 || r.recoveryPoint <= seg.baseOffset || x.times.Entries() == 0 && seg.firstTimestamp >= 0 {
 		return 0, 0, false
 	}
 	b, err := r.scan.BatchAt(int64(at), seg.baseOffset, math.MinInt32, false)
@@ -169,19 +169,19 @@ func (r *segmentRecovery) trusted(x *indexes) (pos, least int64, ok bool) {
 		seg.maxTimestamp, seg.maxTimestampAt = ts, offset
 	}
 	if seg.maxTimestampAt != entry { // else timestamps rise, and the time index goes as far as the other
-		r.lateTimes(x, int64(at))
+		r.scanRecentTimestamps(x, int64(at))
 	}
 	return int64(at), least, true
 }
 
-// lateTimes looks at the batches of the last timesWindow before position at for a timestamp that the time index does not have,
+// scanRecentTimestamps looks at the batches of the last timesWindow before position at for a timestamp that the time index does not have,
 // though the offset index goes further. Whatever cannot be read ends it, and is left for readers to find.
-func (r *segmentRecovery) lateTimes(x *indexes, at int64) {
+func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
 	seg := r.seg
 	entry, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
 	for pos, least := int64(from), seg.baseOffset; pos < at; {
 		b, err := r.scan.BatchAt(pos, least, math.MinInt32, true)
-		if err != nil || b == nil || b.NextOffset() > r.rp || pos == int64(from) && from > 0 && b.LastOffset() != entry {
+		if err != nil || b == nil || b.NextOffset() > r.recoveryPoint || pos == int64(from) && from > 0 && b.LastOffset() != entry {
 			return
 		}
 		if seg.countTimestamp(b) {
@@ -201,16 +201,16 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		if err != nil {
 			return 0, 0, err
 		}
-		if b != nil && b.LastOffset() >= r.rp {
+		if b != nil && b.LastOffset() >= r.recoveryPoint {
 			if b, err = r.scan.BatchAt(pos, least, r.epoch, true); err != nil {
 				return 0, 0, err
 			}
 		}
 		if b != nil && r.hasGap(b, least) {
-			if to, offset, wrong, err := r.misplaced(b, pos, least); err != nil {
+			if to, offset, wrong, err := r.checkGap(b, pos, least); err != nil {
 				return 0, 0, err
 			} else if wrong {
-				r.isBad(badRange{pos, to, least, offset})
+				r.recordCorrupt(badRange{pos, to, least, offset})
 				pos, least = to, offset
 				continue
 			}
@@ -222,28 +222,28 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 			pos, least = r.accept(b, pos)
 			continue
 		}
-		to, offset, found, err := r.damage(pos, least, fileSize)
+		to, offset, found, err := r.classifyInvalid(pos, least, fileSize)
 		if err != nil {
 			return 0, 0, err
 		}
 		if !found {
 			return pos, least, nil
 		}
-		r.isBad(badRange{pos, to, least, offset})
+		r.recordCorrupt(badRange{pos, to, least, offset})
 		pos, least = to, offset
 	}
-	if r.misses(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
+	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
 		// The file is whole as far as it goes and too short.
-		r.log.dir.log.Error("log is shorter than it was", "file", r.seg.path+logSuffix, "position", pos, "offset", least, "was", r.lost())
-		r.seg.bad = append(r.seg.bad, badRange{pos, pos + 1, least, r.lost()})
+		r.log.dir.log.Error("log is shorter than it was", "file", r.seg.path+logSuffix, "position", pos, "offset", least, "was", r.requiredEnd())
+		r.seg.bad = append(r.seg.bad, badRange{pos, pos + 1, least, r.requiredEnd()})
 		r.log.markDamaged(r.seg)
 		r.log.dir.stats.corruptRanges.Add(1)
-		return pos + 1, r.lost(), nil
+		return pos + 1, r.requiredEnd(), nil
 	}
 	return pos, least, nil
 }
 
-func (r *segmentRecovery) isBad(b badRange) {
+func (r *segmentRecovery) recordCorrupt(b badRange) {
 	r.log.dir.log.Error("log is damaged; the range is kept and answers an error", "file", r.seg.path+logSuffix,
 		"from", b.from, "to", b.to, "fromOffset", b.fromOffset, "toOffset", b.toOffset)
 	r.seg.bad = append(r.seg.bad, b)
@@ -259,10 +259,10 @@ func (r *segmentRecovery) hasGap(b batch.Batch, least int64) bool {
 // maxEpochJump is more than the leader epochs between two records of a partition that nobody noted.
 const maxEpochJump = 1000
 
-// misplaced asks the batch behind one that leaps, b at pos, whether it goes on from there. If it goes on from what was before, the
+// checkGap asks the batch behind one that leaps, b at pos, whether it goes on from there. If it goes on from what was before, the
 // first one's header is wrong: with it everything behind would count as torn. Where nothing follows it is wrong if there
 // is no way to such an offset or epoch.
-func (r *segmentRecovery) misplaced(b batch.Batch, pos, least int64) (to, offset int64, wrong bool, err error) {
+func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset int64, wrong bool, err error) {
 	next, epoch := b.NextOffset(), b.LeaderEpoch()
 	to, offset = pos+int64(b.Size()), least+int64(b.LastOffsetDelta())+1
 	behind, err := r.scan.BatchAt(to, least, r.epoch, true) // b is not valid any more
@@ -275,35 +275,35 @@ func (r *segmentRecovery) misplaced(b batch.Batch, pos, least int64) (to, offset
 	return to, behind.BaseOffset(), behind.BaseOffset() < next || behind.LeaderEpoch() < epoch, nil
 }
 
-// lost is the offset that this segment must reach.
-func (r *segmentRecovery) lost() int64 {
+// requiredEnd is the offset that this segment must reach.
+func (r *segmentRecovery) requiredEnd() int64 {
 	switch {
-	case r.loose:
-		return r.rp
+	case r.async:
+		return r.recoveryPoint
 	case r.next >= 0:
 		return r.next
 	}
-	return max(r.rp, r.log.recovery.replayedTo)
+	return max(r.recoveryPoint, r.log.recovery.replayedTo)
 }
 
-// misses says that a segment without anything from offset least on is shorter than it was. What was deleted is not missed: an
+// endsEarly says that a segment without anything from offset least on is shorter than it was. What was deleted is not missed: an
 // Async log may never have had it on the disk.
-func (r *segmentRecovery) misses(least int64) bool {
-	return least < r.lost() && r.log.start.Load() < r.lost()
+func (r *segmentRecovery) endsEarly(least int64) bool {
+	return least < r.requiredEnd() && r.log.start.Load() < r.requiredEnd()
 }
 
-// followed says that the log goes on in a later segment. Valid when the end of this one is known.
-func (r *segmentRecovery) followed() bool {
-	return r.next >= 0 && (!r.loose || r.seg.nextOffset >= r.next)
+// hasSuccessor says that the log goes on in a later segment. Valid when the end of this one is known.
+func (r *segmentRecovery) hasSuccessor() bool {
+	return r.next >= 0 && (!r.async || r.seg.nextOffset >= r.next)
 }
 
-// damage decides about a position where no valid batch begins. found: it was acknowledged and is damaged up
+// classifyInvalid decides about a position where no valid batch begins. found: it was acknowledged and is damaged up
 // to position to, where offset goes on. Else the log ends here.
 //
 // A write is at most maxWrite long unless it is one batch, only one is under way, and its blocks may reach the disk in
 // any order. So valid batches within that distance may belong to the same write, never acknowledged; if there is one
 // further away it was written after this was done.
-func (r *segmentRecovery) damage(pos, least, fileSize int64) (to, offset int64, found bool, err error) {
+func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offset int64, found bool, err error) {
 	at, later, zeros, err := r.scan.Next(pos+1, least, r.epoch)
 	if err != nil {
 		return 0, 0, false, err
@@ -315,19 +315,19 @@ func (r *segmentRecovery) damage(pos, least, fileSize int64) (to, offset int64, 
 		}
 		offset := b.BaseOffset()
 		far := at-pos > maxWrite+blockSize
-		if !far && !r.loose && least >= r.lost() {
+		if !far && !r.async && least >= r.requiredEnd() {
 			if _, far, _, err = r.scan.Next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
 				return 0, 0, false, err
 			}
 		}
-		if least < r.lost() || far && !r.loose {
+		if least < r.requiredEnd() || far && !r.async {
 			return at, offset, true, nil
 		}
 		r.log.dir.log.Warn("torn write cut", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
 		return 0, 0, false, nil
 	}
-	if r.misses(least) {
-		return fileSize, r.lost(), true, nil
+	if r.endsEarly(least) {
+		return fileSize, r.requiredEnd(), true, nil
 	}
 	if !zeros {
 		r.log.dir.log.Warn("torn write cut", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
@@ -340,8 +340,8 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	seg := r.seg
 	r.epoch = b.LeaderEpoch()
 	last := b.LastOffset()
-	if last >= r.rp {
-		r.doubt(pos, pos+int64(b.Size()))
+	if last >= r.recoveryPoint {
+		r.markForRewrite(pos, pos+int64(b.Size()))
 	}
 	if seg.countTimestamp(b) {
 		seg.timesAt = pos

@@ -35,8 +35,8 @@ func TestAStartNeedsNothingBelowTheRecoveryPoint(t *testing.T) {
 		}
 		return unix.Pread(fd, b, off)
 	}
-	r := &segmentRecovery{log: l, seg: newSegment(l.path, 0), rp: l.LogEndOffset(), next: -1, scan: scan}
-	if pos, _, ok := r.trusted(seg.indexes.Load()); !ok || pos != int64(at) {
+	r := &segmentRecovery{log: l, seg: newSegment(l.path, 0), recoveryPoint: l.LogEndOffset(), next: -1, scan: scan}
+	if pos, _, ok := r.lastTrustedEntry(seg.indexes.Load()); !ok || pos != int64(at) {
 		t.Errorf("it begins at %d, want %d: %v", pos, at, ok)
 	}
 	if read == 0 {
@@ -57,7 +57,7 @@ func TestALogWithAnUnreadableSectorOpens(t *testing.T) {
 		if err := d.Close(); err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range []string{cleanShutdownFile, stoppedFile, "t-0/*" + snapshotSuffix} { // as if it had been killed
+		for _, name := range []string{cleanShutdownFile, manifestFile, "t-0/*" + snapshotSuffix} { // as if it had been killed
 			files, _ := filepath.Glob(filepath.Join(path, name))
 			for _, f := range files {
 				if err := os.Remove(f); err != nil {

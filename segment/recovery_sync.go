@@ -16,15 +16,15 @@ import (
 // need some thousand of them otherwise. Until then a log's recovery point stays where it was; a log that is appended to
 // before is flushed by itself.
 
-// unsettled is the logs with something recovered that may not be on the disk.
-type unsettled struct {
+// unsyncedLogs is the logs with something recovered that may not be on the disk.
+type unsyncedLogs struct {
 	mu      sync.Mutex
 	logs    []*Log
 	started bool // SettleRecovered was called: logs opened from now on settle at once
 }
 
 // add takes a log that was recovered and says whether it has to be settled at once. No lock is held.
-func (u *unsettled) add(l *Log) (now bool) {
+func (u *unsyncedLogs) add(l *Log) (now bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if !u.started {
@@ -36,19 +36,19 @@ func (u *unsettled) add(l *Log) (now bool) {
 // SyncRecovered makes durable what was recovered of the logs opened so far, so that the next start need not read it
 // again. After an error the dir is offline. Blocking; to be called once, when the logs of a start are open.
 func (d *Dir) SyncRecovered() error {
-	d.unsettled.mu.Lock()
-	logs := d.unsettled.logs
-	d.unsettled.logs, d.unsettled.started = nil, true
-	d.unsettled.mu.Unlock()
+	d.unsyncedLogs.mu.Lock()
+	logs := d.unsyncedLogs.logs
+	d.unsyncedLogs.logs, d.unsyncedLogs.started = nil, true
+	d.unsyncedLogs.mu.Unlock()
 	if len(logs) == 0 {
-		d.replayed.settled(d)
+		d.replayed.prune(d)
 		return nil
 	}
 	return d.syncRecovered(logs)
 }
 
 func (d *Dir) syncRecovered(logs []*Log) error {
-	if err := d.flushUnsettled(logs); err != nil {
+	if err := d.flushRecoveredLogs(logs); err != nil {
 		err = fmt.Errorf("flush what was recovered: %w", err)
 		d.fail(err)
 		return err
@@ -63,14 +63,14 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 		}
 		l.mu.Unlock()
 	}
-	d.replayed.settled(d)
+	d.replayed.prune(d)
 	d.fileWorker.submit(func() {}) // it writes the recovery points when it is done
 	return nil
 }
 
-// flushUnsettled flushes the logs. Most were idle, and have merely had their size set again (recovery_redo.go): for those a flush of the file
+// flushRecoveredLogs flushes the logs. Most were idle, and have merely had their size set again (recovery_redo.go): for those a flush of the file
 // system does even where it does not tell of every failure.
-func (d *Dir) flushUnsettled(logs []*Log) error {
+func (d *Dir) flushRecoveredLogs(logs []*Log) error {
 	stirred := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
 	if !d.disk.SyncfsReportsErrors() && len(logs)-len(stirred) > vfs.MaxSingleSyncs {
 		if err := d.syncAll(); err != nil {
@@ -86,7 +86,7 @@ func (l *Log) flushRecovered() error {
 	l.mu.Lock()
 	var files []string
 	if l.recovery.needsSync && !l.lifecycle.closed() {
-		files = l.unsynced()
+		files = l.unsyncedRecoveredFiles()
 		files = append(files, filepath.Join(l.path, epochFileName))
 		if l.checkpoint.snapshotPath != "" {
 			files = append(files, l.checkpoint.snapshotPath)
@@ -107,9 +107,9 @@ func (l *Log) flushRecovered() error {
 	return nil
 }
 
-// unsynced is the files of segments in which recovery found something new, or that it cut. The indexes are among them, which
+// unsyncedRecoveredFiles is the files of segments in which recovery found something new, or that it cut. The indexes are among them, which
 // may be missing: once the recovery point has passed a segment they are believed. Under l.mu.
-func (l *Log) unsynced() (files []string) {
+func (l *Log) unsyncedRecoveredFiles() (files []string) {
 	for _, s := range l.segments {
 		if s.unsynced {
 			files = append(files, s.path+logSuffix, s.path+offsetSuffix, s.path+timeSuffix, s.path+txnSuffix)
@@ -124,7 +124,7 @@ func (l *Log) syncBeforeAppend() error {
 	if !l.recovery.needsSync {
 		return nil
 	}
-	for _, path := range l.unsynced() {
+	for _, path := range l.unsyncedRecoveredFiles() {
 		if err := vfs.SyncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			if !outOfFiles(err) {
 				l.dir.failSoon(err)

@@ -22,12 +22,12 @@ import (
 type state struct {
 	start, end int64
 	epoch      int64
-	batches    []found
+	batches    []foundBatch
 	gaps       []gap
 	producers  []segment.ProducerInfo
 }
 
-type found struct {
+type foundBatch struct {
 	base, last int64
 	sum        uint64
 	producer   int64
@@ -35,7 +35,7 @@ type found struct {
 }
 
 func (s *state) has(b *Batch) bool {
-	i, ok := slices.BinarySearchFunc(s.batches, b.Base, func(f found, base int64) int { return int(f.base - base) })
+	i, ok := slices.BinarySearchFunc(s.batches, b.Base, func(f foundBatch, base int64) int { return int(f.base - base) })
 	return ok && s.batches[i].sum == b.Sum
 }
 
@@ -47,7 +47,7 @@ func sum(b batch.Batch) uint64 {
 }
 
 func dirOptions(path string, disk segment.Disk, commit string) segment.DirOptions {
-	putsOff := commit == late
+	putsOff := commit == deferredCommit
 	if putsOff {
 		commit = "journal"
 	}
@@ -65,20 +65,20 @@ type recovered struct {
 	logs   map[*LogFacts]*segment.Log
 	states map[*LogFacts]*state
 
-	mu      sync.Mutex
-	durable map[*LogFacts]int64
-	moved   sync.Cond
+	mu             sync.Mutex
+	durable        map[*LogFacts]int64
+	durableChanged sync.Cond
 }
 
-// settle waits until all of a log is durable.
-func (r *recovered) settle(f *LogFacts) error {
+// awaitDurable waits until all of a log is durable.
+func (r *recovered) awaitDurable(f *LogFacts) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for r.durable[f] < r.logs[f].LogEndOffset() {
 		if err := r.dir.Err(); err != nil {
 			return err
 		}
-		r.moved.Wait()
+		r.durableChanged.Wait()
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (f *Facts) promote(d *segment.Dir, at int) error {
 	}
 	for _, x := range futures {
 		for _, l := range f.Logs {
-			if l.ID == x.TopicID && l.lives(at) {
+			if l.ID == x.TopicID && l.existsAt(at) {
 				if err := d.Promote(x.Name, l.Topic, x.Partition); err != nil {
 					return fmt.Errorf("promote: %w", err)
 				}
@@ -105,7 +105,7 @@ func (f *Facts) promote(d *segment.Dir, at int) error {
 // are opened. durable is called for what is appended later.
 func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*LogFacts, int64)) (*recovered, error) {
 	for _, l := range f.Logs {
-		if l.gone(at) {
+		if l.deletedAt(at) {
 			if err := f.mustBeGone(path, l, at); err != nil {
 				return nil, err
 			}
@@ -116,19 +116,19 @@ func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*Lo
 		return nil, fmt.Errorf("boot fails: %w", err)
 	}
 	r := &recovered{dir: d, logs: map[*LogFacts]*segment.Log{}, states: map[*LogFacts]*state{}, durable: map[*LogFacts]int64{}}
-	r.moved.L = &r.mu
+	r.durableChanged.L = &r.mu
 	if err := f.promote(d, at); err != nil {
 		return r, err
 	}
 	_, err = d.Orphans(func(topic string, _ int32, id [16]byte) bool {
-		l := f.living(topic, at)
+		l := f.logAt(topic, at)
 		return l != nil && (id == [16]byte{} || id == l.ID)
 	}, func(id [16]byte) bool { return f.deleted(id, at) })
 	if err != nil {
 		return r, fmt.Errorf("boot fails: %w", err)
 	}
 	for _, l := range f.Logs {
-		if !l.lives(at) || f.living(l.Topic, at) != l {
+		if !l.existsAt(at) || f.logAt(l.Topic, at) != l {
 			continue
 		}
 		if err := l.mustNameItsTopic(path, at); err != nil {
@@ -142,25 +142,25 @@ func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*Lo
 				r.mu.Lock()
 				defer r.mu.Unlock()
 				r.durable[l] = o
-				r.moved.Broadcast()
+				r.durableChanged.Broadcast()
 			},
-			OnFailed: func(error) { r.moved.Broadcast() },
+			OnFailed: func(error) { r.durableChanged.Broadcast() },
 		})
 		if err != nil {
 			return r, fmt.Errorf("boot fails: %w", err)
 		}
 		r.logs[l] = log
-		if r.states[l], err = look(log); err != nil {
+		if r.states[l], err = readState(log); err != nil {
 			return r, fmt.Errorf("%s: %w", l.Topic, err)
 		}
 	}
 	return r, nil
 }
 
-// living is the newest log of a name that the metadata knows at a position.
-func (f *Facts) living(topic string, at int) (found *LogFacts) {
+// logAt is the newest log of a name that the metadata knows at a position.
+func (f *Facts) logAt(topic string, at int) (found *LogFacts) {
 	for _, l := range f.Logs {
-		if l.Topic == topic && l.lives(at) {
+		if l.Topic == topic && l.existsAt(at) {
 			found = l
 		}
 	}
@@ -175,7 +175,7 @@ func (f *Facts) deleted(id [16]byte, at int) bool {
 // mustBeGone looks for the directory of a log that was deleted, unless a later log has its name.
 func (f *Facts) mustBeGone(path string, gone *LogFacts, at int) error {
 	for _, l := range f.Logs {
-		if l.Topic == gone.Topic && l.Created <= at && !l.gone(at) {
+		if l.Topic == gone.Topic && l.Created <= at && !l.deletedAt(at) {
 			return nil
 		}
 	}
@@ -188,7 +188,7 @@ func (f *Facts) mustBeGone(path string, gone *LogFacts, at int) error {
 // mustNameItsTopic looks for the topic id in the directory of a log that has acknowledged something: without it a later topic of that
 // name would take the records for its own.
 func (f *LogFacts) mustNameItsTopic(path string, at int) error {
-	if !slices.ContainsFunc(f.Batches, func(b *Batch) bool { return b.must(at) }) {
+	if !slices.ContainsFunc(f.Batches, func(b *Batch) bool { return b.mustExist(at) }) {
 		return nil
 	}
 	b, err := os.ReadFile(filepath.Join(path, f.Topic+"-0", "partition.metadata"))
@@ -198,8 +198,8 @@ func (f *LogFacts) mustNameItsTopic(path string, at int) error {
 	return nil
 }
 
-// look reads all that a log shows, and checks that it hangs together.
-func look(l *segment.Log) (*state, error) {
+// readState reads all that a log shows, and checks that it hangs together.
+func readState(l *segment.Log) (*state, error) {
 	s := &state{start: l.LogStartOffset(), end: l.LogEndOffset(), epoch: int64(l.LeaderEpoch()), producers: l.Producers()}
 	slices.SortFunc(s.producers, func(a, b segment.ProducerInfo) int { return int(a.ProducerID - b.ProducerID) })
 	if d := l.DurableOffset(); d != s.end {
@@ -217,7 +217,7 @@ func look(l *segment.Log) (*state, error) {
 			return fmt.Errorf("batch at %d, expected at %d", b.BaseOffset(), next)
 		}
 		next = b.NextOffset()
-		s.batches = append(s.batches, found{b.BaseOffset(), b.LastOffset(), sum(b), b.ProducerID(), b.LastSequence()})
+		s.batches = append(s.batches, foundBatch{b.BaseOffset(), b.LastOffset(), sum(b), b.ProducerID(), b.LastSequence()})
 		if e := l.EpochForOffset(b.LastOffset()); e != b.LeaderEpoch() {
 			return fmt.Errorf("batch at %d is of leader epoch %d, the log says %d", b.BaseOffset(), b.LeaderEpoch(), e)
 		}
@@ -249,7 +249,7 @@ func look(l *segment.Log) (*state, error) {
 
 // check compares what a log shows after a crash at a position with the facts.
 func (f *LogFacts) check(s *state, at int) error {
-	least, most := bounds(f.Starts, at, 0, f.DropsUpTo)
+	least, most := bounds(f.Starts, at, 0, f.RetentionUpTo)
 	if s.start < least || s.start > most {
 		return fmt.Errorf("%s: starts at %d, expected between %d and %d", f.Topic, s.start, least, most)
 	}
@@ -261,18 +261,18 @@ func (f *LogFacts) check(s *state, at int) error {
 			return fmt.Errorf("%s: no batch has offsets %d to %d", f.Topic, g.From, g.To-1)
 		}
 	}
-	known := map[found]bool{}
+	known := map[foundBatch]bool{}
 	for _, b := range f.Batches {
-		if b.may(at) {
-			known[found{b.Base, b.Last, b.Sum, 0, 0}] = true
+		if b.mayExist(at) {
+			known[foundBatch{b.Base, b.Last, b.Sum, 0, 0}] = true
 		}
-		if b.must(at) && b.Last >= s.start && !s.has(b) {
+		if b.mustExist(at) && b.Last >= s.start && !s.has(b) {
 			return fmt.Errorf("%s: batch at %d to %d, acknowledged at %d, is lost; the log is %d to %d",
 				f.Topic, b.Base, b.Last, b.Durable, s.start, s.end)
 		}
 	}
 	for _, b := range s.batches {
-		if !known[found{b.base, b.last, b.sum, 0, 0}] {
+		if !known[foundBatch{b.base, b.last, b.sum, 0, 0}] {
 			return fmt.Errorf("%s: batch at %d to %d must not be there", f.Topic, b.base, b.last)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 	"millrace/segment/batch"
 )
 
-// sealing is how long compaction waits for segments that the log is about to seal.
-const sealing = 100 * time.Millisecond
+// sealTimeout is how long compaction waits for segments that the log is about to seal.
+const sealTimeout = 100 * time.Millisecond
 
 // compact makes one pass over the log as package compact does, but chance decides which batches stay.
 func (l *liveLog) compact() {
 	w := l.w
 	state := l.Cleanable(math.MaxInt64)
-	for end := time.Now().Add(sealing); len(state.Segments) == 0 && time.Now().Before(end); state = l.Cleanable(math.MaxInt64) {
+	for end := time.Now().Add(sealTimeout); len(state.Segments) == 0 && time.Now().Before(end); state = l.Cleanable(math.MaxInt64) {
 		time.Sleep(time.Millisecond)
 	}
 	segments := state.Segments
@@ -58,7 +58,7 @@ func (l *liveLog) replace(group []segment.Sealed) {
 	from := w.rec.Position()
 	var gone []*Batch
 	for _, b := range l.facts.Batches {
-		if left[b.Base] && b.Cut.From == never && b.Compacted.From == never {
+		if left[b.Base] && b.Truncated.From == never && b.Compacted.From == never {
 			b.Compacted.From = from
 			gone = append(gone, b)
 		}

@@ -30,9 +30,9 @@ type LogFacts struct {
 	Batches []*Batch
 	Starts  []change // log start offsets, asked for
 	Epochs  []change // leader epochs that were assigned
-	// DropsUpTo is the highest log start offset that retention may have set by itself.
-	DropsUpTo int64
-	Gaps      []gap // that compaction had left before the run began
+	// RetentionUpTo is the highest log start offset that retention may have set by itself.
+	RetentionUpTo int64
+	Gaps          []gap // that compaction had left before the run began
 }
 
 // gap is offsets from From on, up to but not To, that no batch has.
@@ -43,7 +43,7 @@ type Batch struct {
 	Base, Last int64
 	Sum        uint64
 	Durable    int  // acknowledged
-	Cut        span // of the truncation that took it
+	Truncated  span // of the truncation that took it
 	Compacted  span // of the replacement of a segment that left it out
 	Producer   int64
 	Sequence   int32 // of the last record
@@ -56,17 +56,17 @@ type change struct {
 	Start int64 // of a leader epoch, its first offset
 }
 
-// lives says that the metadata knows the log at a position.
-func (f *LogFacts) lives(at int) bool { return f.Created <= at && at <= f.Deleted.From }
+// existsAt says that the metadata knows the log at a position.
+func (f *LogFacts) existsAt(at int) bool { return f.Created <= at && at <= f.Deleted.From }
 
-// gone says that the log is deleted for certain.
-func (f *LogFacts) gone(at int) bool { return f.Deleted.To <= at }
+// deletedAt says that the log is deleted for certain.
+func (f *LogFacts) deletedAt(at int) bool { return f.Deleted.To <= at }
 
-// must says that a batch has to be there in an image at a position, may that it can be.
-func (b *Batch) must(at int) bool {
-	return b.Durable <= at && at <= b.Cut.From && at <= b.Compacted.From
+// mustExist says that a batch has to be there in an image at a position, may that it can be.
+func (b *Batch) mustExist(at int) bool {
+	return b.Durable <= at && at <= b.Truncated.From && at <= b.Compacted.From
 }
-func (b *Batch) may(at int) bool { return at < b.Cut.To && at < b.Compacted.To }
+func (b *Batch) mayExist(at int) bool { return at < b.Truncated.To && at < b.Compacted.To }
 
 // explains says that a gap between batches is one that compaction has left, or may have.
 func (f *LogFacts) explains(g gap, at int) bool {
@@ -131,7 +131,7 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 		s := found[l]
 		if s == nil {
 			gone := &LogFacts{Topic: l.Topic, ID: l.ID, Created: -1, Deleted: span{-1, -1}}
-			if !l.gone(at) {
+			if !l.deletedAt(at) {
 				gone.Deleted.To = returned // by then it was set aside
 			}
 			if l.Created <= at {
@@ -140,9 +140,9 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 			continue
 		}
 		n := &LogFacts{Topic: l.Topic, ID: l.ID, Config: l.Config, Created: 0, Deleted: span{never, never}}
-		least, most := bounds(l.Starts, at, 0, l.DropsUpTo)
+		least, most := bounds(l.Starts, at, 0, l.RetentionUpTo)
 		n.Starts = []change{{least, span{-1, 0}, 0}, {s.start, span{-1, returned}, 0}}
-		n.DropsUpTo = max(most, s.start)
+		n.RetentionUpTo = max(most, s.start)
 		n.Gaps = s.gaps
 		n.Epochs = []change{{s.epoch, span{-1, returned}, s.end}}
 		for _, e := range l.Epochs {
@@ -151,12 +151,12 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 			}
 		}
 		for _, b := range l.Batches {
-			if !b.may(at) {
+			if !b.mayExist(at) {
 				continue
 			}
 			c := *b
-			c.Durable, c.Cut, c.Compacted = never, span{never, never}, span{never, never}
-			if b.must(at) {
+			c.Durable, c.Truncated, c.Compacted = never, span{never, never}, span{never, never}
+			if b.mustExist(at) {
 				c.Durable = 0
 			}
 			switch {
@@ -165,7 +165,7 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 			case s.has(b):
 				c.Durable = min(c.Durable, returned)
 			default:
-				c.Cut = span{-1, returned} // it is not there, so it must not come back
+				c.Truncated = span{-1, returned} // it is not there, so it must not come back
 			}
 			n.Batches = append(n.Batches, &c)
 		}

@@ -16,7 +16,7 @@ func sample(t *testing.T, script func(w *world)) {
 
 func sampleAfter(t *testing.T, before func(path string), script func(w *world)) {
 	t.Helper()
-	c := &checker{scenario: t.Name(), seed: 1, dir: tempDir(t), own: script, before: before, seen: map[uint64]bool{}}
+	c := &checker{scenario: t.Name(), seed: 1, dir: tempDir(t), customScript: script, prepare: before, seen: map[uint64]bool{}}
 	if err := c.run(1000); err != nil {
 		t.Fatal(err)
 	}
@@ -31,9 +31,9 @@ func TestCrashInTruncationLeavesNoDamage(t *testing.T) {
 		for range 4 {
 			l.append(1, 1300)
 		}
-		w.shut()
+		w.closeCleanly()
 		w.open()
-		w.interesting()
+		w.startImagesHere()
 		l.truncate(2)
 	})
 }
@@ -47,13 +47,13 @@ func TestCrashAfterTopicIsMadeAgainFindsNothingOfTheOldOne(t *testing.T) {
 		for range 2 {
 			l.append(1, 1300)
 		}
-		w.shut()
+		w.closeCleanly()
 		w.open()
-		w.interesting()
+		w.startImagesHere()
 		l.delete()
 		l = w.create("a", config(4000))
 		l.append(1, 20)
-		l.settle()
+		l.awaitDurable()
 	})
 }
 
@@ -64,14 +64,14 @@ func TestCrashAfterTruncationKeepsEpochsOfBatches(t *testing.T) {
 		l := w.create("a", config(4000))
 		l.append(1, 20)
 		l.append(1, 20)
-		l.settle()
+		l.awaitDurable()
 		l.assignEpoch()
 		l.append(1, 20)
-		l.settle()
-		w.interesting()
+		l.awaitDurable()
+		w.startImagesHere()
 		l.truncate(1)
 		l.append(1, 20)
-		l.settle()
+		l.awaitDurable()
 	})
 }
 
@@ -84,7 +84,7 @@ func TestCrashKeepsTheFirstEpoch(t *testing.T) {
 		for range 4 {
 			l.append(1, 1300)
 		}
-		l.settle()
+		l.awaitDurable()
 		l.truncate(l.LogEndOffset() - 1) // waits for what is done in the background
 	})
 }
@@ -100,7 +100,7 @@ func TestCrashOfAsyncLogIsNoDamage(t *testing.T) {
 		for range 10 {
 			l.append(1, 1300)
 		}
-		w.interesting()
+		w.startImagesHere()
 		l.retain()
 		l.truncate(l.LogEndOffset() - 1)
 	})
@@ -108,7 +108,7 @@ func TestCrashOfAsyncLogIsNoDamage(t *testing.T) {
 
 // A directory that a crash left half made is made whole before anything in it is acknowledged.
 func TestCrashAfterCrashBeforeTheFirstRecord(t *testing.T) {
-	for _, commit := range commits {
+	for _, commit := range commitModes {
 		sampleAfter(t, func(path string) {
 			dir := filepath.Join(path, "a-0")
 			if err := os.Mkdir(dir, 0o755); err != nil {
@@ -124,9 +124,9 @@ func TestCrashAfterCrashBeforeTheFirstRecord(t *testing.T) {
 			w.open()
 			l := w.create("a", config(4000))
 			l.append(1, 20)
-			l.settle()
+			l.awaitDurable()
 			l.append(1, 20)
-			l.settle()
+			l.awaitDurable()
 		})
 	}
 }

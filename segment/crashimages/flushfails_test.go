@@ -71,7 +71,7 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 			dir := tempDir(t)
 			total := 0
 			for n := 1; ; n++ {
-				c := &checker{scenario: s.name, seed: uint64(i + n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, settles: true}
+				c := &checker{scenario: s.name, seed: uint64(i + n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, syncsRecovered: true}
 				disk, err := c.runWithFailure(n)
 				if v := (*Violation)(nil); errors.As(err, &v) {
 					file := filepath.Join(os.TempDir(), "crash-image.gob")
@@ -119,10 +119,10 @@ func TestAStartWritesAgainWhatAFlushHasFailedToWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for n := 1; ; n++ {
-				c := &checker{scenario: name, seed: 8, dir: tempDir(t), seen: map[uint64]bool{}, settles: true, own: func(w *world) {
+				c := &checker{scenario: name, seed: 8, dir: tempDir(t), seen: map[uint64]bool{}, syncsRecovered: true, customScript: func(w *world) {
 					w.open()
 					script(w)
-					w.shut()
+					w.closeCleanly()
 				}}
 				disk, err := c.runWithFailure(n)
 				if err != nil {

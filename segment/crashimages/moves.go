@@ -7,20 +7,20 @@ import (
 	"millrace/segment/batch"
 )
 
-// rests has more logs than may have their files open.
-func rests(w *world) {
-	w.most = 2
+// idleLogs has more logs than may have their files open.
+func idleLogs(w *world) {
+	w.maxOpenLogs = 2
 	w.open()
 	var logs []*liveLog
 	for _, name := range []string{"a", "b", "c", "d"} {
 		logs = append(logs, w.create(name, config([]int32{4000, 64 << 10}[w.rnd.IntN(2)])))
 	}
 	for range 14 {
-		l := w.either(logs...)
-		l.some()
-		l.settle()
+		l := w.pick(logs...)
+		l.appendSome()
+		l.awaitDurable()
 		if w.rnd.IntN(6) == 0 {
-			l.truncate(l.within())
+			l.truncate(l.randomOffset())
 		}
 	}
 }
@@ -34,17 +34,17 @@ func moves(w *world) {
 	cfg := config([]int32{4000, 64 << 10}[w.rnd.IntN(2)])
 	for round := range 3 {
 		for range 4 {
-			from.some()
+			from.appendSome()
 		}
-		from.settle()
+		from.awaitDurable()
 		if w.rnd.IntN(2) == 0 {
-			from.advance(from.within())
+			from.advance(from.randomOffset())
 		}
 		future, err := w.dir.CreateFuture("moved", 0, segment.LogOptions{TopicID: id, Config: cfg})
 		w.must(err, "create the copy")
 		from.copyTo(future)
-		from.some()
-		from.settle()
+		from.appendSome()
+		from.awaitDurable()
 		from.copyTo(future)
 		name := future.Topic()
 		w.must(future.Seal(from.Log), "seal")
@@ -52,9 +52,9 @@ func moves(w *world) {
 		w.must(w.dir.Promote(name, "moved", 0), "promote")
 		w.openLog(l)
 		for range 3 {
-			l.some()
+			l.appendSome()
 		}
-		l.settle()
+		l.awaitDurable()
 		if round < 2 {
 			l.delete()
 		}

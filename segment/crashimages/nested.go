@@ -20,7 +20,7 @@ func (r *recovered) appendToAll() error {
 		}
 		err := appendOne(l, nil)
 		if err == nil {
-			err = r.settle(f)
+			err = r.awaitDurable(f)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: append after recovery: %w", f.Topic, err)
@@ -39,7 +39,7 @@ func appendOne(l *segment.Log, before func(*Batch)) error {
 	}
 	if before != nil {
 		before(&Batch{
-			Base: l.LogEndOffset(), Last: l.LogEndOffset(), Sum: sum(b), Durable: never, Cut: span{never, never},
+			Base: l.LogEndOffset(), Last: l.LogEndOffset(), Sum: sum(b), Durable: never, Truncated: span{never, never},
 			Compacted: span{never, never}, Producer: batch.NoProducerID,
 		})
 	}
@@ -67,7 +67,7 @@ func (c *checker) nested(rec *segmenttest.Recording, s spot, dir string) error {
 		defer r.dir.Close()
 	}
 	if err != nil {
-		return &Violation{c.scenario, c.seed, rec, c.facts, s.at, s.choice, appendThenAgain, err.Error()}
+		return &Violation{c.scenario, c.seed, rec, c.facts, s.at, s.choice, appendAndRecoverAgain, err.Error()}
 	}
 	inner.facts = facts
 	recording := recorder.Recording()
@@ -93,7 +93,7 @@ func (c *checker) resume(dir string, recorder *segmenttest.Recorder, at int) (*r
 			now[f].acknowledge(offset, at)
 		}
 	})
-	if err == nil && c.settles {
+	if err == nil && c.syncsRecovered {
 		err = r.dir.SyncRecovered()
 	}
 	if err != nil {
@@ -102,7 +102,7 @@ func (c *checker) resume(dir string, recorder *segmenttest.Recorder, at int) (*r
 	returned := recorder.Position()
 	facts := c.facts.after(at, r.states, returned)
 	for l, log := range r.logs {
-		f := facts.living(l.Topic, returned)
+		f := facts.logAt(l.Topic, returned)
 		mu.Lock()
 		now[l] = f
 		mu.Unlock()
@@ -116,7 +116,7 @@ func (c *checker) resume(dir string, recorder *segmenttest.Recorder, at int) (*r
 		}
 	}
 	for l := range r.logs {
-		if err := r.settle(l); err != nil {
+		if err := r.awaitDurable(l); err != nil {
 			return r, nil, err
 		}
 	}
@@ -140,9 +140,9 @@ func (f *Facts) hash(at int) uint64 {
 	}
 	flag(f.clean(at))
 	for _, l := range f.Logs {
-		flag(l.lives(at), l.gone(at))
+		flag(l.existsAt(at), l.deletedAt(at))
 		for _, b := range l.Batches {
-			flag(b.must(at), b.may(at))
+			flag(b.mustExist(at), b.mayExist(at))
 		}
 		for _, c := range append(l.Starts, l.Epochs...) {
 			flag(c.Span.To <= at, c.Span.From < at)

@@ -41,13 +41,13 @@ type Count struct {
 	Nested int // of these in or after a recovery
 }
 
-// then is what is done with a recovered image after it was looked at.
-type then int
+// followUp is what is done with a recovered image after it was looked at.
+type followUp int
 
 const (
-	nothing         then = iota
-	again                // it is killed and recovered again
-	appendThenAgain      // something is appended to each log, and then the same
+	noFollowUp            followUp = iota
+	recoverAgain                   // it is killed and recovered again
+	appendAndRecoverAgain          // something is appended to each log, and then the same
 )
 
 // Violation is an image that does not hold what was promised, and all that is needed to see it again.
@@ -58,7 +58,7 @@ type Violation struct {
 	Facts     *Facts
 	At        int
 	Choice    segmenttest.Choice
-	Then      then // after the first recovery
+	Then      followUp // after the first recovery
 	Problem   string
 }
 
@@ -162,16 +162,16 @@ func (r *runner) one(n int) {
 
 // checker takes images from one run.
 type checker struct {
-	scenario    string
-	seed        uint64
-	dir         string
-	independent bool
-	settles     bool              // a recovery that is recorded ends with SettleRecovered; else the first appends come before it
-	own         func(w *world)    // instead of a scenario
-	before      func(path string) // makes what is on the disk when the run begins; nil: nothing
-	facts       *Facts
-	seen        map[uint64]bool // images with what must hold of them
-	count       Count
+	scenario       string
+	seed           uint64
+	dir            string
+	independent    bool
+	syncsRecovered bool              // a recovery that is recorded ends with SettleRecovered; else the first appends come before it
+	customScript   func(w *world)    // instead of a scenario
+	prepare        func(path string) // makes what is on the disk when the run begins; nil: nothing
+	facts          *Facts
+	seen           map[uint64]bool // images with what must hold of them
+	count          Count
 }
 
 // run records the scenario and checks up to limit images.
@@ -180,8 +180,8 @@ func (c *checker) run(limit int) error {
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return err
 	}
-	if c.before != nil {
-		c.before(path)
+	if c.prepare != nil {
+		c.prepare(path)
 	}
 	w, err := newWorld(path, c.seed)
 	if err != nil {
@@ -207,7 +207,7 @@ func (c *checker) script() func(w *world) {
 			return s.run
 		}
 	}
-	return c.own
+	return c.customScript
 }
 
 func (w *world) play(script func(w *world)) (err error) {
@@ -228,7 +228,7 @@ func (w *world) play(script func(w *world)) (err error) {
 // a position behind it.
 func (w *world) finish() {
 	for _, l := range w.logs {
-		l.noteDrops()
+		l.noteRetention()
 	}
 }
 
@@ -253,7 +253,7 @@ func (c *checker) images(rec *segmenttest.Recording, first, limit int, nest bool
 		some := spots[:min(len(spots), limit-done)]
 		spots = spots[len(some):]
 		slices.SortStableFunc(some, func(a, b spot) int { return a.at - b.at }) // what a crash leaves is worked out once
-		n, err := c.some(rec, some, done, nest)
+		n, err := c.checkSpots(rec, some, done, nest)
 		if err != nil {
 			return err
 		}
@@ -262,8 +262,8 @@ func (c *checker) images(rec *segmenttest.Recording, first, limit int, nest bool
 	return nil
 }
 
-// some checks images, ordered by position, but for those that were seen before, and says how many.
-func (c *checker) some(rec *segmenttest.Recording, spots []spot, done int, nest bool) (n int, err error) {
+// checkSpots checks images, ordered by position, but for those that were seen before, and says how many.
+func (c *checker) checkSpots(rec *segmenttest.Recording, spots []spot, done int, nest bool) (n int, err error) {
 	crash := rec.Crash(spots[0].at)
 	for _, s := range spots {
 		if crash.At != s.at {
@@ -300,7 +300,7 @@ func (c *checker) image(rec *segmenttest.Recording, s spot, img *segmenttest.Ima
 		}
 		return nil
 	}
-	then := then(n % 3)
+	then := followUp(n % 3)
 	if problem := c.recover(dir, s.at, then); problem != nil {
 		return &Violation{c.scenario, c.seed, rec, c.facts, s.at, s.choice, then, problem.Error()}
 	}
@@ -308,7 +308,7 @@ func (c *checker) image(rec *segmenttest.Recording, s spot, img *segmenttest.Ima
 }
 
 // recover recovers a dir, checks it, and goes on as then says.
-func (c *checker) recover(dir string, at int, then then) error {
+func (c *checker) recover(dir string, at int, then followUp) error {
 	disk := &segmenttest.Loose{}
 	first, err := c.recoverAndCheck(dir, disk, at, nil)
 	defer func() {
@@ -317,10 +317,10 @@ func (c *checker) recover(dir string, at int, then then) error {
 			first.dir.Close()
 		}
 	}()
-	if err != nil || then == nothing {
+	if err != nil || then == noFollowUp {
 		return err
 	}
-	if then == appendThenAgain {
+	if then == appendAndRecoverAgain {
 		if err := first.appendToAll(); err != nil {
 			return err
 		}
@@ -342,7 +342,7 @@ func (c *checker) recover(dir string, at int, then then) error {
 	}
 	for l, s := range first.states {
 		appended := 0
-		if then == appendThenAgain && l.Config.Durability != segment.Async {
+		if then == appendAndRecoverAgain && l.Config.Durability != segment.Async {
 			appended = 1
 		}
 		if err := same(s, second.states[l], appended); err != nil {

@@ -17,7 +17,7 @@ var scenarios = []struct {
 	{"async", async},
 	{"journal", journal},
 	{"compaction", compaction},
-	{"rests", rests},
+	{"rests", idleLogs},
 	{"moves", moves},
 }
 
@@ -29,22 +29,22 @@ func config(segmentBytes int32) segment.LogConfig {
 	}
 }
 
-// some appends a few batches of mixed sizes, and waits for them now and then.
-func (l *liveLog) some() {
+// appendSome appends a few batches of mixed sizes, and waits for them now and then.
+func (l *liveLog) appendSome() {
 	w := l.w
 	for range 1 + w.rnd.IntN(3) {
 		size := []int{20, 20, 300, 1300}[w.rnd.IntN(4)]
 		l.append(1+w.rnd.IntN(3), size)
 	}
 	if w.rnd.IntN(3) == 0 {
-		l.settle()
+		l.awaitDurable()
 	}
 }
 
-func (w *world) either(logs ...*liveLog) *liveLog { return logs[w.rnd.IntN(len(logs))] }
+func (w *world) pick(logs ...*liveLog) *liveLog { return logs[w.rnd.IntN(len(logs))] }
 
-// within is an offset between the start and the end of the log, one of the two at times.
-func (l *liveLog) within() int64 {
+// randomOffset is an offset between the start and the end of the log, one of the two at times.
+func (l *liveLog) randomOffset() int64 {
 	start, end := l.LogStartOffset(), l.LogEndOffset()
 	return start + l.w.rnd.Int64N(end-start+1)
 }
@@ -53,20 +53,20 @@ func appends(w *world) {
 	w.open()
 	a, b, c := w.create("a", config(64<<10)), w.create("b", config(64<<10)), w.create("c.long", config(64<<10))
 	for range 14 {
-		w.either(a, b, c).some()
+		w.pick(a, b, c).appendSome()
 	}
-	a.settle()
-	b.settle()
+	a.awaitDurable()
+	b.awaitDurable()
 }
 
 func rolls(w *world) {
 	w.open()
 	a, b := w.create("a", config(5000)), w.create("b", config(9000))
 	for range 14 {
-		w.either(a, b).some()
+		w.pick(a, b).appendSome()
 	}
-	a.settle()
-	b.settle()
+	a.awaitDurable()
+	b.awaitDurable()
 }
 
 func restarts(w *world) {
@@ -74,13 +74,13 @@ func restarts(w *world) {
 	a, b := w.create("a", config(5000)), w.create("b", config(64<<10))
 	for range 3 {
 		for range 1 + w.rnd.IntN(5) {
-			w.either(a, b).some()
+			w.pick(a, b).appendSome()
 		}
-		w.shut()
+		w.closeCleanly()
 		w.open()
 	}
-	a.some()
-	b.some()
+	a.appendSome()
+	b.appendSome()
 }
 
 func retention(w *world) {
@@ -90,9 +90,9 @@ func retention(w *world) {
 	a, b := w.create("a", cfg), w.create("b", config(4000))
 	for range 5 {
 		for range 3 {
-			w.either(a, a, b).some()
+			w.pick(a, a, b).appendSome()
 		}
-		a.settle()
+		a.awaitDurable()
 		a.retain()
 	}
 }
@@ -102,11 +102,11 @@ func deleteRecords(w *world) {
 	a, b := w.create("a", config(4000)), w.create("b", config(64<<10))
 	for range 6 {
 		for range 2 {
-			w.either(a, b).some()
+			w.pick(a, b).appendSome()
 		}
-		l := w.either(a, b)
-		l.settle()
-		l.advance(l.within())
+		l := w.pick(a, b)
+		l.awaitDurable()
+		l.advance(l.randomOffset())
 		if w.rnd.IntN(2) == 0 {
 			l.retain()
 		}
@@ -122,16 +122,16 @@ func truncations(w *world) {
 	}
 	for range 6 {
 		for range 1 + w.rnd.IntN(3) {
-			w.either(a, b).some()
+			w.pick(a, b).appendSome()
 		}
-		l := w.either(a, b)
-		l.truncate(l.within())
+		l := w.pick(a, b)
+		l.truncate(l.randomOffset())
 		if w.rnd.IntN(2) == 0 {
 			l.assignEpoch()
 		}
 	}
-	a.some()
-	b.some()
+	a.appendSome()
+	b.appendSome()
 }
 
 func topics(w *world) {
@@ -139,18 +139,18 @@ func topics(w *world) {
 	a, b := w.create("a", config(5000)), w.create("b", config(64<<10))
 	for range 4 {
 		for range 1 + w.rnd.IntN(3) {
-			w.either(a, b).some()
+			w.pick(a, b).appendSome()
 		}
 		if w.rnd.IntN(2) == 0 {
-			a.settle()
+			a.awaitDurable()
 			if w.rnd.IntN(2) == 0 {
-				a.advance(a.within())
+				a.advance(a.randomOffset())
 			}
 		}
 		a.delete()
 		a = w.create("a", config(5000))
 	}
-	a.some()
+	a.appendSome()
 }
 
 func async(w *world) {
@@ -159,10 +159,10 @@ func async(w *world) {
 	cfg.Durability, cfg.FlushMessages = segment.Async, 5
 	a, b := w.create("a", cfg), w.create("b", config(5000))
 	for i := range 14 {
-		w.either(a, a, b).some()
-		a.settle()
+		w.pick(a, a, b).appendSome()
+		a.awaitDurable()
 		if i == 8 {
-			w.shut()
+			w.closeCleanly()
 			w.open()
 		}
 	}
@@ -175,22 +175,22 @@ func compaction(w *world) {
 	a, b := w.create("a", cfg), w.create("b", config(4000))
 	for i := range 5 {
 		for range 4 {
-			w.either(a, a, a, b).some()
+			w.pick(a, a, a, b).appendSome()
 		}
-		a.settle()
+		a.awaitDurable()
 		a.compact()
 		if i == 2 && w.rnd.IntN(2) == 0 {
-			w.shut()
+			w.closeCleanly()
 			w.open()
 		}
 	}
-	a.some()
-	a.settle()
+	a.appendSome()
+	a.awaitDurable()
 }
 
 // journal has many logs with little to write each, so that turns of the journal have several and its files go round.
 func journal(w *world) {
-	w.facts.Commit = []string{"journal", late}[w.rnd.IntN(2)]
+	w.facts.Commit = []string{"journal", deferredCommit}[w.rnd.IntN(2)]
 	w.open()
 	var logs []*liveLog
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
@@ -200,14 +200,14 @@ func journal(w *world) {
 	}
 	for round := range 8 {
 		for range 5 {
-			w.either(logs...).append(1+w.rnd.IntN(2), []int{20, 100, 1000}[w.rnd.IntN(3)])
+			w.pick(logs...).append(1+w.rnd.IntN(2), []int{20, 100, 1000}[w.rnd.IntN(3)])
 		}
 		for _, l := range logs {
-			l.settle()
+			l.awaitDurable()
 		}
 		switch i := w.rnd.IntN(len(logs)); {
 		case round%3 == 0:
-			logs[i].truncate(logs[i].within())
+			logs[i].truncate(logs[i].randomOffset())
 		case round%3 == 1:
 			logs[i].delete()
 			logs[i] = w.create(logs[i].facts.Topic, config(4000))

@@ -16,18 +16,18 @@ import (
 
 // world is a dir in use by a scenario, and what is known about it.
 type world struct {
-	path string
-	rec  *segmenttest.Recorder
-	disk segment.Disk // rec, or what passes on to it
-	rnd  *rand.Rand
-	dir  *segment.Dir
-	logs map[string]*liveLog
-	from int // images are taken from here on
-	most int // logs with open files; 0: no limit
+	path        string
+	rec         *segmenttest.Recorder
+	disk        segment.Disk // rec, or what passes on to it
+	rnd         *rand.Rand
+	dir         *segment.Dir
+	logs        map[string]*liveLog
+	from        int // images are taken from here on
+	maxOpenLogs int // logs with open files; 0: no limit
 
-	mu    sync.Mutex
-	facts *Facts
-	moved sync.Cond // durable offsets
+	mu             sync.Mutex
+	facts          *Facts
+	durableChanged sync.Cond // durable offsets
 }
 
 // liveLog is an open log and its facts.
@@ -47,23 +47,23 @@ func (w *world) must(err error, what string) {
 	}
 }
 
-// commits are the ways in which the log can commit; runs take turns. Late is journal, with segments written as late as may be.
-var commits = []string{"journal", "direct", "auto", late}
+// commitModes are the ways in which the log can commit; runs take turns. Late is journal, with segments written as late as may be.
+var commitModes = []string{"journal", "direct", "auto", deferredCommit}
 
-const late = "late"
+const deferredCommit = "late"
 
 func newWorld(path string, seed uint64) (*world, error) {
 	rec, err := segmenttest.NewRecorder(path)
 	if err != nil {
 		return nil, err
 	}
-	w := &world{path: path, rec: rec, disk: rec, rnd: rand.New(rand.NewPCG(seed, 1)), facts: &Facts{Commit: commits[seed/8%uint64(len(commits))]}, logs: map[string]*liveLog{}}
-	w.moved.L = &w.mu
+	w := &world{path: path, rec: rec, disk: rec, rnd: rand.New(rand.NewPCG(seed, 1)), facts: &Facts{Commit: commitModes[seed/8%uint64(len(commitModes))]}, logs: map[string]*liveLog{}}
+	w.durableChanged.L = &w.mu
 	return w, nil
 }
 
-// interesting says that crashes before this moment are not.
-func (w *world) interesting() { w.from = w.rec.Position() }
+// startImagesHere says that crashes before this moment are not.
+func (w *world) startImagesHere() { w.from = w.rec.Position() }
 
 func (w *world) open() {
 	if n := len(w.facts.Cleans); n > 0 && w.facts.Cleans[n-1].To == never {
@@ -71,7 +71,7 @@ func (w *world) open() {
 	}
 	var err error
 	o := dirOptions(w.path, w.disk, w.facts.Commit)
-	o.MaxOpenLogs = w.most
+	o.MaxOpenLogs = w.maxOpenLogs
 	w.dir, err = segment.OpenDir(o)
 	w.must(err, "open")
 	for _, l := range w.logs {
@@ -79,12 +79,12 @@ func (w *world) open() {
 	}
 }
 
-// shut closes the dir cleanly: all that was appended is then on the disk.
-func (w *world) shut() {
+// closeCleanly closes the dir cleanly: all that was appended is then on the disk.
+func (w *world) closeCleanly() {
 	w.must(w.dir.Close(), "close")
 	w.must(w.dir.Err(), "close") // Close does not tell again of a failure before it
 	for _, l := range w.logs {
-		l.noteDrops()
+		l.noteRetention()
 	}
 	at := w.rec.Position()
 	w.mu.Lock()
@@ -120,7 +120,7 @@ func (w *world) openLog(l *liveLog) {
 		OnFailed: func(error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.moved.Broadcast()
+			w.durableChanged.Broadcast()
 		},
 	})
 	w.must(err, "open log")
@@ -132,12 +132,12 @@ func (w *world) durable(f *LogFacts, offset int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f.acknowledge(offset, at)
-	w.moved.Broadcast()
+	w.durableChanged.Broadcast()
 }
 
 func (f *LogFacts) acknowledge(below int64, at int) {
 	for i := len(f.Batches) - 1; i >= 0; i-- {
-		if b := f.Batches[i]; b.Last < int64(below) && b.Durable == never && b.Cut.From == never {
+		if b := f.Batches[i]; b.Last < int64(below) && b.Durable == never && b.Truncated.From == never {
 			b.Durable = at
 		}
 	}
@@ -146,7 +146,7 @@ func (f *LogFacts) acknowledge(below int64, at int) {
 // append appends a batch of n records. It does not wait.
 func (l *liveLog) append(n, size int) {
 	w := l.w
-	b := &Batch{Base: l.LogEndOffset(), Durable: never, Cut: span{never, never}, Compacted: span{never, never}, Producer: batch.NoProducerID}
+	b := &Batch{Base: l.LogEndOffset(), Durable: never, Truncated: span{never, never}, Compacted: span{never, never}, Producer: batch.NoProducerID}
 	build := batch.NewBuilder()
 	if w.rnd.IntN(2) == 0 {
 		b.Producer = 10 + int64(w.rnd.IntN(2))
@@ -183,15 +183,15 @@ func (l *liveLog) append(n, size int) {
 
 func (f *LogFacts) nextSequence(producer int64) int32 {
 	for i := len(f.Batches) - 1; i >= 0; i-- {
-		if b := f.Batches[i]; b.Producer == producer && b.Cut.From == never {
+		if b := f.Batches[i]; b.Producer == producer && b.Truncated.From == never {
 			return b.Sequence + 1
 		}
 	}
 	return 0
 }
 
-// settle waits until all that was appended is acknowledged. An async log acknowledges what it has flushed.
-func (l *liveLog) settle() {
+// awaitDurable waits until all that was appended is acknowledged. An async log acknowledges what it has flushed.
+func (l *liveLog) awaitDurable() {
 	w := l.w
 	if l.facts.Config.Durability == segment.Async {
 		w.durable(l.facts, l.DurableOffset())
@@ -199,9 +199,9 @@ func (l *liveLog) settle() {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for n := len(l.facts.Batches); n > 0 && l.facts.Batches[n-1].Cut.From == never && l.facts.Batches[n-1].Durable == never; {
+	for n := len(l.facts.Batches); n > 0 && l.facts.Batches[n-1].Truncated.From == never && l.facts.Batches[n-1].Durable == never; {
 		w.must(w.dir.Err(), "settle")
-		w.moved.Wait()
+		w.durableChanged.Wait()
 	}
 }
 
@@ -211,8 +211,8 @@ func (l *liveLog) truncate(offset int64) {
 	w.mu.Lock()
 	var cut []*Batch
 	for _, b := range l.facts.Batches {
-		if b.Last >= offset && b.Cut.From == never {
-			b.Cut.From = from
+		if b.Last >= offset && b.Truncated.From == never {
+			b.Truncated.From = from
 			cut = append(cut, b)
 		}
 	}
@@ -231,7 +231,7 @@ func (l *liveLog) truncate(offset int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, b := range cut {
-		b.Cut.To = to
+		b.Truncated.To = to
 	}
 }
 
@@ -253,10 +253,10 @@ func (l *liveLog) assignEpoch() {
 	}
 }
 
-// noteDrops notes how far retention has come. It works in the background, too.
-func (l *liveLog) noteDrops() {
+// noteRetention notes how far retention has come. It works in the background, too.
+func (l *liveLog) noteRetention() {
 	if l.facts.Config.RetentionBytes >= 0 {
-		l.facts.DropsUpTo = max(l.facts.DropsUpTo, l.LogStartOffset())
+		l.facts.RetentionUpTo = max(l.facts.RetentionUpTo, l.LogStartOffset())
 	}
 }
 
@@ -270,7 +270,7 @@ func (l *liveLog) delete() {
 	w.mu.Lock()
 	l.facts.Deleted.From = w.rec.Position()
 	w.mu.Unlock()
-	l.noteDrops()
+	l.noteRetention()
 	w.must(l.Delete(), "delete")
 	w.mu.Lock()
 	l.facts.Deleted.To = w.rec.Position()

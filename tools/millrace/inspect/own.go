@@ -40,7 +40,7 @@ func verifyJournal(path string, r *Report) error {
 }
 
 func dumpStopped(w io.Writer, path string) error {
-	logs, err := segment.ReadStopped(path)
+	logs, err := segment.ReadManifest(path)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func dumpStopped(w io.Writer, path string) error {
 }
 
 func verifyStopped(path string, r *Report) error {
-	_, err := segment.ReadStopped(path)
+	_, err := segment.ReadManifest(path)
 	if errors.Is(err, segment.ErrCorrupt) {
 		r.damage(path, -1, "%v", err)
 		return nil

@@ -17,49 +17,51 @@ import (
 // another flush alone would succeed and leave a hole before what is acknowledged next. A start therefore makes those changes again,
 // in place and with the same bytes, which no crash can tear; they are flushed with all that was recovered (recovery_sync.go).
 
-// redoes says that this is a start after such a process.
-func (r *segmentRecovery) redoes() bool { return r.log.lifecycle == logRecovering && !r.log.dir.clean }
-
-// doubt takes in the next batch above the recovery point, by its positions. All of them are in doubt, whatever the log's durability is now:
-// the flush that failed may be the one that was to end its time as an Async log.
-func (r *segmentRecovery) doubt(from, to int64) {
-	if r.doubtTo == 0 {
-		r.doubtFrom = from
-	}
-	r.doubtTo = to
+// mustRewrite says that this is a start after such a process.
+func (r *segmentRecovery) mustRewrite() bool {
+	return r.log.lifecycle == logRecovering && !r.log.dir.clean
 }
 
-// redo writes the batches that are in doubt again and, with size, sets the size that the file has.
-func (r *segmentRecovery) redo(size bool) error {
+// markForRewrite takes in the next batch above the recovery point, by its positions. All of them are in doubt, whatever the log's durability is now:
+// the flush that failed may be the one that was to end its time as an Async log.
+func (r *segmentRecovery) markForRewrite(from, to int64) {
+	if r.rewriteTo == 0 {
+		r.rewriteFrom = from
+	}
+	r.rewriteTo = to
+}
+
+// rewrite writes the batches that are in doubt again and, with size, sets the size that the file has.
+func (r *segmentRecovery) rewrite(size bool) error {
 	d, path := r.log.dir, r.seg.path+logSuffix
 	before, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
 	if d.directFlag == 0 { // direct reads have shown what the disk has
-		err = r.redoBatches()
+		err = r.rewriteBatches()
 	}
 	if err == nil && size {
 		err = d.disk.Truncate(r.file.fd, before.Size())
 	}
 	// Retention goes by this time where timestamps are of no use. If it cannot be set, the segment is kept longer.
 	_ = os.Chtimes(path, time.Time{}, before.ModTime())
-	return d.redone(path, err)
+	return d.rewriteResult(path, err)
 }
 
-// redoIndexes writes the indexes of a rolled segment again: it may be their flush that has kept it from being sealed.
-func (r *segmentRecovery) redoIndexes() error {
+// rewriteIndexes writes the indexes of a rolled segment again: it may be their flush that has kept it from being sealed.
+func (r *segmentRecovery) rewriteIndexes() error {
 	l := r.log
-	if !r.redoes() || r.seg == l.segments[len(l.segments)-1] {
+	if !r.mustRewrite() || r.seg == l.segments[len(l.segments)-1] {
 		return nil
 	}
-	return errors.Join(l.dir.redoFile(r.seg.path+offsetSuffix), l.dir.redoFile(r.seg.path+timeSuffix), l.dir.redoFile(r.seg.path+txnSuffix))
+	return errors.Join(l.dir.rewriteFile(r.seg.path+offsetSuffix), l.dir.rewriteFile(r.seg.path+timeSuffix), l.dir.rewriteFile(r.seg.path+txnSuffix))
 }
 
-func (r *segmentRecovery) redoBatches() error {
+func (r *segmentRecovery) rewriteBatches() error {
 	const step = scan.WindowBytes - blockSize // fits the window from any position
-	for pos := r.doubtFrom; pos < r.doubtTo; pos += step {
-		b, err := r.scan.Bytes(pos, int(min(r.doubtTo-pos, step)))
+	for pos := r.rewriteFrom; pos < r.rewriteTo; pos += step {
+		b, err := r.scan.Bytes(pos, int(min(r.rewriteTo-pos, step)))
 		if err != nil {
 			return err
 		}
@@ -70,8 +72,8 @@ func (r *segmentRecovery) redoBatches() error {
 	return nil
 }
 
-// redoFile writes all of a small file again, if it is there.
-func (d *Dir) redoFile(path string) error {
+// rewriteFile writes all of a small file again, if it is there.
+func (d *Dir) rewriteFile(path string) error {
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -83,12 +85,12 @@ func (d *Dir) redoFile(path string) error {
 		return err
 	}
 	defer unix.Close(fd)
-	return d.redone(path, d.disk.WriteAt(fd, content, 0))
+	return d.rewriteResult(path, d.disk.WriteAt(fd, content, 0))
 }
 
-// redone judges how writing a file again has ended. Where files are copied on write it takes space, want of which must not keep the
+// rewriteResult judges how writing a file again has ended. Where files are copied on write it takes space, want of which must not keep the
 // node from starting.
-func (d *Dir) redone(path string, err error) error {
+func (d *Dir) rewriteResult(path string, err error) error {
 	if vfs.IsNoSpace(err) {
 		d.log.Warn("no space to write again what was recovered", "file", path, "err", err)
 	} else if err != nil {
