@@ -68,7 +68,7 @@ const (
 
 // runCheckpoint is one round. It says whether the journal's files that were full, or ended, are free again; with oldestFile that one.
 func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
-	defer func() { d.headway.retrying.Store(!freed) }()
+	defer func() { d.backpressure.CheckpointEnded(freed) }()
 	generation, upTo := d.journal.Rotate(x == scopeAllAndRotate), uint64(math.MaxUint64)
 	if x == scopeOldestFile {
 		generation = d.journal.Oldest()
@@ -82,7 +82,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		if c != nil {
 			c.log.writeCheckpointSnapshot(c) // before the next log's is made: all of them may be more than there is memory
 			points = append(points, c)
-			d.headway.steps.Add(1)
+			d.backpressure.CheckpointStep()
 		}
 	}
 	written := points[:0]
@@ -92,7 +92,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		} else {
 			recyclable = false
 		}
-		d.headway.steps.Add(1)
+		d.backpressure.CheckpointStep()
 	}
 	points = written
 	d.fileWorker.drain() // segments that were rolled are sealed: recovery points must not pass others
@@ -258,14 +258,14 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	for _, t := range times {
 		paths = append(paths, t.seg.path+timeSuffix)
 	}
-	d.headway.atDisk.Store(true)
+	d.backpressure.CheckpointIOStarted()
 	err := d.flushAll(len(files)+len(paths), func(i int) error {
 		if i < len(files) {
 			return files[i].out.flush(files[i].log, files[i].seg.path)
 		}
 		return flushIfThere(d.disk, paths[i-len(files)])
 	})
-	d.headway.leftDisk()
+	d.backpressure.CheckpointIOEnded()
 	for _, f := range files {
 		f.out.Release()
 		if err == nil {

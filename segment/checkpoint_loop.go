@@ -7,8 +7,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/backpressure"
 	"millrace/segment/moment"
 )
+
+// maxCheckpointDeferral is how long a saturated disk may delay checkpoints. It bounds the work of crash recovery.
+const maxCheckpointDeferral = time.Minute
 
 // checkpointer is the dir's goroutine for checkpoints. In each round, for all logs at once:
 //
@@ -29,8 +33,7 @@ type checkpointer struct {
 	due  atomic.Bool   // a round is wanted
 	last moment.Moment // when the last one of everything ended
 
-	loaded  []byte        // for a file of the journal; mapped, nil while it is not needed
-	freedIn time.Duration // how long oldest took the last time
+	loaded []byte // for a file of the journal; mapped, nil while it is not needed
 
 	mu      sync.Mutex
 	waiting []chan<- bool // of those who want the journal cut as well; they hear whether it was recycled
@@ -51,7 +54,7 @@ func (r *checkpointer) request() {
 
 // suggest asks for a round, unless the disk is busy: that is for what merely makes the next start quicker.
 func (r *checkpointer) suggest() {
-	if !r.dir.deferWriteback() || r.last.Age() > longestPutOff {
+	if !r.dir.deferWriteback() || r.last.Age() > maxCheckpointDeferral {
 		r.request()
 	}
 }
@@ -115,7 +118,7 @@ func (r *checkpointer) run() {
 			time.AfterFunc(checkpointRetryDelay, next)
 		}
 		if r.loaded != nil {
-			time.AfterFunc(calmAfter, r.notifier.wake) // to give it back
+			time.AfterFunc(backpressure.DeferFor, r.notifier.wake) // to give it back
 		}
 	}
 	r.unload()
@@ -156,11 +159,8 @@ func (r *checkpointer) freeUpTo(last uint64) bool {
 // freeOldest frees the oldest file.
 func (r *checkpointer) freeOldest() bool {
 	d := r.dir
-	d.ration.freeing.Store(int64(r.freedIn))
-	defer func(began time.Time) {
-		d.ration.freeing.Store(0)
-		r.freedIn = time.Since(began)
-	}(time.Now())
+	d.backpressure.RecycleStarted(time.Now())
+	defer func() { d.backpressure.RecycleEnded(time.Now()) }()
 	if d.journal.FileBytes() > min(d.opts.SlabBytes, defaultJournalBytes) { // memory is scarce, or not counted on (LoadBytes)
 		return d.runCheckpoint(scopeOldestFile)
 	}
@@ -173,11 +173,11 @@ func (r *checkpointer) freeOldest() bool {
 		r.loaded = mem
 	}
 	generation := d.journal.Oldest()
-	d.headway.atDisk.Store(true)
+	d.backpressure.CheckpointIOStarted()
 	if err := d.journal.Load(generation, r.loaded); err != nil {
 		d.log.Warn("journal file not read at once", "err", err) // whoever needs what cannot be read will find out
 	}
-	d.headway.leftDisk()
+	d.backpressure.CheckpointIOEnded()
 	ok := d.runCheckpoint(scopeOldestFile)
 	d.journal.Unload(generation)
 	return ok

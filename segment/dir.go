@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/backpressure"
 	"millrace/segment/checkpointfile"
 	"millrace/segment/deleter"
 	"millrace/segment/journal"
@@ -65,8 +66,7 @@ type Dir struct {
 	checkpointer       *checkpointer
 	preallocator       *journalPreallocator
 	journalReader      journalReader
-	strain             strain
-	ration             ration
+	backpressure       *backpressure.Policy
 	hasJournalOnlyData atomic.Bool // something was put on a shelf since the last round of everything
 	fileWorker         *fileWorker
 	files              *handleCache
@@ -78,7 +78,6 @@ type Dir struct {
 	asyncCoalescer asyncCoalescer
 	memoryWaiters  memoryWaiters
 	stats          dirStats
-	headway        headway
 	// scrubber looks for damage in the background (scrub.go).
 	scrubber *scrubber
 
@@ -181,6 +180,7 @@ func (d *Dir) open() (err error) {
 	if err := d.openJournal(); err != nil {
 		return err
 	}
+	d.backpressure = backpressure.New(time.Now())
 	d.checkpointer, d.preallocator = newCheckpointer(d), newJournalPreallocator(d)
 	if d.opts.Commit == commitJournal {
 		d.preallocator.allocate()

@@ -30,8 +30,6 @@ type housekeeping struct {
 	retaining chan struct{}
 
 	lastRetention, lastExpiry, lastCheckpoint time.Time
-
-	watch famineWatch
 }
 
 func newHousekeeping(d *Dir) *housekeeping {
@@ -78,15 +76,7 @@ func (h *housekeeping) turn(now time.Time) {
 	h.dir.segmentCreator.again()
 	h.dir.space.Restore()
 	h.dir.pool.Trim(idleTail)
-	famine := h.dir.writer.famine.Load()
-	if famine != 0 {
-		h.dir.preallocator.notifier.wake() // should the last ring have come when it was not due
-		h.dir.checkpointer.notifier.wake()
-	}
-	if left := h.watch.look(famine, h.dir.headway.sample()); left != patient {
-		h.dir.writer.advised.Store(int32(left))
-		h.dir.writer.wake()
-	}
+	h.dir.checkStall()
 	checkpoint := due(&h.lastCheckpoint, now, checkpointEvery)
 	expire := due(&h.lastExpiry, now, expireEvery)
 	interval := h.dir.opts.RetentionCheckInterval

@@ -26,9 +26,9 @@
 //	         segment or, with those of other logs, by a write to the journal (writer_commit.go)
 //	complete durable offset advances, OnDurable
 //	spill    what the journal made durable goes to the segment in a large write; slabs that are written become the
-//	         evictable hot tail. While the disk has more to commit than it gets done (strain.go) that is put off: slabs are given up
+//	         evictable hot tail. While the disk has more to commit than it gets done (package backpressure) that is put off: slabs are given up
 //	         whose bytes the journal has (writer_deferred.go), and what is wanted later is fetched from there (writer_journalreader.go). When the journal is nearly
-//	         full, turns are paced by how fast its files become free (ration.go)
+//	         full, turns are paced by how fast its files become free
 //	round    a checkpoint of all logs: segments flushed, recovery points advanced, journal files free again (checkpoint.go)
 //	Read     from slabs while they are there, else ranges of the file; what is on the shelf is brought there first
 //

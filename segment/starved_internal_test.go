@@ -82,25 +82,6 @@ func commitBesideABusyKeeper(t *testing.T, d *Dir) {
 	}
 }
 
-func TestASlowCheckpointIsToldFromOneThatHangs(t *testing.T) {
-	var watch famineWatch
-	for i, tick := range []struct {
-		famine uint64
-		steps  int64
-		want   patience
-	}{
-		{0, 0, patient}, {0, 0, patient}, // nobody waits
-		{1, 0, patient}, {2, 0, patient}, // there was room in between
-		{2, 7, impatient}, {2, 8, impatient},
-		{2, 8, exhausted},
-		{3, 8, patient},
-	} {
-		if got := watch.look(tick.famine, tick.steps); got != tick.want {
-			t.Errorf("tick %d: patience %d, want %d", i, got, tick.want)
-		}
-	}
-}
-
 // Producers were refused for a minute on a disk that was full of the space that other logs had preallocated.
 func TestOnAFullDiskIdleLogsGiveBackWhatTheyPreallocated(t *testing.T) {
 	disk := &fullDisk{}

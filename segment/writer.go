@@ -56,16 +56,12 @@ type writer struct {
 	sleeping atomic.Bool
 	stopped  chan struct{} // closed when the goroutine has ended
 	dead     atomic.Bool   // the engine failed: what is under way never lands
-	famine   atomic.Uint64 // the number of the present time in which logs wait for room in the journal; 0: none do
-	advised  atomic.Int32  // the patience that housekeeping finds it deserves
 
 	// Of the goroutine only.
 	taken              []*Log
 	small              queue[*Log] // wait for a place in a turn of the journal
-	roomless           []*Log      // wait until the journal has room
-	famines            uint64      // that room has ended
-	wanted             int64       // the most room one of them needs, bytes
-	patience           patience    // with which they came to wait
+	stalled            stalledLogs
+	paceTimer          *time.Timer
 	files              queue[*Log] // to be committed by a write or a flush of their own; wait for a free flight
 	writebacks         queue[*Log] // to be spilled, likewise; these come second
 	free               []*writeOp
@@ -146,7 +142,7 @@ func (w *writer) take() (closing bool) {
 	w.pending, w.taken = w.taken[:0], w.pending
 	closing = w.closing
 	w.mu.Unlock()
-	w.lookForRoom()
+	w.resumeStalled()
 	for i, l := range w.taken {
 		l.mu.Lock()
 		l.write.queued = false
@@ -243,7 +239,7 @@ func (w *writer) takeDone() {
 func (w *writer) mustNotSleep(closing bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.pending) > 0 || w.closing != closing || w.mayEndWait()
+	return len(w.pending) > 0 || w.closing != closing || w.canResume()
 }
 
 // enqueue puts the log where its next operations wait. Under Log.mu, with l.queued false.

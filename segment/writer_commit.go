@@ -17,6 +17,9 @@ type writeState struct {
 	points            pointRing
 }
 
+// countCommit adds a commit of n bytes to the moving average. Log.mu must be held.
+func (l *Log) countCommit(n int) { l.write.meanCommitBytes += (n - l.write.meanCommitBytes) / 8 }
+
 // How far a segment of a log is:
 //
 //	0 ... flushed ... written ... committed ... size
@@ -101,10 +104,11 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 		w.dir.checkpointer.notifier.wake()
 		// A few are better off with writes of their own than with waiting for a file. Many are not, and would have the file wait for them. But
 		// the checkpoint that makes room waits for those that are pending, and may itself wait for what takes long.
-		waits := owes && (before.hasJournalOnlyData() || l.deferWriteback(before)) && w.patience < exhausted ||
-			w.files.len() >= writeDepth && l.checkpoint.pending == nil && w.patience == patient
+		waits := w.dir.backpressure.ShouldStall(owes && (before.hasJournalOnlyData() || l.deferWriteback(before)),
+			w.files.len() >= writeDepth && l.checkpoint.pending == nil)
 		if n := pending + journal.Overhead(l.name()); waits && n <= maxGroupBytes && w.dir.journal.ExpectsRoom(n+journal.Block, w.dir.preallocator.canAllocate()) {
-			w.awaitRoom(l, n)
+			w.stalled.add(l, n)
+			w.dir.backpressure.LogStalled()
 			return noCommit
 		}
 	}

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"slices"
+	"time"
 
 	"millrace/segment/journal"
 )
@@ -32,6 +33,19 @@ type journalExtent struct {
 	file       *journal.File
 	at         int64 // in the file
 	generation uint64
+}
+
+// deferWriteback reports whether committed bytes should stay in the journal for now.
+func (d *Dir) deferWriteback() bool {
+	return d.opts.AlwaysDeferWriteback || d.backpressure.DeferWriteback(time.Now())
+}
+
+// deferWriteback reports whether the write-back of seg, the log's oldest unwritten segment, is deferred. It is not if
+// the log's commits are large enough for direct writes, which include the journaled bytes before them. Log.mu must be
+// held.
+func (l *Log) deferWriteback(seg *segment) bool {
+	smallCommits := !seg.journalOnly.fragmented && l.write.meanCommitBytes < directBytes/2
+	return (seg.hasJournalOnlyData() || smallCommits) && l.dir.deferWriteback()
 }
 
 // hasJournalOnlyData says that some bytes are in the journal alone: the writer cannot write the segment before they are fetched. Under Log.mu.

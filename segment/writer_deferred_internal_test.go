@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"millrace/segment/batch"
 )
@@ -65,6 +66,16 @@ func commitPieces(t *testing.T, l *Log, n int) {
 	}
 }
 
+// saturate commits paced groups until write-back is deferred.
+func saturate(t *testing.T, l *Log) {
+	t.Helper()
+	if d := l.dir; !d.deferWriteback() {
+		startPacing(d)
+		until(t, func() bool { commitPieces(t, l, 1); return d.deferWriteback() })
+		d.backpressure.RecycleEnded(time.Now())
+	}
+}
+
 // heldWrites is a disk on which what is fetched from the journal waits until open is closed.
 type heldWrites struct {
 	RealDisk
@@ -112,7 +123,7 @@ func TestWhatComesBehindAShelfDoesNotFillTheMemory(t *testing.T) {
 	const memory = 4 << 20
 	d := openDir(t, DirOptions{SlabBytes: memory, JournalBytes: 32 << 20})
 	l := openLog(t, d, "t", unlimited)
-	until(t, func() bool { d.strain.seen.Mark(); commitPieces(t, l, 1); return d.hasJournalOnlyData.Load() })
+	until(t, func() bool { saturate(t, l); commitPieces(t, l, 1); return d.hasJournalOnlyData.Load() })
 	l.mu.Lock()
 	l.write.writebackQueued = true // as if thousands of others were to be fetched first
 	l.mu.Unlock()

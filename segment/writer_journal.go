@@ -95,8 +95,12 @@ func (w *writer) submitGroup() bool {
 	if w.groupsInFlight == journal.Depth || t.content.Empty() || w.groupsInFlight > 0 && t.content.Size() < minParallelGroupBytes && !w.dir.opts.AlwaysDeferWriteback {
 		return false
 	}
-	if w.dir.ration.holds(w.engine) {
-		w.dir.strain.seen.Mark() // turns that are paced leave the disk looking idle
+	if wait := w.dir.backpressure.Pace(time.Now()); wait > 0 {
+		if w.paceTimer == nil {
+			w.paceTimer = time.AfterFunc(wait, w.engine.Wake)
+		} else {
+			w.paceTimer.Reset(wait)
+		}
 		return false
 	}
 	if w.dir.journal.Claim() < int64(t.content.Size()) || w.dir.offline() != nil {
@@ -112,12 +116,7 @@ func (w *writer) submitGroup() bool {
 	t.op.Kind, t.op.Fd, t.op.Off = uring.Write, t.place.Fd, t.place.Offset
 	t.op.Iov, t.op.Bytes, t.op.Durable = t.iov[:], len(t.place.Bytes), true
 	t.begun = time.Now()
-	if w.dir.ration.freeing.Load() != 0 {
-		w.dir.ration.take(t.content.Size(), w.dir.journal.Remaining(w.dir.preallocator.canAllocate()), t.begun)
-	}
-	if w.groupsInFlight == 0 {
-		w.dir.strain.from = t.begun
-	}
+	w.dir.backpressure.GroupSubmitted(t.begun, t.content.Size(), w.dir.journal.Remaining(w.dir.preallocator.canAllocate()))
 	w.groupsInFlight++
 	w.nextGroup()
 	w.launch(&t.op, t.begun)
@@ -167,7 +166,7 @@ func (w *writer) completeGroup(t *journalWrite) {
 	w.groupsInFlight--
 	w.freeGroups = append(w.freeGroups, t)
 	ok := t.op.Err == nil && w.dir.offline() == nil
-	w.dir.strain.count(t.content.Size(), time.Now())
+	w.dir.backpressure.GroupCompleted(time.Now(), t.content.Size())
 	shelve, all := !w.dir.pool.LowUsage(), w.dir.pool.HighUsage()
 	if w.dir.opts.AlwaysDeferWriteback {
 		shelve, all = true, true

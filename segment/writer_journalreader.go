@@ -114,7 +114,7 @@ func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 			seg.journalOnly.edge = f.edge
 		}
 		l.dir.stats.journalReadBytes.Add(upTo.pos - f.written)
-		l.dir.headway.steps.Add(1)
+		l.dir.backpressure.CheckpointStep()
 		l.sealWhenWritten(seg)
 		l.continueWriteback()
 	}

@@ -42,7 +42,7 @@ func (s *journalPreallocator) canAllocate() bool {
 func (s *journalPreallocator) allocate() {
 	d := s.dir
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
-		hurry := func() bool { return d.deferWriteback() || d.writer != nil && d.writer.famine.Load() != 0 }
+		hurry := func() bool { return d.deferWriteback() || d.backpressure.Stalled() }
 		rest := func(t time.Duration) bool { return !hurry() && pause(s.quit, t) && !hurry() }
 		err := d.journal.Prepare(d.space.HasRoom, rest) // logs need what is left
 		if err != nil {

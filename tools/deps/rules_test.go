@@ -11,6 +11,8 @@ const rules = `
 	# Where a record is, and how it gets to the disk.
 	tools/invariant < index segment/batch segment/slab segment/pagecache segment/uring segment/journal segment/segmenttest;
 	segment/moment < segment/pagecache segment;
+	tools/invariant < segment/backpressure;
+	segment/backpressure < segment;
 	segment/uring < segment/vfs;
 	segment/vfs < segment/space segment/checkpointfile segment/deleter;
 	segment/space segment/checkpointfile segment/deleter < segment;
