@@ -61,7 +61,7 @@ func (d *dispatcher) Begin(r *server.Request) {
 	}
 	c, ok := r.Conn.State.(*connection)
 	if !ok {
-		c = &connection{control: serial{room: r.Conn}}
+		c = &connection{control: serial{budget: r.Conn}}
 		r.Conn.State = c
 		id := r.Conn.ID()
 		r.Conn.OnClose(func() { d.disconnected(id) })

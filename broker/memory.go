@@ -80,7 +80,7 @@ func (m *memoryBudget) short(c *config.Broker) []string {
 // the slabs, with what they may take beyond their budget, a file of each journal, stacks of threads, and what
 // the kernel counts.
 func (m *memoryBudget) limitHeap(limit int64, dirs int) {
-	server.KeepBytes = min(server.KeepBytes, int(limit/32))
+	server.MaxFreeBufferBytes = min(server.MaxFreeBufferBytes, int(limit/32))
 	others := (m.slabs/4*5+segment.LoadBytes(m.slabs))*int64(dirs) + limit/8
 	debug.SetMemoryLimit(max(limit-others, limit/4))
 }

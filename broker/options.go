@@ -65,7 +65,7 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		Limits:          func(from netip.Addr) (all, perIP int) { return b.meta.Image().Config.ConnectionLimits(from) },
 		MaxFile:         filesForClients(),
 		MaxIdle:         maxIdle(c.ConnectionsMaxIdleMs),
-		MemoryShort:     func() bool { return slices.ContainsFunc(b.dirs, (*segment.Dir).UnderPressure) },
+		MemoryPressure:  func() bool { return slices.ContainsFunc(b.dirs, (*segment.Dir).UnderPressure) },
 		MaxInputBytes:   b.memory.input,
 		MaxConnRequests: b.memory.queue,
 		MaxOutputBytes:  b.memory.output,

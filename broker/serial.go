@@ -14,17 +14,17 @@ import (
 // lives as long as there is something to run and the client reads the answers: while
 // too many of them wait for it, the queue rests.
 type serial struct {
-	room room // nil: there always is
+	budget outputBudget // nil: there always is
 
 	mu      sync.Mutex
 	queue   []func()
 	running bool // or resting
 }
 
-// room is what a connection has for answers that are not sent (server.Conn).
-type room interface {
-	// AwaitRoom reports whether there is room for another. If not, t runs when there is.
-	AwaitRoom(t server.Task) bool
+// outputBudget is what a connection has for answers that are not sent (server.Conn).
+type outputBudget interface {
+	// AwaitOutputBudget reports whether there is room for another. If not, t runs when there is.
+	AwaitOutputBudget(t server.Task) bool
 }
 
 func (s *serial) push(f func()) {
@@ -58,7 +58,7 @@ func (s *serial) run() {
 			return
 		}
 		s.mu.Unlock()
-		if s.room != nil && !s.room.AwaitRoom(s) {
+		if s.budget != nil && !s.budget.AwaitOutputBudget(s) {
 			return
 		}
 		s.mu.Lock()

@@ -42,13 +42,13 @@ func TestSerialIsIdleOnlyWhenNothingRuns(t *testing.T) {
 	close(finish)
 }
 
-// fullRoom has room when a test says so.
-type fullRoom struct {
+// exhaustedBudget has budget again when a test says so.
+type exhaustedBudget struct {
 	open    bool
 	waiting chan server.Task
 }
 
-func (r *fullRoom) AwaitRoom(t server.Task) bool {
+func (r *exhaustedBudget) AwaitOutputBudget(t server.Task) bool {
 	if !r.open {
 		r.waiting <- t
 		return false
@@ -56,18 +56,18 @@ func (r *fullRoom) AwaitRoom(t server.Task) bool {
 	return true
 }
 
-func TestSerialRestsWhileThereIsNoRoom(t *testing.T) {
-	r := &fullRoom{waiting: make(chan server.Task, 1)}
-	s := serial{room: r}
+func TestSerialPausesWithoutOutputBudget(t *testing.T) {
+	r := &exhaustedBudget{waiting: make(chan server.Task, 1)}
+	s := serial{budget: r}
 	ran := make(chan int, 2)
 	s.push(func() { ran <- 1 })
 	rests := <-r.waiting
 	s.push(func() { ran <- 2 })
 	if s.idle() {
-		t.Error("idle while a function waits for room: what comes next would run before it")
+		t.Error("idle while a function waits for budget: what comes next would run before it")
 	}
 	if len(ran) > 0 {
-		t.Error("ran without room")
+		t.Error("ran without budget")
 	}
 	r.open = true
 	rests.Run()

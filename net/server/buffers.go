@@ -5,12 +5,10 @@ import (
 	"sync"
 )
 
-// Frame buffers come in size classes, four to each doubling: 512, 640, 768, 896,
-// 1024, 1280 ... so that a frame wastes at most a quarter. Up to pooledMax each class
-// has a pool. Larger ones share one short list: a frame is given back as soon as its
-// batches are copied to the log, so that few are in use at a time, but a producer's
-// frames have every size up to its limit, and a pool for each would keep the memory
-// of all of them.
+// Frame buffers come in size classes, four per doubling (512, 640, 768, 896, 1024, 1280, ...), so a frame wastes at
+// most a quarter of its size. Each class up to pooledMax has a pool. Larger buffers share one short free list. Few of
+// them are in use at once, because a frame is freed as soon as its batches are copied to the log, but producers send
+// every size up to their limit, and a pool per class would retain memory for all of those sizes.
 const (
 	minClassBits = 9
 	pooledMax    = 256 << 10 // bytes
@@ -18,9 +16,9 @@ const (
 
 // buffer is pooled memory for a frame or a part of one.
 type buffer struct {
-	b     []byte   // of the size of the class
-	class int      // -1: on the list of large ones
-	sums  []uint32 // of the first blocks, for the frame that is in it now (checksum.go)
+	b     []byte   // its length is the size of the class
+	class int      // -1 for buffers above pooledMax
+	sums  []uint32 // checksums of the leading blocks of the current frame; see checksum.go
 }
 
 var bufferPools [4*(18-minClassBits) + 1]sync.Pool
@@ -48,7 +46,7 @@ func getBuffer(n int) *buffer {
 	return &buffer{b: make([]byte, size), class: class}
 }
 
-// free gives the buffer back. A nil buffer is fine.
+// free returns the buffer to its pool. b may be nil.
 func (b *buffer) free() {
 	if b == nil {
 		return
@@ -61,18 +59,18 @@ func (b *buffer) free() {
 	bufferPools[b.class].Put(b)
 }
 
-// Release makes a buffer the Ref of a response.
+// Release implements Ref.
 func (b *buffer) Release() { b.free() }
 
-// largeBuffers keeps free buffers above pooledMax, at most KeepBytes of them.
+// largeBuffers is the free list for buffers above pooledMax. It holds at most MaxFreeBufferBytes.
 type largeBuffers struct {
 	mu    sync.Mutex
 	free  []*buffer
 	bytes int
 }
 
-// KeepBytes is how much memory for large requests is kept when they are answered. It is set before a server starts.
-var KeepBytes = 32 << 20
+// MaxFreeBufferBytes bounds the memory retained in free buffers for large requests. Set it before starting a server.
+var MaxFreeBufferBytes = 32 << 20
 
 var large largeBuffers
 
@@ -85,7 +83,7 @@ func (l *largeBuffers) get(n int) *buffer {
 	return &buffer{b: make([]byte, size), class: -1}
 }
 
-// fitting takes the smallest free buffer that holds n bytes, nil if none does.
+// fitting removes and returns the smallest free buffer that holds n bytes, or nil.
 func (l *largeBuffers) fitting(n int) *buffer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,17 +99,17 @@ func (l *largeBuffers) fitting(n int) *buffer {
 	return l.take(best)
 }
 
-// put keeps b, and lets the smallest ones go if that is too much: a large buffer can
-// do for a small one.
+// put adds b to the free list and evicts the smallest buffers if the list is over its limit, because a large buffer can
+// also serve a small frame.
 func (l *largeBuffers) put(b *buffer) {
-	if len(b.b) > KeepBytes {
+	if len(b.b) > MaxFreeBufferBytes {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.free = append(l.free, b)
 	l.bytes += len(b.b)
-	for l.bytes > KeepBytes {
+	for l.bytes > MaxFreeBufferBytes {
 		smallest := 0
 		for i, x := range l.free {
 			if len(x.b) < len(l.free[smallest].b) {
@@ -131,10 +129,9 @@ func (l *largeBuffers) take(i int) *buffer {
 	return b
 }
 
-// Growth of the buffer of a frame. Memory follows what has arrived: up to
-// eagerBytes, which takes the usual produce request with 1 MiB of records, it is at
-// most eagerFactor times that, so that after a first read of 64 KiB the rest of such
-// a request goes to its final place; then lateFactor times.
+// A frame's buffer grows in proportion to the bytes received, not to the length that the client claims. Up to
+// eagerBytes, which fits a typical produce request with 1 MiB of records, the factor is eagerFactor, so that after a
+// first read of 64 KiB the rest of such a request is read into its final place. Beyond that the factor is lateFactor.
 const (
 	firstBytes  = 4 << 10
 	eagerBytes  = 1<<20 + 64<<10
@@ -142,8 +139,7 @@ const (
 	lateFactor  = 4
 )
 
-// frameCapacity returns the capacity to have for a frame of need bytes of which have
-// are there and more are about to be.
+// frameCapacity returns the buffer size for a frame of need bytes, of which have bytes have arrived.
 func frameCapacity(need, have int) int {
 	want := min(max(firstBytes, eagerFactor*have), eagerBytes)
 	return min(need, max(want, lateFactor*have))

@@ -6,40 +6,39 @@ import (
 	"unsafe"
 )
 
-// Large produce requests are checksummed as they arrive, block by block, while their bytes are in the processor's cache. By
-// the time such a request is complete its first bytes have often left it: with 16 partitions, where requests are up to
-// 10 MB, this spares a seventh of the broker's user time. What the blocks have to do with batches nobody needs to know: CRCs
-// of neighbours can be joined.
+// Large produce requests are checksummed block by block as they arrive, while the bytes are still in the CPU cache.
+// With 16 partitions, where requests reach 10 MB, this saves a seventh of the broker's user time. Blocks need not line
+// up with batches, because the CRCs of adjacent ranges can be combined.
 
 // sumBlock is how many bytes of a frame one checksum covers.
 const sumBlock = 8 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sum adds the checksums of the blocks that are complete when the first fill bytes of the buffer are.
+// sum checksums the new complete blocks within the first fill bytes of the buffer.
 func (b *buffer) sum(fill int) {
 	for at := len(b.sums) * sumBlock; at+sumBlock <= fill; at += sumBlock {
 		b.sums = append(b.sums, crc32.Checksum(b.b[at:at+sumBlock], castagnoli))
 	}
 }
 
-// crc32c is the CRC-32C of b.b[from:to], of which only what is outside whole blocks is read.
+// crc32c returns the CRC-32C of b.b[from:to]. It reads only the bytes that no block checksum covers.
 func (b *buffer) crc32c(from, to int) uint32 {
 	first, last := (from+sumBlock-1)/sumBlock, min(to/sumBlock, len(b.sums))
 	if first >= last {
 		return crc32.Checksum(b.b[from:to], castagnoli)
 	}
 	crc := crc32.Checksum(b.b[from:first*sumBlock], castagnoli)
-	past := pastBlock()
+	shift := blockShiftTable()
 	for _, sum := range b.sums[first:last] {
-		crc = past[0][byte(crc)] ^ past[1][byte(crc>>8)] ^ past[2][byte(crc>>16)] ^ past[3][crc>>24] ^ sum
+		crc = shift[0][byte(crc)] ^ shift[1][byte(crc>>8)] ^ shift[2][byte(crc>>16)] ^ shift[3][crc>>24] ^ sum
 	}
 	return crc32.Update(crc, castagnoli, b.b[last*sumBlock:to])
 }
 
-// pastBlock gives, for each byte of the CRC of some bytes, what it contributes to the CRC of those bytes and a block after
-// them; the block's own CRC is the rest. That a CRC is linear in its input is what makes it so.
-var pastBlock = sync.OnceValue(func() *[4][256]uint32 {
+// blockShiftTable returns the lookup table for combining CRCs. A CRC is linear, so for a block B, crc(A+B) =
+// shift(crc(A)) ^ crc(B), and shift can be computed with one lookup for each byte of crc(A).
+var blockShiftTable = sync.OnceValue(func() *[4][256]uint32 {
 	t := new([4][256]uint32)
 	zeros := make([]byte, sumBlock)
 	ofZeros := crc32.Checksum(zeros, castagnoli)
@@ -54,7 +53,8 @@ var pastBlock = sync.OnceValue(func() *[4][256]uint32 {
 	return t
 })
 
-// CRC32C is the checksum of part. If that is of Body, and the request is large, most of it was computed as it arrived.
+// CRC32C returns the CRC-32C of part. If part is a slice of Body and the request is large, most of the work was done
+// while the request arrived.
 func (r *Request) CRC32C(part []byte) uint32 {
 	if r.frame != nil && len(r.frame.sums) > 0 {
 		from := uintptr(unsafe.Pointer(unsafe.SliceData(part))) - uintptr(unsafe.Pointer(unsafe.SliceData(r.frame.b)))

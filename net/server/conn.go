@@ -14,7 +14,7 @@ import (
 
 // Conn is one client connection.
 type Conn struct {
-	// State is the handler's own; loop only.
+	// State is reserved for the handler. It may be accessed only on the connection's event loop.
 	State any
 
 	id       uint64
@@ -22,76 +22,75 @@ type Conn struct {
 	loop     *loop
 	listener *Listener
 	remote   netip.AddrPort
-	host     string // of remote, without port
-	gone     atomic.Bool
+	host     string // remote without the port
+	closed   atomic.Bool
 	opened   atomic.Bool
-	client   atomic.Pointer[string] // the client id seen last
+	client   atomic.Pointer[string] // the most recent client ID
 
-	outBytes atomic.Int64 // memory of responses that are not sent
-	held     atomic.Bool  // waiting is set; no more requests are begun
+	outBytes      atomic.Int64 // bytes of memory in unsent responses
+	outputBlocked atomic.Bool  // outputWaiter is set, and no new requests begin
 
-	mu       sync.Mutex // guards closers, software, version, closerID, waiting
-	waiting  Task       // runs when there is room for a response (AwaitRoom)
-	closers  []closer
-	closerID uint64
-	software string
-	version  string
+	mu           sync.Mutex // guards outputWaiter, closers, closerID, software and version
+	outputWaiter Task       // see AwaitOutputBudget
+	closers      []closer
+	closerID     uint64
+	software     string
+	version      string
 
-	// Wake-ups on their way to the loop: bits says why, nextWake links.
-	bits     atomic.Uint32
-	nextWake *Conn
+	// wakeReasons holds the reasons for a pending wakeup, and nextWake links the connection into loop.wakes.
+	wakeReasons atomic.Uint32
+	nextWake    *Conn
 
-	// Everything below: loop only.
+	// The remaining fields are loop only.
 	g    gnet.Conn
 	fd   int
 	slot int // index in loop.conns
 	in   input
-	// The queue of requests in arrival order. Its head is the oldest that is not
-	// answered and sent.
-	head, tail *Request
-	inFlight   int // length of the queue
-	inBytes    int // bytes charged for requests that are not answered
-	queued     int // bytes of responses in memory that are not sent
-	warm       warmRange
-	cold       *coldStreams // nil until something was not in the page cache
-	orphans    *Request     // answered requests of a gone connection whose file a reader still has
-	active     time.Time    // last input or reply
-	hungUp     time.Time    // when our side was ended, for a shutdown or a refused request; zero before
-	stall      stall
-	refusal    refusal
-	turn       bool // input is being consumed: whoever does that flushes at the end
-	dirty      bool // in loop.dirty
-	again      bool // in loop.again
-	armed      bool // waiting for the socket to be writable
-	inEpoll    bool // known to the auxiliary epoll
-	paused     bool // read interest is taken away
-	starved    bool // paused for the budget of the process
-	refused    bool // paused for good: it ends when what is queued is sent
+	// The queue of requests in arrival order. head is the oldest request whose response has not been sent.
+	head, tail       *Request
+	inFlight         int // length of the queue
+	inBytes          int // bytes charged for unanswered requests
+	queued           int // bytes of unsent in-memory responses
+	warm             warmRange
+	cold             *coldStreams // nil until the first page cache miss
+	orphans          *Request     // responses of a closed connection whose file a reader still uses
+	lastActive       time.Time    // time of the last input or response
+	halfClosedAt     time.Time    // when the write side was shut down; zero if it is open
+	stall            stall
+	readProgress     readProgress
+	consuming        bool // input is being consumed, and a flush will follow
+	dirty            bool // in loop.dirty
+	requeued         bool // in loop.requeued
+	armed            bool // waiting for the socket to be writable
+	inEpoll          bool // registered with the auxiliary epoll
+	paused           bool // read interest is removed
+	waitingForMemory bool // paused for the process's input budget
+	refused          bool // paused for good; closes once its queue is sent
 }
 
-// closer is a callback for the end of a connection.
+// closer is a callback registered with OnClose.
 type closer struct {
 	id uint64
 	f  func()
 }
 
-// ID is unique for the life of the server.
+// ID returns an identifier that is unique for the life of the server.
 func (c *Conn) ID() uint64 { return c.id }
 
-// RemoteAddr is the client's address; IPv4 is never mapped into IPv6.
+// RemoteAddr returns the client's address. IPv4 addresses are never mapped to IPv6.
 func (c *Conn) RemoteAddr() netip.AddrPort { return c.remote }
 
-// Listener is the one that accepted the connection.
+// Listener returns the listener that accepted the connection.
 func (c *Conn) Listener() *Listener { return c.listener }
 
-// Closed reports whether the connection is gone. Replies to it are dropped.
-func (c *Conn) Closed() bool { return c.gone.Load() }
+// Closed reports whether the connection is closed. Replies to a closed connection are dropped.
+func (c *Conn) Closed() bool { return c.closed.Load() }
 
-// Post runs t on the connection's loop, soon; even if the connection is gone by then.
-// Any goroutine. Nothing is allocated, so that a long poll may be woken often.
+// Post schedules t on the connection's loop, even if the connection is closed. It may be called from any goroutine and
+// does not allocate, so waking a long poll is cheap.
 func (c *Conn) Post(t Task) { c.out.post(t) }
 
-// SetSoftware records what the client says it is (ApiVersions v3+).
+// SetSoftware records the client's software name and version (ApiVersions v3+).
 func (c *Conn) SetSoftware(name, version string) {
 	c.mu.Lock()
 	c.software, c.version = name, version
@@ -105,11 +104,11 @@ func (c *Conn) Software() (name, version string) {
 	return c.software, c.version
 }
 
-// OnClose has f called once, on the loop, when the connection is gone; soon, if it
-// already is. cancel takes it back; f may still run if it has been taken already.
+// OnClose registers f to run once on the loop when the connection closes, or soon if it is already closed. cancel
+// unregisters f, but f may still run if the connection is closing concurrently.
 func (c *Conn) OnClose(f func()) (cancel func()) {
 	c.mu.Lock()
-	if c.gone.Load() {
+	if c.closed.Load() {
 		c.mu.Unlock()
 		c.out.post(taskFunc(f))
 		return func() {}
@@ -135,21 +134,20 @@ func (c *Conn) cancelClose(id uint64) {
 	}
 }
 
-// runClosers marks the connection as gone and calls the callbacks.
+// runClosers marks the connection as closed and runs the OnClose callbacks.
 func (c *Conn) runClosers() {
 	c.mu.Lock()
-	c.gone.Store(true)
+	c.closed.Store(true)
 	closers := c.closers
 	c.closers = nil
 	c.mu.Unlock()
-	c.goOn()
+	c.runOutputWaiter()
 	for _, cl := range closers {
 		cl.f()
 	}
 }
 
-// clientID returns view as a string, which is nearly always the one of the request
-// before.
+// clientID returns view as a string. It reuses the previous request's string, which nearly always matches.
 func (c *Conn) clientID(view []byte) string {
 	if len(view) > clientIDMax {
 		view = view[:clientIDMax]
@@ -162,9 +160,8 @@ func (c *Conn) clientID(view []byte) string {
 	return id
 }
 
-// begin takes a complete frame: parse the header, take a place in the order, hand it
-// to the handler. An answer that is there when Begin returns needs no way back to
-// the loop. The frame is in r.frame or inline.
+// begin parses the header of a complete frame, queues the request and calls the handler. If the handler replies before
+// it returns, no wakeup is needed. frame points into r.frame or r.inline.
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
 	err := wire.Guard(func() (err error) {
@@ -173,9 +170,9 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 	})
 	if err != nil {
 		l.n.malformed.Add(1)
-		l.s.hint(c, frame, err.Error())
+		l.s.logBadFrame(c, frame, err.Error())
 		l.s.uncharge(c, r.charge)
-		r.drop()
+		r.unref()
 		return fmt.Errorf("%w: %w", errFrame, err)
 	}
 	c.push(r)
@@ -188,7 +185,7 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 	return nil
 }
 
-// push gives r the next place in the order.
+// push appends r to the connection's queue.
 func (c *Conn) push(r *Request) {
 	if c.tail == nil {
 		c.head = r
@@ -200,19 +197,18 @@ func (c *Conn) push(r *Request) {
 	c.loop.n.inFlight.Add(1)
 }
 
-// reply takes an answered request back on the loop: its frame is given back, and its
-// response has its turn when those before it are sent.
+// reply accepts an answered request on the loop and frees its frame. The response is sent after all earlier ones.
 func (l *loop) reply(r *Request) {
 	c := r.Conn
 	r.ready = true
 	l.s.uncharge(c, r.charge)
 	r.charge = 0
 	r.freeFrame()
-	if c.gone.Load() {
+	if c.closed.Load() {
 		l.n.inFlight.Add(-1)
 		r.releaseParts()
 		l.unchargeOutput(r)
-		r.drop()
+		r.unref()
 		return
 	}
 	for i := range r.parts {
@@ -221,11 +217,11 @@ func (l *loop) reply(r *Request) {
 		}
 	}
 	c.queued += r.queued
-	c.active = l.now
+	c.lastActive = l.now
 	l.markDirty(c)
 }
 
-// pop takes the head of the queue, which is sent.
+// pop removes the head of the queue, whose response has been sent.
 func (c *Conn) pop() {
 	r := c.head
 	c.head = r.next
@@ -236,11 +232,11 @@ func (c *Conn) pop() {
 	c.queued -= r.queued
 	c.loop.unchargeOutput(r)
 	c.loop.n.inFlight.Add(-1)
-	r.drop()
+	r.unref()
 }
 
-// closed ends the connection on its loop, before the descriptor is closed.
-// Answered requests are discarded; the others are when their reply comes.
+// closed cleans up a connection on its loop, before the descriptor is closed. Answered requests are discarded now, and
+// the others when their replies arrive.
 func (l *loop) closed(c *Conn) {
 	s := l.s
 	s.writable.forget(c)
@@ -249,7 +245,7 @@ func (l *loop) closed(c *Conn) {
 		c.paused = false
 		l.n.paused.Add(-1)
 	}
-	l.unstarve(c)
+	l.stopWaitingForMemory(c)
 	c.in.discard(c)
 	var answered *Request
 	for r := c.head; r != nil; {
@@ -271,7 +267,7 @@ func (l *loop) closed(c *Conn) {
 	s.limits.leave(c.remote.Addr())
 }
 
-// discard drops answered requests of a connection that is gone.
+// discard releases a list of answered requests of a closed connection.
 func (l *loop) discard(r *Request) {
 	for r != nil {
 		next := r.next
@@ -279,7 +275,7 @@ func (l *loop) discard(r *Request) {
 		l.n.inFlight.Add(-1)
 		r.releaseParts()
 		l.unchargeOutput(r)
-		r.drop()
+		r.unref()
 		r = next
 	}
 }

@@ -6,28 +6,28 @@ import (
 )
 
 var (
-	errSlowSender = errors.New("request took too long to arrive")
-	errHoldsUp    = errors.New("request does not go on arriving, and others wait for the memory it takes")
-	errSlowReader = errors.New("client takes no output")
-	errIdle       = errors.New("idle")
+	errSlowSender   = errors.New("request took too long to arrive")
+	errBlocksOthers = errors.New("request stopped arriving while other connections wait for its memory")
+	errSlowReader   = errors.New("client is not reading its responses")
+	errIdle         = errors.New("connection is idle")
 )
 
-// stall is how output goes that did not fit into the socket.
+// stall tracks the progress of output that did not fit into the socket buffer.
 type stall struct {
-	since time.Time // when it first did not; zero if everything fits
-	moved time.Time // when it last went on
-	sent  int       // bytes since then
+	since time.Time // when the socket first filled up; zero if nothing is waiting
+	moved time.Time // when bytes were last sent
+	sent  int       // bytes sent since the socket first filled up
 }
 
-// wait notes that the socket is full.
+// wait records that the socket is full.
 func (s *stall) wait(now time.Time) {
 	if s.since.IsZero() {
 		*s = stall{since: now, moved: now}
 	}
 }
 
-// slow reports whether the client takes too little: nothing for limit, or less than rate
-// bytes per second for longer. Queued output holds memory that others need.
+// slow reports whether the client has read nothing for limit, or has fallen more than limit behind a rate of rate bytes
+// per second. Queued output holds memory that other connections need.
 func (s *stall) slow(now time.Time, limit time.Duration, rate int) bool {
 	if s.since.IsZero() {
 		return false
@@ -35,14 +35,13 @@ func (s *stall) slow(now time.Time, limit time.Duration, rate int) bool {
 	return now.Sub(s.moved) > limit || now.Sub(s.since) > limit+duration(s.sent, rate)
 }
 
-// duration is how long n bytes take at rate bytes per second.
+// duration returns how long n bytes take at rate bytes per second.
 func duration(n, rate int) time.Duration {
 	return time.Duration(float64(n) / float64(rate) * float64(time.Second))
 }
 
-// sweep looks at a part of the loop's connections for deadlines that have passed; after
-// sweepParts ticks it has seen them all. A linear look at a few thousand structs costs
-// less than keeping timers for each request would.
+// sweep checks the deadlines of a fraction of the loop's connections; sweepParts ticks cover all of them. Scanning a
+// few thousand structs is cheaper than keeping a timer per request.
 func (l *loop) sweep() {
 	if l.draining {
 		l.sweepDrained()
@@ -58,64 +57,64 @@ func (l *loop) sweep() {
 		}
 		c := l.conns[l.sweepAt]
 		if err := l.overdue(c); err != nil {
-			l.close(c, err) // moves another connection to its place
+			l.close(c, err) // moves another connection to this index
 			continue
 		}
 		l.sweepAt++
 	}
 }
 
-// overdue returns why c is to be closed for its age, or nil.
+// overdue returns the reason to close c if one of its deadlines has passed, or nil.
 func (l *loop) overdue(c *Conn) error {
 	o := &l.s.o
 	switch {
-	case !c.hungUp.IsZero():
-		if l.over(c) {
+	case !c.halfClosedAt.IsZero():
+		if l.canClose(c) {
 			return errRefused
 		}
 		return nil
-	case l.hoards(c):
+	case l.shouldShed(c):
 		l.n.shed.Add(1)
-		return errHoard
+		return errOutputShed
 	case c.armed && l.stalled(c):
 		l.n.slowReaders.Add(1)
 		return errSlowReader
 	case c.paused:
 		return nil
 	case !c.in.between():
-		if l.holdsUp(c) {
+		if l.blocksOthers(c) {
 			l.n.slowSenders.Add(1)
-			return errHoldsUp
+			return errBlocksOthers
 		}
 		if l.now.Sub(c.in.began) > o.FrameTimeout+duration(c.in.fill, o.MinByteRate) {
 			l.n.slowSenders.Add(1)
 			return errSlowSender
 		}
-	case c.head == nil && l.now.Sub(c.active) > o.MaxIdle:
+	case c.head == nil && l.now.Sub(c.lastActive) > o.MaxIdle:
 		l.n.idle.Add(1)
 		return errIdle
 	}
 	return nil
 }
 
-// holdsUp reports whether c has sent part of a request and then nothing, while others are not read for want of the memory that it
-// takes: two clients that lose their power in the middle of large requests would lock everybody out for an hour.
-func (l *loop) holdsUp(c *Conn) bool {
-	return c.in.charged > 0 && l.now.Sub(c.active) > l.s.o.FrameTimeout/6 && l.s.inputBytes.Load() >= l.s.inputLow()
+// blocksOthers reports whether c has stopped in the middle of a request while other connections are paused for the
+// memory that the request holds. Without this check, two clients that lose power during large requests could lock
+// everyone out for an hour.
+func (l *loop) blocksOthers(c *Conn) bool {
+	return c.in.charged > 0 && l.now.Sub(c.lastActive) > l.s.o.FrameTimeout/6 && l.s.inputBytes.Load() >= l.s.inputLow()
 }
 
-// stalled reports whether c is to be closed because its client takes too little. A consumer that is busy with what it
-// has read may leave the next response in the socket for minutes: as long as nobody needs the memory, it has the time of
-// an idle connection.
+// stalled reports whether c should be closed for reading too slowly. A consumer that is busy processing records may
+// leave the next response unread for minutes, so unless memory is short it gets the full idle timeout.
 func (l *loop) stalled(c *Conn) bool {
 	o := &l.s.o
 	if !c.stall.slow(l.now, o.SlowReaderTimeout, o.MinByteRate) {
 		return false
 	}
-	return l.now.Sub(c.stall.moved) > o.MaxIdle || l.s.inputBytes.Load() >= l.s.inputLow() || o.MemoryShort == nil || o.MemoryShort()
+	return l.now.Sub(c.stall.moved) > o.MaxIdle || l.s.inputBytes.Load() >= l.s.inputLow() || o.MemoryPressure == nil || o.MemoryPressure()
 }
 
-// tickLoops has each loop sweep, until stop is closed.
+// tickLoops triggers a sweep on every loop at each tick, until stop is closed.
 func (s *Server) tickLoops() {
 	defer s.wg.Done()
 	t := time.NewTicker(s.o.tick())
@@ -133,7 +132,7 @@ func (s *Server) tickLoops() {
 func (s *Server) tick() {
 	for _, l := range s.loops {
 		if !l.ticked.Swap(true) {
-			l.ring()
+			l.notify()
 		}
 	}
 }

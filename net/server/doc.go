@@ -1,67 +1,51 @@
-// Package server carries frames between sockets and a Handler. It knows frames and
-// request headers, not topics.
+// Package server moves Kafka request and response frames between sockets and a Handler. It understands frames and
+// request headers, but not topics.
 //
-// # Who runs what
+// # Goroutines
 //
-// gnet event loops, one per core by default, own the connections. gnet reads,
-// loops and closes; everything else is here:
+// Connections are owned by gnet event loops, one per core by default. gnet polls, reads and closes; this package does
+// the rest:
 //
-//   - Accepting. One goroutine per listener accepts and hands the socket to the
-//     loop with the fewest connections. gnet's own acceptor ends the whole engine
-//     when accept fails, and accept does fail, with EMFILE, under a flood of
-//     connections.
-//   - Input (input.go). A small frame is copied once out of gnet's buffer; a large
-//     one is read straight from the socket into a pooled buffer that grows with
-//     what has arrived, never with what the length prefix promises.
-//   - Order (conn.go). Handler.Begin runs on the loop, once for each frame, in
-//     order, and never blocks. Replies come in any order from any goroutine; the
-//     connection sends them in the order of the requests.
-//   - Output (output.go, sendfile_linux.go). gnet's Write is never called. The
-//     queue of a connection is its list of requests; flush sends the answered ones
-//     at its head by sendmsg and sendfile, about 1 MiB a turn.
-//   - Coming back. A socket that is full is armed, one-shot, in one auxiliary epoll
-//     of the process (writable_linux.go); a file range that is not in the page
-//     cache goes to a few reader goroutines (cold.go). Both ring the loop's
-//     doorbell when there is something to flush.
-//   - Cold ranges (ahead.go). While a block of a file is sent, the readers bring the next
-//     into the page cache: of the range, of the ranges behind it, and of what the client
-//     is going to ask for.
+//   - Accepting (listener.go). One goroutine per listener accepts sockets and hands each to the loop with the fewest
+//     connections. gnet's own acceptor is not used because it stops the whole engine when accept fails, as accept does
+//     with EMFILE under a flood of connections.
+//   - Input (input.go). A small frame is copied once out of gnet's buffer. A large frame is read directly from the
+//     socket into a pooled buffer, which grows with the bytes received and not with the length that the client claims.
+//   - Ordering (conn.go). Handler.Begin runs on the loop, once per frame and in order, and never blocks. Replies may
+//     come in any order and from any goroutine; the connection sends them in request order.
+//   - Output (output.go, sendfile_linux.go). gnet's Write is never called. flush sends the answered requests at the
+//     head of a connection's queue with sendmsg and sendfile, about 1 MiB at a time.
+//   - Full sockets (writable_linux.go). One goroutine waits in an auxiliary epoll for full sockets to become writable.
+//   - Cold reads (coldread.go, readahead.go). A few reader goroutines load file ranges that are not in the page cache,
+//     and read ahead for clients that consume sequentially.
 //
-// # The doorbell
+// # Waking a loop
 //
-// A loop is woken by one byte through a socket pair that it reads like any other
-// connection; what there is to do lies in the loop's lists, and one byte is under
-// way at most. A goroutine that is about to answer many requests holds the bells
-// meanwhile (bells.go) and rings each loop once; what a pass of the loop answers itself
-// needs no ring. gnet's EventLoop.Execute would do for waking, but its queue is run
-// until it is empty before the loop looks at a socket again, so that a connection
-// which goes to the back of the line after each 1 MiB, or replies which keep coming,
-// would starve every socket. A doorbell has its turn among the sockets. A pass goes
-// round without a ring for as long as no socket has an event.
+// Another goroutine hands work to a loop by pushing it on one of the loop's lists (inbox.go) and writing a byte to the
+// loop's wakeup socket, which gnet polls like any other connection. The loop then runs a pass over its lists. At most
+// one wakeup is pending per loop, and a goroutine that answers many requests can batch its wakeups (WakeupBatcher).
 //
-// # Shutting down
+// gnet's EventLoop.Execute is not used for this, because gnet empties that queue before it polls again. A connection
+// that requeues itself after each 1 MiB, or a steady stream of replies, would starve every socket.
 //
-// Requests that have begun are answered, others never begin. A connection is not closed
-// while that could cost its client an answer, for a second at most (drain_linux.go); an
-// idle one is closed at once.
+// # Shutdown
 //
-// # What holds
+// Requests that have begun are answered, and no new ones begin. An idle connection is closed immediately. Any other is
+// half-closed and kept for up to a second, so that a reset cannot discard its responses (drain_linux.go).
 //
-//   - Fields marked "loop" are touched only on the connection's loop. Only Reply,
-//     ReplyBytes, ReplyCopy, ReplyNothing, Fail, AwaitRoom, Retain, Release, OnClose,
-//     Closed and the getters may be called from other goroutines.
-//   - A reference of a response part is released exactly once: when its bytes are
-//     sent or when the connection is gone, and not before a reader goroutine is
-//     done with its file; one that reads for later has a reference of its own.
-//   - Memory for input is charged when it is taken and bounded per connection and
-//     for the process; past the bound a connection's read interest is taken away
-//     (pause_linux.go) until replies have drained.
-//   - So is memory for responses, from the reply until they are sent (room.go). A
-//     handler that makes them off the loop asks for room before each; clients that
-//     take nothing are closed when the process runs short.
-//   - OnClose of gnet runs on the loop before the descriptor is closed, and every
-//     way back to a loop names connections, not descriptors: a descriptor that is
-//     used again cannot be taken for the connection that had it before.
-//   - The frame and the Request are recycled: nobody may touch them after replying,
-//     unless retained.
+// # Invariants
+//
+//   - Fields marked "loop only" are accessed only on the connection's loop. Other goroutines may call the Reply
+//     methods, Fail, Retain, Release, Post, AwaitOutputBudget, OnClose, Closed and the getters.
+//   - Each Part's reference is released exactly once, when its bytes are sent or the connection closes, and never while
+//     a demand read uses its file. A prefetch holds a reference of its own.
+//   - Request memory is bounded per connection and for the process (inputbudget.go). Past the bound the connection is
+//     not read (pause_linux.go) until enough requests have been answered.
+//   - Response memory is bounded in the same way (outputbudget.go). Handlers that run off the loop wait for budget
+//     before building a response, and clients that do not read are disconnected when memory is short.
+//   - gnet's OnClose runs on the loop before the descriptor is closed, and work handed to a loop refers to connections,
+//     not descriptors. A reused descriptor therefore cannot be mistaken for its previous connection.
+//   - A Request and its frame are recycled after the reply, unless the handler has retained them.
+//   - Only a panic while decoding a request header is recovered. Any other panic ends the process, because recovering
+//     could leave a lock held.
 package server

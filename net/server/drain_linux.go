@@ -9,19 +9,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A socket that is closed with bytes unread, or gets some afterwards, is reset, and answers that the client has not taken
-// yet are lost with it. The client cannot know then that its records are in the log, and sends them again. So when the
-// server shuts down it hangs up instead: once everything is answered and sent it ends its own side of the connection, and
-// reads and discards until the client has closed the other. Clients close as soon as they have read to the end.
+// Closing a socket that has unread input, or receives input later, resets the connection and discards responses that
+// the client has not read yet. The client would then resend records that are already in the log. So at shutdown the
+// server half-closes each connection once all responses are sent, and discards input until the client closes its side.
+// Clients do so as soon as they read EOF.
 
 const (
-	// hangUpTime is how long a client has to close after its last answer was sent. It bounds what a client that does not
-	// can delay the shutdown by.
-	hangUpTime = time.Second
-	// quietTime is how long a connection has carried nothing when nothing more is expected to be under way on it. Longer
-	// than a round trip, so that a client between two of its requests is not taken for an idle one.
+	// maxCloseGrace is how long a client has to close its side after its last response was sent. It bounds how long one
+	// client can delay the shutdown.
+	maxCloseGrace = time.Second
+	// quietTime is how long a connection must be silent before it counts as idle. It exceeds a round trip, so that a
+	// client between two requests is not mistaken for an idle one.
 	quietTime = 100 * time.Millisecond
-	// drainTick is how often the loops look for connections whose time is over.
+	// drainTick is how often the loops look for connections that can be closed during shutdown.
 	drainTick = 10 * time.Millisecond
 )
 
@@ -30,12 +30,12 @@ var (
 	errRefused = errors.New("a request was refused")
 )
 
-// hangUpWithin is the time that clients have to close, a small part of what the whole shutdown has.
-func hangUpWithin(ctx context.Context) time.Duration {
+// closeGrace returns how long clients get to close their side: at most a quarter of the time left in ctx.
+func closeGrace(ctx context.Context) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
-		return min(hangUpTime, time.Until(end)/4)
+		return min(maxCloseGrace, time.Until(end)/4)
 	}
-	return hangUpTime
+	return maxCloseGrace
 }
 
 // awaitDrained waits until the last connection is gone.
@@ -45,7 +45,7 @@ func (s *Server) awaitDrained(ctx context.Context) error {
 	for s.limits.open.Load() > 0 {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("shutdown: %d connections cut off: %w", s.limits.open.Load(), ctx.Err())
+			return fmt.Errorf("shutdown timed out with %d connections open: %w", s.limits.open.Load(), ctx.Err())
 		case <-s.limits.empty:
 		case <-t.C:
 			s.tick()
@@ -54,12 +54,12 @@ func (s *Server) awaitDrained(ctx context.Context) error {
 	return nil
 }
 
-// drain takes no more frames and hangs up on each connection when its queue is empty.
+// drain stops reading new frames. Each connection is half-closed once its queue is empty.
 func (l *loop) drain() {
 	l.draining = true
 	for _, c := range append([]*Conn(nil), l.conns...) {
-		if !c.hungUp.IsZero() {
-			continue // what it still sends is being discarded
+		if !c.halfClosedAt.IsZero() {
+			continue // already half-closed; its input is being discarded
 		}
 		if err := l.pause(c); err != nil {
 			l.close(c, err)
@@ -69,56 +69,56 @@ func (l *loop) drain() {
 	}
 }
 
-// sweepDrained closes the connections that need not wait for their clients any longer.
+// sweepDrained closes the connections that no longer need to wait for their clients.
 func (l *loop) sweepDrained() {
-	for i := len(l.conns) - 1; i >= 0; i-- { // closing one moves the last to its place, which was looked at
+	for i := len(l.conns) - 1; i >= 0; i-- { // closing one moves the last, already visited, to its index
 		c := l.conns[i]
 		if c.head != nil {
-			if c.armed && l.takesNothing(c, l.s.hangUpWithin) {
-				l.close(c, errSlowReader) // the others are waiting for the next start
+			if c.armed && l.notReadingFor(c, l.s.closeGrace) {
+				l.close(c, errSlowReader) // do not let one client delay the restart
 			}
 			continue
 		}
-		if err := l.hangUp(c); err != nil {
+		if err := l.halfClose(c); err != nil {
 			l.close(c, err)
 		}
 	}
 }
 
-// hangUp ends the server's side of c, of which all requests are answered and sent, and has what still comes in read and
-// discarded (traffic). An error means that c is to be closed. It may be called again, and is, until then.
-func (l *loop) hangUp(c *Conn) error {
-	if l.over(c) {
+// halfClose shuts down the write side of c, whose responses have all been sent, and resumes reading so that traffic
+// discards further input. An error means that c should be closed now. It is called repeatedly until then.
+func (l *loop) halfClose(c *Conn) error {
+	if l.canClose(c) {
 		if c.refused {
 			return errRefused
 		}
 		return errDrained
 	}
-	if !c.hungUp.IsZero() {
+	if !c.halfClosedAt.IsZero() {
 		return nil
 	}
-	c.hungUp = l.now
-	c.in.discard(c) // requests that were not begun: nothing of them is in a log
+	c.halfClosedAt = l.now
+	c.in.discard(c) // these requests never began, so none of their records are in a log
 	if err := unix.Shutdown(c.fd, unix.SHUT_WR); err != nil {
-		return fmt.Errorf("shutdown of a socket: %w", err)
+		return fmt.Errorf("half-close socket: %w", err)
 	}
 	return l.resume(c)
 }
 
-// over reports whether c can be closed without a reset that costs its client an answer, or has had its time. An idle
-// connection can be at once.
-func (l *loop) over(c *Conn) bool {
-	within := hangUpTime
+// canClose reports whether c can be closed without a reset that would lose a response, or its grace period has expired.
+// An idle connection can be closed immediately.
+func (l *loop) canClose(c *Conn) bool {
+	within := maxCloseGrace
 	if l.draining {
-		within = l.s.hangUpWithin
+		within = l.s.closeGrace
 	}
-	if !c.hungUp.IsZero() && l.now.Sub(c.hungUp) >= within {
+	if !c.halfClosedAt.IsZero() && l.now.Sub(c.halfClosedAt) >= within {
 		return true
 	}
-	return l.now.Sub(c.active) >= quietTime && socketEmpty(c.fd)
+	return l.now.Sub(c.lastActive) >= quietTime && socketEmpty(c.fd)
 }
 
-// socketEmpty reports whether all that was sent has been acknowledged and all that has come was read.
+// socketEmpty reports whether all sent bytes have been acknowledged and all received bytes have been read.
 func socketEmpty(fd int) bool {
 	for _, queue := range []uint{unix.SIOCOUTQ, unix.SIOCINQ} {
 		if n, err := unix.IoctlGetInt(fd, queue); err != nil || n > 0 {

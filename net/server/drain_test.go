@@ -30,8 +30,8 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 	c.want(1, nil)
 	over := func(idle time.Duration) (is bool) {
 		on(s, func(l *loop, c *Conn) {
-			c.active = l.now.Add(-idle)
-			is = l.over(c)
+			c.lastActive = l.now.Add(-idle)
+			is = l.canClose(c)
 		})
 		return is
 	}

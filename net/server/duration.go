@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// DurationBuckets is how many buckets a histogram of requests has. Bucket i counts those that took less than DurationBound(i); the
-// last one counts the rest.
+// DurationBuckets is the number of buckets in a latency histogram. Bucket i counts the requests below DurationBound(i)
+// that no earlier bucket counts; the last bucket has no upper bound.
 const DurationBuckets = 20
 
-// DurationBound is the upper bound of bucket i: 64 us, doubling up to 16.8 s.
+// DurationBound returns the upper bound of bucket i. Bounds double from 64 us to 16.8 s.
 func DurationBound(i int) time.Duration { return 64 * time.Microsecond << i }
 
-// apiKeys is one above the largest API key that is counted by itself.
+// apiKeys is one more than the largest API key whose latency is recorded.
 const apiKeys = 128
 
-// Durations is how long the requests of one API took, from their last byte to the answer.
+// Durations is the latency histogram of one API, measured from a request's last byte until its response is ready.
 type Durations struct {
 	Buckets [DurationBuckets]int64
 	Sum     time.Duration
 }
 
-// durations is that of one loop, so that loops do not share cache lines.
+// durations is the per-loop form of Durations, so that loops do not share cache lines.
 type durations struct {
 	buckets [DurationBuckets]atomic.Int64
 	sum     atomic.Int64
 }
 
-// took counts an answered request.
-func (l *loop) took(apiKey int16, d time.Duration) {
+// recordDuration records the latency of an answered request.
+func (l *loop) recordDuration(apiKey int16, d time.Duration) {
 	if apiKey < 0 || apiKey >= apiKeys {
 		return
 	}
@@ -39,7 +39,7 @@ func (l *loop) took(apiKey int16, d time.Duration) {
 	h.sum.Add(int64(d))
 }
 
-// Durations is the requests answered since the start, by API key, without those that nobody made.
+// Durations yields the latency histogram of each API key that has had a request since the server started.
 func (s *Server) Durations() iter.Seq2[int16, Durations] {
 	return func(yield func(int16, Durations) bool) {
 		for key := range int16(apiKeys) {

@@ -8,10 +8,10 @@ import (
 func TestRequestsAreCountedByWhatTheyTook(t *testing.T) {
 	s := &Server{loops: []*loop{{}, {}}}
 	for i, d := range []time.Duration{-time.Second, 0, 63 * time.Microsecond, 64 * time.Microsecond, time.Hour} {
-		s.loops[i%2].took(3, d)
+		s.loops[i%2].recordDuration(3, d)
 	}
-	s.loops[0].took(-1, 0)
-	s.loops[0].took(apiKeys, 0)
+	s.loops[0].recordDuration(-1, 0)
+	s.loops[0].recordDuration(apiKeys, 0)
 	n := 0
 	for key, d := range s.Durations() {
 		n++

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// events is what gnet calls. The context of a connection is its *Conn, or the *loop
-// if it is a doorbell.
+// events implements gnet's callbacks. The context of a gnet connection is a *Conn for a client, the *loop for a wakeup
+// socket, or a *canary.
 type events struct {
 	gnet.BuiltinEventEngine
 	s *Server
@@ -22,7 +22,7 @@ type events struct {
 func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	switch c := g.Context().(type) {
 	case *loop:
-		c.ev, c.bellConn = g.EventLoop(), g
+		c.ev, c.wakeupConn = g.EventLoop(), g
 	case *Conn:
 		l := e.s.loopOf(g.EventLoop())
 		if l == nil {
@@ -30,7 +30,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		}
 		c.g, c.fd, c.loop, c.out = g, g.Fd(), l, l
 		l.now = time.Now()
-		c.active = l.now
+		c.lastActive = l.now
 		l.add(c)
 		c.opened.Store(true)
 		if l.draining {
@@ -49,7 +49,7 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 		}
 		c.pass()
 		c.yieldIfDue()
-	case *witness:
+	case *canary:
 		if _, err := g.Discard(-1); err != nil {
 			return gnet.Close
 		}
@@ -72,15 +72,14 @@ func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	return gnet.None
 }
 
-// socketPair returns both ends of a doorbell. Ours is not known to the runtime's poller:
-// with each byte that is read at the other end that would hear that it can be written
-// again, and wake a thread for it.
+// socketPair returns a connected pair of sockets. Our end is kept out of the runtime's poller, which would otherwise
+// wake a thread for a writability event each time the other end reads a byte.
 func socketPair() (ours *os.File, theirs net.Conn, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("socketpair: %w", err)
 	}
-	ours = os.NewFile(uintptr(fds[0]), "doorbell")
+	ours = os.NewFile(uintptr(fds[0]), "wakeup socket")
 	if theirs, err = fdConn(fds[1]); err != nil {
 		_ = ours.Close()
 		return nil, nil, err
@@ -88,8 +87,8 @@ func socketPair() (ours *os.File, theirs net.Conn, err error) {
 	return ours, theirs, nil
 }
 
-// gnetLog passes on what gnet has to say. Its warnings are about events of connections
-// that were closed in the same turn, which is how they are closed here.
+// gnetLog forwards gnet's log. Warnings are demoted to debug level: they report events for connections closed earlier
+// in the same iteration, which is normal here.
 type gnetLog struct{ log *slog.Logger }
 
 func (g gnetLog) Debugf(f string, a ...any) {}
@@ -98,16 +97,16 @@ func (g gnetLog) Warnf(f string, a ...any)  { g.log.Debug("gnet: " + fmt.Sprintf
 func (g gnetLog) Errorf(f string, a ...any) { g.log.Error("gnet: " + fmt.Sprintf(f, a...)) }
 func (g gnetLog) Fatalf(f string, a ...any) { g.log.Error("gnet: " + fmt.Sprintf(f, a...)) }
 
-// fdConn makes a net.Conn of a socket and takes it over.
+// fdConn converts a socket to a net.Conn and takes ownership of fd.
 func fdConn(fd int) (net.Conn, error) {
-	f := os.NewFile(uintptr(fd), "doorbell")
+	f := os.NewFile(uintptr(fd), "wakeup socket")
 	if f == nil {
-		return nil, errors.New("doorbell: bad descriptor")
+		return nil, errors.New("wakeup socket: invalid file descriptor")
 	}
 	defer f.Close() // net.FileConn duplicates it
 	c, err := net.FileConn(f)
 	if err != nil {
-		return nil, fmt.Errorf("doorbell: %w", err)
+		return nil, fmt.Errorf("wakeup socket: %w", err)
 	}
 	return c, nil
 }

@@ -1,17 +1,15 @@
 package server
 
-// Handler is what the server gives frames to.
+// Handler processes the requests that a Server receives.
 type Handler interface {
-	// Begin is called on the connection's event loop, once for each frame, in
-	// arrival order. It must not block. It owns r until it has called exactly one
-	// of r.Reply, r.ReplyBytes, r.ReplyNothing or r.Fail, from any goroutine, now or
-	// later. A panic ends the process.
+	// Begin is called on the connection's event loop, once for each frame, in arrival order. It must not block. The
+	// handler owns r until it calls exactly one of r's Reply methods or r.Fail, which it may do later and from any
+	// goroutine. A panic in Begin ends the process.
 	Begin(r *Request)
 }
 
-// Ref is counted memory or a counted file that a response refers to. Release is
-// called exactly once, when the bytes are sent or the connection is gone. It is
-// called on a loop and must not block.
+// Ref is a counted reference to the memory or file behind a Part. Release is called exactly once, when the bytes have
+// been sent or the connection has closed. It is called on an event loop and must not block.
 type Ref interface{ Release() }
 
 // Part is one piece of a response: bytes, or a range of a file.
@@ -20,10 +18,10 @@ type Part struct {
 	Fd    int    // file descriptor to send from; never 0 for a file
 	Off   int64  // position in the file, bytes
 	Len   int    // bytes of the file to send
-	Ref   Ref    // released after the part; may be nil; of a file a File
+	Ref   Ref    // released once the part is sent; may be nil; a File for a file range
 }
 
-// size is the number of bytes that the part puts on the wire.
+// size returns the number of bytes that the part puts on the wire.
 func (p *Part) size() int {
 	if p.Fd != 0 {
 		return p.Len
@@ -31,8 +29,9 @@ func (p *Part) size() int {
 	return len(p.Bytes)
 }
 
-// own is the number of bytes that were allocated for the part. Slabs and files belong to a log, which has them anyway.
-func (p *Part) own() int {
+// allocatedBytes returns the memory allocated just for this part. Slabs and files do not count: they belong to a log
+// and exist anyway.
+func (p *Part) allocatedBytes() int {
 	if p.Fd != 0 {
 		return 0
 	}
@@ -43,7 +42,7 @@ func (p *Part) own() int {
 	return 0
 }
 
-// release gives the reference back, once.
+// release releases the part's reference. Further calls do nothing.
 func (p *Part) release() {
 	if ref := p.Ref; ref != nil {
 		p.Ref = nil
@@ -52,19 +51,19 @@ func (p *Part) release() {
 	p.Bytes = nil
 }
 
-// Task is work for the loop of a connection. It must not block.
+// Task is work that runs on a connection's event loop. It must not block.
 type Task interface{ Run() }
 
 type taskFunc func()
 
 func (f taskFunc) Run() { f() }
 
-// releaseFunc makes a Ref of a function without allocating.
+// releaseFunc adapts a function to Ref without allocating.
 type releaseFunc func()
 
 func (f releaseFunc) Release() { f() }
 
-// Client says who sent a request: a copy, safe to keep.
+// Client identifies the sender of a request. It remains valid after the reply.
 type Client struct {
 	ID       string // client.id, "" if absent; at most 256 bytes
 	Host     string // IP address without port
@@ -72,10 +71,8 @@ type Client struct {
 	ConnID   uint64
 }
 
-// responder is where a request goes once it is answered, and how to get onto the
-// goroutine that owns its connection. The loops of gnet are one; a connection whose
-// bytes go through crypto/tls on goroutines of its own is another, behind the same
-// Request and Conn.
+// responder hands answered requests and tasks to the goroutine that owns a connection. Today the only implementation is
+// loop; a transport with a goroutine per connection, such as TLS, could be another.
 type responder interface {
 	// answered takes a request that has its response. It may be called from any
 	// goroutine and never blocks.

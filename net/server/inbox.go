@@ -1,12 +1,12 @@
 package server
 
-// How other goroutines reach a loop: lists that take a push without a lock, and a doorbell.
+// Other goroutines hand work to a loop by pushing it on one of the loop's lists and calling notify.
 
-// answered is called by whoever replies, on any goroutine. The first to push on an
-// empty list rings; the pass that it brings takes them all. What the pass itself answers, mostly fetches that waited
-// for data, is taken at once and needs no ring.
+// answered hands an answered request to the loop, from any goroutine. Only a push on an empty list sends a wakeup, and
+// the resulting pass takes the whole list. Requests answered by the pass itself, mostly fetches that waited for data,
+// are handled directly.
 func (l *loop) answered(r *Request) {
-	if l.passing() {
+	if l.inPass() {
 		l.reply(r)
 		return
 	}
@@ -15,66 +15,66 @@ func (l *loop) answered(r *Request) {
 		r.nextReady = head
 		if l.answers.CompareAndSwap(head, r) {
 			if head == nil {
-				l.ring()
+				l.notify()
 			}
 			return
 		}
 	}
 }
 
-// wake has c served by its loop, for the reason bit. Any goroutine.
+// wake schedules c on its loop for the given reason. It may be called from any goroutine.
 func (l *loop) wake(c *Conn, bit uint32) {
-	if c.bits.Or(bit) != 0 {
-		return // it is on the list
+	if c.wakeReasons.Or(bit) != 0 {
+		return // already on the list
 	}
 	for {
 		head := l.wakes.Load()
 		c.nextWake = head
 		if l.wakes.CompareAndSwap(head, c) {
 			if head == nil {
-				l.ring()
+				l.notify()
 			}
 			return
 		}
 	}
 }
 
-// post runs t on the loop, soon. Any goroutine.
+// post schedules t on the loop. It may be called from any goroutine.
 func (l *loop) post(t Task) {
 	l.mu.Lock()
 	l.posted = append(l.posted, t)
 	l.mu.Unlock()
-	l.ring()
+	l.notify()
 }
 
-// ring sends the doorbell's byte, unless one is under way, or is put off, or the loop itself rings: it looks when its
-// pass ends.
-func (l *loop) ring() {
+// notify wakes the loop. It sends nothing if a wakeup is already pending, if a WakeupBatcher defers it, or if the
+// caller is the loop's own pass, which checks for work before it ends.
+func (l *loop) notify() {
 	if l.stopped.Load() {
-		l.finish()
+		l.runAfterStop()
 		return
 	}
-	if l.passing() {
+	if l.inPass() {
 		return
 	}
-	if l.belled.CompareAndSwap(false, true) && !l.s.o.Wakeups.putOff(l) {
-		l.sendBell()
+	if l.wakeupPending.CompareAndSwap(false, true) && !l.s.o.Wakeups.deferWakeup(l) {
+		l.sendWakeup()
 	}
 }
 
-func (l *loop) sendBell() {
+func (l *loop) sendWakeup() {
 	if l.stopped.Load() {
-		l.finish()
+		l.runAfterStop()
 		return
 	}
-	// The pair holds thousands of bytes and has one at most, so this does not block. While gnet stops, its end may be closed
-	// before the connections are: what waits then is done at the end of that.
-	if _, err := l.bell.Write([]byte{1}); err != nil && !l.s.stopping.Load() {
-		l.s.log.Error("doorbell of an event loop failed", "loop", l.index, "err", err)
+	// The socket pair holds at most one byte, so this write cannot block. While gnet stops, it may close its end early;
+	// stopAll then does the remaining work.
+	if _, err := l.wakeupSocket.Write([]byte{1}); err != nil && !l.s.stopping.Load() {
+		l.s.log.Error("failed to wake an event loop", "loop", l.index, "err", err)
 	}
 }
 
-// takeAnswers takes the answered requests in the order of their replies.
+// takeAnswers handles the answered requests in the order in which they were answered.
 func (l *loop) takeAnswers() {
 	var r *Request
 	for a := l.answers.Swap(nil); a != nil; {
@@ -90,17 +90,17 @@ func (l *loop) takeAnswers() {
 	}
 }
 
-// takeWakes takes the connections that have become writable or warm.
+// takeWakes handles the connections scheduled by wake.
 func (l *loop) takeWakes() {
 	for c := l.wakes.Swap(nil); c != nil; {
 		next := c.nextWake
 		c.nextWake = nil
-		bits := c.bits.Swap(0) // from here on it may be pushed again
+		bits := c.wakeReasons.Swap(0) // c may be pushed again from here on
 		if bits&wakeWritable != 0 {
 			c.armed = false
 		}
 		if bits&wakeRead != 0 {
-			l.readDone(c, bits&wakeLost != 0)
+			l.readDone(c, bits&wakeReadFailed != 0)
 		}
 		l.markDirty(c)
 		c = next
@@ -121,7 +121,7 @@ func (l *loop) runPosted() {
 	l.mu.Unlock()
 }
 
-// empty reports whether nobody waits for the loop.
+// empty reports whether the loop's lists are empty.
 func (l *loop) empty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

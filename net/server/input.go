@@ -11,43 +11,42 @@ import (
 	"millrace/net/wire"
 )
 
-// input assembles frames. What gnet read is taken whole each time: frames that are
-// complete in it are begun from there, the start of one more goes to frame, and the
-// rest of a large one is read into frame directly.
+// input assembles frames. Each read by gnet is consumed entirely: complete frames begin immediately, and a trailing
+// partial frame is copied to frame. The rest of a large frame is read from the socket directly into frame.
 type input struct {
-	prefix  [4]byte // the length, as far as it has arrived
+	prefix  [4]byte // the bytes of the length prefix received so far
 	prefixN int
 	need    int       // length of the frame being assembled; 0 between frames
-	fill    int       // bytes of it that are in frame
-	frame   *buffer   // nil until the first byte is there
+	fill    int       // bytes received into frame
+	frame   *buffer   // nil until the first byte after the prefix arrives
 	charged int       // bytes charged for frame
-	began   time.Time // when the first byte of the prefix came
-	rest    *buffer   // input that waits for the connection to be resumed
+	began   time.Time // when the first byte of the prefix arrived
+	rest    *buffer   // input held until the connection is resumed
 	restN   int
 }
 
 const (
 	prefixBytes = 4
-	// directRead is what must be missing of a frame to read it past gnet. Below that
-	// gnet's read, which may bring the next frame too, is as good.
+	// directRead is the minimum remainder of a frame that is read directly, bypassing gnet. For less, gnet's read is as
+	// good, and may bring the next frame too.
 	directRead = 16 << 10
-	// readTurn is what one connection may read directly before others have a turn.
+	// readTurn is how many bytes one connection may read directly before the loop serves others.
 	readTurn = 2 << 20
-	// readPiece is what one read brings, so that it is checksummed from the processor's cache.
+	// readPiece is the size of one direct read, small enough to be checksummed from the CPU cache.
 	readPiece = 256 << 10
 )
 
 var (
-	errFrame = errors.New("frame refused")
-	errEOF   = errors.New("client closed")
+	errFrame = errors.New("invalid frame")
+	errEOF   = errors.New("client closed the connection")
 	errShed  = errors.New("memory for requests is exhausted")
 )
 
-// between reports whether no frame has begun to arrive.
+// between reports whether the connection is between two frames.
 func (in *input) between() bool { return in.need == 0 && in.prefixN == 0 }
 
-// consume takes data that arrived on c. It begins each frame that is complete and
-// keeps the rest. An error means that the connection is to be closed.
+// consume processes data received on c. It begins every complete frame and keeps the remainder. An error means that the
+// connection should be closed.
 func (l *loop) consume(c *Conn, data []byte) error {
 	in := &c.in
 	for len(data) > 0 {
@@ -75,15 +74,16 @@ func (l *loop) consume(c *Conn, data []byte) error {
 		}
 		data = rest
 	}
-	// With nothing of the frame there yet, nothing is allocated for it.
+	// Allocate nothing for a frame of which only the length has arrived.
 	if in.fill > 0 && in.need-in.fill >= directRead {
 		return l.readDirect(c)
 	}
 	return nil
 }
 
-// refuse ends c for err: behind the answers to the requests before it if err is about the next one. A producer that did not
-// get them would send again what is in the log.
+// refuse handles an input error. If err concerns only the next frame and earlier requests are pending, c is closed
+// after their responses are sent: a producer that missed them would resend records that are already in the log.
+// Otherwise refuse returns err.
 func (l *loop) refuse(c *Conn, err error) error {
 	if c.head == nil || !errors.Is(err, errFrame) && !errors.Is(err, errShed) {
 		return err
@@ -97,8 +97,7 @@ func (l *loop) refuse(c *Conn, err error) error {
 	return l.pause(c)
 }
 
-// frameLength judges the length prefix, before anything is allocated by it. data is
-// what follows it.
+// frameLength validates the length prefix before any memory is allocated for the frame. data follows the prefix.
 func (l *loop) frameLength(c *Conn, data []byte) error {
 	in := &c.in
 	n := int(int32(binary.BigEndian.Uint32(in.prefix[:])))
@@ -112,13 +111,13 @@ func (l *loop) frameLength(c *Conn, data []byte) error {
 		return nil
 	}
 	first := append(in.prefix[:], data[:min(len(data), 12)]...)
-	l.s.hint(c, first, fmt.Sprintf("frame length %d, limit %d", n, l.s.o.MaxFrameBytes))
+	l.s.logBadFrame(c, first, fmt.Sprintf("frame length %d is not between 1 and %d (socket.request.max.bytes)", n, l.s.o.MaxFrameBytes))
 	return errFrame
 }
 
-// keyAllowed applies the lower limit of requests that are not Produce as soon as the
-// API key can be read: what they hold is decoded into structs several times its size.
-func (l *loop) keyAllowed(c *Conn, frame []byte) error {
+// checkControlSize applies the lower size limit for requests other than Produce, as soon as the API key has arrived.
+// Those requests are decoded into structs several times their size.
+func (l *loop) checkControlSize(c *Conn, frame []byte) error {
 	if c.in.need <= l.s.o.MaxControlBytes {
 		return nil
 	}
@@ -127,15 +126,16 @@ func (l *loop) keyAllowed(c *Conn, frame []byte) error {
 	}
 	key := int16(binary.BigEndian.Uint16(frame))
 	l.n.tooLarge.Add(1)
-	l.s.hint(c, frame[:min(len(frame), 16)], fmt.Sprintf("request of %d bytes of api %d, limit %d", c.in.need, key, l.s.o.MaxControlBytes))
+	reason := fmt.Sprintf("request with API key %d has %d bytes; the limit is %d", key, c.in.need, l.s.o.MaxControlBytes)
+	l.s.logBadFrame(c, frame[:min(len(frame), 16)], reason)
 	return errFrame
 }
 
-// isProduce looks at the API key, which a frame begins with.
+// isProduce reports whether frame starts with the API key of Produce.
 func isProduce(frame []byte) bool { return int16(binary.BigEndian.Uint16(frame)) == wire.KeyProduce }
 
-// frameBytes adds data to the frame and begins it when it is complete; rest is what
-// comes after the frame.
+// frameBytes appends data to the current frame and begins the request if it is complete. rest is the data after the
+// frame.
 func (l *loop) frameBytes(c *Conn, data []byte) (rest []byte, err error) {
 	in := &c.in
 	if in.fill == 0 && len(data) >= in.need {
@@ -154,11 +154,11 @@ func (l *loop) frameBytes(c *Conn, data []byte) (rest []byte, err error) {
 	return data[n:], l.advance(c, before)
 }
 
-// advance goes on after the frame has grown from before bytes to in.fill.
+// advance is called when the frame has grown from before to in.fill bytes. It begins the request if it is complete.
 func (l *loop) advance(c *Conn, before int) error {
 	in := &c.in
 	if before < 2 && in.fill >= 2 {
-		if err := l.keyAllowed(c, in.frame.b[:in.fill]); err != nil {
+		if err := l.checkControlSize(c, in.frame.b[:in.fill]); err != nil {
 			return err
 		}
 	}
@@ -172,12 +172,12 @@ func (l *loop) advance(c *Conn, before int) error {
 	return c.begin(r, frame)
 }
 
-// beginCopy begins a frame that is complete in gnet's buffer, from a copy: the buffer
-// is the loop's, and used again by the next read.
+// beginCopy begins a frame that is complete in gnet's buffer. It copies the frame, because the loop reuses that buffer
+// for the next read.
 func (l *loop) beginCopy(c *Conn, frame []byte) error {
 	in := &c.in
 	if len(frame) >= 2 {
-		if err := l.keyAllowed(c, frame); err != nil {
+		if err := l.checkControlSize(c, frame); err != nil {
 			return err
 		}
 	}
@@ -193,8 +193,7 @@ func (l *loop) beginCopy(c *Conn, frame []byte) error {
 	return c.begin(r, into[:copy(into, frame)])
 }
 
-// growFrame makes room for size bytes of the frame, and for more if what is there
-// warrants it.
+// growFrame grows the frame's buffer to at least size bytes; see frameCapacity.
 func (l *loop) growFrame(c *Conn, size int) error {
 	in := &c.in
 	if in.frame != nil && len(in.frame.b) >= size {
@@ -204,9 +203,9 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	more := want - in.charged
 	l.s.charge(c, more)
 	if l.s.inputBytes.Load()+int64(in.charged) > 2*l.s.o.MaxInputBytes && (in.charged > 0 || want > firstBytes) {
-		// New frames are held back at MaxInputBytes; frames under way may take as
-		// much again. Beyond that closing the connection is what keeps the others alive.
-		// A frame may be under way by its length alone, for which it was charged nothing.
+		// New frames pause at MaxInputBytes, and frames in progress may use as much again. Beyond that, closing this
+		// connection protects the others. A frame counts as in progress once its length has arrived, even though
+		// nothing has been charged for it yet.
 		l.s.uncharge(c, more)
 		l.n.shed.Add(1)
 		return errShed
@@ -222,9 +221,8 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	return nil
 }
 
-// readDirect reads the rest of a large frame from the socket into its place, until
-// the socket is empty, the frame complete, or the turn over; epoll is level-triggered
-// and tells what is left.
+// readDirect reads the rest of a large frame from the socket into its buffer, until the socket is empty, the frame is
+// complete or readTurn bytes have been read. epoll is level-triggered, so it reports any remaining input.
 func (l *loop) readDirect(c *Conn) error {
 	in := &c.in
 	for turn := 0; in.need > 0 && in.fill < in.need && turn < readTurn; {
@@ -260,7 +258,7 @@ func (l *loop) readDirect(c *Conn) error {
 	return nil
 }
 
-// hold keeps data for when the connection is resumed. It is at most one read of gnet.
+// hold saves data, at most one gnet read, until the connection is resumed.
 func (in *input) hold(data []byte) {
 	rest := getBuffer(len(data))
 	in.restN = copy(rest.b, data)
@@ -268,8 +266,8 @@ func (in *input) hold(data []byte) {
 	in.rest = rest
 }
 
-// takeRest consumes what hold kept.
-func (l *loop) takeRest(c *Conn) error {
+// consumeHeld consumes the data saved by hold.
+func (l *loop) consumeHeld(c *Conn) error {
 	in := &c.in
 	rest := in.rest
 	if rest == nil {
@@ -282,7 +280,7 @@ func (l *loop) takeRest(c *Conn) error {
 	return err
 }
 
-// discard gives back what is assembled of a connection that is gone.
+// discard frees the partial frame and the held input.
 func (in *input) discard(c *Conn) {
 	c.loop.s.uncharge(c, in.charged)
 	in.frame.free()

@@ -66,9 +66,9 @@ func FuzzFrames(f *testing.F) {
 		var failed error
 		for rest := stream; len(rest) > 0 && failed == nil; {
 			n := min(len(rest), int(piece)+1)
-			c.turn = true
+			c.consuming = true
 			failed = l.consume(c, rest[:n])
-			c.turn = false
+			c.consuming = false
 			if err := l.flush(c); err != nil {
 				t.Fatal(err)
 			}

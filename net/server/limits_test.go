@@ -44,13 +44,13 @@ func TestWhatIsNoFrameClosesTheConnection(t *testing.T) {
 		stat func(Stats) int64
 	}{
 		"negative length":      {length(0xffffffff), "-1", func(s Stats) int64 { return s.Malformed }},
-		"length zero":          {length(0), "no Kafka request", func(s Stats) int64 { return s.Malformed }},
+		"length zero":          {length(0), "too large or corrupt", func(s Stats) int64 { return s.Malformed }},
 		"too long":             {length(100<<20 + 1), "104857601", func(s Stats) int64 { return s.TooLarge }},
 		"http":                 {[]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), "HTTP", func(s Stats) int64 { return s.TooLarge }},
 		"http post":            {[]byte("POST /x HTTP/1.1\r\n\r\n"), "HTTP", func(s Stats) int64 { return s.TooLarge }},
 		"tls":                  {[]byte{0x16, 3, 1, 2, 0, 1, 0, 1}, "TLS", func(s Stats) int64 { return s.TooLarge }},
-		"header too short":     {length(3, 1, 2, 3), "no Kafka request", func(s Stats) int64 { return s.Malformed }},
-		"client id lies":       {length(11, 0, 0, 0, 3, 0, 0, 0, 1, 0, 9, 'x'), "no Kafka request", func(s Stats) int64 { return s.Malformed }},
+		"header too short":     {length(3, 1, 2, 3), "too large or corrupt", func(s Stats) int64 { return s.Malformed }},
+		"client id lies":       {length(11, 0, 0, 0, 3, 0, 0, 0, 1, 0, 9, 'x'), "too large or corrupt", func(s Stats) int64 { return s.Malformed }},
 		"control too long":     {length(17<<20, 0, 3, 0, 0), "17825792", func(s Stats) int64 { return s.TooLarge }},
 		"control byte by byte": {length(17<<20, 0, 18), "17825792", func(s Stats) int64 { return s.TooLarge }},
 	} {
@@ -88,7 +88,7 @@ func TestHintsAreLoggedOnceAMinute(t *testing.T) {
 		after time.Duration
 		want  bool
 	}{{0, true}, {time.Second, false}, {59 * time.Second, false}, {61 * time.Second, true}, {62 * time.Second, false}} {
-		if got := o.ok(now.Add(tc.after)); got != tc.want {
+		if got := o.allow(now.Add(tc.after)); got != tc.want {
 			t.Errorf("after %v: %v", tc.after, got)
 		}
 	}
@@ -180,11 +180,11 @@ func TestLargeBuffersAreKeptUpToABound(t *testing.T) {
 	for range 20 {
 		l.put(&buffer{b: make([]byte, 4<<20), class: -1})
 	}
-	if l.bytes > KeepBytes || !slices.Contains(l.free, big) {
-		t.Errorf("%d bytes kept, the largest among them: %v; want at most %d", l.bytes, slices.Contains(l.free, big), KeepBytes)
+	if l.bytes > MaxFreeBufferBytes || !slices.Contains(l.free, big) {
+		t.Errorf("%d bytes kept, the largest among them: %v; want at most %d", l.bytes, slices.Contains(l.free, big), MaxFreeBufferBytes)
 	}
-	l.put(&buffer{b: make([]byte, KeepBytes+1), class: -1})
-	if l.bytes > KeepBytes {
+	l.put(&buffer{b: make([]byte, MaxFreeBufferBytes+1), class: -1})
+	if l.bytes > MaxFreeBufferBytes {
 		t.Errorf("%d bytes kept after one that is larger than the bound", l.bytes)
 	}
 }
@@ -256,7 +256,7 @@ func TestOutOfDescriptorsOthersGoOn(t *testing.T) {
 	}
 	restore()
 	eventually(t, "the others are accepted", func() bool { return s.Stats().Connections == 4 })
-	if n := strings.Count(log.String(), "cannot accept"); n != 1 {
+	if n := strings.Count(log.String(), "failed to accept"); n != 1 {
 		t.Errorf("%d log lines: %s", n, log.String())
 	}
 }

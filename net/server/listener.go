@@ -18,7 +18,7 @@ import (
 // Listener is one address that the server listens on.
 type Listener struct {
 	Name           string
-	Addr           netip.AddrPort // bound
+	Addr           netip.AddrPort // the bound address
 	AdvertisedHost string
 	AdvertisedPort int32
 
@@ -32,7 +32,7 @@ func listen(c ListenerConfig) (*Listener, error) {
 	var lc net.ListenConfig
 	ln, err := lc.Listen(context.Background(), "tcp", addr)
 	if err != nil {
-		return nil, fmt.Errorf("listener %s (listeners, flag --listen): cannot listen on %s: %w", c.Name, addr, err)
+		return nil, fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", c.Name, addr, err)
 	}
 	bound := unmapped(ln.Addr().(*net.TCPAddr).AddrPort())
 	l := &Listener{Name: c.Name, Addr: bound, AdvertisedHost: c.AdvertisedHost, AdvertisedPort: c.AdvertisedPort, ln: ln}
@@ -44,25 +44,24 @@ func listen(c ListenerConfig) (*Listener, error) {
 		if host == "" || bound.Addr().IsUnspecified() {
 			if l.AdvertisedHost, err = os.Hostname(); err != nil {
 				_ = ln.Close()
-				return nil, fmt.Errorf("listener %s: no advertised host, and no host name: %w", c.Name, err)
+				return nil, fmt.Errorf("listener %s has no advertised host, and the host name is unavailable: %w", c.Name, err)
 			}
 		}
 	}
 	return l, nil
 }
 
-// unmapped turns an IPv4 address that came in on an IPv6 socket back into one.
+// unmapped converts an IPv4-mapped IPv6 address to plain IPv4.
 func unmapped(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }
 
-// Waiting after accept has failed, doubled each time.
+// Bounds of the exponential backoff after a failed accept.
 const (
 	acceptWaitMin = 5 * time.Millisecond
 	acceptWaitMax = time.Second
 )
 
-// accept hands connections to the loops until the listener is closed. When accept
-// fails, for want of descriptors mostly, it waits: what is connected goes on, and what
-// wants to connect stays in the kernel's queue.
+// accept hands connections to the loops until the listener is closed. When accept fails, usually for lack of file
+// descriptors, it backs off: existing connections continue, and new ones wait in the kernel's backlog.
 func (s *Server) accept(ln *Listener) {
 	defer s.acceptors.Done()
 	wait := acceptWaitMin
@@ -79,8 +78,8 @@ func (s *Server) accept(ln *Listener) {
 			return
 		}
 		s.acceptErrors.Add(1)
-		if s.acceptLog.ok(time.Now()) {
-			s.log.Error("cannot accept connections; will retry", "listener", ln.Name, "err", err)
+		if s.acceptLog.allow(time.Now()) {
+			s.log.Error("failed to accept a connection; retrying", "listener", ln.Name, "err", err)
 		}
 		select {
 		case <-s.stop:
@@ -91,14 +90,15 @@ func (s *Server) accept(ln *Listener) {
 	}
 }
 
-// enroll puts an accepted connection on a loop, if the limits allow. nc is closed in
-// any case: gnet duplicates the descriptor.
+// enroll assigns an accepted connection to a loop if the limits allow. nc is always closed, because gnet duplicates the
+// descriptor.
 func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 	remote := unmapped(nc.RemoteAddr().(*net.TCPAddr).AddrPort())
 	if s.o.MaxFile > 0 && fileOf(nc) >= s.o.MaxFile || !s.limits.enter(remote.Addr()) {
 		s.refused.Add(1)
-		if s.refuseLog.ok(time.Now()) {
-			s.log.Warn("connection refused: too many", "remote", remote, "listener", ln.Name, "open", s.limits.open.Load())
+		if s.refuseLog.allow(time.Now()) {
+			s.log.Warn("refused a connection: connection limit or open file limit reached",
+				"remote", remote, "listener", ln.Name, "open", s.limits.open.Load())
 		}
 		_ = nc.Close()
 		return nil
@@ -106,9 +106,9 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 	c := &Conn{id: s.lastConn.Add(1), listener: ln, remote: remote, host: remote.Addr().String()}
 	_, err := s.gnet.EnrollContext(nc, c)
 	if err != nil {
-		err = fmt.Errorf("take over a connection: %w", err)
+		err = fmt.Errorf("register connection with an event loop: %w", err)
 	} else if !c.opened.Load() {
-		err = errors.New("take over a connection: the event loop could not watch it")
+		err = errors.New("register connection with an event loop: the loop did not open it")
 	}
 	if err != nil {
 		s.limits.leave(remote.Addr())
@@ -118,7 +118,8 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 	return nil
 }
 
-// fileOf is the connection's file descriptor. The kernel gives the lowest one that is free, so it also tells how many are in use.
+// fileOf returns the connection's file descriptor. The kernel assigns the lowest free one, so the value is also a lower
+// bound on the number in use.
 func fileOf(nc net.Conn) (fd int) {
 	if raw, err := nc.(*net.TCPConn).SyscallConn(); err == nil {
 		_ = raw.Control(func(x uintptr) { fd = int(x) })
@@ -126,17 +127,17 @@ func fileOf(nc net.Conn) (fd int) {
 	return fd
 }
 
-// limits counts connections, in all and by address.
+// limits counts connections, in total and per address.
 type limits struct {
-	allowed func(from netip.Addr) (all, perIP int) // nil: any number
+	allowed func(from netip.Addr) (all, perIP int) // nil means no limits
 	open    atomic.Int64
-	empty   chan struct{} // gets a value when the last connection leaves
+	empty   chan struct{} // receives a value when the last connection closes
 
 	mu sync.Mutex
 	ip map[netip.Addr]int // guarded by mu
 }
 
-// enter counts a connection from ip, unless that would be too many.
+// enter counts a connection from ip. It returns false if that would exceed a limit.
 func (m *limits) enter(ip netip.Addr) bool {
 	all, perIP := math.MaxInt, math.MaxInt
 	if m.allowed != nil {

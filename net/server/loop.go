@@ -11,100 +11,100 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Why a connection wakes its loop.
+// Reasons for which a connection wakes its loop.
 const (
-	wakeWritable uint32 = 1 << iota // the socket has room again
-	wakeRead                        // a reader goroutine is done: what is in the page cache
-	wakeRoom                        // nothing waits for room after all
-	wakeLost                        // with wakeRead: the disk cannot read it
+	wakeWritable     uint32 = 1 << iota // the socket is writable again
+	wakeRead                            // a reader goroutine has finished a demand read
+	wakeOutputBudget                    // AwaitOutputBudget withdrew its waiter
+	wakeReadFailed                      // set with wakeRead if the read failed
 )
 
-// loop is the state of one gnet event loop. Fields below "loop only" are touched by
-// its goroutine alone; the lists above it are how others get in.
+// loop is the state of one gnet event loop. Other goroutines hand it work through the lists in the first half
+// (inbox.go). Only the loop's own goroutine touches the fields under "Loop only".
 type loop struct {
 	s     *Server
 	index int
 	ev    gnet.EventLoop
-	epoll int // the loop's own epoll, for taking read interest away
+	epoll int // gnet's epoll for this loop; see pause_linux.go
 
-	bell        *os.File // our end of the doorbell
-	bellConn    gnet.Conn
-	belled      atomic.Bool             // a byte is under way
-	answers     atomic.Pointer[Request] // answered requests, newest first
-	wakes       atomic.Pointer[Conn]    // connections with bits set, newest first
-	mu          sync.Mutex
-	posted      []Task       // guarded by mu
-	sparePosted []Task       // guarded by mu; memory for posted
-	passThread  atomic.Int32 // thread id while a pass runs, which is locked to it; it looks at the lists again when it ends
-	ticked      atomic.Bool
-	starving    atomic.Int64 // len(hungry)
-	stopped     atomic.Bool  // the loop runs no more; who gets in does the work itself
-	finishes    atomic.Bool  // somebody does so now
+	wakeupSocket     *os.File // our end of the wakeup socket pair
+	wakeupConn       gnet.Conn
+	wakeupPending    atomic.Bool             // a wakeup byte has been sent or deferred
+	answers          atomic.Pointer[Request] // answered requests, newest first
+	wakes            atomic.Pointer[Conn]    // connections with wakeReasons set, newest first
+	mu               sync.Mutex
+	posted           []Task       // guarded by mu
+	sparePosted      []Task       // guarded by mu; reused as the next posted
+	passThread       atomic.Int32 // ID of the thread running a pass, or 0
+	ticked           atomic.Bool
+	numMemoryWaiters atomic.Int64 // len(memoryWaiters)
+	stopped          atomic.Bool  // the loop has exited; see runAfterStop
+	runningAfterStop atomic.Bool  // a goroutine is in runAfterStop
 
 	n         counters
 	durations [apiKeys]durations
 
 	// Loop only.
-	now      time.Time
-	conns    []*Conn
-	dirty    []*Conn // to be flushed by this pass
-	again    []*Conn // to be served by the next pass
-	spare    []*Conn // memory of again
-	hungry   []*Conn // starved connections
-	passSent int     // bytes sent since the round began
-	sweepAt  int     // index in conns of the next to be looked at
-	draining bool    // no new frames; connections end when their queue is empty
-	gather   gather
-	prober   prober
-	poll     [1]unix.PollFd
-	noTime   unix.Timespec
-	yielded  time.Time
+	now           time.Time
+	conns         []*Conn
+	dirty         []*Conn // to be flushed by this pass
+	requeued      []*Conn // to be served by the next round
+	spareRequeued []*Conn // reused as the next requeued
+	memoryWaiters []*Conn // paused for the process's input budget
+	passSent      int     // bytes sent since the round began
+	sweepAt       int     // index in conns of the next connection to sweep
+	draining      bool    // shutting down: no new frames begin
+	gather        gather
+	prober        prober
+	poll          [1]unix.PollFd
+	zeroTimeout   unix.Timespec
+	yielded       time.Time
 }
 
-// passing says whether the caller is the loop's own pass, or called by it.
-func (l *loop) passing() bool {
+// inPass reports whether the caller is running inside this loop's pass.
+func (l *loop) inPass() bool {
 	t := l.passThread.Load()
 	return t != 0 && t == thread()
 }
 
-// pass does everything that is waiting for the loop. It runs when the doorbell does.
+// pass does all the work queued for the loop, in one or more rounds. It runs when the wakeup socket is readable.
 func (l *loop) pass() {
-	l.belled.Store(false)
+	l.wakeupPending.Store(false)
 	l.now = time.Now()
 	runtime.LockOSThread()
 	l.passThread.Store(thread())
 	l.round()
-	for i := 0; l.goesRound(i); i++ {
+	for i := 0; l.needsAnotherRound(i); i++ {
 		l.round()
 	}
 	l.passThread.Store(0)
 	runtime.UnlockOSThread()
-	if len(l.again) > 0 || l.owes() {
-		l.ring()
+	if len(l.requeued) > 0 || l.hasPendingWork() {
+		l.notify()
 	}
 }
 
 const (
-	// quietRounds is how often a pass may go round again as long as nobody else has anything to do.
+	// quietRounds bounds the extra rounds for requeued connections while no socket has an event.
 	quietRounds = 16
-	// ownRounds is how often at once for what it has caused itself, or was handed meanwhile.
+	// ownRounds bounds the extra rounds for work that arrived during the pass.
 	ownRounds = 2
 )
 
-// goesRound says whether the pass goes round once more, without a ring, which is two system calls and a turn of gnet's
-// loop. Sockets have their turn between passes.
-func (l *loop) goesRound(i int) bool {
-	if l.owes() {
+// needsAnotherRound reports whether the pass should continue after i extra rounds. That is cheaper than a wakeup, which
+// costs two system calls and an iteration of gnet's loop, but sockets are only served between passes.
+func (l *loop) needsAnotherRound(i int) bool {
+	if l.hasPendingWork() {
 		return i < ownRounds
 	}
-	return len(l.again) > 0 && i < quietRounds && !l.ticked.Load() && !l.socketsReady()
+	return len(l.requeued) > 0 && i < quietRounds && !l.ticked.Load() && !l.socketsReady()
 }
 
-// owes reports whether a round has left something that nobody has rung for: what came, or the round itself caused, when it
-// was past the place for it.
-func (l *loop) owes() bool { return len(l.dirty) > 0 || l.canFeed() || !l.empty() }
+// hasPendingWork reports whether work was queued too late for the last round. No wakeup is sent for work that the pass
+// queues itself.
+func (l *loop) hasPendingWork() bool { return len(l.dirty) > 0 || l.canResumeWaiters() || !l.empty() }
 
-// round serves what is waiting.
+// round takes the work from each list once.
 func (l *loop) round() {
 	l.passSent = 0
 	l.takeAnswers()
@@ -113,58 +113,58 @@ func (l *loop) round() {
 	if l.ticked.Swap(false) {
 		l.sweep()
 	}
-	l.feed()
+	l.resumeMemoryWaiters()
 	for i := 0; i < len(l.dirty); i++ {
 		c := l.dirty[i]
 		c.dirty = false
-		if !c.again { // else it is served below
+		if !c.requeued { // otherwise it is served below
 			l.serveInPass(c)
 		}
 	}
 	clear(l.dirty)
 	l.dirty = l.dirty[:0]
-	// What is queued again from here on waits for the next round, after the sockets.
-	again := l.again
-	l.again = l.spare[:0]
+	// Connections requeued from here on wait for the next round.
+	again := l.requeued
+	l.requeued = l.spareRequeued[:0]
 	for _, c := range again {
-		c.again = false
+		c.requeued = false
 		l.serveInPass(c)
 	}
 	clear(again)
-	l.spare = again
+	l.spareRequeued = again
 }
 
-// finish does for a loop that runs no more what came in late. Every connection is gone,
-// so all it comes to is that references are released and late callbacks run. One
-// goroutine does it at a time; what it causes itself, it takes in the next round.
-func (l *loop) finish() {
-	for !l.empty() && l.finishes.CompareAndSwap(false, true) {
+// runAfterStop does, on the caller's goroutine, the work handed to a loop that has exited. All connections are closed
+// by then, so this only releases references and runs late callbacks. One goroutine does it at a time and repeats until
+// the lists are empty.
+func (l *loop) runAfterStop() {
+	for !l.empty() && l.runningAfterStop.CompareAndSwap(false, true) {
 		l.runPosted()
 		l.takeAnswers()
 		l.takeWakes()
-		l.finishes.Store(false)
+		l.runningAfterStop.Store(false)
 	}
 }
 
-// markDirty has c flushed by the pass or turn that is running.
+// markDirty schedules a flush of c in the current pass, unless c's input handling will flush it anyway.
 func (l *loop) markDirty(c *Conn) {
-	if !c.turn && !c.dirty && !c.gone.Load() {
+	if !c.consuming && !c.dirty && !c.closed.Load() {
 		c.dirty = true
 		l.dirty = append(l.dirty, c)
 	}
 }
 
-// requeue has c served by the next pass.
+// requeue schedules c for the next round.
 func (l *loop) requeue(c *Conn) {
-	if !c.again && !c.gone.Load() {
-		c.again = true
-		l.again = append(l.again, c)
-		l.ring()
+	if !c.requeued && !c.closed.Load() {
+		c.requeued = true
+		l.requeued = append(l.requeued, c)
+		l.notify()
 	}
 }
 
-// serveInPass serves c, or has the next pass do so if this one has sent its share:
-// a thousand connections with a turn each would keep the sockets waiting.
+// serveInPass serves c, or requeues it if this round has already sent passBytes. Without that limit a thousand busy
+// connections would keep the loop from its sockets.
 func (l *loop) serveInPass(c *Conn) {
 	if l.passSent >= passBytes {
 		l.requeue(c)
@@ -173,21 +173,21 @@ func (l *loop) serveInPass(c *Conn) {
 	l.serve(c)
 }
 
-// serve resumes the input of c if it may be, and sends what there is.
+// serve resumes reading from c if its budgets allow, and flushes its responses.
 func (l *loop) serve(c *Conn) {
-	if c.gone.Load() {
+	if c.closed.Load() {
 		return
 	}
-	if err := l.serveTurn(c); err != nil {
+	if err := l.resumeAndFlush(c); err != nil {
 		l.close(c, err)
 	}
 }
 
-func (l *loop) serveTurn(c *Conn) (err error) {
+func (l *loop) resumeAndFlush(c *Conn) (err error) {
 	if c.paused && l.resumable(c) {
-		c.turn = true
+		c.consuming = true
 		err = l.resume(c)
-		c.turn = false
+		c.consuming = false
 		if err != nil {
 			err = l.refuse(c, err)
 		}
@@ -198,33 +198,32 @@ func (l *loop) serveTurn(c *Conn) (err error) {
 	return l.flush(c)
 }
 
-// traffic is a turn with input: everything that gnet has read, then what that
-// allows to be sent.
+// traffic consumes everything that gnet has read from c, and then flushes the responses that are ready.
 func (l *loop) traffic(c *Conn) gnet.Action {
 	l.now = time.Now()
 	data, _ := c.g.Next(-1)
 	l.n.bytesIn.Add(int64(len(data)))
-	c.active = l.now
-	if l.draining || !c.hungUp.IsZero() {
-		return gnet.None // too late, but read: see hangUp
+	c.lastActive = l.now
+	if l.draining || !c.halfClosedAt.IsZero() {
+		return gnet.None // discard the input; see halfClose
 	}
-	if err := l.trafficTurn(c, data); err != nil {
+	if err := l.consumeAndFlush(c, data); err != nil {
 		l.logClose(c, err)
 		return gnet.Close
 	}
 	return gnet.None
 }
 
-func (l *loop) trafficTurn(c *Conn, data []byte) (err error) {
-	c.turn = true
-	switch { // gnet may have had another read under way when c was paused
+func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
+	c.consuming = true
+	switch { // gnet may deliver one more read after c was paused
 	case c.refused:
 	case c.in.rest != nil:
 		c.in.holdMore(data)
 	default:
 		err = l.consume(c, data)
 	}
-	c.turn = false
+	c.consuming = false
 	if err != nil {
 		err = l.refuse(c, err)
 	}
@@ -234,11 +233,11 @@ func (l *loop) trafficTurn(c *Conn, data []byte) (err error) {
 	return l.flush(c)
 }
 
-// close closes c from outside its own read turn.
+// close closes c from outside its OnTraffic callback.
 func (l *loop) close(c *Conn, err error) {
 	l.logClose(c, err)
 	if err := l.ev.Close(c.g); err != nil {
-		l.s.log.Debug("close of a connection", "remote", c.remote, "err", err)
+		l.s.log.Debug("failed to close a connection", "remote", c.remote, "err", err)
 	}
 }
 
@@ -246,7 +245,7 @@ func (l *loop) logClose(c *Conn, err error) {
 	l.s.log.Debug("connection closed", "remote", c.remote, "listener", c.listener.Name, "reason", err)
 }
 
-// add and remove keep conns, the list that is swept.
+// add and remove maintain conns, the list that sweep scans.
 func (l *loop) add(c *Conn) {
 	c.slot = len(l.conns)
 	l.conns = append(l.conns, c)

@@ -12,51 +12,53 @@ import (
 // ListenerConfig is one address to listen on.
 type ListenerConfig struct {
 	Name           string // as in listeners=NAME://host:port
-	Host           string // "" or "::" is every address, IPv6 and IPv4; brackets are allowed
-	Port           int    // 0: the system chooses
-	AdvertisedHost string // "" is Host, or the host's name if that is every address
-	AdvertisedPort int32  // 0 is the bound port
+	Host           string // "" or "::" means all IPv6 and IPv4 addresses; brackets are allowed
+	Port           int    // 0 lets the system choose
+	AdvertisedHost string // "" means Host, or the host name if Host is all addresses
+	AdvertisedPort int32  // 0 means the bound port
 }
 
-// Options of Start. Zero values take the default.
+// Options configures Start. Zero values select the defaults.
 type Options struct {
 	Listeners []ListenerConfig
 	Handler   Handler
 	Logger    *slog.Logger   // default slog.Default()
 	Loops     int            // event loops; default GOMAXPROCS; at most MaxLoops
-	Wakeups   *WakeupBatcher // what others hold while they answer; nil: nobody does
-	Readers   int            // goroutines that read file ranges which are not in the page cache; default DefaultReaders
+	Wakeups   *WakeupBatcher // lets goroutines that answer many requests batch wakeups; may be nil
+	Readers   int            // goroutines that load file ranges into the page cache; default DefaultReaders
 
 	MaxFrameBytes   int // socket.request.max.bytes; default 100 MiB
-	MaxControlBytes int // the same for requests that are not Produce; default 16 MiB
+	MaxControlBytes int // the limit for requests other than Produce; default 16 MiB
 
-	MaxConnBytes    int   // bytes of unanswered requests per connection; default 32 MiB; one frame is always let in
-	MaxConnRequests int   // requests of a connection that are not yet answered and sent; default 1,000
-	MaxConnQueued   int   // bytes of responses in memory per connection that are not sent; default 8 MiB
-	MaxInputBytes   int64 // bytes of unanswered requests in all; default 256 MiB; frames under way may take as much again
-	MaxOutputBytes  int64 // bytes of responses in memory that are not sent, in all; default 256 MiB; ranges of logs do not count
-	MaxFile         int   // connections whose file descriptor is not below are refused: the rest is for files; default unlimited
+	MaxConnBytes    int   // unanswered request bytes per connection; default 32 MiB; one frame is always admitted
+	MaxConnRequests int   // requests per connection whose response has not been sent; default 1,000
+	MaxConnQueued   int   // unsent in-memory response bytes per connection; default 8 MiB
+	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB; partial frames may use as much again
+	MaxOutputBytes  int64 // total unsent in-memory response bytes, excluding log data; default 256 MiB
+	MaxFile         int   // connections whose file descriptor is this or higher are refused; default unlimited
 
-	// Limits says how many connections there may be, in all and from one address. It is asked whenever a client connects;
-	// nil: any number.
+	// Limits returns the maximum number of connections, in total and from the given address. It is called for every new
+	// connection. Nil means no limits.
 	Limits func(from netip.Addr) (all, perIP int)
 
-	// FrameTimeout is for one request to arrive, beyond the time that its bytes take at MinByteRate; default 30 s. One that does not go
-	// on for a sixth of it while memory for requests is short is given up.
+	// FrameTimeout is how long a request may take to arrive, in addition to the time its bytes take at MinByteRate;
+	// default 30 s. While request memory is short, a request that makes no progress for a sixth of FrameTimeout also
+	// times out.
 	FrameTimeout      time.Duration
-	SlowReaderTimeout time.Duration // without progress on queued output, and beyond its time at MinByteRate; default 30 s
-	MinByteRate       int           // bytes per second that slow clients must keep up; default 16 KiB
+	SlowReaderTimeout time.Duration // like FrameTimeout, for reading queued responses; default 30 s
+	MinByteRate       int           // bytes per second that clients must sustain; default 16 KiB
 	MaxIdle           time.Duration // connections.max.idle.ms; default 10 min
 
-	// MemoryShort says that others need the memory which queued output holds. Until then a slow reader is closed after
-	// MaxIdle without progress only, not after SlowReaderTimeout. Called by loops; nil: always short.
-	MemoryShort func() bool
+	// MemoryPressure reports whether the memory held by queued responses is needed elsewhere. While it is not, a slow
+	// reader is closed only after MaxIdle without progress, instead of after SlowReaderTimeout. It is called on event
+	// loops. Nil means that memory is always under pressure.
+	MemoryPressure func() bool
 }
 
-// MaxLoops is how many event loops gnet can have.
+// MaxLoops is the largest number of event loops that gnet supports.
 const MaxLoops = 256
 
-// DefaultReaders is how many goroutines read file ranges unless Options say otherwise.
+// DefaultReaders is the default of Options.Readers.
 const DefaultReaders = 4
 
 const (
@@ -64,7 +66,7 @@ const (
 	defaultControlBytes = 16 << 20
 )
 
-// setDefault puts v where nothing was set.
+// setDefault sets *p to v if it is zero.
 func setDefault[T comparable](p *T, v T) {
 	var zero T
 	if *p == zero {
@@ -72,7 +74,7 @@ func setDefault[T comparable](p *T, v T) {
 	}
 }
 
-// complete fills in defaults and checks what cannot work.
+// complete fills in the defaults and validates the options.
 func (o *Options) complete() error {
 	if o.Handler == nil {
 		return errors.New("server: no handler")
@@ -114,15 +116,14 @@ func (o *Options) complete() error {
 	return nil
 }
 
-// Sweeping: each connection is looked at once in sweepParts ticks.
+// Bounds of the tick that drives sweep. Each connection is checked once every sweepParts ticks.
 const (
 	maxTick    = 250 * time.Millisecond
 	minTick    = 5 * time.Millisecond
 	sweepParts = 4
 )
 
-// tick returns how often a loop looks at a part of its connections: fine enough for
-// the shortest of the deadlines.
+// tick returns the interval between sweeps, short enough for the shortest timeout.
 func (o *Options) tick() time.Duration {
 	shortest := min(o.FrameTimeout, o.SlowReaderTimeout, o.MaxIdle)
 	return min(max(shortest/(4*sweepParts), minTick), maxTick)

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// turnBytes is what one connection may send before others have a turn: a MiB, which
-	// is what a consumer asks for, and what goes with it.
+	// turnBytes is how much one connection may send before the loop serves others: the 1 MiB that a consumer typically
+	// fetches, plus headers.
 	turnBytes = 1<<20 + 64<<10
-	// passBytes is what a pass may send before the loop looks at its sockets again.
+	// passBytes is how much one round of a pass may send before the loop polls its sockets again.
 	passBytes = 4 << 20
-	// gatherParts is the most pieces in one sendmsg.
+	// gatherParts is the maximum number of iovecs in one sendmsg.
 	gatherParts = 128
 	// smallRange is the size up to which a file range is copied into the sendmsg
 	// that carries its header, rather than sent by a sendfile of its own.
@@ -22,13 +22,13 @@ const (
 	scratchSize = 64 << 10
 )
 
-// gather is what one sendmsg sends: pieces of memory, of one or more responses. One
-// per loop; it is empty between flushes.
+// gather collects the memory pieces, from one or more responses, for one sendmsg. Each loop has one, which is empty
+// between flushes.
 type gather struct {
 	iov     [gatherParts]unix.Iovec
 	n       int // pieces
 	bytes   int
-	more    bool // a file range follows at once
+	more    bool // a file range follows immediately
 	scratch []byte
 	used    int // bytes of scratch
 	msg     unix.Msghdr
@@ -46,9 +46,9 @@ func (g *gather) add(b []byte) {
 	g.bytes += len(b)
 }
 
-// flush sends the answered requests at the head of c's queue, until they are sent, the
-// socket is full, a file range must be read first, or the turn is over; whatever stops
-// it has arranged for the next flush. An error means that c is to be closed.
+// flush sends the answered requests at the head of c's queue. It stops when all are sent, the socket is full, a file
+// range must be loaded first, or turnBytes have been sent; in the last three cases another flush is scheduled. An error
+// means that c should be closed.
 func (l *loop) flush(c *Conn) error {
 	for left := turnBytes; !c.armed; {
 		l.popSent(c)
@@ -60,7 +60,7 @@ func (l *loop) flush(c *Conn) error {
 		if r.failed {
 			if c.refused && r.next == nil {
 				c.pop()
-				return l.hangUp(c) // it may be sending what was refused: closed at once the socket is reset
+				return l.halfClose(c) // closing now would reset a client that is still sending the refused frame
 			}
 			l.n.failed.Add(1)
 			return errors.New(r.reason)
@@ -78,34 +78,33 @@ func (l *loop) flush(c *Conn) error {
 			break
 		}
 	}
-	return l.flushed(c)
+	return l.afterFlush(c)
 }
 
-// flushed looks what the flush that just ended allows.
-func (l *loop) flushed(c *Conn) error {
+// afterFlush requeues c if it may resume reading, and half-closes it if it has drained during shutdown.
+func (l *loop) afterFlush(c *Conn) error {
 	if c.paused && l.resumable(c) {
 		l.requeue(c)
 	}
 	if l.draining && c.head == nil {
-		return l.hangUp(c)
+		return l.halfClose(c)
 	}
 	return nil
 }
 
-// sendSome sends the next bytes of c, at most left: a gathered sendmsg, or a piece of
-// a file. wait says that nothing more can be sent now.
+// sendSome sends at most left bytes of c, by one sendmsg or sendfile. wait reports that nothing more can be sent now.
 func (l *loop) sendSome(c *Conn, left int) (n int, wait bool, err error) {
 	r := c.head
 	if p := &r.parts[r.part]; p.Fd != 0 && p.Len-r.sent > smallRange {
 		return l.sendFile(c, p, left)
 	}
 	g := &l.gather
-	defer g.reset() // also when sending panics
+	defer g.reset()
 	err = l.collect(c, left)
 	if err == nil && g.n > 0 {
 		n, wait, err = l.sendGathered(c)
 	} else if err == nil {
-		wait = true // the first piece is a small range that is being read
+		wait = true // the first piece is a small range that is being loaded
 	}
 	return n, wait, err
 }
@@ -142,13 +141,13 @@ func (l *loop) collect(c *Conn, left int) error {
 	return nil
 }
 
-// collectRange copies a small range that is in the page cache. ok is false if the
-// gather must end before it.
+// collectRange copies a small file range from the page cache into the gather. ok is false if the gather must end before
+// this range.
 func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err error) {
 	g, p := &l.gather, &r.parts[i]
 	n := p.Len - sent
 	if c.warm.reading && c.warm.part == p {
-		return false, nil // the part ends, and its file with it, after the reader
+		return false, nil // the part's file must not be released while a reader goroutine uses it
 	}
 	if g.scratch == nil {
 		g.scratch = make([]byte, scratchSize)
@@ -159,7 +158,7 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 	into := g.scratch[g.used : g.used+n]
 	warm := c.warm.covers(p, sent, n) || p.file() == nil
 	got, err := 0, error(unix.EAGAIN)
-	if off := p.Off + int64(sent); warm || l.prober.blind || l.prober.has(p.Fd, off, n) {
+	if off := p.Off + int64(sent); warm || l.prober.noCachestat || l.prober.has(p.Fd, off, n) {
 		got, err = l.prober.readNow(p.Fd, into, off, warm)
 	}
 	switch {
@@ -169,8 +168,8 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 		}
 		return false, nil
 	case err != nil:
-		p.blame(err)
-		return false, fmt.Errorf("read range of a response at %d: %w", p.Off+int64(sent), err)
+		p.reportDiskError(err)
+		return false, fmt.Errorf("read response data at file position %d: %w", p.Off+int64(sent), err)
 	case got < n:
 		return false, errShortFile(p, sent+got)
 	}
@@ -179,12 +178,12 @@ func (l *loop) collectRange(c *Conn, r *Request, i, sent int) (ok bool, err erro
 	return true, nil
 }
 
-// sendGathered sends the gather and moves c's queue on by what the socket took.
+// sendGathered sends the gather and advances c's queue by the bytes that the socket accepted.
 func (l *loop) sendGathered(c *Conn) (n int, wait bool, err error) {
 	g := &l.gather
 	flags := unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL
 	if g.more {
-		flags |= unix.MSG_MORE // header and records share a segment
+		flags |= unix.MSG_MORE // let the header and the records share a TCP segment
 	}
 	for {
 		n, err = g.sendmsg(c.fd, flags)
@@ -199,14 +198,14 @@ func (l *loop) sendGathered(c *Conn) (n int, wait bool, err error) {
 		return 0, false, fmt.Errorf("sendmsg: %w", err)
 	}
 	whole := n == g.bytes
-	l.moved(c, n)
+	l.advanceOutput(c, n)
 	if !whole {
 		return n, true, l.s.writable.arm(c)
 	}
 	return n, false, nil
 }
 
-// sendmsg is the bare system call: unix.SendmsgBuffers allocates its iovecs.
+// sendmsg makes the system call directly, because unix.SendmsgBuffers allocates its iovecs.
 func (g *gather) sendmsg(fd, flags int) (int, error) {
 	g.msg.Iov = &g.iov[0]
 	g.msg.SetIovlen(g.n)
@@ -217,18 +216,17 @@ func (g *gather) sendmsg(fd, flags int) (int, error) {
 	return int(n), nil
 }
 
-// moved moves the head of c's queue on by n bytes that are sent, releasing the parts
-// that are complete.
-func (l *loop) moved(c *Conn, n int) {
+// advanceOutput advances c's queue by n sent bytes and releases the completed parts.
+func (l *loop) advanceOutput(c *Conn, n int) {
 	l.n.bytesOut.Add(int64(n))
 	l.passSent += n
 	c.stall.sent += n
 	if n > 0 {
 		c.stall.moved = l.now
-		c.active = l.now
+		c.lastActive = l.now
 	}
 	for n > 0 {
-		l.popSent(c) // what is empty has no bytes among the n
+		l.popSent(c) // skip empty parts and responses
 		r := c.head
 		p := &r.parts[r.part]
 		step := min(n, p.size()-r.sent)
@@ -236,7 +234,7 @@ func (l *loop) moved(c *Conn, n int) {
 		n -= step
 		if r.sent == p.size() {
 			if c.warm.part == p {
-				c.warm = warmRange{} // the memory of p is used again
+				c.warm = warmRange{} // p's address will be reused by another response
 			}
 			p.release()
 			r.part++

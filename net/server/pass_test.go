@@ -66,7 +66,7 @@ func TestTheEndOfAConnectionFeedsTheOthers(t *testing.T) {
 		c.send(requestFrame(0, 2, make([]byte, budget*3/2))[:budget])
 		eventually(t, "the budget is used up", func() bool { return s.inputBytes.Load() >= budget })
 		hungry.send(requestFrame(0, 3, nil))
-		eventually(t, "somebody is held back", func() bool { return s.loops[0].starving.Load() > 0 })
+		eventually(t, "somebody is held back", func() bool { return s.loops[0].numMemoryWaiters.Load() > 0 })
 		r.Fail("enough")
 		respond(p.take1(), nil)
 		hungry.want(3, nil)

@@ -13,12 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// gnet reads whatever arrives and has no way to stop. So the read interest of a
-// connection is taken away under it, in the loop's own epoll, whose descriptor is
-// found by reflection (reading unexported integers is allowed). That is safe only
-// because nothing here calls gnet's Write, which would put the interest back, and it
-// leans on gnet's insides: the version is pinned, and each loop proves at start that
-// it works (checkPause), on its doorbell.
+// gnet reads whatever arrives and has no API to pause a connection. For backpressure, this file removes the
+// connection's read interest directly from the loop's epoll, whose descriptor it finds by reflection. That is safe only
+// because this package never calls gnet's Write, which would restore the interest. It also depends on gnet's internals,
+// so the gnet version is pinned and every loop verifies the mechanism at startup (checkPause).
 
 const (
 	eventsNone = 0
@@ -30,21 +28,21 @@ func epollOf(g gnet.Conn) (int, error) {
 	v := reflect.ValueOf(g)
 	for _, name := range []string{"loop", "poller"} {
 		if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
-			return 0, fmt.Errorf("gnet connection: no struct that has %s", name)
+			return 0, fmt.Errorf("gnet connection has no field %s", name)
 		}
 		v = v.Elem().FieldByName(name)
 	}
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
-		return 0, errors.New("gnet connection: no poller")
+		return 0, errors.New("gnet connection has no poller")
 	}
 	v = v.Elem().FieldByName("fd")
 	if v.Kind() != reflect.Int {
-		return 0, errors.New("gnet poller: no descriptor")
+		return 0, errors.New("gnet poller has no file descriptor")
 	}
 	return int(v.Int()), nil
 }
 
-func (l *loop) interest(fd int, events uint32) error {
+func (l *loop) setInterest(fd int, events uint32) error {
 	err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_MOD, fd, &unix.EpollEvent{Fd: int32(fd), Events: events})
 	if err != nil {
 		return fmt.Errorf("epoll_ctl mod on the loop's epoll: %w", err)
@@ -52,13 +50,12 @@ func (l *loop) interest(fd int, events uint32) error {
 	return nil
 }
 
-// pause takes away the read interest of c. It happens between two frames, but for the
-// last pause of all, when the server shuts down.
+// pause removes the read interest of c. Connections pause between frames, except at shutdown.
 func (l *loop) pause(c *Conn) error {
 	if c.paused {
 		return nil
 	}
-	if err := l.interest(c.fd, eventsNone); err != nil {
+	if err := l.setInterest(c.fd, eventsNone); err != nil {
 		return err
 	}
 	c.paused = true
@@ -66,18 +63,18 @@ func (l *loop) pause(c *Conn) error {
 	return nil
 }
 
-// resume takes up what was held back of c's input and, unless that was enough to pause
-// it again, gives the read interest back. Within a turn.
+// resume restores the read interest of c and consumes its held input, which may pause it again. The caller must flush c
+// afterwards.
 func (l *loop) resume(c *Conn) error {
 	c.paused = false
 	l.n.paused.Add(-1)
-	if err := l.interest(c.fd, eventsRead); err != nil {
+	if err := l.setInterest(c.fd, eventsRead); err != nil {
 		return err
 	}
-	return l.takeRest(c)
+	return l.consumeHeld(c)
 }
 
-// holdMore adds data to what is held back.
+// holdMore appends data to the held input.
 func (in *input) holdMore(data []byte) {
 	all := getBuffer(in.restN + len(data))
 	n := copy(all.b, in.rest.b[:in.restN])
@@ -86,74 +83,73 @@ func (in *input) holdMore(data []byte) {
 	in.rest, in.restN = all, n
 }
 
-// checkTimeout is how long a loop has for each step of checkPause. It is long because
-// a busy machine must not be taken for a gnet that works another way.
+// checkTimeout bounds each step of checkPause. It is long so that a busy machine is not mistaken for an incompatible
+// gnet.
 const checkTimeout = 30 * time.Second
 
-var errLoopStuck = errors.New("the event loop does not turn")
+var errLoopStuck = errors.New("the event loop is not responding")
 
-// checkPause proves that read interest can be taken away and given back on l. With the
-// interest in the doorbell gone, its byte must lie there while the loop goes on reading
-// another connection, the witness; with it back, it must arrive.
+// checkPause verifies that read interest can be removed and restored on l. Without read interest, a byte on the wakeup
+// socket must stay unread while the loop keeps reading a second connection, the canary. With the interest restored, the
+// byte must be read.
 func (l *loop) checkPause() error {
 	var err error
-	if l.epoll, err = epollOf(l.bellConn); err != nil {
+	if l.epoll, err = epollOf(l.wakeupConn); err != nil {
 		return err
 	}
-	w, err := l.enrollWitness()
+	w, err := l.enrollCanary()
 	if err != nil {
 		return err
 	}
 	defer w.ours.Close()
-	fd := l.bellConn.Fd()
-	if err := l.interest(fd, eventsNone); err != nil {
+	fd := l.wakeupConn.Fd()
+	if err := l.setInterest(fd, eventsNone); err != nil {
 		return err
 	}
-	rang := make(chan struct{})
-	l.post(taskFunc(func() { close(rang) }))
-	for range 2 { // the byte may come after the witness in one turn, not in two
-		if err := w.turn(); err != nil {
+	woken := make(chan struct{})
+	l.post(taskFunc(func() { close(woken) }))
+	for range 2 { // the wakeup could follow the canary within one poll, but not within two
+		if err := w.ping(); err != nil {
 			return err
 		}
 	}
 	select {
-	case <-rang:
+	case <-woken:
 		return errors.New("a connection without read interest was read")
 	default:
 	}
-	if err := l.interest(fd, eventsRead); err != nil {
+	if err := l.setInterest(fd, eventsRead); err != nil {
 		return err
 	}
 	select {
-	case <-rang:
+	case <-woken:
 		return nil
 	case <-time.After(checkTimeout):
-		return errors.New("a connection was not read when its read interest was given back")
+		return errors.New("a connection was not read after its read interest was restored")
 	}
 }
 
-// socketsReady reports whether a socket of the loop has an event, which stays there for
-// gnet.
+// socketsReady reports whether any socket of the loop has a pending event. The event is left for gnet.
 func (l *loop) socketsReady() bool {
 	l.poll[0] = unix.PollFd{Fd: int32(l.epoll), Events: unix.POLLIN}
-	n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&l.poll[0])), 1, uintptr(unsafe.Pointer(&l.noTime)), 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&l.poll[0])), 1, uintptr(unsafe.Pointer(&l.zeroTimeout)), 0, 0, 0)
 	return errno != 0 || n > 0
 }
 
-// witness is a connection that shows that its loop has gone through epoll_wait. A task
-// in gnet's queue would not: many may run between two waits.
-type witness struct {
+// canary is a connection that proves that its loop has called epoll_wait. A task in gnet's queue would not prove it,
+// because many tasks can run between two calls.
+type canary struct {
 	ours *os.File
 	read chan struct{}
 }
 
-// enrollWitness puts a witness on l.
-func (l *loop) enrollWitness() (*witness, error) {
+// enrollCanary registers a canary with l.
+func (l *loop) enrollCanary() (*canary, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return nil, err
 	}
-	w := &witness{ours: ours, read: make(chan struct{}, 1)}
+	w := &canary{ours: ours, read: make(chan struct{}, 1)}
 	result, err := l.ev.Enroll(gnet.NewContext(context.Background(), w), theirs)
 	if err == nil {
 		err = (<-result).Err
@@ -165,8 +161,8 @@ func (l *loop) enrollWitness() (*witness, error) {
 	return w, nil
 }
 
-// turn has the loop read a byte.
-func (w *witness) turn() error {
+// ping sends a byte and waits until the loop has read it.
+func (w *canary) ping() error {
 	if _, err := w.ours.Write([]byte{1}); err != nil {
 		return fmt.Errorf("write to the event loop: %w", err)
 	}

@@ -41,12 +41,12 @@ func TestAConnectionPastItsBudgetIsNotRead(t *testing.T) {
 			// The loop turns and the client has more, but nothing comes in.
 			in := s.Stats().BytesIn
 			for _, l := range s.loops {
-				w, err := l.enrollWitness()
+				w, err := l.enrollCanary()
 				if err != nil {
 					t.Fatal(err)
 				}
 				for range 10 {
-					if err := w.turn(); err != nil {
+					if err := w.ping(); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -155,7 +155,7 @@ func TestAStalledReaderIsKeptUntilItsMemoryIsNeeded(t *testing.T) {
 	const size = 64 << 20
 	var memory shortage
 	p := newParked()
-	s := startServer(t, Options{Handler: p, SlowReaderTimeout: 20 * time.Millisecond, MemoryShort: memory.short})
+	s := startServer(t, Options{Handler: p, SlowReaderTimeout: 20 * time.Millisecond, MemoryPressure: memory.short})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))
 	respond(p.take1(), make([]byte, size))
@@ -170,7 +170,7 @@ func TestAStalledReaderIsKeptUntilItsMemoryIsNeeded(t *testing.T) {
 func TestAStalledReaderIsClosedLikeAnIdleConnection(t *testing.T) {
 	p := newParked()
 	s := startServer(t, Options{Handler: p, SlowReaderTimeout: 20 * time.Millisecond, MaxIdle: 200 * time.Millisecond,
-		MemoryShort: func() bool { return false }})
+		MemoryPressure: func() bool { return false }})
 	c := dial(t, s)
 	c.send(requestFrame(0, 1, nil))
 	respond(p.take1(), make([]byte, 64<<20))

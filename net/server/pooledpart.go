@@ -2,14 +2,14 @@ package server
 
 import "github.com/valyala/bytebufferpool"
 
-// pooled is a buffer that goes back to its pool when what refers to it is sent.
+// pooled is a Ref that returns a buffer to its pool.
 type pooled struct{ *bytebufferpool.ByteBuffer }
 
-// Release gives the buffer back.
+// Release implements Ref.
 func (b pooled) Release() { bytebufferpool.Put(b.ByteBuffer) }
 
-// PooledPart is the bytes of b from position from on, as the last part that refers to
-// b: sending it gives b back to its pool.
+// PooledPart returns a Part for b.B[from:]. It must be the last part that refers to b, because sending it returns b to
+// its pool.
 func PooledPart(b *bytebufferpool.ByteBuffer, from int) Part {
 	return Part{Bytes: b.B[from:], Ref: pooled{b}}
 }

@@ -7,28 +7,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// prober asks whether ranges of files are in the page cache, without allocating. One goroutine uses it.
+// prober checks whether file ranges are in the page cache, without allocating. It is not safe for concurrent use.
 type prober struct {
-	one   [1]unix.Iovec
-	byte1 [1]byte
-	rng   unix.CachestatRange
-	stat  unix.Cachestat_t
-	blind bool // the kernel has no cachestat, or does not let us
+	one         [1]unix.Iovec
+	byte1       [1]byte
+	rng         unix.CachestatRange
+	stat        unix.Cachestat_t
+	noCachestat bool // cachestat is unavailable or not permitted
 }
 
 var pageSize = int64(os.Getpagesize())
 
-// resident reports whether n bytes at off are in the page cache: by their number of pages, where the kernel tells, since
-// the first and the last may be there because somebody looked at a batch header; and by reading the last byte, since a page
-// that is still being read counts as there.
+// resident reports whether n bytes at off are in the page cache. It counts pages where the kernel allows, because the
+// first and last page may be cached only from reading a batch header. It also reads the last byte, because the count
+// includes pages that are still being read.
 func (p *prober) resident(fd int, off int64, n int) bool {
-	return (p.has(fd, off, n) || p.blind && p.readable(fd, off)) && p.readable(fd, off+int64(n)-1)
+	return (p.has(fd, off, n) || p.noCachestat && p.readable(fd, off)) && p.readable(fd, off+int64(n)-1)
 }
 
-// has reports whether all pages of a range are in the page cache, or being read; false if the kernel does not tell. Unlike a look at
-// the bytes this does not have the kernel read them, and what it takes to be next, in small pages.
+// has reports whether every page of a range is cached or being read. It returns false if cachestat is unavailable.
+// Unlike a trial read, it does not trigger the kernel's own read-ahead, which uses small pages.
 func (p *prober) has(fd int, off int64, n int) bool {
-	if p.blind {
+	if p.noCachestat {
 		return false
 	}
 	p.rng = unix.CachestatRange{Off: uint64(off), Len: uint64(n)}
@@ -37,21 +37,21 @@ func (p *prober) has(fd int, off int64, n int) bool {
 	case 0:
 		return int64(p.stat.Cache) >= (off+int64(n)-1)/pageSize-off/pageSize+1
 	case unix.ENOSYS, unix.EPERM, unix.EOPNOTSUPP:
-		p.blind = true
+		p.noCachestat = true
 	}
 	return false
 }
 
-// readable reports whether the byte at off can be read without waiting. The end of the
-// file counts as such: sendfile will tell. A file system that cannot say (tmpfs) does
-// not count: its ranges go through the readers.
+// readable reports whether the byte at off can be read without blocking. The end of the file counts as readable, and
+// sendfile then reports it. On a file system without RWF_NOWAIT, such as tmpfs, nothing does, so its ranges go through
+// the reader goroutines.
 func (p *prober) readable(fd int, off int64) bool {
 	_, err := p.readNow(fd, p.byte1[:], off, false)
 	return err == nil
 }
 
-// readNow reads into b what can be read without waiting for a disk; EAGAIN if nothing
-// can, or if the file system does not know. With wait it may wait.
+// readNow reads into b without blocking on the disk, unless wait is set. It returns EAGAIN if no data is cached or the
+// file system does not support non-blocking reads.
 func (p *prober) readNow(fd int, b []byte, off int64, wait bool) (int, error) {
 	p.one[0].Base = unsafe.SliceData(b)
 	p.one[0].SetLen(len(b))

@@ -9,10 +9,9 @@ import (
 	"millrace/net/wire"
 )
 
-// A request is in Begin until Begin returns, then waiting, and answered from the
-// reply on. Who replies cannot tell whether it runs inside Begin, so the state
-// decides: a reply that finds the request in Begin leaves it to the loop, which looks
-// when Begin returns; one that finds it waiting hands it over and rings.
+// A request is in stateBegin while Handler.Begin runs, then in stateWaiting until the reply. The replying code cannot
+// tell whether it runs inside Begin, so the state decides: in stateBegin the loop picks up the reply when Begin
+// returns, and in stateWaiting the reply is handed to the loop with a wakeup.
 const (
 	stateFree uint32 = iota
 	stateBegin
@@ -20,41 +19,40 @@ const (
 	stateAnswered
 )
 
-// inlineFrame is the size up to which a frame lies in its Request, bytes.
+// inlineFrame is the largest frame, in bytes, that is stored inside its Request.
 const inlineFrame = 512
 
-// keepParts is the number of parts for which a recycled Request keeps room.
+// keepParts is the largest capacity of parts that a recycled Request retains.
 const keepParts = 64
 
-// clientIDMax is the length of a client id that is kept, bytes.
+// clientIDMax is the length in bytes at which client IDs are truncated.
 const clientIDMax = 256
 
-// Request is one frame of one connection. The methods that reply end the handler's
-// ownership: after them neither the Request nor its views may be touched, unless it
-// was retained.
+// Request is one frame from one connection. Replying ends the handler's ownership: afterwards the handler must not
+// touch the Request or any slice of its frame, unless it has called Retain.
 type Request struct {
-	Header  wire.RequestHeader // views into the frame
-	Body    []byte             // after the header; view into the frame, valid until the reply
+	Header  wire.RequestHeader // ClientID aliases the frame
+	Body    []byte             // aliases the frame; valid until the reply
 	Conn    *Conn
 	Arrived time.Time // when the frame was complete
-	State   any       // the handler's own
+	State   any       // reserved for the handler
 
-	state atomic.Uint32
-	lives atomic.Int32 // one for the connection's queue and one for each Retain
-	kept  atomic.Bool  // retained at least once
+	state    atomic.Uint32
+	refs     atomic.Int32 // one for the connection's queue and one for each Retain
+	retained atomic.Bool  // Retain has been called
 
-	// nextReady links answered requests on their way to the loop.
+	// nextReady links the request into loop.answers.
 	nextReady *Request
 
-	// Loop only, but parts, output, failed and reason are written before the reply.
+	// Loop only, except that the replying goroutine writes parts, output, failed and reason.
 	next    *Request // the request after this one on the connection
-	frame   *buffer  // nil if the frame is inline or given back
-	charge  int      // bytes charged to the budgets
+	frame   *buffer  // nil if the frame is inline or freed
+	charge  int      // bytes charged to the input budgets
 	queued  int      // bytes of memory in parts
-	output  int      // bytes charged to the budgets for parts
+	output  int      // bytes charged to the output budgets
 	parts   []Part
 	part    int // the part being sent
-	sent    int // bytes of it that are sent
+	sent    int // bytes of that part already sent
 	ready   bool
 	failed  bool
 	reason  string
@@ -67,23 +65,22 @@ var requests = sync.Pool{New: func() any { return new(Request) }}
 func newRequest(c *Conn, now time.Time) *Request {
 	r := requests.Get().(*Request)
 	r.Conn, r.Arrived = c, now
-	r.lives.Store(1)
+	r.refs.Store(1)
 	if r.parts == nil {
 		r.parts = r.twoPart[:0]
 	}
 	return r
 }
 
-// Reply sends parts as the complete response: 4-byte size, header, body. Any
-// goroutine. parts is copied; their bytes must stay as they are until their Ref is
-// released (for ever, if they have none).
+// Reply sends parts as the complete response: 4-byte size, header and body. It may be called from any goroutine. The
+// slice is copied, but the bytes of each part must not change until its Ref is released, or ever if it has no Ref.
 func (r *Request) Reply(parts ...Part) {
 	r.parts = append(r.parts[:0], parts...)
 	r.complete()
 }
 
-// ReplyBytes sends b as the complete response; release, if not nil, is called when
-// it is sent or the connection is gone.
+// ReplyBytes sends b as the complete response. release, if not nil, is called when b has been sent or the connection
+// has closed.
 func (r *Request) ReplyBytes(b []byte, release func()) {
 	p := Part{Bytes: b}
 	if release != nil {
@@ -93,11 +90,11 @@ func (r *Request) ReplyBytes(b []byte, release func()) {
 	r.complete()
 }
 
-// ReplyCopy sends a copy of b as the complete response. An answer may wait for its client for long: the copy is as large as
-// it is, while the buffer that it was encoded in has room for the largest answer so far, and is free for the next one.
+// ReplyCopy sends a copy of b as the complete response. A response may stay queued for a long time, so a right-sized
+// copy is cheaper than pinning the caller's encoding buffer, which has grown to the largest response so far.
 func (r *Request) ReplyCopy(b []byte) {
 	if len(b) > pooledMax {
-		// Not from the list of large buffers, which is for frames, and these come back late.
+		// Bypass the free list of large buffers: frames need it, and responses may be held for a long time.
 		r.Reply(Part{Bytes: append([]byte(nil), b...)})
 		return
 	}
@@ -112,31 +109,29 @@ func (r *Request) ReplyNothing() {
 	r.complete()
 }
 
-// Fail closes the connection after the replies before it are sent. reason is logged.
+// Fail closes the connection after all earlier responses have been sent. reason is logged at debug level.
 func (r *Request) Fail(reason string) {
 	r.parts = r.parts[:0]
 	r.failed, r.reason = true, reason
 	r.complete()
 }
 
-// Retain keeps the Request and its frame valid after the reply, until Release. It is
-// called before the reply. A retained frame no longer counts against the budgets
-// once the request is answered.
+// Retain keeps the Request and its frame valid after the reply, until Release. It must be called before the reply. A
+// retained frame stops counting against the budgets once the request is answered.
 func (r *Request) Retain() {
-	r.kept.Store(true)
-	r.lives.Add(1)
+	r.retained.Store(true)
+	r.refs.Add(1)
 }
 
-// FreeFrame gives the memory of the frame back before the reply: a handler that has
-// copied what it needs, and waits for a disk, does not hold it meanwhile. The views
-// of the Request are gone with it. What the frame was charged to the budgets stays
-// charged until the reply, since what waits is somewhere all the same.
+// FreeFrame frees the frame before the reply, so that a handler that has copied what it needs does not hold the memory
+// while it waits for the disk. Body and Header.ClientID become invalid. The frame stays charged to the budgets until
+// the reply, because the copy uses memory too.
 func (r *Request) FreeFrame() { r.freeFrame() }
 
-// Release ends a Retain.
-func (r *Request) Release() { r.drop() }
+// Release undoes one call of Retain.
+func (r *Request) Release() { r.unref() }
 
-// Client returns who sent the request, as a copy.
+// Client returns the sender of the request.
 func (r *Request) Client() Client {
 	c := r.Conn
 	return Client{ID: c.clientID(r.Header.ClientID), Host: c.host, Listener: c.listener, ConnID: c.id}
@@ -144,7 +139,7 @@ func (r *Request) Client() Client {
 
 // complete publishes the response, which the caller has written to r.
 func (r *Request) complete() {
-	r.Conn.loop.took(r.Header.APIKey, time.Since(r.Arrived))
+	r.Conn.loop.recordDuration(r.Header.APIKey, time.Since(r.Arrived))
 	r.chargeOutput()
 	if r.state.CompareAndSwap(stateBegin, stateAnswered) {
 		return
@@ -157,7 +152,7 @@ func (r *Request) complete() {
 		r.Header.APIKey, r.Header.CorrelationID, r.state.Load()))
 }
 
-// releaseParts gives back the references of parts that are not sent.
+// releaseParts releases the references of the unsent parts.
 func (r *Request) releaseParts() {
 	for i := r.part; i < len(r.parts); i++ {
 		r.parts[i].release()
@@ -165,18 +160,18 @@ func (r *Request) releaseParts() {
 	r.part = len(r.parts)
 }
 
-// freeFrame gives the frame buffer back, unless somebody retained it.
+// freeFrame frees the frame buffer unless the request is retained.
 func (r *Request) freeFrame() {
-	if !r.kept.Load() {
+	if !r.retained.Load() {
 		r.frame.free()
 		r.frame = nil
 		r.Header.ClientID, r.Body = nil, nil
 	}
 }
 
-// drop ends one life and recycles the request with the last.
-func (r *Request) drop() {
-	if r.lives.Add(-1) > 0 {
+// unref drops one reference, and recycles the request if that was the last.
+func (r *Request) unref() {
+	if r.refs.Add(-1) > 0 {
 		return
 	}
 	r.frame.free()
@@ -188,7 +183,7 @@ func (r *Request) drop() {
 	r.nextReady, r.next, r.frame, r.parts = nil, nil, nil, parts
 	r.charge, r.queued, r.output, r.part, r.sent = 0, 0, 0, 0, 0
 	r.ready, r.failed, r.reason = false, false, ""
-	r.kept.Store(false)
+	r.retained.Store(false)
 	r.state.Store(stateFree)
 	requests.Put(r)
 }

@@ -6,15 +6,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// warmRange is what of the file range being sent is in the page cache: it was probed,
-// or a reader goroutine has read it. It is sent without being probed again: if it was
-// evicted in the meantime the loop waits for the disk once, but the connection moves on,
-// whatever the pressure on the cache.
+// warmRange is the prefix of the current file range that is known to be in the page cache, from a probe or a reader
+// goroutine. It is sent without probing again. If it was evicted meanwhile the loop blocks on the disk once, but the
+// connection makes progress under any page cache pressure.
 type warmRange struct {
 	part    *Part
-	end     int  // the part is warm up to here, from where it was asked for
-	reading bool // a reader goroutine is at work
-	next    int  // where it will have got to
+	end     int  // position in the part up to which data is cached
+	reading bool // a reader goroutine is loading more
+	next    int  // the value of end once the reader has finished
 }
 
 func (w *warmRange) covers(p *Part, sent, n int) bool { return w.part == p && sent+n <= w.end }
@@ -43,24 +42,23 @@ func (l *loop) sendFile(c *Conn, p *Part, left int) (n int, wait bool, err error
 	case err == unix.EAGAIN:
 		return 0, true, l.s.writable.arm(c)
 	case err != nil:
-		p.blame(err)
+		p.reportDiskError(err)
 		return 0, false, fmt.Errorf("sendfile at %d: %w", off, err)
 	case n == 0:
 		return 0, false, errShortFile(p, r.sent)
 	}
 	l.n.fileBytes.Add(int64(n))
-	l.moved(c, n)
+	l.advanceOutput(c, n)
 	return n, false, nil
 }
 
-// errShortFile is for a file that ends before the range that the response promised:
-// the size is already sent, so the connection cannot go on.
+// errShortFile reports a file that ends within a response's range. The response's size has already been sent, so the
+// connection must be closed.
 func errShortFile(p *Part, sent int) error {
 	return fmt.Errorf("file ends at %d, within a response range of %d bytes at %d", p.Off+int64(sent), p.Len, p.Off)
 }
 
-// resident reports whether the next turn's piece of p is in the page cache, or was put
-// there by a reader goroutine. What has no File is sent from wherever it is.
+// resident reports whether the next piece of p is in the page cache. A part without a File always counts as resident.
 func (l *loop) resident(c *Conn, p *Part, sent int) bool {
 	if p.file() == nil {
 		return true

@@ -12,7 +12,7 @@ import (
 	"github.com/panjf2000/gnet/v2"
 )
 
-// readBuffer is what gnet reads at a time, per loop, bytes.
+// readBuffer is the size in bytes of each loop's gnet read buffer.
 const readBuffer = 64 << 10
 
 // Server is a set of listeners and the loops that serve their connections.
@@ -20,7 +20,7 @@ type Server struct {
 	o         Options
 	handler   Handler
 	log       *slog.Logger
-	gnet      *gnet.Client // its loops, without its acceptor: see the package comment
+	gnet      *gnet.Client // gnet's loops without its acceptor; see the package comment
 	loops     []*loop
 	listeners []*Listener
 	writable  *writable
@@ -28,26 +28,25 @@ type Server struct {
 	limits    limits
 
 	stopping   atomic.Bool  // gnet is being stopped
-	inputBytes atomic.Int64 // memory of requests that are not answered
-	outBytes   atomic.Int64 // memory of responses that are not sent
+	inputBytes atomic.Int64 // bytes of memory in unanswered requests
+	outBytes   atomic.Int64 // bytes of memory in unsent responses
 	lastConn   atomic.Uint64
 
-	accepted, refused, acceptErrors atomic.Int64
-	acceptLog, refuseLog, hintLog   onceAMinute
+	accepted, refused, acceptErrors   atomic.Int64
+	acceptLog, refuseLog, badFrameLog onceAMinute
 
 	stop      chan struct{} // closed when shutdown begins
 	stopOnce  sync.Once
 	acceptors sync.WaitGroup
 	wg        sync.WaitGroup // the ticker
-	down      sync.Mutex     // one shutdown at a time
+	down      sync.Mutex     // serializes Shutdown
 	isDown    bool           // guarded by down
 
-	hangUpWithin time.Duration // set before the loops drain
+	closeGrace time.Duration // set before the loops drain
 }
 
-// Start binds all listeners and serves them; it returns when they are listening. An
-// error names the listener that could not be bound, or what of gnet is not as it must
-// be, and leaves nothing running.
+// Start binds all listeners and returns once they accept connections. It fails if a listener cannot be bound or gnet
+// does not behave as this package requires, and then leaves nothing running.
 func Start(o Options) (*Server, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
@@ -82,7 +81,7 @@ func Start(o Options) (*Server, error) {
 	return s, nil
 }
 
-// startLoops starts gnet's loops and gives each its doorbell.
+// startLoops starts gnet's loops and gives each one a wakeup socket.
 func (s *Server) startLoops() error {
 	client, err := gnet.NewClient(&events{s: s}, gnet.WithNumEventLoop(s.o.Loops), gnet.WithReadBufferCap(readBuffer),
 		gnet.WithLogger(gnetLog{s.log}))
@@ -99,23 +98,23 @@ func (s *Server) startLoops() error {
 		if err != nil {
 			return err
 		}
-		l.bell = ours
+		l.wakeupSocket = ours
 		s.loops = append(s.loops, l)
-		// gnet gives a connection to the loop that has fewest, so this goes round.
+		// gnet picks the loop with the fewest connections, so each loop gets one wakeup socket.
 		if _, err := client.EnrollContext(theirs, l); err != nil {
-			return fmt.Errorf("doorbell of event loop %d: %w", i, err)
+			return fmt.Errorf("wakeup socket of event loop %d: %w", i, err)
 		}
 		if l.ev == nil || s.loopOf(l.ev) != l {
-			return fmt.Errorf("doorbell of event loop %d: gnet does not spread connections as it did", i)
+			return fmt.Errorf("wakeup socket of event loop %d was assigned to the wrong loop; unsupported gnet version", i)
 		}
 		if err := l.checkPause(); err != nil {
-			return fmt.Errorf("event loop %d: reading cannot be paused, this gnet is not the one that was tested: %w", i, err)
+			return fmt.Errorf("event loop %d cannot pause reads; unsupported gnet version: %w", i, err)
 		}
 	}
 	return nil
 }
 
-// loopOf returns the loop of a gnet loop.
+// loopOf returns the loop that wraps ev, or nil.
 func (s *Server) loopOf(ev gnet.EventLoop) *loop {
 	for _, l := range s.loops {
 		if l.ev == ev {
@@ -134,11 +133,10 @@ func (s *Server) closeListeners() {
 	}
 }
 
-// Shutdown stops accepting and taking requests, lets those that have begun be answered
-// and sent until ctx is done, gives clients a moment to read the answers and close
-// (drain_linux.go), and closes what is left. When it returns no goroutine of the server
-// runs; replies that come later are dropped. It returns ctx's error if it had to cut
-// connections off.
+// Shutdown stops accepting connections and requests, and waits until ctx is done for the requests in progress to be
+// answered. Clients get a short time to read their responses and close (drain_linux.go). When Shutdown returns, no
+// goroutine of the server is running and later replies are dropped. It returns ctx's error if it had to close
+// connections early.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.down.Lock()
 	defer s.down.Unlock()
@@ -149,7 +147,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.stopOnce.Do(func() { close(s.stop) })
 	s.closeListeners()
 	s.acceptors.Wait()
-	s.hangUpWithin = hangUpWithin(ctx)
+	s.closeGrace = closeGrace(ctx)
 	for _, l := range s.loops {
 		l.post(taskFunc(l.drain))
 	}
@@ -159,22 +157,21 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// stopAll ends loops, readers and the writable set, and does what is left in the
-// loops' lists.
+// stopAll stops the loops, the readers and the auxiliary epoll, and then does the work left in the loops' lists.
 func (s *Server) stopAll() {
 	if s.gnet != nil {
 		s.stopping.Store(true)
 		if err := s.gnet.Stop(); err != nil {
-			s.log.Debug("event loops stopped", "err", err)
+			s.log.Debug("failed to stop the event loops", "err", err)
 		}
 	}
 	for _, l := range s.loops {
 		l.stopped.Store(true)
-		_ = l.bell.Close()
+		_ = l.wakeupSocket.Close()
 	}
 	s.readers.close()
 	s.writable.close()
 	for _, l := range s.loops {
-		l.finish()
+		l.runAfterStop()
 	}
 }

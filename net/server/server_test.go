@@ -160,7 +160,7 @@ func TestShutdownAnswersWhatHasBegun(t *testing.T) {
 	}
 }
 
-// A long poll that ends with its connection answers, and the loop's doorbell may be gone by then: no fault to be reported.
+// A long poll that ends with its connection answers, and the loop's wakeup socket may be gone by then: no fault to be reported.
 func TestCuttingOffReportsNoFaults(t *testing.T) {
 	var log logBuffer
 	parked := make(chan struct{}, 50)

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// Stats counts what the server did since it started; the first five are levels.
+// Stats holds the server's statistics. The first five fields are gauges; the rest count events since Start.
 type Stats struct {
 	Connections int64 // open
-	InFlight    int64 // requests that are not yet answered and sent
-	Paused      int64 // connections whose input is held back
-	InputBytes  int64 // memory of unanswered requests
-	OutputBytes int64 // memory of responses that are not sent
+	InFlight    int64 // requests whose response has not been sent
+	Paused      int64 // connections paused by backpressure
+	InputBytes  int64 // bytes of memory in unanswered requests
+	OutputBytes int64 // bytes of memory in unsent responses
 
 	Accepted     int64 // connections
-	Refused      int64 // connections over a limit
-	AcceptErrors int64 // accept failed, mostly for want of file descriptors
+	Refused      int64 // connections refused by a limit
+	AcceptErrors int64 // failed accepts, usually for lack of file descriptors
 
 	Requests    int64
 	BytesIn     int64
 	BytesOut    int64
-	FileBytes   int64 // of BytesOut, by sendfile
+	FileBytes   int64 // the part of BytesOut sent by sendfile
 	ColdReads   int64 // file ranges that were not in the page cache
 	SlowSenders int64 // connections closed: a request took too long to arrive
 	SlowReaders int64 // connections closed: no progress on queued output
@@ -41,7 +41,7 @@ type counters struct {
 	_                                                   [64]byte
 }
 
-// Stats returns the statistics. The figures are read one after the other.
+// Stats returns the current statistics. The fields are not an atomic snapshot.
 func (s *Server) Stats() Stats {
 	st := Stats{
 		Connections:  s.limits.open.Load(),
@@ -74,7 +74,7 @@ func (s *Server) Stats() Stats {
 // onceAMinute lets one log line through per minute.
 type onceAMinute struct{ last atomic.Pointer[time.Time] }
 
-func (o *onceAMinute) ok(now time.Time) bool {
+func (o *onceAMinute) allow(now time.Time) bool {
 	last := o.last.Load()
 	if last != nil && now.Sub(*last) < time.Minute {
 		return false

@@ -7,10 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writable is the auxiliary epoll of the process. gnet has no callback for a socket
-// that can be written again, so a connection whose socket is full is armed here,
-// one-shot, on the same descriptor. The event carries the id of the connection, which
-// is never used twice, and not the descriptor, which is.
+// writable is the server's auxiliary epoll. gnet has no callback for a socket that becomes writable, so a connection
+// whose socket is full is armed here, one-shot. The event carries the connection ID rather than the descriptor, because
+// descriptors are reused.
 type writable struct {
 	epoll int
 	stop  int // eventfd that ends the goroutine
@@ -29,7 +28,7 @@ func startWritable() (*writable, error) {
 		_ = unix.Close(epoll)
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	// Ids begin at 1: 0 is the eventfd.
+	// Connection IDs start at 1, so ID 0 identifies the eventfd.
 	if err := unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, stop, &unix.EpollEvent{Events: unix.EPOLLIN}); err != nil {
 		_, _ = unix.Close(epoll), unix.Close(stop)
 		return nil, fmt.Errorf("epoll_ctl add eventfd: %w", err)
@@ -39,9 +38,8 @@ func startWritable() (*writable, error) {
 	return w, nil
 }
 
-// run wakes the loops of connections that have become writable. It sits in epoll_wait
-// on a thread of its own: through the runtime's poller the wake-up would come late
-// when all processors are busy.
+// run wakes the loops of connections that have become writable. It blocks in epoll_wait on its own thread, because the
+// runtime's poller would deliver the event late when all processors are busy.
 func (w *writable) run() {
 	defer close(w.done)
 	events := make([]unix.EpollEvent, 256)
@@ -70,7 +68,7 @@ func (w *writable) run() {
 
 func eventID(e *unix.EpollEvent) uint64 { return uint64(uint32(e.Fd)) | uint64(uint32(e.Pad))<<32 }
 
-// arm has c woken when its socket has room. Loop only.
+// arm requests one wakeup for c when its socket becomes writable. Loop only.
 func (w *writable) arm(c *Conn) error {
 	ev := unix.EpollEvent{Events: unix.EPOLLOUT | unix.EPOLLONESHOT, Fd: int32(uint32(c.id)), Pad: int32(uint32(c.id >> 32))}
 	op := unix.EPOLL_CTL_MOD
@@ -95,7 +93,7 @@ func (w *writable) forget(c *Conn) {
 		return
 	}
 	c.inEpoll = false
-	_ = unix.EpollCtl(w.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // it is in no other state than gone
+	_ = unix.EpollCtl(w.epoll, unix.EPOLL_CTL_DEL, c.fd, nil) // on error it is not registered either
 	w.mu.Lock()
 	delete(w.conns, c.id)
 	w.mu.Unlock()

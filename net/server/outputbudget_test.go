@@ -8,7 +8,7 @@ import (
 )
 
 // queueHandler answers each request with size bytes that begin with its number, on one goroutine for each connection, in
-// order, and makes the next answer when there is room: what the broker does with all requests but Produce and Fetch.
+// order, and makes the next answer when the output budget allows: what the broker does with all requests but Produce and Fetch.
 type queueHandler struct{ size int }
 
 // answering is the queue of one connection.
@@ -46,7 +46,7 @@ func (q *answering) run() {
 		}
 		r := q.rs[0]
 		q.mu.Unlock()
-		if !r.Conn.AwaitRoom(q) {
+		if !r.Conn.AwaitOutputBudget(q) {
 			return
 		}
 		q.mu.Lock()
@@ -104,7 +104,7 @@ func TestAnswersAreMadeAsTheClientReads(t *testing.T) {
 	eventually(t, "all is over", func() bool { st := s.Stats(); return st.OutputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
 }
 
-func TestWhatWaitsForRoomEndsWithTheConnection(t *testing.T) {
+func TestAnOutputBudgetWaiterRunsWhenTheConnectionCloses(t *testing.T) {
 	s := startServer(t, Options{Handler: queueHandler{300 << 10}, MaxConnQueued: 1 << 20})
 	c := dial(t, s)
 	c.ask(0, 200)
@@ -120,7 +120,7 @@ func TestWhatWaitsForRoomEndsWithTheConnection(t *testing.T) {
 func TestClientsThatDoNotReadMayNotTakeAllMemory(t *testing.T) {
 	const size, conns, budget = 300 << 10, 20, 8 << 20
 	s := startServer(t, Options{Handler: queueHandler{size}, MaxOutputBytes: budget, SlowReaderTimeout: time.Second,
-		MemoryShort: func() bool { return false }})
+		MemoryPressure: func() bool { return false }})
 	for range conns {
 		dial(t, s).ask(0, 200)
 	}

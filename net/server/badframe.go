@@ -1,0 +1,31 @@
+package server
+
+import (
+	"bytes"
+	"time"
+)
+
+// logBadFrame logs a rejected frame, at most once a minute, with a guess at its protocol. Most bad frames come from a
+// client at the wrong port.
+func (s *Server) logBadFrame(c *Conn, first []byte, what string) {
+	if s.badFrameLog.allow(time.Now()) {
+		s.log.Warn("invalid request frame; closing the connection", "remote", c.remote, "listener", c.listener.Name,
+			"reason", what, "looks_like", guessProtocol(first))
+	}
+}
+
+// guessProtocol describes the protocol of a client from its first bytes.
+func guessProtocol(first []byte) string {
+	for _, method := range []string{"GET ", "POST", "HEAD", "PUT ", "DELE", "OPTI", "CONN", "PATC", "TRAC", "PRI "} {
+		if bytes.HasPrefix(first, []byte(method)) {
+			return "HTTP request on a Kafka port"
+		}
+	}
+	switch {
+	case len(first) >= 2 && first[0] == 0x16 && first[1] == 3:
+		return "TLS handshake on a plaintext port; check the client's security.protocol"
+	case bytes.HasPrefix(first, []byte("SSH-")):
+		return "SSH on a Kafka port"
+	}
+	return "a Kafka request that is too large or corrupt, or an unknown protocol"
+}

@@ -1,0 +1,193 @@
+package server
+
+import (
+	"errors"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// errDisk is the error of a failed disk read.
+const errDisk = unix.EIO
+
+// File is the Ref of a Part that is a file range. Its methods may be called from any goroutine that holds a reference.
+type File interface {
+	// Retain adds a reference and Release drops one. Release may be called on a reader goroutine.
+	Retain()
+	Release()
+	// Load reads n bytes at off into the page cache and blocks until they are there. It returns disk errors; reaching
+	// the end of the file is not an error.
+	Load(off int64, n int) error
+	// Unreadable reports that a range promised in a response could not be read from disk. The client will retry the
+	// same fetch, and should then get a shorter range.
+	Unreadable()
+}
+
+// file returns the part's File, or nil if the range is sent without checking the page cache.
+func (p *Part) file() File {
+	f, _ := p.Ref.(File)
+	return f
+}
+
+// reportDiskError calls Unreadable on the part's file if err is a disk error.
+func (p *Part) reportDiskError(err error) {
+	if f := p.file(); f != nil && errors.Is(err, errDisk) {
+		f.Unreadable()
+	}
+}
+
+// readers is a small pool of goroutines that load file ranges into the page cache, so that event loops never wait for
+// the disk. Demand reads, at most one per connection, take priority over prefetches.
+type readers struct {
+	mu         sync.Mutex
+	nonEmpty   sync.Cond // signalled when a read is queued or the pool stops
+	demand     []coldRead
+	prefetches []coldRead
+	stop       bool
+	// prefetching counts the goroutines busy with a prefetch. maxPrefetching keeps one goroutine free for demand reads,
+	// unless there is only one.
+	prefetching, maxPrefetching int
+	wg                          sync.WaitGroup
+}
+
+// maxQueuedPrefetches bounds the prefetch queue.
+const maxQueuedPrefetches = 256
+
+// coldRead is a file range to load. For a demand read, c is woken afterwards and keeps the reference to f until its
+// loop has handled the wakeup. For a prefetch, c is nil and the reader releases the reference.
+type coldRead struct {
+	c   *Conn
+	f   File
+	off int64
+	n   int
+}
+
+func startReaders(n int) *readers {
+	p := &readers{maxPrefetching: max(n-1, 1)}
+	p.nonEmpty.L = &p.mu
+	for range n {
+		p.wg.Add(1)
+		go p.run()
+	}
+	return p
+}
+
+// submit queues a demand read: one that a connection is waiting for.
+func (p *readers) submit(job coldRead) {
+	p.mu.Lock()
+	p.demand = append(p.demand, job)
+	p.mu.Unlock()
+	p.nonEmpty.Signal()
+}
+
+// prefetch queues a speculative read. It returns false if the queue is full or the pool is stopping.
+func (p *readers) prefetch(f File, off int64, n int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.prefetches) >= maxQueuedPrefetches || p.stop {
+		return false
+	}
+	f.Retain()
+	p.prefetches = append(p.prefetches, coldRead{f: f, off: off, n: n})
+	p.nonEmpty.Signal()
+	return true
+}
+
+// next waits for the next read. After close, queued demand reads are still returned so that their connections can
+// release their references.
+func (p *readers) next() (job coldRead, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		switch {
+		case len(p.demand) > 0:
+			return pop(&p.demand), true
+		case p.stop:
+			return job, false
+		case len(p.prefetches) > 0 && p.prefetching < p.maxPrefetching:
+			p.prefetching++
+			return pop(&p.prefetches), true
+		}
+		p.nonEmpty.Wait()
+	}
+}
+
+func pop(queue *[]coldRead) coldRead {
+	job := (*queue)[0]
+	(*queue)[0] = coldRead{}
+	*queue = (*queue)[1:]
+	return job
+}
+
+func (p *readers) run() {
+	defer p.wg.Done()
+	for {
+		job, ok := p.next()
+		if !ok {
+			return
+		}
+		err := job.f.Load(job.off, job.n)
+		switch {
+		case job.c == nil:
+			job.f.Release()
+			p.mu.Lock()
+			p.prefetching--
+			p.mu.Unlock()
+		case errors.Is(err, errDisk):
+			job.c.loop.wake(job.c, wakeRead|wakeReadFailed)
+		default: // sendfile reports any other error
+			job.c.loop.wake(job.c, wakeRead)
+		}
+	}
+}
+
+// close drops the queued prefetches and waits for the demand reads to finish.
+func (p *readers) close() {
+	p.mu.Lock()
+	p.stop = true
+	later := p.prefetches
+	p.prefetches = nil
+	p.mu.Unlock()
+	p.nonEmpty.Broadcast()
+	for _, job := range later {
+		job.f.Release()
+	}
+	p.wg.Wait()
+}
+
+// readCold starts loading n bytes at position sent of part i of r, and prefetches the following parts. The connection
+// is woken when the n bytes are in the page cache.
+func (l *loop) readCold(c *Conn, r *Request, i, sent, n int) {
+	if c.warm.reading {
+		return
+	}
+	p := &r.parts[i]
+	if c.warm.part != p {
+		c.warm = warmRange{part: p, end: sent}
+	}
+	c.warm.reading, c.warm.next = true, sent+n
+	l.n.coldReads.Add(1)
+	l.s.readers.submit(coldRead{c: c, f: p.file(), off: p.Off + int64(sent), n: n})
+	if c.cold == nil {
+		c.cold = new(coldStreams)
+	}
+	l.readParts(c, r, i)
+}
+
+// readDone handles a completed demand read on the loop. After a disk error it closes the connection, because sendfile
+// would retry the read and block every connection of the loop.
+func (l *loop) readDone(c *Conn, failed bool) {
+	c.warm.reading = false
+	switch {
+	case c.closed.Load():
+		l.discard(c.orphans)
+		c.orphans = nil
+	case failed:
+		c.warm.part.reportDiskError(errDisk)
+		l.close(c, errUnreadable)
+	default:
+		c.warm.end = c.warm.next
+	}
+}
+
+var errUnreadable = errors.New("failed to read a response's records from disk")

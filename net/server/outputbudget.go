@@ -1,0 +1,141 @@
+package server
+
+import (
+	"errors"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A request of a few bytes can produce a response of a megabyte, so unsent responses are bounded per connection and for
+// the process. Past the bound, handlers that run off the loop wait before building the next response
+// (AwaitOutputBudget), and connections whose clients do not read are closed (shouldShed). A client that reads its
+// responses has little queued and is never delayed.
+
+const (
+	// smallOutput is the size up to which a response is not charged. It is smaller than the Request itself, and
+	// MaxConnRequests already bounds those.
+	smallOutput = inlineFrame
+	// shedTimeout is how long a client may read nothing while memory is short.
+	shedTimeout = 5 * time.Second
+	// minFairShare is how many response bytes a connection may always have queued.
+	minFairShare = 64 << 10
+)
+
+var errOutputShed = errors.New("memory for responses is exhausted and the client is not reading")
+
+// chargeOutput charges the response's memory to the budgets. It runs before the request is handed to the loop, so that
+// the handler's next AwaitOutputBudget sees the charge. It may be called from any goroutine.
+func (r *Request) chargeOutput() {
+	n := 0
+	for i := range r.parts {
+		n += r.parts[i].allocatedBytes()
+	}
+	if n <= smallOutput {
+		return
+	}
+	r.output = n
+	r.Conn.outBytes.Add(int64(n))
+	r.Conn.loop.s.outBytes.Add(int64(n))
+}
+
+// unchargeOutput undoes chargeOutput and resumes a handler that was waiting for the budget.
+func (l *loop) unchargeOutput(r *Request) {
+	if r.output == 0 {
+		return
+	}
+	c := r.Conn
+	l.s.outBytes.Add(int64(-r.output))
+	c.outBytes.Add(int64(-r.output))
+	r.output = 0
+	if c.outputBlocked.Load() && c.hasOutputBudget(l.s.o.MaxConnQueued/2) {
+		c.runOutputWaiter()
+	}
+}
+
+// hasOutputBudget reports whether another response may be built for c, given a per-connection limit. A client that has
+// read all of its responses is always served, even if other clients have exhausted the process's budget.
+func (c *Conn) hasOutputBudget(limit int) bool {
+	n, s := c.outBytes.Load(), c.loop.s
+	return n == 0 || n < int64(limit) && s.outBytes.Load() < s.o.MaxOutputBytes
+}
+
+// AwaitOutputBudget reports whether the next response may be built now. If not, t runs once on the loop when the budget
+// allows or the connection is closed. It may be called from any goroutine, but not concurrently for one connection.
+func (c *Conn) AwaitOutputBudget(t Task) bool {
+	limit := c.loop.s.o.MaxConnQueued
+	if c.hasOutputBudget(limit) {
+		return true
+	}
+	c.mu.Lock()
+	if c.closed.Load() {
+		c.mu.Unlock()
+		return true
+	}
+	c.outputWaiter = t
+	c.outputBlocked.Store(true)
+	if !c.hasOutputBudget(limit) {
+		c.mu.Unlock()
+		return false
+	}
+	// The loop freed memory in the meantime, and may have checked outputBlocked before it was set.
+	c.outputWaiter = nil
+	c.outputBlocked.Store(false)
+	c.mu.Unlock()
+	c.loop.wake(c, wakeOutputBudget) // or it saw outputBlocked and paused c
+	return true
+}
+
+// runOutputWaiter runs the task registered by AwaitOutputBudget, if any. Loop only.
+func (c *Conn) runOutputWaiter() {
+	c.mu.Lock()
+	t := c.outputWaiter
+	c.outputWaiter = nil
+	c.outputBlocked.Store(false)
+	c.mu.Unlock()
+	if t != nil {
+		t.Run()
+	}
+}
+
+// readProgress records when a client was last seen to read.
+type readProgress struct {
+	since  time.Time // zero if it has not been sampled
+	unsent int       // bytes in the socket's send queue at that time
+}
+
+// shouldShed reports whether c should be closed because it holds scarce memory and its client has stopped reading.
+func (l *loop) shouldShed(c *Conn) bool {
+	if !l.exceedsFairShare(c) {
+		c.readProgress = readProgress{}
+		return false
+	}
+	limit := l.s.o.SlowReaderTimeout
+	if c.armed { // otherwise the oldest request is still unanswered, which may not be the client's fault
+		limit = min(limit, shedTimeout)
+	}
+	return l.notReadingFor(c, limit)
+}
+
+// notReadingFor reports whether the client has read nothing for longer than limit, judging by successive calls.
+func (l *loop) notReadingFor(c *Conn, limit time.Duration) bool {
+	// Writability is too coarse a signal: a socket becomes writable only when a third of its buffer, possibly
+	// megabytes, is free.
+	unsent, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQ)
+	if err != nil || c.readProgress.since.IsZero() || unsent != c.readProgress.unsent {
+		c.readProgress = readProgress{l.now, unsent}
+		return false
+	}
+	return l.now.Sub(c.readProgress.since) > limit
+}
+
+// exceedsFairShare reports whether response memory is short and c holds more than an equal share of it, or request
+// memory is short and c has requests that wait for its client to read.
+func (l *loop) exceedsFairShare(c *Conn) bool {
+	s := l.s
+	low := s.o.MaxOutputBytes / 4 * 3
+	if s.outBytes.Load() >= low && c.outBytes.Load() >= max(low/max(s.limits.open.Load(), 1), minFairShare) {
+		return true
+	}
+	return c.outputBlocked.Load() && s.inputBytes.Load() >= s.inputLow()
+}

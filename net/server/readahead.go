@@ -1,0 +1,78 @@
+package server
+
+const (
+	// aheadBlock is the size and alignment of one read-ahead, in bytes. It equals a huge page, which is cheap for the
+	// page cache.
+	aheadBlock = 2 << 20
+	// aheadBlocks is how many blocks are read ahead of the one being sent.
+	aheadBlocks = 2
+	// aheadParts is how many later file ranges of a response are prefetched while the connection waits for one.
+	aheadParts = 8
+)
+
+// blockAfter returns the start of the block after the one that contains off.
+func blockAfter(off int64) int64 { return off&^(aheadBlock-1) + aheadBlock }
+
+// coldStreams tracks the files that a connection reads sequentially from disk, so that the next blocks can be read
+// while the current one is sent and processed by the client. Loop only.
+type coldStreams struct {
+	files     [128]coldStream
+	nextEvict int // index of the next entry to be reused
+	parts     int // parts of the head response below this index have been prefetched
+}
+
+// coldStream is the read position in one file. f is only compared, never used: it may have been closed.
+type coldStream struct {
+	f     File
+	at    int64 // position of the most recent send
+	asked int64 // blocks below this position have been requested
+}
+
+// find returns the stream that reads f at off, and reports whether the read continues an earlier one.
+func (s *coldStreams) find(f File, off int64) (_ *coldStream, sequential bool) {
+	for i := range s.files {
+		if t := &s.files[i]; t.f == f && off >= t.at && off-t.at <= aheadBlock {
+			return t, true
+		}
+	}
+	t := &s.files[s.nextEvict]
+	s.nextEvict = (s.nextEvict + 1) % len(s.files)
+	*t = coldStream{f: f}
+	return t, false
+}
+
+// readAhead prefetches the blocks after position sent of p. It goes past the end of p only if the client is reading
+// sequentially.
+func (l *loop) readAhead(c *Conn, p *Part, sent int) {
+	f := p.file()
+	if c.cold == nil || f == nil {
+		return
+	}
+	off := p.Off + int64(sent)
+	t, sequential := c.cold.find(f, off)
+	t.at = off
+	at := blockAfter(off)
+	until := at + aheadBlocks*aheadBlock
+	if !sequential {
+		until = min(until, p.Off+int64(p.Len))
+	}
+	for at = max(at, t.asked); at < until; at += aheadBlock {
+		if !l.prober.has(p.Fd, at, aheadBlock) && !l.s.readers.prefetch(f, at, aheadBlock) {
+			return
+		}
+		t.asked = at + aheadBlock
+	}
+}
+
+// readParts prefetches the first block of a few file ranges after part i of r.
+func (l *loop) readParts(c *Conn, r *Request, i int) {
+	s := c.cold
+	for k := max(s.parts, i+1); k < min(len(r.parts), i+1+aheadParts); k++ {
+		p := &r.parts[k]
+		n := min(p.Len, int(blockAfter(p.Off)-p.Off))
+		if f := p.file(); f != nil && p.Fd != 0 && !l.prober.has(p.Fd, p.Off, n) && !l.s.readers.prefetch(f, p.Off, n) {
+			return
+		}
+		s.parts = k + 1
+	}
+}
