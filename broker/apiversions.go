@@ -9,34 +9,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// software is what KIP-511 allows as client software name and version.
-var software = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
+// validSoftware matches the client software names and versions that KIP-511 allows.
+var validSoftware = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
-// apiVersions says what is served: the table, and nothing else.
+// apiVersions handles ApiVersions by advertising the API table.
 func (d *dispatcher) apiVersions(r *server.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	if req.Version >= 3 {
-		if !software.MatchString(req.ClientSoftwareName) || !software.MatchString(req.ClientSoftwareVersion) {
+		if !validSoftware.MatchString(req.ClientSoftwareName) || !validSoftware.MatchString(req.ClientSoftwareVersion) {
 			resp.ErrorCode = kerr.InvalidRequest.Code
 			return resp
 		}
 		r.Conn.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 	}
-	if code := d.addressed(req); code != 0 {
+	if code := d.checkTarget(req); code != 0 {
 		resp.ErrorCode = code
 		return resp
 	}
 	for _, a := range d.apis {
 		if a != nil {
-			resp.ApiKeys = append(resp.ApiKeys, a.announced())
+			resp.ApiKeys = append(resp.ApiKeys, a.advertised())
 		}
 	}
 	return resp
 }
 
-// addressed checks that the client means this cluster and node (v5, KIP-1242): it
-// may have an address that was given to another.
-func (d *dispatcher) addressed(req *kmsg.ApiVersionsRequest) int16 {
+// checkTarget returns an error code if the client meant to reach another cluster or node (v5, KIP-1242), as happens
+// when an address is reassigned.
+func (d *dispatcher) checkTarget(req *kmsg.ApiVersionsRequest) int16 {
 	switch {
 	case req.Version < 5 || req.ClusterID == nil && req.NodeID == -1:
 		return 0
@@ -48,10 +48,9 @@ func (d *dispatcher) addressed(req *kmsg.ApiVersionsRequest) int16 {
 	return 0
 }
 
-// announced is the range ApiVersions shows. Produce is shown from 0 although 3 is
-// the lowest served: librdkafka takes a higher floor for a broker that has no
-// compression (KAFKA-18659).
-func (a *api) announced() kmsg.ApiVersionsResponseApiKey {
+// advertised returns the version range for ApiVersions. Produce is advertised from version 0 although 3 is the lowest
+// supported, because librdkafka otherwise assumes that the broker lacks compression (KAFKA-18659).
+func (a *api) advertised() kmsg.ApiVersionsResponseApiKey {
 	k := kmsg.NewApiVersionsResponseApiKey()
 	k.ApiKey, k.MinVersion, k.MaxVersion = a.key, a.min, a.max
 	if a.key == kmsg.Produce.Int16() {
@@ -60,11 +59,11 @@ func (a *api) announced() kmsg.ApiVersionsResponseApiKey {
 	return k
 }
 
-// unsupportedAPIVersions is the answer to a version of ApiVersions that is not
-// known: in version 0, with the range that is.
+// unsupportedAPIVersions returns the response to an unknown version of ApiVersions: version 0, with the supported
+// range.
 func unsupportedAPIVersions(a *api) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{a.announced()}
+	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{a.advertised()}
 	return resp
 }

@@ -11,7 +11,7 @@ import (
 	"millrace/broker/meta"
 )
 
-func TestFewOpenFilesLeaveRoomForFewPartitions(t *testing.T) {
+func TestFewOpenFilesAllowFewPartitions(t *testing.T) {
 	var was unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &was); err != nil {
 		t.Fatal(err)
@@ -23,14 +23,14 @@ func TestFewOpenFilesLeaveRoomForFewPartitions(t *testing.T) {
 	}
 	defer unix.Setrlimit(unix.RLIMIT_NOFILE, &was)
 	n, limit := (&Broker{memory: newMemoryBudget(&config.Broker{}, 0)}).partitionCapacity(meta.NewImage(nil, ""))
-	if n <= 0 || n >= math.MaxInt32 || n > 500*perLively || !strings.Contains(limit, "LimitNOFILE") {
-		t.Errorf("room for %d partitions by %q", n, limit)
+	if n <= 0 || n >= math.MaxInt32 || n > 500*partitionsPerOpenLog || !strings.Contains(limit, "LimitNOFILE") {
+		t.Errorf("capacity of %d partitions by %q", n, limit)
 	}
 }
 
-func TestALittleMemoryHasRoomForFewPartitions(t *testing.T) {
+func TestALittleMemoryAllowsFewPartitions(t *testing.T) {
 	n, limit := (&Broker{memory: newMemoryBudget(&config.Broker{LogDirs: []string{"a"}}, 128<<20)}).partitionCapacity(meta.NewImage(nil, ""))
 	if n != 8192 || !strings.Contains(limit, "MemoryMax") {
-		t.Errorf("room for %d partitions by %q", n, limit)
+		t.Errorf("capacity of %d partitions by %q", n, limit)
 	}
 }

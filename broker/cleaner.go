@@ -9,8 +9,8 @@ import (
 	"millrace/segment/compact"
 )
 
-// startCleaner begins compacting the logs of all log dirs, unless that is switched off. Moves that go on from before the
-// start keep it from the logs they copy, so they come first.
+// startCleaner starts log compaction, unless it is disabled. Interrupted replica moves must be resumed first, because
+// they exclude the logs that they copy from compaction.
 func (b *Broker) startCleaner() {
 	if !b.config.CleanerEnable {
 		return
@@ -25,7 +25,7 @@ func (b *Broker) startCleaner() {
 		Bound: func(l *segment.Log) int64 {
 			p := b.replicas.Partition(l.Topic(), l.Partition())
 			if p == nil || p.Log() != l {
-				return 0 // it is opened, moved or deleted just now
+				return 0 // the log is being opened, moved or deleted
 			}
 			return p.LastStableOffset()
 		},
@@ -40,7 +40,7 @@ func (b *Broker) startCleaner() {
 	})
 }
 
-// cleanerConfig is the part of the configuration that compaction follows while it runs.
+// cleanerConfig extracts the compaction settings that can change at run time.
 func cleanerConfig(c *config.Broker) compact.Config {
 	return compact.Config{
 		Threads:           int(c.CleanerThreads),
@@ -52,7 +52,7 @@ func cleanerConfig(c *config.Broker) compact.Config {
 	}
 }
 
-// cleanerMetrics are there, zero, when nothing is compacted, too.
+// cleanerMetrics returns the compaction metrics. They are zero if compaction is disabled.
 func (b *Broker) cleanerMetrics() []http.Metric {
 	read := func() compact.Stats {
 		if b.cleaner == nil {
@@ -64,21 +64,21 @@ func (b *Broker) cleanerMetrics() []http.Metric {
 		return http.Value("log_cleaner_"+name, help, kind, func() int64 { return f(read()) })
 	}
 	return []http.Metric{
-		row("runs_total", "Passes of compaction over a partition.", http.Counter, func(s compact.Stats) int64 { return s.Runs }),
-		row("failures_total", "Passes that failed and made their partition uncleanable.", http.Counter, func(s compact.Stats) int64 { return s.Failures }),
-		row("no_space_total", "Passes ended by a full disk.", http.Counter, func(s compact.Stats) int64 { return s.NoSpace }),
+		row("runs_total", "Compaction runs, each over one partition.", http.Counter, func(s compact.Stats) int64 { return s.Runs }),
+		row("failures_total", "Compaction runs that failed and marked their partition uncleanable.", http.Counter, func(s compact.Stats) int64 { return s.Failures }),
+		row("no_space_total", "Compaction runs aborted because the disk was full.", http.Counter, func(s compact.Stats) int64 { return s.NoSpace }),
 		row("read_bytes_total", "Bytes of batches read by compaction.", http.Counter, func(s compact.Stats) int64 { return s.ReadBytes }),
 		row("written_bytes_total", "Bytes of batches written by compaction.", http.Counter, func(s compact.Stats) int64 { return s.WrittenBytes }),
 		row("active", "Partitions being compacted.", http.Gauge, func(s compact.Stats) int64 { return int64(s.Active) }),
-		row("uncleanable_partitions", "Partitions whose last pass failed; they are tried again.", http.Gauge, func(s compact.Stats) int64 { return int64(s.Uncleanable) }),
-		row("last_run_timestamp_seconds", "End of the last pass, seconds since 1970; 0: none since the start.", http.Gauge, func(s compact.Stats) int64 {
+		row("uncleanable_partitions", "Partitions whose last compaction failed. They are retried.", http.Gauge, func(s compact.Stats) int64 { return int64(s.Uncleanable) }),
+		row("last_run_timestamp_seconds", "Unix time at which the last compaction run ended, or 0 if none has since startup.", http.Gauge, func(s compact.Stats) int64 {
 			if s.LastRun.IsZero() {
 				return 0
 			}
 			return s.LastRun.Unix()
 		}),
 		{
-			Name: "log_cleaner_max_dirty_ratio", Help: "Largest share of a compacted partition that was never compacted.", Kind: http.Gauge,
+			Name: "log_cleaner_max_dirty_ratio", Help: "Highest fraction of not yet compacted bytes in any compacted partition.", Kind: http.Gauge,
 			Read: func(emit func(float64, ...string)) { emit(read().MaxDirtyRatio) },
 		},
 	}

@@ -12,43 +12,41 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// connection is the dispatcher's state of one connection (server.Conn.State).
+// connection is the dispatcher's per-connection state, stored in server.Conn.State.
 type connection struct {
 	control serial
 }
 
-// dispatcher routes frames to handlers. It is the server.Handler. Nothing in it
-// changes after serve.
+// dispatcher is the server.Handler that routes requests to their handlers. It is immutable after serve.
 type dispatcher struct {
 	apis        [maxAPIKey + 1]*api
 	clusterID   string
 	nodeID      int32
-	decoding    *semaphore.Weighted // bytes, of decode
-	decode      int64
+	decoding    *semaphore.Weighted // bounds the bytes of control requests in progress to decodeBytes
+	decodeBytes int64
 	badRequests *badRequestLog
 
-	// disconnected is told of each connection that had a request and is gone, on its
-	// loop.
+	// disconnected is called on the event loop when a connection that has sent a request closes.
 	disconnected func(connID uint64)
 }
 
-// newDispatcher makes a dispatcher that serves nothing until serve.
+// newDispatcher returns a dispatcher with an empty API table.
 func newDispatcher(clusterID string, nodeID int32, decode int64, disconnected func(uint64), log *badRequestLog) *dispatcher {
 	return &dispatcher{
 		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, badRequests: log,
-		decoding: semaphore.NewWeighted(decode), decode: decode,
+		decoding: semaphore.NewWeighted(decode), decodeBytes: decode,
 	}
 }
 
-// serve sets the table of APIs. It comes before the first frame.
+// serve installs the API table. It must be called before the first request.
 func (d *dispatcher) serve(table []*api) {
 	for _, a := range table {
 		d.apis[a.key] = a
 	}
 }
 
-// Begin starts one request, on its connection's loop. Produce and Fetch run right
-// here; the rest is decoded and run on the connection's serial queue.
+// Begin starts one request on its connection's event loop. Produce and Fetch start right here; all other requests,
+// called control requests, are decoded and run on the connection's serial queue.
 func (d *dispatcher) Begin(r *server.Request) {
 	h := r.Header
 	var a *api
@@ -67,7 +65,7 @@ func (d *dispatcher) Begin(r *server.Request) {
 		r.Conn.OnClose(func() { d.disconnected(id) })
 	}
 	if a.hot != nil {
-		// Behind a control request of the same connection it waits for its turn.
+		// A request must not overtake the connection's queued requests.
 		if c.control.idle() && a.hot(r, false) {
 			return
 		}
@@ -77,13 +75,12 @@ func (d *dispatcher) Begin(r *server.Request) {
 	c.control.push(func() { d.run(a, r) })
 }
 
-// A decoded request can take many times the memory of its frame: a count of empty
-// elements is a byte each on the wire and a struct each here. So no more than
-// decodeBudget bytes of control requests are decoded and handled at a time; those
-// below decodeFree, which heartbeats and the like are, do not queue for it.
+// A decoded request can take many times the memory of its frame: an empty array element is one byte on the wire but a
+// whole struct in memory. So at most decodeBudget bytes of control requests are decoded and handled at a time. Requests
+// of up to decodeExemptBytes, such as heartbeats, bypass the budget.
 const (
-	decodeBudget = 8 << 20
-	decodeFree   = 4 << 10
+	decodeBudget      = 8 << 20
+	decodeExemptBytes = 4 << 10
 )
 
 // newRequest returns an empty request for an API key. Tests replace it to inject a faulty decoder.
@@ -91,13 +88,13 @@ var newRequest = kmsg.RequestForKey
 
 // run decodes one control request, calls its handler and sends the reply.
 func (d *dispatcher) run(a *api, r *server.Request) {
-	if a.asks && r.Conn.Closed() {
+	if a.readOnly && r.Conn.Closed() {
 		r.ReplyNothing()
 		return
 	}
-	if n := int64(len(r.Body)); n > decodeFree {
-		n = min(n, d.decode)
-		_ = d.decoding.Acquire(context.Background(), n) // fails only with its context
+	if n := int64(len(r.Body)); n > decodeExemptBytes {
+		n = min(n, d.decodeBytes)
+		_ = d.decoding.Acquire(context.Background(), n) // fails only if the context is done
 		defer d.decoding.Release(n)
 	}
 	req := newRequest(r.Header.APIKey)
@@ -110,20 +107,20 @@ func (d *dispatcher) run(a *api, r *server.Request) {
 	a.control(r, req, func(resp kmsg.Response) { reply(r, resp) })
 }
 
-// encodings are the buffers that responses are encoded in. The connection gets a copy, so there are no more of them than
-// goroutines that encode, whatever clients leave unread.
-var encodings bytebufferpool.Pool
+// encodeBuffers pools the buffers in which responses are encoded. The connection gets a copy, so the number of buffers
+// is bounded by the encoding goroutines, however many responses clients leave unread.
+var encodeBuffers bytebufferpool.Pool
 
-// reply encodes a response and hands it over. Any goroutine.
+// reply encodes resp and sends it. It may be called from any goroutine.
 func reply(r *server.Request, resp kmsg.Response) {
 	key := r.Header.APIKey
 	resp.SetVersion(r.Header.APIVersion)
-	b := encodings.Get()
+	b := encodeBuffers.Get()
 	b.B = wire.BeginResponse(b.B[:0], r.Header.CorrelationID, resp.IsFlexible() && key != kmsg.ApiVersions.Int16())
 	b.B = resp.AppendTo(b.B)
 	wire.FinishResponse(b.B, 0)
 	r.ReplyCopy(b.B)
-	encodings.Put(b)
+	encodeBuffers.Put(b)
 }
 
 // unsupported handles a request for an unknown API (a is nil) or version. As in Kafka, an unknown version of ApiVersions

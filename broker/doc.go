@@ -1,8 +1,16 @@
-// Package broker assembles a Millrace node from its rooms and routes requests to
-// them. What the protocol means is in the packages below; here are only the table
-// of APIs (apis.go), the way of a frame from the connection to its handler
-// (dispatch.go, serial.go), and start and shutdown (broker.go).
+// Package broker assembles a Millrace node from its components and routes requests to them. The semantics of each API
+// are in the subpackages. This package owns:
 //
-// Package broker is a library: tools/millrace runs it as a program, tests start it
-// in their own process.
+//   - startup and shutdown (broker.go, opendirs.go), and the division of memory and file descriptors (memory.go,
+//     capacity.go);
+//   - the table of supported APIs (apis.go) and the dispatch of requests (dispatch.go, serial.go);
+//   - the metrics and health checks (metrics.go) and the log of refused requests (badrequests.go);
+//   - the clock by which data expires (expiryclock.go).
+//
+// Produce and Fetch start on the connection's event loop and must not block there. Every other request runs on a
+// goroutine of its connection, in arrival order. A panic while decoding a request closes that connection; any other
+// panic ends the process.
+//
+// The package is a library: tools/millrace runs it as a program, and tests start it in their own process. The methods
+// of Broker may be called from any goroutine.
 package broker

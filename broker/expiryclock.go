@@ -8,62 +8,62 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An expiryClock tells the time by which records, tombstones, producers and committed offsets expire. It is the wall clock, but
-// does not follow a leap ahead for a day: an hour with a wrong clock, after a fault of a time server or of a virtual machine's
-// host, must not delete everything there is. Nor must a start with a wrong one. A leap back it follows at once, since that only keeps
-// things longer.
+// An expiryClock gives the time by which records, tombstones, producer state and committed offsets expire. It follows
+// the wall clock, but ignores a forward jump for a day, including a jump between two runs. An hour with a wrong clock,
+// caused by a faulty time server or hypervisor, must not delete all data. Backward jumps are followed immediately,
+// because they only keep data longer.
 //
-// What is written is stamped by the wall clock itself.
+// Timestamps of new data come from the wall clock itself.
 type expiryClock struct {
-	read func() (wallMs, upMs int64) // the wall clock, and one that does not leap
+	read func() (wallMs, upMs int64) // the wall clock and a monotonic clock
 	log  *slog.Logger
 
-	mu      sync.Mutex
-	startMs int64 // of the wall clock, where it is believed, when upMs was 0
-	doubted int64 // startMs of a clock that has leapt ahead, and is not believed yet; 0: none
-	sinceMs int64 // upMs of that leap
+	mu        sync.Mutex
+	startMs   int64 // the trusted wall-clock time at upMs 0
+	suspectMs int64 // what startMs would be after a forward jump that is not trusted yet; 0 if none
+	sinceMs   int64 // upMs at that jump
 
-	writing sync.Mutex  // taken before mu
-	kept    *time.Timer // keeps it in the log dirs every minute; nil before keepIn and after stop
-	dirs    []string
+	writing   sync.Mutex  // taken before mu
+	saveTimer *time.Timer // saves the clock every saveInterval; nil before persistIn and after stop
+	dirs      []string
 }
 
 const (
-	// leastLeapMs is more than time servers put a running clock right by little by little.
-	leastLeapMs = 60_000
-	// disbeliefMs is for how long a clock that leapt ahead may be put right before anything expires by it.
-	disbeliefMs = 24 * 60 * 60_000
+	// minJumpMs is the smallest change that counts as a jump. Gradual NTP corrections stay below it.
+	minJumpMs = 60_000
+	// probationMs is how long a forward jump is ignored, which gives an operator time to correct the clock.
+	probationMs = 24 * 60 * 60_000
 )
 
-// newExpiryClock believes what the wall clock says now.
+// newExpiryClock returns a clock that trusts the current wall-clock time.
 func newExpiryClock(log *slog.Logger, read func() (wallMs, upMs int64)) *expiryClock {
 	wall, up := read()
 	return &expiryClock{read: read, log: log, startMs: wall - up}
 }
 
-// resume takes up the time by which things expired last. If the clock is more than a day past it the node was off for long, or the
-// clock is wrong: it is believed after a day, as after a leap. Of that counts what the last process has seen of it, if its clock cannot
-// have leapt since.
-func (c *expiryClock) resume(past pastClock) {
+// resume continues from the state saved by the previous process. If the wall clock is more than a day ahead of that
+// state, either the broker was down that long or the clock is wrong, and the gap is treated as a forward jump.
+// Probation time served by the previous process counts, unless the wall clock may have jumped again since.
+func (c *expiryClock) resume(past clockState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wall, up := c.read()
-	if past.lastMs == 0 || wall-past.lastMs <= disbeliefMs {
+	if past.lastMs == 0 || wall-past.lastMs <= probationMs {
 		return
 	}
 	since := up
-	if off := wall - past.wallMs; off >= 0 && off <= disbeliefMs {
-		since -= min(max(past.servedMs, 0), disbeliefMs)
+	if off := wall - past.wallMs; off >= 0 && off <= probationMs {
+		since -= min(max(past.servedMs, 0), probationMs)
 	}
-	c.startMs, c.doubted, c.sinceMs = past.lastMs-up, wall-up, since
-	c.log.Warn("the clock is far ahead of when the node last ran; nothing expires by it for a day, in case it is wrong",
+	c.startMs, c.suspectMs, c.sinceMs = past.lastMs-up, wall-up, since
+	c.log.Warn("system clock is far ahead of the last run; data will not expire by the new time for 24 hours",
 		"by", time.Duration(wall-past.lastMs)*time.Millisecond)
 }
 
-// readClocks reads the wall clock and the time since the machine was started, in which it may have been suspended.
+// readClocks returns the wall clock and the time since boot, including time suspended.
 func readClocks() (wallMs, upMs int64) {
 	var up unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) // it exists since Linux 2.6.39
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) // available since Linux 2.6.39
 	return time.Now().UnixMilli(), up.Nano() / 1_000_000
 }
 
@@ -73,13 +73,13 @@ func (c *expiryClock) nowMs() int64 {
 	return c.now()
 }
 
-// ageMs is how long ago a moment was; negative: it is to come. What was stamped since a clock that is not believed yet leapt was
-// stamped by that clock, and ages by it: the node must not fill up in the day of doubt.
+// ageMs returns the age of a timestamp, which is negative for one in the future. Timestamps taken after a suspect jump
+// age by the wall clock, so that new data still expires and the disk does not fill up during probation.
 func (c *expiryClock) ageMs(ms int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
-	if c.doubted != 0 && ms >= c.doubted+c.sinceMs {
+	if c.suspectMs != 0 && ms >= c.suspectMs+c.sinceMs {
 		wall, _ := c.read()
 		return wall - ms
 	}
@@ -89,15 +89,15 @@ func (c *expiryClock) ageMs(ms int64) int64 {
 func (c *expiryClock) now() int64 {
 	wall, up := c.read()
 	start := wall - up
-	switch leap := start - c.startMs; {
-	case leap < leastLeapMs:
-		c.startMs, c.doubted = start, 0
-	case c.doubted == 0 || max(start-c.doubted, c.doubted-start) >= leastLeapMs:
-		c.doubted, c.sinceMs = start, up
-		c.log.Warn("the clock leapt ahead; nothing expires by its new time for a day, unless it is put right before",
-			"by", time.Duration(leap)*time.Millisecond)
-	case up-c.sinceMs >= disbeliefMs:
-		c.startMs, c.doubted = start, 0
+	switch jump := start - c.startMs; {
+	case jump < minJumpMs:
+		c.startMs, c.suspectMs = start, 0
+	case c.suspectMs == 0 || max(start-c.suspectMs, c.suspectMs-start) >= minJumpMs:
+		c.suspectMs, c.sinceMs = start, up
+		c.log.Warn("system clock jumped forward; data will not expire by the new time for 24 hours",
+			"by", time.Duration(jump)*time.Millisecond)
+	case up-c.sinceMs >= probationMs:
+		c.startMs, c.suspectMs = start, 0
 	}
 	return c.startMs + up
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestAStartDoubtsAClockThatLeaptAhead(t *testing.T) {
+func TestAStartDistrustsAClockThatJumpedForward(t *testing.T) {
 	const day = int64(24 * 3_600_000)
 	const wall = int64(1_700_000_000_000)
 	for _, c := range []struct {
@@ -24,7 +24,7 @@ func TestAStartDoubtsAClockThatLeaptAhead(t *testing.T) {
 	} {
 		up := int64(77)
 		e := newExpiryClock(slog.New(slog.DiscardHandler), func() (int64, int64) { return wall + up, up })
-		e.resume(pastClock{lastMs: c.last})
+		e.resume(clockState{lastMs: c.last})
 		if got := wall + up - e.nowMs(); max(got-c.lag, c.lag-got) > up {
 			t.Errorf("%s: %d ms behind, want %d", c.name, got, c.lag)
 		}
@@ -35,12 +35,12 @@ func TestAStartDoubtsAClockThatLeaptAhead(t *testing.T) {
 	}
 }
 
-// What is written while the clock is doubted expires as ever, and what was there before does not.
-func TestNewRecordsExpireInTheDayOfDoubt(t *testing.T) {
+// What is written while the clock is distrusted expires as ever, and what was there before does not.
+func TestNewRecordsExpireDuringProbation(t *testing.T) {
 	const day, minute = int64(24 * 3_600_000), int64(60_000)
 	wall, up := int64(1_700_000_000_000), int64(77)
 	c := newExpiryClock(slog.New(slog.DiscardHandler), func() (int64, int64) { return wall, up })
-	c.resume(pastClock{lastMs: wall - 3*day})
+	c.resume(clockState{lastMs: wall - 3*day})
 	old, fresh := wall-3*day-minute, wall+minute
 	wall, up = wall+10*minute, up+10*minute
 	if got := c.ageMs(old); got != 11*minute {
@@ -55,7 +55,7 @@ func TestNewRecordsExpireInTheDayOfDoubt(t *testing.T) {
 }
 
 // A node that is started anew each day must not keep everything for ever.
-func TestTheDayOfDoubtGoesOnAfterARestart(t *testing.T) {
+func TestProbationContinuesAfterARestart(t *testing.T) {
 	const hour = int64(3_600_000)
 	fresh, stale := t.TempDir(), t.TempDir()
 	wall := time.Now().UnixMilli()
@@ -88,7 +88,7 @@ func TestTheDayOfDoubtGoesOnAfterARestart(t *testing.T) {
 }
 
 // The day is not over because time has passed while the node was off, by a clock that may be wrong, or because a backup has read the file.
-func TestOnlyTimeThatWasSeenCountsForTheDayOfDoubt(t *testing.T) {
+func TestOnlyObservedTimeCountsTowardsProbation(t *testing.T) {
 	const hour = int64(3_600_000)
 	dir := t.TempDir()
 	wall, up := time.Now().UnixMilli(), int64(5)
@@ -121,7 +121,7 @@ func TestOnlyTimeThatWasSeenCountsForTheDayOfDoubt(t *testing.T) {
 	}
 }
 
-func TestNothingExpiresByAClockThatLeaptAheadForADay(t *testing.T) {
+func TestNothingExpiresByAClockThatJumpedForwardForADay(t *testing.T) {
 	const hour, years = int64(3_600_000), int64(10 * 365 * 24 * 3_600_000)
 	wall, up := int64(1_700_000_000_000), int64(5)
 	c := newExpiryClock(slog.New(slog.NewTextHandler(io.Discard, nil)), func() (int64, int64) { return wall, up })

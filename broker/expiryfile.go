@@ -8,24 +8,26 @@ import (
 	"time"
 )
 
-// clockFile is in each log dir for the next start. The time of its last change is the time by which things expired last. While the
-// clock is doubted it says for how long already, and what the clock was then, in ms; else it is empty:
+// clockFile saves the expiry clock in each log dir for the next start. Its modification time is the expiry clock's
+// time. The file is empty unless a jump is on probation; then it holds the probation time served and the wall-clock
+// time, in milliseconds:
 //
 //	3600000 1797700000000
 const clockFile = ".millrace_clock"
 
-// pastClock is what the last process has left of its clock; zero: nothing.
-type pastClock struct {
-	lastMs   int64 // things expired by it
-	servedMs int64 // the wall clock had been doubted for so long
-	wallMs   int64 // and said this
+// clockState is the expiry clock as saved by the previous process. It is zero if nothing was saved.
+type clockState struct {
+	lastMs   int64 // the expiry clock's time
+	servedMs int64 // probation time served
+	wallMs   int64 // the wall-clock time, if on probation
 }
 
-// keepEvery is how often the times are set.
-const keepEvery = time.Minute
+// saveInterval is how often the clock is saved.
+const saveInterval = time.Minute
 
-// loadClockState reads it from the dir that was used last. Apache Kafka leaves no such file, but writes checkpoints.
-func loadClockState(dirs []string) (past pastClock) {
+// loadClockState returns the most recent state saved in dirs. Apache Kafka writes no clock file, so for its dirs the
+// modification time of a checkpoint file is used.
+func loadClockState(dirs []string) (past clockState) {
 	for _, dir := range dirs {
 		for _, name := range []string{clockFile, "recovery-point-offset-checkpoint"} {
 			path := filepath.Join(dir, name)
@@ -34,9 +36,9 @@ func loadClockState(dirs []string) (past pastClock) {
 				continue
 			}
 			if last := fi.ModTime().UnixMilli(); last > past.lastMs {
-				past = pastClock{lastMs: last}
+				past = clockState{lastMs: last}
 				if name == clockFile {
-					past.readDoubt(path)
+					past.readProbation(path)
 				}
 			}
 			break
@@ -45,62 +47,62 @@ func loadClockState(dirs []string) (past pastClock) {
 	return past
 }
 
-// readDoubt reads what the file says of a clock that is doubted, if it does.
-func (p *pastClock) readDoubt(path string) {
+// readProbation reads the probation fields from a clock file, if it has them.
+func (p *clockState) readProbation(path string) {
 	b, _ := os.ReadFile(path)
 	if n, _ := fmt.Sscanf(string(b), "%d %d\n", &p.servedMs, &p.wallMs); n < 2 {
 		p.servedMs, p.wallMs = 0, 0
 	}
 }
 
-// persistIn has the times set in dirs from now on, until stop.
+// persistIn saves the clock in dirs periodically until stop is called.
 func (c *expiryClock) persistIn(dirs []string) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	c.dirs = dirs
-	c.kept = time.AfterFunc(0, c.keep)
+	c.saveTimer = time.AfterFunc(0, c.savePeriodically)
 }
 
-// keep sets them each minute.
-func (c *expiryClock) keep() {
+// savePeriodically saves the clock and schedules the next save.
+func (c *expiryClock) savePeriodically() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if c.kept == nil {
+	if c.saveTimer == nil {
 		return
 	}
 	c.write()
-	c.kept.Reset(keepEvery) // only now, so that a disk that hangs holds one goroutine
+	c.saveTimer.Reset(saveInterval) // only after the write, so that a hung disk blocks just one goroutine
 }
 
-// stop sets them a last time.
+// stop saves the clock one last time.
 func (c *expiryClock) stop() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if c.kept != nil {
+	if c.saveTimer != nil {
 		c.write()
-		c.kept.Stop()
-		c.kept = nil
+		c.saveTimer.Stop()
+		c.saveTimer = nil
 	}
 }
 
-// write sets them now, without holding mu: a disk may be slow, and every log asks for the time. Where it fails the next start believes
-// its clock, or the day of doubt begins anew.
+// write saves the clock in every dir. It does not hold mu during I/O, because every log reads the clock. Errors are
+// ignored: the next start then trusts its wall clock or restarts the probation.
 func (c *expiryClock) write() {
 	c.mu.Lock()
-	now, doubt := time.UnixMilli(c.now()), []byte(nil)
-	if c.doubted != 0 {
+	now, content := time.UnixMilli(c.now()), []byte(nil)
+	if c.suspectMs != 0 {
 		wall, up := c.read()
-		doubt = fmt.Appendf(nil, "%d %d\n", up-c.sinceMs, wall)
+		content = fmt.Appendf(nil, "%d %d\n", up-c.sinceMs, wall)
 	}
 	c.mu.Unlock()
 	for _, dir := range c.dirs {
 		path := filepath.Join(dir, clockFile)
-		if b, err := os.ReadFile(path); err == nil && bytes.Equal(b, doubt) {
+		if b, err := os.ReadFile(path); err == nil && bytes.Equal(b, content) {
 			_ = os.Chtimes(path, now, now)
 			continue
 		}
-		next := path + ".tmp" // a kill must not leave the time of a clock that is doubted
-		if os.WriteFile(next, doubt, 0o644) == nil && os.Chtimes(next, now, now) == nil {
+		next := path + ".tmp" // so that a crash cannot leave the file with a suspect modification time
+		if os.WriteFile(next, content, 0o644) == nil && os.Chtimes(next, now, now) == nil {
 			_ = os.Rename(next, path)
 		}
 	}

@@ -10,33 +10,35 @@ import (
 	"millrace/segment"
 )
 
-// memoryBudget is what the parts of the node may take, bytes. What is configured holds where there is memory for it.
+// memoryBudget divides the process's memory among the broker's components. Sizes are in bytes. Configured sizes apply
+// unless the memory limit is too small for them.
 type memoryBudget struct {
 	slabs          int64 // log.slab.bytes of each log dir
-	dedupe         int64 // log.cleaner.dedupe.buffer.size, which can be altered at run time
-	input          int64 // requests that are not answered
-	output         int64 // answers that clients have not taken, without the records in them
-	queue          int   // requests of a connection whose answers it has not taken; 0: the server's default
+	dedupe         int64 // upper bound on log.cleaner.dedupe.buffer.size, which can change at run time
+	input          int64 // unanswered requests
+	output         int64 // unsent responses, excluding record data
+	queue          int   // queued requests per connection; 0 means the server's default
 	frame          int64 // the largest request
-	decompressions int   // batches that are decompressed at a time; 0: one for each processor
-	decode         int64 // control requests that are decoded at a time, and as much of fetches of many partitions
+	decompressions int   // batches decompressed concurrently; 0 means one per processor
+	decode         int64 // control requests in progress; large fetches have a budget of the same size
 
-	partitions int // there may be
+	partitions int // maximum number of partitions
 }
 
-// restBytes is what everything but slabs of the default size does with.
-const restBytes = 1 << 30
+// nonSlabBytes is enough memory for everything except the slabs.
+const nonSlabBytes = 1 << 30
 
-// unpackBytes is the memory there should be for each batch that is decompressed: that may make 64 MiB of a small one.
-const unpackBytes = 256 << 20
+// bytesPerDecompression is the memory required for each concurrent decompression. A small batch can expand to 64 MiB.
+const bytesPerDecompression = 256 << 20
 
-// partitionBytes is what a partition takes that nobody writes to, with what the collector leaves lying about: 100,000 took 350 MB.
+// partitionBytes is the memory of an idle partition, including garbage collector overhead: 100,000 partitions took 350
+// MB.
 const partitionBytes = 4 << 10
 
-// requestsEach is the memory there should be for each request that one connection may have queued.
-const requestsEach = 4 << 20
+// bytesPerQueuedRequest is the memory required for each request that one connection may queue.
+const bytesPerQueuedRequest = 4 << 20
 
-// newMemoryBudget divides limit, which the process may not pass or the kernel ends it; 0: there is none.
+// newMemoryBudget divides limit, the size at which the kernel kills the process. 0 means no limit.
 func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 	dirs := int64(len(c.LogDirs))
 	m := memoryBudget{
@@ -49,17 +51,17 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 		partitions: math.MaxInt,
 	}
 	if limit > 0 {
-		m.slabs = min(m.slabs, min(max(limit/4, limit-restBytes), limit/2)/dirs)
+		m.slabs = min(m.slabs, min(max(limit/4, limit-nonSlabBytes), limit/2)/dirs)
 		m.dedupe = limit / 8
 		m.output = min(m.output, limit/16)
-		m.queue = int(min(max(limit/requestsEach, 16), 1000)) // small answers are not counted
-		m.frame = min(m.frame, limit/16)                      // while one arrives, it may be there twice
-		m.decompressions = int(max(limit/unpackBytes, 1))
+		m.queue = int(min(max(limit/bytesPerQueuedRequest, 16), 1000)) // small responses are not in the output budget
+		m.frame = min(m.frame, limit/16)                               // a growing frame may briefly exist twice
+		m.decompressions = int(max(limit/bytesPerDecompression, 1))
 		m.decode = min(m.decode, limit/128)
 		m.partitions = int(limit / 4 / partitionBytes)
 	}
-	// A batch stays charged here until it is written. With half of the slabs' budget, reading pauses before an append finds
-	// no slab. One frame of the largest size must fit.
+	// A batch counts against the input budget until it is written. At half of the slab budget, reading pauses before
+	// appends run out of slabs. The largest frame must still fit.
 	m.input = max(m.slabs*dirs/2, m.frame)
 	if limit > 0 {
 		m.input = min(m.input, limit/8)
@@ -67,18 +69,19 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 	return m
 }
 
-// short says what is less than was configured, if anything is.
-func (m *memoryBudget) short(c *config.Broker) []string {
+// warnings describes the settings that were reduced to fit the memory limit.
+func (m *memoryBudget) warnings(c *config.Broker) []string {
 	if m.slabs >= c.SlabBytes && m.frame >= int64(c.SocketRequestMaxBytes) {
 		return nil
 	}
-	return []string{fmt.Sprintf("memory: log.slab.bytes is %d MiB, and the largest request %d MiB; MemoryMax in the unit, or the limit of the container",
+	return []string{fmt.Sprintf("memory: log.slab.bytes is limited to %d MiB and the request size to %d MiB; "+
+		"raise MemoryMax in the systemd unit, or the container's memory limit",
 		m.slabs>>20, m.frame>>20)}
 }
 
-// limitHeap has Go collect garbage before the process reaches limit, rather than when the heap has doubled. What is not Go's are
-// the slabs, with what they may take beyond their budget, a file of each journal, stacks of threads, and what
-// the kernel counts.
+// limitHeap sets Go's soft memory limit, so that garbage is collected before the process reaches limit and not only
+// when the heap has doubled. It leaves space for memory outside the Go heap: slabs and their overdraft, one file of
+// each journal, thread stacks and kernel memory.
 func (m *memoryBudget) limitHeap(limit int64, dirs int) {
 	server.MaxFreeBufferBytes = min(server.MaxFreeBufferBytes, int(limit/32))
 	others := (m.slabs/4*5+segment.LoadBytes(m.slabs))*int64(dirs) + limit/8

@@ -15,7 +15,7 @@ import (
 	"millrace/segment"
 )
 
-// groupConfig is the part of the configuration that the group coordinator follows.
+// groupConfig extracts the group coordinator's settings.
 func groupConfig(c *config.Broker) group.Config {
 	return group.Config{
 		MinSessionTimeoutMs:      c.GroupMinSessionTimeoutMs,
@@ -31,8 +31,8 @@ func groupConfig(c *config.Broker) group.Config {
 	}
 }
 
-// filesForClients is how many file descriptors there may be before connections are refused. The rest is for segments: they
-// could not be made, nor records be acknowledged, while clients hold them all.
+// filesForClients returns the number of file descriptors in use at which new connections are refused. The rest are
+// reserved for segments: if clients held every descriptor, no segment could be created and no record acknowledged.
 func filesForClients() int {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil || limit.Cur > math.MaxInt32 {
@@ -41,19 +41,20 @@ func filesForClients() int {
 	return int(limit.Cur - min(limit.Cur/8, 512))
 }
 
-// maxIdle is connections.max.idle.ms as the server wants it: below 0 connections may be silent for ever, as in Kafka.
+// maxIdle converts connections.max.idle.ms. As in Kafka, a negative value disables the timeout.
 func maxIdle(ms int64) time.Duration {
-	const ever = math.MaxInt64
-	if ms < 0 || ms > ever/int64(time.Millisecond) {
-		return ever
+	const forever = math.MaxInt64
+	if ms < 0 || ms > forever/int64(time.Millisecond) {
+		return forever
 	}
-	return max(time.Duration(ms)*time.Millisecond, 1) // 0 would be the server's default
+	return max(time.Duration(ms)*time.Millisecond, 1) // 0 would select the server's default
 }
 
-// maxOutputBytes bounds the answers that clients have not taken, without the records in them. They take little while clients read.
+// maxOutputBytes bounds the memory of unsent responses, excluding record data. Clients that read promptly use little of
+// it.
 const maxOutputBytes = 128 << 20
 
-// serverOptions is the part that the listeners and connections follow.
+// serverOptions returns the settings of the network server.
 func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) server.Options {
 	o := server.Options{
 		Handler:         h,

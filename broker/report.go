@@ -4,53 +4,55 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"millrace/segment"
 )
 
-// Report is what a person wants to know of a node that has just started.
+// Report summarizes a broker that has just started, for display to the operator.
 type Report struct {
-	Listeners  []string // NAME://host:port, as bound, and what clients are told if that is another address
-	HTTP       string   // address of the HTTP port, empty if it is off
-	Engine     string   // which I/O engine runs, and why
+	Listeners  []string // NAME://host:port as bound, plus the advertised address if it differs
+	HTTP       string   // address of the HTTP server; empty if it is disabled
+	Engine     string   // the I/O engine in use, and why
 	IO         string   // direct or buffered writes, and why
-	Durability string   // the default policy
-	StartMs    int64    // from Start to serving
-	Limits     []string // what is too low, with the line that changes it
+	Durability string   // the default durability setting
+	StartMs    int64    // time from Start until the broker served requests
+	Limits     []string // resource limits that are too low, and how to raise them
 }
 
 // Report describes the running node.
 func (b *Broker) Report() Report {
-	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Limits: append(b.partitionLimits(), b.memory.short(b.config)...)}
+	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Limits: append(b.partitionLimits(), b.memory.warnings(b.config)...)}
 	if t, err := b.meta.Image().Config.ResolveTopic(nil); err == nil {
 		r.Durability = t.Durability
 	}
 	for _, l := range b.server.Listeners() {
 		line := l.Name + "://" + l.Addr.String()
-		if told := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))); told != l.Addr.String() {
-			line += ", advertised as " + told
+		if public := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))); public != l.Addr.String() {
+			line += ", advertised as " + public
 		}
 		r.Listeners = append(r.Listeners, line)
 	}
 	if b.http != nil {
 		r.HTTP = b.http.Addr()
 	}
-	r.Engine = b.eachDir(func(i int) string { return b.dirs[i].Engine() })
-	r.IO = b.eachDir(func(i int) string { return b.dirs[i].IO() })
+	r.Engine = b.describeDirs((*segment.Dir).Engine)
+	r.IO = b.describeDirs((*segment.Dir).IO)
 	return r
 }
 
-// eachDir joins what the log dirs say: once if all say the same.
-func (b *Broker) eachDir(say func(i int) string) string {
-	var said []string
-	for i := range b.dirs {
-		if x := say(i); len(said) == 0 || said[0] != x {
-			said = append(said, x)
+// describeDirs joins the descriptions of the log dirs, omitting those that repeat the first.
+func (b *Broker) describeDirs(describe func(*segment.Dir) string) string {
+	var texts []string
+	for _, d := range b.dirs {
+		if text := describe(d); len(texts) == 0 || texts[0] != text {
+			texts = append(texts, text)
 		}
 	}
-	return strings.Join(said, ", ")
+	return strings.Join(texts, ", ")
 }
 
-// ParkedFetches is the number of fetches that wait for data.
+// ParkedFetches returns the number of fetches that are waiting for data.
 func (b *Broker) ParkedFetches() int64 { return b.data.Stats().Parked }
 
-// Connections is the number of open connections.
+// Connections returns the number of open connections.
 func (b *Broker) Connections() int64 { return b.server.Stats().Connections }

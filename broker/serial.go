@@ -6,24 +6,22 @@ import (
 	"millrace/net/server"
 )
 
-// serial runs the control requests of one connection one after the other, off the
-// event loop. A client that pipelines two OffsetCommits means them in that order;
-// replies alone would not keep it.
+// serial runs one connection's control requests in order, off the event loop. Ordering only the responses would not be
+// enough: a client that pipelines two OffsetCommits expects them to be applied in that order.
 //
-// push is called on the connection's loop; the functions run on one goroutine that
-// lives as long as there is something to run and the client reads the answers: while
-// too many of them wait for it, the queue rests.
+// push is called on the connection's loop. The functions run on a goroutine that exits when the queue is empty. The
+// queue pauses while the client has too many unread responses.
 type serial struct {
-	budget outputBudget // nil: there always is
+	budget outputBudget // nil means unlimited
 
 	mu      sync.Mutex
 	queue   []func()
-	running bool // or resting
+	running bool // also true while paused
 }
 
-// outputBudget is what a connection has for answers that are not sent (server.Conn).
+// outputBudget limits a connection's unsent responses. It is implemented by server.Conn.
 type outputBudget interface {
-	// AwaitOutputBudget reports whether there is room for another. If not, t runs when there is.
+	// AwaitOutputBudget reports whether another response may be built now. If not, t runs when it may.
 	AwaitOutputBudget(t server.Task) bool
 }
 
@@ -38,15 +36,14 @@ func (s *serial) push(f func()) {
 	}
 }
 
-// idle says that nothing is queued or running: what comes next needs to wait for
-// nobody.
+// idle reports whether nothing is queued or running.
 func (s *serial) idle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.running
 }
 
-// Run goes on after a rest. The connection calls it, on its loop.
+// Run resumes a paused queue. The connection calls it on its loop.
 func (s *serial) Run() { go s.run() }
 
 func (s *serial) run() {

@@ -1,6 +1,6 @@
-// Package brokertest runs brokers in the test's own process, on loopback ports that
-// the system chooses, and speaks to them in raw frames, so that a test sees every
-// field of an answer, and every frame that is not one.
+// Package brokertest runs brokers inside a test's process, on loopback ports chosen by the system. Its client exchanges
+// raw frames, so a test can check every field of a response and notice unexpected frames. A Node or Conn must be used
+// by one goroutine at a time.
 package brokertest
 
 import (
@@ -27,18 +27,18 @@ import (
 type Node struct {
 	*broker.Broker
 	Addr string // HOST:PORT of the first listener
-	Dir  string // its log dir, or the first of them
+	Dir  string // the first log dir
 	Dirs []string
 
-	// Options are changed by tests before Restart.
+	// Options may be changed by a test before Restart.
 	Options broker.Options
 
 	props map[string]string
 	log   testLog
 }
 
-// Start runs a broker in a temporary log dir, with props over defaults that suit
-// tests. It is shut down with the test.
+// Start runs a broker in a temporary log dir, with props overriding defaults that suit
+// tests. The broker is shut down when the test ends.
 func Start(t testing.TB, props map[string]string) *Node {
 	t.Helper()
 	n := New(t, []string{t.TempDir()}, props)
@@ -46,7 +46,8 @@ func Start(t testing.TB, props map[string]string) *Node {
 	return n
 }
 
-// New prepares a broker on the given log dirs without starting it: Restart does. It is shut down with the test.
+// New prepares a broker on the given log dirs without starting it; call Restart or TryStart to do so. The broker is
+// shut down when the test ends.
 func New(t testing.TB, dirs []string, props map[string]string) *Node {
 	t.Helper()
 	n := &Node{Dir: dirs[0], Dirs: dirs, props: map[string]string{
@@ -65,10 +66,10 @@ func New(t testing.TB, dirs []string, props map[string]string) *Node {
 	return n
 }
 
-// Set changes a static property from the next start on.
+// Set changes a static property. The change takes effect at the next start.
 func (n *Node) Set(key, value string) { n.props[key] = value }
 
-// TryStart starts the broker where starting may fail.
+// TryStart starts the broker and returns the error instead of failing the test.
 func (n *Node) TryStart(t testing.TB) error {
 	t.Helper()
 	cfg, _, err := config.Load(n.props)
@@ -153,10 +154,10 @@ type Conn struct {
 	cor int32
 }
 
-// timeout bounds every wait of a test for the broker.
+// timeout bounds each read from the broker.
 const timeout = 20 * time.Second
 
-// Dial opens a connection, closed with the test.
+// Dial opens a connection that is closed when the test ends.
 func (n *Node) Dial(t testing.TB) *Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", n.Addr)
@@ -167,7 +168,7 @@ func (n *Node) Dial(t testing.TB) *Conn {
 	return &Conn{Conn: c, t: t}
 }
 
-// Frame is a request as it goes over the wire.
+// Frame encodes req with the next correlation ID.
 func (c *Conn) Frame(req kmsg.Request) []byte {
 	c.cor++
 	f := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test"))
@@ -180,7 +181,7 @@ func (c *Conn) Send(req kmsg.Request) {
 	c.SendRaw(c.Frame(req))
 }
 
-// SendRaw writes bytes as they are.
+// SendRaw writes b unchanged.
 func (c *Conn) SendRaw(b []byte) {
 	c.t.Helper()
 	if _, err := c.Write(b); err != nil {
@@ -188,7 +189,7 @@ func (c *Conn) SendRaw(b []byte) {
 	}
 }
 
-// ReadFrame reads one answer, without its size; io.EOF if the broker closed.
+// ReadFrame reads one response, without its size. It returns io.EOF if the broker closed the connection.
 func (c *Conn) ReadFrame() ([]byte, error) {
 	_ = c.SetReadDeadline(time.Now().Add(timeout))
 	var size [4]byte
@@ -200,7 +201,7 @@ func (c *Conn) ReadFrame() ([]byte, error) {
 	return b, err
 }
 
-// Receive reads the answer to a request that was sent.
+// Receive reads and decodes the response to req.
 func (c *Conn) Receive(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
 	b, err := c.ReadFrame()
@@ -219,14 +220,14 @@ func (c *Conn) Receive(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// Do sends a request and reads its answer.
+// Do sends a request and returns its response.
 func (c *Conn) Do(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
 	c.Send(req)
 	return c.Receive(req)
 }
 
-// ExpectClosed fails the test unless the broker closes the connection without a byte.
+// ExpectClosed fails the test unless the broker closes the connection without responding.
 func (c *Conn) ExpectClosed() {
 	c.t.Helper()
 	if b, err := c.ReadFrame(); err == nil {
@@ -236,7 +237,7 @@ func (c *Conn) ExpectClosed() {
 	}
 }
 
-// CreateTopic creates a topic with one partition unless told otherwise.
+// CreateTopic creates a topic and returns its ID. configs alternates keys and values.
 func (c *Conn) CreateTopic(name string, partitions int32, configs ...string) [16]byte {
 	c.t.Helper()
 	req := kmsg.NewPtrCreateTopicsRequest()

@@ -5,34 +5,35 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// Kind is the kind of a metric.
+// Kind is the Prometheus type of a metric.
 type Kind int
 
 const (
-	Counter Kind = iota // only ever rises
+	Counter Kind = iota // never decreases
 	Gauge
 )
 
-// Metric is one row of /metrics: numbers that are read when somebody asks, so that counting costs nothing here.
+// Metric describes one metric family. Its values are read at scrape time, so this package adds no cost to counting.
 type Metric struct {
-	Name   string // without the prefix millrace_; a counter's ends in _total
+	Name   string // without the millrace_ prefix; the name of a counter ends in _total
 	Help   string
 	Kind   Kind
 	Labels []string
-	// Read emits each number, with a value for each label. Any goroutine; it must not block.
+	// Read calls emit for each series, with one value for each label. It may be called from any goroutine and must not
+	// block.
 	Read func(emit func(value float64, labels ...string))
-	// ReadHistogram stands in the place of Read, and of Kind, in a row that is a histogram.
+	// ReadHistogram replaces Read and Kind for a histogram.
 	ReadHistogram func(emit func(h Histogram, labels ...string))
 }
 
-// Histogram is how often a value was in each of its buckets.
+// Histogram is a snapshot of a Prometheus histogram.
 type Histogram struct {
 	Count   uint64
 	Sum     float64
-	Buckets map[float64]uint64 // by upper bound, cumulative; the one without a bound is Count
+	Buckets map[float64]uint64 // cumulative counts by upper bound; the +Inf bucket is Count
 }
 
-// Value is a Metric of one number without labels.
+// Value returns a Metric with a single series and no labels.
 func Value(name, help string, kind Kind, read func() int64) Metric {
 	return Metric{Name: name, Help: help, Kind: kind, Read: func(emit func(float64, ...string)) { emit(float64(read())) }}
 }
@@ -85,7 +86,7 @@ func (t *table) collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// registry has the rows, and Go's own metrics of the process.
+// registry returns a registry with rows and the standard Go and process metrics.
 func registry(rows []Metric) (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	for _, c := range []prometheus.Collector{

@@ -17,25 +17,25 @@ import (
 )
 
 const (
-	maxRequests   = 32 // at once; more get 503
+	maxRequests   = 32 // concurrent requests; further ones get 503
 	maxHeader     = 16 << 10
 	readTimeout   = 5 * time.Second
 	writeTimeout  = 30 * time.Second
 	idleTimeout   = 2 * time.Minute
-	profileSec    = 30 // of a profile that does not say how long, by net/http/pprof
+	profileSec    = 30 // net/http/pprof's default profile duration
 	maxProfileSec = 120
 )
 
-// Options are what a Server shows and where.
+// Options configures a Server.
 type Options struct {
-	Addr string // HOST:PORT; port 0: the kernel chooses
-	// Remote allows an address that other machines can reach. Nothing here asks who they are.
+	Addr string // HOST:PORT; port 0 lets the kernel choose
+	// Remote allows an address that other machines can reach. The server has no authentication.
 	Remote  bool
 	Metrics []Metric
-	// Partitions are metrics of which there is a row for each partition: a page of their own, for who wants so many.
+	// Partitions are the metrics with a series per partition. They have their own path because there can be many.
 	Partitions []Metric
-	Live       func() error // nil, or why the process cannot go on
-	Ready      func() error // nil, or why clients are not served
+	Live       func() error // returns an error if the process cannot continue
+	Ready      func() error // returns an error if clients are not fully served
 	Logger     *slog.Logger
 }
 
@@ -43,11 +43,11 @@ type Options struct {
 type Server struct {
 	listener net.Listener
 	http     *http.Server
-	end      context.CancelFunc // of what runs for minutes: profiles
+	end      context.CancelFunc // cancels long requests, such as profiles
 	done     chan struct{}
 }
 
-// Start listens and serves. The listener is open when it returns.
+// Start starts the server. The listener is open when Start returns.
 func Start(o Options) (*Server, error) {
 	if err := checkAddr(o.Addr, o.Remote); err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func Start(o Options) (*Server, error) {
 	}
 	l, err := net.Listen("tcp", o.Addr)
 	if err != nil {
-		return nil, fmt.Errorf("http.listen (flag --http; off for none): %w", err)
+		return nil, fmt.Errorf("failed to listen for HTTP (set by http.listen or --http; \"off\" disables it): %w", err)
 	}
 	ctx, end := context.WithCancel(context.Background())
 	s := &Server{listener: l, end: end, done: make(chan struct{}), http: &http.Server{
@@ -73,17 +73,17 @@ func Start(o Options) (*Server, error) {
 	go func() {
 		defer close(s.done)
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			o.Logger.Error("http server ended", "error", err)
+			o.Logger.Error("HTTP server stopped unexpectedly", "error", err)
 		}
 	}()
 	return s, nil
 }
 
-// Addr is where the server listens, HOST:PORT.
+// Addr returns the server's address as HOST:PORT.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// Shutdown ends profiles early and waits for the requests under way, until ctx ends: then it cuts them off. The port is closed
-// when it returns.
+// Shutdown cancels running profiles and waits for other requests until ctx is done, then closes their connections. The
+// port is closed when Shutdown returns.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.end()
 	err := s.http.Shutdown(ctx)
@@ -94,14 +94,14 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return err
 }
 
-// checkAddr refuses an address beyond loopback unless that was asked for.
+// checkAddr rejects a non-loopback address unless remote is set.
 func checkAddr(addr string, remote bool) error {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return fmt.Errorf("http.listen: %w", err)
 	}
 	if !remote && !isLoopback(host) {
-		return fmt.Errorf("http.listen %s: other machines can reach it, and nothing here asks who they are", addr)
+		return fmt.Errorf("http.listen %s is reachable from other machines, and the HTTP server has no authentication", addr)
 	}
 	return nil
 }
@@ -123,8 +123,8 @@ func handler(o Options) (http.Handler, error) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(reg, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4}))
 	mux.Handle("GET /metrics/partitions", promhttp.HandlerFor(partitions, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 1}))
-	mux.HandleFunc("GET /healthz", state(o.Live))
-	mux.HandleFunc("GET /readyz", state(o.Ready))
+	mux.HandleFunc("GET /healthz", probeHandler(o.Live))
+	mux.HandleFunc("GET /readyz", probeHandler(o.Ready))
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
@@ -144,8 +144,8 @@ func runUnrecovered(f func()) {
 	<-done
 }
 
-// state answers a probe.
-func state(check func() error) http.HandlerFunc {
+// probeHandler serves a health probe: 200 if check passes, otherwise 503 with the error.
+func probeHandler(check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -162,25 +162,25 @@ func state(check func() error) http.HandlerFunc {
 	}
 }
 
-// guard bounds how many requests run and for how long, and answers nobody but those who mean this server: a browser
-// that was told that some name is 127.0.0.1 (DNS rebinding) sends that name as the host.
+// guard limits the number and duration of requests. Unless remote is set, it also rejects Host headers that are DNS
+// names, to keep a browser from reaching the loopback port through DNS rebinding.
 func guard(next http.Handler, remote bool) http.Handler {
 	slots := make(chan struct{}, maxRequests)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !remote && !addressedDirectly(r.Host) {
-			http.Error(w, "this port is of this machine alone: ask for it by its address or as localhost", http.StatusForbidden)
+			http.Error(w, "forbidden host name: use localhost or an IP address", http.StatusForbidden)
 			return
 		}
 		if r.ContentLength != 0 {
 			w.Header().Set("Connection", "close")
-			http.Error(w, "no body, please", http.StatusRequestEntityTooLarge)
+			http.Error(w, "request bodies are not accepted", http.StatusRequestEntityTooLarge)
 			return
 		}
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		default:
-			http.Error(w, "too many requests at once", http.StatusServiceUnavailable)
+			http.Error(w, "too many concurrent requests", http.StatusServiceUnavailable)
 			return
 		}
 		seconds := profileSec
@@ -194,14 +194,14 @@ func guard(next http.Handler, remote bool) http.Handler {
 		}
 		deadline := time.Now().Add(writeTimeout + time.Duration(seconds)*time.Second)
 		if err := http.NewResponseController(w).SetWriteDeadline(deadline); err != nil && !errors.Is(err, http.ErrNotSupported) {
-			http.Error(w, "no deadline", http.StatusInternalServerError)
+			http.Error(w, "failed to set a write deadline", http.StatusInternalServerError)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// addressedDirectly reports whether a Host header is an address or localhost.
+// addressedDirectly reports whether a Host header is an IP address or localhost.
 func addressedDirectly(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h

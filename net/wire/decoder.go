@@ -9,22 +9,21 @@ var (
 	errNegativeLength = errors.New("negative length")
 	errLength         = errors.New("length exceeds the request")
 	errVarint         = errors.New("varint is too long")
-	errElements       = errors.New("more elements than a request of its size has")
+	errElements       = errors.New("too many array elements for the size of the request")
 )
 
-// decoder reads Kafka's primitive types from b. After the first error every read
-// yields zero values and err stays, so that callers check once.
+// decoder reads Kafka's primitive types from b. The first error is sticky and later reads return zero values, so
+// callers check err once at the end.
 type decoder struct {
 	b   []byte
 	err error
-	// structs is how many array elements may still become structs, which are many
-	// times the size of an empty element on the wire.
+	// structs is the remaining budget of array elements that may be decoded into structs. A struct is many times larger
+	// than an empty element on the wire.
 	structs int
 }
 
-// anyStructs is what a request of any size may have. Above that the codec of each
-// request says how many bytes of it warrant one more.
-const anyStructs = 1024
+// baseStructs is the struct budget of any request. Each codec adds to it in proportion to the request's size.
+const baseStructs = 1024
 
 func (d *decoder) fail(err error) {
 	if d.err == nil {
@@ -105,8 +104,8 @@ func (d *decoder) uvarint() uint32 {
 	return 0
 }
 
-// length reads the length of a byte field: of size bytes, or compact. It is -1 for
-// null and otherwise at most what is left.
+// length reads the length of a byte field, encoded in size bytes or in compact form. It returns -1 for null, and never
+// more than the remaining bytes.
 func (d *decoder) length(flexible bool, size int) int {
 	var n int64
 	switch {
@@ -136,7 +135,7 @@ func (d *decoder) take(n int) []byte {
 	return v
 }
 
-// nullableString reads a string as a view; nil if it is null. An empty one is not nil.
+// nullableString returns a slice of the input, or nil for null. An empty string is not nil.
 func (d *decoder) nullableString(flexible bool) []byte {
 	n := d.length(flexible, 2)
 	if n < 0 {
@@ -154,7 +153,7 @@ func (d *decoder) string(flexible bool) []byte {
 	return v
 }
 
-// nullableBytes reads bytes as a view; nil if they are null.
+// nullableBytes returns a slice of the input, or nil for null.
 func (d *decoder) nullableBytes(flexible bool) []byte {
 	n := d.length(flexible, 4)
 	if n < 0 {
@@ -187,8 +186,7 @@ func (d *decoder) count(flexible bool, least int) int {
 	return int(n)
 }
 
-// structCount is count for an array of structs. A request made of empty elements is
-// refused before memory is made for them.
+// structCount is count for an array of structs. It enforces the struct budget before any memory is allocated.
 func (d *decoder) structCount(flexible bool, least int) int {
 	n := d.count(flexible, least)
 	if n > d.structs {
@@ -199,9 +197,8 @@ func (d *decoder) structCount(flexible bool, least int) int {
 	return n
 }
 
-// nextTag reads the head of one of *left tagged fields and returns its number and a
-// decoder over its bytes, until none is left or there was an error. It returns the
-// decoder by value: through a callback it would be an allocation for each field.
+// nextTag reads the next of *left tagged fields and returns its tag and a decoder over its bytes. ok is false at the
+// end or after an error. The decoder is returned by value because a callback would allocate for each field.
 func (d *decoder) nextTag(left *uint32) (tag uint32, field decoder, ok bool) {
 	if *left == 0 || d.err != nil {
 		return 0, decoder{}, false
@@ -218,7 +215,7 @@ func (d *decoder) nextTag(left *uint32) (tag uint32, field decoder, ok bool) {
 	return tag, decoder{b: d.take(int(size))}, true
 }
 
-// endTag takes over the error of a tagged field.
+// endTag propagates the error of a tagged field's decoder.
 func (d *decoder) endTag(field *decoder) {
 	if field.err != nil {
 		d.fail(field.err)
@@ -233,8 +230,8 @@ func (d *decoder) skipTags() {
 	}
 }
 
-// resize returns s with n elements, reusing its memory; the elements keep what
-// they had, so that their own slices are reused too.
+// resize returns s with length n, reusing its memory. Elements keep their old contents, so that their own slices are
+// reused too.
 func resize[T any](s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]

@@ -1,21 +1,15 @@
-// Package wire parses request headers, frames responses, and has the codecs of
-// the two hot requests, Produce and Fetch. Every other request is franz-go's
-// kmsg.
+// Package wire parses request headers, frames responses, and implements the codecs of the two performance-critical
+// APIs, Produce and Fetch. All other APIs use franz-go's kmsg.
 //
-// What holds:
+// Invariants:
 //
-//   - Nothing here allocates in the steady state. Decoders fill structs whose
-//     slices keep their capacity between requests; byte fields are views into the
-//     frame and live as long as the frame does. Encoders append to the caller's
-//     buffer.
-//   - No count or length read from the wire is trusted: a count is bounded by the
-//     bytes that are left divided by the least size of one element, before memory
-//     is taken for it. A malformed request is an error of this package and never a
-//     panic.
-//   - Record batches are opaque: a Produce request gives a view of them, and a
-//     Fetch response only leaves room for them (see FetchResponse), so that they
-//     can be sent from memory or from a file without a copy.
+//   - Nothing allocates in the steady state. Decoders fill structs whose slices keep their capacity between requests,
+//     and byte fields alias the frame. Encoders append to the caller's buffer.
+//   - No count or length from the wire is trusted. Before memory is allocated for an array, its count is checked
+//     against the remaining bytes. A malformed request yields an error, not a panic. Callers still run decoders under
+//     Guard, so that a decoder bug cannot let a client crash the broker.
+//   - Record batches are opaque. A Produce request exposes them as a slice of the frame, and a Fetch response only
+//     marks where they belong (see FetchResponse), so that they can be sent from memory or a file without a copy.
 //
-// No goroutine and no lock is owned here; a value is used by one goroutine at a
-// time.
+// The package starts no goroutines and takes no locks. A value must be used by one goroutine at a time.
 package wire

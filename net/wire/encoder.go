@@ -59,15 +59,14 @@ func compactNullableStringLen(s *string) int {
 	return compactStringLen(*s)
 }
 
-// LeaderHint names the leader of a partition that the broker asked is not, so that
-// the client need not ask for metadata (KIP-951).
+// LeaderHint tells a client that asked the wrong broker who leads a partition, which saves it a Metadata request
+// (KIP-951).
 type LeaderHint struct {
 	LeaderID    int32
 	LeaderEpoch int32
 }
 
-// NodeEndpoint is the address of a broker that a LeaderHint of the same response
-// names.
+// NodeEndpoint is the address of a broker named by a LeaderHint in the same response.
 type NodeEndpoint struct {
 	NodeID int32
 	Host   string

@@ -12,16 +12,15 @@ const (
 	FetchMaxVersion = 18
 )
 
-// fetchStructBytes is a little less than half of the smallest topic of one partition:
-// two structs.
+// fetchStructBytes is the number of request bytes that add one struct to the decoder's budget. The smallest topic with
+// one partition needs two structs and is a little more than twice this size.
 const fetchStructBytes = 8
 
-// FetchRequest is a Fetch request v4-v18. Fields that a version lacks have the
-// defaults of Kafka's message definition. Byte fields are views into the frame;
-// Decode reuses the slices.
+// FetchRequest is a Fetch request, v4 to v18. Fields that a version lacks get the defaults of Kafka's message
+// definition. Byte fields alias the frame, and Decode reuses the slices.
 type FetchRequest struct {
 	ClusterID    []byte // v12+, tagged; nil if absent
-	ReplicaID    int32  // -1 for a consumer; from v15 on out of ReplicaState
+	ReplicaID    int32  // -1 for a consumer; taken from ReplicaState in v15+
 	ReplicaEpoch int64  // v15+; -1 if unknown
 	MaxWaitMs    int32
 	MinBytes     int32
@@ -34,7 +33,7 @@ type FetchRequest struct {
 	RackID       []byte           // v11+; empty if none
 }
 
-// FetchTopic has a name before v13 and an id from v13 on.
+// FetchTopic is a topic to read, identified by name before v13 and by ID from v13.
 type FetchTopic struct {
 	Name       []byte
 	TopicID    [16]byte
@@ -60,13 +59,12 @@ type ForgottenTopic struct {
 	Partitions []int32
 }
 
-// Decode fills r from the body of a request. Bytes after its end are ignored, as Kafka
-// does. On error the content of r is meaningless.
+// Decode parses a request body into r. Like Kafka, it ignores trailing bytes. After an error r is undefined.
 func (r *FetchRequest) Decode(version int16, body []byte) error {
 	if version < FetchMinVersion || version > FetchMaxVersion {
-		return fmt.Errorf("decode Fetch: version %d is not served", version)
+		return fmt.Errorf("decode Fetch: unsupported version %d", version)
 	}
-	d := decoder{b: body, structs: anyStructs + len(body)/fetchStructBytes}
+	d := decoder{b: body, structs: baseStructs + len(body)/fetchStructBytes}
 	flexible := version >= 12
 	r.ClusterID, r.ReplicaID, r.ReplicaEpoch = nil, -1, -1
 	if version <= 14 {

@@ -1,25 +1,25 @@
 package wire
 
-// AbortedTransaction is a transaction that a read-committed consumer has to leave
-// out: the records of ProducerID from FirstOffset to its abort marker.
+// AbortedTransaction is a transaction that a read_committed consumer must skip: the records of ProducerID from
+// FirstOffset to the abort marker.
 type AbortedTransaction struct {
 	ProducerID  int64
 	FirstOffset int64
 }
 
-// DivergingEpoch tells a follower where its log leaves the leader's (v12+).
+// DivergingEpoch tells a follower where its log diverges from the leader's (v12+).
 type DivergingEpoch struct {
 	Epoch     int32
 	EndOffset int64
 }
 
-// SnapshotID names the snapshot to load in place of records that are gone (v12+).
+// SnapshotID identifies the snapshot that replaces deleted records (v12+).
 type SnapshotID struct {
 	EndOffset int64
 	Epoch     int32
 }
 
-// FetchPartitionResponse is the answer for one partition but for the records.
+// FetchPartitionResponse is the response for one partition, excluding the records.
 type FetchPartitionResponse struct {
 	Index                int32
 	ErrorCode            int16
@@ -37,8 +37,8 @@ type FetchPartitionResponse struct {
 	RecordsBytes int
 }
 
-// Split is a point of a Fetch response at which bytes that are not in its buffer
-// are sent: N bytes before position At of the buffer.
+// Split is a position in a Fetch response where record bytes from outside the buffer are inserted: N bytes are sent
+// before position At of the buffer.
 //
 //	buffer   |size header topic partition len|tags partition len|tags ... |
 //	wire     |------------ buffer -----------|records|-- buffer --|records|-
@@ -48,10 +48,9 @@ type Split struct {
 	N  int // bytes of records
 }
 
-// FetchResponse appends a Fetch response v4-v18, driven by the caller in wire
-// order: BeginTopics, then for each topic BeginTopic, its Partitions and EndTopic,
-// then End. The records are not copied: Splits says where they belong. Splits keeps
-// its memory from response to response.
+// FetchResponse encodes a Fetch response, v4 to v18. Call its methods in wire order: Reset, BeginTopics, then for each
+// topic BeginTopic, Partition for each partition and EndTopic, and finally End. Records are not copied; Splits records
+// where they belong. Splits reuses its memory across responses.
 type FetchResponse struct {
 	B      []byte
 	Splits []Split
@@ -61,8 +60,7 @@ type FetchResponse struct {
 	records  int
 }
 
-// Reset begins a response in dst[:0], which must not be used elsewhere; header and
-// size included.
+// Reset starts a response, including its size and header, in dst[:0]. The caller must not use dst afterwards.
 func (w *FetchResponse) Reset(dst []byte, version int16, correlationID, throttleMs int32, errorCode int16, sessionID int32) {
 	w.version, w.flexible = version, version >= 12
 	w.Splits, w.records = w.Splits[:0], 0
@@ -74,13 +72,13 @@ func (w *FetchResponse) Reset(dst []byte, version int16, correlationID, throttle
 	}
 }
 
-// RecordsBytes is the number of record bytes that the partitions so far announced.
+// RecordsBytes returns the total record bytes of the partitions appended so far.
 func (w *FetchResponse) RecordsBytes() int { return w.records }
 
-// BeginTopics says how many topics follow.
+// BeginTopics appends the number of topics.
 func (w *FetchResponse) BeginTopics(n int) { w.B = appendCount(w.B, n, w.flexible) }
 
-// BeginTopic starts a topic of n partitions. Up to v12 it is known by name, then by id.
+// BeginTopic starts a topic with n partitions. It writes the name up to v12 and the ID from v13.
 func (w *FetchResponse) BeginTopic(name []byte, id [16]byte, n int) {
 	if w.version >= 13 {
 		w.B = append(w.B, id[:]...)
@@ -90,8 +88,7 @@ func (w *FetchResponse) BeginTopic(name []byte, id [16]byte, n int) {
 	w.B = appendCount(w.B, n, w.flexible)
 }
 
-// Partition appends one partition of the topic begun last, and a split if it has
-// records.
+// Partition appends one partition of the current topic, and a Split if it has records.
 func (w *FetchResponse) Partition(p *FetchPartitionResponse) {
 	b := appendInt32(w.B, p.Index)
 	b = appendInt16(b, p.ErrorCode)
@@ -151,15 +148,15 @@ func (p *FetchPartitionResponse) appendTags(b []byte) []byte {
 	return b
 }
 
-// EndTopic ends the topic begun last.
+// EndTopic ends the current topic.
 func (w *FetchResponse) EndTopic() {
 	if w.flexible {
 		w.B = append(w.B, 0)
 	}
 }
 
-// End completes the response, size included. nodes are the brokers that the leader
-// hints name (v16+). What is sent is B with the records at Splits.
+// End completes the response and writes its size. nodes are the brokers named by leader hints (v16+). The caller sends
+// B with the records inserted at Splits.
 func (w *FetchResponse) End(nodes []NodeEndpoint) {
 	if w.flexible {
 		w.B = appendEndpointsTag(w.B, nodes, w.version >= 16)

@@ -6,8 +6,7 @@ import (
 	"fmt"
 )
 
-// RequestHeader is the header of one request. ClientID is a view into the frame,
-// nil if absent.
+// RequestHeader is the header of one request. ClientID aliases the frame and is nil if absent.
 type RequestHeader struct {
 	APIKey        int16
 	APIVersion    int16
@@ -25,7 +24,7 @@ const (
 // MaxAPIKey is the highest API key that Kafka 4.4 defines.
 const MaxAPIKey = 94
 
-// ErrTruncated says that a request ended before the field that was being read.
+// ErrTruncated means that a request ended in the middle of a field.
 var ErrTruncated = errors.New("request is truncated")
 
 // never is the first flexible version of an API that has none.
@@ -46,17 +45,15 @@ var firstFlexible = [MaxAPIKey + 1]int16{
 	0, 0, 0, 0, 0, // 90 DescribeShareGroupOffsets
 }
 
-// Flexible reports whether version of the API key uses compact lengths and tagged
-// fields in its body, and so request header v2 rather than v1. A version above
-// those that exist counts as the newest, as Kafka reads the header of an
-// ApiVersions request that is too new. Unknown keys are not flexible.
+// Flexible reports whether a version of an API uses compact lengths and tagged fields, and therefore request header v2
+// instead of v1. A version newer than any known one is treated like the newest, which is how Kafka reads the header of
+// a too-new ApiVersions request. Unknown keys are not flexible.
 func Flexible(key, version int16) bool {
 	return key >= 0 && key <= MaxAPIKey && version >= firstFlexible[key]
 }
 
-// ParseRequestHeader reads the header of a frame, which begins after the 4-byte
-// size. body is the rest of the frame. Both are views into frame. It does not
-// judge the key or the version; a frame too short for its header is an error.
+// ParseRequestHeader parses the header of frame, which excludes the 4-byte size, and returns the rest as body. The
+// results alias frame. It does not validate the API key or version.
 func ParseRequestHeader(frame []byte) (h RequestHeader, body []byte, err error) {
 	if len(frame) < 10 {
 		return h, nil, fmt.Errorf("request header of %d bytes: %w", len(frame), ErrTruncated)
@@ -65,14 +62,14 @@ func ParseRequestHeader(frame []byte) (h RequestHeader, body []byte, err error) 
 	h.APIVersion = int16(binary.BigEndian.Uint16(frame[2:]))
 	h.CorrelationID = int32(binary.BigEndian.Uint32(frame[4:]))
 	d := decoder{b: frame[8:]}
-	// The client id keeps its 2-byte length in header v2: brokers read it before
-	// they know whether they know the version.
+	// The client ID keeps its 2-byte length in header v2, so that a broker can read it from a request of an unknown
+	// version.
 	h.ClientID = d.nullableString(false)
 	if Flexible(h.APIKey, h.APIVersion) {
 		d.skipTags()
 	}
 	if d.err != nil {
-		return h, nil, fmt.Errorf("request header of api %d version %d: %w", h.APIKey, h.APIVersion, d.err)
+		return h, nil, fmt.Errorf("request header with API key %d, version %d: %w", h.APIKey, h.APIVersion, d.err)
 	}
 	return h, d.b, nil
 }

@@ -8,12 +8,11 @@ const (
 	ProduceMaxVersion = 13
 )
 
-// produceStructBytes is a little less than half of the smallest partition that has a
-// batch, with its topic around it: two structs.
+// produceStructBytes is the number of request bytes that add one struct to the decoder's budget. The smallest topic
+// with one batch needs two structs and is a little more than twice this size.
 const produceStructBytes = 32
 
-// ProduceRequest is a Produce request v3-v13. Byte fields are views into the
-// frame; Decode reuses the slices.
+// ProduceRequest is a Produce request, v3 to v13. Byte fields alias the frame, and Decode reuses the slices.
 type ProduceRequest struct {
 	TransactionalID []byte // nil if null
 	Acks            int16
@@ -21,28 +20,26 @@ type ProduceRequest struct {
 	Topics          []ProduceTopic
 }
 
-// ProduceTopic has a name before v13 and an id from v13 on.
+// ProduceTopic is a topic to write, identified by name before v13 and by ID from v13.
 type ProduceTopic struct {
 	Name       []byte
 	TopicID    [16]byte
 	Partitions []ProducePartition
 }
 
-// ProducePartition has the records for one partition: what the client sent, not yet
-// looked into.
+// ProducePartition holds the records for one partition, exactly as sent and not yet validated.
 type ProducePartition struct {
 	Index   int32
 	Records []byte
 	Null    bool // the records are null rather than empty
 }
 
-// Decode fills r from the body of a request. Bytes after its end are ignored, as Kafka
-// does. On error the content of r is meaningless.
+// Decode parses a request body into r. Like Kafka, it ignores trailing bytes. After an error r is undefined.
 func (r *ProduceRequest) Decode(version int16, body []byte) error {
 	if version < ProduceMinVersion || version > ProduceMaxVersion {
-		return fmt.Errorf("decode Produce: version %d is not served", version)
+		return fmt.Errorf("decode Produce: unsupported version %d", version)
 	}
-	d := decoder{b: body, structs: anyStructs + len(body)/produceStructBytes}
+	d := decoder{b: body, structs: baseStructs + len(body)/produceStructBytes}
 	flexible := version >= 9
 	r.TransactionalID = d.nullableString(flexible)
 	r.Acks = d.int16()
@@ -85,44 +82,42 @@ func (r *ProduceRequest) Decode(version int16, body []byte) error {
 	return nil
 }
 
-// RecordError says why one record of a batch was refused (v8+).
+// RecordError explains why one record of a batch was rejected (v8+).
 type RecordError struct {
 	BatchIndex int32
 	Message    *string
 }
 
-// ProducePartitionResponse is what became of the records of one partition.
+// ProducePartitionResponse is the result for one partition.
 type ProducePartitionResponse struct {
 	Index           int32
 	ErrorCode       int16
 	BaseOffset      int64 // of the first record; -1 on error
-	LogAppendTimeMs int64 // -1 unless the topic's timestamps are the broker's
+	LogAppendTimeMs int64 // -1 unless the topic uses LogAppendTime
 	LogStartOffset  int64 // v5+
 	RecordErrors    []RecordError
 	ErrorMessage    *string
-	CurrentLeader   *LeaderHint // v10+, nil if there is nothing to hint at
+	CurrentLeader   *LeaderHint // v10+; nil if there is no hint
 }
 
-// ProduceResponse appends a Produce response v3-v13, driven by the caller in wire
-// order: BeginTopics, then for each topic BeginTopic, its Partitions and EndTopic,
-// then End. B is the response so far.
+// ProduceResponse encodes a Produce response, v3 to v13. Call its methods in wire order: Reset, BeginTopics, then for
+// each topic BeginTopic, Partition for each partition and EndTopic, and finally End. B is the response so far.
 type ProduceResponse struct {
 	B        []byte
 	version  int16
 	flexible bool
 }
 
-// Reset begins a response in dst[:0], which must not be used elsewhere; header and
-// size included.
+// Reset starts a response, including its size and header, in dst[:0]. The caller must not use dst afterwards.
 func (w *ProduceResponse) Reset(dst []byte, version int16, correlationID int32) {
 	w.version, w.flexible = version, version >= 9
 	w.B = BeginResponse(dst, correlationID, w.flexible)
 }
 
-// BeginTopics says how many topics follow.
+// BeginTopics appends the number of topics.
 func (w *ProduceResponse) BeginTopics(n int) { w.B = appendCount(w.B, n, w.flexible) }
 
-// BeginTopic starts a topic of n partitions. Up to v12 it is known by name, then by id.
+// BeginTopic starts a topic with n partitions. It writes the name up to v12 and the ID from v13.
 func (w *ProduceResponse) BeginTopic(name []byte, id [16]byte, n int) {
 	if w.version >= 13 {
 		w.B = append(w.B, id[:]...)
@@ -132,7 +127,7 @@ func (w *ProduceResponse) BeginTopic(name []byte, id [16]byte, n int) {
 	w.B = appendCount(w.B, n, w.flexible)
 }
 
-// Partition appends one partition of the topic begun last.
+// Partition appends one partition of the current topic.
 func (w *ProduceResponse) Partition(p *ProducePartitionResponse) {
 	b := appendInt32(w.B, p.Index)
 	b = appendInt16(b, p.ErrorCode)
@@ -164,15 +159,14 @@ func (w *ProduceResponse) Partition(p *ProducePartitionResponse) {
 	w.B = b
 }
 
-// EndTopic ends the topic begun last.
+// EndTopic ends the current topic.
 func (w *ProduceResponse) EndTopic() {
 	if w.flexible {
 		w.B = append(w.B, 0)
 	}
 }
 
-// End completes the response, size included, and returns it. nodes are the brokers
-// that the leader hints name (v10+).
+// End completes the response, writes its size and returns it. nodes are the brokers named by leader hints (v10+).
 func (w *ProduceResponse) End(throttleMs int32, nodes []NodeEndpoint) []byte {
 	w.B = appendInt32(w.B, throttleMs)
 	if w.flexible {
