@@ -500,8 +500,8 @@ func waitFor(t testing.TB, done func() bool) {
 	}
 }
 
-// Batches are not decompressed when they come, so that one may be there that nobody can read.
-func TestALookUpByTimePassesABatchThatCannotBeDecompressed(t *testing.T) {
+// Earlier versions stored compressed batches without validating them.
+func TestALookupByTimeFailsOnABatchThatCannotBeDecompressed(t *testing.T) {
 	h := onOne(t)
 	l := h.log(h.open(), "t")
 	l.append(build(t, 1, 100, 1000))
@@ -512,7 +512,10 @@ func TestALookUpByTimePassesABatchThatCannotBeDecompressed(t *testing.T) {
 	odd.FixCRC()
 	l.append(odd)
 	l.append(build(t, 1, 100, 3000))
-	for ts, want := range map[int64]int64{1500: 1, 2500: 4} {
+	if found, err := l.OffsetForTimestamp(1500); !errors.Is(err, segment.ErrCorrupt) {
+		t.Errorf("a time in the unreadable batch: %+v, %v", found, err)
+	}
+	for ts, want := range map[int64]int64{500: 0, 2500: 4} {
 		if found, err := l.OffsetForTimestamp(ts); err != nil || found.Offset != want {
 			t.Errorf("time %d: %+v, %v, want offset %d", ts, found, err, want)
 		}

@@ -2,20 +2,12 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"math"
 
 	"millrace/segment/batch"
 	"millrace/segment/scan"
 )
-
-// maxDecompressed bounds what a look-up by time decompresses of one batch, bytes. Of a larger one, or one that cannot be
-// decompressed, it goes by the header, which may be some records too early.
-const maxDecompressed = 64 << 20
-
-// opaque says that the records of a batch cannot be looked at.
-func opaque(err error) bool {
-	return errors.Is(err, batch.ErrBomb) || errors.Is(err, batch.ErrInvalidRecord) || errors.Is(err, batch.ErrUnsupportedCodec)
-}
 
 // errFound ends a walk over batches.
 var errFound = errors.New("found")
@@ -112,28 +104,28 @@ func (l *Log) largestFrom(start, upTo int64) (ts int64, err error) {
 			}
 			return nil
 		}
-		err := l.forEach(b, func(r *batch.Record) error {
+		return l.forEach(b, func(r *batch.Record) error {
 			if b.BaseOffset()+int64(r.OffsetDelta) >= start {
 				ts = max(ts, b.BaseTimestamp()+r.TimestampDelta)
 			}
 			return nil
 		})
-		if opaque(err) {
-			ts, err = max(ts, b.MaxTimestamp()), nil
-		}
-		return err
 	})
 	return ts, err
 }
 
-// forEach calls f with the records of a batch. One that has to be decompressed takes up to maxDecompressed: not one for each
-// client that asks.
+// forEach calls f, which returns nil or errFound, with each record of b. It fails with ErrCorrupt if the records cannot be
+// decoded. A compressed batch waits for a decompression slot, which bounds the memory of concurrent lookups.
 func (l *Log) forEach(b batch.Batch, f func(*batch.Record) error) error {
 	if b.Codec() != batch.None {
 		l.dir.decompressionSlots <- struct{}{}
 		defer func() { <-l.dir.decompressionSlots }()
 	}
-	return batch.ForEach(b, maxDecompressed, f)
+	err := batch.ForEach(b, batch.MaxDecompressedBytes, f)
+	if err != nil && !errors.Is(err, errFound) {
+		return fmt.Errorf("%w: %s: batch at offset %d: %w", ErrCorrupt, l.path, b.BaseOffset(), err)
+	}
+	return err
 }
 
 // timedSegment is what is known about a segment's times.
@@ -191,7 +183,7 @@ func (l *Log) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
 			found = TimestampOffset{b.MaxTimestamp(), max(b.BaseOffset(), start), b.LeaderEpoch()}
 			return errFound
 		}
-		err := l.forEach(b, func(r *batch.Record) error {
+		return l.forEach(b, func(r *batch.Record) error {
 			timestamp, offset := b.BaseTimestamp()+r.TimestampDelta, b.BaseOffset()+int64(r.OffsetDelta)
 			if timestamp < ts || offset < start {
 				return nil
@@ -199,11 +191,6 @@ func (l *Log) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
 			found = TimestampOffset{timestamp, offset, b.LeaderEpoch()}
 			return errFound
 		})
-		if opaque(err) {
-			found = TimestampOffset{b.MaxTimestamp(), max(b.BaseOffset(), start), b.LeaderEpoch()}
-			err = errFound
-		}
-		return err
 	})
 	if errors.Is(err, errFound) {
 		err = nil
