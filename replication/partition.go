@@ -172,7 +172,7 @@ func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Is
 		if offset >= bound {
 			return dst, nil
 		}
-		out, err := log.Read(dst, offset, maxBytes, bound, minOne, block)
+		out, err := log.ReadForConsumer(dst, offset, maxBytes, bound, minOne, block)
 		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // replaced meanwhile
 			dst = out
 			continue

@@ -16,6 +16,10 @@ import (
 //
 // upTo is a batch boundary; data above DurableOffset is served if it says so.
 func (l *Log) Read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
+	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, keepPadding)
+}
+
+func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, padding paddingMode) ([]Range, error) {
 	end := l.end.Load()
 	if offset < l.start.Load() || offset > end {
 		return dst, ErrOffsetOutOfRange
@@ -28,7 +32,7 @@ func (l *Log) Read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 		return dst, ErrWouldBlock
 	}
 	for {
-		dst, err := l.read(dst, offset, maxBytes, upTo, minOne, block)
+		dst, err := l.read(dst, offset, maxBytes, upTo, minOne, block, padding)
 		if !errors.Is(err, errReplaced) {
 			return dst, err
 		}
@@ -38,8 +42,11 @@ func (l *Log) Read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	}
 }
 
-func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
+func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, padding paddingMode) ([]Range, error) {
 	at, err := l.locate(offset, block)
+	if err == nil && padding == hidePadding {
+		at, err = l.skipPadding(at, upTo, block)
+	}
 	if err != nil {
 		return dst, l.unlessTrimmed(offset, err)
 	}
@@ -60,6 +67,11 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	if at.seg.suspect.Load() {
 		if err := l.verifyBatch(at, block); err != nil {
 			return dst, l.unlessTrimmed(offset, err)
+		}
+	}
+	if padding == hidePadding {
+		if limit, err = l.limitBeforePadding(at, limit, budget, block); err != nil {
+			return dst, err
 		}
 	}
 	found := len(dst)

@@ -31,12 +31,14 @@ func (l *Log) Aborted(dst []AbortedTxn, offset int64, maxBytes int, block bool) 
 	l.mu.Lock()
 	segments := append([]*segment(nil), l.segments...)
 	first, upTo := l.segmentIndex(offset), l.end.Load()
-	for i, rest := first+1, int64(maxBytes); i < len(segments); i++ {
+	for i, rest := first+1, int64(max(maxBytes, 1)); i < len(segments); i++ {
 		if rest <= 0 {
 			upTo = segments[i].baseOffset
 			break
 		}
-		rest -= segments[i].size
+		if segments[i].size > headerSize { // a read skips a segment that holds only padding
+			rest -= segments[i].size
+		}
 	}
 	l.mu.Unlock()
 	if l.aborts.end.Load() == abortsUnknown {

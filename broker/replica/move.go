@@ -185,6 +185,9 @@ func (m *move) copyUpTo(end int64, kind passKind) (bytes int64, err error) {
 			return bytes, m.awaitDurable()
 		}
 		err := m.source.ReadBatches(from, end, func(b batch.Batch) error {
+			if b.NextOffset() < end && m.source.IsOnlyPadding(b) {
+				return nil
+			}
 			bytes += int64(len(b))
 			return m.append(b, kind)
 		})

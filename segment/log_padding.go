@@ -1,0 +1,85 @@
+package segment
+
+import (
+	"errors"
+	"slices"
+
+	"millrace/segment/batch"
+)
+
+// Padding is an empty batch at the end of a segment. Compaction leaves one when it removes the last batch of a segment,
+// so that segments follow each other without a gap and recovery can detect a lost one.
+//
+// Kafka leaves such a batch only at the end of the compacted range, and clients mishandle more: kafka-go panics on
+// several in a row, and neither it nor kafkajs gets past a response that holds nothing else. So consumers are not sent
+// padding, except as the last batch below the read bound, where it moves their position to the end of the log.
+
+// paddingMode says whether a read returns padding.
+type paddingMode uint8
+
+const (
+	keepPadding paddingMode = iota
+	hidePadding
+)
+
+// ReadForConsumer is like Read, but omits padding that is followed by another batch below upTo. It skips padding at
+// offset and stops before any later padding, so it may return fewer than maxBytes although more is available.
+func (l *Log) ReadForConsumer(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
+	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, hidePadding)
+}
+
+// IsOnlyPadding reports whether b, a batch of this log, is padding that holds no state of an active producer. A copy of
+// the log has its own segment boundaries, and must leave such a batch out unless it is the last one.
+func (l *Log) IsOnlyPadding(b batch.Batch) bool {
+	if b.Count() > 0 {
+		return false
+	}
+	l.mu.Lock()
+	endsSegment := len(l.segments) > 0 && l.segments[l.segmentIndex(b.LastOffset())].nextOffset == b.NextOffset()
+	l.mu.Unlock()
+	return endsSegment && !slices.ContainsFunc(l.LastRecords(nil), func(r LastRecord) bool {
+		return r.ProducerID == b.ProducerID() && (r.LastOffset == b.LastOffset() || b.IsControl())
+	})
+}
+
+// skipPadding returns the first batch from at on that is not padding, or else the last batch below upTo.
+func (l *Log) skipPadding(at place, upTo int64, block bool) (_ place, err error) {
+	for err == nil && at.size == headerSize && at.last+1 < upTo {
+		l.mu.Lock()
+		endsSegment := at.pos+at.size == at.seg.size
+		l.mu.Unlock()
+		if !endsSegment {
+			break
+		}
+		at, err = l.locate(at.last+1, block)
+	}
+	return at, err
+}
+
+// limitBeforePadding lowers limit to the first padding that a read of budget bytes from at would reach. It looks only at
+// the segments whose end the read reaches, so most reads cost no I/O here.
+func (l *Log) limitBeforePadding(at place, limit mark, budget int64, block bool) (mark, error) {
+	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
+		l.mu.Lock()
+		budget -= seg.size - pos
+		end, sealed, next := seg.nextOffset, seg.sealed(), l.after(seg)
+		if seg.unread {
+			next = nil // collect stops here too
+		}
+		l.mu.Unlock()
+		if !sealed || end >= limit.offset || budget+headerSize <= 0 || seg.suspect.Load() {
+			break
+		}
+		last, found, err := l.locateIn(seg, end-1, block)
+		switch {
+		case errors.Is(err, ErrWouldBlock), errors.Is(err, errReplaced):
+			return limit, err
+		case err != nil:
+			return limit, nil // the batches before the failure may be readable; a read that reaches it reports it
+		case found && last.size == headerSize:
+			return mark{seg, last.pos, last.base}, nil
+		}
+		seg = next
+	}
+	return limit, nil
+}
