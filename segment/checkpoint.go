@@ -20,6 +20,22 @@ type checkpointState struct {
 	writingSnapshot      bool        // a checkpoint is writing its producer snapshot
 }
 
+// countAppend counts n appended bytes.
+func (s *checkpointState) countAppend(n int) {
+	s.bytesSinceCheckpoint += int64(n)
+	s.bytesSinceSnapshot += int64(n)
+}
+
+// due reports whether limit bytes were appended since the last checkpoint, and no checkpoint is in progress.
+func (s *checkpointState) due(limit int64) bool {
+	return s.bytesSinceCheckpoint >= limit && s.pending == nil
+}
+
+// waitsFor reports whether the checkpoint in progress needs the record at offset to be in its segment file.
+func (s *checkpointState) waitsFor(offset int64) bool {
+	return s.pending != nil && s.pending.offset > offset
+}
+
 // What is appended since the last checkpoint is what a restart after kill -9 has to read again, so it is bounded, in
 // bytes: for each log, and for all logs of a dir together. To that comes what is written while a checkpoint is taken.
 const (

@@ -95,7 +95,7 @@ func (l *Log) SetConfig(c LogConfig) {
 	was, is := l.cfg.Durability, c.Durability
 	if was == Async && is != Async {
 		l.commitAsync()
-		l.async.flushTarget, l.async.unflushedRecords, l.async.ackAfterFlush = l.end.Load(), 0, true
+		l.async.beginFlush(l.end.Load(), true)
 		l.submit()
 	}
 	if l.async.unflushedRecords > 0 && c.FlushMs < l.cfg.FlushMs {

@@ -207,13 +207,12 @@ func (l *Log) account(seg *segment, b batch.Batch, base, last int64, leaderEpoch
 	l.end.Store(last + 1)
 	l.checkOffsets()
 	l.rollover.lastAppendMs = now
-	l.checkpoint.bytesSinceCheckpoint += int64(len(b))
-	l.checkpoint.bytesSinceSnapshot += int64(len(b))
+	l.checkpoint.countAppend(len(b))
 	if l.cfg.Durability == Async {
 		l.countUnflushed(int64(b.Count()))
 	}
 	l.extendAhead(seg)
-	if l.dir.checkpointDue(len(b)) || l.checkpoint.bytesSinceCheckpoint >= l.dir.opts.CheckpointBytes && l.checkpoint.pending == nil {
+	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.suggest()
 	}
 	l.dir.stats.appendedBatches.Add(1)
@@ -286,10 +285,10 @@ func (l *Log) scheduleWrite(seg *segment) afterAppend {
 // enqueue puts the log on the writer's list unless it is there or will be looked at when the write under way is done. True:
 // the writer has to be rung.
 func (l *Log) enqueue() bool {
-	if l.write.queued || l.write.inFlight {
+	if l.write.commit != opIdle {
 		return false
 	}
-	l.write.queued = true
+	l.write.commit.set(opQueued)
 	l.dir.writer.push(l)
 	return true
 }

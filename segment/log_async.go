@@ -13,9 +13,27 @@ type asyncState struct {
 	timer            *time.Timer // fires flush.ms after the oldest unflushed record was appended; nil until first used
 }
 
-// When an Async log is flushed, and what it acknowledges meanwhile. Under Log.mu unless it says otherwise.
+// flushing reports whether a requested flush is still incomplete, given the log's durable offset.
+func (s *asyncState) flushing(durable int64) bool { return s.flushTarget > durable }
 
-// countUnflushed asks for a flush when flush.messages or flush.ms is reached.
+// reached reports whether the unflushed records have reached flush.messages.
+func (s *asyncState) reached(flushMessages int64) bool {
+	return flushMessages > 0 && s.unflushedRecords >= flushMessages
+}
+
+// beginFlush requests a flush up to the log end offset.
+func (s *asyncState) beginFlush(end int64, ackAfterFlush bool) {
+	s.flushTarget, s.unflushedRecords, s.ackAfterFlush = end, 0, ackAfterFlush
+}
+
+// stopTimer stops the timer, which would otherwise keep a closed log in memory.
+func (s *asyncState) stopTimer() {
+	if s.timer != nil {
+		s.timer.Stop()
+	}
+}
+
+// countUnflushed counts appended records towards flush.messages and flush.ms. Log.mu must be held.
 func (l *Log) countUnflushed(records int64) {
 	if l.async.unflushedRecords == 0 {
 		l.flushIn(l.cfg.FlushMs)
@@ -24,7 +42,8 @@ func (l *Log) countUnflushed(records int64) {
 	l.checkFlushMessages()
 }
 
-// flushIn has an Async log flushed after so many ms. Beyond a day, as by default, that is left to checkpoints.
+// flushIn schedules a flush of an Async log in ms milliseconds. A delay of more than a day, such as the default, is
+// left to checkpoints. Log.mu must be held.
 func (l *Log) flushIn(ms int64) {
 	switch wait := time.Duration(ms) * time.Millisecond; {
 	case ms > (24 * time.Hour).Milliseconds():
@@ -43,14 +62,7 @@ func (l *Log) RequestFlush() {
 	l.flushIn(0)
 }
 
-// stopFlushTimer is for a log that is closed, which the timer would keep in memory.
-func (l *Log) stopFlushTimer() {
-	if l.async.timer != nil {
-		l.async.timer.Stop()
-	}
-}
-
-// flushDue is what the timer does. No lock is held.
+// flushDue runs when the flush timer fires.
 func (l *Log) flushDue() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -59,39 +71,33 @@ func (l *Log) flushDue() {
 	case !l.truncating() && l.requestFlush():
 		l.submit()
 	default:
-		l.flushIn(asyncCoalesceDelay.Milliseconds()) // behind what is under way
+		l.flushIn(asyncCoalesceDelay.Milliseconds()) // retry after the flush or truncation in progress
 	}
 }
 
-// checkFlushMessages has an Async log flushed if flush.messages is reached.
+// checkFlushMessages requests a flush if flush.messages is reached. Log.mu must be held.
 func (l *Log) checkFlushMessages() {
-	if l.manyUnflushed() {
+	if l.async.reached(l.cfg.FlushMessages) {
 		l.requestFlush()
 	}
 }
 
-// manyUnflushed says that flush.messages is reached.
-func (l *Log) manyUnflushed() bool {
-	return l.cfg.FlushMessages > 0 && l.async.unflushedRecords >= l.cfg.FlushMessages
-}
-
-// requestFlush has an Async log flushed up to its end; false if it is being flushed. One target comes after the other: one that
-// moves on is never reached where producers are faster than the disk.
+// requestFlush requests a flush up to the log end offset. It returns false if an earlier flush is incomplete: a target
+// that kept moving would never be reached while producers are faster than the disk. Log.mu must be held.
 func (l *Log) requestFlush() bool {
-	if l.async.flushTarget > l.durable.Load() {
+	if l.async.flushing(l.durable.Load()) {
 		return false
 	}
-	l.async.ackAfterFlush = l.manyUnflushed() // also where flush.ms was the first to ask
-	l.async.flushTarget, l.async.unflushedRecords = l.end.Load(), 0
+	l.async.beginFlush(l.end.Load(), l.async.reached(l.cfg.FlushMessages)) // also if flush.ms came first
 	return true
 }
 
-// acksBlocked says that an Async log acknowledges nothing more before a flush.
+// acksBlocked reports whether an Async log must be flushed before it acknowledges more records. Log.mu must be held.
 func (l *Log) acksBlocked() bool {
-	return l.async.ackAfterFlush && l.async.flushTarget > l.durable.Load() || l.manyUnflushed()
+	return l.async.ackAfterFlush && l.async.flushing(l.durable.Load()) || l.async.reached(l.cfg.FlushMessages)
 }
 
-// acknowledgeable is up to where records may be acknowledged, as far as they are not yet.
+// acknowledgeable returns the offset below which records may be acknowledged. Log.mu must be held.
 func (l *Log) acknowledgeable() int64 {
 	if l.cfg.Durability != Async || l.acksBlocked() {
 		return l.durable.Load()
@@ -99,8 +105,8 @@ func (l *Log) acknowledgeable() int64 {
 	return l.end.Load()
 }
 
-// flushedTo notes that everything below offset is on the disk, and says up to where may be acknowledged now: to be told without the
-// log's mutex (notifyDurable).
+// flushedTo records that everything below offset is on disk. Log.mu must be held. The caller passes the result to
+// notifyDurable after unlocking.
 func (l *Log) flushedTo(offset int64) (acknowledged int64) {
 	l.durable.Store(max(l.durable.Load(), offset))
 	l.checkOffsets()

@@ -103,7 +103,7 @@ func (l *Log) beginDelete() error {
 		return ErrClosed
 	}
 	l.setLifecycle(logClosed)
-	l.stopFlushTimer()
+	l.async.stopTimer()
 	l.changed.Broadcast()
 	return nil
 }

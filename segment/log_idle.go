@@ -165,7 +165,7 @@ func (d *Dir) evictIdle() {
 
 // busy says that something of the log is under way, or not on the disk in its own files. Under l.mu.
 func (l *Log) busy(seg *segment) bool {
-	return l.lifecycle.stopping() || l.truncating() || l.compaction.swapping || l.write.queued || l.write.writebackQueued || l.write.inFlight || l.write.writingSegment ||
+	return l.lifecycle.stopping() || l.truncating() || l.compaction.swapping || !l.write.idle() ||
 		l.checkpoint.pending != nil || l.rollover.preparing || l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.firstUnflushed() != nil ||
 		!seg.named || seg.extending || seg.growing ||
 		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()

@@ -157,7 +157,7 @@ func (l *Log) close() error {
 		return nil
 	}
 	l.setLifecycle(logClosed)
-	l.stopFlushTimer()
+	l.async.stopTimer()
 	var errs []error
 	if l.dir.offline() == nil {
 		if !l.directory.absent() {

@@ -72,7 +72,7 @@ func (l *Log) Truncate(offset int64) error {
 
 // awaitWritesInFlight waits until nothing of the log is under way, or never will be again. Under l.mu.
 func (l *Log) awaitWritesInFlight() {
-	for l.compaction.swapping || l.checkpoint.writingSnapshot || (l.write.inFlight || l.write.writingSegment) && !l.dir.writer.dead.Load() {
+	for l.compaction.swapping || l.checkpoint.writingSnapshot || l.write.inFlight() && !l.dir.writer.dead.Load() {
 		l.changed.Wait()
 	}
 }

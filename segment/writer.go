@@ -1,33 +1,19 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"millrace/segment/journal"
 	"millrace/segment/uring"
 )
 
-const (
-	// writeDepth is how many segment files are written at once. Their flushes are merged below us: with 16 partitions, 16 at
-	// once were a sixth to a third faster than 4.
-	writeDepth = 16
-	// writebackDepth is how many spills are under way at once. Nobody waits for them, but commits share the disk with them: with
-	// 1,024 partitions 6 instead of 15 were a quarter faster. Where memory is short appends wait for them, and all may fly.
-	writebackDepth = 6
-	// reservedWritebacks is how many are, however much there is to commit: logs that share the journal, and the journal itself, wait for
-	// theirs, and with enough large commits there is never a free flight.
-	reservedWritebacks = 2
-	// maxWrite is the most bytes of one write, unless a single batch is larger.
-	maxWrite = 4 << 20
-)
-
-// WriterThreads is about how many threads the writer of a log dir has in system calls, with DirOptions.Engine.
+// WriterThreads returns roughly how many threads the writer of one log dir keeps in system calls, for the given
+// DirOptions.Engine.
 func WriterThreads(engine string) int {
 	if uring.UsesRing(engine) {
 		return 2
@@ -38,82 +24,51 @@ func WriterThreads(engine string) int {
 // Engine carries the writer's operations to the disk.
 type Engine = uring.Engine
 
-// writer is the one goroutine that writes the log files of a dir, and its commit journal.
+// writer is the goroutine that writes the segment files and the journal of a log dir.
 //
-// Appenders put logs with something to write on a list and ring only if the writer sleeps. In each turn it decides
-// for each log how its new bytes are committed (writer_commit.go): by one write to its segment, or together with those of
-// other logs by one write to the journal. It takes everything pending of a log and leaves it alone until that is done, so
-// that the next write grows meanwhile. There is no linger and no timer. What was committed by the journal goes to
-// its segment later (spill).
+// An append pushes its log onto the pending list, and wakes the writer only if it sleeps. For each log the writer
+// chooses a commit path (writer_commit.go): a direct write to the segment, or a group commit to the journal. A commit
+// takes everything that the log has pending. Appends that arrive while it is in flight form the next commit, so
+// batching needs no linger timer. Journaled data is written back to its segment later.
 type writer struct {
 	dir    *Dir
 	engine Engine
 
 	mu      sync.Mutex
-	pending []*Log // pushed, not taken yet
+	pending []*Log // pushed and not yet taken
 	closing bool
-	// sleeping: the goroutine is, or is about to be, blocked in the engine and must be woken for new work.
+	// sleeping is set while the goroutine is blocked in the engine or about to be. New work must then wake it.
 	sleeping atomic.Bool
 	stopped  chan struct{} // closed when the goroutine has ended
-	dead     atomic.Bool   // the engine failed: what is under way never lands
+	dead     atomic.Bool   // the engine failed, so the operations in flight never complete
 
-	// Of the goroutine only.
-	taken              []*Log
-	small              queue[*Log] // wait for a place in a turn of the journal
-	stalled            stalledLogs
-	paceTimer          *time.Timer
-	files              queue[*Log] // to be committed by a write or a flush of their own; wait for a free flight
-	writebacks         queue[*Log] // to be spilled, likewise; these come second
-	free               []*writeOp
-	group              *journalWrite   // being put together
-	groupsInFlight     int             // how many are under way
-	freeGroups         []*journalWrite // the others
-	room               int64           // for a turn, while logs are added to one; else noRoom
-	done               []*uring.Op
-	owed               []*Log // Async logs whose flush a checkpoint has done: acknowledgements may wait for it
-	yielded            time.Time
-	inFlight           int
-	writebacksInFlight int // spills under way
+	// Used by the writer's goroutine only.
+	taken       []*Log // the previous pending list, reused
+	segments    segmentWrites
+	groups      commitGroups
+	stalled     stalledLogs
+	inFlight    int // operations in the engine
+	done        []*uring.Op
+	pendingAcks []*Log // Async logs whose flush was done by a checkpoint, and whose owners must be notified
+	yielded     time.Time
 }
 
 func newWriter(d *Dir, e Engine) (*writer, error) {
-	w := &writer{dir: d, engine: e, room: noRoom, stopped: make(chan struct{})}
-	for range e.Depth() - journal.Depth {
-		mem, err := unix.Mmap(-1, 0, blockSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
-		if err != nil {
-			w.unmap()
-			return nil, fmt.Errorf("mmap: %w", err)
-		}
-		f := &writeOp{bounce: mem}
-		f.op.Owner = f
-		w.free = append(w.free, f)
+	w := &writer{dir: d, engine: e, stopped: make(chan struct{})}
+	if err := errors.Join(w.segments.init(e.Depth()-journal.Depth), w.groups.init()); err != nil {
+		w.unmap()
+		return nil, err
 	}
-	for range journal.Depth + 1 {
-		t, err := newJournalWrite()
-		if err != nil {
-			w.unmap()
-			return nil, err
-		}
-		w.freeGroups = append(w.freeGroups, t)
-	}
-	w.nextGroup()
 	return w, nil
 }
 
 func (w *writer) unmap() {
-	for _, f := range w.free {
-		_ = unix.Munmap(f.bounce)
-	}
-	w.free = nil
-	if w.group != nil {
-		w.group.content.Free()
-	}
-	for _, t := range w.freeGroups {
-		t.content.Free()
-	}
+	w.segments.unmap()
+	w.groups.unmap()
 }
 
-// push hands in a log with something to write. Called under Log.mu by whoever set l.queued, who then rings.
+// push adds a log to the pending list. The caller holds Log.mu, has set the log's commit to opQueued, and calls wake
+// afterwards.
 func (w *writer) push(l *Log) {
 	w.mu.Lock()
 	w.pending = append(w.pending, l)
@@ -127,7 +82,7 @@ func (w *writer) wake() {
 	}
 }
 
-// close makes the goroutine end when nothing is left to do, and waits for that.
+// close waits until the goroutine has finished all queued work and exited.
 func (w *writer) close() {
 	w.mu.Lock()
 	w.closing = true
@@ -136,7 +91,7 @@ func (w *writer) close() {
 	<-w.stopped
 }
 
-// take sorts what was pushed into the queues. It says whether to end.
+// take moves pending and resumed logs to their queues. It reports whether close was called.
 func (w *writer) take() (closing bool) {
 	w.mu.Lock()
 	w.pending, w.taken = w.taken[:0], w.pending
@@ -145,7 +100,7 @@ func (w *writer) take() (closing bool) {
 	w.resumeStalled()
 	for i, l := range w.taken {
 		l.mu.Lock()
-		l.write.queued = false
+		l.write.commit.set(opIdle)
 		w.enqueue(l)
 		l.mu.Unlock()
 		w.taken[i] = nil
@@ -153,7 +108,7 @@ func (w *writer) take() (closing bool) {
 	return closing
 }
 
-// run is the goroutine.
+// run is the writer's main loop.
 func (w *writer) run(started chan<- error) {
 	defer close(w.stopped)
 	if err := w.engine.Start(); err != nil {
@@ -164,8 +119,8 @@ func (w *writer) run(started chan<- error) {
 	for {
 		closing := w.take()
 		w.startReady()
-		w.payOwed()
-		if w.inFlight == 0 && closing && w.group.content.Empty() && w.files.len()+w.writebacks.len()+w.small.len() == 0 {
+		w.notifyPendingAcks()
+		if w.inFlight == 0 && closing && w.groups.empty() && w.segments.empty() {
 			break
 		}
 		w.sleeping.Store(true)
@@ -180,8 +135,8 @@ func (w *writer) run(started chan<- error) {
 			w.yield()
 		}
 		if err != nil {
-			// Nothing can be said about what is under way: it stays unacknowledged, and its memory stays the
-			// engine's.
+			// The outcome of the operations in flight is unknown. They stay unacknowledged, and their memory stays with
+			// the engine.
 			w.dead.Store(true)
 			w.dir.journal.Abort()
 			w.dir.fail(fmt.Errorf("I/O engine %s: %w", w.engine.Name(), err))
@@ -192,21 +147,21 @@ func (w *writer) run(started chan<- error) {
 	w.unmap()
 }
 
-// payOwed tells the owners of what is owed, without a lock held.
-func (w *writer) payOwed() {
-	for i, l := range w.owed {
+// notifyPendingAcks calls OnDurable for the logs in pendingAcks. No lock may be held.
+func (w *writer) notifyPendingAcks() {
+	for i, l := range w.pendingAcks {
 		l.mu.Lock()
 		upTo := l.acknowledgeable()
 		l.mu.Unlock()
 		l.notifyDurable(upTo)
-		w.owed[i] = nil
+		w.pendingAcks[i] = nil
 	}
-	w.owed = w.owed[:0]
+	w.pendingAcks = w.pendingAcks[:0]
 }
 
-// yieldAfter is how often the writer gives the scheduler a chance, when it has just told of what was finished. The scheduler's
-// monitor takes the processor from a goroutine that never does, whenever that makes a system call, and looks every 20 us to
-// do so: at full load 14 to 20 % of the broker's CPU.
+// yieldAfter is how often the writer yields to the Go scheduler. If a goroutine never yields, the runtime's sysmon
+// takes its processor away during system calls and polls every 20 us to do so. At full load that cost 14 to 20 % of the
+// broker's CPU time.
 const yieldAfter = 5 * time.Millisecond
 
 func (w *writer) yield() {
@@ -216,7 +171,7 @@ func (w *writer) yield() {
 	}
 }
 
-// takeDone takes in the finished operations.
+// takeDone handles the completed operations.
 func (w *writer) takeDone() {
 	if b := w.dir.opts.Burst; b != nil {
 		b.Hold()
@@ -235,117 +190,114 @@ func (w *writer) takeDone() {
 	w.dir.memoryWaiters.look(w.dir.memoryFull)
 }
 
-// mustNotSleep looks again, after sleeping was announced, for work that was pushed before.
+// mustNotSleep reports whether work arrived before sleeping was set, in which case no wakeup will follow.
 func (w *writer) mustNotSleep(closing bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.pending) > 0 || w.closing != closing || w.canResume()
 }
 
-// enqueue puts the log where its next operations wait. Under Log.mu, with l.queued false.
+// enqueue queues the log's next commit and write-back, if they are due. It does nothing if a commit is queued already,
+// because the log is considered again when that is dequeued. Log.mu must be held.
 func (w *writer) enqueue(l *Log) {
+	if l.write.commit == opQueued {
+		return
+	}
 	switch w.commitPathFor(l) {
 	case viaJournal:
-		l.write.queued = true
-		w.small.push(l)
+		l.write.commit.set(opQueued)
+		w.groups.waiting.push(l)
 	case viaSegment, flushOnly:
-		l.write.queued = true
-		w.files.push(l)
+		l.write.commit.set(opQueued)
+		w.segments.commits.push(l)
 	case noCommit:
 		l.changed.Broadcast()
 	}
 	w.queueWriteback(l)
 }
 
-// queueWriteback hands the log in to be spilled, if that is due: from slabs, or from the journal what is on the shelf. Under Log.mu.
+// queueWriteback queues the log's write-back if it is due. Journal-only data goes to the journalReader. Log.mu must be
+// held.
 func (w *writer) queueWriteback(l *Log) {
-	if l.write.writebackQueued || !l.writebackDue() {
+	if l.write.writeback != opIdle || !l.writebackDue() {
 		return
 	}
-	l.write.writebackQueued = true
+	l.write.writeback.set(opQueued)
 	if l.firstAwaitingWriteback().hasJournalOnlyData() {
 		w.dir.journalReader.push(l)
 	} else {
-		w.writebacks.push(l)
+		w.segments.writebacks.push(l)
 	}
 }
 
-// startReady begins operations while there is work and room under way. Commits come first, since one may write what a spill
-// would, but they leave room for the surest spills. The others leave one flight to commits.
+// startReady starts as many queued operations as may be in flight. Commits come first, because a direct commit also
+// writes the bytes that a write-back would.
 func (w *writer) startReady() {
+	s := &w.segments
 	for again := true; again; {
-		for w.canStartCommit() {
-			w.startCommit(w.files.pop())
+		for s.canStartCommit() {
+			w.startCommit(s.commits.pop())
 		}
-		w.fillGroup() // some may be better written by themselves
-		if again = w.submitGroup() && w.small.len() > 0 || w.canStartCommit(); again {
+		w.fillGroup() // may queue direct commits
+		if again = w.submitGroup() && w.groups.waiting.len() > 0 || s.canStartCommit(); again {
 			continue
 		}
-		for w.canStartWriteback() {
-			w.startWriteback(w.writebacks.pop())
+		for s.canStartWriteback(w.dir.pool) {
+			w.startWriteback(s.writebacks.pop())
 		}
-		again = w.canStartCommit() // some spills were done with
+		again = s.canStartCommit() // a write-back that was no longer due has freed its reserved writeOp
 	}
 }
 
-func (w *writer) canStartWriteback() bool {
-	return w.writebacks.len() > 0 && (len(w.free) > 1 || len(w.free) == 1 && w.writebacksInFlight < reservedWritebacks) &&
-		(w.writebacksInFlight < writebackDepth || w.dir.pool.HighUsage())
-}
-
-// canStartCommit says that a log waits for a flight, and there is one for it.
-func (w *writer) canStartCommit() bool {
-	return w.files.len() > 0 && len(w.free) > min(w.writebacks.len(), max(reservedWritebacks-w.writebacksInFlight, 0))
-}
-
-// startCommit begins a write or flush that makes new bytes of the log durable, if it is still wanted.
+// startCommit starts a direct write or a flush of the log, if one is still needed.
 func (w *writer) startCommit(l *Log) {
-	f := w.free[len(w.free)-1]
+	f := w.segments.next()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.write.queued = false
 	ok := false
 	switch w.commitPathFor(l) {
 	case viaSegment:
 		ok = f.prepareCommit(l)
-		l.write.writingSegment = l.write.writingSegment || ok
 	case flushOnly:
 		ok = f.prepareFlush(l)
 	default:
-		// What it was queued for is done or has to wait, and what was handed in meanwhile was not looked at.
+		// The log's state changed while it was queued.
+		l.write.commit.set(opIdle)
 		w.enqueue(l)
 		return
 	}
 	if !ok {
+		l.write.commit.set(opIdle)
 		l.changed.Broadcast()
 		return
 	}
-	l.write.inFlight = true
+	l.write.beginCommit(f.path)
 	f.out.writerHas = f.path == flushOnly || w.dir.buffered()
 	w.submit(f)
 }
 
-// startWriteback begins a write of committed bytes, if it is still wanted.
+// startWriteback starts a write-back of the log from its slabs, if one is still due.
 func (w *writer) startWriteback(l *Log) {
-	f := w.free[len(w.free)-1]
+	f := w.segments.next()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.write.writebackQueued = false
-	if seg := l.firstAwaitingWriteback(); seg != nil && seg.hasJournalOnlyData() { // since it was queued
+	if seg := l.firstAwaitingWriteback(); seg != nil && seg.hasJournalOnlyData() {
+		// The slabs were released while the log was queued.
+		l.write.writeback.set(opIdle)
 		w.queueWriteback(l)
 		return
 	}
 	if !l.writebackDue() || !f.prepareWriteback(l) {
+		l.write.writeback.set(opIdle)
 		l.changed.Broadcast()
 		return
 	}
-	l.write.writingSegment = true
-	w.writebacksInFlight++
+	l.write.writeback.set(opInFlight)
 	w.submit(f)
 }
 
 func (w *writer) submit(f *writeOp) {
-	w.free = w.free[:len(w.free)-1]
+	w.segments.acquire(f)
 	f.begun = time.Now()
 	w.launch(&f.op, f.begun)
 }
@@ -356,39 +308,35 @@ func (w *writer) launch(op *uring.Op, begun time.Time) {
 	w.engine.Queue(op)
 }
 
-// complete takes in a finished operation on a segment file: the durable offset advances and the owner is told, once.
+// complete handles a finished operation on a segment file. It advances the durable offset and notifies the log's owner.
 func (w *writer) complete(f *writeOp) {
 	l, seg := f.log, f.seg
 	w.account(&f.op, f.begun)
 	if f.op.Err != nil {
-		// A failed write or flush is final: what the kernel dropped is not found out by asking again.
+		// A failed write or flush is final. A retry could succeed although the kernel has dropped the data.
 		w.dir.fail(fmt.Errorf("%s %s at %d: %w", opName(f.op.Kind), seg.path+logSuffix, f.op.Off, f.op.Err))
 	}
-	if f.path == writeback {
-		w.writebacksInFlight--
-	}
 	l.mu.Lock()
-	l.write.inFlight = l.write.inFlight && f.path == writeback
-	f.out.writerHas = f.out.writerHas && f.path == writeback
-	l.write.writingSegment = l.write.writingSegment && f.path == flushOnly
+	if f.path == writeback {
+		l.write.writeback.set(opIdle)
+	} else {
+		l.write.commit.set(opIdle)
+		f.out.writerHas = false
+	}
 	durable := int64(-1)
 	if f.op.Err == nil && w.dir.offline() == nil {
 		durable = f.completed()
 	}
-	if !l.write.queued {
-		w.enqueue(l)
-	}
+	w.enqueue(l)
 	l.changed.Broadcast()
 	l.mu.Unlock()
-	f.out.Release()
-	f.log, f.seg, f.out, f.upTo = nil, nil, nil, mark{}
-	w.free = append(w.free, f)
+	w.segments.release(f)
 	if durable >= 0 {
 		l.notifyDurable(durable)
 	}
 }
 
-// account counts a finished operation.
+// account updates the statistics for a finished operation.
 func (w *writer) account(op *uring.Op, begun time.Time) {
 	s := &w.dir.stats
 	s.inFlight.Add(-1)
@@ -414,7 +362,7 @@ func opName(k uring.Kind) string {
 	return "write"
 }
 
-// queue is first come, first served. It does not allocate once it has grown.
+// queue is a FIFO queue. It does not allocate once it has grown to its working size.
 type queue[T any] struct {
 	items []T
 	head  int

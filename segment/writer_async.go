@@ -20,13 +20,13 @@ type asyncCoalescer struct {
 // canCoalesce says that what was appended last may wait. Under Log.mu.
 func (l *Log) canCoalesce(seg *segment) bool {
 	n := len(l.segments)
-	return l.cfg.Durability == Async && seg.size-seg.written < directBytes && l.async.flushTarget <= l.durable.Load() &&
+	return l.cfg.Durability == Async && seg.size-seg.written < directBytes && !l.async.flushing(l.durable.Load()) &&
 		seg.named && !l.lifecycle.stopping() && (n < 2 || l.segments[n-2].sealed())
 }
 
 // add puts the log on the list, unless it is there. Under Log.mu.
 func (z *asyncCoalescer) add(l *Log) {
-	if l.write.coalescing || l.write.queued {
+	if l.write.coalescing || l.write.commit == opQueued {
 		return
 	}
 	l.write.coalescing = true

@@ -2,24 +2,6 @@ package segment
 
 import "millrace/segment/journal"
 
-// writeState is what the writer knows about one log. Guarded by Log.mu.
-type writeState struct {
-	queued            bool   // in one of the writer's lists, to be committed
-	inFlight          bool   // a commit or flush is in flight
-	coalescing        bool   // in the list of the asyncCoalescer
-	writebackQueued   bool   // in one of the writer's lists, for write-back
-	stalled           bool   // waits for room in the journal
-	writingSegment    bool   // a write to a segment file is in flight: a commit or a write-back
-	meanCommitBytes   int    // moving average of the size of commits
-	writebackTo       int64  // a caller waits until everything committed below this offset is in the segment files
-	journalGeneration uint64 // of the last journal file that holds data of the log; 0 if none does
-	marks             markRing
-	points            pointRing
-}
-
-// countCommit adds a commit of n bytes to the moving average. Log.mu must be held.
-func (l *Log) countCommit(n int) { l.write.meanCommitBytes += (n - l.write.meanCommitBytes) / 8 }
-
 // How far a segment of a log is:
 //
 //	0 ... flushed ... written ... committed ... size
@@ -64,14 +46,14 @@ const (
 // commitPathFor says how the log's next bytes are to be committed now; noCommit if there is nothing to commit, or if it
 // has to wait for what is under way. Under Log.mu, on the writer.
 func (w *writer) commitPathFor(l *Log) commitPath {
-	if !l.canModify() || l.write.inFlight || w.dir.offline() != nil {
+	if !l.canModify() || l.write.commit == opInFlight || w.dir.offline() != nil {
 		return noCommit
 	}
 	if l.cfg.Durability == Async {
 		l.commitAsync()
 		l.checkFlushMessages() // what came during the last flush
 	}
-	if l.async.flushTarget > l.durable.Load() {
+	if l.async.flushing(l.durable.Load()) {
 		if seg := l.firstAwaitingWriteback(); seg != nil && seg.writtenOffset < l.async.flushTarget {
 			return noCommit // its spill comes first
 		}
@@ -82,8 +64,8 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 			return flushOnly
 		}
 		l.durable.Store(l.async.flushTarget) // a checkpoint has been quicker
-		w.owed = append(w.owed, l)
-		if l.cfg.Durability == Async && l.manyUnflushed() {
+		w.pendingAcks = append(w.pendingAcks, l)
+		if l.cfg.Durability == Async && l.async.reached(l.cfg.FlushMessages) {
 			return w.commitPathFor(l) // what came since has to be flushed too
 		}
 	}
@@ -105,7 +87,7 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 		// A few are better off with writes of their own than with waiting for a file. Many are not, and would have the file wait for them. But
 		// the checkpoint that makes room waits for those that are pending, and may itself wait for what takes long.
 		waits := w.dir.backpressure.ShouldStall(owes && (before.hasJournalOnlyData() || l.deferWriteback(before)),
-			w.files.len() >= writeDepth && l.checkpoint.pending == nil)
+			w.segments.commits.len() >= writeDepth && l.checkpoint.pending == nil)
 		if n := pending + journal.Overhead(l.name()); waits && n <= maxGroupBytes && w.dir.journal.ExpectsRoom(n+journal.Block, w.dir.preallocator.canAllocate()) {
 			w.stalled.add(l, n)
 			w.dir.backpressure.LogStalled()
@@ -113,9 +95,9 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 		}
 	}
 	if owes {
-		l.requestWriteback(before)
+		l.write.requestWriteback(before.durableOffset)
 	}
-	if owes || l.write.writingSegment {
+	if owes || l.write.writingSegment() {
 		return noCommit // after the spill
 	}
 	if w.dir.buffered() && !seg.writerMayFlush() {
@@ -142,7 +124,7 @@ func (l *Log) commitAsync() {
 
 // writebackDue says that committed bytes should be written to their segment now. Under Log.mu.
 func (l *Log) writebackDue() bool {
-	if l.lifecycle.closed() || l.write.writingSegment || l.truncation == truncationCutting || l.dir.offline() != nil {
+	if l.lifecycle.closed() || l.write.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
 		return false
 	}
 	seg := l.firstAwaitingWriteback()
@@ -151,7 +133,7 @@ func (l *Log) writebackDue() bool {
 	}
 	if seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining || l.cfg.Durability == Async || l.write.writebackTo > seg.writtenOffset ||
 		l.async.flushTarget > max(l.durable.Load(), seg.writtenOffset) ||
-		l.checkpoint.pending != nil && l.checkpoint.pending.offset > seg.writtenOffset {
+		l.checkpoint.waitsFor(seg.writtenOffset) {
 		return true
 	}
 	if l.deferWriteback(seg) {

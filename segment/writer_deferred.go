@@ -113,7 +113,7 @@ func (l *Log) restoreFromJournal(seg *segment, block bool) error {
 	if !block {
 		return ErrWouldBlock
 	}
-	l.requestWriteback(seg)
+	l.write.requestWriteback(seg.durableOffset)
 	l.submit()
 	for to := seg.journalOnly.to; seg.written < to && !l.lifecycle.closed() && !seg.dropped; {
 		if err := l.dir.offline(); err != nil {
@@ -155,7 +155,7 @@ func (l *Log) journalOnlyUpTo(generation uint64) (next int64, ok bool) {
 // awaitWriteback waits until what is committed now is in the segment files, or will not be. Under l.mu, which it gives up.
 func (l *Log) awaitWriteback() {
 	end := l.durable.Load()
-	l.write.writebackTo = max(l.write.writebackTo, end)
+	l.write.requestWriteback(end)
 	l.submit()
 	for !l.lifecycle.closed() && l.dir.offline() == nil {
 		if seg := l.firstAwaitingWriteback(); seg == nil || seg.writtenOffset >= end {
@@ -163,9 +163,4 @@ func (l *Log) awaitWriteback() {
 		}
 		l.changed.Wait()
 	}
-}
-
-// requestWriteback has what is committed of the segment written to its file, however much the disk has to do. Under l.mu.
-func (l *Log) requestWriteback(seg *segment) {
-	l.write.writebackTo = max(l.write.writebackTo, seg.durableOffset)
 }

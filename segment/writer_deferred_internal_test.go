@@ -124,13 +124,19 @@ func TestWhatComesBehindAShelfDoesNotFillTheMemory(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: memory, JournalBytes: 32 << 20})
 	l := openLog(t, d, "t", unlimited)
 	until(t, func() bool { saturate(t, l); commitPieces(t, l, 1); return d.hasJournalOnlyData.Load() })
-	l.mu.Lock()
-	l.write.writebackQueued = true // as if thousands of others were to be fetched first
-	l.mu.Unlock()
+	until(t, func() bool { // as if thousands of other logs were to be written back first
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		idle := l.write.writeback == opIdle
+		if idle {
+			l.write.writeback.set(opQueued)
+		}
+		return idle
+	})
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.write.writebackQueued = false
+		l.write.writeback.set(opIdle)
 		l.submit()
 	}()
 	until(t, func() bool { return !d.deferWriteback() })

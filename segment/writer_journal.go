@@ -11,70 +11,112 @@ import (
 )
 
 const (
-	// maxGroupBytes is the longest turn of the journal, bytes.
+	// maxGroupBytes is the maximum size of a commit group.
 	maxGroupBytes = 4 << 20
-	// minParallelGroupBytes is from how many bytes on a turn is begun while another is under way, so that the disk has it at hand when it is done with
-	// that. A smaller one waits, and takes along what comes meanwhile.
+	// minParallelGroupBytes is the size from which a group is submitted while another is in flight, to keep the disk
+	// busy. A smaller group waits and collects more logs.
 	minParallelGroupBytes = 1 << 20
-	// noRoom is writer.room while no log is added to a turn.
-	noRoom = -1
+	// roomUnknown is commitGroups.room outside of fillGroup.
+	roomUnknown = -1
 )
 
-// journalWrite is a turn of the journal. While some are under way the next is put together, from logs that are not in those.
+// commitGroups holds the writer's group commits to the journal. While up to journal.Depth groups are in flight, the
+// next one is filled from other logs. Only the writer uses it.
+type commitGroups struct {
+	waiting   queue[*Log] // logs that wait for a place in a group
+	filling   *journalWrite
+	free      []*journalWrite
+	inFlight  int
+	room      int64       // the journal's room in bytes, fixed for the duration of fillGroup
+	paceTimer *time.Timer // wakes the writer when a paced group is due; nil until first used
+}
+
+func (g *commitGroups) init() error {
+	g.room = roomUnknown
+	for range journal.Depth + 1 {
+		content, err := journal.NewGroup(maxGroupBytes)
+		if err != nil {
+			return err
+		}
+		t := &journalWrite{content: content}
+		t.op.Owner = t
+		g.free = append(g.free, t)
+	}
+	g.startNext()
+	return nil
+}
+
+func (g *commitGroups) unmap() {
+	if g.filling != nil {
+		g.filling.content.Free()
+	}
+	for _, t := range g.free {
+		t.content.Free()
+	}
+}
+
+func (g *commitGroups) empty() bool { return g.waiting.len() == 0 && g.filling.content.Empty() }
+
+// startNext takes a free group to fill.
+func (g *commitGroups) startNext() {
+	last := len(g.free) - 1
+	g.filling, g.free = g.free[last], g.free[:last]
+}
+
+// wakeAfter wakes the engine after wait.
+func (g *commitGroups) wakeAfter(wait time.Duration, e Engine) {
+	if g.paceTimer == nil {
+		g.paceTimer = time.AfterFunc(wait, e.Wake)
+	} else {
+		g.paceTimer.Reset(wait)
+	}
+}
+
+// journalWrite is one commit group and the write that makes it durable.
 type journalWrite struct {
 	op      uring.Op
 	iov     [1]unix.Iovec
 	content *journal.Group
-	parts   []groupMember
+	members []groupMember
 	place   journal.Place
 	begun   time.Time
 }
 
-// groupMember is what one log has in a turn.
+// groupMember is one log's entry in a commit group.
 type groupMember struct {
 	log  *Log
-	from int64 // position in the segment
-	at   int64 // and in the turn
+	from int64 // position of the data in the segment
+	at   int64 // position of the data in the group
 	upTo mark
 }
 
-func newJournalWrite() (*journalWrite, error) {
-	content, err := journal.NewGroup(maxGroupBytes)
-	if err != nil {
-		return nil, err
-	}
-	t := &journalWrite{content: content}
-	t.op.Owner = t
-	return t, nil
-}
-
-// groupAccepts says whether n bytes of the log fit into a turn by themselves. If not there is no journal file for them.
+// groupAccepts reports whether the journal has room for a group that holds only n bytes of the log.
 func (w *writer) groupAccepts(l *Log, n int64) bool {
-	room := w.room
-	if room == noRoom {
+	room := w.groups.room
+	if room == roomUnknown {
 		room = w.dir.journal.Room()
 	}
 	return n+journal.Overhead(l.name()) <= min(room, maxGroupBytes)
 }
 
-// fillGroup puts what the logs in w.small have into the turn that is put together, as far as there is room.
+// fillGroup adds waiting logs to the next commit group until it is full.
 func (w *writer) fillGroup() {
-	if w.small.len() == 0 {
+	if w.groups.waiting.len() == 0 {
 		return
 	}
-	w.room = w.dir.journal.Room()
-	defer func() { w.room = noRoom }()
-	for w.small.len() > 0 {
-		l := w.small.first()
+	w.groups.room = w.dir.journal.Room()
+	defer func() { w.groups.room = roomUnknown }()
+	for w.groups.waiting.len() > 0 {
+		l := w.groups.waiting.first()
 		l.mu.Lock()
-		form := w.commitPathFor(l)
-		full := form == viaJournal && !w.addToGroup(l)
+		path := w.commitPathFor(l)
+		full := path == viaJournal && !w.groups.add(l)
 		if !full {
-			w.small.pop()
-			l.write.queued = false
-			if form != viaJournal {
-				w.enqueue(l)
-			}
+			w.groups.waiting.pop()
+		}
+		if path != viaJournal {
+			l.write.commit.set(opIdle)
+			w.enqueue(l)
 		}
 		l.mu.Unlock()
 		if full {
@@ -83,32 +125,24 @@ func (w *writer) fillGroup() {
 	}
 }
 
-// nextGroup takes an empty turn to be put together.
-func (w *writer) nextGroup() {
-	last := len(w.freeGroups) - 1
-	w.group, w.freeGroups = w.freeGroups[last], w.freeGroups[:last]
-}
-
-// submitGroup writes the turn that was put together, unless it is empty or has to wait for others. True: there is room for more.
+// submitGroup writes the filled group, unless it is empty or must wait. It reports whether a new group can be filled.
 func (w *writer) submitGroup() bool {
-	t := w.group
-	if w.groupsInFlight == journal.Depth || t.content.Empty() || w.groupsInFlight > 0 && t.content.Size() < minParallelGroupBytes && !w.dir.opts.AlwaysDeferWriteback {
+	t := w.groups.filling
+	small := t.content.Size() < minParallelGroupBytes && !w.dir.opts.AlwaysDeferWriteback
+	if t.content.Empty() || w.groups.inFlight == journal.Depth || w.groups.inFlight > 0 && small {
 		return false
 	}
 	if wait := w.dir.backpressure.Pace(time.Now()); wait > 0 {
-		if w.paceTimer == nil {
-			w.paceTimer = time.AfterFunc(wait, w.engine.Wake)
-		} else {
-			w.paceTimer.Reset(wait)
-		}
+		w.groups.wakeAfter(wait, w.engine)
 		return false
 	}
 	if w.dir.journal.Claim() < int64(t.content.Size()) || w.dir.offline() != nil {
 		w.dir.journal.Unclaim()
-		if w.groupsInFlight > 0 {
-			return false // not beside what is under way
+		if w.groups.inFlight > 0 {
+			return false // try again when the groups in flight have completed
 		}
-		w.finishGroup(t, func(*groupMember) (durable int64) { return -1 }) // the room was given up since
+		// The room is gone since the group was filled. Queue its logs again.
+		w.finishGroup(t, func(*groupMember) (durable int64) { return -1 })
 		return true
 	}
 	t.place = w.dir.journal.Place(t.content)
@@ -116,20 +150,22 @@ func (w *writer) submitGroup() bool {
 	t.op.Kind, t.op.Fd, t.op.Off = uring.Write, t.place.Fd, t.place.Offset
 	t.op.Iov, t.op.Bytes, t.op.Durable = t.iov[:], len(t.place.Bytes), true
 	t.begun = time.Now()
-	w.dir.backpressure.GroupSubmitted(t.begun, t.content.Size(), w.dir.journal.Remaining(w.dir.preallocator.canAllocate()))
-	w.groupsInFlight++
-	w.nextGroup()
+	remaining := w.dir.journal.Remaining(w.dir.preallocator.canAllocate())
+	w.dir.backpressure.GroupSubmitted(t.begun, t.content.Size(), remaining)
+	w.groups.inFlight++
+	w.groups.startNext()
 	w.launch(&t.op, t.begun)
 	return true
 }
 
-// addToGroup copies the log's uncommitted bytes into the turn. False: they do not fit any more. Under Log.mu.
-func (w *writer) addToGroup(l *Log) bool {
-	t := w.group
+// add copies the log's uncommitted bytes into the group being filled, and reports whether they fit. Log.mu must be
+// held.
+func (g *commitGroups) add(l *Log) bool {
+	t := g.filling
 	seg := l.firstUncommitted()
 	upTo := mark{seg, seg.size, seg.nextOffset}
 	n := int(upTo.pos - seg.durablePos)
-	if !t.content.Fits(l.name(), n, w.room) {
+	if !t.content.Fits(l.name(), n, g.room) {
 		return false
 	}
 	dst, at := t.content.Add(&journal.Entry{
@@ -139,13 +175,13 @@ func (w *writer) addToGroup(l *Log) bool {
 		panic(fmt.Sprintf("segment: %s: bytes to be committed are not in memory", seg.path))
 	}
 	t.content.Sum()
-	l.countCommit(n)
-	t.parts = append(t.parts, groupMember{l, seg.durablePos, at, upTo})
-	l.write.inFlight = true
+	l.write.countCommit(n)
+	t.members = append(t.members, groupMember{l, seg.durablePos, at, upTo})
+	l.write.beginCommit(viaJournal)
 	return true
 }
 
-// completeGroup takes in a turn that is written: all its logs advance.
+// completeGroup handles a finished journal write, and advances all logs in the group.
 func (w *writer) completeGroup(t *journalWrite) {
 	w.account(&t.op, t.begun)
 	if t.op.Err != nil {
@@ -154,7 +190,7 @@ func (w *writer) completeGroup(t *journalWrite) {
 	} else {
 		w.dir.journal.Done(t.place)
 		w.dir.stats.journalWrites.Add(1)
-		w.dir.stats.journalLogs.Add(int64(len(t.parts)))
+		w.dir.stats.journalLogs.Add(int64(len(t.members)))
 		w.dir.stats.journalBytes.Add(int64(t.content.Size()))
 		if w.dir.journal.NeedsFile() {
 			w.dir.preallocator.notifier.wake()
@@ -163,46 +199,48 @@ func (w *writer) completeGroup(t *journalWrite) {
 			w.dir.checkpointer.notifier.wake()
 		}
 	}
-	w.groupsInFlight--
-	w.freeGroups = append(w.freeGroups, t)
+	w.groups.inFlight--
+	w.groups.free = append(w.groups.free, t)
 	ok := t.op.Err == nil && w.dir.offline() == nil
 	w.dir.backpressure.GroupCompleted(time.Now(), t.content.Size())
-	shelve, all := !w.dir.pool.LowUsage(), w.dir.pool.HighUsage()
+	release, all := !w.dir.pool.LowUsage(), w.dir.pool.HighUsage()
 	if w.dir.opts.AlwaysDeferWriteback {
-		shelve, all = true, true
+		release, all = true, true
 	}
 	w.finishGroup(t, func(p *groupMember) (durable int64) {
 		if !ok {
 			return -1
 		}
-		p.log.committedTo(p.upTo)
-		p.log.write.journalGeneration, p.upTo.seg.journaled = t.place.Generation, t.place.Generation
-		p.upTo.seg.addJournalExtent(journalExtent{p.from, p.upTo.offset, t.place.File, t.place.Offset + p.at, t.place.Generation}, p.upTo.pos)
-		// Also when nothing is put off any more: what is behind a shelf cannot be written before that, and would fill the memory.
-		if shelve && !p.log.write.writingSegment && (p.upTo.seg.hasJournalOnlyData() || p.log.deferWriteback(p.upTo.seg)) && p.log.tail.releaseJournaled(all) {
+		l, seg, at := p.log, p.upTo.seg, &t.place
+		l.committedTo(p.upTo)
+		l.write.journalGeneration, seg.journaled = at.Generation, at.Generation
+		seg.addJournalExtent(journalExtent{p.from, p.upTo.offset, at.File, at.Offset + p.at, at.Generation}, p.upTo.pos)
+		// Bytes that follow journal-only data are released even when write-back is no longer deferred. They cannot
+		// be written before that data, and would fill the memory.
+		if release && !l.write.writingSegment() && (seg.hasJournalOnlyData() || l.deferWriteback(seg)) &&
+			l.tail.releaseJournaled(all) {
 			w.dir.hasJournalOnlyData.Store(true)
 		}
 		return p.upTo.offset
 	})
 }
 
-// finishGroup empties a turn. What became of each log's part is told by outcome, under Log.mu: the new durable offset, or -1.
+// finishGroup ends the commit of each member and empties the group. outcome is called with Log.mu held, and returns the
+// member's new durable offset or -1.
 func (w *writer) finishGroup(t *journalWrite, outcome func(*groupMember) (durable int64)) {
 	t.content.Reset()
-	for i := range t.parts {
-		l := t.parts[i].log
+	for i := range t.members {
+		l := t.members[i].log
 		l.mu.Lock()
-		l.write.inFlight = false
-		durable := outcome(&t.parts[i])
-		if !l.write.queued {
-			w.enqueue(l)
-		}
+		l.write.commit.set(opIdle)
+		durable := outcome(&t.members[i])
+		w.enqueue(l)
 		l.changed.Broadcast()
 		l.mu.Unlock()
 		if durable >= 0 {
 			l.notifyDurable(durable)
 		}
-		t.parts[i] = groupMember{}
+		t.members[i] = groupMember{}
 	}
-	t.parts = t.parts[:0]
+	t.members = t.members[:0]
 }

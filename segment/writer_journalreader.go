@@ -71,32 +71,38 @@ func (f *journalReader) work() {
 // writeBackFromJournal writes the oldest bytes on the log's shelf to their segment, maxSpill at most. The log is handed to the writer then, which sees
 // whether there is more. mem and scratch are aligned memory.
 func (l *Log) writeBackFromJournal(mem, scratch []byte) {
+	var out *file
+	defer func() {
+		if out != nil {
+			out.Release() // may close the file, so it runs after the unlock
+		}
+	}()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.write.writebackQueued = false
 	seg := l.firstAwaitingWriteback()
 	if !l.writebackDue() || !seg.hasJournalOnlyData() {
+		l.write.writeback.set(opIdle)
 		l.submit()
 		l.changed.Broadcast()
 		return
 	}
-	out := seg.retainOut()
-	if out == nil {
+	if out = seg.retainOut(); out == nil {
+		l.write.writeback.set(opIdle)
 		l.changed.Broadcast()
 		return
 	}
-	defer out.Release()
 	f := journalCopy{written: seg.written, from: seg.written - seg.written%l.dir.align, edge: seg.journalOnly.edge, align: l.dir.align}
 	var upTo mark
 	f.extents, upTo = seg.nextJournalExtents(f.from + maxWritebackBytes)
 	if !f.extents[0].file.Hold() {
+		l.write.writeback.set(opIdle)
 		l.mu.Unlock()
 		time.Sleep(time.Millisecond)
 		l.mu.Lock()
 		l.continueWriteback()
 		return
 	}
-	l.write.writingSegment = true
+	l.write.writeback.set(opInFlight)
 	l.mu.Unlock()
 	b, err := f.read(out.fd, mem, scratch)
 	f.extents[0].file.Release()
@@ -107,7 +113,7 @@ func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 		l.dir.fail(fmt.Errorf("take bytes %d to %d of %s from the journal: %w", f.written, upTo.pos, seg.path+logSuffix, err))
 	}
 	l.mu.Lock()
-	l.write.writingSegment = false
+	l.write.writeback.set(opIdle)
 	if err == nil && !l.lifecycle.closed() && l.dir.offline() == nil {
 		l.wrote(upTo)
 		if seg.hasJournalOnlyData() {
@@ -123,8 +129,8 @@ func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 
 // continueWriteback hands the log in for what is left. Under l.mu.
 func (l *Log) continueWriteback() {
-	if !l.write.writebackQueued && l.writebackDue() && l.firstAwaitingWriteback().hasJournalOnlyData() { // the writer may not come to look at it before that
-		l.write.writebackQueued = true
+	if l.write.writeback == opIdle && l.writebackDue() && l.firstAwaitingWriteback().hasJournalOnlyData() { // the writer may not come to look at it before that
+		l.write.writeback.set(opQueued)
 		l.dir.journalReader.push(l)
 	}
 	l.submit()

@@ -1,28 +1,107 @@
 package segment
 
 import (
+	"fmt"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/slab"
 	"millrace/segment/uring"
 )
 
-// writeOp is one operation on a segment file under way.
+const (
+	// writeDepth is how many segment files are written at once. The kernel merges their flushes: with 16 partitions,
+	// a depth of 16 was a sixth to a third faster than 4.
+	writeDepth = 16
+	// writebackDepth limits the write-backs in flight, because they compete with commits for the disk: with 1,024
+	// partitions, 6 was a quarter faster than 15. The limit is lifted when memory is short.
+	writebackDepth = 6
+	// reservedWritebacks is how many writeOps commits must leave to write-backs. Otherwise a stream of direct commits
+	// would starve write-back, and the journal could never be recycled.
+	reservedWritebacks = 2
+	// maxWrite is the maximum size of a write in bytes, unless a single batch is larger.
+	maxWrite = 4 << 20
+)
+
+// segmentWrites shares a fixed set of writeOps between direct commits and write-backs. Only the writer uses it.
+type segmentWrites struct {
+	commits            queue[*Log] // logs that wait for a direct write or a flush
+	writebacks         queue[*Log] // logs that wait for a write-back
+	free               []*writeOp
+	writebacksInFlight int
+}
+
+func (s *segmentWrites) init(depth int) error {
+	for range depth {
+		mem, err := unix.Mmap(-1, 0, blockSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+		if err != nil {
+			return fmt.Errorf("mmap: %w", err)
+		}
+		f := &writeOp{bounce: mem}
+		f.op.Owner = f
+		s.free = append(s.free, f)
+	}
+	return nil
+}
+
+func (s *segmentWrites) unmap() {
+	for _, f := range s.free {
+		_ = unix.Munmap(f.bounce)
+	}
+	s.free = nil
+}
+
+func (s *segmentWrites) empty() bool { return s.commits.len()+s.writebacks.len() == 0 }
+
+// canStartCommit reports whether a commit is queued and a writeOp is free that is not reserved for write-back.
+func (s *segmentWrites) canStartCommit() bool {
+	return s.commits.len() > 0 && len(s.free) > min(s.writebacks.len(), max(reservedWritebacks-s.writebacksInFlight, 0))
+}
+
+// canStartWriteback reports whether a write-back is queued and may start. Beyond their reserved share, write-backs
+// leave one writeOp free for commits.
+func (s *segmentWrites) canStartWriteback(pool *slab.Pool) bool {
+	free := len(s.free) > 1 || len(s.free) == 1 && s.writebacksInFlight < reservedWritebacks
+	return s.writebacks.len() > 0 && free && (s.writebacksInFlight < writebackDepth || pool.HighUsage())
+}
+
+// next returns a free writeOp to prepare. It stays free until acquire is called.
+func (s *segmentWrites) next() *writeOp { return s.free[len(s.free)-1] }
+
+// acquire marks the writeOp that next returned as in flight.
+func (s *segmentWrites) acquire(f *writeOp) {
+	s.free = s.free[:len(s.free)-1]
+	if f.path == writeback {
+		s.writebacksInFlight++
+	}
+}
+
+// release frees a completed writeOp. It may close the segment's file, so Log.mu must not be held.
+func (s *segmentWrites) release(f *writeOp) {
+	if f.path == writeback {
+		s.writebacksInFlight--
+	}
+	f.out.Release()
+	f.log, f.seg, f.out, f.upTo = nil, nil, nil, mark{}
+	s.free = append(s.free, f)
+}
+
+// writeOp is one write or flush of a segment file. Its methods require Log.mu.
 type writeOp struct {
 	op     uring.Op
 	iov    []unix.Iovec
-	bounce []byte // mapped memory: the last, partial block of a direct write, padded
+	bounce []byte // mapped memory for the last, partial block of a direct write, padded with zeros
 	path   commitPath
 	log    *Log
 	seg    *segment
 	out    *file
-	from   int64 // seg.written when it began
-	upTo   mark  // what is written, or flushed, when it is done; of a spill the offset may be of a boundary before pos
+	from   int64 // seg.written when the operation began
+	upTo   mark  // where the operation ends; for a write-back, offset may belong to a boundary before pos
 	begun  time.Time
 }
 
-// begin takes hold of the segment's file. False: it is not open. Under Log.mu, like the functions that follow.
+// begin takes a reference to the segment's file. It returns false if the file is not open.
 func (f *writeOp) begin(l *Log, seg *segment, k commitPath) bool {
 	if f.out = seg.retainOut(); f.out == nil {
 		return false
@@ -32,21 +111,21 @@ func (f *writeOp) begin(l *Log, seg *segment, k commitPath) bool {
 	return true
 }
 
-// prepareCommit fills in a durable write of the oldest segment with uncommitted bytes, with what the journal had of it
-// before.
+// prepareCommit prepares a durable write of the oldest segment with uncommitted bytes. The write includes any earlier
+// bytes that were committed through the journal and not yet written back.
 func (f *writeOp) prepareCommit(l *Log) bool {
 	seg := l.firstUncommitted()
 	if !f.begin(l, seg, viaSegment) {
 		return false
 	}
 	f.upTo = l.write.marks.upTo(seg, max(seg.written+maxWrite, seg.durablePos+1))
-	l.countCommit(int(f.upTo.pos - seg.durablePos))
+	l.write.countCommit(int(f.upTo.pos - seg.durablePos))
 	f.gather(l)
 	f.op.Durable = true
 	return true
 }
 
-// prepareWriteback fills in a write of committed bytes of the oldest segment that has some not in its file.
+// prepareWriteback prepares a write of the oldest committed bytes that are not in their segment file.
 func (f *writeOp) prepareWriteback(l *Log) bool {
 	seg := l.firstAwaitingWriteback()
 	if !f.begin(l, seg, writeback) {
@@ -62,14 +141,15 @@ func (f *writeOp) prepareWriteback(l *Log) bool {
 	return true
 }
 
-// setWritebackTarget notes where writes in pieces are on their way to.
+// setWritebackTarget records the batch boundary that a write-back in several parts is heading for. The parts can end in
+// the middle of a batch, so writtenOffset advances only when they reach this boundary.
 func (s *segment) setWritebackTarget() {
 	if s.writebackTarget.pos <= s.written {
 		s.writebackTarget = mark{s, s.durablePos, s.durableOffset}
 	}
 }
 
-// prepareFlush fills in a flush of the oldest segment with unflushed bytes.
+// prepareFlush prepares a flush of the oldest segment with unflushed bytes.
 func (f *writeOp) prepareFlush(l *Log) bool {
 	seg := l.first(func(s *segment) bool { return s.flushed < s.written })
 	if !f.begin(l, seg, flushOnly) {
@@ -103,7 +183,7 @@ func (f *writeOp) gather(l *Log) {
 	f.op.Kind, f.op.Off, f.op.Iov, f.op.Bytes = uring.Write, from, f.iov, int(bytes)
 }
 
-// completed advances the log past the finished operation. It returns the new durable offset, -1 if that is as it was.
+// completed applies the finished operation to the log. It returns the offset to acknowledge, or -1 for none.
 func (f *writeOp) completed() (durable int64) {
 	l, seg := f.log, f.seg
 	if f.path == flushOnly {
@@ -113,8 +193,7 @@ func (f *writeOp) completed() (durable int64) {
 	l.wrote(f.upTo)
 	durable = -1
 	if f.path == viaSegment {
-		// Such a write may reach the disk without a flush of what the device holds of others: what was spilled before
-		// it is on the disk only if it was flushed.
+		// A durable write need not flush the device's cache, so it says nothing about earlier write-backs.
 		if seg.flushed == f.from {
 			seg.flushed = f.upTo.pos
 		}
@@ -129,7 +208,7 @@ func (f *writeOp) completed() (durable int64) {
 	return durable
 }
 
-// wrote advances what is in the segment's file.
+// wrote records that the segment's file is written up to m, and releases the slabs below. Log.mu must be held.
 func (l *Log) wrote(m mark) {
 	m.seg.written, m.seg.writtenOffset = m.pos, m.offset
 	if g := &m.seg.writebackTarget; g.pos > 0 && g.pos <= m.pos {

@@ -47,9 +47,7 @@ func (w *writer) resumeStalled() {
 	for _, l := range logs {
 		l.mu.Lock()
 		l.write.stalled = false
-		if !l.write.queued {
-			w.enqueue(l)
-		}
+		w.enqueue(l)
 		l.mu.Unlock()
 	}
 }
