@@ -20,7 +20,7 @@ func verifyCommand() *cobra.Command {
 		Args: requirePaths,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			unclean := false
-			r := inspect.Report{Found: func(d inspect.Damage) { fmt.Fprintln(cmd.OutOrStdout(), d) }}
+			r := inspect.Report{Found: func(d inspect.Problem) { fmt.Fprintln(cmd.OutOrStdout(), d) }}
 			for _, path := range args {
 				unclean = warnIfUnclean(cmd.ErrOrStderr(), path) || unclean
 				before := r.Files
@@ -32,8 +32,8 @@ func verifyCommand() *cobra.Command {
 				}
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%d files, %d batches, %d records, %d bytes: ", r.Files, r.Batches, r.Records, r.Bytes)
-			if r.Damages > 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "problems found: %d\n", r.Damages)
+			if r.Problems > 0 {
+				fmt.Fprintf(cmd.OutOrStdout(), "problems found: %d\n", r.Problems)
 				return exitStatus(1)
 			}
 			fmt.Fprint(cmd.OutOrStdout(), "no corruption found")

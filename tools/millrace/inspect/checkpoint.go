@@ -11,8 +11,8 @@ import (
 	"millrace/segment/checkpointfile"
 )
 
-// readCheckpoint reads Kafka's checkpoint format: a version, a count, and that many lines of fields. An empty file is
-// one that was made and not yet written.
+// readCheckpoint reads Kafka's checkpoint format: a version, a count, and that many lines of fields. An empty file has
+// been created but not yet written, and has no entries.
 func readCheckpoint(path string, fields int) ([][]string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -25,11 +25,11 @@ func readCheckpoint(path string, fields int) ([][]string, error) {
 	s := bufio.NewScanner(f)
 	number := func(what string) (int, error) {
 		if !s.Scan() {
-			return 0, fmt.Errorf("%s: no %s", path, what)
+			return 0, fmt.Errorf("%s: missing %s", path, what)
 		}
 		n, err := strconv.Atoi(strings.TrimSpace(s.Text()))
 		if err != nil || n < 0 {
-			return 0, fmt.Errorf("%s: %s is %q", path, what, s.Text())
+			return 0, fmt.Errorf("%s: invalid %s %q", path, what, s.Text())
 		}
 		return n, nil
 	}
@@ -38,7 +38,7 @@ func readCheckpoint(path string, fields int) ([][]string, error) {
 		return nil, err
 	}
 	if version != 0 {
-		return nil, fmt.Errorf("%s: version %d", path, version)
+		return nil, fmt.Errorf("%s: unsupported version %d", path, version)
 	}
 	count, err := number("count")
 	if err != nil {
@@ -48,7 +48,7 @@ func readCheckpoint(path string, fields int) ([][]string, error) {
 	for s.Scan() {
 		line := strings.Fields(s.Text())
 		if len(line) != fields {
-			return nil, fmt.Errorf("%s: line %d: %q", path, len(lines)+3, s.Text())
+			return nil, fmt.Errorf("%s: malformed line %d: %q", path, len(lines)+3, s.Text())
 		}
 		lines = append(lines, line)
 	}
@@ -56,7 +56,7 @@ func readCheckpoint(path string, fields int) ([][]string, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if len(lines) != count {
-		return nil, fmt.Errorf("%s: %d lines, the count is %d", path, len(lines), count)
+		return nil, fmt.Errorf("%s: %d entries, but the header says %d", path, len(lines), count)
 	}
 	return lines, nil
 }
@@ -78,7 +78,7 @@ func readEpochs(path string) ([]epochStart, error) {
 		offset, err2 := strconv.ParseInt(line[1], 10, 64)
 		e := epochStart{int32(epoch), offset}
 		if err1 != nil || err2 != nil || epoch < 0 || offset < 0 {
-			return nil, fmt.Errorf("%s: line %d: %q", path, i+3, strings.Join(line, " "))
+			return nil, fmt.Errorf("%s: malformed line %d: %q", path, i+3, strings.Join(line, " "))
 		}
 		if n := len(out); n > 0 && (e.epoch <= out[n-1].epoch || e.offset < out[n-1].offset) {
 			return nil, fmt.Errorf("%s: line %d: epoch %d from offset %d comes after epoch %d from offset %d", path, i+3,
@@ -97,20 +97,20 @@ func dumpEpochs(w io.Writer, path string) error {
 	return err
 }
 
-// epochCheck is the leader epochs of a partition.
+// epochCheck checks batches against a partition's leader epoch checkpoint.
 type epochCheck struct{ epochs []epochStart }
 
-// verifyEpochs checks the file.
+// verifyEpochs checks a leader-epoch-checkpoint file.
 func verifyEpochs(path string, r *Report) epochCheck {
 	r.Files++
 	epochs, err := readEpochs(path)
 	if err != nil {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 	}
 	return epochCheck{epochs}
 }
 
-// check says whether each batch carries the epoch of its offset.
+// check reports the first batch whose leader epoch differs from the checkpoint's epoch for its offset.
 func (c epochCheck) check(log *segmentLog, r *Report) {
 	i := -1
 	for _, b := range log.batches {
@@ -118,7 +118,7 @@ func (c epochCheck) check(log *segmentLog, r *Report) {
 			i++
 		}
 		if i >= 0 && c.epochs[i].epoch != b.epoch {
-			r.damage(log.path, b.pos, "batch of offset %d: leader epoch %d, of the checkpoint %d", b.base, b.epoch, c.epochs[i].epoch)
+			r.problem(log.path, b.pos, "batch at offset %d: leader epoch is %d, but the checkpoint says %d", b.base, b.epoch, c.epochs[i].epoch)
 			return
 		}
 	}
@@ -147,13 +147,13 @@ func verifyCheckpoint(path string, r *Report) error {
 		}
 	}
 	if err != nil {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 		return nil
 	}
 	for _, l := range lines {
 		_, err1 := strconv.ParseInt(l[1], 10, 32)
 		if offset, err2 := strconv.ParseInt(l[2], 10, 64); err1 != nil || err2 != nil || offset < 0 {
-			r.damage(path, -1, "%s-%s has offset %s", l[0], l[1], l[2])
+			r.problem(path, -1, "invalid entry: %s-%s has offset %s", l[0], l[1], l[2])
 		}
 	}
 	return nil

@@ -6,16 +6,16 @@ import (
 	"strconv"
 )
 
-// gaps are where a partition may lack offsets, because it was compacted.
+// gaps describes where compaction may have left gaps in a partition's offsets.
 type gaps struct {
-	inside bool // between the batches of a segment
-	// below is the offset below which segments need not follow each other either: Kafka leaves such gaps, Millrace does
-	// not, and has an entry in delete-horizon-checkpoint for what it has compacted.
+	inside bool // gaps are allowed between the batches of a segment
+	// below is the offset below which gaps are also allowed between segments. Kafka leaves such gaps. Millrace does
+	// not, and lists the partitions that it has compacted in delete-horizon-checkpoint.
 	below int64
 }
 
-// gapsOf reads that from the checkpoints of the log dir that a partition's directory is in. Without them, or if they
-// cannot be read, which is reported where they are verified themselves, there are no gaps.
+// gapsOf derives the allowed gaps from the checkpoints of the log dir that contains the partition directory. If the
+// checkpoints are missing or unreadable, no gaps are allowed; verifyCheckpoint reports unreadable ones.
 func gapsOf(partition string) gaps {
 	abs, err := filepath.Abs(partition)
 	if err != nil {
@@ -29,7 +29,7 @@ func gapsOf(partition string) gaps {
 	return gaps{compacted, clean}
 }
 
-// checkpointed is the offset that a checkpoint has for a partition.
+// checkpointed returns a partition's offset from a checkpoint file.
 func checkpointed(path, partition string) (offset int64, ok bool) {
 	lines, err := readCheckpoint(path, 3)
 	if err != nil {

@@ -1,15 +1,16 @@
-// Package inspect reads the files of a log dir without a broker: it prints them, and finds what is damaged.
+// Package inspect reads the files of a log dir without a broker, to print them or to check them for corruption.
 //
-// It decodes the formats by itself wherever that is short, instead of asking the packages that write them, so that a
-// mistake there does not hide here. Nothing is ever written, and memory is bounded by the size of the files.
+// Where a format is simple, the package decodes it independently of the package that writes it, so that a bug there
+// cannot hide itself here. It never writes, and its memory use is bounded by the size of the files.
 //
-//	.log                     record batches v2, zeros are the end
-//	.index .timeindex        entries that point into the .log beside them
+//	.log                     v2 record batches, optionally followed by zeros
+//	.index .timeindex        entries that point into the segment's .log file
 //	.txnindex                aborted transactions
-//	.snapshot                producers
-//	leader-epoch-checkpoint  epochs and their first offsets
-//	*-checkpoint             offsets by partition, of a log dir
+//	.snapshot                producer state
+//	leader-epoch-checkpoint  leader epochs and their start offsets
+//	*-checkpoint             an offset for each partition of a log dir
 //	meta.properties partition.metadata .kafka_cleanshutdown
+//	.journal/ .millrace_stopped
 //
-// A log dir is looked at while no broker uses it: of a running one, the ends of files are not yet consistent.
+// Stop the broker first: while it runs, the ends of the files are not consistent with each other.
 package inspect

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// Dump prints a file, or each file under a directory; with records also the records of each batch. It goes on after
-// a file that cannot be read, and returns the first such error.
+// Dump prints a file, or every known file under a directory. If records is set, it also prints the records of each
+// batch. It continues past unreadable files and returns the first error.
 func Dump(w io.Writer, path string, records bool) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -62,10 +62,10 @@ func dumpFile(w io.Writer, path string, records bool) error {
 		return dumpPartitionMetadata(w, path)
 	case journalFile:
 		return dumpJournal(w, path)
-	case stoppedFile:
-		return dumpStopped(w, path)
+	case manifestFile:
+		return dumpManifest(w, path)
 	case cleanShutdownFile:
 		return dumpText(w, path)
 	}
-	return fmt.Errorf("%s: not the name of a file of a log dir", path)
+	return fmt.Errorf("%s: unrecognized file name", path)
 }

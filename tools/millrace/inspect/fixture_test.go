@@ -95,7 +95,7 @@ func read(t *testing.T, path string) []byte {
 // verify returns the lines of damage, with dir cut off.
 func verify(t *testing.T, dir, path string) (lines []string, r Report) {
 	t.Helper()
-	r.Found = func(d Damage) { lines = append(lines, strings.TrimPrefix(d.String(), dir+"/")) }
+	r.Found = func(d Problem) { lines = append(lines, strings.TrimPrefix(d.String(), dir+"/")) }
 	if err := Verify(path, &r); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ const (
 	offsetEntry = 8
 	timeEntry   = 12
 	txnEntry    = 34
-	maxIndex    = 1 << 30 // more than segment.index.bytes can sensibly be
+	maxIndex    = 1 << 30 // larger than any sensible segment.index.bytes
 )
 
 // readIndex reads a whole index file: indexes are small.
@@ -27,15 +27,15 @@ func readIndex(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// eachEntry calls f with each entry up to the zeros that follow the last one, and returns where those begin. An index
-// that a broker did not close ends in its preallocated space.
+// eachEntry calls f with each entry before the trailing zeros, and returns the position of those zeros. An index that
+// was not closed cleanly ends in preallocated space.
 func eachEntry(b []byte, size int, f func(pos int, entry []byte)) (end int) {
 	used := len(b) / size * size
 	for used > 0 && allZero(b[used-size:used]) {
 		used -= size
 	}
-	// Offset 0 of the segment at position 0, or at time 0, is an entry of zeros. It is only ever the first one, and
-	// then nothing is lost by leaving it out.
+	// The segment's base offset at position 0 or timestamp 0 is also an entry of zeros. It can only be the first entry,
+	// and omitting it loses nothing.
 	for pos := 0; pos < used; pos += size {
 		f(pos, b[pos:pos+size])
 	}
@@ -74,7 +74,7 @@ func dumpRest(w io.Writer, size, end int) {
 	}
 }
 
-// verifyOffsetIndex holds each entry against the batch it points to. log may be nil.
+// verifyOffsetIndex checks each entry against the batch that it points to. log may be nil.
 func verifyOffsetIndex(path string, log *segmentLog, r *Report) error {
 	b, err := readIndex(path)
 	if err != nil {
@@ -87,7 +87,7 @@ func verifyOffsetIndex(path string, log *segmentLog, r *Report) error {
 	eachEntry(b, offsetEntry, func(pos int, e []byte) {
 		offset, position := base+int64(binary.BigEndian.Uint32(e)), int64(binary.BigEndian.Uint32(e[4:]))
 		if offset <= lastOffset || position < lastPosition {
-			r.damage(path, int64(pos), "offset %d at %d comes after offset %d at %d", offset, position, lastOffset, lastPosition)
+			r.problem(path, int64(pos), "offset %d at %d comes after offset %d at %d", offset, position, lastOffset, lastPosition)
 		}
 		lastOffset, lastPosition = offset, position
 		if log == nil {
@@ -95,16 +95,16 @@ func verifyOffsetIndex(path string, log *segmentLog, r *Report) error {
 		}
 		switch x, ok := log.at(position); {
 		case !ok && (log.whole || position < log.end):
-			r.damage(path, int64(pos), "offset %d: no batch begins at position %d of the log", offset, position)
+			r.problem(path, int64(pos), "offset %d: no batch begins at position %d of the log", offset, position)
 		case ok && (offset < x.base || offset > x.last):
-			r.damage(path, int64(pos), "offset %d: the batch at position %d has offsets %d to %d", offset, position, x.base, x.last)
+			r.problem(path, int64(pos), "offset %d: the batch at position %d has offsets %d to %d", offset, position, x.base, x.last)
 		}
 	})
 	return nil
 }
 
-// verifyTimeIndex checks that times and offsets rise and that no record before an entry's offset is newer than its
-// time. log may be nil.
+// verifyTimeIndex checks that timestamps and offsets increase, and that each entry has the largest timestamp up to its
+// offset. log may be nil.
 func verifyTimeIndex(path string, log *segmentLog, r *Report) error {
 	b, err := readIndex(path)
 	if err != nil {
@@ -114,12 +114,12 @@ func verifyTimeIndex(path string, log *segmentLog, r *Report) error {
 	verifyLength(path, b, timeEntry, r)
 	base, _ := baseOffset(path)
 	lastTime, lastOffset := int64(-1), int64(-1)
-	newest, seen := int64(-1), 0 // of the batches up to the entry
-	emptied := int64(-1)         // of those that compaction has emptied: Kafka counts them, Millrace does not
+	newest, seen := int64(-1), 0 // largest timestamp and number of the batches up to the entry
+	emptied := int64(-1)         // largest timestamp of batches emptied by compaction; only Kafka indexes those
 	eachEntry(b, timeEntry, func(pos int, e []byte) {
 		timestamp, offset := int64(binary.BigEndian.Uint64(e)), base+int64(binary.BigEndian.Uint32(e[8:]))
 		if timestamp <= lastTime || offset < lastOffset {
-			r.damage(path, int64(pos), "time %d, offset %d comes after time %d, offset %d", timestamp, offset, lastTime, lastOffset)
+			r.problem(path, int64(pos), "time %d, offset %d comes after time %d, offset %d", timestamp, offset, lastTime, lastOffset)
 		}
 		lastTime, lastOffset = timestamp, offset
 		if log == nil {
@@ -134,9 +134,9 @@ func verifyTimeIndex(path string, log *segmentLog, r *Report) error {
 		}
 		switch _, ok := log.holding(offset); {
 		case !ok && log.whole:
-			r.damage(path, int64(pos), "time %d: the log has no offset %d", timestamp, offset)
+			r.problem(path, int64(pos), "time %d: the log has no offset %d", timestamp, offset)
 		case ok && newest != timestamp && max(newest, emptied) != timestamp:
-			r.damage(path, int64(pos), "time %d, offset %d: the newest record up to that offset has time %d", timestamp, offset, newest)
+			r.problem(path, int64(pos), "time %d, offset %d: the newest record up to that offset has time %d", timestamp, offset, newest)
 		}
 	})
 	return nil
@@ -144,11 +144,11 @@ func verifyTimeIndex(path string, log *segmentLog, r *Report) error {
 
 func verifyLength(path string, b []byte, entry int, r *Report) {
 	if rest := len(b) % entry; rest != 0 && !allZero(b[len(b)-rest:]) {
-		r.damage(path, int64(len(b)-rest), "the file ends inside an entry")
+		r.problem(path, int64(len(b)-rest), "the file ends inside an entry")
 	}
 }
 
-// at finds the batch that begins at a position.
+// at returns the batch that begins at position.
 func (s *segmentLog) at(position int64) (extent, bool) {
 	i := sort.Search(len(s.batches), func(i int) bool { return s.batches[i].pos >= position })
 	if i == len(s.batches) || s.batches[i].pos != position {
@@ -157,7 +157,7 @@ func (s *segmentLog) at(position int64) (extent, bool) {
 	return s.batches[i], true
 }
 
-// holding finds the batch that has an offset.
+// holding returns the batch that contains offset.
 func (s *segmentLog) holding(offset int64) (extent, bool) {
 	i := sort.Search(len(s.batches), func(i int) bool { return s.batches[i].last >= offset })
 	if i == len(s.batches) || s.batches[i].base > offset {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// kind is what a file is, by its name.
+// kind is the type of a file, as determined by its name.
 type kind int
 
 const (
@@ -22,7 +22,7 @@ const (
 	partitionMetadataFile
 	cleanShutdownFile
 	journalFile
-	stoppedFile
+	manifestFile
 	ignoredFile // .lock and leftovers that the next start removes
 )
 
@@ -41,7 +41,7 @@ func kindOf(path string) kind {
 	case ".kafka_cleanshutdown":
 		return cleanShutdownFile
 	case ".millrace_stopped":
-		return stoppedFile
+		return manifestFile
 	case ".millrace_replayed":
 		return checkpointFile
 	case ".lock", ".millrace_after_kafka":
@@ -67,7 +67,7 @@ func kindOf(path string) kind {
 	return unknownFile
 }
 
-// baseOffset is the offset in the name of a segment's file; false if the name has none.
+// baseOffset returns the offset in the name of a segment file, and false if the name has none.
 func baseOffset(path string) (int64, bool) {
 	name, _, _ := strings.Cut(filepath.Base(path), ".")
 	if len(name) != 20 {
@@ -77,7 +77,7 @@ func baseOffset(path string) (int64, bool) {
 	return n, err == nil && n >= 0
 }
 
-// partitionDir splits the name of a directory TOPIC-PARTITION.
+// partitionDir parses a directory name of the form TOPIC-PARTITION.
 func partitionDir(path string) (topic string, partition int32, ok bool) {
 	name := filepath.Base(path)
 	i := strings.LastIndexByte(name, '-')
@@ -88,7 +88,7 @@ func partitionDir(path string) (topic string, partition int32, ok bool) {
 	return name[:i], int32(n), err == nil && n >= 0
 }
 
-// sibling is the file of the same segment with another suffix.
+// sibling returns the path of the same segment's file with another suffix.
 func sibling(path, suffix string) string {
 	name, _, _ := strings.Cut(filepath.Base(path), ".")
 	return filepath.Join(filepath.Dir(path), name+suffix)

@@ -13,10 +13,10 @@ import (
 	"millrace/segment/batch"
 )
 
-// maxRecordsBytes bounds what one batch is decompressed to.
+// maxRecordsBytes bounds the decompressed size of one batch.
 const maxRecordsBytes = math.MaxInt32 - 8
 
-// dumpLog prints each batch, and with records each record, in the words of kafka-dump-log.
+// dumpLog prints each batch, and each record if records is set, in the format of kafka-dump-log.
 func dumpLog(w io.Writer, path string, records bool) error {
 	r, err := openLog(path)
 	if err != nil {
@@ -47,7 +47,7 @@ func dumpLog(w io.Writer, path string, records bool) error {
 			continue
 		}
 		if err := dumpRecords(w, topic, b); err != nil {
-			fmt.Fprintf(w, "| the records cannot be read: %v\n", err)
+			fmt.Fprintf(w, "| failed to read the records: %v\n", err)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func size(b []byte) int {
 	return len(b)
 }
 
-// text shows bytes as a quoted string, so that a record cannot write control characters to a terminal.
+// text quotes b, so that a record cannot send control characters to a terminal.
 func text(b []byte) string {
 	if b == nil {
 		return "null"
@@ -131,24 +131,24 @@ func text(b []byte) string {
 	return strconv.Quote(string(b))
 }
 
-// extent is where a batch is and what it holds: what the indexes are held against.
+// extent summarizes one batch, for checking the indexes against it.
 type extent struct {
 	pos          int64
 	base, last   int64
 	maxTimestamp int64
 	epoch        int32
-	emptied      bool // by compaction: it has no record
+	emptied      bool // compaction has removed all of its records
 }
 
-// segmentLog is what a verification learned of a .log file.
+// segmentLog is the result of verifying a .log file.
 type segmentLog struct {
 	path    string
 	batches []extent
 	end     int64 // position after the last good batch
-	whole   bool  // every batch could be read, and there are no more
+	whole   bool  // every batch was readable, and the journal cannot hold more
 }
 
-// next is one past the last offset.
+// next returns the offset after the segment's last batch.
 func (s *segmentLog) next() int64 {
 	if n := len(s.batches); n > 0 {
 		return s.batches[n-1].last + 1
@@ -157,16 +157,16 @@ func (s *segmentLog) next() int64 {
 	return base
 }
 
-// forget keeps of the batches only what next needs.
+// forget drops all batches but the last, which next needs.
 func (s *segmentLog) forget() {
 	if n := len(s.batches); n > 0 {
 		s.batches = []extent{s.batches[n-1]}
 	}
 }
 
-// mayGoOn says that a log which ends at offset next in its file may have more in the commit journal: its log dir was not stopped cleanly, and
-// it was not known to be on the disk any further.
-func mayGoOn(path string, next int64) bool {
+// mayContinueInJournal reports whether a log whose file ends at offset next may have more records in the journal. That
+// is the case if its log dir was not shut down cleanly and the recovery point is not beyond next.
+func mayContinueInJournal(path string, next int64) bool {
 	abs, err := filepath.Abs(path)
 	if err != nil {
 		return false
@@ -176,14 +176,14 @@ func mayGoOn(path string, next int64) bool {
 		return false
 	}
 	if _, err := os.Stat(filepath.Join(dir, "meta.properties")); err != nil {
-		return false // a partition by itself
+		return false // a partition directory outside a log dir
 	}
 	point, _ := checkpointed(filepath.Join(dir, "recovery-point-offset-checkpoint"), partition)
 	return next >= point
 }
 
-// verifyLog checks each batch: frame, CRC, records, offsets that follow one another, without a gap unless the log was
-// compacted.
+// verifyLog checks the framing, CRC and records of each batch, and that offsets increase without gaps unless the log
+// was compacted.
 func verifyLog(path string, r *Report) (*segmentLog, error) {
 	lr, err := openLog(path)
 	if err != nil {
@@ -198,12 +198,12 @@ func verifyLog(path string, r *Report) (*segmentLog, error) {
 		b, pos, err := lr.next()
 		s.end = pos
 		if err == io.EOF {
-			s.whole = !mayGoOn(path, s.next())
+			s.whole = !mayContinueInJournal(path, s.next())
 			return s, nil
 		}
 		var bad *badBatch
 		if errors.As(err, &bad) {
-			r.damage(path, bad.pos, "%s; nothing after it is looked at", bad.what)
+			r.problem(path, bad.pos, "%s; the rest of the file was not checked", bad.what)
 			s.whole = false
 			return s, nil
 		}
@@ -212,7 +212,7 @@ func verifyLog(path string, r *Report) (*segmentLog, error) {
 		}
 		if named || len(s.batches) > 0 {
 			if b.BaseOffset() < next || b.BaseOffset() > next && !compacted {
-				r.damage(path, pos, "base offset %d, want %d", b.BaseOffset(), next)
+				r.problem(path, pos, "base offset is %d, expected %d", b.BaseOffset(), next)
 			}
 		}
 		next = b.NextOffset()
@@ -226,11 +226,11 @@ func verifyLog(path string, r *Report) (*segmentLog, error) {
 
 func verifyBatch(path string, pos int64, b batch.Batch, r *Report) {
 	if !b.ValidCRC() {
-		r.damage(path, pos, "batch of offset %d: CRC %08x, of the bytes %08x", b.BaseOffset(), b.CRC(), b.ComputeCRC())
-		return // what the records say means nothing
+		r.problem(path, pos, "batch at offset %d: stored CRC %08x does not match computed CRC %08x", b.BaseOffset(), b.CRC(), b.ComputeCRC())
+		return // the records cannot be trusted
 	}
 	if b.LastOffsetDelta() < 0 || b.Count() < 0 {
-		r.damage(path, pos, "batch of offset %d: %d records up to offset delta %d", b.BaseOffset(), b.Count(), b.LastOffsetDelta())
+		r.problem(path, pos, "batch at offset %d: invalid record count %d or last offset delta %d", b.BaseOffset(), b.Count(), b.LastOffsetDelta())
 		return
 	}
 	n, last := int32(0), int32(-1)
@@ -243,8 +243,8 @@ func verifyBatch(path string, pos int64, b batch.Batch, r *Report) {
 	})
 	switch {
 	case err != nil:
-		r.damage(path, pos, "batch of offset %d: %v", b.BaseOffset(), err)
+		r.problem(path, pos, "batch at offset %d: %v", b.BaseOffset(), err)
 	case n != b.Count():
-		r.damage(path, pos, "batch of offset %d: %d records, the header says %d", b.BaseOffset(), n, b.Count())
+		r.problem(path, pos, "batch at offset %d: %d records, but the header says %d", b.BaseOffset(), n, b.Count())
 	}
 }

@@ -19,7 +19,7 @@ type logReader struct {
 	buf  []byte
 }
 
-// badBatch is a place in a log where no batch can be read.
+// badBatch is the error for a position in a log where no batch can be read.
 type badBatch struct {
 	pos  int64
 	what string
@@ -42,17 +42,18 @@ func openLog(path string) (*logReader, error) {
 
 func (r *logReader) close() { r.f.Close() }
 
-// next returns the next batch, valid until the next call, and its position. Its frame is whole; CRC and contents are
-// as they are. io.EOF: the end of the file, or zeros from here on. *badBatch: there is something else.
+// next returns the next batch and its position. The batch is complete but not validated, and is valid until the next
+// call. The error is io.EOF at the end of the file or if only zeros follow, and a *badBatch if the bytes are not a
+// batch.
 func (r *logReader) next() (b batch.Batch, pos int64, err error) {
 	pos = r.pos
 	left := r.size - pos
 	if left == 0 {
 		return nil, pos, io.EOF
 	}
-	head := r.room(int(min(left, batch.HeaderSize)))
+	head := r.buffer(int(min(left, batch.HeaderSize)))
 	if _, err := r.f.ReadAt(head, pos); err != nil {
-		return nil, pos, r.unread(err)
+		return nil, pos, r.readError(err)
 	}
 	if allZero(head) {
 		return nil, pos, r.zeros()
@@ -69,23 +70,23 @@ func (r *logReader) next() (b batch.Batch, pos int64, err error) {
 	case size > left:
 		return nil, pos, &badBatch{pos, fmt.Sprintf("the file ends inside a batch of %d bytes, %d bytes are left", size, left)}
 	}
-	b = r.room(b.Size())
+	b = r.buffer(b.Size())
 	if _, err := r.f.ReadAt(b, pos); err != nil {
-		return nil, pos, r.unread(err)
+		return nil, pos, r.readError(err)
 	}
 	r.pos = pos + int64(len(b))
 	return b, pos, nil
 }
 
-// unread is the error of a read: what the disk cannot read is damage.
-func (r *logReader) unread(err error) error {
+// readError wraps a read error. An unreadable sector is reported like corruption.
+func (r *logReader) readError(err error) error {
 	if errors.Is(err, unix.EIO) {
-		return &badBatch{r.pos, "the disk cannot read it"}
+		return &badBatch{r.pos, "I/O error reading the batch"}
 	}
 	return fmt.Errorf("read %s at %d: %w", r.f.Name(), r.pos, err)
 }
 
-func (r *logReader) room(n int) []byte {
+func (r *logReader) buffer(n int) []byte {
 	if cap(r.buf) < n {
 		r.buf = make([]byte, n, max(n, 64<<10))
 	}
@@ -96,7 +97,7 @@ func (r *logReader) room(n int) []byte {
 func (r *logReader) zeros() error {
 	chunk := make([]byte, 1<<20)
 	for at := r.pos; at < r.size; {
-		// Preallocated space is not read: it may be a gigabyte.
+		// Skip preallocated space, which may be a gigabyte.
 		switch data, err := unix.Seek(int(r.f.Fd()), at, unix.SEEK_DATA); {
 		case errors.Is(err, unix.ENXIO):
 			return io.EOF
@@ -108,7 +109,7 @@ func (r *logReader) zeros() error {
 			return fmt.Errorf("read %s at %d: %w", r.f.Name(), at, err)
 		}
 		if !allZero(chunk[:n]) {
-			return &badBatch{r.pos, fmt.Sprintf("zeros, but they are not the end: there is data at %d or after", at)}
+			return &badBatch{r.pos, fmt.Sprintf("unexpected zeros, followed by data at or after position %d", at)}
 		}
 		if n == 0 {
 			break

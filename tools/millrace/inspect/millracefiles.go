@@ -10,7 +10,7 @@ import (
 	"millrace/segment/journal"
 )
 
-// Files that Kafka does not have: those of the commit journal, and what a clean stop leaves written of the logs.
+// This file handles the files that Kafka does not have: the journal and the clean-shutdown manifest.
 
 func dumpJournal(w io.Writer, path string) error {
 	s, err := journal.Read(path)
@@ -18,7 +18,7 @@ func dumpJournal(w io.Writer, path string) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	defer s.Close()
-	fmt.Fprintf(w, "turns: %d entries: %d bytes: %d missingTurns: %d\n", s.Groups, len(s.Entries), s.Bytes, s.Missing)
+	fmt.Fprintf(w, "commitGroups: %d entries: %d bytes: %d missingCommitGroups: %d\n", s.Groups, len(s.Entries), s.Bytes, s.Missing)
 	for _, e := range s.Entries {
 		fmt.Fprintf(w, "partition: %s topicId: %s segment: %d position: %d size: %d endOffset: %d\n",
 			e.Name, base64.RawURLEncoding.EncodeToString(e.TopicID[:]), e.Segment, e.Position, len(e.Data), e.End)
@@ -29,17 +29,17 @@ func dumpJournal(w io.Writer, path string) error {
 func verifyJournal(path string, r *Report) error {
 	s, err := journal.Read(path)
 	if err != nil {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 		return nil
 	}
 	defer s.Close()
 	if s.Missing > 0 {
-		r.damage(path, -1, "%d turns between others are damaged", s.Missing)
+		r.problem(path, -1, "%d commit groups are corrupt or missing", s.Missing)
 	}
 	return nil
 }
 
-func dumpStopped(w io.Writer, path string) error {
+func dumpManifest(w io.Writer, path string) error {
 	logs, err := segment.ReadManifest(path)
 	if err != nil {
 		return err
@@ -51,24 +51,25 @@ func dumpStopped(w io.Writer, path string) error {
 	return nil
 }
 
-func verifyStopped(path string, r *Report) error {
+func verifyManifest(path string, r *Report) error {
 	_, err := segment.ReadManifest(path)
 	if errors.Is(err, segment.ErrCorrupt) {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 		return nil
 	}
 	return err
 }
 
-// verifyJournalDir reads the files together, as a start does: which turns there have to be only all of them say.
+// verifyJournalDir reads all journal files together, as startup does. A missing commit group may be detectable only
+// across files.
 func verifyJournalDir(path string, r *Report) {
 	s, err := journal.Scan(path)
 	if err != nil {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 		return
 	}
 	defer s.Close()
 	if s.Missing > 0 {
-		r.damage(path, -1, "%d turns between others are damaged", s.Missing)
+		r.problem(path, -1, "%d commit groups are corrupt or missing", s.Missing)
 	}
 }

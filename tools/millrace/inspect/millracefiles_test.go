@@ -48,20 +48,20 @@ func liveDir(t *testing.T) (live, stopped string) {
 	return live, dir
 }
 
-func TestFilesOfOurOwnAreDumpedAndVerified(t *testing.T) {
+func TestJournalAndManifestAreDumpedAndVerified(t *testing.T) {
 	live, stopped := liveDir(t)
 	var out strings.Builder
 	for _, dir := range []string{live, stopped} {
 		if err := Dump(&out, dir, false); err != nil {
 			t.Fatal(err)
 		}
-		r := &Report{Found: func(d Damage) { t.Errorf("%s: %+v", dir, d) }}
+		r := &Report{Found: func(d Problem) { t.Errorf("%s: %+v", dir, d) }}
 		if err := Verify(dir, r); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, want := range []string{
-		"turns: 2 entries: 2 bytes: ",
+		"commitGroups: 2 entries: 2 bytes: ",
 		"partition: events-0 topicId: AAAAAAAAAAAAAAAAAAAAAQ segment: 0 position: 0 size: ",
 		"topic: events partition: 0 topicId: AAAAAAAAAAAAAAAAAAAAAQ segments: 1 baseOffset: 0 nextOffset: 6 bytes: ",
 	} {
@@ -71,7 +71,7 @@ func TestFilesOfOurOwnAreDumpedAndVerified(t *testing.T) {
 	}
 }
 
-func TestDamageInFilesOfOurOwn(t *testing.T) {
+func TestCorruptJournalAndManifestAreReported(t *testing.T) {
 	live, stopped := liveDir(t)
 	for _, path := range []string{filepath.Join(live, ".journal", "00000001"), filepath.Join(stopped, ".millrace_stopped")} {
 		b, err := os.ReadFile(path)
@@ -83,8 +83,8 @@ func TestDamageInFilesOfOurOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &Report{}
-		if err := Verify(path, r); err != nil || r.Damages != 1 {
-			t.Errorf("%s: %d damages, %v", path, r.Damages, err)
+		if err := Verify(path, r); err != nil || r.Problems != 1 {
+			t.Errorf("%s: %d problems, %v", path, r.Problems, err)
 		}
 	}
 }

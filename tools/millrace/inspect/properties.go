@@ -38,12 +38,12 @@ func verifyProperties(path string, r *Report) error {
 	r.Files++
 	props, err := readProperties(path)
 	if err != nil {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 		return nil
 	}
 	for _, key := range []string{"cluster.id", "node.id", "version"} {
 		if props[key] == "" {
-			r.damage(path, -1, "no %s", key)
+			r.problem(path, -1, "missing %s", key)
 		}
 	}
 	return nil
@@ -61,7 +61,7 @@ func readPartitionMetadata(path string) (topicID string, err error) {
 	for s.Scan() {
 		key, value, ok := strings.Cut(s.Text(), ":")
 		if !ok {
-			return "", fmt.Errorf("%s: %q", path, s.Text())
+			return "%s: malformed line %q", fmt.Errorf("%s: %q", path, s.Text())
 		}
 		fields[strings.TrimSpace(key)] = strings.TrimSpace(value)
 	}
@@ -70,7 +70,7 @@ func readPartitionMetadata(path string) (topicID string, err error) {
 	}
 	id, err := base64.RawURLEncoding.DecodeString(fields["topic_id"])
 	if err != nil || len(id) != 16 || fields["version"] != "0" {
-		return "", fmt.Errorf("%s: version %q, topic_id %q", path, fields["version"], fields["topic_id"])
+		return "%s: invalid version %q or topic_id %q", fmt.Errorf("%s: version %q, topic_id %q", path, fields["version"], fields["topic_id"])
 	}
 	return fields["topic_id"], nil
 }
@@ -86,12 +86,12 @@ func dumpPartitionMetadata(w io.Writer, path string) error {
 func verifyPartitionMetadata(path string, r *Report) error {
 	r.Files++
 	if _, err := readPartitionMetadata(path); err != nil {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 	}
 	return nil
 }
 
-// dumpText prints a small text file as it is.
+// dumpText prints a small text file verbatim.
 func dumpText(w io.Writer, path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// decoderOf prints the records of an internal topic; nil for other topics.
+// decoderOf returns the formatter for the records of an internal topic, or nil for other topics.
 func decoderOf(topic string) func(key, value []byte) string {
 	switch topic {
 	case "__consumer_offsets":
@@ -22,7 +22,7 @@ func decoderOf(topic string) func(key, value []byte) string {
 	return nil
 }
 
-// offsetsRecord is a record of the group coordinator: a committed offset, or a classic group's state.
+// offsetsRecord formats a group coordinator record: a committed offset or a classic group's state.
 func offsetsRecord(key, value []byte) string {
 	raw := fmt.Sprintf("key: %s payload: %s", text(key), text(value))
 	if len(key) < 2 {
@@ -49,7 +49,7 @@ func offsetsRecord(key, value []byte) string {
 	return fmt.Sprintf("key: %s payload: %s", asJSON(k), asJSON(v))
 }
 
-// metadataRecord is a record of the metadata log.
+// metadataRecord formats a record of the metadata log.
 func metadataRecord(_, value []byte) string {
 	c, err := meta.DecodeRecord(value)
 	if err != nil {
@@ -58,7 +58,7 @@ func metadataRecord(_, value []byte) string {
 	return fmt.Sprintf("payload: %s %s", strings.TrimPrefix(fmt.Sprintf("%T", c), "*meta."), asJSON(c))
 }
 
-// controlRecord is the marker of a transaction's end, or a record of a Kafka quorum.
+// controlRecord formats a transaction marker or a KRaft control record.
 func controlRecord(key, value []byte) string {
 	if len(key) < 4 {
 		return "control: key " + text(key)

@@ -2,34 +2,34 @@ package inspect
 
 import "fmt"
 
-// Damage is one thing that is wrong in a file.
-type Damage struct {
+// Problem is one corruption or inconsistency found in a file.
+type Problem struct {
 	Path     string
-	Position int64 // byte in the file; -1: the file as a whole
+	Position int64 // byte position in the file, or -1 for the whole file
 	What     string
 }
 
-func (d Damage) String() string {
+func (d Problem) String() string {
 	if d.Position < 0 {
 		return fmt.Sprintf("%s: %s", d.Path, d.What)
 	}
 	return fmt.Sprintf("%s: at %d: %s", d.Path, d.Position, d.What)
 }
 
-// Report takes what a verification finds.
+// Report collects the results of a verification.
 type Report struct {
-	Found func(Damage) // called for each damage, at once
+	Found func(Problem) // called for each problem as soon as it is found; may be nil
 
-	Files   int
-	Batches int64
-	Records int64
-	Bytes   int64 // of batches
-	Damages int
+	Files    int
+	Batches  int64
+	Records  int64
+	Bytes    int64 // total size of the batches
+	Problems int
 }
 
-func (r *Report) damage(path string, position int64, format string, args ...any) {
-	r.Damages++
+func (r *Report) problem(path string, position int64, format string, args ...any) {
+	r.Problems++
 	if r.Found != nil {
-		r.Found(Damage{path, position, fmt.Sprintf(format, args...)})
+		r.Found(Problem{path, position, fmt.Sprintf(format, args...)})
 	}
 }

@@ -31,7 +31,7 @@ func dumpSnapshot(w io.Writer, path string) error {
 func verifySnapshot(path string, r *Report) error {
 	r.Files++
 	if _, err := readSnapshot(path); err != nil {
-		r.damage(path, -1, "%v", err)
+		r.problem(path, -1, "%v", err)
 	}
 	return nil
 }

@@ -42,19 +42,19 @@ func verifyTxnIndex(path string, log *segmentLog, r *Report) error {
 		t := decodeAborted(e)
 		switch {
 		case t.version != 0:
-			r.damage(path, int64(pos), "version %d", t.version)
+			r.problem(path, int64(pos), "unsupported version %d", t.version)
 			return
 		case t.producer < 0 || t.first < 0 || t.first > t.last || t.stable > t.last+1:
-			r.damage(path, int64(pos), "producer %d aborted offsets %d to %d, last stable offset %d", t.producer, t.first, t.last, t.stable)
+			r.problem(path, int64(pos), "invalid entry: producer %d aborted offsets %d to %d, last stable offset %d", t.producer, t.first, t.last, t.stable)
 		case t.last <= last:
-			r.damage(path, int64(pos), "abort at offset %d comes after abort at offset %d", t.last, last)
+			r.problem(path, int64(pos), "abort at offset %d comes after abort at offset %d", t.last, last)
 		}
 		last = t.last
 		if log == nil || !log.whole {
 			return
 		}
 		if _, ok := log.holding(t.last); !ok {
-			r.damage(path, int64(pos), "the log has no abort marker at offset %d", t.last)
+			r.problem(path, int64(pos), "the log has no abort marker at offset %d", t.last)
 		}
 	})
 	return nil

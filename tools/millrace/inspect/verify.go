@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// Verify checks a file, a partition's directory or a whole log dir. Damage goes to the report; the error is for what
-// could not be looked at.
+// Verify checks a file, a partition directory or a whole log dir. Problems go to the report. The error is for files
+// that could not be checked at all.
 func Verify(path string, r *Report) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -33,8 +33,7 @@ func Verify(path string, r *Report) error {
 	return verifyLogDir(path, entries, r)
 }
 
-// verifyLogDir checks the files of a log dir and each partition in it. What cannot be looked at keeps it from nothing else; the
-// first such error is returned at the end.
+// verifyLogDir checks the files of a log dir and each partition in it. It continues after errors and returns the first.
 func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 	note := func(err error) {
 		if first == nil {
@@ -56,7 +55,7 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 			continue
 		}
 		if _, _, ok := partitionDir(child); !ok {
-			continue // lost+found, a partition on its way to deletion, an orphan
+			continue // lost+found, an orphan, or a partition being deleted
 		}
 		files, err := os.ReadDir(child)
 		if err != nil {
@@ -67,16 +66,16 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 		note(err)
 		ends[e.Name()] = end
 	}
-	// After a kill there may be entries of what was deleted a moment before.
+	// Without a clean shutdown, the checkpoint may still list partitions that had just been deleted.
 	if _, err := os.Stat(filepath.Join(path, ".kafka_cleanshutdown")); err == nil {
 		verifyEnds(path, ends, r)
 	}
 	return first
 }
 
-// verifyPartition checks the segments of a partition, that they follow one another, and what is beside each against it. It
-// remembers the batches of one segment at a time: a large partition has billions. end is one past the last offset, or math.MaxInt64 if
-// not all could be read; the first error is returned when everything else was looked at.
+// verifyPartition checks a partition's segments, their continuity, and their indexes. It keeps the batches of only one
+// segment in memory, because a partition can have billions. end is the log end offset, or math.MaxInt64 if some batches
+// could not be read. It continues after errors and returns the first.
 func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, first error) {
 	note := func(err error) {
 		if first == nil {
@@ -97,7 +96,7 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 	}
 	legal := gapsOf(path).below
 	var before *segmentLog
-	for _, segment := range slices.Sorted(maps.Keys(beside)) { // that is the order of base offsets
+	for _, segment := range slices.Sorted(maps.Keys(beside)) { // names sort by base offset
 		var log *segmentLog
 		if name := filepath.Join(path, segment+".log"); slices.Contains(beside[segment], name) {
 			var err error
@@ -116,7 +115,7 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 			}
 		}
 		for _, child := range beside[segment] {
-			note(verifyBeside(child, log, r))
+			note(verifyAuxiliary(child, log, r))
 		}
 		if log != nil {
 			log.forget()
@@ -126,11 +125,11 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 	return end, first
 }
 
-// verifyBeside checks a file of a partition that is not a log.
-func verifyBeside(path string, log *segmentLog, r *Report) error {
+// verifyAuxiliary checks a partition's file other than a .log file.
+func verifyAuxiliary(path string, log *segmentLog, r *Report) error {
 	k := kindOf(path)
 	if log == nil && (k == offsetIndexFile || k == timeIndexFile || k == txnIndexFile) {
-		r.damage(path, -1, "there is no log of that segment")
+		r.problem(path, -1, "the segment's .log file is missing")
 		return nil
 	}
 	switch k {
@@ -148,39 +147,41 @@ func verifyBeside(path string, log *segmentLog, r *Report) error {
 	return nil
 }
 
-// verifyEnds holds the partitions of a log dir against the recovery points, up to which everything was on the disk.
+// verifyEnds checks that each partition of a log dir reaches its recovery point, up to which it was flushed to disk.
 func verifyEnds(dir string, ends map[string]int64, r *Report) {
 	lines, err := readCheckpoint(filepath.Join(dir, "recovery-point-offset-checkpoint"), 3)
 	if err != nil {
-		return // said already
+		return // verifyCheckpoint has reported it
 	}
 	for _, l := range lines {
-		if l[0][0] == '#' || strings.HasSuffix(l[0], "-future") { // a sum, or the copy of a replica that is being moved
+		if l[0][0] == '#' || strings.HasSuffix(l[0], "-future") { // the checksum line, or a future replica
 			continue
 		}
 		partition := l[0] + "-" + l[1]
-		start, _ := checkpointed(filepath.Join(dir, "log-start-offset-checkpoint"), partition) // all before it may have been deleted
+		// Records below the log start offset may have been deleted.
+		start, _ := checkpointed(filepath.Join(dir, "log-start-offset-checkpoint"), partition)
 		point, err := strconv.ParseInt(l[2], 10, 64)
 		if end := max(ends[partition], start); err == nil && end < point {
-			r.damage(filepath.Join(dir, partition), -1, "it ends at offset %d, and was on the disk up to %d", end, point)
+			r.problem(filepath.Join(dir, partition), -1, "the log ends at offset %d, before its recovery point %d", end, point)
 		}
 	}
 }
 
-// verifyFollows checks that a segment begins where the one before it ends, unless it begins up to offset legal.
+// verifyFollows checks that a segment begins where the previous one ends. A gap is allowed if the segment's base offset
+// is at most legal.
 func verifyFollows(before, after *segmentLog, legal int64, r *Report) {
 	base, ok := baseOffset(after.path)
 	if !ok {
-		r.damage(after.path, -1, "the name has no base offset")
+		r.problem(after.path, -1, "the file name has no base offset")
 		return
 	}
 	next, ok := before.next(), before.whole
 	if ok && next != base && (next > base || base > legal) {
-		r.damage(after.path, -1, "the segment begins at offset %d, the one before it ends before %d", base, next)
+		r.problem(after.path, -1, "the segment begins at offset %d, but the previous one ends at %d", base, next)
 	}
 }
 
-// verifyFile checks one file, an index against the log beside it if there is one.
+// verifyFile checks one file. An index is checked against its segment's .log file, if that exists.
 func verifyFile(path string, r *Report) error {
 	beside := func() *segmentLog {
 		log, err := verifyLog(sibling(path, ".log"), &Report{})
@@ -212,10 +213,10 @@ func verifyFile(path string, r *Report) error {
 		return verifyPartitionMetadata(path, r)
 	case journalFile:
 		return verifyJournal(path, r)
-	case stoppedFile:
-		return verifyStopped(path, r)
+	case manifestFile:
+		return verifyManifest(path, r)
 	case cleanShutdownFile:
 		return nil
 	}
-	return fmt.Errorf("%s: not the name of a file of a log dir", path)
+	return fmt.Errorf("%s: unrecognized file name", path)
 }

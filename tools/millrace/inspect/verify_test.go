@@ -11,7 +11,7 @@ import (
 	"millrace/segment/batch"
 )
 
-func TestAGoodLogDirHasNoDamage(t *testing.T) {
+func TestAGoodLogDirHasNoProblems(t *testing.T) {
 	dir := logDir(t)
 	lines, r := verify(t, dir, dir)
 	if len(lines) > 0 || r.Batches != 4 || r.Records != 12 || r.Files != 14 {
@@ -25,7 +25,7 @@ func TestAGoodLogDirHasNoDamage(t *testing.T) {
 }
 
 // Each damage is made in a good log dir, and must give exactly one line, that names file and place.
-func TestEachDamageIsALine(t *testing.T) {
+func TestEachProblemIsOneLine(t *testing.T) {
 	be := binary.BigEndian
 	size := func(t *testing.T) int { return len(records(t, 0, 0, batch.None)) }
 	for _, c := range []struct {
@@ -33,20 +33,20 @@ func TestEachDamageIsALine(t *testing.T) {
 		change     func(t *testing.T, b []byte) []byte
 		want       string
 	}{
-		{"flipped bit", name(0) + ".log", func(_ *testing.T, b []byte) []byte { b[80] ^= 1; return b }, "at 0: batch of offset 0: CRC"},
+		{"flipped bit", name(0) + ".log", func(_ *testing.T, b []byte) []byte { b[80] ^= 1; return b }, "at 0: batch at offset 0: stored CRC"},
 		{"torn tail", name(6) + ".log", func(t *testing.T, b []byte) []byte { return b[:size(t)+70] }, "the file ends inside a batch"},
 		{"cut header", name(6) + ".log", func(t *testing.T, b []byte) []byte { return b[:size(t)+20] }, "the file ends inside the header"},
-		{"data after zeros", name(6) + ".log", func(_ *testing.T, b []byte) []byte { b[len(b)-1] = 1; return b }, "zeros, but they are not the end"},
+		{"data after zeros", name(6) + ".log", func(_ *testing.T, b []byte) []byte { b[len(b)-1] = 1; return b }, "unexpected zeros"},
 		{"length", name(6) + ".log", func(t *testing.T, b []byte) []byte { be.PutUint32(b[size(t)+8:], 1<<31); return b }, "too small for a batch"},
 		{"magic", name(6) + ".log", func(t *testing.T, b []byte) []byte { b[size(t)+16] = 1; return b }, "magic 1, not a record batch v2"},
-		{"offset gap", name(6) + ".log", func(t *testing.T, b []byte) []byte { be.PutUint64(b[size(t):], 10); return b }, "base offset 10, want 9"},
-		{"wrong epoch", name(6) + ".log", func(t *testing.T, b []byte) []byte { be.PutUint32(b[size(t)+12:], 3); return b }, "leader epoch 3, of the checkpoint 4"},
+		{"offset gap", name(6) + ".log", func(t *testing.T, b []byte) []byte { be.PutUint64(b[size(t):], 10); return b }, "base offset is 10, expected 9"},
+		{"wrong epoch", name(6) + ".log", func(t *testing.T, b []byte) []byte { be.PutUint32(b[size(t)+12:], 3); return b }, "leader epoch is 3, but the checkpoint says 4"},
 		{"lying count", name(0) + ".log", func(t *testing.T, b []byte) []byte {
 			first := batch.Batch(b[:size(t)])
 			be.PutUint32(first[57:], 2)
 			first.FixCRC()
 			return b
-		}, "batch of offset 0: "},
+		}, "batch at offset 0: "},
 		{"index position", name(0) + ".index", func(_ *testing.T, b []byte) []byte { b[7]++; return b }, "no batch begins at position"},
 		{"index offset", name(0) + ".index", func(_ *testing.T, b []byte) []byte { b[3] = 2; return b }, "offset 2: the batch at position"},
 		{"index order", name(0) + ".index", func(_ *testing.T, b []byte) []byte { return append(b, b...) }, "offset 5 at"},
@@ -59,11 +59,11 @@ func TestEachDamageIsALine(t *testing.T) {
 		{"abort elsewhere", name(0) + ".txnindex", func(_ *testing.T, b []byte) []byte { b[25] = 99; return b }, "no abort marker at offset 99"},
 		{"snapshot", name(6) + ".snapshot", func(_ *testing.T, b []byte) []byte { b[len(b)-1] ^= 1; return b }, "corrupt producer snapshot"},
 		{"epoch order", "leader-epoch-checkpoint", func(_ *testing.T, _ []byte) []byte { return []byte("0\n2\n4 0\n3 6\n") }, "epoch 3 from offset 6 comes after epoch 4"},
-		{"checkpoint count", "leader-epoch-checkpoint", func(_ *testing.T, _ []byte) []byte { return []byte("0\n2\n0 0\n") }, "1 lines, the count is 2"},
+		{"checkpoint count", "leader-epoch-checkpoint", func(_ *testing.T, _ []byte) []byte { return []byte("0\n2\n0 0\n") }, "1 entries, but the header says 2"},
 		{"topic id", "partition.metadata", func(_ *testing.T, _ []byte) []byte { return []byte("version: 0\ntopic_id: x\n") }, `topic_id "x"`},
 		{"recovery point", "../recovery-point-offset-checkpoint", func(_ *testing.T, _ []byte) []byte { return []byte("0\n1\nevents 0 -6\n") }, "events-0 has offset -6"},
 		{"sum of recovery points", "../recovery-point-offset-checkpoint", func(_ *testing.T, _ []byte) []byte { return []byte("0\n2\nevents 0 6\n#crc32c 0 7\n") }, "CRC 7"},
-		{"meta.properties", "../meta.properties", func(_ *testing.T, _ []byte) []byte { return []byte("version=1\nnode.id=1\n") }, "no cluster.id"},
+		{"meta.properties", "../meta.properties", func(_ *testing.T, _ []byte) []byte { return []byte("version=1\nnode.id=1\n") }, "missing cluster.id"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := logDir(t)
@@ -79,28 +79,28 @@ func TestEachDamageIsALine(t *testing.T) {
 	}
 }
 
-func TestMissingSegmentIsDamage(t *testing.T) {
+func TestMissingSegmentIsReported(t *testing.T) {
 	dir := logDir(t)
 	writeSegment(t, filepath.Join(dir, "events-0"), 20, 4, 0)
 	lines, _ := verify(t, dir, dir)
-	if len(lines) != 1 || !strings.Contains(lines[0], "begins at offset 20, the one before it ends before 12") {
+	if len(lines) != 1 || !strings.Contains(lines[0], "begins at offset 20, but the previous one ends at 12") {
 		t.Errorf("got %q", lines)
 	}
 	if err := os.Remove(filepath.Join(dir, "events-0", name(20)+".log")); err != nil {
 		t.Fatal(err)
 	}
 	lines, _ = verify(t, dir, dir)
-	if len(lines) != 3 || !strings.Contains(lines[0], "there is no log of that segment") {
+	if len(lines) != 3 || !strings.Contains(lines[0], ".log file is missing") {
 		t.Errorf("got %q", lines)
 	}
 }
 
 // Nothing is wrong with what an incomplete restore has left.
-func TestALostEndIsDamage(t *testing.T) {
+func TestALostEndIsReported(t *testing.T) {
 	dir := logDir(t)
 	write(t, filepath.Join(dir, "recovery-point-offset-checkpoint"), []byte("0\n5\nevents 0 12\nlost 3 7\nempty 0 0\nmoved 0 9\nt-0.aa-future 0 5\n"))
 	write(t, filepath.Join(dir, "log-start-offset-checkpoint"), []byte("0\n1\nmoved 0 9\n"))
-	if lines, _ := verify(t, dir, dir); len(lines) != 1 || !strings.Contains(lines[0], "lost-3: it ends at offset 0, and was on the disk up to 7") {
+	if lines, _ := verify(t, dir, dir); len(lines) != 1 || !strings.Contains(lines[0], "lost-3: the log ends at offset 0, before its recovery point 7") {
 		t.Errorf("got %q", lines)
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "events-0", name(6)+".*"))
@@ -109,7 +109,7 @@ func TestALostEndIsDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if lines, _ := verify(t, dir, dir); len(lines) != 2 || !strings.Contains(lines[0], "events-0: it ends at offset 6, and was on the disk up to 12") {
+	if lines, _ := verify(t, dir, dir); len(lines) != 2 || !strings.Contains(lines[0], "events-0: the log ends at offset 6, before its recovery point 12") {
 		t.Errorf("got %q", lines)
 	}
 }
@@ -146,11 +146,11 @@ func TestCompactedPartitionsHaveGaps(t *testing.T) {
 		name, clean, horizons string
 		want                  []string
 	}{
-		{"never compacted", "0\n0\n", "0\n0\n", []string{"base offset 12, want 9", "begins at offset 20"}},
+		{"never compacted", "0\n0\n", "0\n0\n", []string{"base offset is 12, expected 9", "begins at offset 20"}},
 		{"compacted by Kafka", "0\n1\nevents 0 20\n", "0\n0\n", nil},
 		{"compacted by Kafka up to the gap", "0\n1\nevents 0 19\n", "0\n0\n", []string{"begins at offset 20"}},
 		{"compacted by Millrace", "0\n1\nevents 0 20\n", "0\n1\nevents 0 99\n", []string{"begins at offset 20"}},
-		{"another partition", "0\n1\nevents 1 20\n", "0\n0\n", []string{"base offset 12, want 9", "begins at offset 20"}},
+		{"another partition", "0\n1\nevents 1 20\n", "0\n0\n", []string{"base offset is 12, expected 9", "begins at offset 20"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			write(t, filepath.Join(dir, "cleaner-offset-checkpoint"), []byte(c.clean))
