@@ -113,7 +113,8 @@ func (p provider) fromFile(path, key string) (string, error) {
 	return value, nil
 }
 
-// fromDirectory returns the contents of a file in a directory.
+// fromDirectory returns the contents of a file in a directory, without the surrounding white space: such files usually
+// end in a newline.
 func (p provider) fromDirectory(dir, file string) (string, error) {
 	if err := p.checkPath(dir); err != nil {
 		return "", err
@@ -122,7 +123,7 @@ func (p provider) fromDirectory(dir, file string) (string, error) {
 		return "", fmt.Errorf("%q is not a file name", file)
 	}
 	content, err := os.ReadFile(filepath.Join(dir, file))
-	return string(content), err
+	return strings.TrimSpace(string(content)), err
 }
 
 // checkPath returns an error if the provider has allowed.paths and path, with its links followed, is outside them.

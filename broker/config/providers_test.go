@@ -25,13 +25,14 @@ func withProviders(props map[string]string) map[string]string {
 	return all
 }
 
-// secretsDir returns a directory with a properties file and a file that holds one value, as Kubernetes mounts them.
+// secretsDir returns a directory with a properties file and files that hold one value each, as Kubernetes mounts them.
 func secretsDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"node.properties": "zone=eu-west-1a\npassword=" + secret + "\n",
 		"partitions":      "12\n",
+		"host":            "localhost\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
@@ -49,6 +50,7 @@ func TestProvidersResolvePlaceholders(t *testing.T) {
 		"config.providers.file.param.allowed.paths":    "/etc/none," + dir,
 		"config.providers.env.param.allowlist.pattern": "HO.*|PORT",
 		"advertised.listeners":                         "PLAINTEXT://${env:HOST}:${env:PORT}",
+		"listeners":                                    "PLAINTEXT://${dir:" + dir + ":host}:9092",
 		"log.retention.hours":                          "${env:HOURS}",
 		"broker.rack":                                  "${file:" + dir + "/node.properties:zone}",
 		"num.partitions":                               "${dir:" + dir + ":partitions}",
