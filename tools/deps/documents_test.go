@@ -10,8 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 const root = "../.."
@@ -25,11 +27,37 @@ func readDocument(t *testing.T, name string) string {
 	return string(b)
 }
 
+// documents returns the Markdown files in the root and in docs/, relative to the root.
+func documents(t *testing.T) (names []string) {
+	t.Helper()
+	for _, pattern := range []string{"*.md", "docs/*.md"} {
+		found, err := fs.Glob(os.DirFS(root), pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no document matches %s: %v", pattern, err)
+		}
+		names = append(names, found...)
+	}
+	return names
+}
+
+func TestTheReadmeIsShortAndShowsHowToRunAndTest(t *testing.T) {
+	const maxCharacters = 8000
+	readme := readDocument(t, "README.md")
+	if n := utf8.RuneCountInString(readme); n > maxCharacters {
+		t.Errorf("README.md has %d characters, at most %d are allowed; move details to docs/", n, maxCharacters)
+	}
+	for _, command := range []string{"make run", "make test"} {
+		if !strings.Contains(readme, "\n"+command+"\n") {
+			t.Errorf("README.md does not show %s", command)
+		}
+	}
+}
+
 // `net/server/conn.go:begin` in a document is a promise that the file has such a function, method or type.
 var reference = regexp.MustCompile("`([a-z0-9_./-]+\\.go):([A-Za-z_][A-Za-z0-9_.]*)`")
 
 func TestDocumentsNameWhatExists(t *testing.T) {
-	for _, document := range []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "OPERATIONS.md", "README.md"} {
+	for _, document := range documents(t) {
 		found := reference.FindAllStringSubmatch(readDocument(t, document), -1)
 		for _, m := range found {
 			names, err := declarations(filepath.Join(root, m[1]))
@@ -103,7 +131,7 @@ func TestDocumentsNameTargetsOfTheMakefile(t *testing.T) {
 			t.Errorf("the Makefile has no target %s", want)
 		}
 	}
-	for _, document := range []string{"README.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "OPERATIONS.md"} {
+	for _, document := range documents(t) {
 		// In prose "make" is a verb: commands are in code.
 		for _, code := range regexp.MustCompile("(?s)```.*?```|`[^`\n]+`").FindAllString(readDocument(t, document), -1) {
 			for _, m := range command.FindAllStringSubmatch(code, -1) {
@@ -116,7 +144,7 @@ func TestDocumentsNameTargetsOfTheMakefile(t *testing.T) {
 }
 
 func TestDocumentsNameFoldersThatExist(t *testing.T) {
-	for _, document := range []string{"README.md", "ARCHITECTURE.md", "OPERATIONS.md"} {
+	for _, document := range documents(t) {
 		for _, m := range folder.FindAllStringSubmatch(readDocument(t, document), -1) {
 			if info, err := os.Stat(filepath.Join(root, m[1])); err != nil || !info.IsDir() {
 				t.Errorf("%s: there is no folder %s", document, m[1])
@@ -125,13 +153,51 @@ func TestDocumentsNameFoldersThatExist(t *testing.T) {
 	}
 }
 
-// Relative links lead somewhere.
-func TestDocumentsLinkToFilesThatExist(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#:]+)(?:#[^)]*)?\)`)
-	for _, document := range []string{"README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "OPERATIONS.md"} {
+func TestDocumentsLinkToFilesAndHeadingsThatExist(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`)
+	for _, document := range documents(t) {
 		for _, m := range link.FindAllStringSubmatch(readDocument(t, document), -1) {
-			if _, err := os.Stat(filepath.Join(root, m[1])); err != nil {
+			target := document
+			if m[1] != "" {
+				target = filepath.Join(filepath.Dir(document), m[1])
+			}
+			if _, err := os.Stat(filepath.Join(root, target)); err != nil {
 				t.Errorf("%s: %v", document, err)
+			} else if m[2] != "" && !slices.Contains(anchors(readDocument(t, target)), m[2]) {
+				t.Errorf("%s: %s has no heading #%s", document, target, m[2])
+			}
+		}
+	}
+}
+
+// anchors returns the link targets that GitHub creates for the headings of a document.
+func anchors(document string) (out []string) {
+	punctuation := regexp.MustCompile(`[^a-z0-9 _-]`)
+	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(document, -1) {
+		out = append(out, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return out
+}
+
+// Operators search their logs for what a document quotes as `msg="..."`.
+func TestDocumentsQuoteLogMessagesThatExist(t *testing.T) {
+	var source strings.Builder
+	for _, dir := range []string{"broker", "net", "replication", "segment", "tools/millrace"} {
+		err := fs.WalkDir(os.DirFS(root), dir, func(path string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
+				source.WriteString(readDocument(t, path))
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	quoted := regexp.MustCompile("`msg=(\"[^`]*\")`")
+	for _, document := range documents(t) {
+		for _, m := range quoted.FindAllStringSubmatch(readDocument(t, document), -1) {
+			if !strings.Contains(source.String(), m[1]) {
+				t.Errorf("%s: the broker never logs %s", document, m[1])
 			}
 		}
 	}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/brokertest"
+)
+
+func TestOperationsNamesMetricsThatExist(t *testing.T) {
+	n := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0"})
+	// Some metrics have no series until there is a partition and a committed offset.
+	c := client(t, n.Addr)
+	if err := c.ProduceSync(t.Context(), kgo.StringRecord("record")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	var offsets kadm.Offsets
+	offsets.AddOffset("events", 0, 1, -1)
+	if err := kadm.NewClient(c).CommitAllOffsets(t.Context(), "readers", offsets); err != nil {
+		t.Fatal(err)
+	}
+	var served strings.Builder
+	for _, path := range []string{"/metrics", "/metrics/partitions"} {
+		resp, err := http.Get("http://" + n.Report().HTTP + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if _, err := io.Copy(&served, resp.Body); err != nil {
+			t.Fatal(err)
+		}
+	}
+	document, err := os.ReadFile("../../OPERATIONS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range regexp.MustCompile(`millrace_[a-z_]+`).FindAllString(string(document), -1) {
+		if !strings.Contains(served.String(), "# TYPE "+name+" ") {
+			t.Errorf("the broker has no metric %s", name)
+		}
+	}
+}
