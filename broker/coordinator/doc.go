@@ -1,19 +1,22 @@
-// Package coordinator is what the coordinators of groups, transactions and share
-// groups have in common: which partition of an internal topic a key belongs to,
-// how that partition is loaded, and how records are written to it.
+// Package coordinator holds the code shared by the coordinators of groups, transactions and share groups: mapping a key
+// to a partition of an internal topic, loading that partition, and writing records to it.
 //
-// A coordinator keeps no store of its own. Its state is what the records of its
-// partition say, so it moves with the leadership of the partition and Apache
-// Kafka's own tools read it. The rules:
+// A coordinator has no store other than its partition. Its state therefore moves with the partition's leadership, and
+// Apache Kafka's tools can read it.
 //
-//   - A state change that a client is told of has been written first.
-//   - The records of one partition are appended by one Writer, one batch in
-//     flight at a time; their callbacks run in log order. What waits while a
-//     batch is on its way to the disk becomes the next batch (group commit).
-//   - Load hands over what is committed, in the order it took effect:
-//     transactional records at their commit marker, aborted ones never.
+// # Invariants
 //
-// Records are record batches v2 without compression: they are small, and a batch
-// is closed by its uncompressed size, so a guess about a ratio can never make it
-// too large for the log.
+//   - A key maps to the same partition as in Kafka (PartitionFor).
+//   - A state change is written before any client learns of it.
+//   - One Writer appends to a partition, with one batch in flight at a time. Records that arrive meanwhile form the
+//     next batch (group commit). Callbacks run in log order.
+//   - Load delivers committed records in the order in which they took effect. Transactional records take effect at
+//     their commit marker, and aborted records are never delivered.
+//
+// Records are written in uncompressed v2 batches. They are small, and a batch's size is then known exactly, so a batch
+// never turns out to be too large for the log.
+//
+// # Goroutines
+//
+// Any goroutine may call a Writer, which never blocks. Load blocks on the disk and must not run on an event loop.
 package coordinator

@@ -9,11 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ErrorCode is what a client of a coordinator is told about a failed append, as
-// Kafka maps it: errors that another try at the same broker may cure become
-// COORDINATOR_NOT_AVAILABLE, a broker that cannot write becomes NOT_COORDINATOR
-// (so that the client looks for another), and a record that does not fit is our
-// own fault. Anything but a protocol error is a failure of the storage.
+// ErrorCode maps a failed append to the error for the coordinator's client, as Kafka does. Errors that a retry on the
+// same broker may fix become COORDINATOR_NOT_AVAILABLE. If the broker cannot write, the client gets NOT_COORDINATOR and
+// looks for another coordinator. A record that is too large is the broker's own fault: UNKNOWN_SERVER_ERROR. Any error
+// that is not a protocol error counts as a storage failure.
 func ErrorCode(err error) *kerr.Error {
 	if err == nil {
 		return nil

@@ -8,14 +8,12 @@ import (
 	"millrace/segment/batch"
 )
 
-// Load calls apply with every record of part that is in effect, in the order in
-// which it came into effect: a plain record at its place, the records of a
-// transaction at its commit marker, but for those whose key has a later value by
-// then. Blocking. key and value are views that live until apply returns. Behind
-// damage it may begin again, so that apply sees records a second time.
+// Load calls apply with the records of part in the order in which they took effect. A plain record takes effect at its
+// offset. The records of a transaction take effect at its commit marker, except those whose key has received a newer
+// value by then. key and value are valid only until apply returns.
 //
-// Load holds one batch at a time, whatever its size, and the records of
-// transactions that are still open.
+// Load blocks. If the log is corrupt, Load may start over, and apply then sees records a second time. It holds one
+// batch in memory at a time, plus the records of open transactions.
 func Load(part Partition, apply func(key, value []byte) error) error {
 	l := loader{apply: apply, open: map[int64][]pending{}, values: map[string]int64{}}
 	return part.ReadAll(l.batch)
@@ -23,10 +21,10 @@ func Load(part Partition, apply func(key, value []byte) error) error {
 
 type loader struct {
 	apply func(key, value []byte) error
-	open  map[int64][]pending // by producer id
-	// values has the offset of the value that is in effect of each key that got one while a transaction was open.
+	open  map[int64][]pending // records of open transactions, by producer ID
+	// values holds the offset of the current value of each key that was written while a transaction was open.
 	values map[string]int64
-	next   int64 // offset
+	next   int64 // offset that follows the last batch
 }
 
 // pending is a record of an open transaction.
@@ -47,7 +45,7 @@ func (l *loader) take(key, value []byte, offset int64) error {
 
 func (l *loader) batch(b batch.Batch) error {
 	if b.BaseOffset() < l.next {
-		clear(l.open) // the reading has begun once more, behind damage
+		clear(l.open) // the read has started over because of corruption
 		clear(l.values)
 	}
 	l.next = b.NextOffset()
@@ -70,13 +68,13 @@ func (l *loader) batch(b batch.Batch) error {
 	return nil
 }
 
-// marker ends the transaction of a producer. Its key is version int16, type
-// int16: 0 abort, 1 commit.
+// marker ends a producer's transaction. The key of a marker is an int16 version and an int16 type: 0 for abort, 1 for
+// commit.
 func (l *loader) marker(b batch.Batch) error {
 	const commit = 1
 	return forEach(b, func(key, _ []byte, _ int64) error {
 		if len(key) < 4 {
-			return fmt.Errorf("%w: marker with a key of %d bytes", batch.ErrInvalidRecord, len(key))
+			return fmt.Errorf("%w: transaction marker has a key of only %d bytes", batch.ErrInvalidRecord, len(key))
 		}
 		records := l.open[b.ProducerID()]
 		delete(l.open, b.ProducerID())
@@ -97,12 +95,12 @@ func (l *loader) marker(b batch.Batch) error {
 	})
 }
 
-// maxDecompressedBytes bounds what one compressed batch may become. We write none,
-// but an adopted data directory may have them (offsets.topic.compression.codec).
+// maxDecompressedBytes bounds the decompressed size of one batch. Millrace writes no compressed batches here, but Kafka
+// may have (offsets.topic.compression.codec).
 const maxDecompressedBytes = 1 << 30
 
-// forEach calls f with key, value and offset of each record of b. A nil value is a
-// tombstone. The slices are views that live until f returns.
+// forEach calls f with the key, value and offset of each record in b. A nil value is a tombstone. The slices are valid
+// only until f returns.
 func forEach(b batch.Batch, f func(key, value []byte, offset int64) error) error {
 	return batch.ForEach(b, maxDecompressedBytes, func(r *batch.Record) error {
 		return f(r.Key, r.Value, b.BaseOffset()+int64(r.OffsetDelta))

@@ -6,10 +6,9 @@ type Record struct {
 	Value []byte
 }
 
-// recordOverhead bounds what a record takes beside its key and value, bytes:
-// varints of length, timestamp delta, offset delta, key and value length, the
-// attributes and the header count.
+// recordOverhead is an upper bound on the bytes that a record takes in addition to its key and value: the length,
+// attributes, timestamp delta, offset delta, key length, value length and header count.
 const recordOverhead = 5 + 1 + 10 + 5 + 5 + 5 + 1
 
-// bound is an upper bound of the bytes r takes in a batch.
-func (r Record) bound() int { return recordOverhead + len(r.Key) + len(r.Value) }
+// maxSize returns an upper bound on the bytes that r takes in a batch.
+func (r Record) maxSize() int { return recordOverhead + len(r.Key) + len(r.Value) }

@@ -4,25 +4,24 @@ import "millrace/segment/batch"
 
 // Partition is one partition of an internal topic as its coordinator sees it.
 type Partition interface {
-	// Append appends one built batch and calls done on another goroutine (never before Append has returned to the event
-	// loop's own stack; it may be the writer goroutine: done must not block) when it counts as written.
-	// It never waits, and keeps b until then.
+	// Append appends one batch without blocking, and retains b until it calls done. It calls done on another goroutine
+	// when the batch is acknowledged or has failed. done must not block.
 	Append(b batch.Batch, done func(baseOffset int64, err error))
-	// ReadAll calls f with each batch from log start to high watermark, in order. It passes damaged ones over, and may begin
-	// from the log start once more for that. Blocking.
+	// ReadAll calls f with each batch from the log start offset to the high watermark, in order. It skips corrupt
+	// batches, and may start over from the log start offset to do so. It blocks.
 	ReadAll(f func(b batch.Batch) error) error
-	// Sync blocks until every batch that counts as written is on disk, whatever the topic's durability.
+	// Sync blocks until every acknowledged batch is on disk, whatever the topic's durability.
 	Sync() error
-	// LeaderEpoch is the epoch under which this broker leads the partition.
+	// LeaderEpoch returns the epoch in which this broker leads the partition.
 	LeaderEpoch() int32
 }
 
-// Topics finds and creates internal topics, and knows the topics that offsets are
-// committed for. Except EnsureInternal nothing here blocks.
+// Topics looks up and creates internal topics, and looks up the topics that offsets are committed for. Only
+// EnsureInternal blocks.
 type Topics interface {
-	// Partition returns the led partition, nil if this broker does not lead it or it does not exist.
+	// Partition returns the partition, or nil if it does not exist or this broker does not lead it.
 	Partition(topic string, partition int32) Partition
-	// EnsureInternal creates the internal topic if it is missing and returns its partition count. Blocking.
+	// EnsureInternal creates the internal topic if it is missing and returns its partition count. It blocks.
 	EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error)
 	// TopicID returns the id of a topic that exists.
 	TopicID(topic string) (id [16]byte, ok bool)

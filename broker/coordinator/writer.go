@@ -8,61 +8,59 @@ import (
 	"millrace/segment/batch"
 )
 
-// DefaultMaxBatchBytes closes a batch: max.message.bytes of the internal topics
-// less room for the header. Measured uncompressed, so never an estimate.
+// DefaultMaxBatchBytes bounds the uncompressed records of one batch. It is max.message.bytes of the internal topics,
+// less room for the batch header.
 const DefaultMaxBatchBytes = 1 << 20
 
 // keepBufferBytes is the largest batch buffer that an idle Writer keeps.
 const keepBufferBytes = 64 << 10
 
-// Writer appends the records of one coordinator to its partition. One batch is in
-// flight at a time; what is appended meanwhile goes into the next one, so that
-// the number of flushes follows the disk and not the number of requests.
+// Writer appends the records of one coordinator to its partition, using group commit. One batch is in flight at a time,
+// and records appended meanwhile go into the next batch. The number of flushes therefore depends on the speed of the
+// disk and not on the number of requests.
 //
-// Any goroutine may call its methods; they never block.
+// Any goroutine may call the methods of a Writer. They never block.
 type Writer struct {
 	part     Partition
 	now      func() time.Time
 	maxBytes int
 
 	mu     sync.Mutex
-	queue  []*write // oldest first; the first may be written in part
+	queue  []*write // oldest first; the first may be partly written
 	busy   bool     // a batch is in flight, or callbacks are running
-	closed error    // not nil: what further appends get
+	closed error    // if not nil, the error for all further appends
 
-	// Owned by whoever set busy.
+	// These fields are owned by the goroutine that set busy.
 	builder *batch.Builder
 	buf     []byte
 	records []Record
 	taken   []*write
 }
 
-// write is the records of one Append; they stay together unless they do not fit
-// into one batch.
+// write holds the records of one Append. They go into one batch unless they are too large for it.
 type write struct {
 	records []Record // not yet handed to the log
-	err     error    // of the first batch that failed
+	err     error    // error of the first batch that failed
 	done    func(error)
 }
 
-// NewWriter makes a Writer for part. now stamps the records.
+// NewWriter returns a Writer for part. now supplies the record timestamps.
 func NewWriter(part Partition, now func() time.Time) *Writer {
 	return &Writer{part: part, now: now, maxBytes: DefaultMaxBatchBytes, builder: batch.NewBuilder()}
 }
 
-// Append queues records, in order; Flush sends them on their way. So it may be
-// called under a lock that done takes. done is called once, after the last of the
-// records is written or a batch with some of them has failed; callbacks run one
-// after another in log order, without a lock of the Writer, and must not block.
-// records is kept until then.
+// Append queues records in order, and Flush submits them. Append can therefore be called under a lock that done takes.
+//
+// done is called once, when the last record is written or a batch with some of the records has failed. Callbacks run
+// one at a time in log order, without the Writer's lock, and must not block. The Writer retains records until then.
 func (w *Writer) Append(records []Record, done func(error)) {
 	w.mu.Lock()
 	w.queue = append(w.queue, &write{records: records, done: done})
 	w.mu.Unlock()
 }
 
-// Flush makes sure that what is queued is on its way or will be when the batch in
-// flight is written. The caller must not hold a lock that a callback takes.
+// Flush submits the queued records, at once or after the batch in flight. The caller must not hold a lock that a
+// callback takes.
 func (w *Writer) Flush() {
 	w.mu.Lock()
 	start := !w.busy && len(w.queue) > 0
@@ -73,15 +71,15 @@ func (w *Writer) Flush() {
 	}
 }
 
-// Close makes appends that are not yet on their way, and all later ones, fail
-// with err. A batch in flight completes as it will.
+// Close fails all appends that have not been submitted, and all later ones, with err. A batch in flight completes
+// normally.
 func (w *Writer) Close(err error) {
 	w.mu.Lock()
 	w.closed = err
 	w.mu.Unlock()
 }
 
-// next submits the next batch. The caller owns busy.
+// next submits the next batch. The caller must have set busy.
 func (w *Writer) next() {
 	for {
 		w.mu.Lock()
@@ -115,7 +113,7 @@ func (w *Writer) next() {
 	}
 }
 
-// build makes the batch of the records taken.
+// build builds a batch from the records that take has collected.
 func (w *Writer) build() (batch.Batch, error) {
 	w.builder.Reset()
 	w.builder.LeaderEpoch = w.part.LeaderEpoch()
@@ -131,8 +129,8 @@ func (w *Writer) build() (batch.Batch, error) {
 	return b, nil
 }
 
-// submit hands a batch to the log. The callbacks come before the next batch: that
-// one may complete on another goroutine, and state must change in log order.
+// submit hands a batch to the log. Its callbacks run before the next batch is submitted, because that batch may
+// complete on another goroutine and state must change in log order.
 func (w *Writer) submit(b batch.Batch) {
 	w.part.Append(b, func(_ int64, err error) {
 		w.finish(err)
@@ -142,31 +140,31 @@ func (w *Writer) submit(b batch.Batch) {
 
 func fail(all []*write, err error) {
 	for _, x := range all {
-		if x.err == nil { // else it was told with its first batch
+		if x.err == nil { // otherwise done was called when its batch failed
 			x.done(err)
 		}
 	}
 }
 
-// take moves records from the queue into the next batch until one more would pass
-// the bound. A record larger than the bound travels alone. Needs mu.
+// take moves records from the queue into the next batch, up to maxBytes. A record larger than maxBytes gets a batch of
+// its own. The caller must hold mu.
 func (w *Writer) take() {
 	size := 0
 	for len(w.queue) > 0 {
 		x := w.queue[0]
-		if x.err != nil { // failed with an earlier batch; the rest is not written
+		if x.err != nil { // an earlier batch of this write failed, so drop the rest
 			w.queue = w.queue[1:]
 			continue
 		}
 		n := fits(x.records, w.maxBytes-size)
 		if n < len(x.records) && len(w.records) > 0 {
-			return // whole in a batch of its own, or at least from its start
+			return // start this write in a new batch
 		}
 		if n == 0 && len(x.records) > 0 {
 			n = 1
 		}
 		for _, r := range x.records[:n] {
-			size += r.bound()
+			size += r.maxSize()
 		}
 		w.records = append(w.records, x.records[:n]...)
 		w.taken = append(w.taken, x)
@@ -180,10 +178,10 @@ func (w *Writer) take() {
 	w.queue = nil
 }
 
-// fits is how many of records, from the first on, take at most room bytes.
+// fits returns how many leading records fit in room bytes.
 func fits(records []Record, room int) int {
 	for i, r := range records {
-		room -= r.bound()
+		room -= r.maxSize()
 		if room < 0 {
 			return i
 		}
@@ -191,8 +189,8 @@ func fits(records []Record, room int) int {
 	return len(records)
 }
 
-// finish tells the appends of the batch in flight how it went. One that continues
-// in the next batch waits for that.
+// finish reports the result of the batch in flight to its appends. An append that continues in the next batch is not
+// reported until then, unless this batch failed.
 func (w *Writer) finish(err error) {
 	for i, x := range w.taken {
 		if x.err == nil {

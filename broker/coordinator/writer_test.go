@@ -99,7 +99,7 @@ func TestAppendsThatWaitBecomeOneBatch(t *testing.T) {
 	}
 }
 
-// A48: closed by an upper bound of the bytes, never by an estimate.
+// Closed by an upper bound of the bytes, never by an estimate.
 func TestBatchesStayBelowTheBound(t *testing.T) {
 	l := &log{}
 	w := NewWriter(l, now)
@@ -129,7 +129,7 @@ func TestBatchesStayBelowTheBound(t *testing.T) {
 	}
 }
 
-// A47: larger than any bound, a record travels alone; larger than a batch, an
+// Larger than any bound, a record travels alone; larger than a batch, an
 // append is cut.
 func TestLargeRecordsAndAppends(t *testing.T) {
 	l := &log{}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Rule 70.
 func TestDescribeUnknownGroup(t *testing.T) {
 	b := newBench(t)
 	for v := int16(0); v <= 6; v++ {
@@ -203,7 +202,6 @@ func TestFindCoordinator(t *testing.T) {
 	s.Close()
 }
 
-// Rule 83, for groups.
 func TestAuthorizedOperationsOnlyWhenAsked(t *testing.T) {
 	b := newBench(t)
 	b.stable("g", 1)

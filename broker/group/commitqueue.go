@@ -4,10 +4,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// commitQueue is the commits of a shard that have not been answered, the oldest
-// first. A commit that is not written within offsets.commit.timeout.ms is answered
-// with COORDINATOR_NOT_AVAILABLE; it may still take effect. One timer serves all,
-// since all wait equally long.
+// commitQueue holds the unanswered commits of a shard, oldest first. A commit that is not written within
+// offsets.commit.timeout.ms gets COORDINATOR_NOT_AVAILABLE, although it may still take effect. All commits have the
+// same timeout, so one timer is enough.
 type commitQueue struct {
 	waiting []*commit
 	timer   timer
@@ -15,14 +14,14 @@ type commitQueue struct {
 
 func (q *commitQueue) push(sh *shard, c *commit) {
 	timeout := ms(sh.svc.opts.Config.CommitTimeoutMs)
-	c.deadline = sh.svc.mono() + timeout
+	c.deadline = sh.svc.monotonicNow() + timeout
 	q.waiting = append(q.waiting, c)
 	if !q.timer.armed {
 		sh.arm(&q.timer, timeout)
 	}
 }
 
-// answer replies to c unless its time was up before.
+// answer replies to c, unless c has already timed out.
 func (q *commitQueue) answer(sh *shard, c *commit) {
 	if !c.answered {
 		c.finish(sh)
@@ -36,12 +35,12 @@ func (q *commitQueue) answer(sh *shard, c *commit) {
 	}
 }
 
-// expireCommits answers the commits whose time is up.
+// expireCommits answers the commits that have timed out.
 func (sh *shard) expireCommits() {
 	q := &sh.commits
-	now := sh.svc.mono()
+	now := sh.svc.monotonicNow()
 	for len(q.waiting) > 0 && q.waiting[0].deadline <= now {
-		q.waiting[0].giveUp(sh, kerr.CoordinatorNotAvailable)
+		q.waiting[0].abort(sh, kerr.CoordinatorNotAvailable)
 		q.waiting[0] = nil
 		q.waiting = q.waiting[1:]
 	}
@@ -50,29 +49,29 @@ func (sh *shard) expireCommits() {
 	}
 }
 
-// failAll answers all with err.
+// failAll answers every waiting commit with err.
 func (q *commitQueue) failAll(sh *shard, err *kerr.Error) {
 	for _, c := range q.waiting {
-		c.giveUp(sh, err)
+		c.abort(sh, err)
 	}
 	q.waiting = nil
 	sh.disarm(&q.timer)
 }
 
-// giveUp answers c before its fate is known.
-func (c *commit) giveUp(sh *shard, err *kerr.Error) {
+// abort answers c with err before the outcome of its write is known.
+func (c *commit) abort(sh *shard, err *kerr.Error) {
 	if !c.answered {
 		c.fail(err)
 		c.finish(sh)
 	}
 }
 
-// finish replies to c, then lets go on what waited for that.
+// finish replies to c and then runs the functions that waited for the reply.
 func (c *commit) finish(sh *shard) {
 	c.answered = true
-	sh.after(func() {
+	sh.afterUnlock(func() {
 		c.reply(c.resp)
-		for _, f := range c.then {
+		for _, f := range c.afterReply {
 			f()
 		}
 	})

@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteGroups (key 42, versions 0-3). reply is called once, when each group is
-// gone from the disk or known not to go.
+// DeleteGroups handles the DeleteGroups request (key 42, versions 0-3). It calls reply once, when the deletion of every
+// group has been written or has failed.
 func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, reply func(*kmsg.DeleteGroupsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	names := unique(req.Groups)
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(names))
-	var open atomic.Int64 // groups whose fate is not known, plus the loop below
+	var open atomic.Int64 // unfinished deletions, plus one for the loop below
 	open.Store(int64(len(names)) + 1)
 	finish := func() {
 		if open.Add(-1) == 0 {
@@ -36,8 +36,8 @@ func (s *Service) DeleteGroups(_ server.Client, req *kmsg.DeleteGroupsRequest, r
 	finish()
 }
 
-// unique is the names, each once, in order. An administrator who deletes all groups
-// names hundreds of thousands.
+// unique returns names in order, without duplicates. It uses a map because a request to delete all groups can have
+// hundreds of thousands of names.
 func unique(names []string) []string {
 	out := make([]string, 0, len(names))
 	seen := make(map[string]struct{}, len(names))
@@ -50,9 +50,9 @@ func unique(names []string) []string {
 	return out
 }
 
-// deleteGroup deletes one group. done is called once, without a lock.
+// deleteGroup deletes one group. It calls done once, with no lock held.
 func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
-	sh, g, err := s.existing(name)
+	sh, g, err := s.lockGroup(name)
 	if err != nil {
 		done(err)
 		return
@@ -67,15 +67,14 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 		err = kerr.NonEmptyGroup
 	}
 	if err != nil {
-		sh.after(func() { done(err) })
+		sh.afterUnlock(func() { done(err) })
 		return
 	}
-	g.delete(func(err *kerr.Error) { sh.after(func() { done(err) }) })
+	g.delete(func(err *kerr.Error) { sh.afterUnlock(func() { done(err) }) })
 }
 
-// delete writes tombstones for all offsets of an empty group and for the group,
-// then drops it. Commits that are on their way go first, for their offsets must go
-// too. done runs under the lock.
+// delete writes tombstones for an empty group and all its offsets, and then drops the group. It first waits for commits
+// in flight, so that their offsets are deleted too. done runs under the lock.
 func (g *group) delete(done func(*kerr.Error)) {
 	g.deleting = true
 	g.whenIdle(func() {
@@ -110,6 +109,6 @@ func (g *group) drop() {
 		g.sh.offsets -= len(partitions)
 	}
 	g.offsets = offsetTable{}
-	g.to(Dead)
+	g.transitionTo(Dead)
 	delete(g.sh.groups, g.id)
 }

@@ -7,16 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// allGroupOperations is every operation there is on a group, as bits by their ACL
-// codes: READ 3, DELETE 6, DESCRIBE 8, DESCRIBE_CONFIGS 10, ALTER_CONFIGS 11.
+// allGroupOperations has a bit for each ACL operation on a group: READ 3, DELETE 6, DESCRIBE 8, DESCRIBE_CONFIGS 10 and
+// ALTER_CONFIGS 11.
 const allGroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
-// maxRepeats is how often groups that a request has named already are described again,
-// as Kafka does. A few bytes each may be answered with the metadata of all members.
+// maxRepeats bounds how many duplicate entries of a request are answered. Kafka answers them all, but a duplicate of a
+// few bytes can add the metadata of a whole group to the response.
 const maxRepeats = 100
 
-// DescribeGroups (key 15, versions 0-6). A group that does not exist is Dead, and
-// from version 6 on an error. A group named twice is described twice, as by Kafka.
+// DescribeGroups handles the DescribeGroups request (key 15, versions 0-6). A group that does not exist is reported as
+// Dead, and from version 6 also as an error. As in Kafka, a group that is named twice is described twice.
 func (s *Service) DescribeGroups(_ server.Client, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	described, repeats := make(map[string]bool), 0
@@ -38,7 +38,7 @@ func (s *Service) DescribeGroups(_ server.Client, req *kmsg.DescribeGroupsReques
 func (s *Service) describe(version int16, name string) kmsg.DescribeGroupsResponseGroup {
 	out := kmsg.NewDescribeGroupsResponseGroup()
 	out.Group = name
-	sh, g, err := s.existing(name)
+	sh, g, err := s.lockGroup(name)
 	if err != nil {
 		out.ErrorCode = err.Code
 		return out
@@ -57,10 +57,10 @@ func (s *Service) describe(version int16, name string) kmsg.DescribeGroupsRespon
 	if stable {
 		out.Protocol = g.protocol
 	}
-	for _, m := range g.ordered() {
+	for _, m := range g.membersInJoinOrder() {
 		x := kmsg.NewDescribeGroupsResponseGroupMember()
 		x.MemberID, x.InstanceID, x.ClientID, x.ClientHost = m.id, m.instance, m.clientID, m.clientHost
-		if stable { // before, there is no common protocol and no assignment
+		if stable { // other states have no agreed protocol and no assignment
 			x.ProtocolMetadata, x.MemberAssignment = m.metadata(g.protocol), m.assignment
 		}
 		out.Members = append(out.Members, x)

@@ -1,43 +1,45 @@
-// Package group is the group coordinator: the classic group protocol (JoinGroup,
-// SyncGroup, Heartbeat, LeaveGroup), committed offsets, and what administrators
-// ask about both.
+// Package group is the group coordinator. It implements the classic group protocol (JoinGroup, SyncGroup, Heartbeat,
+// LeaveGroup), stores committed offsets, and answers the admin requests about both.
 //
 // # State
 //
-// A group belongs to one partition of __consumer_offsets, by the hash of its
-// name. A shard is that partition's groups under one mutex. The mutex is held for
-// microseconds: nothing waits under it, replies are sent after it is released
-// (shard.unlock), and records go to the shard's coordinator.Writer, whose
-// callbacks take it again. Lock order: shard, then writer, timers or parked.
+// The hash of a group's ID selects one partition of __consumer_offsets, by the same rule as in Kafka. A shard holds the
+// groups of one partition under one mutex. Nothing blocks under that mutex: replies are sent after it is released
+// (shard.unlock), and records go to the shard's coordinator.Writer, whose callbacks take the mutex again. The lock
+// order is Service.migrationMu, then one shard, then the writer, timers or parked.
 //
-//	Empty --join--> PreparingRebalance --all joined or time is up--> CompletingRebalance --leader's sync is written--> Stable
-//	  ^                     ^  |                                            |                                            |
-//	  |                     +--|--------- a member joins, leaves, expires --+--------------------------------------------+
-//	  +------- the last member is gone
+// A group has these state transitions:
+//
+//	Empty               -> PreparingRebalance   a member joins
+//	PreparingRebalance  -> CompletingRebalance  all members have joined, or the rebalance timeout has passed
+//	PreparingRebalance  -> Empty                the last member is gone
+//	CompletingRebalance -> Stable               the leader's assignment is written
+//	CompletingRebalance -> PreparingRebalance   a member joins, leaves or times out
+//	Stable              -> PreparingRebalance   a member joins, leaves or times out
+//	Empty               -> Dead                 the group is deleted or expires
 //
 // # Records
 //
-// Kafka's own (record.go): offset commits (key version 1) and group metadata (key
-// version 2). Group metadata is written when a generation begins, when its
-// assignment is known, when a static member gets a new id, and when a group turns
-// empty. The first of these is more than Kafka writes: its leader is null, which
-// says that the rebalance is under way. So a generation that any member has heard
-// of is on the disk, and no restart gives the same generation to two sets of
-// members. Loading such a record resumes the rebalance.
+// The records are Kafka's (record.go): offset commits (key version 1) and group metadata (key version 2). Group
+// metadata is written when a generation begins, when its assignment is known, when a static member gets a new ID, and
+// when the group becomes empty. Kafka does not write the first of these. It has a null leader, which marks a rebalance
+// in progress, and loading it restarts the rebalance. Every generation that a member has seen is therefore on disk, and
+// a restart cannot give one generation number to two sets of members.
 //
-// # What always holds
+// Early versions of Millrace stored some groups in the wrong partition. Loading finds and moves them (migration.go).
 //
-//   - A generation number is never handed out twice in the life of a group.
-//   - Offsets are visible to OffsetFetch, and a commit is answered, only when their
-//     record is written; they change in log order.
-//   - An OffsetFetch is answered after the commits that came before it.
-//   - A member id is only made known to its client, or accepted from it, while the
-//     group holds it: as a member or, bounded and for one session timeout, pending.
+// # Invariants
+//
+//   - A generation number is never used twice in the life of a group.
+//   - A commit is answered, and visible to OffsetFetch, only once its record is written. Offsets change in log order.
+//   - An OffsetFetch is answered after the commits that preceded it.
+//   - A member ID is sent to a client, or accepted from one, only while the group has it as a member or a pending
+//     member. Pending members are limited in number and last for one session timeout.
+//   - A group is served only from its own partition, and only after its misplaced records have been moved there.
 //   - Every request gets exactly one reply.
 //
 // # Goroutines
 //
-// Handlers run on the caller's goroutine and do not block; those that must wait
-// take a reply function. One goroutine fires all timers (timer.go), one runs the
-// expiry of offsets, a few load partitions. Close ends them.
+// Any goroutine may call the request handlers, which do not block. Handlers that have to wait take a reply function.
+// One goroutine fires all timers (timer.go), one expires offsets, and a few load partitions. Close stops them all.
 package group

@@ -25,10 +25,9 @@ func (s *Service) runExpiry() {
 	}
 }
 
-// expireOffsets deletes what is past retention: offsets (KIP-211) and groups that
-// have neither members nor offsets left.
+// expireOffsets deletes offsets that are past retention (KIP-211), and groups that have neither members nor offsets.
 func (s *Service) expireOffsets() {
-	for _, sh := range s.all() {
+	for _, sh := range s.allShards() {
 		sh.lock()
 		if sh.state == active {
 			for _, g := range sh.groups {
@@ -39,9 +38,8 @@ func (s *Service) expireOffsets() {
 	}
 }
 
-// expire deletes the group's expired offsets, and the group if that was all. A
-// group with a commit on its way is left for the next time: a tombstone now would
-// come after that commit in the log and take it away.
+// expire deletes the group's expired offsets, and the group too if it is empty and no offsets remain. It skips a group
+// with a commit in flight, because the tombstone would follow that commit in the log and delete it.
 func (g *group) expire() {
 	if g.committing > 0 || g.deleting {
 		return
@@ -50,7 +48,7 @@ func (g *group) expire() {
 	if all && g.state == Empty && len(g.pending) == 0 {
 		g.delete(func(err *kerr.Error) {
 			if err == nil {
-				g.sh.svc.log.Info("group expired", "group", logged(g.id))
+				g.sh.svc.log.Info("deleted expired group", "group", truncateForLog(g.id))
 			}
 		})
 		return
@@ -60,13 +58,12 @@ func (g *group) expire() {
 	}
 }
 
-// expired is the offsets past retention at nowMs, and whether those are all.
+// expired returns the offsets that are past retention at nowMs, and whether those are all of the group's offsets.
 //
-// While a group has members its offsets stay, except, in a stable group of
-// consumers, those of topics nobody consumes any more. Once it is empty, time
-// counts from then, or from a later commit: who resets the offsets of a group that
-// rests wants them kept (Kafka deletes them). A group that never had members counts
-// from each commit. An offset whose client gave a retention of its own goes by that.
+// A group with members keeps its offsets, except that a stable consumer group loses those of topics it no longer
+// subscribes to. For an empty group, retention counts from when it became empty or from a later commit. Kafka ignores
+// the later commit, and so deletes offsets that an operator has just reset. For a group that never had members,
+// retention counts from each commit. An offset committed with its own retention time expires at that time.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	retention := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
 	var since func(o offset) int64

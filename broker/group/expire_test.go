@@ -14,7 +14,7 @@ func (b *bench) expire() {
 	b.settle()
 }
 
-// A49: kept while the group has members, however long ago the commit was.
+// Kept while the group has members, however long ago the commit was.
 func TestOffsetsStayWhileTheGroupHasMembers(t *testing.T) {
 	b := newBench(t, retention(2))
 	ids, generation := b.stable("g", 1)
@@ -31,7 +31,7 @@ func TestOffsetsStayWhileTheGroupHasMembers(t *testing.T) {
 	}
 }
 
-// Rule 69: retention counts from when the group turned empty, over restarts too.
+// Retention counts from when the group turned empty, over restarts too.
 func TestOffsetsExpireAfterTheGroupTurnedEmpty(t *testing.T) {
 	b := newBench(t, retention(2))
 	ids, generation := b.stable("g", 1)

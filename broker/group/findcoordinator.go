@@ -8,16 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Types of coordinators.
+// Coordinator key types.
 const (
 	keyGroup int8 = 0
 	keyTxn   int8 = 1
 	keyShare int8 = 2
 )
 
-// FindCoordinator (key 10, versions 0-6; several keys from 4 on). The first call
-// for a group creates the offsets topic; until it exists the answer is
-// COORDINATOR_NOT_AVAILABLE, at which clients ask again.
+// FindCoordinator handles the FindCoordinator request (key 10, versions 0-6; several keys from version 4). The first
+// request for a group creates the offsets topic. Until the topic exists the answer is COORDINATOR_NOT_AVAILABLE, which
+// clients retry.
 func (s *Service) FindCoordinator(c server.Client, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if req.Version >= 4 {
@@ -52,19 +52,20 @@ func (s *Service) find(c server.Client, keyType int8, key string) kmsg.FindCoord
 	return out
 }
 
-// coordinates says whether this broker coordinates the key, and what the client is told.
+// coordinates returns nil if this broker coordinates the key, and otherwise the error. It also returns the message for
+// the client.
 func (s *Service) coordinates(keyType int8, key string) (*kerr.Error, string) {
 	switch keyType {
 	case keyGroup:
 	case keyTxn:
-		// Of all errors the one at which every client gives up at once.
+		// This is the only error that makes every client fail at once instead of retrying.
 		return kerr.TransactionalIDAuthorizationFailed, "This broker does not serve transactions."
 	case keyShare:
 		return kerr.InvalidRequest, "This broker does not serve share groups."
 	default:
 		return kerr.InvalidRequest, "Unknown coordinator type."
 	}
-	all := s.all()
+	all := s.allShards()
 	if all == nil {
 		s.ensureTopic()
 		return kerr.CoordinatorNotAvailable, "The coordinator is not available."

@@ -7,18 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// group is one group: its members, or the offsets committed in its name, or both.
-// Everything belongs to the shard's lock.
+// group is one group, with members, committed offsets or both. All fields are guarded by the shard's lock.
 type group struct {
 	sh    *shard
 	id    string
 	state State
-	// stateSinceMs is the wall-clock time of the last change of state, -1 if
-	// unknown; the retention of offsets counts from it while the group is Empty.
+	// stateSinceMs is the wall-clock time of the last state change, or -1 if unknown. While the group is Empty, offset
+	// retention counts from this time.
 	stateSinceMs int64
 
 	generation   int32
-	protocolType string // "" before the first member: a group that only commits offsets
+	protocolType string // "" if the group has never had a member and only commits offsets
 	protocol     string // "" while none is chosen
 	leader       string // member id, "" if none
 
@@ -27,52 +26,51 @@ type group struct {
 	pending map[string]*pendingMember
 	nextSeq uint64
 
-	supported map[string]int // protocol -> members that support it
-	awaiting  int            // members whose JoinGroup waits
+	supported    map[string]int // protocol -> number of members that support it
+	awaitingJoin int            // number of members with a waiting JoinGroup
 
-	// initial says that PreparingRebalance was entered from Empty: it lasts the
-	// initial rebalance delay and is not cut short when all have joined.
-	initial bool
-	// newMemberAdded extends the initial delay: a member came during it.
+	// inInitialDelay is set when PreparingRebalance was entered from Empty. That rebalance lasts for the initial
+	// rebalance delay, even if all members have joined.
+	inInitialDelay bool
+	// newMemberAdded is set when a member joins during the initial delay, which extends the delay.
 	newMemberAdded bool
-	initialLeft    time.Duration // how much longer the initial delay may get
+	initialLeft    time.Duration // how much further the initial delay can be extended
 	joinTimer      timer
 
-	// unsynced is the members that have not sent SyncGroup in this generation.
+	// unsynced holds the members that have not sent SyncGroup in this generation.
 	unsynced  map[string]struct{}
 	syncTimer timer
-	// beginning: the generation is on its way to the disk; nobody may hear of it.
-	beginning bool
-	// writing: a generation is, maybe one that has been overtaken. The next one begins after it: with each member that joins
-	// meanwhile the whole group would be written once more.
-	writing bool
-	// assigning: the leader's assignment is on its way to the disk.
-	assigning bool
+	// generationPending is set until the current generation is on disk. No member may learn of it before then.
+	generationPending bool
+	// writingGeneration is set while any generation is being written, even a superseded one. The next generation waits
+	// for that write. Otherwise every joining member would cause the whole group to be written again.
+	writingGeneration bool
+	// writingAssignment is set while the leader's assignment is being written.
+	writingAssignment bool
 
-	// subscribed is the topics of all members in the chosen protocol, nil if they
-	// cannot be known.
+	// subscribed holds the topics that any member subscribes to. It is nil if the subscriptions cannot be decoded.
 	subscribed map[string]struct{}
 
 	offsets offsetTable
-	// committing counts offset commits on their way to the disk.
-	committing int
-	latest     *commit  // the last of them, nil if there are none
-	idle       []func() // run when committing gets to 0
+	// committing is the number of offset commits that are being written.
+	committing   int
+	latestCommit *commit  // the latest of those commits, or nil
+	idleWaiters  []func() // run when committing drops to 0
 
 	// persisted is set once the log has a commit or a metadata record of the group. As in Kafka, the group then
 	// exists, even without members and offsets, until it is deleted or expires.
 	persisted bool
-	// deleting: tombstones are on their way; the group takes no more requests.
+	// deleting is set while the group's tombstones are being written. The group rejects requests meanwhile.
 	deleting bool
 }
 
-// pendingMember is a client that was given a member id and has yet to join with it.
+// pendingMember is a client that was given a member ID and has not yet joined with it.
 type pendingMember struct {
 	id      string
 	session timer
 }
 
-// consumerProtocol is the protocol type of consumers; their metadata is understood.
+// consumerProtocol is the protocol type of consumers, the only one whose member metadata the coordinator decodes.
 const consumerProtocol = "consumer"
 
 func (sh *shard) newGroup(id string) *group {
@@ -87,14 +85,14 @@ func (sh *shard) newGroup(id string) *group {
 	return g
 }
 
-// to changes the state.
-func (g *group) to(s State) {
+// transitionTo changes the group's state.
+func (g *group) transitionTo(s State) {
 	g.state = s
 	g.stateSinceMs = g.sh.svc.now().UnixMilli()
 }
 
-// check is the validation that every request of a member must pass.
-func (g *group) check(memberID string, instance *string) *kerr.Error {
+// validateMember checks the member ID and instance ID of a request.
+func (g *group) validateMember(memberID string, instance *string) *kerr.Error {
 	if instance != nil {
 		current, ok := g.static[*instance]
 		if !ok {
@@ -110,13 +108,13 @@ func (g *group) check(memberID string, instance *string) *kerr.Error {
 	return nil
 }
 
-// add makes m a member. The first one leads.
+// add adds m to the group. The first member becomes the leader.
 func (g *group) add(m *member) {
 	m.seq = g.nextSeq
 	g.nextSeq++
 	m.session = timer{sh: g.sh, fire: func() { g.expireSession(m) }}
 	g.members[m.id] = m
-	g.count(m, 1)
+	g.countProtocols(m, 1)
 	if m.instance != nil {
 		g.static[*m.instance] = m.id
 	}
@@ -125,30 +123,30 @@ func (g *group) add(m *member) {
 	}
 }
 
-// remove takes m out of the group. Requests of it that wait get UNKNOWN_MEMBER_ID.
+// remove removes m from the group. Its waiting requests get UNKNOWN_MEMBER_ID.
 func (g *group) remove(m *member) {
 	g.answerJoinError(m, kerr.UnknownMemberID)
 	g.answerSyncError(m, kerr.UnknownMemberID)
 	g.sh.disarm(&m.session)
 	delete(g.members, m.id)
-	g.count(m, -1)
+	g.countProtocols(m, -1)
 	delete(g.unsynced, m.id)
 	if m.instance != nil && g.static[*m.instance] == m.id {
 		delete(g.static, *m.instance)
 	}
 	if g.leader == m.id {
-		g.leader = "" // the next is elected when the next generation begins: thousands may leave one by one before
+		g.leader = "" // elected once, with the next generation: thousands of members may leave before then
 	}
 }
 
 func (g *group) removePending(p *pendingMember) {
 	g.sh.disarm(&p.session)
 	delete(g.pending, p.id)
-	g.sh.forgetPending(p)
+	g.sh.untrackPending(p)
 }
 
-// ordered is the members in order of joining.
-func (g *group) ordered() []*member {
+// membersInJoinOrder returns the members in the order in which they joined.
+func (g *group) membersInJoinOrder() []*member {
 	all := make([]*member, 0, len(g.members))
 	for _, m := range g.members {
 		all = append(all, m)
@@ -162,8 +160,8 @@ func (g *group) ordered() []*member {
 	return all
 }
 
-// count adds n to the count of each protocol m supports.
-func (g *group) count(m *member, n int) {
+// countProtocols adds n to the count of each protocol that m supports.
+func (g *group) countProtocols(m *member, n int) {
 	for _, p := range m.protocols {
 		if g.supported[p.name] += n; g.supported[p.name] == 0 {
 			delete(g.supported, p.name)
@@ -171,7 +169,7 @@ func (g *group) count(m *member, n int) {
 	}
 }
 
-// rebalanceTimeout is the longest of the members'.
+// rebalanceTimeout returns the longest rebalance timeout of any member.
 func (g *group) rebalanceTimeout() time.Duration {
 	var longest int32
 	for _, m := range g.members {
@@ -180,13 +178,12 @@ func (g *group) rebalanceTimeout() time.Duration {
 	return ms(longest)
 }
 
-// forgetIfTrivial drops a group that says nothing: no members, no offsets, no
-// record of it. Such groups come from members that never returned with the id
-// they were given and from commits that failed.
-func (g *group) forgetIfTrivial() {
+// removeIfUnused removes a group that has no members, no offsets and no records in the log. Such groups are left by
+// clients that never joined with the member ID they were given, and by failed commits.
+func (g *group) removeIfUnused() {
 	if g.state == Empty && len(g.members) == 0 && len(g.pending) == 0 && len(g.offsets) == 0 &&
 		g.committing == 0 && !g.persisted && !g.deleting && g.sh.groups[g.id] == g {
-		g.to(Dead)
+		g.transitionTo(Dead)
 		delete(g.sh.groups, g.id)
 	}
 }

@@ -66,8 +66,8 @@ func (b *bench) restart() {
 	}
 	b.disk.hold = false
 	b.disk.mu.Unlock()
-	for _, sh := range old.all() {
-		sh.giveUp()
+	for _, sh := range old.allShards() {
+		sh.resign()
 	}
 	b.start()
 }
@@ -99,7 +99,7 @@ func (b *bench) advance(d time.Duration) {
 		if !any {
 			break
 		}
-		next := b.s.started.Add(wait - 1 + time.Duration(b.s.stood.Load())) // pop(-1): wait is counted from -1
+		next := b.s.started.Add(wait - 1 + time.Duration(b.s.pausedNs.Load())) // pop(-1): wait is counted from -1
 		if next.After(end) {
 			break
 		}

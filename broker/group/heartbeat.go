@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Heartbeat (key 12, versions 0-4).
+// Heartbeat handles the Heartbeat request (key 12, versions 0-4).
 func (s *Service) Heartbeat(_ server.Client, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
 	if err := s.heartbeat(req); err != nil {
@@ -20,9 +20,9 @@ func (s *Service) heartbeat(req *kmsg.HeartbeatRequest) *kerr.Error {
 	if req.Group == "" {
 		return kerr.InvalidGroupID
 	}
-	sh, g, err := s.existing(req.Group)
+	sh, g, err := s.lockGroup(req.Group)
 	if err == kerr.CoordinatorLoadInProgress {
-		return nil // the member is as alive as it was; Kafka answers so too
+		return nil // as in Kafka, a load does not disturb the members
 	}
 	if err != nil {
 		return err
@@ -34,13 +34,13 @@ func (s *Service) heartbeat(req *kmsg.HeartbeatRequest) *kerr.Error {
 	if g.deleting {
 		return kerr.CoordinatorNotAvailable
 	}
-	if err := g.check(req.MemberID, req.InstanceID); err != nil {
+	if err := g.validateMember(req.MemberID, req.InstanceID); err != nil {
 		return err
 	}
 	if req.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}
-	g.touch(g.members[req.MemberID])
+	g.resetSession(g.members[req.MemberID])
 	if g.state == PreparingRebalance {
 		return kerr.RebalanceInProgress
 	}

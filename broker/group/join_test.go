@@ -41,7 +41,7 @@ func TestJoinGroupRefusals(t *testing.T) {
 	}
 }
 
-// Rule 60: a member id first, a member only when the client comes back with it.
+// A member id first, a member only when the client comes back with it.
 func TestFirstJoinGroupGetsAnIDAndNoMember(t *testing.T) {
 	b := newBench(t)
 	id := b.newID("g")

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// LeaveGroup (key 13, versions 0-5). reply is called once, when the members are
-// out and what was written about it is on the disk. If it could not be written
-// they are out all the same: a crash would bring them back for one session timeout.
+// LeaveGroup handles the LeaveGroup request (key 13, versions 0-5). It calls reply once, when the members are removed
+// and any resulting record is written. They are removed even if the write fails. A crash would then bring them back for
+// one session timeout.
 func (s *Service) LeaveGroup(_ server.Client, req *kmsg.LeaveGroupRequest, reply func(*kmsg.LeaveGroupResponse)) {
 	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
 	refuse := func(err *kerr.Error) {
@@ -26,14 +26,14 @@ func (s *Service) LeaveGroup(_ server.Client, req *kmsg.LeaveGroupRequest, reply
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	sh, g, err := s.existing(req.Group)
+	sh, g, err := s.lockGroup(req.Group)
 	if err != nil {
 		refuse(err)
 		return
 	}
 	defer sh.unlock()
 	if g != nil && g.deleting {
-		sh.after(func() { refuse(kerr.CoordinatorNotAvailable) })
+		sh.afterUnlock(func() { refuse(kerr.CoordinatorNotAvailable) })
 		return
 	}
 	results, left := g.leaveAll(members)
@@ -43,13 +43,13 @@ func (s *Service) LeaveGroup(_ server.Client, req *kmsg.LeaveGroupRequest, reply
 		resp.ErrorCode = results[0].ErrorCode
 	}
 	if !left {
-		sh.after(func() { reply(resp) })
+		sh.afterUnlock(func() { reply(resp) })
 		return
 	}
-	sh.append(nil, func(*kerr.Error) { sh.after(func() { reply(resp) }) })
+	sh.append(nil, func(*kerr.Error) { sh.afterUnlock(func() { reply(resp) }) })
 }
 
-// leaveAll takes members out and rebalances if any was in. g may be nil.
+// leaveAll removes members and rebalances the group if it removed any. g may be nil.
 func (g *group) leaveAll(members []kmsg.LeaveGroupRequestMember) (results []kmsg.LeaveGroupResponseMember, left bool) {
 	results = make([]kmsg.LeaveGroupResponseMember, 0, len(members))
 	for _, m := range members {
@@ -64,15 +64,14 @@ func (g *group) leaveAll(members []kmsg.LeaveGroupRequestMember) (results []kmsg
 	}
 	if left {
 		if g.state != Empty {
-			g.rebalance("members leave")
+			g.rebalance("members left")
 		}
-		g.forgetIfTrivial()
+		g.removeIfUnused()
 	}
 	return results, left
 }
 
-// leave takes one member out. An administrator names a static member by its
-// instance alone. g may be nil.
+// leave removes one member. An administrator identifies a static member by its instance ID alone. g may be nil.
 func (g *group) leave(memberID string, instance *string) *kerr.Error {
 	if g == nil {
 		return kerr.UnknownMemberID
@@ -86,7 +85,7 @@ func (g *group) leave(memberID string, instance *string) *kerr.Error {
 		g.removePending(p)
 		return nil
 	}
-	if err := g.check(memberID, instance); err != nil {
+	if err := g.validateMember(memberID, instance); err != nil {
 		return err
 	}
 	g.remove(g.members[memberID])

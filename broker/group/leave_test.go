@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Rule 71: the request succeeds, each member has its own code.
+// The request succeeds, each member has its own code.
 func TestLeaveGroupAnswersPerMember(t *testing.T) {
 	b := newBench(t)
 	r := b.leave("nope", named("x"), instanceMember("", "i"))

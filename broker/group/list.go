@@ -10,18 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// groupType is the type of all groups here (KIP-848).
+// groupType is the type (KIP-848) of every group that this coordinator serves.
 const groupType = "classic"
 
-// ListGroups (key 16, versions 0-5; states filter from 4 on, types filter from 5
-// on). Filters know no case, and nothing matches a name that does not exist.
-// Groups of partitions that are being loaded are missing, with the error that says so.
+// ListGroups handles the ListGroups request (key 16, versions 0-5). The state filter (version 4) and the type filter
+// (version 5) are case-insensitive, and an unknown value matches nothing. While partitions are being loaded, the
+// response lacks their groups and has the error COORDINATOR_LOAD_IN_PROGRESS.
 func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	if !matchesFilter(req.TypesFilter, groupType) {
 		return resp
 	}
-	for _, sh := range s.all() {
+	for _, sh := range s.allShards() {
 		sh.lock()
 		if sh.state == loading || sh.state == loaded {
 			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code

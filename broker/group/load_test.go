@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Rule 72: while loading 14, except heartbeats; without the partition 16.
+// While loading 14, except heartbeats; without the partition 16.
 func TestCodesWhileLoadingAndWhenNotCoordinator(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 1)
@@ -58,13 +58,13 @@ func TestCodesWhileLoadingAndWhenNotCoordinator(t *testing.T) {
 			"Heartbeat":      b.s.Heartbeat(b.client(), beat).ErrorCode,
 		}
 	}
-	for _, sh := range b.s.all() {
-		sh.giveUp()
+	for _, sh := range b.s.allShards() {
+		sh.resign()
 	}
 	for api, code := range codes() {
 		wantCode(t, api+" to another broker", code, 16)
 	}
-	for i := range b.s.all() {
+	for i := range b.s.allShards() {
 		b.s.Elected(int32(i))
 	}
 	for api, code := range codes() {
@@ -161,7 +161,7 @@ func TestCrashBetweenJoinAndSyncDoesNotReuseTheGeneration(t *testing.T) {
 	}
 }
 
-// A47: a record larger than a batch, or any buffer.
+// A record larger than a batch, or any buffer.
 func TestLargeGroupLoads(t *testing.T) {
 	b := newBench(t)
 	var topics []string
@@ -265,7 +265,7 @@ func TestResignationAnswersEverythingThatWaits(t *testing.T) {
 	del := kmsg.NewPtrDeleteGroupsRequest()
 	del.Groups = []string{"simple"}
 	b.s.DeleteGroups(b.client(), del, deleted.set)
-	for i := range b.s.all() {
+	for i := range b.s.allShards() {
 		b.s.Resigned(int32(i))
 	}
 	wantCode(t, "JoinGroup", join.get().ErrorCode, 16)
@@ -273,7 +273,7 @@ func TestResignationAnswersEverythingThatWaits(t *testing.T) {
 	wantCode(t, "DeleteGroups", deleted.get().Groups[0].ErrorCode, 16)
 	b.disk.hold = false
 	b.settle()
-	for i := range b.s.all() {
+	for i := range b.s.allShards() {
 		b.s.Elected(int32(i))
 	}
 	b.settle()
@@ -284,8 +284,8 @@ func TestResignationAnswersEverythingThatWaits(t *testing.T) {
 func TestFindCoordinatorTakesOverWhatIsLed(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
-	for _, sh := range b.s.all() {
-		sh.giveUp()
+	for _, sh := range b.s.allShards() {
+		sh.resign()
 	}
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.CoordinatorKey = "g"
@@ -309,11 +309,11 @@ func TestElectionDuringTheWaitAfterAFailedLoadLoadsOnce(t *testing.T) {
 	}
 	b.settle()
 	epochs := make([]int, 0, 3)
-	for _, sh := range b.s.all() {
+	for _, sh := range b.s.allShards() {
 		epochs = append(epochs, sh.epoch)
 	}
 	b.advance(10 * time.Second)
-	for i, sh := range b.s.all() {
+	for i, sh := range b.s.allShards() {
 		if sh.epoch != epochs[i] || sh.state != active {
 			t.Fatalf("partition %d was loaded again", i)
 		}

@@ -13,13 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// protocol is one protocol a member supports, in its order of preference.
+// protocol is one protocol that a member supports. A member lists them in order of preference.
 type protocol struct {
 	name     string
 	metadata []byte // immutable
 }
 
-// member is one member of a group. Everything belongs to the shard's lock.
+// member is one member of a group. All fields are guarded by the shard's lock.
 type member struct {
 	id          string
 	instance    *string // group.instance.id of a static member
@@ -29,12 +29,12 @@ type member struct {
 	rebalanceMs int32
 	protocols   []protocol
 	assignment  []byte // immutable
-	seq         uint64 // order of joining; decides ties
+	seq         uint64 // join order; breaks ties
 
-	// isNew until the first JoinGroup is answered: the client does not know its
-	// member id and cannot heartbeat, so the session may run out while it waits.
+	// isNew is set until the first JoinGroup is answered. The client cannot send heartbeats until then, and the session
+	// can expire while the request waits.
 	isNew bool
-	// unknownToClient: it joined without an id and has not been told the one it got.
+	// unknownToClient is set if the client joined without a member ID and has not been told its ID yet.
 	unknownToClient bool
 
 	join    *parkedJoin // the JoinGroup that waits, nil if none
@@ -56,7 +56,7 @@ type parkedSync struct {
 	conn  uint64
 }
 
-// metadata is m's metadata for the protocol, nil if it does not support it.
+// metadata returns m's metadata for the protocol, or nil if m does not support it.
 func (m *member) metadata(name string) []byte {
 	for _, p := range m.protocols {
 		if p.name == name {
@@ -66,15 +66,14 @@ func (m *member) metadata(name string) []byte {
 	return nil
 }
 
-// matches says whether the protocols of a JoinGroup are those m has already.
+// matches reports whether the protocols of a JoinGroup equal those that m already has.
 func (m *member) matches(ps []kmsg.JoinGroupRequestProtocol) bool {
 	return slices.EqualFunc(m.protocols, protocolsOf(ps), func(a, b protocol) bool {
 		return a.name == b.name && bytes.Equal(a.metadata, b.metadata)
 	})
 }
 
-// protocolsOf is the protocols of a JoinGroup, each name once. The metadata are
-// views into the request.
+// protocolsOf returns the protocols of a JoinGroup without duplicate names. The metadata aliases the request.
 func protocolsOf(ps []kmsg.JoinGroupRequestProtocol) []protocol {
 	out := make([]protocol, 0, len(ps))
 	for _, p := range ps {
@@ -85,8 +84,7 @@ func protocolsOf(ps []kmsg.JoinGroupRequestProtocol) []protocol {
 	return out
 }
 
-// update takes over what a JoinGroup says about m. The metadata is copied: the
-// request's bytes belong to its frame.
+// update sets m's fields from a JoinGroup. It copies the metadata, because the request's bytes belong to its frame.
 func (m *member) update(c server.Client, req *kmsg.JoinGroupRequest) {
 	m.clientID, m.clientHost = c.ID, "/"+c.Host
 	m.sessionMs, m.rebalanceMs = req.SessionTimeoutMillis, rebalanceTimeout(req)
@@ -96,7 +94,7 @@ func (m *member) update(c server.Client, req *kmsg.JoinGroupRequest) {
 	}
 }
 
-// rebalanceTimeout is the request's; version 0 has none and means the session's.
+// rebalanceTimeout returns the request's rebalance timeout. Version 0 has none and uses the session timeout.
 func rebalanceTimeout(req *kmsg.JoinGroupRequest) int32 {
 	if req.Version == 0 {
 		return req.SessionTimeoutMillis
@@ -106,11 +104,10 @@ func rebalanceTimeout(req *kmsg.JoinGroupRequest) int32 {
 
 func ms(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// maxIDPrefix bounds what of a client id becomes part of a member id, bytes.
+// maxIDPrefix bounds how many bytes of a client ID or instance ID become part of a member ID.
 const maxIDPrefix = 256
 
-// newMemberID makes a member id as Kafka does: what tells the member apart for a
-// human, then a random UUID.
+// newMemberID returns a member ID in Kafka's format: the instance ID or client ID, followed by a random UUID.
 func newMemberID(clientID string, instance *string) string {
 	prefix := clientID
 	if instance != nil {
@@ -119,7 +116,7 @@ func newMemberID(clientID string, instance *string) string {
 	if len(prefix) > maxIDPrefix {
 		prefix = prefix[:maxIDPrefix]
 	}
-	prefix = strings.ToValidUTF8(prefix, "") // half a character would come back as another
+	prefix = strings.ToValidUTF8(prefix, "") // a client would send half a character back as a different one
 	var u [16]byte
 	rand.Read(u[:]) // never fails
 	u[6] = u[6]&0x0f | 0x40

@@ -198,7 +198,7 @@ func (sh *shard) setMisplaced(m misplacedGroups) {
 	for owner, hs := range m {
 		names := slices.Sorted(maps.Keys(hs))[:min(len(hs), maxLoggedGroups)]
 		for i := range names {
-			names[i] = logged(names[i])
+			names[i] = truncateForLog(names[i])
 		}
 		sh.svc.log.Warn("found groups in the wrong partition of "+OffsetsTopic+"; they will be moved",
 			"partition", sh.index, "right_partition", owner, "count", len(hs), "groups", names)
@@ -217,7 +217,7 @@ func (sh *shard) loadStatus() (shardState, misplacedGroups) {
 func (s *Service) loadEnded(sh *shard) {
 	s.migrationMu.Lock()
 	defer s.migrationMu.Unlock()
-	all := s.all()
+	all := s.allShards()
 	if int(sh.index) >= len(all) || all[sh.index] != sh {
 		return // the offsets topic was deleted
 	}

@@ -11,17 +11,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetCommit (key 8, versions 2-10; topic ids instead of names from 10 on).
-// reply is called once, when the offsets are on the disk and visible.
+// OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
+// when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(_ server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
 	c := &commit{req: req, resp: req.ResponseKind().(*kmsg.OffsetCommitResponse), reply: reply}
 	c.deletions = s.deletions.Load()
 	c.resolve(s.opts.Topics)
 	if len(c.offsets) == 0 {
-		reply(c.resp) // nothing to commit: no group comes into being
+		reply(c.resp) // nothing to commit, so do not create the group
 		return
 	}
-	sh, err := s.shard(req.Group)
+	sh, err := s.lockShard(req.Group)
 	if err != nil {
 		c.fail(err)
 		reply(c.resp)
@@ -31,7 +31,7 @@ func (s *Service) OffsetCommit(_ server.Client, req *kmsg.OffsetCommitRequest, r
 	g := sh.groups[req.Group]
 	if err := checkCommit(g, req); err != nil {
 		c.fail(err)
-		sh.after(func() { reply(c.resp) })
+		sh.afterUnlock(func() { reply(c.resp) })
 		return
 	}
 	if g == nil {
@@ -39,42 +39,42 @@ func (s *Service) OffsetCommit(_ server.Client, req *kmsg.OffsetCommitRequest, r
 	}
 	c.prepare(s)
 	if m := g.members[req.MemberID]; m != nil && (g.state == Stable || g.state == PreparingRebalance) {
-		g.touch(m)
+		g.resetSession(m)
 	}
 	if len(c.offsets) == 0 {
-		g.forgetIfTrivial()
-		sh.after(func() { reply(c.resp) })
+		g.removeIfUnused()
+		sh.afterUnlock(func() { reply(c.resp) })
 		return
 	}
 	sh.commit(g, c)
 }
 
-// commit is one OffsetCommit request on its way.
+// commit is an OffsetCommit request in progress.
 type commit struct {
-	req      *kmsg.OffsetCommitRequest
-	resp     *kmsg.OffsetCommitResponse
-	reply    func(*kmsg.OffsetCommitResponse)
-	offsets  []commitOffset
-	deadline time.Duration
-	answered bool
-	then     []func() // run after the reply; none is added once answered is set
-	// deletions of topics seen when it was resolved; if there have been more when
-	// it is written, its topics are looked up again.
+	req        *kmsg.OffsetCommitRequest
+	resp       *kmsg.OffsetCommitResponse
+	reply      func(*kmsg.OffsetCommitResponse)
+	offsets    []commitOffset
+	deadline   time.Duration
+	answered   bool
+	afterReply []func() // run after the reply; not appended to once answered is set
+	// deletions is Service.deletions at the time when the topics were resolved. If the count has changed by the time
+	// the commit is written, the topics are looked up again.
 	deletions uint64
 }
 
-// commitOffset is one partition of a commit that has not failed.
+// commitOffset is one partition of a commit that has not failed so far.
 type commitOffset struct {
 	topicPartition
 	offset
-	topic, part int // where its error code is in the response
+	topic, part int // indexes of the partition in the response
 }
 
-// resolve lays out the response and takes up the partitions that exist.
+// resolve builds the response and collects the partitions that exist.
 func (c *commit) resolve(topics coordinator.Topics) {
 	for _, t := range c.req.Topics {
 		if len(t.Partitions) == 0 {
-			continue // Kafka answers nothing about it either
+			continue // Kafka also leaves such a topic out of the response
 		}
 		rt := kmsg.NewOffsetCommitResponseTopic()
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
@@ -105,7 +105,7 @@ func (c *commit) resolve(topics coordinator.Topics) {
 	}
 }
 
-// resolveTopic finds a topic by its id or its name.
+// resolveTopic looks up a topic by ID or by name.
 func resolveTopic(topics coordinator.Topics, byID bool, name string, id [16]byte) (string, [16]byte, *kerr.Error) {
 	if byID {
 		name, ok := topics.TopicName(id)
@@ -125,14 +125,14 @@ func (c *commit) setError(o commitOffset, err *kerr.Error) {
 	c.resp.Topics[o.topic].Partitions[o.part].ErrorCode = err.Code
 }
 
-// fail gives every partition that has not failed yet the error.
+// fail sets err on every partition that has not failed yet.
 func (c *commit) fail(err *kerr.Error) {
 	for _, o := range c.offsets {
 		c.setError(o, err)
 	}
 }
 
-// checkCommit says why a commit is refused as a whole, nil if it is not. g may be nil.
+// checkCommit returns the error that rejects the whole commit, or nil. g may be nil.
 func checkCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
 	if g == nil {
 		switch {
@@ -147,24 +147,24 @@ func checkCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
 		return kerr.CoordinatorNotAvailable
 	}
 	if req.Generation < 0 && g.state == Empty {
-		return nil // not a member, and there are none whose work it could undo
+		return nil // a non-member may commit when no member's progress can be overwritten
 	}
 	if req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil {
 		return kerr.UnknownMemberID
 	}
-	if err := g.check(req.MemberID, req.InstanceID); err != nil {
+	if err := g.validateMember(req.MemberID, req.InstanceID); err != nil {
 		return err
 	}
 	if req.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}
 	if g.state == CompletingRebalance {
-		return kerr.RebalanceInProgress // it may have lost the partition already
+		return kerr.RebalanceInProgress // the member may already have lost the partition
 	}
 	return nil
 }
 
-// prepare stamps the offsets and refuses those with too much metadata.
+// prepare sets the commit time of each offset and rejects offsets with too much metadata.
 func (c *commit) prepare(s *Service) {
 	now := s.now().UnixMilli()
 	kept := c.offsets[:0]
@@ -182,7 +182,7 @@ func (c *commit) prepare(s *Service) {
 	c.offsets = kept
 }
 
-// utf16Len is the length Java sees, by which Kafka limits metadata.
+// utf16Len returns the length of s as a Java string, which is how Kafka measures offset metadata.
 func utf16Len(s string) int {
 	n := utf8.RuneCountInString(s)
 	for _, r := range s {
@@ -193,39 +193,39 @@ func utf16Len(s string) int {
 	return n
 }
 
-// commit writes the offsets of c, shows them when they are written, and replies.
+// commit writes the offsets of c. Once they are written, it makes them visible and replies.
 func (sh *shard) commit(g *group, c *commit) {
 	records := make([]coordinator.Record, len(c.offsets))
 	for i, o := range c.offsets {
 		records[i] = offsetRecord(g.id, o.topicPartition.topic, o.partition, o.offset)
 	}
 	g.committing++
-	g.latest = c
+	g.latestCommit = c
 	sh.commits.push(sh, c)
 	sh.append(records, func(err *kerr.Error) {
 		g.committing--
 		switch {
 		case err == nil:
-			sh.show(g, c)
+			sh.applyCommit(g, c)
 		case !c.answered:
 			c.fail(err)
 		}
 		sh.commits.answer(sh, c)
 		if g.committing == 0 {
-			g.latest = nil
-			idle := g.idle
-			g.idle = nil
+			g.latestCommit = nil
+			idle := g.idleWaiters
+			g.idleWaiters = nil
 			for _, f := range idle {
 				f()
 			}
-			g.forgetIfTrivial()
+			g.removeIfUnused()
 		}
 	})
 }
 
-// show makes written offsets visible. If a topic was deleted while they were on
-// their way, they go again, but not what was committed meanwhile for another of its name.
-func (sh *shard) show(g *group, c *commit) {
+// applyCommit makes written offsets visible. If their topic was deleted during the write, it deletes them again.
+// Offsets committed meanwhile for a new topic of the same name are kept.
+func (sh *shard) applyCommit(g *group, c *commit) {
 	for _, o := range c.offsets {
 		g.setOffset(o.topicPartition.topic, o.partition, o.offset)
 	}
@@ -234,7 +234,7 @@ func (sh *shard) show(g *group, c *commit) {
 	}
 	g.whenIdle(func() {
 		if g.state == Dead {
-			return // another broker coordinates the group, or this one stops
+			return // the shard was unloaded
 		}
 		var gone []topicPartition
 		for _, o := range c.offsets {
@@ -249,11 +249,11 @@ func (sh *shard) show(g *group, c *commit) {
 	})
 }
 
-// whenIdle runs f, under the lock, when no commit of the group is on its way.
+// whenIdle runs f, under the lock, as soon as the group has no commit in flight.
 func (g *group) whenIdle(f func()) {
 	if g.committing == 0 {
 		f()
 		return
 	}
-	g.idle = append(g.idle, f)
+	g.idleWaiters = append(g.idleWaiters, f)
 }

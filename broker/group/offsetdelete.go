@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetDelete (key 47, version 0). reply is called once, when the offsets are
-// gone from the disk. Offsets of topics that members consume stay.
+// OffsetDelete handles the OffsetDelete request (key 47, version 0). It calls reply once, when the tombstones are
+// written. Offsets of topics that members subscribe to are not deleted.
 func (s *Service) OffsetDelete(_ server.Client, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	refuse := func(err *kerr.Error) {
@@ -23,7 +23,7 @@ func (s *Service) OffsetDelete(_ server.Client, req *kmsg.OffsetDeleteRequest, r
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	sh, g, err := s.existing(req.Group)
+	sh, g, err := s.lockGroup(req.Group)
 	if err != nil {
 		refuse(err)
 		return
@@ -35,23 +35,23 @@ func (s *Service) OffsetDelete(_ server.Client, req *kmsg.OffsetDeleteRequest, r
 	case g.deleting:
 		err = kerr.CoordinatorNotAvailable
 	case g.state != Empty && g.protocolType != consumerProtocol:
-		err = kerr.NonEmptyGroup // what its members consume cannot be known
+		err = kerr.NonEmptyGroup // the subscriptions of its members are unknown
 	}
 	if err != nil {
-		sh.after(func() { refuse(err) })
+		sh.afterUnlock(func() { refuse(err) })
 		return
 	}
 	gone := g.fillOffsetDelete(resp, req)
 	g.deleteOffsets(gone, func(err *kerr.Error) {
 		if err != nil {
-			sh.after(func() { refuse(err) })
+			sh.afterUnlock(func() { refuse(err) })
 			return
 		}
-		sh.after(func() { reply(resp) })
+		sh.afterUnlock(func() { reply(resp) })
 	})
 }
 
-// fillOffsetDelete lays out the response and says which offsets are to go.
+// fillOffsetDelete builds the response and returns the offsets to delete.
 func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.OffsetDeleteRequest) []topicPartition {
 	var gone []topicPartition
 	for _, t := range req.Topics {
@@ -77,8 +77,8 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 	return gone
 }
 
-// deleteOffsets writes tombstones for offsets, takes the offsets away when they
-// are written, then calls done. All under the lock; done always later.
+// deleteOffsets writes tombstones for offsets. Once they are written, it removes the offsets from memory and calls
+// done. The caller must hold the lock. done runs later, also under the lock.
 func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 	records := make([]coordinator.Record, len(gone))
 	for i, tp := range gone {
@@ -94,14 +94,14 @@ func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 	})
 }
 
-// TopicsDeleted says that topics are gone: so are the offsets committed for them. It
-// does not wait for that to be written. One pass over the groups serves all topics.
+// TopicsDeleted deletes the offsets committed for topics that were deleted. It does not wait for the tombstones to be
+// written. It makes one pass over the groups for all topics.
 func (s *Service) TopicsDeleted(names ...string) {
 	s.deletions.Add(1)
-	if slices.Contains(names, OffsetsTopic) { // with all groups; the next client that looks for its coordinator has it made anew
+	if slices.Contains(names, OffsetsTopic) { // all groups are gone; the next FindCoordinator recreates the topic
 		if all := s.shards.Swap(nil); all != nil {
 			for _, sh := range *all {
-				sh.giveUp()
+				sh.resign()
 			}
 		}
 		return
@@ -110,7 +110,7 @@ func (s *Service) TopicsDeleted(names ...string) {
 	for _, name := range names {
 		deleted[name] = struct{}{}
 	}
-	for _, sh := range s.all() {
+	for _, sh := range s.allShards() {
 		sh.lock()
 		switch sh.state {
 		case active:
@@ -127,9 +127,9 @@ func (s *Service) TopicsDeleted(names ...string) {
 	}
 }
 
-// dropOrphans removes, once the group is loaded, the offsets of topics that are gone: deleted meanwhile, or right before the
-// process ended. A topic that is made anew under the name would be read from there.
-func (g *group) dropOrphans() {
+// deleteOrphanedOffsets deletes a loaded group's offsets for topics that were deleted during the load, or just before
+// the previous process ended. Otherwise a new topic of the same name would be consumed from those offsets.
+func (g *group) deleteOrphanedOffsets() {
 	g.topicsDeleted(func(topic string) bool {
 		_, there := g.sh.svc.opts.Topics.PartitionCount(topic)
 		_, deleted := g.sh.deleted[topic]

@@ -11,14 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetFetch (key 9, versions 1-10; several groups from 8 on, topic ids instead
-// of names from 10 on). An unknown group or partition is no error: offset -1.
+// OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
+// version 10). An unknown group or partition is not an error and has offset -1.
 //
-// reply is called once, when the commits of the groups that came before are
-// answered. A client may send a commit and, without waiting for the answer, ask
-// what is committed: with the old offset it would read records twice.
+// It calls reply once, after the groups' earlier commits have been answered. A client may send a commit and fetch its
+// offsets without waiting for the response. Given the old offset, it would consume records twice.
 func (s *Service) OffsetFetch(_ server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
-	var open atomic.Int64 // groups whose commits are waited for, plus this function
+	var open atomic.Int64 // groups with commits to wait for, plus one for this function
 	open.Store(1)
 	finish := func() {
 		if open.Add(-1) == 0 {
@@ -38,29 +37,29 @@ func (s *Service) OffsetFetch(_ server.Client, req *kmsg.OffsetFetchRequest, rep
 	finish()
 }
 
-// afterCommits runs f, without a lock, when the commits of a group that are on
-// their way now are answered. Later ones do not hold it up.
+// afterCommits runs f, with no lock held, once the group's commits that are now in flight have been answered. Later
+// commits do not delay f.
 func (s *Service) afterCommits(group string, f func()) {
-	sh, g, err := s.existing(group)
+	sh, g, err := s.lockGroup(group)
 	if err != nil {
-		f() // whoever asks for the offsets gets the error
+		f() // fetchOffsets will report the error
 		return
 	}
 	defer sh.unlock()
-	if g == nil || g.latest == nil || g.latest.answered {
-		sh.after(f)
+	if g == nil || g.latestCommit == nil || g.latestCommit.answered {
+		sh.afterUnlock(f)
 		return
 	}
-	g.latest.then = append(g.latest.then, f)
+	g.latestCommit.afterReply = append(g.latestCommit.afterReply, f)
 }
 
-// fetchOffsets answers with what is written now.
+// fetchOffsets builds the response from the offsets written so far.
 func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if req.Version >= 8 {
 		named := make(map[string]bool, len(req.Groups))
 		for _, g := range req.Groups {
-			if named[g.Group] { // a few bytes each would be answered with all offsets of the group
+			if named[g.Group] { // each duplicate of a few bytes would add all the group's offsets
 				again := kmsg.NewOffsetFetchResponseGroup()
 				again.Group, again.ErrorCode = g.Group, kerr.InvalidRequest.Code
 				resp.Groups = append(resp.Groups, again)
@@ -85,8 +84,8 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchRe
 	return resp
 }
 
-// flatten turns the answer for one group into the form of versions 1-7. Version 1
-// has no error code of its own for the whole, so each partition carries it.
+// flatten converts the response for one group to the form of versions 1-7. Version 1 has no top-level error code, so
+// each partition carries the error.
 func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, asked []kmsg.OffsetFetchRequestGroupTopic) {
 	resp.ErrorCode = g.ErrorCode
 	if g.ErrorCode != 0 && resp.Version < 2 {
@@ -106,11 +105,11 @@ func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, as
 	}
 }
 
-// fetchGroup answers for one group. Null topics mean all that have offsets.
+// fetchGroup builds the response for one group. A null topic list means all topics with committed offsets.
 func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = req.Group
-	sh, err := s.shard(req.Group)
+	sh, err := s.lockShard(req.Group)
 	if err != nil {
 		out.ErrorCode = err.Code
 		return out
@@ -142,7 +141,7 @@ func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup) km
 			if ok {
 				left--
 			}
-			if left < 0 { // partitions are named again and again, and each answer has the metadata of the commit
+			if left < 0 { // too many duplicates, each of which would add the commit's metadata
 				x.Partitions = append(x.Partitions, fetched(p, offset{}, false))
 				x.Partitions[len(x.Partitions)-1].ErrorCode = kerr.InvalidRequest.Code
 				continue
@@ -154,8 +153,8 @@ func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup) km
 	return out
 }
 
-// committed is the offset of a partition. One that was committed for another topic
-// of the same name is not there. g may be nil.
+// committed returns the committed offset of a partition. It ignores an offset committed for an earlier topic of the
+// same name. g may be nil.
 func (g *group) committed(topic string, id [16]byte, partition int32) (offset, bool) {
 	if g == nil {
 		return offset{}, false
@@ -189,8 +188,8 @@ func missingOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.Offset
 	return x
 }
 
-// allOffsets is every committed offset, in order. By id, topics that are gone are
-// left out: there is no id to name them by. g may be nil.
+// allOffsets returns every committed offset, sorted. With byID it leaves out deleted topics, which no longer have an
+// ID. g may be nil.
 func (g *group) allOffsets(byID bool) []kmsg.OffsetFetchResponseGroupTopic {
 	if g == nil {
 		return nil

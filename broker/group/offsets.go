@@ -5,12 +5,12 @@ type offset struct {
 	offset      int64
 	leaderEpoch int32 // -1 if unknown
 	metadata    string
-	commitMs    int64    // wall clock
-	expireMs    int64    // -1; else the retention that an old client asked for with the commit
-	topicID     [16]byte // of the topic it was committed for, zero if unknown
+	commitMs    int64    // wall-clock time of the commit
+	expireMs    int64    // expiry time requested by an old client, or -1
+	topicID     [16]byte // ID of the topic at the time of the commit; zero if unknown
 }
 
-// offsetTable is the committed offsets of a group: topic, then partition.
+// offsetTable holds the committed offsets of a group, by topic and partition.
 type offsetTable map[string]map[int32]offset
 
 // setOffset applies a commit that is in the log.
@@ -36,7 +36,7 @@ func (g *group) dropOffset(topic string, partition int32) {
 	}
 }
 
-// offsetCount is how many partitions have a committed offset. g may be nil.
+// offsetCount returns the number of partitions with a committed offset. g may be nil.
 func (g *group) offsetCount() (n int) {
 	if g == nil {
 		return 0

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Rules 65 and A46.
 func TestCommitMetadataComesBackAndIsBounded(t *testing.T) {
 	b := newBench(t)
 	with := func(metadata *string) *kmsg.OffsetCommitRequest {
@@ -48,7 +47,6 @@ func TestRefusedCommitLeavesNoGroup(t *testing.T) {
 	}
 }
 
-// Rule 66 and the codes around it.
 func TestWhoMayCommit(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("live", 1)
@@ -96,7 +94,7 @@ func TestEmptyCommitSucceedsAndMakesNoGroup(t *testing.T) {
 	}
 }
 
-// A21: a commit past the end of the log is the client's business; it comes back as it is.
+// A commit past the end of the log is the client's business; it comes back as it is.
 func TestCommitPastTheLogEndIsKept(t *testing.T) {
 	b := newBench(t)
 	wantCode(t, "commit", b.commit(commitRequest("g", "", -1, "t1", 0, 1<<40)), 0)
@@ -206,7 +204,7 @@ func TestCommitByTopicID(t *testing.T) {
 	}
 }
 
-// Rule 68, in the forms of all versions.
+// OffsetFetch answers in the form of each version.
 func TestOffsetFetchOfWhatIsNotThere(t *testing.T) {
 	b := newBench(t)
 	for v := int16(1); v <= 7; v++ {
@@ -297,7 +295,7 @@ func TestOffsetDeleteNeedsToKnowWhatMembersConsume(t *testing.T) {
 	wantCode(t, "group of connect workers", f.get().ErrorCode, 68)
 }
 
-// Rule 17: offsets of a deleted topic are gone, and do not serve its successor.
+// Offsets of a deleted topic are gone, and do not serve its successor.
 func TestOffsetsOfADeletedTopicAreGone(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
@@ -419,7 +417,7 @@ func TestOffsetsServeNoSuccessorOfATopicThatWasDeletedUnnoticed(t *testing.T) {
 			b.restart()
 		},
 		"while loading": func(b *bench) {
-			for _, sh := range b.s.all() {
+			for _, sh := range b.s.allShards() {
 				sh.lock()
 				sh.load()
 				sh.unlock()

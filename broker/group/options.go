@@ -7,10 +7,10 @@ import (
 	"millrace/broker/coordinator"
 )
 
-// OffsetsTopic is the internal topic of groups and offsets.
+// OffsetsTopic is the internal topic that stores groups and their committed offsets.
 const OffsetsTopic = "__consumer_offsets"
 
-// Config is the part of the broker's configuration that groups follow. Units are in the names.
+// Config holds the broker configs that apply to groups.
 type Config struct {
 	MinSessionTimeoutMs      int32 // group.min.session.timeout.ms
 	MaxSessionTimeoutMs      int32 // group.max.session.timeout.ms
@@ -24,13 +24,13 @@ type Config struct {
 	CommitTimeoutMs          int32 // offsets.commit.timeout.ms
 }
 
-// Options makes a Service.
+// Options configures a Service.
 type Options struct {
 	Topics coordinator.Topics
 	Config Config
 	NodeID int32
 	Logger *slog.Logger     // nil: slog.Default()
-	Now    func() time.Time // nil: time.Now; must carry a monotonic reading for timers to survive clock changes
-	// ExpiryMs is the time by which offsets expire, ms. nil: that of Now.
+	Now    func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
+	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets. If nil, Now is used.
 	ExpiryMs func() int64
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// parked knows which JoinGroup and SyncGroup requests wait on which connection, so
-// that the end of a connection ends them.
+// parked tracks the waiting JoinGroup and SyncGroup requests of each connection, so that they can be cancelled when the
+// connection closes.
 type parked struct {
 	mu    sync.Mutex
-	conns map[uint64]map[any]func() // connection -> *parkedJoin or *parkedSync -> what to do
+	conns map[uint64]map[any]func() // connection -> *parkedJoin or *parkedSync -> disconnect handler
 }
 
-// add notes that gone is to run if the connection ends before drop.
+// add registers gone to run if the connection closes before drop is called.
 func (p *parked) add(conn uint64, request any, gone func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -24,7 +24,7 @@ func (p *parked) add(conn uint64, request any, gone func()) {
 	p.conns[conn][request] = gone
 }
 
-// drop forgets a request, which has been answered.
+// drop unregisters a request that has been answered.
 func (p *parked) drop(conn uint64, request any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -34,11 +34,9 @@ func (p *parked) drop(conn uint64, request any) {
 	}
 }
 
-// Disconnected says that a connection is gone. A member whose JoinGroup waited on
-// it is no longer counted as joined: if the client does not know its member id yet
-// the member goes at once, else it has its session timeout to come back, as if it
-// had sent a heartbeat now. Kafka keeps such members until the rebalance is over
-// and one session more.
+// Disconnected tells the service that a connection has closed. A member whose JoinGroup waited on that connection no
+// longer counts as joined. If the client does not know its member ID yet, the member is removed at once. Otherwise it
+// has one session timeout to rejoin. Kafka keeps such members until one session timeout after the rebalance.
 func (s *Service) Disconnected(connID uint64) {
 	s.parked.mu.Lock()
 	gone := s.parked.conns[connID]
@@ -49,60 +47,59 @@ func (s *Service) Disconnected(connID uint64) {
 	}
 }
 
-// parkJoin makes req wait. A JoinGroup of the member that waits already is
-// answered: its client has sent another.
+// parkJoin makes a JoinGroup wait for the rebalance. It first answers any earlier JoinGroup of the member, which this
+// one supersedes.
 func (g *group) parkJoin(m *member, j *parkedJoin) {
 	g.answerJoinError(m, kerr.RebalanceInProgress)
 	m.join = j
-	g.awaiting++
-	g.touch(m)
+	g.awaitingJoin++
+	g.resetSession(m)
 	if j.conn != 0 {
-		g.sh.svc.parked.add(j.conn, j, func() { g.joinerGone(m, j) })
+		g.sh.svc.parked.add(j.conn, j, func() { g.joinDisconnected(m, j) })
 	}
 }
 
-// joinerGone is called when the connection of a waiting JoinGroup is gone.
-func (g *group) joinerGone(m *member, j *parkedJoin) {
+// joinDisconnected is called when the connection of a waiting JoinGroup closes.
+func (g *group) joinDisconnected(m *member, j *parkedJoin) {
 	g.sh.lock()
 	defer g.sh.unlock()
 	if m.join != j || g.members[m.id] != m {
 		return
 	}
 	m.join = nil
-	g.awaiting--
+	g.awaitingJoin--
 	resp, reply := j.resp, j.reply
 	resp.ErrorCode, resp.MemberID = kerr.RebalanceInProgress.Code, m.id
-	g.sh.after(func() { reply(resp) })
+	g.sh.afterUnlock(func() { reply(resp) })
 	if m.isNew && m.unknownToClient && m.instance == nil {
 		g.removeAndRebalance(m)
 		return
 	}
 	m.isNew = false
-	g.touch(m)
+	g.resetSession(m)
 }
 
-// answerJoin sends the answer a waiting JoinGroup waits for, if one does. From now
-// on it is up to the member to be heard of again.
+// answerJoin answers the member's waiting JoinGroup, if there is one, and restarts its session timeout.
 func (g *group) answerJoin(m *member, fill func(*kmsg.JoinGroupResponse)) {
 	j := m.join
 	if j == nil {
 		return
 	}
 	m.join = nil
-	g.awaiting--
+	g.awaitingJoin--
 	if j.conn != 0 {
 		g.sh.svc.parked.drop(j.conn, j)
 	}
-	g.touch(m)
+	g.resetSession(m)
 	fill(j.resp)
-	g.sh.after(func() { j.reply(j.resp) })
+	g.sh.afterUnlock(func() { j.reply(j.resp) })
 }
 
 func (g *group) answerJoinError(m *member, err *kerr.Error) {
 	g.answerJoin(m, func(r *kmsg.JoinGroupResponse) {
 		r.ErrorCode, r.MemberID = err.Code, m.id
 		if err == kerr.UnknownMemberID {
-			r.MemberID = "" // start again
+			r.MemberID = "" // tells the client to join as a new member
 		}
 	})
 }
@@ -112,13 +109,13 @@ func (g *group) parkSync(m *member, y *parkedSync) {
 	g.answerSyncError(m, kerr.RebalanceInProgress)
 	m.sync = y
 	if y.conn != 0 {
-		g.sh.svc.parked.add(y.conn, y, func() { g.syncerGone(m, y) })
+		g.sh.svc.parked.add(y.conn, y, func() { g.syncDisconnected(m, y) })
 	}
 }
 
-// syncerGone is called when the connection of a waiting SyncGroup is gone: from
-// here on the member's session counts, where it had been waiting for us before.
-func (g *group) syncerGone(m *member, y *parkedSync) {
+// syncDisconnected is called when the connection of a waiting SyncGroup closes. The member's session timeout, which did
+// not apply during the wait, starts again.
+func (g *group) syncDisconnected(m *member, y *parkedSync) {
 	g.sh.lock()
 	defer g.sh.unlock()
 	if m.sync != y || g.members[m.id] != m {
@@ -126,11 +123,11 @@ func (g *group) syncerGone(m *member, y *parkedSync) {
 	}
 	m.sync = nil
 	y.resp.ErrorCode = kerr.RebalanceInProgress.Code
-	g.sh.after(func() { y.reply(y.resp) })
-	g.touch(m)
+	g.sh.afterUnlock(func() { y.reply(y.resp) })
+	g.resetSession(m)
 }
 
-// answerSync is answerJoin for a waiting SyncGroup.
+// answerSync is like answerJoin, for a waiting SyncGroup.
 func (g *group) answerSync(m *member, fill func(*kmsg.SyncGroupResponse)) {
 	y := m.sync
 	if y == nil {
@@ -140,9 +137,9 @@ func (g *group) answerSync(m *member, fill func(*kmsg.SyncGroupResponse)) {
 	if y.conn != 0 {
 		g.sh.svc.parked.drop(y.conn, y)
 	}
-	g.touch(m)
+	g.resetSession(m)
 	fill(y.resp)
-	g.sh.after(func() { y.reply(y.resp) })
+	g.sh.afterUnlock(func() { y.reply(y.resp) })
 }
 
 func (g *group) answerSyncError(m *member, err *kerr.Error) {

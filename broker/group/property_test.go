@@ -183,7 +183,7 @@ func (w *world) check(t *rapid.T) {
 			t.Fatalf("partition %d: committed offset %d was never sent", p, got)
 		}
 	}
-	for _, sh := range w.s.all() {
+	for _, sh := range w.s.allShards() {
 		for _, g := range sh.groups {
 			checkGroup(t, g)
 			if g.generation < w.newest {
@@ -215,8 +215,8 @@ func checkGroup(t *rapid.T, g *group) {
 		offsets += len(x)
 	}
 	switch {
-	case awaiting != g.awaiting:
-		t.Fatalf("awaiting is %d, %d wait", g.awaiting, awaiting)
+	case awaiting != g.awaitingJoin:
+		t.Fatalf("awaiting is %d, %d wait", g.awaitingJoin, awaiting)
 	case fmt.Sprint(supported) != fmt.Sprint(g.supported):
 		t.Fatalf("supported is %v, not %v", g.supported, supported)
 	case len(g.members) > 0 && g.members[g.leader] == nil && (g.leader != "" || g.state != PreparingRebalance):

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// accepts says whether a member with these protocols can be in the group: the
-// same type, and a protocol that all have.
+// accepts reports whether a member with these protocols can join. It must have the group's protocol type and a protocol
+// that all members support.
 func (g *group) accepts(protocolType string, ps []kmsg.JoinGroupRequestProtocol) bool {
 	if protocolType == "" || len(ps) == 0 {
 		return false
@@ -28,11 +28,10 @@ func (g *group) accepts(protocolType string, ps []kmsg.JoinGroupRequestProtocol)
 
 func (g *group) allSupport(name string) bool { return g.supported[name] == len(g.members) }
 
-// selectProtocol is the protocol most members prefer among those all support. Of
-// equals it takes the one the member that joined first puts first, so that the
-// same members always choose the same.
+// selectProtocol returns the protocol that most members prefer among those that all support. A tie goes to the
+// preference of the oldest member, so that the same members always get the same result.
 func (g *group) selectProtocol() string {
-	members := g.ordered()
+	members := g.membersInJoinOrder()
 	if len(members) == 0 {
 		return ""
 	}
@@ -59,8 +58,8 @@ func (g *group) selectProtocol() string {
 	return best
 }
 
-// learnSubscriptions works out which topics the members consume.
-func (g *group) learnSubscriptions() {
+// updateSubscriptions recomputes the set of topics that the members subscribe to.
+func (g *group) updateSubscriptions() {
 	g.subscribed = nil
 	if g.protocolType != consumerProtocol {
 		return
@@ -68,13 +67,13 @@ func (g *group) learnSubscriptions() {
 	topics := map[string]struct{}{}
 	for _, m := range g.members {
 		if !addSubscription(topics, m.metadata(g.protocol)) {
-			return // not what consumers send: nothing is known
+			return // not consumer metadata, so the subscriptions are unknown
 		}
 	}
 	g.subscribed = topics
 }
 
-// subscribes says whether members may be consuming the topic.
+// subscribes reports whether any member may be consuming the topic.
 func (g *group) subscribes(topic string) bool {
 	if g.subscribed != nil {
 		_, ok := g.subscribed[topic]
@@ -83,8 +82,8 @@ func (g *group) subscribes(topic string) bool {
 	return g.protocolType == consumerProtocol && len(g.members) > 0
 }
 
-// addSubscription adds the topics of a consumer's metadata: version int16, then an
-// array of strings. All versions begin like this. It says whether b was that.
+// addSubscription adds the topics in a consumer's metadata to topics, and reports whether b could be decoded. Every
+// version of the metadata begins with an int16 version and an array of topic names.
 func addSubscription(topics map[string]struct{}, b []byte) bool {
 	if len(b) < 6 {
 		return false

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// rebalance starts a rebalance, or, when one is collecting members already, sees
-// whether it can go on.
+// rebalance starts a rebalance. If the group is already in PreparingRebalance, it checks whether all members have
+// joined.
 func (g *group) rebalance(reason string) {
 	switch g.state {
 	case Empty, CompletingRebalance, Stable:
@@ -20,7 +20,7 @@ func (g *group) rebalance(reason string) {
 	}
 }
 
-// prepareRebalance makes all members join again.
+// prepareRebalance enters PreparingRebalance, in which all members must rejoin.
 func (g *group) prepareRebalance(reason string) {
 	if g.state == CompletingRebalance {
 		for _, m := range g.members {
@@ -28,23 +28,23 @@ func (g *group) prepareRebalance(reason string) {
 		}
 	}
 	g.sh.disarm(&g.syncTimer)
-	g.beginning, g.assigning = false, false
+	g.generationPending, g.writingAssignment = false, false
 	clear(g.unsynced)
-	g.sh.svc.log.Info("preparing to rebalance group", "group", logged(g.id), "state", g.state.String(),
-		"generation", g.generation, "members", len(g.members), "reason", logged(reason))
+	g.sh.svc.log.Info("preparing to rebalance group", "group", truncateForLog(g.id), "state", g.state.String(),
+		"generation", g.generation, "members", len(g.members), "reason", truncateForLog(reason))
 
-	g.initial = g.state == Empty
-	g.to(PreparingRebalance)
-	if g.initial {
-		// The group is new: more members are likely to come. Each one that comes
-		// extends the delay, within the rebalance timeout.
+	g.inInitialDelay = g.state == Empty
+	g.transitionTo(PreparingRebalance)
+	if g.inInitialDelay {
+		// The group was empty, so more members are likely to follow. Each one extends the delay, up to the rebalance
+		// timeout.
 		g.newMemberAdded = false
 		delay := ms(g.sh.svc.opts.Config.InitialRebalanceDelayMs)
 		g.initialLeft = max(g.rebalanceTimeout()-delay, 0)
 		g.armJoin(delay, g.expireInitialDelay)
 		return
 	}
-	if g.allJoined() && !g.writing {
+	if g.allJoined() && !g.writingGeneration {
 		g.completeJoin()
 		return
 	}
@@ -56,7 +56,7 @@ func (g *group) armJoin(d time.Duration, f func()) {
 	g.sh.arm(&g.joinTimer, d)
 }
 
-// expireInitialDelay ends the initial delay, or extends it for those that came.
+// expireInitialDelay ends the initial delay, or extends it if members joined meanwhile.
 func (g *group) expireInitialDelay() {
 	if g.newMemberAdded && g.initialLeft > 0 {
 		g.newMemberAdded = false
@@ -68,29 +68,29 @@ func (g *group) expireInitialDelay() {
 	g.completeJoin()
 }
 
-// allJoined says whether every member, and everybody who was given a member id,
-// has sent its JoinGroup.
-func (g *group) allJoined() bool { return g.awaiting == len(g.members) && len(g.pending) == 0 }
+// allJoined reports whether every member, including pending ones, has sent its JoinGroup.
+func (g *group) allJoined() bool { return g.awaitingJoin == len(g.members) && len(g.pending) == 0 }
 
-// completeJoinIfAll re-checks the barrier after a member came, left or expired.
+// completeJoinIfAll completes the join phase if all members have joined. Call it after a member joins, leaves or
+// expires.
 func (g *group) completeJoinIfAll() {
-	if g.state == PreparingRebalance && !g.initial && !g.writing && g.allJoined() {
+	if g.state == PreparingRebalance && !g.inInitialDelay && !g.writingGeneration && g.allJoined() {
 		g.completeJoin()
 	}
 }
 
-// completeJoin ends the collecting of members: those that have not joined are out,
-// except static ones, and the next generation begins.
+// completeJoin ends the join phase. It removes the dynamic members that have not rejoined and starts the next
+// generation.
 func (g *group) completeJoin() {
 	g.sh.disarm(&g.joinTimer)
-	for _, m := range g.ordered() {
+	for _, m := range g.membersInJoinOrder() {
 		if m.join == nil && m.instance == nil {
 			g.remove(m)
 		}
 	}
-	g.initial = false
+	g.inInitialDelay = false
 	if len(g.members) > 0 && !g.electLeader() {
-		// Only static members are left and none has come back yet. Their rebalance timeout may be 0.
+		// Only static members are left, and none has rejoined yet. Their rebalance timeout may be 0.
 		g.armJoin(max(g.rebalanceTimeout(), time.Second), g.completeJoin)
 		return
 	}
@@ -100,20 +100,20 @@ func (g *group) completeJoin() {
 		return
 	}
 	g.protocol = g.selectProtocol()
-	g.learnSubscriptions()
-	g.to(CompletingRebalance)
+	g.updateSubscriptions()
+	g.transitionTo(CompletingRebalance)
 	for _, m := range g.members {
 		m.assignment = nil
-		if m.join != nil { // a static member that is away has its session timeout, no less
+		if m.join != nil { // an absent static member keeps its full session timeout
 			g.unsynced[m.id] = struct{}{}
 		}
 	}
 	generation := g.generation
-	g.beginning, g.writing = true, true
+	g.generationPending, g.writingGeneration = true, true
 	g.persist(nil, func(err *kerr.Error) {
-		g.writing = false
+		g.writingGeneration = false
 		if g.state == CompletingRebalance && g.generation == generation {
-			g.beginning = false
+			g.generationPending = false
 			g.beginGeneration(err)
 			return
 		}
@@ -121,12 +121,13 @@ func (g *group) completeJoin() {
 	})
 }
 
-// electLeader makes a member that has joined the leader, the present one if it has.
+// electLeader picks a leader among the members that have joined, preferring the current leader. It reports whether it
+// found one.
 func (g *group) electLeader() bool {
 	if m := g.members[g.leader]; m != nil && m.join != nil {
 		return true
 	}
-	for _, m := range g.ordered() {
+	for _, m := range g.membersInJoinOrder() {
 		if m.join != nil {
 			g.leader = m.id
 			return true
@@ -135,33 +136,33 @@ func (g *group) electLeader() bool {
 	return false
 }
 
-// becomeEmpty ends the generation of a group whose last member is gone.
+// becomeEmpty moves a group that has lost its last member to Empty.
 func (g *group) becomeEmpty() {
 	g.protocol, g.leader = "", ""
-	g.learnSubscriptions()
-	g.to(Empty)
-	g.persist(nil, func(*kerr.Error) {}) // a loss of this record only brings expired members back
+	g.updateSubscriptions()
+	g.transitionTo(Empty)
+	g.persist(nil, func(*kerr.Error) {}) // losing this record only brings expired members back
 }
 
-// persist writes the group as it is.
+// persist writes the group's metadata record.
 func (g *group) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
 	g.sh.append([]coordinator.Record{g.groupRecord(assignments)}, done)
 }
 
-// beginGeneration answers the JoinGroups: the generation is on the disk, or it is
-// not and they must try again.
+// beginGeneration answers the waiting JoinGroup requests once the write of the generation has completed. If the write
+// failed, the members must rejoin.
 func (g *group) beginGeneration(err *kerr.Error) {
 	if err != nil {
 		for _, m := range g.members {
 			g.answerJoinError(m, err)
 			m.isNew = false
 		}
-		g.prepareRebalance("writing the generation failed")
+		g.prepareRebalance("failed to write the generation")
 		return
 	}
-	g.sh.svc.log.Info("stabilized group", "group", logged(g.id), "generation", g.generation,
-		"members", len(g.members), "protocol", logged(g.protocol))
+	g.sh.svc.log.Info("stabilized group", "group", truncateForLog(g.id), "generation", g.generation,
+		"members", len(g.members), "protocol", truncateForLog(g.protocol))
 	for _, m := range g.members {
 		g.answerJoinGeneration(m)
 	}
@@ -179,17 +180,17 @@ func (g *group) answerJoinGeneration(m *member) {
 	})
 }
 
-// fillGeneration fills in what every successful JoinGroup response has.
+// fillGeneration fills in the fields that all successful JoinGroup responses have.
 func (g *group) fillGeneration(r *kmsg.JoinGroupResponse, m *member) {
 	protocolType, chosen := g.protocolType, g.protocol
 	r.Generation, r.ProtocolType, r.Protocol = g.generation, &protocolType, &chosen
 	r.LeaderID, r.MemberID = g.leader, m.id
 }
 
-// joinMembers is what the leader is told about all members.
+// joinMembers returns the member list for the leader's JoinGroup response.
 func (g *group) joinMembers() []kmsg.JoinGroupResponseMember {
 	out := make([]kmsg.JoinGroupResponseMember, 0, len(g.members))
-	for _, m := range g.ordered() {
+	for _, m := range g.membersInJoinOrder() {
 		x := kmsg.NewJoinGroupResponseMember()
 		x.MemberID, x.InstanceID, x.ProtocolMetadata = m.id, m.instance, m.metadata(g.protocol)
 		out = append(out, x)
@@ -197,8 +198,7 @@ func (g *group) joinMembers() []kmsg.JoinGroupResponseMember {
 	return out
 }
 
-// expireSync removes the members that have joined but not asked for their
-// assignment within the rebalance timeout.
+// expireSync removes the members that joined but did not send SyncGroup within the rebalance timeout.
 func (g *group) expireSync() {
 	if g.state != CompletingRebalance && g.state != Stable || len(g.unsynced) == 0 {
 		return
@@ -209,8 +209,9 @@ func (g *group) expireSync() {
 	g.prepareRebalance("members did not sync in time")
 }
 
-// touch starts the session timeout of a member anew. One that waits in its first JoinGroup cannot heartbeat.
-func (g *group) touch(m *member) {
+// resetSession restarts a member's session timeout. A member that waits in its first JoinGroup cannot send heartbeats,
+// and gets newMemberJoinTimeout instead.
+func (g *group) resetSession(m *member) {
 	if m.isNew && m.join != nil {
 		g.sh.arm(&m.session, newMemberJoinTimeout)
 		return
@@ -218,17 +219,16 @@ func (g *group) touch(m *member) {
 	g.sh.arm(&m.session, ms(m.sessionMs))
 }
 
-// expireSession is the end of a member that was not heard of, unless it waits for
-// the coordinator itself. One that its client does not know of yet may be
-// abandoned, so it goes even then.
+// expireSession removes a member whose session has timed out, unless the member is waiting for the coordinator's
+// response. A new member is removed even then, because its client may have abandoned it.
 func (g *group) expireSession(m *member) {
 	if g.members[m.id] != m {
 		return
 	}
 	if !m.isNew && (m.join != nil || m.sync != nil) {
-		return // armed again when the answer goes out
+		return // the timer is armed again when the response is sent
 	}
-	g.sh.svc.log.Info("member of group expired", "group", logged(g.id), "member", logged(m.id))
+	g.sh.svc.log.Info("removing group member whose session timed out", "group", truncateForLog(g.id), "member", truncateForLog(m.id))
 	g.removeAndRebalance(m)
 }
 
@@ -237,12 +237,12 @@ func (g *group) removeAndRebalance(m *member) {
 	g.rebalance("removing member " + m.id)
 }
 
-// expirePending forgets a member id that nobody has joined with.
+// expirePending discards a member ID that was never used to join.
 func (g *group) expirePending(p *pendingMember) {
 	if g.pending[p.id] != p {
 		return
 	}
 	g.removePending(p)
 	g.completeJoinIfAll()
-	g.forgetIfTrivial()
+	g.removeIfUnused()
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Rule 61.
 func TestHeartbeatCodes(t *testing.T) {
 	b := newBench(t)
 	wantCode(t, "no group name", b.heartbeat("", "x", 0), 24)
@@ -80,7 +79,7 @@ func TestFollowersWaitForTheLeadersAssignment(t *testing.T) {
 	}
 }
 
-// Rule 62: the barrier is looked at again on every leave and expiry.
+// The barrier is looked at again on every leave and expiry.
 func TestMemberThatLeavesDuringRebalanceDoesNotHoldIt(t *testing.T) {
 	for name, gone := range map[string]func(b *bench, id string){
 		"leaves":  func(b *bench, id string) { b.leave("g", named(id)) },
@@ -200,8 +199,8 @@ func TestClockChangesDoNotExpireMembers(t *testing.T) {
 	// time.Now carries a monotonic reading, which Sub uses; a Service must never
 	// compare wall-clock times for a session.
 	s := New(Options{Topics: newDisk(), Config: defaultConfig()})
-	before := s.mono()
-	if after := s.mono(); after < before || after-before > time.Minute {
+	before := s.monotonicNow()
+	if after := s.monotonicNow(); after < before || after-before > time.Minute {
 		t.Fatalf("clock went from %v to %v", before, after)
 	}
 }
@@ -211,12 +210,12 @@ func TestClockChangesDoNotExpireMembers(t *testing.T) {
 func TestAStandstillExtendsNoSessionThatBeginsAfterIt(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 2)
-	b.s.timers.due.Store(int64(b.s.mono() + 10*time.Second)) // they sleep
+	b.s.timers.due.Store(int64(b.s.monotonicNow() + 10*time.Second)) // they sleep
 	b.clock = b.clock.Add(time.Hour)
 	r := kmsg.NewPtrHeartbeatRequest()
 	r.Version, r.Group, r.MemberID, r.Generation = 4, "g", ids[0], generation
 	wantCode(t, "first heartbeat", b.s.Heartbeat(b.client(), r).ErrorCode, 0)
-	b.s.timers.due.Store(awake)
+	b.s.timers.due.Store(notSleeping)
 	wantCode(t, "second heartbeat", b.heartbeat("g", ids[1], generation), 0)
 	b.advance(30 * time.Second)
 	if got := b.state("g"); got != "Empty" {

@@ -10,9 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Versions of the keys and values of __consumer_offsets. Keys of versions 0 and 1
-// are offset commits, 2 is group metadata, higher ones belong to the newer group
-// protocols.
+// Versions of the keys and values of __consumer_offsets. Key versions 0 and 1 are offset commits, and version 2 is
+// group metadata. Higher key versions belong to the newer group protocols.
 const (
 	offsetKeyVersion = 1
 	groupKeyVersion  = 2
@@ -24,10 +23,11 @@ const (
 	maxGroupValueVersion      = 4
 )
 
-// maxString is how long a string of these records may be, bytes. Newer requests can hold longer ones.
+// maxString is the maximum length of a string in these records, in bytes. Flexible request versions can carry longer
+// strings.
 const maxString = math.MaxInt16
 
-// offsetRecord is the record of one committed offset.
+// offsetRecord returns the record for one committed offset.
 func offsetRecord(group, topic string, partition int32, o offset) coordinator.Record {
 	v := kmsg.NewOffsetCommitValue()
 	v.Version = offsetValueVersion
@@ -36,7 +36,7 @@ func offsetRecord(group, topic string, partition int32, o offset) coordinator.Re
 		v.TopicID = o.topicID
 	}
 	if o.expireMs >= 0 {
-		v.Version = 1 // the one version with an expiry of its own
+		v.Version = 1 // the only version with an expiry timestamp
 		v.ExpireTimestamp = o.expireMs
 	}
 	v.Offset = o.offset
@@ -46,7 +46,7 @@ func offsetRecord(group, topic string, partition int32, o offset) coordinator.Re
 	return coordinator.Record{Key: offsetKey(group, topic, partition), Value: v.AppendTo(nil)}
 }
 
-// offsetTombstone is the record that deletes a committed offset.
+// offsetTombstone returns the record that deletes a committed offset.
 func offsetTombstone(group, topic string, partition int32) coordinator.Record {
 	return coordinator.Record{Key: offsetKey(group, topic, partition)}
 }
@@ -57,8 +57,8 @@ func offsetKey(group, topic string, partition int32) []byte {
 	return k.AppendTo(nil)
 }
 
-// groupRecord is the record of the group as it is. assignments overrides those of
-// the members. A rebalance that is under way has a null leader.
+// groupRecord returns the metadata record for the group's current state. If assignments is not nil, it replaces the
+// members' assignments. A null leader marks a rebalance in progress.
 func (g *group) groupRecord(assignments map[string][]byte) coordinator.Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version = groupValueVersion
@@ -72,7 +72,7 @@ func (g *group) groupRecord(assignments map[string][]byte) coordinator.Record {
 		leader := g.leader
 		v.Leader = &leader
 	}
-	for _, m := range g.ordered() {
+	for _, m := range g.membersInJoinOrder() {
 		x := kmsg.NewGroupMetadataValueMember()
 		x.MemberID, x.InstanceID = m.id, m.instance
 		x.ClientID, x.ClientHost = m.clientID, m.clientHost
@@ -87,7 +87,7 @@ func (g *group) groupRecord(assignments map[string][]byte) coordinator.Record {
 	return coordinator.Record{Key: groupKey(g.id), Value: v.AppendTo(nil)}
 }
 
-// groupTombstone is the record that deletes a group.
+// groupTombstone returns the record that deletes a group.
 func groupTombstone(group string) coordinator.Record {
 	return coordinator.Record{Key: groupKey(group)}
 }
@@ -98,10 +98,10 @@ func groupKey(group string) []byte {
 	return k.AppendTo(nil)
 }
 
-// keyVersion is the version a key begins with.
+// keyVersion returns the version with which a key or value begins.
 func keyVersion(key []byte) (int16, error) {
 	if len(key) < 2 {
-		return 0, fmt.Errorf("key of %d bytes", len(key))
+		return 0, fmt.Errorf("record key is too short: %d bytes", len(key))
 	}
 	return int16(binary.BigEndian.Uint16(key)), nil
 }
@@ -142,16 +142,16 @@ func decodeKey(key []byte) (recordKey, error) {
 	return recordKey{offsetKind, k.Group, topicPartition{k.Topic, k.Partition}}, nil
 }
 
-// decodeOffset reads the value of an offset commit, any version.
+// decodeOffset decodes the value of an offset commit record of any version.
 func decodeOffset(value []byte) (offset, error) {
 	v := kmsg.NewOffsetCommitValue()
 	v.LeaderEpoch, v.ExpireTimestamp = -1, -1
 	ver, err := keyVersion(value)
 	if err != nil || ver < 0 || ver > maxOffsetValueVersion {
-		return offset{}, fmt.Errorf("offset commit value: version %d", ver)
+		return offset{}, fmt.Errorf("decode offset commit value: unsupported version %d", ver)
 	}
 	if err := v.ReadFrom(value); err != nil {
-		return offset{}, fmt.Errorf("offset commit value: %w", err)
+		return offset{}, fmt.Errorf("decode offset commit value: %w", err)
 	}
 	o := offset{offset: v.Offset, leaderEpoch: -1, metadata: v.Metadata,
 		commitMs: v.CommitTimestamp, expireMs: -1, topicID: v.TopicID}
@@ -164,15 +164,15 @@ func decodeOffset(value []byte) (offset, error) {
 	return o, nil
 }
 
-// decodeGroup reads the value of group metadata, any version.
+// decodeGroup decodes the value of a group metadata record of any version.
 func decodeGroup(value []byte) (*kmsg.GroupMetadataValue, error) {
 	ver, err := keyVersion(value)
 	if err != nil || ver < 0 || ver > maxGroupValueVersion {
-		return nil, fmt.Errorf("group metadata value: version %d", ver)
+		return nil, fmt.Errorf("decode group metadata value: unsupported version %d", ver)
 	}
 	v := kmsg.NewGroupMetadataValue()
 	if err := v.ReadFrom(value); err != nil {
-		return nil, fmt.Errorf("group metadata value: %w", err)
+		return nil, fmt.Errorf("decode group metadata value: %w", err)
 	}
 	return &v, nil
 }

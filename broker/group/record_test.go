@@ -26,7 +26,7 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 
 	b := newBench(t)
 	ids, _ := b.staticGroup("s1", "i1")
-	sh, g, _ := b.s.existing("s1")
+	sh, g, _ := b.s.lockGroup("s1")
 	g.members[ids[0]].clientID = "probe"
 	rec := g.groupRecord(nil)
 	sh.unlock()
@@ -83,7 +83,7 @@ func FuzzReplay(f *testing.F) {
 	f.Add(old.Key, old.Value)
 	b := newBench(f)
 	b.staticGroup("g", "i")
-	sh, g, _ := b.s.existing("g")
+	sh, g, _ := b.s.lockGroup("g")
 	r := g.groupRecord(nil)
 	sh.unlock()
 	f.Add(r.Key, r.Value)
@@ -91,7 +91,7 @@ func FuzzReplay(f *testing.F) {
 	f.Add([]byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		b := newBench(t, func(c *Config) { c.OffsetsTopicPartitions = 1 })
-		sh := b.s.all()[0]
+		sh := b.s.allShards()[0]
 		replayed := &replay{sh: sh, epoch: sh.epoch, misplaced: misplacedGroups{}}
 		if err := replayed.record(key, value); err != nil {
 			return

@@ -61,7 +61,7 @@ func (r *replay) offset(k recordKey, value []byte) error {
 	if value == nil {
 		if g != nil {
 			g.dropOffset(k.topic, k.partition)
-			g.forgetIfTrivial()
+			g.removeIfUnused()
 		}
 		return nil
 	}
@@ -84,7 +84,7 @@ func (r *replay) group(id string, value []byte) error {
 			g.clearMembers()
 			g.generation, g.protocolType, g.protocol, g.leader = 0, "", "", ""
 			g.state, g.stateSinceMs, g.persisted = Empty, -1, false
-			g.forgetIfTrivial()
+			g.removeIfUnused()
 		}
 		return nil
 	}
@@ -99,7 +99,7 @@ func (r *replay) group(id string, value []byte) error {
 	return nil
 }
 
-// clearMembers drops members without telling anybody; while loading there is nobody.
+// clearMembers drops all members without answering them. No requests wait during a load.
 func (g *group) clearMembers() {
 	clear(g.members)
 	clear(g.static)
@@ -107,7 +107,7 @@ func (g *group) clearMembers() {
 	g.leader = ""
 }
 
-// install makes g what the record says.
+// install sets the group to the state in a metadata record.
 func (g *group) install(v *kmsg.GroupMetadataValue) {
 	g.clearMembers()
 	g.persisted = true
@@ -138,27 +138,26 @@ func (g *group) install(v *kmsg.GroupMetadataValue) {
 	g.stateSinceMs = v.CurrentStateTimestamp
 }
 
-// resume starts the clocks of a loaded group: its members have a full session to
-// be heard of, for the time the partition was without a coordinator was not
-// theirs. A rebalance that was under way goes on.
+// resume starts the timers of a loaded group. Each member gets a full session timeout, because it could not send
+// heartbeats while the partition had no coordinator. An interrupted rebalance starts again.
 func (g *group) resume() {
 	if g.state != Stable {
 		return
 	}
-	g.learnSubscriptions()
+	g.updateSubscriptions()
 	for _, m := range g.members {
-		g.touch(m)
+		g.resetSession(m)
 	}
 	interrupted := g.leader == ""
 	if interrupted {
-		g.leader = g.ordered()[0].id
+		g.leader = g.membersInJoinOrder()[0].id
 	}
 	if interrupted || int32(len(g.members)) > g.sh.svc.opts.Config.MaxSize {
 		g.prepareRebalance("the coordinator was loaded during a rebalance")
 	}
 }
 
-// abandon answers everything that waits: another broker coordinates the group now.
+// abandon stops the group's timers and answers all waiting requests with NOT_COORDINATOR.
 func (g *group) abandon() {
 	for _, m := range g.members {
 		g.answerJoinError(m, kerr.NotCoordinator)
@@ -171,8 +170,8 @@ func (g *group) abandon() {
 	g.sh.disarm(&g.joinTimer)
 	g.sh.disarm(&g.syncTimer)
 	g.state = Dead
-	idle := g.idle
-	g.idle = nil
+	idle := g.idleWaiters
+	g.idleWaiters = nil
 	for _, f := range idle {
 		f()
 	}

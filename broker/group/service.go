@@ -13,13 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Service is the group coordinator of one broker. See the package page.
+// Service is the group coordinator of one broker. See the package documentation.
 type Service struct {
-	opts    Options
-	log     *slog.Logger
-	now     func() time.Time
-	started time.Time
-	stood   atomic.Int64 // time that does not count, ns; see mono
+	opts     Options
+	log      *slog.Logger
+	now      func() time.Time
+	started  time.Time
+	pausedNs atomic.Int64 // time for which the process was paused, in ns; see monotonicNow
 
 	shards atomic.Pointer[[]*shard] // nil until the offsets topic exists
 	timers timers
@@ -27,20 +27,20 @@ type Service struct {
 
 	migrationMu sync.Mutex // serializes loadEnded; taken before any shard's lock
 
-	deletions atomic.Uint64 // topics deleted; see commit.deletions
+	deletions atomic.Uint64 // counts topic deletions; see commit.deletions
 
-	ensuring   atomic.Bool // the offsets topic is being created
-	toldEnsure time.Time   // when the log last said why not; of who has set ensuring
-	loads      chan func()
-	stop       chan struct{}
-	stopOnce   sync.Once
-	running    sync.WaitGroup
+	creatingTopic       atomic.Bool // set while the offsets topic is being created
+	createFailureLogged time.Time   // owned by the goroutine that set creatingTopic
+	loads               chan func()
+	stop                chan struct{}
+	stopOnce            sync.Once
+	running             sync.WaitGroup
 }
 
-// loaders is how many partitions are read at once.
+// loaders is the number of partitions that are read concurrently.
 const loaders = 4
 
-// New makes a Service that coordinates nothing until Start.
+// New returns a Service. It coordinates no groups until Start is called.
 func New(o Options) *Service {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -53,14 +53,14 @@ func New(o Options) *Service {
 	}
 	s := &Service{opts: o, log: o.Logger, now: o.Now, started: o.Now(), stop: make(chan struct{})}
 	s.timers.wake = make(chan struct{}, 1)
-	s.timers.due.Store(awake)
+	s.timers.due.Store(notSleeping)
 	s.parked.conns = map[uint64]map[any]func(){}
 	s.loads = make(chan func(), 64)
 	return s
 }
 
-// Start begins to serve. If the offsets topic exists its partitions are loaded in
-// the background; requests for them get COORDINATOR_LOAD_IN_PROGRESS until then.
+// Start starts the service. If the offsets topic exists, its partitions are loaded in the background. Requests get
+// COORDINATOR_LOAD_IN_PROGRESS until their partition is loaded.
 func (s *Service) Start() {
 	s.running.Add(2 + loaders)
 	go s.runTimers()
@@ -73,37 +73,37 @@ func (s *Service) Start() {
 	}
 }
 
-// Close stops serving. Requests that wait get NOT_COORDINATOR; records already
-// handed to the log are written as the log will. It can be called twice.
+// Close stops the service. Waiting requests get NOT_COORDINATOR. Records that were already handed to the log may still
+// be written. Close can be called more than once.
 func (s *Service) Close() {
 	s.stopOnce.Do(func() { close(s.stop) })
 	s.running.Wait()
-	for _, sh := range s.all() {
-		sh.giveUp()
+	for _, sh := range s.allShards() {
+		sh.resign()
 	}
 }
 
-// Elected says that this broker now leads a partition of the offsets topic.
+// Elected tells the service that this broker has become the leader of a partition of the offsets topic.
 func (s *Service) Elected(partition int32) {
-	if all := s.all(); int(partition) < len(all) {
-		all[partition].takeOver()
+	if all := s.allShards(); int(partition) < len(all) {
+		all[partition].becomeLeader()
 	}
 }
 
-// Resigned says that this broker no longer leads a partition of the offsets topic.
+// Resigned tells the service that this broker no longer leads a partition of the offsets topic.
 func (s *Service) Resigned(partition int32) {
-	if all := s.all(); int(partition) < len(all) {
-		all[partition].giveUp()
+	if all := s.allShards(); int(partition) < len(all) {
+		all[partition].resign()
 		s.loadEnded(all[partition])
 	}
 }
 
-// open makes the shards of an offsets topic with n partitions, once, and loads them.
+// open creates and loads the shards of an offsets topic with n partitions. It does nothing if they already exist.
 func (s *Service) open(n int32) {
 	all := make([]*shard, n)
 	for i := range all {
 		all[i] = newShard(s, int32(i), n)
-		all[i].state = loading // never NOT_COORDINATOR between here and takeOver
+		all[i].state = loading // so that no request sees NOT_COORDINATOR before the load below
 	}
 	if !s.shards.CompareAndSwap(nil, &all) {
 		return
@@ -115,7 +115,7 @@ func (s *Service) open(n int32) {
 	}
 }
 
-// queueLoad runs f on a loading goroutine. It does not block.
+// queueLoad runs f on a loader goroutine. It does not block.
 func (s *Service) queueLoad(f func()) {
 	select {
 	case s.loads <- f:
@@ -149,13 +149,13 @@ func (s *Service) stopping() bool {
 	}
 }
 
-// ensureTopic creates the offsets topic in the background, unless that is going on.
+// ensureTopic creates the offsets topic in the background, unless it exists or is already being created.
 func (s *Service) ensureTopic() {
-	if s.shards.Load() != nil || !s.ensuring.CompareAndSwap(false, true) {
+	if s.shards.Load() != nil || !s.creatingTopic.CompareAndSwap(false, true) {
 		return
 	}
 	go func() {
-		defer s.ensuring.Store(false)
+		defer s.creatingTopic.Store(false)
 		c := &s.opts.Config
 		n, err := s.opts.Topics.EnsureInternal(OffsetsTopic, c.OffsetsTopicPartitions, map[string]string{
 			"cleanup.policy":   "compact",
@@ -163,12 +163,12 @@ func (s *Service) ensureTopic() {
 			"segment.bytes":    strconv.Itoa(int(c.OffsetsTopicSegmentBytes)),
 		})
 		if err == nil && n <= 0 {
-			err = fmt.Errorf("%d partitions", n)
+			err = fmt.Errorf("the topic has %d partitions", n)
 		}
 		if err != nil {
-			if time.Since(s.toldEnsure) >= time.Minute { // clients ask again several times a second
-				s.toldEnsure = time.Now()
-				s.log.Error("create "+OffsetsTopic, "error", err)
+			if time.Since(s.createFailureLogged) >= time.Minute { // clients retry several times a second
+				s.createFailureLogged = time.Now()
+				s.log.Error("failed to create "+OffsetsTopic+"; consumer groups are unavailable", "error", err)
 			}
 			return
 		}
@@ -176,20 +176,20 @@ func (s *Service) ensureTopic() {
 	}()
 }
 
-func (s *Service) all() []*shard {
+func (s *Service) allShards() []*shard {
 	if p := s.shards.Load(); p != nil {
 		return *p
 	}
 	return nil
 }
 
-// shard locks and returns the shard of a group. If it cannot serve, the shard is
-// nil and not locked, and the error is what the client gets.
-func (s *Service) shard(group string) (*shard, *kerr.Error) {
+// lockShard locks and returns the shard of a group. If the group cannot be served, lockShard takes no lock and returns
+// the error for the client.
+func (s *Service) lockShard(group string) (*shard, *kerr.Error) {
 	if len(group) > maxString {
 		return nil, kerr.InvalidGroupID
 	}
-	all := s.all()
+	all := s.allShards()
 	if all == nil {
 		return nil, kerr.NotCoordinator
 	}
@@ -206,9 +206,9 @@ func (s *Service) shard(group string) (*shard, *kerr.Error) {
 	return sh, nil
 }
 
-// existing is the shard, locked, and the group if it exists.
-func (s *Service) existing(id string) (*shard, *group, *kerr.Error) {
-	sh, err := s.shard(id)
+// lockGroup is like lockShard, and also returns the group, or nil if the group does not exist.
+func (s *Service) lockGroup(id string) (*shard, *group, *kerr.Error) {
+	sh, err := s.lockShard(id)
 	if err != nil {
 		return nil, nil, err
 	}

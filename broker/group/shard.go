@@ -11,18 +11,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// shardState says whether a partition's groups can be served.
+// shardState is the life cycle of a shard. Only an active shard serves its groups.
 type shardState int8
 
 const (
-	notLed  shardState = iota // another broker coordinates these groups, or none
-	loading                   // the partition is being read or migrated
-	loaded                    // read, but waiting for a partition that may hold some of its groups (migration.go)
+	notLeader shardState = iota // another broker coordinates these groups, or none
+	loading                     // the partition is being read or migrated
+	loaded                      // read, but waiting for a partition that may hold some of its groups (migration.go)
 	active
-	failed // reading failed; it is tried again
+	failed // the load failed and will be retried
 )
 
-// shard is the groups of one partition of __consumer_offsets.
+// shard holds the groups of one partition of __consumer_offsets.
 type shard struct {
 	svc        *Service
 	index      int32
@@ -31,32 +31,32 @@ type shard struct {
 	// legacyChecked is set once the partition is known to hold no groups of its legacyPartner.
 	legacyChecked atomic.Bool
 
-	mu      sync.Mutex
-	effects []func() // run by unlock, after the lock is released
-	state   shardState
-	epoch   int // counts changes of state: a callback from before one is void
-	groups  map[string]*group
-	offsets int // number of committed offsets, all groups
-	writer  *coordinator.Writer
-	failing bool // the last append failed
+	mu       sync.Mutex
+	deferred []func() // run by unlock after it has released the lock
+	state    shardState
+	epoch    int // incremented by each load and unload; callbacks from an earlier epoch are stale
+	groups   map[string]*group
+	offsets  int // number of committed offsets of all groups
+	writer   *coordinator.Writer
+	failing  bool // the last append failed
 
 	// misplaced is the groups found in this partition that belong in another. It is nil unless loaded or active.
 	misplaced misplacedGroups
 
-	// pendingAge is all pending members, the oldest first. It bounds them.
-	pendingAge  *list.List
-	pendingElem map[*pendingMember]*list.Element
+	// pendingByAge holds an eviction function for each pending member, oldest first.
+	pendingByAge *list.List
+	pendingElem  map[*pendingMember]*list.Element
 
-	commits commitQueue // offset commits whose reply is due
-	retry   timer       // loads again after a failure
+	commits commitQueue // offset commits that have not been answered
+	retry   timer       // retries a failed load
 	retries int
 
-	// deleted is the topics that were deleted while the shard was not active, but is to be.
+	// deleted holds the topics that were deleted while the shard was waiting to become active.
 	deleted map[string]struct{}
 }
 
-// maxPendingMembers bounds the pending members of a shard. One more makes the
-// oldest go: it would join with an id that is no longer known and start again.
+// maxPendingMembers bounds the pending members of a shard. Beyond it the oldest is evicted. Its client then joins with
+// an unknown member ID and starts over.
 const maxPendingMembers = 2000
 
 func newShard(s *Service, index, partitions int32) *shard {
@@ -67,32 +67,33 @@ func newShard(s *Service, index, partitions int32) *shard {
 	return sh
 }
 
-// reset forgets everything but the state.
+// reset discards the shard's groups. It does not change the state.
 func (sh *shard) reset() {
 	sh.groups = map[string]*group{}
 	sh.offsets = 0
 	sh.misplaced = nil
-	sh.pendingAge = list.New()
+	sh.pendingByAge = list.New()
 	sh.pendingElem = map[*pendingMember]*list.Element{}
 }
 
 func (sh *shard) lock() { sh.mu.Lock() }
 
-// unlock releases the lock, then runs what was put off with after. Replies may
-// encode, write and call back: none of that belongs under the lock.
+// unlock releases the lock and then runs the functions passed to afterUnlock. Sending a reply can encode, write and
+// call back into the service, none of which may happen under the lock.
 func (sh *shard) unlock() {
-	effects := sh.effects
-	sh.effects = nil
+	effects := sh.deferred
+	sh.deferred = nil
 	sh.mu.Unlock()
 	for _, f := range effects {
 		f()
 	}
 }
 
-// after runs f when the lock is released. Needs the lock.
-func (sh *shard) after(f func()) { sh.effects = append(sh.effects, f) }
+// afterUnlock runs f when the lock is released. The caller must hold the lock.
+func (sh *shard) afterUnlock(f func()) { sh.deferred = append(sh.deferred, f) }
 
-// ready says why the shard cannot serve, nil if it can. Needs the lock.
+// ready returns nil if the shard can serve requests, and otherwise the error for the client. The caller must hold the
+// lock.
 func (sh *shard) ready() *kerr.Error {
 	switch sh.state {
 	case active:
@@ -103,10 +104,9 @@ func (sh *shard) ready() *kerr.Error {
 	return kerr.NotCoordinator
 }
 
-// append writes records, in order. done runs later, under the lock, when they are
-// written or with the error that a client gets: NOT_COORDINATOR also when the
-// shard has been given up since, whatever became of the records. Without records
-// it waits for those before. Needs the lock.
+// append writes records in order. done runs later, under the lock, with nil or with the error for the client. The error
+// is NOT_COORDINATOR if the shard was unloaded meanwhile, even if the records were written. With no records, done runs
+// once all earlier appends have completed. The caller must hold the lock.
 func (sh *shard) append(records []coordinator.Record, done func(*kerr.Error)) {
 	epoch := sh.epoch
 	sh.writer.Append(records, func(err error) {
@@ -116,59 +116,59 @@ func (sh *shard) append(records []coordinator.Record, done func(*kerr.Error)) {
 			done(kerr.NotCoordinator)
 			return
 		}
-		if err != nil && !sh.failing { // once, not for every request until it works again
-			sh.svc.log.Error("append to "+OffsetsTopic, "partition", sh.index, "error", err)
+		if err != nil && !sh.failing { // log once per run of failures
+			sh.svc.log.Error("failed to append to "+OffsetsTopic, "partition", sh.index, "error", err)
 		}
 		sh.failing = err != nil
 		done(coordinator.ErrorCode(err))
 	})
-	sh.after(sh.writer.Flush)
+	sh.afterUnlock(sh.writer.Flush)
 }
 
-// rememberPending bounds pending members. Needs the lock.
-func (sh *shard) rememberPending(g *group, p *pendingMember) {
-	type aged = func()
-	sh.pendingElem[p] = sh.pendingAge.PushBack(aged(func() { g.expirePending(p) }))
-	if sh.pendingAge.Len() > maxPendingMembers {
-		sh.pendingAge.Front().Value.(aged)()
+// trackPending counts a pending member towards maxPendingMembers. The caller must hold the lock.
+func (sh *shard) trackPending(g *group, p *pendingMember) {
+	type evict = func()
+	sh.pendingElem[p] = sh.pendingByAge.PushBack(evict(func() { g.expirePending(p) }))
+	if sh.pendingByAge.Len() > maxPendingMembers {
+		sh.pendingByAge.Front().Value.(evict)()
 	}
 }
 
-func (sh *shard) forgetPending(p *pendingMember) {
+func (sh *shard) untrackPending(p *pendingMember) {
 	if e := sh.pendingElem[p]; e != nil {
-		sh.pendingAge.Remove(e)
+		sh.pendingByAge.Remove(e)
 		delete(sh.pendingElem, p)
 	}
 }
 
-// takeOver starts to lead the partition: its records are read in the background.
-func (sh *shard) takeOver() {
+// becomeLeader starts to load the partition in the background, unless it is already loaded or being loaded.
+func (sh *shard) becomeLeader() {
 	sh.lock()
 	defer sh.unlock()
-	if sh.state != notLed && sh.state != failed {
+	if sh.state != notLeader && sh.state != failed {
 		return
 	}
 	sh.load()
 }
 
-// leads says whether this broker coordinates the shard's groups, be it that it
-// still loads them. A partition that has come to be led without a word is taken
-// over here, where every client begins.
+// leads reports whether this broker coordinates the shard's groups, even if it is still loading them. If the broker
+// leads the partition but Elected was not called, leads starts the load. Every client passes through here, because it
+// begins with FindCoordinator.
 func (sh *shard) leads() bool {
 	sh.lock()
 	state := sh.state
 	sh.unlock()
-	if state != notLed {
+	if state != notLeader {
 		return true
 	}
 	if sh.svc.opts.Topics.Partition(OffsetsTopic, sh.index) == nil {
 		return false
 	}
-	sh.takeOver()
+	sh.becomeLeader()
 	return true
 }
 
-// load queues the partition for loading. Needs the lock.
+// load queues the partition for loading. The caller must hold the lock.
 func (sh *shard) load() {
 	sh.disarm(&sh.retry)
 	sh.state = loading
@@ -180,7 +180,7 @@ func (sh *shard) load() {
 
 // loadNow reads the partition. It runs on a loader goroutine.
 func (sh *shard) loadNow(epoch int) {
-	start := sh.svc.mono()
+	start := sh.svc.monotonicNow()
 	part := sh.svc.opts.Topics.Partition(OffsetsTopic, sh.index)
 	r := &replay{sh: sh, epoch: epoch, misplaced: misplacedGroups{}}
 	var err error
@@ -192,7 +192,7 @@ func (sh *shard) loadNow(epoch int) {
 	switch {
 	case sh.epoch != epoch || sh.svc.stopping(): // unloaded during the read, or about to be
 	case part == nil:
-		sh.state = notLed
+		sh.state = notLeader
 	case err != nil:
 		sh.failLoad(err)
 	default:
@@ -200,7 +200,7 @@ func (sh *shard) loadNow(epoch int) {
 		sh.writer = coordinator.NewWriter(part, sh.svc.now)
 		sh.setMisplaced(r.misplaced)
 		sh.svc.log.Debug("loaded a partition of "+OffsetsTopic, "partition", sh.index, "groups", len(sh.groups),
-			"offsets", sh.offsets, "took", sh.svc.mono()-start)
+			"offsets", sh.offsets, "took", sh.svc.monotonicNow()-start)
 	}
 	sh.unlock()
 	sh.svc.loadEnded(sh)
@@ -228,13 +228,13 @@ func (sh *shard) activate() {
 	sh.retries = 0
 	for _, g := range sh.groups {
 		g.resume()
-		g.dropOrphans()
+		g.deleteOrphanedOffsets()
 	}
 	clear(sh.deleted)
 }
 
-// giveUp stops serving the partition.
-func (sh *shard) giveUp() {
+// resign stops serving the partition.
+func (sh *shard) resign() {
 	sh.lock()
 	defer sh.unlock()
 	sh.unload()
@@ -244,7 +244,7 @@ func (sh *shard) giveUp() {
 // lock.
 func (sh *shard) unload() {
 	sh.epoch++
-	sh.state = notLed
+	sh.state = notLeader
 	sh.disarm(&sh.retry)
 	if sh.writer != nil {
 		sh.writer.Close(kerr.NotCoordinator)

@@ -1,6 +1,6 @@
 package group
 
-// State is the state of a group, by Kafka's names.
+// State is the state of a group. The names are Kafka's.
 type State int8
 
 const (

@@ -5,14 +5,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// replaceStatic answers a client that joins with the group.instance.id of a member
-// but without its member id: a restarted process. It takes the member's place
-// under a new id; the old id is fenced. In a stable group whose protocol stays the
-// same nothing else happens: the new id is written and the client gets the
-// generation there is.
-func (j *joining) replaceStatic(g *group, old *member, id string) {
-	g.sh.svc.log.Info("static member of group replaced", "group", logged(g.id), "instance", logged(*old.instance),
-		"old", logged(old.id), "new", logged(id), "state", g.state.String())
+// replaceStatic handles a client that joins with the group.instance.id of a member but without its member ID, as a
+// restarted process does. The client replaces the member under a new ID, and the old ID is fenced. A stable group whose
+// protocol stays the same does not rebalance: the new ID is written and the client gets the current generation.
+func (j *joinOp) replaceStatic(g *group, old *member, id string) {
+	g.sh.svc.log.Info("replaced static group member", "group", truncateForLog(g.id), "instance", truncateForLog(*old.instance),
+		"old", truncateForLog(old.id), "new", truncateForLog(id), "state", g.state.String())
 	oldLeader := g.leader
 	m := g.swapStatic(old, id)
 	j.updateMember(g, m)
@@ -20,14 +18,14 @@ func (j *joining) replaceStatic(g *group, old *member, id string) {
 	case g.state == Stable && g.selectProtocol() == g.protocol:
 		j.persistReplacement(g, old, m, oldLeader)
 	case g.state == Stable || g.state == CompletingRebalance:
-		// In CompletingRebalance the leader may be assigning to the old id.
-		g.prepareRebalance("static member " + id + " joins")
+		// In CompletingRebalance the leader may be assigning partitions to the old ID.
+		g.prepareRebalance("static member " + id + " rejoined")
 	default:
 		g.completeJoinIfAll()
 	}
 }
 
-// swapStatic puts a copy of old under a new id in its place.
+// swapStatic replaces old with a copy that has the given member ID.
 func (g *group) swapStatic(old *member, id string) *member {
 	g.answerJoinError(old, kerr.FencedInstanceID)
 	g.answerSyncError(old, kerr.FencedInstanceID)
@@ -49,9 +47,9 @@ func (g *group) swapStatic(old *member, id string) *member {
 	return m
 }
 
-// persistReplacement writes the group with the new member id, then answers. If it
-// cannot be written the old id is valid again: it is the one in the log.
-func (j *joining) persistReplacement(g *group, old, m *member, oldLeader string) {
+// persistReplacement writes the group with the new member ID and then answers the request. If the write fails, the old
+// ID becomes valid again, because that is the ID in the log.
+func (j *joinOp) persistReplacement(g *group, old, m *member, oldLeader string) {
 	parked := m.join
 	assignments := map[string][]byte{}
 	for _, x := range g.members {
@@ -59,14 +57,14 @@ func (j *joining) persistReplacement(g *group, old, m *member, oldLeader string)
 	}
 	g.persist(assignments, func(err *kerr.Error) {
 		if g.members[m.id] != m || m.join != parked {
-			return // replaced again, removed, or its connection is gone: answered there
+			return // already answered: the member was replaced again, removed or disconnected
 		}
 		if g.state != Stable {
-			return // a rebalance has begun; the request waits for its end
+			return // a rebalance has started, and its end will answer the request
 		}
 		if err != nil {
 			g.answerJoinError(m, err)
-			g.swapBack(m, old)
+			g.restoreStatic(m, old)
 			return
 		}
 		m.isNew, m.unknownToClient = false, false
@@ -76,22 +74,22 @@ func (j *joining) persistReplacement(g *group, old, m *member, oldLeader string)
 			g.fillGeneration(r, m)
 			switch {
 			case skips && leads:
-				// The leader learns its group, and that it need not assign.
+				// The leader gets the member list and is told to skip the assignment.
 				r.Members, r.SkipAssignment = g.joinMembers(), true
 			case !skips:
-				// A client that cannot skip the assignment must not think it leads.
+				// A client that cannot skip the assignment must not see itself as the leader.
 				r.LeaderID = oldLeader
 			}
 		})
 	})
 }
 
-// swapBack gives the place back to the old member after a failed write.
-func (g *group) swapBack(m, old *member) {
+// restoreStatic restores the old member after a failed write.
+func (g *group) restoreStatic(m, old *member) {
 	back := g.swapStatic(m, old.id)
-	g.count(back, -1)
+	g.countProtocols(back, -1)
 	back.protocols, back.sessionMs, back.rebalanceMs = old.protocols, old.sessionMs, old.rebalanceMs
 	back.isNew, back.unknownToClient = old.isNew, old.unknownToClient
-	g.count(back, 1)
-	g.touch(back)
+	g.countProtocols(back, 1)
+	g.resetSession(back)
 }

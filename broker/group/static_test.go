@@ -29,7 +29,7 @@ func (b *bench) staticGroup(group string, instances ...string) (ids []string, ge
 	return ids, generation
 }
 
-// Rule 63: a new id, the old one fenced, no rebalance, the assignment as it was.
+// A new id, the old one fenced, no rebalance, the assignment as it was.
 func TestStaticMemberComesBackWithoutRebalance(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.staticGroup("g", "i0", "i1")
@@ -82,7 +82,7 @@ func TestStaticLeaderComesBackAsLeader(t *testing.T) {
 	}
 }
 
-// Rule 64: a static member keeps its place until its session is over.
+// A static member keeps its place until its session is over.
 func TestStaticMemberKeepsItsPlaceWhileAway(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.staticGroup("g", "i0", "i1")
@@ -131,7 +131,7 @@ func TestRebalanceKeepsAbsentStaticMembers(t *testing.T) {
 	}
 }
 
-// A50: two clients with one instance id, in every state: exactly one goes on.
+// Two clients with one instance id, in every state: exactly one goes on.
 func TestSecondClientWithTheSameInstanceFencesTheFirst(t *testing.T) {
 	t.Run("while members are collected", func(t *testing.T) {
 		b := newBench(t)
@@ -246,9 +246,9 @@ func TestAMemberHasToFitIntoTheRecordOfItsGroup(t *testing.T) {
 	b := newBench(t)
 	r := joinRequest("g", "")
 	for i := range r.Protocols {
-		r.Protocols[i].Metadata = make([]byte, mostMetadata/2+1)
+		r.Protocols[i].Metadata = make([]byte, maxMemberDataBytes/2+1)
 	}
 	wantCode(t, "JoinGroup", b.join(r).ErrorCode, 42)
 	ids, generation := b.stable("g", 1)
-	wantCode(t, "SyncGroup", b.syncAsync("g", ids[0], generation, map[string]string{ids[0]: strings.Repeat("a", mostMetadata+1)}).get().ErrorCode, 42)
+	wantCode(t, "SyncGroup", b.syncAsync("g", ids[0], generation, map[string]string{ids[0]: strings.Repeat("a", maxMemberDataBytes+1)}).get().ErrorCode, 42)
 }

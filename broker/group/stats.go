@@ -1,19 +1,19 @@
 package group
 
-// Stats is what a Service holds at one moment.
+// Stats is a snapshot of a Service's counts.
 type Stats struct {
 	Groups     map[State]int // by state; every state but Dead has an entry
-	Members    int           // of all groups
-	Pending    int           // member ids given out and not yet joined with
+	Members    int           // members of all groups
+	Pending    int           // member IDs that were handed out and not yet used to join
 	Offsets    int           // committed offsets
-	Partitions int           // of the offsets topic, served here
-	Loading    int           // of the offsets topic, being read
+	Partitions int           // partitions of the offsets topic that are being served
+	Loading    int           // partitions of the offsets topic that are being loaded
 }
 
-// Stats counts. It looks at every group: for metrics, not for requests.
+// Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
 func (s *Service) Stats() Stats {
 	st := Stats{Groups: map[State]int{Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0}}
-	for _, sh := range s.all() {
+	for _, sh := range s.allShards() {
 		sh.lock()
 		switch sh.state {
 		case loading, loaded:
@@ -32,7 +32,7 @@ func (s *Service) Stats() Stats {
 	return st
 }
 
-// EachOffset calls f with every committed offset of every group. No lock is held meanwhile.
+// EachOffset calls f with every committed offset of every group. No lock is held while f runs.
 func (s *Service) EachOffset(f func(group, topic string, partition int32, offset int64)) {
 	type row struct {
 		group     string
@@ -40,7 +40,7 @@ func (s *Service) EachOffset(f func(group, topic string, partition int32, offset
 		committed int64
 	}
 	var rows []row
-	for _, sh := range s.all() {
+	for _, sh := range s.allShards() {
 		rows = rows[:0]
 		sh.lock()
 		for _, g := range sh.groups {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SyncGroup (key 14, versions 0-5). reply is called once, as with JoinGroup.
+// SyncGroup handles the SyncGroup request (key 14, versions 0-5). It calls reply once, as JoinGroup does.
 func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
 	y := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, conn: c.ConnID}
 	refuse := func(err *kerr.Error) {
@@ -25,35 +25,35 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	if slices.ContainsFunc(req.GroupAssignment, func(a kmsg.SyncGroupRequestGroupAssignment) bool { return len(a.MemberAssignment) > mostMetadata }) {
+	if slices.ContainsFunc(req.GroupAssignment, func(a kmsg.SyncGroupRequestGroupAssignment) bool { return len(a.MemberAssignment) > maxMemberDataBytes }) {
 		refuse(kerr.InvalidRequest)
 		return
 	}
-	sh, g, err := s.existing(req.Group)
+	sh, g, err := s.lockGroup(req.Group)
 	if err != nil {
 		refuse(err)
 		return
 	}
 	defer sh.unlock()
 	if err := g.checkSync(req); err != nil {
-		sh.after(func() { refuse(err) })
+		sh.afterUnlock(func() { refuse(err) })
 		return
 	}
 	m := g.members[req.MemberID]
 	if g.state == Stable {
 		g.synced(m)
 		g.fillSync(y.resp, m)
-		sh.after(func() { reply(y.resp) })
+		sh.afterUnlock(func() { reply(y.resp) })
 		return
 	}
 	g.synced(m)
 	g.parkSync(m, y)
-	if g.leader == m.id && !g.assigning {
+	if g.leader == m.id && !g.writingAssignment {
 		g.assign(req.GroupAssignment)
 	}
 }
 
-// checkSync says why a SyncGroup is refused, nil if it is not. g may be nil.
+// checkSync returns the error that rejects a SyncGroup, or nil. g may be nil.
 func (g *group) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 	if g == nil {
 		return kerr.UnknownMemberID
@@ -61,7 +61,7 @@ func (g *group) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 	if g.deleting {
 		return kerr.CoordinatorNotAvailable
 	}
-	if err := g.check(req.MemberID, req.InstanceID); err != nil {
+	if err := g.validateMember(req.MemberID, req.InstanceID); err != nil {
 		return err
 	}
 	switch {
@@ -72,13 +72,13 @@ func (g *group) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 		return kerr.InconsistentGroupProtocol
 	case g.state == PreparingRebalance:
 		return kerr.RebalanceInProgress
-	case g.beginning: // nobody has been told of this generation
+	case g.generationPending: // no member has been told of this generation yet
 		return kerr.RebalanceInProgress
 	}
 	return nil
 }
 
-// synced notes that the member has asked for its assignment.
+// synced records that the member has sent SyncGroup.
 func (g *group) synced(m *member) {
 	delete(g.unsynced, m.id)
 	if len(g.unsynced) == 0 {
@@ -92,8 +92,8 @@ func (g *group) fillSync(r *kmsg.SyncGroupResponse, m *member) {
 	r.ProtocolType, r.Protocol, r.MemberAssignment = &protocolType, &chosen, m.assignment
 }
 
-// assign writes the leader's assignment; then the group is stable and everybody
-// that waits gets its part. Members the leader left out get nothing.
+// assign writes the leader's assignment. The group then becomes Stable and each waiting member gets its assignment.
+// Members that the leader left out get an empty one.
 func (g *group) assign(all []kmsg.SyncGroupRequestGroupAssignment) {
 	assignments := make(map[string][]byte, len(g.members))
 	for _, a := range all {
@@ -101,21 +101,21 @@ func (g *group) assign(all []kmsg.SyncGroupRequestGroupAssignment) {
 			assignments[a.MemberID] = bytes.Clone(a.MemberAssignment)
 		}
 	}
-	g.assigning = true
+	g.writingAssignment = true
 	generation := g.generation
 	g.persist(assignments, func(err *kerr.Error) {
-		if g.state != CompletingRebalance || g.generation != generation || !g.assigning {
-			return // overtaken by the next rebalance, which has answered
+		if g.state != CompletingRebalance || g.generation != generation || !g.writingAssignment {
+			return // superseded by another rebalance, which has answered the requests
 		}
-		g.assigning = false
+		g.writingAssignment = false
 		if err != nil {
 			for _, m := range g.members {
 				g.answerSyncError(m, err)
 			}
-			g.prepareRebalance("writing the assignment failed")
+			g.prepareRebalance("failed to write the assignment")
 			return
 		}
-		g.to(Stable)
+		g.transitionTo(Stable)
 		for _, m := range g.members {
 			m.assignment = assignments[m.id]
 			g.answerSync(m, func(r *kmsg.SyncGroupResponse) { g.fillSync(r, m) })

@@ -8,36 +8,34 @@ import (
 	"time"
 )
 
-// timer runs fire under its shard's lock when it is due. All fields but at and
-// index belong to the shard's lock.
+// timer runs fire under its shard's lock when it is due. All fields except at and index are guarded by that lock.
 //
-// A heartbeat moves a timer later, thousands of times for each time one fires. So
-// arming one for later than its place in the heap only notes the new time; the
-// heap finds out when the old time comes.
+// Heartbeats postpone a timer thousands of times for each time that one fires. Postponing therefore only records the
+// new time in due. The heap entry is moved when its old time arrives.
 type timer struct {
 	sh    *shard
 	fire  func()
 	due   time.Duration // on the service's monotonic clock
 	armed bool
 
-	at    time.Duration // place in the heap; at <= due while armed. Under timers.mu
-	index int           // in the heap, plus 1; 0: not in it. Under timers.mu
+	at    time.Duration // heap key; at <= due while armed. Guarded by timers.mu
+	index int           // heap index plus 1, or 0 if not in the heap. Guarded by timers.mu
 }
 
 // timers is the heap of all timers of a Service.
 type timers struct {
 	mu   sync.Mutex
 	heap timerHeap
-	wake chan struct{} // the head came nearer
-	due  atomic.Int64  // when the goroutine is to wake up, on the service's monotonic clock, ns; or awake
+	wake chan struct{} // signals that the earliest timer has changed
+	due  atomic.Int64  // when the timer goroutine should wake, on the service's monotonic clock; or notSleeping
 }
 
-// awake is timers.due while the goroutine does not sleep: never.
-const awake = math.MaxInt64 / 2 // with room for a clock that was set back below 0
+// notSleeping is the value of timers.due while the timer goroutine is running.
+const notSleeping = math.MaxInt64 / 2 // halved so that subtracting it from a negative time cannot overflow
 
-// arm makes t fire after d. Needs the shard's lock.
+// arm schedules t to fire after d. The caller must hold the shard's lock.
 func (sh *shard) arm(t *timer, d time.Duration) {
-	t.due, t.armed = sh.svc.mono()+max(d, 0), true
+	t.due, t.armed = sh.svc.monotonicNow()+max(d, 0), true
 	ts := &sh.svc.timers
 	ts.mu.Lock()
 	switch {
@@ -58,7 +56,7 @@ func (sh *shard) arm(t *timer, d time.Duration) {
 	}
 }
 
-// disarm makes t not fire. Needs the shard's lock.
+// disarm cancels t. The caller must hold the shard's lock.
 func (sh *shard) disarm(t *timer) {
 	if t == nil || !t.armed {
 		return
@@ -72,7 +70,8 @@ func (sh *shard) disarm(t *timer) {
 	ts.mu.Unlock()
 }
 
-// pop takes the head if it is due at now. Otherwise it says how long that is off.
+// pop removes and returns the earliest timer if it is due at now. Otherwise it returns the time until that timer is
+// due. any reports whether there was a timer at all.
 func (ts *timers) pop(now time.Duration) (t *timer, wait time.Duration, any bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -85,18 +84,18 @@ func (ts *timers) pop(now time.Duration) (t *timer, wait time.Duration, any bool
 	return heap.Pop(&ts.heap).(*timer), 0, true
 }
 
-// fireTimers fires what is due and says how long the next one is off.
+// fireTimers fires all due timers and returns the time until the next one.
 func (s *Service) fireTimers() (wait time.Duration, any bool) {
 	for {
-		t, wait, any := s.timers.pop(s.mono())
+		t, wait, any := s.timers.pop(s.monotonicNow())
 		if t == nil || s.stopping() {
 			return wait, any
 		}
 		t.sh.lock()
 		switch {
 		case !t.armed:
-		case t.due > s.mono():
-			t.sh.arm(t, t.due-s.mono())
+		case t.due > s.monotonicNow():
+			t.sh.arm(t, t.due-s.monotonicNow())
 		default:
 			t.armed = false
 			t.fire()
@@ -115,7 +114,7 @@ func (s *Service) runTimers() {
 		if !any {
 			wait = time.Hour
 		}
-		s.timers.due.Store(int64(s.mono() + wait))
+		s.timers.due.Store(int64(s.monotonicNow() + wait))
 		alarm.Reset(wait)
 		select {
 		case <-alarm.C:
@@ -123,32 +122,35 @@ func (s *Service) runTimers() {
 		case <-s.stop:
 			return
 		}
-		s.mono()
-		s.timers.due.Store(awake)
+		s.monotonicNow()
+		s.timers.due.Store(notSleeping)
 	}
 }
 
 const (
-	// leastStandstill is how late an alarm is when the process did not run, or hardly.
-	leastStandstill = time.Second
-	// catchUp is the time that members then have to be heard of, those too whose connection did not last. A consumer
-	// sends a heartbeat every 3 s.
-	catchUp = 5 * time.Second
+	// minPause is how late the timer goroutine must be for the process to count as having been paused.
+	minPause = time.Second
+	// pauseGrace is the extra time that members get after a pause to reconnect and send a heartbeat. By default a
+	// consumer sends one every 3 s.
+	pauseGrace = 5 * time.Second
 )
 
-// mono is the time since the Service was made; it does not jump with the clock. Time does not count in which the process was stopped,
-// or its machine: nothing was done when the timers were due. What members have sent meanwhile is still to be read, and all groups
-// would lose all of them. Whoever asks first finds out, or a timer armed before the others would be late by all that time.
-func (s *Service) mono() time.Duration {
+// monotonicNow returns the time since the Service was created. Changes of the wall clock do not affect it.
+//
+// It excludes time during which the process or its machine was paused, which shows as an overdue timer goroutine.
+// Heartbeats sent during a pause have not been read yet, so counting that time would expire every member of every
+// group. Any caller can detect the pause. If only the timer goroutine did, a timer armed just before the detection
+// would fire late by the length of the pause.
+func (s *Service) monotonicNow() time.Duration {
 	for {
-		stood := s.stood.Load()
+		stood := s.pausedNs.Load()
 		now := s.now().Sub(s.started) - time.Duration(stood)
 		late := now - time.Duration(s.timers.due.Load())
-		if late < leastStandstill {
+		if late < minPause {
 			return now
 		}
-		if s.stood.CompareAndSwap(stood, stood+int64(late+catchUp)) {
-			s.log.Warn("the process stood still; members of groups have more time for it", "for", late)
+		if s.pausedNs.CompareAndSwap(stood, stood+int64(late+pauseGrace)) {
+			s.log.Warn("the process was paused; extending the session timeouts of group members", "paused", late)
 		}
 	}
 }

@@ -1,9 +1,7 @@
-// Package purgatory is where requests wait that cannot be answered yet: long polls
-// until there is data or their time is up.
+// Package purgatory holds requests that cannot be answered yet, such as fetches that wait for data until they time out.
 //
-// A Delay belongs to one request at a time and may be used again for the next. All
-// its methods are called from the goroutine that owns the request (its event loop);
-// only the timer fires elsewhere and does nothing but call wake.
+// A Delay belongs to one request at a time and can be reused. Only the goroutine that owns the request, its event loop,
+// may park a Delay or call its methods. The timer fires on another goroutine and only calls wake.
 package purgatory
 
 import (
@@ -12,28 +10,28 @@ import (
 	"time"
 )
 
-// Purgatory knows what waits.
+// Purgatory tracks the parked requests.
 type Purgatory struct {
 	parked atomic.Int64
 	closed atomic.Bool // set under mu
 
 	mu    sync.Mutex
-	first *Delay // of those that wait, in no order; guarded by mu
+	first *Delay // head of the unordered list of parked delays; guarded by mu
 }
 
-// Parked is the number of requests that wait now.
+// Parked returns the number of parked requests.
 func (p *Purgatory) Parked() int64 { return p.parked.Load() }
 
-// Closed says that nobody is to wait any more: a request that is woken answers with what there is.
+// Closed reports whether Close was called. A woken request must then answer with the data it has instead of waiting.
 func (p *Purgatory) Closed() bool { return p.closed.Load() }
 
-// Close wakes all that wait, and from now on whoever parks at once.
+// Close wakes all parked requests. Requests that park later are woken at once.
 func (p *Purgatory) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed.Store(true)
 	for x := p.first; x != nil; x = x.next {
-		x.timer.Reset(0) // the owner may be leaving: it checks, as after any wake
+		x.timer.Reset(0) // the owner may be leaving, but it checks its state after every wake
 	}
 }
 
@@ -41,13 +39,13 @@ func (p *Purgatory) Close() {
 type Delay struct {
 	in    *Purgatory
 	timer *time.Timer
-	// In the purgatory's list; guarded by its mu.
+	// Links of the purgatory's list, guarded by Purgatory.mu.
 	prev, next *Delay
 }
 
-// Park starts waiting: wake is called on another goroutine after d, unless Leave
-// comes first. The wake of an earlier wait may still arrive, so the owner checks
-// its own deadline. wake is kept for the life of the Delay.
+// Park starts a wait. wake is called on another goroutine after d, unless Leave is called first. A wake from an earlier
+// wait can still arrive, so the owner must check its own deadline. The Delay keeps the first wake function for all
+// later waits.
 func (p *Purgatory) Park(x *Delay, d time.Duration, wake func()) {
 	x.in = p
 	p.parked.Add(1)
@@ -67,8 +65,8 @@ func (p *Purgatory) Park(x *Delay, d time.Duration, wake func()) {
 	x.timer.Reset(d)
 }
 
-// Leave ends the wait. Calling it when not parked does nothing. The result says
-// whether the timer was stopped in time; if not, wake is being called or was.
+// Leave ends the wait, and does nothing if x is not parked. It reports whether the timer was stopped in time. If not,
+// wake has been called or is being called.
 func (x *Delay) Leave() (stopped bool) {
 	p := x.in
 	if p == nil {

@@ -1,5 +1,6 @@
-// Package txn hands out producer ids and, for producers with a transactional id,
-// says clearly that transactions are not served.
+// Package txn hands out producer IDs to idempotent producers. Transactions are not supported yet, so a producer with
+// a transactional ID gets an error that it does not retry.
 //
-// ProducerIDs may be used from any goroutine.
+// An ID is never handed out twice: blocks of IDs are reserved in the metadata log before use. Any goroutine except an
+// event loop may call ProducerIDs, which occasionally waits for the disk.
 package txn

@@ -11,65 +11,63 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// blockSize is how many producer ids are taken from the metadata log at once. Kafka takes a thousand; should the log dir of the
-// metadata fail, producers that restart get ids for the others from what is left.
+// blockSize is the number of producer IDs reserved in the metadata log at a time. Kafka reserves 1,000. With a larger
+// block, producers can still get IDs and write to other log dirs after the metadata log dir has failed.
 const blockSize = 1_000_000
 
-// Allocator hands out blocks of producer ids that are never given twice, also
-// across restarts.
+// Allocator reserves blocks of producer IDs. It never returns an ID twice, even across restarts.
 type Allocator interface {
 	AllocateProducerIDs(n, used int64) (first int64, err error)
 }
 
-// ProducerIDs answers InitProducerId.
+// ProducerIDs hands out producer IDs.
 type ProducerIDs struct {
-	from Allocator
-	used func() int64 // the largest id that a log knows, -1: none
+	allocator Allocator
+	used      func() int64 // returns the largest producer ID in any log, or -1
 
 	log *slog.Logger
 
 	mu        sync.Mutex
 	next, end int64
-	told      bool // the log says that there are none
+	failing   bool // the last allocation failed, and that was logged
 }
 
-// New makes the service. used tells the largest id that a log knows: where the metadata log is an old backup it would give out
-// some of them again, and the first batches of new producers would be taken for ones that are there.
+// New returns a ProducerIDs. used must return the largest producer ID in any log. A metadata log restored from an old
+// backup would otherwise hand out IDs again, and the first batches of new producers would be dropped as duplicates.
 func New(from Allocator, used func() int64, log *slog.Logger) *ProducerIDs {
-	return &ProducerIDs{from: from, used: used, log: log}
+	return &ProducerIDs{allocator: from, used: used, log: log}
 }
 
 func (p *ProducerIDs) take() (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next == p.end {
-		first, err := p.from.AllocateProducerIDs(blockSize, p.used())
+		first, err := p.allocator.AllocateProducerIDs(blockSize, p.used())
 		if err != nil {
-			if !p.told {
-				p.log.Error("no producer ids: new idempotent producers, which is what most are, cannot write", "error", err)
+			if !p.failing {
+				p.log.Error("failed to allocate producer IDs; new idempotent producers cannot write", "error", err)
 			}
-			p.told = true
+			p.failing = true
 			return -1, fmt.Errorf("allocate producer ids: %w", err)
 		}
-		p.next, p.end, p.told = first, first+blockSize, false
+		p.next, p.end, p.failing = first, first+blockSize, false
 	}
 	id := p.next
 	p.next++
 	return id, nil
 }
 
-// InitProducerID gives an idempotent producer a new id with epoch 0. What the
-// producer had before does not matter (KIP-360: without a transactional id every
-// request gets a fresh id). It waits for the disk once in blockSize calls.
+// InitProducerID handles the InitProducerId request. It gives an idempotent producer a new ID with epoch 0, whatever ID
+// the producer had before (KIP-360). It waits for the disk once in blockSize calls.
 func (p *ProducerIDs) InitProducerID(_ server.Client, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	if req.TransactionalID != nil {
-		// Retriable codes would have producers wait for ever for a coordinator.
+		// With a retriable error, the producer would wait for a coordinator forever.
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
-	if (req.ProducerID == -1) != (req.ProducerEpoch == -1) { // the two are one identity
+	if (req.ProducerID == -1) != (req.ProducerEpoch == -1) { // both must be set, or neither
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
