@@ -44,17 +44,18 @@ type topicPartition struct {
 
 // Dir is one log dir: the logs in it, their writer, memory and background work.
 type Dir struct {
-	opts       DirOptions
-	log        *slog.Logger
-	disk       Disk
-	lock       *os.File // holds the flock
-	directFlag int      // O_DIRECT or 0
-	align      int64    // of writes: blockSize, or 1 with buffered I/O
-	engineName string
-	ioName     string
-	clean      bool   // the last process shut down cleanly
-	id         string // directory.id of meta.properties
-	nameless   bool   // it had none
+	opts        DirOptions
+	log         *slog.Logger
+	disk        Disk
+	lock        *os.File        // holds the flock
+	linkedDisks vfs.FileSystems // other file systems that hold partition directories, through symbolic links
+	directFlag  int             // O_DIRECT or 0
+	align       int64           // of writes: blockSize, or 1 with buffered I/O
+	engineName  string
+	ioName      string
+	clean       bool   // the last process shut down cleanly
+	id          string // directory.id of meta.properties
+	nameless    bool   // it had none
 	// metadataDir is where the node's metadata log is, if not here; as meta.properties has it.
 	metadataDir string
 
@@ -117,6 +118,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 		if d.lock != nil {
 			d.lock.Close()
 		}
+		d.linkedDisks.Close()
 		return nil, fmt.Errorf("log dir %s: %w", o.Path, err)
 	}
 	return d, nil
@@ -166,6 +168,9 @@ func (d *Dir) open() (err error) {
 	if err := d.checkMeta(); err != nil {
 		return err
 	}
+	if d.linkedDisks, err = vfs.OpenLinkedFileSystems(d.opts.Path); err != nil {
+		return err
+	}
 	if err := d.chooseIO(); err != nil {
 		return err
 	}
@@ -213,7 +218,8 @@ func (d *Dir) open() (err error) {
 	go d.preallocator.run()
 	d.scrubber = startScrubber(d)
 	d.housekeeping = newHousekeeping(d)
-	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log, OnExpedited: d.housekeeping.wakeUp})
+	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
+		OwnsFile: partitionFile.MatchString, OnExpedited: d.housekeeping.wakeUp})
 	go d.housekeeping.run()
 	return nil
 }

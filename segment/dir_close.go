@@ -46,7 +46,7 @@ func (d *Dir) Close() error {
 	}
 	errs = append(errs, vfs.Parallel(len(logs), func(i int) error { return logs[i].close() }))
 	d.writer.close()
-	if err := d.disk.Syncfs(int(d.lock.Fd())); err != nil {
+	if err := d.syncfs(); err != nil {
 		errs = append(errs, fmt.Errorf("syncfs: %w", err))
 	}
 	abandoned := false
@@ -81,6 +81,7 @@ func (d *Dir) Close() error {
 	if !d.writer.dead.Load() {
 		d.pool.Close()
 	}
+	d.linkedDisks.Close()
 	d.lock.Close()
 	if err != nil {
 		return fmt.Errorf("close log dir %s: %w", d.opts.Path, err)
@@ -99,7 +100,7 @@ func (d *Dir) allOpened() bool {
 	defer d.mu.Unlock()
 	for _, e := range entries {
 		topic, partition, ok := parsePartitionDir(e.Name())
-		if tp := (topicPartition{topic, partition}); ok && e.IsDir() && d.logs[tp] == nil {
+		if tp := (topicPartition{topic, partition}); ok && d.logs[tp] == nil && vfs.IsDir(d.opts.Path, e) {
 			return false
 		}
 	}

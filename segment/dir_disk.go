@@ -32,17 +32,25 @@ func (d *Dir) flushAll(n int, each func(i int) error) error {
 	return vfs.SyncMany(d.disk, n, each, d.syncAll)
 }
 
-// syncAll syncs the file system of the log dir. The kernel reports a failure only once, so the failure takes the log
-// dir offline before the next caller can sync and see success (see also file.flush). ENOSPC is left to the caller.
+// syncAll calls syncfs. The kernel reports a failure only once, so the failure takes the log dir offline before the
+// next caller can sync and see success (see also file.flush). ENOSPC is left to the caller.
 func (d *Dir) syncAll() error {
 	d.syncing.Lock()
 	defer d.syncing.Unlock()
 	if err := d.offline(); err != nil {
 		return err
 	}
-	err := d.disk.Syncfs(int(d.lock.Fd()))
+	err := d.syncfs()
 	if err != nil && !vfs.IsNoSpace(err) {
 		d.failSoon(fmt.Errorf("sync file system: %w", err))
 	}
 	return err
+}
+
+// syncfs syncs the file system of the log dir, and those of partition directories that are symbolic links.
+func (d *Dir) syncfs() error {
+	if err := d.disk.Syncfs(int(d.lock.Fd())); err != nil {
+		return err
+	}
+	return d.linkedDisks.Sync(d.disk)
 }

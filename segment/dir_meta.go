@@ -110,7 +110,7 @@ func (d *Dir) writeMeta(path string) error {
 	if err != nil {
 		return err
 	}
-	d.nameless = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && NamesPartition(e.Name()) })
+	d.nameless = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return NamesPartition(e.Name()) && vfs.IsDir(d.opts.Path, e) })
 	return vfs.WriteAtomic(d.disk, path, d.meta())
 }
 

@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,9 @@ const (
 	deleteDirSuffix = "-delete"
 	orphanInfix     = ".orphan-"
 )
+
+// partitionFile matches the names of the files that Millrace or Kafka keep in a partition directory.
+var partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
 
 // Delete takes the log out of the dir: its directory is renamed aside and removed after file.delete.delay.ms, or at
 // the next start. Append and Read answer ErrClosed from now on; ranges handed out stay valid. When it returns nil
@@ -174,9 +178,11 @@ func (d *Dir) renameAside(path string) (aside string, err error) {
 	}
 	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, aside) })
 	if vfs.IsNoSpace(err) { // what is to go later makes the space for that
-		files, _ := filepath.Glob(filepath.Join(path, "*"+logSuffix))
-		for _, f := range files {
-			_ = d.disk.Remove(f)
+		entries, _ := os.ReadDir(path)
+		for _, e := range entries {
+			if strings.HasSuffix(e.Name(), logSuffix) && partitionFile.MatchString(e.Name()) {
+				_ = d.disk.Remove(filepath.Join(path, e.Name()))
+			}
 		}
 		err = d.disk.Rename(path, aside)
 	}
@@ -230,13 +236,13 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 	}
 	var aside, gone []string
 	late := 0 // directories of deleted topics
-	defer func() { d.deleter.Schedule(0, gone...) }()
+	defer func() { d.deleter.Schedule(0, d.dropReusedLinks(gone, entries)...) }()
 	for _, e := range entries {
-		if !e.IsDir() {
+		if !vfs.IsDir(d.opts.Path, e) {
 			continue
 		}
 		path := filepath.Join(d.opts.Path, e.Name())
-		if strings.HasSuffix(e.Name(), deleteDirSuffix) && strings.Contains(e.Name(), ".") {
+		if isDeletedDir(e.Name()) {
 			gone = append(gone, path)
 			continue
 		}
@@ -282,6 +288,32 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		return nil, nil
 	}
 	return aside, vfs.SyncDir(d.disk, d.opts.Path)
+}
+
+// isDeletedDir reports whether name marks a directory of a log dir as deleted.
+func isDeletedDir(name string) bool {
+	return strings.HasSuffix(name, deleteDirSuffix) && strings.Contains(name, ".")
+}
+
+// dropReusedLinks takes the paths of deleted directories and the entries of the log dir. A deleted directory may be a
+// symbolic link whose target has since been given to another partition. dropReusedLinks removes such links without
+// following them, and returns the other paths.
+func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string {
+	inUse := map[string]bool{}
+	for _, e := range entries {
+		if e.Type() == fs.ModeSymlink && !isDeletedDir(e.Name()) {
+			if target, ok := vfs.LinkedDir(filepath.Join(d.opts.Path, e.Name())); ok {
+				inUse[target] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(deleted, func(path string) bool {
+		target, ok := vfs.LinkedDir(path)
+		if ok && inUse[target] {
+			_ = d.disk.Remove(path)
+		}
+		return ok && inUse[target]
+	})
 }
 
 // ForgetGone removes from the checkpoints what they say of logs that are neither open nor have a directory: they were deleted, or

@@ -48,7 +48,7 @@ func (d *Dir) Futures() ([]Future, error) {
 	var out []Future
 	for _, e := range entries {
 		m := futureDir.FindStringSubmatch(e.Name())
-		if m == nil || !e.IsDir() {
+		if m == nil || !vfs.IsDir(d.opts.Path, e) {
 			continue
 		}
 		partition, err := strconv.ParseInt(m[1], 10, 32)

@@ -108,7 +108,7 @@ func (d *Dir) replay(entries []journal.Entry) error {
 	}
 	err := vfs.Parallel(len(names), func(i int) error { return d.replayLog(names[i], byName[names[i]], flush) })
 	if err == nil && together {
-		err = d.disk.Syncfs(int(d.lock.Fd()))
+		err = d.syncfs()
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"millrace/segment/batch"
+	"millrace/segment/vfs"
 )
 
 // CorruptionError says where the metadata log is damaged. The node does not start.
@@ -228,7 +229,7 @@ func RefuseLostLog(dir string) error {
 	}
 	for _, e := range entries {
 		m := partitionDir.FindStringSubmatch(e.Name())
-		if e.IsDir() && m != nil && m[1] != ClusterMetadata && ValidateTopicName(m[1]) == nil {
+		if m != nil && m[1] != ClusterMetadata && ValidateTopicName(m[1]) == nil && vfs.IsDir(dir, e) {
 			return &CorruptionError{filepath.Join(dir, ClusterMetadata+"-0"), 0, 0,
 				fmt.Errorf("the log is missing or empty, but log dir %s holds partition %s; if Apache Kafka had a metadata.log.dir, "+
 					"set it here too", dir, e.Name())}

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/segment"
+	"millrace/segment/vfs"
 )
 
 // dirScan lists what the log dirs contained at startup. It belongs to the goroutine that calls Load and FinishStartup.
@@ -29,7 +30,7 @@ func scanDirs(dirs []*segment.Dir, log *slog.Logger) *dirScan {
 		}
 		s.directories[d] = map[string]bool{}
 		for _, e := range entries {
-			if e.IsDir() {
+			if vfs.IsDir(d.Path(), e) {
 				s.directories[d][e.Name()] = true
 			}
 		}

@@ -30,6 +30,9 @@ var (
 type Options struct {
 	FS     vfs.FS
 	Logger *slog.Logger
+	// OwnsFile reports whether a file name is one of the caller's. When a scheduled path is a symbolic link to a
+	// directory, only such files are deleted from that directory, which may be the root of a disk or hold other data.
+	OwnsFile func(name string) bool
 	// OnExpedited is called when everything is deleted after Expedite. It must not block.
 	OnExpedited func()
 }
@@ -174,7 +177,7 @@ func (d *Deleter) runJob(j *job) error {
 			continue
 		}
 		began := time.Now()
-		if err := d.opts.FS.RemoveAll(path); err != nil {
+		if err := d.remove(path); err != nil {
 			d.opts.Logger.Warn("failed to remove deleted file; will retry at the next start", "file", path, "err", err)
 		}
 		if err := d.pause(time.Since(began)); err != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
 )
 
 const (
@@ -24,7 +26,7 @@ const (
 // if it was interrupted. Other errors are ignored, because the removal that follows reports them.
 func (d *Deleter) shrink(path string) error {
 	var inUse error
-	err := filepath.WalkDir(path, func(path string, e fs.DirEntry, err error) error {
+	visit := func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() || d.expedited.Load() || os.Getpagesize() > maxPageBytes {
 			return nil
 		}
@@ -36,8 +38,17 @@ func (d *Deleter) shrink(path string) error {
 			inUse, err = err, nil
 		}
 		return err
-	})
-	return errors.Join(err, inUse)
+	}
+	roots := []string{path}
+	if target, ok := vfs.LinkedDir(path); ok {
+		roots, _ = d.ownFiles(target)
+	}
+	for _, root := range roots {
+		if err := filepath.WalkDir(root, visit); err != nil {
+			return err
+		}
+	}
+	return inUse
 }
 
 // truncateGradually truncates a file to nothing in steps, unless its content may still be needed.

@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"millrace/segment/vfs"
 )
 
 // Dump prints a file, or every known file under a directory. If records is set, it also prints the records of each
@@ -17,24 +19,25 @@ func Dump(w io.Writer, path string, records bool) error {
 	if !info.IsDir() {
 		return dumpFile(w, path, records)
 	}
-	var first error
-	walk := filepath.WalkDir(path, func(path string, d os.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if d.IsDir() || kindOf(path) == unknownFile || kindOf(path) == ignoredFile {
-			return nil
-		}
-		if err := dumpFile(w, path, records); err != nil {
-			fmt.Fprintln(w, err)
-			if first == nil {
-				first = err
+	return dumpDir(w, path, records)
+}
+
+// dumpDir prints each known file under dir. It follows symbolic links only if they are named like a partition.
+func dumpDir(w io.Writer, dir string, records bool) error {
+	entries, first := os.ReadDir(dir)
+	for _, e := range entries {
+		var err error
+		path := filepath.Join(dir, e.Name())
+		if _, _, partition := partitionDir(path); e.IsDir() || partition && vfs.IsDir(dir, e) {
+			err = dumpDir(w, path, records)
+		} else if k := kindOf(path); k != unknownFile && k != ignoredFile {
+			if err = dumpFile(w, path, records); err != nil {
+				fmt.Fprintln(w, err)
 			}
 		}
-		return nil
-	})
-	if first == nil {
-		first = walk
+		if first == nil {
+			first = err
+		}
 	}
 	return first
 }

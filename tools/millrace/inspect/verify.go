@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"millrace/segment/vfs"
 )
 
 // Verify checks a file, a partition directory or a whole log dir. Problems go to the report. The error is for files
@@ -43,7 +45,7 @@ func verifyLogDir(path string, entries []os.DirEntry, r *Report) (first error) {
 	ends := map[string]int64{}
 	for _, e := range entries {
 		child := filepath.Join(path, e.Name())
-		if !e.IsDir() {
+		if !vfs.IsDir(path, e) {
 			if k := kindOf(child); k == unknownFile || k == ignoredFile || k == cleanShutdownFile {
 				continue
 			}
