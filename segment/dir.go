@@ -192,7 +192,7 @@ func (d *Dir) open() (err error) {
 	}
 	d.pool = slab.New(d.opts.SlabBytes)
 	mostLively, mostReading := fileLimits(d.opts.Dirs)
-	d.files = &handleCache{max: min(mostReading, defaultOpenFiles), most: mostReading, loader: pagecache.NewLoader(), short: d.wantFiles}
+	d.files = &handleCache{softLimit: min(mostReading, defaultOpenFiles), hardLimit: mostReading, loader: pagecache.NewLoader(), onOutOfFiles: d.wantFiles}
 	d.openLogs = openLogs{most: mostLively, logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.most = d.opts.MaxOpenLogs

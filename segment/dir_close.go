@@ -81,6 +81,7 @@ func (d *Dir) Close() error {
 	if !d.writer.dead.Load() {
 		d.pool.Close()
 	}
+	d.files.closer.wait()
 	d.linkedDisks.Close()
 	d.lock.Close()
 	if err != nil {

@@ -37,7 +37,7 @@ func TestAReaderOfADeletedLogLeavesItsSuccessorAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := old.fill(seg, make([]byte, 4096), 0, 4096, true); !errors.Is(err, ErrClosed) {
+	if _, err := old.readHeaders(seg, make([]byte, 4096), 0, 4096, true); !errors.Is(err, ErrClosed) {
 		t.Errorf("read: %v", err)
 	}
 	if _, err := old.indexesOf(seg, true); !errors.Is(err, ErrClosed) {

@@ -109,7 +109,7 @@ func (l *Log) Seal(current *Log) error {
 	producers, epochs := current.producers.AppendSnapshot(nil), current.epochs.Format()
 	current.mu.Unlock()
 	l.dir.compaction.take(l, &current.dir.compaction, current)
-	err := l.seals(start, end, producers, epochs)
+	err := l.sealFuture(start, end, producers, epochs)
 	l.dir.forget(topicPartition{l.topic, l.partition}, l)
 	if err != nil {
 		return fmt.Errorf("seal %s: %w", l.path, err)
@@ -117,7 +117,7 @@ func (l *Log) Seal(current *Log) error {
 	return nil
 }
 
-func (l *Log) seals(start, end int64, producers, epochs []byte) error {
+func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	l.beginClose()
 	err := errors.Join(l.aborts.indexErr, l.drain())
 	l.dir.fileWorker.drain()

@@ -133,7 +133,7 @@ func (d *Dir) evictIdle() {
 	logs, most := d.openLogs.list(), d.openLogs.most
 	if d.openLogs.short.Swap(false) {
 		most = min(most, len(logs)) // clients have the rest
-		d.files.clear()
+		d.files.closeUnused()
 	}
 	if len(logs) <= most*9/10 {
 		return

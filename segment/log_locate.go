@@ -14,8 +14,8 @@ import (
 	"millrace/segment/pagecache"
 )
 
-// place is where a batch is.
-type place struct {
+// batchLocation is where a batch is.
+type batchLocation struct {
 	seg        *segment
 	pos        int64
 	size       int64 // of the batch, bytes
@@ -27,36 +27,36 @@ const headerSize = batch.HeaderSize
 
 // parseHeader reads the batch header h, found at pos, and says whether it can be one: everything but the CRC. Offsets
 // must be at or above least.
-func (s *segment) parseHeader(h []byte, pos, least, size int64) (place, bool) {
+func (s *segment) parseHeader(h []byte, pos, least, size int64) (batchLocation, bool) {
 	b := batch.Batch(h)
-	p := place{seg: s, pos: pos, size: int64(b.Length()) + batch.LogOverhead, base: b.BaseOffset(), last: b.LastOffset()}
+	p := batchLocation{seg: s, pos: pos, size: int64(b.Length()) + batch.LogOverhead, base: b.BaseOffset(), last: b.LastOffset()}
 	ok := b.Magic() == 2 && p.size >= headerSize && pos+p.size <= size && p.base >= least && p.last >= p.base
 	return p, ok
 }
 
-// window is scratch memory for headers read from files.
-type window struct{ b [16 << 10]byte }
+// headerWindow is scratch memory for headers read from files.
+type headerWindow struct{ b [16 << 10]byte }
 
-var windows = sync.Pool{New: func() any { return new(window) }}
+var headerWindows = sync.Pool{New: func() any { return new(headerWindow) }}
 
 // locate finds the batch that holds offset, or the first after it. The offset is below the end. ErrWouldBlock if
 // block is false and a page is not in memory.
-func (l *Log) locate(offset int64, block bool) (place, error) {
+func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 	l.mu.Lock()
 	if err := l.readable(block); err != nil {
 		l.mu.Unlock()
-		return place{}, err
+		return batchLocation{}, err
 	}
 	if m, ok := l.write.points.find(offset); ok {
 		// The end of a write is where the next batch begins.
-		if p, ok := l.at(m); ok {
+		if p, ok := l.headerInTail(m); ok {
 			l.mu.Unlock()
 			return p, nil
 		}
 	}
 	if len(l.segments) == 0 || offset < l.segments[0].baseOffset { // retention was here since the caller looked at the start
 		l.mu.Unlock()
-		return place{}, ErrOffsetOutOfRange
+		return batchLocation{}, ErrOffsetOutOfRange
 	}
 	seg := l.segments[l.segmentIndex(offset)]
 	l.mu.Unlock()
@@ -65,18 +65,18 @@ func (l *Log) locate(offset int64, block bool) (place, error) {
 		return p, err
 	}
 	l.mu.Lock()
-	next, size, legal := l.after(seg), seg.size, l.compaction.gapsBelow
+	next, size, legal := l.nextSegment(seg), seg.size, l.compaction.gapsBelow
 	l.mu.Unlock()
 	switch {
 	case seg.replaced.Load():
-		return place{}, errReplaced
+		return batchLocation{}, errReplaced
 	case next == nil:
-		return place{}, ErrOffsetOutOfRange
+		return batchLocation{}, ErrOffsetOutOfRange
 	case next.baseOffset <= legal:
 		return l.locate(next.baseOffset, block)
 	}
 	// Segments follow each other without a gap: this one was cut at the end of a batch, or one behind it is gone.
-	return place{}, l.corrupt(seg, badRange{from: size, to: size, fromOffset: offset, toOffset: next.baseOffset})
+	return batchLocation{}, l.corrupt(seg, badRange{from: size, to: size, fromOffset: offset, toOffset: next.baseOffset})
 }
 
 // readable says why the log cannot be read now. It waits for a truncation if block says so. Under l.mu.
@@ -99,54 +99,54 @@ func (l *Log) segmentIndex(offset int64) int {
 	return max(i-1, 0)
 }
 
-// at reads the header of the batch that begins at m from memory; not if its file is damaged there, which is the search's to
+// headerInTail reads the header of the batch that begins at m from memory; not if its file is damaged there, which is the search's to
 // answer. Under l.mu.
-func (l *Log) at(m mark) (place, bool) {
+func (l *Log) headerInTail(m mark) (batchLocation, bool) {
 	seg, pos := m.seg, m.pos
 	if seg.dropped {
-		return place{}, false
+		return batchLocation{}, false
 	}
 	if pos == seg.size {
 		i := l.segmentIndex(m.offset)
 		if seg = l.segments[i]; seg.baseOffset != m.offset {
-			return place{}, false
+			return batchLocation{}, false
 		}
 		pos = 0
 	}
 	if bad, ok := seg.badAt(pos); ok && pos >= bad.from {
-		return place{}, false
+		return batchLocation{}, false
 	}
 	var h [headerSize]byte
 	if l.tail.copyOut(seg, pos, h[:]) < headerSize {
-		return place{}, false
+		return batchLocation{}, false
 	}
 	p, ok := seg.parseHeader(h[:], pos, m.offset, seg.size)
 	return p, ok
 }
 
 // locateIn finds the first batch of seg whose last offset is at or above offset.
-func (l *Log) locateIn(seg *segment, offset int64, block bool) (place, bool, error) {
+func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, bool, error) {
 	pos, least, checked := int64(0), seg.baseOffset, true
 	x, err := l.indexesOf(seg, block)
 	if err != nil {
-		return place{}, false, err
+		return batchLocation{}, false, err
 	}
 	if x != nil {
 		entry, at, ok := x.offsets.TryLookup(offset, block)
 		if !ok {
-			return place{}, false, ErrWouldBlock
+			return batchLocation{}, false, ErrWouldBlock
 		}
 		if at > 0 {
 			pos, least, checked = int64(at), entry, false
 		}
 	}
-	p, found, err := l.scan(seg, pos, least, offset, checked, block)
+	p, found, err := l.walkHeaders(seg, pos, least, offset, checked, block)
 	if errors.Is(err, errBadIndex) {
 		if !block {
-			return place{}, false, ErrWouldBlock
+			return batchLocation{}, false, ErrWouldBlock
 		}
 		l.indexIsBad(seg)
-		p, found, err = l.scan(seg, 0, seg.baseOffset, offset, true, block)
+		p, found, err = l.walkHeaders(seg, 0, seg.baseOffset, offset, true, block)
 	}
 	return p, found, err
 }
@@ -154,17 +154,17 @@ func (l *Log) locateIn(seg *segment, offset int64, block bool) (place, bool, err
 // errBadIndex: the batch at an index entry's position is not the entry's.
 var errBadIndex = errors.New("index does not match log")
 
-// scan walks headers from pos on. Unless checked, pos comes from an index entry, and the batch there must end with
+// walkHeaders walks headers from pos on. Unless checked, pos comes from an index entry, and the batch there must end with
 // offset least.
-func (l *Log) scan(seg *segment, pos, least, offset int64, checked, block bool) (place, bool, error) {
-	w := windows.Get().(*window)
-	defer windows.Put(w)
+func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block bool) (batchLocation, bool, error) {
+	w := headerWindows.Get().(*headerWindow)
+	defer headerWindows.Put(w)
 	from, have := int64(0), 0 // the window holds bytes [from, from+have)
 	reach := len(w.b) / 4     // how much of the window is read
 	for {
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.from {
 			if offset < bad.toOffset {
-				return place{}, false, l.corrupt(seg, bad)
+				return batchLocation{}, false, l.corrupt(seg, bad)
 			}
 			pos, least, checked = bad.to, bad.toOffset, true // an index entry may point into it
 		}
@@ -173,7 +173,7 @@ func (l *Log) scan(seg *segment, pos, least, offset int64, checked, block bool) 
 		size, end := seg.size, seg.nextOffset
 		if pos >= size {
 			l.mu.Unlock()
-			return place{}, false, nil
+			return batchLocation{}, false, nil
 		}
 		var until int64
 		more, written := 0, seg.written
@@ -183,28 +183,28 @@ func (l *Log) scan(seg *segment, pos, least, offset int64, checked, block bool) 
 			err := l.restoreFromJournal(seg, block)
 			l.mu.Unlock()
 			if err != nil {
-				return place{}, false, err
+				return batchLocation{}, false, err
 			}
 			continue
 		} else {
 			// The slab that it begins in is being recycled: the file has all of it, or all that was in that slab.
-			until = l.inFile(seg, pos)
+			until = l.readableFromFile(seg, pos)
 			if pos < written && written < until {
 				until, more = written, l.tail.copyOut(seg, written, w.b[written-pos:headerSize]) // behind what is read
 			}
 		}
 		l.mu.Unlock()
 		if h == nil && (pos < from || pos+headerSize > from+int64(have)) {
-			n, err := l.fill(seg, w.b[:min(int64(reach), until-pos)], pos, written, block)
+			n, err := l.readHeaders(seg, w.b[:min(int64(reach), until-pos)], pos, written, block)
 			if err != nil {
-				return place{}, false, err
+				return batchLocation{}, false, err
 			}
 			if n == int(until-pos) && n < headerSize {
 				n += more
 			}
 			from, have = pos, n
 			if n < headerSize {
-				return place{}, false, l.corrupt(seg, badRange{from: pos, to: size, fromOffset: least, toOffset: seg.nextOffset})
+				return batchLocation{}, false, l.corrupt(seg, badRange{from: pos, to: size, fromOffset: least, toOffset: seg.nextOffset})
 			}
 		}
 		if h == nil {
@@ -214,11 +214,11 @@ func (l *Log) scan(seg *segment, pos, least, offset int64, checked, block bool) 
 		ok = ok && p.last < end
 		if !checked {
 			if !ok || p.last != least {
-				return place{}, false, errBadIndex
+				return batchLocation{}, false, errBadIndex
 			}
 			checked = true
 		} else if !ok || p.base < least {
-			return place{}, false, l.corrupt(seg, badRange{from: pos, to: size, fromOffset: least, toOffset: least})
+			return batchLocation{}, false, l.corrupt(seg, badRange{from: pos, to: size, fromOffset: least, toOffset: least})
 		}
 		if p.last >= offset {
 			return p, true, nil
@@ -230,8 +230,8 @@ func (l *Log) scan(seg *segment, pos, least, offset int64, checked, block bool) 
 	}
 }
 
-// inFile is up to where bytes from pos on are certainly in the file: what is written. Under l.mu.
-func (l *Log) inFile(seg *segment, pos int64) int64 {
+// readableFromFile is up to where bytes from pos on are certainly in the file: what is written. Under l.mu.
+func (l *Log) readableFromFile(seg *segment, pos int64) int64 {
 	return max(seg.written, min(pos+headerSize, seg.size))
 }
 
@@ -245,14 +245,14 @@ func (l *Log) corrupt(seg *segment, b badRange) error {
 	return fmt.Errorf("%w: %s bytes %d to %d (offset %d on)", ErrCorrupt, seg.path+logSuffix, b.from, b.to, b.fromOffset)
 }
 
-// fill reads up to len(b) bytes of the file, of which the first written are; at least one unless the file ends.
-func (l *Log) fill(seg *segment, b []byte, pos, written int64, block bool) (int, error) {
+// readHeaders reads up to len(b) bytes of the file, of which the first written are; at least one unless the file ends.
+func (l *Log) readHeaders(seg *segment, b []byte, pos, written int64, block bool) (int, error) {
 	f, err := l.openToRead(seg, block)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Release()
-	f.isStable(written)
+	f.markStable(written)
 	n, err := 0, ErrWouldBlock
 	if pagecache.Resident(f.fd, pos, pos+int64(len(b))) {
 		n, err = f.pread(b, pos, false)
@@ -270,8 +270,8 @@ func (l *Log) fill(seg *segment, b []byte, pos, written int64, block bool) (int,
 	return n, err
 }
 
-// gone says that a segment was deleted under a reader: to it the offset is out of range.
-func (l *Log) gone(seg *segment, err error) error {
+// explainOpenError says that a segment was deleted under a reader: to it the offset is out of range.
+func (l *Log) explainOpenError(seg *segment, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

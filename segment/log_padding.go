@@ -43,7 +43,7 @@ func (l *Log) IsOnlyPadding(b batch.Batch) bool {
 }
 
 // skipPadding returns the first batch from at on that is not padding, or else the last batch below upTo.
-func (l *Log) skipPadding(at place, upTo int64, block bool) (_ place, err error) {
+func (l *Log) skipPadding(at batchLocation, upTo int64, block bool) (_ batchLocation, err error) {
 	for err == nil && at.size == headerSize && at.last+1 < upTo {
 		l.mu.Lock()
 		endsSegment := at.pos+at.size == at.seg.size
@@ -58,11 +58,11 @@ func (l *Log) skipPadding(at place, upTo int64, block bool) (_ place, err error)
 
 // limitBeforePadding lowers limit to the first padding that a read of budget bytes from at would reach. It looks only at
 // the segments whose end the read reaches, so most reads cost no I/O here.
-func (l *Log) limitBeforePadding(at place, limit mark, budget int64, block bool) (mark, error) {
+func (l *Log) limitBeforePadding(at batchLocation, limit mark, budget int64, block bool) (mark, error) {
 	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
 		l.mu.Lock()
 		budget -= seg.size - pos
-		end, sealed, next := seg.nextOffset, seg.sealed(), l.after(seg)
+		end, sealed, next := seg.nextOffset, seg.sealed(), l.nextSegment(seg)
 		if seg.unread {
 			next = nil // collect stops here too
 		}

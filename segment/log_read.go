@@ -48,14 +48,14 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 		at, err = l.skipPadding(at, upTo, block)
 	}
 	if err != nil {
-		return dst, l.unlessTrimmed(offset, err)
+		return dst, l.outOfRangeIfDeleted(offset, err)
 	}
 	if at.base >= upTo {
 		return dst, nil
 	}
 	limit, err := l.boundary(upTo, block)
 	if err != nil {
-		return dst, l.unlessTrimmed(offset, err)
+		return dst, l.outOfRangeIfDeleted(offset, err)
 	}
 	budget := int64(maxBytes)
 	if budget < at.size {
@@ -66,7 +66,7 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	}
 	if at.seg.suspect.Load() {
 		if err := l.verifyBatch(at, block); err != nil {
-			return dst, l.unlessTrimmed(offset, err)
+			return dst, l.outOfRangeIfDeleted(offset, err)
 		}
 	}
 	if padding == hidePadding {
@@ -83,7 +83,7 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 		for _, r := range dst[found:] {
 			r.Ref.Release()
 		}
-		return dst[:found], l.unlessTrimmed(offset, err)
+		return dst[:found], l.outOfRangeIfDeleted(offset, err)
 	}
 	return dst, nil
 }
@@ -95,8 +95,8 @@ func bytesIn(ranges []Range) (n int64) {
 	return n
 }
 
-// unlessTrimmed turns what a read met because retention took the segment away into what it means.
-func (l *Log) unlessTrimmed(offset int64, err error) error {
+// outOfRangeIfDeleted turns what a read met because retention took the segment away into what it means.
+func (l *Log) outOfRangeIfDeleted(offset int64, err error) error {
 	if offset < l.start.Load() {
 		return ErrOffsetOutOfRange
 	}
@@ -132,7 +132,7 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 }
 
 // collect appends ranges from at to limit, at most budget bytes.
-func (l *Log) collect(dst []Range, at place, limit mark, budget int64, block bool) ([]Range, error) {
+func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, block bool) ([]Range, error) {
 	seg, pos := at.seg, at.pos
 	for budget > 0 {
 		l.mu.Lock()
@@ -159,7 +159,7 @@ func (l *Log) collect(dst []Range, at place, limit mark, budget int64, block boo
 		}
 		last = last || seg.unread // the next read finds whether the next segment goes on where it ends
 		if pos >= end {
-			seg = l.after(seg)
+			seg = l.nextSegment(seg)
 			l.mu.Unlock()
 			if last || seg == nil || seg.baseOffset >= limit.offset {
 				return dst, nil
@@ -198,7 +198,7 @@ func (l *Log) collect(dst []Range, at place, limit mark, budget int64, block boo
 			if err != nil {
 				return dst, err
 			}
-			f.isStable(written)
+			f.markStable(written)
 			dst = append(dst, Range{Fd: f.fd, Off: pos, Len: int(n), Ref: f})
 			l.dir.stats.fileReadBytes.Add(n)
 		}
@@ -208,8 +208,8 @@ func (l *Log) collect(dst []Range, at place, limit mark, budget int64, block boo
 	return dst, nil
 }
 
-// after is the segment behind seg, nil if there is none. Under l.mu.
-func (l *Log) after(seg *segment) *segment {
+// nextSegment is the segment behind seg, nil if there is none. Under l.mu.
+func (l *Log) nextSegment(seg *segment) *segment {
 	i := l.segmentIndex(seg.baseOffset)
 	if i+1 < len(l.segments) && l.segments[i] == seg {
 		return l.segments[i+1]
@@ -229,7 +229,7 @@ func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 // UnderPressure says that readers hold so much of the dir's memory that writers could go without, so many files that others wait, or maybe
 // the space of deleted segments on a full disk.
 func (d *Dir) UnderPressure() bool {
-	return d.pool.HeldByReaders() || d.files.wanted() || d.space.Full()
+	return d.pool.HeldByReaders() || d.files.contended() || d.space.Full()
 }
 
 // openToRead returns the segment's file with a reference for the caller, opened if need be and block allows.
@@ -237,7 +237,7 @@ func (l *Log) openToRead(seg *segment, block bool) (*file, error) {
 	f := seg.held()
 	if f == nil {
 		var err error
-		if f, err = l.openAnew(seg, block); err != nil {
+		if f, err = l.openByName(seg, block); err != nil {
 			return nil, err
 		}
 	}
@@ -247,11 +247,11 @@ func (l *Log) openToRead(seg *segment, block bool) (*file, error) {
 	return f, nil
 }
 
-// openAnew opens the file by its name. The log may have ended meanwhile, or the segment, without finding the file open.
-func (l *Log) openAnew(seg *segment, block bool) (*file, error) {
+// openByName opens the file by its name. The log may have ended meanwhile, or the segment, without finding the file open.
+func (l *Log) openByName(seg *segment, block bool) (*file, error) {
 	f, err := seg.open(l.dir.files, block)
 	if err != nil {
-		return nil, l.gone(seg, err)
+		return nil, l.explainOpenError(seg, err)
 	}
 	l.mu.Lock()
 	closed, dropped := l.lifecycle.closed(), seg.dropped

@@ -191,7 +191,7 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 		_ = l.dir.disk.Remove(path)
 		return nil, err
 	}
-	return &preparedFile{path: path, out: newFile(fd), read: read, allocated: to}, nil
+	return &preparedFile{path: path, out: newFile(fd, l.dir.files), read: read, allocated: to}, nil
 }
 
 // newActive starts a segment at the end offset. Its file gets its name and a durable directory entry by the keeper; the writer
@@ -287,7 +287,7 @@ func (l *Log) rollIdle(old *segment, now int64) error {
 		x.offsets.Release()
 		x.times.Release()
 	}
-	old.out = newFile(out)
+	old.out = newFile(out, l.dir.files)
 	old.setState(segmentRolled)
 	next.state, next.timesKnown, next.createdMs = segmentIdle, true, now
 	l.segments = append(l.segments, next)
@@ -322,7 +322,7 @@ func (l *Log) activate(seg *segment) error {
 	if err != nil {
 		return err
 	}
-	out := newFile(fd)
+	out := newFile(fd, l.dir.files)
 	// Not the readers' handle: who opens that or the indexes holds openMu, and waits for l.mu.
 	read, err := openFile(seg.path+logSuffix, l.dir.files)
 	if err != nil {

@@ -29,7 +29,7 @@ func (l *Log) scanFile(seg *segment) (*scan.Scanner, *file, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	f := newFile(fd)
+	f := newFile(fd, l.dir.files)
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
 		f.Release()

@@ -13,7 +13,7 @@ import (
 const damagedSuffix = ".damaged"
 
 // verifyBatch says why the batch at p of a doubted segment must not be served, nil if it may.
-func (l *Log) verifyBatch(p place, block bool) error {
+func (l *Log) verifyBatch(p batchLocation, block bool) error {
 	l.mu.Lock()
 	written := p.seg.written
 	l.mu.Unlock()

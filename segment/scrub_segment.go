@@ -47,7 +47,7 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 		}
 		return nil, err
 	}
-	f := newFile(fd)
+	f := newFile(fd, l.dir.files)
 	// The name may belong to a successor by now; then this segment was taken out of its log before.
 	if !l.stillSealed(seg, size) {
 		f.Release()

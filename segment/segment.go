@@ -157,13 +157,13 @@ func (s *segment) open(files *handleCache, block bool) (*file, error) {
 	if err := s.nameless(); err != nil {
 		return nil, err
 	}
-	if err := files.room(); err != nil {
+	if err := files.makeRoom(); err != nil {
 		return nil, err
 	}
 	f, err := openFile(s.path+logSuffix, files)
 	if err != nil {
 		if outOfFiles(err) {
-			files.short()
+			files.onOutOfFiles()
 		}
 		return nil, err
 	}

@@ -14,53 +14,53 @@ import (
 	"millrace/segment/vfs"
 )
 
-// file is an open segment file with counted holders. The segment holds one reference; each Range handed out
-// holds one. The last holder closes, and may read on after the file was removed.
+// file is an open segment file with a reference count. The segment holds one reference, and so does each Range. A
+// holder can go on reading after the file is deleted.
 type file struct {
 	fd   int
 	refs atomic.Int32
-	used atomic.Bool // since the handle cache last came by
-	// stable is up to where its bytes stay as they are.
+	used atomic.Bool // the reference bit of the handle cache's clock algorithm
+	// stable is the position below which the bytes of the file no longer change.
 	stable atomic.Int64
-	// cache counts the file while it is open; nil: it is open for writing.
-	cache *handleCache
+	cache  *handleCache
+	cached bool // it was opened for readers, and counts towards the limits of cache
 
-	flushing sync.Mutex // held by flush
-	// wanted: flush has the file, or waits for it. writerHas: the writer has an operation under way that would be told of a
-	// failure in its place. Under the log's mu.
-	wanted, writerHas bool
+	flushing sync.Mutex // serializes flush
+	// flushWanted is set while flush syncs the file or waits to do so. writerHas is set while the writer has an
+	// operation in flight to which the kernel could report a write-back error instead. Guarded by Log.mu.
+	flushWanted, writerHas bool
 
-	// unreadable: the disk refused a part of it to a reader, and the scrubber was not told yet.
+	// unreadable is set when a reader got an I/O error that the scrubber has not been told about yet.
 	unreadable atomic.Bool
 }
 
-// openFile opens path for reading with one reference, the caller's. The cache counts it.
+// openFile opens path for reading. The caller holds the only reference.
 func openFile(path string, cache *handleCache) (*file, error) {
 	fd, err := vfs.Open(path, unix.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
-	f := newFile(fd)
-	f.cache = cache
+	f := newFile(fd, cache)
+	f.cached = true
 	cache.open.Add(1)
 	return f, nil
 }
 
-// newFile takes over fd, with one reference, the caller's.
-func newFile(fd int) *file {
-	f := &file{fd: fd}
+// newFile takes ownership of fd. The caller holds the only reference.
+func newFile(fd int, cache *handleCache) *file {
+	f := &file{fd: fd, cache: cache}
 	f.refs.Store(1)
 	return f
 }
 
-// flush has all that was written to the file, that of the segment of l at path, on the disk. A failure takes the dir offline
-// before anybody else flushes the file: the kernel tells of it once, and calls the file clean from then on. So the writer, which
-// must not wait, leaves the file alone meanwhile (mayFlush). No lock is held.
+// flush syncs the file, which belongs to the segment of l at path. The kernel reports a write-back error only once and
+// then treats the file as clean, so a failure must take the log dir offline before the next sync. The writer cannot
+// wait for that, and does not sync the file meanwhile (see writerMayFlush). No lock may be held.
 func (f *file) flush(l *Log, path string) error {
 	f.flushing.Lock()
 	defer f.flushing.Unlock()
 	l.mu.Lock()
-	f.wanted = true
+	f.flushWanted = true
 	for f.writerHas && l.dir.offline() == nil {
 		l.changed.Wait()
 	}
@@ -74,9 +74,9 @@ func (f *file) flush(l *Log, path string) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f.wanted = false
+	f.flushWanted = false
 	if !l.lifecycle.closed() {
-		l.submit() // what the writer has put off
+		l.submit() // the writer may have postponed work
 	}
 	return err
 }
@@ -96,12 +96,12 @@ func (f *file) tryRetain() bool {
 	}
 }
 
-// Release gives a reference back; the last one closes the file.
+// Release drops a reference. After the last one the file is closed in the background, so Release never blocks.
 func (f *file) Release() {
 	switch n := f.refs.Add(-1); {
 	case n == 0:
-		unix.Close(f.fd)
-		if f.cache != nil {
+		f.cache.closer.close(f.fd)
+		if f.cached {
 			f.cache.open.Add(-1)
 		}
 	case n < 0:
@@ -109,14 +109,14 @@ func (f *file) Release() {
 	}
 }
 
-// Retain takes one more reference; the caller has one, or somebody who waits for it.
+// Retain adds a reference. The caller must know that another one is held throughout the call.
 func (f *file) Retain() { f.refs.Add(1) }
 
-// Unreadable says that the disk could not read a part of the file. The next read of the segment has it scrubbed, and comes
-// soon, since whoever wants the bytes tries again; after that reads end before the damage.
+// Unreadable records that the disk failed to read a part of the file. The client retries, and that read has the segment
+// scrubbed. Reads then stop before the corrupt range.
 func (f *file) Unreadable() { f.unreadable.Store(true) }
 
-// Load brings n bytes at off into the page cache, waiting for the disk. The error is the disk's.
+// Load brings n bytes at off into the page cache. It waits for the disk, and returns only I/O errors.
 func (f *file) Load(off int64, n int) error { return f.cache.loader.Load(f, off, n, f.stable.Load()) }
 
 // WithFd calls use with the descriptor, unless the file is closed. The caller needs no reference.
@@ -127,8 +127,8 @@ func (f *file) WithFd(use func(fd int)) {
 	}
 }
 
-// isStable says that bytes below n are in the file and stay as they are.
-func (f *file) isStable(n int64) {
+// markStable records that the bytes below position n are in the file and will not change.
+func (f *file) markStable(n int64) {
 	for {
 		old := f.stable.Load()
 		if n <= old || f.stable.CompareAndSwap(old, n) {
@@ -148,33 +148,34 @@ func readFull(fd int, b []byte, off int64) error {
 			return fmt.Errorf("read %d bytes at %d: %w", len(b), off, err)
 		}
 		if n == 0 {
-			return fmt.Errorf("read %d bytes at %d: file ends: %w", len(b), off, ErrCorrupt)
+			return fmt.Errorf("read %d bytes at %d: unexpected end of file: %w", len(b), off, ErrCorrupt)
 		}
 		b, off = b[n:], off+int64(n)
 	}
 	return nil
 }
 
-// handleCache bounds how many segment files a dir has open for reading, by the clock algorithm. Files being
-// read stay open, whatever it decides, until their last holder is done.
+// handleCache bounds the number of segment files that a log dir has open for reading, with the clock algorithm. A file
+// that is being read stays open until its last reference is released. Only makeRoom can block.
 type handleCache struct {
-	max    int               // to be kept open while nobody reads them
-	most   int               // to be open at all: beyond that readers wait for each other
-	loader *pagecache.Loader // where they are
-	short  func()            // is told that the process has no descriptor left
+	softLimit    int // files beyond this number are closed when they are not being read
+	hardLimit    int // beyond this number, readers get EMFILE
+	loader       *pagecache.Loader
+	onOutOfFiles func() // called when the process has no descriptor left
 
-	open    atomic.Int64  // files, until their last holder is done
-	refused moment.Moment // when somebody last had to wait
+	closer      fileCloser
+	open        atomic.Int64  // files from openFile that still have a reference
+	lastRefusal moment.Moment // when makeRoom last failed
 
 	mu   sync.Mutex
 	ring []*segment
 	hand int
 }
 
-// handsWidth is how many files an added one has looked at, at most, for one to close: thousands may be being read.
-const handsWidth = 32
+// maxEvictionScan bounds how many files add examines, because thousands may be in use.
+const maxEvictionScan = 32
 
-// add enters a segment whose handle has just been opened and closes others if there are too many.
+// add registers a segment whose file was just opened, and closes others if too many are open.
 func (c *handleCache) add(s *segment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,46 +183,48 @@ func (c *handleCache) add(s *segment) {
 		s.listed = true
 		c.ring = append(c.ring, s)
 	}
-	// Each pass of the hand clears a use bit or closes one, so two rounds are enough.
-	for tries := min(2*len(c.ring), handsWidth); len(c.ring) > c.max && tries > 0; tries-- {
-		c.turn(s)
+	// Each step clears a reference bit or closes a file, so two rounds are enough.
+	for tries := min(2*len(c.ring), maxEvictionScan); len(c.ring) > c.softLimit && tries > 0; tries-- {
+		c.advanceHand(s)
 	}
 }
 
-// room closes files nobody reads until another may be opened. The error is one that passes: all are being read.
-func (c *handleCache) room() error {
-	if c.open.Load() < int64(c.most) {
+// makeRoom closes unused files until another one may be opened. If all are in use it returns EMFILE, which is
+// transient. It may wait for the disk.
+func (c *handleCache) makeRoom() error {
+	if c.open.Load()+c.closer.backlog.Load() < int64(c.hardLimit) {
 		return nil
 	}
+	defer c.closer.wait() // after c.mu is released
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for tries := 2 * len(c.ring); tries > 0 && c.open.Load() >= int64(c.most); tries-- {
-		c.turn(nil)
+	for tries := 2 * len(c.ring); tries > 0 && c.open.Load() >= int64(c.hardLimit); tries-- {
+		c.advanceHand(nil)
 	}
-	if n := c.open.Load(); n >= int64(c.most) {
-		c.refused.Mark()
-		return fmt.Errorf("%d segment files are being read: %w", n, unix.EMFILE)
+	if n := c.open.Load(); n >= int64(c.hardLimit) {
+		c.lastRefusal.Mark()
+		return fmt.Errorf("all %d segment files that may be open are being read: %w", n, unix.EMFILE)
 	}
 	return nil
 }
 
-// wanted says that somebody had to wait for a file lately.
-func (c *handleCache) wanted() bool {
-	return c.refused.Age() < 5*time.Second
+// contended reports whether a reader was recently refused a file.
+func (c *handleCache) contended() bool {
+	return c.lastRefusal.Age() < 5*time.Second
 }
 
-// clear closes all files that nobody reads.
-func (c *handleCache) clear() {
+// closeUnused closes all files that are not being read.
+func (c *handleCache) closeUnused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for tries := 2 * len(c.ring); tries > 0; tries-- {
-		c.turn(nil)
+		c.advanceHand(nil)
 	}
 }
 
-// turn moves the hand over one segment, and closes its file unless that is being read or was used since the hand last came by.
-// One that is being read would be opened a second time. c.mu is held.
-func (c *handleCache) turn(but *segment) {
+// advanceHand moves the clock hand over one segment, and closes its file unless that was used since the last round. A
+// file that is being read is kept, because the next reader would open it a second time. c.mu must be held.
+func (c *handleCache) advanceHand(except *segment) {
 	if len(c.ring) == 0 {
 		return
 	}
@@ -230,7 +233,7 @@ func (c *handleCache) turn(but *segment) {
 	}
 	victim := c.ring[c.hand]
 	f := victim.handle.Load()
-	if victim == but || f != nil && (f.used.Swap(false) || f.refs.Load() > 1) {
+	if victim == except || f != nil && (f.used.Swap(false) || f.refs.Load() > 1) {
 		c.hand++
 		return
 	}

@@ -230,7 +230,7 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		if x, err = l.mendIndexes(seg); errors.Is(err, unix.ENOSPC) {
 			return nil, nil
 		} else if err != nil {
-			return nil, l.gone(seg, err)
+			return nil, l.explainOpenError(seg, err)
 		}
 		return x, nil
 	}

@@ -108,7 +108,7 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 
 // writerMayFlush says that nobody but the writer flushes the segment's file now; whoever does hands the log in again when that is done.
 // Under Log.mu.
-func (s *segment) writerMayFlush() bool { return s.out == nil || !s.out.wanted }
+func (s *segment) writerMayFlush() bool { return s.out == nil || !s.out.flushWanted }
 
 // buffered says that a durable write is told of what became of earlier ones, as a flush is. A direct one is told of itself.
 func (d *Dir) buffered() bool { return d.directFlag == 0 }

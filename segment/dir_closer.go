@@ -1,0 +1,64 @@
+package segment
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// fileCloser closes the segment files of a log dir in the background. The last reference to a file may be released on
+// an event loop or under Log.mu, and close(2) can wait for the disk: it frees the blocks of a deleted file. Any
+// goroutine may call it. The zero value is ready, and has a goroutine only while there are files to close.
+type fileCloser struct {
+	backlog atomic.Int64 // descriptors that are queued or being closed; written under mu
+
+	mu      sync.Mutex
+	queue   []int
+	waiters []chan struct{} // closed when the descriptors now in queue are closed
+	running bool
+}
+
+// close queues a descriptor. It does not block.
+func (c *fileCloser) close(fd int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue = append(c.queue, fd)
+	c.backlog.Add(1)
+	if !c.running {
+		c.running = true
+		go c.run()
+	}
+}
+
+// wait returns when the descriptors queued before the call are closed.
+func (c *fileCloser) wait() {
+	c.mu.Lock()
+	if !c.running {
+		c.mu.Unlock()
+		return
+	}
+	done := make(chan struct{})
+	c.waiters = append(c.waiters, done)
+	c.mu.Unlock()
+	<-done
+}
+
+func (c *fileCloser) run() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.queue)+len(c.waiters) > 0 {
+		fds, waiters := c.queue, c.waiters
+		c.queue, c.waiters = nil, nil
+		c.mu.Unlock()
+		for _, fd := range fds {
+			unix.Close(fd)
+		}
+		c.mu.Lock()
+		c.backlog.Add(-int64(len(fds)))
+		for _, done := range waiters {
+			close(done)
+		}
+	}
+	c.running = false
+}
