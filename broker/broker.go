@@ -126,8 +126,8 @@ func (b *Broker) openServices(starting func()) (err error) {
 		return err
 	}
 	if b.meta, err = meta.Open(b.metadata, b.config, b.clusterID, meta.Options{
-		Logger: b.log, Alone: true,
-		Killed: slices.ContainsFunc(b.dirs, func(d *segment.Dir) bool { return !d.WasClean() }),
+		Logger: b.log, SingleNode: true,
+		UncleanShutdown: slices.ContainsFunc(b.dirs, func(d *segment.Dir) bool { return !d.WasClean() }),
 	}); err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (b *Broker) setOrphansAside(image *meta.Image) error {
 func (b *Broker) serve(o Options) error {
 	image := b.meta.Image()
 	cfg := image.Config
-	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Placer: b.replicas, Room: b.partitionCapacity})
+	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Placer: b.replicas, Capacity: b.partitionCapacity})
 	b.admin = admin.New(b.meta, b.controller, logDirs{b})
 	b.groups = group.New(group.Options{
 		Topics:   internalTopics{b},

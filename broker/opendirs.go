@@ -217,7 +217,7 @@ func (b *Broker) metadataDir() (*segment.Dir, error) {
 			return nil, fmt.Errorf("log dir %s records that the metadata log is in %s, but it was not found: "+
 				"is the disk mounted, and is that dir listed in log.dirs?", d.Path(), path)
 		}
-		if err := meta.RefuseLostLog(d.Path()); err != nil {
+		if err := meta.CheckNoPartitions(d.Path()); err != nil {
 			return nil, err
 		}
 	}

@@ -7,21 +7,21 @@ import (
 	"millrace/net/server"
 )
 
-// There is no authorizer. Kafka says so when it has none, and tools take that for an answer; an API that is not there is a failure to
-// them.
+// Millrace has no authorizer, and answers as Kafka does without one. Tools accept that answer, whereas they fail if the
+// API is missing.
 const (
 	noAuthorizer         = "No Authorizer is configured."
 	noAuthorizerOnBroker = "No Authorizer is configured on the broker"
 )
 
-// DescribeACLs (key 29, versions 1-3).
+// DescribeACLs answers the DescribeAcls request (key 29, versions 1-3) with SECURITY_DISABLED.
 func (a *Admin) DescribeACLs(_ server.Client, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)
 	resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, text(noAuthorizerOnBroker)
 	return resp
 }
 
-// CreateACLs (key 30, versions 1-3).
+// CreateACLs answers the CreateAcls request (key 30, versions 1-3) with SECURITY_DISABLED.
 func (a *Admin) CreateACLs(_ server.Client, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
 	for range req.Creations {
@@ -32,7 +32,7 @@ func (a *Admin) CreateACLs(_ server.Client, req *kmsg.CreateACLsRequest) *kmsg.C
 	return resp
 }
 
-// DeleteACLs (key 31, versions 1-3).
+// DeleteACLs answers the DeleteAcls request (key 31, versions 1-3) with SECURITY_DISABLED.
 func (a *Admin) DeleteACLs(_ server.Client, req *kmsg.DeleteACLsRequest) *kmsg.DeleteACLsResponse {
 	resp := req.ResponseKind().(*kmsg.DeleteACLsResponse)
 	for range req.Filters {

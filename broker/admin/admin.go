@@ -10,7 +10,7 @@ import (
 	"millrace/net/server"
 )
 
-// Images gives the current state of the cluster.
+// Images provides the current state of the cluster.
 type Images interface{ Image() *meta.Image }
 
 // TopicCreator creates topics on demand.
@@ -25,17 +25,17 @@ type Admin struct {
 	creator TopicCreator
 	dirs    LogDirs
 
-	// all is the topics of the last Metadata answer that had every topic.
+	// all caches the topic list of the last Metadata response for all topics.
 	all atomic.Pointer[allTopics]
 }
 
-// New makes an Admin.
+// New returns an Admin.
 func New(images Images, creator TopicCreator, dirs LogDirs) *Admin {
 	return &Admin{images: images, creator: creator, dirs: dirs}
 }
 
-// Bit fields of the operations a client may do, as Kafka answers them without an
-// authorizer, and the value that says they were not asked for.
+// Bit fields of authorized operations, as Kafka reports them without an authorizer. operationsNotAsked means that the
+// client did not request them.
 const (
 	operationsNotAsked int32 = -2147483648
 	topicOperations    int32 = 3576 // read, write, create, delete, alter, describe, describe and alter configs
@@ -49,8 +49,7 @@ func operations(asked bool, all int32) int32 {
 	return operationsNotAsked
 }
 
-// broker is a broker as the client that asks sees it: where it is reached on the
-// listener the request came in on.
+// broker is a broker with its address on the listener that the request arrived on.
 type broker struct {
 	id   int32
 	host string
@@ -58,7 +57,7 @@ type broker struct {
 	rack *string
 }
 
-// brokers is all brokers that have that listener.
+// brokers returns all brokers that have the listener l.
 func brokers(im *meta.Image, l *server.Listener) []broker {
 	var out []broker
 	for _, n := range im.Brokers {
@@ -68,7 +67,7 @@ func brokers(im *meta.Image, l *server.Listener) []broker {
 		}
 		switch {
 		case n.ID == im.NodeID && l != nil:
-			// What is bound, not what is registered: the port may have been chosen at bind time.
+			// Use the bound address, not the registered one: the port may have been chosen at bind time.
 			b.host, b.port = l.AdvertisedHost, l.AdvertisedPort
 		default:
 			name := ""
@@ -86,25 +85,25 @@ func brokers(im *meta.Image, l *server.Listener) []broker {
 	return out
 }
 
-// state is the cluster as clients are told it: the image, and what it does not say of this node's disks.
+// state is the cluster as reported to clients: the image, plus the health of this node's log dirs.
 type state struct {
 	*meta.Image
-	working []meta.ID // log dirs of this node
+	onlineDirs []meta.ID // this node's log dirs that are online
 }
 
 func (a *Admin) state() state { return state{a.images.Image(), a.dirs.Working()} }
 
-// serves tells whether a replica is there: its broker is, and on this node its log dir.
+// serves reports whether a replica is online: its broker is registered and, on this node, its log dir is online.
 func (s state) serves(p *meta.Partition, broker int32) bool {
 	if broker != s.NodeID {
 		return s.HasBroker(broker)
 	}
 	dir := p.Directory(broker)
-	return dir.IsZero() || slices.Contains(s.working, dir)
+	return dir.IsZero() || slices.Contains(s.onlineDirs, dir)
 }
 
-// leader is the leader of a partition. One that cannot serve it is none, as after an election: clients then write to other
-// partitions, and tools leave this one out, where they would ask again and again.
+// leader returns the leader of a partition. A leader whose replica is offline is reported as no leader, as Kafka does
+// after an election. Producers then use other partitions, and tools skip the partition instead of retrying forever.
 func (s state) leader(p *meta.Partition) (id int32, errorCode int16) {
 	if p.Leader < 0 || !s.serves(p, p.Leader) {
 		return -1, kerr.LeaderNotAvailable.Code
@@ -112,7 +111,7 @@ func (s state) leader(p *meta.Partition) (id int32, errorCode int16) {
 	return p.Leader, 0
 }
 
-// offline is those of the partition's replicas that are not there.
+// offline returns the partition's offline replicas.
 func (s state) offline(p *meta.Partition) []int32 {
 	var out []int32
 	for _, id := range p.Replicas {
@@ -123,5 +122,5 @@ func (s state) offline(p *meta.Partition) []int32 {
 	return out
 }
 
-// text is s as an optional field.
+// text returns s as a nullable string field.
 func text(s string) *string { return &s }

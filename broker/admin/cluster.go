@@ -9,13 +9,13 @@ import (
 	"millrace/net/server"
 )
 
-// What a DescribeCluster request wants to hear of.
+// Endpoint types of a DescribeCluster request.
 const (
 	endpointBrokers     int8 = 1
 	endpointControllers int8 = 2
 )
 
-// DescribeCluster (key 60, versions 0-2).
+// DescribeCluster handles the DescribeCluster request (key 60, versions 0-2).
 func (a *Admin) DescribeCluster(c server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	im := a.images.Image()
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)

@@ -11,13 +11,13 @@ import (
 	"millrace/net/server"
 )
 
-// listed is the resource types of ListConfigResources, in the order of the answer.
+// listed holds the resource types that ListConfigResources supports, in response order.
 var listed = []meta.ResourceType{
 	meta.GroupResource, meta.ClientMetricsResource, meta.BrokerLoggerResource, meta.BrokerResource, meta.TopicResource,
 }
 
-// ListConfigResources (key 74, versions 0-1): what has configs. Version 0 knows client
-// metrics only.
+// ListConfigResources handles the ListConfigResources request (key 74, versions 0-1), which lists the resources that
+// have configs. Version 0 lists only client metrics subscriptions.
 func (a *Admin) ListConfigResources(_ server.Client, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	im := a.images.Image()
 	resp := req.ResponseKind().(*kmsg.ListConfigResourcesResponse)
@@ -48,8 +48,8 @@ func (a *Admin) ListConfigResources(_ server.Client, req *kmsg.ListConfigResourc
 	return resp
 }
 
-// resourceNames: topics and brokers have configs by being there; the others by having
-// been given some.
+// resourceNames returns the resources of one type. All topics and brokers are listed, but other resources only if they
+// have overrides.
 func resourceNames(im *meta.Image, of meta.ResourceType) []string {
 	var names []string
 	switch of {

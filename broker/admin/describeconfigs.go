@@ -13,12 +13,11 @@ import (
 	"millrace/net/server"
 )
 
-// maxRepeats is how often resources that a request has named already are described
-// again, as Kafka does. Without a bound a few bytes each would be answered with tens
-// of KiB each.
+// maxRepeats bounds how many duplicate resources of a request are answered. Kafka answers them all, but a duplicate of
+// a few bytes adds tens of KiB to the response.
 const maxRepeats = 100
 
-// DescribeConfigs (key 32, versions 1-4).
+// DescribeConfigs handles the DescribeConfigs request (key 32, versions 1-4).
 func (a *Admin) DescribeConfigs(_ server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	im := a.images.Image()
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
@@ -52,7 +51,7 @@ func (a *Admin) DescribeConfigs(_ server.Client, req *kmsg.DescribeConfigsReques
 	return resp
 }
 
-// describe gives the configs of a resource, or why there are none.
+// describe returns the configs of a resource, or an error and its message.
 func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.Entry, *kerr.Error, string) {
 	switch meta.ResourceType(r.ResourceType) {
 	case meta.TopicResource:
@@ -76,7 +75,7 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 		if r.ResourceName == "" {
 			return nil, kerr.InvalidRequest, "Broker id must not be empty"
 		}
-		// There are no loggers with levels of their own.
+		// Millrace has no per-logger levels.
 		if message := notThisBroker(im, r.ResourceName, ""); message != "" {
 			return nil, kerr.InvalidRequest, message
 		}
@@ -95,7 +94,8 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 	return nil, kerr.InvalidRequest, fmt.Sprintf("Unsupported resource type: %d", int8(r.ResourceType))
 }
 
-// withStored shows what is stored for a broker though it does not fit and has no effect: tools delete only what they see.
+// withStored adds the broker's stored overrides that have no effect because they are invalid. Tools can delete only the
+// configs that they see.
 func withStored(entries []config.Entry, stored map[string]string) []config.Entry {
 	for i := range entries {
 		e := &entries[i]
@@ -107,7 +107,7 @@ func withStored(entries []config.Entry, stored map[string]string) []config.Entry
 	return entries
 }
 
-// dynamicClientMetrics is the source of what is set on a client metrics subscription.
+// dynamicClientMetrics is the config source of an override on a client metrics subscription.
 const dynamicClientMetrics config.Source = 7
 
 func notThisBroker(im *meta.Image, name, or string) string {
@@ -121,8 +121,7 @@ func notThisBroker(im *meta.Image, name, or string) string {
 	return ""
 }
 
-// resourceEntries describes all configs of a group or client metrics subscription,
-// which need not exist.
+// resourceEntries describes all configs of a group or client metrics subscription. The resource need not exist.
 func resourceEntries(im *meta.Image, r meta.Resource, set config.Source) []config.Entry {
 	overrides := im.Overrides(r)
 	options := meta.ResourceOptions(r.Type)

@@ -11,10 +11,10 @@ import (
 	"millrace/net/server"
 )
 
-// LogDirs gives the state of the log dirs of this node.
+// LogDirs provides the state of this node's log dirs.
 type LogDirs interface {
-	LogDirs() []LogDir  // every one; it may stat the disk
-	Working() []meta.ID // the directory.id of each that is not offline
+	LogDirs() []LogDir  // all log dirs; may block on the disk
+	Working() []meta.ID // the directory.id of each log dir that is online
 }
 
 // LogDir is one log dir.
@@ -32,11 +32,11 @@ type PartitionSize struct {
 	Topic     string
 	Partition int32
 	Size      int64 // bytes in segments
-	OffsetLag int64 // how far the log end is behind the high watermark; of a future replica, behind the log end of the current one
-	Future    bool  // being moved here
+	OffsetLag int64 // lag behind the high watermark; for a future replica, behind the current replica
+	Future    bool  // a future replica, which is being moved to this log dir
 }
 
-// DescribeLogDirs (key 35, versions 1-5).
+// DescribeLogDirs handles the DescribeLogDirs request (key 35, versions 1-5).
 func (a *Admin) DescribeLogDirs(_ server.Client, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
 	wanted := wantedPartitions(req)
@@ -54,7 +54,7 @@ func (a *Admin) DescribeLogDirs(_ server.Client, req *kmsg.DescribeLogDirsReques
 	return resp
 }
 
-// wantedPartitions tells which partitions are asked for.
+// wantedPartitions returns a function that reports whether the request asks for a partition.
 func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(PartitionSize) bool {
 	if req.Topics == nil {
 		return func(PartitionSize) bool { return true }
@@ -72,7 +72,7 @@ func wantedPartitions(req *kmsg.DescribeLogDirsRequest) func(PartitionSize) bool
 	return func(p PartitionSize) bool { return set[key{p.Topic, p.Partition}] }
 }
 
-// dirTopics is the wanted partitions by topic, in order.
+// dirTopics returns the wanted partitions, sorted and grouped by topic.
 func dirTopics(partitions []PartitionSize, wanted func(PartitionSize) bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	sorted := slices.SortedFunc(slices.Values(partitions), func(a, b PartitionSize) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

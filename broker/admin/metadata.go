@@ -11,8 +11,8 @@ import (
 	"millrace/net/server"
 )
 
-// allTopics is every topic of a state in the form of the response, made when it is
-// first asked for: clients poll it.
+// allTopics caches the Metadata entries of all topics for one state, because clients poll them. Each list is built on
+// first use.
 type allTopics struct {
 	of     state
 	plain  []kmsg.MetadataResponseTopic
@@ -62,7 +62,7 @@ func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) (
 
 func (a *Admin) everyTopic(im state, withOp bool) []kmsg.MetadataResponseTopic {
 	kept := a.all.Load()
-	if kept == nil || kept.of.Image != im.Image || !slices.Equal(kept.of.working, im.working) {
+	if kept == nil || kept.of.Image != im.Image || !slices.Equal(kept.of.onlineDirs, im.onlineDirs) {
 		kept = &allTopics{of: im}
 	}
 	topics := kept.plain
@@ -153,7 +153,7 @@ func metadataError(e *kerr.Error, name *string, id meta.ID, req *kmsg.MetadataRe
 	if name != nil {
 		out.IsInternal = meta.IsInternal(*name)
 	} else if req.Version < 12 {
-		out.Topic = text("") // the name was not nullable
+		out.Topic = text("") // the name is not nullable before version 12
 	}
 	out.AuthorizedOperations = operations(req.IncludeTopicAuthorizedOperations, topicOperations)
 	return out

@@ -10,13 +10,13 @@ import (
 	"millrace/net/server"
 )
 
-// DescribeTopicPartitions (key 75, version 0) pages through topics by name, or through
-// those asked for, at most so many partitions at a time. The cursor of an answer is
-// where the next page begins.
+// DescribeTopicPartitions handles the DescribeTopicPartitions request (key 75, version 0). It pages through all topics,
+// or the requested ones, in name order, with a limit on the partitions per page. The response's cursor marks the start
+// of the next page.
 func (a *Admin) DescribeTopicPartitions(_ server.Client, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
 	im := a.state()
 	resp := req.ResponseKind().(*kmsg.DescribeTopicPartitionsResponse)
-	if refusesCursor(req) {
+	if invalidCursor(req) {
 		for _, t := range req.Topics {
 			out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 			out.ErrorCode, out.Topic = kerr.InvalidRequest.Code, text(t.Topic)
@@ -52,9 +52,8 @@ func (a *Admin) DescribeTopicPartitions(_ server.Client, req *kmsg.DescribeTopic
 	return resp
 }
 
-// refusesCursor tells whether the cursor is none that an answer had: outside the
-// topics asked for, or at no partition.
-func refusesCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
+// invalidCursor reports whether the cursor names a topic that was not requested, or a negative partition.
+func invalidCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	if req.Cursor == nil {
 		return false
 	}
@@ -64,7 +63,7 @@ func refusesCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	return !listed || req.Cursor.Partition < 0
 }
 
-// namesFrom is the topics asked for that are not before from, each once, by name.
+// namesFrom returns the requested topic names that do not sort before from, sorted and without duplicates.
 func namesFrom(req *kmsg.DescribeTopicPartitionsRequest, from string) []string {
 	var names []string
 	for _, t := range req.Topics {
@@ -76,14 +75,14 @@ func namesFrom(req *kmsg.DescribeTopicPartitionsRequest, from string) []string {
 	return slices.Compact(names)
 }
 
-// page is an answer being filled.
+// page is a response that is being filled.
 type page struct {
 	im   state
 	resp *kmsg.DescribeTopicPartitionsResponse
 	left int // partitions that still fit
 }
 
-// add adds a topic from a partition on. False: the page is full and the cursor set.
+// add adds a topic's partitions, starting at from. If the page is full, it sets the cursor and returns false.
 func (p *page) add(name string, from int32) bool {
 	if p.left <= 0 {
 		p.next(name, 0)

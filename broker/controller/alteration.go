@@ -12,13 +12,12 @@ import (
 	"millrace/broker/meta"
 )
 
-// alteration is one resource of AlterConfigs or IncrementalAlterConfigs, with its
-// result.
+// alteration is one resource of an AlterConfigs or IncrementalAlterConfigs request, together with its result.
 type alteration struct {
 	resource meta.Resource
 	ops      []configOp
-	replace  bool // AlterConfigs: what is not named is removed
-	refused  *refusal
+	replace  bool // AlterConfigs: remove the overrides that ops does not name
+	err      *apiError
 }
 
 type configOp struct {
@@ -27,24 +26,24 @@ type configOp struct {
 	value *string
 }
 
-// alter checks and commits alterations and sets the result of each.
+// alter validates and commits alterations, and sets the result of each.
 func (c *Controller) alter(alterations []*alteration, validateOnly bool) {
-	refuseRepeated(alterations)
+	rejectDuplicates(alterations)
 	failed := c.commit("alter configs", func(im *meta.Image) []meta.Change {
 		var changes []meta.Change
 		for _, a := range alterations {
-			if a.refused == nil {
-				a.refused = a.checkForm()
+			if a.err == nil {
+				a.err = a.checkForm()
 			}
-			if a.refused != nil {
+			if a.err != nil {
 				continue
 			}
 			next, r := a.apply(im)
 			if r == nil {
-				r = tooLong(a.resource.Name, next)
+				r = checkLengths(a.resource.Name, next)
 			}
 			if r != nil {
-				a.refused = r
+				a.err = r
 				continue
 			}
 			changes = append(changes, a.records(im, next)...)
@@ -58,30 +57,30 @@ func (c *Controller) alter(alterations []*alteration, validateOnly bool) {
 		return
 	}
 	for _, a := range alterations {
-		if a.refused == nil {
-			a.refused = failed
+		if a.err == nil {
+			a.err = failed
 		}
 	}
 }
 
-func refuseRepeated(alterations []*alteration) {
+func rejectDuplicates(alterations []*alteration) {
 	seen := make(map[meta.Resource]int)
 	for _, a := range alterations {
 		seen[a.resource]++
 	}
 	for _, a := range alterations {
 		if seen[a.resource] > 1 {
-			a.refused = refuse(kerr.InvalidRequest, "Each resource must appear at most once.")
+			a.err = errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
 		}
 	}
 }
 
-func (a *alteration) checkForm() *refusal {
+func (a *alteration) checkForm() *apiError {
 	keys := make(map[string]bool)
 	var nulls []string
 	for _, op := range a.ops {
 		if keys[op.key] {
-			return refuse(kerr.InvalidRequest, "Error due to duplicate config keys")
+			return errorf(kerr.InvalidRequest, "Error due to duplicate config keys")
 		}
 		keys[op.key] = true
 		if op.value == nil && op.op != kmsg.IncrementalAlterConfigOpDelete {
@@ -89,18 +88,18 @@ func (a *alteration) checkForm() *refusal {
 		}
 	}
 	if len(nulls) > 0 {
-		return refuse(kerr.InvalidRequest, "Null value not supported for : %s", strings.Join(nulls, ", "))
+		return errorf(kerr.InvalidRequest, "Null value not supported for : %s", strings.Join(nulls, ", "))
 	}
 	for _, op := range a.ops {
 		if op.op < kmsg.IncrementalAlterConfigOpSet || op.op > kmsg.IncrementalAlterConfigOpSubtract {
-			return refuse(kerr.InvalidRequest, "Unknown operations type %d", int8(op.op))
+			return errorf(kerr.InvalidRequest, "Unknown operations type %d", int8(op.op))
 		}
 	}
 	return nil
 }
 
-// apply gives all overrides of the resource after the alteration, checked.
-func (a *alteration) apply(im *meta.Image) (map[string]string, *refusal) {
+// apply returns the validated overrides of the resource after the alteration.
+func (a *alteration) apply(im *meta.Image) (map[string]string, *apiError) {
 	switch a.resource.Type {
 	case meta.TopicResource:
 		return a.applyTopic(im)
@@ -111,18 +110,17 @@ func (a *alteration) apply(im *meta.Image) (map[string]string, *refusal) {
 	case meta.ClientMetricsResource:
 		return a.applyClientMetrics(im)
 	case meta.BrokerLoggerResource:
-		return nil, a.refuseLogger(im)
+		return nil, a.alterLogger(im)
 	}
-	return nil, refuse(kerr.InvalidRequest, "Unknown resource type %d", int8(a.resource.Type))
+	return nil, errorf(kerr.InvalidRequest, "Unknown resource type %d", int8(a.resource.Type))
 }
 
-// listOf gives the default of a config if it is a list; the append and subtract of
-// another are refused.
-type listOf func(key string) (defaultValue string, isList bool)
+// listLookup reports whether a config is a list, and returns its default. Only lists allow APPEND and SUBTRACT.
+type listLookup func(key string) (defaultValue string, isList bool)
 
-// merge gives the overrides after the alteration, unchecked. refusal makes the
-// answer to an append or subtract on what is no list.
-func (a *alteration) merge(current map[string]string, list listOf, notList func(op configOp) *refusal) (map[string]string, *refusal) {
+// merge returns the overrides after the alteration, without validating them. notList returns the error for an APPEND or
+// SUBTRACT on a config that is not a list.
+func (a *alteration) merge(current map[string]string, list listLookup, notList func(op configOp) *apiError) (map[string]string, *apiError) {
 	next := make(map[string]string)
 	if !a.replace {
 		maps.Copy(next, current)
@@ -161,24 +159,24 @@ func alterList(text string, op configOp) string {
 	return strings.Join(parts, ",")
 }
 
-func notListByKind(op configOp) *refusal {
-	return refuse(kerr.InvalidConfig, "Can't %s to key %s because its type is not LIST.", op.op, op.key)
+func notListError(op configOp) *apiError {
+	return errorf(kerr.InvalidConfig, "Can't %s to key %s because its type is not LIST.", op.op, op.key)
 }
 
-// tooLong refuses what Kafka's clients and brokers could not read: their strings have at most 32,767 bytes.
-func tooLong(resource string, overrides map[string]string) *refusal {
+// checkLengths rejects strings longer than 32,767 bytes, which Kafka's clients and brokers cannot read.
+func checkLengths(resource string, overrides map[string]string) *apiError {
 	if len(resource) > math.MaxInt16 {
-		return refuse(kerr.InvalidRequest, "The name of the resource has %d bytes, at most %d are allowed.", len(resource), math.MaxInt16)
+		return errorf(kerr.InvalidRequest, "The resource name has %d bytes; at most %d are allowed.", len(resource), math.MaxInt16)
 	}
 	for key, value := range overrides {
 		if n := max(len(key), len(value)); n > math.MaxInt16 {
-			return refuse(kerr.InvalidConfig, "Config %.100s has %d bytes, at most %d are allowed.", key, n, math.MaxInt16)
+			return errorf(kerr.InvalidConfig, "Config %.100s has %d bytes; at most %d are allowed.", key, n, math.MaxInt16)
 		}
 	}
 	return nil
 }
 
-// records is the difference between the overrides that are and those that shall be.
+// records returns the records that turn the current overrides into next.
 func (a *alteration) records(im *meta.Image, next map[string]string) []meta.Change {
 	current := im.Overrides(a.resource)
 	var changes []meta.Change

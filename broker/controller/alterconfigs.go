@@ -7,7 +7,7 @@ import (
 	"millrace/net/server"
 )
 
-// AlterConfigs (key 33, versions 0-2) replaces all that is set on a resource.
+// AlterConfigs handles the AlterConfigs request (key 33, versions 0-2), which replaces all overrides of a resource.
 func (c *Controller) AlterConfigs(_ server.Client, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	var alterations []*alteration
@@ -22,14 +22,14 @@ func (c *Controller) AlterConfigs(_ server.Client, req *kmsg.AlterConfigsRequest
 	for i, a := range alterations {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
-		out.ErrorCode, out.ErrorMessage = a.refused.result()
+		out.ErrorCode, out.ErrorMessage = a.err.result()
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
 }
 
-// IncrementalAlterConfigs (key 44, versions 0-1) sets, removes, appends to and
-// subtracts from what is set on a resource.
+// IncrementalAlterConfigs handles the IncrementalAlterConfigs request (key 44, versions 0-1), which sets, deletes,
+// appends to or subtracts from individual overrides.
 func (c *Controller) IncrementalAlterConfigs(_ server.Client, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	var alterations []*alteration
@@ -44,7 +44,7 @@ func (c *Controller) IncrementalAlterConfigs(_ server.Client, req *kmsg.Incremen
 	for i, a := range alterations {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
-		out.ErrorCode, out.ErrorMessage = a.refused.result()
+		out.ErrorCode, out.ErrorMessage = a.err.result()
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp

@@ -77,18 +77,18 @@ func (c *Controller) createMissing(names []string) {
 		topics = append(topics, t)
 	}
 	c.createTopics(topics, false)
-	var refused *newTopic
+	var example *newTopic
 	n := 0
 	for _, t := range topics {
-		if t.refused != nil && t.refused.code != kerr.TopicAlreadyExists.Code {
-			refused = t
+		if t.err != nil && t.err.code != kerr.TopicAlreadyExists.Code {
+			example = t
 			n++
 		}
 	}
 	// Clients retry several times a second, so log at most once a minute.
-	if n > 0 && time.Since(c.toldRefused) >= time.Minute {
-		c.toldRefused = time.Now()
+	if n > 0 && time.Since(c.failureLogged) >= time.Minute {
+		c.failureLogged = time.Now()
 		c.log.Warn("failed to auto-create topics; further failures are not logged for a minute",
-			"count", n, "example", refused.name, "reason", *refused.refused.message)
+			"count", n, "example", example.name, "reason", *example.err.message)
 	}
 }

@@ -8,30 +8,30 @@ import (
 	"millrace/broker/meta"
 )
 
-// Limits of Kafka: one request creates at most this many partitions, a commit has at
-// most this many records.
+// maxPartitionsPerRequest is Kafka's limit on the partitions that one request creates. maxPendingAutoCreate bounds the
+// number of topics that wait to be auto-created.
 const (
 	maxPartitionsPerRequest = 10_000
 	maxPendingAutoCreate    = 10_000
 )
 
-// DefaultMaxPartitions is the cluster's cap on partitions unless Options say another.
+// DefaultMaxPartitions is the default limit on the number of partitions in the cluster.
 const DefaultMaxPartitions = 200_000
 
-// Store is the metadata log as this package uses it.
+// Store is the part of meta.Store that this package uses.
 type Store interface {
 	Image() *meta.Image
 	Commit(build func(im *meta.Image) ([]meta.Change, error)) error
 }
 
-// Options of a Controller.
+// Options configures a Controller.
 type Options struct {
-	MaxPartitions int // of the whole cluster; 0: DefaultMaxPartitions
-	// Room says how many partitions the machine has room for, those there are included, and which limit says so. It is asked
-	// before each change that adds some, and may be asked often; nil: any number.
-	Room   func(im *meta.Image) (partitions int, limit string)
-	Placer Placer       // nil: brokers choose log dirs themselves
-	Logger *slog.Logger // nil: slog.Default
+	MaxPartitions int // limit for the whole cluster; 0: DefaultMaxPartitions
+	// Capacity returns the total number of partitions that the machine can hold, and a description of the limiting
+	// resource. It is called before every change that adds partitions, so it must be cheap. If nil, there is no limit.
+	Capacity func(im *meta.Image) (partitions int, limit string)
+	Placer   Placer       // nil: brokers choose log dirs themselves
+	Logger   *slog.Logger // nil: slog.Default
 }
 
 // Controller serves the requests that change the cluster's state.
@@ -39,21 +39,21 @@ type Controller struct {
 	store         Store
 	log           *slog.Logger
 	maxPartitions int
-	room          func(im *meta.Image) (partitions int, limit string)
+	capacity      func(im *meta.Image) (partitions int, limit string)
 	placer        Placer
 
-	// Auto-creation: names waiting for the one worker, which runs while there are any.
-	mu          sync.Mutex
-	idle        sync.Cond
-	toldRefused time.Time // when the log last said that a topic was not created on demand; of the worker
-	pending     creationBatch
-	working     bool
-	closed      bool
+	// State of auto-creation. The worker goroutine runs only while names are pending.
+	mu            sync.Mutex
+	idle          sync.Cond
+	failureLogged time.Time // owned by the worker
+	pending       creationBatch
+	working       bool
+	closed        bool
 }
 
-// New makes a Controller on a store.
+// New returns a Controller that commits to store.
 func New(store Store, o Options) *Controller {
-	c := &Controller{store: store, log: o.Logger, maxPartitions: o.MaxPartitions, room: o.Room, placer: o.Placer, pending: newCreationBatch()}
+	c := &Controller{store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity, placer: o.Placer, pending: newCreationBatch()}
 	if c.log == nil {
 		c.log = slog.Default()
 	}
@@ -64,7 +64,7 @@ func New(store Store, o Options) *Controller {
 	return c
 }
 
-// Close stops auto-creation and waits for what is under way.
+// Close stops auto-creation and waits for a commit in progress.
 func (c *Controller) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -37,8 +37,8 @@ func openWithRoom(t *testing.T, partitions int, limit string) *bench {
 	t.Helper()
 	store, log := metatest.Open(t, nil)
 	c := controller.New(store, controller.Options{
-		Room:   func(*meta.Image) (int, string) { return partitions, limit },
-		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Capacity: func(*meta.Image) (int, string) { return partitions, limit },
+		Logger:   slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	t.Cleanup(c.Close)
 	return &bench{c, t, store, log}

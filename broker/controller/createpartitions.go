@@ -8,7 +8,7 @@ import (
 	"millrace/net/server"
 )
 
-// CreatePartitions (key 37, versions 0-3).
+// CreatePartitions handles the CreatePartitions request (key 37, versions 0-3).
 func (c *Controller) CreatePartitions(_ server.Client, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	seen := make(map[string]int)
@@ -18,20 +18,20 @@ func (c *Controller) CreatePartitions(_ server.Client, req *kmsg.CreatePartition
 			names = append(names, t.Topic)
 		}
 	}
-	results := make(map[string]*refusal)
+	results := make(map[string]*apiError)
 	failed := c.commit("create partitions", func(im *meta.Image) []meta.Change {
 		var changes []meta.Change
-		added, dirs, most := 0, c.planDirs(im), c.mostPartitions(im)
+		added, dirs, limit := 0, c.planDirs(im), c.effectiveLimit(im)
 		for i := range req.Topics {
 			t := &req.Topics[i]
 			if _, done := results[t.Topic]; done {
 				continue
 			}
 			if seen[t.Topic] > 1 {
-				results[t.Topic] = refuse(kerr.InvalidRequest, "Duplicate topic name.")
+				results[t.Topic] = errorf(kerr.InvalidRequest, "Duplicate topic name.")
 				continue
 			}
-			more, r := addPartitions(im, t, added, dirs, most)
+			more, r := addPartitions(im, t, added, dirs, limit)
 			results[t.Topic] = r
 			added += len(more)
 			changes = append(changes, more...)
@@ -54,27 +54,27 @@ func (c *Controller) CreatePartitions(_ server.Client, req *kmsg.CreatePartition
 	return resp
 }
 
-// addPartitions gives the records of a topic's new partitions. added is how many the
-// request has added to other topics.
-func addPartitions(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, added int, dirs dirPlan, most partitionLimit) ([]meta.Change, *refusal) {
+// addPartitions returns the records for a topic's new partitions. added is the number of partitions that the request
+// has already added to other topics.
+func addPartitions(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, added int, dirs dirPlan, limit partitionLimit) ([]meta.Change, *apiError) {
 	topic := im.Topic(t.Topic)
 	if topic == nil {
-		return nil, refuseBare(kerr.UnknownTopicOrPartition)
+		return nil, codeOnlyError(kerr.UnknownTopicOrPartition)
 	}
 	have := len(topic.Partitions)
 	more := int(t.Count) - have
 	switch {
 	case more == 0:
-		return nil, refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
+		return nil, errorf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case more < 0:
-		return nil, refuse(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, have, t.Count)
+		return nil, errorf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, have, t.Count)
 	case t.Topic == meta.ConsumerOffsets:
-		// Kafka does it, and after the next restart most groups have lost their offsets.
-		return nil, refuse(kerr.InvalidPartitions, "Groups are found by the number of partitions of %s: with more of them committed offsets would be lost.", t.Topic)
+		// Kafka allows this, and most groups then lose their offsets at the next restart.
+		return nil, errorf(kerr.InvalidPartitions, "The partition count of %s cannot be changed, because it determines where each group's offsets are stored.", t.Topic)
 	case added+more > maxPartitionsPerRequest:
-		return nil, refuse(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
+		return nil, errorf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 	}
-	if r := most.refuse(im.PartitionCount + added + more); r != nil {
+	if r := limit.check(im.PartitionCount + added + more); r != nil {
 		return nil, r
 	}
 	replication := len(topic.Partitions[0].Replicas)
@@ -89,13 +89,14 @@ func addPartitions(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, added i
 	return partitionRecords(topic.ID, have, assignments, placed), nil
 }
 
-// newAssignments is the replicas of a topic's new partitions, as the client says or as they come.
-func newAssignments(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, have, more, replication int) ([][]int32, *refusal) {
+// newAssignments returns the replicas of a topic's new partitions: those in the request, or else a round-robin
+// placement.
+func newAssignments(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, have, more, replication int) ([][]int32, *apiError) {
 	if t.Assignment == nil {
 		return place(im.Brokers, have, more, replication)
 	}
 	if len(t.Assignment) != more {
-		return nil, refuse(kerr.InvalidReplicaAssignment,
+		return nil, errorf(kerr.InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(t.Assignment))
 	}
 	var assignments [][]int32

@@ -14,21 +14,21 @@ import (
 	"millrace/net/server"
 )
 
-// newTopic is a topic to create, checked in form, with its result.
+// newTopic is a topic to create, together with its result.
 type newTopic struct {
 	name        string
 	partitions  int32             // -1: the default
 	replication int16             // -1: the default
-	assignments map[int32][]int32 // by partition; nil: place them
+	assignments map[int32][]int32 // by partition; nil: the controller places the replicas
 	overrides   map[string]string
-	refused     *refusal
+	err         *apiError
 
 	id       meta.ID
 	replicas [][]int32   // by partition
-	dirs     [][]meta.ID // likewise; nil: not chosen
+	dirs     [][]meta.ID // by partition; nil: not chosen
 }
 
-// CreateTopics (key 19, versions 2-7).
+// CreateTopics handles the CreateTopics request (key 19, versions 2-7).
 func (c *Controller) CreateTopics(_ server.Client, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	topics := newTopics(req.Topics)
@@ -39,25 +39,28 @@ func (c *Controller) CreateTopics(_ server.Client, req *kmsg.CreateTopicsRequest
 	return resp
 }
 
-// createTopics creates those topics that can be and sets the result of each. It gives
-// the image they were checked against.
+// createTopics creates the valid topics and sets the result of each. It returns the image that they were validated
+// against.
 func (c *Controller) createTopics(topics []*newTopic, validateOnly bool) *meta.Image {
 	var im *meta.Image
 	failed := c.commit("create topics", func(current *meta.Image) []meta.Change {
 		im = current
-		plan := topicPlan{im: current, cap: partitionLimit{partitions: c.maxPartitions}, most: c.mostPartitions(current), unified: make(map[string]string), dirs: c.planDirs(current)}
+		plan := topicPlan{
+			im: current, unified: make(map[string]string), dirs: c.planDirs(current),
+			internalLimit: partitionLimit{partitions: c.maxPartitions}, limit: c.effectiveLimit(current),
+		}
 		if r := tooManyPartitions(topics, im.Config.NumPartitions); r != nil {
 			for _, t := range topics {
-				t.refused = r
+				t.err = r
 			}
 			return nil
 		}
 		var changes []meta.Change
 		for _, t := range topics {
-			if t.refused == nil {
-				t.refused = plan.add(t)
+			if t.err == nil {
+				t.err = plan.add(t)
 			}
-			if t.refused == nil {
+			if t.err == nil {
 				changes = append(changes, t.records()...)
 			}
 		}
@@ -71,14 +74,13 @@ func (c *Controller) createTopics(topics []*newTopic, validateOnly bool) *meta.I
 			im = c.store.Image()
 		}
 		for _, t := range topics {
-			t.refused = cmp.Or(t.refused, failed)
+			t.err = cmp.Or(t.err, failed)
 		}
 	}
 	return im
 }
 
-// newTopics reads the topics of a request. A name that comes more than once is refused,
-// once.
+// newTopics reads the topics of a request. A name that occurs more than once gets a single entry, with an error.
 func newTopics(topics []kmsg.CreateTopicsRequestTopic) []*newTopic {
 	seen := make(map[string]int)
 	for _, t := range topics {
@@ -88,9 +90,9 @@ func newTopics(topics []kmsg.CreateTopicsRequestTopic) []*newTopic {
 	for i := range topics {
 		t := &topics[i]
 		switch n := seen[t.Topic]; {
-		case n == 0: // refused before
+		case n == 0: // a duplicate that already has its entry
 		case n > 1:
-			out = append(out, &newTopic{name: t.Topic, refused: refuse(kerr.InvalidRequest, "Duplicate topic name.")})
+			out = append(out, &newTopic{name: t.Topic, err: errorf(kerr.InvalidRequest, "Duplicate topic name.")})
 			seen[t.Topic] = 0
 		default:
 			out = append(out, readNewTopic(t))
@@ -110,29 +112,29 @@ func readNewTopic(t *kmsg.CreateTopicsRequestTopic) *newTopic {
 		n.overrides[cfg.Name] = *cfg.Value
 	}
 	if len(nulls) > 0 {
-		n.refused = refuse(kerr.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
+		n.err = errorf(kerr.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
 	}
 	for _, a := range t.ReplicaAssignment {
 		if n.assignments == nil {
 			n.assignments = make(map[int32][]int32)
 		}
 		if _, twice := n.assignments[a.Partition]; twice {
-			n.refused = refuse(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
+			n.err = errorf(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", a.Partition)
 		}
 		n.assignments[a.Partition] = a.Replicas
 	}
 	if n.name == meta.ClusterMetadata {
-		n.refused = refuse(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", n.name)
+		n.err = errorf(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", n.name)
 	}
 	return n
 }
 
-// tooManyPartitions holds a whole request against Kafka's limit.
-func tooManyPartitions(topics []*newTopic, defaultPartitions int32) *refusal {
+// tooManyPartitions checks a whole request against maxPartitionsPerRequest.
+func tooManyPartitions(topics []*newTopic, defaultPartitions int32) *apiError {
 	total := 0
 	for _, t := range topics {
 		switch {
-		case t.refused != nil:
+		case t.err != nil:
 		case t.assignments != nil:
 			total += len(t.assignments)
 		case t.partitions == -1:
@@ -142,45 +144,45 @@ func tooManyPartitions(topics []*newTopic, defaultPartitions int32) *refusal {
 		}
 	}
 	if total > maxPartitionsPerRequest {
-		return refuse(kerr.PolicyViolation, "Excessively large number of partitions per request.")
+		return errorf(kerr.PolicyViolation, "Excessively large number of partitions per request.")
 	}
 	return nil
 }
 
-// topicPlan checks topics against an image and against those added before.
+// topicPlan validates the topics of one request against an image and against each other.
 type topicPlan struct {
-	im         *meta.Image
-	cap, most  partitionLimit    // of all partitions; most is for topics of clients
-	partitions int               // added so far
-	unified    map[string]string // names added, with '.' as '_'
-	dirs       dirPlan
+	im                   *meta.Image
+	internalLimit, limit partitionLimit    // limits on all partitions, for internal and for other topics
+	partitions           int               // added so far
+	unified              map[string]string // names added so far, keyed by the name with '.' replaced by '_'
+	dirs                 dirPlan
 }
 
-func (p *topicPlan) add(t *newTopic) *refusal {
+func (p *topicPlan) add(t *newTopic) *apiError {
 	if err := meta.ValidateTopicName(t.name); err != nil {
-		return refuse(kerr.InvalidTopicException, "%v", err)
+		return errorf(kerr.InvalidTopicException, "%v", err)
 	}
 	if p.im.Topic(t.name) != nil {
-		return refuse(kerr.TopicAlreadyExists, "Topic '%s' already exists.", t.name)
+		return errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", t.name)
 	}
 	unified := strings.ReplaceAll(t.name, ".", "_")
 	if other := cmp.Or(p.im.Colliding(t.name), p.unified[unified]); other != "" {
-		return refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", t.name, other)
+		return errorf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", t.name, other)
 	}
-	if r := tooLong(t.name, t.overrides); r != nil {
+	if r := checkLengths(t.name, t.overrides); r != nil {
 		return r
 	}
 	if err := config.ValidateTopic(p.im.Config, t.overrides); err != nil {
-		return refuse(kerr.InvalidConfig, "%v", err)
+		return errorf(kerr.InvalidConfig, "%v", err)
 	}
 	if r := t.assign(p.im); r != nil {
 		return r
 	}
-	limit := p.most
+	limit := p.limit
 	if meta.IsInternal(t.name) {
-		limit = p.cap // groups are to work on a machine that is full
+		limit = p.internalLimit // groups must keep working on a machine that is at capacity
 	}
-	if r := limit.refuse(p.im.PartitionCount + p.partitions + len(t.replicas)); r != nil {
+	if r := limit.check(p.im.PartitionCount + p.partitions + len(t.replicas)); r != nil {
 		return r
 	}
 	dirs, r := p.dirs.place(t.name, 0, t.replicas)
@@ -193,34 +195,34 @@ func (p *topicPlan) add(t *newTopic) *refusal {
 	return nil
 }
 
-// assign decides the replicas of each partition.
-func (t *newTopic) assign(im *meta.Image) (r *refusal) {
+// assign chooses the replicas of each partition.
+func (t *newTopic) assign(im *meta.Image) (r *apiError) {
 	if t.assignments != nil {
 		return t.assignManually(im)
 	}
 	if t.replication < -1 || t.replication == 0 {
-		return refuse(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
+		return errorf(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
 	}
 	if t.partitions < -1 || t.partitions == 0 {
-		return refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+		return errorf(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
 	partitions, replication := int(t.partitions), int(t.replication)
 	if partitions == -1 {
 		partitions = int(im.Config.NumPartitions)
 	}
 	if replication == -1 {
-		replication = min(int(im.Config.DefaultReplicationFactor), len(im.Brokers)) // as the start says of a file from a cluster
+		replication = min(int(im.Config.DefaultReplicationFactor), len(im.Brokers)) // the config file may come from a larger cluster
 	}
 	t.replicas, r = place(im.Brokers, 0, partitions, replication)
 	return r
 }
 
-func (t *newTopic) assignManually(im *meta.Image) *refusal {
+func (t *newTopic) assignManually(im *meta.Image) *apiError {
 	if t.replication != -1 {
-		return refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
+		return errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
 	}
 	if t.partitions != -1 {
-		return refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
+		return errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
 	}
 	replication := 0
 	for _, index := range slices.Sorted(maps.Keys(t.assignments)) {
@@ -230,14 +232,14 @@ func (t *newTopic) assignManually(im *meta.Image) *refusal {
 		}
 		replication = len(replicas)
 		if int(index) != len(t.replicas) {
-			return refuse(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+			return errorf(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		}
 		t.replicas = append(t.replicas, replicas)
 	}
 	return nil
 }
 
-// records creates the topic: itself, its configs, its partitions.
+// records returns the records that create the topic, its configs and its partitions.
 func (t *newTopic) records() []meta.Change {
 	changes := []meta.Change{&meta.TopicRecord{Name: t.name, ID: t.id}}
 	for _, key := range slices.Sorted(maps.Keys(t.overrides)) {
@@ -254,9 +256,9 @@ func topicResource(name string) meta.Resource {
 func (t *newTopic) response(im *meta.Image, version int16) kmsg.CreateTopicsResponseTopic {
 	out := kmsg.NewCreateTopicsResponseTopic()
 	out.Topic = t.name
-	out.ErrorCode, out.ErrorMessage = t.refused.result()
+	out.ErrorCode, out.ErrorMessage = t.err.result()
 	out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-	if t.refused != nil {
+	if t.err != nil {
 		return out
 	}
 	out.TopicID = t.id

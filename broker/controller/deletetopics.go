@@ -8,24 +8,24 @@ import (
 	"millrace/net/server"
 )
 
-// goneTopic is a topic to delete, by name or by id, with its result.
-type goneTopic struct {
-	name    *string
-	id      meta.ID
-	refused *refusal
+// topicToDelete is a topic to delete, identified by name or ID, together with its result.
+type topicToDelete struct {
+	name *string
+	id   meta.ID
+	err  *apiError
 }
 
-// DeleteTopics (key 20, versions 1-6).
+// DeleteTopics handles the DeleteTopics request (key 20, versions 1-6).
 func (c *Controller) DeleteTopics(_ server.Client, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	topics := goneTopics(req)
+	topics := topicsToDelete(req)
 	if !c.store.Image().Config.DeleteTopicEnable {
-		r := refuseStandard(kerr.TopicDeletionDisabled)
+		r := standardError(kerr.TopicDeletionDisabled)
 		if req.Version < 3 {
-			r = refuse(kerr.InvalidRequest, "%s", kerr.TopicDeletionDisabled.Description)
+			r = errorf(kerr.InvalidRequest, "%s", kerr.TopicDeletionDisabled.Description)
 		}
 		for _, t := range topics {
-			t.refused = r
+			t.err = r
 		}
 	} else {
 		c.deleteTopics(topics)
@@ -33,58 +33,58 @@ func (c *Controller) DeleteTopics(_ server.Client, req *kmsg.DeleteTopicsRequest
 	for _, t := range topics {
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID = t.name, t.id
-		out.ErrorCode, out.ErrorMessage = t.refused.result()
+		out.ErrorCode, out.ErrorMessage = t.err.result()
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
 }
 
-func goneTopics(req *kmsg.DeleteTopicsRequest) []*goneTopic {
-	var out []*goneTopic
+func topicsToDelete(req *kmsg.DeleteTopicsRequest) []*topicToDelete {
+	var out []*topicToDelete
 	if req.Version < 6 {
 		for i := range req.TopicNames {
-			out = append(out, &goneTopic{name: &req.TopicNames[i]})
+			out = append(out, &topicToDelete{name: &req.TopicNames[i]})
 		}
 	} else {
 		for _, t := range req.Topics {
-			out = append(out, &goneTopic{name: t.Topic, id: t.TopicID})
+			out = append(out, &topicToDelete{name: t.Topic, id: t.TopicID})
 		}
 	}
-	return refuseUnclear(out)
+	return rejectAmbiguous(out)
 }
 
-// refuseUnclear refuses topics that are named in no way, in two ways, or, once, more
-// than once.
-func refuseUnclear(topics []*goneTopic) []*goneTopic {
+// rejectAmbiguous sets an error on topics that have neither or both of a name and an ID. A topic that occurs more than
+// once is reduced to a single entry, with an error.
+func rejectAmbiguous(topics []*topicToDelete) []*topicToDelete {
 	names, ids := make(map[string]int), make(map[meta.ID]int)
 	for _, t := range topics {
 		switch {
 		case t.name != nil && !t.id.IsZero():
-			t.refused = refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
+			t.err = errorf(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 		case t.name != nil:
 			names[*t.name]++
 		case t.id.IsZero():
-			t.refused = refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
+			t.err = errorf(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 		default:
 			ids[t.id]++
 		}
 	}
 	out := topics[:0]
 	for _, t := range topics {
-		if t.refused == nil && t.name != nil {
+		if t.err == nil && t.name != nil {
 			switch n := names[*t.name]; {
 			case n == 0:
 				continue
 			case n > 1:
-				t.refused = refuse(kerr.InvalidRequest, "Duplicate topic name.")
+				t.err = errorf(kerr.InvalidRequest, "Duplicate topic name.")
 				names[*t.name] = 0
 			}
-		} else if t.refused == nil {
+		} else if t.err == nil {
 			switch n := ids[t.id]; {
 			case n == 0:
 				continue
 			case n > 1:
-				t.refused = refuse(kerr.InvalidRequest, "Duplicate topic id.")
+				t.err = errorf(kerr.InvalidRequest, "Duplicate topic id.")
 				ids[t.id] = 0
 			}
 		}
@@ -93,23 +93,23 @@ func refuseUnclear(topics []*goneTopic) []*goneTopic {
 	return out
 }
 
-func (c *Controller) deleteTopics(topics []*goneTopic) {
+func (c *Controller) deleteTopics(topics []*topicToDelete) {
 	failed := c.commit("delete topics", func(im *meta.Image) []meta.Change {
-		found := make(map[meta.ID]int) // how often each is named
+		found := make(map[meta.ID]int) // how often each topic occurs in the request
 		for _, t := range topics {
-			if t.refused == nil {
-				t.refused = t.find(im)
+			if t.err == nil {
+				t.err = t.find(im)
 			}
-			if t.refused == nil {
+			if t.err == nil {
 				found[t.id]++
 			}
 		}
 		var changes []meta.Change
 		for _, t := range topics {
 			switch {
-			case t.refused != nil:
+			case t.err != nil:
 			case found[t.id] > 1:
-				t.refused = refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
+				t.err = errorf(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied.")
 			default:
 				changes = append(changes, &meta.RemoveTopicRecord{ID: t.id})
 			}
@@ -120,25 +120,25 @@ func (c *Controller) deleteTopics(topics []*goneTopic) {
 		return
 	}
 	for _, t := range topics {
-		if t.refused == nil {
-			t.refused = failed
+		if t.err == nil {
+			t.err = failed
 		}
 	}
 }
 
-// find completes name and id from the image.
-func (t *goneTopic) find(im *meta.Image) *refusal {
+// find fills in the missing name or ID from the image.
+func (t *topicToDelete) find(im *meta.Image) *apiError {
 	if t.name == nil {
 		found := im.TopicByID(t.id)
 		if found == nil {
-			return refuseStandard(kerr.UnknownTopicID)
+			return standardError(kerr.UnknownTopicID)
 		}
 		t.name = &found.Name
 		return nil
 	}
 	found := im.Topic(*t.name)
 	if found == nil {
-		return refuseStandard(kerr.UnknownTopicOrPartition)
+		return standardError(kerr.UnknownTopicOrPartition)
 	}
 	t.id = found.ID
 	return nil

@@ -1,17 +1,14 @@
-// Package controller changes the cluster's state: topics, partitions and configs. It
-// is the only package that commits to the metadata log on behalf of a client; brokers
-// and clients see what it did in the next meta.Image.
+// Package controller changes the cluster's state: topics, partitions and configs. It is the only package that commits
+// to the metadata log on behalf of a client. Brokers and clients see the result in the next meta.Image.
 //
-// Each request is one commit (meta.Store.Commit): what it asks for is checked against
-// the image the commit builds on and turned into records there, so that nothing can
-// change between check and write. Where the commit goes after that is the Store's
-// business: on one node to the disk, in a cluster through the quorum.
+// Each request is one commit (meta.Store.Commit). The request is validated and turned into records inside that commit,
+// so the state cannot change between the validation and the write. The Store decides how a commit becomes durable.
 //
-// The methods wait for the disk and run on goroutines, never on an event loop. A
-// request is answered for each topic or resource by itself; only a log that cannot be
-// written fails all of them.
+// Each topic or resource of a request succeeds or fails on its own. They all fail together only if the metadata log
+// cannot be written or the request as a whole creates too many partitions.
 //
-// Error codes and messages are Kafka's. Where Kafka accepts what cannot work (two
-// topics of one request whose metric names collide, broker configs that do not
-// exist), the request is refused.
+// Error codes and messages are Kafka's. Some requests that Kafka accepts but that cannot work are rejected: two topics
+// in one request whose metric names collide, and broker configs that do not exist.
+//
+// The methods are safe for concurrent use. All but AutoCreate can wait for the disk, and must not run on an event loop.
 package controller

@@ -8,8 +8,9 @@ import (
 	"millrace/net/server"
 )
 
-// ElectLeaders (key 43, versions 0-2). With one broker each partition has the leader it prefers. Asked about all, it names topics and
-// no partition: so does Kafka with those that need no election.
+// ElectLeaders handles the ElectLeaders request (key 43, versions 0-2). With one broker every partition already has its
+// preferred leader. A request for all partitions gets each topic with no partitions, which is also Kafka's answer when
+// no election is needed.
 func (c *Controller) ElectLeaders(_ server.Client, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	im := c.store.Image()
@@ -34,12 +35,12 @@ func (c *Controller) ElectLeaders(_ server.Client, req *kmsg.ElectLeadersRequest
 	return resp
 }
 
-func elect(im *meta.Image, topic string, partition int32) *refusal {
+func elect(im *meta.Image, topic string, partition int32) *apiError {
 	switch t := im.Topic(topic); {
 	case t == nil:
-		return refuse(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
+		return errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
 	case partition < 0 || int(partition) >= len(t.Partitions):
-		return refuse(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", topic, partition)
+		return errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", topic, partition)
 	}
-	return refuse(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
+	return errorf(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
 }

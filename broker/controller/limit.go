@@ -6,27 +6,27 @@ import (
 	"millrace/broker/meta"
 )
 
-// partitionLimit is how many partitions there may be, and why no more.
+// partitionLimit is a limit on the total number of partitions.
 type partitionLimit struct {
 	partitions int
-	why        string // "" for the cluster's own cap
+	reason     string // appended to the error message; "" for Options.MaxPartitions
 }
 
-// mostPartitions is the lower of the cluster's cap and what the machine has room for.
-func (c *Controller) mostPartitions(im *meta.Image) partitionLimit {
-	most := partitionLimit{partitions: c.maxPartitions}
-	if c.room != nil {
-		if n, why := c.room(im); n < most.partitions {
-			most = partitionLimit{n, ": " + why}
+// effectiveLimit returns the lower of the cluster's limit and the machine's capacity.
+func (c *Controller) effectiveLimit(im *meta.Image) partitionLimit {
+	limit := partitionLimit{partitions: c.maxPartitions}
+	if c.capacity != nil {
+		if n, why := c.capacity(im); n < limit.partitions {
+			limit = partitionLimit{n, ": " + why}
 		}
 	}
-	return most
+	return limit
 }
 
-// refuse is the refusal of what would make it so many partitions, nil if they may be.
-func (l partitionLimit) refuse(total int) *refusal {
+// check returns an error if total exceeds the limit.
+func (l partitionLimit) check(total int) *apiError {
 	if total <= l.partitions {
 		return nil
 	}
-	return refuse(kerr.PolicyViolation, "The cluster would have %d partitions, which is more than its limit of %d%s.", total, l.partitions, l.why)
+	return errorf(kerr.PolicyViolation, "The cluster would have %d partitions, which is more than its limit of %d%s.", total, l.partitions, l.reason)
 }

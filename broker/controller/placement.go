@@ -8,11 +8,11 @@ import (
 	"millrace/broker/meta"
 )
 
-// place assigns replicas to n new partitions, the first of which has the number
-// first: leaders go round the brokers, followers to the ones after.
-func place(brokers []meta.Node, first, n, replicas int) ([][]int32, *refusal) {
+// place assigns replicas to n new partitions, numbered from first. Leaders go round-robin over the brokers, and
+// followers go to the brokers after the leader.
+func place(brokers []meta.Node, first, n, replicas int) ([][]int32, *apiError) {
 	if replicas > len(brokers) {
-		return nil, refuse(kerr.InvalidReplicationFactor,
+		return nil, errorf(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.",
 			replicas, replicas, len(brokers))
 	}
@@ -27,23 +27,23 @@ func place(brokers []meta.Node, first, n, replicas int) ([][]int32, *refusal) {
 	return out, nil
 }
 
-// checkAssignment checks the replicas a client chose for one partition. want is how
-// many there must be; 0: any number.
-func checkAssignment(im *meta.Image, replicas []int32, want int) *refusal {
+// checkAssignment validates the replicas that a client chose for one partition. want is the required number of
+// replicas, or 0 for any number.
+func checkAssignment(im *meta.Image, replicas []int32, want int) *apiError {
 	if len(replicas) == 0 {
-		return refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
+		return errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
 	}
 	sorted := slices.Sorted(slices.Values(replicas))
 	for i, id := range sorted {
 		if !im.HasBroker(id) {
-			return refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", id)
+			return errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", id)
 		}
 		if i > 0 && sorted[i-1] == id {
-			return refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", id)
+			return errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", id)
 		}
 	}
 	if want > 0 && len(replicas) != want {
-		return refuse(kerr.InvalidReplicaAssignment,
+		return errorf(kerr.InvalidReplicaAssignment,
 			"The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
 			len(replicas), want)
 	}
@@ -52,12 +52,12 @@ func checkAssignment(im *meta.Image, replicas []int32, want int) *refusal {
 
 // Placer chooses the log dirs of this broker's new replicas.
 type Placer interface {
-	// Plan begins the placement of all new partitions of one commit on the given image. The function gives the
-	// directory.id for the next of them; false: there is no log dir that may take it.
+	// Plan starts to place the new partitions of one commit on the given image. The returned function chooses the
+	// directory.id for one partition. ok is false if no log dir can take the partition.
 	Plan(im *meta.Image) func(topic string, partition int32) (dir meta.ID, ok bool)
 }
 
-// dirPlan places the new partitions of one commit. The zero dirPlan leaves the log dirs open.
+// dirPlan chooses the log dirs for the new partitions of one commit. The zero dirPlan leaves them unassigned.
 type dirPlan struct {
 	node int32
 	next func(topic string, partition int32) (meta.ID, bool)
@@ -70,9 +70,9 @@ func (c *Controller) planDirs(im *meta.Image) dirPlan {
 	return dirPlan{im.NodeID, c.placer.Plan(im)}
 }
 
-// place chooses a log dir for each replica, by partition, from first on. Replicas of other brokers have the zero id:
-// those brokers choose themselves.
-func (d dirPlan) place(topic string, first int, assignments [][]int32) ([][]meta.ID, *refusal) {
+// place chooses a log dir for each replica of the partitions numbered from first. Replicas on other brokers get the
+// zero ID, because those brokers choose for themselves.
+func (d dirPlan) place(topic string, first int, assignments [][]int32) ([][]meta.ID, *apiError) {
 	if d.next == nil {
 		return nil, nil
 	}
@@ -85,7 +85,7 @@ func (d dirPlan) place(topic string, first int, assignments [][]int32) ([][]meta
 			}
 			dir, ok := d.next(topic, int32(first+i))
 			if !ok {
-				return nil, refuse(kerr.InvalidReplicationFactor,
+				return nil, errorf(kerr.InvalidReplicationFactor,
 					"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.",
 					len(replicas), len(replicas), len(replicas)-1)
 			}
@@ -95,8 +95,8 @@ func (d dirPlan) place(topic string, first int, assignments [][]int32) ([][]meta
 	return dirs, nil
 }
 
-// partitionRecords creates partitions from first on with the given replicas, the
-// first of each being the leader and all in sync. dirs nil: not chosen.
+// partitionRecords returns the records that create partitions numbered from first. The first replica of each is the
+// leader, and all replicas are in sync. If dirs is nil, the log dirs are unassigned.
 func partitionRecords(topic meta.ID, first int, assignments [][]int32, dirs [][]meta.ID) []meta.Change {
 	out := make([]meta.Change, len(assignments))
 	for i, replicas := range assignments {

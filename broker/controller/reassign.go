@@ -10,9 +10,9 @@ import (
 	"millrace/net/server"
 )
 
-// AlterPartitionAssignments (key 45, versions 0-1) is AlterPartitionReassignments of Kafka. With one broker the only
-// replicas a partition can be given are those it has, which is done at once; tools send that along when they move
-// replicas between log dirs.
+// AlterPartitionAssignments handles Kafka's AlterPartitionReassignments request (key 45, versions 0-1). With one broker
+// a partition can only be assigned the replicas that it already has, which succeeds at once. Tools send such a request
+// when they move replicas between log dirs.
 func (c *Controller) AlterPartitionAssignments(_ server.Client, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	im := c.store.Image()
@@ -30,25 +30,26 @@ func (c *Controller) AlterPartitionAssignments(_ server.Client, req *kmsg.AlterP
 	return resp
 }
 
-// reassign says what is against giving a partition these replicas; nil replicas end a reassignment.
-func reassign(im *meta.Image, topic string, partition int32, replicas []int32) *refusal {
+// reassign validates the assignment of replicas to a partition. Nil replicas cancel a reassignment.
+func reassign(im *meta.Image, topic string, partition int32, replicas []int32) *apiError {
 	t := im.Topic(topic)
 	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
-		return refuseStandard(kerr.UnknownTopicOrPartition)
+		return standardError(kerr.UnknownTopicOrPartition)
 	}
 	if replicas == nil {
-		return refuseStandard(kerr.NoReassignmentInProgress)
+		return standardError(kerr.NoReassignmentInProgress)
 	}
 	if r := checkAssignment(im, replicas, 0); r != nil {
 		return r
 	}
 	if !slices.Equal(slices.Sorted(slices.Values(replicas)), slices.Sorted(slices.Values(t.Partitions[partition].Replicas))) {
-		return refuse(kerr.InvalidReplicaAssignment, "Replicas cannot be moved between brokers by this version of Millrace.")
+		return errorf(kerr.InvalidReplicaAssignment, "Replicas cannot be moved between brokers by this version of Millrace.")
 	}
 	return nil
 }
 
-// ListPartitionReassignments (key 46, version 0): none is ever under way.
+// ListPartitionReassignments handles the ListPartitionReassignments request (key 46, version 0). No reassignment is
+// ever in progress.
 func (c *Controller) ListPartitionReassignments(_ server.Client, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
 	return req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 }

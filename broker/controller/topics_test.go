@@ -132,7 +132,7 @@ func TestCreatePartitions(t *testing.T) {
 	}{
 		{"more", partitions("a", 5), 0, "", 5},
 		{"more, assigned", partitions("a", 4, []int32{1}, []int32{1}), 0, "", 4},
-		{"offsets of groups", partitions("__consumer_offsets", 2), 37, "Groups are found by the number of partitions of __consumer_offsets: with more of them committed offsets would be lost.", 1},
+		{"offsets of groups", partitions("__consumer_offsets", 2), 37, "The partition count of __consumer_offsets cannot be changed, because it determines where each group's offsets are stored.", 1},
 		{"as many", partitions("a", 2), 37, "Topic already has 2 partition(s).", 2},
 		{"fewer", partitions("a", 1), 37, "The topic a currently has 2 partition(s); 1 would not be an increase.", 2},
 		{"negative", partitions("a", -1), 37, "The topic a currently has 2 partition(s); -1 would not be an increase.", 2},

@@ -7,15 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// DecodeRecord parses one record value of the metadata log. The result shares nothing with value. Counts
-// are checked against the bytes that are there before anything is allocated for
-// them. A record type or version that is not known is an error: to skip it would be
-// to run a cluster other than the one that was written.
+// DecodeRecord decodes one record value of the metadata log. The result does not alias value. Array lengths are checked
+// against the remaining bytes before memory is allocated. An unknown record type or version is an error, because
+// skipping the record would silently change the cluster's state.
 func DecodeRecord(value []byte) (Change, error) {
 	r := kbin.Reader{Src: value}
 	frame, key, version := r.Uvarint(), r.Uvarint(), r.Uvarint()
 	if !r.Ok() {
-		return nil, fmt.Errorf("metadata record of %d bytes has no frame", len(value))
+		return nil, fmt.Errorf("metadata record of %d bytes has no valid frame header", len(value))
 	}
 	if frame != frameVersion {
 		return nil, fmt.Errorf("metadata record has frame version %d, expected %d", frame, frameVersion)
@@ -25,11 +24,11 @@ func DecodeRecord(value []byte) (Change, error) {
 		return nil, fmt.Errorf("metadata record has unknown type %d", key)
 	}
 	if version > d.maxVersion {
-		return nil, fmt.Errorf("metadata record of type %d has version %d, at most %d is known", key, version, d.maxVersion)
+		return nil, fmt.Errorf("metadata record of type %d has version %d, but the highest supported version is %d", key, version, d.maxVersion)
 	}
 	c := d.decode(&r, version)
 	if !r.Ok() {
-		return nil, fmt.Errorf("metadata record of type %d, version %d, %d bytes, does not parse", key, version, len(value))
+		return nil, fmt.Errorf("metadata record of type %d, version %d, %d bytes is malformed", key, version, len(value))
 	}
 	return c, nil
 }
@@ -71,7 +70,7 @@ var decoders = map[uint32]recordDecoder{
 
 func decodeIgnored(*kbin.Reader, uint32) Change { return &ignoredRecord{} }
 
-// int32s reads a compact array, nil if it is null.
+// int32s reads a compact array. It returns nil for a null array.
 func int32s(r *kbin.Reader) []int32 {
 	n := r.CompactArrayLen() // at most the bytes left
 	if n < 0 || 4*int(n) > len(r.Src) {
@@ -126,8 +125,8 @@ func decodeTopic(r *kbin.Reader, _ uint32) Change {
 	return c
 }
 
-// directories reads log dirs. Kafka has ids, all small numbers, for replicas that it has not placed yet or whose log dir was lost:
-// they say as much as the zero id.
+// directories reads a list of directory IDs. Kafka uses small reserved IDs for replicas that are unassigned or whose
+// log dir was lost. They are returned as the zero ID.
 func directories(r *kbin.Reader) []ID {
 	list := ids(r)
 	for i := range list {
@@ -235,7 +234,7 @@ func decodeUnregisterBroker(r *kbin.Reader, _ uint32) Change {
 func decodeRegisterBroker(r *kbin.Reader, version uint32) Change {
 	c := &RegisterBrokerRecord{BrokerID: r.Int32()}
 	if version >= 2 {
-		r.Bool() // was a broker of a ZooKeeper cluster
+		r.Bool() // IsMigratingZkBroker
 	}
 	c.IncarnationID = r.Uuid()
 	c.BrokerEpoch = r.Int64()
@@ -252,7 +251,7 @@ func decodeRegisterBroker(r *kbin.Reader, version uint32) Change {
 	c.Rack = r.CompactNullableString()
 	c.Fenced = r.Bool()
 	if version >= 1 {
-		r.Bool() // in controlled shutdown
+		r.Bool() // InControlledShutdown
 	}
 	skipTags(r)
 	return c

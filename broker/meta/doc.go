@@ -1,44 +1,43 @@
-// Package meta is the cluster's state as an immutable image behind an atomic
-// pointer, and the metadata log that image comes from.
+// Package meta owns the metadata log, and the cluster's state as an immutable image built from that log.
 //
 // # The image
 //
-// An Image is never changed after it is published. Handlers load it once for each
-// request and read it without a lock; a Topic taken from it stays as it was. Two
-// successive images share everything that did not change: the maps are cut into
-// shards that are copied one at a time, so that a commit costs the topics it
-// touches and not all topics.
+// An Image never changes after it is published through an atomic pointer. A handler loads it once per request and reads
+// it without a lock. Successive images share everything that did not change: their maps are split into copy-on-write
+// shards, so the cost of a commit depends on the topics it changes and not on the total number of topics.
 //
 // # The log
 //
-// The metadata log is a log like any other, named __cluster_metadata-0 in the first
-// log dir, in Kafka's own metadata record formats, so that Kafka's kafka-dump-log
-// with --cluster-metadata-decoder reads it:
+// The metadata log is an ordinary log named __cluster_metadata-0. It uses Kafka's metadata record formats, so
+// kafka-dump-log --cluster-metadata-decoder can read it. A record value is three unsigned varints and a message:
 //
-//	record value = frame version (1) | api key | version | flexible message   (the first three unsigned varints)
+//	frame version (1) | API key | version | flexible message
 //
-// It is the only source of topics: directories are never looked at to learn what
-// exists. The log is not compacted; offsets are contiguous from 0, or from a snapshot
-// where Apache Kafka has deleted the beginning, and replay checks this, the CRC of
-// each batch and each record. What does not fit is an
-// error that names file and position: a damaged log stops the start, it never
-// yields a smaller cluster.
+// The log is the only source of truth about topics. A partition directory never makes a topic exist.
 //
-// # A commit
+// The log is not compacted. Its offsets are contiguous from 0, or from a snapshot if Apache Kafka has deleted the start.
+// Replay checks the offsets, the CRC of each batch, and each record. Any mismatch is a CorruptionError with the file
+// and position. A corrupt log prevents the node from starting; it never results in missing topics.
 //
-// Store.Commit runs one commit at a time:
+// # Commits
 //
-//	build(current image) -> changes -> applied to a draft (checked) -> appended ->
-//	durable -> image published -> subscribers, in order -> Commit returns
+// Store.Commit runs one commit at a time, in these steps:
 //
-// A commit is one batch, which is atomic by its CRC. A commit too large for one
-// batch is several, between a BeginTransaction and an EndTransaction record; replay
-// drops a transaction that was not ended, and the next commit begins with an
-// AbortTransaction record.
+//  1. The caller's function builds changes from the current image.
+//  2. The changes are validated by applying them to a draft of the next image.
+//  3. They are appended to the log, and Commit waits until they are on disk.
+//  4. The new image is published.
+//  5. The subscribers are called, in order.
 //
-// If the wait for the disk fails, it is unknown whether the change is on it: the
-// Store then refuses every later commit, and the image stays as it was.
+// A commit is normally one batch, which its CRC makes atomic. A larger commit is several batches between a
+// BeginTransaction and an EndTransaction record. Replay ignores a transaction that did not end, and the next commit
+// starts with an AbortTransaction record.
 //
-// Commit, AllocateProducerIDs and Open block on the disk and must not be called on an
-// event loop. Everything on Image may be called from any goroutine.
+// If the log fails in step 3, the change may or may not be on disk. The Store then keeps the old image and rejects all
+// later commits.
+//
+// # Goroutines
+//
+// Open, Commit and AllocateProducerIDs block on the disk and must not run on an event loop. Any goroutine may call the
+// methods of Image.
 package meta

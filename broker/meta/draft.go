@@ -9,35 +9,34 @@ import (
 	"millrace/broker/config"
 )
 
-// draft is the next image while records are applied to it: what was touched, over a
-// base that stays as it is. One goroutine; thrown away if a record does not fit.
+// draft collects the changes that turn the base image into the next one. It never modifies base. One goroutine uses a
+// draft, and discards it if a record cannot be applied.
 type draft struct {
 	base *Image
-	// topics has every topic touched, by id; names the same by name. A nil in names is
-	// a topic removed.
+	// topics and names hold every changed topic, by ID and by name. A nil entry in names is a deleted topic.
 	topics map[ID]*draftTopic
 	names  map[string]*draftTopic
 
-	configs       map[Resource]map[string]string // touched; own copies
-	brokerConfig  bool                           // a config of this node or of the cluster was touched
-	features      map[string]int16               // nil: untouched
+	configs       map[Resource]map[string]string // copies of the overrides that have changed
+	brokerConfig  bool                           // a config of this node or of the cluster has changed
+	features      map[string]int16               // nil: unchanged
 	registrations map[int32]*RegisterBrokerRecord
 	nextProducer  int64
-	removed       []ID // topics, in order
+	removed       []ID // deleted topics, in order
 	replicas      replicaSets
 	directories   directorySets
-	lenient       func(error) // see index; nil: strict
+	lenient       func(error) // if not nil, invalid configs are reported here and ignored
 }
 
-// draftTopic is a topic under change. topic is the draft's own, nil once it is removed; its
-// slices and maps are only once the flags say so.
+// draftTopic is a topic that is being changed. topic is a shallow copy, or nil once the topic is deleted. Its
+// partitions and overrides are copied on first write, which the owns flags record.
 type draftTopic struct {
 	topic          *Topic
 	removed        bool
 	ownsPartitions bool
 	ownsOverrides  bool
-	resolve        bool // Config must be made again
-	inherits       bool // only because the broker's has changed
+	resolve        bool // Config must be resolved again
+	inherits       bool // resolve is set only because the broker's config has changed
 }
 
 func newDraft(base *Image) *draft {
@@ -58,7 +57,7 @@ func (d *draft) place(t *Topic) {
 	d.topics[t.ID], d.names[t.Name] = dt, dt
 }
 
-// byID finds a topic to change; nil if there is none.
+// byID returns a topic for changing, or nil if it does not exist.
 func (d *draft) byID(id ID) *draftTopic {
 	if dt, ok := d.topics[id]; ok {
 		if dt.removed {
@@ -73,7 +72,7 @@ func (d *draft) byID(id ID) *draftTopic {
 	return d.open(t)
 }
 
-// byName finds a topic to change; nil if there is none.
+// byName returns a topic for changing, or nil if it does not exist.
 func (d *draft) byName(name string) *draftTopic {
 	if dt, ok := d.names[name]; ok {
 		return dt
@@ -111,10 +110,10 @@ func (dt *draftTopic) overrides() map[string]string {
 
 func (r *TopicRecord) apply(d *draft) error {
 	if d.byName(r.Name) != nil {
-		return fmt.Errorf("topic %q is created twice", r.Name)
+		return fmt.Errorf("topic %q already exists", r.Name)
 	}
 	if r.ID.IsZero() || d.byID(r.ID) != nil {
-		return fmt.Errorf("topic %q is created with id %s, which is taken", r.Name, r.ID)
+		return fmt.Errorf("topic %q cannot have ID %s, which is zero or already in use", r.Name, r.ID)
 	}
 	d.place(&Topic{Name: r.Name, ID: r.ID, Internal: IsInternal(r.Name)})
 	d.topics[r.ID].ownsOverrides = false
@@ -125,7 +124,7 @@ func (r *TopicRecord) apply(d *draft) error {
 func (r *PartitionRecord) apply(d *draft) error {
 	dt := d.byID(r.TopicID)
 	if dt == nil {
-		return fmt.Errorf("partition %d of topic id %s, which does not exist", r.Partition, r.TopicID)
+		return fmt.Errorf("cannot create partition %d of unknown topic ID %s", r.Partition, r.TopicID)
 	}
 	p := Partition{
 		Leader:         r.Leader,
@@ -142,7 +141,7 @@ func (r *PartitionRecord) apply(d *draft) error {
 	case n == len(parts):
 		dt.topic.Partitions = append(parts, p)
 	default:
-		return fmt.Errorf("partition %d of topic %q, which has %d", r.Partition, dt.topic.Name, len(parts))
+		return fmt.Errorf("cannot create partition %d of topic %q, which has %d partitions", r.Partition, dt.topic.Name, len(parts))
 	}
 	return nil
 }
@@ -150,11 +149,11 @@ func (r *PartitionRecord) apply(d *draft) error {
 func (r *PartitionChangeRecord) apply(d *draft) error {
 	dt := d.byID(r.TopicID)
 	if dt == nil {
-		return fmt.Errorf("change of partition %d of topic id %s, which does not exist", r.Partition, r.TopicID)
+		return fmt.Errorf("cannot change partition %d of unknown topic ID %s", r.Partition, r.TopicID)
 	}
 	parts := dt.partitions()
 	if r.Partition < 0 || int(r.Partition) >= len(parts) {
-		return fmt.Errorf("change of partition %d of topic %q, which has %d", r.Partition, dt.topic.Name, len(parts))
+		return fmt.Errorf("cannot change partition %d of topic %q, which has %d partitions", r.Partition, dt.topic.Name, len(parts))
 	}
 	p := &parts[r.Partition]
 	if r.ISR != nil {
@@ -166,11 +165,11 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 	if r.Directories != nil {
 		p.Directories = d.directories.share(r.Directories)
 	} else if r.Replicas != nil {
-		p.Directories = nil // were those of other replicas
+		p.Directories = nil // they belonged to the previous replicas
 	}
 	if r.Leader != LeaderUnchanged {
 		p.Leader = r.Leader
-		p.LeaderEpoch++ // as Kafka: each record that names a leader starts an epoch
+		p.LeaderEpoch++ // as in Kafka, each record that names a leader starts an epoch
 	}
 	p.PartitionEpoch++
 	return nil
@@ -179,13 +178,13 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 func (r *RemoveTopicRecord) apply(d *draft) error {
 	dt := d.byID(r.ID)
 	if dt == nil {
-		return fmt.Errorf("removal of topic id %s, which does not exist", r.ID)
+		return fmt.Errorf("cannot delete unknown topic ID %s", r.ID)
 	}
 	d.removed = append(d.removed, r.ID)
 	name := dt.topic.Name
 	dt.removed, dt.topic = true, nil
 	d.names[name] = nil
-	// A replay reads of all topics there ever were. What the base does not have need not be taken from it.
+	// A replay sees every topic that ever existed. To bound memory, keep no entry for a topic that is not in base.
 	if d.base.TopicByID(r.ID) == nil {
 		delete(d.topics, r.ID)
 	}
@@ -199,7 +198,7 @@ func (r *ConfigRecord) apply(d *draft) error {
 	if r.Type == TopicResource {
 		dt := d.byName(r.Name)
 		if dt == nil {
-			return fmt.Errorf("config %s of topic %q, which does not exist", r.Key, r.Name)
+			return fmt.Errorf("cannot set config %s of unknown topic %q", r.Key, r.Name)
 		}
 		setOverride(dt.overrides(), r)
 		dt.resolve = true
@@ -227,7 +226,7 @@ func setOverride(m map[string]string, r *ConfigRecord) {
 
 func (r *ProducerIDsRecord) apply(d *draft) error {
 	if r.NextProducerID < d.nextProducer {
-		return fmt.Errorf("next producer id goes back from %d to %d", d.nextProducer, r.NextProducerID)
+		return fmt.Errorf("next producer ID decreases from %d to %d", d.nextProducer, r.NextProducerID)
 	}
 	d.nextProducer = r.NextProducerID
 	return nil
@@ -257,7 +256,7 @@ func (r *UnregisterBrokerRecord) apply(d *draft) error {
 	return nil
 }
 
-// brokers is the draft's own registrations.
+// brokers returns the draft's own copy of the registrations.
 func (d *draft) brokers() map[int32]*RegisterBrokerRecord {
 	if d.registrations == nil {
 		if d.registrations = maps.Clone(d.base.registrations); d.registrations == nil {
@@ -272,13 +271,12 @@ func (*beginTransactionRecord) apply(*draft) error { return errNestedTransaction
 func (*endTransactionRecord) apply(*draft) error   { return errNestedTransaction }
 func (*abortTransactionRecord) apply(*draft) error { return errNestedTransaction }
 
-var errNestedTransaction = fmt.Errorf("transaction record where none may be")
+var errNestedTransaction = fmt.Errorf("unexpected begin, end or abort transaction record")
 
-// replicaSets makes partitions with equal replicas share one slice: a cluster of
-// 100,000 partitions on one node has one.
+// replicaSets interns replica lists, so that 100,000 partitions on one node share one slice.
 type replicaSets map[string][]int32
 
-// share gives the slice kept for the same replicas, or keeps v.
+// share returns the interned slice that equals v, and interns v if there is none.
 func (s replicaSets) share(v []int32) []int32 {
 	var key strings.Builder
 	for _, id := range v {
@@ -291,10 +289,11 @@ func (s replicaSets) share(v []int32) []int32 {
 	return v
 }
 
-// directorySets is the same for the directories of partitions.
+// directorySets interns directory lists, as replicaSets does replica lists.
 type directorySets map[string][]ID
 
-// share gives the slice kept for the same directories, or keeps v. Directories that are all unknown are nil.
+// share returns the interned slice that equals v, and interns v if there is none. It returns nil if all directories are
+// unknown.
 func (s directorySets) share(v []ID) []ID {
 	var key strings.Builder
 	known := false
@@ -312,11 +311,11 @@ func (s directorySets) share(v []ID) []ID {
 	return v
 }
 
-// resolveTopic resolves the overrides of a topic. Strict: an error is the caller's.
-// Lenient: the error is reported and the overrides that do not resolve, each taken
-// alone, are left out of Config (Overrides keeps them): they were valid when they were
-// written, and one topic must not keep the node from starting, nor anybody from
-// changing the broker's configuration later.
+// resolveTopic resolves a topic's overrides against the broker's config.
+//
+// It returns an error if the commit itself makes the overrides invalid. Overrides that are invalid during replay, or
+// were invalid before a change of the broker's config, are left out of Config but stay in Overrides. They were valid
+// when they were written, and one topic must not prevent the node from starting or its config from being changed.
 func (d *draft) resolveTopic(b *config.Broker, dt *draftTopic) (*config.Topic, error) {
 	t := dt.topic
 	resolved, err := b.ResolveTopic(t.Overrides)

@@ -75,7 +75,7 @@ func (r *PartitionRecord) append(dst []byte) []byte {
 	if r.Directories != nil {
 		dst = appendIDs(dst, r.Directories)
 	} else {
-		// Kafka wants as many directories as replicas; the zero id says unassigned.
+		// Kafka requires one directory per replica. The zero ID means unassigned.
 		dst = kbin.AppendCompactArrayLen(dst, len(r.Replicas))
 		dst = append(dst, make([]byte, len(ID{})*len(r.Replicas))...)
 	}
@@ -144,7 +144,7 @@ func (r *FeatureLevelRecord) append(dst []byte) []byte {
 func (r *RegisterBrokerRecord) append(dst []byte) []byte {
 	dst = appendFrame(dst, keyRegisterBroker, 2)
 	dst = kbin.AppendInt32(dst, r.BrokerID)
-	dst = kbin.AppendBool(dst, false) // was never a broker of a ZooKeeper cluster
+	dst = kbin.AppendBool(dst, false) // IsMigratingZkBroker
 	dst = append(dst, r.IncarnationID[:]...)
 	dst = kbin.AppendInt64(dst, r.BrokerEpoch)
 	dst = kbin.AppendCompactArrayLen(dst, len(r.EndPoints))
@@ -164,7 +164,7 @@ func (r *RegisterBrokerRecord) append(dst []byte) []byte {
 	}
 	dst = kbin.AppendCompactNullableString(dst, r.Rack)
 	dst = kbin.AppendBool(dst, r.Fenced)
-	dst = kbin.AppendBool(dst, false) // not in controlled shutdown
+	dst = kbin.AppendBool(dst, false) // InControlledShutdown
 	return append(dst, noTags)
 }
 

@@ -5,15 +5,14 @@ import (
 	"encoding/base64"
 )
 
-// ID is a topic id (UUID). The zero ID means none.
+// ID is a topic ID or directory ID (a UUID). The zero ID means none.
 type ID [16]byte
 
-// MetadataTopicID is the fixed id of the metadata log, as in Kafka.
+// MetadataTopicID is the fixed topic ID of the metadata log, as in Kafka.
 var MetadataTopicID = ID{15: 1}
 
-// NewID makes a random (version 4) id. It is never zero and never one of the ids
-// Kafka reserves, which are all below 2^64; and its text never begins with '-', which
-// command lines take for an option.
+// NewID returns a random (version 4) ID. It is never zero or one of Kafka's reserved IDs, which are all below 2^64. Its
+// text never begins with '-', which a command line would take for an option.
 func NewID() ID {
 	for {
 		var id ID
@@ -26,10 +25,10 @@ func NewID() ID {
 	}
 }
 
-// IsZero tells whether id is the id that means none.
+// IsZero reports whether id is the zero ID.
 func (id ID) IsZero() bool { return id == ID{} }
 
-// ParseID reads an id as String prints it.
+// ParseID parses an ID in the format of String.
 func ParseID(text string) (id ID, ok bool) {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) != len(id) {
@@ -38,8 +37,8 @@ func ParseID(text string) (id ID, ok bool) {
 	return ID(raw), true
 }
 
-// String is the id as Kafka prints it: base64 with the URL alphabet, unpadded.
+// String returns the ID in Kafka's format: unpadded base64 with the URL alphabet.
 func (id ID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// MarshalText is String, for JSON.
+// MarshalText implements encoding.TextMarshaler with the format of String.
 func (id ID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }

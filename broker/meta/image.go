@@ -8,8 +8,7 @@ import (
 	"millrace/broker/config"
 )
 
-// Image is the cluster's state at one offset of the metadata log: immutable once
-// published.
+// Image is the cluster's state at one offset of the metadata log. It is immutable once published.
 type Image struct {
 	Version   int64 // last offset of the metadata log it includes; -1: none
 	ClusterID string
@@ -25,12 +24,12 @@ type Image struct {
 
 	byName shards[string, *Topic]
 	byID   shards[ID, *Topic]
-	// byUnified has the topics whose name has '.' or '_', by the name with each '.'
-	// as '_': names that are equal there collide in metric names.
+	// byUnified holds the topic names that contain '.' or '_', keyed by the name with each '.' replaced by '_'. Topics
+	// with the same key would collide in metric names.
 	byUnified shards[string, []string]
 	// configs has the overrides of every resource that is not a topic.
 	configs shards[Resource, map[string]string]
-	// sorted has all topics by name, once someone has asked for them.
+	// sorted caches the list of all topics in name order.
 	sorted *sortedTopics
 	// defaults is the configuration of every topic without overrides.
 	defaults *config.Topic
@@ -44,7 +43,7 @@ type Node struct {
 	Rack string // empty: none
 }
 
-// Topic is one topic: immutable once published.
+// Topic is one topic. It is immutable once published.
 type Topic struct {
 	Name       string
 	ID         ID
@@ -54,19 +53,19 @@ type Topic struct {
 	Config     *config.Topic
 }
 
-// Partition is the state of one partition. Replicas and ISR are shared between
-// partitions that have the same ones.
+// Partition is the state of one partition. Partitions with equal Replicas or ISR share those slices.
 type Partition struct {
 	Leader         int32 // -1: none
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	Replicas       []int32
 	ISR            []int32
-	// Directories has the log dir of each replica, by directory.id, shared like Replicas; nil or zero: not known.
+	// Directories holds the directory.id of each replica's log dir, and is shared like Replicas. A nil slice or a zero
+	// ID means unknown.
 	Directories []ID
 }
 
-// Directory is the log dir of the replica on a broker; zero: not known.
+// Directory returns the ID of the log dir that holds the replica on broker, or the zero ID if it is unknown.
 func (p *Partition) Directory(broker int32) ID {
 	for i, id := range p.Replicas {
 		if id == broker && i < len(p.Directories) {
@@ -76,7 +75,7 @@ func (p *Partition) Directory(broker int32) ID {
 	return ID{}
 }
 
-// ResourceType is what a config belongs to, in the numbers of the protocol.
+// ResourceType is the type of a config resource. The values are those of the protocol.
 type ResourceType int8
 
 // The resource types.
@@ -88,8 +87,8 @@ const (
 	GroupResource         ResourceType = 32
 )
 
-// Resource names what a config belongs to. The broker resource with an empty name
-// is the default of the whole cluster.
+// Resource identifies the owner of a set of configs. The broker resource with an empty name holds the defaults for the
+// whole cluster.
 type Resource struct {
 	Type ResourceType
 	Name string
@@ -97,32 +96,31 @@ type Resource struct {
 
 func (r Resource) hash() uint64 { return hashString(r.Name) }
 
-// The topics whose records are the broker's own.
+// The internal topics.
 const (
 	ConsumerOffsets  = "__consumer_offsets"
 	TransactionState = "__transaction_state"
 	ShareGroupState  = "__share_group_state"
-	// ClusterMetadata is the metadata log. It is not a topic: it can be neither
-	// created nor read through the protocol.
+	// ClusterMetadata is the name of the metadata log. It is not a topic: clients can neither create nor read it.
 	ClusterMetadata = "__cluster_metadata"
 )
 
-// IsInternal tells whether name is one of the broker's own topics.
+// IsInternal reports whether name is an internal topic.
 func IsInternal(name string) bool {
 	return name == ConsumerOffsets || name == TransactionState || name == ShareGroupState
 }
 
-// Topic finds a topic by name; nil if there is none.
+// Topic returns the topic with the given name, or nil.
 func (im *Image) Topic(name string) *Topic { return im.byName.at(hashString(name))[name] }
 
-// TopicBytes is Topic for a name as it is in a request. It does not allocate.
+// TopicBytes is like Topic, for a name that is still in a request's bytes. It does not allocate.
 func (im *Image) TopicBytes(name []byte) *Topic { return im.byName.at(hashBytes(name))[string(name)] }
 
-// TopicByID finds a topic by id; nil if there is none.
+// TopicByID returns the topic with the given ID, or nil.
 func (im *Image) TopicByID(id ID) *Topic { return im.byID.at(hashID(id))[id] }
 
-// Colliding finds a topic whose name differs from name, but not when '.' and '_' are
-// taken for the same; "" if there is none.
+// Colliding returns the name of another topic that equals name when '.' and '_' are treated as the same character, or
+// "" if there is none.
 func (im *Image) Colliding(name string) string {
 	if !hasCollisionChars(name) {
 		return ""
@@ -136,7 +134,7 @@ func (im *Image) Colliding(name string) string {
 	return ""
 }
 
-// Overrides is the configs set for a resource; nil if none are. Read only.
+// Overrides returns the configs that are set on a resource, or nil. The caller must not modify the map.
 func (im *Image) Overrides(r Resource) map[string]string {
 	if r.Type == TopicResource {
 		if t := im.Topic(r.Name); t != nil {
@@ -147,7 +145,7 @@ func (im *Image) Overrides(r Resource) map[string]string {
 	return im.configs.at(r.hash())[r]
 }
 
-// DynamicConfigs is the dynamic configs of this node.
+// DynamicConfigs returns the dynamic configs of this node.
 func (im *Image) DynamicConfigs() config.Layers {
 	return config.Layers{
 		PerBroker:      im.Overrides(Resource{BrokerResource, strconv.Itoa(int(im.NodeID))}),
@@ -155,8 +153,7 @@ func (im *Image) DynamicConfigs() config.Layers {
 	}
 }
 
-// Resources is the names of the resources of a type, other than topics, that have
-// overrides, sorted.
+// Resources returns the sorted names of the resources of one type that have overrides. It does not list topics.
 func (im *Image) Resources(of ResourceType) []string {
 	var names []string
 	im.configs.each(func(r Resource, _ map[string]string) {
@@ -168,7 +165,7 @@ func (im *Image) Resources(of ResourceType) []string {
 	return names
 }
 
-// EndPoint is where a broker is reached on the listener of a name, as it registered.
+// EndPoint returns the address that a broker has registered for the named listener.
 func (im *Image) EndPoint(broker int32, listener string) (host string, port int32, ok bool) {
 	r := im.registrations[broker]
 	if r == nil {
@@ -182,14 +179,14 @@ func (im *Image) EndPoint(broker int32, listener string) (host string, port int3
 	return "", 0, false
 }
 
-// HasBroker tells whether a broker is known.
+// HasBroker reports whether a broker is registered.
 func (im *Image) HasBroker(id int32) bool {
 	return slices.ContainsFunc(im.Brokers, func(n Node) bool { return n.ID == id })
 }
 
-// EachChanged calls f for each topic that differs between prev (nil: no topics) and
-// im: old nil = created, now nil = deleted, both = changed, or, with different IDs,
-// deleted and created again. Shards that both images share are not walked.
+// EachChanged calls f for each topic that differs between prev and im. A nil prev has no topics. old is nil for a
+// created topic, and now is nil for a deleted one. If their IDs differ, the topic was deleted and created again.
+// EachChanged skips the shards that both images share.
 func (im *Image) EachChanged(prev *Image, f func(old, now *Topic)) {
 	var none Image
 	if prev == nil {
@@ -219,7 +216,7 @@ func eachChanged(before, after *shard[string, *Topic], f func(old, now *Topic)) 
 	if after != nil {
 		is = after.m
 	}
-	// By name, so that what follows from a change happens in the same order each time.
+	// Sort by name, so that the effects of a change always happen in the same order.
 	for _, name := range slices.Sorted(maps.Keys(was)) {
 		if now := is[name]; now != was[name] {
 			f(was[name], now)
@@ -232,8 +229,8 @@ func eachChanged(before, after *shard[string, *Topic], f func(old, now *Topic)) 
 	}
 }
 
-// NewImage makes an image of the given topics, for tests and tools that have no log.
-// The topics become the image's own, and their Config is as it was given.
+// NewImage returns an image with the given topics, for tests and tools that have no log. The image takes ownership of
+// the topics and does not resolve their Config.
 func NewImage(cfg *config.Broker, clusterID string, topics ...*Topic) *Image {
 	im := &Image{Version: -1, ClusterID: clusterID, Config: cfg}
 	if cfg != nil {

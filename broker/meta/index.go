@@ -7,10 +7,9 @@ import (
 	"millrace/broker/config"
 )
 
-// index turns the draft into the image that follows base. static is the node's
-// configuration without dynamic configs; nil: configs are not resolved. Version is
-// for the caller to set. Cost: the topics touched, plus a copy of the sorted list of
-// pointers.
+// index builds the image that follows base. static is the node's configuration without dynamic configs. If it is nil,
+// configs are not resolved. The caller must set Version. The cost is proportional to the changed topics, plus one copy
+// of the sorted list of topic pointers.
 func (d *draft) index(static *config.Broker) (*Image, error) {
 	next := *d.base
 	next.NextProducerID = d.nextProducer
@@ -56,8 +55,8 @@ func (d *draft) indexConfigs(next *Image) {
 	next.configs = edit.next
 }
 
-// resolve makes the broker's configuration and that of each topic whose overrides
-// changed; of all topics, if the broker's changed, since topics inherit from it.
+// resolve computes the broker's configuration, and that of each topic whose overrides have changed. If the broker's
+// configuration has changed, it resolves all topics, because they inherit from it.
 func (d *draft) resolve(next *Image, static *config.Broker) error {
 	if static == nil {
 		return nil
@@ -110,7 +109,7 @@ func (d *draft) resolveBroker(next *Image, static *config.Broker) (*config.Broke
 		return b, nil
 	}
 	d.lenient(err)
-	// Only what does not fit is left out, as with topics: records live as long as the others say.
+	// Drop only the invalid configs, as for topics. The valid ones may set the retention, which must not be lost.
 	usable := static.Usable(now)
 	return static.WithDynamic(usable.PerBroker, usable.ClusterDefault)
 }
@@ -147,7 +146,7 @@ func editUnified(e *shardEdit[string, []string], name string, present bool) {
 	unified := unifyCollisionChars(name)
 	hash := hashString(unified)
 	names, _ := e.next.get(hash, unified)
-	// A new slice each time: the old one belongs to older images.
+	// Copy the slice, because older images still use it.
 	names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == name })
 	if present {
 		names = append(names, name)

@@ -13,24 +13,21 @@ import (
 	"millrace/segment/space"
 )
 
-// Log is what the Store needs of the metadata log. One goroutine appends.
+// Log is the metadata log as the Store uses it. Only one goroutine appends at a time.
 type Log interface {
-	// Append assigns offsets to one batch and hands it to the writer; it does not wait
-	// for the disk.
+	// Append assigns offsets to one batch and queues it for writing. It does not wait for the disk.
 	Append(b batch.Batch) (baseOffset int64, err error)
-	// WaitDurable returns when every record below offset is on the disk, or with an
-	// error when that can no longer happen.
+	// WaitDurable blocks until every record below offset is on disk. It returns an error if the log fails first.
 	WaitDurable(offset int64) error
 	// ReadBatches calls f with each whole batch from offset up to upTo.
 	ReadBatches(offset, upTo int64, f func(batch.Batch) error) error
 	StartOffset() int64
 	EndOffset() int64
-	// Path is the directory of the log, for messages.
+	// Path returns the log's directory.
 	Path() string
 }
 
-// The metadata log's own settings: it is never cut by retention, and segments are
-// small because they are preallocated.
+// Settings of the metadata log. It has no retention. Its segments are small because they are preallocated.
 const (
 	logSegmentBytes       = 64 << 20
 	logSegmentMs          = int64(7 * 24 * time.Hour / time.Millisecond)
@@ -45,7 +42,7 @@ type SegmentLog struct {
 
 	mu      sync.Mutex
 	changed sync.Cond
-	durable int64 // every record below it is on the disk
+	durable int64 // every record below this offset is on disk
 	failed  error
 }
 
@@ -98,13 +95,12 @@ func (l *SegmentLog) fail(err error) {
 	l.changed.Broadcast()
 }
 
-// Append implements Log. The epoch is the last one that the log has: nobody else leads it, but a controller of Apache Kafka
-// may have, each time in an epoch of its own.
+// Append implements Log. It appends in the log's latest leader epoch. That epoch can be above 0 if an Apache Kafka
+// controller has led the log before.
 func (l *SegmentLog) Append(b batch.Batch) (int64, error) {
 	info, err := l.log.Append(b, l.log.LeaderEpoch())
 	if errors.Is(err, segment.ErrBusy) {
-		// The write buffers are full of what others write. What is ours among it will be
-		// gone when it is on the disk.
+		// The write buffers are full. This log's share of them is freed once its records are on disk.
 		if err := l.WaitDurable(l.log.LogEndOffset()); err != nil {
 			return 0, err
 		}

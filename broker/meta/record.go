@@ -1,11 +1,10 @@
 package meta
 
-// Change is one record of the metadata log. The types below are all there are; the
-// names are Kafka's.
+// Change is one record of the metadata log. Only the types in this file implement it. They have Kafka's names.
 type Change interface {
 	// append adds the framed record value to dst.
 	append(dst []byte) []byte
-	// apply adds the change to a draft; an error says that it does not fit there.
+	// apply applies the change to a draft. It returns an error if the change is not valid in that state.
 	apply(d *draft) error
 }
 
@@ -32,15 +31,15 @@ type PartitionRecord struct {
 	LastKnownELR        []int32
 }
 
-// ConfigRecord sets a config of a resource, or with Value nil removes it.
+// ConfigRecord sets a config of a resource, or removes it if Value is nil.
 type ConfigRecord struct {
 	Resource
 	Key   string
 	Value *string
 }
 
-// PartitionChangeRecord changes a partition. Nil slices and the values said here
-// mean no change; an empty slice that is not nil means none.
+// PartitionChangeRecord changes a partition. A nil slice leaves its field unchanged, and an empty non-nil slice clears
+// it.
 type PartitionChangeRecord struct {
 	Partition           int32
 	TopicID             ID
@@ -55,13 +54,13 @@ type PartitionChangeRecord struct {
 	LastKnownELR        []int32
 }
 
-// LeaderUnchanged in a PartitionChangeRecord keeps leader and leader epoch.
+// LeaderUnchanged, as the Leader of a PartitionChangeRecord, keeps the leader and the leader epoch.
 const LeaderUnchanged int32 = -2
 
 // RemoveTopicRecord removes a topic, its partitions and its configs.
 type RemoveTopicRecord struct{ ID ID }
 
-// ProducerIDsRecord says that ids below NextProducerID are handed out.
+// ProducerIDsRecord records that all producer IDs below NextProducerID are reserved.
 type ProducerIDsRecord struct {
 	BrokerID       int32
 	BrokerEpoch    int64
@@ -74,7 +73,7 @@ type FeatureLevelRecord struct {
 	Level int16
 }
 
-// RegisterBrokerRecord makes a broker known.
+// RegisterBrokerRecord registers a broker.
 type RegisterBrokerRecord struct {
 	BrokerID      int32
 	IncarnationID ID
@@ -85,13 +84,13 @@ type RegisterBrokerRecord struct {
 	Fenced        bool
 }
 
-// UnregisterBrokerRecord makes a broker unknown again.
+// UnregisterBrokerRecord removes a broker's registration.
 type UnregisterBrokerRecord struct {
 	BrokerID    int32
 	BrokerEpoch int64
 }
 
-// BrokerEndPoint is where a broker listens.
+// BrokerEndPoint is one listener of a broker.
 type BrokerEndPoint struct {
 	Name             string
 	Host             string
@@ -113,11 +112,11 @@ type (
 	abortTransactionRecord struct{}
 )
 
-// ignoredRecord is a record of Kafka's that says nothing about the state kept here: a no-op, the life of brokers and
-// controllers, or what only Kafka has, like quotas and access control. It stays in the log, and Kafka finds it there again.
+// ignoredRecord is a Kafka record that does not affect the image: a no-op, a broker or controller life cycle event, or
+// a feature that Millrace lacks, such as quotas or ACLs. The record stays in the log, where Kafka finds it again.
 type ignoredRecord struct{}
 
-// Api keys of the records (Kafka's MetadataRecordType).
+// API keys of the records (Kafka's MetadataRecordType).
 const (
 	keyRegisterBroker           = 0
 	keyUnregisterBroker         = 1

@@ -10,18 +10,17 @@ import (
 	"millrace/segment/batch"
 )
 
-// maxBatchBytes bounds the records of one batch. A commit of more goes out as several
-// batches in a transaction. A single record is far below it.
+// maxBatchBytes bounds the records of one batch. A larger commit is written as several batches in a transaction. No
+// single record comes close to this size.
 const maxBatchBytes = 1 << 20
 
-// crcStart is where the part of a batch begins that its CRC covers.
+// crcStart is the position in a batch of the first byte that the CRC covers.
 const crcStart = 21
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// buildBatches encodes changes as one batch, or, if their records are more than
-// maxBytes, as several enclosed in transaction records. Base offsets are 0: the log
-// assigns them.
+// buildBatches encodes changes as one batch. If their records exceed maxBytes, it returns several batches enclosed in
+// transaction records. The base offsets are 0, and the log assigns the real ones.
 func buildBatches(changes []Change, nowMs int64, maxBytes int) []batch.Batch {
 	values, size := encodeAll(changes)
 	if size <= maxBytes {
@@ -50,7 +49,7 @@ func encodeAll(changes []Change) (values [][]byte, size int) {
 	return values, size
 }
 
-// buildBatch makes a batch of records with the given values, no keys and no headers.
+// buildBatch builds a batch of records with the given values, no keys and no headers.
 func buildBatch(values [][]byte, nowMs int64) batch.Batch {
 	size := batch.HeaderSize
 	for _, v := range values {
@@ -84,11 +83,11 @@ func buildBatch(values [][]byte, nowMs int64) batch.Batch {
 	return b
 }
 
-// eachRecord checks a batch read back and calls f with each record value, a view into
-// b. Everything that is not exactly such a batch as buildBatch makes is an error.
+// eachRecord validates a batch of the metadata log and calls f with each record value, which aliases b. It skips
+// control batches. Any other batch that buildBatch could not have built is an error.
 func eachRecord(b batch.Batch, f func(value []byte) error) error {
 	if len(b) < batch.HeaderSize || b.Length() < batch.HeaderSize-batch.LogOverhead || b.Size() > len(b) {
-		return fmt.Errorf("batch of %d bytes is cut short", len(b))
+		return fmt.Errorf("batch of %d bytes is truncated", len(b))
 	}
 	b = b[:b.Size()]
 	if b.Magic() != 2 {
@@ -98,10 +97,10 @@ func eachRecord(b batch.Batch, f func(value []byte) error) error {
 		return fmt.Errorf("batch has CRC %#08x, computed %#08x", b.CRC(), got)
 	}
 	if b.IsControl() {
-		return nil // of the log itself (Kafka: leader changes)
+		return nil // written by Kafka's Raft layer, for example at a leader change
 	}
 	if b.Codec() != batch.None {
-		return fmt.Errorf("batch is compressed with codec %d; a metadata log never is", b.Codec())
+		return fmt.Errorf("batch is compressed with codec %d; metadata batches must be uncompressed", b.Codec())
 	}
 	if b.LastOffsetDelta() != b.Count()-1 {
 		return fmt.Errorf("batch of %d records has last offset delta %d", b.Count(), b.LastOffsetDelta())
@@ -110,19 +109,19 @@ func eachRecord(b batch.Batch, f func(value []byte) error) error {
 	for i := range b.Count() {
 		value, ok := recordValue(&r)
 		if !ok {
-			return fmt.Errorf("record %d of %d does not parse", i, b.Count())
+			return fmt.Errorf("record %d of %d is malformed", i, b.Count())
 		}
 		if err := f(value); err != nil {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
 	}
 	if len(r.Src) > 0 {
-		return fmt.Errorf("%d bytes after the last of %d records", len(r.Src), b.Count())
+		return fmt.Errorf("%d trailing bytes after the last of %d records", len(r.Src), b.Count())
 	}
 	return nil
 }
 
-// recordValue reads one record and gives its value.
+// recordValue reads one record and returns its value.
 func recordValue(r *kbin.Reader) ([]byte, bool) {
 	size := r.Varint()
 	if size < 0 || !r.Ok() {

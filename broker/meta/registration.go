@@ -6,11 +6,11 @@ import (
 	"millrace/broker/config"
 )
 
-// securityProtocols are Kafka's numbers of the protocols of a listener.
+// securityProtocols maps each security protocol to its number in Kafka.
 var securityProtocols = map[string]int16{"PLAINTEXT": 0, "SSL": 1, "SASL_PLAINTEXT": 2, "SASL_SSL": 3}
 
-// registration is what the log says of this node. Incarnation and epoch are left out:
-// they are given when it is written. A port that is chosen at bind time is 0 here.
+// registration returns this node's registration record, without the incarnation ID and epoch, which are set when the
+// record is written. A port that is chosen at bind time is registered as 0.
 func registration(cfg *config.Broker) *RegisterBrokerRecord {
 	r := &RegisterBrokerRecord{
 		BrokerID: cfg.NodeID,
@@ -27,7 +27,7 @@ func registration(cfg *config.Broker) *RegisterBrokerRecord {
 	return r
 }
 
-// same tells whether other, which may be nil, says the same of the node.
+// same reports whether other, which may be nil, describes the node as r does.
 func (r *RegisterBrokerRecord) same(other *RegisterBrokerRecord) bool {
 	if other == nil || r.Fenced != other.Fenced || (r.Rack == nil) != (other.Rack == nil) {
 		return false

@@ -13,27 +13,27 @@ import (
 	"millrace/segment/vfs"
 )
 
-// CorruptionError says where the metadata log is damaged. The node does not start.
+// CorruptionError reports where the metadata log is corrupt. It prevents the node from starting.
 type CorruptionError struct {
 	Path     string // segment file, or the log's directory if no file is known
 	Offset   int64  // of the batch
-	Position int64  // of the batch in the file, bytes; -1: unknown
+	Position int64  // byte position of the batch in the file; -1: unknown
 	Err      error
 }
 
 func (e *CorruptionError) Error() string {
-	return fmt.Sprintf("metadata log %s is damaged at position %d (offset %d): %v", e.Path, e.Position, e.Offset, e.Err)
+	return fmt.Sprintf("metadata log %s is corrupt at position %d (offset %d): %v", e.Path, e.Position, e.Offset, e.Err)
 }
 
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// replay makes the image of the whole log. unfinished tells that the log ends inside a
-// transaction; its changes are not in the image.
+// replay builds the image from the whole log. unfinished reports whether the log ends inside a transaction, whose
+// changes are left out of the image.
 func (s *Store) replay(clusterID string) (im *Image, unfinished bool, err error) {
 	base := &Image{Version: -1, ClusterID: clusterID, NodeID: s.static.NodeID}
 	d := newDraft(base)
 	d.lenient = func(err error) {
-		s.logger.Warn("config in the metadata log is not usable and is ignored", "error", err)
+		s.logger.Warn("ignoring an invalid config in the metadata log", "error", err)
 	}
 	r := replayer{draft: d}
 	if s.log.StartOffset() != 0 {
@@ -48,8 +48,8 @@ func (s *Store) replay(clusterID string) (im *Image, unfinished bool, err error)
 		return nil
 	})
 	if err != nil {
-		var damaged *CorruptionError
-		if !errors.As(err, &damaged) {
+		var corrupt *CorruptionError
+		if !errors.As(err, &corrupt) {
 			err = s.corruption(r.next, err)
 		}
 		return nil, false, fmt.Errorf("replay metadata log %s: %w", s.log.Path(), err)
@@ -66,8 +66,9 @@ func (s *Store) replay(clusterID string) (im *Image, unfinished bool, err error)
 	return im, r.open, nil
 }
 
-// replaySnapshot begins with what Apache Kafka has put in the place of the log's beginning: a file of batches, named for the
-// offset and epoch that it goes up to. Of several it takes the first, so that the log is read as far as it is there.
+// replaySnapshot replays the snapshot with which Apache Kafka has replaced the start of the log. A snapshot is a file
+// of batches, named for its end offset and epoch. Of several usable snapshots it takes the oldest, so that as much of
+// the log as possible is read and checked.
 func (s *Store) replaySnapshot(r *replayer) error {
 	start := s.log.StartOffset()
 	files, err := filesWithSuffix(s.log.Path(), ".checkpoint")
@@ -82,7 +83,7 @@ func (s *Store) replaySnapshot(r *replayer) error {
 		}
 		content, err := os.ReadFile(f)
 		if err != nil {
-			return fmt.Errorf("metadata snapshot: %w", err)
+			return fmt.Errorf("read metadata snapshot: %w", err)
 		}
 		for at := 0; at < len(content); {
 			b := batch.Batch(content[at:])
@@ -94,11 +95,10 @@ func (s *Store) replaySnapshot(r *replayer) error {
 		r.next = upTo
 		return nil
 	}
-	return &CorruptionError{s.log.Path(), start, -1, fmt.Errorf("log starts at offset %d, not at 0, and there is no snapshot of what was before", start)}
+	return &CorruptionError{s.log.Path(), start, -1, fmt.Errorf("log starts at offset %d, not at 0, and no snapshot covers the earlier records", start)}
 }
 
-// replayer applies batches in order and holds back the records of a transaction until
-// it ends.
+// replayer applies batches in order. It holds back the records of a transaction until the transaction ends.
 type replayer struct {
 	draft   *draft
 	next    int64 // offset of the next batch
@@ -153,7 +153,7 @@ func (r *replayer) record(value []byte) error {
 	return nil
 }
 
-// corruption finds the segment file and the position in it of the batch at offset.
+// corruption returns a CorruptionError with the segment file and position of the batch at offset.
 func (s *Store) corruption(offset int64, cause error) error {
 	e := &CorruptionError{Path: s.log.Path(), Offset: offset, Position: -1, Err: cause}
 	files, err := filesWithSuffix(s.log.Path(), ".log")
@@ -173,9 +173,8 @@ func (s *Store) corruption(offset int64, cause error) error {
 	return e
 }
 
-// positionOf walks the batch headers of a segment file to the first batch that is not
-// below offset, or to the first that makes no sense, and gives its position in bytes;
-// -1 if the file cannot be read.
+// positionOf returns the byte position in a segment file of the first batch that ends after offset or has an invalid
+// header. It returns -1 if the file cannot be opened.
 func positionOf(file string, offset int64) int64 {
 	f, err := os.Open(file)
 	if err != nil {
@@ -213,16 +212,15 @@ func filesWithSuffix(dir, suffix string) ([]string, error) {
 
 var partitionDir = regexp.MustCompile(`^(.+)-\d+$`)
 
-// HasLog tells whether a log dir has a metadata log, empty or not.
+// HasLog reports whether a log dir has a metadata log, even an empty one.
 func HasLog(dir string) bool {
 	segments, err := filesWithSuffix(filepath.Join(dir, ClusterMetadata+"-0"), ".log")
 	return err == nil && len(segments) > 0
 }
 
-// RefuseLostLog is an error if a log dir whose metadata log is missing or empty holds
-// partitions: the log was lost, and to start with an empty one would be to lose the
-// topics.
-func RefuseLostLog(dir string) error {
+// CheckNoPartitions returns an error if the log dir holds partitions. Call it when the metadata log is missing or
+// empty: partitions then mean that the log was lost, and starting with an empty one would lose their topics.
+func CheckNoPartitions(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("list log dir %s: %w", dir, err)
@@ -231,7 +229,7 @@ func RefuseLostLog(dir string) error {
 		m := partitionDir.FindStringSubmatch(e.Name())
 		if m != nil && m[1] != ClusterMetadata && ValidateTopicName(m[1]) == nil && vfs.IsDir(dir, e) {
 			return &CorruptionError{filepath.Join(dir, ClusterMetadata+"-0"), 0, 0,
-				fmt.Errorf("the log is missing or empty, but log dir %s holds partition %s; if Apache Kafka had a metadata.log.dir, "+
+				fmt.Errorf("the log is missing or empty, but log dir %s holds partition %s; if Apache Kafka ran with metadata.log.dir, "+
 					"set it here too", dir, e.Name())}
 		}
 	}

@@ -5,9 +5,8 @@ import (
 	"hash/maphash"
 )
 
-// shardCount is how many shards a map is cut into. A commit copies the array of
-// pointers (4 KiB) and the shards it touches: at 100,000 topics about 200 entries
-// each.
+// shardCount is the number of shards in a map. A commit copies the array of shard pointers (4 KiB) and the shards that
+// it changes. With 100,000 topics a shard has about 200 entries.
 const shardCount = 512
 
 // hashSeed is the seed of every hash of names. It never leaves the process.
@@ -15,16 +14,16 @@ var hashSeed = maphash.MakeSeed()
 
 func hashString(s string) uint64 { return maphash.String(hashSeed, s) }
 
-// hashBytes is hashString of the same bytes, without making a string.
+// hashBytes returns the same hash as hashString, without allocating a string.
 func hashBytes(b []byte) uint64 { return maphash.Bytes(hashSeed, b) }
 
-// hashID needs no mixing: topic ids are random.
+// hashID folds an ID to 64 bits. It needs no mixing, because topic IDs are random.
 func hashID(id ID) uint64 {
 	return binary.LittleEndian.Uint64(id[:8]) ^ binary.LittleEndian.Uint64(id[8:])
 }
 
-// shards is a persistent map: edit gives a copy that shares all shards until they
-// are written to. The zero value is an empty map. Callers bring the hash of the key.
+// shards is a copy-on-write map. edit returns a copy that shares each shard until that shard is written. The zero value
+// is an empty map. Callers supply the hash of the key.
 type shards[K comparable, V any] struct {
 	table *[shardCount]*shard[K, V]
 	size  int
@@ -32,7 +31,7 @@ type shards[K comparable, V any] struct {
 
 type shard[K comparable, V any] struct{ m map[K]V }
 
-// at is the shard of hash as a plain map, nil if empty; read only.
+// at returns the shard for hash as a plain map, or nil if it is empty. The caller must not modify the map.
 func (s *shards[K, V]) at(hash uint64) map[K]V {
 	if s.table == nil {
 		return nil
@@ -43,7 +42,7 @@ func (s *shards[K, V]) at(hash uint64) map[K]V {
 	return nil
 }
 
-// get finds key, whose hash is given.
+// get looks up key, which must have the given hash.
 func (s *shards[K, V]) get(hash uint64, key K) (V, bool) {
 	v, ok := s.at(hash)[key]
 	return v, ok
@@ -64,18 +63,18 @@ func (s *shards[K, V]) each(f func(K, V)) {
 	}
 }
 
-// shardEdit changes a copy of a shards. It copies each shard once, at the first
-// write to it. One goroutine.
+// shardEdit changes a copy of a shards. It copies each shard on the first write to it. It is not safe for concurrent
+// use.
 type shardEdit[K comparable, V any] struct {
 	next  shards[K, V]
 	owned [shardCount]bool
 	began bool
 }
 
-// edit starts a change of s; s itself stays as it is.
+// edit starts a change of s, which itself is not modified.
 func (s *shards[K, V]) edit() *shardEdit[K, V] { return &shardEdit[K, V]{next: *s} }
 
-// writable gives the map of the shard of hash, copied if it is still shared.
+// writable returns the shard for hash, after copying it if it is still shared.
 func (e *shardEdit[K, V]) writable(hash uint64) map[K]V {
 	if !e.began {
 		table := new([shardCount]*shard[K, V])

@@ -9,16 +9,15 @@ import (
 	"sync/atomic"
 )
 
-// sortedTopics is all topics of one image by name. It is made when it is first asked
-// for; the next image then takes it over with its changes merged in, which is one copy
-// of pointers. So a thousand topics created in a row cost no sorting, and neither does
-// a client that polls all topics while others are created.
+// sortedTopics caches all topics of one image in name order. The list is built on first use. Each later image merges
+// its changes into a copy of the list. Creating many topics in a row therefore needs no sorting, even while a client
+// polls all topics.
 type sortedTopics struct{ list atomic.Pointer[[]*Topic] }
 
-// Topics is all topics by name. The slice is the image's own: read only.
+// Topics returns all topics in name order. The caller must not modify the slice.
 func (im *Image) Topics() []*Topic {
 	if im.sorted == nil {
-		return nil // an image before its first topic
+		return nil // the image has never had a topic
 	}
 	if list := im.sorted.list.Load(); list != nil {
 		return *list
@@ -30,13 +29,14 @@ func (im *Image) Topics() []*Topic {
 	return list
 }
 
-// TopicsFrom is the topics whose names are not before name, by name. Read only.
+// TopicsFrom returns the topics whose names do not sort before name, in name order. The caller must not modify the
+// slice.
 func (im *Image) TopicsFrom(name string) []*Topic {
 	list := im.Topics()
 	return list[sort.Search(len(list), func(i int) bool { return list[i].Name >= name }):]
 }
 
-// sortedAfter is the sortedTopics of the image that follows base.
+// sortedAfter returns the sortedTopics of the image that follows base.
 func (d *draft) sortedAfter() *sortedTopics {
 	next := &sortedTopics{}
 	if d.base.sorted != nil {
@@ -48,8 +48,7 @@ func (d *draft) sortedAfter() *sortedTopics {
 	return next
 }
 
-// mergeInto is list with what the draft touched. It copies the runs between touched
-// names.
+// mergeInto returns a copy of list with the draft's changes applied.
 func (d *draft) mergeInto(list []*Topic) []*Topic {
 	out := make([]*Topic, 0, len(list)+len(d.names))
 	for _, name := range slices.Sorted(maps.Keys(d.names)) {

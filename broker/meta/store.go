@@ -23,30 +23,32 @@ type Store struct {
 
 	image atomic.Pointer[Image]
 
-	// mu is held for a whole commit: changes are made one after the other.
+	// mu is held for a whole commit, which serializes changes.
 	mu          sync.Mutex
 	subscribers []func(prev, next *Image)
-	failed      error // the log failed after an append: what it holds is unknown
-	unfinished  bool  // the log ends inside a transaction, which the next write aborts
+	failed      error // set if the log failed after an append, which leaves its contents unknown
+	unfinished  bool  // the log ends inside a transaction; the next write aborts it
 
-	removed []ID // topics that the replayed log removes, until TakeRemoved
+	removed []ID // topics that the replayed log deletes; cleared by TakeRemoved
 }
 
-// Options of a Store.
+// Options configures a Store.
 type Options struct {
 	Logger *slog.Logger     // nil: slog.Default
 	Now    func() time.Time // nil: time.Now
-	// Alone: there is no replication. A log by which other nodes have replicas is refused, before anything is written to it.
-	Alone bool
-	// Killed: the last process did not stop in order. Topics with durability=async may have lost records that somebody has read.
-	Killed bool
+	// SingleNode means that the broker runs without replication. Open then fails, before writing anything, if the log
+	// places replicas on other nodes.
+	SingleNode bool
+	// UncleanShutdown means that the previous process did not shut down cleanly. Topics with durability=async may then
+	// have lost records that consumers have already read.
+	UncleanShutdown bool
 }
 
-// Open opens the metadata log of dir, replays it and makes this node known in it.
-// cfg is the node's static configuration. Blocking.
+// Open opens the metadata log of dir, replays it, and registers this node in it. cfg is the node's static
+// configuration. Open blocks.
 func Open(dir *segment.Dir, cfg *config.Broker, clusterID string, o Options) (*Store, error) {
 	if !HasLog(dir.Path()) {
-		if err := RefuseLostLog(dir.Path()); err != nil {
+		if err := CheckNoPartitions(dir.Path()); err != nil {
 			return nil, err
 		}
 	}
@@ -55,14 +57,14 @@ func Open(dir *segment.Dir, cfg *config.Broker, clusterID string, o Options) (*S
 		return nil, err
 	}
 	if log.EndOffset() == 0 {
-		if err := RefuseLostLog(dir.Path()); err != nil {
+		if err := CheckNoPartitions(dir.Path()); err != nil {
 			return nil, err
 		}
 	}
 	return OpenOn(log, cfg, clusterID, o)
 }
 
-// OpenOn is Open on a log that is open already.
+// OpenOn is like Open, for a log that is already open.
 func OpenOn(log Log, cfg *config.Broker, clusterID string, o Options) (*Store, error) {
 	s := &Store{log: log, static: cfg, logger: o.Logger, now: o.Now}
 	if s.logger == nil {
@@ -75,8 +77,8 @@ func OpenOn(log Log, cfg *config.Broker, clusterID string, o Options) (*Store, e
 	if err != nil {
 		return nil, err
 	}
-	if o.Alone {
-		if err := refuseCluster(im); err != nil {
+	if o.SingleNode {
+		if err := checkSingleNode(im); err != nil {
 			return nil, err
 		}
 	}
@@ -88,24 +90,24 @@ func OpenOn(log Log, cfg *config.Broker, clusterID string, o Options) (*Store, e
 	return s, nil
 }
 
-// refuseCluster is an error if partitions have replicas on other nodes. Those may be running, and lead them: what this one
-// acknowledged they would never see, and its own log would lose it when Apache Kafka runs on it again.
-func refuseCluster(im *Image) (err error) {
+// checkSingleNode returns an error if any partition has a replica on another node. That node may be running and leading
+// the partition. It would never see the records that this node acknowledges, and Apache Kafka would truncate them when
+// it runs on this log dir again.
+func checkSingleNode(im *Image) (err error) {
 	im.EachChanged(nil, func(_, t *Topic) {
 		for i, p := range t.Partitions {
 			if err == nil && slices.ContainsFunc(p.Replicas, func(id int32) bool { return id != im.NodeID }) {
-				err = fmt.Errorf("the data is of a cluster, and this version is one node without replication: "+
-					"partition %s-%d has its replicas on nodes %v, this is %d", t.Name, i, p.Replicas, im.NodeID)
+				err = fmt.Errorf("the log dir belongs to a cluster, but this version supports only a single node without replication: "+
+					"partition %s-%d has replicas on nodes %v, and this is node %d", t.Name, i, p.Replicas, im.NodeID)
 			}
 		}
 	})
 	return err
 }
 
-// bootstrap writes what the log of a new cluster begins with, the registration of
-// this node if it is not the one the log has, and who leads what nobody does. Alone,
-// other nodes are unregistered: Apache Kafka knows one that was stopped for good until
-// somebody says so, and new partitions would be placed there.
+// bootstrap commits whatever the log lacks at startup: the metadata version of a new cluster, this node's current
+// registration, and leaders for leaderless partitions. With SingleNode it also unregisters all other nodes. Apache
+// Kafka keeps a decommissioned node registered until an operator removes it, and new partitions would be placed there.
 func (s *Store) bootstrap(o Options) error {
 	return s.Commit(func(im *Image) ([]Change, error) {
 		var changes []Change
@@ -118,28 +120,30 @@ func (s *Store) bootstrap(o Options) error {
 			changes = append(changes, r)
 		}
 		for _, n := range im.Brokers {
-			if o.Alone && n.ID != im.NodeID {
-				s.logger.Warn("a node that has no partitions is taken out of the cluster", "node", n.ID)
+			if o.SingleNode && n.ID != im.NodeID {
+				s.logger.Warn("unregistering another node, which has no partitions, because this version runs as a single node", "node", n.ID)
 				changes = append(changes, &UnregisterBrokerRecord{n.ID, im.registrations[n.ID].BrokerEpoch})
 			}
 		}
-		return append(changes, elections(im, o.Killed)...), nil
+		return append(changes, elections(im, o.UncleanShutdown)...), nil
 	})
 }
 
-// elections has this node lead the partitions without a leader that no other node has: Apache Kafka leaves them all like
-// that when its last broker stops, and elects again when one is back. After a kill it leads those anew whose offsets may be given
-// out a second time: by the leader epoch consumers learn that what they have read is gone.
-func elections(im *Image, killed bool) (changes []Change) {
+// elections returns the changes that make this node the leader of the leaderless partitions whose only replica it has.
+// Apache Kafka leaves all partitions leaderless when its last broker stops.
+//
+// After an unclean shutdown, elections also starts a new leader epoch for partitions with durability=async. Their
+// offsets may be assigned a second time, and the new epoch lets consumers detect the truncation.
+func elections(im *Image, uncleanShutdown bool) (changes []Change) {
 	only := []int32{im.NodeID}
 	im.EachChanged(nil, func(_, t *Topic) {
 		for i, p := range t.Partitions {
-			lost := killed && t.Config != nil && t.Config.Durability == "async"
+			lost := uncleanShutdown && t.Config != nil && t.Config.Durability == "async"
 			if p.Leader >= 0 && !lost || !slices.Equal(p.Replicas, only) {
 				continue
 			}
 			c := &PartitionChangeRecord{Partition: int32(i), TopicID: t.ID, Leader: im.NodeID, LeaderRecoveryState: -1}
-			if len(p.ISR) == 0 { // it is among the eligible leaders instead (KIP-966)
+			if len(p.ISR) == 0 { // Kafka has moved the node to the eligible leader replicas (KIP-966)
 				c.ISR, c.EligibleLeaders, c.LastKnownELR = only, []int32{}, []int32{}
 			}
 			changes = append(changes, c)
@@ -148,18 +152,17 @@ func elections(im *Image, killed bool) (changes []Change) {
 	return changes
 }
 
-// The metadata.version feature that the record versions written here belong to
-// (4.4-IV2).
+// The level of the metadata.version feature (4.4-IV2) that matches the record versions written here.
 const (
 	metadataVersion       = "metadata.version"
 	metadataLevel   int16 = 33
 )
 
-// Image is the current image. Any goroutine; never nil.
+// Image returns the current image, which is never nil. Any goroutine may call it.
 func (s *Store) Image() *Image { return s.image.Load() }
 
-// TakeRemoved is the ids of all topics that were removed before the store was opened: what a
-// log dir still has of them may go. The store does not keep them; a second call gives none.
+// TakeRemoved returns the IDs of all topics that were deleted before the store was opened. Their leftover directories
+// can be removed. The store then forgets the IDs, so a second call returns none.
 func (s *Store) TakeRemoved() map[ID]struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,28 +174,27 @@ func (s *Store) TakeRemoved() map[ID]struct{} {
 	return removed
 }
 
-// Subscribe adds f to those called after each change, in order of subscription, on
-// the committing goroutine, after the image is published and before Commit returns. f
-// must not commit, and must be subscribed before the first commit it is to see.
+// Subscribe registers f to be called after each commit. Subscribers run in order of subscription, on the committing
+// goroutine, after the image is published and before Commit returns. f must not commit. It does not see commits made
+// before it was subscribed.
 func (s *Store) Subscribe(f func(prev, next *Image)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.subscribers = append(s.subscribers, f)
 }
 
-// ErrUncertain is the error of commits after the log failed under one: whether that
-// one is on the disk is known only after a restart.
+// ErrUncertain is returned by a commit during which the log failed, and by all later commits. Only a restart shows
+// whether that commit is on disk.
 var ErrUncertain = errors.New("metadata log failed")
 
-// ErrRejected is the error of a commit whose changes do not fit the state they were to
-// change. Nothing was written.
-var ErrRejected = errors.New("change does not fit")
+// ErrRejected is returned by a commit whose changes cannot be applied to the current image. Nothing was written.
+var ErrRejected = errors.New("invalid metadata change")
 
-// Commit makes one change of the cluster's state. build gets the current image and
-// returns the changes; it runs alone, so what it saw still holds when they are
-// written. When Commit returns nil, the changes are on the disk, in the image, and
-// known to every subscriber. build's error is returned as it is, and nothing is
-// written; no changes means nothing to do. Blocking.
+// Commit makes one atomic change to the cluster's state. build receives the current image and returns the changes. No
+// other commit runs meanwhile, so the image is still current when the changes are written.
+//
+// When Commit returns nil, the changes are on disk and in the image, and every subscriber has seen them. If build
+// returns an error or no changes, Commit writes nothing and returns build's error. Commit blocks.
 func (s *Store) Commit(build func(im *Image) ([]Change, error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -225,7 +227,7 @@ func (s *Store) Commit(build func(im *Image) ([]Change, error)) error {
 	return nil
 }
 
-// write appends changes and waits until they are on the disk.
+// write appends changes and waits until they are on disk.
 func (s *Store) write(changes []Change) error {
 	batches := buildBatches(changes, s.now().UnixMilli(), maxBatchBytes)
 	if s.unfinished {
@@ -243,8 +245,8 @@ func (s *Store) write(changes []Change) error {
 	return nil
 }
 
-// append appends the batches of one commit. Between the first and the last of several
-// the log is inside a transaction.
+// append appends the batches of one commit. If there are several, the log is inside a transaction until the last one is
+// appended.
 func (s *Store) append(batches []batch.Batch) error {
 	for i, b := range batches {
 		if _, err := s.log.Append(b); err != nil {
@@ -260,8 +262,8 @@ func (s *Store) fail(cause error) error {
 	return s.failed
 }
 
-// AllocateProducerIDs takes n producer ids, all above used, for the caller: first and the n-1 after it.
-// They are never given out again, also after a restart. Blocking.
+// AllocateProducerIDs reserves n consecutive producer IDs, all greater than used, and returns the first. They are never
+// handed out again, even after a restart. AllocateProducerIDs blocks.
 func (s *Store) AllocateProducerIDs(n, used int64) (first int64, err error) {
 	err = s.Commit(func(im *Image) ([]Change, error) {
 		first = max(im.NextProducerID, used+1)

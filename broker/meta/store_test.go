@@ -511,15 +511,15 @@ func TestANodeAloneRefusesTheDataOfACluster(t *testing.T) {
 	}
 	replicas(2, 1)
 	end := log.EndOffset()
-	_, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{Alone: true})
-	if err == nil || !strings.Contains(err.Error(), "partition t-1 has its replicas on nodes [2 1], this is 1") {
+	_, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{SingleNode: true})
+	if err == nil || !strings.Contains(err.Error(), "partition t-1 has replicas on nodes [2 1], and this is node 1") {
 		t.Errorf("error %v", err)
 	}
 	if log.EndOffset() != end {
 		t.Errorf("the log ended at %d and ends at %d", end, log.EndOffset())
 	}
 	replicas(1)
-	if _, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{Alone: true}); err != nil {
+	if _, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{SingleNode: true}); err != nil {
 		t.Errorf("all replicas are here: %v", err)
 	}
 }
@@ -534,7 +534,7 @@ func TestANodeAloneForgetsTheOthers(t *testing.T) {
 		t.Fatalf("brokers %v, %v", s.Image().Brokers, err)
 	}
 	for range 2 {
-		s, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{Alone: true})
+		s, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{SingleNode: true})
 		if err != nil {
 			t.Fatal(err)
 		}

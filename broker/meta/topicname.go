@@ -5,12 +5,11 @@ import (
 	"strings"
 )
 
-// MaxTopicName is the longest name, in bytes: a directory name of 255 less the
-// partition number and the suffix of a deletion.
+// MaxTopicName is the maximum length of a topic name, in bytes. It leaves room for the partition number in a directory
+// name of 255 bytes.
 const MaxTopicName = 249
 
-// ValidateTopicName tells what is wrong with a topic name, in Kafka's words; nil if
-// it is legal.
+// ValidateTopicName returns an error, with Kafka's message, if name is not a legal topic name.
 func ValidateTopicName(name string) error {
 	switch {
 	case name == "":

@@ -1,5 +1,5 @@
-// Package metatest is a metadata log in memory that can be told to fail, and a Store
-// on it, for the tests of packages that read or change the cluster's state.
+// Package metatest provides an in-memory metadata log with fault injection, and a Store on top of it. It is for the
+// tests of packages that read or change the cluster's state.
 package metatest
 
 import (
@@ -13,29 +13,29 @@ import (
 	"millrace/segment/batch"
 )
 
-// ClusterID is the cluster id of Open's Stores.
+// ClusterID is the cluster ID of the Stores that Open returns.
 const ClusterID = "AAAAAAAAAAAAAAAAAAAAAQ"
 
-// Log is a meta.Log in memory. The exported fields are set between commits only.
+// Log is an in-memory meta.Log. Its exported fields may be set only between commits.
 type Log struct {
-	AppendError  error // of every append after AppendsLeft more
+	AppendError  error // returned by every Append once AppendsLeft is 0
 	AppendsLeft  int
-	DurableError error // of every wait
-	Waits        int   // how many waits there were
+	DurableError error // returned by every WaitDurable
+	Waits        int   // number of calls of WaitDurable
 
 	mu      sync.Mutex
 	batches []batch.Batch
 	end     int64
 }
 
-// Open makes a Store on an empty Log, with node 1 configured by props.
+// Open returns a Store on an empty Log, for node 1 configured by props.
 func Open(t testing.TB, props map[string]string) (*meta.Store, *Log) {
 	t.Helper()
 	l := &Log{}
 	return Reopen(t, l, props), l
 }
 
-// Reopen makes a new Store from what l holds, as a restart does.
+// Reopen returns a new Store that replays l, as a restart does.
 func Reopen(t testing.TB, l *Log, props map[string]string) *meta.Store {
 	t.Helper()
 	s, err := meta.OpenOn(l, Config(t, props), ClusterID, meta.Options{})
@@ -45,7 +45,7 @@ func Reopen(t testing.TB, l *Log, props map[string]string) *meta.Store {
 	return s
 }
 
-// Config is the configuration of node 1 with props.
+// Config returns the configuration of node 1 with props applied.
 func Config(t testing.TB, props map[string]string) *config.Broker {
 	t.Helper()
 	all := map[string]string{"node.id": "1", "log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:9092"}
@@ -107,10 +107,10 @@ func (l *Log) EndOffset() int64 { l.mu.Lock(); defer l.mu.Unlock(); return l.end
 // Path implements meta.Log.
 func (l *Log) Path() string { return "memory" }
 
-// Batches is the batches in the log, its own: a test may damage them.
+// Batches returns the log's batches without copying them, so that a test can corrupt them.
 func (l *Log) Batches() []batch.Batch { return l.batches }
 
-// Truncate keeps the first n batches, as a crash does that loses the others.
+// Truncate keeps only the first n batches, as if a crash had lost the others.
 func (l *Log) Truncate(n int) {
 	l.batches = l.batches[:n]
 	l.end = 0

@@ -13,7 +13,7 @@ import (
 	"millrace/net/server"
 )
 
-func TestTheLogTellsWhatWasChangedAndNoValueOfABroker(t *testing.T) {
+func TestChangesAreLoggedWithoutBrokerConfigValues(t *testing.T) {
 	var out strings.Builder
 	store, log := metatest.Open(t, nil)
 	c := controller.New(store, controller.Options{Logger: slog.New(slog.NewTextHandler(&out, nil))})
