@@ -39,9 +39,9 @@ func FuzzOpen(f *testing.F) {
 			}
 			x.Close()
 		}
-		if x, err := OpenTxn(write(), 10); err == nil {
-			if _, _, err := x.Collect(nil, 0, 1<<62); err != nil {
-				t.Error(err)
+		if x, err := ReadTxns(write(), 10); err == nil {
+			if found, _ := x.Collect(nil, 0, 1<<62); len(found) > len(x) {
+				t.Errorf("%d of %d transactions", len(found), len(x))
 			}
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"sync"
+	"sort"
 )
 
 const (
@@ -14,7 +14,7 @@ const (
 	txnVersion = 0
 )
 
-// AbortedTxn is one aborted transaction of a segment.
+// AbortedTxn is one aborted transaction.
 type AbortedTxn struct {
 	ProducerID       int64
 	FirstOffset      int64 // of the transaction's first record
@@ -22,53 +22,46 @@ type AbortedTxn struct {
 	LastStableOffset int64 // of the log once this transaction was aborted
 }
 
-// Txn is the list of transactions whose abort marker is in a segment: the
-// .txnindex file. Most segments have none and no file. It keeps no descriptor and
-// no memory per entry. All methods are for any goroutine.
-type Txn struct {
-	mu   sync.Mutex
-	path string
-	base int64
-	n    int   // entries
-	last int64 // last offset of the last entry
-}
+// Txns is the content of a .txnindex file: the transactions whose abort marker is in one segment, in the order of the
+// markers. Most segments have none, and no file. Unlike the other indexes it is not a hint, because a reader that misses
+// an entry takes aborted records for committed ones. The caller therefore writes the file, and decides when.
+type Txns []AbortedTxn
 
-// OpenTxn opens the index, creating nothing. It reads all entries once: whole,
-// version 0, last offsets rising and not below baseOffset, else ErrCorrupt.
-func OpenTxn(path string, baseOffset int64) (*Txn, error) {
-	x := &Txn{path: path, base: baseOffset, last: baseOffset - 1}
+// ReadTxns reads the transaction index of the segment that begins at baseOffset. A missing file is an empty index. The
+// error wraps ErrCorrupt unless the file holds whole entries of version 0 whose markers rise from baseOffset on.
+func ReadTxns(path string, baseOffset int64) (Txns, error) {
 	b, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return x, nil
+		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("open index: %w", err)
+		return nil, fmt.Errorf("read transaction index: %w", err)
 	case len(b)%txnEntry != 0:
-		return nil, corrupt(path, "%d bytes are no multiple of %d", len(b), txnEntry)
+		return nil, corrupt(path, "size %d is not a multiple of %d", len(b), txnEntry)
 	}
-	for ; len(b) > 0; b = b[txnEntry:] {
-		t, err := decodeTxn(b)
-		if err == nil && (t.LastOffset <= x.last || t.FirstOffset > t.LastOffset) {
-			err = fmt.Errorf("offsets %d to %d after %d", t.FirstOffset, t.LastOffset, x.last)
+	x := make(Txns, 0, len(b)/txnEntry)
+	for last := baseOffset - 1; len(b) > 0; b = b[txnEntry:] {
+		if v := int16(binary.BigEndian.Uint16(b)); v != txnVersion {
+			return nil, corrupt(path, "entry %d: unknown version %d", len(x), v)
 		}
-		if err != nil {
-			return nil, corrupt(path, "entry %d: %v", x.n, err)
+		field := func(pos int) int64 { return int64(binary.BigEndian.Uint64(b[pos:])) }
+		t := AbortedTxn{ProducerID: field(2), FirstOffset: field(10), LastOffset: field(18), LastStableOffset: field(26)}
+		// A power loss can leave an entry of zeros, which would pass the other checks in the first segment.
+		if t.LastOffset <= last || t.FirstOffset > t.LastOffset || t == (AbortedTxn{}) {
+			return nil, corrupt(path, "entry %d: offsets %d to %d after %d", len(x), t.FirstOffset, t.LastOffset, last)
 		}
-		x.n, x.last = x.n+1, t.LastOffset
+		x, last = append(x, t), t.LastOffset
 	}
 	return x, nil
 }
 
-func decodeTxn(b []byte) (AbortedTxn, error) {
-	if v := int16(binary.BigEndian.Uint16(b)); v != txnVersion {
-		return AbortedTxn{}, fmt.Errorf("version %d", v)
+// Encode returns the content of the file.
+func (x Txns) Encode() []byte {
+	b := make([]byte, 0, len(x)*txnEntry)
+	for _, t := range x {
+		b = appendTxn(b, t)
 	}
-	return AbortedTxn{
-		ProducerID:       int64(binary.BigEndian.Uint64(b[2:])),
-		FirstOffset:      int64(binary.BigEndian.Uint64(b[10:])),
-		LastOffset:       int64(binary.BigEndian.Uint64(b[18:])),
-		LastStableOffset: int64(binary.BigEndian.Uint64(b[26:])),
-	}, nil
+	return b
 }
 
 func appendTxn(b []byte, t AbortedTxn) []byte {
@@ -79,139 +72,30 @@ func appendTxn(b []byte, t AbortedTxn) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(t.LastStableOffset))
 }
 
-// Append adds a transaction, whose last offset must be above the last one's; the
-// first makes the file. It is in the page cache when Append returns; Sync brings
-// it to the disk.
-func (x *Txn) Append(t AbortedTxn) error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if t.LastOffset <= x.last || t.FirstOffset > t.LastOffset {
-		return fmt.Errorf("append %s: offsets %d to %d after %d", x.path, t.FirstOffset, t.LastOffset, x.last)
+// EndOffset returns the offset after the last abort marker, or 0 if x is empty.
+func (x Txns) EndOffset() int64 {
+	if len(x) == 0 {
+		return 0
 	}
-	f, err := os.OpenFile(x.path, os.O_WRONLY|os.O_CREATE, 0o644)
-	if err != nil {
-		return fmt.Errorf("append index: %w", err)
-	}
-	var entry [txnEntry]byte
-	_, err = f.WriteAt(appendTxn(entry[:0], t), int64(x.n)*txnEntry)
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err != nil {
-		// A part of an entry may be there; the next Append writes over it, and a
-		// file that stays so is found corrupt when opened.
-		return fmt.Errorf("append index at %d: %w", x.n*txnEntry, err)
-	}
-	x.n, x.last = x.n+1, t.LastOffset
-	return nil
+	return x[len(x)-1].LastOffset + 1
 }
 
-// Collect appends to dst the transactions that a reader of offsets from
-// fetchOffset up to, but not including, upperBound must know about. complete says
-// that no later segment can have another one: the search need not go on there.
-func (x *Txn) Collect(dst []AbortedTxn, fetchOffset, upperBound int64) (found []AbortedTxn, complete bool, err error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	err = x.each(func(_ int, t AbortedTxn) bool {
-		if t.LastOffset >= fetchOffset && t.FirstOffset < upperBound {
+// Below returns the transactions whose abort marker is below offset. The result shares memory with x.
+func (x Txns) Below(offset int64) Txns {
+	n := sort.Search(len(x), func(i int) bool { return x[i].LastOffset >= offset })
+	return x[:n:n]
+}
+
+// Collect appends to dst the transactions that a reader of the offsets in [fetchOffset, upperBound) must know about.
+// complete reports that no later segment can have another one.
+func (x Txns) Collect(dst []AbortedTxn, fetchOffset, upperBound int64) (found []AbortedTxn, complete bool) {
+	for _, t := range x[len(x.Below(fetchOffset)):] {
+		if t.FirstOffset < upperBound {
 			dst = append(dst, t)
 		}
-		complete = t.LastStableOffset >= upperBound
-		return !complete
-	})
-	return dst, complete, err
-}
-
-// each calls f with every entry in order until it answers false.
-func (x *Txn) each(f func(i int, t AbortedTxn) bool) error {
-	if x.n == 0 {
-		return nil
-	}
-	file, err := os.Open(x.path)
-	if err != nil {
-		return fmt.Errorf("read index: %w", err)
-	}
-	defer file.Close()
-	var buf [64 * txnEntry]byte
-	for i := 0; i < x.n; {
-		b := buf[:min(len(buf), (x.n-i)*txnEntry)]
-		if _, err := file.ReadAt(b, int64(i)*txnEntry); err != nil {
-			return fmt.Errorf("read index %s at %d: %w", x.path, i*txnEntry, err)
-		}
-		for ; len(b) > 0; b = b[txnEntry:] {
-			t, err := decodeTxn(b)
-			if err != nil {
-				return corrupt(x.path, "entry %d: %v", i, err)
-			}
-			if !f(i, t) {
-				return nil
-			}
-			i++
+		if t.LastStableOffset >= upperBound {
+			return dst, true
 		}
 	}
-	return nil
+	return dst, false
 }
-
-// Entries is the number of transactions.
-func (x *Txn) Entries() int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.n
-}
-
-// LastOffset is the last offset of the last transaction. There must be one.
-func (x *Txn) LastOffset() int64 {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.last
-}
-
-// Truncate drops the transactions whose last offset is at or above offset, and
-// the file with the last of them.
-func (x *Txn) Truncate(offset int64) error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	keep, last := 0, x.base-1
-	err := x.each(func(i int, t AbortedTxn) bool {
-		if t.LastOffset >= offset {
-			return false
-		}
-		keep, last = i+1, t.LastOffset
-		return true
-	})
-	if err != nil || keep == x.n {
-		return err
-	}
-	if keep == 0 {
-		err = os.Remove(x.path)
-	} else {
-		err = os.Truncate(x.path, int64(keep)*txnEntry)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("truncate index: %w", err)
-	}
-	x.n, x.last = keep, last
-	return nil
-}
-
-// Sync brings the entries to the disk. The directory entry of a new file is the
-// caller's to sync.
-func (x *Txn) Sync() error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.n == 0 {
-		return nil
-	}
-	f, err := os.OpenFile(x.path, os.O_RDWR, 0)
-	if err != nil {
-		return fmt.Errorf("sync index: %w", err)
-	}
-	defer f.Close()
-	if err := f.Sync(); err != nil {
-		return fmt.Errorf("sync index: %w", err)
-	}
-	return nil
-}
-
-// Close ends the use of the index. There is nothing to release.
-func (x *Txn) Close() error { return nil }

@@ -127,7 +127,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		return false
 	}
 	for _, c := range points {
-		if c.log.ensureEpochsWritten() {
+		if c.log.syncDerivedState() {
 			c.log.endCheckpoint(c)
 		}
 	}
@@ -423,15 +423,6 @@ func (l *Log) writeSnapshot(path string, snapshot []byte) bool {
 	err := vfs.WriteAtomic(l.dir.disk, path, snapshot)
 	if err != nil && !l.isClosed() {
 		l.dir.log.Warn("producer snapshot not written", "file", path, "err", err)
-	}
-	return err == nil
-}
-
-// ensureEpochsWritten is fixEpochs; without the epochs the recovery point stays where it is.
-func (l *Log) ensureEpochsWritten() bool {
-	err := l.fixEpochs()
-	if err != nil && !l.isClosed() {
-		l.dir.log.Warn("leader epochs not written", "dir", l.path, "err", err)
 	}
 	return err == nil
 }

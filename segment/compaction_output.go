@@ -38,7 +38,7 @@ type Cleaned struct {
 	most      int64 // bytes of the group
 
 	x     *indexes
-	txns  *index.Txn
+	txns  index.Txns
 	epoch int32
 	named bool // the files have the suffix .swap
 }
@@ -84,8 +84,7 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	if err := l.dir.disk.Remove(path + txnSuffix + cleanedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	c.txns, err = index.OpenTxn(path+txnSuffix+cleanedSuffix, c.seg.baseOffset)
-	return err
+	return nil
 }
 
 // explained makes a full disk ErrNoSpace, and says what was being done.
@@ -129,9 +128,10 @@ func (c *Cleaned) Append(b batch.Batch) error {
 
 // AppendAborted enters an aborted transaction of which something is left; their last offsets rise.
 func (c *Cleaned) AppendAborted(t AbortedTxn) error {
-	if err := c.txns.Append(t); err != nil {
-		return c.explained(err)
+	if end := c.txns.EndOffset(); t.LastOffset < end {
+		return fmt.Errorf("append %s: abort marker at offset %d after %d", c.seg.path+txnSuffix, t.LastOffset, end-1)
 	}
+	c.txns = append(c.txns, t)
 	return nil
 }
 
@@ -204,11 +204,12 @@ func (c *Cleaned) finish() error {
 	if err := errors.Join(c.x.offsets.Seal(), c.x.times.Seal(), disk.Fsync(c.fd)); err != nil {
 		return err
 	}
-	suffixes := []string{offsetSuffix, timeSuffix}
-	if c.txns.Entries() > 0 {
-		suffixes = append(suffixes, txnSuffix)
+	if len(c.txns) > 0 {
+		if err := vfs.Create(disk, seg.path+txnSuffix+cleanedSuffix, c.txns.Encode(), true); err != nil {
+			return err
+		}
 	}
-	for _, suffix := range suffixes {
+	for _, suffix := range []string{offsetSuffix, timeSuffix} {
 		if err := vfs.SyncFile(disk, seg.path+suffix+cleanedSuffix); err != nil {
 			return err
 		}

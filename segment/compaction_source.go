@@ -185,10 +185,9 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 func (s Sealed) Aborted(dst []AbortedTxn) ([]AbortedTxn, error) {
 	l := s.log
 	l.mu.Lock()
-	i := l.segmentIndex(s.BaseOffset)
-	segments := append([]*segment(nil), l.segments[min(i, len(l.segments)):]...)
+	sources := l.abortSources(l.segmentIndex(s.BaseOffset))
 	l.mu.Unlock()
-	dst, err := collectAborted(dst, segments, s.BaseOffset, s.NextOffset)
+	dst, err := collectAborted(dst, sources, s.BaseOffset, s.NextOffset, true)
 	return dst, s.unlessGone(err)
 }
 

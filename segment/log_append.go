@@ -201,7 +201,7 @@ func (l *Log) account(seg *segment, b batch.Batch, base, last int64, leaderEpoch
 		l.dir.fileWorker.submit(l.saveEpochs)
 	}
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
-		l.abortedTxn(seg, done.ProducerID, done.FirstOffset, done.LastOffset)
+		l.recordAbort(seg, done)
 	}
 	l.write.marks.add(mark{seg, seg.size, last + 1})
 	l.end.Store(last + 1)

@@ -136,6 +136,8 @@ func (l *Log) setAside() (aside string, err error) {
 	}
 	l.epochFile.mu.Lock() // nor may a checkpoint that writes epochs
 	defer l.epochFile.mu.Unlock()
+	l.aborts.writeMu.Lock()
+	defer l.aborts.writeMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tail.drop()

@@ -119,7 +119,7 @@ func (l *Log) Seal(current *Log) error {
 
 func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	l.beginClose()
-	err := errors.Join(l.aborts.indexErr, l.drain())
+	err := l.drain()
 	l.dir.fileWorker.drain()
 	if l.start.Load() < start {
 		l.start.Store(start)
@@ -147,7 +147,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	}
 	disk := l.dir.disk
 	for _, path := range unsynced {
-		for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix} {
+		for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix} {
 			if err := vfs.SyncFile(disk, path+suffix); err != nil && !errors.Is(err, unix.ENOENT) {
 				return err
 			}

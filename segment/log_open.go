@@ -115,7 +115,7 @@ func (l *Log) makeDirectory() error {
 		return fmt.Errorf("make directory of the partition: %w", err)
 	}
 	l.directory.set(directoryCreated)
-	l.epochFile.unsynced = true
+	l.epochFile.markUnsynced()
 	return nil
 }
 
@@ -148,6 +148,7 @@ func (l *Log) drain() error {
 // close cuts the files to size and leaves a snapshot and a recovery point at the end; the dir makes that durable for
 // all logs at once. Nothing is queued or under way unless the dir is offline.
 func (l *Log) close() error {
+	errs := []error{l.writeTxnIndexes()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.compaction.swapping || l.truncating() || l.checkpoint.writingSnapshot {
@@ -158,7 +159,6 @@ func (l *Log) close() error {
 	}
 	l.setLifecycle(logClosed)
 	l.async.stopTimer()
-	var errs []error
 	if l.dir.offline() == nil {
 		if !l.directory.absent() {
 			errs = append(errs, l.closeCleanly())
@@ -192,7 +192,7 @@ func (l *Log) closeCleanly() error {
 			_ = x.times.Append(s.maxTimestamp, s.maxTimestampAt)
 		}
 	}
-	if l.epochFile.writeFailed {
+	if l.epochFile.writeFailed() {
 		if err := vfs.Replace(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true); err != nil {
 			return fmt.Errorf("leader epochs: %w", err)
 		}

@@ -3,58 +3,35 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
-	"millrace/segment/producer"
+	"millrace/segment/epoch"
 	"millrace/segment/vfs"
 )
 
-// Truncate drops everything from offset on; a batch that offset is inside of goes whole. When it returns nil the
-// files are cut and that is on the disk. Appends wait meanwhile, reads that may not wait answer ErrWouldBlock. Blocking.
+// Truncate removes everything from offset on, including the whole batch that contains offset, and the leader epochs
+// that have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends
+// wait, and reads that may not block return ErrWouldBlock.
+//
+// If Truncate fails before it has changed a segment, as it does for lack of space or file descriptors, the log is intact
+// and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.truncating() && !l.lifecycle.closed() {
-		l.changed.Wait()
-	}
-	if l.lifecycle.stopping() {
-		return ErrClosed
-	}
-	if err := l.dir.offline(); err != nil {
+	if err := l.awaitTruncatable(offset); err != nil {
 		return err
 	}
-	if offset >= l.end.Load() {
+	if end := l.end.Load(); offset >= end {
+		l.truncateEpochs(end) // a leader that was deposed before its first write leaves an epoch there
 		return nil
 	}
-	if offset < l.start.Load() {
-		return ErrOffsetOutOfRange
-	}
-	// What stays has to be in the files.
-	for l.durable.Load() < l.end.Load() && !l.lifecycle.closed() {
-		if err := l.dir.offline(); err != nil {
-			return err
-		}
-		if l.cfg.Durability == Async {
-			l.async.flushTarget = l.end.Load()
-		}
-		l.submit()
-		l.changed.Wait()
-	}
-	if l.lifecycle.closed() {
-		return ErrClosed
-	}
 	l.setTruncation(truncationDraining)
-	err := l.evictFromJournal()
-	l.awaitWritesInFlight()
-	if err == nil && (l.lifecycle.stopping()) {
-		err = ErrClosed
-	}
-	if err == nil {
-		err = l.cutAt(offset)
-	}
+	err := l.truncate(offset)
 	l.setTruncation(truncationNone)
 	l.changed.Broadcast()
 	for _, s := range l.segments {
@@ -63,23 +40,89 @@ func (l *Log) Truncate(offset int64) error {
 		}
 		l.sealWhenWritten(s)
 	}
-	if err != nil && !errors.Is(err, ErrClosed) {
-		err = fmt.Errorf("truncate %s to offset %d: %w", l.path, offset, err)
-		l.dir.failSoon(err)
-	}
 	return err
 }
 
-// awaitWritesInFlight waits until nothing of the log is under way, or never will be again. Under l.mu.
+// awaitTruncatable waits until no other truncation is in progress and, if there is anything to remove, until the whole
+// log is durable. Log.mu must be held.
+func (l *Log) awaitTruncatable(offset int64) error {
+	for ; ; l.changed.Wait() {
+		end := l.end.Load()
+		switch err := l.dir.offline(); {
+		case l.lifecycle.stopping():
+			return ErrClosed
+		case err != nil:
+			return err
+		case l.truncating():
+			continue
+		case offset >= end:
+			return nil
+		case offset < l.start.Load():
+			return ErrOffsetOutOfRange
+		case l.durable.Load() >= end:
+			return nil
+		}
+		if l.cfg.Durability == Async {
+			l.async.flushTarget = end
+		}
+		l.submit()
+	}
+}
+
+// truncateEpochs removes the leader epochs that start at or after offset. Log.mu must be held.
+func (l *Log) truncateEpochs(offset int64) {
+	if l.epochs.TruncateFromEnd(offset) {
+		l.dir.fileWorker.submit(l.saveEpochs)
+	}
+}
+
+// truncation is one call of Truncate, from the moment that the writer leaves the log alone.
+type truncation struct {
+	log       *Log
+	last      *segment   // becomes the last segment
+	removed   []*segment // the segments after it
+	pos       int64      // the new size of last
+	next      int64      // the offset that is appended next
+	snapshots []int64    // the offsets of all producer snapshots
+}
+
+// truncate does the work of Truncate. Log.mu must be held. It is released during all I/O, when the log's truncation
+// state keeps other goroutines away.
+func (l *Log) truncate(offset int64) error {
+	err := l.evictFromJournal()
+	l.awaitWritesInFlight()
+	if err == nil && l.lifecycle.stopping() {
+		err = ErrClosed
+	}
+	if err != nil {
+		return err
+	}
+	l.checkpoint.pending = nil
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	l.dir.fileWorker.drain() // jobs that began before the truncation may still use the files
+	t, err := l.prepareTruncation(offset)
+	if err != nil {
+		return fmt.Errorf("prepare to truncate %s to offset %d: %w", l.path, offset, err)
+	}
+	if err := t.apply(); err != nil {
+		err = fmt.Errorf("truncate %s to offset %d: %w", l.path, offset, err)
+		l.dir.failSoon(err)
+		return err
+	}
+	return nil
+}
+
+// awaitWritesInFlight waits until nothing writes the log's files, or the writer is dead. Log.mu must be held.
 func (l *Log) awaitWritesInFlight() {
 	for l.compaction.swapping || l.checkpoint.writingSnapshot || l.write.inFlight() && !l.dir.writer.dead.Load() {
 		l.changed.Wait()
 	}
 }
 
-// evictFromJournal brings everything committed to the segment files, on the disk, and waits until the journal has nothing of the
-// log any more: a start would write it again over what is changed now. Nothing is appended meanwhile, since l.truncating() is set.
-// Under l.mu, which it releases.
+// evictFromJournal writes everything committed to the segment files, flushes them, and waits until the journal holds
+// nothing of the log. Otherwise recovery would replay old entries over the truncated files. Log.mu must be held, and is
+// released meanwhile.
 func (l *Log) evictFromJournal() error {
 	for l.firstUnwritten() != nil && !l.lifecycle.closed() {
 		if err := l.dir.offline(); err != nil {
@@ -110,105 +153,27 @@ func (l *Log) evictFromJournal() error {
 	return err
 }
 
-// cutAt does Truncate's work. l.mu is held at the beginning and the end and released while files are changed: l.truncating()
-// keeps everybody else away.
-func (l *Log) cutAt(offset int64) error {
-	// Jobs of the keeper that were under way when cutting began must be over.
-	l.mu.Unlock()
-	l.dir.fileWorker.drain()
+// prepareTruncation does the steps that leave the log usable if they fail.
+func (l *Log) prepareTruncation(offset int64) (t *truncation, err error) {
 	l.mu.Lock()
-	l.tail.drop()
-	l.write.marks.reset()
-	l.write.points.reset()
-	l.checkpoint.pending = nil
-	if l.rollover.prepared != nil {
-		l.rollover.prepared.discard(l.dir.disk)
-		l.rollover.prepared = nil
-	}
-	keep := l.segmentIndex(offset)
-	gone := l.segments[keep+1:]
-	l.segments = l.segments[:keep+1]
-	for _, s := range gone {
-		s.dropped = true
-	}
-	seg := l.segments[keep]
+	i := l.segmentIndex(offset)
+	t = &truncation{log: l, last: l.segments[i], removed: slices.Clone(l.segments[i+1:])}
 	l.mu.Unlock()
-	next, err := l.cutFiles(seg, gone, offset)
-	l.mu.Lock()
-	if err != nil {
-		return err
+	if t.pos, t.next, err = l.positionOf(t.last, offset); err != nil {
+		return nil, err
 	}
-	return l.afterCut(seg, next)
+	if t.snapshots, err = l.snapshotOffsets(); err != nil {
+		return nil, err
+	}
+	// The aborted transactions that remain are read back from the file afterwards.
+	if err := l.writeTxnIndexes(); err != nil {
+		return nil, err
+	}
+	// If a crash left the recovery point above the log end offset, recovery would report the difference as lost.
+	return t, l.lowerRecoveryPoint(t.next)
 }
 
-// cutFiles removes the segments behind seg, newest first, and cuts seg before the batch that holds offset.
-// It returns the offset that is appended next.
-func (l *Log) cutFiles(seg *segment, gone []*segment, offset int64) (next int64, err error) {
-	pos, next, err := l.positionOf(seg, offset)
-	if err != nil {
-		return 0, err
-	}
-	// Before anything is gone: a start that is told of more than it finds takes it for lost.
-	if err := l.lowerRecoveryPoint(next); err != nil {
-		return 0, err
-	}
-	for i := len(gone) - 1; i >= 0; i-- {
-		s := gone[i]
-		s.closeOut()
-		s.closeHandle()
-		s.forgetIndexes()
-		if err := removeSegmentFiles(l.dir.disk, s.path); err != nil {
-			return 0, err
-		}
-		// Else a loss of power could bring this one back without the one before it.
-		if err := vfs.SyncDir(l.dir.disk, l.path); err != nil {
-			return 0, err
-		}
-	}
-	for _, at := range l.snapshotOffsets() {
-		if at > offset {
-			if err := l.dir.disk.Remove(filepath.Join(l.path, baseName(at)+snapshotSuffix)); err != nil {
-				return 0, err
-			}
-		}
-	}
-	if err := vfs.SyncDir(l.dir.disk, l.path); err != nil {
-		return 0, err
-	}
-	seg.closeOut()
-	seg.closeHandle()
-	seg.closeIndexes()
-	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR)
-	if err != nil {
-		return 0, err
-	}
-	defer unix.Close(fd)
-	if err := l.dir.disk.Truncate(fd, pos); err != nil {
-		return 0, err
-	}
-	return next, l.dir.disk.Fsync(fd)
-}
-
-// lowerRecoveryPoint takes the recovery point back to offset, on the disk.
-func (l *Log) lowerRecoveryPoint(offset int64) error {
-	l.mu.Lock()
-	higher := l.checkpoint.recoveryPoint > offset
-	if higher {
-		l.checkpoint.recoveryPoint = offset
-		l.dir.recoveryPoints.Set(l.topic, l.partition, offset)
-		l.dir.compaction.truncateFromEnd(l, offset)
-	}
-	l.mu.Unlock()
-	if !higher {
-		return nil
-	}
-	if err := l.dir.recoveryPoints.Write(); err != nil {
-		return err
-	}
-	return l.dir.compaction.write()
-}
-
-// positionOf is where the batch that holds offset begins, by the file alone, and the offset that goes there.
+// positionOf returns the position in seg of the batch that contains offset, and the offset after the batch before it.
 func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error) {
 	scan, f, err := l.scanFile(seg)
 	if err != nil {
@@ -216,36 +181,169 @@ func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error
 	}
 	defer f.Release()
 	defer scan.Close()
-	pos, least := seg.seek(scan, seg.indexes.Load(), offset-1)
+	pos, next = seg.seek(scan, seg.indexes.Load(), offset-1)
 	for pos < seg.size {
-		b, err := scan.BatchAt(pos, least, math.MinInt32, false)
+		b, err := scan.BatchAt(pos, next, math.MinInt32, false)
 		if err != nil {
 			return 0, 0, err
 		}
 		if b == nil || b.LastOffset() >= offset {
 			break
 		}
-		pos, least = pos+int64(b.Size()), b.NextOffset()
+		pos, next = pos+int64(b.Size()), b.NextOffset()
 	}
-	return pos, least, nil
+	return pos, next, nil
 }
 
-// afterCut brings the log's state to what the files are now: as after a start.
-func (l *Log) afterCut(seg *segment, next int64) error {
-	fresh := newSegment(l.path, seg.baseOffset)
-	seg.dropped = true
-	l.segments[len(l.segments)-1] = fresh
-	if err := l.recoverSegment(len(l.segments)-1, next); err != nil {
+// lowerRecoveryPoint durably moves the recovery point back to offset, if it is higher.
+func (l *Log) lowerRecoveryPoint(offset int64) error {
+	l.mu.Lock()
+	l.recovery.recoveredTo = min(l.recovery.recoveredTo, offset)
+	if l.checkpoint.recoveryPoint > offset {
+		l.checkpoint.recoveryPoint = offset
+		l.dir.recoveryPoints.Set(l.topic, l.partition, offset)
+		l.dir.compaction.truncateFromEnd(l, offset)
+	}
+	l.mu.Unlock()
+	// Even if it was not higher: an earlier attempt may have lowered it in memory only.
+	return l.dir.space.RetryWithReserve(func() error {
+		return errors.Join(l.dir.recoveryPoints.Write(), l.dir.compaction.write())
+	})
+}
+
+// apply changes the files and then the state of the log. There is no way back, so it waits for file descriptors.
+func (t *truncation) apply() error {
+	l := t.log
+	t.detach()
+	var recovered *Log
+	err := l.dir.retryOnEMFILE(func() error {
+		return l.dir.space.RetryWithReserve(func() (err error) {
+			if err = t.changeFiles(); err == nil {
+				recovered, err = t.recover()
+			}
+			return err
+		})
+	})
+	if err != nil {
 		return err
 	}
-	end := max(fresh.nextOffset, l.start.Load())
-	l.end.Store(end)
+	t.install(recovered)
+	// If this fails the file keeps entries at or above the recovery point, which nothing trusts, until the next try.
+	if err := l.writeTxnIndexes(); err != nil {
+		l.dir.log.Warn("failed to truncate the transaction index; retrying at the next checkpoint", "dir", l.path, "err", err)
+	}
+	return nil
+}
+
+// detach takes the removed segments out of the log, and closes their files and those of the last one.
+func (t *truncation) detach() {
+	l := t.log
+	var files []*file
+	l.mu.Lock()
+	l.tail.drop()
+	l.write.marks.reset()
+	l.write.points.reset()
+	prepared := l.rollover.prepared
+	l.rollover.prepared = nil
+	for _, s := range append(t.removed, t.last) {
+		if s.out != nil {
+			files = append(files, s.out)
+		}
+		s.out, s.dropped = nil, true
+	}
+	l.segments = l.segments[:len(l.segments)-len(t.removed)]
+	l.mu.Unlock()
+
+	if prepared != nil {
+		prepared.discard(l.dir.disk)
+	}
+	for _, f := range files {
+		f.Release()
+	}
+	for _, s := range t.removed {
+		s.closeHandle()
+		s.forgetIndexes()
+	}
+	t.last.closeHandle()
+	t.last.closeIndexes()
+}
+
+// changeFiles removes segments, newest first, and truncates the last one. It can be repeated after an error.
+func (t *truncation) changeFiles() error {
+	disk, dir := t.log.dir.disk, t.log.path
+	for _, s := range slices.Backward(t.removed) {
+		if err := removeSegmentFiles(disk, s.path); err != nil {
+			return err
+		}
+		// Otherwise a power loss could bring this segment back without the one before it.
+		if err := vfs.SyncDir(disk, dir); err != nil {
+			return err
+		}
+	}
+	for _, at := range t.snapshots {
+		if at <= t.next {
+			continue
+		}
+		if err := disk.Remove(filepath.Join(dir, baseName(at)+snapshotSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := vfs.SyncDir(disk, dir); err != nil {
+		return err
+	}
+	fd, err := disk.Open(t.last.path+logSuffix, unix.O_RDWR)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	if err := disk.Truncate(fd, t.pos); err != nil {
+		return err
+	}
+	return disk.Fsync(fd)
+}
+
+// recover recovers the last segment and the producer state from the files, as a restart would. It works on a private
+// copy of the log, so that it reads and flushes without Log.mu. The copy shares the earlier segments, which do not change
+// during a truncation.
+func (t *truncation) recover() (*Log, error) {
+	l := t.log
+	l.mu.Lock()
+	options := l.opts
+	options.Config = l.cfg
+	c := newLog(l.dir, l.topic, l.partition, options)
+	c.path, c.segments, c.epochs = l.path, slices.Clone(l.segments), epoch.NewCache(slices.Clone(l.epochs.Entries()))
+	c.start.Store(l.start.Load())
+	l.mu.Unlock()
+	c.setLifecycle(logOpen) // this is no startup, so nothing is rewritten and no flush is deferred
+
+	i := len(c.segments) - 1
+	last := newSegment(c.path, t.last.baseOffset)
+	c.segments[i] = last
+	err := c.recoverSegment(i, t.next)
+	if err == nil {
+		err = c.recoverProducers(max(last.nextOffset, c.start.Load()))
+	}
+	if err != nil {
+		last.closeIndexes()
+	}
+	return c, err
+}
+
+// install gives the log the state that recover has found.
+func (t *truncation) install(recovered *Log) {
+	l, last := t.log, recovered.segments[len(recovered.segments)-1]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.segments[len(l.segments)-1] = last
+	end := max(last.nextOffset, l.start.Load())
 	l.durable.Store(end)
+	l.end.Store(end)
 	l.checkOffsets()
 	l.callbacks.notified.Store(min(l.callbacks.notified.Load(), end))
 	l.async.flushTarget = min(l.async.flushTarget, end)
-	l.epochs.TruncateFromEnd(end)
-	l.dir.fileWorker.submit(l.saveEpochs)
-	l.producers = producer.New(l.cfg.ProducerExpirationMs)
-	return l.recoverProducers(end)
+	l.truncateEpochs(end)
+	l.producers = recovered.producers
+	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
+	l.checkpoint.snapshotPath = recovered.checkpoint.snapshotPath
+	l.checkpoint.bytesSinceSnapshot = recovered.checkpoint.bytesSinceSnapshot
 }

@@ -24,6 +24,9 @@ type recoveryState struct {
 	modified    bool  // recovery found new batches or truncated a file
 	recoveredTo int64 // becomes the recovery point after the sync
 	replayedTo  int64 // the journal held records up to this offset; 0 once the log is open
+
+	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
+	abortsFrom    int64
 }
 
 // recover brings the log up from its directory. Segments wholly below the recovery point are taken as they are;
@@ -74,8 +77,12 @@ func (l *Log) recover() error {
 	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsyncedRecoveredFiles()) > 0, rp
 	// The batches that tell of an epoch are not read again once the recovery point has passed them.
 	if err := l.saveRecoveredEpochs(onDisk, rp); err != nil {
-		l.epochFile.writeFailed = true
+		l.epochFile.set(epochsWriteFailed)
 		l.dir.log.Warn("leader epochs not written", "dir", l.path, "err", err)
+		return nil
+	}
+	if err := l.writeTxnIndexes(); err != nil {
+		l.dir.log.Warn("failed to write a rebuilt transaction index; retrying at the next checkpoint", "dir", l.path, "err", err)
 		return nil
 	}
 	if !l.recovery.needsSync {
@@ -104,7 +111,7 @@ func (l *Log) saveRecoveredEpochs(onDisk []byte, rp int64) error {
 	if l.dir.clean || rp > 0 {
 		return nil
 	}
-	l.epochFile.unsynced = true // the first ones are flushed by the first checkpoint, and there has been none
+	l.epochFile.markUnsynced() // the first ones are flushed by the first checkpoint, and there has been none
 	return l.dir.rewriteFile(path)
 }
 

@@ -27,12 +27,12 @@ import (
 // that of Kafka, or of an earlier version, which ran in between, does not. Of each log the start still asks for the time of
 // the directory's last change and the sizes of the segments. What does not fit is recovered from its files.
 //
-//	"MRSTOP" | version uint16 (1) | id [16] | logs uint32 | logs x
+//	"MRSTOP" | version uint16 (2) | id [16] | logs uint32 | logs x
 //	    length uint32 | log, see (*stoppedLog).append; varints
 //	CRC-32C of all that, uint32; big-endian
 const (
 	manifestMagic       = "MRSTOP"
-	manifestVersion     = 1
+	manifestVersion     = 2
 	manifestHeaderBytes = len(manifestMagic) + 2 + 16 + 4
 	// A log with a larger producer snapshot is recovered: the file is not to become much larger than what it spares.
 	maxManifestSnapshotBytes = 64 << 10
@@ -84,7 +84,7 @@ func (l *Log) manifestEntry(doomed map[string]bool) *manifestEntry {
 	}
 	s := &manifestEntry{topic: l.topic, partition: l.partition, topicID: l.opts.TopicID, epochs: l.epochs.Entries()}
 	for i, seg := range l.segments {
-		if len(seg.badRanges()) > 0 || seg.suspect.Load() || seg.rebuildingIndex || i < n-1 && !seg.sealed() {
+		if len(seg.badRanges()) > 0 || seg.suspect.Load() || seg.rebuildingIndex || seg.aborts.dirty || i < n-1 && !seg.sealed() {
 			return nil
 		}
 		s.segments = append(s.segments, manifestSegment{seg.baseOffset, seg.size})
@@ -92,6 +92,9 @@ func (l *Log) manifestEntry(doomed map[string]bool) *manifestEntry {
 	last := l.segments[n-1]
 	if !last.timesKnown || last.rolled() || len(last.waiting) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
 		return nil
+	}
+	if len(last.aborts.txns) > 0 {
+		return nil // the active segment needs them in memory, and only recovery loads them
 	}
 	s.nextOffset, s.baseEpoch = last.nextOffset, last.baseEpoch
 	s.firstTimestamp, s.maxTimestamp, s.maxTimestampAt = last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt

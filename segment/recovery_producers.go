@@ -3,10 +3,10 @@ package segment
 import (
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strconv"
-	"strings"
 
 	"millrace/segment/batch"
 	"millrace/segment/vfs"
@@ -14,12 +14,19 @@ import (
 
 // recoverProducers loads the newest usable snapshot and replays the batches after it.
 func (l *Log) recoverProducers(end int64) error {
+	snapshots, err := l.snapshotOffsets()
+	if err != nil {
+		return err
+	}
+	if err := l.rebuildAborts(snapshots); err != nil { // first, because it may need a snapshot that is removed below
+		return err
+	}
 	from := l.start.Load()
 	if len(l.segments) > 0 {
 		from = l.segments[0].baseOffset
 	}
 	loaded, first, beyond := false, from, false
-	for _, at := range l.snapshotOffsets() {
+	for _, at := range snapshots {
 		path := filepath.Join(l.path, baseName(at)+snapshotSuffix)
 		// One from before the first segment says what was true before batches that retention has deleted. Producers that
 		// have gone on meanwhile would be told that their next batch is out of order; of one that is not known, any is next.
@@ -65,16 +72,22 @@ func (l *Log) isSegmentBase(offset int64) bool {
 }
 
 // snapshotOffsets lists the offsets of producer snapshots, newest first.
-func (l *Log) snapshotOffsets() (offsets []int64) {
-	names, _ := filepath.Glob(filepath.Join(l.path, "*"+snapshotSuffix))
-	for _, n := range names {
-		at, err := strconv.ParseInt(strings.TrimSuffix(filepath.Base(n), snapshotSuffix), 10, 64)
-		if err == nil && at >= 0 {
+func (l *Log) snapshotOffsets() ([]int64, error) {
+	offsets, err := listOffsets(l.path, snapshotSuffix)
+	slices.Reverse(offsets)
+	return offsets, err
+}
+
+// listOffsets returns, in ascending order, the offsets in the names of a partition directory's files that have suffix.
+func listOffsets(dir, suffix string) (offsets []int64, err error) {
+	entries, err := os.ReadDir(dir) // sorted by name, and the names are padded with zeros
+	for _, e := range entries {
+		stem, s := splitName(e.Name())
+		if at, err := strconv.ParseInt(stem, 10, 64); s == suffix && err == nil && at >= 0 && stem == baseName(at) {
 			offsets = append(offsets, at)
 		}
 	}
-	sort.Slice(offsets, func(i, j int) bool { return offsets[i] > offsets[j] })
-	return offsets
+	return offsets, err
 }
 
 // eachHeader calls f with the batches from offset on, at start. Control batches come whole; of others only the header

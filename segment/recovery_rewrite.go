@@ -55,7 +55,7 @@ func (r *segmentRecovery) rewriteIndexes() error {
 	if !r.mustRewrite() || r.seg == l.segments[len(l.segments)-1] {
 		return nil
 	}
-	return errors.Join(l.dir.rewriteFile(r.seg.path+offsetSuffix), l.dir.rewriteFile(r.seg.path+timeSuffix), l.dir.rewriteFile(r.seg.path+txnSuffix))
+	return errors.Join(l.dir.rewriteFile(r.seg.path+offsetSuffix), l.dir.rewriteFile(r.seg.path+timeSuffix))
 }
 
 func (r *segmentRecovery) rewriteBatches() error {

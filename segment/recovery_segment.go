@@ -57,6 +57,9 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	seg.size, seg.nextOffset = pos, least
 	seg.timesKnown = true
 	seg.createdMs = r.log.dir.nowMs()
+	if err := r.loadAborts(); err != nil {
+		return err
+	}
 	if err := r.truncateFile(fileSize); err != nil {
 		return err
 	}
@@ -270,7 +273,10 @@ func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset 
 		return 0, 0, false, err
 	}
 	if behind == nil {
-		return to, offset, r.next >= 0 && next > r.next || epoch > max(r.log.epochs.Latest(), 0)+maxEpochJump, nil
+		// Above the recovery point any epoch is possible, because leader-epoch-checkpoint may not have been flushed.
+		known := r.log.epochs.Latest()
+		unknownEpoch := offset <= r.recoveryPoint && known >= 0 && int64(epoch) > int64(known)+maxEpochJump
+		return to, offset, r.next >= 0 && next > r.next || unknownEpoch, nil
 	}
 	return to, behind.BaseOffset(), behind.BaseOffset() < next || behind.LeaderEpoch() < epoch, nil
 }
@@ -342,6 +348,9 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	last := b.LastOffset()
 	if last >= r.recoveryPoint {
 		r.markForRewrite(pos, pos+int64(b.Size()))
+		if b.IsControl() {
+			r.log.recovery.replayAbortsFrom(b.BaseOffset())
+		}
 	}
 	if seg.countTimestamp(b) {
 		seg.timesAt = pos

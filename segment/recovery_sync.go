@@ -57,7 +57,7 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 		l.mu.Lock()
 		if l.recovery.needsSync && l.canModify() {
 			l.recovery.needsSync = false
-			if !l.epochFile.writeFailed {
+			if !l.epochFile.writeFailed() {
 				l.advanceRecoveryPoint(l.recovery.recoveredTo)
 			}
 		}
@@ -112,7 +112,7 @@ func (l *Log) flushRecovered() error {
 func (l *Log) unsyncedRecoveredFiles() (files []string) {
 	for _, s := range l.segments {
 		if s.unsynced {
-			files = append(files, s.path+logSuffix, s.path+offsetSuffix, s.path+timeSuffix, s.path+txnSuffix)
+			files = append(files, s.path+logSuffix, s.path+offsetSuffix, s.path+timeSuffix)
 		}
 	}
 	return files
@@ -132,6 +132,7 @@ func (l *Log) syncBeforeAppend() error {
 			return err
 		}
 	}
-	l.recovery.needsSync, l.epochFile.unsynced = false, true
+	l.recovery.needsSync = false
+	l.epochFile.markUnsynced()
 	return nil
 }

@@ -44,6 +44,8 @@ type segment struct {
 	timesAt        int64 // where that batch is while the time index may not have it on the disk, else -1 (agedTimes)
 	createdMs      int64
 
+	aborts segmentAborts
+
 	bytesSinceIndex int
 	// journaled is the generation of the last journal file that has something of it, 0: none.
 	journaled uint64

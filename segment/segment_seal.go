@@ -34,7 +34,7 @@ func (l *Log) seal(seg *segment) {
 		return
 	}
 	err := l.dir.retryOnEMFILE(func() error { return l.sealFiles(seg, out) })
-	epochsFixed := l.ensureEpochsWritten()
+	derivedSynced := l.syncDerivedState()
 	owed := int64(-1)
 	defer func() { l.notifyDurable(owed) }() // without the lock
 	l.mu.Lock()
@@ -55,7 +55,7 @@ func (l *Log) seal(seg *segment) {
 		owed = l.flushedTo(seg.nextOffset) // an Async log: nothing else flushed it
 		l.changed.Broadcast()
 	}
-	if epochsFixed {
+	if derivedSynced {
 		l.advanceRecoveryPoint(seg.nextOffset)
 	}
 }
@@ -79,7 +79,7 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 		}
 	}
 	// The recovery point passes the segment: after that its indexes are believed.
-	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix} {
+	for _, suffix := range []string{offsetSuffix, timeSuffix} {
 		if err := vfs.SyncFile(l.dir.disk, seg.path+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("sync index: %w", err)
 		}

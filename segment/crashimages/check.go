@@ -205,7 +205,7 @@ func readState(l *segment.Log) (*state, error) {
 	if d := l.DurableOffset(); d != s.end {
 		return s, fmt.Errorf("durable up to %d, ends at %d", d, s.end)
 	}
-	next := s.start
+	next, txns := s.start, txnModel{open: map[int64]int64{}}
 	err := l.ReadBatches(s.start, s.end, func(b batch.Batch) error {
 		if !b.ValidCRC() {
 			return fmt.Errorf("batch at %d is damaged", b.BaseOffset())
@@ -217,6 +217,7 @@ func readState(l *segment.Log) (*state, error) {
 			return fmt.Errorf("batch at %d, expected at %d", b.BaseOffset(), next)
 		}
 		next = b.NextOffset()
+		txns.add(b)
 		s.batches = append(s.batches, foundBatch{b.BaseOffset(), b.LastOffset(), sum(b), b.ProducerID(), b.LastSequence()})
 		if e := l.EpochForOffset(b.LastOffset()); e != b.LeaderEpoch() {
 			return fmt.Errorf("batch at %d is of leader epoch %d, the log says %d", b.BaseOffset(), b.LeaderEpoch(), e)
@@ -229,9 +230,12 @@ func readState(l *segment.Log) (*state, error) {
 	if next < s.end {
 		return s, fmt.Errorf("batches end at %d, the log at %d", next, s.end)
 	}
+	if err := txns.check(l); err != nil {
+		return s, err
+	}
 	last := map[int64]int32{}
 	for _, b := range s.batches {
-		if b.producer >= 0 {
+		if b.producer >= 0 && b.sequence >= 0 { // a marker has no sequence number
 			last[b.producer] = b.sequence
 		}
 	}

@@ -19,6 +19,7 @@ var scenarios = []struct {
 	{"compaction", compaction},
 	{"rests", idleLogs},
 	{"moves", moves},
+	{"transactions", transactions},
 }
 
 func config(segmentBytes int32) segment.LogConfig {

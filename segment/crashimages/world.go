@@ -146,12 +146,10 @@ func (f *LogFacts) acknowledge(below int64, at int) {
 // append appends a batch of n records. It does not wait.
 func (l *liveLog) append(n, size int) {
 	w := l.w
-	b := &Batch{Base: l.LogEndOffset(), Durable: never, Truncated: span{never, never}, Compacted: span{never, never}, Producer: batch.NoProducerID}
 	build := batch.NewBuilder()
 	if w.rnd.IntN(2) == 0 {
-		b.Producer = 10 + int64(w.rnd.IntN(2))
-		build.ProducerID, build.ProducerEpoch, build.BaseSequence = b.Producer, 0, l.facts.nextSequence(b.Producer)
-		b.Sequence = build.BaseSequence + int32(n) - 1
+		producer := 10 + int64(w.rnd.IntN(2))
+		build.ProducerID, build.ProducerEpoch, build.BaseSequence = producer, 0, l.facts.nextSequence(producer)
 	}
 	value := make([]byte, 0, size+sha256.Size)
 	for i := range n {
@@ -164,9 +162,19 @@ func (l *liveLog) append(n, size int) {
 		}
 		build.Add(1_700_000_000_000+int64(i), nil, value[:size])
 	}
+	l.appendBuilt(build, build.BaseSequence+int32(n)-1)
+}
+
+// appendBuilt appends a batch and records it in the facts. lastSequence is that of its producer afterwards.
+func (l *liveLog) appendBuilt(build *batch.Builder, lastSequence int32) {
+	w := l.w
 	built, err := build.Build(nil)
 	w.must(err, "build")
-	b.Last, b.Sum = b.Base+int64(n)-1, sum(built)
+	base := l.LogEndOffset()
+	b := &Batch{
+		Base: base, Last: base + int64(built.LastOffsetDelta()), Sum: sum(built), Producer: build.ProducerID, Sequence: lastSequence,
+		Durable: never, Truncated: span{never, never}, Compacted: span{never, never},
+	}
 	w.mu.Lock()
 	l.facts.Batches = append(l.facts.Batches, b)
 	w.mu.Unlock()

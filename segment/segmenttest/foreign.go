@@ -13,7 +13,7 @@ func isIndex(path string) bool {
 	for _, state := range []string{".deleted", ".cleaned", ".swap", ".tmp"} {
 		name = strings.TrimSuffix(name, state)
 	}
-	return strings.HasSuffix(name, ".index") || strings.HasSuffix(name, ".timeindex") || strings.HasSuffix(name, ".txnindex")
+	return strings.HasSuffix(name, ".index") || strings.HasSuffix(name, ".timeindex")
 }
 
 // lookAll takes in what was done to indexes in all directories.
