@@ -36,24 +36,23 @@ func (s *checkpointState) waitsFor(offset int64) bool {
 	return s.pending != nil && s.pending.offset > offset
 }
 
-// What is appended since the last checkpoint is what a restart after kill -9 has to read again, so it is bounded, in
-// bytes: for each log, and for all logs of a dir together. To that comes what is written while a checkpoint is taken.
+// Crash recovery reads everything appended since the last checkpoint, so that amount is bounded per log and per log
+// dir. Data appended during a checkpoint comes on top.
 const (
 	defaultCheckpointBytes = 64 << 20
-	// snapshotBytes is how many bytes of a log a start has to look through for its producers, at most, besides those
-	// behind the recovery point: small enough to be quick, large enough that ten thousand logs do not write a file each for
-	// every checkpoint.
+	// snapshotBytes is how much is appended to a log between producer snapshots. Recovery scans that much for
+	// producers. A smaller value would make 10,000 logs write a file each in every checkpoint.
 	snapshotBytes = 1 << 20
-	// snapshotShare is how many times its own size that is at least: a log with 100,000 producers would write a snapshot of
-	// several MiB for each MiB of records.
+	// snapshotShare raises that interval to a multiple of the snapshot's size. A log with 100,000 producers would
+	// otherwise write several MiB of snapshot for each MiB of records.
 	snapshotShare = 16
 )
 
-// checkpointShare is how much of CheckpointBytes each log being written should have got, in the mean, before there is another
-// checkpoint: that costs a write and a flush for each.
+// A checkpoint costs a write and a flush per log. It is therefore not due until the open logs have received
+// 1/checkpointShare of CheckpointBytes on average.
 const checkpointShare = 128
 
-// checkpointDue counts n appended bytes and says whether the logs of the dir need a checkpoint.
+// checkpointDue counts n appended bytes and reports whether the log dir needs a checkpoint.
 func (d *Dir) checkpointDue(n int) bool {
 	sum := d.uncheckpointed.Add(int64(n))
 	if sum < 2*d.opts.CheckpointBytes || sum < d.openLogs.count.Load()*(d.opts.CheckpointBytes/checkpointShare) {
@@ -62,27 +61,27 @@ func (d *Dir) checkpointDue(n int) bool {
 	return d.uncheckpointed.CompareAndSwap(sum, 0)
 }
 
-// checkpoint is a recovery point being made: everything below offset goes to the segment files and the disk, and the
-// producer state as it was there is written, before the offset is.
+// checkpoint is one log's part of a checkpoint in progress. offset becomes the recovery point once the records below it
+// are on disk in their segment files, and the producer snapshot, if any, is written.
 type checkpoint struct {
 	log      *Log
 	offset   int64
-	snapshot []byte // until it is written
-	path     string // where it is; empty: there is none this time
-	obsolete string // the one before, to be removed
-	epochs   int    // which writing of the leader epochs is flushed too; 0: none
+	snapshot []byte // producer snapshot, until it is written
+	path     string // of the snapshot; empty if there is none
+	obsolete string // path of the previous snapshot, to be removed
+	epochs   int    // version of the leader epoch file to flush; 0 for none
 }
 
-// checkpointScope says what a round is for.
+// checkpointScope says what a checkpoint covers.
 type checkpointScope int8
 
 const (
-	scopeAll          checkpointScope = iota
-	scopeAllAndRotate                 // and the journal's file is ended, however little is in it
-	scopeOldestFile                   // what the journal's oldest file has, so that it can be used again
+	scopeAll          checkpointScope = iota // everything appended so far
+	scopeAllAndRotate                        // the same, and the current journal file is recycled too
+	scopeOldestFile                          // only the data in the oldest journal file
 )
 
-// runCheckpoint is one round. It says whether the journal's files that were full, or ended, are free again; with oldestFile that one.
+// runCheckpoint takes one checkpoint of all logs. It reports whether the full journal files in scope were recycled.
 func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 	defer func() { d.backpressure.CheckpointEnded(freed) }()
 	generation, upTo := d.journal.Rotate(x == scopeAllAndRotate), uint64(math.MaxUint64)
@@ -96,7 +95,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		c, ok := l.beginCheckpoint(upTo)
 		recyclable = recyclable && ok
 		if c != nil {
-			c.log.writeCheckpointSnapshot(c) // before the next log's is made: all of them may be more than there is memory
+			c.log.writeCheckpointSnapshot(c) // one at a time: all snapshots together may not fit in memory
 			points = append(points, c)
 			d.backpressure.CheckpointStep()
 		}
@@ -111,12 +110,12 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		d.backpressure.CheckpointStep()
 	}
 	points = written
-	d.fileWorker.drain() // segments that were rolled are sealed: recovery points must not pass others
+	d.fileWorker.drain() // a recovery point must not pass a rolled segment that is not sealed
 	if d.offline() != nil {
-		return false // what failed may be what is relied on below; asking again would not tell
+		return false // a failed flush is reported only once, so a later success proves nothing
 	}
 	if err := d.flushWritten(points); outOfFiles(err) {
-		d.log.Warn("no checkpoint for want of open files; it is tried again", "dir", d.opts.Path, "err", err)
+		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
 		d.housekeeping.wakeUp()
 		return false
 	} else if err != nil {
@@ -136,7 +135,8 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		err = d.recoveryPoints.Write()
 	}
 	if err != nil {
-		d.log.Warn("recovery points not written; the next start reads more", "err", err)
+		d.log.Warn("failed to write recovery points; the next startup will take longer",
+			"dir", d.opts.Path, "err", err)
 	}
 	for _, c := range points {
 		if c.obsolete != "" {
@@ -154,13 +154,13 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 	return true
 }
 
-// beginCheckpoint has what is appended so far written, or what the journal has of it up to a generation. c is nil if there is nothing to
-// gain. Not ok: the log has something in the journal alone, and is being changed.
+// beginCheckpoint starts the write-back of the log's data: up to journal generation upTo if that boundary is known,
+// otherwise all of it. c is nil if there is nothing to do. ok is false if the journal must be kept for this log.
 func (l *Log) beginCheckpoint(upTo uint64) (c *checkpoint, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lifecycle.closed() {
-		return nil, l.lifecycle != logAbandoned // what an abandoned log has in the journal is nowhere else
+		return nil, l.lifecycle != logAbandoned // the journal has the only copy of an abandoned log's data
 	}
 	if l.truncating() {
 		return nil, l.write.journalGeneration < l.dir.journal.Live() || l.firstUnflushed() == nil
@@ -181,12 +181,12 @@ func (l *Log) beginCheckpoint(upTo uint64) (c *checkpoint, ok bool) {
 		l.submit()
 		return c, true
 	}
-	if unborn := l.first(func(s *segment) bool { return !s.named }); unborn != nil {
-		// It waits for its name, on a full disk for long, and nothing of it is committed.
-		if unborn.baseOffset <= l.checkpoint.recoveryPoint {
+	if unnamed := l.first(func(s *segment) bool { return !s.named }); unnamed != nil {
+		// Nothing in this segment is committed until its file has its final name, which can take long on a full disk.
+		if unnamed.baseOffset <= l.checkpoint.recoveryPoint {
 			return nil, true
 		}
-		c.offset = unborn.baseOffset
+		c.offset = unnamed.baseOffset
 	} else if l.snapshotDue() {
 		c.snapshot = l.producers.AppendSnapshot(nil)
 		c.path = filepath.Join(l.path, baseName(end)+snapshotSuffix)
@@ -198,14 +198,14 @@ func (l *Log) beginCheckpoint(upTo uint64) (c *checkpoint, ok bool) {
 	return c, true
 }
 
-// snapshotDue says that so much was appended since the last producer snapshot that there should be another. Under l.mu.
+// snapshotDue reports whether enough was appended for a new producer snapshot. Log.mu must be held.
 func (l *Log) snapshotDue() bool {
 	return l.checkpoint.bytesSinceSnapshot >= max(snapshotBytes, snapshotShare*int64(l.producers.SnapshotBytes()))
 }
 
-// writeCheckpointSnapshot writes the snapshot of a checkpoint, if it has one, unless the log has ended or was cut meanwhile. Whoever does
-// either waits for it: the file may be one that closing writes as well, and its name that of a log made anew. A start does
-// not believe it before what it tells of is on the disk.
+// writeCheckpointSnapshot writes the checkpoint's producer snapshot, if any, unless the log was closed or truncated
+// since. Closing, deletion and truncation wait for this write: closing may write the same file, and a recreated log may
+// use the same path. Recovery ignores a snapshot whose records are not on disk.
 func (l *Log) writeCheckpointSnapshot(c *checkpoint) {
 	if c.snapshot == nil {
 		return
@@ -219,7 +219,7 @@ func (l *Log) writeCheckpointSnapshot(c *checkpoint) {
 	}
 	l.checkpoint.writingSnapshot = true
 	l.mu.Unlock()
-	if err := l.replaceSnapshot(path, snapshot); err == nil { // else the next start looks through more; that is all
+	if err := l.replaceSnapshot(path, snapshot); err == nil { // a failure only slows down recovery
 		c.path = path
 	}
 	l.mu.Lock()
@@ -228,8 +228,7 @@ func (l *Log) writeCheckpointSnapshot(c *checkpoint) {
 	l.changed.Broadcast()
 }
 
-// awaitWritten waits until everything below the checkpoint is in segment files, which the writer sees to. False: that is
-// not going to be.
+// awaitWritten waits until everything below c.offset is in the segment files. It returns false if that will not happen.
 func (l *Log) awaitWritten(c *checkpoint) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -247,7 +246,7 @@ func (l *Log) awaitWritten(c *checkpoint) bool {
 	}
 }
 
-// unflushed is a segment file with bytes that are written and maybe not on the disk.
+// unflushed is a segment file with written bytes that may not be on disk.
 type unflushed struct {
 	log    *Log
 	seg    *segment
@@ -256,11 +255,11 @@ type unflushed struct {
 	offset int64
 }
 
-// flushWritten flushes the segment files that need it, and with them the snapshots and leader epochs.
+// flushWritten flushes the segment files, time indexes, producer snapshots and leader epoch files of a checkpoint.
 func (d *Dir) flushWritten(points []*checkpoint) error {
 	var files []unflushed
 	var times []unsyncedTimeIndex
-	var paths []string // with their directories
+	var paths []string // flushed together with their directories
 	for _, c := range points {
 		files = c.log.unflushedFiles(files)
 		times = c.log.unsyncedTimeIndexes(times)
@@ -301,19 +300,19 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	return err
 }
 
-// timestampScanBytes is how many bytes before the recovery point a start looks through for the largest timestamp: the time index may have
-// reached the disk later than the log. By that timestamp a segment is deleted, so one that is older than half of the window is on
-// the disk in the index before the recovery point moves on.
+// timestampScanBytes is how far before the recovery point recovery looks for a segment's largest timestamp, because the
+// time index may reach the disk later than the log. Retention depends on that timestamp. If its batch is more than half
+// of this distance back, the time index is flushed before the recovery point advances.
 const timestampScanBytes = 1 << 20
 
-// unsyncedTimeIndex is a segment whose largest timestamp is that of a batch at position at, long before its end.
+// unsyncedTimeIndex is a time index that must be flushed. at is the position of the batch with the largest timestamp.
 type unsyncedTimeIndex struct {
 	log *Log
 	seg *segment
 	at  int64
 }
 
-// unsyncedTimeIndexes appends the log's.
+// unsyncedTimeIndexes appends the log's time indexes that must be flushed to times.
 func (l *Log) unsyncedTimeIndexes(times []unsyncedTimeIndex) []unsyncedTimeIndex {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -322,19 +321,19 @@ func (l *Log) unsyncedTimeIndexes(times []unsyncedTimeIndex) []unsyncedTimeIndex
 		if s.timesAt < 0 || s.size-s.timesAt <= timestampScanBytes/2 {
 			continue
 		}
-		entered := s.idle()
+		indexed := s.idle()
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()
-			entered = ok && ts == s.maxTimestamp && !x.times.Young() // without a file a start reads all of the segment
+			indexed = ok && ts == s.maxTimestamp && !x.times.Young() // without an index file, recovery reads it all
 		}
-		if entered {
+		if indexed {
 			times = append(times, unsyncedTimeIndex{l, s, s.timesAt})
 		}
 	}
 	return times
 }
 
-// flushed notes that the time index has it on the disk.
+// flushed records that the time index is on disk.
 func (t *unsyncedTimeIndex) flushed() {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()
@@ -343,7 +342,7 @@ func (t *unsyncedTimeIndex) flushed() {
 	}
 }
 
-// flushIfThere flushes a file and its directory. A log that was deleted meanwhile took it along.
+// flushIfThere flushes a file and its directory. A missing file is not an error: its log may have been deleted.
 func flushIfThere(disk Disk, path string) error {
 	err := vfs.SyncFile(disk, path)
 	if err == nil {
@@ -355,7 +354,7 @@ func flushIfThere(disk Disk, path string) error {
 	return err
 }
 
-// unflushedFiles appends the log's files that have to be flushed, with a reference to each.
+// unflushedFiles appends the log's segment files that must be flushed to files, and takes a reference to each.
 func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -371,7 +370,7 @@ func (l *Log) unflushedFiles(files []unflushed) []unflushed {
 	return files
 }
 
-// flushed notes that a file was flushed.
+// flushed records that the file is on disk, and acknowledges the records of an Async log that waited for that.
 func (f *unflushed) flushed() {
 	l := f.log
 	l.mu.Lock()
@@ -380,16 +379,16 @@ func (f *unflushed) flushed() {
 		return
 	}
 	f.seg.flushed = max(f.seg.flushed, f.pos)
-	owed := int64(-1)
+	acknowledged := int64(-1)
 	if oldest := l.firstUnflushed(); l.cfg.Durability == Async && (oldest == nil || oldest == f.seg) {
-		owed = l.flushedTo(f.offset)
+		acknowledged = l.flushedTo(f.offset)
 	}
 	l.changed.Broadcast()
 	l.mu.Unlock()
-	l.notifyDurable(owed)
+	l.notifyDurable(acknowledged)
 }
 
-// endCheckpoint advances the recovery point, whose data is on the disk.
+// endCheckpoint advances the recovery point to c.offset. The data below it must be on disk.
 func (l *Log) endCheckpoint(c *checkpoint) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -413,16 +412,20 @@ func (l *Log) endCheckpoint(c *checkpoint) {
 	}
 }
 
-// replaceSnapshot writes a producer snapshot, not durably. It only makes a start quicker, which is not what the reserve is for.
+// replaceSnapshot writes a producer snapshot without flushing it. A snapshot only speeds up recovery, so it does not
+// release the disk space reserve.
 func (l *Log) replaceSnapshot(path string, snapshot []byte) error {
-	return l.dir.space.Admit(l.opts.Config.SpacePriority, func() error { return vfs.Replace(l.dir.disk, path, snapshot, false) })
+	return l.dir.space.Admit(l.opts.Config.SpacePriority, func() error {
+		return vfs.Replace(l.dir.disk, path, snapshot, false)
+	})
 }
 
-// writeSnapshot writes a producer snapshot durably. Without one the next start reads more; that is all.
+// writeSnapshot writes a producer snapshot durably, and reports whether it succeeded. A failure only slows down the
+// next recovery.
 func (l *Log) writeSnapshot(path string, snapshot []byte) bool {
 	err := vfs.WriteAtomic(l.dir.disk, path, snapshot)
 	if err != nil && !l.isClosed() {
-		l.dir.log.Warn("producer snapshot not written", "file", path, "err", err)
+		l.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
 	}
 	return err == nil
 }
@@ -439,8 +442,8 @@ func (l *Log) isClosing() bool {
 	return l.lifecycle.stopping()
 }
 
-// advanceRecoveryPoint notes that everything below offset is on the disk and need not be read at the next start.
-// Under l.mu. The file is written at the end of the round, or when the keeper is done with what it has.
+// advanceRecoveryPoint records that everything below offset is on disk and needs no recovery. The recovery point file
+// is written at the end of the checkpoint, or when the file worker becomes idle. Log.mu must be held.
 func (l *Log) advanceRecoveryPoint(offset int64) {
 	if offset > l.checkpoint.recoveryPoint {
 		l.checkpoint.recoveryPoint = offset

@@ -14,29 +14,30 @@ import (
 // maxCheckpointDeferral is how long a saturated disk may delay checkpoints. It bounds the work of crash recovery.
 const maxCheckpointDeferral = time.Minute
 
-// checkpointer is the dir's goroutine for checkpoints. In each round, for all logs at once:
+// checkpointer is the goroutine that takes the checkpoints of a log dir. A checkpoint covers all logs:
 //
-//	the journal's file is ended, if it is nearly full or somebody waits for it to be recycled
-//	what is committed goes to the segment files, and is flushed
-//	producer snapshots are written where many bytes have passed since the last
-//	recovery points are advanced, on the disk
-//	the journal's files up to the one that was ended are free again
+//  1. Rotate the journal, if its current file is nearly full or a caller waits for it to be recycled.
+//  2. Write producer snapshots that are due.
+//  3. Write committed data back to the segment files, and flush them.
+//  4. Advance the recovery points on disk.
+//  5. Recycle the full journal files.
 //
-// While spills are put off (writer_deferred.go) a round that the journal needs is for its oldest files only: the rest would take too long. Any
-// other round goes through the files one by one first, and ends there if load has filled more of them meanwhile.
+// While write-back is deferred (writer_deferred.go), a checkpoint for a full journal covers only the oldest file,
+// because more would take too long. Any other checkpoint first recycles the files one by one, and stops there if new
+// files have filled up in the meantime.
 type checkpointer struct {
 	dir      *Dir
 	notifier notifier
 	quit     chan struct{}
 	done     chan struct{}
 
-	due  atomic.Bool   // a round is wanted
-	last moment.Moment // when the last one of everything ended
+	due  atomic.Bool   // a checkpoint was requested
+	last moment.Moment // when the last complete checkpoint ended
 
-	loaded []byte // for a file of the journal; mapped, nil while it is not needed
+	loaded []byte // mapped memory for one journal file; nil while not needed
 
 	mu      sync.Mutex
-	waiting []chan<- bool // of those who want the journal cut as well; they hear whether it was recycled
+	waiting []chan<- bool // callers of recycle, who receive its result
 }
 
 func newCheckpointer(d *Dir) *checkpointer {
@@ -45,23 +46,24 @@ func newCheckpointer(d *Dir) *checkpointer {
 	return r
 }
 
-// request asks for a round.
+// request asks for a checkpoint.
 func (r *checkpointer) request() {
 	if !r.due.Swap(true) {
 		r.notifier.wake()
 	}
 }
 
-// suggest asks for a round, unless the disk is busy: that is for what merely makes the next start quicker.
+// suggest asks for a checkpoint that would only speed up recovery. It is skipped while write-back is deferred, for up
+// to maxCheckpointDeferral.
 func (r *checkpointer) suggest() {
 	if !r.dir.deferWriteback() || r.last.Age() > maxCheckpointDeferral {
 		r.request()
 	}
 }
 
-// recycle waits for a round that ends the journal's file, and says whether everything that was in the journal
-// before was recycled. False: a log is being truncated, there is no descriptor for the round, or the dir is offline or closed; it
-// has paused then, so that it may be called again at once. No lock is held.
+// recycle waits for a checkpoint that rotates the journal, and reports whether everything journaled before the call was
+// recycled. It fails if a log is being truncated, file descriptors are exhausted, or the log dir is offline or closed.
+// After a failed checkpoint it sleeps briefly, so callers can retry in a loop. No lock may be held.
 func (r *checkpointer) recycle() bool {
 	answer := make(chan bool, 1)
 	r.mu.Lock()
@@ -109,7 +111,7 @@ func (r *checkpointer) run() {
 			if r.needed() && r.dir.offline() == nil {
 				r.notifier.wake()
 			}
-			r.dir.writer.wake() // for who waits for room in the journal
+			r.dir.writer.wake() // logs may be stalled on a full journal
 		}
 		if ok {
 			next()
@@ -118,24 +120,25 @@ func (r *checkpointer) run() {
 			time.AfterFunc(checkpointRetryDelay, next)
 		}
 		if r.loaded != nil {
-			time.AfterFunc(backpressure.DeferFor, r.notifier.wake) // to give it back
+			time.AfterFunc(backpressure.DeferFor, r.notifier.wake) // to unload
 		}
 	}
 	r.unload()
 }
 
+// needed reports whether the journal is so full that files must be recycled.
 func (r *checkpointer) needed() bool { return r.dir.journal.Full(r.dir.preallocator.canAllocate()) }
 
-// checkpoint does what is asked. What was put off is read from the journal file by file: many pieces of one by themselves take several times
-// as long.
+// checkpoint takes a checkpoint of the given scope. Journal-only data is written back one journal file at a time,
+// because reading a whole file is several times faster than reading its extents separately.
 func (r *checkpointer) checkpoint(x checkpointScope) (ok bool) {
 	d := r.dir
 	if x == scopeOldestFile {
 		return r.freeOldest()
 	}
 	if d.hasJournalOnlyData.Swap(false) {
-		// If files have been filled meanwhile, the round ends with what there was when it began. To take those along would be piece by
-		// piece, with no file free and no commit until the end.
+		// If more files filled up in the meantime, stop here. Including them would mean reading extent by extent, with
+		// no free file and therefore no commit until the end.
 		if r.freeUpTo(d.journal.Rotate(true)) && d.journal.Oldest() != 0 && d.hasJournalOnlyData.Load() {
 			r.last.Mark()
 			return true
@@ -146,7 +149,7 @@ func (r *checkpointer) checkpoint(x checkpointScope) (ok bool) {
 	return ok
 }
 
-// freeUpTo frees the files up to a generation, one by one. False: one of them could not be.
+// freeUpTo recycles the journal files up to generation last, one by one. It reports whether it recycled all of them.
 func (r *checkpointer) freeUpTo(last uint64) bool {
 	for g := r.dir.journal.Oldest(); g != 0 && g <= last; g = r.dir.journal.Oldest() {
 		if !r.freeOldest() {
@@ -156,16 +159,18 @@ func (r *checkpointer) freeUpTo(last uint64) bool {
 	return true
 }
 
-// freeOldest frees the oldest file.
+// freeOldest recycles the oldest journal file, and reports whether it succeeded.
 func (r *checkpointer) freeOldest() bool {
 	d := r.dir
 	d.backpressure.RecycleStarted(time.Now())
 	defer func() { d.backpressure.RecycleEnded(time.Now()) }()
-	if d.journal.FileBytes() > min(d.opts.SlabBytes, defaultJournalBytes) { // memory is scarce, or not counted on (LoadBytes)
+	// Do not load the file if memory is scarce, or if the file is larger than LoadBytes allows for.
+	if d.journal.FileBytes() > min(d.opts.SlabBytes, defaultJournalBytes) {
 		return d.runCheckpoint(scopeOldestFile)
 	}
 	if r.loaded == nil {
-		mem, err := unix.Mmap(-1, 0, int(d.journal.FileBytes()), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+		size := int(d.journal.FileBytes())
+		mem, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 		if err != nil {
 			return d.runCheckpoint(scopeOldestFile)
 		}
@@ -175,7 +180,8 @@ func (r *checkpointer) freeOldest() bool {
 	generation := d.journal.Oldest()
 	d.backpressure.CheckpointIOStarted()
 	if err := d.journal.Load(generation, r.loaded); err != nil {
-		d.log.Warn("journal file not read at once", "err", err) // whoever needs what cannot be read will find out
+		// Write-back reads the extents separately, and fails if one that it needs is unreadable.
+		d.log.Warn("failed to read a journal file for write-back; reading it in parts", "dir", d.opts.Path, "err", err)
 	}
 	d.backpressure.CheckpointIOEnded()
 	ok := d.runCheckpoint(scopeOldestFile)
@@ -183,7 +189,7 @@ func (r *checkpointer) freeOldest() bool {
 	return ok
 }
 
-// unload gives the memory back that a journal file is read into.
+// unload frees the memory that journal files are loaded into.
 func (r *checkpointer) unload() {
 	if r.loaded != nil {
 		_ = unix.Munmap(r.loaded)
@@ -191,7 +197,7 @@ func (r *checkpointer) unload() {
 	}
 }
 
-// checkpointRetryDelay is when a round that could not recycle the journal is repeated.
+// checkpointRetryDelay is the pause after a checkpoint that could not recycle the journal.
 const checkpointRetryDelay = 50 * time.Millisecond
 
 func (r *checkpointer) close() {
@@ -199,7 +205,7 @@ func (r *checkpointer) close() {
 	<-r.done
 }
 
-// notifier has a goroutine look whether there is something to do.
+// notifier wakes a background goroutine. Wakeups that arrive before it runs are merged.
 type notifier struct {
 	pending *atomic.Bool
 	signal  chan struct{} // capacity 1
@@ -212,10 +218,10 @@ func (b notifier) wake() {
 	if b.pending.Load() || b.pending.Swap(true) {
 		return
 	}
-	b.signal <- struct{}{} // there is room: nobody else has rung since the last look
+	b.signal <- struct{}{} // never blocks: pending allows one signal at a time
 }
 
-// wait waits until it is rung; false: quit was closed.
+// wait blocks until wake is called. It returns false if quit is closed.
 func (b notifier) wait(quit <-chan struct{}) bool {
 	select {
 	case <-quit:
@@ -226,7 +232,7 @@ func (b notifier) wait(quit <-chan struct{}) bool {
 	}
 }
 
-// pause waits for d; false: quit was closed meanwhile.
+// pause sleeps for d. It returns false if quit is closed first.
 func pause(quit <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-quit:

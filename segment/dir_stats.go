@@ -32,7 +32,7 @@ type dirStats struct {
 	appendedBatches, appendedBytes           atomic.Int64
 	writes, writtenBytes, flushes            atomic.Int64
 	inFlight                                 atomic.Int64
-	segmentsCreated, rolls, rests            atomic.Int64
+	segmentsCreated, rolls, idleCloses       atomic.Int64
 	segmentsDeleted, noSpace                 atomic.Int64
 	slabReadBytes, fileReadBytes             atomic.Int64
 	corruptReads, corruptRanges              atomic.Int64
@@ -49,8 +49,8 @@ type dirStats struct {
 // DirStats is a snapshot of a dir's counters since it was opened; bytes unless the name says otherwise.
 type DirStats struct {
 	Logs             int
-	LivelyLogs       int   // with an open active segment
-	Rests            int64 // of active segments that were closed
+	OpenLogs         int   // logs whose active segment is open
+	IdleCloses       int64 // times that an idle log closed its files
 	AppendedBatches  int64
 	AppendedBytes    int64
 	Writes           int64 // write operations; AppendedBatches/Writes is how well commits are grouped
@@ -68,13 +68,13 @@ type DirStats struct {
 	CorruptRanges    int64 // damaged ranges found at start and by scrubbing
 	RecoveredBytes   int64 // read by recovery
 	ReplayedBytes    int64 // taken from the commit journal at start
-	JournalWrites    int64 // commits that went to the journal, each for one log or many
-	JournalLogs      int64 // logs in them
-	JournalBytes     int64 // of the turns, padded; not the zeros that are written for later ones
-	DirectCommits    int64 // commits that went to a segment
-	Writebacks       int64 // writes to segments of what the journal had
+	JournalWrites    int64 // commit groups written to the journal
+	JournalLogs      int64 // logs in those groups, summed
+	JournalBytes     int64 // size of those groups with padding, excluding zero-filling
+	DirectCommits    int64 // commits written directly to a segment
+	Writebacks       int64 // non-durable writes of committed data to segments
 	WritebackBytes   int64
-	JournalReadBytes int64 // read from the journal for that, and written
+	JournalReadBytes int64 // journal-only data written back to segments
 	Checkpoints      int64
 	ScrubbedBytes    int64 // of sealed segments, held against their CRCs
 	ScrubPasses      int64 // times that all of them were
@@ -127,7 +127,7 @@ func (d *Dir) Stats() DirStats {
 	d.writer.mu.Lock()
 	out.QueuedLogs = int64(len(d.writer.pending))
 	d.writer.mu.Unlock()
-	out.LivelyLogs, out.Rests = len(d.openLogs.list()), s.rests.Load()
+	out.OpenLogs, out.IdleCloses = len(d.openLogs.list()), s.idleCloses.Load()
 	d.mu.Lock()
 	out.Logs = len(d.logs)
 	d.mu.Unlock()

@@ -27,7 +27,7 @@ func onJournal(t *testing.T) *harness {
 }
 
 // Logs that have something to write at the same time share one durable write.
-func TestLogsShareATurnOfTheJournal(t *testing.T) {
+func TestLogsShareACommitGroup(t *testing.T) {
 	h := onJournal(t)
 	disk := segmenttest.NewDisk()
 	h.opts.Disk = disk
@@ -45,15 +45,15 @@ func TestLogsShareATurnOfTheJournal(t *testing.T) {
 		l.settle()
 	}
 	after := d.Stats()
-	if turns, n := after.JournalWrites-before.JournalWrites, after.JournalLogs-before.JournalLogs; turns != 2 || n != 40 {
-		t.Errorf("%d turns for %d logs", turns, n)
+	if groups, n := after.JournalWrites-before.JournalWrites, after.JournalLogs-before.JournalLogs; groups != 2 || n != 40 {
+		t.Errorf("%d groups for %d logs", groups, n)
 	}
 	if n := after.DirectCommits - before.DirectCommits; n != 0 {
 		t.Errorf("%d commits went to segments", n)
 	}
 }
 
-func TestTheFormOfACommitGoesByItsSize(t *testing.T) {
+func TestTheCommitPathDependsOnTheSize(t *testing.T) {
 	h := newHarness(t, combination{"auto", "auto", "auto"}, t.TempDir())
 	d := h.open()
 	l := h.settledLogs(d, 1)[0]
@@ -62,19 +62,19 @@ func TestTheFormOfACommitGoesByItsSize(t *testing.T) {
 		l.settle()
 		return d.Stats().JournalWrites > 0
 	})
-	for _, c := range []struct{ size, turns, direct int64 }{{100, 1, 0}, {100_000, 0, 1}, {100, 1, 0}} {
+	for _, c := range []struct{ size, groups, direct int64 }{{100, 1, 0}, {100_000, 0, 1}, {100, 1, 0}} {
 		before := d.Stats()
 		l.append(build(t, 1, int(c.size), h.nowMs()))
 		l.settle()
 		after := d.Stats()
-		if turns, direct := after.JournalWrites-before.JournalWrites, after.DirectCommits-before.DirectCommits; turns != c.turns || direct != c.direct {
-			t.Errorf("%+v: %d turns, %d direct commits", c, turns, direct)
+		if groups, direct := after.JournalWrites-before.JournalWrites, after.DirectCommits-before.DirectCommits; groups != c.groups || direct != c.direct {
+			t.Errorf("%+v: %d groups, %d direct commits", c, groups, direct)
 		}
 	}
 }
 
-// A busy disk has the next turn at hand when it is done with one, and each is acknowledged by itself.
-func TestTwoTurnsAreUnderWayOnABusyDisk(t *testing.T) {
+// A busy disk has the next group at hand when it is done with one, and each is acknowledged by itself.
+func TestTwoGroupsAreInFlightOnABusyDisk(t *testing.T) {
 	h := newHarness(t, combination{"auto", "direct", "journal"}, t.TempDir()) // in the page cache there is one
 	disk := segmenttest.NewDisk()
 	h.opts.Disk, h.opts.AlwaysDeferWriteback = disk, true
@@ -217,8 +217,8 @@ func TestJournalFilesAreRecycled(t *testing.T) {
 	}
 }
 
-// A turn that fails is acknowledged to none of its logs.
-func TestFailedTurnTakesTheDirOffline(t *testing.T) {
+// A group that fails is acknowledged to none of its logs.
+func TestAFailedJournalWriteTakesTheDirOffline(t *testing.T) {
 	h := onJournal(t)
 	disk := segmenttest.NewDisk()
 	h.opts.Disk = disk
@@ -254,7 +254,7 @@ func TestNoSpaceForTheJournal(t *testing.T) {
 	l.append(build(t, 1, 100, h.nowMs()))
 	l.settle()
 	if s := d.Stats(); s.DirectCommits != 1 || s.JournalWrites != 0 {
-		t.Errorf("%d commits to the segment, %d turns", s.DirectCommits, s.JournalWrites)
+		t.Errorf("%d commits to the segment, %d groups", s.DirectCommits, s.JournalWrites)
 	}
 }
 
@@ -333,7 +333,7 @@ func TestNoRecoveryPointPassesWhatCouldNotBeWritten(t *testing.T) {
 	a := h.log(d, "a")
 	a.append(build(t, 1, 1000, h.nowMs()))
 	a.settle()
-	disk.FailNext(nil, unix.EIO) // the turn passes, the spill that the checkpoint asks for does not
+	disk.FailNext(nil, unix.EIO) // the group passes, the write-back that the checkpoint asks for does not
 	a.append(build(t, 1, 8000, h.nowMs()))
 	a.awaitFailure()
 	d.Close()
@@ -506,7 +506,7 @@ func TestNoWriteIsAcknowledgedWhileAFlushOfItsFileMayFail(t *testing.T) {
 }
 
 // A topic is switched between policies while it is written: nothing hangs, nobody waits in vain.
-func TestDurabilityChangesUnderWay(t *testing.T) {
+func TestDurabilityChangesDuringAppends(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.FlushMessages, h.cfg.FlushMs = 3, 1
 		d := h.open()
@@ -532,18 +532,18 @@ func TestDurabilityChangesUnderWay(t *testing.T) {
 	})
 }
 
-// inTurn is where in a turn the records of its first batch begin, if that is of t-0.
-const inTurn = 48 + 48 + int64(len("t-0")) + batch.HeaderSize
+// inGroup is where in a group the records of its first batch begin, if that is of t-0.
+const inGroup = 48 + 48 + int64(len("t-0")) + batch.HeaderSize
 
-// The last turn of a log is damaged, and others follow. Its offsets are not given out again, and it is all there if only headers are hit.
-func TestADamagedLastTurnMakesNoShorterLog(t *testing.T) {
+// The last group of a log is corrupt, and others follow. Its offsets are not given out again, and it is all there if only headers are hit.
+func TestACorruptLastGroupDoesNotShortenTheLog(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		at   int64
 		want int // batches
 	}{
-		{"header of the turn", 40, 5},
-		{"records", inTurn, 4},
+		{"header of the group", 40, 5},
+		{"records", inGroup, 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := onJournal(t)
@@ -577,14 +577,14 @@ func TestADamagedLastTurnMakesNoShorterLog(t *testing.T) {
 	}
 }
 
-// A turn of the journal is damaged, and what it held is in no segment yet: its records answer an error, and those that were
+// A group of the journal is corrupt, and what it held is in no segment yet: its records answer an error, and those that were
 // acknowledged after them are served, at their offsets.
-func TestADamagedTurnCostsItsOwnRecordsOnly(t *testing.T) {
+func TestACorruptGroupLosesOnlyItsOwnRecords(t *testing.T) {
 	const all = 20
 	for _, c := range []struct {
 		name    string
 		roll    int64 // the offset a second segment begins with; 0: there is none
-		damaged int64
+		corrupt int64
 		value   int // bytes; many have index entries, and are in the segment soon
 	}{
 		{"amid a segment", 0, 7, 10},
@@ -607,7 +607,7 @@ func TestADamagedTurnCostsItsOwnRecordsOnly(t *testing.T) {
 			if segments, _ := filepath.Glob(h.logFile("t", c.roll, ".log")); len(segments) != 1 {
 				t.Fatalf("no segment begins at %d", c.roll)
 			}
-			at := c.damaged*journal.Block + inTurn
+			at := c.corrupt*journal.Block + inGroup
 			corruptAt(t, filepath.Join(h.path, ".journal", "00000001"), at, at+8)
 			d := h.open()
 			for _, start := range []string{"after the crash", "after a clean stop", "after another crash"} {
@@ -615,18 +615,18 @@ func TestADamagedTurnCostsItsOwnRecordsOnly(t *testing.T) {
 				if l.LogEndOffset() != all {
 					t.Fatalf("%s: end offset %d, want %d", start, l.LogEndOffset(), all)
 				}
-				if n, err := readable(l, 0, all); int64(n) != c.damaged || !errors.Is(err, segment.ErrCorrupt) {
+				if n, err := readable(l, 0, all); int64(n) != c.corrupt || !errors.Is(err, segment.ErrCorrupt) {
 					t.Errorf("%s, from the start: %d batches, %v", start, n, err)
 				}
-				if c.damaged > 0 {
+				if c.corrupt > 0 {
 					sent, err := readAt(t, l, 0)
-					if size := batch.Batch(sent).Size(); err != nil || len(sent)%size != 0 || int64(len(sent)/size) > c.damaged {
+					if size := batch.Batch(sent).Size(); err != nil || len(sent)%size != 0 || int64(len(sent)/size) > c.corrupt {
 						t.Errorf("%s: a client is sent %d bytes, of which some are no batches, %v", start, len(sent), err)
 					}
 				}
-				waitFor(t, func() bool { // where the damage ends may have to be found again
-					n, err := readable(l, c.damaged+1, all)
-					return int64(n) == all-c.damaged-1 && err == nil
+				waitFor(t, func() bool { // where the corrupt range ends may have to be found again
+					n, err := readable(l, c.corrupt+1, all)
+					return int64(n) == all-c.corrupt-1 && err == nil
 				})
 				if start == "after the crash" {
 					if err := d.Close(); err != nil {

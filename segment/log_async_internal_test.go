@@ -3,7 +3,7 @@ package segment
 import "testing"
 
 // flush.messages was reached during a flush, and when that is done the timer of flush.ms is quicker than the writer.
-func TestFlushMsDoesNotReleaseWhatFlushMessagesWithholds(t *testing.T) {
+func TestFlushMsDoesNotReleaseAcksThatFlushMessagesBlocks(t *testing.T) {
 	l := &Log{cfg: LogConfig{Durability: Async, FlushMessages: 3}, async: asyncState{flushTarget: 2, unflushedRecords: 3}}
 	l.durable.Store(2)
 	l.end.Store(5)

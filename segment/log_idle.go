@@ -219,7 +219,7 @@ func (l *Log) closeIdle() bool {
 	l.tail.slabs = nil
 	l.write.marks, l.write.points, seg.journalOnly = markRing{}, pointRing{}, journalExtents{}
 	l.dir.openLogs.remove(l)
-	l.dir.stats.rests.Add(1)
+	l.dir.stats.idleCloses.Add(1)
 	return true
 }
 

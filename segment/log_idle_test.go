@@ -18,13 +18,13 @@ func TestAnIdleLogHoldsNothing(t *testing.T) {
 			l.append(build(t, 2, 700, h.nowMs()))
 			l.settle()
 			h.advance(2 * time.Minute)
-			waitFor(t, func() bool { return d.Stats().Rests == int64(i+1) })
+			waitFor(t, func() bool { return d.Stats().IdleCloses == int64(i+1) })
 			fi, err := os.Stat(h.logFile("t", 0, ".log"))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if s := d.Stats(); fi.Size() != l.Size() || s.LivelyLogs != 0 {
-				t.Errorf("the file has %d bytes for %d, %d logs are open", fi.Size(), l.Size(), s.LivelyLogs)
+			if s := d.Stats(); fi.Size() != l.Size() || s.OpenLogs != 0 {
+				t.Errorf("the file has %d bytes for %d, %d logs are open", fi.Size(), l.Size(), s.OpenLogs)
 			}
 			if ts, err := l.OffsetForTimestamp(0); err != nil || ts.Offset != 0 {
 				t.Errorf("look-up by time: %+v, %v", ts, err)
@@ -105,14 +105,14 @@ func TestWithFewFilesLogsAreOpenInTurn(t *testing.T) {
 					}
 					return err == nil
 				})
-				if n := d.Stats().LivelyLogs; n > 10 {
+				if n := d.Stats().OpenLogs; n > 10 {
 					t.Errorf("%d logs are open", n)
 				}
 			}
 			for _, l := range logs {
 				l.settle()
 			}
-			waitFor(t, func() bool { return d.Stats().LivelyLogs <= 9 })
+			waitFor(t, func() bool { return d.Stats().OpenLogs <= 9 })
 		}
 		for _, l := range logs {
 			if n := len(l.contents()); n != 2 {
@@ -130,7 +130,7 @@ func TestAClockThatIsPutBackPutsNothingOff(t *testing.T) {
 	}{
 		"a flush":   {func(c *segment.LogConfig) { c.Durability, c.FlushMs = segment.Async, 1000 }, func(_ *segment.Dir, l *watched) bool { return l.DurableOffset() == 1 }},
 		"a segment": {func(c *segment.LogConfig) { c.SegmentMs = 1000 }, func(d *segment.Dir, _ *watched) bool { return d.Stats().SegmentsCreated == 2 }},
-		"rest":      {func(*segment.LogConfig) {}, func(d *segment.Dir, _ *watched) bool { return d.Stats().Rests == 1 }},
+		"rest":      {func(*segment.LogConfig) {}, func(d *segment.Dir, _ *watched) bool { return d.Stats().IdleCloses == 1 }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := inMemory(t)

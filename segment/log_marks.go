@@ -1,25 +1,24 @@
 package segment
 
-// mark is a batch boundary in the active run: everything below offset is below pos of seg.
+// mark is a batch boundary: the records below offset end at position pos of seg.
 type mark struct {
 	seg    *segment
 	pos    int64
 	offset int64
 }
 
-// markRing is a queue of batch boundaries not written yet, a few for each write of the largest size, so that a write
-// can end at a batch. It does not allocate once it has grown.
+// markRing is a queue of uncommitted batch boundaries, so that a write of limited size can end at one. It does not
+// allocate once it has grown to its working size.
 type markRing struct {
 	buf  []mark
 	head int
 	n    int
 }
 
-// markEvery is the least distance of two marks, bytes.
+// markEvery is the approximate distance between marks, in bytes.
 const markEvery = 64 << 10
 
-// add enters a boundary unless the last one is close by, which it then replaces if that is not needed to bound
-// a write.
+// add appends a boundary. It replaces the last one instead if the one before that is less than markEvery away.
 func (r *markRing) add(m mark) {
 	if r.n >= 2 {
 		before, last := r.at(r.n-2), r.at(r.n-1)
@@ -54,7 +53,7 @@ func (r *markRing) upTo(seg *segment, pos int64) mark {
 	return best
 }
 
-// written forgets the marks up to and with m.
+// written removes the marks up to and including m.
 func (r *markRing) written(m mark) {
 	for r.n > 0 {
 		first := r.at(0)
@@ -72,8 +71,8 @@ func (r *markRing) reset() {
 	r.head, r.n = 0, 0
 }
 
-// pointRing remembers where the offsets are that were reported durable last: high watermarks and the positions
-// of consumers at the tail are among them, so that most reads need no search.
+// pointRing holds the batch boundaries of the most recent commits. The high watermark and consumers at the tail are
+// usually at one of them, so most reads need no index lookup.
 type pointRing struct {
 	points [8]mark
 	next   int

@@ -8,44 +8,44 @@ import (
 	"millrace/segment/uring"
 )
 
-// tailSlab is a slab that holds a piece of the log.
+// tailSlab is a slab that holds a range of a segment.
 type tailSlab struct {
 	slab *slab.Slab
 	gen  uint32
 	seg  *segment
 	pos  int64 // position in the file of the slab's first byte; a multiple of 4 KiB with direct I/O
-	used int   // bytes of it that are filled
+	used int   // number of bytes filled
 	mem  []byte
 }
 
 func (t *tailSlab) end() int64 { return t.pos + int64(t.used) }
 
-// tail is the run of slabs at a log's end. Guarded by Log.mu.
+// tail is the sequence of slabs that hold the end of a log. Guarded by Log.mu.
 //
 //	slabs  [ parked | parked | ... | owned | owned | current ]
 //	                                 ^ owned
 //
-// Parked slabs may have been recycled behind our back; TryRetain tells.
+// The pool may recycle a parked slab at any time. TryRetain detects that.
 type tail struct {
 	pool  *slab.Pool
 	align int64 // slabs begin at multiples of this in the file
-	// urgent: the node does not go on without this log.
+	// urgent is set for a log that the broker cannot work without. It may exceed the memory budget.
 	urgent bool
 
 	slabs   []tailSlab
 	owned   int  // index of the first slab the log still holds a reference to
-	current bool // the last slab takes more bytes
+	current bool // the last slab accepts more bytes
 
 	// partial is the log's last, partial block while no slab is current (direct I/O only): bytes
 	// [alignDown(size), size) of the active segment.
 	partial []byte
 
-	class    slab.Class // of the next slab
-	openedAt time.Time  // when the current slab was taken
-	spare    []*slab.Slab
+	class    slab.Class   // of the next slab
+	openedAt time.Time    // when the current slab was opened
+	spare    []*slab.Slab // reserved and not yet used
 }
 
-// room is how many bytes the current slab still takes.
+// room returns the free bytes in the current slab.
 func (t *tail) room() int {
 	if !t.current {
 		return 0
@@ -54,11 +54,11 @@ func (t *tail) room() int {
 	return len(last.mem) - last.used
 }
 
-// fastFill is the time within which a slab has to be filled for the next one to be larger, if there is room.
+// fastFill is the time within which a slab must fill up for the next one to be larger.
 const fastFill = time.Second
 
-// reserve makes sure that n more bytes of seg can be copied in without asking for memory again. False: the
-// budget is used up; nothing has changed.
+// reserve allocates the slabs for n more bytes of seg, so that write cannot fail. It returns false if the memory budget
+// is used up.
 func (t *tail) reserve(seg *segment, n int) bool {
 	need := n
 	if t.current && t.slabs[len(t.slabs)-1].seg == seg {
@@ -90,7 +90,7 @@ func (t *tail) reserve(seg *segment, n int) bool {
 		}
 		t.spare = append(t.spare, s)
 		need -= len(s.Bytes())
-		if len(t.spare) > maxSlabsPerBatch { // each would be a piece of the write
+		if len(t.spare) > maxSlabsPerBatch {
 			t.releaseSpare()
 			return false
 		}
@@ -98,15 +98,15 @@ func (t *tail) reserve(seg *segment, n int) bool {
 	return true
 }
 
-// maxSlabsPerBatch is how many slabs one batch may lie in, which matters where memory is short and slabs are smaller than asked for:
-// its write has a piece for each, besides those of its neighbours.
+// maxSlabsPerBatch limits the slabs of one batch, because each needs an iovec in a write that also covers other
+// batches. The limit matters when memory is short and the pool returns smaller slabs than requested.
 const maxSlabsPerBatch = uring.MaxIovecs / 2
 
-// targetSlabsPerBatch is how many slabs a batch may lie in before they are larger ones. With one, thousands of logs whose batches are a
-// little larger than the smallest slab took eight times the memory that they had bytes for.
+// targetSlabsPerBatch is how many slabs a batch may span before a larger class is used. With 1, thousands of logs whose
+// batches just exceeded the smallest slab used eight times as much memory as they had data.
 const targetSlabsPerBatch = 4
 
-// releaseSpare returns the spare slabs.
+// releaseSpare returns the reserved slabs to the pool.
 func (t *tail) releaseSpare() {
 	for _, s := range t.spare {
 		s.Release()
@@ -121,7 +121,7 @@ func (t *tail) get(c slab.Class) *slab.Slab {
 	return t.pool.Get(c)
 }
 
-// write copies p to the end of seg, which is at position pos. Reserve has been called.
+// write copies p to pos, which is the end of seg. The caller has called reserve.
 func (t *tail) write(seg *segment, pos int64, p []byte) {
 	t.pool.Filled(len(p))
 	for len(p) > 0 {
@@ -139,7 +139,7 @@ func (t *tail) write(seg *segment, pos int64, p []byte) {
 	}
 }
 
-// next makes a spare slab the current one, beginning at pos or, if that is inside a block, at the block's start.
+// next makes a reserved slab the current one. The slab starts at the beginning of the block that contains pos.
 func (t *tail) next(seg *segment, pos int64) {
 	s := t.spare[0]
 	copy(t.spare, t.spare[1:])
@@ -155,10 +155,10 @@ func (t *tail) next(seg *segment, pos int64) {
 	t.openedAt = time.Now()
 }
 
-// close ends the current slab: it takes no more bytes.
+// close stops appending to the current slab.
 func (t *tail) close() { t.current = false }
 
-// compact forgets recycled slabs at the front when they are half of the list.
+// compact removes recycled slabs from the front of a full list, if they are at least half of it.
 func (t *tail) compact() {
 	if len(t.slabs) < cap(t.slabs) {
 		return
@@ -176,8 +176,7 @@ func (t *tail) compact() {
 	t.owned -= dead
 }
 
-// park gives slabs to the pool that are written: all bytes of those before the current one that are below
-// seg.written. Caller has updated seg.written.
+// park hands the slabs that are full and completely written to the pool. The caller has updated seg.written.
 func (t *tail) park() {
 	for t.owned < len(t.slabs) {
 		ts := &t.slabs[t.owned]
@@ -195,8 +194,8 @@ func (t *tail) park() {
 	}
 }
 
-// firstFull is how many bytes of seg, from seg.written on, the first slab that is not given up holds if it is full;
-// more than there can be if it is not full or of another segment.
+// firstFull returns the unwritten bytes in the oldest owned slab, if that slab is full and belongs to seg. Otherwise it
+// returns math.MaxInt64.
 func (t *tail) firstFull(seg *segment) int64 {
 	if t.owned == len(t.slabs) || t.current && t.owned == len(t.slabs)-1 || t.slabs[t.owned].seg != seg {
 		return math.MaxInt64
@@ -204,8 +203,8 @@ func (t *tail) firstFull(seg *segment) int64 {
 	return t.slabs[t.owned].end() - seg.written
 }
 
-// releaseIdle gives up the current slab of a log that has fallen idle, if everything in it is written. The partial
-// block is kept aside for the next append.
+// releaseIdle parks the current slab if it is completely written and was opened at least idle ago. The last, partial
+// block is kept for the next append.
 func (t *tail) releaseIdle(idle time.Duration) {
 	if !t.current || t.owned != len(t.slabs)-1 || time.Since(t.openedAt) < idle {
 		return
@@ -220,7 +219,7 @@ func (t *tail) releaseIdle(idle time.Duration) {
 	t.park()
 }
 
-// keepPartial keeps the last, partial block aside, for the current slab is given up.
+// keepPartial copies the last, partial block before the current slab is parked.
 func (t *tail) keepPartial() {
 	last := &t.slabs[len(t.slabs)-1]
 	if part := last.end() % t.align; part != 0 {
@@ -228,7 +227,7 @@ func (t *tail) keepPartial() {
 	}
 }
 
-// drop gives everything back at once: the log is deleted, truncated or closed. Nothing is in flight.
+// drop releases all slabs when the log is deleted, truncated or closed. No write may be in flight.
 func (t *tail) drop() {
 	for i := range t.slabs {
 		if i < t.owned {
@@ -241,8 +240,8 @@ func (t *tail) drop() {
 	t.slabs, t.owned, t.current, t.partial = t.slabs[:0], 0, false, nil
 }
 
-// find returns the index of the slab that holds position pos of seg and takes a reference to it. If none does,
-// ok is false and until is the position of the next slab of seg that is still there, or seg.size.
+// find returns the index of the slab that holds position pos of seg, and takes a reference to it. If there is none, ok
+// is false and until is the position of the next slab of seg that is still in memory, or seg.size.
 func (t *tail) find(seg *segment, pos int64) (i int, until int64, ok bool) {
 	i = t.search(seg, pos)
 	if i >= 0 && pos < t.slabs[i].end() && t.slabs[i].seg == seg && t.retain(i) {
@@ -259,7 +258,7 @@ func (t *tail) find(seg *segment, pos int64) (i int, until int64, ok bool) {
 	return -1, seg.size, false
 }
 
-// search returns the last slab that begins at or before (seg, pos), -1 if there is none.
+// search returns the index of the last slab that begins at or before position pos of seg, or -1.
 func (t *tail) search(seg *segment, pos int64) int {
 	lo, hi := 0, len(t.slabs)
 	for lo < hi {
@@ -278,7 +277,7 @@ func (t *tail) retain(i int) bool {
 	return t.slabs[i].slab.TryRetain(t.slabs[i].gen)
 }
 
-// copyOut copies bytes of seg at pos that are in memory to b and says how many there were.
+// copyOut copies the bytes at pos of seg to b, as far as they are in memory, and returns their number.
 func (t *tail) copyOut(seg *segment, pos int64, b []byte) (n int) {
 	for n < len(b) {
 		i, _, ok := t.find(seg, pos+int64(n))

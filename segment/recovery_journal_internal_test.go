@@ -12,7 +12,7 @@ import (
 
 // A crash while a journal file is made free again may tear its first turn where the offset of a batch is, which no CRC covers. The segment has
 // all of it by then.
-func TestATornTurnDoesNotSpoilWhatTheSegmentHas(t *testing.T) {
+func TestATornGroupDoesNotCorruptTheSegment(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	dir := filepath.Join(d.opts.Path, "t-0")
 	if err := os.Mkdir(dir, 0o755); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // Logs that wait for room in the journal do not keep the checkpoint waiting that makes it.
-func TestWhoWaitsForTheJournalDoesNotKeepItFromBeingRecycled(t *testing.T) {
+func TestStalledLogsDoNotBlockJournalRecycling(t *testing.T) {
 	d := openDir(t, DirOptions{SlabBytes: 256 << 20, JournalBytes: 4 << 20})
 	b, ended := oneRecord(t, 30_000), make(chan struct{}, 300)
 	for i := range cap(ended) {
@@ -30,31 +30,31 @@ func TestWhoWaitsForTheJournalDoesNotKeepItFromBeingRecycled(t *testing.T) {
 			}
 		}()
 	}
-	patience := time.After(time.Minute)
+	timeout := time.After(time.Minute)
 	for n := range cap(ended) {
 		select {
 		case <-ended:
-		case <-patience:
+		case <-timeout:
 			panic(fmt.Sprintf("%d of %d logs are never durable", cap(ended)-n, cap(ended))) // nor would the dir close
 		}
 	}
 }
 
-// Nor do they wait for longer than a moment where that checkpoint itself waits: here for the keeper.
-func TestWhoWaitsForTheJournalDoesNotWaitForAll(t *testing.T) {
+// Stalled logs wait only briefly if the checkpoint itself is blocked, here by the file worker.
+func TestStalledLogsDoNotWaitForAStuckCheckpoint(t *testing.T) {
 	for name, opts := range map[string]DirOptions{
-		"in memory":          {JournalBytes: 8 << 20},
-		"on the shelf":       {JournalBytes: 8 << 20, AlwaysDeferWriteback: true},
-		"files below a turn": {JournalBytes: 2 << 20, AlwaysDeferWriteback: true},
+		"in memory":           {JournalBytes: 8 << 20},
+		"journal-only":        {JournalBytes: 8 << 20, AlwaysDeferWriteback: true},
+		"files below a group": {JournalBytes: 2 << 20, AlwaysDeferWriteback: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			opts.SlabBytes, opts.Disk = 256<<20, slowWrites{durable: true}
-			commitBesideABusyKeeper(t, openDir(t, opts))
+			commitWithABusyFileWorker(t, openDir(t, opts))
 		})
 	}
 }
 
-func commitBesideABusyKeeper(t *testing.T, d *Dir) {
+func commitWithABusyFileWorker(t *testing.T, d *Dir) {
 	b := oneRecord(t, 64_000)
 	var logs []*Log
 	for i := range 60 {

@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// asyncCoalesceDelay is how long bytes of an Async log may wait for others before the writer is given them. Nobody waits for that
-// write, and for few bytes it costs more than the append: at 1,000 records/s a third of the broker's CPU, and a tenth of the
-// latency, since it takes turns with the loops.
+// asyncCoalesceDelay is how long small appends to an Async log are collected before they are written. No client waits
+// for that write, and it costs more than the append: at 1,000 records/s, writing each one took a third of the broker's
+// CPU time and added a tenth to the latency.
 const asyncCoalesceDelay = 10 * time.Millisecond
 
-// asyncCoalescer holds the Async logs of a dir that have something to write, but not yet.
+// asyncCoalescer holds the Async logs of a log dir whose write is delayed.
 type asyncCoalescer struct {
 	mu    sync.Mutex
 	logs  []*Log
-	timer *time.Timer // runs while logs has any
+	timer *time.Timer // running while logs is not empty
 }
 
-// canCoalesce says that what was appended last may wait. Under Log.mu.
+// canCoalesce reports whether the write of the latest append to seg may be delayed. Log.mu must be held.
 func (l *Log) canCoalesce(seg *segment) bool {
 	n := len(l.segments)
 	return l.cfg.Durability == Async && seg.size-seg.written < directBytes && !l.async.flushing(l.durable.Load()) &&
 		seg.named && !l.lifecycle.stopping() && (n < 2 || l.segments[n-2].sealed())
 }
 
-// add puts the log on the list, unless it is there. Under Log.mu.
+// add enters the log, unless it is already here or queued in the writer. Log.mu must be held.
 func (z *asyncCoalescer) add(l *Log) {
 	if l.write.coalescing || l.write.commit == opQueued {
 		return
@@ -41,7 +41,7 @@ func (z *asyncCoalescer) add(l *Log) {
 	}
 }
 
-// submit hands all of them in.
+// submit passes all delayed logs to the writer.
 func (z *asyncCoalescer) submit() {
 	z.mu.Lock()
 	logs := z.logs

@@ -2,30 +2,31 @@ package segment
 
 import "millrace/segment/journal"
 
-// How far a segment of a log is:
+// Each segment has four positions:
 //
-//	0 ... flushed ... written ... committed ... size
-//	      in the file, on the disk
-//	                  in the file, maybe on the disk: all of it is in the journal as well, or the log is Async
-//	                              durable by the journal alone; in slabs for readers, or on the shelf
-//	                                            appended, not committed
+//	0 <= flushed <= written <= durablePos <= size
 //
-// A commit advances committed: by a durable write of the segment itself, which advances written too, or by the journal. A
-// spill advances written to committed. A checkpoint (checkpoint.go) advances flushed to written. For an Async log nothing has
-// to happen for bytes to count as committed.
+//	below flushed           in the file and on disk
+//	flushed to written      in the file, maybe not on disk; also in the journal, unless the log is Async
+//	written to durablePos   committed in the journal; in slabs too, unless it is journal-only data
+//	durablePos to size      appended to slabs, not committed
+//
+// A commit advances durablePos, either through the journal or by a direct write to the segment, which also advances
+// written. A write-back advances written to durablePos. A checkpoint (checkpoint.go) advances flushed to written. The
+// bytes of an Async log count as committed without any write.
 
-// commitPath is how new bytes of a log are committed, or what else is done with its segment file.
+// commitPath is the kind of operation that the writer performs for a log.
 type commitPath int8
 
 const (
 	noCommit   commitPath = iota
-	viaSegment            // one durable write to the segment
-	viaJournal            // part of a turn of the journal
-	flushOnly             // an Async log is flushed
-	writeback             // committed bytes are written to the segment, not durably
+	viaSegment            // a direct commit: one durable write to the segment
+	viaJournal            // an entry in a commit group
+	flushOnly             // a flush of an Async log
+	writeback             // a non-durable write of committed bytes to the segment
 )
 
-// What DirOptions.Commit can be.
+// Values of DirOptions.Commit.
 const (
 	commitAuto    = "auto"
 	commitDirect  = "direct"
@@ -33,29 +34,29 @@ const (
 )
 
 const (
-	// directBytes is from how many new bytes on a log is worth a durable write of its own. Such a write costs a flush and
-	// the conversion of the extent it falls in, which many at a time share; the journal costs a copy and a second write.
-	// Measured with 16 partitions and 2 GB: 0.8 broker CPU s/GB from 64 KiB on, 1.0 from 256 KiB, 1.2 with the journal only.
+	// directBytes is the commit size from which a log writes directly to its segment. A direct write costs a flush and
+	// an extent conversion; the journal costs a copy and a second write. Broker CPU time with 16 partitions was 0.8
+	// s/GB with this value, 1.0 with 256 KiB and 1.2 with the journal only.
 	directBytes = 64 << 10
-	// writebackBytes is how many bytes that only the journal has are worth a write to the segment.
+	// writebackBytes is how many journaled bytes a log collects before they are written back.
 	writebackBytes = 256 << 10
-	// maxWritebackBytes is the most of one spill, so that it does not keep the disk from commits.
+	// maxWritebackBytes limits the size of one write-back, so that it does not delay commits for long.
 	maxWritebackBytes = 1 << 20
 )
 
-// commitPathFor says how the log's next bytes are to be committed now; noCommit if there is nothing to commit, or if it
-// has to wait for what is under way. Under Log.mu, on the writer.
+// commitPathFor chooses how to commit the next bytes of the log. It returns noCommit if there are none or if the commit
+// must wait. Only the writer may call it, with Log.mu held.
 func (w *writer) commitPathFor(l *Log) commitPath {
 	if !l.canModify() || l.write.commit == opInFlight || w.dir.offline() != nil {
 		return noCommit
 	}
 	if l.cfg.Durability == Async {
 		l.commitAsync()
-		l.checkFlushMessages() // what came during the last flush
+		l.checkFlushMessages() // for records appended during the last flush
 	}
 	if l.async.flushing(l.durable.Load()) {
 		if seg := l.firstAwaitingWriteback(); seg != nil && seg.writtenOffset < l.async.flushTarget {
-			return noCommit // its spill comes first
+			return noCommit // write back first
 		}
 		if seg := l.first(func(s *segment) bool { return s.flushed < s.written }); seg != nil {
 			if !seg.writerMayFlush() {
@@ -63,10 +64,10 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 			}
 			return flushOnly
 		}
-		l.durable.Store(l.async.flushTarget) // a checkpoint has been quicker
+		l.durable.Store(l.async.flushTarget) // a checkpoint has already flushed it
 		w.pendingAcks = append(w.pendingAcks, l)
 		if l.cfg.Durability == Async && l.async.reached(l.cfg.FlushMessages) {
-			return w.commitPathFor(l) // what came since has to be flushed too
+			return w.commitPathFor(l) // records appended since then need a flush too
 		}
 	}
 	seg := l.firstUncommitted()
@@ -74,31 +75,34 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 		return noCommit
 	}
 	pending, mode := seg.size-seg.durablePos, w.dir.opts.Commit
-	// All of a segment before this one has to be in its file first: this one may be sealed as soon as it is written, and what
-	// is before a sealed segment is not looked at any more.
+	// A direct write must wait until earlier segments are written back: this segment may be sealed as soon as it is
+	// written, and nothing before a sealed segment is examined again. It must also wait for journal-only data, and for
+	// more journaled data than one write should carry.
 	before := l.firstAwaitingWriteback()
-	owes := before != nil && (before != seg || seg.hasJournalOnlyData() || seg.durablePos-seg.written > maxWritebackBytes)
-	if mode == commitJournal || mode == commitAuto && (pending < directBytes || owes && l.deferWriteback(before)) {
+	backlog := before != nil &&
+		(before != seg || seg.hasJournalOnlyData() || seg.durablePos-seg.written > maxWritebackBytes)
+	if mode == commitJournal || mode == commitAuto && (pending < directBytes || backlog && l.deferWriteback(before)) {
 		if w.groupAccepts(l, pending) {
 			return viaJournal
 		}
 		w.dir.preallocator.notifier.wake()
 		w.dir.checkpointer.notifier.wake()
-		// A few are better off with writes of their own than with waiting for a file. Many are not, and would have the file wait for them. But
-		// the checkpoint that makes room waits for those that are pending, and may itself wait for what takes long.
-		waits := w.dir.backpressure.ShouldStall(owes && (before.hasJournalOnlyData() || l.deferWriteback(before)),
+		// The journal is full. If few logs are pending, write them directly. If many are, wait: their writes would
+		// delay the next journal file. The exception is a log that the checkpoint itself is waiting for.
+		stall := w.dir.backpressure.ShouldStall(backlog && (before.hasJournalOnlyData() || l.deferWriteback(before)),
 			w.segments.commits.len() >= writeDepth && l.checkpoint.pending == nil)
-		if n := pending + journal.Overhead(l.name()); waits && n <= maxGroupBytes && w.dir.journal.ExpectsRoom(n+journal.Block, w.dir.preallocator.canAllocate()) {
+		if n := pending + journal.Overhead(l.name()); stall && n <= maxGroupBytes &&
+			w.dir.journal.ExpectsRoom(n+journal.Block, w.dir.preallocator.canAllocate()) {
 			w.stalled.add(l, n)
 			w.dir.backpressure.LogStalled()
 			return noCommit
 		}
 	}
-	if owes {
+	if backlog {
 		l.write.requestWriteback(before.durableOffset)
 	}
-	if owes || l.write.writingSegment() {
-		return noCommit // after the spill
+	if backlog || l.write.writingSegment() {
+		return noCommit // the log is queued again after the write-back
 	}
 	if w.dir.buffered() && !seg.writerMayFlush() {
 		return noCommit
@@ -106,14 +110,15 @@ func (w *writer) commitPathFor(l *Log) commitPath {
 	return viaSegment
 }
 
-// writerMayFlush says that nobody but the writer flushes the segment's file now; whoever does hands the log in again when that is done.
-// Under Log.mu.
+// writerMayFlush reports whether no other goroutine is flushing the segment's file. file.flush submits the log again
+// when it is done. Log.mu must be held.
 func (s *segment) writerMayFlush() bool { return s.out == nil || !s.out.flushWanted }
 
-// buffered says that a durable write is told of what became of earlier ones, as a flush is. A direct one is told of itself.
+// buffered reports whether the log dir uses buffered I/O. A durable write then also receives the errors of earlier
+// writes to the file, as a flush does. With direct I/O it receives only its own.
 func (d *Dir) buffered() bool { return d.directFlag == 0 }
 
-// commitAsync counts everything appended as committed.
+// commitAsync counts everything appended as committed. Log.mu must be held.
 func (l *Log) commitAsync() {
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		s := l.segments[i]
@@ -122,7 +127,7 @@ func (l *Log) commitAsync() {
 	l.write.marks.reset()
 }
 
-// writebackDue says that committed bytes should be written to their segment now. Under Log.mu.
+// writebackDue reports whether committed bytes should be written to their segment now. Log.mu must be held.
 func (l *Log) writebackDue() bool {
 	if l.lifecycle.closed() || l.write.writingSegment() || l.truncation == truncationCutting || l.dir.offline() != nil {
 		return false
@@ -131,21 +136,20 @@ func (l *Log) writebackDue() bool {
 	if seg == nil || !seg.named {
 		return false
 	}
-	if seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining || l.cfg.Durability == Async || l.write.writebackTo > seg.writtenOffset ||
-		l.async.flushTarget > max(l.durable.Load(), seg.writtenOffset) ||
+	if seg.rolled() || l.lifecycle == logClosing || l.truncation == truncationDraining || l.cfg.Durability == Async ||
+		l.write.writebackTo > seg.writtenOffset || l.async.flushing(max(l.durable.Load(), seg.writtenOffset)) ||
 		l.checkpoint.waitsFor(seg.writtenOffset) {
 		return true
 	}
 	if l.deferWriteback(seg) {
 		return false
 	}
-	// Thousands of logs with little each may hold all memory there is. So the shorter it is the smaller is what is worth it, and
-	// spills are as large as they can be.
-	debt := seg.durablePos - seg.written
-	return debt >= writebackBytes>>l.dir.pool.Pressure() || debt >= l.tail.firstFull(seg)
+	// Thousands of logs with little data each can fill the memory, so the threshold drops as memory pressure rises.
+	unwritten := seg.durablePos - seg.written
+	return unwritten >= writebackBytes>>l.dir.pool.Pressure() || unwritten >= l.tail.firstFull(seg)
 }
 
-// first returns the oldest segment that is not sealed and has what is asked for.
+// first returns the oldest unsealed segment that satisfies has, or nil. Log.mu must be held.
 func (l *Log) first(has func(s *segment) bool) (found *segment) {
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
 		if s := l.segments[i]; has(s) {
@@ -155,27 +159,27 @@ func (l *Log) first(has func(s *segment) bool) (found *segment) {
 	return found
 }
 
-// firstUncommitted is the oldest segment with bytes that are not committed.
+// firstUncommitted returns the oldest segment with uncommitted bytes.
 func (l *Log) firstUncommitted() *segment {
 	return l.first(func(s *segment) bool { return s.durablePos < s.size })
 }
 
-// firstAwaitingWriteback is the oldest segment with committed bytes that are not in its file.
+// firstAwaitingWriteback returns the oldest segment with committed bytes that are not in its file.
 func (l *Log) firstAwaitingWriteback() *segment {
 	return l.first(func(s *segment) bool { return s.written < s.durablePos })
 }
 
-// firstUnwritten is the oldest segment with bytes that are not in its file.
+// firstUnwritten returns the oldest segment with any bytes that are not in its file.
 func (l *Log) firstUnwritten() *segment {
 	return l.first(func(s *segment) bool { return s.written < s.size })
 }
 
-// firstUnflushed is the oldest segment with bytes that are not known to be on the disk in its own file.
+// firstUnflushed returns the oldest segment with bytes that are not known to be on disk in its file.
 func (l *Log) firstUnflushed() *segment {
 	return l.first(func(s *segment) bool { return s.flushed < s.size })
 }
 
-// committedTo advances the log to a batch boundary whose bytes are durable. Under Log.mu.
+// committedTo records that the log is durable up to the batch boundary m. Log.mu must be held.
 func (l *Log) committedTo(m mark) {
 	if m.pos > m.seg.durablePos { // unless the log became Async meanwhile
 		m.seg.durablePos, m.seg.durableOffset = m.pos, m.offset

@@ -7,31 +7,32 @@ import (
 	"millrace/segment/journal"
 )
 
-// While the disk has more to commit than it gets done, what the journal has is not written a second time at once: that is put off
-// until there is time, or until the journal is nearly full. It would fill the memory, so slabs are given up meanwhile whose bytes are
-// in the journal, and a segment remembers where they are there. Such bytes are on the shelf: writer_journalreader.go brings them to the segment.
+// While the disk is saturated, write-back is deferred until the load drops or the journal is nearly full. The unwritten
+// data would fill the memory, so slabs whose bytes are in the journal are released, and the segment records where the
+// journal has them. This is journal-only data. The journalReader writes it to the segment.
 
-// minMeanExtentBytes is how large pieces on the shelf have to be in the mean, bytes: each has to be remembered, and read by itself. Smaller ones
-// stay in slabs.
+// minMeanExtentBytes is the smallest average extent size for journal-only data. Each extent must be tracked and read
+// separately, so data in smaller extents stays in slabs.
 const minMeanExtentBytes = 4 << 10
 
-// journalExtents says where the journal has bytes of a segment that its file does not have. Guarded by Log.mu.
+// journalExtents records where the journal holds bytes that are not yet in a segment's file. Guarded by Log.mu.
 type journalExtents struct {
-	extents []journalExtent // ascending, one begins where the one before ends
-	// to is up to where slabs may be gone. Above segment.written: what is between is in the journal alone.
+	extents []journalExtent // ascending and contiguous
+	// to is the segment position up to which slabs may be released. The bytes from segment.written to it are
+	// journal-only.
 	to   int64
-	end  int64  // of the last piece, in the segment
-	edge []byte // the part of a block that the file ends with, if it was fetched; nil: not known
-	// fragmented: not all that is committed and not written is remembered, so what is not on the shelf yet has to stay in slabs.
+	end  int64  // segment position where the last extent ends
+	edge []byte // the partial last block of the segment's file, if the journalReader wrote it; else nil
+	// fragmented is set if extents does not cover all committed, unwritten bytes. No more slabs may then be released.
 	fragmented bool
 }
 
-// journalExtent is a piece of a segment in the journal.
+// journalExtent is a contiguous range of a segment in a journal file.
 type journalExtent struct {
-	pos        int64 // in the segment
-	next       int64 // offset behind it
+	pos        int64 // position in the segment
+	next       int64 // offset after its last record
 	file       *journal.File
-	at         int64 // in the file
+	at         int64 // position in the journal file
 	generation uint64
 }
 
@@ -48,17 +49,19 @@ func (l *Log) deferWriteback(seg *segment) bool {
 	return (seg.hasJournalOnlyData() || smallCommits) && l.dir.deferWriteback()
 }
 
-// hasJournalOnlyData says that some bytes are in the journal alone: the writer cannot write the segment before they are fetched. Under Log.mu.
+// hasJournalOnlyData reports whether some bytes of the segment are only in the journal. The writer cannot write to the
+// segment until the journalReader has written them. Log.mu must be held.
 func (s *segment) hasJournalOnlyData() bool { return s.written < s.journalOnly.to }
 
-// addJournalExtent notes where the journal has what it has just got, from p.pos to end. Under Log.mu.
+// addJournalExtent records where the journal holds the bytes from p.pos to end, which were just committed. Log.mu must
+// be held.
 func (s *segment) addJournalExtent(p journalExtent, end int64) {
 	h := &s.journalOnly
 	if len(h.extents) == 0 {
 		h.fragmented = h.fragmented || p.pos > s.written
 	} else {
-		few := int64(len(h.extents)) < 64 || end-h.extents[0].pos >= int64(len(h.extents))*minMeanExtentBytes
-		h.fragmented = h.fragmented || p.pos != h.end || !few // it may have been Async in between
+		compact := int64(len(h.extents)) < 64 || end-h.extents[0].pos >= int64(len(h.extents))*minMeanExtentBytes
+		h.fragmented = h.fragmented || p.pos != h.end || !compact // a period as an Async log leaves a gap
 	}
 	if !h.fragmented {
 		h.extents, h.end = append(h.extents, p), end
@@ -67,7 +70,7 @@ func (s *segment) addJournalExtent(p journalExtent, end int64) {
 	}
 }
 
-// dropWrittenExtents drops what the file has by now. Under Log.mu.
+// dropWrittenExtents drops the extents that are now in the segment's file. Log.mu must be held.
 func (s *segment) dropWrittenExtents() {
 	h := &s.journalOnly
 	if s.written >= s.durablePos {
@@ -84,31 +87,32 @@ func (s *segment) dropWrittenExtents() {
 	h.extents = slices.Delete(h.extents, 0, n)
 }
 
-// releaseJournaled gives slabs up whose bytes are committed, written or not, and says whether some are not. All: the one that takes more bytes as
-// well. Nothing of the log is being written from slabs. Under Log.mu.
-func (t *tail) releaseJournaled(all bool) (shelved bool) {
+// releaseJournaled parks the slabs whose bytes are committed, and reports whether that left journal-only data. If all
+// is set, it includes the partly filled current slab. No write from the slabs may be in flight. Log.mu must be held.
+func (t *tail) releaseJournaled(all bool) (journalOnly bool) {
 	for t.owned < len(t.slabs) {
 		ts := &t.slabs[t.owned]
-		if h := &ts.seg.journalOnly; ts.end() > ts.seg.written && (h.fragmented || len(h.extents) == 0 || ts.end() > h.end) {
-			return shelved
+		h := &ts.seg.journalOnly
+		if ts.end() > ts.seg.written && (h.fragmented || len(h.extents) == 0 || ts.end() > h.end) {
+			return journalOnly
 		}
 		if t.current && t.owned == len(t.slabs)-1 {
 			if t.room() > 0 && !all {
-				return shelved
+				return journalOnly
 			}
 			t.keepPartial()
 			t.current = false
 		}
 		ts.seg.journalOnly.to = max(ts.seg.journalOnly.to, ts.end())
-		shelved = shelved || ts.seg.hasJournalOnlyData()
+		journalOnly = journalOnly || ts.seg.hasJournalOnlyData()
 		t.pool.Park(ts.slab)
 		t.owned++
 	}
-	return shelved
+	return journalOnly
 }
 
-// restoreFromJournal has what is on the segment's shelf brought to its file, and waits for that, or answers ErrWouldBlock. The segment has to be
-// looked at again then. Under l.mu, which it gives up.
+// restoreFromJournal waits until the segment's journal-only data is in its file, or returns ErrWouldBlock if block is
+// false. Log.mu must be held and is released while waiting, so the caller must look at the segment again.
 func (l *Log) restoreFromJournal(seg *segment, block bool) error {
 	if !block {
 		return ErrWouldBlock
@@ -127,8 +131,8 @@ func (l *Log) restoreFromJournal(seg *segment, block bool) error {
 	return nil
 }
 
-// journalOnlyUpTo is the offset behind what the journal has of the log up to a generation. False: it is not known that there is more, or
-// where the journal has it. Under l.mu.
+// journalOnlyUpTo returns the offset that follows the log's data in journal files up to the given generation. ok is
+// false if no later data is known or the extents are incomplete. Log.mu must be held.
 func (l *Log) journalOnlyUpTo(generation uint64) (next int64, ok bool) {
 	first := len(l.segments)
 	for first > 0 && !l.segments[first-1].sealed() {
@@ -152,7 +156,8 @@ func (l *Log) journalOnlyUpTo(generation uint64) (next int64, ok bool) {
 	return 0, false
 }
 
-// awaitWriteback waits until what is committed now is in the segment files, or will not be. Under l.mu, which it gives up.
+// awaitWriteback waits until everything committed so far is in the segment files, or the log is closed or offline.
+// Log.mu must be held and is released while waiting.
 func (l *Log) awaitWriteback() {
 	end := l.durable.Load()
 	l.write.requestWriteback(end)

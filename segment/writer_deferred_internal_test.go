@@ -12,8 +12,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// A round that somebody waits for is also the one that was asked for: what is asked for later is not forgotten.
-func TestARoundIsNotForgottenBesideAnAwaitedOne(t *testing.T) {
+// A checkpoint that a caller waits for also serves a pending request. Later requests must not be lost.
+func TestCheckpointRequestsStillWorkAfterAnAwaitedOne(t *testing.T) {
 	d := openDir(t, DirOptions{Commit: commitDirect})
 	answer := make(chan bool, 1)
 	d.checkpointer.mu.Lock()
@@ -39,7 +39,7 @@ func TestABatchTooLargeForTheJournalIsCommitted(t *testing.T) {
 	}
 }
 
-func TestWhatIsPutOffIsThereForWhoTakesWhatIsGood(t *testing.T) {
+func TestReadGoodSeesJournalOnlyData(t *testing.T) {
 	d := openDir(t, DirOptions{AlwaysDeferWriteback: true, Commit: commitJournal})
 	l := openLog(t, d, "t", unlimited)
 	for range 3 {
@@ -76,7 +76,7 @@ func saturate(t *testing.T, l *Log) {
 	}
 }
 
-// heldWrites is a disk on which what is fetched from the journal waits until open is closed.
+// heldWrites is a disk on which write-back from the journal blocks until open is closed.
 type heldWrites struct {
 	RealDisk
 	open    chan struct{}
@@ -91,8 +91,8 @@ func (d *heldWrites) WriteAt(fd int, b []byte, off int64) error {
 	return d.RealDisk.WriteAt(fd, b, off)
 }
 
-// A round that went on to what had come during it freed no file until it had all of that, and all commits stood still for 15 s and more.
-func TestARoundUnderLoadEndsWithWhatThereWasWhenItBegan(t *testing.T) {
+// A checkpoint that included data appended during it recycled no file until the end, and stalled all commits for 15 s.
+func TestACheckpointUnderLoadCoversOnlyEarlierData(t *testing.T) {
 	disk := &heldWrites{open: make(chan struct{})}
 	d := openDir(t, DirOptions{AlwaysDeferWriteback: true, Disk: disk})
 	release := sync.OnceFunc(func() { close(disk.open) })
@@ -103,13 +103,13 @@ func TestARoundUnderLoadEndsWithWhatThereWasWhenItBegan(t *testing.T) {
 	recycled := make(chan bool, 1)
 	go func() { recycled <- d.checkpointer.recycle() }()
 	until(t, disk.waiting.Load)
-	for turns := d.stats.journalWrites.Load(); d.stats.journalWrites.Load() == turns; { // the first may go to the segment, for want of a file
+	for groups := d.stats.journalWrites.Load(); d.stats.journalWrites.Load() == groups; { // the first may go to the segment, for want of a file
 		commitPieces(t, late, 1)
 	}
 	d.journal.Rotate(true) // as if it were full
 	release()
 	if !<-recycled || d.journal.Live() <= first {
-		t.Error("the journal's file of before the round is not free")
+		t.Error("the journal file from before the checkpoint was not recycled")
 	}
 	late.mu.Lock()
 	defer late.mu.Unlock()
@@ -118,8 +118,8 @@ func TestARoundUnderLoadEndsWithWhatThereWasWhenItBegan(t *testing.T) {
 	}
 }
 
-// After a burst it takes many seconds until all that was put off is in the segments, and load goes on meanwhile.
-func TestWhatComesBehindAShelfDoesNotFillTheMemory(t *testing.T) {
+// After a burst, deferred write-back takes many seconds to catch up, and the load continues meanwhile.
+func TestAppendsAfterJournalOnlyDataDoNotFillTheMemory(t *testing.T) {
 	const memory = 4 << 20
 	d := openDir(t, DirOptions{SlabBytes: memory, JournalBytes: 32 << 20})
 	l := openLog(t, d, "t", unlimited)

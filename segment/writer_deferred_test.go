@@ -8,7 +8,7 @@ import (
 
 // What was committed by the journal, and left there because the disk was busy, is read, stopped and recovered like everything else, be it
 // far more than memory holds, or than the journal does.
-func TestWhatIsPutOffIsNotMissed(t *testing.T) {
+func TestDeferredWritebackLosesNothing(t *testing.T) {
 	for _, x := range []struct {
 		name    string
 		journal int64 // bytes of a file
@@ -45,7 +45,7 @@ func TestWhatIsPutOffIsNotMissed(t *testing.T) {
 					}
 				}
 				if s := d.Stats(); x.journal > 1<<20 && s.JournalReadBytes > s.AppendedBytes/2 {
-					t.Errorf("%d of %d bytes fetched before anybody wanted them", s.JournalReadBytes, s.AppendedBytes)
+					t.Errorf("%d of %d bytes read from the journal before they were needed", s.JournalReadBytes, s.AppendedBytes)
 				}
 				check(all[:logs/2])
 				if s := d.Stats(); s.JournalReadBytes == 0 {
@@ -72,7 +72,7 @@ type sparse struct{ segment.RealDisk }
 func (sparse) Fallocate(int, int64, int64) error { return nil }
 
 // The last block of a file is there in part only.
-func TestWhatIsPutOffGoesOnInsideABlock(t *testing.T) {
+func TestDeferredWritebackResumesInsideABlock(t *testing.T) {
 	h := newHarness(t, combination{"auto", "auto", late}, t.TempDir())
 	h.opts.Disk = sparse{}
 	for i := range 3 {

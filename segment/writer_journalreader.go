@@ -9,11 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxJournalReaders is how many logs have bytes fetched from the journal at the same time. Most of that is waiting for the disk.
+// maxJournalReaders is how many logs are written back from the journal at once. The work is mostly waiting for the
+// disk.
 const maxJournalReaders = 12
 
-// journalReader writes to segments what the journal alone has of them (writer_deferred.go), in the writer's place: it reads, and so it may wait. Its
-// goroutines and their memory are there while there is something to fetch.
+// journalReader writes journal-only data (writer_deferred.go) to its segments. The writer cannot do this, because
+// reading the journal blocks. The goroutines and their buffers exist only while there is work.
 type journalReader struct {
 	dir *Dir
 
@@ -24,7 +25,7 @@ type journalReader struct {
 	ended   sync.WaitGroup
 }
 
-// push hands in a log with bytes on the shelf. Under Log.mu, by who has set l.spillQueued.
+// push queues a log with journal-only data. The caller holds Log.mu and has set the log's write-back to opQueued.
 func (f *journalReader) push(l *Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -35,7 +36,7 @@ func (f *journalReader) push(l *Log) {
 	}
 }
 
-// close waits for what is under way and does nothing more. All logs are drained, or never will be.
+// close waits for the write-backs in flight, and drops the queued ones.
 func (f *journalReader) close() {
 	f.mu.Lock()
 	f.closed = true
@@ -57,7 +58,7 @@ func (f *journalReader) work() {
 	const room = maxWritebackBytes + 2*blockSize
 	mem, err := unix.Mmap(-1, 0, 2*room, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		f.dir.fail(fmt.Errorf("memory for %d bytes of the journal: %w", 2*room, err))
+		f.dir.fail(fmt.Errorf("map %d bytes to read the journal: %w", 2*room, err))
 	} else {
 		defer unix.Munmap(mem)
 	}
@@ -68,15 +69,9 @@ func (f *journalReader) work() {
 	}
 }
 
-// writeBackFromJournal writes the oldest bytes on the log's shelf to their segment, maxSpill at most. The log is handed to the writer then, which sees
-// whether there is more. mem and scratch are aligned memory.
+// writeBackFromJournal writes up to maxWritebackBytes of the log's oldest journal-only data to its segment, and queues
+// the log for the rest. mem and scratch must be block-aligned.
 func (l *Log) writeBackFromJournal(mem, scratch []byte) {
-	var out *file
-	defer func() {
-		if out != nil {
-			out.Release() // may close the file, so it runs after the unlock
-		}
-	}()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg := l.firstAwaitingWriteback()
@@ -86,12 +81,15 @@ func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 		l.changed.Broadcast()
 		return
 	}
-	if out = seg.retainOut(); out == nil {
+	out := seg.retainOut()
+	if out == nil {
 		l.write.writeback.set(opIdle)
 		l.changed.Broadcast()
 		return
 	}
-	f := journalCopy{written: seg.written, from: seg.written - seg.written%l.dir.align, edge: seg.journalOnly.edge, align: l.dir.align}
+	defer out.Release()
+	align := l.dir.align
+	f := journalCopy{written: seg.written, from: seg.written - seg.written%align, edge: seg.journalOnly.edge, align: align}
 	var upTo mark
 	f.extents, upTo = seg.nextJournalExtents(f.from + maxWritebackBytes)
 	if !f.extents[0].file.Hold() {
@@ -110,7 +108,8 @@ func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 		err = l.dir.disk.WriteAt(out.fd, b, f.from)
 	}
 	if err != nil {
-		l.dir.fail(fmt.Errorf("take bytes %d to %d of %s from the journal: %w", f.written, upTo.pos, seg.path+logSuffix, err))
+		l.dir.fail(fmt.Errorf("write back bytes %d to %d of %s from the journal: %w",
+			f.written, upTo.pos, seg.path+logSuffix, err))
 	}
 	l.mu.Lock()
 	l.write.writeback.set(opIdle)
@@ -127,46 +126,48 @@ func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 	l.changed.Broadcast()
 }
 
-// continueWriteback hands the log in for what is left. Under l.mu.
+// continueWriteback queues the log for its remaining write-back and commits. Log.mu must be held.
 func (l *Log) continueWriteback() {
-	if l.write.writeback == opIdle && l.writebackDue() && l.firstAwaitingWriteback().hasJournalOnlyData() { // the writer may not come to look at it before that
+	// Do not leave this to the writer, which ignores the log while its commit is queued or in flight.
+	if l.write.writeback == opIdle && l.writebackDue() && l.firstAwaitingWriteback().hasJournalOnlyData() {
 		l.write.writeback.set(opQueued)
 		l.dir.journalReader.push(l)
 	}
 	l.submit()
 }
 
-// nextJournalExtents returns the pieces of the shelf from written on that are in one file and end at or below most, one behind them that says
-// where that is, and how far the segment is written with them. At least one, if need be only a part of it. Under Log.mu.
-func (s *segment) nextJournalExtents(most int64) (pieces []journalExtent, upTo mark) {
+// nextJournalExtents returns the next journal-only extents that are in one journal file and end at or below limit,
+// followed by a sentinel whose pos is their end. If the first extent passes limit, it is used in part. upTo is how far
+// the segment is written afterwards. Log.mu must be held.
+func (s *segment) nextJournalExtents(limit int64) (extents []journalExtent, upTo mark) {
 	h := &s.journalOnly
 	for i, p := range h.extents {
 		end := h.end
 		if i+1 < len(h.extents) {
 			end = h.extents[i+1].pos
 		}
-		if p.pos >= h.to || i > 0 && (end > most || p.file != pieces[0].file) {
+		if p.pos >= h.to || i > 0 && (end > limit || p.file != extents[0].file) {
 			break
 		}
-		pieces, upTo = append(pieces, p), mark{s, end, p.next}
+		extents, upTo = append(extents, p), mark{s, end, p.next}
 	}
-	if upTo.pos > most {
+	if upTo.pos > limit {
 		s.setWritebackTarget()
-		upTo = mark{s, most, s.writtenOffset}
+		upTo = mark{s, limit, s.writtenOffset}
 	}
-	return append(pieces, journalExtent{pos: upTo.pos}), upTo
+	return append(extents, journalExtent{pos: upTo.pos}), upTo
 }
 
-// journalCopy is bytes of a segment on their way from the journal.
+// journalCopy is one copy of journal-only data to a segment.
 type journalCopy struct {
-	from    int64           // where the block begins that the file ends in
-	written int64           // where the file ends
-	edge    []byte          // what is between, if it is known; then the same for where it will end
-	extents []journalExtent // from written on, in one journal file, and one that says where they end
+	from    int64           // start of the last block of the segment's file
+	written int64           // end of the segment's file
+	edge    []byte          // the bytes between the two, if known; read replaces it with the new partial block
+	extents []journalExtent // as returned by nextJournalExtents
 	align   int64
 }
 
-// read puts them together in mem, from f.from on, in whole blocks.
+// read assembles the data in mem, as whole blocks that start at f.from.
 func (f *journalCopy) read(fd int, mem, scratch []byte) ([]byte, error) {
 	if n := int(f.written - f.from); len(f.edge) == n {
 		copy(mem, f.edge)
@@ -192,8 +193,8 @@ func (f *journalCopy) read(fd int, mem, scratch []byte) ([]byte, error) {
 	return mem[:whole], nil
 }
 
-// readSome reads at least n bytes at off into b, all of it unless the file ends there: what is read directly begins and ends with a block,
-// the file need not.
+// readSome reads at least n bytes at off into b. b is longer than n, because a direct read must cover whole blocks even
+// if the file ends earlier.
 func readSome(fd int, b []byte, n int, off int64) error {
 	for {
 		switch k, err := unix.Pread(fd, b, off); {
@@ -201,7 +202,7 @@ func readSome(fd int, b []byte, n int, off int64) error {
 		case err != nil:
 			return fmt.Errorf("read %d bytes at %d: %w", n, off, err)
 		case k < n:
-			return fmt.Errorf("read %d bytes at %d: file ends: %w", n, off, ErrCorrupt)
+			return fmt.Errorf("read %d bytes at %d: unexpected end of file: %w", n, off, ErrCorrupt)
 		default:
 			return nil
 		}

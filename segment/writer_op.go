@@ -77,7 +77,7 @@ func (s *segmentWrites) acquire(f *writeOp) {
 	}
 }
 
-// release frees a completed writeOp. It may close the segment's file, so Log.mu must not be held.
+// release frees a completed writeOp.
 func (s *segmentWrites) release(f *writeOp) {
 	if f.path == writeback {
 		s.writebacksInFlight--

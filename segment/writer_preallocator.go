@@ -6,15 +6,15 @@ import (
 	"millrace/segment/moment"
 )
 
-// journalPreallocator is the dir's goroutine that makes journal files before they are needed, which may take writing them.
+// journalPreallocator is the goroutine that creates and zero-fills journal files before they are needed.
 type journalPreallocator struct {
 	dir      *Dir
 	notifier notifier
 	quit     chan struct{}
 	done     chan struct{}
 
-	failed moment.Moment // when a file could not be made
-	warned bool          // the log says so
+	failed moment.Moment // when creating a file last failed
+	warned bool          // that failure was logged
 }
 
 func newJournalPreallocator(d *Dir) *journalPreallocator {
@@ -30,24 +30,25 @@ func (s *journalPreallocator) run() {
 	}
 }
 
-// allocateRetryDelay is when a journal file that could not be made is tried again.
+// allocateRetryDelay is the pause after a failure to create a journal file.
 const allocateRetryDelay = 5 * time.Second
 
-// canAllocate says that nothing speaks against another journal file.
+// canAllocate reports whether the journal may grow: there was no recent failure, and the disk is not full.
 func (s *journalPreallocator) canAllocate() bool {
 	return s.failed.Age() >= allocateRetryDelay && !s.dir.space.Released()
 }
 
-// allocate makes journal files as long as one is wanting. Without one commits go to the segments.
+// allocate creates journal files while the journal needs one. Without a file, commits go directly to the segments.
 func (s *journalPreallocator) allocate() {
 	d := s.dir
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
-		hurry := func() bool { return d.deferWriteback() || d.backpressure.Stalled() }
-		rest := func(t time.Duration) bool { return !hurry() && pause(s.quit, t) && !hurry() }
-		err := d.journal.Prepare(d.space.HasRoom, rest) // logs need what is left
+		urgent := func() bool { return d.deferWriteback() || d.backpressure.Stalled() }
+		yield := func(t time.Duration) bool { return !urgent() && pause(s.quit, t) && !urgent() }
+		err := d.journal.Prepare(d.space.HasRoom, yield) // the last free space is left to the logs
 		if err != nil {
 			if !s.warned {
-				d.log.Warn("no journal file; commits go to the segments", "dir", d.opts.Path, "err", err)
+				d.log.Warn("failed to create a journal file; commits may be slower",
+					"dir", d.opts.Path, "err", err)
 			}
 			s.failed.Mark()
 		}
@@ -57,7 +58,7 @@ func (s *journalPreallocator) allocate() {
 		}
 	}
 	if d.journal.NeedsFile() {
-		d.checkpointer.notifier.wake() // it has to do with the files there are
+		d.checkpointer.notifier.wake() // recycle the existing files instead
 	}
 }
 

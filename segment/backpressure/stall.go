@@ -87,8 +87,8 @@ func (p *Policy) Resume(room Room) bool {
 	return true
 }
 
-// Tick asks for a higher stall level if one stall has lasted since the previous tick. It reports whether the writer must
-// be woken to call Resume. One goroutine calls it, about once a second.
+// Tick asks for a higher stall level if one stall has lasted since the previous tick. It reports whether the writer
+// must be woken to call Resume. One goroutine calls it, about once a second.
 func (p *Policy) Tick() (wakeWriter bool) {
 	s := &p.stall
 	lastStall, lastProgress := s.tickStall, s.tickProgress

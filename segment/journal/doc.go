@@ -1,40 +1,45 @@
-// Package journal is the shared commit journal of a log dir: its format, its files, and reading it after a crash.
+// Package journal is the write-ahead log that the partitions of a log dir share. It owns the file format, the set of
+// journal files, and reading them after a crash.
 //
-// # What it is for
+// # Purpose
 //
-// A write that is durable costs a flush, whatever its size. When many logs have little to write each, the dir's writer
-// takes the new bytes of all of them in one turn: one write, one flush, into a file whose blocks were written before.
-// The bytes go to the segment files later, in large writes; a checkpoint then makes a journal file free for use again. Mostly they come
-// from memory. Where the disk was busy for long they may be in the journal alone, and are read from there (File.Read).
+// A durable write costs a flush, whatever its size. When many logs have a little to write each, the log dir's writer
+// collects their new bytes in one commit group. The group takes one write and one flush, into a file whose blocks are
+// already allocated. The bytes are written back to the segment files later, in large writes, and a checkpoint then
+// recycles the journal file. Write-back usually reads from memory. After a long period of disk saturation the journal
+// may hold the only copy, and write-back uses File.Read.
 //
 // # Format
 //
-// A file is a run of turns from its beginning on, each padded with zeros to a multiple of 4 KiB. Numbers are
-// little-endian.
+// A file is a sequence of commit groups, each padded with zeros to a multiple of 4 KiB. Numbers are little-endian.
 //
-//	turn   magic[8] crc32c[4] length[4] generation[8] sequence[8] entries[4] sum[4] salt[8], then the entries
+//	group  magic[8] crc32c[4] length[4] generation[8] sequence[8] entries[4] sum[4] salt[8], then the entries
 //	entry  length[4] nameLength[2] check[2] topicID[16] segment[8] position[8] end[8], name, then length bytes
 //
-// The CRC covers the header behind it, and with it sum, which is the CRC-32C of the entries. Length is the turn without its
-// padding. All turns of a file have the same generation, which is higher each time a file is taken into use, and the same
-// random salt, so that a record made to look like a turn is not taken for one. Sequences rise by one from turn to turn, over
-// the files too. Two turns may be under way at once, of different logs: then the highest bit of the second one's entries is
-// set, and after a crash it may be there without the first.
+// In a group, crc32c covers the rest of the header, sum is the CRC-32C of the entries, and length excludes the padding.
+// All groups of a file have the same generation, which rises each time a file is put into use. They also have the same
+// random salt, so that a record crafted to look like a group is not mistaken for one. The sequence rises by one with
+// each group, across files.
 //
-// An entry is physical: bytes [position, position+length) of the segment with that base offset in the partition directory
-// name. It ends at a batch boundary; end is the offset behind it. Check is the CRC-32C of the entry's header and name, folded to two bytes.
+// Two groups with disjoint logs may be in flight at once. The second then has the top bit of entries set, and after a
+// crash it may exist without the first.
 //
-// # What always holds
+// An entry is physical: it holds bytes [position, position+length) of the segment with base offset segment, in the
+// partition directory name. It ends at a batch boundary, and end is the next offset. check is the CRC-32C of the
+// entry's header and name, folded to two bytes.
 //
-//	a turn is believed whole or not at all; of one that others followed, and that is damaged, the sound parts are known
-//	the first turn of a file is written before another is placed anywhere, and the last before the next file is begun
-//	zeros may be written with a turn, behind it; nothing is placed until they are on the disk
-//	a file is used again only after everything in it is in segment files, on the disk, and after its first header was
-//	overwritten with zeros, on the disk: what was in it does not come back
+// # Invariants
 //
-// # Who calls what
+//   - A group is trusted whole or not at all. If a corrupt group is followed by others, its entries with valid headers
+//     are returned as Suspect.
+//   - The first group of a file completes before another is placed. The last completes before the next file is used.
+//   - A group may be written together with zeros that follow it. No other group is placed until they are on disk.
+//   - A file is reused only after all its data is on disk in segment files, and its first header is zeroed on disk. Its
+//     old content can therefore never be replayed.
 //
-// Claim, Place and Done are the writer's, Turn belongs to whoever fills it. Cut, Load, Unload and Recycle may be called from one other
-// goroutine, Prepare from one more, and block. Files are read by any, between Hold and Release. Scan is for the start, before there is a
-// Journal.
+// # Concurrency
+//
+// Only the writer calls Claim, Unclaim, Place and Done. A Group belongs to the goroutine that fills it. One other
+// goroutine calls Rotate, Load, Unload and Recycle, and a third calls Prepare; these block. Any goroutine may read a
+// File between Hold and Release. Scan is for startup, before a Journal exists.
 package journal

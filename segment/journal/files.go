@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Files is how the journal changes its directory. Package segment's Disk is one.
+// Files is the part of the file system that the journal changes. vfs.FS implements it.
 type Files interface {
 	Open(path string, flags int) (fd int, err error)
 	WriteAt(fd int, b []byte, off int64) error
@@ -21,28 +21,29 @@ type Files interface {
 	Remove(path string) error
 }
 
-// File is one journal file. Unless it was made in a hurry its blocks have all been written, so that a write in it changes no metadata.
+// File is one journal file. Unless it was needed urgently, it was filled with zeros, so that a write to it changes no
+// file system metadata.
 type File struct {
 	path    string
 	fd      int
 	size    int64
 	used    int64
-	written int64 // the blocks before it have been, in this use or before
+	written int64 // blocks below this have been written, in this incarnation or an earlier one
 	incarnation
 
-	readers sync.RWMutex // held to read by who reads, and to write before the file is used again
-	loaded  []byte       // its content while there are many readers; changes under readers
+	readers sync.RWMutex // read-locked by Hold; write-locked to change loaded and before recycling
+	loaded  []byte       // the file's content after Load; guarded by readers
 }
 
-// Hold keeps the file from being used again until Release, which has to come soon. False: not now, for a moment. Only while something in
-// it is in no segment file yet.
+// Hold keeps the file from being recycled until Release, which must follow soon. If it returns false, the caller should
+// retry shortly. It may be called only while the file holds data that is not in a segment file.
 func (f *File) Hold() bool { return f.readers.TryRLock() }
 
 // Release ends a Hold.
 func (f *File) Release() { f.readers.RUnlock() }
 
-// Read returns n bytes at off, valid until Release. They may be in scratch: page-aligned memory that is two blocks larger. Blocking,
-// between Hold and Release.
+// Read returns n bytes at off, which are valid until Release. It may use scratch, which must be page-aligned and two
+// blocks larger than n. Read blocks, and must be called between Hold and Release.
 func (f *File) Read(scratch []byte, off int64, n int) ([]byte, error) {
 	if f.loaded != nil {
 		return f.loaded[off:][:n], nil
@@ -72,11 +73,11 @@ func (f *File) readFull(b []byte, off int64) error {
 	return nil
 }
 
-// loadChunkBytes is how much Load reads at a time, so that commits come in between.
+// loadChunkBytes is the size of Load's reads. Commits can reach the disk between them.
 const loadChunkBytes = 1 << 20
 
-// Load reads the full file of a generation into mem, page-aligned and as large as the largest file, for who reads it in small pieces: a
-// disk may take as long for one of 16 KiB as for 256. Until Unload, or until the file is used again.
+// Load reads the full file of a generation into mem, which must be page-aligned and FileBytes long. Read is then served
+// from mem until Unload or Recycle. This pays off because a disk may take as long to read 16 KiB as 256 KiB.
 func (j *Journal) Load(generation uint64, mem []byte) error {
 	f := j.fullFile(generation)
 	if f == nil || f.used > int64(len(mem)) {
@@ -92,7 +93,7 @@ func (j *Journal) Load(generation uint64, mem []byte) error {
 	return nil
 }
 
-// Unload ends the use of Load's memory.
+// Unload stops using the memory that was passed to Load.
 func (j *Journal) Unload(generation uint64) {
 	if f := j.fullFile(generation); f != nil {
 		f.load(nil)
@@ -116,13 +117,13 @@ func (j *Journal) fullFile(generation uint64) *File {
 	return nil
 }
 
-// create makes a file of zeros, on the disk.
-func (j *Journal) create(path string, size int64, rest func(time.Duration) bool) (*File, error) {
+// create durably creates a journal file that reads as zeros.
+func (j *Journal) create(path string, size int64, yield func(time.Duration) bool) (*File, error) {
 	fd, err := j.disk.Open(path, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC|j.flags)
 	if err != nil {
 		return nil, err
 	}
-	written, err := j.fill(fd, size, rest)
+	written, err := j.fill(fd, size, yield)
 	if err == nil {
 		err = syncDir(j.disk, filepath.Dir(path))
 	}
@@ -135,17 +136,18 @@ func (j *Journal) create(path string, size int64, rest func(time.Duration) bool)
 }
 
 const (
-	// fillChunkBytes is how much of a new file is written and flushed at a time: a flush takes as long as all that was written before it, by
-	// whomever, and commits come in between. Written in one go, 256 MiB have commits take 35 ms.
+	// fillChunkBytes is how much of a new file is written and flushed at a time. A flush waits for all earlier writes
+	// to the disk, so writing 256 MiB at once delayed commits by 35 ms.
 	fillChunkBytes = 128 << 10
-	// maxFillPause is the longest pause between pieces.
+	// maxFillPause is the longest pause between chunks.
 	maxFillPause = 100 * time.Millisecond
 )
 
-// fill writes zeros, so that later writes neither allocate nor convert anything. It leaves the disk to commits as long as the journal
-// lasts and rest, which pauses, says so. Else the rest of the file is only allocated, and its turns write the blocks (Place): commits that
-// need the file at once would wait for all of it. It returns how much is written.
-func (j *Journal) fill(fd int, size int64, rest func(time.Duration) bool) (done int64, err error) {
+// fill allocates the file and writes zeros to it, so that later writes need no allocation or extent conversion. It
+// calls yield between chunks. It stops early if yield returns false or the journal is about to run out of room, because
+// commits would then wait for the whole file. Place initializes the remaining blocks. fill returns the number of bytes
+// written.
+func (j *Journal) fill(fd int, size int64, yield func(time.Duration) bool) (done int64, err error) {
 	if err := j.disk.Fallocate(fd, 0, size); err != nil {
 		return 0, err
 	}
@@ -156,22 +158,22 @@ func (j *Journal) fill(fd int, size int64, rest func(time.Duration) bool) (done 
 	defer unix.Munmap(zeros)
 	before := j.placed()
 	for done < size && j.roomOutlastsFill(size-done, done, before) {
-		piece, begun := zeros[:min(size-done, int64(len(zeros)))], time.Now()
-		if err := j.disk.WriteAt(fd, piece, done); err != nil {
+		chunk, begun := zeros[:min(size-done, int64(len(zeros)))], time.Now()
+		if err := j.disk.WriteAt(fd, chunk, done); err != nil {
 			return 0, err
 		}
 		if err := j.disk.Fsync(fd); err != nil {
 			return 0, err
 		}
-		if done += int64(len(piece)); done < size && !rest(min(3*time.Since(begun), maxFillPause)) {
+		if done += int64(len(chunk)); done < size && !yield(min(3*time.Since(begun), maxFillPause)) {
 			break
 		}
 	}
 	return done, j.disk.Fsync(fd)
 }
 
-// roomOutlastsFill says that the room there is lasts until a new file is full, or half as long: left bytes of it are missing, if turns come as
-// they did while done bytes were written. Before that, placed was since.
+// roomOutlastsFill reports whether the journal's room will last for at least half of the time that the rest of a fill
+// takes. done bytes of the new file are written and left remain. since is the value of placed when the fill began.
 func (j *Journal) roomOutlastsFill(left, done, since int64) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -179,15 +181,15 @@ func (j *Journal) roomOutlastsFill(left, done, since int64) bool {
 	return room > 0 && float64(left)*float64(j.total-since) <= 2*float64(room)*float64(done+fillChunkBytes)
 }
 
-// placed is the bytes of all turns so far.
+// placed returns the total size of all groups placed so far.
 func (j *Journal) placed() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.total
 }
 
-// invalidate takes away the first header, on the disk. The rest of its block is written as it is: a disk may write a part of the sectors and
-// lose power, and then the file has its first turn or none, and not a damaged one.
+// invalidate durably zeroes the first header of a file. The rest of that block is rewritten unchanged, so that after a
+// torn write the first group is either intact or absent, but never corrupt.
 func (j *Journal) invalidate(fd int) error {
 	block, err := unix.Mmap(-1, 0, Block, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
@@ -195,7 +197,7 @@ func (j *Journal) invalidate(fd int) error {
 	}
 	defer unix.Munmap(block)
 	if _, err := unix.Pread(fd, block, 0); err != nil {
-		clear(block) // nobody needs what cannot be read
+		clear(block) // the content is no longer needed
 	}
 	clear(block[:groupHeader])
 	if err := j.disk.WriteAt(fd, block, 0); err != nil {

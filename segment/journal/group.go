@@ -10,156 +10,157 @@ import (
 )
 
 const (
-	// Block is the alignment of turns in a file, and of their memory, bytes.
+	// Block is the alignment of groups in a file and in memory, in bytes.
 	Block = 4096
 
 	magic         = "MILLJRN4"
-	previousMagic = "MILLJRN3" // one turn at a time
+	previousMagic = "MILLJRN3" // never had two groups in flight
 	magicFamily   = "MILLJRN"
 	groupHeader   = 48
 	entryHeader   = 48
-	// concurrentFlag is set in the number of entries of a turn that was placed while the one before it was under way.
+	// concurrentFlag is set in a group's entry count if the previous group was in flight when it was placed.
 	concurrentFlag = 1 << 31
-	// maxName is the longest name of a partition directory, bytes.
+	// maxName is the maximum length of a partition directory name, in bytes.
 	maxName = 255
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Overhead is what a turn with one entry for the partition directory name needs besides the entry's bytes, without padding.
+// Overhead returns the size of the headers of a group with one entry for the partition directory name.
 func Overhead(name string) int64 { return int64(groupHeader + entryHeader + len(name)) }
 
-// Entry is a piece of one segment file.
+// Entry is a range of one segment file.
 type Entry struct {
 	Name     string // of the partition directory
 	TopicID  [16]byte
 	Segment  int64 // its base offset
 	Position int64 // in the segment file, bytes
-	End      int64 // offset behind the last record
+	End      int64 // offset after the last record
 	Data     []byte
-	// Suspect: its turn is damaged, and Data may be. The rest is as it was written.
+	// Suspect is set if the entry's group is corrupt. Data may then be corrupt too; the other fields are verified.
 	Suspect bool
 }
 
-// Group is one write of the journal while it is put together, in memory that may be handed to the kernel.
+// Group is a commit group that is being filled. Its memory is suitable for direct I/O.
 type Group struct {
 	mem     []byte // mapped
 	n       int
 	entries uint32
-	summed  int    // up to here
-	sum     uint32 // is the CRC of the entries
+	summed  int    // the entries below this position are included in sum
+	sum     uint32 // CRC-32C of the entries
 }
 
-// NewGroup makes an empty turn of at most size bytes, a multiple of Block.
+// NewGroup returns an empty group with a capacity of size bytes, which must be a multiple of Block.
 func NewGroup(size int) (*Group, error) {
 	mem, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
 		return nil, fmt.Errorf("mmap %d bytes: %w", size, err)
 	}
-	// On pages of 4 KiB a device that takes 256 pieces at a time writes 1 MiB of it, and then the next.
+	// With 4 KiB pages, a device that takes 256 scatter-gather segments would split the write at every MiB.
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
-	t := &Group{mem: mem}
-	t.Reset()
-	return t, nil
+	g := &Group{mem: mem}
+	g.Reset()
+	return g, nil
 }
 
-// Free gives the memory back. Nothing may be using it.
-func (t *Group) Free() {
-	_ = unix.Munmap(t.mem)
-	t.mem = nil
+// Free unmaps the group's memory. No write of it may be in flight.
+func (g *Group) Free() {
+	_ = unix.Munmap(g.mem)
+	g.mem = nil
 }
 
-// Empty says that there is no entry yet.
-func (t *Group) Empty() bool { return t.entries == 0 }
+// Empty reports whether the group has no entries.
+func (g *Group) Empty() bool { return g.entries == 0 }
 
-// Fits says whether an entry of n bytes can be added so that the turn is at most limit bytes long, padding included.
-func (t *Group) Fits(name string, n int, limit int64) bool {
-	end := t.n + entryHeader + len(name) + n
-	return end <= len(t.mem) && padded(end) <= limit && len(name) <= maxName
+// Fits reports whether an entry of n bytes can be added without the padded group exceeding limit bytes.
+func (g *Group) Fits(name string, n int, limit int64) bool {
+	end := g.n + entryHeader + len(name) + n
+	return end <= len(g.mem) && padded(end) <= limit && len(name) <= maxName
 }
 
-// Add adds an entry of n bytes that Fits and returns where they go, in memory and in the turn; the caller fills all of it. e.Data is not
-// used.
-func (t *Group) Add(e *Entry, n int) (data []byte, at int64) {
-	h := t.mem[t.n:][:entryHeader]
+// Add adds an entry of n bytes that Fits. It returns the memory for the data, which the caller must fill, and its
+// position in the group. e.Data is ignored.
+func (g *Group) Add(e *Entry, n int) (data []byte, at int64) {
+	h := g.mem[g.n:][:entryHeader]
 	binary.LittleEndian.PutUint32(h, uint32(n))
 	binary.LittleEndian.PutUint16(h[4:], uint16(len(e.Name)))
 	copy(h[8:], e.TopicID[:])
 	binary.LittleEndian.PutUint64(h[24:], uint64(e.Segment))
 	binary.LittleEndian.PutUint64(h[32:], uint64(e.Position))
 	binary.LittleEndian.PutUint64(h[40:], uint64(e.End))
-	t.n += entryHeader
-	t.n += copy(t.mem[t.n:], e.Name)
+	g.n += entryHeader
+	g.n += copy(g.mem[g.n:], e.Name)
 	binary.LittleEndian.PutUint16(h[6:], checkEntry(h[:entryHeader+len(e.Name)]))
-	data, at = t.mem[t.n:][:n:n], int64(t.n)
-	t.n += n
-	t.entries++
+	data, at = g.mem[g.n:][:n:n], int64(g.n)
+	g.n += n
+	g.entries++
 	return data, at
 }
 
-// Sum has the entries added so far checksummed now, while their bytes are in the processor's cache. Else it is done at the end.
-func (t *Group) Sum() {
-	t.sum = crc32.Update(t.sum, castagnoli, t.mem[t.summed:t.n])
-	t.summed = t.n
+// Sum checksums the entries added so far, while they are in the CPU cache. Place checksums any that remain.
+func (g *Group) Sum() {
+	g.sum = crc32.Update(g.sum, castagnoli, g.mem[g.summed:g.n])
+	g.summed = g.n
 }
 
-// Size is how long the turn is now, padding included.
-func (t *Group) Size() int { return int(padded(t.n)) }
+// Size returns the size of the group in bytes, including padding.
+func (g *Group) Size() int { return int(padded(g.n)) }
 
-// seal completes the turn for its place and returns what is to be written there. Beside: while the one before is under way.
-func (t *Group) seal(u incarnation, sequence uint64, beside bool) []byte {
-	entries := t.entries
-	if beside {
+// seal fills in the header and returns the bytes to write. concurrent means that the previous group is in flight.
+func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
+	entries := g.entries
+	if concurrent {
 		entries |= concurrentFlag
 	}
-	h := t.mem[:groupHeader]
+	h := g.mem[:groupHeader]
 	copy(h, magic)
-	binary.LittleEndian.PutUint32(h[12:], uint32(t.n))
+	binary.LittleEndian.PutUint32(h[12:], uint32(g.n))
 	binary.LittleEndian.PutUint64(h[16:], u.generation)
 	binary.LittleEndian.PutUint64(h[24:], sequence)
 	binary.LittleEndian.PutUint32(h[32:], entries)
-	t.Sum()
-	binary.LittleEndian.PutUint32(h[36:], t.sum)
+	g.Sum()
+	binary.LittleEndian.PutUint32(h[36:], g.sum)
 	binary.LittleEndian.PutUint64(h[40:], u.salt)
 	binary.LittleEndian.PutUint32(h[8:], crc32.Checksum(h[12:], castagnoli))
-	out := t.mem[:padded(t.n)]
-	clear(out[t.n:])
+	out := g.mem[:padded(g.n)]
+	clear(out[g.n:])
 	return out
 }
 
-// zeroFill is the sealed turn with zeros behind it, n bytes in all, or fewer if its memory ends before.
-func (t *Group) zeroFill(n int64) []byte {
-	out := t.mem[:min(n, int64(len(t.mem)))]
-	clear(out[t.Size():])
+// zeroFill returns the sealed group followed by zeros, up to n bytes or the group's capacity.
+func (g *Group) zeroFill(n int64) []byte {
+	out := g.mem[:min(n, int64(len(g.mem)))]
+	clear(out[g.Size():])
 	return out
 }
 
-// Reset empties the turn.
-func (t *Group) Reset() { t.n, t.entries, t.summed, t.sum = groupHeader, 0, groupHeader, 0 }
+// Reset empties the group.
+func (g *Group) Reset() { g.n, g.entries, g.summed, g.sum = groupHeader, 0, groupHeader, 0 }
 
 func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
 
-// incarnation is one use of a file from its beginning on. Turns of another use, and records that look like turns, do not have
-// its salt.
+// incarnation identifies one use of a file, from its first group until it is recycled. Stale groups and records that
+// look like groups do not have its salt.
 type incarnation struct{ generation, salt uint64 }
 
-// resembles says that u is v but for damage.
+// resembles reports whether u and v are equal, allowing for corruption.
 func (u incarnation) resembles(v incarnation) bool {
 	return u.salt == v.salt || u.generation == v.generation && bits.OnesCount64(u.salt^v.salt) <= 8
 }
 
-// parsedGroup is a turn that was read.
+// parsedGroup is a group that was read from a file.
 type parsedGroup struct {
 	incarnation
 	sequence   uint64
 	size       int64 // in the file, padding included
 	body       []byte
 	entries    int
-	concurrent bool   // the one before it may not have been written
-	before     []byte // in the file, behind the whole turn before it: damage, if anything
+	concurrent bool   // the previous group may not have been written
+	before     []byte // the bytes between the previous valid group and this one; corrupt, if any
 }
 
-// incarnationOf is the use that a header speaks of, be the turn whole or not. False: it is no header, or its magic is damaged.
+// incarnationOf returns the incarnation in the header at the start of b, without checking any CRC. ok is false if b is
+// too short or the magic is wrong.
 func incarnationOf(b []byte) (u incarnation, ok bool) {
 	if len(b) < groupHeader {
 		return u, false
@@ -168,19 +169,19 @@ func incarnationOf(b []byte) (u incarnation, ok bool) {
 	return u, string(b[:8]) == magic || string(b[:8]) == previousMagic
 }
 
-// validHeader says that b begins with a header as it was written, be the rest of the turn whole or not.
+// validHeader reports whether b begins with an intact group header. It does not check the entries.
 func validHeader(b []byte) bool {
 	_, ok := incarnationOf(b)
 	return ok && crc32.Checksum(b[12:groupHeader], castagnoli) == binary.LittleEndian.Uint32(b[8:])
 }
 
-// sizeIn is how long the turn is that a sound header speaks of, without padding.
+// sizeIn returns the group's size without padding from a valid header.
 func sizeIn(b []byte) int64 { return int64(binary.LittleEndian.Uint32(b[12:])) }
 
-// sequenceIn is the sequence of that turn.
+// sequenceIn returns the group's sequence from a valid header.
 func sequenceIn(b []byte) uint64 { return binary.LittleEndian.Uint64(b[24:]) }
 
-// parseGroup reads the turn that b begins with. False: there is none, or not all of it.
+// parseGroup parses the group at the start of b. ok is false if there is no complete, valid group.
 func parseGroup(b []byte) (t parsedGroup, ok bool) {
 	if t.incarnation, ok = incarnationOf(b); !ok {
 		return t, false
@@ -201,8 +202,8 @@ func parseGroup(b []byte) (t parsedGroup, ok bool) {
 	return t, true
 }
 
-// appendTo appends the entries. Their data is part of what was read. A turn with a valid CRC that makes no sense was
-// not written by this program, and is an error.
+// appendTo appends the group's entries, whose data points into the file. An invalid entry in a group with a valid CRC
+// is an error, because Millrace cannot have written it.
 func (t *parsedGroup) appendTo(entries []Entry) ([]Entry, error) {
 	b := t.body
 	for range t.entries {
@@ -216,7 +217,7 @@ func (t *parsedGroup) appendTo(entries []Entry) ([]Entry, error) {
 	return entries, nil
 }
 
-// parseEntry reads the entry that b begins with, size bytes. False: it makes no sense.
+// parseEntry parses the entry at the start of b and returns its size. ok is false if the entry is invalid.
 func parseEntry(b []byte) (e Entry, size int64, ok bool) {
 	if len(b) < entryHeader {
 		return e, 0, false

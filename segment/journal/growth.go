@@ -10,17 +10,18 @@ import (
 )
 
 const (
-	// firstBytes is the size of a journal's first file. Each further one is eight times larger, up to the limit or until half of one
-	// lasts for longEnough, so that a node with little to do has a small journal: commits wait for the zeros of a new file.
+	// firstBytes is the size of a journal's first file. Each further file is growth times larger, up to the maximum
+	// size or until half a file lasts for targetFillTime. A lightly loaded broker thus keeps a small journal, and its
+	// commits do not compete with the zero-filling of large files.
 	firstBytes = 1 << 20
 	growth     = 8
-	// targetFillTime is about the time between checkpoints: of two such files one is then free again before the other is half full. If not,
-	// the journal grows.
+	// targetFillTime is roughly the time between checkpoints. With two files that last so long, one is recycled before
+	// the other is half full.
 	targetFillTime = 5 * time.Second
 )
 
-// NeedsFile says that Prepare should be called: the current file is half full and none is spare, or only one of a journal that has
-// grown to its largest files, since while files are recycled there is nobody to make others.
+// NeedsFile reports whether Prepare should be called: the current file is half full and there is no spare. A journal
+// whose files have reached the maximum size keeps two spares.
 func (j *Journal) NeedsFile() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -35,7 +36,7 @@ func (j *Journal) needsFile() bool {
 	return len(j.spare) == 0 || busy && len(j.spare) == 1
 }
 
-// nextBytes is the size of the file that is wanting. Under j.mu.
+// nextBytes returns the size of the next file. j.mu must be held.
 func (j *Journal) nextBytes() int64 {
 	size := j.largest()
 	if j.files == 1 && float64(j.total-j.totalAtRotation)/float64(size/2) <= float64(time.Since(j.currentSince))/float64(targetFillTime) {
@@ -44,20 +45,20 @@ func (j *Journal) nextBytes() int64 {
 	return min(max(size*growth, firstBytes), j.maxFileBytes)
 }
 
-// ErrNoRoom: room has refused a file.
-var ErrNoRoom = errors.New("no room for a journal file")
+// ErrNoRoom means that the disk has too little free space for another journal file.
+var ErrNoRoom = errors.New("not enough disk space for a journal file")
 
-// Prepare makes a file if one is wanting, and room says that there may be one of that size. Blocking: it writes the whole file, and
-// leaves the disk to others in between for as long as it tells rest to. False: somebody waits for the caller, and it has to hurry.
-func (j *Journal) Prepare(room func(size int64) bool, rest func(time.Duration) bool) error {
+// Prepare creates a file if one is needed and hasRoom allows its size. It blocks while it fills the file with zeros.
+// Between chunks it calls yield, which should sleep for the given time, or return false if the file is needed at once.
+func (j *Journal) Prepare(hasRoom func(size int64) bool, yield func(time.Duration) bool) error {
 	j.mu.Lock()
 	if !j.needsFile() {
 		j.mu.Unlock()
 		return nil
 	}
 	size := j.nextBytes()
-	j.mu.Unlock() // the writer asks for it, with a log's lock held
-	if !room(size) {
+	j.mu.Unlock() // hasRoom may block, and the writer takes j.mu while it holds a log's mutex
+	if !hasRoom(size) {
 		return fmt.Errorf("%w of %d bytes", ErrNoRoom, size)
 	}
 	j.mu.Lock()
@@ -65,14 +66,14 @@ func (j *Journal) Prepare(room func(size int64) bool, rest func(time.Duration) b
 	path := filepath.Join(j.dir, fmt.Sprintf("%08d", j.names))
 	j.files++
 	j.mu.Unlock()
-	f, err := j.create(path, size, rest)
+	f, err := j.create(path, size, yield)
 	j.mu.Lock()
 	if err != nil {
 		j.files--
 		j.mu.Unlock()
-		return fmt.Errorf("journal file: %w", err)
+		return fmt.Errorf("create journal file: %w", err)
 	}
-	var outgrown []*File // recycled while this one was made
+	var outgrown []*File // smaller files that were recycled in the meantime
 	for len(j.spare) > 0 && j.spare[0].size < size {
 		outgrown, j.spare = append(outgrown, j.spare[0]), j.spare[1:]
 	}
@@ -85,7 +86,7 @@ func (j *Journal) Prepare(room func(size int64) bool, rest func(time.Duration) b
 	return nil
 }
 
-// drop gives up a file that has nothing valid, and is in no list any more.
+// drop closes and removes a file that holds no valid data and is in no list.
 func (j *Journal) drop(f *File) {
 	unix.Close(f.fd)
 	j.scheduleRemoval(f.path)

@@ -14,8 +14,8 @@ func TestAJournalGrowsWithItsLoadAndNotWithItsAge(t *testing.T) {
 		defer x.j.Close(false)
 		largest, checkpoint := int64(0), time.Now()
 		note := func(size int64) bool { largest = max(largest, size); return true }
-		write := func(turns int, every time.Duration) {
-			for range turns {
+		write := func(groups int, every time.Duration) {
+			for range groups {
 				if err := x.j.Prepare(note, noRest); err != nil {
 					t.Fatal(err)
 				}
@@ -42,7 +42,7 @@ func TestAJournalGrowsWithItsLoadAndNotWithItsAge(t *testing.T) {
 }
 
 // Kept, it would be full in a moment, and the journal grow again for that.
-func TestAFileThatBecomesFreeWhileALargerOneIsMadeGoes(t *testing.T) {
+func TestAFileRecycledWhileALargerOneIsCreatedIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newTester(t, t.TempDir(), 8<<20)
 		defer x.j.Close(false)

@@ -11,46 +11,47 @@ import (
 )
 
 const (
-	// MinFiles is how few files a journal may be limited to.
+	// MinFiles is the lowest limit on the number of files.
 	MinFiles = 4
-	// Depth is how many turns may be under way at once. Done and Scan count on there being no more than two.
+	// Depth is how many groups may be in flight at once. Done and Scan rely on it being at most 2.
 	Depth = 2
-	// zeroFillBytes is how far blocks are written at a time that were only allocated. The first write to one changes metadata, which takes
-	// as long again as the write of a small turn; so such a turn, of smallTurn at most, takes along the zeros for those behind it.
+	// The first write to a block that was only allocated changes file system metadata, which doubles the latency of a
+	// small group. A group of at most smallGroupBytes therefore also writes zeros up to the next multiple of
+	// zeroFillBytes.
 	zeroFillBytes   = 256 << 10
 	smallGroupBytes = zeroFillBytes / 8
 )
 
-// Journal is the files that turns go to.
+// Journal is the set of files that commit groups are written to.
 type Journal struct {
 	disk            Files
 	dir             string
-	maxFileBytes    int64 // bytes of the largest file
-	maxFiles        int   // files
-	flags           int   // O_DIRECT or 0
+	maxFileBytes    int64
+	maxFiles        int
+	flags           int // O_DIRECT or 0
 	scheduleRemoval func(path string)
 
 	mu              sync.Mutex
-	changed         sync.Cond // a turn was placed, or is written, or never will be
+	changed         sync.Cond // broadcast when a claim ends, a group completes, or Abort is called
 	current         *File
-	currentSince    time.Time // when the last one was taken into use
+	currentSince    time.Time // when the latest file was put into use
 	totalAtRotation int64     // total at that time
 	full            []*File   // oldest generation first; to be recycled
 	spare           []*File   // the largest comes last
 	files           int
-	names           int
+	names           int // the number in the name of the newest file
 	generation      uint64
-	sequence        uint64 // of the last turn placed
-	first           uint64 // of the first one in the current file
-	lastZeroFill    uint64 // of the last one that was written with zeros behind it
-	done            uint64 // up to here all turns are written
-	doneOutOfOrder  bool   // and the one behind the next is
-	total           int64  // bytes of all turns placed
-	claimed         bool   // the writer is putting together a turn for the room it was told
+	sequence        uint64 // of the last group placed
+	first           uint64 // sequence of the first group in the current file
+	lastZeroFill    uint64 // sequence of the last group that was followed by zeros
+	done            uint64 // all groups up to this sequence are on disk
+	doneOutOfOrder  bool   // group done+2 is on disk too
+	total           int64  // bytes of all groups placed
+	claimed         bool   // between Claim and Place or Unclaim
 	aborted         bool
 }
 
-// Place is where a turn goes.
+// Place says where to write a group.
 type Place struct {
 	File       *File
 	Fd         int
@@ -60,11 +61,11 @@ type Place struct {
 	sequence   uint64
 }
 
-// New makes a journal without files in dir, which exists and has none. There are at most as many files as most says, LeastFiles or more,
-// of at most limit bytes, a multiple of Block. direct says that they are written with O_DIRECT. doom removes a file in its own time: to
-// give back the blocks of a large one at once has commits wait, 60 ms for 64 MiB.
-func New(disk Files, dir string, limit int64, most int, direct bool, doom func(path string)) *Journal {
-	j := &Journal{disk: disk, dir: dir, maxFileBytes: limit, maxFiles: most, scheduleRemoval: doom}
+// New returns a journal in dir, which must exist and be empty. The journal grows to maxFiles files (at least MinFiles)
+// of up to maxFileBytes (a multiple of Block). direct selects O_DIRECT. remove must delete a file gradually in the
+// background, because freeing 64 MiB at once delays commits by 60 ms.
+func New(disk Files, dir string, maxFileBytes int64, maxFiles int, direct bool, remove func(path string)) *Journal {
+	j := &Journal{disk: disk, dir: dir, maxFileBytes: maxFileBytes, maxFiles: maxFiles, scheduleRemoval: remove}
 	j.changed.L = &j.mu
 	if direct {
 		j.flags = unix.O_DIRECT
@@ -72,33 +73,36 @@ func New(disk Files, dir string, limit int64, most int, direct bool, doom func(p
 	return j
 }
 
-// Room is the longest turn that can be placed now, bytes; 0: there is no file, Prepare has to be called.
+// Room returns the size of the largest group that can be placed now. It is 0 if there is no file yet.
 func (j *Journal) Room() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.room()
 }
 
-// Claim is the longest turn that can be placed beside those that are under way, bytes, and it stays so until Place or Unclaim. Without any
-// it is Room. The writer only.
+// Claim returns the size of the largest group that can be placed alongside the groups in flight, and keeps that room
+// available until Place or Unclaim. With no group in flight it equals Room. Only the writer may call it.
 //
-// There are none beside the first turn of a file: without that, whole or torn, Scan takes the file for an unused one. A file is left only
-// when all its turns are written, for who reads it then. And a journal in the page cache has one turn at a time: an error of writing back is
-// told once for each file, to whoever asks first. Nor are there any beside a turn with zeros behind it, which is where they would go.
+// A second group is never in flight in these cases:
+//
+//   - alongside the first group of a file, because Scan takes a file without one for unused;
+//   - in a new file, so that readers of a full file see all of its groups;
+//   - with buffered I/O, because the kernel reports a write error once per file, to whichever caller comes first;
+//   - alongside a group that is followed by zeros, because those occupy its place.
 func (j *Journal) Claim() int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.claimed = true
-	switch underWay := j.sequence - j.done; {
-	case underWay == 0:
+	switch inFlight := j.sequence - j.done; {
+	case inFlight == 0:
 		return j.room()
-	case underWay == Depth || j.flags == 0 || j.current == nil || max(j.first, j.lastZeroFill) > j.done:
+	case inFlight == Depth || j.flags == 0 || j.current == nil || max(j.first, j.lastZeroFill) > j.done:
 		return 0
 	}
 	return j.current.size - j.current.used
 }
 
-// Unclaim ends a Claim without a turn.
+// Unclaim ends a Claim without placing a group.
 func (j *Journal) Unclaim() {
 	j.mu.Lock()
 	j.claimed = false
@@ -117,7 +121,8 @@ func (j *Journal) room() int64 {
 	return room
 }
 
-// Place seals the turn, which is at most as long as Claim said, and says where it has to be written. Done follows. The writer only.
+// Place seals a group that fits the Claim, and returns where to write it. Only the writer may call it, and calls Done
+// after the write.
 func (j *Journal) Place(t *Group) Place {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -125,11 +130,11 @@ func (j *Journal) Place(t *Group) Place {
 	n := int64(t.Size())
 	if j.current == nil || j.current.size-j.current.used < n {
 		if j.done != j.sequence {
-			panic("journal: a new file while a turn is under way")
+			panic("journal: a new file while a group is in flight")
 		}
 		last := len(j.spare) - 1
 		if last < 0 || j.spare[last].size < n {
-			panic(fmt.Sprintf("journal: no room for a turn of %d bytes", n))
+			panic(fmt.Sprintf("journal: no room for a group of %d bytes", n))
 		}
 		j.retire()
 		j.current, j.currentSince, j.totalAtRotation = j.spare[last], time.Now(), j.total
@@ -140,8 +145,8 @@ func (j *Journal) Place(t *Group) Place {
 	}
 	f := j.current
 	j.sequence++
-	beside := j.done != j.sequence-1
-	p := Place{f, f.fd, f.used, t.seal(f.incarnation, j.sequence, beside), f.generation, j.sequence}
+	concurrent := j.done != j.sequence-1
+	p := Place{f, f.fd, f.used, t.seal(f.incarnation, j.sequence, concurrent), f.generation, j.sequence}
 	f.used += n
 	if f.used > f.written {
 		f.written = f.used
@@ -156,7 +161,7 @@ func (j *Journal) Place(t *Group) Place {
 	return p
 }
 
-// retire puts the current file with the full ones. Under j.mu.
+// retire moves the current file to the full ones. j.mu must be held.
 func (j *Journal) retire() {
 	if j.current != nil {
 		j.full = append(j.full, j.current)
@@ -164,7 +169,7 @@ func (j *Journal) retire() {
 	}
 }
 
-// Done says that a turn is written.
+// Done records that a group is on disk.
 func (j *Journal) Done(p Place) {
 	j.mu.Lock()
 	switch {
@@ -179,7 +184,7 @@ func (j *Journal) Done(p Place) {
 	j.changed.Broadcast()
 }
 
-// Abort says that turns under way, if there are any, may never land: Cut does not wait for them.
+// Abort records that the groups in flight may never complete, so that Rotate does not wait for them.
 func (j *Journal) Abort() {
 	j.mu.Lock()
 	j.aborted = true
@@ -187,8 +192,8 @@ func (j *Journal) Abort() {
 	j.changed.Broadcast()
 }
 
-// Live is the lowest generation that holds what may not be in segment files yet; one that is not in use if there is
-// none.
+// Live returns the lowest generation that may hold data that is not in segment files. If there is none, it returns the
+// next generation.
 func (j *Journal) Live() uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -201,15 +206,16 @@ func (j *Journal) Live() uint64 {
 	return j.generation + 1
 }
 
-// Full says that files should be recycled: a quarter of those that there may be is left. What recycling costs depends on the number of
-// logs and not on that of files.
+// Full reports whether files should be recycled, because at most a quarter of the permitted files is unused. Waiting
+// that long is cheaper: the cost of a checkpoint depends on the number of logs, not of files. mayGrow says whether
+// files that do not exist yet count as unused.
 func (j *Journal) Full(mayGrow bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return len(j.full) > 0 && j.unused(mayGrow) <= j.maxFiles/4
 }
 
-// unused is how many files there are or may be that nothing is in. Under j.mu.
+// unused returns the number of spare files, plus those that can be created if mayGrow is set. j.mu must be held.
 func (j *Journal) unused(mayGrow bool) int {
 	if mayGrow {
 		return len(j.spare) + j.maxFiles - j.files
@@ -217,7 +223,8 @@ func (j *Journal) unused(mayGrow bool) int {
 	return len(j.spare)
 }
 
-// Remaining is the room for turns until a file is recycled, bytes; with that of the files that there may be, if it may grow.
+// Remaining returns how many bytes the journal can take before a file must be recycled. If mayGrow is set, this
+// includes the files that can still be created.
 func (j *Journal) Remaining(mayGrow bool) int64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -228,7 +235,7 @@ func (j *Journal) Remaining(mayGrow bool) int64 {
 	return left
 }
 
-// unwritten is the room in the files there are, bytes. Under j.mu.
+// unwritten returns the free bytes in the existing files. j.mu must be held.
 func (j *Journal) unwritten() (room int64) {
 	if j.current != nil {
 		room = j.current.size - j.current.used
@@ -239,10 +246,11 @@ func (j *Journal) unwritten() (room int64) {
 	return room
 }
 
-// FileBytes is the size of the largest file there may be, bytes.
+// FileBytes returns the maximum size of a file.
 func (j *Journal) FileBytes() int64 { return j.maxFileBytes }
 
-// ExpectsRoom says that there will be room for a turn of n bytes soon: files are due to be recycled, or another to be made, if it may be.
+// ExpectsRoom reports whether a group of n bytes will fit soon, because a large enough file is due to be recycled or,
+// if mayGrow is set, created.
 func (j *Journal) ExpectsRoom(n int64, mayGrow bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -252,7 +260,7 @@ func (j *Journal) ExpectsRoom(n int64, mayGrow bool) bool {
 	return j.unused(mayGrow) <= j.maxFiles/4 && slices.ContainsFunc(j.full, func(f *File) bool { return n <= f.size && f.size >= j.largest() })
 }
 
-// Oldest is the generation of the oldest full file, 0 if none is.
+// Oldest returns the generation of the oldest full file, or 0 if there is none.
 func (j *Journal) Oldest() uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -262,16 +270,16 @@ func (j *Journal) Oldest() uint64 {
 	return j.full[0].generation
 }
 
-// Rotate ends the current file, if everything says so or it is nearly full, waits until the turns under way are written, and
-// returns the highest generation that takes no more turns, 0 if there is none. Once everything committed by then is in
-// segment files, on the disk, it may be recycled.
-func (j *Journal) Rotate(everything bool) (generation uint64) {
+// Rotate ends the current file if it is three quarters full or force is set, and waits for the groups in flight. It
+// returns the highest generation that takes no more groups, or 0. That generation may be recycled once everything
+// committed so far is on disk in segment files.
+func (j *Journal) Rotate(force bool) (generation uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for j.claimed && !j.aborted {
 		j.changed.Wait()
 	}
-	if f := j.current; f != nil && (everything || f.used >= f.size-f.size/4) {
+	if f := j.current; f != nil && (force || f.used >= f.size-f.size/4) {
 		j.retire()
 	}
 	if n := len(j.full); n > 0 {
@@ -283,7 +291,7 @@ func (j *Journal) Rotate(everything bool) (generation uint64) {
 	return generation
 }
 
-// Recycle makes the files up to generation usable again: their content is made invalid first, on the disk.
+// Recycle durably invalidates the files up to generation, and keeps them as spares or removes them.
 func (j *Journal) Recycle(generation uint64) error {
 	for {
 		j.mu.Lock()
@@ -293,7 +301,7 @@ func (j *Journal) Recycle(generation uint64) error {
 		}
 		f := j.full[0]
 		j.mu.Unlock()
-		f.load(nil) // no reader comes any more: all that was in it is in segment files
+		f.load(nil) // waits for readers; no new ones come, because the data is in segment files
 		if err := j.invalidate(f.fd); err != nil {
 			return fmt.Errorf("recycle %s: %w", f.path, err)
 		}
@@ -311,7 +319,7 @@ func (j *Journal) Recycle(generation uint64) error {
 	}
 }
 
-// largest is the size of the largest file. Under j.mu.
+// largest returns the size of the largest file. j.mu must be held.
 func (j *Journal) largest() (size int64) {
 	if j.current != nil {
 		size = j.current.size
@@ -322,8 +330,8 @@ func (j *Journal) largest() (size int64) {
 	return size
 }
 
-// Close removes the files. Everything in them is in segment files, on the disk; else they are left for the next start,
-// if keep says so. No turn is under way.
+// Close closes the files. If keep is set they stay for replay at the next startup. Otherwise they are removed, and all
+// their data must be on disk in segment files. No group may be in flight.
 func (j *Journal) Close(keep bool) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -335,5 +343,5 @@ func (j *Journal) Close(keep bool) error {
 	if keep {
 		return nil
 	}
-	return Discard(j.disk, j.dir) // with what was doomed and is not gone yet
+	return Discard(j.disk, j.dir) // includes files whose removal is pending
 }

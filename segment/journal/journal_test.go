@@ -30,7 +30,7 @@ func (files) WriteAt(fd int, b []byte, off int64) (err error) {
 	return err
 }
 
-// tester writes turns to a journal in a directory of its own.
+// tester writes groups to a journal in a directory of its own.
 type tester struct {
 	dir string
 	j   *journal.Journal
@@ -38,15 +38,15 @@ type tester struct {
 }
 
 func newTester(t testing.TB, dir string, limit int64) *tester {
-	turn, err := journal.NewGroup(1 << 20)
+	group, err := journal.NewGroup(1 << 20)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(turn.Free)
-	return &tester{dir, journal.New(files{}, dir, limit, journal.MinFiles, true, func(path string) { os.Remove(path) }), turn}
+	t.Cleanup(group.Free)
+	return &tester{dir, journal.New(files{}, dir, limit, journal.MinFiles, true, func(path string) { os.Remove(path) }), group}
 }
 
-// write places what the turn holds.
+// write places what the group holds.
 func (x *tester) write(t testing.TB) journal.Place {
 	t.Helper()
 	if room := x.j.Claim(); room < int64(x.t.Size()) {
@@ -61,7 +61,7 @@ func (x *tester) write(t testing.TB) journal.Place {
 	return p
 }
 
-// add puts an entry in the turn and returns it as Scan should give it back.
+// add puts an entry in the group and returns it as Scan should give it back.
 func (x *tester) add(name string, n int) journal.Entry {
 	e := journal.Entry{Name: name, TopicID: [16]byte{byte(n)}, Segment: int64(n), Position: int64(2 * n), End: int64(3*n + 1)}
 	data, _ := x.t.Add(&e, n)
@@ -115,7 +115,7 @@ func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
 		}
 		var want []written
 		rt.Repeat(map[string]func(*rapid.T){
-			"turn": func(rt *rapid.T) {
+			"group": func(rt *rapid.T) {
 				var added []journal.Entry
 				room := x.j.Room()
 				for range rapid.IntRange(1, 5).Draw(rt, "entries") {
@@ -156,15 +156,15 @@ func TestEntriesComeBackUntilTheyAreRecycled(t *testing.T) {
 					entries = append(entries, w.entry)
 				}
 				if !equal(s.Entries, entries) || s.Missing != 0 {
-					rt.Fatalf("%d entries, %d turns missing; %d were written", len(s.Entries), s.Missing, len(entries))
+					rt.Fatalf("%d entries, %d groups missing; %d were written", len(s.Entries), s.Missing, len(entries))
 				}
 			},
 		})
 	})
 }
 
-// A loss of power while a file is made free again may leave any of the sectors as they were. That is no damage.
-func TestAFileThatWasBeingMadeFreeHasAllOrNothing(t *testing.T) {
+// A loss of power while a file is made free again may leave any of the sectors as they were. That is not corruption.
+func TestRecyclingAFileIsAtomic(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
 		t.Fatal(err)
@@ -200,14 +200,14 @@ func TestAFileThatWasBeingMadeFreeHasAllOrNothing(t *testing.T) {
 		}
 		s := x.scan(t)
 		if there := equal(s.Entries, want); there != (written&1 == 0) || !there && len(s.Entries) > 0 || s.Missing != 0 {
-			t.Errorf("sectors %b: %d entries, %d turns missing", written, len(s.Entries), s.Missing)
+			t.Errorf("sectors %b: %d entries, %d groups missing", written, len(s.Entries), s.Missing)
 		}
 		s.Close()
 	}
 }
 
-// A turn is there whole or not at all, wherever it is cut or changed.
-func TestTornTurns(t *testing.T) {
+// A group is there whole or not at all, wherever it is cut or changed.
+func TestTornGroups(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -236,14 +236,14 @@ func TestTornTurns(t *testing.T) {
 	}
 }
 
-// damaged is an entry of which the turn is damaged, with what is there of its data now.
-func damaged(e journal.Entry, data []byte) journal.Entry {
+// corrupt is an entry of which the group is corrupt, with what is there of its data now.
+func corrupt(e journal.Entry, data []byte) journal.Entry {
 	e.Data, e.Suspect = data, true
 	return e
 }
 
-// A damaged turn before others is told, and what is behind it is still found, and what is sound of it.
-func TestDamageBeforeAnotherTurnIsTold(t *testing.T) {
+// A corrupt group before others is told, and what is behind it is still found, and what is sound of it.
+func TestCorruptionBeforeAnotherGroupIsReported(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -263,22 +263,22 @@ func TestDamageBeforeAnotherTurnIsTold(t *testing.T) {
 		at   int
 		want []journal.Entry
 	}{
-		{"data", 2000, []journal.Entry{a, damaged(b1, changed), damaged(b2, b2.Data), damaged(b3, b3.Data), behind}},
-		{"the header of an entry as well", 2*header + name + len(b1.Data) + 5, []journal.Entry{a, damaged(b1, changed), behind}},
-		{"the turn's header as well", 2, []journal.Entry{a, damaged(b1, changed), behind}},
+		{"data", 2000, []journal.Entry{a, corrupt(b1, changed), corrupt(b2, b2.Data), corrupt(b3, b3.Data), behind}},
+		{"the header of an entry as well", 2*header + name + len(b1.Data) + 5, []journal.Entry{a, corrupt(b1, changed), behind}},
+		{"the group's header as well", 2, []journal.Entry{a, corrupt(b1, changed), behind}},
 		{"all of that", 42, []journal.Entry{a, behind}},
 	} {
 		if _, err := unix.Pwrite(p.Fd, []byte("damage"), p.Offset+int64(c.at)); err != nil {
 			t.Fatal(err)
 		}
 		if s := x.scan(t); !equal(s.Entries, c.want) || s.Missing != 1 {
-			t.Errorf("%s: %d entries, want %d; %d turns missing", c.what, len(s.Entries), len(c.want), s.Missing)
+			t.Errorf("%s: %d entries, want %d; %d groups missing", c.what, len(s.Entries), len(c.want), s.Missing)
 		}
 	}
 }
 
-// The first block of a file says which turns are of its last use. That it is damaged does not make a file an unused one.
-func TestDamageInTheFirstHeaderCostsNoOtherTurn(t *testing.T) {
+// The first block of a file says which groups are of its last use. That it is corrupt does not make a file an unused one.
+func TestACorruptFirstHeaderLosesNoOtherGroup(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -292,21 +292,21 @@ func TestDamageInTheFirstHeaderCostsNoOtherTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := x.scan(t)
-	if !equal(s.Entries, []journal.Entry{damaged(a, a.Data), b}) || s.Missing != 1 {
-		t.Errorf("%d entries, %d turns missing", len(s.Entries), s.Missing)
+	if !equal(s.Entries, []journal.Entry{corrupt(a, a.Data), b}) || s.Missing != 1 {
+		t.Errorf("%d entries, %d groups missing", len(s.Entries), s.Missing)
 	}
-	// Without the rest of the header nobody knows that the second turn is none of an earlier use. That is told.
+	// Without the rest of the header nobody knows that the second group is none of an earlier use. That is told.
 	if _, err := unix.Pwrite(p.Fd, bytes.Repeat([]byte("damage"), 10), p.Offset); err != nil {
 		t.Fatal(err)
 	}
 	if s := x.scan(t); len(s.Entries) != 0 || s.Missing != 1 {
-		t.Errorf("without a header: %d entries, %d turns missing", len(s.Entries), s.Missing)
+		t.Errorf("without a header: %d entries, %d groups missing", len(s.Entries), s.Missing)
 	}
 }
 
-// Of two turns under way a crash may leave the second alone. It may have been acknowledged, and nothing is damaged. Once another turn was
+// Of two groups in flight a crash may leave the second alone. It may have been acknowledged, and nothing is corrupt. Once another group was
 // placed both were written.
-func TestTheSecondOfTwoTurnsMayBeThereAlone(t *testing.T) {
+func TestTheSecondOfTwoConcurrentGroupsMayExistAlone(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
 		t.Fatal(err)
@@ -329,7 +329,7 @@ func TestTheSecondOfTwoTurnsMayBeThereAlone(t *testing.T) {
 	}
 	a, first := place("topic-0")
 	if room := x.j.Claim(); room != 0 {
-		t.Errorf("room for %d bytes beside the first turn of a file", room)
+		t.Errorf("room for %d bytes beside the first group of a file", room)
 	}
 	x.j.Unclaim()
 	write(first)
@@ -337,22 +337,22 @@ func TestTheSecondOfTwoTurnsMayBeThereAlone(t *testing.T) {
 	b, second := place("topic-2")
 	write(second)
 	if room := x.j.Claim(); room != 0 {
-		t.Errorf("room for %d bytes before the second of three turns is written", room)
+		t.Errorf("room for %d bytes before the second of three groups is written", room)
 	}
 	x.j.Unclaim()
 	if s := x.scan(t); !equal(s.Entries, []journal.Entry{a, b}) || s.Missing != 0 {
-		t.Errorf("%d entries, %d turns missing", len(s.Entries), s.Missing)
+		t.Errorf("%d entries, %d groups missing", len(s.Entries), s.Missing)
 	}
 	x.j.Done(lost) // as if it had been written
 	c, third := place("topic-1")
 	write(third)
 	if s := x.scan(t); !equal(s.Entries, []journal.Entry{a, b, c}) || s.Missing != 1 {
-		t.Errorf("after another turn: %d entries, %d turns missing", len(s.Entries), s.Missing)
+		t.Errorf("after another group: %d entries, %d groups missing", len(s.Entries), s.Missing)
 	}
 }
 
-// A turn is damaged, and of the next one only a part was written when the node was killed: what is behind that part is of an earlier use.
-func TestATornTurnIsNotTakenForADamagedOne(t *testing.T) {
+// A group is corrupt, and of the next one only a part was written when the node was killed: what is behind that part is of an earlier use.
+func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
 		t.Fatal(err)
@@ -379,8 +379,8 @@ func TestATornTurnIsNotTakenForADamagedOne(t *testing.T) {
 	}
 	changed := bytes.Clone(b.Data)
 	copy(changed[150-2*48-len("topic-0"):], "damage")
-	if s := x.scan(t); !equal(s.Entries, []journal.Entry{a, damaged(b, changed), c}) {
-		t.Errorf("%d entries, %d turns missing", len(s.Entries), s.Missing)
+	if s := x.scan(t); !equal(s.Entries, []journal.Entry{a, corrupt(b, changed), c}) {
+		t.Errorf("%d entries, %d groups missing", len(s.Entries), s.Missing)
 	}
 }
 
@@ -404,14 +404,14 @@ func TestAFlippedBitInTheFirstHeaderCostsNothing(t *testing.T) {
 		if _, err := unix.Pwrite(p.Fd, flipped, p.Offset); err != nil {
 			t.Fatal(err)
 		}
-		if s := x.scan(t); !equal(s.Entries, []journal.Entry{damaged(first, first.Data), behind}) || s.Missing != 1 {
-			t.Errorf("bit %d of byte %d: %d entries, %d turns missing", bit%8, bit/8, len(s.Entries), s.Missing)
+		if s := x.scan(t); !equal(s.Entries, []journal.Entry{corrupt(first, first.Data), behind}) || s.Missing != 1 {
+			t.Errorf("bit %d of byte %d: %d entries, %d groups missing", bit%8, bit/8, len(s.Entries), s.Missing)
 		}
 	}
 }
 
-// A file that ends amid a turn was longer.
-func TestAFileThatWasCutIsDamaged(t *testing.T) {
+// A file that ends amid a group was longer.
+func TestATruncatedFileIsCorrupt(t *testing.T) {
 	x := newTester(t, t.TempDir(), 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
 		t.Fatal(err)
@@ -424,18 +424,18 @@ func TestAFileThatWasCutIsDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := x.scan(t); !equal(s.Entries, []journal.Entry{a}) || s.Missing != 1 {
-		t.Errorf("%d entries, %d turns missing", len(s.Entries), s.Missing)
+		t.Errorf("%d entries, %d groups missing", len(s.Entries), s.Missing)
 	}
 }
 
-// A small turn in blocks that were only allocated is written with zeros for those behind it, which then change no metadata. Nothing may be
-// under way where the zeros go. When the file is used again all its blocks have been written.
-func TestSmallTurnsWriteBlocksForThoseBehindThem(t *testing.T) {
+// A small group in blocks that were only allocated is written with zeros for those behind it, which then change no metadata. Nothing may be
+// in flight where the zeros go. When the file is used again all its blocks have been written.
+func TestSmallGroupsZeroFillTheFollowingBlocks(t *testing.T) {
 	x := newTester(t, t.TempDir(), 1<<20)
 	if err := x.j.Prepare(anySize, noRest); err != nil { // the first file of a journal: there is no time to write it before
 		t.Fatal(err)
 	}
-	fill := func() (turns, stretched int) {
+	fill := func() (groups, stretched int) {
 		t.Helper()
 		var all []journal.Entry
 		for x.j.Room() >= 16<<10 {
@@ -447,7 +447,7 @@ func TestSmallTurnsWriteBlocksForThoseBehindThem(t *testing.T) {
 			if len(p.Bytes) > x.t.Size() {
 				stretched++
 				if room := x.j.Claim(); room != 0 {
-					t.Errorf("room for %d bytes beside a turn that has zeros there", room)
+					t.Errorf("room for %d bytes beside a group that has zeros there", room)
 				}
 				x.j.Unclaim()
 			}
@@ -458,18 +458,18 @@ func TestSmallTurnsWriteBlocksForThoseBehindThem(t *testing.T) {
 			x.t.Reset()
 		}
 		if s := x.scan(t); !equal(s.Entries, all) || s.Missing != 0 {
-			t.Errorf("%d entries of %d, %d turns missing", len(s.Entries), len(all), s.Missing)
+			t.Errorf("%d entries of %d, %d groups missing", len(s.Entries), len(all), s.Missing)
 		}
 		return len(all), stretched
 	}
-	if turns, stretched := fill(); stretched == 0 || stretched > turns/8 {
-		t.Errorf("%d of %d turns wrote new blocks", stretched, turns)
+	if groups, stretched := fill(); stretched == 0 || stretched > groups/8 {
+		t.Errorf("%d of %d groups wrote new blocks", stretched, groups)
 	}
 	if err := x.j.Recycle(x.j.Rotate(true)); err != nil {
 		t.Fatal(err)
 	}
-	if turns, stretched := fill(); stretched != 0 {
-		t.Errorf("%d of %d turns wrote blocks that were written before", stretched, turns)
+	if groups, stretched := fill(); stretched != 0 {
+		t.Errorf("%d of %d groups wrote blocks that were written before", stretched, groups)
 	}
 }
 
@@ -483,7 +483,7 @@ func TestScanOfNothing(t *testing.T) {
 }
 
 // What a node had committed is there after it was killed and started again as a newer version.
-func TestFilesOfTheVersionBefore(t *testing.T) {
+func TestFilesOfThePreviousVersion(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -546,8 +546,8 @@ func FuzzScan(f *testing.F) {
 	})
 }
 
-// Records that look like a turn, in the rest of a file, are not taken for one.
-func TestRecordsThatLookLikeATurn(t *testing.T) {
+// Records that look like a group, in the rest of a file, are not taken for one.
+func TestRecordsThatLookLikeAGroup(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
@@ -576,7 +576,7 @@ func noRest(time.Duration) bool { return true }
 func anySize(int64) bool { return true }
 
 // On a nearly full disk logs need what is left more.
-func TestNoFileIsMadeWhereThereIsNoRoomForIt(t *testing.T) {
+func TestNoFileIsCreatedWithoutDiskSpace(t *testing.T) {
 	x := newTester(t, t.TempDir(), 8<<20)
 	asked := int64(0)
 	if err := x.j.Prepare(func(size int64) bool { asked = size; return false }, noRest); !errors.Is(err, journal.ErrNoRoom) || x.j.Room() != 0 {

@@ -16,22 +16,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var errEntry = errors.New("journal entry with impossible sizes")
+var errEntry = errors.New("invalid journal entry")
 
-// Scanned is what Scan found.
+// Scanned is the content of a journal.
 type Scanned struct {
 	// Entries are in the order they were written.
 	Entries []Entry
 	Groups  int
-	Bytes   int64 // in entries
-	// Missing is how many turns between others are not there: damage. One that was under way beside the last is not counted, since it may
-	// never have been written. That it was, and is damaged, cannot be told, and no more of the last turn itself.
+	Bytes   int64 // of entry data
+	// Missing counts groups that are corrupt or absent although later groups exist. It excludes the last group, and a
+	// group that was in flight together with the last: for those, corruption cannot be told from an incomplete write.
 	Missing uint64
 
-	files [][]byte // mapped; the entries' data is in them
+	files [][]byte // mapped files, which hold the entries' data
 }
 
-// Close ends the use of the entries' data.
+// Close unmaps the files. The entries' data is invalid afterwards.
 func (s *Scanned) Close() {
 	for _, b := range s.files {
 		_ = unix.Munmap(b)
@@ -39,10 +39,12 @@ func (s *Scanned) Close() {
 	s.files, s.Entries = nil, nil
 }
 
-var errVersion = errors.New("journal file of another version of Millrace; start that one, and stop it, first. " +
-	"If there never was another the first bytes are damaged: move the file away, and with it the records that only it has")
+var errVersion = errors.New("the journal file was written by another version of Millrace; start that version and " +
+	"stop it cleanly first. If no other version has used this log dir, the file's header is corrupt: " +
+	"move the file away, which loses the records that are only in this file")
 
-// Scan reads all journal files in dir. No files, or no dir, is an empty journal. Close has to be called, unless there is an error.
+// Scan reads all journal files in dir. A missing or empty dir is an empty journal. On success the caller must call
+// Close.
 func Scan(dir string) (Scanned, error) {
 	names, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -58,8 +60,8 @@ func Scan(dir string) (Scanned, error) {
 	return Read(paths...)
 }
 
-// Read reads journal files. They are mapped, so that a large journal is no more than page cache to a node with little memory. Close has to
-// be called, unless there is an error.
+// Read reads the given journal files. They are mapped rather than copied, so a large journal needs only page cache. On
+// success the caller must call Close.
 func Read(paths ...string) (s Scanned, err error) {
 	defer func() {
 		if err != nil {
@@ -81,7 +83,7 @@ func Read(paths ...string) (s Scanned, err error) {
 		if len(f.groups) > 0 {
 			files = append(files, f)
 		} else if f.content != nil && !validHeader(f.content) {
-			s.Missing++ // at least: which turns are of its last use is not known any more
+			s.Missing++ // at least one; the file's latest incarnation is unknown
 		}
 		if f.truncated {
 			s.Missing++ // at least
@@ -95,14 +97,14 @@ func Read(paths ...string) (s Scanned, err error) {
 	return s, err
 }
 
-// join puts the turns of files in the order they were written together.
+// join collects the entries of files, which are sorted by generation, and counts the missing groups.
 func (s *Scanned) join(files []scannedFile) (err error) {
 	last := uint64(0)
-	var unwritten *parsedGroup // maybe the one before this never was
+	var unwritten *parsedGroup // a group whose predecessor may never have been written
 	for i := range files {
 		for k := range files[i].groups {
 			t := &files[i].groups[k]
-			if unwritten != nil { // it was: another turn was placed after it
+			if unwritten != nil { // a later group was placed, so the predecessor was written
 				s.Missing++
 				s.salvage(unwritten.before, t.incarnation, 0)
 				unwritten = nil
@@ -130,7 +132,7 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			last = t.sequence
 			s.Groups++
 			if s.Entries, err = t.appendTo(s.Entries); err != nil {
-				return fmt.Errorf("journal turn %d: %w", t.sequence, err)
+				return fmt.Errorf("journal group %d: %w", t.sequence, err)
 			}
 		}
 	}
@@ -140,8 +142,8 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 	return nil
 }
 
-// recoverFault is deferred, with what debug.SetPanicOnFault(true) has returned: what cannot be read is an error, and not the end of the
-// process. It may be the only copy of records, so it is not passed over either.
+// recoverFault turns a fault on a mapped file into an error. Defer it with the result of debug.SetPanicOnFault(true).
+// An unreadable file is never skipped, because it may hold the only copy of records.
 func recoverFault(path string, old bool, err *error) {
 	debug.SetPanicOnFault(old)
 	if p := recover(); p != nil {
@@ -152,12 +154,12 @@ func recoverFault(path string, old bool, err *error) {
 	}
 }
 
-// scannedFile is a file that has turns, or nothing.
+// scannedFile is a parsed journal file. It is the zero value for an unused file.
 type scannedFile struct {
-	content   []byte        // mapped, also after an error
-	groups    []parsedGroup // whose bodies are in it
-	rest      []byte        // the last one
-	truncated bool          // it was longer
+	content   []byte        // mapped; set even after an error
+	groups    []parsedGroup // their bodies point into content
+	rest      []byte        // the bytes after the last group
+	truncated bool          // a group extends past the end of the file
 }
 
 func readGroups(path string) (f scannedFile, err error) {
@@ -168,8 +170,7 @@ func readGroups(path string) (f scannedFile, err error) {
 	return f, err
 }
 
-// readUsed maps a file, or returns nil if it has no turns: it begins with zeros then, and with a turn, whole or damaged, if it
-// has.
+// readUsed maps a file. It returns nil if the file is unused, which means that it begins with zeros.
 func readUsed(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -202,7 +203,8 @@ func readUsed(path string) ([]byte, error) {
 	return content, nil
 }
 
-// isOfAnotherVersion says that a file begins with a turn of a version that we do not know. If one of ours follows that is damage.
+// isOfAnotherVersion reports whether a file begins with a group of an unknown format version. If a valid header of our
+// version follows, the first one is merely corrupt.
 func isOfAnotherVersion(b []byte) bool {
 	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
 		return false
@@ -215,10 +217,9 @@ func isOfAnotherVersion(b []byte) bool {
 	return true
 }
 
-// parse reads the turns of a file: those of the use that the first header speaks of, in the order of their sequences.
-// A turn that is not whole ends them, unless another follows: then it is damage, and what follows counts. The first header
-// need not be whole: turns that it does not speak of have another salt, and not by a few bits. It is cut if a turn is longer than the
-// rest of it.
+// parse finds the valid groups of the incarnation that the first header names, in sequence order. It skips invalid
+// blocks, so groups that follow a corrupt one are found. The first header may be corrupt too: the salt of another
+// incarnation differs in many more bits than corruption is likely to flip.
 func (f *scannedFile) parse() {
 	b := f.content
 	u, _ := incarnationOf(b)
@@ -244,7 +245,7 @@ func (f *scannedFile) parse() {
 	}
 }
 
-// Discard removes all journal files in dir, on the disk. What they hold is no longer needed.
+// Discard durably removes all journal files in dir.
 func Discard(disk Files, dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestHugePagesAreForMuchDataOnly(t *testing.T) {
+func TestHugePagesNeedHighThroughput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(4 * ChunkSize)
 		defer p.Close()

@@ -172,7 +172,7 @@ func TestWakeEndsWait(t *testing.T) {
 	})
 }
 
-// Buffers must survive collections while they are under way.
+// Buffers must survive collections while they are in flight.
 func TestBuffersSurviveCollection(t *testing.T) {
 	engines(t, func(t *testing.T, e Engine) {
 		f := tempFile(t)

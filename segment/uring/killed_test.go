@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 
 const (
 	writerOps  = 4
-	writerSize = 8 << 20 // of a write: long enough to be under way at the kill
+	writerSize = 8 << 20 // of a write: long enough to be in flight at the kill
 )
 
 func writeUntilKilled(dir string) error {
