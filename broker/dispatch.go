@@ -123,8 +123,9 @@ func reply(r *server.Request, resp kmsg.Response) {
 	encodeBuffers.Put(b)
 }
 
-// unsupported handles a request for an unknown API (a is nil) or version. As in Kafka, an unknown version of ApiVersions
-// gets a response so that the client can retry with an older one (KIP-511), and anything else closes the connection.
+// unsupported handles a request for an unknown API (a is nil) or version. As in Kafka, an unknown version of
+// ApiVersions gets a response so that the client can retry with an older one (KIP-511), and anything else closes the
+// connection.
 func (d *dispatcher) unsupported(r *server.Request, a *api) {
 	switch {
 	case a == nil:

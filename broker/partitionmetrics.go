@@ -14,7 +14,8 @@ func (b *Broker) partitionMetrics() []http.Metric {
 		return http.Metric{Name: "partition_" + name, Help: help, Kind: http.Gauge, Labels: []string{"topic", "partition"}, Read: func(emit func(float64, ...string)) {
 			for _, d := range b.dirs {
 				for _, l := range d.Logs() {
-					if p := b.replicas.Partition(l.Topic(), l.Partition()); p != nil && p.Log() == l { // skips future replicas and the metadata log
+					// Skip future replicas and the metadata log.
+					if p := b.replicas.Partition(l.Topic(), l.Partition()); p != nil && p.Log() == l {
 						emit(float64(f(p)), p.Topic, strconv.Itoa(int(p.Index)))
 					}
 				}
