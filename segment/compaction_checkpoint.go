@@ -18,34 +18,35 @@ type logCompactionState struct {
 	swapping  bool // segments are being removed from the log, or replaced
 }
 
-// Checkpoints of compaction in a log dir. The first is Kafka's; the second has its format, and milliseconds in the place
-// of offsets.
+// Files of a log dir that track compaction. The first is Kafka's. The second has the same format, with timestamps in
+// milliseconds instead of offsets.
 const (
 	firstDirtyFile = "cleaner-offset-checkpoint"
 	horizonFile    = "delete-horizon-checkpoint"
-	// kafkaFile is empty. It is there since Kafka may have compacted logs of the dir.
-	kafkaFile = ".millrace_after_kafka"
+	// afterKafkaFile is an empty file that exists once Kafka may have compacted logs of the log dir.
+	afterKafkaFile = ".millrace_after_kafka"
 )
 
-// NoHorizon: nothing that compaction has left waits for its delete horizon.
+// NoHorizon is the delete horizon of a log in which no tombstone or marker is waiting to be removed.
 const NoHorizon = math.MaxInt64
 
-// compactionState is how far the logs of a dir are compacted.
+// compactionState records how far the logs of a log dir are compacted.
 //
-// firstDirty has the offset from which on a log was never compacted. Its entry is on the disk before a log's first segment
-// is replaced, so that one without has no gaps between its offsets. horizons has the earliest delete horizon that a pass
-// has left in a log. It has an entry once all that Kafka may have compacted has been compacted again here: Kafka leaves
-// gaps between segments, and Millrace does not.
+// firstDirty holds the first offset that has never been compacted. A log's entry is durable before its first segment is
+// replaced, so a log without an entry has no gaps in its offsets.
+//
+// horizons holds the earliest delete horizon that the last pass left in a log. A log gets an entry only when Millrace
+// has recompacted everything that Kafka may have compacted, because only Kafka leaves gaps between segments.
 type compactionState struct {
 	firstDirty, horizons *checkpointfile.File
-	kafka                bool // kafkaFile is there
+	afterKafka           bool // afterKafkaFile exists
 }
 
 func (c *compactionState) load(d *Dir) (err error) {
 	read := func(name string) (*checkpointfile.File, error) {
 		x, err := checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, name))
 		if errors.Is(err, checkpointfile.ErrCorrupt) {
-			d.log.Warn("checkpoint of compaction unreadable; logs are compacted from their start", "err", err)
+			d.log.Warn("compaction checkpoint is corrupt; logs will be compacted from their start", "err", err)
 			err = nil
 		}
 		return x, err
@@ -56,44 +57,45 @@ func (c *compactionState) load(d *Dir) (err error) {
 	if c.horizons, err = read(horizonFile); err != nil {
 		return err
 	}
-	_, missing := os.Stat(filepath.Join(d.opts.Path, kafkaFile))
-	c.kafka = missing == nil
+	_, statErr := os.Stat(filepath.Join(d.opts.Path, afterKafkaFile))
+	c.afterKafka = statErr == nil
 	return nil
 }
 
-// gapsBelow is the offset below which a log may have gaps between its segments, 0 if nowhere. last is where its last segment
-// begins: Kafka may have been stopped amid a pass, of which its checkpoint does not know.
+// gapsBelow returns the offset below which a log may have gaps between segments, or 0. last is the base offset of its
+// last segment. Kafka may have been stopped during a pass that its checkpoint does not record, so gaps may reach that
+// far.
 func (c *compactionState) gapsBelow(l *Log, last int64) int64 {
 	if _, ours := c.horizons.Get(l.topic, l.partition); ours {
 		return 0
 	}
-	if c.kafka && l.cfg.Compact {
+	if c.afterKafka && l.cfg.Compact {
 		return last
 	}
 	offset, _ := c.firstDirty.Get(l.topic, l.partition)
 	return offset
 }
 
-// distrust is called when Kafka may have compacted any log since horizons was written, before anything else uses it. When it
-// returns nil that is on the disk.
-func (c *compactionState) distrust(d *Dir) error {
-	if !c.kafka {
-		c.kafka = true
-		err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, kafkaFile), nil)
-		if err != nil && !vfs.IsNoSpace(err) { // without it the next start may take a gap of Kafka's for damage, and answer it so
+// invalidateAfterKafka durably records that Kafka may have compacted any log since horizons was written. It must be
+// called before any log is opened.
+func (c *compactionState) invalidateAfterKafka(d *Dir) error {
+	if !c.afterKafka {
+		c.afterKafka = true
+		err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, afterKafkaFile), nil)
+		if err != nil && !vfs.IsNoSpace(err) { // without the file, the next start may take Kafka's gaps for corruption
 			return err
 		}
 	}
 	return c.horizons.Delete()
 }
 
-// checkpoints are all that have an entry for a log.
+// checkpoints returns all checkpoint files that may have an entry for a log.
 func (d *Dir) checkpoints() []*checkpointfile.File {
 	return []*checkpointfile.File{d.startOffsets, d.recoveryPoints, d.compaction.firstDirty, d.compaction.horizons}
 }
 
-// take enters for l, a copy of another log, what is known of that.
-func (c *compactionState) take(l *Log, from *compactionState, other *Log) {
+// copyEntries gives l, which is a copy of the log other, the entries that other has in from.
+func (c *compactionState) copyEntries(l *Log, from *compactionState, other *Log) {
 	dirty, ok := from.firstDirty.Get(other.topic, other.partition)
 	if !ok {
 		return
@@ -106,9 +108,9 @@ func (c *compactionState) take(l *Log, from *compactionState, other *Log) {
 	c.horizons.Set(l.topic, l.partition, horizon)
 }
 
-// PauseCompaction keeps the log's segments from being replaced until ResumeCompaction, which is to be called as often:
-// while somebody copies the log, a tombstone must not vanish between what it deletes and itself. It waits for a
-// replacement under way, for milliseconds.
+// PauseCompaction prevents the log's segments from being replaced until a matching ResumeCompaction. While a log is
+// being copied, a tombstone must not disappear after the record that it deletes has been copied. PauseCompaction waits
+// for a replacement that is in progress.
 func (l *Log) PauseCompaction() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,12 +127,12 @@ func (l *Log) ResumeCompaction() {
 	l.compaction.pauses--
 }
 
-// forget is remove, and when it returns nil there is no entry on the disk either.
+// forget durably removes the entries of l.
 func (c *compactionState) forget(l *Log) error {
 	return errors.Join(c.firstDirty.Forget(l.topic, l.partition), c.horizons.Forget(l.topic, l.partition))
 }
 
-// truncateFromEnd notes that a log ends at offset.
+// truncateFromEnd records that the log was truncated to offset.
 func (c *compactionState) truncateFromEnd(l *Log, offset int64) {
 	if o, ok := c.firstDirty.Get(l.topic, l.partition); ok && o > offset {
 		c.firstDirty.Set(l.topic, l.partition, offset)
@@ -142,15 +144,15 @@ func (c *compactionState) write() error {
 	return errors.Join(c.firstDirty.Write(), c.horizons.Write())
 }
 
-// SyncRecoveryPoints makes the recovery points reached so far durable: what is below them will not be written again by a
-// restart.
+// SyncRecoveryPoints makes the current recovery points durable, so that a restart does not rewrite data below them.
 func (d *Dir) SyncRecoveryPoints() error { return d.recoveryPoints.Write() }
 
-// BeginCompaction makes it durable, once, that the log may have gaps between its offsets from now on. Before Replace.
+// BeginCompaction durably records that the log may have gaps in its offsets from now on. It must be called before
+// Replace, and writes only the first time.
 func (l *Log) BeginCompaction(firstDirty int64) error {
 	c := &l.dir.compaction
 	l.mu.Lock()
-	if l.lifecycle.closed() { // as in Compacted: a successor would be taken for compacted up to there
+	if l.lifecycle.closed() { // the entries may belong to a re-created partition
 		l.mu.Unlock()
 		return ErrClosed
 	}
@@ -164,18 +166,18 @@ func (l *Log) BeginCompaction(firstDirty int64) error {
 	return c.write()
 }
 
-// WasCompacted says that records may have been taken from the log by compaction, whatever its configuration is now.
+// WasCompacted reports whether compaction may have removed records from the log, whatever its cleanup policy is now.
 func (l *Log) WasCompacted() bool {
 	_, ok := l.dir.compaction.firstDirty.Get(l.topic, l.partition)
 	return ok
 }
 
-// Compacted notes that a pass over the whole log is done: everything below firstDirty is compacted, and the earliest
-// delete horizon of what is left is horizonMs, or NoHorizon. It is durable when nil is returned.
+// Compacted durably records a completed pass: everything below firstDirty is compacted, and the earliest remaining
+// delete horizon is horizonMs, which may be NoHorizon.
 func (l *Log) Compacted(firstDirty, horizonMs int64) error {
 	c := &l.dir.compaction
 	l.mu.Lock()
-	if l.lifecycle.closed() { // the entries may be those of a successor
+	if l.lifecycle.closed() { // the entries may belong to a re-created partition
 		l.mu.Unlock()
 		return ErrClosed
 	}

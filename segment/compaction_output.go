@@ -13,38 +13,39 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Suffixes of the files of a segment that compaction makes: while it is written, and from when it takes the place of
-// others. They come behind the usual suffix.
+// Suffixes that are appended to the file names of a compacted segment: while it is written, and while it replaces
+// others.
 const (
 	cleanedSuffix = ".cleaned"
 	swapSuffix    = ".swap"
 )
 
-// cleanedStep is how much disk space a segment being made is given at a time, bytes.
+// cleanedStep is how many bytes of a compacted segment are preallocated at a time.
 const cleanedStep = 16 << 20
 
-// Cleaned is a segment being made out of a group of others. It is for one goroutine, which ends with Replace or Discard.
+// Cleaned is a compacted segment that is being written to replace a group of segments. One goroutine uses it, and ends
+// with Replace or Discard.
 type Cleaned struct {
 	log   *Log
 	group []Sealed
 	seg   *segment
 	cfg   LogConfig
 
-	fd        int
-	buf       []byte // mapped, aligned; bytes [written, written+fill) of the file
-	fill      int
-	written   int64
-	allocated int64
-	most      int64 // bytes of the group
+	fd         int
+	buf        []byte // aligned for direct I/O; holds bytes [written, written+fill) of the file
+	fill       int
+	written    int64
+	allocated  int64
+	groupBytes int64 // total size of the group
 
-	x     *indexes
-	txns  index.Txns
-	epoch int32
-	named bool // the files have the suffix .swap
+	x         *indexes
+	txns      index.Txns
+	epoch     int32
+	committed bool // the files have the suffix .swap
 }
 
-// NewCleaned begins a segment that is to replace a group of adjacent ones. It writes bufferBytes at a time, rounded up to
-// blocks, past the page cache where the dir has direct I/O. ErrNoSpace: the disk is full.
+// NewCleaned begins a segment that will replace a group of adjacent segments. It writes bufferBytes at a time, rounded
+// up to whole blocks, with direct I/O if the log dir has it. It returns ErrNoSpace if the disk is full.
 func (l *Log) NewCleaned(group []Sealed, bufferBytes int) (*Cleaned, error) {
 	if len(group) == 0 {
 		return nil, fmt.Errorf("compact %s: no segments", l.path)
@@ -52,7 +53,7 @@ func (l *Log) NewCleaned(group []Sealed, bufferBytes int) (*Cleaned, error) {
 	c := &Cleaned{log: l, group: group, seg: newSegment(l.path, group[0].BaseOffset), cfg: l.Config(), fd: -1, epoch: -1}
 	if err := c.open(bufferBytes); err != nil {
 		c.Discard()
-		return nil, c.explained(err)
+		return nil, c.wrapError(err)
 	}
 	return c, nil
 }
@@ -64,7 +65,7 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 		return fmt.Errorf("mmap %d bytes: %w", size, err)
 	}
 	first := c.group[0].seg
-	first.openMu.Lock() // the name may be that of a log made anew by now
+	first.openMu.Lock() // the path may belong to a re-created partition by now
 	defer first.openMu.Unlock()
 	if err := first.nameless(); err != nil {
 		return err
@@ -73,9 +74,9 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 		return err
 	}
 	for _, s := range c.group {
-		c.most += s.Size
+		c.groupBytes += s.Size
 	}
-	entries := c.most/c.cfg.IndexStride() + 2
+	entries := c.groupBytes/c.cfg.IndexStride() + 2
 	indexBytes := int(min(entries*8, int64(max(c.cfg.SegmentIndexBytes, 8))))
 	if c.x, err = createIndexes(path, cleanedSuffix, c.seg.baseOffset, indexBytes); err != nil {
 		return err
@@ -87,23 +88,23 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	return nil
 }
 
-// explained makes a full disk ErrNoSpace, and says what was being done.
-func (c *Cleaned) explained(err error) error {
+// wrapError adds the file name to err, and wraps ErrNoSpace if the disk is full.
+func (c *Cleaned) wrapError(err error) error {
 	if vfs.IsNoSpace(err) {
 		c.log.dir.stats.noSpace.Add(1)
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
-	return fmt.Errorf("write %s: %w", c.seg.path+logSuffix+cleanedSuffix, c.group[0].unlessGone(err))
+	return fmt.Errorf("write %s: %w", c.seg.path+logSuffix+cleanedSuffix, c.group[0].wrapIfGone(err))
 }
 
-// Size is the bytes written so far.
+// Size returns the number of bytes appended so far.
 func (c *Cleaned) Size() int64 { return c.seg.size }
 
-// Passed notes the leader epoch of a batch that was read, whether anything of it stays: what fills the end of the segment has that of
-// the last one.
+// Passed records the leader epoch of a batch that was read, whether or not any of it is retained. The padding at the
+// end of the segment gets the last such epoch.
 func (c *Cleaned) Passed(epoch int32) { c.epoch = epoch }
 
-// Append adds a batch as it is; offsets rise.
+// Append adds a batch unchanged. Offsets must increase.
 func (c *Cleaned) Append(b batch.Batch) error {
 	seg := c.seg
 	if b.BaseOffset() < seg.nextOffset || b.LastOffset() >= c.group[len(c.group)-1].NextOffset {
@@ -113,20 +114,20 @@ func (c *Cleaned) Append(b batch.Batch) error {
 		return fmt.Errorf("append %s: %w: %d bytes", seg.path, ErrBatchTooLarge, seg.size+int64(len(b)))
 	}
 	if err := c.write(b); err != nil {
-		return c.explained(err)
+		return c.wrapError(err)
 	}
 	if seg.size == 0 {
 		seg.firstTimestamp, seg.baseEpoch = b.MaxTimestamp(), b.LeaderEpoch()
 	}
 	seg.countTimestamp(b)
 	seg.addIndexEntry(b.LastOffset(), seg.size, len(b), c.cfg.IndexIntervalBytes)
-	seg.waiting = nil // a full index is merely sparser
+	seg.waiting = nil // a full index only makes lookups scan further
 	seg.size += int64(len(b))
 	seg.nextOffset = b.NextOffset()
 	return nil
 }
 
-// AppendAborted enters an aborted transaction of which something is left; their last offsets rise.
+// AppendAborted adds an aborted transaction that still has records or a marker. Last offsets must increase.
 func (c *Cleaned) AppendAborted(t AbortedTxn) error {
 	if end := c.txns.EndOffset(); t.LastOffset < end {
 		return fmt.Errorf("append %s: abort marker at offset %d after %d", c.seg.path+txnSuffix, t.LastOffset, end-1)
@@ -161,7 +162,8 @@ func (c *Cleaned) flush(n int) error {
 	return nil
 }
 
-// allocate gives the file space up to need, in steps and seldom more than the group has. It never touches the reserve.
+// allocate preallocates the file up to at least need bytes, in steps that are capped by the size of the group. It never
+// uses the reserve.
 func (c *Cleaned) allocate(need int64) error {
 	if need <= c.allocated {
 		return nil
@@ -169,7 +171,7 @@ func (c *Cleaned) allocate(need int64) error {
 	if c.log.dir.space.Released() {
 		return unix.ENOSPC
 	}
-	to := max(need, min(c.allocated+cleanedStep, alignUp(c.most, blockSize)))
+	to := max(need, min(c.allocated+cleanedStep, alignUp(c.groupBytes, blockSize)))
 	if err := c.log.dir.disk.Fallocate(c.fd, c.allocated, to-c.allocated); err != nil {
 		return err
 	}
@@ -177,12 +179,12 @@ func (c *Cleaned) allocate(need int64) error {
 	return nil
 }
 
-// finish writes what is left and makes all files durable. The segment then ends where the last of its group did: so
-// segments go on following each other without a gap, and a lost one is noticed.
+// finish writes the buffered bytes and makes all files durable. It pads the segment so that it ends at the same offset
+// as its group. Segments thus stay contiguous, and a missing one can be detected.
 func (c *Cleaned) finish() error {
 	seg, disk := c.seg, c.log.dir.disk
 	if end := c.group[len(c.group)-1].NextOffset; seg.nextOffset < end {
-		// Offsets in a batch are 32 bits; a gap before it is one inside the segment, where there may be some.
+		// A batch spans at most 2^31 offsets. Any gap before it lies inside the segment, where gaps are allowed.
 		from := max(seg.nextOffset, end-1-math.MaxInt32)
 		if err := c.Append(batch.Filler(nil, from, end-1, c.epoch)); err != nil {
 			return err
@@ -199,7 +201,7 @@ func (c *Cleaned) finish() error {
 		return fmt.Errorf("truncate to %d: %w", seg.size, err)
 	}
 	if seg.maxTimestamp >= 0 {
-		_ = c.x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // the slot is kept free for it
+		_ = c.x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // the index keeps a slot free for this entry
 	}
 	if err := errors.Join(c.x.offsets.Seal(), c.x.times.Seal(), disk.Fsync(c.fd)); err != nil {
 		return err
@@ -214,11 +216,11 @@ func (c *Cleaned) finish() error {
 			return err
 		}
 	}
-	return c.keepTime()
+	return c.copyModTime()
 }
 
-// keepTime gives the file the time of the last write to the newest segment of the group, by which retention may go.
-func (c *Cleaned) keepTime() error {
+// copyModTime gives the file the modification time of the newest segment of the group, which retention may use.
+func (c *Cleaned) copyModTime() error {
 	fi, err := os.Stat(c.group[len(c.group)-1].seg.path + logSuffix)
 	if err != nil {
 		return err
@@ -226,7 +228,7 @@ func (c *Cleaned) keepTime() error {
 	return os.Chtimes(c.seg.path+logSuffix+cleanedSuffix, fi.ModTime(), fi.ModTime())
 }
 
-// close gives back what the segment holds in the process.
+// close releases the descriptor, the buffer and the indexes.
 func (c *Cleaned) close() {
 	if c.fd >= 0 {
 		_ = unix.Close(c.fd)
@@ -238,17 +240,17 @@ func (c *Cleaned) close() {
 	}
 	if c.x != nil {
 		c.seg.indexes.Store(nil)
-		c.x.offsets.Forget() // they are sealed, or of no use
+		c.x.offsets.Forget() // they are either sealed or discarded
 		c.x.times.Forget()
 		c.x = nil
 	}
 }
 
-// Discard gives the segment up; the log is as it was. After Replace it does nothing.
+// Discard abandons the segment and leaves the log unchanged. It does nothing after a successful Replace.
 func (c *Cleaned) Discard() {
 	c.close()
 	l := c.log
-	if c.named || l.isClosed() { // a closed log's directory may be a successor's; a start removes what is left
+	if c.committed || l.isClosed() { // the path may belong to a re-created partition; the next start cleans up
 		return
 	}
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix} {

@@ -12,10 +12,10 @@ import (
 	"millrace/segment/producer"
 )
 
-// What package compact sees of a log.
+// This file is the view of a log that package compact uses.
 
-// Sealed is a segment that will not be appended to. Its fields do not change; the segment itself may be gone when it is
-// used, which answers ErrSegmentGone.
+// Sealed describes a sealed segment. Its fields do not change. Its methods return ErrSegmentGone if the segment has
+// been deleted, truncated or replaced.
 type Sealed struct {
 	BaseOffset, NextOffset int64
 	Size                   int64 // bytes
@@ -24,33 +24,34 @@ type Sealed struct {
 	seg *segment
 }
 
-// Cleanable is what there is to compact in a log.
+// Cleanable describes the part of a log that may be compacted.
 type Cleanable struct {
 	Config     LogConfig
-	FirstDirty int64 // never compacted from here on
-	HorizonMs  int64 // the earliest delete horizon that the last pass has left, NoHorizon if none
-	// Segments are all of the log, from that with the start offset on, that may be compacted, in order.
+	FirstDirty int64 // first offset that has never been compacted
+	HorizonMs  int64 // earliest delete horizon that the last pass left, or NoHorizon
+	// Segments are the segments that may be compacted, in order, beginning with the one that contains the log start
+	// offset.
 	Segments []Sealed
 }
 
 // AbortedTxn is an aborted transaction.
 type AbortedTxn = index.AbortedTxn
 
-// LastRecord is what is remembered of a producer.
+// LastRecord identifies the last batch of a producer.
 type LastRecord = producer.LastRecord
 
-// Logs returns the open logs of the dir, in no order.
+// Logs returns the open logs of the log dir, in no particular order.
 func (d *Dir) Logs() []*Log { return d.all() }
 
-// Config is the configuration the log acts on now.
+// Config returns the log's current configuration.
 func (l *Log) Config() LogConfig {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.cfg
 }
 
-// Cleanable says what may be compacted: sealed segments below bound, below the first open transaction and below the
-// recovery point. Nothing if the log does not compact or cannot be written.
+// Cleanable returns the sealed segments that lie below bound, the first open transaction and the recovery point. It
+// returns none if the log is not compacted, is paused or cannot be written.
 func (l *Log) Cleanable(bound int64) Cleanable {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,28 +82,28 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 	return c
 }
 
-// LastRecords appends, for each active producer, the last batch of it that is in the log.
+// LastRecords appends the last batch of each active producer to dst.
 func (l *Log) LastRecords(dst []LastRecord) []LastRecord {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.LastRecords(dst)
 }
 
-// LargestTimestamp is the segment's largest timestamp. Where its records have none it is the time of the last write, as
-// Kafka has it: they are not old for that. Blocking.
+// LargestTimestamp returns the segment's largest timestamp. If its records have none, it returns the file's
+// modification time, as Kafka does. It waits for the disk.
 func (s Sealed) LargestTimestamp() (int64, error) {
 	ts, _, err := s.log.largestTimestamp(s.seg)
 	if err != nil || ts >= 0 {
-		return ts, s.unlessGone(err)
+		return ts, s.wrapIfGone(err)
 	}
 	fi, err := os.Stat(s.seg.path + logSuffix)
 	if err != nil {
-		return 0, s.unlessGone(err)
+		return 0, s.wrapIfGone(err)
 	}
 	return fi.ModTime().UnixMilli(), nil
 }
 
-// FirstTimestamp is the largest timestamp of the segment's first batch, -1 if it has none. Blocking.
+// FirstTimestamp returns the largest timestamp in the segment's first batch, or -1. It waits for the disk.
 func (s Sealed) FirstTimestamp() (int64, error) {
 	s.log.mu.Lock()
 	ts := s.seg.firstTimestamp
@@ -112,13 +113,13 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 	}
 	scan, f, err := s.log.scanFile(s.seg)
 	if err != nil {
-		return 0, s.unlessGone(err)
+		return 0, s.wrapIfGone(err)
 	}
 	defer f.Release()
 	defer scan.Close()
 	b, err := scan.BatchAt(0, s.BaseOffset, math.MinInt32, false)
 	if err != nil || b == nil {
-		return -1, s.unlessGone(err)
+		return -1, s.wrapIfGone(err)
 	}
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
@@ -126,12 +127,12 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 	return s.seg.firstTimestamp, nil
 }
 
-// Scan calls f with each batch of the segment, from the one that holds offset from on, checked by CRC; it is valid during
-// the call. It reads past the page cache where the dir has direct I/O, a few hundred KiB at a time, and stops at the first
-// error. ErrCorrupt: the segment is damaged, or does not end where the next one begins. Blocking.
+// Scan calls f with each batch of the segment from the one containing offset from, after checking its CRC. The batch is
+// valid only during the call. Scan uses direct I/O if the log dir has it, and stops at the first error. It returns
+// ErrCorrupt if the segment is corrupt or does not end where the next one begins.
 func (s Sealed) Scan(from int64, f func(batch.Batch) error) error {
 	if err := s.scan(from, f); err != nil {
-		return fmt.Errorf("scan %s: %w", s.seg.path+logSuffix, s.unlessGone(err))
+		return fmt.Errorf("scan %s: %w", s.seg.path+logSuffix, s.wrapIfGone(err))
 	}
 	return nil
 }
@@ -139,7 +140,7 @@ func (s Sealed) Scan(from int64, f func(batch.Batch) error) error {
 func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 	l, seg := s.log, s.seg
 	if _, bad := seg.badAt(0); bad {
-		return fmt.Errorf("%w: it has a damaged range", ErrCorrupt)
+		return fmt.Errorf("%w: the segment has a corrupt range", ErrCorrupt)
 	}
 	var x *indexes
 	if from > s.BaseOffset {
@@ -161,7 +162,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 			return err
 		}
 		if b == nil || b.LastOffset() >= s.NextOffset {
-			l.dir.scrubber.suspect(l, seg) // so that readers are told, and the operator
+			l.dir.scrubber.suspect(l, seg) // the scrubber tells readers and the operator
 			return fmt.Errorf("%w: no valid batch at position %d, offset %d", ErrCorrupt, pos, least)
 		}
 		pos, least = pos+int64(b.Size()), b.NextOffset()
@@ -176,7 +177,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 	legal := l.compaction.gapsBelow
 	l.mu.Unlock()
 	if least != s.NextOffset && s.NextOffset > legal {
-		return fmt.Errorf("%w: it ends before offset %d, the next one begins at %d", ErrCorrupt, least, s.NextOffset)
+		return fmt.Errorf("%w: the segment ends before offset %d, but the next one begins at %d", ErrCorrupt, least, s.NextOffset)
 	}
 	return nil
 }
@@ -188,11 +189,11 @@ func (s Sealed) Aborted(dst []AbortedTxn) ([]AbortedTxn, error) {
 	sources := l.abortSources(l.segmentIndex(s.BaseOffset))
 	l.mu.Unlock()
 	dst, err := collectAborted(dst, sources, s.BaseOffset, s.NextOffset, true)
-	return dst, s.unlessGone(err)
+	return dst, s.wrapIfGone(err)
 }
 
-// unlessGone turns what went wrong because the segment was deleted, cut or closed meanwhile into ErrSegmentGone.
-func (s Sealed) unlessGone(err error) error {
+// wrapIfGone wraps err in ErrSegmentGone if the segment was deleted, truncated or closed in the meantime.
+func (s Sealed) wrapIfGone(err error) error {
 	if err == nil || errors.Is(err, ErrSegmentGone) {
 		return err
 	}

@@ -15,45 +15,45 @@ import (
 	"millrace/segment/vfs"
 )
 
-// How a segment takes the place of a group of others. B is the base offset of both; C that of another of the group.
+// A compacted segment replaces a group of segments in three steps, and the directory is synced after each. B is the
+// base offset of the new segment and of the first in the group. C is that of any other in the group.
 //
-//	1  B.index.cleaned -> B.index.swap, and so on, last B.log.cleaned -> B.log.swap       from here on it is done
-//	2  C.* -> C.*.deleted; B.index -> B.index.deleted, and so on, last B.log -> B.log.deleted
+//	1  B.index.cleaned -> B.index.swap, and so on; last B.log.cleaned -> B.log.swap, which is the commit point
+//	2  C.* -> C.*.deleted; B.index -> B.index.deleted, and so on; last B.log -> B.log.deleted
 //	3  B.log.swap -> B.log; then B.index.swap -> B.index, and so on
 //
-// The directory is synced after each step. What a crash leaves says how far it came: with B.log.cleaned nothing has
-// happened, and all is removed; with B.log.swap a start does 2 and 3, as often as it takes; with neither, B.log is the new
-// one, and indexes that still have .swap are its.
+// After a crash, the files show how far the swap got. If B.log.cleaned exists, recovery removes the new files. If
+// B.log.swap exists, it repeats steps 2 and 3. Otherwise B.log is the new file, and any .swap indexes belong to it.
 //
-// In the process the new segment takes its place in the log between 1 and 2, with its file open. Who wants to open the
-// files of one of them by name meanwhile waits for openMu, and who has an old one open goes on reading it.
+// In memory the new segment enters the log between steps 1 and 2, with its file already open. A goroutine that wants to
+// open one of these files by name meanwhile waits for openMu. One that has an old file open goes on reading it.
 
-// commitOrder is the order in which files are named .swap: the log decides.
+// commitOrder is the order of the renames in step 1. The .log file comes last, because its rename commits the swap.
 var commitOrder = []string{txnSuffix, timeSuffix, offsetSuffix, logSuffix}
 
-// Replace puts the segment in the place of its group. When it returns nil that is durable. ErrSegmentGone: the group is
-// no longer in the log as it was, or the log no longer compacts; nothing has happened then, nor after ErrNoSpace. After
-// other errors the dir may be offline. Blocking, while the disk is full as well, until ctx is done; the log's lock is held for microseconds.
+// Replace durably replaces the group with the new segment. It returns ErrSegmentGone if the group has changed or the
+// log is no longer compacted. After that error and after ErrNoSpace the log is unchanged. Other errors may take the log
+// dir offline. If the disk fills up after the commit point, Replace waits for space until ctx is done.
 func (c *Cleaned) Replace(ctx context.Context) error {
 	defer c.Discard()
 	if err := c.finish(); err != nil {
-		return c.explained(err)
+		return c.wrapError(err)
 	}
 	c.close()
 	l := c.log
 	l.awaitUnjournaled(c.group)
 	if err := l.dir.SyncRecoveryPoints(); err != nil {
-		return c.explained(err)
+		return c.wrapError(err)
 	}
 	if !l.beginSwap(c.group) {
 		return fmt.Errorf("replace %s: %w", c.seg.path, ErrSegmentGone)
 	}
 	defer l.endSwap()
 	if err := c.commit(); err != nil {
-		return c.explained(err)
+		return c.wrapError(err)
 	}
 	if err := c.install(ctx); vfs.IsNoSpace(err) && l.isClosed() {
-		return ErrClosed // deleted; while it is merely being closed the dir must not count as stopped cleanly
+		return ErrClosed // the log was deleted; during a shutdown the error must prevent a clean stop
 	} else if err != nil {
 		err = fmt.Errorf("replace %s: %w", c.seg.path, err)
 		l.dir.failSoon(err)
@@ -62,8 +62,8 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	return nil
 }
 
-// awaitUnjournaled waits until the journal has nothing of the group any more: a start may write all of it to the segments
-// again, if it cannot tell what is in them.
+// awaitUnjournaled waits until the journal holds no data of the group. Recovery could otherwise replay that data over
+// the new segment.
 func (l *Log) awaitUnjournaled(group []Sealed) {
 	for l.isJournaled(group) && !l.isClosing() && l.dir.offline() == nil {
 		l.dir.checkpointer.recycle()
@@ -77,8 +77,8 @@ func (l *Log) isJournaled(group []Sealed) bool {
 	return slices.ContainsFunc(group, func(s Sealed) bool { return s.seg.journaled >= live })
 }
 
-// beginSwap keeps everybody else from changing the log's files. False: the group is not in the log any more, or the log is
-// not to be compacted any more.
+// beginSwap gives the caller the exclusive right to replace segments, until endSwap. It returns false if the group is
+// no longer in the log, or the log may not be compacted now.
 func (l *Log) beginSwap(group []Sealed) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,7 +99,8 @@ func (l *Log) endSwap() {
 	l.changed.Broadcast()
 }
 
-// groupAt is where the group begins in l.segments, -1 if it is not there as a whole. Under l.mu.
+// groupAt returns the index in l.segments at which the group begins, or -1 if any of its segments is gone. Log.mu must
+// be held.
 func (l *Log) groupAt(group []Sealed) int {
 	i := l.segmentIndex(group[0].BaseOffset)
 	if i+len(group) > len(l.segments) {
@@ -113,7 +114,7 @@ func (l *Log) groupAt(group []Sealed) int {
 	return i
 }
 
-// commit is step 1. After an error nothing has happened.
+// commit performs step 1. After an error the log is unchanged.
 func (c *Cleaned) commit() error {
 	disk, path := c.log.dir.disk, c.seg.path
 	var done []string
@@ -131,7 +132,7 @@ func (c *Cleaned) commit() error {
 		return vfs.SyncDir(disk, c.log.path)
 	}()
 	if err == nil {
-		c.named = true
+		c.committed = true
 		return nil
 	}
 	for i := len(done) - 1; i >= 0; i-- {
@@ -140,8 +141,8 @@ func (c *Cleaned) commit() error {
 	return err
 }
 
-// install is steps 2 and 3, and the change in memory before them. There is no way back: an error takes the dir offline, so want
-// of file descriptors or of a block for a name is none.
+// install updates the log in memory and performs steps 2 and 3. The swap cannot be undone, so an error takes the log
+// dir offline. A lack of descriptors or disk space is therefore retried.
 func (c *Cleaned) install(ctx context.Context) error {
 	l, seg := c.log, c.seg
 	var read *file
@@ -183,14 +184,14 @@ func (c *Cleaned) install(ctx context.Context) error {
 		}
 		s.seg.closeHandle()
 	}
-	first, rest, err := l.finishSwap(seg.path, c.group[1:], keep, func(f func() error) error { return l.insistently(ctx, f) })
+	first, rest, err := l.finishSwap(seg.path, c.group[1:], keep, func(f func() error) error { return l.retryUntilSpace(ctx, f) })
 	l.dir.deleter.Schedule(0, first...)
 	l.dir.deleter.Schedule(delay, rest...)
 	return err
 }
 
-// finishSwap does steps 2 and 3 with the files alone. It returns the ones to be removed: those of the segment that was at path,
-// whose names the next compaction needs, and those of the others.
+// finishSwap performs steps 2 and 3, and returns the files to delete. first are those of the old segment at path, whose
+// names the next compaction needs again, and rest are those of the others.
 func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try func(func() error) error) (first, rest []string, err error) {
 	disk := l.dir.disk
 	for _, s := range others {
@@ -200,7 +201,7 @@ func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try 
 			return nil, rest, err
 		}
 		if snapshot := s.seg.path + snapshotSuffix; snapshot != keepSnapshot {
-			_ = disk.Remove(snapshot) // or a later checkpoint does
+			_ = disk.Remove(snapshot) // on failure a later checkpoint removes it
 		}
 	}
 	if first, err = l.dir.renameDeleted(path, try); err != nil {
@@ -209,12 +210,12 @@ func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try 
 	if err := try(func() error { return vfs.SyncDir(disk, l.path) }); err != nil {
 		return first, rest, err
 	}
-	return first, rest, l.nameSwapped(path, try)
+	return first, rest, l.renameSwapped(path, try)
 }
 
-// insistently does f, half way through what cannot be undone, until there is space and a descriptor for it. Or until the log is being closed or
-// ctx is done: the next start goes on with it then.
-func (l *Log) insistently(ctx context.Context, f func() error) error {
+// retryUntilSpace retries f, a step of a committed swap, while it lacks disk space or descriptors. It gives up when the
+// log is closing or ctx is done, and the next start then finishes the swap.
+func (l *Log) retryUntilSpace(ctx context.Context, f func() error) error {
 	for {
 		err := l.dir.retryOnEMFILE(func() error { return l.dir.space.RetryWithReserve(f) })
 		if !vfs.IsNoSpace(err) || l.dir.offline() != nil || l.isClosing() {
@@ -227,8 +228,8 @@ func (l *Log) insistently(ctx context.Context, f func() error) error {
 	}
 }
 
-// nameSwapped is step 3.
-func (l *Log) nameSwapped(path string, try func(func() error) error) error {
+// renameSwapped performs step 3.
+func (l *Log) renameSwapped(path string, try func(func() error) error) error {
 	disk := l.dir.disk
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix} {
 		err := try(func() error { return disk.Rename(path+suffix+swapSuffix, path+suffix) })
@@ -239,7 +240,8 @@ func (l *Log) nameSwapped(path string, try func(func() error) error) error {
 	return try(func() error { return vfs.SyncDir(disk, l.path) })
 }
 
-// recoverSwaps finishes or undoes what a crash has interrupted, before segments are listed. It may be interrupted itself.
+// recoverSwaps finishes or undoes the swaps that a crash interrupted. It runs before the segments are listed, and can
+// itself be interrupted safely.
 func (l *Log) recoverSwaps(names []string) error {
 	have := map[string]bool{}
 	for _, n := range names {
@@ -258,7 +260,7 @@ func (l *Log) recoverSwaps(names []string) error {
 			if err := l.redoSwap(path, base, names); err != nil {
 				return fmt.Errorf("finish replacing %s: %w", path, err)
 			}
-		case have[stem+logSuffix+swapSuffix]: // its log does both
+		case have[stem+logSuffix+swapSuffix]: // redoSwap handles it with its .log file
 		case have[stem+logSuffix+cleanedSuffix] || !have[stem+logSuffix]:
 			if err := disk.Remove(filepath.Join(l.path, name)); err != nil {
 				return err
@@ -274,17 +276,17 @@ func (l *Log) recoverSwaps(names []string) error {
 	if !changed {
 		return nil
 	}
-	// Before the .cleaned files go: they say that the indexes were to be removed.
+	// Sync before the .cleaned files are removed, because they are the evidence that the .swap indexes are obsolete.
 	return vfs.SyncDir(disk, l.path)
 }
 
-// redoSwap does steps 2 and 3 for the .log.swap of path.
+// redoSwap performs steps 2 and 3 for the .log.swap file of the segment at path.
 func (l *Log) redoSwap(path string, base int64, names []string) error {
-	next, err := l.endOf(path+logSuffix+swapSuffix, base)
+	next, err := l.nextOffsetOfFile(path+logSuffix+swapSuffix, base)
 	if err != nil {
 		return err
 	}
-	l.dir.log.Info("a segment that compaction has made takes its place", "file", path+logSuffix, "base", base, "next", next)
+	l.dir.log.Info("finishing a compaction that was interrupted", "file", path+logSuffix, "base", base, "next", next)
 	disk := l.dir.disk
 	for _, name := range names {
 		stem, suffix := splitName(name)
@@ -303,11 +305,11 @@ func (l *Log) redoSwap(path string, base int64, names []string) error {
 	if err := vfs.SyncDir(disk, l.path); err != nil {
 		return err
 	}
-	return l.nameSwapped(path, l.dir.space.RetryWithReserve)
+	return l.renameSwapped(path, l.dir.space.RetryWithReserve)
 }
 
-// endOf is one past the last offset in a segment file.
-func (l *Log) endOf(path string, base int64) (int64, error) {
+// nextOffsetOfFile returns the offset after the last batch in a segment file.
+func (l *Log) nextOffsetOfFile(path string, base int64) (int64, error) {
 	fd, err := vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
 	if err != nil {
 		return 0, err
@@ -328,7 +330,7 @@ func (l *Log) endOf(path string, base int64) (int64, error) {
 			return 0, err
 		}
 		if b == nil {
-			break // reading it says so
+			break // recovery of the segment reports the corruption
 		}
 		pos, base = pos+int64(b.Size()), b.NextOffset()
 	}

@@ -108,7 +108,7 @@ func (l *Log) Seal(current *Log) error {
 	start, end := current.start.Load(), current.end.Load()
 	producers, epochs := current.producers.AppendSnapshot(nil), current.epochs.Format()
 	current.mu.Unlock()
-	l.dir.compaction.take(l, &current.dir.compaction, current)
+	l.dir.compaction.copyEntries(l, &current.dir.compaction, current)
 	err := l.sealFuture(start, end, producers, epochs)
 	l.dir.forget(topicPartition{l.topic, l.partition}, l)
 	if err != nil {

@@ -14,19 +14,19 @@ import (
 	"millrace/segment/pagecache"
 )
 
-// batchLocation is where a batch is.
+// batchLocation is the position and the offsets of a batch.
 type batchLocation struct {
 	seg        *segment
 	pos        int64
 	size       int64 // of the batch, bytes
-	base, last int64 // its offsets
+	base, last int64 // first and last offset
 }
 
-// header is what a look-up reads of a batch.
+// headerSize is how much of a batch a lookup reads.
 const headerSize = batch.HeaderSize
 
-// parseHeader reads the batch header h, found at pos, and says whether it can be one: everything but the CRC. Offsets
-// must be at or above least.
+// parseHeader parses the batch header h, which was found at pos in a segment of the given size. It reports whether the
+// header is plausible and its offsets are at least least. It does not check the CRC.
 func (s *segment) parseHeader(h []byte, pos, least, size int64) (batchLocation, bool) {
 	b := batch.Batch(h)
 	p := batchLocation{seg: s, pos: pos, size: int64(b.Length()) + batch.LogOverhead, base: b.BaseOffset(), last: b.LastOffset()}
@@ -39,8 +39,8 @@ type headerWindow struct{ b [16 << 10]byte }
 
 var headerWindows = sync.Pool{New: func() any { return new(headerWindow) }}
 
-// locate finds the batch that holds offset, or the first after it. The offset is below the end. ErrWouldBlock if
-// block is false and a page is not in memory.
+// locate finds the batch that contains offset, or the first one after it. offset must be below the log end offset. If
+// block is false, locate returns ErrWouldBlock instead of waiting for the disk.
 func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 	l.mu.Lock()
 	if err := l.readable(block); err != nil {
@@ -48,13 +48,13 @@ func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 		return batchLocation{}, err
 	}
 	if m, ok := l.write.points.find(offset); ok {
-		// The end of a write is where the next batch begins.
+		// A recent write ended at this offset, so its position is known.
 		if p, ok := l.headerInTail(m); ok {
 			l.mu.Unlock()
 			return p, nil
 		}
 	}
-	if len(l.segments) == 0 || offset < l.segments[0].baseOffset { // retention was here since the caller looked at the start
+	if len(l.segments) == 0 || offset < l.segments[0].baseOffset { // retention has deleted it in the meantime
 		l.mu.Unlock()
 		return batchLocation{}, ErrOffsetOutOfRange
 	}
@@ -75,11 +75,12 @@ func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 	case next.baseOffset <= legal:
 		return l.locate(next.baseOffset, block)
 	}
-	// Segments follow each other without a gap: this one was cut at the end of a batch, or one behind it is gone.
+	// Segments have no gaps between them, so this one was truncated at a batch boundary, or the next one is missing.
 	return batchLocation{}, l.corrupt(seg, badRange{from: size, to: size, fromOffset: offset, toOffset: next.baseOffset})
 }
 
-// readable says why the log cannot be read now. It waits for a truncation if block says so. Under l.mu.
+// readable returns the reason why the log cannot be read, or nil. If block is set, it waits for a truncation to end.
+// Log.mu must be held.
 func (l *Log) readable(block bool) error {
 	for l.truncating() && !l.lifecycle.closed() {
 		if !block {
@@ -93,14 +94,15 @@ func (l *Log) readable(block bool) error {
 	return nil
 }
 
-// segmentIndex is the index of the last segment that begins at or before offset; 0 if none does. Under l.mu.
+// segmentIndex returns the index of the last segment that begins at or before offset, or 0 if there is none. Log.mu
+// must be held.
 func (l *Log) segmentIndex(offset int64) int {
 	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].baseOffset > offset })
 	return max(i-1, 0)
 }
 
-// headerInTail reads the header of the batch that begins at m from memory; not if its file is damaged there, which is the search's to
-// answer. Under l.mu.
+// headerInTail parses the header of the batch at m from the tail slabs. It fails if the header is not in memory, or if
+// the file is corrupt there, which the full lookup then reports. Log.mu must be held.
 func (l *Log) headerInTail(m mark) (batchLocation, bool) {
 	seg, pos := m.seg, m.pos
 	if seg.dropped {
@@ -151,11 +153,11 @@ func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, b
 	return p, found, err
 }
 
-// errBadIndex: the batch at an index entry's position is not the entry's.
+// errBadIndex means that an index entry does not match the batch at its position.
 var errBadIndex = errors.New("index does not match log")
 
-// walkHeaders walks headers from pos on. Unless checked, pos comes from an index entry, and the batch there must end with
-// offset least.
+// walkHeaders follows batch headers from pos to the first batch whose last offset is at least offset. If checked is
+// false, pos comes from an index entry, and the batch there must end at offset least.
 func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block bool) (batchLocation, bool, error) {
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
@@ -166,7 +168,7 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 			if offset < bad.toOffset {
 				return batchLocation{}, false, l.corrupt(seg, bad)
 			}
-			pos, least, checked = bad.to, bad.toOffset, true // an index entry may point into it
+			pos, least, checked = bad.to, bad.toOffset, true // an index entry may point into the range
 		}
 		var h []byte
 		l.mu.Lock()
@@ -187,10 +189,11 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 			}
 			continue
 		} else {
-			// The slab that it begins in is being recycled: the file has all of it, or all that was in that slab.
+			// The header begins in a slab that was evicted. The file has the part that was in that slab; any rest is in
+			// the next slab.
 			until = l.readableFromFile(seg, pos)
 			if pos < written && written < until {
-				until, more = written, l.tail.copyOut(seg, written, w.b[written-pos:headerSize]) // behind what is read
+				until, more = written, l.tail.copyOut(seg, written, w.b[written-pos:headerSize]) // placed after the bytes from the file
 			}
 		}
 		l.mu.Unlock()
@@ -225,27 +228,29 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 		}
 		pos, least = pos+p.size, p.last+1
 		if reach = len(w.b); p.size >= int64(reach) {
-			reach = headerSize // there is no other header near the next
+			reach = headerSize // batches are large, so read only their headers
 		}
 	}
 }
 
-// readableFromFile is up to where bytes from pos on are certainly in the file: what is written. Under l.mu.
+// readableFromFile returns the position up to which the file may be read for the header at pos. Log.mu must be held.
 func (l *Log) readableFromFile(seg *segment, pos int64) int64 {
 	return max(seg.written, min(pos+headerSize, seg.size))
 }
 
+// corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed.
 func (l *Log) corrupt(seg *segment, b badRange) error {
 	l.dir.stats.corruptReads.Add(1)
 	if !seg.reported.Swap(true) {
 		l.dir.scrubber.suspect(l, seg)
-		l.dir.log.Error("read of a damaged range", "file", seg.path+logSuffix, "from", b.from, "to", b.to,
+		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.from, "to", b.to,
 			"fromOffset", b.fromOffset, "toOffset", b.toOffset)
 	}
-	return fmt.Errorf("%w: %s bytes %d to %d (offset %d on)", ErrCorrupt, seg.path+logSuffix, b.from, b.to, b.fromOffset)
+	return fmt.Errorf("%w: %s bytes %d to %d (from offset %d)", ErrCorrupt, seg.path+logSuffix, b.from, b.to, b.fromOffset)
 }
 
-// readHeaders reads up to len(b) bytes of the file, of which the first written are; at least one unless the file ends.
+// readHeaders reads up to len(b) bytes at pos from the segment's file, whose first written bytes are final. It reads at
+// least one byte unless the file ends.
 func (l *Log) readHeaders(seg *segment, b []byte, pos, written int64, block bool) (int, error) {
 	f, err := l.openToRead(seg, block)
 	if err != nil {
@@ -258,19 +263,19 @@ func (l *Log) readHeaders(seg *segment, b []byte, pos, written int64, block bool
 		n, err = f.pread(b, pos, false)
 	}
 	if block && (err != nil || n < min(len(b), headerSize)) {
-		_ = f.Load(pos, len(b)) // the next read finds what is wrong
+		_ = f.Load(pos, len(b)) // the pread below reports any error
 		n, err = f.pread(b, pos, true)
 	}
 	if errors.Is(err, unix.EIO) {
 		l.dir.scrubber.suspect(l, seg)
 	}
 	if err == nil && !block && n < min(len(b), headerSize) {
-		return 0, ErrWouldBlock // the rest of a header is on a page that is not there
+		return 0, ErrWouldBlock // the rest of the header is not in the page cache
 	}
 	return n, err
 }
 
-// explainOpenError says that a segment was deleted under a reader: to it the offset is out of range.
+// explainOpenError translates an error from opening the files of a segment that was closed, replaced or deleted.
 func (l *Log) explainOpenError(seg *segment, err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -285,7 +290,7 @@ func (l *Log) explainOpenError(seg *segment, err error) error {
 	return err
 }
 
-// pread reads at pos; with block false only what is in the page cache, else ErrWouldBlock.
+// pread reads at pos. If block is false, it returns ErrWouldBlock for data that is not in the page cache.
 func (f *file) pread(b []byte, pos int64, block bool) (int, error) {
 	for {
 		var n int
@@ -303,14 +308,14 @@ func (f *file) pread(b []byte, pos int64, block bool) (int, error) {
 		case !block && errors.Is(err, unix.EAGAIN):
 			return 0, ErrWouldBlock
 		case !block && errors.Is(err, unix.EOPNOTSUPP):
-			block = true // a file system in memory: nothing to wait for
+			block = true // an in-memory file system, which never blocks
 			continue
 		}
 		return 0, fmt.Errorf("read %d bytes at %d: %w", len(b), pos, err)
 	}
 }
 
-// preadNowait is preadv2 with RWF_NOWAIT, made directly because unix.Preadv2 builds iovecs on the heap.
+// preadNowait calls preadv2 with RWF_NOWAIT. It avoids unix.Preadv2, which allocates its iovecs on the heap.
 func preadNowait(fd int, b []byte, pos int64) (int, error) {
 	v := unix.Iovec{Base: &b[0], Len: uint64(len(b))}
 	n, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&v)), 1, uintptr(pos), 0, unix.RWF_NOWAIT)

@@ -7,14 +7,14 @@ import (
 	"millrace/segment/batch"
 )
 
-// Read appends to dst the ranges of batches from the one that holds offset on, at most maxBytes (the last range may end
-// inside a batch), never past the batch that ends before upTo. The first batch comes whole: if it is larger than maxBytes
-// alone if minOne, else there are no ranges, since a reader can do nothing with part of it. offset == upTo: no ranges, no
-// error. With block false it never waits for the disk: ErrWouldBlock; then a caller that may wait asks again. Where files are
-// wanting that others read it answers an error that is Passing, and does not wait: the caller may be the one who holds them.
-// Each range holds a reference until its holder releases it.
+// Read appends to dst the ranges that hold the batches from the one containing offset up to the batch boundary upTo.
+// upTo may exceed DurableOffset. The caller must release each range.
 //
-// upTo is a batch boundary; data above DurableOffset is served if it says so.
+// The ranges hold at most maxBytes, so the last batch may be partial. The first batch is always whole: if it exceeds
+// maxBytes, it is returned alone if minOne is set, and otherwise nothing is. Reading at upTo returns nothing.
+//
+// If block is false, Read returns ErrWouldBlock instead of waiting for the disk. If too many files are open for
+// reading, it returns a transient error (see IsTransient) and does not wait, because the caller may be holding them.
 func (l *Log) Read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
 	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, keepPadding)
 }
@@ -77,7 +77,7 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	found := len(dst)
 	dst, err = l.collect(dst, at, limit, budget, block)
 	if outOfFiles(err) && bytesIn(dst[found:]) >= at.size {
-		return dst, nil // what there is first
+		return dst, nil // return what was found so far
 	}
 	if err != nil {
 		for _, r := range dst[found:] {
@@ -95,7 +95,7 @@ func bytesIn(ranges []Range) (n int64) {
 	return n
 }
 
-// outOfRangeIfDeleted turns what a read met because retention took the segment away into what it means.
+// outOfRangeIfDeleted returns ErrOffsetOutOfRange instead of err if retention has deleted offset during the read.
 func (l *Log) outOfRangeIfDeleted(offset int64, err error) error {
 	if offset < l.start.Load() {
 		return ErrOffsetOutOfRange
@@ -103,10 +103,10 @@ func (l *Log) outOfRangeIfDeleted(offset int64, err error) error {
 	return err
 }
 
-// boundary is where the batches below upTo end.
+// boundary returns the position at which the batches below upTo end.
 func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 	l.mu.Lock()
-	if len(l.segments) == 0 { // retention took them all meanwhile
+	if len(l.segments) == 0 { // retention has deleted all segments in the meantime
 		l.mu.Unlock()
 		return mark{}, ErrOffsetOutOfRange
 	}
@@ -119,7 +119,7 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 	m, ok := l.write.points.find(upTo)
 	if !ok {
 		if seg := l.segments[l.segmentIndex(upTo)]; seg.baseOffset == upTo {
-			m, ok = mark{seg, 0, upTo}, true // its first batch may be damaged, which is nothing to those before it
+			m, ok = mark{seg, 0, upTo}, true // do not read the batch at upTo, which may be corrupt
 		}
 	}
 	ok = ok && !m.seg.dropped
@@ -131,7 +131,7 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 	return mark{p.seg, p.pos, upTo}, err
 }
 
-// collect appends ranges from at to limit, at most budget bytes.
+// collect appends the ranges between at and limit, up to budget bytes. It takes them from the tail slabs where it can.
 func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, block bool) ([]Range, error) {
 	seg, pos := at.seg, at.pos
 	for budget > 0 {
@@ -148,16 +148,16 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 			end, last = min(end, bad.from), true
 		}
 		if seg.suspect.Load() {
-			if !seg.scrubRequested.Swap(true) { // once: it may not be readable to its end
+			if !seg.scrubRequested.Swap(true) { // only once, because the scrub may fail
 				l.dir.scrubber.suspect(l, seg)
 			}
 			if seg != at.seg {
 				l.mu.Unlock()
-				return dst, nil // the next read looks up its first batch
+				return dst, nil // the next read verifies the first batch of this segment
 			}
 			end, last = min(end, at.pos+at.size), true
 		}
-		last = last || seg.unread // the next read finds whether the next segment goes on where it ends
+		last = last || seg.unread // the next read checks for a gap after this segment
 		if pos >= end {
 			seg = l.nextSegment(seg)
 			l.mu.Unlock()
@@ -208,7 +208,7 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 	return dst, nil
 }
 
-// nextSegment is the segment behind seg, nil if there is none. Under l.mu.
+// nextSegment returns the segment after seg, or nil. Log.mu must be held.
 func (l *Log) nextSegment(seg *segment) *segment {
 	i := l.segmentIndex(seg.baseOffset)
 	if i+1 < len(l.segments) && l.segments[i] == seg {
@@ -217,8 +217,8 @@ func (l *Log) nextSegment(seg *segment) *segment {
 	return nil
 }
 
-// HasMoreAfter says whether a read at offset may have stopped before upTo with more to read: where the segment ends, or behind its first
-// batch if the segment is doubted.
+// HasMoreAfter reports whether a read at offset may have stopped early although more data lies below upTo. A read stops
+// at the end of a segment, and after one batch in a segment that is suspected of corruption.
 func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -226,13 +226,14 @@ func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 	return i < len(l.segments) && l.segments[i].suspect.Load() || i+1 < len(l.segments) && l.segments[i+1].baseOffset < upTo
 }
 
-// UnderPressure says that readers hold so much of the dir's memory that writers could go without, so many files that others wait, or maybe
-// the space of deleted segments on a full disk.
+// UnderPressure reports whether readers hold resources that others need: slab memory, open files or, on a full disk,
+// the space of deleted segments.
 func (d *Dir) UnderPressure() bool {
 	return d.pool.HeldByReaders() || d.files.contended() || d.space.Full()
 }
 
-// openToRead returns the segment's file with a reference for the caller, opened if need be and block allows.
+// openToRead returns the segment's file with a reference for the caller. It opens the file if necessary and if block is
+// set.
 func (l *Log) openToRead(seg *segment, block bool) (*file, error) {
 	f := seg.held()
 	if f == nil {
@@ -247,7 +248,8 @@ func (l *Log) openToRead(seg *segment, block bool) (*file, error) {
 	return f, nil
 }
 
-// openByName opens the file by its name. The log may have ended meanwhile, or the segment, without finding the file open.
+// openByName opens the segment's file. If the log was closed or the segment dropped in the meantime, the goroutine that
+// did so may have missed the new handle, so it is closed here.
 func (l *Log) openByName(seg *segment, block bool) (*file, error) {
 	f, err := seg.open(l.dir.files, block)
 	if err != nil {
@@ -257,20 +259,20 @@ func (l *Log) openByName(seg *segment, block bool) (*file, error) {
 	closed, dropped := l.lifecycle.closed(), seg.dropped
 	l.mu.Unlock()
 	if closed || dropped {
-		seg.closeHandle() // nobody else would, and the space would stay taken
+		seg.closeHandle()
 	}
-	if closed { // the name may belong to the log of a successor by now
+	if closed { // the path may belong to a re-created partition by now
 		f.Release()
 		return nil, ErrClosed
 	}
 	return f, nil
 }
 
-// readChunk is how much ReadBatches asks for at a time, bytes.
+// readChunk is how many bytes ReadBatches reads at a time.
 const readChunk = 1 << 20
 
-// ReadBatches calls f with each whole batch from the one that holds offset up to upTo, in order, checked by CRC. The
-// batch is valid during the call only. It stops at the first error. Blocking.
+// ReadBatches calls f with each batch from the one containing offset up to upTo, after checking its CRC. The batch is
+// valid only during the call. ReadBatches stops at the first error, and waits for the disk.
 func (l *Log) ReadBatches(offset, upTo int64, f func(batch.Batch) error) error {
 	var ranges []Range
 	var buf []byte
@@ -300,8 +302,8 @@ func (l *Log) ReadBatches(offset, upTo int64, f func(batch.Batch) error) error {
 	return nil
 }
 
-// eachBatch calls f with the whole batches in b and returns the offset after the last, offset if there was none. The
-// first one holds offset or comes after it.
+// eachBatch calls f with each whole batch in b, and returns the offset after the last one, or offset if there is none.
+// The first batch must contain offset or follow it.
 func eachBatch(b []byte, offset int64, f func(batch.Batch) error) (next int64, err error) {
 	next = offset
 	first := true
@@ -309,14 +311,14 @@ func eachBatch(b []byte, offset int64, f func(batch.Batch) error) (next int64, e
 		one := batch.Batch(b)
 		size := one.Size()
 		if size < headerSize {
-			return next, fmt.Errorf("%w: batch of %d bytes", ErrCorrupt, size)
+			return next, fmt.Errorf("%w: invalid batch size %d", ErrCorrupt, size)
 		}
 		if size > len(b) {
 			break
 		}
 		one = one[:size:size]
 		if one.LastOffset() < next || !first && one.BaseOffset() < next || !one.ValidCRC() {
-			return next, fmt.Errorf("%w: batch at offset %d, after %d", ErrCorrupt, one.BaseOffset(), next)
+			return next, fmt.Errorf("%w: invalid batch with base offset %d where offset %d was expected", ErrCorrupt, one.BaseOffset(), next)
 		}
 		first = false
 		if err := f(one); err != nil {

@@ -289,7 +289,7 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 			return paths, i, failed
 		}
 		if len(s.badRanges()) > 0 {
-			l.isWhole(s)
+			l.removeCorruptMarker(s)
 		}
 		if failed := l.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
 			err = failed // a start removes it

@@ -12,14 +12,14 @@ import (
 // errFound ends a walk over batches.
 var errFound = errors.New("found")
 
-// OffsetForTimestamp finds the first record, in offset order, whose timestamp is at or above ts. Offset -1: there is
-// none. Blocking.
+// OffsetForTimestamp finds the first record, in offset order, whose timestamp is at least ts. The offset is -1 if there
+// is none. It waits for the disk.
 func (l *Log) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
 	for {
 		start := l.start.Load()
 		found, err := l.offsetForTimestamp(ts)
 		if errors.Is(err, ErrOffsetOutOfRange) && l.start.Load() > start {
-			continue // retention has taken away what was looked through
+			continue // retention deleted a segment during the search
 		}
 		return found, err
 	}
@@ -27,12 +27,12 @@ func (l *Log) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
 
 func (l *Log) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 	none := TimestampOffset{-1, -1, -1}
-	segments, err := l.timed()
+	segments, err := l.segmentTimes()
 	if err != nil {
 		return none, err
 	}
 	for _, s := range segments {
-		if s.maxTimestamp < ts || s.next <= l.start.Load() { // the latter may be deleted at any moment
+		if s.maxTimestamp < ts || s.next <= l.start.Load() { // the segment is about to be deleted
 			continue
 		}
 		from := s.seg.baseOffset
@@ -49,25 +49,26 @@ func (l *Log) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 	return none, nil
 }
 
-// MaxTimestamp finds the first record that has the largest timestamp of the log. Blocking.
+// MaxTimestamp finds the first record with the largest timestamp in the log. It waits for the disk.
 func (l *Log) MaxTimestamp() (TimestampOffset, error) {
 	for {
 		start := l.start.Load()
-		found, seg, err := l.newest()
+		found, seg, err := l.findMaxTimestamp()
 		if errors.Is(err, ErrOffsetOutOfRange) && l.start.Load() > start {
 			continue // as in OffsetForTimestamp
 		}
 		if err != nil || found.Offset >= 0 || seg == nil || !seg.replaced.Load() {
 			return found, err
 		}
-		// Compaction has taken the record away meanwhile.
+		// Compaction has removed the record in the meantime.
 	}
 }
 
-// newest finds the record in the segment, nil if none has a record, that has the largest timestamp.
-func (l *Log) newest() (TimestampOffset, *segment, error) {
+// findMaxTimestamp returns the first record with the largest timestamp, and its segment. The segment is nil if no
+// record has a timestamp.
+func (l *Log) findMaxTimestamp() (TimestampOffset, *segment, error) {
 	none := TimestampOffset{-1, -1, -1}
-	segments, err := l.timed()
+	segments, err := l.segmentTimes()
 	if err != nil {
 		return none, nil, err
 	}
@@ -82,20 +83,20 @@ func (l *Log) newest() (TimestampOffset, *segment, error) {
 			return none, nil, nil
 		}
 		s, start := &segments[best], l.start.Load()
-		found, err := l.firstAtOrAfter(max(s.batchOf, start), s.next, s.maxTimestamp)
-		if err != nil || found.Offset >= 0 || s.seg.baseOffset >= start || s.counted {
+		found, err := l.firstAtOrAfter(max(s.searchFrom, start), s.next, s.maxTimestamp)
+		if err != nil || found.Offset >= 0 || s.seg.baseOffset >= start || s.recomputed {
 			return found, s.seg, err
 		}
-		// It was a deleted record that had the timestamp, in the segment with the log start offset or before it.
-		s.batchOf, s.counted = start, true
-		if s.maxTimestamp, err = l.largestFrom(start, s.next); err != nil {
+		// The record with that timestamp is below the log start offset. Recompute the segment's maximum without it.
+		s.searchFrom, s.recomputed = start, true
+		if s.maxTimestamp, err = l.maxTimestampFrom(start, s.next); err != nil {
 			return none, nil, err
 		}
 	}
 }
 
-// largestFrom is the largest timestamp of the records from offset start up to upTo, -1 if there is none.
-func (l *Log) largestFrom(start, upTo int64) (ts int64, err error) {
+// maxTimestampFrom returns the largest timestamp of the records in [start, upTo), or -1 if there is none.
+func (l *Log) maxTimestampFrom(start, upTo int64) (ts int64, err error) {
 	ts = -1
 	err = l.ReadBatches(start, upTo, func(b batch.Batch) error {
 		if b.BaseOffset() >= start || b.IsLogAppendTime() {
@@ -104,7 +105,7 @@ func (l *Log) largestFrom(start, upTo int64) (ts int64, err error) {
 			}
 			return nil
 		}
-		return l.forEach(b, func(r *batch.Record) error {
+		return l.forEachRecord(b, func(r *batch.Record) error {
 			if b.BaseOffset()+int64(r.OffsetDelta) >= start {
 				ts = max(ts, b.BaseTimestamp()+r.TimestampDelta)
 			}
@@ -114,9 +115,9 @@ func (l *Log) largestFrom(start, upTo int64) (ts int64, err error) {
 	return ts, err
 }
 
-// forEach calls f, which returns nil or errFound, with each record of b. It fails with ErrCorrupt if the records cannot be
+// forEachRecord calls f, which returns nil or errFound, with each record of b. It fails with ErrCorrupt if the records cannot be
 // decoded. A compressed batch waits for a decompression slot, which bounds the memory of concurrent lookups.
-func (l *Log) forEach(b batch.Batch, f func(*batch.Record) error) error {
+func (l *Log) forEachRecord(b batch.Batch, f func(*batch.Record) error) error {
 	if b.Codec() != batch.None {
 		l.dir.decompressionSlots <- struct{}{}
 		defer func() { <-l.dir.decompressionSlots }()
@@ -128,26 +129,26 @@ func (l *Log) forEach(b batch.Batch, f func(*batch.Record) error) error {
 	return err
 }
 
-// timedSegment is what is known about a segment's times.
-type timedSegment struct {
+// segmentTime is a segment with its largest timestamp.
+type segmentTime struct {
 	seg          *segment
 	next         int64
 	maxTimestamp int64
-	batchOf      int64 // an offset in, or before, the batch that has it
-	counted      bool  // deleted records do not count for it
+	searchFrom   int64 // an offset in or before the batch with maxTimestamp
+	recomputed   bool  // maxTimestamp excludes records below the log start offset
 }
 
-// timed lists the segments with their largest timestamps.
-func (l *Log) timed() ([]timedSegment, error) {
+// segmentTimes returns all segments with their largest timestamps.
+func (l *Log) segmentTimes() ([]segmentTime, error) {
 	for {
-		out, err := l.timedNow()
+		out, err := l.trySegmentTimes()
 		if !errors.Is(err, errReplaced) {
 			return out, err
 		}
 	}
 }
 
-func (l *Log) timedNow() ([]timedSegment, error) {
+func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 	l.mu.Lock()
 	if err := l.readable(true); err != nil {
 		l.mu.Unlock()
@@ -155,7 +156,7 @@ func (l *Log) timedNow() ([]timedSegment, error) {
 	}
 	segments := append([]*segment(nil), l.segments...)
 	l.mu.Unlock()
-	out := make([]timedSegment, 0, len(segments))
+	out := make([]segmentTime, 0, len(segments))
 	for _, s := range segments {
 		ts, at, err := l.largestTimestamp(s)
 		if errors.Is(err, ErrOffsetOutOfRange) {
@@ -165,7 +166,7 @@ func (l *Log) timedNow() ([]timedSegment, error) {
 			return nil, err
 		}
 		l.mu.Lock()
-		out = append(out, timedSegment{s, s.nextOffset, ts, max(at, s.baseOffset), false})
+		out = append(out, segmentTime{s, s.nextOffset, ts, max(at, s.baseOffset), false})
 		l.mu.Unlock()
 	}
 	return out, nil
@@ -183,7 +184,7 @@ func (l *Log) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
 			found = TimestampOffset{b.MaxTimestamp(), max(b.BaseOffset(), start), b.LeaderEpoch()}
 			return errFound
 		}
-		return l.forEach(b, func(r *batch.Record) error {
+		return l.forEachRecord(b, func(r *batch.Record) error {
 			timestamp, offset := b.BaseTimestamp()+r.TimestampDelta, b.BaseOffset()+int64(r.OffsetDelta)
 			if timestamp < ts || offset < start {
 				return nil
@@ -198,8 +199,8 @@ func (l *Log) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
 	return found, err
 }
 
-// largestTimestamp is the segment's largest timestamp, -1 if it has none, and the last offset of the batch that has
-// it. Blocking; no lock is held.
+// largestTimestamp returns the segment's largest timestamp, or -1, and the last offset of the batch that has it. It may
+// wait for the disk. No lock may be held.
 func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	l.mu.Lock()
 	if s.timesKnown {
@@ -208,11 +209,11 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	}
 	l.mu.Unlock()
 	x, err := l.indexesOf(s, true)
-	if err == nil && x != nil && !l.confirms(s, x) {
+	if err == nil && x != nil && !l.timeIndexMatches(s, x) {
 		refuted := x
 		l.indexIsBad(s)
 		if x, err = l.indexesOf(s, true); err == nil && x == refuted {
-			err = l.readTimes(s)
+			err = l.scanTimestamps(s)
 		}
 	}
 	if err != nil {
@@ -229,8 +230,8 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	return s.maxTimestamp, s.maxTimestampAt, nil
 }
 
-// readTimes is for a segment whose time index is wrong and could not be made anew.
-func (l *Log) readTimes(seg *segment) error {
+// scanTimestamps finds the largest timestamp of a segment whose time index is wrong and could not be rebuilt.
+func (l *Log) scanTimestamps(seg *segment) error {
 	scan, f, err := l.scanFile(seg)
 	if err != nil {
 		return err
@@ -240,9 +241,10 @@ func (l *Log) readTimes(seg *segment) error {
 	return l.learnTimes(seg, scan)
 }
 
-// confirms says that the batch which the last entry of the time index names has the entry's timestamp and later ones have no larger, or that
-// they cannot be asked. A segment is deleted by that timestamp, and a hint with a wrong bit or without its end must not do it.
-func (l *Log) confirms(seg *segment, x *indexes) bool {
+// timeIndexMatches reports whether the last entry of the time index holds the segment's largest timestamp, as far as
+// the log shows. It returns true if the log cannot be read. Retention deletes the segment by that timestamp, so a
+// corrupt or truncated index must not be trusted.
+func (l *Log) timeIndexMatches(seg *segment, x *indexes) bool {
 	ts, at, ok := x.times.Last()
 	if !ok {
 		return true
@@ -260,15 +262,16 @@ func (l *Log) confirms(seg *segment, x *indexes) bool {
 			return true
 		}
 		if b == nil || b.LastOffset() >= at {
-			return b != nil && b.MaxTimestamp() == ts && !seg.exceeds(scan, x, pos, ts)
+			return b != nil && b.MaxTimestamp() == ts && !seg.hasLargerTimestamp(scan, x, pos, ts)
 		}
 		pos, least = pos+int64(b.Size()), b.NextOffset()
 	}
 }
 
-// exceeds says that a batch behind the one at pos has a larger timestamp than ts. Where timestamps rise there is little behind the largest.
-// Else it looks through timesWindow bytes and the segment's end only, so that a look-up by time does not read whole logs.
-func (s *segment) exceeds(sc *scan.Scanner, x *indexes, pos, ts int64) bool {
+// hasLargerTimestamp reports whether a batch from pos on has a timestamp above ts. It examines only timestampScanBytes
+// and the end of the segment, so that a lookup by time does not read whole logs. With rising timestamps that covers
+// everything after the largest one.
+func (s *segment) hasLargerTimestamp(sc *scan.Scanner, x *indexes, pos, ts int64) bool {
 	for leap := pos + timestampScanBytes; ; {
 		b, err := sc.BatchAt(pos, s.baseOffset, math.MinInt32, false)
 		if err != nil || b == nil {

@@ -157,7 +157,7 @@ func (l *Log) cleanDirectory() (bases []int64, err error) {
 		stem, suffix := splitName(e.Name())
 		base, perr := strconv.ParseInt(stem, 10, 64)
 		// An index, or a mark, whose segment is gone.
-		if (suffix == offsetSuffix || suffix == timeSuffix || suffix == txnSuffix || suffix == damagedSuffix) && perr == nil && !logs[base] {
+		if (suffix == offsetSuffix || suffix == timeSuffix || suffix == txnSuffix || suffix == corruptMarkerSuffix) && perr == nil && !logs[base] {
 			_ = l.dir.disk.Remove(filepath.Join(l.path, e.Name()))
 		}
 	}
@@ -182,7 +182,7 @@ func (l *Log) recoverSegment(i int, rp int64) error {
 	// A recovery point behind the base of the next segment was set after this one was sealed. One right there may
 	// be older than the roll: the file may still have its preallocated tail.
 	last := i == len(l.segments)-1
-	seg.suspect.Store(seg.wasDamaged())
+	seg.suspect.Store(seg.hasCorruptMarker())
 	seg.scrubRequested.Store(false) // a truncation comes here, too
 	if !last && l.segments[i+1].baseOffset < rp {
 		if i > 0 && fi.Size() == 0 {
@@ -284,7 +284,7 @@ func (l *Log) dropSegmentsAfter(i int) error {
 
 // removeSegmentFiles unlinks a segment's files.
 func removeSegmentFiles(disk Disk, path string) error {
-	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, damagedSuffix} {
+	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, corruptMarkerSuffix} {
 		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -226,7 +226,7 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	case clean || unused == nil:
 		// Kafka was here since our last stop, and stopped cleanly or did not. Or that stop was cut off between the two files,
 		// which then costs a compaction.
-		if err := d.compaction.distrust(d); err != nil {
+		if err := d.compaction.invalidateAfterKafka(d); err != nil {
 			return clean, err
 		}
 	}

@@ -134,7 +134,7 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 			// Damage in a segment that is trusted: reading it will say so.
 			l.dir.log.Error("damaged batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
 			damaged := segmentScrub{scan: s, size: seg.size, nextOffset: seg.nextOffset}
-			if pos, least, err = damaged.behind(pos, least); err != nil {
+			if pos, least, err = damaged.resumeAfter(pos, least); err != nil {
 				return err
 			}
 			continue

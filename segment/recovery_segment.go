@@ -239,7 +239,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		// The file is whole as far as it goes and too short.
 		r.log.dir.log.Error("log is shorter than it was", "file", r.seg.path+logSuffix, "position", pos, "offset", least, "was", r.requiredEnd())
 		r.seg.bad = append(r.seg.bad, badRange{pos, pos + 1, least, r.requiredEnd()})
-		r.log.markDamaged(r.seg)
+		r.log.writeCorruptMarker(r.seg)
 		r.log.dir.stats.corruptRanges.Add(1)
 		return pos + 1, r.requiredEnd(), nil
 	}
@@ -250,7 +250,7 @@ func (r *segmentRecovery) recordCorrupt(b badRange) {
 	r.log.dir.log.Error("log is damaged; the range is kept and answers an error", "file", r.seg.path+logSuffix,
 		"from", b.from, "to", b.to, "fromOffset", b.fromOffset, "toOffset", b.toOffset)
 	r.seg.bad = append(r.seg.bad, b)
-	r.log.markDamaged(r.seg)
+	r.log.writeCorruptMarker(r.seg)
 	r.log.dir.stats.corruptRanges.Add(1)
 }
 

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"context"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -9,52 +10,51 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/throttle"
 	"millrace/segment/vfs"
 )
 
-// A disk may lose or change what it has stored, and nobody notices until it is read, or the copy that could have replaced
-// it is gone as well. So sealed segments are read again now and then, at a bounded rate, and each batch is held against
-// its CRC. Reading is direct where the file system can, so that the page cache keeps what clients want. A sector that the
-// disk cannot read any more is damage as well.
+// A disk can lose or change data without anyone noticing until it is read, when the other replicas may be gone too. The
+// scrubber therefore rereads sealed segments periodically, at a bounded rate, and checks the CRC of each batch. It uses
+// direct I/O where possible, to keep the page cache for clients. An unreadable sector counts as corruption.
 //
-// A damaged piece becomes a badRange of its segment, as in recovery: reads end before it, an offset in it answers
-// ErrCorrupt, and what is behind it is served. Nothing is changed on the disk but for a mark, which has the segment scrubbed when it is read
-// after the next start (scrub_marker.go). Without one the next pass finds the ranges again, or a look-up that meets them, or a response that
-// cannot be sent to its end.
+// As in recovery, corrupt bytes become a badRange of their segment: reads stop before the range, an offset inside it
+// returns ErrCorrupt, and the batches after it are served. The ranges are kept in memory only. A marker file has the
+// segment scrubbed again on its first read after a restart (scrub_marker.go).
 
 const (
 	defaultScrubInterval = 7 * 24 * time.Hour
-	// scrubDelay is how long after the start of the process the first pass begins, unless the interval is shorter.
+	// scrubDelay is the time from startup to the first pass, unless the interval is shorter.
 	scrubDelay = time.Minute
-	// mostUnreadable is how often a block of a segment may turn out to be unreadable in one reading. With more it is not some
-	// sectors that are gone but the disk, and each try may take it seconds.
-	mostUnreadable = 1024
-	// suspectRate is how fast suspects are read where nothing else is, bytes per second.
+	// maxUnreadableBlocks is how many unreadable blocks one scrub of a segment skips. With more than that the whole
+	// disk is failing, and each attempt may take seconds.
+	maxUnreadableBlocks = 1024
+	// suspectRate is the rate for scrubbing suspect segments if periodic passes are off, in bytes per second.
 	suspectRate = 16 << 20
-	// settleTries is how often it is looked whether a suspect has been sealed, settleAgain after which time.
-	settleTries = 100
-	settleAgain = 50 * time.Millisecond
-	// seekAgain is when the next read of damage may have a segment scrubbed that could not be.
-	seekAgain = 5 * time.Second
+	// The scrubber checks sealWaitTries times, sealWaitInterval apart, whether a suspect segment has been sealed.
+	sealWaitTries    = 100
+	sealWaitInterval = 50 * time.Millisecond
+	// scrubRetryDelay is how long after a failed scrub a read may request another one.
+	scrubRetryDelay = 5 * time.Second
 )
 
-// scrubber is the dir's goroutine that reads sealed segments.
+// scrubber is the goroutine of a log dir that verifies sealed segments.
 type scrubber struct {
 	dir            *Dir
 	bytesPerSecond int64
-	passes         bool // over all segments; else only suspects are read
+	throttle       throttle.Throttle
+	periodic       bool // scrub all segments periodically, not only suspect ones
 	interval       time.Duration
-	quit           chan struct{}
+	ctx            context.Context // done when the log dir is closing
+	cancel         context.CancelFunc
 	wake           chan struct{} // capacity 1: there are suspects
 	done           chan struct{}
-
-	due time.Time // when what has been read so far may have been read
 
 	mu       sync.Mutex
 	suspects []suspect
 }
 
-// suspect is a segment in which a look-up met damage.
+// suspect is a segment in which a read found corruption.
 type suspect struct {
 	log *Log
 	seg *segment
@@ -62,13 +62,15 @@ type suspect struct {
 
 func startScrubber(d *Dir) *scrubber {
 	s := &scrubber{
-		dir: d, bytesPerSecond: d.opts.ScrubBytesPerSecond, passes: d.opts.ScrubBytesPerSecond > 0, interval: d.opts.ScrubInterval,
-		quit: make(chan struct{}), wake: make(chan struct{}, 1), done: make(chan struct{}),
+		dir: d, bytesPerSecond: d.opts.ScrubBytesPerSecond,
+		periodic: d.opts.ScrubBytesPerSecond > 0, interval: d.opts.ScrubInterval,
+		wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if s.interval <= 0 {
 		s.interval = defaultScrubInterval
 	}
-	if !s.passes {
+	if !s.periodic {
 		s.bytesPerSecond = suspectRate
 	}
 	go s.run()
@@ -76,11 +78,11 @@ func startScrubber(d *Dir) *scrubber {
 }
 
 func (s *scrubber) close() {
-	close(s.quit)
+	s.cancel()
 	<-s.done
 }
 
-// suspect has a segment scrubbed soon. Any goroutine, with any lock held.
+// suspect requests a scrub of the segment. It does not block, and may be called under any lock.
 func (s *scrubber) suspect(l *Log, seg *segment) {
 	s.mu.Lock()
 	if x := (suspect{l, seg}); !slices.Contains(s.suspects, x) {
@@ -97,15 +99,15 @@ func (s *scrubber) run() {
 	defer close(s.done)
 	next := time.NewTimer(min(scrubDelay, s.interval))
 	defer next.Stop()
-	if !s.passes {
+	if !s.periodic {
 		next.Stop()
 	}
 	for {
 		select {
-		case <-s.quit:
+		case <-s.ctx.Done():
 			return
 		case <-s.wake:
-			s.examine()
+			s.scrubSuspects()
 		case begun := <-next.C:
 			if !s.pass() {
 				return
@@ -115,14 +117,14 @@ func (s *scrubber) run() {
 	}
 }
 
-// pass reads all sealed segments once; false if the dir is being closed. The logs come in random order, so that a node
-// that is restarted often gets to all of them in the end.
+// pass scrubs all sealed segments once, and returns false if the log dir is closing. It visits the logs in random
+// order, so that a node that restarts often still covers all of them eventually.
 func (s *scrubber) pass() bool {
 	logs := s.dir.all()
 	rand.Shuffle(len(logs), func(i, j int) { logs[i], logs[j] = logs[j], logs[i] })
 	for _, l := range logs {
 		for _, seg := range l.sealedSegments() {
-			s.examine()
+			s.scrubSuspects()
 			if !s.scrub(l, seg) {
 				return false
 			}
@@ -133,8 +135,8 @@ func (s *scrubber) pass() bool {
 	return true
 }
 
-// examine scrubs the suspects.
-func (s *scrubber) examine() {
+// scrubSuspects scrubs the segments for which that was requested.
+func (s *scrubber) scrubSuspects() {
 	for {
 		s.mu.Lock()
 		if len(s.suspects) == 0 {
@@ -145,27 +147,27 @@ func (s *scrubber) examine() {
 		x := s.suspects[0]
 		s.suspects = s.suspects[1:]
 		s.mu.Unlock()
-		if !s.settle(x) || !s.scrub(x.log, x.seg) {
+		if !s.awaitSealed(x) || !s.scrub(x.log, x.seg) {
 			return
 		}
 	}
 }
 
-// settle waits until a suspect's file does not change any more. The last segment of a log is ended for that: a quiet log would
-// keep it, and a client that reads there would get no further. False: the dir is being closed.
-func (s *scrubber) settle(x suspect) bool {
-	for range settleTries {
+// awaitSealed waits until a suspect segment is sealed, and returns false if the log dir is closing. It rolls an active
+// segment, because on a quiet log a client could otherwise never read past the corruption.
+func (s *scrubber) awaitSealed(x suspect) bool {
+	for range sealWaitTries {
 		if x.log.endSuspect(x.seg) {
 			return true
 		}
-		if !pause(s.quit, settleAgain) {
+		if !pause(s.ctx.Done(), sealWaitInterval) {
 			return false
 		}
 	}
 	return true
 }
 
-// sealedSegments are the segments whose files do not change any more.
+// sealedSegments returns the sealed segments that are not empty.
 func (l *Log) sealedSegments() (out []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -177,17 +179,17 @@ func (l *Log) sealedSegments() (out []*segment) {
 	return out
 }
 
-// scrub reads one segment and publishes what is damaged; false if the dir is being closed.
+// scrub verifies one segment and publishes its corrupt ranges. It returns false if the log dir is closing.
 func (s *scrubber) scrub(l *Log, seg *segment) bool {
-	pass, err := l.openScrub(seg, s.wait)
+	pass, err := l.openScrub(seg, s.pace)
 	if err != nil {
-		s.dir.log.Error("scrub: segment not readable", "file", seg.path+logSuffix, "err", err)
-		seg.seekAgainLater()
+		s.dir.log.Error("failed to open segment for scrubbing", "file", seg.path+logSuffix, "err", err)
+		seg.allowScrubRetry()
 		return true
 	}
-	if pass == nil { // it is gone, or not sealed: on a full disk the last one cannot be ended
-		seg.seekAgainLater()
-		return !s.closing()
+	if pass == nil { // the segment is gone, or could not be rolled on a full disk
+		seg.allowScrubRetry()
+		return s.ctx.Err() == nil
 	}
 	defer pass.close()
 	err = pass.walk()
@@ -196,32 +198,32 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		return false
 	}
 	if err != nil && l.stillSealed(seg, pass.size) {
-		s.dir.log.Error("scrub: segment not readable to its end", "file", seg.path+logSuffix, "err", err)
+		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
-	if len(pass.found) > 0 && !s.dir.answers() {
-		seg.seekAgainLater()
-		return true // a disk that is gone damages nothing, and says so when it is written next
+	if len(pass.found) > 0 && !s.dir.diskReadable() {
+		seg.allowScrubRetry()
+		return true // the whole disk is unreadable, which the next write reports
 	}
 	if len(pass.found) > 0 {
-		l.markDamaged(seg)
+		l.writeCorruptMarker(seg)
 	}
-	told := l.publishBad(seg, pass.size, pass.found)
-	if err == nil && told && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
-		l.isWhole(seg)
+	published := l.publishCorruptRanges(seg, pass.size, pass.found)
+	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
+		l.removeCorruptMarker(seg)
 	}
 	return true
 }
 
-// seekAgainLater lets reads ask for a scrub of the segment again, in a while.
-func (s *segment) seekAgainLater() {
-	time.AfterFunc(seekAgain, func() {
+// allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay.
+func (s *segment) allowScrubRetry() {
+	time.AfterFunc(scrubRetryDelay, func() {
 		s.reported.Store(false)
 		s.scrubRequested.Store(false)
 	})
 }
 
-// answers says that the dir's disk can be read at all: at the beginning of a file that each dir has, past the page cache.
-func (d *Dir) answers() bool {
+// diskReadable reports whether the disk can be read at all. It reads meta.properties, bypassing the page cache.
+func (d *Dir) diskReadable() bool {
 	fd, err := vfs.Open(filepath.Join(d.opts.Path, metaFile), unix.O_RDONLY|d.directFlag)
 	if err != nil {
 		return false
@@ -237,25 +239,8 @@ func (d *Dir) answers() bool {
 	return err == nil && len(b) == 1 && d.offline() == nil
 }
 
-func (s *scrubber) closing() bool {
-	select {
-	case <-s.quit:
-		return true
-	default:
-		return false
-	}
-}
-
-// wait takes n bytes into account that have been read, and returns when more may be: false if the dir is being closed.
-func (s *scrubber) wait(n int64) bool {
-	now := time.Now()
-	if s.due.Before(now) {
-		s.due = now
-	}
-	s.due = s.due.Add(time.Duration(float64(n) / float64(s.bytesPerSecond) * float64(time.Second)))
-	d := s.due.Sub(now)
-	if d < time.Millisecond {
-		return !s.closing()
-	}
-	return pause(s.quit, d)
+// pace accounts for n bytes that were read, and waits until more may be read. It returns false if the log dir is
+// closing.
+func (s *scrubber) pace(n int64) bool {
+	return s.throttle.Take(s.ctx, int(n), func() float64 { return float64(s.bytesPerSecond) }) == nil
 }

@@ -7,18 +7,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// damagedSuffix is of an empty file beside a segment with damage. A start believes what is below the recovery point, and clients would be sent
-// the damage as if it were batches, over which some end themselves. So a segment with such a file is doubted until it is scrubbed, which its
-// first read asks for: each read gives one batch, which was looked up and held against its CRC.
-const damagedSuffix = ".damaged"
+// corruptMarkerSuffix names an empty file beside a segment that has a corrupt range. Startup trusts all data below the
+// recovery point, so without the marker clients would be sent the corrupt bytes, which crash some of them. A marked
+// segment is suspect until it has been scrubbed, which its first read requests. Until then each read returns one batch,
+// whose CRC has been checked.
+const corruptMarkerSuffix = ".damaged"
 
-// verifyBatch says why the batch at p of a doubted segment must not be served, nil if it may.
+// verifyBatch checks the CRC of the batch at p in a suspect segment.
 func (l *Log) verifyBatch(p batchLocation, block bool) error {
 	l.mu.Lock()
 	written := p.seg.written
 	l.mu.Unlock()
 	if p.pos+p.size > written {
-		return nil // appended since the start
+		return nil // still in memory, so it was appended after startup
 	}
 	if !block {
 		return ErrWouldBlock
@@ -33,24 +34,26 @@ func (l *Log) verifyBatch(p batchLocation, block bool) error {
 		return err
 	}
 	defer scan.Close()
-	sound, err := scan.CheckCRC(p.pos, p.size)
-	if errors.Is(err, unix.EIO) || err == nil && !sound {
+	valid, err := scan.CheckCRC(p.pos, p.size)
+	if errors.Is(err, unix.EIO) || err == nil && !valid {
 		return l.corrupt(p.seg, badRange{from: p.pos, to: p.pos + p.size, fromOffset: p.base, toOffset: p.last + 1})
 	}
 	return err
 }
 
-// markDamaged has the next start know. There may be no space for that.
-func (l *Log) markDamaged(seg *segment) {
-	if fd, err := l.dir.disk.Open(seg.path+damagedSuffix, unix.O_WRONLY|unix.O_CREAT); err == nil {
+// writeCorruptMarker creates the marker file. It ignores errors, since the disk may be full.
+func (l *Log) writeCorruptMarker(seg *segment) {
+	if fd, err := l.dir.disk.Open(seg.path+corruptMarkerSuffix, unix.O_WRONLY|unix.O_CREAT); err == nil {
 		unix.Close(fd)
 	}
 }
 
-func (s *segment) wasDamaged() bool {
-	_, err := os.Lstat(s.path + damagedSuffix)
+func (s *segment) hasCorruptMarker() bool {
+	_, err := os.Lstat(s.path + corruptMarkerSuffix)
 	return err == nil
 }
 
-// isWhole takes the mark away: what was damaged is gone, or can be read again.
-func (l *Log) isWhole(seg *segment) { _ = l.dir.disk.Remove(seg.path + damagedSuffix) }
+// removeCorruptMarker removes the marker file of a segment that was deleted or is readable again.
+func (l *Log) removeCorruptMarker(seg *segment) {
+	_ = l.dir.disk.Remove(seg.path + corruptMarkerSuffix)
+}

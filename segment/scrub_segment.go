@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -12,22 +13,23 @@ import (
 	"millrace/segment/vfs"
 )
 
-// segmentScrub is one reading of one segment.
+// segmentScrub is one verification of one segment.
 type segmentScrub struct {
-	seg  *segment
-	scan *scan.Scanner
-	file *file
-	wait func(n int64) bool
-	good func(b batch.Batch, pos int64) // called with each good batch
+	seg     *segment
+	scan    *scan.Scanner
+	file    *file
+	wait    func(n int64) bool
+	onValid func(b batch.Batch, pos int64) // called with each valid batch
 
 	size, nextOffset int64
 
 	read    int64
 	found   []badRange
-	stopped bool // by wait
+	stopped bool // wait returned false
 }
 
-// openScrub opens a sealed segment for reading past the page cache; nil if it is not sealed, or no longer there.
+// openScrub opens a sealed segment for reading with direct I/O, if the log dir has it. It returns nil if the segment is
+// not sealed or no longer in the log.
 func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, error) {
 	l.mu.Lock()
 	path, size, next := seg.path+logSuffix, seg.size, seg.nextOffset
@@ -35,7 +37,7 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 	if !l.stillSealed(seg, size) {
 		return nil, nil
 	}
-	seg.openMu.Lock() // while it takes the place of others, the name is still that of an old one
+	seg.openMu.Lock() // during a compaction swap the path still names the old file
 	fd, err := -1, seg.nameless()
 	if err == nil {
 		fd, err = vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
@@ -48,7 +50,7 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 		return nil, err
 	}
 	f := newFile(fd, l.dir.files)
-	// The name may belong to a successor by now; then this segment was taken out of its log before.
+	// If the path belongs to a newer segment by now, this one was removed from the log before that.
 	if !l.stillSealed(seg, size) {
 		f.Release()
 		return nil, nil
@@ -65,15 +67,15 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 	}
 	skipUnreadable(scan, wait)
 	ignore := func(batch.Batch, int64) {}
-	return &segmentScrub{seg: seg, scan: scan, file: f, wait: wait, good: ignore, size: size, nextOffset: next}, nil
+	return &segmentScrub{seg: seg, scan: scan, file: f, wait: wait, onValid: ignore, size: size, nextOffset: next}, nil
 }
 
-// skipUnreadable has the scanner go on behind blocks that cannot be read, unless there are too many or wait says no.
+// skipUnreadable makes the scanner skip unreadable blocks, until there are too many or wait returns false.
 func skipUnreadable(s *scan.Scanner, wait func(n int64) bool) {
 	unreadable := 0
 	s.SkipUnreadable = func() bool {
 		unreadable++
-		return unreadable <= mostUnreadable && wait(blockSize)
+		return unreadable <= maxUnreadableBlocks && wait(blockSize)
 	}
 }
 
@@ -82,22 +84,22 @@ func (p *segmentScrub) close() {
 	p.file.Release()
 }
 
-// walk holds each batch against its CRC.
+// walk checks the CRC of each batch, and collects the corrupt ranges in p.found.
 func (p *segmentScrub) walk() error {
 	pos, least := int64(0), p.seg.baseOffset
-	var last struct{ pos, least, base int64 } // of the batch before
+	var last struct{ pos, least, base int64 } // of the previous batch
 	for pos < p.size {
 		if bad, ok := p.seg.badAt(pos); ok && pos >= bad.from {
 			pos, least = bad.to, bad.toOffset // known
 			continue
 		}
-		b, err := p.valid(pos, least)
+		b, err := p.validBatch(pos, least)
 		if err == nil && b == nil {
-			p.scan.Invalidate() // once more from the disk
-			b, err = p.valid(pos, least)
+			p.scan.Invalidate() // read it from the disk once more
+			b, err = p.validBatch(pos, least)
 		}
-		if err == nil && b == nil && last.base > last.least { // else that one is where it belongs
-			if base, yes, err := p.misplaced(pos, last.least, least); err != nil {
+		if err == nil && b == nil && last.base > last.least { // the previous batch followed a gap
+			if base, yes, err := p.previousMisplaced(pos, last.least, least); err != nil {
 				return err
 			} else if yes {
 				p.found = append(p.found, badRange{from: last.pos, to: pos, fromOffset: last.least, toOffset: base})
@@ -112,9 +114,9 @@ func (p *segmentScrub) walk() error {
 		if b != nil {
 			last.base = b.BaseOffset()
 			pos, least = pos+int64(b.Size()), b.NextOffset()
-			p.good(b, last.pos)
+			p.onValid(b, last.pos)
 		} else {
-			if pos, least, err = p.behind(pos, least); err != nil {
+			if pos, least, err = p.resumeAfter(pos, least); err != nil {
 				return err
 			}
 			p.found = append(p.found, badRange{from: last.pos, to: pos, fromOffset: last.least, toOffset: least})
@@ -128,8 +130,8 @@ func (p *segmentScrub) walk() error {
 	return nil
 }
 
-// valid returns the good batch at pos, nil if there is none.
-func (p *segmentScrub) valid(pos, least int64) (batch.Batch, error) {
+// validBatch returns the valid batch at pos, or nil if there is none.
+func (p *segmentScrub) validBatch(pos, least int64) (batch.Batch, error) {
 	b, err := p.scan.BatchAt(pos, least, math.MinInt32, true)
 	if err != nil || b == nil || b.NextOffset() > p.nextOffset {
 		return nil, err
@@ -137,9 +139,10 @@ func (p *segmentScrub) valid(pos, least int64) (batch.Batch, error) {
 	return b, nil
 }
 
-// misplaced says whether the batch before pos has another's base offset, which the CRC does not cover: the one at pos is good,
-// and has offsets that are free, from before on, but that one claims them. offset is where the one at pos begins.
-func (p *segmentScrub) misplaced(pos, before, least int64) (offset int64, yes bool, err error) {
+// previousMisplaced reports whether the batch before pos has a corrupt base offset, a field that the CRC does not
+// cover. That is the case if the batch at pos is valid and begins in [before, least), among the offsets that the
+// previous batch skips or claims. offset is the base offset of the batch at pos.
+func (p *segmentScrub) previousMisplaced(pos, before, least int64) (offset int64, yes bool, err error) {
 	b, err := p.scan.BatchAt(pos, before, math.MinInt32, true)
 	if err != nil || b == nil || b.BaseOffset() >= least {
 		return 0, false, err
@@ -147,10 +150,10 @@ func (p *segmentScrub) misplaced(pos, before, least int64) (offset int64, yes bo
 	return b.BaseOffset(), true, nil
 }
 
-// behind finds where the log goes on behind a damaged batch at pos.
-func (p *segmentScrub) behind(pos, least int64) (next, offset int64, err error) {
-	// Mostly the length is good, and the next batch where it says. What lies between is not looked at then: the value of a
-	// record may look like a batch.
+// resumeAfter returns the position and offset at which the log continues after a corrupt batch at pos.
+func (p *segmentScrub) resumeAfter(pos, least int64) (next, offset int64, err error) {
+	// Usually the length field is intact and leads to the next batch. Trying that first avoids searching the bytes in
+	// between, where the value of a record could look like a batch.
 	if h, err := p.scan.BatchAt(pos, least, math.MinInt32, false); err != nil {
 		return 0, 0, err
 	} else if h != nil {
@@ -175,8 +178,8 @@ func (p *segmentScrub) behind(pos, least int64) (next, offset int64, err error) 
 	return at, b.BaseOffset(), nil
 }
 
-// endSuspect ends the log's last segment if it is seg, and says that there is nothing to wait for: it is sealed, or gone, or
-// cannot be.
+// endSuspect rolls seg if it is the active segment. It reports whether there is nothing more to wait for: the segment
+// is sealed, is gone, or cannot be rolled.
 func (l *Log) endSuspect(seg *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -189,7 +192,7 @@ func (l *Log) endSuspect(seg *segment) bool {
 	return seg.size == 0 || l.rollExpired(seg, l.dir.nowMs()) != nil
 }
 
-// stillSealed says that a segment is part of the log, and is what it was.
+// stillSealed reports whether seg is still a sealed segment of the log, with the given size.
 func (l *Log) stillSealed(seg *segment, size int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -200,8 +203,9 @@ func (l *Log) stillSealedLocked(seg *segment, size int64) bool {
 	return l.canModify() && !seg.dropped && seg.sealed() && seg.size == size && slices.Contains(l.segments, seg)
 }
 
-// publishBad makes damaged ranges known to readers. What was truncated or deleted while it was read says nothing: false.
-func (l *Log) publishBad(seg *segment, size int64, found []badRange) bool {
+// publishCorruptRanges makes the ranges known to readers. It returns false, and discards them, if the segment was
+// truncated or deleted during the scrub.
+func (l *Log) publishCorruptRanges(seg *segment, size int64, found []badRange) bool {
 	if len(found) == 0 {
 		return true
 	}
@@ -211,11 +215,11 @@ func (l *Log) publishBad(seg *segment, size int64, found []badRange) bool {
 		return false
 	}
 	all := append(slices.Clone(seg.badRanges()), found...)
-	slices.SortFunc(all, func(a, b badRange) int { return int(min(max(a.from-b.from, -1), 1)) })
+	slices.SortFunc(all, func(a, b badRange) int { return cmp.Compare(a.from, b.from) })
 	seg.scrubbed.Store(&all)
 	l.dir.stats.corruptRanges.Add(int64(len(found)))
 	for _, b := range found {
-		l.dir.log.Error("damage found; the range is kept and answers an error", "file", seg.path+logSuffix,
+		l.dir.log.Error("found a corrupt range in a segment; reads of its offsets will fail", "file", seg.path+logSuffix,
 			"from", b.from, "to", b.to, "fromOffset", b.fromOffset, "toOffset", b.toOffset)
 	}
 	return true

@@ -120,7 +120,7 @@ func (s *segment) eachGood(scan *scan.Scanner, f func(b batch.Batch, pos int64))
 	onward := func(int64) bool { return true }
 	skipUnreadable(scan, onward)
 	// With CRCs: damage may be why the index did not match.
-	p := segmentScrub{seg: s, scan: scan, wait: onward, good: f, size: s.size, nextOffset: s.nextOffset}
+	p := segmentScrub{seg: s, scan: scan, wait: onward, onValid: f, size: s.size, nextOffset: s.nextOffset}
 	return p.walk()
 }
 

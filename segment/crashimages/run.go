@@ -309,7 +309,7 @@ func (c *checker) image(rec *segmenttest.Recording, s spot, img *segmenttest.Ima
 
 // recover recovers a dir, checks it, and goes on as then says.
 func (c *checker) recover(dir string, at int, then followUp) error {
-	disk := &segmenttest.Loose{}
+	disk := &segmenttest.Volatile{}
 	first, err := c.recoverAndCheck(dir, disk, at, nil)
 	defer func() {
 		disk.Kill()
@@ -329,7 +329,7 @@ func (c *checker) recover(dir string, at int, then followUp) error {
 	if err := first.dir.Close(); err != nil {
 		return fmt.Errorf("close after recovery: %w", err)
 	}
-	disk = &segmenttest.Loose{}
+	disk = &segmenttest.Volatile{}
 	second, err := c.facts.recover(dir, disk, at, nil)
 	if second != nil {
 		defer func() {

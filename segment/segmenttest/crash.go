@@ -1,6 +1,6 @@
 package segmenttest
 
-// Recording is what a Recorder has seen.
+// Recording is the sequence of events that a Recorder has seen.
 type Recording struct {
 	Events []event
 }
@@ -9,66 +9,66 @@ type Recording struct {
 func (r *Recorder) Recording() *Recording {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lookAll()
+	r.scanAllIndexes()
 	return &Recording{append([]event(nil), r.events...)}
 }
 
-// Positions is one more than the last position at which a crash can be.
+// Positions returns the number of positions at which a crash can happen.
 func (rec *Recording) Positions() int { return len(rec.Events) + 1 }
 
-// Crash is a loss of power after the first At events of a recording, and what it leaves open.
+// Crash is a power loss after the first At events of a recording.
 //
-// Certain is, of a file: what was written with RWF_DSYNC and is done, and all that was done before a sync of the file
-// or the file system began that has ended. Of a directory: the entries made and removed before it was synced. All the
-// rest is pending and may or may not have reached the disk, in any order; a write may have reached it in part, by
-// sectors of 512 bytes. A file may be as long as a pending write makes it and have zeros there. What was pending when
-// a sync of its file failed stays so for good.
+// A change to a file is certain if it was a completed write with RWF_DSYNC, or if it completed before the start of a
+// completed sync of the file or its file system. A change to a directory is certain if the directory was synced after
+// it. All other changes are pending: each may or may not have reached the disk, in any order, and a write may have
+// reached it partially, in sectors of 512 bytes. A pending write may also have extended the file with zeros. A change
+// that was pending when a sync of its file failed stays pending forever.
 type Crash struct {
 	rec *Recording
 	At  int
 
 	names   []int        // pending changes of directories, indexes of events
-	first   int          // how many of names come before one that is certain
-	mustBe  map[int]bool // changes of directories that are certain
+	first   int          // how many of names precede a certain change
+	certain map[int]bool // indexes of events that are certain
 	files   map[int]*fileAt
 	pending []int // pending changes of contents
 }
 
-// fileAt is a file at the time of a crash: what it certainly was once, and what may have happened after that.
+// fileAt is a file at the time of a crash: its last certain state, and the changes after that.
 type fileAt struct {
-	base content
-	then []int // events, of which some are certain
+	base  content
+	later []int // events, of which some are certain
 }
 
-// Crash works out what a crash at a position leaves.
+// Crash works out which changes are certain and which are pending at a position.
 func (rec *Recording) Crash(at int) *Crash {
-	c := &Crash{rec: rec, At: at, mustBe: map[int]bool{}, files: map[int]*fileAt{}}
+	c := &Crash{rec: rec, At: at, certain: map[int]bool{}, files: map[int]*fileAt{}}
 	synced, all := rec.syncs(at)
-	forsaken := rec.forsaken(at)
+	dropped := rec.failedToSync(at)
 	for i := range rec.Events[:at] {
 		e := &rec.Events[i]
 		switch {
-		case e.ofNames():
+		case e.changesNames():
 			if i < all || e.Kind != evRemove && i < synced[e.At.Dir] || e.Kind != evName && i < synced[e.From.Dir] {
-				c.mustBe[i] = true
+				c.certain[i] = true
 				c.first = len(c.names)
 			} else {
 				c.names = append(c.names, i)
 			}
-		case e.ofContent():
+		case e.changesContent():
 			f := c.files[e.Node]
 			if f == nil {
 				f = &fileAt{}
 				c.files[e.Node] = f
 			}
-			certain := e.Done < max(all, synced[e.Node]) && !forsaken[i] || e.Durable && e.Done < at
-			if certain && len(f.then) == 0 {
+			certain := e.Done < max(all, synced[e.Node]) && !dropped[i] || e.Durable && e.Done < at
+			if certain && len(f.later) == 0 {
 				f.base.apply(e)
 				continue
 			}
-			f.then = append(f.then, i)
+			f.later = append(f.later, i)
 			if certain {
-				c.mustBe[i] = true
+				c.certain[i] = true
 			} else {
 				c.pending = append(c.pending, i)
 			}
@@ -77,7 +77,7 @@ func (rec *Recording) Crash(at int) *Crash {
 	return c
 }
 
-// syncs finds, for each node, when the last sync of it began that has ended by a position, and that of everything.
+// syncs returns, for each node and for the whole file system, the start of the last sync that completed before at.
 func (rec *Recording) syncs(at int) (synced map[int]int, all int) {
 	synced, all = map[int]int{}, -1
 	for i := range rec.Events[:at] {
@@ -96,8 +96,8 @@ func (rec *Recording) syncs(at int) (synced map[int]int, all int) {
 	return synced, all
 }
 
-// forsaken finds the changes of contents, as indexes of events, that a sync before a position has failed to bring to the disk.
-func (rec *Recording) forsaken(at int) map[int]bool {
+// failedToSync returns the indexes of the content changes that a failed sync before at has dropped.
+func (rec *Recording) failedToSync(at int) map[int]bool {
 	out := map[int]bool{}
 	for j := range rec.Events[:at] {
 		failed := &rec.Events[j]
@@ -107,7 +107,7 @@ func (rec *Recording) forsaken(at int) map[int]bool {
 		synced, _ := rec.syncs(j)
 		for i := range rec.Events[:j] {
 			e := &rec.Events[i]
-			if e.ofContent() && e.Done >= synced[e.Node] && (failed.Kind == evSyncfsFailed || e.Node == failed.Node) {
+			if e.changesContent() && e.Done >= synced[e.Node] && (failed.Kind == evSyncfsFailed || e.Node == failed.Node) {
 				out[i] = true
 			}
 		}
@@ -115,7 +115,7 @@ func (rec *Recording) forsaken(at int) map[int]bool {
 	return out
 }
 
-// content is what is in a file. Bytes between len(data) and size are zeros.
+// content is the content of a file. The bytes between len(data) and size are zeros.
 type content struct {
 	data []byte
 	size int64
@@ -144,11 +144,11 @@ func (c *content) write(b []byte, off int64) {
 	copy(c.data[off:], b)
 }
 
-// sector is what a disk writes whole, bytes.
+// sector is the number of bytes that a disk writes atomically.
 const sector = 512
 
-// applyPart writes the sectors of a write that keep says, counted from its first one. With size, the file is as long as
-// if all were written.
+// applyPart applies the sectors of a write for which keep returns true, counted from its first sector. If size is set,
+// the file grows as if the whole write had been applied.
 func (c *content) applyPart(e *event, size bool, keep func(sector int) bool) {
 	end := e.Off + int64(len(e.Data))
 	for i, from := 0, e.Off; from < end; i++ {
@@ -163,7 +163,7 @@ func (c *content) applyPart(e *event, size bool, keep func(sector int) bool) {
 	}
 }
 
-// sectors is how many sectors a write touches.
+// sectors returns how many sectors a write touches.
 func (e *event) sectors() int {
 	if e.Kind != evWrite && e.Kind != evBegin || len(e.Data) == 0 {
 		return 1

@@ -10,7 +10,7 @@ var kindNames = [...]string{
 	"syncfs", "done", "fsync failed", "syncfs failed",
 }
 
-// Describe lists the events before the crash, one a line, and marks with ? those that are pending.
+// Describe lists the events before the crash, one per line, and marks the pending ones with "?".
 func (c *Crash) Describe() string {
 	names := map[int]string{0: "."}
 	pending := map[int]string{}

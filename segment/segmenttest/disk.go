@@ -9,31 +9,32 @@ import (
 	"millrace/segment/uring"
 )
 
-// Disk implements segment.Disk with faults.
+// Disk is a segment.Disk that injects faults.
 type Disk struct {
 	segment.RealDisk
 
 	mu      sync.Mutex
 	engine  *engine
-	fail    []error // for the next operations, nil: let this one pass
+	fail    []error // results of the next operations; nil lets one succeed
 	tear    int     // bytes that reach the file before the next failure
 	holding bool
 	limited bool
 	free    int64
 	writes  int
 
-	underWay int // writes and flushes that the real engine has
+	inFlight int // writes and flushes that were passed to the real engine
 	done     sync.Cond
 }
 
-// NewDisk makes a disk without faults.
+// NewDisk returns a Disk with no faults armed.
 func NewDisk() *Disk {
 	d := &Disk{}
 	d.done.L = &d.mu
 	return d
 }
 
-// FailNext makes operations fail with the given errors, one each in the order they are begun; nil lets one pass.
+// FailNext makes the next operations fail with the given errors, one each, in the order of their submission. A nil
+// error lets one succeed.
 func (d *Disk) FailNext(errs ...error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -47,24 +48,25 @@ func (d *Disk) TearNext(n int) {
 	d.fail, d.tear = append(d.fail, unix.EIO), n
 }
 
-// Hold keeps operations begun from now on from reaching the disk until Resume.
+// Hold delays all operations that are submitted from now on until Resume.
 func (d *Disk) Hold() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.holding = true
 }
 
-// Halt is Hold, and waits for those begun before: segments and journal then stay as they are, however long it takes to copy them.
+// Halt is like Hold, but also waits for the operations in flight. Segments and the journal then stay unchanged, so that
+// a test can copy them.
 func (d *Disk) Halt() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.holding = true
-	for d.underWay > 0 {
+	for d.inFlight > 0 {
 		d.done.Wait()
 	}
 }
 
-// Resume lets held operations go.
+// Resume releases the delayed operations.
 func (d *Disk) Resume() {
 	d.mu.Lock()
 	d.holding = false
@@ -75,14 +77,14 @@ func (d *Disk) Resume() {
 	}
 }
 
-// SetFree makes the file system have n bytes left for allocation; negative: no limit.
+// SetFree limits further allocations to n bytes. A negative n removes the limit.
 func (d *Disk) SetFree(n int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.limited, d.free = n >= 0, n
 }
 
-// Operations is how many writes and flushes were begun.
+// Operations returns how many writes and flushes were submitted.
 func (d *Disk) Operations() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -109,7 +111,7 @@ func (d *Disk) Engine(e segment.Engine) segment.Engine {
 	return d.engine
 }
 
-// engine stands before the real one. Its lists are the owner goroutine's.
+// engine wraps the real engine. Only the goroutine that owns the engine uses its lists.
 type engine struct {
 	segment.Engine
 	disk   *Disk
@@ -136,11 +138,11 @@ func (e *engine) Queue(op *uring.Op) {
 		e.held = append(e.held, op)
 		return
 	}
-	d.underWay++
+	d.inFlight++
 	e.Engine.Queue(op)
 }
 
-// tearLocked writes the first bytes of op, as a disk may that loses power.
+// tearLocked writes only the first bytes of op, as a disk may when it loses power.
 func (d *Disk) tearLocked(op *uring.Op) {
 	n := min(d.tear, op.Bytes)
 	d.tear = 0
@@ -151,7 +153,7 @@ func (d *Disk) tearLocked(op *uring.Op) {
 		}
 		k := min(n, int(v.Len))
 		b := uring.Bytes(v)[:k]
-		// A file opened with O_DIRECT takes whole blocks only; the test's file is opened again without.
+		// O_DIRECT accepts only whole blocks, so write through a second, buffered descriptor.
 		if err := pwriteBuffered(op.Fd, b, off); err != nil {
 			return
 		}
@@ -176,7 +178,7 @@ func (e *engine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 func (d *Disk) ended(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.underWay -= n
+	d.inFlight -= n
 	d.done.Broadcast()
 }
 
@@ -187,7 +189,7 @@ func (e *engine) release() {
 		return
 	}
 	for _, op := range e.held {
-		e.disk.underWay++
+		e.disk.inFlight++
 		e.Engine.Queue(op)
 	}
 	e.held = nil

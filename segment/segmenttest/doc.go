@@ -1,11 +1,12 @@
-// Package segmenttest has disks for tests of the log and of what is built on it. They are handed to segment.OpenDir in
-// DirOptions.Disk. All methods may be called from any goroutine.
+// Package segmenttest provides file systems (vfs.FS) for testing the log and the code built on it. A test passes one to
+// segment.OpenDir in DirOptions.Disk. All methods may be called from any goroutine.
 //
-// A Disk misbehaves when told to. It passes everything on to the real engine and file system but for the faults that
-// are armed: failing, held and short writes, and a file system with a given number of free bytes.
+// A Disk injects faults: failed, delayed and torn writes, and a limit on free space. It passes everything else on to
+// the real I/O engine and file system.
 //
-// A Recorder writes down all that is done to a dir. From its Recording come images of what a loss of power would leave
-// at any moment: Crash says what is certain then, and Choices lists ways in which the rest may have reached the disk.
+// A Recorder records every change to a log dir. Its Recording yields the images that a power loss could leave at any
+// moment: Crash works out which changes are durable, and Choices lists ways in which the others may have reached the
+// disk.
 //
-// A Loose disk is for recovering many such images in memory.
+// A Volatile disk never syncs, for recovering many such images quickly in memory.
 package segmenttest

@@ -8,14 +8,14 @@ import (
 	"syscall"
 )
 
-// kind says what an event is.
+// kind is the type of an event.
 type kind uint8
 
 const (
 	evWrite      kind = iota // bytes through the page cache
 	evBegin                  // a write of the engine is handed to the kernel
-	evTruncate               // size becomes off
-	evAllocate               // size becomes off if it is less
+	evTruncate               // the size becomes Off
+	evAllocate               // the size grows to Off if it is smaller
 	evSync                   // of a file
 	evFlushBegin             // fdatasync is handed to the kernel
 	evName                   // an entry for a new node
@@ -28,10 +28,10 @@ const (
 	evSyncfsFailed
 )
 
-// never is the end of what has not ended.
+// never is the Done index of an operation that has not completed.
 const never = math.MaxInt
 
-// event is one thing that happened.
+// event is one recorded operation.
 type event struct {
 	Kind    kind
 	Durable bool // evBegin: with RWF_DSYNC
@@ -40,8 +40,8 @@ type event struct {
 	Off     int64
 	Data    []byte
 	At      entry // evName, evRename: the new entry
-	From    entry // evRename, evRemove: the one that goes
-	Done    int   // index of the event at which it was done: its own but for the engine's
+	From    entry // evRename, evRemove: the old entry
+	Done    int   // index of the completing event; the event's own index unless it is an engine operation
 }
 
 // entry is a name in a directory.
@@ -50,7 +50,7 @@ type entry struct {
 	Name string
 }
 
-// tree says which node each entry leads to.
+// tree maps directory entries to nodes.
 type tree map[entry]int
 
 func (t tree) apply(e *event) {
@@ -65,9 +65,9 @@ func (t tree) apply(e *event) {
 	}
 }
 
-// ofContent says that an event changes what is in a file, ofNames that it changes directories.
-func (e *event) ofContent() bool { return e.Kind <= evAllocate }
-func (e *event) ofNames() bool   { return e.Kind >= evName && e.Kind <= evRemove }
+// changesContent and changesNames report whether an event changes the content of a file, or a directory.
+func (e *event) changesContent() bool { return e.Kind <= evAllocate }
+func (e *event) changesNames() bool   { return e.Kind >= evName && e.Kind <= evRemove }
 
 func splitPath(path string) iter.Seq[string] {
 	return func(yield func(string) bool) {

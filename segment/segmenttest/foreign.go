@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// isIndex says that a file is written behind the recorder's back.
+// isIndex reports whether path names an index file, which is written without going through the Recorder.
 func isIndex(path string) bool {
 	name := filepath.Base(path)
 	for _, state := range []string{".deleted", ".cleaned", ".swap", ".tmp"} {
@@ -16,19 +16,19 @@ func isIndex(path string) bool {
 	return strings.HasSuffix(name, ".index") || strings.HasSuffix(name, ".timeindex")
 }
 
-// lookAll takes in what was done to indexes in all directories.
-func (r *Recorder) lookAll() {
-	r.look(r.root)
+// scanAllIndexes records the changes to index files in all directories.
+func (r *Recorder) scanAllIndexes() {
+	r.scanIndexes(r.root)
 	entries, _ := os.ReadDir(r.root)
 	for _, e := range entries {
 		if e.IsDir() {
-			r.look(filepath.Join(r.root, e.Name()))
+			r.scanIndexes(filepath.Join(r.root, e.Name()))
 		}
 	}
 }
 
-// look takes in what was done to indexes in one directory.
-func (r *Recorder) look(dir string) {
+// scanIndexes records the changes to index files in one directory.
+func (r *Recorder) scanIndexes(dir string) {
 	at := r.entry(filepath.Join(dir, "x")).Dir
 	if at < 0 {
 		return
@@ -53,31 +53,31 @@ func (r *Recorder) look(dir string) {
 		old := r.lookup(path)
 		n := old
 		if fi, err := os.Lstat(path); err == nil && (old == nil || old.ino != inoOf(fi)) {
-			// Another file than before, or none was there.
+			// The file is new, or has been replaced.
 			if n, err = r.adopt(path, false); err != nil {
 				continue
 			}
 			n.foreign = true
-			r.note(event{Kind: evName, At: entry{at, name}, Node: n.id})
+			r.record(event{Kind: evName, At: entry{at, name}, Node: n.id})
 		}
-		r.lookInto(n, b)
+		r.diffContent(n, b)
 	}
 	for e, id := range r.tree {
 		if e.Dir == at && r.nodes[id].foreign && !there[e.Name] {
-			r.note(event{Kind: evRemove, From: e})
+			r.record(event{Kind: evRemove, From: e})
 		}
 	}
 }
 
-// lookInto notes how the content of a file has changed since it was last seen, as one write.
-func (r *Recorder) lookInto(n *node, b []byte) {
+// diffContent records the changes to a file since it was last seen, as one write.
+func (r *Recorder) diffContent(n *node, b []byte) {
 	old := n.seen
 	n.seen = b
 	if len(b) < len(old) {
-		r.note(event{Kind: evTruncate, Node: n.id, Off: int64(len(b))})
+		r.record(event{Kind: evTruncate, Node: n.id, Off: int64(len(b))})
 		old = old[:len(b)]
 	} else if len(b) > len(old) {
-		r.note(event{Kind: evAllocate, Node: n.id, Off: int64(len(b))})
+		r.record(event{Kind: evAllocate, Node: n.id, Off: int64(len(b))})
 		old = append(old[:len(old):len(old)], make([]byte, len(b)-len(old))...)
 	}
 	if bytes.Equal(b, old) {
@@ -90,5 +90,5 @@ func (r *Recorder) lookInto(n *node, b []byte) {
 	for b[to-1] == old[to-1] {
 		to--
 	}
-	r.note(event{Kind: evWrite, Node: n.id, Off: int64(from), Data: b[from:to]})
+	r.record(event{Kind: evWrite, Node: n.id, Off: int64(from), Data: b[from:to]})
 }

@@ -8,15 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Choice says what of the pending changes has reached the disk in one image of a crash.
+// Choice selects the pending changes that have reached the disk in one image of a crash.
 type Choice struct {
-	Kind string // for people, and for the switch in Image
+	Kind string // one of the constants below
 	A, B int
 	Seed uint64
 }
 
-// Kinds of choices. Changes of directories reach the disk in order, as a journaling file system has it, unless
-// the kind says otherwise.
+// Kinds of choices. Directory changes reach the disk in order, as on a journaling file system, unless the kind says
+// otherwise.
 const (
 	contentsAndNames  = "last names lost, contents there"         // A: how many of the last changes of directories are missing
 	onlyNames         = "last names lost, contents lost"          // A: as before
@@ -30,8 +30,9 @@ const (
 	randomIndependent = "random, directories without their order" // Seed
 )
 
-// Choices lists images of the crash that are worth a look: all and nothing, each change alone lost, each alone there, the
-// last write torn at each sector, and some at random. With independent, changes of directories may be lost out of order.
+// Choices lists the images of the crash that are worth testing: all or none of the pending changes, each change lost
+// alone, each applied alone, the last write torn at each sector, and some at random. If independent is set, directory
+// changes may also be lost out of order.
 func (c *Crash) Choices(seed uint64, independent bool) (out []Choice) {
 	for cut := range len(c.names) - c.first + 1 {
 		out = append(out, Choice{Kind: contentsAndNames, A: cut}, Choice{Kind: onlyNames, A: cut})
@@ -74,13 +75,13 @@ type Image struct {
 	dirs  []string // parents first
 }
 
-// Image makes the image of a choice.
+// Image builds the image of a choice.
 func (c *Crash) Image(ch Choice) *Image {
 	rnd := rand.New(rand.NewPCG(ch.Seed, uint64(c.At)))
 	return c.assemble(c.namesOf(ch, rnd), c.contentsOf(ch, rnd))
 }
 
-// namesOf says which pending change of a directory, by its index in names, is there.
+// namesOf returns a function that reports whether the pending directory change names[i] has reached the disk.
 func (c *Crash) namesOf(ch Choice, rnd *rand.Rand) func(i int) bool {
 	n := len(c.names)
 	switch ch.Kind {
@@ -105,7 +106,7 @@ func (c *Crash) namesOf(ch Choice, rnd *rand.Rand) func(i int) bool {
 	return func(int) bool { return true }
 }
 
-// contentsOf applies to a file what of a pending change, by its index in pending, is there.
+// contentsOf returns a function that applies as much of the change pending[i] as has reached the disk.
 func (c *Crash) contentsOf(ch Choice, rnd *rand.Rand) func(f *content, i int, e *event) {
 	whole := func(there func(i int) bool) func(f *content, i int, e *event) {
 		return func(f *content, i int, e *event) {
@@ -150,13 +151,13 @@ func (c *content) applyRandom(e *event, rnd *rand.Rand) {
 	}
 }
 
-// assemble puts names and contents together.
+// assemble builds an image from the selected directory and content changes.
 func (c *Crash) assemble(named func(i int) bool, change func(f *content, i int, e *event)) *Image {
 	events := c.rec.Events
 	names, dirs, at := tree{}, map[int]bool{}, 0
 	for i := range events[:c.At] {
 		e := &events[i]
-		if !e.ofNames() {
+		if !e.changesNames() {
 			continue
 		}
 		if e.Dir {
@@ -172,24 +173,24 @@ func (c *Crash) assemble(named func(i int) bool, change func(f *content, i int, 
 	}
 	contents := map[int]*content{}
 	for id, f := range c.files {
-		if len(f.then) == 0 {
+		if len(f.later) == 0 {
 			contents[id] = &f.base
 		} else {
 			contents[id] = &content{append([]byte(nil), f.base.data...), f.base.size}
 		}
 	}
-	// In the order of events, so that what is random is the same each time.
+	// Apply changes in event order, so that random choices are reproducible.
 	at = 0
 	for i := range events[:c.At] {
 		e := &events[i]
-		if !e.ofContent() {
+		if !e.changesContent() {
 			continue
 		}
 		pending := at < len(c.pending) && c.pending[at] == i
 		if pending {
 			change(contents[e.Node], at, e)
 			at++
-		} else if c.mustBe[i] {
+		} else if c.certain[i] {
 			contents[e.Node].apply(e)
 		}
 	}
@@ -228,7 +229,7 @@ func (img *Image) collect(children map[int][]child, dirs map[int]bool, contents 
 
 var hashSeed = maphash.MakeSeed()
 
-// Hash tells images apart. It is another one in each process.
+// Hash returns a hash of the image. It is valid only within one process.
 func (img *Image) Hash() (sum uint64) {
 	var h maphash.Hash
 	h.SetSeed(hashSeed)
@@ -247,7 +248,7 @@ func (img *Image) Hash() (sum uint64) {
 	return sum
 }
 
-// WriteTo makes the image's files in an empty directory.
+// WriteTo creates the image's files in an empty directory.
 func (img *Image) WriteTo(dir string) error {
 	for _, d := range img.dirs {
 		if err := unix.Mkdir(dir+"/"+d, 0o755); err != nil {

@@ -13,12 +13,12 @@ import (
 	"millrace/segment/uring"
 )
 
-// Recorder is a segment.Disk that writes down, in order, everything that is done to the files below its root, for
-// crash images (see Crash). Operations are carried out, too, so that the log finds what it wrote; nothing is synced in
-// earnest. Methods may be called from any goroutine.
+// Recorder is a segment.Disk that records, in order, every change to the files below its root, for crash images (see
+// Crash). It also performs the operations, except for syncs, so that the log can read what it wrote. Methods may be
+// called from any goroutine.
 //
-// Indexes are written through memory maps, which nobody can record: their content is looked up whenever something is
-// done in their directory.
+// Writes to indexes go through memory maps and cannot be intercepted. Instead, the Recorder compares the index files
+// with their last known content whenever something happens in their directory.
 type Recorder struct {
 	segment.RealDisk
 	root string
@@ -30,16 +30,16 @@ type Recorder struct {
 	byFile map[uint64]int // inode number to node
 }
 
-// node is a file or directory as the recorder sees it, by whatever name.
+// node is a file or directory, independent of its name.
 type node struct {
 	id      int
 	dir     bool
-	foreign bool   // changed behind the recorder's back
-	seen    []byte // content of a foreign file when last looked at
+	foreign bool   // changed without going through the Recorder
+	seen    []byte // last known content of a foreign file
 	ino     uint64
 }
 
-// NewRecorder makes a recorder of the directory root, which exists. What is in it now counts as being on the disk.
+// NewRecorder returns a Recorder for the existing directory root. Its current content counts as durable.
 func NewRecorder(root string) (*Recorder, error) {
 	r := &Recorder{root: root, tree: tree{}, byFile: map[uint64]int{}}
 	if _, err := r.adopt(root, true); err != nil {
@@ -53,12 +53,12 @@ func NewRecorder(root string) (*Recorder, error) {
 		if err != nil {
 			return err
 		}
-		r.note(event{Kind: evName, Dir: n.dir, At: r.entry(path), Node: n.id})
+		r.record(event{Kind: evName, Dir: n.dir, At: r.entry(path), Node: n.id})
 		if e.IsDir() {
 			return nil
 		}
 		if fi, err := e.Info(); err == nil && e.Name() == ".reserve" {
-			r.note(event{Kind: evAllocate, Node: n.id, Off: fi.Size()}) // there is nothing in it
+			r.record(event{Kind: evAllocate, Node: n.id, Off: fi.Size()}) // it holds only zeros
 			return nil
 		}
 		b, err := os.ReadFile(path)
@@ -67,22 +67,22 @@ func NewRecorder(root string) (*Recorder, error) {
 		}
 		n.foreign = isIndex(path)
 		n.seen = b
-		r.note(event{Kind: evWrite, Node: n.id, Data: b})
+		r.record(event{Kind: evWrite, Node: n.id, Data: b})
 		return nil
 	})
-	r.note(event{Kind: evSyncfs})
+	r.record(event{Kind: evSyncfs})
 	return r, err
 }
 
-// Position is how many events were recorded so far. An image of a crash at position k has seen the first k of them.
+// Position returns the number of events so far. A crash at position k happens after the first k events.
 func (r *Recorder) Position() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.events)
 }
 
-// note appends an event and returns its index.
-func (r *Recorder) note(e event) int {
+// record appends an event and returns its index.
+func (r *Recorder) record(e event) int {
 	i := len(r.events)
 	e.Done = i
 	if e.Kind == evBegin || e.Kind == evFlushBegin {
@@ -93,7 +93,7 @@ func (r *Recorder) note(e event) int {
 	return i
 }
 
-// adopt makes a node for the file at path.
+// adopt creates a node for the file at path.
 func (r *Recorder) adopt(path string, dir bool) (*node, error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(path, &st); err != nil {
@@ -130,7 +130,7 @@ func (r *Recorder) lookup(path string) *node {
 	return nil
 }
 
-// fileOf is the node of an open file, nil if it is not the recorder's business.
+// fileOf returns the node of an open file, or nil if the file is not recorded.
 func (r *Recorder) fileOf(fd int) *node {
 	var st unix.Stat_t
 	if unix.Fstat(fd, &st) != nil {
@@ -139,7 +139,7 @@ func (r *Recorder) fileOf(fd int) *node {
 	if id, ok := r.byFile[st.Ino]; ok {
 		return r.nodes[id]
 	}
-	r.lookAll()
+	r.scanAllIndexes()
 	if id, ok := r.byFile[st.Ino]; ok {
 		return r.nodes[id]
 	}
@@ -151,7 +151,7 @@ func (r *Recorder) Open(path string, flags int) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if flags&unix.O_CREAT != 0 {
-		r.look(filepath.Dir(path))
+		r.scanIndexes(filepath.Dir(path))
 	}
 	old := r.lookup(path)
 	fd, err := r.RealDisk.Open(path, flags)
@@ -164,9 +164,9 @@ func (r *Recorder) Open(path string, flags int) (int, error) {
 		if err != nil {
 			return fd, err
 		}
-		r.note(event{Kind: evName, At: r.entry(path), Node: n.id})
+		r.record(event{Kind: evName, At: r.entry(path), Node: n.id})
 	case old != nil && flags&unix.O_TRUNC != 0:
-		r.note(event{Kind: evTruncate, Node: old.id})
+		r.record(event{Kind: evTruncate, Node: old.id})
 	}
 	return fd, nil
 }
@@ -176,17 +176,17 @@ func (r *Recorder) WriteAt(fd int, b []byte, off int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := r.fileOf(fd); n != nil {
-		r.note(event{Kind: evWrite, Node: n.id, Off: off, Data: append([]byte(nil), b...)})
+		r.record(event{Kind: evWrite, Node: n.id, Off: off, Data: append([]byte(nil), b...)})
 	}
 	return r.RealDisk.WriteAt(fd, b, off)
 }
 
-// Fallocate implements segment.Disk. The file gets holes: room is not what is tested here.
+// Fallocate implements segment.Disk. It leaves the file sparse, since disk space is not under test.
 func (r *Recorder) Fallocate(fd int, off, size int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := r.fileOf(fd); n != nil {
-		r.note(event{Kind: evAllocate, Node: n.id, Off: off + size})
+		r.record(event{Kind: evAllocate, Node: n.id, Off: off + size})
 	}
 	return extendSparse(fd, off+size)
 }
@@ -204,7 +204,7 @@ func (r *Recorder) Truncate(fd int, size int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := r.fileOf(fd); n != nil {
-		r.note(event{Kind: evTruncate, Node: n.id, Off: size})
+		r.record(event{Kind: evTruncate, Node: n.id, Off: size})
 	}
 	return r.RealDisk.Truncate(fd, size)
 }
@@ -217,11 +217,11 @@ func (r *Recorder) Fsync(fd int) error {
 	if n == nil {
 		return nil
 	}
-	r.lookAll()
+	r.scanAllIndexes()
 	if n.dir {
-		r.note(event{Kind: evSyncDir, Node: n.id})
+		r.record(event{Kind: evSyncDir, Node: n.id})
 	} else {
-		r.note(event{Kind: evSync, Node: n.id})
+		r.record(event{Kind: evSync, Node: n.id})
 	}
 	return nil
 }
@@ -230,19 +230,20 @@ func (r *Recorder) Fsync(fd int) error {
 func (r *Recorder) Syncfs(int) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lookAll()
-	r.note(event{Kind: evSyncfs})
+	r.scanAllIndexes()
+	r.record(event{Kind: evSyncfs})
 	return nil
 }
 
-// FailFsync is an Fsync that fails, with EIO, as on Linux: what was pending of a file's content can still be read, and no later
-// sync brings it to the disk. A directory is not affected: a file system goes on with those, or ends.
+// FailFsync is an Fsync that fails with EIO the way it does on Linux: the pending content of the file can still be
+// read, but no later sync makes it durable. Directories are not affected, because a file system either retries their
+// changes or shuts down.
 func (r *Recorder) FailFsync(fd int) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := r.fileOf(fd); n != nil {
-		r.lookAll()
-		r.note(event{Kind: evSyncFailed, Node: n.id})
+		r.scanAllIndexes()
+		r.record(event{Kind: evSyncFailed, Node: n.id})
 	}
 	return unix.EIO
 }
@@ -251,8 +252,8 @@ func (r *Recorder) FailFsync(fd int) error {
 func (r *Recorder) FailSyncfs() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lookAll()
-	r.note(event{Kind: evSyncfsFailed})
+	r.scanAllIndexes()
+	r.record(event{Kind: evSyncfsFailed})
 	return unix.EIO
 }
 
@@ -265,7 +266,7 @@ func (r *Recorder) Mkdir(path string) error {
 	}
 	n, err := r.adopt(path, true)
 	if err == nil {
-		r.note(event{Kind: evName, Dir: true, At: r.entry(path), Node: n.id})
+		r.record(event{Kind: evName, Dir: true, At: r.entry(path), Node: n.id})
 	}
 	return err
 }
@@ -274,7 +275,7 @@ func (r *Recorder) Mkdir(path string) error {
 func (r *Recorder) Rename(from, to string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.look(filepath.Dir(from))
+	r.scanIndexes(filepath.Dir(from))
 	n := r.lookup(from)
 	if err := r.RealDisk.Rename(from, to); err != nil {
 		return err
@@ -282,7 +283,7 @@ func (r *Recorder) Rename(from, to string) error {
 	if n == nil {
 		panic("segmenttest: renamed file is unknown: " + from)
 	}
-	r.note(event{Kind: evRename, From: r.entry(from), At: r.entry(to), Node: n.id})
+	r.record(event{Kind: evRename, From: r.entry(from), At: r.entry(to), Node: n.id})
 	return nil
 }
 
@@ -294,11 +295,11 @@ func (r *Recorder) Remove(path string) error {
 }
 
 func (r *Recorder) remove(path string) error {
-	r.look(filepath.Dir(path))
+	r.scanIndexes(filepath.Dir(path))
 	if err := r.RealDisk.Remove(path); err != nil {
 		return err
 	}
-	r.note(event{Kind: evRemove, From: r.entry(path)})
+	r.record(event{Kind: evRemove, From: r.entry(path)})
 	return nil
 }
 
@@ -323,7 +324,7 @@ func (r *Recorder) Engine(e segment.Engine) segment.Engine {
 	return &recordingEngine{Engine: e, r: r, begun: map[*uring.Op]int{}}
 }
 
-// recordingEngine notes when operations begin and end.
+// recordingEngine records when operations are submitted and completed.
 type recordingEngine struct {
 	segment.Engine
 	r     *Recorder
@@ -341,7 +342,7 @@ func (e *recordingEngine) Queue(op *uring.Op) {
 				ev.Data = append(ev.Data, uring.Bytes(v)...)
 			}
 		}
-		e.begun[op] = r.note(ev)
+		e.begun[op] = r.record(ev)
 	}
 	r.mu.Unlock()
 	e.Engine.Queue(op)
@@ -355,7 +356,7 @@ func (e *recordingEngine) Wait(done []*uring.Op) ([]*uring.Op, error) {
 	for _, op := range done[before:] {
 		i, ok := e.begun[op]
 		if ok && op.Err == nil {
-			e.r.events[i].Done = e.r.note(event{Kind: evDone, Node: e.r.events[i].Node})
+			e.r.events[i].Done = e.r.record(event{Kind: evDone, Node: e.r.events[i].Node})
 		}
 		delete(e.begun, op)
 	}

@@ -1,4 +1,4 @@
-// Package throttle bounds how many bytes background work goes through in a second, for all that share one Throttle.
+// Package throttle limits the rate of background work in bytes per second. All users of one Throttle share its limit.
 package throttle
 
 import (
@@ -7,22 +7,23 @@ import (
 	"time"
 )
 
-// A Throttle spreads bytes over time. The zero value is ready. Any goroutine may use it.
+// A Throttle spreads bytes over time. The zero value is ready to use, from any goroutine.
 type Throttle struct {
 	mu   sync.Mutex
-	owed float64 // bytes taken that are not paid for yet
+	debt float64 // bytes that were taken ahead of the rate
 	at   time.Time
 }
 
 const (
-	// checkRate is how often the rate is looked at again while waiting.
+	// checkRate is how often a waiting Take reads the rate again.
 	checkRate = 100 * time.Millisecond
-	// burst is how far ahead of the rate work may be. Shorter pauses would cost more than they spread.
+	// burst is how far work may run ahead of the rate. Shorter pauses are not worth their overhead.
 	burst = 5 * time.Millisecond
 )
 
-// Take waits until n more bytes may go. rate gives bytes per second, 0 for none at all. It may change at any time, also for
-// bytes that were taken before: a limit set too low by mistake must not hold for days after it was raised.
+// Take waits until n more bytes may be processed. rate returns the limit in bytes per second, and 0 stops all work. A
+// new rate also applies to bytes that were already taken, so that a limit that was set too low by mistake does not hold
+// work up for days after it is corrected.
 func (t *Throttle) Take(ctx context.Context, n int, rate func() float64) error {
 	for {
 		wait := t.try(n, rate())
@@ -37,19 +38,19 @@ func (t *Throttle) Take(ctx context.Context, n int, rate func() float64) error {
 	}
 }
 
-// try takes n bytes if those before are paid for, else it says when to try again.
+// try takes n bytes if the earlier ones are paid off. Otherwise it returns how long to wait before the next attempt.
 func (t *Throttle) try(n int, rate float64) (wait time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
-	t.owed = max(0, t.owed-rate*now.Sub(t.at).Seconds())
+	t.debt = max(0, t.debt-rate*now.Sub(t.at).Seconds())
 	t.at = now
 	switch {
-	case rate > 0 && t.owed <= rate*burst.Seconds():
-		t.owed += float64(n)
+	case rate > 0 && t.debt <= rate*burst.Seconds():
+		t.debt += float64(n)
 		return 0
-	case t.owed >= rate*checkRate.Seconds():
+	case t.debt >= rate*checkRate.Seconds():
 		return checkRate
 	}
-	return time.Duration(t.owed / rate * float64(time.Second))
+	return time.Duration(t.debt / rate * float64(time.Second))
 }
