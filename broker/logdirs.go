@@ -11,8 +11,8 @@ import (
 // logDirs describes the log dirs of this node for DescribeLogDirs.
 type logDirs struct{ b *Broker }
 
-// Working returns the IDs of the log dirs that are online.
-func (l logDirs) Working() []meta.ID {
+// OnlineDirs returns the IDs of the log dirs that are online.
+func (l logDirs) OnlineDirs() []meta.ID {
 	ids := make([]meta.ID, 0, len(l.b.dirs))
 	for _, d := range l.b.dirs {
 		if id, ok := meta.ParseID(d.ID()); ok && d.Err() == nil {

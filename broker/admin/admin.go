@@ -39,7 +39,7 @@ func New(images Images, creator TopicCreator, dirs LogDirs) *Admin {
 const (
 	operationsNotAsked int32 = -2147483648
 	topicOperations    int32 = 3576 // read, write, create, delete, alter, describe, describe and alter configs
-	clusterOperations  int32 = 8096 // create, alter, describe, cluster action, describe and alter configs, idempotent write
+	clusterOperations  int32 = 8096 // create, alter, describe, cluster action, both config ops, idempotent write
 )
 
 func operations(asked bool, all int32) int32 {
@@ -91,7 +91,7 @@ type state struct {
 	onlineDirs []meta.ID // this node's log dirs that are online
 }
 
-func (a *Admin) state() state { return state{a.images.Image(), a.dirs.Working()} }
+func (a *Admin) state() state { return state{a.images.Image(), a.dirs.OnlineDirs()} }
 
 // serves reports whether a replica is online: its broker is registered and, on this node, its log dir is online.
 func (s state) serves(p *meta.Partition, broker int32) bool {

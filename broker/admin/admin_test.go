@@ -26,7 +26,7 @@ func (b *bench) AutoCreate(names []string) <-chan struct{} {
 	return nil
 }
 
-func (b *bench) Working() []meta.ID      { return nil }
+func (b *bench) OnlineDirs() []meta.ID   { return nil }
 func (b *bench) LogDirs() []admin.LogDir { return b.dirs }
 
 // open has the topics a (3 partitions), b.b (1), __consumer_offsets (2).

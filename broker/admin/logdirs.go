@@ -13,8 +13,8 @@ import (
 
 // LogDirs provides the state of this node's log dirs.
 type LogDirs interface {
-	LogDirs() []LogDir  // all log dirs; may block on the disk
-	Working() []meta.ID // the directory.id of each log dir that is online
+	LogDirs() []LogDir     // all log dirs; may block on the disk
+	OnlineDirs() []meta.ID // the directory.id of each log dir that is online
 }
 
 // LogDir is one log dir.

@@ -78,7 +78,7 @@ func TestIncrementalAlterConfigsRefusals(t *testing.T) {
 		{"append to unknown key", meta.TopicResource, "a", []op{{"foo", appendTo, text("x")}}, 40, "Can't APPEND to key foo because its type is not LIST."},
 		{"null", meta.TopicResource, "a", []op{{"retention.ms", set, nil}}, 42, "Null value not supported for : retention.ms"},
 		{"longer than Java's strings", meta.TopicResource, "a", []op{{"leader.replication.throttled.replicas", set, text(strings.Repeat("0:1,", 10_000) + "0:1")}}, 40,
-			"Config leader.replication.throttled.replicas has 40003 bytes, at most 32767 are allowed."},
+			"Config leader.replication.throttled.replicas has 40003 bytes; at most 32767 are allowed."},
 		{"key twice", meta.TopicResource, "a", []op{{"retention.ms", set, text("1")}, {"retention.ms", set, text("2")}}, 42, "Error due to duplicate config keys"},
 		{"unknown operation", meta.TopicResource, "a", []op{{"retention.ms", 9, text("1")}}, 42, "Unknown operations type 9"},
 		{"unknown topic", meta.TopicResource, "nope", []op{{"retention.ms", set, text("1")}}, 3, "The topic 'nope' does not exist."},

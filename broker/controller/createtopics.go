@@ -211,7 +211,8 @@ func (t *newTopic) assign(im *meta.Image) (r *apiError) {
 		partitions = int(im.Config.NumPartitions)
 	}
 	if replication == -1 {
-		replication = min(int(im.Config.DefaultReplicationFactor), len(im.Brokers)) // the config file may come from a larger cluster
+		// The config file may come from a larger cluster.
+		replication = min(int(im.Config.DefaultReplicationFactor), len(im.Brokers))
 	}
 	t.replicas, r = place(im.Brokers, 0, partitions, replication)
 	return r

@@ -15,7 +15,7 @@
 //
 // The log is the only source of truth about topics. A partition directory never makes a topic exist.
 //
-// The log is not compacted. Its offsets are contiguous from 0, or from a snapshot if Apache Kafka has deleted the start.
+// The log is not compacted. Its offsets are contiguous from 0, or from a snapshot if Kafka has deleted the start.
 // Replay checks the offsets, the CRC of each batch, and each record. Any mismatch is a CorruptionError with the file
 // and position. A corrupt log prevents the node from starting; it never results in missing topics.
 //
