@@ -49,8 +49,8 @@ func (b *Broker) live() error {
 	return errors.Join(errs...)
 }
 
-// ready is the readiness check. It also fails when the metadata log is offline: the broker then serves existing
-// partitions, but cannot create topics or alter configs, and eventually runs out of producer IDs.
+// ready is the readiness check. It also fails while a log dir is stalled, and when the metadata log is offline: the broker
+// then serves existing partitions, but cannot create topics or alter configs, and eventually runs out of producer IDs.
 func (b *Broker) ready() error {
 	if err := b.live(); err != nil {
 		return err
@@ -58,6 +58,11 @@ func (b *Broker) ready() error {
 	if err := b.metadata.Err(); err != nil {
 		return fmt.Errorf("the metadata log is offline; topic changes, config changes and new producers are refused "+
 			"until a restart: log dir %s: %w", b.metadata.Path(), err)
+	}
+	for _, d := range b.dirs {
+		if d.Stalled() {
+			return fmt.Errorf("log dir %s is stalled: its disk completes no operations", d.Path())
+		}
 	}
 	return nil
 }
@@ -164,6 +169,16 @@ func (b *Broker) storageMetrics() []http.Metric {
 				emit(1, l.path)
 			}
 		}},
+		{Name: "log_dir_stalled", Help: "1 while the log dir's disk completes none of its pending operations, otherwise 0.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
+			for _, d := range b.dirs {
+				stalled := 0.0
+				if d.Stalled() {
+					stalled = 1
+				}
+				emit(stalled, d.Path())
+			}
+		}},
+		row("log_dir_stalls_total", "Times that the log dir became stalled.", http.Counter, func(s segment.DirStats) int64 { return s.Stalls }),
 		{Name: "log_dir_usable_bytes", Help: "Free space of the log dir's file system.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
 			for _, d := range b.dirs {
 				_, usable := d.Usage()

@@ -61,6 +61,7 @@ func (b *Broker) openDirs(o Options) error {
 			RetentionCheckInterval: time.Duration(b.config.LogRetentionCheckIntervalMs) * time.Millisecond,
 			ScrubBytesPerSecond:    b.config.ScrubBytesPerSecond,
 			ScrubInterval:          time.Duration(b.config.ScrubIntervalMs) * time.Millisecond,
+			StallTimeout:           time.Duration(b.config.StallTimeoutMs) * time.Millisecond,
 			RecoveryThreads:        int(b.config.RecoveryThreads),
 			Disk:                   o.Disk(path),
 			Dirs:                   len(paths),

@@ -11,6 +11,7 @@ func BenchmarkLookup(b *testing.B) {
 	for i := 1; i <= 256<<10-1; i++ {
 		mustAppend(b, x, int64(i*17), uint32(i*4096))
 	}
+	mustFlush(b, x)
 	r := rand.New(rand.NewSource(2))
 	keys := make([]int64, 4096)
 	for i := range keys {

@@ -12,35 +12,41 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// minEntries is the least an index has room for.
+// minEntries is the smallest capacity of an index.
 const minEntries = 2
 
-// file is what the memory-mapped indexes share: a file of fixed-size entries, a
-// published count, and a map that comes and goes.
+// file is what the offset and time indexes share: a file of fixed-size entries, a buffer of newer entries, and a map of
+// the file that may be evicted.
 type file struct {
 	path  string
-	id    fileID
 	entry int // bytes per entry
 
-	// count is the number of published entries: each of them is whole in the map
-	// before count says so. Written by the appender, read by anyone.
-	count atomic.Int64
-	// current is the map, nil while there is none. The holder of this pointer owns
-	// one reference; whoever swaps it out releases that reference.
+	count    atomic.Int64 // entries, stored and buffered; written by the appender
+	buffer   buffer
+	inMemory atomic.Bool // the index has no file, and all entries are in the buffer; written under mu
+	// current is the map, or nil. The pointer owns one reference, which the goroutine that swaps it out releases.
 	current atomic.Pointer[mapping]
-	// failure is the first reason why a look-up had to do without the index.
+	// failure is the first error that kept a lookup from using the index.
 	failure atomic.Pointer[error]
 
-	mu       sync.Mutex // serialises making maps, sealing and closing
-	size     int        // bytes to map: all that is preallocated; under mu
-	writable bool       // under mu; the appender reads it without, being the one who clears it
-	young    bool       // under mu; current is all there is of it (young.go)
-	closed   bool       // under mu
+	mu       sync.Mutex // serializes file system calls, and guards the fields below
+	id       fileID
+	size     int  // bytes to map: all that is preallocated
+	writable bool // the appender reads it without mu, because only the appender clears it
+	closed   bool
 }
 
-// create makes the file new, with room for maxBytes of entries, two at least: any
-// value of segment.index.bytes gives a usable index. An older file of that name is
-// unlinked, not truncated: somebody may still have it mapped.
+// createInMemory starts an index without a file, with room for maxBytes of entries but at least two.
+func (x *file) createInMemory(maxBytes int) {
+	x.size, x.writable = max(maxBytes/x.entry, minEntries)*x.entry, true
+	x.inMemory.Store(true)
+}
+
+// InMemory reports whether the index has no file yet.
+func (x *file) InMemory() bool { return x.inMemory.Load() }
+
+// create creates the file with room for maxBytes of entries but at least two, so that any value of segment.index.bytes
+// gives a usable index. An older file of that name is unlinked rather than truncated, because it may still be mapped.
 func (x *file) create(maxBytes int) error {
 	size := max(maxBytes/x.entry, minEntries) * x.entry
 	if err := os.Remove(x.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -58,15 +64,14 @@ func (x *file) create(maxBytes int) error {
 	return nil
 }
 
-// reserve allocates size bytes of disk and makes x writable over them. After an error
-// the file is as large as it was.
+// reserve preallocates size bytes and makes x writable. After an error the file has its old size.
 func (x *file) reserve(f *os.File, size int) error {
 	fi, err := f.Stat()
 	if err != nil {
 		return fmt.Errorf("create index: %w", err)
 	}
 	if err := preallocate(f, int64(size)); err != nil {
-		// A full disk has given what it had, and the file may end amid an entry.
+		// On a full disk a part may have been allocated, so the file may end inside an entry.
 		err = errors.Join(err, f.Truncate(fi.Size()))
 		return fmt.Errorf("allocate index %s, %d bytes: %w", x.path, size, err)
 	}
@@ -74,12 +79,11 @@ func (x *file) reserve(f *os.File, size int) error {
 	return nil
 }
 
-// fallocate is a variable for tests: a full disk is hard to come by.
+// fallocate is a variable so that tests can simulate a full disk.
 var fallocate = unix.Fallocate
 
-// preallocate gives the file its blocks, so that a store into the map cannot meet
-// a full disk. A file system without fallocate gets zeros written, which has the
-// same effect.
+// preallocate allocates the file's blocks, so that a later write cannot meet a full disk. On a file system without
+// fallocate it writes zeros.
 func preallocate(f *os.File, size int64) error {
 	for {
 		err := fallocate(int(f.Fd()), 0, 0, size)
@@ -111,14 +115,17 @@ func fillZeros(f *os.File, size int64) error {
 	return nil
 }
 
-// acquire returns the map with a reference the caller must release.
-func (x *file) acquire() (*mapping, error) {
+// acquire returns the map with a reference that the caller must release. If the file is not mapped and block is false,
+// acquire returns errNotResident.
+func (x *file) acquire(block bool) (*mapping, error) {
 	for {
 		m := x.current.Load()
-		if m == nil {
+		switch {
+		case m == nil && block:
 			return x.mapIn()
-		}
-		if m.acquire() {
+		case m == nil:
+			return nil, errNotResident
+		case m.acquire():
 			if !m.used.Load() {
 				m.used.Store(true)
 			}
@@ -137,7 +144,7 @@ func (x *file) mapIn() (*mapping, error) {
 		x.mu.Unlock()
 		return m, nil
 	}
-	data, err := mapFile(x.path, x.id, x.size, x.writable)
+	data, err := mapFile(x.path, x.id, x.size)
 	if err != nil {
 		x.mu.Unlock()
 		return nil, err
@@ -150,8 +157,8 @@ func (x *file) mapIn() (*mapping, error) {
 	return m, nil
 }
 
-// unmap gives up the map, if there is one; readers finish undisturbed. It returns
-// the map so that a caller may wait for its end.
+// unmap drops the map, if there is one; lookups finish undisturbed. It returns the map so that the caller can wait
+// until it is gone.
 func (x *file) unmap() *mapping {
 	m := x.current.Swap(nil)
 	if m == nil {
@@ -162,38 +169,42 @@ func (x *file) unmap() *mapping {
 	return m
 }
 
-// seal makes the index read-only and cuts the file to its published entries. Look-ups
-// never wait for the file system: they find the smaller, read-only map before the
-// file is cut, and the old map outlives those that still read it. On error the index
-// is sealed all the same, and the file keeps a tail of zeros, which opening it cuts;
-// a young index then has no file and keeps its entries, and another call tries again.
-func (x *file) seal() error {
+// Seal writes all entries, makes the index read-only and truncates the file to its entries. Lookups continue meanwhile.
+// If the entries cannot be written they stay in the buffer, and another call tries again. If the file cannot be
+// truncated it keeps a tail of zeros, which opening it removes.
+func (x *file) Seal() error {
 	x.mu.Lock()
-	if x.closed || !x.writable && !x.young {
+	_, buffered := x.buffer.snapshot()
+	if x.closed || !x.writable && !x.inMemory.Load() && len(buffered) == 0 {
 		x.mu.Unlock()
 		return nil
 	}
 	size := int(x.count.Load()) * x.entry
-	if x.young {
+	x.writable = false
+	if x.inMemory.Load() {
 		defer x.mu.Unlock()
-		x.writable = false
-		if err := x.settle(); err != nil {
+		if err := x.persistLocked(); err != nil {
 			return err
 		}
-		x.young, x.size = false, size
-		x.unmap()
+		x.size = size
+		x.buffer.markStored(size)
+		x.inMemory.Store(false)
 		return nil
 	}
-	x.writable, x.size = false, size
+	if err := x.flushLocked(); err != nil {
+		x.mu.Unlock()
+		return err
+	}
+	x.size = size
 	old := x.unmap()
+	id := x.id
 	x.mu.Unlock()
 
-	// A reader may hold a count from before a truncation and look at entries that
-	// are about to be cut: it must not meet a missing page.
+	// A lookup that began before a Truncate may still read the part of the old map that is about to be removed.
 	if old != nil {
 		<-old.gone
 	}
-	f, _, err := openSame(x.path, os.O_RDWR, x.id)
+	f, _, err := openSame(x.path, os.O_RDWR, id)
 	if err != nil {
 		return fmt.Errorf("seal index: %w", err)
 	}
@@ -204,30 +215,38 @@ func (x *file) seal() error {
 	return nil
 }
 
-// close seals the index if it is being written, and unmaps it for good. A file
-// that is no longer under its name is left alone.
-func (x *file) close() error {
-	err := x.seal()
+// Close seals a writable index and unmaps it. Lookups then return the start of the segment. Close does not touch a file
+// that has been renamed or replaced, and may be called twice.
+func (x *file) Close() error {
+	err := x.Seal()
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.closed = true
-	x.unmap()
+	x.Forget()
 	return err
 }
 
-// fail remembers why the index could not be used, unless it is empty or closed:
-// then nothing is lost.
+// Forget closes the index of a segment that is being removed. It writes nothing.
+func (x *file) Forget() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.closed, x.writable = true, false
+	x.inMemory.Store(false)
+	x.count.Store(0)
+	x.buffer.truncate(0)
+	x.unmap()
+}
+
+// fail records why the index could not be used. An empty or closed index has nothing to lose, so nothing is recorded
+// for it.
 func (x *file) fail(err error) {
 	if x.count.Load() > 0 {
 		x.failure.CompareAndSwap(nil, &err)
 	}
 }
 
-// Err is why a look-up had to do without the index, nil if none had to. The index
-// is then best rebuilt from the log.
+// Err returns the first error that kept a lookup from using the index, or nil. After an error the index should be
+// rebuilt from the log.
 func (x *file) Err() error {
 	if p := x.failure.Load(); p != nil {
 		return *p
@@ -235,24 +254,17 @@ func (x *file) Err() error {
 	return nil
 }
 
-// Path is the name the file was opened by.
+// Path returns the name of the index file.
 func (x *file) Path() string { return x.path }
 
-// Entries is the number of published entries.
+// Entries returns the number of entries.
 func (x *file) Entries() int { return int(x.count.Load()) }
 
-// Release gives up the map until the index is next used. Concurrent look-ups
-// finish undisturbed. A young index has none, and keeps its entries.
-func (x *file) Release() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if !x.young {
-		x.unmap()
-	}
-}
+// Release unmaps the file until the index is next used. Concurrent lookups finish undisturbed.
+func (x *file) Release() { x.unmap() }
 
-// faulted is deferred around accesses to a map, after debug.SetPanicOnFault(true)
-// returned old: it restores the setting and turns a fault into *err.
+// faulted is deferred around accesses to a map; old is the result of debug.SetPanicOnFault(true). It restores that
+// setting, turns a memory fault into *err, and releases m.
 func faulted(old bool, m *mapping, err *error) {
 	debug.SetPanicOnFault(old)
 	r := recover()

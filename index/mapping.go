@@ -10,21 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapping is one memory map of an index file, or what a young index has instead. It lives until its owner and all
-// readers have released it; the last one unmaps.
+// mapping is one read-only memory map of an index file. It is unmapped when its owner and all readers have released it.
 type mapping struct {
 	data  []byte
-	own   bool // data is memory of the process, not a map
 	owner *file
-	// refs is one for the owner plus one per reader; at zero the map is gone and
-	// stays so.
-	refs atomic.Int32
-	// used is the clock's second-chance bit, set by readers.
-	used atomic.Bool
-	// gone is closed after munmap.
-	gone chan struct{}
-	// slot is the place in the clock, -1 if none; guarded by clock.mu.
-	slot int
+	refs  atomic.Int32  // one for the owner and one for each reader; it never rises from zero
+	used  atomic.Bool   // the clock's second-chance bit, set by readers
+	gone  chan struct{} // closed after munmap
+	slot  int           // position in the clock, or -1; guarded by clock.mu
 }
 
 // acquire takes a reference, unless the map is already gone.
@@ -44,10 +37,6 @@ func (m *mapping) release() {
 	if m.refs.Add(-1) != 0 {
 		return
 	}
-	if m.own {
-		close(m.gone)
-		return
-	}
 	data := m.data
 	m.data = nil
 	// munmap of a map we made fails only if the range is wrong, which would be a
@@ -56,7 +45,7 @@ func (m *mapping) release() {
 	close(m.gone)
 }
 
-// fileID tells one file from another that later got its name.
+// fileID distinguishes a file from a later file of the same name.
 type fileID struct{ dev, ino uint64 }
 
 func idOf(fi os.FileInfo) fileID {
@@ -85,12 +74,8 @@ func openSame(path string, flag int, id fileID) (*os.File, os.FileInfo, error) {
 }
 
 // mapFile maps the first size bytes of the file.
-func mapFile(path string, id fileID, size int, writable bool) ([]byte, error) {
-	flag, prot := os.O_RDONLY, unix.PROT_READ
-	if writable {
-		flag, prot = os.O_RDWR, unix.PROT_READ|unix.PROT_WRITE
-	}
-	f, fi, err := openSame(path, flag, id)
+func mapFile(path string, id fileID, size int) ([]byte, error) {
+	f, fi, err := openSame(path, os.O_RDONLY, id)
 	if err != nil {
 		return nil, fmt.Errorf("map index: %w", err)
 	}
@@ -98,7 +83,7 @@ func mapFile(path string, id fileID, size int, writable bool) ([]byte, error) {
 	if fi.Size() < int64(size) {
 		return nil, corrupt(path, "%d bytes in file, %d expected", fi.Size(), size)
 	}
-	data, err := unix.Mmap(int(f.Fd()), 0, size, prot, unix.MAP_SHARED)
+	data, err := unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return nil, fmt.Errorf("map index %s, %d bytes: %w", path, size, err)
 	}
@@ -107,7 +92,8 @@ func mapFile(path string, id fileID, size int, writable bool) ([]byte, error) {
 
 var pageSize = os.Getpagesize()
 
-// resident says whether the page that b, a part of a map, begins with is in memory. Where the kernel does not tell it counts as there.
+// resident reports whether the first page of b, a part of a map, is in memory. If the kernel does not tell, the page
+// counts as resident.
 func resident(b []byte) bool {
 	var there [1]byte
 	_, _, errno := unix.RawSyscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(unsafe.SliceData(b))), 1, uintptr(unsafe.Pointer(&there)))

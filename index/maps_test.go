@@ -28,6 +28,7 @@ func TestMapsAreBounded(t *testing.T) {
 		x := newOffset(t, 0, 1024)
 		mustAppend(t, x, 5, 50)
 		mustAppend(t, x, 9, 90)
+		mustFlush(t, x)
 		all = append(all, x)
 	}
 	if n := mapped(); n > 4 {
@@ -59,6 +60,7 @@ func TestConcurrentLookups(t *testing.T) {
 	x, other := newOffset(t, 0, 1<<16), newOffset(t, 0, 1024)
 	mustAppend(t, other, 1, 1)
 	mustAppend(t, other, 5, 5)
+	mustFlush(t, other)
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for g := 0; g < 4; g++ {
@@ -89,6 +91,8 @@ func TestConcurrentLookups(t *testing.T) {
 		switch i % 64 {
 		case 0:
 			x.Release()
+		case 16:
+			mustFlush(t, x)
 		case 32:
 			wantLookup(t, other, 3, 1, 1) // evicts
 		}

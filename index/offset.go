@@ -6,28 +6,25 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"runtime/debug"
-	"sort"
 	"sync/atomic"
 )
 
 const offsetEntry = 8
 
-// Offset maps offsets to positions in the log file: the .index file.
+// Offset maps offsets to positions in the log file. It is the .index file.
 //
-// Append, Truncate, Seal and Close are for one goroutine at a time. All else is
-// for any goroutine.
+// One goroutine at a time may call Append, Truncate, Seal and Close. Any goroutine may call the other methods.
 type Offset struct {
 	file
 	base int64
 	max  int // entries
-	// last is the last published entry, relative offset in the upper half,
-	// position in the lower: look-ups at the tail need no map.
+	// last is the last entry: the relative offset in the upper half and the position in the lower. With it, lookups at
+	// the end of the segment need no map.
 	last atomic.Uint64
 }
 
-// CreateOffset makes a new, empty, writable index with room for maxBytes/8
-// entries (at least two), which are allocated on disk. A file of that name is replaced.
+// CreateOffset creates an empty, writable index and preallocates its file for maxBytes/8 entries, but at least two. It
+// replaces any file at path.
 func CreateOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) {
 	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
 	if err := x.create(maxBytes); err != nil {
@@ -37,46 +34,44 @@ func CreateOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) 
 	return x, nil
 }
 
-// NewOffset makes a new, empty, writable index with room for maxBytes/8 entries (at least two) that is in memory alone until it is sealed or
-// made larger. A file of that name is removed.
-func NewOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) {
+// NewOffset returns an empty, writable index with room for maxBytes/8 entries, but at least two. The index has no file
+// until it is sealed or enlarged; that replaces any file at path. NewOffset makes no system call.
+func NewOffset(path string, baseOffset int64, maxBytes int) *Offset {
 	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
-	if err := x.beYoung(maxBytes); err != nil {
-		return nil, err
-	}
+	x.createInMemory(maxBytes)
 	x.max = x.size / offsetEntry
-	return x, nil
+	return x
 }
 
-// OpenOffset opens the index of a sealed segment, read-only. It reads all entries
-// once: size a multiple of 8, offsets and positions strictly rising, else
-// ErrCorrupt. A zero tail, left when the process died before the file was cut, is
-// cut off. Nothing stays open or mapped until the first Lookup.
+// OpenOffset opens the index of a sealed segment read-only. It reads all entries once, and returns ErrCorrupt unless
+// the size is a multiple of 8 and offsets and positions rise strictly. It truncates a tail of zeros, which a crash can
+// leave. Nothing stays open or mapped until the first lookup.
 func OpenOffset(path string, baseOffset int64) (*Offset, error) {
 	return openOffset(path, baseOffset, true)
 }
 
-// ViewOffset is OpenOffset for a segment that may be appended to meanwhile: the zero tail is left, for it may be the appender's.
+// ViewOffset is OpenOffset for a segment that may be appended to concurrently. It keeps a tail of zeros, which may be
+// the appender's preallocation.
 func ViewOffset(path string, baseOffset int64) (*Offset, error) {
 	return openOffset(path, baseOffset, false)
 }
 
-func openOffset(path string, baseOffset int64, cut bool) (*Offset, error) {
+func openOffset(path string, baseOffset int64, truncate bool) (*Offset, error) {
 	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open index: %w", err)
 	}
 	defer f.Close()
-	if err := x.load(f, cut); err != nil {
+	if err := x.load(f, truncate); err != nil {
 		return nil, err
 	}
 	x.max = x.Entries()
 	return x, nil
 }
 
-// ReopenOffset opens an existing index to append to it again, as OpenOffset
-// checks it, and allocates it up to maxBytes.
+// ReopenOffset opens an existing index for appending. It checks the entries as OpenOffset does, and preallocates the
+// file up to maxBytes.
 func ReopenOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) {
 	x := &Offset{file: file{path: path, entry: offsetEntry}, base: baseOffset}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -95,16 +90,17 @@ func ReopenOffset(path string, baseOffset int64, maxBytes int) (*Offset, error) 
 	return x, nil
 }
 
-// Larger returns the index with room for maxBytes/8 entries. x can be looked up further, and takes no more entries once the other does.
+// Larger returns the same index with room for maxBytes/8 entries. Lookups in x still work, but the caller must not
+// append to both.
 func (x *Offset) Larger(maxBytes int) (*Offset, error) {
-	if err := x.mature(); err != nil {
+	if err := x.persist(); err != nil {
 		return nil, err
 	}
 	return ReopenOffset(x.path, x.base, maxBytes)
 }
 
-// load checks all entries, cuts a zero tail if cut says so, and publishes the rest.
-func (x *Offset) load(f *os.File, cut bool) error {
+// load checks and publishes the entries of f. If truncate is set it removes a tail of zeros.
+func (x *Offset) load(f *os.File, truncate bool) error {
 	var last uint64
 	check := func(i int, e []byte) error {
 		v := binary.BigEndian.Uint64(e)
@@ -118,21 +114,19 @@ func (x *Offset) load(f *os.File, cut bool) error {
 		last = v
 		return nil
 	}
-	if err := x.scan(f, cut, check); err != nil {
+	if err := x.scan(f, truncate, check); err != nil {
 		return err
 	}
 	x.last.Store(last)
 	return nil
 }
 
-// Append adds an entry: the batch that ends with offset starts at pos. It copies
-// what Kafka does, which enters the last offset of a batch together with the
-// position of its first byte; kafka-dump-log checks that. Both must rise from
-// entry to entry. ErrFull means that there is no room or that offset is too far
-// from the base offset. The entry is visible to look-ups when Append returns; it
-// is not on disk. The entry (base offset, 0) says nothing and is left out: zeros
-// are the end of the file.
-func (x *Offset) Append(offset int64, pos uint32) (err error) {
+// Append adds an entry for the batch that ends with offset and starts at pos. Kafka pairs the same two values, and
+// kafka-dump-log checks that. Both must rise from entry to entry. Append returns ErrFull if there is no room or if
+// offset is too far from the base offset. It skips the entry (base offset, 0), because zeros mark the end of the file.
+//
+// The entry is visible to lookups when Append returns, and is in the file after the next Flush. Append never blocks.
+func (x *Offset) Append(offset int64, pos uint32) error {
 	n := int(x.count.Load())
 	switch {
 	case !x.writable:
@@ -149,35 +143,22 @@ func (x *Offset) Append(offset int64, pos uint32) (err error) {
 			x.path, offset, pos, x.base+int64(last>>32), uint32(last))
 	}
 	v := rel<<32 | uint64(pos)
-	if err := x.store(n, v); err != nil {
-		return fmt.Errorf("append %s at entry %d: %w", x.path, n, err)
-	}
+	var e [offsetEntry]byte
+	binary.BigEndian.PutUint64(e[:], v)
 	x.last.Store(v)
-	x.count.Store(int64(n) + 1)
+	x.append(e[:])
 	return nil
 }
 
-func (x *Offset) store(n int, v uint64) (err error) {
-	m, err := x.acquire()
-	if err != nil {
-		return err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	binary.BigEndian.PutUint64(m.data[n*offsetEntry:], v)
-	return nil
-}
-
-// Lookup returns the largest entry at or below offset, or (base offset, 0) if
-// there is none or the index cannot be read. Any goroutine; no lock, no
-// allocation once the index is mapped.
+// Lookup returns the last entry at or below offset, or (base offset, 0) if there is none or the index cannot be read.
+// It may wait for the disk, and does not allocate once the index is mapped.
 func (x *Offset) Lookup(offset int64) (entryOffset int64, pos uint32) {
 	entryOffset, pos, _ = x.TryLookup(offset, true)
 	return entryOffset, pos
 }
 
-// TryLookup is Lookup for event loops as well: with block false it does not wait
-// for the disk. Then ok is false, and nothing was looked up, if the index is not
-// mapped or one of its pages is not in memory.
+// TryLookup is like Lookup, but does not wait for the disk if block is false. In that case ok is false if the file is
+// not mapped or a needed page is not in memory.
 func (x *Offset) TryLookup(offset int64, block bool) (entryOffset int64, pos uint32, ok bool) {
 	n := int(x.count.Load())
 	rel := offset - x.base
@@ -187,81 +168,32 @@ func (x *Offset) TryLookup(offset int64, block bool) (entryOffset int64, pos uin
 	if last := x.last.Load(); uint64(rel) >= last>>32 {
 		return x.base + int64(last>>32), uint32(last), true
 	}
-	v, err := x.search(n, uint64(rel), block)
-	if errors.Is(err, errAbsent) {
+	e, _, err := x.floor(block, func(e entryBytes) bool { return int64(e.relativeOffset()) <= rel })
+	if errors.Is(err, errNotResident) {
 		return 0, 0, false
 	}
 	if err != nil {
 		x.fail(fmt.Errorf("look up %s: %w", x.path, err))
 		return x.base, 0, true
 	}
-	return x.base + int64(v>>32), uint32(v), true
+	return x.base + int64(e.relativeOffset()), e.position(), true
 }
 
-// LookupPosition returns the entry with the largest position at or below pos, otherwise as Lookup.
+// LookupPosition returns the last entry whose position is at most pos. Otherwise it is like Lookup.
 func (x *Offset) LookupPosition(pos uint32) (entryOffset int64, at uint32) {
-	n := int(x.count.Load())
-	if n == 0 {
-		return x.base, 0
-	}
-	v, err := x.searchPosition(n, pos)
+	e, _, err := x.floor(true, func(e entryBytes) bool { return e.position() <= pos })
 	if err != nil {
 		x.fail(fmt.Errorf("look up %s: %w", x.path, err))
 		return x.base, 0
 	}
-	return x.base + int64(v>>32), uint32(v)
+	return x.base + int64(e.relativeOffset()), e.position()
 }
 
-func (x *Offset) searchPosition(n int, pos uint32) (v uint64, err error) {
-	m, err := x.acquire()
-	if err != nil {
-		return 0, err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	entry := func(i int) uint64 { return binary.BigEndian.Uint64(m.data[i*offsetEntry:]) }
-	if i := sort.Search(min(n, len(m.data)/offsetEntry), func(i int) bool { return uint32(entry(i)) > pos }); i > 0 {
-		v = entry(i - 1)
-	}
-	return v, nil
-}
+// relativeOffset and position decode an entry of an offset index.
+func (e entryBytes) relativeOffset() uint32 { return binary.BigEndian.Uint32(e[:]) }
+func (e entryBytes) position() uint32       { return binary.BigEndian.Uint32(e[4:]) }
 
-// search returns the largest of the first n entries whose relative offset is at
-// most rel, 0 if there is none. An entry is one aligned 8-byte load, so even a
-// reader that is overtaken by Truncate and Append sees whole entries. With block
-// false it answers errAbsent instead of waiting for the disk.
-func (x *Offset) search(n int, rel uint64, block bool) (v uint64, err error) {
-	if !block && x.current.Load() == nil {
-		return 0, errAbsent
-	}
-	m, err := x.acquire()
-	if err != nil {
-		return 0, err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	data := m.data
-	n = min(n, len(data)/offsetEntry)
-	bound := rel<<32 | math.MaxUint32
-	there := -1 // the page that was found in memory last
-	lo, hi := 0, n
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if page := mid * offsetEntry / pageSize; !block && page != there {
-			if !resident(data[page*pageSize:]) {
-				return 0, errAbsent
-			}
-			there = page
-		}
-		if e := binary.BigEndian.Uint64(data[mid*offsetEntry:]); e <= bound {
-			lo, v = mid+1, e
-		} else {
-			hi = mid
-		}
-	}
-	return v, nil
-}
-
-// Last returns the last entry; ok is false, and the entry (base offset, 0), if
-// there is none.
+// Last returns the last entry. If there is none it returns (base offset, 0) and false.
 func (x *Offset) Last() (offset int64, pos uint32, ok bool) {
 	if x.count.Load() == 0 {
 		return x.base, 0, false
@@ -270,63 +202,22 @@ func (x *Offset) Last() (offset int64, pos uint32, ok bool) {
 	return x.base + int64(v>>32), uint32(v), true
 }
 
-// Full says that Append would answer ErrFull.
+// Full reports whether the index has no room for another entry.
 func (x *Offset) Full() bool { return int(x.count.Load()) >= x.max }
 
-// Truncate drops the entries at or above offset. It does nothing to a sealed
-// index.
+// Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index.
 func (x *Offset) Truncate(offset int64) {
-	n := int(x.count.Load())
-	if !x.writable || n == 0 {
+	if !x.writable {
 		return
 	}
-	keep, last, err := x.below(n, offset)
+	last, keep, err := x.floor(true, func(e entryBytes) bool { return x.base+int64(e.relativeOffset()) < offset })
 	if err != nil {
-		// What cannot be read is dropped: less of an index is still a right one.
+		// An index that cannot be read is emptied. An empty index is still correct.
 		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
-		keep, last = 0, 0
+		last, keep = entryBytes{}, 0
 	}
-	x.count.Store(int64(keep))
-	x.last.Store(last)
-	if err := x.clear(keep, n); err != nil {
+	x.last.Store(binary.BigEndian.Uint64(last[:]))
+	if err := x.truncate(keep); err != nil {
 		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
 	}
-}
-
-// below counts the entries under offset and returns the last of them.
-func (x *Offset) below(n int, offset int64) (keep int, last uint64, err error) {
-	m, err := x.acquire()
-	if err != nil {
-		return 0, 0, err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	for lo, hi := 0, n; lo < hi; {
-		mid := int(uint(lo+hi) >> 1)
-		e := binary.BigEndian.Uint64(m.data[mid*offsetEntry:])
-		if x.base+int64(e>>32) < offset {
-			lo, keep, last = mid+1, mid+1, e
-		} else {
-			hi = mid
-		}
-	}
-	return keep, last, nil
-}
-
-// Seal makes the index read-only and cuts the file to its entries; look-ups go on
-// meanwhile. It changes file metadata (about a millisecond): not on an event
-// loop. A second call does nothing.
-func (x *Offset) Seal() error { return x.seal() }
-
-// Close seals a writable index and unmaps it; look-ups then answer the start of
-// the segment. It may be called twice.
-func (x *Offset) Close() error {
-	err := x.close()
-	x.count.Store(0)
-	return err
-}
-
-// Forget closes the index of a segment that is gone, or about to be: nothing is written.
-func (x *Offset) Forget() {
-	x.forget()
-	x.count.Store(0)
 }

@@ -29,6 +29,34 @@ func mustAppend(t testing.TB, x *Offset, offset int64, pos uint32) {
 	}
 }
 
+func mustFlush(t testing.TB, x *Offset) {
+	t.Helper()
+	if err := x.Flush(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Event loops append, and a write to a file, also through a map, waits for as long as its disk hangs.
+func TestOnlyFlushWritesToTheFile(t *testing.T) {
+	x := newOffset(t, 0, 1024)
+	entriesInFile := func() int {
+		y, err := ViewOffset(x.Path(), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return y.Entries()
+	}
+	mustAppend(t, x, 5, 50)
+	mustAppend(t, x, 9, 90)
+	if o, pos, ok := x.TryLookup(7, false); o != 5 || pos != 50 || !ok || entriesInFile() != 0 {
+		t.Errorf("TryLookup(7) = %d, %d, %v with %d entries in the file", o, pos, ok, entriesInFile())
+	}
+	mustFlush(t, x)
+	if n := entriesInFile(); n != 2 {
+		t.Errorf("%d entries in the file after Flush", n)
+	}
+}
+
 func wantLookup(t testing.TB, x *Offset, offset, wantOffset int64, wantPos uint32) {
 	t.Helper()
 	if o, p := x.Lookup(offset); o != wantOffset || p != wantPos {
@@ -82,7 +110,7 @@ func TestTryLookupTakesOnlyWhatIsInMemory(t *testing.T) {
 	if _, _, ok := x.TryLookup(15, false); ok {
 		t.Error("looked up without a map")
 	}
-	m, err := x.acquire() // maps it, and touches none of it
+	m, err := x.acquire(true) // maps it, and touches none of it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,15 +285,14 @@ func TestFaultIsAnError(t *testing.T) {
 	for i := int64(1); i <= 10000; i++ {
 		mustAppend(t, x, i, uint32(i))
 	}
+	mustFlush(t, x)
+	wantLookup(t, x, 5000, 5000, 5000)
 	if err := os.Truncate(x.Path(), 0); err != nil {
 		t.Fatal(err)
 	}
 	wantLookup(t, x, 5000, 0, 0)
 	if x.Err() == nil {
 		t.Error("no error kept")
-	}
-	if err := x.Append(10001, 10001); err == nil {
-		t.Error("Append into a page that is gone passed")
 	}
 	x.Truncate(50)
 	if x.Entries() != 0 {
@@ -283,8 +310,9 @@ func TestFileWithAnotherInodeIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	x.Release()
-	if err := x.Append(2, 2); err == nil {
-		t.Error("mapped another file")
+	mustAppend(t, x, 2, 2)
+	if err := x.Flush(); err == nil {
+		t.Error("wrote to another file")
 	}
 	if err := x.Close(); err != nil {
 		t.Errorf("Close: %v", err)
@@ -304,13 +332,12 @@ func TestOffsetMatchesModel(t *testing.T) {
 		}
 		var model []entry
 		base := rapid.Int64Range(0, 1<<40).Draw(t, "base")
-		create := CreateOffset
-		if rapid.Bool().Draw(t, "young") {
-			create = NewOffset
-		}
-		x, err := create(filepath.Join(dir, "x.index"), base, 256)
-		if err != nil {
-			t.Fatal(err)
+		x := NewOffset(filepath.Join(dir, "x.index"), base, 256)
+		var err error
+		if rapid.Bool().Draw(t, "with a file") {
+			if x, err = CreateOffset(x.Path(), base, 256); err != nil {
+				t.Fatal(err)
+			}
 		}
 		defer func() { x.Close() }()
 		last := func() entry {
@@ -342,6 +369,11 @@ func TestOffsetMatchesModel(t *testing.T) {
 				}
 			},
 			"release": func(*rapid.T) { x.Release() },
+			"flush": func(t *rapid.T) {
+				if err := x.Flush(); err != nil {
+					t.Fatal(err)
+				}
+			},
 			"enlarge": func(t *rapid.T) {
 				y, err := x.Larger(256)
 				if err != nil {

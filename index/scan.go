@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime/debug"
 	"sync"
 )
 
@@ -12,17 +11,16 @@ const scanBytes = 60 << 10 // a multiple of both entry sizes
 
 var scanBuffers = sync.Pool{New: func() any { b := make([]byte, scanBytes); return &b }}
 
-// scan reads all entries of f, gives each to check until the first zero entry,
-// and publishes their count. Entries after a zero one must be zero too: they were
-// preallocated and never written; with cut the file is cut there. It reads by pread, so a
-// bad sector is an error from the kernel and not a fault.
-func (x *file) scan(f *os.File, cut bool, check func(i int, e []byte) error) error {
+// scan reads the entries of f, passes each to check, and publishes their count. The first zero entry is the end, and
+// only zeros may follow it; if truncate is set they are removed. scan reads with pread, so a bad sector is an error and
+// not a memory fault.
+func (x *file) scan(f *os.File, truncate bool, check func(i int, e []byte) error) error {
 	fi, err := f.Stat()
 	if err != nil {
 		return fmt.Errorf("open index: %w", err)
 	}
 	if fi.Size()%int64(x.entry) != 0 {
-		return corrupt(x.path, "%d bytes are no multiple of %d", fi.Size(), x.entry)
+		return corrupt(x.path, "size %d is not a multiple of %d", fi.Size(), x.entry)
 	}
 	buf := scanBuffers.Get().(*[]byte)
 	defer scanBuffers.Put(buf)
@@ -41,7 +39,7 @@ func (x *file) scan(f *os.File, cut bool, check func(i int, e []byte) error) err
 			case zero:
 				end = true
 			case end:
-				return corrupt(x.path, "entry after %d is empty, a later one is not", n)
+				return corrupt(x.path, "entry %d is zero but a later entry is not", n)
 			default:
 				if err := check(n, e[:x.entry]); err != nil {
 					return err
@@ -51,12 +49,13 @@ func (x *file) scan(f *os.File, cut bool, check func(i int, e []byte) error) err
 		}
 		at += int64(len(b))
 	}
-	if end && cut {
+	if end && truncate {
 		if err := f.Truncate(int64(n * x.entry)); err != nil {
-			return fmt.Errorf("cut index: %w", err)
+			return fmt.Errorf("truncate index: %w", err)
 		}
 	}
 	x.id, x.size = idOf(fi), n*x.entry
+	x.buffer.stored = x.size
 	x.count.Store(int64(n))
 	return nil
 }
@@ -68,19 +67,4 @@ func isZero(b []byte) bool {
 		}
 	}
 	return true
-}
-
-// clear zeroes the entries from from up to to, so that after a crash the file
-// still ends at its first zero entry.
-func (x *file) clear(from, to int) (err error) {
-	if from >= to {
-		return nil
-	}
-	m, err := x.acquire()
-	if err != nil {
-		return err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	clear(m.data[from*x.entry : to*x.entry])
-	return nil
 }

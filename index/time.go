@@ -5,31 +5,27 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"runtime/debug"
 	"sync/atomic"
 )
 
 const timeEntry = 12
 
-// Time maps timestamps to offsets: the .timeindex file. An entry (t, o) says that
-// no record before offset o has a timestamp greater than t, and that the batch of
-// o has one equal to t.
+// Time maps timestamps to offsets. It is the .timeindex file. An entry (t, o) means that no record before offset o has
+// a timestamp greater than t, and that the batch of o has a record with timestamp t.
 //
-// Append, Truncate, Seal and Close are for one goroutine at a time. All else is
-// for any goroutine.
+// One goroutine at a time may call Append, Truncate, Seal and Close. Any goroutine may call the other methods.
 type Time struct {
 	file
 	base int64
 	max  int // entries
-	// version is odd while Truncate changes entries under readers, which then look
-	// again: an entry of 12 bytes cannot be loaded in one piece.
+	// version is odd while Truncate changes entries. Readers then retry, because an entry cannot be loaded atomically.
 	version  atomic.Int64
 	lastTs   atomic.Int64
 	lastOffs atomic.Int64
 }
 
-// CreateTime makes a new, empty, writable index with room for maxBytes/12
-// entries (at least two), which are allocated on disk. A file of that name is replaced.
+// CreateTime creates an empty, writable index and preallocates its file for maxBytes/12 entries, but at least two. It
+// replaces any file at path.
 func CreateTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
 	x := newTime(path, baseOffset)
 	if err := x.create(maxBytes); err != nil {
@@ -39,43 +35,39 @@ func CreateTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
 	return x, nil
 }
 
-// NewTime makes a new, empty, writable index with room for maxBytes/12 entries (at least two) that is in memory alone until it is sealed or
-// made larger. A file of that name is removed.
-func NewTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
+// NewTime returns an empty, writable index with room for maxBytes/12 entries, but at least two. The index has no file
+// until it is sealed or enlarged; that replaces any file at path. NewTime makes no system call.
+func NewTime(path string, baseOffset int64, maxBytes int) *Time {
 	x := newTime(path, baseOffset)
-	if err := x.beYoung(maxBytes); err != nil {
-		return nil, err
-	}
+	x.createInMemory(maxBytes)
 	x.max = x.size / timeEntry
-	return x, nil
+	return x
 }
 
-// OpenTime opens the index of a sealed segment, read-only, and checks it: size a
-// multiple of 12, timestamps strictly rising, offsets not falling, else
-// ErrCorrupt. A zero tail is cut off.
+// OpenTime opens the index of a sealed segment read-only. It returns ErrCorrupt unless the size is a multiple of 12,
+// timestamps rise strictly and offsets do not fall. It truncates a tail of zeros.
 func OpenTime(path string, baseOffset int64) (*Time, error) { return openTime(path, baseOffset, true) }
 
-// ViewTime is OpenTime for a segment that may be appended to meanwhile: the zero tail is left, for it may be the appender's.
+// ViewTime is OpenTime for a segment that may be appended to concurrently. It keeps a tail of zeros, which may be the
+// appender's preallocation.
 func ViewTime(path string, baseOffset int64) (*Time, error) { return openTime(path, baseOffset, false) }
 
-func openTime(path string, baseOffset int64, cut bool) (*Time, error) {
+func openTime(path string, baseOffset int64, truncate bool) (*Time, error) {
 	x := newTime(path, baseOffset)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open index: %w", err)
 	}
 	defer f.Close()
-	if err := x.load(f, cut); err != nil {
+	if err := x.load(f, truncate); err != nil {
 		return nil, err
 	}
 	x.max = x.Entries()
 	return x, nil
 }
 
-// ReopenTime opens an existing index to append to it again, as OpenTime checks
-// it, and allocates it up to maxBytes, or more: there is room for an entry and for
-// the one that is written when the segment is sealed. It has one of those from each
-// time that it was closed, however few others.
+// ReopenTime opens an existing index for appending. It checks the entries as OpenTime does, and preallocates the file
+// up to maxBytes. It always leaves room for two more entries, because every close of the segment adds one.
 func ReopenTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
 	x := newTime(path, baseOffset)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -94,9 +86,10 @@ func ReopenTime(path string, baseOffset int64, maxBytes int) (*Time, error) {
 	return x, nil
 }
 
-// Larger returns the index with room for maxBytes/12 entries. x can be looked up further, and takes no more entries once the other does.
+// Larger returns the same index with room for maxBytes/12 entries. Lookups in x still work, but the caller must not
+// append to both.
 func (x *Time) Larger(maxBytes int) (*Time, error) {
-	if err := x.mature(); err != nil {
+	if err := x.persist(); err != nil {
 		return nil, err
 	}
 	return ReopenTime(x.path, x.base, maxBytes)
@@ -109,7 +102,7 @@ func newTime(path string, base int64) *Time {
 	return x
 }
 
-func (x *Time) load(f *os.File, cut bool) error {
+func (x *Time) load(f *os.File, truncate bool) error {
 	lastTs, lastRel := int64(-1), uint32(0)
 	check := func(i int, e []byte) error {
 		ts, rel := decodeTime(e)
@@ -120,7 +113,7 @@ func (x *Time) load(f *os.File, cut bool) error {
 		lastTs, lastRel = ts, rel
 		return nil
 	}
-	if err := x.scan(f, cut, check); err != nil {
+	if err := x.scan(f, truncate, check); err != nil {
 		return err
 	}
 	x.lastTs.Store(lastTs)
@@ -132,11 +125,10 @@ func decodeTime(e []byte) (ts int64, rel uint32) {
 	return int64(binary.BigEndian.Uint64(e)), binary.BigEndian.Uint32(e[8:])
 }
 
-// Append adds an entry: ts is the greatest timestamp of the segment so far, and
-// offset the one of the batch that has it (as Kafka: the last offset of that
-// batch). It is ignored unless ts is greater than the last entry's. ErrFull means
-// that there is no room.
-func (x *Time) Append(ts, offset int64) (err error) {
+// Append adds an entry. ts is the largest timestamp of the segment so far, and offset is, as in Kafka, the last offset
+// of the batch that has it. Append ignores the entry unless ts is greater than that of the last entry, and returns
+// ErrFull if there is no room. It never blocks.
+func (x *Time) Append(ts, offset int64) error {
 	n := int(x.count.Load())
 	switch {
 	case !x.writable:
@@ -148,34 +140,22 @@ func (x *Time) Append(ts, offset int64) (err error) {
 	case offset < x.lastOffs.Load():
 		return fmt.Errorf("append %s: offset %d below the last entry's %d", x.path, offset, x.lastOffs.Load())
 	}
-	if err := x.store(n, ts, uint32(offset-x.base)); err != nil {
-		return fmt.Errorf("append %s at entry %d: %w", x.path, n, err)
-	}
+	var e entryBytes
+	binary.BigEndian.PutUint64(e[:], uint64(ts))
+	binary.BigEndian.PutUint32(e[8:], uint32(offset-x.base))
 	x.lastTs.Store(ts)
 	x.lastOffs.Store(offset)
-	x.count.Store(int64(n) + 1)
+	x.append(e[:])
 	return nil
 }
 
-func (x *Time) store(n int, ts int64, rel uint32) (err error) {
-	m, err := x.acquire()
-	if err != nil {
-		return err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	e := m.data[n*timeEntry : (n+1)*timeEntry]
-	binary.BigEndian.PutUint64(e, uint64(ts))
-	binary.BigEndian.PutUint32(e[8:], rel)
-	return nil
-}
-
-// Lookup returns the largest entry whose timestamp is at most ts, or (-1, base
-// offset) if there is none or the index cannot be read: the first record with a
-// timestamp of at least ts is at or after that offset's batch. Any goroutine.
+// Lookup returns the last entry whose timestamp is at most ts, or (-1, base offset) if there is none or the index
+// cannot be read. The first record with a timestamp of at least ts is in the batch of that offset or after it. Lookup
+// may wait for the disk.
 func (x *Time) Lookup(ts int64) (entryTs, entryOffset int64) {
 	for {
 		v := x.version.Load()
-		entryTs, entryOffset, err := x.search(int(x.count.Load()), ts)
+		entryTs, entryOffset, _, err := x.lastWhere(func(t, _ int64) bool { return t <= ts })
 		if v&1 != 0 || x.version.Load() != v {
 			continue // overtaken by Truncate
 		}
@@ -187,30 +167,21 @@ func (x *Time) Lookup(ts int64) (entryTs, entryOffset int64) {
 	}
 }
 
-func (x *Time) search(n int, ts int64) (entryTs, entryOffset int64, err error) {
-	if n == 0 {
-		return -1, x.base, nil
+// lastWhere returns the last entry for which before is true, and the number of entries up to it. If there is no such
+// entry, or after an error, it returns (-1, base offset, 0).
+func (x *Time) lastWhere(before func(ts, offset int64) bool) (ts, offset int64, n int, err error) {
+	e, n, err := x.floor(true, func(e entryBytes) bool {
+		ts, rel := decodeTime(e[:])
+		return before(ts, x.base+int64(rel))
+	})
+	if n == 0 || err != nil {
+		return -1, x.base, 0, err
 	}
-	m, err := x.acquire()
-	if err != nil {
-		return 0, 0, err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	entryTs, entryOffset = -1, x.base
-	lo, hi := 0, min(n, len(m.data)/timeEntry)
-	for lo < hi {
-		mid := int(uint(lo+hi) >> 1)
-		if t, rel := decodeTime(m.data[mid*timeEntry:]); t <= ts {
-			lo, entryTs, entryOffset = mid+1, t, x.base+int64(rel)
-		} else {
-			hi = mid
-		}
-	}
-	return entryTs, entryOffset, nil
+	ts, rel := decodeTime(e[:])
+	return ts, x.base + int64(rel), n, nil
 }
 
-// Last returns the last entry; ok is false, and the entry (-1, base offset), if
-// there is none.
+// Last returns the last entry. If there is none it returns (-1, base offset) and false.
 func (x *Time) Last() (ts, offset int64, ok bool) {
 	if x.count.Load() == 0 {
 		return -1, x.base, false
@@ -218,65 +189,24 @@ func (x *Time) Last() (ts, offset int64, ok bool) {
 	return x.lastTs.Load(), x.lastOffs.Load(), true
 }
 
-// Full says that the segment must roll. It keeps the last slot free for the entry
-// that is written when the segment is sealed, as Kafka does.
+// Full reports whether the segment must roll. As in Kafka, the last slot stays free for the entry that is added when
+// the segment is sealed.
 func (x *Time) Full() bool { return int(x.count.Load()) >= x.max-1 }
 
-// Truncate drops the entries at or above offset. It does nothing to a sealed
-// index.
+// Truncate drops the entries at or above offset. It blocks, and does nothing to a sealed index.
 func (x *Time) Truncate(offset int64) {
-	n := int(x.count.Load())
-	if !x.writable || n == 0 {
+	if !x.writable {
 		return
 	}
 	x.version.Add(1)
 	defer x.version.Add(1)
-	keep, lastTs, lastOffs, err := x.below(n, offset)
+	lastTs, lastOffs, keep, err := x.lastWhere(func(_, o int64) bool { return o < offset })
 	if err != nil {
 		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
-		keep, lastTs, lastOffs = 0, -1, x.base
 	}
-	x.count.Store(int64(keep))
 	x.lastTs.Store(lastTs)
 	x.lastOffs.Store(lastOffs)
-	if err := x.clear(keep, n); err != nil {
+	if err := x.truncate(keep); err != nil {
 		x.fail(fmt.Errorf("truncate %s: %w", x.path, err))
 	}
-}
-
-// below counts the entries under offset and returns the last of them.
-func (x *Time) below(n int, offset int64) (keep int, lastTs, lastOffs int64, err error) {
-	m, err := x.acquire()
-	if err != nil {
-		return 0, 0, 0, err
-	}
-	defer faulted(debug.SetPanicOnFault(true), m, &err)
-	lastTs, lastOffs = -1, x.base
-	for lo, hi := 0, n; lo < hi; {
-		mid := int(uint(lo+hi) >> 1)
-		if ts, rel := decodeTime(m.data[mid*timeEntry:]); x.base+int64(rel) < offset {
-			lo, keep, lastTs, lastOffs = mid+1, mid+1, ts, x.base+int64(rel)
-		} else {
-			hi = mid
-		}
-	}
-	return keep, lastTs, lastOffs, nil
-}
-
-// Seal makes the index read-only and cuts the file to its entries; look-ups go on
-// meanwhile. Not on an event loop. A second call does nothing.
-func (x *Time) Seal() error { return x.seal() }
-
-// Close seals a writable index and unmaps it; look-ups then answer (-1, base
-// offset). It may be called twice.
-func (x *Time) Close() error {
-	err := x.close()
-	x.count.Store(0)
-	return err
-}
-
-// Forget closes the index of a segment that is gone, or about to be: nothing is written.
-func (x *Time) Forget() {
-	x.forget()
-	x.count.Store(0)
 }

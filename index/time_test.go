@@ -169,7 +169,7 @@ func TestAnIndexThatFoundNoSpaceCanBeOpened(t *testing.T) {
 	if _, err := ReopenTime(x.Path(), 0, 12_000); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("enlarged on a full disk: %v", err)
 	}
-	if err := x.Append(6, 2); err != nil {
+	if err := errors.Join(x.Append(6, 2), x.Flush()); err != nil {
 		t.Errorf("append to the old one: %v", err)
 	}
 	y, err := ViewTime(x.Path(), 0)

@@ -262,7 +262,12 @@ func (d *Dir) flushWritten(points []*checkpoint) error {
 	var paths []string // flushed together with their directories
 	for _, c := range points {
 		files = c.log.unflushedFiles(files)
-		times = c.log.unsyncedTimeIndexes(times)
+		unsynced := c.log.unsyncedTimeIndexes(nil)
+		if err := c.log.flushIndexes(); err != nil {
+			d.log.Warn("failed to write an index; recovery after a crash will read more of the log", "err", err)
+		} else {
+			times = append(times, unsynced...)
+		}
 		if c.path != "" {
 			paths = append(paths, c.path)
 		}
@@ -324,7 +329,7 @@ func (l *Log) unsyncedTimeIndexes(times []unsyncedTimeIndex) []unsyncedTimeIndex
 		indexed := s.idle()
 		if x := s.indexes.Load(); x != nil {
 			ts, _, ok := x.times.Last()
-			indexed = ok && ts == s.maxTimestamp && !x.times.Young() // without an index file, recovery reads it all
+			indexed = ok && ts == s.maxTimestamp && !x.times.InMemory() // without an index file, recovery reads it all
 		}
 		if indexed {
 			times = append(times, unsyncedTimeIndex{l, s, s.timesAt})

@@ -48,6 +48,7 @@ type Dir struct {
 	log         *slog.Logger
 	disk        Disk
 	lock        *os.File        // holds the flock
+	root        *os.File        // the directory itself, to notice its removal
 	linkedDisks vfs.FileSystems // other file systems that hold partition directories, through symbolic links
 	directFlag  int             // O_DIRECT or 0
 	align       int64           // of writes: blockSize, or 1 with buffered I/O
@@ -74,8 +75,8 @@ type Dir struct {
 	housekeeping       *housekeeping
 	deleter            *deleter.Deleter
 	segmentCreator     segmentCreator
-	// filesMade gives each segment file a name of its own until it has that of its segment.
-	filesMade      atomic.Int64
+	// temporaryFiles gives each segment file a name of its own until it has that of its segment.
+	temporaryFiles atomic.Int64
 	asyncCoalescer asyncCoalescer
 	memoryWaiters  memoryWaiters
 	stats          dirStats
@@ -91,8 +92,10 @@ type Dir struct {
 	startOffsets   *checkpointfile.File
 	compaction     compactionState
 
-	failure atomic.Pointer[error]
-	syncing sync.Mutex // held by syncAll
+	failure     atomic.Pointer[error]
+	stalls      stallDetector
+	fileOpSlots chan struct{} // holds a value for each file operation that is in a system call
+	syncing     sync.Mutex    // held by syncAll
 	// uncheckpointed is the bytes appended to any log since the last checkpoints of all.
 	uncheckpointed       atomic.Int64
 	memoryReclaimPending atomic.Bool   // wantMemory was called and not answered yet
@@ -119,6 +122,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 			d.lock.Close()
 		}
 		d.linkedDisks.Close()
+		d.root.Close()
 		return nil, fmt.Errorf("log dir %s: %w", o.Path, err)
 	}
 	return d, nil
@@ -146,6 +150,9 @@ func (o DirOptions) withDefaults() DirOptions {
 	if o.RetentionCheckInterval == 0 {
 		o.RetentionCheckInterval = defaultRetentionCheck
 	}
+	if o.StallTimeout <= 0 {
+		o.StallTimeout = defaultStallTimeout
+	}
 	if o.RecoveryThreads <= 0 {
 		o.RecoveryThreads = runtime.NumCPU()
 	}
@@ -160,6 +167,9 @@ func (o DirOptions) withDefaults() DirOptions {
 
 func (d *Dir) open() (err error) {
 	if err := os.MkdirAll(d.opts.Path, 0o755); err != nil {
+		return err
+	}
+	if d.root, err = os.Open(d.opts.Path); err != nil {
 		return err
 	}
 	if d.lock, err = lockDir(d.opts.Path); err != nil {
@@ -198,6 +208,7 @@ func (d *Dir) open() (err error) {
 		d.openLogs.most = d.opts.MaxOpenLogs
 	}
 	d.opening = make(chan struct{}, max(openAtOnce, d.opts.RecoveryThreads))
+	d.fileOpSlots = make(chan struct{}, maxFileOps)
 	d.recovering = make(chan struct{}, d.opts.RecoveryThreads)
 	if d.decompressionSlots = d.opts.DecompressionSlots; d.decompressionSlots == nil {
 		d.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
@@ -213,7 +224,8 @@ func (d *Dir) open() (err error) {
 	if err := <-started; err != nil {
 		return fmt.Errorf("I/O engine %s: %w", engine.Name(), err)
 	}
-	go d.fileWorker.run()
+	d.stalls.start(d)
+	go d.fileWorker.run(&d.stalls)
 	go d.checkpointer.run()
 	go d.preallocator.run()
 	d.scrubber = startScrubber(d)

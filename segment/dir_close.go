@@ -83,6 +83,8 @@ func (d *Dir) Close() error {
 	}
 	d.files.closer.wait()
 	d.linkedDisks.Close()
+	d.stalls.close()
+	d.root.Close()
 	d.lock.Close()
 	if err != nil {
 		return fmt.Errorf("close log dir %s: %w", d.opts.Path, err)

@@ -37,7 +37,7 @@ func (k *fileWorker) add(queue *[]func(), job func()) {
 	k.wake.Signal()
 }
 
-func (k *fileWorker) run() {
+func (k *fileWorker) run(stalls *stallDetector) {
 	defer close(k.stopped)
 	for jobs := 0; ; {
 		job, idle, ok := k.next()
@@ -45,7 +45,9 @@ func (k *fileWorker) run() {
 			k.onIdle()
 			return
 		}
+		end := stalls.track()
 		job()
+		end()
 		if jobs++; idle || jobs == maxJobsBetweenIdle {
 			k.onIdle()
 			jobs = 0

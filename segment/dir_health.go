@@ -1,8 +1,20 @@
 package segment
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync/atomic"
+	"time"
 
-// Err is why the dir is offline, nil if it is not.
+	"golang.org/x/sys/unix"
+)
+
+// A log dir can be unhealthy in two ways. It is offline after an I/O error, or after its files were removed; that lasts
+// until the next start. It is stalled while its disk neither completes nor fails operations; that ends by itself.
+
+// Err returns why the log dir is offline, or nil.
 func (d *Dir) Err() error {
 	if p := d.failure.Load(); p != nil {
 		return *p
@@ -10,23 +22,32 @@ func (d *Dir) Err() error {
 	return nil
 }
 
-// offline is what an append is answered while the dir is offline.
+// offline is Err wrapped in ErrDirOffline.
 func (d *Dir) offline() error {
-	if p := d.failure.Load(); p != nil {
-		return fmt.Errorf("%w: %w", ErrDirOffline, *p)
+	if err := d.Err(); err != nil {
+		return fmt.Errorf("%w: %w", ErrDirOffline, err)
 	}
 	return nil
 }
 
-// fail takes the dir offline for good: nothing is acknowledged any more. Every log's owner is told. No lock is held.
+// fail takes the log dir offline, so that nothing more is acknowledged, and tells the owner of every log. No lock may
+// be held.
 func (d *Dir) fail(err error) {
 	if d.failure.CompareAndSwap(nil, &err) {
-		d.tellFailed(err)
+		d.notifyFailed(err)
 	}
 }
 
-func (d *Dir) tellFailed(err error) {
-	d.log.Error("log dir offline", "dir", d.opts.Path, "err", err)
+// failSoon is fail for callers that hold a lock. The log dir is offline at once, and the owners are told later.
+func (d *Dir) failSoon(err error) {
+	if d.failure.CompareAndSwap(nil, &err) {
+		go d.notifyFailed(err)
+	}
+}
+
+func (d *Dir) notifyFailed(err error) {
+	d.log.Error("log dir is offline; its partitions are unavailable until the broker restarts",
+		"dir", d.opts.Path, "err", err)
 	for _, l := range d.all() {
 		l.mu.Lock()
 		l.changed.Broadcast()
@@ -38,9 +59,143 @@ func (d *Dir) tellFailed(err error) {
 	}
 }
 
-// failSoon is fail for callers that hold a lock.
-func (d *Dir) failSoon(err error) {
-	if d.failure.CompareAndSwap(nil, &err) {
-		go d.tellFailed(err)
+// errRemoved means that a path no longer leads to the file that is being written.
+var errRemoved = errors.New("removed, renamed or replaced while the broker was using it")
+
+// checkPath returns errRemoved unless path names the open file fd. Other errors prove nothing and are ignored.
+func checkPath(path string, fd int) error {
+	var open, named unix.Stat_t
+	if unix.Fstat(fd, &open) != nil {
+		return nil
 	}
+	err := unix.Stat(path, &named)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) ||
+		err == nil && (named.Dev != open.Dev || named.Ino != open.Ino) {
+		return &os.PathError{Op: "check", Path: path, Err: errRemoved}
+	}
+	return nil
+}
+
+// checkFilesExist takes the log dir offline if the dir itself, or a segment that is being appended to, has lost its
+// name. Writes to such a file still succeed, but their records would be gone after a restart. Housekeeping calls
+// checkFilesExist every second.
+func (d *Dir) checkFilesExist() {
+	if d.Err() != nil {
+		return
+	}
+	err := checkPath(d.opts.Path, int(d.root.Fd()))
+	var unlinked []*Log
+	for _, l := range d.openLogs.list() {
+		if deleted, e := l.checkActiveFile(); e != nil {
+			err = e
+			if deleted {
+				unlinked = append(unlinked, l)
+			}
+		}
+	}
+	if err == nil || !d.failure.CompareAndSwap(nil, &err) {
+		return
+	}
+	// The next start takes what is missing below a recovery point for lost, and does not assign those offsets again.
+	// This comes first because the owner may end the process.
+	for _, l := range unlinked {
+		l.mu.Lock()
+		l.advanceRecoveryPoint(l.end.Load())
+		l.mu.Unlock()
+	}
+	_ = d.recoveryPoints.Write() // fails if the whole log dir is gone
+	d.notifyFailed(err)
+}
+
+// checkActiveFile returns errRemoved if the active segment has lost its name, and then reports whether its file was
+// deleted rather than renamed. It skips a log that was not appended to since the last check.
+func (l *Log) checkActiveFile() (deleted bool, err error) {
+	l.mu.Lock()
+	seg, end := l.active(), l.end.Load()
+	var out *file
+	if seg != nil && seg.named && end != l.directory.checkedTo {
+		out, l.directory.checkedTo = seg.retainOut(), end
+	}
+	l.mu.Unlock()
+	if out == nil {
+		return false, nil
+	}
+	defer out.Release()
+	if err = checkPath(seg.path+logSuffix, out.fd); err == nil {
+		return false, nil
+	}
+	var st unix.Stat_t
+	deleted = unix.Fstat(out.fd, &st) == nil && st.Nlink == 0
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.canModify() || seg.dropped || seg.sealed() {
+		return false, nil // the broker itself has removed or replaced it meanwhile
+	}
+	return deleted, err
+}
+
+// defaultStallTimeout is the default of DirOptions.StallTimeout.
+const defaultStallTimeout = 5 * time.Second
+
+// Stalled reports whether the log dir has operations in progress and has completed none for DirOptions.StallTimeout.
+func (d *Dir) Stalled() bool { return d.stalls.stalled.Load() }
+
+// stallDetector counts the file operations and file worker jobs of a log dir, and watches them and the writer for
+// progress. It has a goroutine of its own because every other goroutine of the log dir may be stuck in a system call.
+type stallDetector struct {
+	begun, ended atomic.Int64
+	stalled      atomic.Bool
+	quit, done   chan struct{}
+}
+
+// track counts an operation until the returned function is called.
+func (s *stallDetector) track() (end func()) {
+	s.begun.Add(1)
+	return func() { s.ended.Add(1) }
+}
+
+// stallSamples is how many times per timeout progress is sampled. Counting samples rather than time means that a pause
+// of the whole process is not taken for a stall.
+const stallSamples = 10
+
+func (s *stallDetector) start(d *Dir) {
+	s.quit, s.done = make(chan struct{}), make(chan struct{})
+	go s.run(d)
+}
+
+func (s *stallDetector) run(d *Dir) {
+	defer close(s.done)
+	interval := d.opts.StallTimeout / stallSamples
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	var lastWrites, lastEnded int64
+	samples := 0 // in a row without progress
+	for {
+		select {
+		case <-s.quit:
+			return
+		case <-tick.C:
+		}
+		ended, writes := s.ended.Load(), d.stats.writes.Load()+d.stats.flushes.Load()
+		running, writing := s.begun.Load()-ended, d.stats.inFlight.Load()
+		// Not every job needs the disk, so jobs that end say nothing about writes that do not.
+		progress := writes != lastWrites || writing == 0 && (running == 0 || ended != lastEnded)
+		lastWrites, lastEnded = writes, ended
+		if progress {
+			if s.stalled.Swap(false) {
+				d.log.Info("log dir is no longer stalled", "dir", d.opts.Path, "duration", time.Duration(samples)*interval)
+			}
+			samples = 0
+		} else if samples++; samples == stallSamples {
+			d.stats.stalls.Add(1)
+			s.stalled.Store(true)
+			d.log.Error("log dir is stalled: its disk completes no operations, and writes to its partitions time out",
+				"dir", d.opts.Path, "operations", running+writing, "timeout", d.opts.StallTimeout)
+		}
+	}
+}
+
+func (s *stallDetector) close() {
+	close(s.quit)
+	<-s.done
 }

@@ -69,6 +69,7 @@ func (h *housekeeping) close() {
 // On a full disk nothing deleted is kept for its delay: readers hold what they read open, and a producer that is refused
 // is worth more than files that somebody might want back.
 func (h *housekeeping) turn(now time.Time) {
+	h.dir.checkFilesExist()
 	hungry := h.dir.space.ClearFull()
 	if hungry {
 		h.dir.deleter.Expedite()
@@ -124,17 +125,16 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 func (l *Log) tend(expire, hungry bool) (gain bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.canMaintain() {
+	if !l.canMaintain() || l.fileOp.running {
 		return false
 	}
 	now := l.dir.nowMs()
 	l.tail.releaseIdle(idleSlab)
-	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && passed(&seg.createdMs, now) > l.cfg.SegmentMs-l.rollover.jitterMs {
-		if err := l.rollAside(now); err != nil {
+	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && passed(&seg.createdMs, now) > l.rollover.maxAgeMs(&l.cfg) {
+		if err := l.rollActive(now); err != nil {
 			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
 		}
-	}
-	if seg := l.active(); seg != nil && !l.compaction.swapping && l.overdue(seg, now) {
+	} else if seg != nil && !l.compaction.swapping && l.overdue(seg, now) {
 		if err := l.rollIdle(seg, now); err != nil {
 			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
 		}
@@ -166,7 +166,7 @@ func (l *Log) overdue(seg *segment, now int64) bool {
 	if l.rollover.lastAppendMs == 0 && seg.firstTimestamp >= 0 {
 		since = min(since, seg.firstTimestamp) // it is as old as this process only because that was started anew
 	}
-	return now-since > l.cfg.SegmentMs-l.rollover.jitterMs
+	return now-since > l.rollover.maxAgeMs(&l.cfg)
 }
 
 // passed is how much time has passed since a moment, ms. If the clock was put back meanwhile, the moment is now: nothing waits

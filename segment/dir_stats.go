@@ -43,6 +43,7 @@ type dirStats struct {
 	journalReadBytes                         atomic.Int64
 	scrubbedBytes, scrubPasses               atomic.Int64
 	scrubPassEndMs                           atomic.Int64
+	stalls                                   atomic.Int64
 	latency                                  histogram
 }
 
@@ -62,6 +63,7 @@ type DirStats struct {
 	SegmentRolls     int64
 	SegmentsDeleted  int64
 	NoSpace          int64 // allocations refused by a full disk
+	Stalls           int64 // times that the log dir became stalled
 	SlabReadBytes    int64 // read from memory
 	FileReadBytes    int64 // handed out as file ranges
 	CorruptReads     int64 // reads that met damage
@@ -100,6 +102,7 @@ func (d *Dir) Stats() DirStats {
 		SegmentRolls:     s.rolls.Load(),
 		SegmentsDeleted:  s.segmentsDeleted.Load(),
 		NoSpace:          s.noSpace.Load(),
+		Stalls:           s.stalls.Load(),
 		SlabReadBytes:    s.slabReadBytes.Load(),
 		FileReadBytes:    s.fileReadBytes.Load(),
 		CorruptReads:     s.corruptReads.Load(),

@@ -167,7 +167,7 @@ func TestALogThatOftenRestsKeepsItsTimes(t *testing.T) {
 // appendUntilIndexed appends until the index has a file, which it needs from then on only to grow.
 func (l *ticking) appendUntilIndexed() {
 	l.t.Helper()
-	for l.active() == nil || l.active().indexes.Load().offsets.Young() {
+	for l.active() == nil || l.active().indexes.Load().offsets.InMemory() {
 		l.append(100)
 		l.dir.fileWorker.drain()
 	}

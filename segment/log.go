@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"math/rand/v2"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -26,10 +25,6 @@ type Log struct {
 
 	callbacks callbackState
 
-	// atFiles is how many are opening, making or cutting files under mu, which event loops do not wait for.
-	atFiles atomic.Int32
-	mayOpen bool // AwaitAppends could not open the next segment's files: whoever appends next may try, and say why
-
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex
 	changed sync.Cond // broadcast when an operation that others may wait for ends; uses mu
@@ -47,6 +42,7 @@ type Log struct {
 	epochs    epoch.Cache
 	epochFile epochFile
 
+	fileOp     fileOpState
 	write      writeState
 	async      asyncState
 	rollover   rolloverState
@@ -147,16 +143,8 @@ func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
 	l.producers = producer.New(o.Config.ProducerExpirationMs)
 	l.callbacks.notified.Store(-1)
 	l.aborts.end.Store(abortsUnknown)
-	l.drawJitter()
+	l.rollover.drawJitter(&l.cfg)
 	return l
-}
-
-func (l *Log) drawJitter() {
-	l.rollover.jitterMs = 0
-	if l.cfg.SegmentJitterMs > 0 {
-		most := uint64(min(l.cfg.SegmentJitterMs, max(l.cfg.SegmentMs, 1)))
-		l.rollover.jitterMs = int64(rand.Uint64N(most + 1)) // unsigned: both may be the largest int64
-	}
 }
 
 // active is the segment appended to, nil if the log has none yet.

@@ -31,9 +31,6 @@ func (l *Log) TryAppend(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 	if len(b) < batch.HeaderSize || b.Size() != len(b) || b.LastOffsetDelta() < 0 {
 		return AppendInfo{}, ErrInvalidBatch
 	}
-	if l.atFiles.Load() > 0 {
-		return AppendInfo{}, ErrWouldBlock
-	}
 	l.mu.Lock()
 	info, next, err := l.append(b, leaderEpoch)
 	l.mu.Unlock()
@@ -66,12 +63,6 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 			BaseOffset: dup.BaseOffset, LastOffset: dup.LastOffset, LogStartOffset: l.start.Load(),
 			AppendTimeMs: dup.TimestampMs, Duplicate: true,
 		}, next, nil
-	}
-	if l.unopened() {
-		if !l.mayOpen {
-			return info, next, ErrWouldBlock
-		}
-		l.mayOpen = false
 	}
 	now := l.dir.nowMs()
 	base := l.end.Load()
@@ -109,45 +100,10 @@ func (l *Log) reserve(seg *segment, b batch.Batch) error {
 	return ErrBusy
 }
 
-// AwaitAppends waits after ErrWouldBlock until another TryAppend is worth trying.
-func (l *Log) AwaitAppends() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.awaitAppends()
-	if l.unopened() && !l.lifecycle.stopping() && l.dir.offline() == nil {
-		l.mayOpen = !l.opened()
-	}
-}
-
-// opened opens the files that the next append needs. It does so under l.mu, but event loops do not come to wait for that. What
-// keeps it from that is left for the append to find. Under l.mu.
-func (l *Log) opened() bool {
-	l.atFiles.Add(1)
-	defer l.atFiles.Add(-1)
-	var err error
-	if seg := l.active(); seg != nil {
-		err = l.activate(seg)
-	} else {
-		_, err = l.newActive(l.dir.nowMs())
-	}
-	return err == nil
-}
-
-// unopened says that the next append has to open files: it is the first since the start, or after a rest.
-func (l *Log) unopened() bool {
-	seg := l.active()
-	return seg == nil || seg.out == nil
-}
-
-func (l *Log) awaitAppends() {
-	for l.appendsBlocked() {
-		l.changed.Wait()
-	}
-}
-
-// appendsBlocked says that the log is being truncated, or the indexes that a batch would be entered in are being rebuilt.
+// appendsBlocked reports whether appends must wait for a truncation, a file operation or an index rebuild.
 func (l *Log) appendsBlocked() bool {
-	return (l.truncating() || l.rebuildingIndex()) && !l.lifecycle.closed()
+	seg := l.active()
+	return (l.truncating() || l.fileOp.running || seg != nil && seg.rebuildingIndex) && !l.lifecycle.closed()
 }
 
 // writable says why the log takes no batch now. From here on until the batch has its offsets nothing gives up l.mu.
@@ -162,12 +118,6 @@ func (l *Log) writable(leaderEpoch int32) error {
 		return fmt.Errorf("append to %s: leader epoch %d after %d", l.path, leaderEpoch, l.epochs.Latest())
 	}
 	return l.dir.offline()
-}
-
-// rebuildingIndex says that the indexes of the last segment are being rebuilt.
-func (l *Log) rebuildingIndex() bool {
-	seg := l.active()
-	return seg != nil && seg.rebuildingIndex
 }
 
 // copyIn copies the batch to the tail with base offset and leader epoch in place; the CRC does not cover them.
@@ -211,64 +161,12 @@ func (l *Log) account(seg *segment, b batch.Batch, base, last int64, leaderEpoch
 	if l.cfg.Durability == Async {
 		l.countUnflushed(int64(b.Count()))
 	}
-	l.extendAhead(seg)
+	l.allocateAhead(seg)
 	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {
 		l.dir.checkpointer.suggest()
 	}
 	l.dir.stats.appendedBatches.Add(1)
 	l.dir.stats.appendedBytes.Add(int64(len(b)))
-}
-
-// addIndexEntry enters the batch at pos into the sparse indexes if enough bytes have passed since the last entry, as
-// Kafka does: the offset index gets the batch's last offset and first position, the time index the largest timestamp
-// of the segment so far. It says whether larger indexes are to be asked for.
-func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) (grow bool) {
-	grow = pos < youngBytes && pos+int64(size) >= youngBytes && s.indexBytes <= youngIndexBytes && s.growAt < math.MaxInt && s.indexes.Load() != nil
-	if s.bytesSinceIndex > int(intervalBytes) {
-		e := indexEntry{last, uint32(pos), s.maxTimestamp, s.maxTimestampAt}
-		x := s.indexes.Load()
-		if x == nil || s.growing || x.full() {
-			s.waiting = append(s.waiting, e)
-		} else {
-			x.add(e)
-		}
-		grow = grow || x != nil && s.indexEntries() > s.growAt
-		s.bytesSinceIndex = 0
-	}
-	s.bytesSinceIndex += size
-	return grow
-}
-
-// indexEntries is how many entries the segment's indexes have, or would have if there were room.
-func (s *segment) indexEntries() int {
-	n := len(s.waiting)
-	if x := s.indexes.Load(); x != nil {
-		n += max(x.offsets.Entries(), x.times.Entries())
-	}
-	return n
-}
-
-// full says that an index has no room for another entry. The time index keeps a slot for the one that ends it.
-func (x *indexes) full() bool { return x.offsets.Full() || x.times.Full() }
-
-// add enters an entry. An index that cannot take it is merely sparser: look-ups start further back.
-func (x *indexes) add(e indexEntry) {
-	// The errors left are "full", which rolls the segment with the next batch, and a failed page.
-	_ = x.offsets.Append(e.lastOffset, e.pos)
-	if e.maxTs >= 0 {
-		_ = x.times.Append(e.maxTs, e.maxTsAt)
-	}
-}
-
-// full says that the segment has to roll because its indexes are full at their largest size.
-func (s *segment) full(c *LogConfig) bool {
-	return s.indexEntries()*8 >= maxIndexBytes(c)
-}
-
-// maxIndexBytes is the size of the largest offset index a segment may need.
-func maxIndexBytes(c *LogConfig) int {
-	need := (int64(c.SegmentBytes)/c.IndexStride() + 2) * 8
-	return int(max(min(need, int64(c.SegmentIndexBytes)), 8))
 }
 
 // scheduleWrite sees to it that what was appended is written.
@@ -300,57 +198,27 @@ func (l *Log) submit() {
 	}
 }
 
-// segmentFor returns the segment that takes b, rolled to if need be, with space on disk for it.
+// segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.
+// If that needs a system call, segmentFor leaves the work to AwaitAppends and returns ErrWouldBlock.
 func (l *Log) segmentFor(b batch.Batch, last, now int64) (*segment, error) {
 	size := int64(len(b))
 	if size > int64(l.cfg.SegmentBytes) {
 		return nil, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, size, l.cfg.SegmentBytes)
 	}
 	seg := l.active()
-	if seg != nil && l.mustRoll(seg, size, last, b.MaxTimestamp(), now) {
-		if seg.out == nil { // right after a start; it is sealed through its open files
-			if err := l.activate(seg); err != nil {
-				return nil, err
-			}
+	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
+		return nil, l.fileOp.request(appendNeeds{batchBytes: size})
+	}
+	if l.mustRoll(seg, size, last, b.MaxTimestamp(), now) {
+		if l.rollover.prepared == nil {
+			return nil, l.fileOp.request(appendNeeds{batchBytes: size, roll: true})
 		}
-		if err := l.roll(now); err != nil {
-			return nil, err
-		}
+		l.roll(now)
 		seg = l.active()
 	}
-	if seg == nil {
-		var err error
-		if seg, err = l.newActive(now); err != nil {
-			return nil, err
-		}
+	if alignUp(seg.size+size, blockSize) > seg.allocated {
+		return nil, l.fileOp.request(appendNeeds{batchBytes: size})
 	}
-	if seg.out == nil {
-		if err := l.activate(seg); err != nil {
-			return nil, err
-		}
-	}
-	if err := l.extend(seg, seg.size+size); err != nil {
-		return nil, err
-	}
+	l.fileOp.err = nil
 	return seg, nil
-}
-
-// mustRoll is Kafka's LogSegment.shouldRoll.
-func (l *Log) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
-	if seg.size == 0 {
-		return last-seg.baseOffset > math.MaxInt32
-	}
-	return seg.size+size > int64(l.cfg.SegmentBytes) ||
-		l.waitedMs(seg, maxTimestamp, now) > l.cfg.SegmentMs-l.rollover.jitterMs ||
-		seg.full(&l.cfg) ||
-		last-seg.baseOffset > math.MaxInt32
-}
-
-// waitedMs is how long the segment has been open: by the timestamps of its first batch and the next one, or by the
-// clock where batches have none.
-func (l *Log) waitedMs(seg *segment, maxTimestamp, now int64) int64 {
-	if seg.firstTimestamp >= 0 && maxTimestamp >= 0 {
-		return maxTimestamp - seg.firstTimestamp
-	}
-	return now - seg.createdMs
 }

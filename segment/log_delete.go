@@ -85,7 +85,7 @@ func (d *Dir) delete(list []*deletion) {
 	}
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
-		err = d.space.RetryWithReserve(d.startOffsets.Write)
+		err = d.space.RetryWithReserve(func() error { return errors.Join(d.startOffsets.Write(), d.recoveryPoints.Write()) })
 	}
 	// Whatever could not be written: on a full disk it is these files' space that is missing.
 	doomed := map[time.Duration][]string{}
@@ -289,6 +289,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 	if len(aside)+late == 0 {
 		return nil, nil
 	}
+	d.saveRecoveryPoints()
 	return aside, vfs.SyncDir(d.disk, d.opts.Path)
 }
 
@@ -344,6 +345,9 @@ func (d *Dir) SetAside(name string) (to string, err error) {
 	to = orphanName(path, d.opts.Now())
 	if err := d.space.RetryWithReserve(func() error { return d.disk.Rename(path, to) }); err != nil {
 		return "", fmt.Errorf("set orphan aside: %w", err)
+	}
+	if topic, partition, ok := parsePartitionDir(name); ok {
+		d.recoveryPoints.Remove(topic, partition) // the next log of that name has lost nothing
 	}
 	d.log.Warn("partition directory unknown to the metadata, set aside", "dir", to)
 	return to, nil

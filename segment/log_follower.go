@@ -22,8 +22,13 @@ func (l *Log) AppendAsFollower(b batch.Batch) error {
 		return err
 	}
 	l.mu.Lock()
-	l.awaitAppends()
 	next, err := l.appendAt(b)
+	for err == ErrWouldBlock {
+		l.mu.Unlock()
+		l.AwaitAppends()
+		l.mu.Lock()
+		next, err = l.appendAt(b)
+	}
 	l.mu.Unlock()
 	if next.wakeWriter {
 		l.dir.writer.wake()

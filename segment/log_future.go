@@ -82,7 +82,7 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	}
 	// By its directory the next start knows that there is a move to go on with.
 	l.mu.Lock()
-	err = l.makeDirectory()
+	err = l.runFileOp(l.createDirectory)
 	l.mu.Unlock()
 	if err != nil {
 		_ = l.Delete()

@@ -165,15 +165,15 @@ func (d *Dir) evictIdle() {
 
 // busy says that something of the log is under way, or not on the disk in its own files. Under l.mu.
 func (l *Log) busy(seg *segment) bool {
-	return l.lifecycle.stopping() || l.truncating() || l.compaction.swapping || !l.write.idle() ||
+	return !l.canMaintain() || l.fileOp.running || l.compaction.swapping || !l.write.idle() ||
 		l.checkpoint.pending != nil || l.rollover.preparing || l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.firstUnflushed() != nil ||
 		!seg.named || seg.extending || seg.growing ||
 		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
 }
 
-// closeIdle closes the files of the active segment, if nothing keeps it from that. Index entries that found no space do not: they
-// wait for activate. On a full disk retention may be what makes space, and it takes a single segment only when that rests
-// (rollAtRest). Under l.mu.
+// closeIdle closes the files of the active segment unless the log is busy, and reports whether it did. Index entries
+// that found no space do not prevent it: on a full disk retention may be the only way to free space, and retention can
+// delete the last segment only through rollIdle. Log.mu must be held, and is released meanwhile.
 func (l *Log) closeIdle() bool {
 	seg := l.active()
 	if seg == nil || seg.out == nil {
@@ -182,45 +182,47 @@ func (l *Log) closeIdle() bool {
 		}
 		return false
 	}
-	if l.busy(seg) {
-		return false
+	return !l.busy(seg) && l.runFileOp(func() error { return l.deactivate(seg) }) == nil
+}
+
+// deactivate truncates the active segment's files to size and closes them. It is a file operation.
+func (l *Log) deactivate(seg *segment) error {
+	seg.setState(segmentIdle) // already now, so that a queued job does not enlarge the indexes
+	x, fd, size, prepared := seg.indexes.Load(), seg.out.fd, seg.size, l.rollover.takePrepared()
+	if x != nil && seg.maxTimestamp >= 0 {
+		_ = x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // a full index merely lacks its last entry
 	}
-	l.atFiles.Add(1) // cutting files waits for the file system, whose own journal may be busy
-	defer l.atFiles.Add(-1)
-	if err := l.dir.disk.Truncate(seg.out.fd, seg.size); err != nil {
-		l.dir.log.Warn("idle segment not cut to size", "file", seg.path+logSuffix, "err", err)
-		return false
-	}
-	if x := seg.indexes.Load(); x != nil { // else there was no space for any
-		if seg.maxTimestamp >= 0 {
-			_ = x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // a full index merely lacks its last entry
+	sealed := false
+	err := l.withoutLock(func() error {
+		prepared.discard(l.dir.disk)
+		if err := l.dir.disk.Truncate(fd, size); err != nil {
+			l.dir.log.Warn("failed to truncate an idle segment to its size", "file", seg.path+logSuffix, "err", err)
+			return err
 		}
-		// What is not sealed is cut when it is opened. Small ones that find no space for their files stay in memory.
-		if !l.staysYoung(x) {
-			if err := errors.Join(x.offsets.Seal(), x.times.Seal()); err != nil {
-				l.dir.log.Warn("index of an idle segment not written", "file", seg.path, "err", err)
+		if x != nil && !l.staysInMemory(x) {
+			err := errors.Join(x.times.Seal(), x.offsets.Seal())
+			if sealed = err == nil; !sealed {
+				l.dir.log.Warn("failed to write the indexes of an idle segment", "file", seg.path, "err", err)
 			}
 		}
-		x.offsets.Release()
-		x.times.Release()
-		if !x.offsets.Young() && !x.times.Young() {
-			seg.indexes.Store(nil)
-		}
+		return nil
+	})
+	if err != nil {
+		seg.setState(segmentActive)
+		return err
+	}
+	if x.release(); sealed { // otherwise the entries exist only in memory
+		seg.indexes.Store(nil)
 	}
 	seg.closeOut()
 	seg.closeHandle()
 	seg.allocated = seg.size
-	seg.setState(segmentIdle)
-	if l.rollover.prepared != nil {
-		l.rollover.prepared.discard(l.dir.disk)
-		l.rollover.prepared = nil
-	}
 	l.tail.drop()
 	l.tail.slabs = nil
 	l.write.marks, l.write.points, seg.journalOnly = markRing{}, pointRing{}, journalExtents{}
 	l.dir.openLogs.remove(l)
 	l.dir.stats.idleCloses.Add(1)
-	return true
+	return nil
 }
 
 // outOfFiles says that the process, or the machine, has no file descriptor left.

@@ -54,8 +54,8 @@ func (d heldTruncate) Truncate(fd int, size int64) error {
 	return d.RealDisk.Truncate(fd, size)
 }
 
-// Whoever may not wait, like an event loop with many connections, is told so while an idle log's files are cut to size.
-func TestNobodyWaitsForALogThatGoesToRest(t *testing.T) {
+// While the files of an idle log are truncated to size, an event loop can read, and is told that an append would block.
+func TestClosingAnIdleLogBlocksNoEventLoop(t *testing.T) {
 	h := inMemory(t)
 	disk := heldTruncate{gate: newGate()}
 	h.opts.Disk = disk
@@ -71,11 +71,11 @@ func TestNobodyWaitsForALogThatGoesToRest(t *testing.T) {
 		_, err = l.TryAppend(build(t, 1, 100, h.nowMs()), 0)
 		errs <- err
 	}()
-	for range cap(errs) {
+	for _, want := range []error{nil, segment.ErrWouldBlock} {
 		select {
 		case err := <-errs:
-			if !errors.Is(err, segment.ErrWouldBlock) {
-				t.Errorf("answered %v while files are cut", err)
+			if !errors.Is(err, want) {
+				t.Errorf("got %v while files are truncated, want %v", err, want)
 			}
 		case <-time.After(10 * time.Second):
 			close(disk.pass)

@@ -15,7 +15,7 @@ import (
 func (l *Log) open() error {
 	defer l.setLifecycle(logOpen)
 	if _, err := os.Lstat(l.path); errors.Is(err, os.ErrNotExist) {
-		return l.forgetPredecessor()
+		return l.openWithoutDirectory()
 	} else if err != nil {
 		return err
 	}
@@ -64,17 +64,25 @@ func (l *Log) dropUnborn() error {
 	return removeSegmentFiles(l.dir.disk, s.path)
 }
 
-// forgetPredecessor removes what the checkpoints know of the name of a log that has no directory: it is of a log that is
-// gone, and a start after a crash would believe it of this one. That is on the disk when it returns, since the directory
-// may get there at any time.
-func (l *Log) forgetPredecessor() error {
-	if rp, _ := l.dir.recoveryPoints.Get(l.topic, l.partition); rp > 0 {
-		l.dir.log.Error("directory of the partition is missing, made anew and empty", "dir", l.path, "was", rp)
+// openWithoutDirectory opens a log that has no directory. Usually the log is new. If the checkpoint files know offsets
+// of it, the directory was removed from outside, and the log continues after those offsets: consumers must never see
+// two different records at one offset.
+func (l *Log) openWithoutDirectory() error {
+	recoveryPoint, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
+	start, _ := l.dir.startOffsets.Get(l.topic, l.partition)
+	if recoveryPoint > 0 {
+		l.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",
+			"dir", l.path, "offset", max(recoveryPoint, start))
 		l.dir.stats.corruptRanges.Add(1)
+		l.beginAt(max(recoveryPoint, start))
+		l.checkpoint.recoveryPoint = recoveryPoint
+		return l.dir.compaction.forget(l)
 	}
+	// The files on disk may still describe a deleted log of the same name. They are rewritten now, because the new
+	// directory can reach the disk at any time, and a start after a crash would apply the old entries to it.
 	for _, c := range []*checkpointfile.File{l.dir.recoveryPoints, l.dir.startOffsets} {
-		if o, ok := c.Get(l.topic, l.partition); ok && o == 0 {
-			continue // says nothing, and Kafka has one for each partition
+		if offset, ok := c.Get(l.topic, l.partition); ok && offset == 0 {
+			continue // harmless, and Kafka writes such an entry for every partition
 		}
 		if err := c.Forget(l.topic, l.partition); err != nil {
 			return err
@@ -83,40 +91,44 @@ func (l *Log) forgetPredecessor() error {
 	return l.dir.compaction.forget(l)
 }
 
-// makeDirectory makes the directory of a log that has none. It reaches the disk together with the first segment
-// (segment_creator.go): before that there is nothing in it to lose. ErrNoSpace. Under l.mu.
-func (l *Log) makeDirectory() error {
+// createDirectory creates the partition directory if there is none. The directory is synced together with the first
+// segment, because there is nothing in it to lose before that. It is a file operation.
+func (l *Log) createDirectory() error {
 	if !l.directory.absent() {
 		return nil
 	}
-	make := func() error {
-		if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
-			return err
+	priority := l.cfg.SpacePriority
+	return l.withoutLock(func() error {
+		// An epoch that is assigned from now on is written after the directory exists.
+		l.epochFile.mu.Lock()
+		defer l.epochFile.mu.Unlock()
+		l.mu.Lock()
+		epochs, hasEpochs := l.epochs.Format(), l.epochs.Latest() >= 0
+		l.mu.Unlock()
+		err := l.allocateAs(priority, func() error {
+			if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
+				return err
+			}
+			if err := l.checkPartitionMeta(); err != nil || !hasEpochs {
+				return err
+			}
+			return vfs.Create(l.dir.disk, filepath.Join(l.path, epochFileName), epochs, false)
+		})
+		if vfs.IsNoSpace(err) {
+			// A later topic of the same name must not find this topic's ID.
+			_ = l.dir.disk.Remove(filepath.Join(l.path, partitionMetaFile))
+			_ = l.dir.disk.Remove(l.path) // succeeds only if the directory is empty
+			return l.allocationFailed(l.path, 0, err)
 		}
-		if err := l.checkPartitionMeta(); err != nil || l.epochs.Latest() < 0 {
-			return err
+		if err != nil {
+			return fmt.Errorf("create partition directory: %w", err)
 		}
-		return vfs.Create(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), false)
-	}
-	err := l.dir.space.Admit(l.cfg.SpacePriority, make)
-	if vfs.IsNoSpace(err) {
-		l.dir.space.NoteFull()
-		if l.cfg.SpacePriority.UsesReserve() && l.dir.space.Release() {
-			err = make()
-		}
-	}
-	if vfs.IsNoSpace(err) {
-		// A topic that is made anew under the name would find whose it was.
-		_ = l.dir.disk.Remove(filepath.Join(l.path, partitionMetaFile))
-		_ = l.dir.disk.Remove(l.path) // it goes only if it is empty
-		return l.allocationFailed(l.path, 0, err)
-	}
-	if err != nil {
-		return fmt.Errorf("make directory of the partition: %w", err)
-	}
-	l.directory.set(directoryCreated)
-	l.epochFile.markUnsynced()
-	return nil
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.directory.set(directoryCreated)
+		l.epochFile.markUnsynced()
+		return nil
+	})
 }
 
 // beginClose has everything appended so far written and flushed.
@@ -130,6 +142,7 @@ func (l *Log) beginClose() {
 		}
 		l.submit()
 	}
+	l.awaitFileOp()
 }
 
 // drain waits until everything is durable and in the segment files, or cannot be any more.
@@ -151,7 +164,7 @@ func (l *Log) close() error {
 	errs := []error{l.writeTxnIndexes()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.compaction.swapping || l.truncating() || l.checkpoint.writingSnapshot {
+	for l.compaction.swapping || l.truncating() || l.checkpoint.writingSnapshot || l.fileOp.running {
 		l.changed.Wait()
 	}
 	if l.lifecycle.closed() {
@@ -168,14 +181,12 @@ func (l *Log) close() error {
 	for _, s := range l.segments {
 		s.closeOut()
 		s.closeHandle()
-		if x := s.indexes.Load(); x != nil && l.staysYoung(x) {
+		if x := s.indexes.Load(); x != nil && l.staysInMemory(x) {
 			s.forgetIndexes()
 		}
 		s.closeIndexes()
 	}
-	if l.rollover.prepared != nil {
-		l.rollover.prepared.discard(l.dir.disk)
-	}
+	l.rollover.takePrepared().discard(l.dir.disk)
 	return errors.Join(errs...)
 }
 

@@ -28,9 +28,6 @@ func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, mi
 	if offset >= upTo {
 		return dst, nil
 	}
-	if !block && l.atFiles.Load() > 0 {
-		return dst, ErrWouldBlock
-	}
 	for {
 		dst, err := l.read(dst, offset, maxBytes, upTo, minOne, block, padding)
 		if !errors.Is(err, errReplaced) {

@@ -38,6 +38,7 @@ const dropAtOnce = 4
 func (l *Log) dropDue(now int64, roll bool) (n int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.awaitFileOp()
 	if l.lifecycle.stopping() || l.truncating() || l.compaction.swapping || l.dir.closed.Load() {
 		return 0, nil
 	}
@@ -165,7 +166,7 @@ func (l *Log) rollExpired(s *segment, now int64) error {
 	var err error
 	if s.idle() || l.closeIdle() {
 		err = l.rollIdle(s, now)
-	} else if err = l.rollAside(now); errors.Is(err, ErrNoSpace) {
+	} else if err = l.rollActive(now); errors.Is(err, ErrNoSpace) {
 		l.dir.checkpointer.request() // what is not in its own file yet keeps the log from resting
 	}
 	if err == nil {

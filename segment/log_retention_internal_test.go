@@ -94,7 +94,7 @@ func TestARecordThatRetentionHasJustTakenIsNotSkipped(t *testing.T) {
 	for range 2 {
 		appendDurably(t, l, 0)
 		l.mu.Lock()
-		if err := l.roll(0); err != nil {
+		if err := l.rollActive(0); err != nil {
 			t.Fatal(err)
 		}
 		l.mu.Unlock()

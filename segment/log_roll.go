@@ -3,12 +3,22 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/space"
 	"millrace/segment/vfs"
+)
+
+// A segment file is preallocated in growing steps, so that thousands of small partitions do not fill the disk and a
+// busy partition seldom has to allocate. All are bytes.
+const (
+	firstStep = 1 << 20
+	lastStep  = 64 << 20
+	leastStep = 16 << 10 // for a new file on a disk that has no room for firstStep
 )
 
 // rolloverState is what a log needs to decide when to roll, and the file that it rolls to. Guarded by Log.mu.
@@ -19,16 +29,25 @@ type rolloverState struct {
 	preparing    bool          // the file worker is creating that file
 }
 
-// Steps in which a segment file is allocated, so that thousands of small partitions do not eat the disk and a
-// busy one seldom asks.
-const (
-	firstStep = 1 << 20
-	lastStep  = 64 << 20
-	// leastStep is what a new file gets on a disk that has no firstStep left.
-	leastStep = 16 << 10
-)
+func (r *rolloverState) drawJitter(c *LogConfig) {
+	r.jitterMs = 0
+	if c.SegmentJitterMs > 0 {
+		most := uint64(min(c.SegmentJitterMs, max(c.SegmentMs, 1)))
+		r.jitterMs = int64(rand.Uint64N(most + 1)) // unsigned, because both may be the largest int64
+	}
+}
 
-// preparedFile is a segment file made ahead of need, under a temporary name.
+// maxAgeMs returns the age at which the active segment rolls.
+func (r *rolloverState) maxAgeMs(c *LogConfig) int64 { return c.SegmentMs - r.jitterMs }
+
+// takePrepared returns the prepared file, or nil, and passes its ownership to the caller.
+func (r *rolloverState) takePrepared() *preparedFile {
+	p := r.prepared
+	r.prepared = nil
+	return p
+}
+
+// preparedFile is a segment file that was created before it is needed, usually under a temporary name.
 type preparedFile struct {
 	path      string
 	out       *file // for writing
@@ -36,13 +55,31 @@ type preparedFile struct {
 	allocated int64
 }
 
-func (p *preparedFile) discard(disk Disk) {
-	p.out.Release()
-	p.read.Release()
-	_ = disk.Remove(p.path)
+// discard closes and removes the file. p may be nil. Log.mu must not be held.
+func (p *preparedFile) discard(disk vfs.FS) {
+	if p != nil {
+		p.out.Release()
+		p.read.Release()
+		_ = disk.Remove(p.path) // otherwise the next start removes it
+	}
 }
 
-// allocateTo is the size a segment file of the given size should be extended to next so that it holds need bytes.
+// mustRoll reports whether a batch belongs in a new segment. The rule is Kafka's LogSegment.shouldRoll.
+func (l *Log) mustRoll(seg *segment, size, last, maxTimestamp, now int64) bool {
+	if seg.size == 0 {
+		return last-seg.baseOffset > math.MaxInt32
+	}
+	ageMs := now - seg.createdMs
+	if seg.firstTimestamp >= 0 && maxTimestamp >= 0 {
+		ageMs = maxTimestamp - seg.firstTimestamp
+	}
+	return seg.size+size > int64(l.cfg.SegmentBytes) ||
+		ageMs > l.rollover.maxAgeMs(&l.cfg) ||
+		seg.indexFull(&l.cfg) ||
+		last-seg.baseOffset > math.MaxInt32
+}
+
+// allocateTo returns the size to which a file of the given size should grow next, so that it holds need bytes.
 func allocateTo(allocated, need int64, c *LogConfig) int64 {
 	limit := alignUp(int64(c.SegmentBytes), blockSize)
 	next := allocated
@@ -65,20 +102,24 @@ func allocateTo(allocated, need int64, c *LogConfig) int64 {
 	return max(next, alignUp(need, blockSize))
 }
 
-// extend makes sure that need bytes of the segment are allocated. Usually the keeper has done it already.
+// extend preallocates the active segment up to need bytes, if the file worker has not done so. It is a file operation.
 func (l *Log) extend(seg *segment, need int64) error {
 	if need = alignUp(need, blockSize); need <= seg.allocated {
 		return nil
 	}
-	to, err := l.dir.space.Allocate(seg.out.fd, seg.allocated, allocateTo(seg.allocated, need, &l.cfg), need, l.cfg.SpacePriority)
+	from, to, fd, priority := seg.allocated, allocateTo(seg.allocated, need, &l.cfg), seg.out.fd, l.cfg.SpacePriority
+	err := l.withoutLock(func() (err error) {
+		to, err = l.dir.space.Allocate(fd, from, to, need, priority)
+		return err
+	})
 	if err != nil {
-		return l.allocationFailed(seg.path+logSuffix, seg.allocated, err)
+		return l.allocationFailed(seg.path+logSuffix, from, err)
 	}
-	seg.allocated = to
+	seg.allocated = max(seg.allocated, to)
 	return nil
 }
 
-// allocationFailed turns a full disk into ErrNoSpace, and has housekeeping make space.
+// allocationFailed wraps err. If the disk is full it returns ErrNoSpace and asks housekeeping to free space.
 func (l *Log) allocationFailed(path string, at int64, err error) error {
 	if vfs.IsNoSpace(err) {
 		l.dir.stats.noSpace.Add(1)
@@ -88,8 +129,8 @@ func (l *Log) allocationFailed(path string, at int64, err error) error {
 	return fmt.Errorf("allocate %s at %d: %w", path, at, err)
 }
 
-// extendAhead asks the keeper for the next step, or for the next segment's file, before they are needed.
-func (l *Log) extendAhead(seg *segment) {
+// allocateAhead asks the file worker for the next step, or for the next segment's file, before an append needs it.
+func (l *Log) allocateAhead(seg *segment) {
 	ahead := min(seg.allocated/2, lastStep/2)
 	if seg.size < seg.allocated-ahead {
 		return
@@ -97,35 +138,31 @@ func (l *Log) extendAhead(seg *segment) {
 	if seg.allocated < int64(l.cfg.SegmentBytes) {
 		if !seg.extending {
 			seg.extending = true
-			l.dir.fileWorker.submitUrgent(func() { l.extendStep(seg) })
+			l.dir.fileWorker.submitUrgent(func() { l.extendAhead(seg) })
 		}
 	} else if l.rollover.prepared == nil && !l.rollover.preparing && !l.dir.openLogs.many() {
 		l.rollover.preparing = true
-		l.dir.fileWorker.submitUrgent(l.prepare)
+		l.dir.fileWorker.submitUrgent(l.prepareAhead)
 	}
 }
 
-// extendStep is extendAhead's work, on the keeper. A full disk is left for Append to find.
-func (l *Log) extendStep(seg *segment) {
+// extendAhead preallocates the next step, on the file worker. It ignores a full disk, which the append will report.
+func (l *Log) extendAhead(seg *segment) {
 	l.mu.Lock()
-	from, cfg := seg.allocated, l.cfg
-	cfg.SpacePriority = space.Data // the reserve is not for what is not needed yet
-	to := allocateTo(from, seg.size, &cfg)
-	out := seg.retainOut()
-	if seg.rolled() || !l.canModify() || to <= from || out == nil {
-		seg.extending = false
-		l.mu.Unlock()
-		if out != nil {
-			out.Release()
-		}
-		return
+	from, to := seg.allocated, allocateTo(seg.allocated, seg.size, &l.cfg)
+	var out *file
+	if !seg.rolled() && l.canModify() && to > from {
+		out = seg.retainOut()
 	}
 	l.mu.Unlock()
 	err := error(unix.ENOSPC)
-	if l.dir.space.HasRoom(to - from) {
-		to, err = l.dir.space.Allocate(out.fd, from, to, to, cfg.SpacePriority)
+	if out != nil {
+		if l.dir.space.HasRoom(to - from) {
+			// The reserve is not for space that is not needed yet.
+			to, err = l.dir.space.Allocate(out.fd, from, to, to, space.Data)
+		}
+		out.Release()
 	}
-	out.Release()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seg.extending = false
@@ -134,44 +171,63 @@ func (l *Log) extendStep(seg *segment) {
 	}
 }
 
-// prepare makes the file of the segment after the active one, on the keeper.
-func (l *Log) prepare() {
+// prepareAhead creates the next segment's file, on the file worker.
+func (l *Log) prepareAhead() {
 	l.mu.Lock()
-	cfg, path, skip := l.cfg, l.path, l.lifecycle.closed()
+	cfg, skip := l.cfg, l.lifecycle.closed()
 	l.mu.Unlock()
-	cfg.SpacePriority = space.Data // as in extendStep
+	cfg.SpacePriority = space.Data // as in extendAhead
 	var p *preparedFile
 	if !skip {
 		var err error
-		if p, err = l.createFile(l.unnamedFile(path), &cfg); err != nil && !errors.Is(err, ErrNoSpace) {
-			l.dir.log.Warn("next segment not prepared", "topic", l.topic, "partition", l.partition, "err", err)
+		if p, err = l.createFile(l.temporaryPath(), &cfg); err != nil && !errors.Is(err, ErrNoSpace) {
+			l.dir.log.Warn("failed to create the next segment file ahead of time",
+				"topic", l.topic, "partition", l.partition, "err", err)
 		}
 	}
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.rollover.preparing = false
-	if l.lifecycle.closed() && p != nil {
-		p.discard(l.dir.disk)
-		return
+	if !l.lifecycle.closed() && l.rollover.prepared == nil {
+		l.rollover.prepared, p = p, nil
 	}
-	l.rollover.prepared = p
+	l.mu.Unlock()
+	p.discard(l.dir.disk)
 }
 
-// unnamedFile is a name in dir for a segment file, which a start removes: where there is no space for it the log goes on in the segment
-// before, and a file that cannot be removed must not count as the next one.
-func (l *Log) unnamedFile(dir string) string {
-	return filepath.Join(dir, fmt.Sprintf("prepared.%d%s%s", l.dir.filesMade.Add(1), logSuffix, deletedSuffix))
+// prepareNextFile creates the next segment's file, unless it exists. It is a file operation.
+func (l *Log) prepareNextFile() error {
+	if l.rollover.prepared != nil {
+		return nil
+	}
+	cfg, path := l.cfg, l.temporaryPath()
+	if len(l.segments) == 0 && l.end.Load() == 0 {
+		path = filepath.Join(l.path, baseName(0)+logSuffix) // no earlier segment can continue in its place
+	}
+	var p *preparedFile
+	err := l.withoutLock(func() (err error) {
+		p, err = l.createFile(path, &cfg)
+		return err
+	})
+	if l.rollover.prepared == nil {
+		l.rollover.prepared = p
+		return err
+	}
+	// The file worker was faster.
+	return l.withoutLock(func() error { p.discard(l.dir.disk); return nil })
 }
 
-// createFile makes a segment file with its first step allocated.
+// temporaryPath returns a new name for a segment file that has no base offset yet. A start removes files of such names,
+// because the log may have continued in the previous segment.
+func (l *Log) temporaryPath() string {
+	return filepath.Join(l.path, fmt.Sprintf("prepared.%d%s%s", l.dir.temporaryFiles.Add(1), logSuffix, deletedSuffix))
+}
+
+// createFile creates a segment file and preallocates its first step. Log.mu must not be held.
 func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
-	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC
-	fd, err := l.dir.disk.Open(path, flags|l.dir.directFlag)
-	if vfs.IsNoSpace(err) { // XFS makes no file when few blocks are left
-		l.dir.space.NoteFull()
-		if c.SpacePriority.UsesReserve() && l.dir.space.Release() {
-			fd, err = l.dir.disk.Open(path, flags|l.dir.directFlag)
-		}
+	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC | l.dir.directFlag
+	fd, err := l.dir.disk.Open(path, flags)
+	if vfs.IsNoSpace(err) && c.SpacePriority.UsesReserve() && l.dir.space.Release() {
+		fd, err = l.dir.disk.Open(path, flags) // XFS creates no file when few blocks are left
 	}
 	if vfs.IsNoSpace(err) {
 		return nil, l.allocationFailed(path, 0, err)
@@ -179,13 +235,13 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	var read *file
 	to, err := l.dir.space.Allocate(fd, 0, allocateTo(0, 1, c), leastStep, c.SpacePriority)
 	if err != nil {
-		unix.Close(fd)
-		_ = l.dir.disk.Remove(path)
-		return nil, l.allocationFailed(path, 0, err)
+		err = l.allocationFailed(path, 0, err)
+	} else {
+		read, err = openFile(path, l.dir.files)
 	}
-	read, err := openFile(path, l.dir.files)
 	if err != nil {
 		unix.Close(fd)
 		_ = l.dir.disk.Remove(path)
@@ -194,112 +250,113 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	return &preparedFile{path: path, out: newFile(fd, l.dir.files), read: read, allocated: to}, nil
 }
 
-// newActive starts a segment at the end offset. Its file gets its name and a durable directory entry by the keeper; the writer
-// waits for that, the appender does not.
-func (l *Log) newActive(now int64) (*segment, error) {
+// createFirstActive gives a log without an active segment one. It is a file operation.
+func (l *Log) createFirstActive() error {
 	if err := l.checkOpenLimit(); err != nil {
-		return nil, err
-	}
-	if err := l.makeDirectory(); err != nil {
-		return nil, err
-	}
-	if err := l.syncBeforeAppend(); err != nil {
-		return nil, err
-	}
-	seg := newSegment(l.path, l.end.Load())
-	p := l.rollover.prepared
-	l.rollover.prepared = nil
-	if p == nil {
-		var err error
-		path := l.unnamedFile(l.path)
-		if len(l.segments) == 0 && seg.baseOffset == 0 {
-			path = seg.path + logSuffix // there is nothing that could go on without it
-		}
-		if p, err = l.createFile(path, &l.cfg); err != nil {
-			return nil, err
-		}
-	}
-	seg.out, seg.allocated = p.out, p.allocated
-	seg.handle.Store(p.read)
-	seg.timesKnown = true
-	seg.createdMs = now
-	bytes := min(youngIndexBytes, maxIndexBytes(&l.cfg))
-	if x, err := createIndexes(seg.path, "", seg.baseOffset, bytes); err == nil {
-		seg.takeIndexes(x, bytes)
-	} else {
-		l.dir.log.Warn("index not created; reads scan until it is rebuilt", "file", seg.path, "err", err)
-	}
-	l.dir.files.add(seg)
-	l.segments = append(l.segments, seg)
-	l.drawJitter()
-	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, from: p.path})
-	l.markOpen()
-	l.dir.stats.segmentsCreated.Add(1)
-	return seg, nil
-}
-
-// roll ends the active segment and starts the next one at the end offset.
-func (l *Log) roll(now int64) error {
-	old := l.active()
-	if _, err := l.newActive(now); err != nil {
 		return err
 	}
-	old.setState(segmentRolled)
+	if err := l.createDirectory(); err != nil {
+		return err
+	}
+	if err := l.syncBeforeAppend(); err != nil {
+		return err
+	}
+	if err := l.prepareNextFile(); err != nil {
+		return err
+	}
+	if l.canMaintain() {
+		l.startSegment(l.dir.nowMs())
+	}
+	return nil
+}
+
+// startSegment makes the prepared file the active segment, which begins at the log end offset. It makes no system call:
+// the segment creator renames the file and syncs the directory, and only the writer waits for that.
+func (l *Log) startSegment(now int64) {
+	p := l.rollover.takePrepared()
+	seg := newSegment(l.path, l.end.Load())
+	seg.out, seg.allocated = p.out, p.allocated
+	seg.handle.Store(p.read)
+	bytes := min(inMemoryIndexBytes, maxIndexBytes(&l.cfg))
+	seg.takeIndexes(newInMemoryIndexes(seg.path, seg.baseOffset, bytes), bytes)
+	l.dir.files.add(seg)
+	l.addSegment(seg, p.path, now)
+	l.markOpen()
+}
+
+// addSegment appends a new, empty segment to the log. Its file is at path.
+func (l *Log) addSegment(seg *segment, path string, now int64) {
+	seg.timesKnown, seg.createdMs = true, now
+	l.segments = append(l.segments, seg)
+	l.rollover.drawJitter(&l.cfg)
+	l.dir.segmentCreator.add(pendingSegment{log: l, seg: seg, from: path})
+	l.dir.stats.segmentsCreated.Add(1)
+}
+
+// roll ends the active segment and starts the next one in the prepared file. It makes no system call.
+func (l *Log) roll(now int64) {
+	old := l.active()
+	l.startSegment(now)
 	l.tail.close()
 	l.tail.partial = nil
 	l.endSegment(old)
-	return nil
 }
 
-// rollAside is roll for who is no appender: event loops do not come to wait for it.
-func (l *Log) rollAside(now int64) error {
-	l.atFiles.Add(1)
-	defer l.atFiles.Add(-1)
-	return l.roll(now)
-}
-
-// rollIdle is roll for a log that rests, and goes on resting: the next segment is an empty file without indexes until
-// it is appended to. On a full disk there is no space for more before the old one is deleted, and maybe nothing else to
-// delete.
-func (l *Log) rollIdle(old *segment, now int64) error {
-	l.atFiles.Add(1)
-	defer l.atFiles.Add(-1)
-	if err := l.syncBeforeAppend(); err != nil {
-		return err
-	}
-	out, err := l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR) // it is sealed through it
-	if err != nil {
-		return err
-	}
-	next := newSegment(l.path, l.end.Load())
-	err = l.dir.space.RetryWithReserve(func() error {
-		fd, err := l.dir.disk.Open(next.path+logSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC)
-		if err == nil {
-			unix.Close(fd)
+// rollActive is roll for background work, which may wait for the next file to be created. See runFileOp.
+func (l *Log) rollActive(now int64) error {
+	return l.runFileOp(func() error {
+		if err := l.prepareNextFile(); err != nil {
+			return err
 		}
-		return err
+		if !l.canMaintain() {
+			return l.notMaintainable()
+		}
+		l.roll(now)
+		return nil
 	})
-	if err != nil {
-		unix.Close(out)
-		return err
-	}
-	if x := old.indexes.Swap(nil); x != nil { // they are cut to size already
-		x.offsets.Release()
-		x.times.Release()
-	}
-	old.out = newFile(out, l.dir.files)
-	old.setState(segmentRolled)
-	next.state, next.timesKnown, next.createdMs = segmentIdle, true, now
-	l.segments = append(l.segments, next)
-	l.drawJitter()
-	l.dir.segmentCreator.add(pendingSegment{log: l, seg: next, from: next.path + logSuffix})
-	l.dir.stats.segmentsCreated.Add(1)
-	l.endSegment(old)
-	return nil
 }
 
-// endSegment has a segment that was rolled sealed, and the producers as they were at its end written.
+// rollIdle rolls an idle log, which stays idle. The new segment is an empty file without indexes, so the roll works on
+// a full disk, where deleting the old segment may be the only way to free space. See runFileOp.
+func (l *Log) rollIdle(old *segment, now int64) error {
+	return l.runFileOp(func() error {
+		if err := l.syncBeforeAppend(); err != nil {
+			return err
+		}
+		next := newSegment(l.path, l.end.Load())
+		var out int
+		err := l.withoutLock(func() (err error) {
+			if out, err = l.dir.disk.Open(old.path+logSuffix, unix.O_RDWR); err != nil { // sealing needs it
+				return err
+			}
+			if err = l.dir.space.RetryWithReserve(func() error { return l.createEmptyFile(next) }); err != nil {
+				unix.Close(out)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		// The file has its final name, so the roll is completed even if the log has begun to close.
+		old.indexes.Swap(nil).release() // they are already truncated to size
+		old.out, next.state = newFile(out, l.dir.files), segmentIdle
+		l.addSegment(next, next.path+logSuffix, now)
+		l.endSegment(old)
+		return nil
+	})
+}
+
+func (l *Log) createEmptyFile(seg *segment) error {
+	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC)
+	if err == nil {
+		unix.Close(fd)
+	}
+	return err
+}
+
+// endSegment marks a segment as rolled, and schedules its sealing and a producer snapshot at its end.
 func (l *Log) endSegment(old *segment) {
+	old.setState(segmentRolled)
 	l.checkpoint.bytesSinceSnapshot = 0
 	snapshot, at := l.producers.AppendSnapshot(nil), l.end.Load()
 	path := filepath.Join(l.path, baseName(at)+snapshotSuffix)
@@ -309,8 +366,7 @@ func (l *Log) endSegment(old *segment) {
 	l.dir.stats.rolls.Add(1)
 }
 
-// activate opens the files of the last segment to append to it again, after a start or a rest. Its indexes are not being
-// rebuilt. Under l.mu, which it does not give up.
+// activate opens the files of the idle last segment for appending. It is a file operation.
 func (l *Log) activate(seg *segment) error {
 	if err := l.checkOpenLimit(); err != nil {
 		return err
@@ -318,41 +374,67 @@ func (l *Log) activate(seg *segment) error {
 	if err := l.syncBeforeAppend(); err != nil {
 		return err
 	}
-	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|l.dir.directFlag)
-	if err != nil {
-		return err
-	}
-	out := newFile(fd, l.dir.files)
-	// Not the readers' handle: who opens that or the indexes holds openMu, and waits for l.mu.
-	read, err := openFile(seg.path+logSuffix, l.dir.files)
-	if err != nil {
-		out.Release()
-		return err
-	}
-	defer read.Release()
-	var partial []byte
-	if n := seg.size % l.dir.align; n > 0 {
-		partial = make([]byte, n)
-		if err := readFull(read.fd, partial, seg.size-n); err != nil {
+	var (
+		out     *file
+		partial []byte
+		x       *indexes
+	)
+	size, priority, bytes := seg.size, l.cfg.SpacePriority, indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
+	err := l.withoutLock(func() (err error) {
+		if out, partial, err = l.openForWriting(seg.path+logSuffix, size); err != nil {
+			return err
+		}
+		err = l.allocateAs(priority, func() (err error) {
+			x, err = openIndexesForAppend(seg.path, seg.baseOffset, bytes)
+			return err
+		})
+		if err != nil {
 			out.Release()
-			return fmt.Errorf("%s: %w", seg.path, err)
-		}
-	}
-	bytes := indexBytesFor(seg.mostEntries(&l.cfg), &l.cfg)
-	err = l.dir.space.Admit(l.cfg.SpacePriority, func() error { return l.openForAppend(seg, bytes) })
-	if vfs.IsNoSpace(err) && l.cfg.SpacePriority.UsesReserve() && l.dir.space.Release() {
-		err = l.openForAppend(seg, bytes)
-	}
-	if err != nil {
-		out.Release()
-		if vfs.IsNoSpace(err) {
-			return l.allocationFailed(seg.path, seg.size, err)
 		}
 		return err
+	})
+	if vfs.IsNoSpace(err) {
+		return l.allocationFailed(seg.path, size, err)
 	}
-	seg.out = out
+	if err != nil {
+		return err
+	}
+	old := seg.indexes.Load()
+	seg.takeIndexes(x, bytes)
+	old.release()
+	seg.out, l.tail.partial = out, partial
 	seg.setState(segmentActive)
-	l.tail.partial = partial
 	l.markOpen()
 	return nil
+}
+
+// openForWriting opens a segment file of the given size. It also returns the file's last, partial block, which the next
+// direct write has to repeat.
+func (l *Log) openForWriting(path string, size int64) (out *file, partial []byte, err error) {
+	if n := size % l.dir.align; n > 0 {
+		read, err := openFile(path, l.dir.files)
+		if err != nil {
+			return nil, nil, err
+		}
+		defer read.Release()
+		partial = make([]byte, n)
+		if err := readFull(read.fd, partial, size-n); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	fd, err := l.dir.disk.Open(path, unix.O_RDWR|l.dir.directFlag)
+	if err != nil {
+		return nil, nil, err
+	}
+	return newFile(fd, l.dir.files), partial, nil
+}
+
+// allocateAs calls f, which takes a little disk space. If the disk is full and the priority allows it, allocateAs
+// releases the reserve and calls f again.
+func (l *Log) allocateAs(priority space.Priority, f func() error) error {
+	err := l.dir.space.Admit(priority, f)
+	if vfs.IsNoSpace(err) && priority.UsesReserve() && l.dir.space.Release() {
+		err = f()
+	}
+	return err
 }

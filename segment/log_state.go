@@ -76,6 +76,7 @@ var directoryTransitions = invariant.Transitions[directoryState]{
 type partitionDirectory struct {
 	state           directoryState
 	metadataCtimeNs int64 // when partition.metadata was last changed, if known
+	checkedTo       int64 // the log end offset at the last checkActiveFile
 }
 
 func (d *partitionDirectory) set(next directoryState) { directoryTransitions.Move(&d.state, next) }

@@ -115,7 +115,7 @@ func (l *Log) truncate(offset int64) error {
 
 // awaitWritesInFlight waits until nothing writes the log's files, or the writer is dead. Log.mu must be held.
 func (l *Log) awaitWritesInFlight() {
-	for l.compaction.swapping || l.checkpoint.writingSnapshot || l.write.inFlight() && !l.dir.writer.dead.Load() {
+	for l.fileOp.running || l.compaction.swapping || l.checkpoint.writingSnapshot || l.write.inFlight() && !l.dir.writer.dead.Load() {
 		l.changed.Wait()
 	}
 }

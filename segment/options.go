@@ -29,6 +29,7 @@ type DirOptions struct {
 	AgeMs                  func(ms int64) int64 // how long ago a moment was, by which records expire, ms; negative: it is to come; nil: by ExpiryMs
 	Logger                 *slog.Logger
 	RetentionCheckInterval time.Duration // 0: 5 minutes; negative: never
+	StallTimeout           time.Duration // without a completed operation, after which the log dir is stalled; 0: 5 s
 	ScrubBytesPerSecond    int64         // how fast sealed segments are read again; 0: only those in which damage was met
 	ScrubInterval          time.Duration // from the begin of one pass over them to the next; 0: 7 days
 	RecoveryThreads        int           // logs with much to read that are recovered at once; 0: number of CPUs

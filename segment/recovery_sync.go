@@ -119,18 +119,25 @@ func (l *Log) unsyncedRecoveredFiles() (files []string) {
 }
 
 // syncBeforeAppend flushes the segments of a log that was not settled yet: what they end with must not change by a crash
-// once there is something behind it. The recovery point is left to the next checkpoint. Under l.mu.
+// once there is something behind it. The recovery point is left to the next checkpoint. It is part of a file operation.
 func (l *Log) syncBeforeAppend() error {
 	if !l.recovery.needsSync {
 		return nil
 	}
-	for _, path := range l.unsyncedRecoveredFiles() {
-		if err := vfs.SyncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			if !outOfFiles(err) {
-				l.dir.failSoon(err)
+	paths := l.unsyncedRecoveredFiles()
+	err := l.withoutLock(func() error {
+		for _, path := range paths {
+			if err := vfs.SyncFile(l.dir.disk, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
 			}
-			return err
 		}
+		return nil
+	})
+	if err != nil {
+		if !outOfFiles(err) {
+			l.dir.failSoon(err)
+		}
+		return err
 	}
 	l.recovery.needsSync = false
 	l.epochFile.markUnsynced()

@@ -2,7 +2,6 @@ package segment_test
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 )
@@ -84,7 +83,7 @@ func TestRecoveryPointOfADeletedLogIsForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = h.open()
-	if err := os.Rename(filepath.Join(h.path, "t-0"), filepath.Join(h.path, "gone")); err != nil { // what setting an orphan aside does
+	if _, err := d.SetAside("t-0"); err != nil {
 		t.Fatal(err)
 	}
 	l = h.log(d, "t")

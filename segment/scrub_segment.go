@@ -183,6 +183,7 @@ func (p *segmentScrub) resumeAfter(pos, least int64) (next, offset int64, err er
 func (l *Log) endSuspect(seg *segment) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.awaitFileOp()
 	if seg.sealed() || seg.dropped || !l.canMaintain() {
 		return true
 	}

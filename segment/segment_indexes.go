@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"io/fs"
+	"math"
 
 	"golang.org/x/sys/unix"
 
@@ -12,12 +13,12 @@ import (
 )
 
 const (
-	// youngIndexBytes is the first size of an offset index, which has no file then: most segments of a node with thousands of partitions
+	// inMemoryIndexBytes is the first size of an offset index, which has no file then: most segments of a node with thousands of partitions
 	// never need more.
-	youngIndexBytes = 512
-	// youngBytes is how large a segment gets before its indexes have files all the same: a start after a crash reads it from its beginning
+	inMemoryIndexBytes = 512
+	// inMemorySegmentBytes is how large a segment gets before its indexes have files all the same: a start after a crash reads it from its beginning
 	// without them.
-	youngBytes = 1 << 20
+	inMemorySegmentBytes = 1 << 20
 	// firstIndexBytes is the first size with a file; it grows eightfold when half full.
 	firstIndexBytes = 16 << 10
 )
@@ -39,8 +40,8 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 // IndexStride is how many bytes of log lie at least between two index entries: a batch has one at most, whatever index.interval.bytes says.
 func (c *LogConfig) IndexStride() int64 { return max(int64(c.IndexIntervalBytes), batch.HeaderSize) }
 
-// mostEntries is how many index entries the segment's batches can have.
-func (s *segment) mostEntries(c *LogConfig) int {
+// maxIndexEntries is how many index entries the segment's batches can have.
+func (s *segment) maxIndexEntries(c *LogConfig) int {
 	return int(min(s.size/c.IndexStride(), s.nextOffset-s.baseOffset))
 }
 
@@ -61,15 +62,18 @@ func timeIndexBytes(offsetIndexBytes int) int { return (offsetIndexBytes/8 + 1) 
 // createIndexes makes the indexes of the segment at path, empty. state ends their names while they are on their way, else it
 // is "". Small ones get their files when they are sealed.
 func createIndexes(path, state string, base int64, bytes int) (*indexes, error) {
-	newOffset, newTime := index.CreateOffset, index.CreateTime
-	if bytes <= youngIndexBytes {
-		newOffset, newTime = index.NewOffset, index.NewTime
+	if bytes <= inMemoryIndexBytes && state == "" {
+		// Old files would pass for the new indexes until these are sealed.
+		if err := removeIndexes(vfs.OS{}, path); err != nil {
+			return nil, err
+		}
+		return newInMemoryIndexes(path, base, bytes), nil
 	}
-	offsets, err := newOffset(path+offsetSuffix+state, base, bytes)
+	offsets, err := index.CreateOffset(path+offsetSuffix+state, base, bytes)
 	if err != nil {
 		return nil, err
 	}
-	times, err := newTime(path+timeSuffix+state, base, timeIndexBytes(bytes))
+	times, err := index.CreateTime(path+timeSuffix+state, base, timeIndexBytes(bytes))
 	if err != nil {
 		offsets.Forget()
 		return nil, err
@@ -133,9 +137,9 @@ func (x *indexes) larger(bytes int) (*indexes, error) {
 	return &indexes{offsets, times}, nil
 }
 
-// staysYoung says that indexes without files get none now, because what space is left is not for them.
-func (l *Log) staysYoung(x *indexes) bool {
-	return x.offsets.Young() && x.times.Young() && l.dir.space.Released() && !l.opts.Config.SpacePriority.UsesReserve()
+// staysInMemory says that indexes without files get none now, because what space is left is not for them.
+func (l *Log) staysInMemory(x *indexes) bool {
+	return x.offsets.InMemory() && x.times.InMemory() && l.dir.space.Released() && !l.opts.Config.SpacePriority.UsesReserve()
 }
 
 // growIndexes makes the indexes large enough for what they have and what waits, on the keeper. Entries appended meanwhile wait.
@@ -170,24 +174,54 @@ func (l *Log) growIndexes(seg *segment) {
 		return
 	}
 	seg.takeIndexes(larger, bytes)
-	x.offsets.Release()
-	x.times.Release()
+	x.release()
 }
 
-// openForAppend makes the segment's indexes writable. Damaged ones were rebuilt by recovery or are found by look-ups.
-func (l *Log) openForAppend(seg *segment, bytes int) error {
-	x, err := reopenIndexes(seg.path, seg.baseOffset, bytes)
+// openIndexesForAppend opens the indexes of the segment at path for appending. It replaces unusable ones with empty
+// ones, which only makes lookups slower.
+func openIndexesForAppend(path string, base int64, bytes int) (*indexes, error) {
+	x, err := reopenIndexes(path, base, bytes)
 	if err != nil && !vfs.IsNoSpace(err) && !outOfFiles(err) {
-		x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
+		return createIndexes(path, "", base, bytes)
 	}
-	if err != nil {
-		return err
+	return x, err
+}
+
+// newInMemoryIndexes returns empty indexes that have no files until they are sealed or enlarged.
+func newInMemoryIndexes(path string, base int64, bytes int) *indexes {
+	return &indexes{
+		index.NewOffset(path+offsetSuffix, base, bytes),
+		index.NewTime(path+timeSuffix, base, timeIndexBytes(bytes)),
 	}
-	old := seg.indexes.Load()
-	seg.takeIndexes(x, bytes)
-	if old != nil {
-		old.offsets.Release()
-		old.times.Release()
+}
+
+// release unmaps the indexes until they are next used. x may be nil.
+func (x *indexes) release() {
+	if x != nil {
+		x.offsets.Release()
+		x.times.Release()
+	}
+}
+
+// flushIndexes writes the buffered index entries of unsealed segments to their files, so that recovery after a crash
+// can skip to the recovery point. The time index goes first: recovery relies on it to reach as far as the offset index.
+func (l *Log) flushIndexes() error {
+	var all []*indexes
+	l.mu.Lock()
+	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed(); i-- {
+		if x := l.segments[i].indexes.Load(); x != nil {
+			all = append(all, x)
+		}
+	}
+	l.mu.Unlock()
+	for _, x := range all {
+		err := x.times.Flush()
+		if err == nil {
+			err = x.offsets.Flush()
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return nil
 }
@@ -242,10 +276,61 @@ func (l *Log) adopt(seg *segment, x *indexes) *indexes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !seg.sealed() && !seg.idle() { // appended to again
-		x.offsets.Release()
-		x.times.Release()
+		x.release()
 		return seg.indexes.Load()
 	}
 	seg.indexes.Store(x)
 	return x
+}
+
+// addIndexEntry enters the batch at pos into the sparse indexes if enough bytes have passed since the last entry, as
+// Kafka does: the offset index gets the batch's last offset and first position, the time index the largest timestamp
+// of the segment so far. It says whether larger indexes are to be asked for.
+func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) (grow bool) {
+	grow = pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes && s.indexBytes <= inMemoryIndexBytes && s.growAt < math.MaxInt && s.indexes.Load() != nil
+	if s.bytesSinceIndex > int(intervalBytes) {
+		e := indexEntry{last, uint32(pos), s.maxTimestamp, s.maxTimestampAt}
+		x := s.indexes.Load()
+		if x == nil || s.growing || x.full() {
+			s.waiting = append(s.waiting, e)
+		} else {
+			x.add(e)
+		}
+		grow = grow || x != nil && s.indexEntries() > s.growAt
+		s.bytesSinceIndex = 0
+	}
+	s.bytesSinceIndex += size
+	return grow
+}
+
+// indexEntries is how many entries the segment's indexes have, or would have if there were room.
+func (s *segment) indexEntries() int {
+	n := len(s.waiting)
+	if x := s.indexes.Load(); x != nil {
+		n += max(x.offsets.Entries(), x.times.Entries())
+	}
+	return n
+}
+
+// full says that an index has no room for another entry. The time index keeps a slot for the one that ends it.
+func (x *indexes) full() bool { return x.offsets.Full() || x.times.Full() }
+
+// add enters an entry. An index that cannot take it is merely sparser: look-ups start further back.
+func (x *indexes) add(e indexEntry) {
+	// The errors left are "full", which rolls the segment with the next batch, and a failed page.
+	_ = x.offsets.Append(e.lastOffset, e.pos)
+	if e.maxTs >= 0 {
+		_ = x.times.Append(e.maxTs, e.maxTsAt)
+	}
+}
+
+// full says that the segment has to roll because its indexes are full at their largest size.
+func (s *segment) indexFull(c *LogConfig) bool {
+	return s.indexEntries()*8 >= maxIndexBytes(c)
+}
+
+// maxIndexBytes is the size of the largest offset index a segment may need.
+func maxIndexBytes(c *LogConfig) int {
+	need := (int64(c.SegmentBytes)/c.IndexStride() + 2) * 8
+	return int(max(min(need, int64(c.SegmentIndexBytes)), 8))
 }

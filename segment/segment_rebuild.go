@@ -39,7 +39,7 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 // ones, and retention would take the segment for older than it is. After an error the old ones are as they were.
 func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	l.mu.Lock()
-	interval, entries := l.cfg.IndexIntervalBytes, seg.mostEntries(&l.cfg)
+	interval, entries := l.cfg.IndexIntervalBytes, seg.maxIndexEntries(&l.cfg)
 	l.mu.Unlock()
 	disk, path := l.dir.disk, seg.path
 	defer func() {
@@ -154,6 +154,7 @@ func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 // mendIndexes rebuilds the indexes of a segment that is not written. seg.openMu is held.
 func (l *Log) mendIndexes(seg *segment) (*indexes, error) {
 	l.mu.Lock()
+	l.awaitFileOp()
 	if !seg.sealed() && !seg.idle() {
 		defer l.mu.Unlock()
 		return seg.indexes.Load(), nil

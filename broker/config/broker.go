@@ -65,6 +65,7 @@ type Broker struct {
 	EventLoops   int    // net.event.loops; 0: one per core
 	// log.scrub.bytes.per.second and log.scrub.interval.ms
 	ScrubBytesPerSecond, ScrubIntervalMs int64
+	StallTimeoutMs                       int64 // log.stall.timeout.ms
 
 	// The layers hold the known keys as strings. They never change once the Broker is built.
 	static         map[string]string
@@ -134,6 +135,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.JournalBytes = b.num("log.journal.file.bytes")
 	b.SlabBytes = b.num("log.slab.bytes")
 	b.ScrubBytesPerSecond, b.ScrubIntervalMs = b.num("log.scrub.bytes.per.second"), b.num("log.scrub.interval.ms")
+	b.StallTimeoutMs = b.num("log.stall.timeout.ms")
 	b.HTTPAddr = b.str("http.listen")
 	b.EventLoops = int(b.num("net.event.loops"))
 	return warnings, b.conflicts()

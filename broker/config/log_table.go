@@ -55,6 +55,8 @@ var logTable = []Option{
 		Doc: "The rate per log dir at which closed segments are checked for corruption in the background. With 0, only segments that are suspected to be corrupt are checked. Millrace only."},
 	{Name: "log.scrub.interval.ms", Type: Long, Default: "604800000", Bounds: atLeast(1000),
 		Doc: "The interval between the starts of two background checks of all segments. Millrace only."},
+	{Name: "log.stall.timeout.ms", Type: Long, Default: "5000", Bounds: between(100, 86400000),
+		Doc: "How long a log dir may complete none of its pending disk operations before it is reported as stalled. Millrace only."},
 	{Name: "log.durability", Type: String, Default: "flush", Bounds: oneOf("flush", "replicated", "async"), Dynamic: ClusterWide,
 		Doc: "The default of the topic config durability. Millrace only."},
 	{Name: "log.segment.bytes", Type: Int, Default: "1073741824", Bounds: atLeast(1 << 20), Dynamic: ClusterWide,

@@ -8,20 +8,10 @@ import (
 	"testing"
 )
 
-func newYoung(t *testing.T) (*Offset, *Time) {
+func newInMemory(t *testing.T) (*Offset, *Time) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "00")
-	if err := os.WriteFile(path+".index", []byte("of another segment"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	x, err := NewOffset(path+".index", 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	y, err := NewTime(path+".timeindex", 10, 96)
-	if err != nil {
-		t.Fatal(err)
-	}
+	x, y := NewOffset(path+".index", 10, 64), NewTime(path+".timeindex", 10, 96)
 	for i := range int64(3) {
 		mustAppend(t, x, 11+i, uint32(100+i))
 		if err := y.Append(1000+i, 11+i); err != nil {
@@ -40,8 +30,8 @@ func wantNoFile(t *testing.T, paths ...string) {
 	}
 }
 
-func TestAYoungIndexGetsItsFileWhenItIsSealed(t *testing.T) {
-	x, y := newYoung(t)
+func TestAnInMemoryIndexGetsItsFileWhenItIsSealed(t *testing.T) {
+	x, y := newInMemory(t)
 	check := func() {
 		t.Helper()
 		wantLookup(t, x, 12, 12, 101)
@@ -53,6 +43,9 @@ func TestAYoungIndexGetsItsFileWhenItIsSealed(t *testing.T) {
 	y.Release()
 	check()
 	wantNoFile(t, x.Path(), y.Path())
+	if err := os.WriteFile(x.Path(), []byte("the longer index of another segment"), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	if err := errors.Join(x.Seal(), y.Seal()); err != nil {
 		t.Fatal(err)
 	}
@@ -67,14 +60,16 @@ func TestAYoungIndexGetsItsFileWhenItIsSealed(t *testing.T) {
 	if y, err = OpenTime(y.Path(), 10); err != nil {
 		t.Fatal(err)
 	}
+	defer x.Close()
+	defer y.Close()
 	check()
 	if x.Entries() != 3 || y.Entries() != 3 {
 		t.Errorf("%d and %d entries", x.Entries(), y.Entries())
 	}
 }
 
-func TestAYoungIndexThatCannotBeWrittenKeepsItsEntriesAndIsWrittenLater(t *testing.T) {
-	x, _ := newYoung(t)
+func TestAnInMemoryIndexThatCannotBeWrittenKeepsItsEntriesAndIsWrittenLater(t *testing.T) {
+	x, _ := newInMemory(t)
 	if err := os.Mkdir(x.Path(), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +94,7 @@ func TestAYoungIndexThatCannotBeWrittenKeepsItsEntriesAndIsWrittenLater(t *testi
 }
 
 func TestAForgottenIndexWritesNothing(t *testing.T) {
-	x, y := newYoung(t)
+	x, y := newInMemory(t)
 	x.Forget()
 	y.Forget()
 	if err := errors.Join(x.Close(), y.Close(), x.Seal(), y.Seal()); err != nil {
