@@ -169,3 +169,21 @@ func TestPipelinedCompressedAndUncompressedBatchesKeepTheirOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestMaxDecompressedMessageBytesBoundsEachCompressedRecord(t *testing.T) {
+	c := brokertest.Start(t, nil).Dial(t)
+	c.CreateTopic("t", 1, "max.decompressed.message.bytes", "1000")
+	for _, x := range []struct {
+		codec     batch.Codec
+		lastBytes int
+		want      int16
+	}{{batch.Zstd, 900, 0}, {batch.Zstd, 1100, kerr.InvalidRecord.Code}, {batch.None, 1100, 0}} {
+		b := records(t, 500, func(b *batch.Builder) {
+			b.Codec = x.codec
+			b.Add(time.Now().UnixMilli(), nil, make([]byte, x.lastBytes))
+		})
+		if p := produce(c, "t", b); p.ErrorCode != x.want {
+			t.Errorf("%v, last value of %d bytes: error %d, want %d", x.codec, x.lastBytes, p.ErrorCode, x.want)
+		}
+	}
+}

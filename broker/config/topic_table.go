@@ -55,7 +55,7 @@ var topicTable = []Option{
 	{Name: "max.compaction.lag.ms", Type: Long, Default: maxLong, Bounds: atLeast(1), Synonyms: from("log.cleaner.max.compaction.lag.ms"),
 		Doc: "The maximum time that a record stays ineligible for compaction."},
 	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Bounds: between(1, maxArray), Synonyms: from("max.decompressed.message.bytes"),
-		Doc: "The maximum size of a record batch after decompression."},
+		Doc: "The maximum size in bytes of one record of a compressed batch, after decompression."},
 	{Name: "max.message.bytes", Type: Int, Default: "1048588", Bounds: atLeast(0), Synonyms: from("message.max.bytes"),
 		Doc: "The maximum size of a record batch, after compression if it is compressed."},
 	{Name: "message.timestamp.after.max.ms", Type: Long, Default: "3600000", Bounds: atLeast(0), Synonyms: from("log.message.timestamp.after.max.ms"),

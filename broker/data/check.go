@@ -56,7 +56,7 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 		return nil, err
 	}
 	if to := targetCodec(cfg, b.Codec()); to != b.Codec() {
-		b, err = batch.Recompress(nil, b, to, levelOf(cfg, to), maxDecompressed(cfg, len(b)))
+		b, err = batch.Recompress(nil, b, to, levelOf(cfg, to), maxDecompressed(len(b)))
 		if err != nil {
 			return nil, err
 		}
@@ -77,16 +77,15 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 // request can have a hundred thousand such batches.
 const maxExplained = 1000
 
-// Limits on the decompressed size of a batch, which apply on top of max.decompressed.message.bytes. That config defaults
-// to 2 GiB, which suits Kafka because Kafka never holds a whole decompressed batch in memory.
+// Limits on the decompressed size of a batch. Kafka has none, because it holds only one record in memory at a time.
 const (
 	baseDecompressedBytes = 64 << 20 // allowed for a batch of any size
 	maxCompressionRatio   = 100      // allowed beyond baseDecompressedBytes
 )
 
 // maxDecompressed returns the limit on the decompressed size of a batch of size bytes.
-func maxDecompressed(cfg *config.Topic, size int) int {
-	return min(int(cfg.MaxDecompressedBytes), max(baseDecompressedBytes, maxCompressionRatio*size), batch.MaxDecompressedBytes)
+func maxDecompressed(size int) int {
+	return min(max(baseDecompressedBytes, maxCompressionRatio*size), batch.MaxDecompressedBytes)
 }
 
 func deepOptions(cfg *config.Topic, b batch.Batch, nowMs int64) batch.DeepOptions {
@@ -96,7 +95,8 @@ func deepOptions(cfg *config.Topic, b batch.Batch, nowMs int64) batch.DeepOption
 		AfterMaxMs:           cfg.TimestampAfterMaxMs,
 		LogAppendTime:        cfg.LogAppendTime,
 		Compacted:            cfg.Compact,
-		MaxDecompressedBytes: maxDecompressed(cfg, len(b)),
+		MaxRecordBytes:       int(cfg.MaxDecompressedBytes),
+		MaxDecompressedBytes: maxDecompressed(len(b)),
 	}
 }
 

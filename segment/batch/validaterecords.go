@@ -19,6 +19,9 @@ type DeepOptions struct {
 	Compacted bool
 	// MaxDecompressedBytes bounds the memory for a compressed batch; ErrBomb beyond.
 	MaxDecompressedBytes int
+	// MaxRecordBytes is max.decompressed.message.bytes. As in Kafka, it bounds each record of a compressed batch, without
+	// the record's length prefix, and does not apply to uncompressed batches. 0 means no limit.
+	MaxRecordBytes int
 }
 
 // RecordError is what is wrong with one record: record_errors of the Produce
@@ -78,6 +81,9 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 		}
 		defer putBuffer(buf)
 		records = *buf
+		if err := checkRecordSizes(records, o.MaxRecordBytes); err != nil {
+			return nil, err
+		}
 	}
 	w := newWalk(b, o)
 	if err := w.all(records, b.Count()); err != nil {
@@ -88,6 +94,21 @@ func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 		b.FixCRC()
 	}
 	return w.result()
+}
+
+// checkRecordSizes fails if a record declares more than limit bytes. It leaves malformed lengths to the full walk.
+func checkRecordSizes(records []byte, limit int) error {
+	for limit > 0 && len(records) > limit {
+		length, n := varint32(records)
+		if n <= 0 || length < 0 {
+			break
+		}
+		if int(length) > limit {
+			return fmt.Errorf("%w: record of %d bytes exceeds max.decompressed.message.bytes=%d", ErrInvalidRecord, length, limit)
+		}
+		records = records[min(n+int(length), len(records)):]
+	}
+	return nil
 }
 
 // refuseLogAppendTime refuses each record of a batch that says the broker had
