@@ -36,6 +36,9 @@ type batch struct {
 	producer   *producer
 	magic      int8           // 2 if 0
 	tear       func(b []byte) // damages the finished bytes
+
+	// editRecords and editStream change the records before and after compression.
+	editRecords, editStream func([]byte) []byte
 }
 
 // producer is the idempotent part of a batch header.
@@ -78,7 +81,13 @@ func (b batch) bytes() []byte {
 	if b.maxMs == 0 {
 		b.maxMs = b.firstMs + last
 	}
+	if b.editRecords != nil {
+		body = b.editRecords(body)
+	}
 	compressed, codec := compress(b.codec, body)
+	if b.editStream != nil {
+		compressed = b.editStream(compressed)
+	}
 	rb := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, Attributes: b.attributes | codec,
 		LastOffsetDelta: int32(len(b.records)) - 1, FirstTimestamp: b.firstMs, MaxTimestamp: b.maxMs,

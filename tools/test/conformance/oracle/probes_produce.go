@@ -3,6 +3,7 @@ package oracle
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -106,7 +107,7 @@ func produceProbes() []Probe {
 		produces("recompress-gzip", fixed(batch{records: values(1)}), "compression.type", "uncompressed"),
 		produces("decompress-for-topic", fixed(codec(kgo.GzipCompression())), "compression.type", "uncompressed"),
 	}
-	return append(append(probes, appendTimeProbes()...), produceStories()...)
+	return slices.Concat(probes, compressedProbes(), appendTimeProbes(), produceStories())
 }
 
 // appendTimeProbes: the broker's clock replaces that of the client, in the answer
