@@ -52,7 +52,7 @@ func (k kafkaGo) consume(ctx context.Context, topics []ends) error {
 }
 
 func (k kafkaGo) partition(ctx context.Context, topic string, partition int, end int64) error {
-	r := kafka.NewReader(kafka.ReaderConfig{Brokers: k.brokers(), Topic: topic, Partition: partition, MaxBytes: 8 << 20, MaxWait: 100 * time.Millisecond})
+	r := kafka.NewReader(kafka.ReaderConfig{Brokers: k.brokers(), Topic: topic, Partition: partition, MaxBytes: k.cmd.FetchBytes, MaxWait: 100 * time.Millisecond})
 	defer r.Close()
 	for read := int64(0); read < end; read++ {
 		m, err := r.ReadMessage(ctx)

@@ -20,8 +20,10 @@ type command struct {
 	Records string   `json:"records"`
 	Targets []target `json:"targets"`
 	Topics  []ends   `json:"topics"`
-	Group   string   `json:"group"`
-	Topic   string   `json:"topic"`
+	// FetchBytes is the fetch size of kafka-go's consumer; 0 is its default.
+	FetchBytes int    `json:"fetch_bytes"`
+	Group      string `json:"group"`
+	Topic      string `json:"topic"`
 	// Partitions of Topic; Until is the offset up to which each of them is read and committed.
 	Partitions int   `json:"partitions"`
 	Until      int64 `json:"until"`

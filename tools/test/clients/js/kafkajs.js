@@ -61,7 +61,7 @@ const print = ({ topic, partition, message: m }, member) =>
 
 export async function consume (command) {
   let left = command.topics.reduce((sum, t) => sum + t.ends.reduce((a, b) => a + b, 0), 0)
-  const consumer = connect(command).consumer({ groupId: command.group, maxWaitTimeInMs: 200 })
+  const consumer = connect(command).consumer({ groupId: command.group, maxWaitTimeInMs: 200, maxBytesPerPartition: command.fetch_bytes })
   await consumer.connect()
   await consumer.subscribe({ topics: command.topics.map(t => t.topic), fromBeginning: true })
   await new Promise((resolve, reject) => {

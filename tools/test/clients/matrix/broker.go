@@ -59,7 +59,8 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	defer log.Close()
 	b.cmd = exec.Command(b.bin, "serve", "--data-dir", b.data(), "--listen", b.addr, "--http", b.http,
-		"--set", "group.initial.rebalance.delay.ms=500", "--set", "auto.create.topics.enable=false")
+		"--set", "group.initial.rebalance.delay.ms=500", "--set", "auto.create.topics.enable=false",
+		"--set", "log.cleaner.backoff.ms=200")
 	b.cmd.Stdout, b.cmd.Stderr = log, log
 	b.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := b.cmd.Start(); err != nil {

@@ -48,14 +48,14 @@ func kcatHeaders(headers [][2]string) [][2]string {
 }
 
 // kcatWrite runs one process for each run of records with the same partition, headers and kind of nulls.
-func (m *matrix) kcatWrite(ctx context.Context, c client, records []record) (written int, err error) {
+func (m *matrix) kcatWrite(ctx context.Context, prefix string, c client, records []record) (written int, err error) {
 	for _, codec := range c.codecs {
 		for begin := 0; begin < len(records); {
 			end := begin + 1
 			for end < len(records) && kcatTogether(records[begin], records[end]) {
 				end++
 			}
-			argv := []string{"kcat", "-P", "-b", m.brokers, "-t", "m-kcat-" + codec, "-p", strconv.Itoa(int(records[begin].partition)),
+			argv := []string{"kcat", "-P", "-b", m.brokers, "-t", topicName(prefix, c, codec), "-p", strconv.Itoa(int(records[begin].partition)),
 				"-z", codec, "-K", kcatKey, "-D", kcatRecord, "-X", "message.max.bytes=2097152", "-X", "linger.ms=1",
 				"-X", fmt.Sprintf("enable.idempotence=%t", codec != "none")}
 			if hasNullValue(records[begin]) {
@@ -163,17 +163,19 @@ func (k *kcatConsumer) bytes(n int) (string, error) {
 	return text(b), err
 }
 
-// kcatRead reads every topic with one process.
-func (m *matrix) kcatRead(ctx context.Context, collect func(string, int32, seen)) error {
+// kcatRead reads the given number of records of each topic with one process.
+func (m *matrix) kcatRead(ctx context.Context, group string, counts map[string][]int64, collect func(string, int32, seen)) error {
 	ctx, cancel := context.WithTimeout(ctx, programLimit)
 	defer cancel()
 	var names []string
-	left := 0
-	for _, t := range m.topics {
-		names = append(names, t.name)
-		left += t.count()
+	var left int64
+	for name, partitions := range counts {
+		names = append(names, name)
+		for _, n := range partitions {
+			left += n
+		}
 	}
-	k, err := m.startKcat(ctx, "read-kcat", names...)
+	k, err := m.startKcat(ctx, group, names...)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -18,6 +19,7 @@ type options struct {
 	clients string
 	brokers string
 	only    string
+	phases  string
 	keep    bool
 	workers int
 }
@@ -42,6 +44,7 @@ func main() {
 	flag.StringVar(&o.clients, "clients", "tools/test/clients", "folder of the client programs")
 	flag.StringVar(&o.brokers, "brokers", "", "test this running broker (host:port) instead; it is not restarted and its segments are not read")
 	flag.StringVar(&o.only, "only", "", "comma-separated clients instead of all")
+	flag.StringVar(&o.phases, "phases", "", "comma-separated phases instead of all; most need the write phase")
 	flag.BoolVar(&o.keep, "keep", false, "keep data and output")
 	flag.IntVar(&o.workers, "workers", 3, "programs at a time")
 	flag.Parse()
@@ -87,7 +90,11 @@ func run(ctx context.Context, o options) (failed int, err error) {
 		run  func(context.Context) error
 	}{
 		{"write", m.write}, {"read", m.read}, {"kill", m.kill}, {"groups", m.groups}, {"tools", m.javaTools}, {"segments", m.segments},
+		{"compaction", m.compaction}, // last, because kafka-dump-log complains about gaps between offsets
 	} {
+		if o.phases != "" && !slices.Contains(strings.Split(o.phases, ","), phase.name) {
+			continue
+		}
 		if err := phase.run(ctx); err != nil {
 			return 0, fmt.Errorf("%s: %w", phase.name, err)
 		}

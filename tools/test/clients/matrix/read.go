@@ -66,9 +66,9 @@ func groupHeaders(headers [][2]string) [][2]string {
 
 // read lets every client read every topic, in one process each.
 func (m *matrix) read(ctx context.Context) error {
-	var wanted []map[string]any
+	counts := map[string][]int64{}
 	for _, t := range m.topics {
-		wanted = append(wanted, map[string]any{"topic": t.name, "ends": t.ends()})
+		counts[t.name] = t.ends()
 	}
 	m.eachClient(func(c client) {
 		began := time.Now()
@@ -81,13 +81,7 @@ func (m *matrix) read(ctx context.Context) error {
 				parts[partition] = append(parts[partition], s)
 			}
 		}
-		var err error
-		if c.argv == nil {
-			err = m.kcatRead(ctx, collect)
-		} else {
-			err = c.runProgram(ctx, map[string]any{"op": "consume", "brokers": m.brokers, "topics": wanted, "group": "read-" + slug(c.name)},
-				func(l line) { collect(l.Topic, l.Partition, l.seen()) })
-		}
+		err := m.consume(ctx, c, "read-"+slug(c.name), counts, 8<<20, collect)
 		m.report.cell("read "+c.name, fmt.Sprintf("all topics in %.1f s", time.Since(began).Seconds()), err)
 		for _, w := range m.writers {
 			m.compareWriter(c, w, got)
@@ -96,16 +90,31 @@ func (m *matrix) read(ctx context.Context) error {
 	return nil
 }
 
+// consume lets c read the given number of records from the start of each partition. fetchBytes is the fetch size of
+// kafka-go and kafkajs; the other clients use their defaults.
+func (m *matrix) consume(ctx context.Context, c client, group string, counts map[string][]int64, fetchBytes int,
+	collect func(topic string, partition int32, s seen)) error {
+	if c.argv == nil {
+		return m.kcatRead(ctx, group, counts, collect)
+	}
+	var topics []map[string]any
+	for name, partitions := range counts {
+		topics = append(topics, map[string]any{"topic": name, "ends": partitions})
+	}
+	command := map[string]any{"op": "consume", "brokers": m.brokers, "topics": topics, "group": group, "fetch_bytes": fetchBytes}
+	return c.runProgram(ctx, command, func(l line) { collect(l.Topic, l.Partition, l.seen()) })
+}
+
 // compareWriter compares what one client read of all that another wrote.
 func (m *matrix) compareWriter(reader, writer client, got map[string]*[topicPartitions][]seen) {
 	records, codecs := 0, []string{}
 	var wrong []string
 	for _, codec := range writer.codecs {
-		t := m.topics["m-"+slug(writer.name)+"-"+codec]
+		t := m.topics[topicName(writtenPrefix, writer, codec)]
 		records += t.count()
 		codecs = append(codecs, codec)
-		for p := range t.partitions {
-			if err := comparePartition(reader, t, p, got[t.name][p]); err != nil {
+		for p, want := range t.partitions {
+			if err := compareRecords(reader, want, allOffsets(want), t.ownTimestamps, got[t.name][p]); err != nil {
 				wrong = append(wrong, fmt.Sprintf("%s/%d: %v", t.name, p, err))
 			}
 		}
@@ -123,15 +132,17 @@ func (m *matrix) compareWriter(reader, writer client, got map[string]*[topicPart
 	m.report.cell(reader.name+" reads "+writer.name, fmt.Sprintf("%d records, %s", records, strings.Join(codecs, " ")), err)
 }
 
-func comparePartition(reader client, t *topic, partition int, got []seen) error {
+// compareRecords checks that reader got exactly the records at the given offsets.
+func compareRecords(reader client, records []record, offsets []int, ownTimestamps bool, got []seen) error {
 	wrong, first := 0, ""
-	for i, r := range t.partitions[partition] {
-		want := r.seen(i)
+	for i, offset := range offsets {
+		r := records[offset]
+		want := r.seen(offset)
 		if i >= len(got) {
-			return fmt.Errorf("%d records, want %d", len(got), len(t.partitions[partition]))
+			return fmt.Errorf("%d records, want %d", len(got), len(offsets))
 		}
 		have := got[i]
-		if t.ownTimestamps && have.timestamp > r.timestamp {
+		if ownTimestamps && have.timestamp > r.timestamp {
 			have.timestamp = want.timestamp
 		}
 		for _, l := range reader.limits {
@@ -146,8 +157,8 @@ func comparePartition(reader client, t *topic, partition int, got []seen) error 
 			first = fmt.Sprintf("\n  got  %v\n  want %v", have, want)
 		}
 	}
-	if len(got) > len(t.partitions[partition]) {
-		return fmt.Errorf("%d records, want %d", len(got), len(t.partitions[partition]))
+	if len(got) > len(offsets) {
+		return fmt.Errorf("%d records, want %d", len(got), len(offsets))
 	}
 	if wrong > 0 {
 		return fmt.Errorf("%d records differ, the first:%s", wrong, first)

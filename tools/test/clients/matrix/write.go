@@ -14,7 +14,7 @@ func (m *matrix) write(ctx context.Context) error {
 	var names []string
 	for _, c := range m.clients {
 		for _, codec := range c.codecs {
-			t := &topic{name: "m-" + slug(c.name) + "-" + codec, writer: c.name, codec: codec, ownTimestamps: !c.setsTimestamps()}
+			t := &topic{name: topicName(writtenPrefix, c, codec), writer: c.name, codec: codec, ownTimestamps: !c.setsTimestamps()}
 			for _, r := range c.writable(m.records) {
 				t.partitions[r.partition] = append(t.partitions[r.partition], r)
 			}
@@ -29,7 +29,7 @@ func (m *matrix) write(ctx context.Context) error {
 	m.eachClient(func(c client) {
 		began := time.Now()
 		records := c.writable(m.records)
-		written, err := m.writeClient(ctx, c, records)
+		written, err := m.writeClient(ctx, writtenPrefix, c, records)
 		detail := fmt.Sprintf("%d records with each of %d codecs, %.1f s", len(records), written, time.Since(began).Seconds())
 		if err == nil {
 			err = m.checkEnds(ctx, c)
@@ -66,19 +66,27 @@ func (m *matrix) eachClient(f func(client)) {
 	running.Wait()
 }
 
-// writeClient returns how many codecs were written whole.
-func (m *matrix) writeClient(ctx context.Context, c client, records []record) (written int, err error) {
+// writtenPrefix begins the names of the topics of the write phase.
+const writtenPrefix = "m-"
+
+// topicName returns the name of the topic to which c writes with a codec.
+func topicName(prefix string, c client, codec string) string {
+	return prefix + slug(c.name) + "-" + codec
+}
+
+// writeClient writes the records once with each codec, and returns how many codecs were written completely.
+func (m *matrix) writeClient(ctx context.Context, prefix string, c client, records []record) (written int, err error) {
 	if c.argv == nil {
-		return m.kcatWrite(ctx, c, records)
+		return m.kcatWrite(ctx, prefix, c, records)
 	}
-	path := filepath.Join(m.dir, slug(c.name)+".records")
+	path := filepath.Join(m.dir, prefix+slug(c.name)+".records")
 	if err := writeRecords(path, records); err != nil {
 		return 0, err
 	}
 	var targets []map[string]any
 	for _, codec := range c.codecs {
 		// Uncompressed batches go without idempotence, so that both are seen.
-		targets = append(targets, map[string]any{"topic": "m-" + slug(c.name) + "-" + codec, "codec": codec,
+		targets = append(targets, map[string]any{"topic": topicName(prefix, c, codec), "codec": codec,
 			"idempotent": c.idempotent && codec != "none"})
 	}
 	err = c.runProgram(ctx, map[string]any{"op": "produce", "brokers": m.brokers, "records": path, "targets": targets}, func(l line) {
