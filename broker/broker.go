@@ -138,7 +138,7 @@ func (b *Broker) openServices(starting func()) (err error) {
 		if d == b.metadata {
 			continue
 		}
-		if err := d.NoteMetadataDir(b.metadata.Path()); err != nil {
+		if err := d.SetMetadataDir(b.metadata.Path()); err != nil {
 			b.log.Warn("failed to record the location of the metadata log in a log dir; a missing metadata log may go unnoticed", "dir", d.Path(), "error", err)
 		}
 	}
@@ -198,7 +198,7 @@ func (b *Broker) setOrphansAside(image *meta.Image) error {
 			if t == nil || int(partition) >= len(t.Partitions) {
 				return false
 			}
-			return id == [16]byte{} || t.ID == meta.ID(id) || segment.DamagedTopicID(id, t.ID) || image.TopicByID(id) != nil
+			return id == [16]byte{} || t.ID == meta.ID(id) || segment.CorruptTopicID(id, t.ID) || image.TopicByID(id) != nil
 		}, func(id [16]byte) bool {
 			_, ok := removed[id]
 			return ok

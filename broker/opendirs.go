@@ -229,7 +229,7 @@ func (b *Broker) metadataDir() (*segment.Dir, error) {
 // to dirs by that ID, so under a new ID all of a dir's partitions would be offline.
 func (b *Broker) restoreDirIDs(im *meta.Image) error {
 	for _, d := range b.dirs {
-		if !d.Nameless() {
+		if !d.MissingID() {
 			continue
 		}
 		id, was := d.ID(), b.formerID(d, im)
@@ -237,7 +237,7 @@ func (b *Broker) restoreDirIDs(im *meta.Image) error {
 			id = was.String()
 			b.log.Warn("meta.properties was missing; restored the directory ID from the partitions in the log dir", "dir", d.Path(), "directory.id", id, "cluster.id", b.clusterID)
 		}
-		if err := d.Name(id); err != nil {
+		if err := d.SetID(id); err != nil {
 			return fmt.Errorf("log dir %s: %w", d.Path(), err)
 		}
 	}

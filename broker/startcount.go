@@ -41,7 +41,7 @@ func (b *Broker) checkStartCounts() error {
 	// like an older copy.
 	var ids []string
 	for _, d := range b.dirs {
-		if err := d.NoteStart(last+1, nil); err != nil {
+		if err := d.RecordStart(last+1, nil); err != nil {
 			b.log.Warn("failed to record the start count in a log dir; restoring an older copy of it would go unnoticed", "dir", d.Path(), "error", err)
 			continue
 		}
@@ -51,7 +51,7 @@ func (b *Broker) checkStartCounts() error {
 		if !slices.Contains(ids, d.ID()) {
 			continue
 		}
-		if err := d.NoteStart(last+1, ids); err != nil {
+		if err := d.RecordStart(last+1, ids); err != nil {
 			b.log.Warn("failed to record the list of log dirs in a log dir", "dir", d.Path(), "error", err)
 		}
 	}

@@ -67,7 +67,7 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 	first := c.group[0].seg
 	first.openMu.Lock() // the path may belong to a re-created partition by now
 	defer first.openMu.Unlock()
-	if err := first.nameless(); err != nil {
+	if err := first.checkPathValid(); err != nil {
 		return err
 	}
 	if c.fd, err = l.dir.disk.Open(path+logSuffix+cleanedSuffix, unix.O_RDWR|unix.O_CREAT|unix.O_TRUNC|l.dir.directFlag); err != nil {
@@ -121,7 +121,7 @@ func (c *Cleaned) Append(b batch.Batch) error {
 	}
 	seg.countTimestamp(b)
 	seg.addIndexEntry(b.LastOffset(), seg.size, len(b), c.cfg.IndexIntervalBytes)
-	seg.waiting = nil // a full index only makes lookups scan further
+	seg.pendingEntries = nil // a full index only makes lookups scan further
 	seg.size += int64(len(b))
 	seg.nextOffset = b.NextOffset()
 	return nil

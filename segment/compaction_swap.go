@@ -222,7 +222,7 @@ func (l *Log) retryUntilSpace(ctx context.Context, f func() error) error {
 			return err
 		}
 		l.dir.deleter.Expedite()
-		if !pause(ctx.Done(), lookAgain) {
+		if !pause(ctx.Done(), memoryPollInterval) {
 			return err
 		}
 	}

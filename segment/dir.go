@@ -33,8 +33,8 @@ const (
 	defaultSlabBytes      = 256 << 20
 	defaultRetentionCheck = 5 * time.Minute
 	defaultOpenFiles      = 4096
-	// openAtOnce is how many logs are opened at once: with little to read they wait for the disk most of the time.
-	openAtOnce = 16
+	// maxConcurrentOpens is how many logs are opened at once: with little to read they wait for the disk most of the time.
+	maxConcurrentOpens = 16
 )
 
 type topicPartition struct {
@@ -56,7 +56,7 @@ type Dir struct {
 	ioName      string
 	clean       bool   // the last process shut down cleanly
 	id          string // directory.id of meta.properties
-	nameless    bool   // it had none
+	missingID   bool   // it had none
 	// metadataDir is where the node's metadata log is, if not here; as meta.properties has it.
 	metadataDir string
 
@@ -99,8 +99,8 @@ type Dir struct {
 	// uncheckpointed is the bytes appended to any log since the last checkpoints of all.
 	uncheckpointed       atomic.Int64
 	memoryReclaimPending atomic.Bool   // wantMemory was called and not answered yet
-	opening              chan struct{} // holds a value for each log being opened
-	recovering           chan struct{} // and for each that has much to be read
+	openSlots            chan struct{} // holds a value for each log being opened
+	recoverySlots        chan struct{} // and for each that has much to be read
 	decompressionSlots   chan struct{} // and for each look-up by time that decompresses
 
 	mu   sync.Mutex
@@ -202,14 +202,14 @@ func (d *Dir) open() (err error) {
 	}
 	d.pool = slab.New(d.opts.SlabBytes)
 	mostLively, mostReading := fileLimits(d.opts.Dirs)
-	d.files = &handleCache{softLimit: min(mostReading, defaultOpenFiles), hardLimit: mostReading, loader: pagecache.NewLoader(), onOutOfFiles: d.wantFiles}
-	d.openLogs = openLogs{most: mostLively, logs: map[*Log]struct{}{}}
+	d.files = &handleCache{softLimit: min(mostReading, defaultOpenFiles), hardLimit: mostReading, loader: pagecache.NewLoader(), onOutOfFiles: d.reclaimFiles}
+	d.openLogs = openLogs{limit: mostLively, logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
-		d.openLogs.most = d.opts.MaxOpenLogs
+		d.openLogs.limit = d.opts.MaxOpenLogs
 	}
-	d.opening = make(chan struct{}, max(openAtOnce, d.opts.RecoveryThreads))
+	d.openSlots = make(chan struct{}, max(maxConcurrentOpens, d.opts.RecoveryThreads))
 	d.fileOpSlots = make(chan struct{}, maxFileOps)
-	d.recovering = make(chan struct{}, d.opts.RecoveryThreads)
+	d.recoverySlots = make(chan struct{}, d.opts.RecoveryThreads)
 	if d.decompressionSlots = d.opts.DecompressionSlots; d.decompressionSlots == nil {
 		d.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 	}
@@ -281,7 +281,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	d.logs[tp] = nil // taken; nobody else sees the log before it is recovered
 	d.mu.Unlock()
 	d.AwaitName(tp.topic, tp.partition)
-	d.opening <- struct{}{}
+	d.openSlots <- struct{}{}
 	var l *Log
 	err := d.space.RetryWithReserve(func() error {
 		l = create()
@@ -290,7 +290,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	if vfs.IsNoSpace(err) {
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
-	<-d.opening
+	<-d.openSlots
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil && d.closed.Load() {
@@ -338,8 +338,8 @@ func (d *Dir) forget(tp topicPartition, l *Log) {
 	}
 }
 
-// remember notes of which of the deleted logs the journal has something.
-func (d *Dir) remember(deleted []*deletion) {
+// noteDeletedInJournal notes of which of the deleted logs the journal has something.
+func (d *Dir) noteDeletedInJournal(deleted []*deletion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	live := d.journal.Live()
@@ -402,8 +402,8 @@ func (d *Dir) Usage() (totalBytes, usableBytes int64) {
 
 func (d *Dir) nowMs() int64 { return d.opts.Now().UnixMilli() }
 
-// wantMemory has slabs of idle logs given back, on the keeper. Called under a log's lock.
-func (d *Dir) wantMemory() {
+// reclaimMemory has slabs of idle logs given back, on the keeper. Called under a log's lock.
+func (d *Dir) reclaimMemory() {
 	if d.memoryReclaimPending.Swap(true) {
 		return
 	}

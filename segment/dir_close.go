@@ -54,7 +54,7 @@ func (d *Dir) Close() error {
 		if l.lifecycle == logAbandoned {
 			abandoned = true
 		} else if errors.Join(errs...) == nil && d.Err() == nil {
-			l.closedCleanly()
+			l.markClosedCleanly()
 		}
 	}
 	d.fileWorker.close()

@@ -7,17 +7,17 @@ import (
 
 // Intervals of housekeeping.
 const (
-	houseTick = time.Second
-	// idleSlab is how long after it was taken a slab of a log without unwritten data is given up.
-	idleSlab = 10 * time.Second
-	// idleTail is how long written slabs are kept as hot tail while memory is not wanted.
-	idleTail = time.Minute
-	// checkpointEvery is how long appended bytes wait for a checkpoint, at most.
-	checkpointEvery = 5 * time.Second
-	// hungryRetention is how often retention is applied while the disk is full, whatever its interval.
-	hungryRetention = 3 * time.Second
-	// expireEvery is how often silent producers are forgotten.
-	expireEvery = time.Minute
+	housekeepingInterval = time.Second
+	// slabIdleTimeout is how long after it was taken a slab of a log without unwritten data is given up.
+	slabIdleTimeout = 10 * time.Second
+	// hotTailTimeout is how long written slabs are kept as hot tail while memory is not wanted.
+	hotTailTimeout = time.Minute
+	// checkpointInterval is how long appended bytes wait for a checkpoint, at most.
+	checkpointInterval = 5 * time.Second
+	// diskFullRetentionInterval is how often retention is applied while the disk is full, whatever its interval.
+	diskFullRetentionInterval = 3 * time.Second
+	// producerExpiryInterval is how often silent producers are forgotten.
+	producerExpiryInterval = time.Minute
 )
 
 // housekeeping is the dir's clock: it asks others for work that is due.
@@ -42,18 +42,18 @@ func newHousekeeping(d *Dir) *housekeeping {
 
 func (h *housekeeping) run() {
 	defer close(h.done)
-	tick := time.NewTicker(houseTick)
+	tick := time.NewTicker(housekeepingInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-h.quit:
 			return
 		case <-h.wake:
-			h.dir.segmentCreator.again()
+			h.dir.segmentCreator.retry()
 			h.dir.space.Restore()
 			h.dir.evictIdle()
 		case now := <-tick.C:
-			h.turn(now)
+			h.tick(now)
 		}
 	}
 }
@@ -64,25 +64,25 @@ func (h *housekeeping) close() {
 	h.retaining <- struct{}{} // when the last pass is over
 }
 
-// turn does what is due.
+// tick does what is due.
 //
 // On a full disk nothing deleted is kept for its delay: readers hold what they read open, and a producer that is refused
 // is worth more than files that somebody might want back.
-func (h *housekeeping) turn(now time.Time) {
+func (h *housekeeping) tick(now time.Time) {
 	h.dir.checkFilesExist()
 	hungry := h.dir.space.ClearFull()
 	if hungry {
 		h.dir.deleter.Expedite()
 	}
-	h.dir.segmentCreator.again()
+	h.dir.segmentCreator.retry()
 	h.dir.space.Restore()
-	h.dir.pool.Trim(idleTail)
+	h.dir.pool.Trim(hotTailTimeout)
 	h.dir.checkStall()
-	checkpoint := due(&h.lastCheckpoint, now, checkpointEvery)
-	expire := due(&h.lastExpiry, now, expireEvery)
+	checkpoint := due(&h.lastCheckpoint, now, checkpointInterval)
+	expire := due(&h.lastExpiry, now, producerExpiryInterval)
 	interval := h.dir.opts.RetentionCheckInterval
 	if hungry {
-		interval = min(interval, hungryRetention)
+		interval = min(interval, diskFullRetentionInterval)
 	}
 	retain := interval > 0 && len(h.retaining) == 0 && due(&h.lastRetention, now, interval)
 	h.dir.evictIdle()
@@ -91,18 +91,18 @@ func (h *housekeeping) turn(now time.Time) {
 		logs = h.dir.all()
 	}
 	for _, l := range logs {
-		if l.tend(expire, hungry) && checkpoint {
+		if l.maintain(expire, hungry) && checkpoint {
 			h.dir.checkpointer.suggest()
 		}
 	}
 	if retain {
 		h.retaining <- struct{}{}
-		go h.retain(logs)
+		go h.applyRetention(logs)
 	}
 }
 
-// retain applies retention beside the turns: it flushes for each segment, and there may be thousands.
-func (h *housekeeping) retain(logs []*Log) {
+// applyRetention applies retention beside the turns: it flushes for each segment, and there may be thousands.
+func (h *housekeeping) applyRetention(logs []*Log) {
 	defer func() { <-h.retaining }()
 	for _, l := range logs {
 		if h.dir.closed.Load() {
@@ -121,20 +121,20 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 	return true
 }
 
-// tend looks after one log. It says whether a checkpoint would gain something.
-func (l *Log) tend(expire, hungry bool) (gain bool) {
+// maintain looks after one log. It says whether a checkpoint would gain something.
+func (l *Log) maintain(expire, hungry bool) (gain bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.canMaintain() || l.fileOp.running {
 		return false
 	}
 	now := l.dir.nowMs()
-	l.tail.releaseIdle(idleSlab)
-	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && passed(&seg.createdMs, now) > l.rollover.maxAgeMs(&l.cfg) {
+	l.tail.releaseIdle(slabIdleTimeout)
+	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.rollover.maxAgeMs(&l.cfg) {
 		if err := l.rollActive(now); err != nil {
 			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
 		}
-	} else if seg != nil && !l.compaction.swapping && l.overdue(seg, now) {
+	} else if seg != nil && !l.compaction.swapping && l.compactionOverdue(seg, now) {
 		if err := l.rollIdle(seg, now); err != nil {
 			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
 		}
@@ -146,7 +146,7 @@ func (l *Log) tend(expire, hungry bool) (gain bool) {
 	if hungry && !l.cfg.SpacePriority.UsesReserve() {
 		idle = idleTimeoutDiskFull
 	}
-	if passed(&l.rollover.lastAppendMs, now) > idle.Milliseconds() {
+	if elapsedMs(&l.rollover.lastAppendMs, now) > idle.Milliseconds() {
 		if l.checkpoint.recoveryPoint < l.end.Load() {
 			l.dir.checkpointer.suggest() // so that a start need not open it
 		} else {
@@ -156,9 +156,9 @@ func (l *Log) tend(expire, hungry bool) (gain bool) {
 	return l.checkpoint.bytesSinceCheckpoint > 0
 }
 
-// overdue says that a segment nobody appends to any more keeps records from being compacted for longer than they may wait. Under
+// compactionOverdue says that a segment nobody appends to any more keeps records from being compacted for longer than they may wait. Under
 // l.mu.
-func (l *Log) overdue(seg *segment, now int64) bool {
+func (l *Log) compactionOverdue(seg *segment, now int64) bool {
 	if !l.cfg.Compact || l.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.idle() || seg.rebuildingIndex || seg.size == 0 {
 		return false
 	}
@@ -169,9 +169,9 @@ func (l *Log) overdue(seg *segment, now int64) bool {
 	return now-since > l.rollover.maxAgeMs(&l.cfg)
 }
 
-// passed is how much time has passed since a moment, ms. If the clock was put back meanwhile, the moment is now: nothing waits
+// elapsedMs is how much time has passed since a moment, ms. If the clock was put back meanwhile, the moment is now: nothing waits
 // until the clock is there again.
-func passed(since *int64, now int64) int64 {
+func elapsedMs(since *int64, now int64) int64 {
 	*since = min(*since, now)
 	return now - *since
 }

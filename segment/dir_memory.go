@@ -9,10 +9,10 @@ import (
 
 // memoryWaiters lets those wait whose batches find no memory, until what is on its way to the disk has freed some.
 type memoryWaiters struct {
-	mu       sync.Mutex
-	coming   chan struct{} // closed when there is memory again; nil if nobody waits
-	since    time.Time     // when somebody first waited for that; zero if nobody has
-	timedOut bool          // that was too long ago
+	mu        sync.Mutex
+	available chan struct{} // closed when there is memory again; nil if nobody waits
+	since     time.Time     // when somebody first waited for that; zero if nobody has
+	timedOut  bool          // that was too long ago
 }
 
 // memoryWaitTimeout is how long memory is short before nobody waits for it any more.
@@ -25,26 +25,26 @@ func (r *memoryWaiters) wait() <-chan struct{} {
 	if r.timedOut {
 		return nil
 	}
-	if r.coming == nil {
-		r.coming = make(chan struct{})
+	if r.available == nil {
+		r.available = make(chan struct{})
 	}
 	if r.since.IsZero() {
 		r.since = time.Now()
 	}
-	return r.coming
+	return r.available
 }
 
-// look tells those who wait if there is memory.
-func (r *memoryWaiters) look(full func() bool) {
+// wakeIfAvailable tells those who wait if there is memory.
+func (r *memoryWaiters) wakeIfAvailable(full func() bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if (r.coming == nil && !r.timedOut) || full() {
+	if (r.available == nil && !r.timedOut) || full() {
 		return
 	}
 	r.since, r.timedOut = time.Time{}, false
-	if r.coming != nil {
-		close(r.coming)
-		r.coming = nil
+	if r.available != nil {
+		close(r.available)
+		r.available = nil
 	}
 }
 
@@ -61,11 +61,11 @@ func (r *memoryWaiters) giveUp() {
 func (d *Dir) memoryFull() bool { return d.pool.Pressure() >= slab.Full }
 
 const (
-	// lookAgain is how often memory is looked for that others than the writer have freed.
-	lookAgain = 100 * time.Millisecond
-	// breather is how long Append is left alone that was refused for something else than memory on its way to the disk: readers
+	// memoryPollInterval is how often memory is looked for that others than the writer have freed.
+	memoryPollInterval = 100 * time.Millisecond
+	// busyRetryDelay is how long Append is left alone that was refused for something else than memory on its way to the disk: readers
 	// hold it, or there are no descriptors.
-	breather = 5 * time.Millisecond
+	busyRetryDelay = 5 * time.Millisecond
 )
 
 // AwaitMemory waits after ErrBusy until another Append is worth trying, but no longer than most. False: it is not. When memory
@@ -73,16 +73,16 @@ const (
 func (l *Log) AwaitMemory(most time.Duration) bool {
 	d := l.dir
 	if !d.memoryFull() {
-		time.Sleep(min(breather, most))
+		time.Sleep(min(busyRetryDelay, most))
 		return true
 	}
 	end := time.Now().Add(most)
-	again := time.NewTicker(min(lookAgain, most))
+	again := time.NewTicker(min(memoryPollInterval, most))
 	defer again.Stop()
 	for {
 		coming := d.memoryWaiters.wait()
 		// Whoever freed some may have looked before that.
-		if d.memoryWaiters.look(d.memoryFull); !d.memoryFull() || d.offline() != nil {
+		if d.memoryWaiters.wakeIfAvailable(d.memoryFull); !d.memoryFull() || d.offline() != nil {
 			return true
 		}
 		if coming == nil {

@@ -13,7 +13,7 @@ func TestOnlyALongShortageSendsEverybodyAway(t *testing.T) {
 	if r.giveUp(); r.wait() != nil {
 		t.Error("others still wait")
 	}
-	r.look(func() bool { return false })
+	r.wakeIfAvailable(func() bool { return false })
 	if _, open := <-coming; open || r.timedOut {
 		t.Error("there is memory, and nobody is told")
 	}

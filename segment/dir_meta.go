@@ -32,9 +32,9 @@ const (
 	partitionMetaFile = "partition.metadata" // in each partition's directory
 )
 
-// lockPatience is how long the lock may be held yet by a process that was killed: until the kernel has done with its last writes,
+// lockTimeout is how long the lock may be held yet by a process that was killed: until the kernel has done with its last writes,
 // which would go over what the next one writes (uring.New).
-const lockPatience = 3 * time.Second
+const lockTimeout = 3 * time.Second
 
 // lockDir takes the dir for this process.
 func lockDir(dir string) (*os.File, error) {
@@ -42,7 +42,7 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	for end := time.Now().Add(lockPatience); ; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
 		if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
 			break
 		}
@@ -110,17 +110,17 @@ func (d *Dir) writeMeta(path string) error {
 	if err != nil {
 		return err
 	}
-	d.nameless = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return NamesPartition(e.Name()) && vfs.IsDir(d.opts.Path, e) })
+	d.missingID = slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return NamesPartition(e.Name()) && vfs.IsDir(d.opts.Path, e) })
 	return vfs.WriteAtomic(d.disk, path, d.meta())
 }
 
-// Nameless says that the dir has partitions and had no directory.id: its meta.properties was lost, or is of a Kafka that knew
+// MissingID says that the dir has partitions and had no directory.id: its meta.properties was lost, or is of a Kafka that knew
 // none. ID is a new one then, and is not written down before Name is called.
-func (d *Dir) Nameless() bool { return d.nameless }
+func (d *Dir) MissingID() bool { return d.missingID }
 
-// Name has a nameless dir known by an id from now on. Call it before the dir is used by others.
-func (d *Dir) Name(id string) error {
-	d.id, d.nameless = id, false
+// SetID has a nameless dir known by an id from now on. Call it before the dir is used by others.
+func (d *Dir) SetID(id string) error {
+	d.id, d.missingID = id, false
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
@@ -132,7 +132,7 @@ func (d *Dir) Holds(topic string, partition int32, id [16]byte) bool {
 
 func (d *Dir) meta() []byte {
 	b := fmt.Appendf(nil, "version=1\nnode.id=%d\ncluster.id=%s\n", d.opts.NodeID, d.opts.ClusterID)
-	if !d.nameless {
+	if !d.missingID {
 		b = fmt.Appendf(b, "directory.id=%s\n", d.id)
 	}
 	if d.metadataDir != "" {
@@ -147,9 +147,9 @@ const metadataDirKey = "millrace.metadata.log.dir"
 // MetadataDir is what NoteMetadataDir has written, "" if it was never called for this dir.
 func (d *Dir) MetadataDir() string { return d.metadataDir }
 
-// NoteMetadataDir writes down in which log dir the node has its metadata log. Where that one is missing at a start, its disk not
+// SetMetadataDir writes down in which log dir the node has its metadata log. Where that one is missing at a start, its disk not
 // mounted, this dir tells that there was one. Call it before the dir is used by others.
-func (d *Dir) NoteMetadataDir(path string) error {
+func (d *Dir) SetMetadataDir(path string) error {
 	if d.metadataDir == path {
 		return nil
 	}
@@ -197,14 +197,14 @@ func readProperties(path string) (map[string]string, error) {
 
 // checkPartitionMeta compares partition.metadata with the topic id, or writes it.
 func (l *Log) checkPartitionMeta() error {
-	err := l.takePartitionMeta()
+	err := l.verifyOrWritePartitionMeta()
 	if err == nil {
 		l.directory.metadataCtimeNs = mtimeNs(filepath.Join(l.path, partitionMetaFile))
 	}
 	return err
 }
 
-func (l *Log) takePartitionMeta() error {
+func (l *Log) verifyOrWritePartitionMeta() error {
 	path := filepath.Join(l.path, partitionMetaFile)
 	id := base64.RawURLEncoding.EncodeToString(l.opts.TopicID[:])
 	content := []byte("version: 0\ntopic_id: " + id)
@@ -247,9 +247,9 @@ func readTopicID(dir string) (id [16]byte, err error) {
 	return [16]byte(raw), nil
 }
 
-// DamagedTopicID says that what a directory gives as its topic id is the given one with a few bits or characters changed. Of two
+// CorruptTopicID says that what a directory gives as its topic id is the given one with a few bits or characters changed. Of two
 // random ids hardly a byte is the same.
-func DamagedTopicID(found, id [16]byte) bool {
+func CorruptTopicID(found, id [16]byte) bool {
 	wrong := 0
 	for i := range id {
 		if found[i] != id[i] {
@@ -282,8 +282,8 @@ func (d *Dir) Starts() (n int64, beside []string) {
 	return n, fields[1:]
 }
 
-// NoteStart notes that the dir sees start n of the node, beside others. It is on the disk when it returns.
-func (d *Dir) NoteStart(n int64, beside []string) error {
+// RecordStart notes that the dir sees start n of the node, beside others. It is on the disk when it returns.
+func (d *Dir) RecordStart(n int64, beside []string) error {
 	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, beside...), " "))
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, d.StartsFile(), content) })
 }

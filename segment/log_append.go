@@ -51,7 +51,7 @@ type afterAppend struct {
 }
 
 func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next afterAppend, err error) {
-	if err := l.writable(leaderEpoch); err != nil {
+	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
 	dup, err := l.producers.Check(b)
@@ -69,17 +69,17 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	last := base + int64(b.LastOffsetDelta())
 	seg, err := l.segmentFor(b, last, now)
 	if err == nil {
-		err = l.reserve(seg, b)
+		err = l.reserveMemory(seg, b)
 	}
 	if err != nil {
-		err = l.busyWithoutFiles(err)
+		err = l.busyIfOutOfFiles(err)
 		if errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace) {
 			l.producers.Expect(b, now)
 		}
 		return info, next, err
 	}
 	l.copyIn(seg, b, base, leaderEpoch)
-	l.account(seg, b, base, last, leaderEpoch, now)
+	l.recordAppend(seg, b, base, last, leaderEpoch, now)
 	next = l.scheduleWrite(seg)
 	info = AppendInfo{BaseOffset: base, LastOffset: last, LogStartOffset: l.start.Load(), AppendTimeMs: -1}
 	if b.IsLogAppendTime() {
@@ -88,15 +88,15 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	return info, next, nil
 }
 
-// reserve finds the memory for a batch. ErrBusy: it passes.
-func (l *Log) reserve(seg *segment, b batch.Batch) error {
+// reserveMemory finds the memory for a batch. ErrBusy: it passes.
+func (l *Log) reserveMemory(seg *segment, b batch.Batch) error {
 	if l.tail.reserve(seg, len(b)) {
 		return nil
 	}
 	if all := l.dir.pool.Stats().Budget; int64(len(b)) > all {
 		return fmt.Errorf("%w: %d bytes, and log.slab.bytes is %d", batch.ErrTooLarge, len(b), all)
 	}
-	l.dir.wantMemory()
+	l.dir.reclaimMemory()
 	return ErrBusy
 }
 
@@ -106,8 +106,8 @@ func (l *Log) appendsBlocked() bool {
 	return (l.truncating() || l.fileOp.running || seg != nil && seg.rebuildingIndex) && !l.lifecycle.closed()
 }
 
-// writable says why the log takes no batch now. From here on until the batch has its offsets nothing gives up l.mu.
-func (l *Log) writable(leaderEpoch int32) error {
+// checkAppendable says why the log takes no batch now. From here on until the batch has its offsets nothing gives up l.mu.
+func (l *Log) checkAppendable(leaderEpoch int32) error {
 	if l.appendsBlocked() {
 		return ErrWouldBlock
 	}
@@ -130,8 +130,8 @@ func (l *Log) copyIn(seg *segment, b batch.Batch, base int64, leaderEpoch int32)
 	l.tail.write(seg, seg.size+int64(len(head)), b[len(head):])
 }
 
-// account enters an appended batch everywhere: indexes, producers, epochs, sizes, counters.
-func (l *Log) account(seg *segment, b batch.Batch, base, last int64, leaderEpoch int32, now int64) {
+// recordAppend enters an appended batch everywhere: indexes, producers, epochs, sizes, counters.
+func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leaderEpoch int32, now int64) {
 	pos := seg.size
 	if seg.size == 0 {
 		seg.firstTimestamp = b.MaxTimestamp()

@@ -73,7 +73,7 @@ func (d *Dir) delete(list []*deletion) {
 		}
 		d.forget(topicPartition{x.log.topic, x.log.partition}, x.log)
 	}
-	d.remember(list)
+	d.noteDeletedInJournal(list)
 	list = slices.DeleteFunc(list, func(x *deletion) bool { return x.aside == "" })
 	if len(list) == 0 {
 		return
@@ -131,7 +131,7 @@ func (l *Log) setAside() (aside string, err error) {
 	l.mu.Unlock()
 	for _, s := range segments {
 		s.openMu.Lock()
-		s.shut = true
+		s.logDeleted = true
 		s.openMu.Unlock()
 	}
 	l.epochFile.mu.Lock() // nor may a checkpoint that writes epochs

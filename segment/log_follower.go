@@ -18,7 +18,7 @@ func (l *Log) AppendAsFollower(b batch.Batch) error {
 	if !b.ValidCRC() {
 		return fmt.Errorf("append to %s: %w: batch at offset %d", l.path, batch.ErrCorrupt, b.BaseOffset())
 	}
-	if err := l.bridge(b); err != nil {
+	if err := l.fillGapBefore(b); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -41,7 +41,7 @@ func (l *Log) AppendAsFollower(b batch.Batch) error {
 
 func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	base, last := b.BaseOffset(), b.LastOffset()
-	if err := l.writable(b.LeaderEpoch()); err != nil {
+	if err := l.checkAppendable(b.LeaderEpoch()); err != nil {
 		return next, err
 	}
 	if len(l.segments) == 0 && base < l.end.Load() && last >= l.end.Load() { // the start is inside the batch
@@ -53,13 +53,13 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	now := l.dir.nowMs()
 	seg, err := l.segmentFor(b, last, now)
 	if err != nil {
-		return next, l.busyWithoutFiles(err)
+		return next, l.busyIfOutOfFiles(err)
 	}
-	if err := l.reserve(seg, b); err != nil {
+	if err := l.reserveMemory(seg, b); err != nil {
 		return next, err
 	}
 	l.copyIn(seg, b, base, b.LeaderEpoch())
-	l.account(seg, b, base, last, b.LeaderEpoch(), now)
+	l.recordAppend(seg, b, base, last, b.LeaderEpoch(), now)
 	return l.scheduleWrite(seg), nil
 }
 
@@ -79,9 +79,9 @@ func (l *Log) beginAt(offset int64) {
 	l.durable.Store(offset)
 }
 
-// bridge appends batches without records where the gap before b does not fit into a segment: offsets in one are 32 bits
+// fillGapBefore appends batches without records where the gap before b does not fit into a segment: offsets in one are 32 bits
 // relative to its base, and a gap between two of them is taken for a lost one.
-func (l *Log) bridge(b batch.Batch) error {
+func (l *Log) fillGapBefore(b batch.Batch) error {
 	for b.LastOffset()-l.end.Load() > math.MaxInt32 {
 		l.mu.Lock()
 		end, epoch := l.end.Load(), l.epochs.Latest()

@@ -168,7 +168,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if err := vfs.SyncDir(disk, l.path); err != nil {
 		return err
 	}
-	l.closedCleanly()
+	l.markClosedCleanly()
 	l.dir.startOffsets.Set(l.topic, l.partition, start)
 	if err := l.dir.startOffsets.Write(); err != nil {
 		return err

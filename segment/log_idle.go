@@ -27,8 +27,8 @@ const evictBatchSize = 256
 
 // openLogs is the logs whose active segment is open: the ones housekeeping has to look after each second.
 type openLogs struct {
-	most  int         // there are to be at once
-	short atomic.Bool // the process was out of descriptors, however few there are
+	limit      int         // there are to be at once
+	outOfFiles atomic.Bool // the process was out of descriptors, however few there are
 
 	mu    sync.Mutex
 	logs  map[*Log]struct{}
@@ -41,12 +41,12 @@ func (v *openLogs) add(l *Log) (crowded bool) {
 	defer v.mu.Unlock()
 	v.logs[l] = struct{}{}
 	v.count.Store(int64(len(v.logs)))
-	return len(v.logs) > v.most*9/10
+	return len(v.logs) > v.limit*9/10
 }
 
 // admits says that the log may be one of them: it is, or there is room.
 func (v *openLogs) admits(l *Log) bool {
-	if v.count.Load() < int64(v.most) {
+	if v.count.Load() < int64(v.limit) {
 		return true
 	}
 	v.mu.Lock()
@@ -55,8 +55,8 @@ func (v *openLogs) admits(l *Log) bool {
 	return is
 }
 
-// many says that there are so many that none should have files for its next segment as well.
-func (v *openLogs) many() bool { return v.count.Load() > int64(v.most/8) }
+// crowded says that there are so many that none should have files for its next segment as well.
+func (v *openLogs) crowded() bool { return v.count.Load() > int64(v.limit/8) }
 
 func (v *openLogs) remove(l *Log) {
 	v.mu.Lock()
@@ -79,9 +79,9 @@ func (v *openLogs) list() []*Log {
 // readShare to files open for reading. The rest is for connections, for what is open for a moment, and for some thirty that
 // every node has.
 const (
-	openLogShare = 0.57
-	readShare    = 0.15
-	minOpenLogs  = 16
+	openLogShare  = 0.57
+	readFileShare = 0.15
+	minOpenLogs   = 16
 )
 
 // fileLimits is how many logs may be lively, and how many files open for reading, with dirs log dirs.
@@ -91,7 +91,7 @@ func fileLimits(dirs int) (logs, reading int) {
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) == nil && r.Cur < math.MaxInt32 {
 		share := float64(r.Cur) / float64(max(dirs, 1))
 		logs = max(int(share*openLogShare), minOpenLogs)
-		reading = max(int(share*readShare), minOpenLogs)
+		reading = max(int(share*readFileShare), minOpenLogs)
 	}
 	return logs, reading
 }
@@ -103,9 +103,9 @@ func MaxOpenLogs(dirs int) int {
 	return logs
 }
 
-// FilesForOne is how many segment files one reader should have open at once, on a node with that many log dirs: others could
+// MaxFilesPerReader is how many segment files one reader should have open at once, on a node with that many log dirs: others could
 // not read while it does not go on.
-func FilesForOne(dirs int) int {
+func MaxFilesPerReader(dirs int) int {
 	_, reading := fileLimits(dirs)
 	return max(reading/8, 1)
 }
@@ -130,8 +130,8 @@ func (l *Log) markOpen() {
 
 // evictIdle has the logs rest that were not appended to for longest, if too many are lively.
 func (d *Dir) evictIdle() {
-	logs, most := d.openLogs.list(), d.openLogs.most
-	if d.openLogs.short.Swap(false) {
+	logs, most := d.openLogs.list(), d.openLogs.limit
+	if d.openLogs.outOfFiles.Swap(false) {
 		most = min(most, len(logs)) // clients have the rest
 		d.files.closeUnused()
 	}
@@ -239,21 +239,21 @@ func (d *Dir) retryOnEMFILE(f func() error) error {
 		if pause == 256*time.Millisecond {
 			d.log.Warn("no open files left; segments wait for some", "dir", d.opts.Path, "err", err)
 		}
-		d.wantFiles()
+		d.reclaimFiles()
 		time.Sleep(pause)
 	}
 }
 
-// wantFiles has logs and readers give up descriptors that they can do without. Any lock may be held.
-func (d *Dir) wantFiles() {
-	d.openLogs.short.Store(true)
+// reclaimFiles has logs and readers give up descriptors that they can do without. Any lock may be held.
+func (d *Dir) reclaimFiles() {
+	d.openLogs.outOfFiles.Store(true)
 	d.housekeeping.wakeUp()
 }
 
-// busyWithoutFiles turns the lack of file descriptors into ErrBusy, and has other logs give up theirs.
-func (l *Log) busyWithoutFiles(err error) error {
+// busyIfOutOfFiles turns the lack of file descriptors into ErrBusy, and has other logs give up theirs.
+func (l *Log) busyIfOutOfFiles(err error) error {
 	if outOfFiles(err) {
-		l.dir.wantFiles()
+		l.dir.reclaimFiles()
 		return ErrBusy
 	}
 	return err

@@ -241,7 +241,7 @@ func (l *Log) readableFromFile(seg *segment, pos int64) int64 {
 // corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed.
 func (l *Log) corrupt(seg *segment, b badRange) error {
 	l.dir.stats.corruptReads.Add(1)
-	if !seg.reported.Swap(true) {
+	if !seg.corruptionLogged.Swap(true) {
 		l.dir.scrubber.suspect(l, seg)
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.from, "to", b.to,
 			"fromOffset", b.fromOffset, "toOffset", b.toOffset)

@@ -36,7 +36,7 @@ func (l *Log) open() error {
 	if err != nil {
 		return err
 	}
-	if err := l.dropUnborn(); err != nil {
+	if err := l.dropEmptyFirstSegment(); err != nil {
 		return err
 	}
 	if len(l.segments) > 0 {
@@ -51,9 +51,9 @@ func (l *Log) open() error {
 	return nil
 }
 
-// dropUnborn removes the first segment of a log if it is all there is and has nothing in it: nobody knows whether directory
+// dropEmptyFirstSegment removes the first segment of a log if it is all there is and has nothing in it: nobody knows whether directory
 // and partition.metadata are on the disk. The next append makes it anew, and then they are.
-func (l *Log) dropUnborn() error {
+func (l *Log) dropEmptyFirstSegment() error {
 	if len(l.segments) != 1 || l.segments[0].baseOffset != 0 || l.segments[0].size != 0 {
 		return nil
 	}
@@ -219,8 +219,8 @@ func (l *Log) closeCleanly() error {
 	return nil
 }
 
-// closedCleanly notes that all of the closed log is on the disk.
-func (l *Log) closedCleanly() {
+// markClosedCleanly notes that all of the closed log is on the disk.
+func (l *Log) markClosedCleanly() {
 	if l.directory.absent() {
 		return
 	}

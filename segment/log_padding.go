@@ -63,7 +63,7 @@ func (l *Log) limitBeforePadding(at batchLocation, limit mark, budget int64, blo
 		l.mu.Lock()
 		budget -= seg.size - pos
 		end, sealed, next := seg.nextOffset, seg.sealed(), l.nextSegment(seg)
-		if seg.unread {
+		if seg.endUnverified {
 			next = nil // collect stops here too
 		}
 		l.mu.Unlock()

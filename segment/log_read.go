@@ -154,7 +154,7 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 			}
 			end, last = min(end, at.pos+at.size), true
 		}
-		last = last || seg.unread // the next read checks for a gap after this segment
+		last = last || seg.endUnverified // the next read checks for a gap after this segment
 		if pos >= end {
 			seg = l.nextSegment(seg)
 			l.mu.Unlock()
@@ -232,7 +232,7 @@ func (d *Dir) UnderPressure() bool {
 // openToRead returns the segment's file with a reference for the caller. It opens the file if necessary and if block is
 // set.
 func (l *Log) openToRead(seg *segment, block bool) (*file, error) {
-	f := seg.held()
+	f := seg.retainHandle()
 	if f == nil {
 		var err error
 		if f, err = l.openByName(seg, block); err != nil {

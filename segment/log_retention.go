@@ -205,8 +205,8 @@ func (l *Log) tooOld(i int) (bool, error) {
 	ts := s.maxTimestamp
 	age := l.dir.opts.AgeMs(ts)
 	if age < 0 || ts < 0 {
-		if ts > l.dir.nowMs() && !s.warned {
-			s.warned = true
+		if ts > l.dir.nowMs() && !s.warnedOfFutureTimestamps {
+			s.warnedOfFutureTimestamps = true
 			l.dir.log.Warn("timestamps in the future; retention goes by the time of the last write", "file", s.path+logSuffix, "timestamp", ts)
 		}
 		var err error

@@ -23,7 +23,7 @@ func TestACompactedLogThatFellQuietRolls(t *testing.T) {
 	l.append(100)
 	l.comeToRest()
 	segments := func() int {
-		l.tend(false, false)
+		l.maintain(false, false)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return len(l.segments)

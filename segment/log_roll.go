@@ -140,7 +140,7 @@ func (l *Log) allocateAhead(seg *segment) {
 			seg.extending = true
 			l.dir.fileWorker.submitUrgent(func() { l.extendAhead(seg) })
 		}
-	} else if l.rollover.prepared == nil && !l.rollover.preparing && !l.dir.openLogs.many() {
+	} else if l.rollover.prepared == nil && !l.rollover.preparing && !l.dir.openLogs.crowded() {
 		l.rollover.preparing = true
 		l.dir.fileWorker.submitUrgent(l.prepareAhead)
 	}

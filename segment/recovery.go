@@ -190,7 +190,7 @@ func (l *Log) recoverSegment(i int, rp int64) error {
 		}
 		seg.size = fi.Size()
 		seg.nextOffset = l.segments[i+1].baseOffset
-		seg.unread = true
+		seg.endUnverified = true
 		l.markRecoveredSealed(seg)
 		return nil
 	}

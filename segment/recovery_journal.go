@@ -125,7 +125,7 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	last := entries[len(entries)-1].TopicID
-	if err == nil && DamagedTopicID(id, last) {
+	if err == nil && CorruptTopicID(id, last) {
 		err = fmt.Errorf("%w: topic id %x in %s, %x in the journal", ErrCorrupt, id, partitionMetaFile, last)
 	}
 	if errors.Is(err, ErrCorrupt) {

@@ -90,7 +90,7 @@ func (l *Log) manifestEntry(doomed map[string]bool) *manifestEntry {
 		s.segments = append(s.segments, manifestSegment{seg.baseOffset, seg.size})
 	}
 	last := l.segments[n-1]
-	if !last.timesKnown || last.rolled() || len(last.waiting) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
+	if !last.timesKnown || last.rolled() || len(last.pendingEntries) > 0 || l.end.Load() != max(last.nextOffset, l.start.Load()) {
 		return nil
 	}
 	if len(last.aborts.txns) > 0 {
@@ -148,7 +148,7 @@ func (l *Log) openFromManifest(s *manifestEntry) bool {
 		}
 		seg.size, seg.nextOffset = of.size, s.nextOffset
 		if i < len(segments)-1 {
-			seg.nextOffset, seg.unread = s.segments[i+1].base, true
+			seg.nextOffset, seg.endUnverified = s.segments[i+1].base, true
 		}
 		l.markRecoveredSealed(seg)
 		segments[i] = seg

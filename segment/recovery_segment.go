@@ -45,8 +45,8 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	begin := pos
 	if fileSize-pos > largeRecoveryBytes {
-		r.log.dir.recovering <- struct{}{}
-		defer func() { <-r.log.dir.recovering }()
+		r.log.dir.recoverySlots <- struct{}{}
+		defer func() { <-r.log.dir.recoverySlots }()
 	}
 	pos, least, err = r.walk(pos, least, fileSize)
 	if err != nil {
@@ -65,7 +65,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	if r.x == nil {
 		if r.hasSuccessor() {
-			seg.waiting = nil // the first look-up that finds space rebuilds them
+			seg.pendingEntries = nil // the first look-up that finds space rebuilds them
 		}
 		return nil
 	}

@@ -217,7 +217,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 // allowScrubRetry lets reads request another scrub of the segment after scrubRetryDelay.
 func (s *segment) allowScrubRetry() {
 	time.AfterFunc(scrubRetryDelay, func() {
-		s.reported.Store(false)
+		s.corruptionLogged.Store(false)
 		s.scrubRequested.Store(false)
 	})
 }

@@ -38,7 +38,7 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 		return nil, nil
 	}
 	seg.openMu.Lock() // during a compaction swap the path still names the old file
-	fd, err := -1, seg.nameless()
+	fd, err := -1, seg.checkPathValid()
 	if err == nil {
 		fd, err = vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
 	}

@@ -64,27 +64,27 @@ type segment struct {
 	// replaced: compaction put another segment in its place, under the same name. Its files are not opened any more; a
 	// reader starts over. Set with openMu and Log.mu held.
 	replaced atomic.Bool
-	// warned: timestamps in the future were logged.
-	warned bool
-	// unread: taken over as it was found. Its last batch may not be the one before the next segment, if files were lost.
-	unread bool
+	// warnedOfFutureTimestamps: timestamps in the future were logged.
+	warnedOfFutureTimestamps bool
+	// endUnverified: taken over as it was found. Its last batch may not be the one before the next segment, if files were lost.
+	endUnverified bool
 	// unsynced: recovery has found something in it that may not be on the disk, or has cut it.
 	unsynced bool
-	// reported: damage that a read met was logged.
-	reported atomic.Bool
+	// corruptionLogged: damage that a read met was logged.
+	corruptionLogged atomic.Bool
 
 	// handle is the file opened for reading, nil if it is not open. Swapped out by the handle cache.
 	handle atomic.Pointer[file]
 	listed bool // by the handle cache, under its mu
 
 	// indexes is nil until they are made or first used. waiting holds entries meanwhile (under Log.mu).
-	indexes    atomic.Pointer[indexes]
-	openMu     sync.Mutex // serialises opening indexes of a sealed segment and its handle
-	shut       bool       // the log is deleted, and its names may be a successor's. Under openMu
-	waiting    []indexEntry
-	indexBytes int  // allocated for the offset index
-	growAt     int  // with more entries than that the keeper is asked for larger indexes; MaxInt: it was
-	growing    bool // it is doing so; entries go to waiting
+	indexes        atomic.Pointer[indexes]
+	openMu         sync.Mutex // serialises opening indexes of a sealed segment and its handle
+	logDeleted     bool       // the log is deleted, and its names may be a successor's. Under openMu
+	pendingEntries []indexEntry
+	indexBytes     int  // allocated for the offset index
+	growAt         int  // with more entries than that the keeper is asked for larger indexes; MaxInt: it was
+	growing        bool // it is doing so; entries go to waiting
 
 	// bad are damaged ranges, ascending; written during recovery only. scrubbed replaces them once there are more: the
 	// list is not changed, but replaced by a longer one, under Log.mu, and read without.
@@ -134,8 +134,8 @@ func newSegment(dir string, baseOffset int64) *segment {
 // baseName is how Kafka names the files of a segment.
 func baseName(baseOffset int64) string { return fmt.Sprintf("%020d", baseOffset) }
 
-// held returns the file for reading with a reference for the caller, nil if it is not open.
-func (s *segment) held() *file {
+// retainHandle returns the file for reading with a reference for the caller, nil if it is not open.
+func (s *segment) retainHandle() *file {
 	if f := s.handle.Load(); f != nil && f.tryRetain() {
 		return f
 	}
@@ -145,7 +145,7 @@ func (s *segment) held() *file {
 // open returns the file for reading, with a reference for the caller. If it is not open and block is false it
 // answers ErrWouldBlock, since opening may have to read the directory.
 func (s *segment) open(files *handleCache, block bool) (*file, error) {
-	if f := s.held(); f != nil {
+	if f := s.retainHandle(); f != nil {
 		return f, nil
 	}
 	if !block {
@@ -153,10 +153,10 @@ func (s *segment) open(files *handleCache, block bool) (*file, error) {
 	}
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
-	if f := s.held(); f != nil { // another was first
+	if f := s.retainHandle(); f != nil { // another was first
 		return f, nil
 	}
-	if err := s.nameless(); err != nil {
+	if err := s.checkPathValid(); err != nil {
 		return nil, err
 	}
 	if err := files.makeRoom(); err != nil {
@@ -176,10 +176,10 @@ func (s *segment) open(files *handleCache, block bool) (*file, error) {
 	return f, nil
 }
 
-// nameless says why the segment's files must not be opened by their names any more, nil if they may. Under openMu.
-func (s *segment) nameless() error {
+// checkPathValid says why the segment's files must not be opened by their names any more, nil if they may. Under openMu.
+func (s *segment) checkPathValid() error {
 	switch {
-	case s.shut:
+	case s.logDeleted:
 		return ErrClosed
 	case s.replaced.Load():
 		return errReplaced

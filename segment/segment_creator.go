@@ -19,44 +19,44 @@ type pendingSegment struct {
 	log  *Log
 	seg  *segment
 	from string // present path of the file
-	// last: the dir is closing, and the reserve was given up for it.
-	last bool
+	// lastAttempt: the dir is closing, and the reserve was given up for it.
+	lastAttempt bool
 }
 
 // segmentCreator collects newcomers, so that the first appends to a thousand partitions share flushes.
 type segmentCreator struct {
 	dir *Dir
 
-	mu      sync.Mutex
-	waiting []pendingSegment
-	hungry  []pendingSegment // those that wait for space
-	closing bool             // there will be no space in time any more
-	seen    int              // how many waited at the last look
-	since   time.Time        // when the first look at them was
+	mu         sync.Mutex
+	waiting    []pendingSegment
+	noSpace    []pendingSegment // those that wait for space
+	closing    bool             // there will be no space in time any more
+	lastCount  int              // how many waited at the last look
+	batchBegan time.Time        // when the first look at them was
 }
 
 const (
-	// rushOf is how many newcomers between two looks are a rush, and others are waited for: each flush of new directory entries has all who
+	// minBatchGrowth is how many newcomers between two looks are a rush, and others are waited for: each flush of new directory entries has all who
 	// make some wait.
-	rushOf = 8
-	// rushLook is the time between looks.
-	rushLook = 5 * time.Millisecond
-	// longestRush is how long the first one waits for others at most.
-	longestRush = 200 * time.Millisecond
+	minBatchGrowth = 8
+	// batchPollInterval is the time between looks.
+	batchPollInterval = 5 * time.Millisecond
+	// maxBatchWindow is how long the first one waits for others at most.
+	maxBatchWindow = 200 * time.Millisecond
 )
 
-// rushed says that more newcomers are coming in, and has the keeper look again. Under mu.
-func (n *segmentCreator) rushed() bool {
-	now, more := time.Now(), len(n.waiting)-n.seen
-	if n.seen == 0 {
-		n.since = now
+// keepBatching says that more newcomers are coming in, and has the keeper look again. Under mu.
+func (n *segmentCreator) keepBatching() bool {
+	now, more := time.Now(), len(n.waiting)-n.lastCount
+	if n.lastCount == 0 {
+		n.batchBegan = now
 	}
-	if more < rushOf || n.closing || now.Sub(n.since) > longestRush {
-		n.seen = 0
+	if more < minBatchGrowth || n.closing || now.Sub(n.batchBegan) > maxBatchWindow {
+		n.lastCount = 0
 		return false
 	}
-	n.seen = len(n.waiting)
-	time.AfterFunc(rushLook, func() { n.dir.fileWorker.submitUrgent(n.run) })
+	n.lastCount = len(n.waiting)
+	time.AfterFunc(batchPollInterval, func() { n.dir.fileWorker.submitUrgent(n.run) })
 	return true
 }
 
@@ -75,7 +75,7 @@ func (n *segmentCreator) add(c pendingSegment) {
 // behind offsets that consumers still have to read.
 func (n *segmentCreator) run() {
 	n.mu.Lock()
-	if n.rushed() {
+	if n.keepBatching() {
 		n.mu.Unlock()
 		return
 	}
@@ -92,14 +92,14 @@ func (n *segmentCreator) run() {
 	}
 	logs := slices.Collect(maps.Keys(byLog))
 	_ = vfs.Parallel(len(logs), func(k int) error {
-		next := logs[k].unnamed()
+		next := logs[k].segmentsAwaitingName()
 		for _, i := range byLog[logs[k]] {
 			if len(next) > 0 && next[0] != batch[i].seg {
 				errs[i] = unix.ENOSPC // it waits for another
 				continue
 			}
 			errs[i] = n.dir.retryOnEMFILE(func() (err error) {
-				fresh[i], err = batch[i].name(!together)
+				fresh[i], err = batch[i].rename(!together)
 				return err
 			})
 			if errs[i] == nil && len(next) > 0 {
@@ -119,29 +119,29 @@ func (n *segmentCreator) run() {
 			errs[i] = rootErr
 		}
 		if vfs.IsNoSpace(errs[i]) {
-			n.putOff(c)
+			n.retryLater(c)
 		} else {
-			c.named(errs[i])
+			c.finish(errs[i])
 		}
 	}
 }
 
-// putOff keeps a newcomer until there may be space: what was appended to it is not acknowledged meanwhile. Nothing has
+// retryLater keeps a newcomer until there may be space: what was appended to it is not acknowledged meanwhile. Nothing has
 // failed that would take the dir offline.
-func (n *segmentCreator) putOff(c pendingSegment) {
+func (n *segmentCreator) retryLater(c pendingSegment) {
 	n.dir.space.NoteFull()
 	n.mu.Lock()
 	closing := n.closing
 	if !closing {
-		n.hungry = append(n.hungry, c)
+		n.noSpace = append(n.noSpace, c)
 	}
 	n.mu.Unlock()
 	switch {
 	case !closing:
-	case c.last:
+	case c.lastAttempt:
 		c.abandon() // which takes the log's lock, and that comes first
 	default:
-		c.last = true
+		c.lastAttempt = true
 		n.dir.space.Release()
 		n.add(c)
 	}
@@ -153,23 +153,23 @@ func (n *segmentCreator) close() {
 	n.mu.Lock()
 	n.closing = true
 	n.mu.Unlock()
-	n.again()
+	n.retry()
 }
 
-// again has the keeper try those that were put off. Called by housekeeping.
-func (n *segmentCreator) again() {
+// retry has the keeper try those that were put off. Called by housekeeping.
+func (n *segmentCreator) retry() {
 	n.mu.Lock()
-	retry := len(n.hungry) > 0
-	n.waiting = append(n.waiting, n.hungry...)
-	n.hungry = nil
+	retry := len(n.noSpace) > 0
+	n.waiting = append(n.waiting, n.noSpace...)
+	n.noSpace = nil
 	n.mu.Unlock()
 	if retry {
 		n.dir.fileWorker.submitUrgent(n.run)
 	}
 }
 
-// unnamed lists the segments that wait for their names, in order; none if the log is closed.
-func (l *Log) unnamed() (waiting []*segment) {
+// segmentsAwaitingName lists the segments that wait for their names, in order; none if the log is closed.
+func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := len(l.segments) - 1; i >= 0 && !l.segments[i].sealed() && !l.lifecycle.closed(); i-- {
@@ -181,9 +181,9 @@ func (l *Log) unnamed() (waiting []*segment) {
 	return waiting
 }
 
-// name gives the file its name and makes the log's directory durable, unless sync is false. fresh: the dir's own entry has to
+// rename gives the file its name and makes the log's directory durable, unless sync is false. fresh: the dir's own entry has to
 // follow.
-func (c *pendingSegment) name(sync bool) (fresh bool, err error) {
+func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	l := c.log
 	l.mu.Lock()
 	path, gone, fresh := c.seg.path, l.lifecycle.closed() || c.seg.dropped, !l.directory.durable()
@@ -208,8 +208,8 @@ func (c *pendingSegment) name(sync bool) (fresh bool, err error) {
 	return fresh, vfs.SyncDir(l.dir.disk, filepath.Dir(path))
 }
 
-// named lets the writer begin, or takes the dir offline because files cannot be made in it.
-func (c pendingSegment) named(err error) {
+// finish lets the writer begin, or takes the dir offline because files cannot be made in it.
+func (c pendingSegment) finish(err error) {
 	l := c.log
 	l.mu.Lock()
 	gone := l.lifecycle.closed() || c.seg.dropped

@@ -25,12 +25,12 @@ const (
 
 // takeIndexes makes x the segment's indexes and enters what waited. What finds no room goes on waiting, for larger ones.
 func (s *segment) takeIndexes(x *indexes, bytes int) {
-	for len(s.waiting) > 0 && !x.full() {
-		x.add(s.waiting[0])
-		s.waiting = s.waiting[1:]
+	for len(s.pendingEntries) > 0 && !x.full() {
+		x.add(s.pendingEntries[0])
+		s.pendingEntries = s.pendingEntries[1:]
 	}
-	if len(s.waiting) == 0 {
-		s.waiting = nil
+	if len(s.pendingEntries) == 0 {
+		s.pendingEntries = nil
 	}
 	s.indexBytes = bytes
 	s.growing, s.growAt = false, bytes/8/2
@@ -246,12 +246,12 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 	if x := seg.indexes.Load(); x != nil {
 		return x, nil
 	}
-	if err := seg.nameless(); err != nil {
+	if err := seg.checkPathValid(); err != nil {
 		return nil, err
 	}
 	x, err := openIndexes(seg.path, seg.baseOffset, sealed)
 	if outOfFiles(err) { // says nothing about the index
-		l.dir.wantFiles()
+		l.dir.reclaimFiles()
 		return nil, err
 	}
 	if err == nil && l.lacksEntries(seg, x) {
@@ -268,11 +268,11 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		}
 		return x, nil
 	}
-	return l.adopt(seg, x), nil
+	return l.installIndexes(seg, x), nil
 }
 
-// adopt makes x the indexes of a segment that is not written, and returns those that are. seg.openMu is held.
-func (l *Log) adopt(seg *segment, x *indexes) *indexes {
+// installIndexes makes x the indexes of a segment that is not written, and returns those that are. seg.openMu is held.
+func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !seg.sealed() && !seg.idle() { // appended to again
@@ -292,7 +292,7 @@ func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) 
 		e := indexEntry{last, uint32(pos), s.maxTimestamp, s.maxTimestampAt}
 		x := s.indexes.Load()
 		if x == nil || s.growing || x.full() {
-			s.waiting = append(s.waiting, e)
+			s.pendingEntries = append(s.pendingEntries, e)
 		} else {
 			x.add(e)
 		}
@@ -305,7 +305,7 @@ func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) 
 
 // indexEntries is how many entries the segment's indexes have, or would have if there were room.
 func (s *segment) indexEntries() int {
-	n := len(s.waiting)
+	n := len(s.pendingEntries)
 	if x := s.indexes.Load(); x != nil {
 		n += max(x.offsets.Entries(), x.times.Entries())
 	}

@@ -163,7 +163,7 @@ func (l *Log) mendIndexes(seg *segment) (*indexes, error) {
 	l.mu.Unlock()
 	x, err := l.rebuildIndexes(seg)
 	if err == nil {
-		x = l.adopt(seg, x)
+		x = l.installIndexes(seg, x)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -207,7 +207,7 @@ func (l *Log) indexIsBad(seg *segment) {
 	}
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
-	if seg.nameless() != nil {
+	if seg.checkPathValid() != nil {
 		return
 	}
 	l.dir.log.Warn("index does not match the log, rebuilding it", "file", seg.path)

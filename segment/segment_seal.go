@@ -12,7 +12,7 @@ import (
 func (l *Log) sealWhenWritten(seg *segment) {
 	if seg.state == segmentRolled && !seg.dropped && seg.written == seg.size {
 		seg.setState(segmentSealing)
-		if len(seg.waiting) > 0 { // for larger indexes, which the keeper makes before it seals them
+		if len(seg.pendingEntries) > 0 { // for larger indexes, which the keeper makes before it seals them
 			l.dir.fileWorker.submitUrgent(func() { l.growIndexes(seg) })
 		}
 		l.dir.fileWorker.submit(func() { l.seal(seg) })
@@ -49,7 +49,7 @@ func (l *Log) seal(seg *segment) {
 	seg.setState(segmentSealed)
 	seg.allocated, seg.durablePos, seg.flushed = seg.size, seg.size, seg.size
 	seg.journalOnly = journalExtents{}
-	seg.waiting = nil // if they found no space even now, the index is sparser at its end
+	seg.pendingEntries = nil // if they found no space even now, the index is sparser at its end
 	seg.closeOut()
 	if l.durable.Load() < seg.nextOffset {
 		owed = l.flushedTo(seg.nextOffset) // an Async log: nothing else flushed it

@@ -187,7 +187,7 @@ func (w *writer) takeDone() {
 		}
 		w.done[i] = nil
 	}
-	w.dir.memoryWaiters.look(w.dir.memoryFull)
+	w.dir.memoryWaiters.wakeIfAvailable(w.dir.memoryFull)
 }
 
 // mustNotSleep reports whether work arrived before sleeping was set, in which case no wakeup will follow.

@@ -70,7 +70,7 @@ func New(o Options) *Service {
 		now:              o.Now,
 		working:          o.Unpacking,
 		fetchBudgetBytes: cmp.Or(o.FetchBudgetBytes, 8<<20),
-		filesPerFetch:    segment.FilesForOne(o.LogDirs),
+		filesPerFetch:    segment.MaxFilesPerReader(o.LogDirs),
 		sessions:         newSessionCache(o.SessionSlots),
 	}
 	if s.working == nil {
