@@ -60,10 +60,10 @@ type Batch []byte
 
 func (b Batch) BaseOffset() int64 { return int64(binary.BigEndian.Uint64(b[posBaseOffset:])) }
 
-// Length is the length field: bytes after it.
+// Length returns the length field, which counts the bytes that follow it.
 func (b Batch) Length() int32 { return int32(binary.BigEndian.Uint32(b[posLength:])) }
 
-// Size is the size in bytes of the whole batch by its length field.
+// Size returns the size in bytes of the whole batch, according to its length field.
 func (b Batch) Size() int              { return int(b.Length()) + LogOverhead }
 func (b Batch) LeaderEpoch() int32     { return int32(binary.BigEndian.Uint32(b[posLeaderEpoch:])) }
 func (b Batch) Magic() int8            { return int8(b[posMagic]) }
@@ -88,8 +88,7 @@ func (b Batch) Records() []byte        { return b[HeaderSize:b.Size()] }
 func (b Batch) SetBaseOffset(o int64)  { binary.BigEndian.PutUint64(b[posBaseOffset:], uint64(o)) }
 func (b Batch) SetLeaderEpoch(e int32) { binary.BigEndian.PutUint32(b[posLeaderEpoch:], uint32(e)) }
 
-// LastSequence is the sequence number of the last record; sequences wrap from
-// 2^31-1 to 0.
+// LastSequence returns the sequence number of the last record. Sequence numbers wrap from 2^31-1 to 0.
 func (b Batch) LastSequence() int32 {
 	return IncrementSequence(b.BaseSequence(), b.LastOffsetDelta())
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A few KiB that become 3 MiB.
-func TestBombsAreDefused(t *testing.T) {
+func TestDecompressionStopsAtTheLimit(t *testing.T) {
 	zeros := make([]byte, 3<<20)
 	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
 		packed, err := appendCompressed(nil, codec, DefaultLevel, zeros)

@@ -6,9 +6,8 @@ import (
 	"math"
 )
 
-// Builder makes one batch out of records. Set the fields, Add records, then Build;
-// Reset makes it ready for the next batch and keeps its memory. It is for one
-// goroutine.
+// Builder builds a batch from records. Set the fields, call Add for each record, then call Build. Reset prepares it for
+// the next batch and keeps its memory. A Builder is not safe for concurrent use.
 type Builder struct {
 	BaseOffset  int64
 	LeaderEpoch int32 // the log sets it when it appends
@@ -30,7 +29,7 @@ type Builder struct {
 	maxTimestamp  int64
 }
 
-// NewBuilder makes a builder of uncompressed batches without producer.
+// NewBuilder returns a Builder of uncompressed batches without a producer ID.
 func NewBuilder() *Builder {
 	return &Builder{
 		Level:         DefaultLevel,
@@ -41,8 +40,7 @@ func NewBuilder() *Builder {
 	}
 }
 
-// Add adds a record; nil key or value is null. It copies what it is given.
-// timestamp is in milliseconds, NoTimestamp for none.
+// Add copies a record into the batch. A nil key or value is null. timestamp is in milliseconds, or NoTimestamp.
 func (w *Builder) Add(timestamp int64, key, value []byte, headers ...Header) {
 	if w.count == 0 {
 		w.baseTimestamp, w.maxTimestamp = timestamp, timestamp
@@ -52,17 +50,17 @@ func (w *Builder) Add(timestamp int64, key, value []byte, headers ...Header) {
 	w.count++
 }
 
-// Len is the number of records.
+// Len returns the number of records.
 func (w *Builder) Len() int { return int(w.count) }
 
-// Size is the size in bytes of the batch before compression.
+// Size returns the size in bytes of the batch before compression.
 func (w *Builder) Size() int { return HeaderSize + len(w.records) }
 
-// Reset drops the records; the exported fields stay.
+// Reset removes the records and keeps the exported fields.
 func (w *Builder) Reset() { w.records, w.count = w.records[:0], 0 }
 
-// Build appends the batch to dst and returns the batch alone. It fails without
-// records, above 2 GiB, and for a codec or level that does not exist.
+// Build appends the batch to dst and returns only the batch. It fails if there are no records, if the batch exceeds 2
+// GiB, or if the codec or level is invalid.
 func (w *Builder) Build(dst []byte) (Batch, error) {
 	if w.count == 0 {
 		return nil, fmt.Errorf("build batch: no records")
@@ -75,7 +73,7 @@ func (w *Builder) Build(dst []byte) (Batch, error) {
 	}
 	b := Batch(dst[start:])
 	if len(b) > math.MaxInt32 {
-		return nil, fmt.Errorf("build batch: %d bytes", len(b))
+		return nil, fmt.Errorf("build batch: %d bytes exceed 2 GiB", len(b))
 	}
 	attrs := uint16(w.Codec)
 	if w.Transactional {

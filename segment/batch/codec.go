@@ -2,7 +2,7 @@ package batch
 
 import "strconv"
 
-// The names of Kafka's configuration, by codec.
+// codecNames holds the name of each codec in Kafka's configs.
 var codecNames = [...]string{None: "none", Gzip: "gzip", Snappy: "snappy", LZ4: "lz4", Zstd: "zstd"}
 
 func (c Codec) String() string {

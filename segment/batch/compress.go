@@ -12,17 +12,15 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// DefaultLevel asks for the default of the codec, as Kafka's compression.*.level
-// options have it: gzip -1, lz4 9, zstd 3.
+// DefaultLevel selects the default of Kafka's compression.*.level config for the codec: gzip -1, lz4 9, zstd 3.
 const DefaultLevel = -1 << 31
 
-// xerialBlock is how much snappy-java compresses at once.
+// xerialBlock is the uncompressed block size of snappy-java.
 const xerialBlock = 32 << 10
 
-// Recompress appends b to dst with its records in another codec at a level of
-// compression.gzip.level, compression.lz4.level or compression.zstd.level; the
-// rest of the header is kept and the CRC set. limit bounds the decompressed size,
-// ErrBomb beyond it.
+// Recompress appends b to dst with its records in another codec, and returns the new batch. level has the meaning of
+// the codec's compression.*.level config. The other header fields are kept and the CRC is recomputed. Recompress fails
+// with ErrBomb if b decompresses to more than limit bytes.
 func Recompress(dst []byte, b Batch, codec Codec, level, limit int) (Batch, error) {
 	records := b.Records()
 	if c := b.Codec(); c != None {
@@ -45,7 +43,7 @@ func Recompress(dst []byte, b Batch, codec Codec, level, limit int) (Batch, erro
 	return out, nil
 }
 
-// finish sets length and CRC of a batch that fills b.
+// finish sets the length and CRC of a batch that occupies all of b.
 func (b Batch) finish() {
 	binary.BigEndian.PutUint32(b[posLength:], uint32(len(b)-LogOverhead))
 	b.FixCRC()
@@ -68,7 +66,7 @@ func appendCompressed(dst []byte, codec Codec, level int, src []byte) ([]byte, e
 	return nil, fmt.Errorf("%w: %d", ErrUnsupportedCodec, codec)
 }
 
-// gzipWriters has a pool for each level from -1 on.
+// gzipWriters has one pool for each level, starting at -1.
 var gzipWriters [gzip.BestCompression + 2]sync.Pool
 
 func appendGzip(dst []byte, level int, src []byte) ([]byte, error) {
@@ -76,7 +74,7 @@ func appendGzip(dst []byte, level int, src []byte) ([]byte, error) {
 		level = gzip.DefaultCompression
 	}
 	if level < gzip.DefaultCompression || level > gzip.BestCompression {
-		return nil, fmt.Errorf("compress gzip: level %d", level)
+		return nil, fmt.Errorf("compress gzip: invalid level %d", level)
 	}
 	out := bytes.NewBuffer(dst)
 	pool := &gzipWriters[level+1]
@@ -98,8 +96,8 @@ func appendGzip(dst []byte, level int, src []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// appendSnappy writes xerial framing with 32 KiB blocks, as Java producers do: the
-// Java consumer reads raw blocks, too, but some clients know only this.
+// appendSnappy writes xerial framing with 32 KiB blocks, as Java producers do. The Java consumer also reads raw blocks,
+// but some clients read only this framing.
 func appendSnappy(dst, src []byte) []byte {
 	dst = append(dst, xerialHeader...)
 	for len(src) > 0 {
@@ -116,8 +114,7 @@ func appendSnappy(dst, src []byte) []byte {
 
 var lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
 
-// lz4Level maps Kafka's levels 1 to 17 to those of the library: both trade time
-// for size in steps, and 9 is Kafka's default.
+// lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. Kafka's default is 9.
 func lz4Level(level int) lz4.CompressionLevel {
 	if level <= 1 {
 		return lz4.Fast
@@ -149,8 +146,8 @@ func appendLZ4(dst []byte, level int, src []byte) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// zstdEncoders has an encoder for each of the library's levels, made when first
-// used; each serves all goroutines.
+// zstdEncoders has an encoder for each of the library's levels. Each is created on first use and shared by all
+// goroutines.
 var zstdEncoders [zstd.SpeedBestCompression + 1]struct {
 	once sync.Once
 	enc  *zstd.Encoder

@@ -185,8 +185,8 @@ func isOneLZ4Frame(src []byte) bool {
 	return false
 }
 
-// zstdDecoders holds decoders that serve one goroutine at a time. The window limit is zstd's own default, which level 22
-// needs. Decoding into a slice allocates no window.
+// zstdDecoders holds decoders that serve one goroutine at a time. The window limit is zstd's own default, which level
+// 22 needs. Decoding into a slice allocates no window.
 var zstdDecoders = sync.Pool{New: func() any {
 	d, err := zstd.NewReader(nil,
 		zstd.WithDecoderConcurrency(1),

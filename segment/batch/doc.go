@@ -1,29 +1,26 @@
-// Package batch is record batch v2 (KIP-98, magic 2) as a view over bytes.
+// Package batch reads, validates and builds record batches in message format v2 (KIP-98, magic 2).
 //
-// A Batch is a slice that holds exactly one batch as it is on the wire and in a
-// segment. Nothing here copies or owns memory: a view lives as long as the bytes
-// under it. All functions may be called from any goroutine that may read (for the
-// setters: write) those bytes.
+// A Batch is a slice that holds exactly one batch, in the form it has on the wire and in a segment. Batches and Records
+// are views: they own no memory and are valid as long as the underlying bytes are. Any goroutine may call any function,
+// provided that it may read those bytes or, for a setter, write them.
 //
 //	baseOffset int64 | length int32 | leaderEpoch int32 | magic int8 | crc uint32 |
 //	attributes int16 | lastOffsetDelta int32 | baseTimestamp int64 | maxTimestamp int64 |
 //	producerID int64 | producerEpoch int16 | baseSequence int32 | count int32 | records
 //
-// The CRC (CRC-32C) covers everything from attributes to the end, so base offset
-// and leader epoch are patched in place without touching it.
+// The CRC-32C covers everything from attributes to the end, so the base offset and the leader epoch can be changed in
+// place without recomputing it.
 //
-// # What is checked where
+// # Validation
 //
-//   - Validate, on the event loop, for what a producer sent: header and CRC, one pass
-//     over the bytes. After it all accessors are safe and the count is plausible.
-//   - ValidateRecords, for the rules of the topic: walks the records of an
-//     uncompressed batch, and decompresses a compressed one only if a rule cannot be
-//     decided by the header (NeedsDecompression: then not on the loop).
-//   - Next and All, for bytes read from a segment or sent by a leader: lengths only.
-//     The reader checks the CRC with ValidCRC and the offsets by what it expects.
+//   - Validate checks the framing, header and CRC of a producer's batch. Afterwards all accessors are safe.
+//   - ValidateRecords checks the structure of every record and the rules of the topic, for every codec.
+//   - Next and All split bytes from a segment or a leader into batches, and check only length and magic. The caller
+//     checks the CRC and the offsets.
 //
-// A compressed batch is otherwise stored as it came; that its records decompress is
-// the producer's affair, as far as the first bytes do not betray another codec. All
-// decompression is bounded by the caller, and no size found in the input is
-// believed.
+// # Compression
+//
+// ValidateRecords, Records, ForEach, Recompress and Retain decompress a compressed batch into a pooled buffer. That
+// takes too long for an event loop. The caller limits the decompressed size, and sizes declared in the input are not
+// trusted.
 package batch

@@ -5,29 +5,27 @@ import (
 	"fmt"
 )
 
-// Why a batch is refused, named for the protocol error that each becomes at the
-// broker's edge. They come wrapped with the reason.
+// Reasons to reject a batch. They are returned wrapped with details, and the broker maps them to the protocol errors
+// named here.
 var (
-	// ErrCorrupt: CORRUPT_MESSAGE. The CRC is wrong, or lengths lie.
+	// ErrCorrupt means that the CRC or a length field is wrong (CORRUPT_MESSAGE).
 	ErrCorrupt = errors.New("corrupt batch")
-	// ErrInvalidRecord: INVALID_RECORD. The bytes are whole but say what no producer
-	// may say.
+	// ErrInvalidRecord means that the bytes arrived intact but are not a batch that a producer may send
+	// (INVALID_RECORD).
 	ErrInvalidRecord = errors.New("invalid record")
-	// ErrNotOneBatch is a record set with no batch in it, or with several. It is
-	// ErrInvalidRecord, too.
+	// ErrNotOneBatch means that a record set holds no batch, or several. It matches ErrInvalidRecord.
 	ErrNotOneBatch = fmt.Errorf("%w: not exactly one batch", ErrInvalidRecord)
-	// ErrUnsupportedMagic is a message format before v2. Kafka 4.4 answers
-	// INVALID_RECORD to it, so errors.Is(err, ErrInvalidRecord) holds, too.
+	// ErrUnsupportedMagic means a message format older than v2. It matches ErrInvalidRecord, which Kafka 4.4 returns.
 	ErrUnsupportedMagic = fmt.Errorf("%w: unsupported magic", ErrInvalidRecord)
-	// ErrUnsupportedCodec: UNSUPPORTED_COMPRESSION_TYPE.
+	// ErrUnsupportedCodec means that the attributes name an unknown codec (UNSUPPORTED_COMPRESSION_TYPE).
 	ErrUnsupportedCodec = errors.New("unsupported compression type")
-	// ErrTooLarge: MESSAGE_TOO_LARGE.
+	// ErrTooLarge means that the batch exceeds a size limit (MESSAGE_TOO_LARGE).
 	ErrTooLarge = errors.New("batch too large")
-	// ErrInvalidTimestamp: INVALID_TIMESTAMP.
+	// ErrInvalidTimestamp means that a timestamp or the timestamp type is not allowed (INVALID_TIMESTAMP).
 	ErrInvalidTimestamp = errors.New("invalid timestamp")
-	// ErrBomb means that a batch decompresses to more than the limit. It is refused
-	// like a batch that is too large.
-	ErrBomb = fmt.Errorf("%w: decompresses beyond the limit", ErrTooLarge)
-	// ErrShort means that the bytes end inside the batch.
-	ErrShort = errors.New("batch is cut short")
+	// ErrBomb means that a batch decompresses to more than the limit, as a decompression bomb does. It matches
+	// ErrTooLarge.
+	ErrBomb = fmt.Errorf("%w: decompressed size exceeds the limit", ErrTooLarge)
+	// ErrShort means that the input ends inside the batch.
+	ErrShort = errors.New("truncated batch")
 )

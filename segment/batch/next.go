@@ -6,16 +6,14 @@ import (
 	"iter"
 )
 
-// minLength is the smallest length field: a batch of no records.
+// minLength is the length field of a batch without records.
 const minLength = HeaderSize - LogOverhead
 
-// Next returns the batch at the front of b and its size in bytes. It looks at
-// length and magic only; CRC and contents are as they may be.
+// Next returns the first batch in b and its size in bytes. It checks only the length and the magic.
 //
-// io.EOF: b is empty. ErrShort: b ends inside the batch; size is what it needs, as
-// far as that is known yet, and may be absurd, up to 2 GiB: the caller compares it
-// with what there can be before making room. ErrCorrupt: no batch starts here
-// (zeros included).
+// It returns io.EOF if b is empty, and ErrCorrupt if b does not start with a batch, for example if it holds zeros. It
+// returns ErrShort if b ends inside the batch. size is then the number of bytes known to be needed. That number comes
+// from the input and may be up to 2 GiB, so the caller must check it before allocating.
 func Next(b []byte) (first Batch, size int, err error) {
 	if len(b) == 0 {
 		return nil, 0, io.EOF
@@ -25,10 +23,10 @@ func Next(b []byte) (first Batch, size int, err error) {
 	}
 	h := Batch(b[:HeaderSize])
 	if n := h.Length(); n < minLength {
-		return nil, 0, fmt.Errorf("%w: length %d", ErrCorrupt, n)
+		return nil, 0, fmt.Errorf("%w: invalid length %d", ErrCorrupt, n)
 	}
 	if m := h.Magic(); m != 2 {
-		return nil, 0, fmt.Errorf("%w: magic %d", ErrCorrupt, m)
+		return nil, 0, fmt.Errorf("%w: invalid magic %d", ErrCorrupt, m)
 	}
 	size = h.Size()
 	if size > len(b) {
@@ -37,8 +35,7 @@ func Next(b []byte) (first Batch, size int, err error) {
 	return Batch(b[:size:size]), size, nil
 }
 
-// All yields the batches of b in order. The first error of Next ends it and is
-// yielded, except io.EOF.
+// All yields the batches of b in order. If Next fails with an error other than io.EOF, All yields that error and stops.
 func All(b []byte) iter.Seq2[Batch, error] {
 	return func(yield func(Batch, error) bool) {
 		for {

@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// Record is one record as a view over the batch's (decompressed) bytes.
+// Record is a view of one record in the uncompressed bytes of a batch.
 type Record struct {
 	OffsetDelta    int32
 	TimestampDelta int64
@@ -22,37 +22,37 @@ type Header struct {
 	Value []byte // nil is null
 }
 
-// readRecord reads the record at the front of b and returns it with its size. It
-// checks the whole structure except the headers' own.
+// readRecord decodes the first record in b and returns it with its size. It checks every field except the contents of
+// the headers.
 //
 //	length varint | attributes int8 | timestamp delta varlong | offset delta varint |
 //	key length varint | key | value length varint | value | header count varint | headers
 func readRecord(b []byte) (r Record, size int, err error) {
 	length, n := varint32(b)
 	if n <= 0 || length < minRecordSize-1 || int(length) > len(b)-n {
-		return r, 0, fmt.Errorf("%w: record length %d in %d bytes", ErrInvalidRecord, length, len(b))
+		return r, 0, fmt.Errorf("%w: invalid record length %d with %d bytes left", ErrInvalidRecord, length, len(b))
 	}
 	size = n + int(length)
 	b = b[n+1 : size] // without attributes, which are unused
 	if r.TimestampDelta, n = binary.Varint(b); n <= 0 {
-		return r, 0, fmt.Errorf("%w: timestamp delta", ErrInvalidRecord)
+		return r, 0, fmt.Errorf("%w: malformed timestamp delta", ErrInvalidRecord)
 	}
 	b = b[n:]
 	if r.OffsetDelta, n = varint32(b); n <= 0 {
-		return r, 0, fmt.Errorf("%w: offset delta", ErrInvalidRecord)
+		return r, 0, fmt.Errorf("%w: malformed offset delta", ErrInvalidRecord)
 	}
 	b = b[n:]
 	var ok bool
 	if r.Key, b, ok = nullableBytes(b); !ok {
-		return r, 0, fmt.Errorf("%w: key length", ErrInvalidRecord)
+		return r, 0, fmt.Errorf("%w: malformed key length", ErrInvalidRecord)
 	}
 	if r.Value, b, ok = nullableBytes(b); !ok {
-		return r, 0, fmt.Errorf("%w: value length", ErrInvalidRecord)
+		return r, 0, fmt.Errorf("%w: malformed value length", ErrInvalidRecord)
 	}
 	// A header takes at least two bytes, for the lengths of its key and value.
 	r.HeaderCount, n = varint32(b)
 	if n <= 0 || r.HeaderCount < 0 || int(r.HeaderCount) > (len(b)-n)/2 || r.HeaderCount == 0 && n != len(b) {
-		return r, 0, fmt.Errorf("%w: %d headers in %d bytes", ErrInvalidRecord, r.HeaderCount, len(b)-n)
+		return r, 0, fmt.Errorf("%w: header count %d does not match the %d bytes left", ErrInvalidRecord, r.HeaderCount, len(b)-n)
 	}
 	r.RawHeaders = b[n:]
 	return r, size, nil
@@ -65,7 +65,7 @@ func (r *Record) Headers(dst []Header) ([]Header, error) {
 		var h Header
 		var ok bool
 		if h, b, ok = readHeader(b); !ok {
-			return dst, fmt.Errorf("%w: header %d", ErrInvalidRecord, i)
+			return dst, fmt.Errorf("%w: malformed header %d", ErrInvalidRecord, i)
 		}
 		dst = append(dst, h)
 	}
@@ -85,7 +85,7 @@ func readHeader(b []byte) (h Header, rest []byte, ok bool) {
 	return h, b, ok
 }
 
-// validateHeaders is Headers without decoding.
+// validateHeaders reports whether the headers are well-formed. Unlike Headers, it does not allocate.
 func (r *Record) validateHeaders() bool {
 	b := r.RawHeaders
 	for i := int32(0); i < r.HeaderCount; i++ {
@@ -100,8 +100,8 @@ func (r *Record) validateHeaders() bool {
 	return len(b) == 0
 }
 
-// nullableBytes takes a length and that many bytes from the front; length -1 is
-// null. Other negative lengths are refused.
+// nullableBytes decodes a length-prefixed field from the start of b. A length of -1 means null, and other negative
+// lengths are invalid.
 func nullableBytes(b []byte) (field, rest []byte, ok bool) {
 	length, n := varint32(b)
 	if n <= 0 || length < -1 || int(length) > len(b)-n {
@@ -114,7 +114,7 @@ func nullableBytes(b []byte) (field, rest []byte, ok bool) {
 	return b[n:end:end], b[end:], true
 }
 
-// varint32 is a zigzag varint that must fit in 32 bits. Most are of one byte.
+// varint32 decodes a zigzag varint that must fit in 32 bits. n is not positive if the varint is invalid.
 func varint32(b []byte) (v int32, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return int32(b[0]>>1) ^ -int32(b[0]&1), 1

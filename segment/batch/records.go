@@ -2,18 +2,17 @@ package batch
 
 import "fmt"
 
-// RecordIter walks the records of a batch. It is for one goroutine.
+// RecordIter iterates over the records of a batch. It is not safe for concurrent use.
 type RecordIter struct {
 	rest  []byte
-	count int32 // records still to come, by the header
+	count int32 // records left, according to the header
 	rec   Record
 	err   error
 	buf   *[]byte // decompressed bytes, nil if the batch is not compressed
 }
 
-// Records starts a walk over the records, decompressing at most limit bytes:
-// beyond it the error is ErrBomb, and no more memory than that was used. The
-// records are views that live until Close, which must be called.
+// Records returns an iterator over the records of b. It fails with ErrBomb if b decompresses to more than limit bytes.
+// The caller must call Close, which invalidates the records.
 func Records(b Batch, limit int) (*RecordIter, error) {
 	it := &RecordIter{rest: b.Records(), count: b.Count()}
 	if c := b.Codec(); c != None {
@@ -25,12 +24,12 @@ func Records(b Batch, limit int) (*RecordIter, error) {
 	}
 	if int64(it.count)*minRecordSize > int64(len(it.rest)) || it.count < 0 {
 		it.Close()
-		return nil, fmt.Errorf("%w: %d records in %d bytes", ErrInvalidRecord, b.Count(), len(it.rest))
+		return nil, fmt.Errorf("%w: %d records cannot fit in %d bytes", ErrInvalidRecord, b.Count(), len(it.rest))
 	}
 	return it, nil
 }
 
-// Next moves to the next record. It is false at the end and after an error.
+// Next advances to the next record. It returns false at the end and after an error.
 func (it *RecordIter) Next() bool {
 	if it.count == 0 || it.err != nil {
 		if it.err == nil && len(it.rest) != 0 {
@@ -48,13 +47,13 @@ func (it *RecordIter) Next() bool {
 	return true
 }
 
-// Record is the record Next moved to; the pointer is valid until the next Next.
+// Record returns the current record, which is valid until the next call to Next.
 func (it *RecordIter) Record() *Record { return &it.rec }
 
-// Err is why Next stopped, nil at the regular end.
+// Err returns the error that stopped Next, if any.
 func (it *RecordIter) Err() error { return it.err }
 
-// Close gives the decompressed bytes back.
+// Close releases the decompressed bytes.
 func (it *RecordIter) Close() {
 	if it.buf != nil {
 		putBuffer(it.buf)
@@ -63,8 +62,8 @@ func (it *RecordIter) Close() {
 	it.rest, it.count, it.rec = nil, 0, Record{}
 }
 
-// ForEach calls f with each record, which is valid during the call. limit is as
-// for Records. It ends with the first error.
+// ForEach calls f with each record of b and stops at the first error. The record is valid only during the call. limit
+// is as for Records.
 func ForEach(b Batch, limit int, f func(*Record) error) error {
 	it, err := Records(b, limit)
 	if err != nil {

@@ -6,23 +6,23 @@ import (
 	"math"
 )
 
-// RetainOptions say what compaction keeps of a batch.
+// RetainOptions tells Retain which records to keep.
 type RetainOptions struct {
-	// Keep decides about each record, in order; the record is valid during the call.
+	// Keep reports whether to keep a record. It is called in order, and the record is valid only during the call.
 	Keep func(*Record) bool
-	// HorizonMs becomes the delete horizon (KIP-534) of a batch that has none and keeps a record without value, or any
-	// record if Expires: the time from which on such records need not be kept. NoTimestamp: none is set.
+	// HorizonMs is the time after which tombstones may be removed (KIP-534). It becomes the delete horizon of a batch
+	// that has none yet and keeps a tombstone, or keeps any record if Expires is set. NoTimestamp sets no horizon.
 	HorizonMs int64
 	Expires   bool
-	Level     int // of the codec, if the batch has to be compressed again; see DefaultLevel
-	Limit     int // bounds the decompressed size, bytes; ErrBomb beyond it
+	Level     int // compression level for a rewritten batch; see DefaultLevel
+	Limit     int // Retain fails with ErrBomb if b decompresses to more bytes than this
 }
 
-// Retain keeps some of the records of b. It returns b itself if nothing changes, else a batch appended to dst with the
-// same offsets, sequences, producer and codec, and nil if no record is kept: the caller then leaves the batch out or
-// takes Empty. kept is the number of records.
+// Retain filters the records of b and returns the result and its number of records. The result is b itself if nothing
+// changes, and nil if no record is kept; the caller then drops the batch or uses Empty. Otherwise it is a new batch,
+// appended to dst, with the offset range, sequence numbers, producer and codec of b.
 //
-// With a delete horizon the base timestamp is the horizon, as Kafka stores it, and the records' deltas count from there.
+// As in Kafka, a delete horizon is stored in the base timestamp, and the timestamp deltas are relative to it.
 func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err error) {
 	records := b.Records()
 	if c := b.Codec(); c != None {
@@ -73,17 +73,17 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	return out, r.kept, nil
 }
 
-// retention is one walk over the records of a batch.
+// retention is the state of one pass over the records of a batch.
 type retention struct {
 	b          Batch
 	kept       int32
-	newest     int64 // timestamp of those kept
-	tombstones bool  // one of them has no value
+	newest     int64 // largest timestamp of a kept record
+	tombstones bool  // a kept record has a null value
 }
 
 func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, error) {
 	var (
-		rec  Record // one for all: keep makes it escape to the heap
+		rec  Record // declared once, because passing it to keep moves it to the heap
 		size int
 		err  error
 	)
@@ -105,18 +105,18 @@ func (r *retention) walk(dst, records []byte, keep func(*Record) bool) ([]byte, 
 	return dst, nil
 }
 
-// rebase appends records to dst with each timestamp delta larger by diff.
+// rebase appends records to dst, adding diff to each timestamp delta.
 func rebase(dst, records []byte, diff int64) ([]byte, error) {
 	for len(records) > 0 {
 		length, n := varint32(records)
 		if n <= 0 || length < minRecordSize-1 || int(length) > len(records)-n {
-			return nil, fmt.Errorf("%w: record length %d in %d bytes", ErrInvalidRecord, length, len(records))
+			return nil, fmt.Errorf("%w: invalid record length %d with %d bytes left", ErrInvalidRecord, length, len(records))
 		}
 		body := records[n : n+int(length)]
 		records = records[n+int(length):]
 		delta, k := binary.Varint(body[1:])
 		if k <= 0 {
-			return nil, fmt.Errorf("%w: timestamp delta", ErrInvalidRecord)
+			return nil, fmt.Errorf("%w: malformed timestamp delta", ErrInvalidRecord)
 		}
 		after := body[1+k:]
 		dst = binary.AppendVarint(dst, int64(1+varintSize(delta+diff)+len(after)))
@@ -127,7 +127,7 @@ func rebase(dst, records []byte, diff int64) ([]byte, error) {
 	return dst, nil
 }
 
-// Empty appends b without its records to dst: a header that keeps offsets, sequence and producer.
+// Empty appends to dst a copy of b without records. The copy keeps the offset range, sequence numbers and producer.
 func Empty(dst []byte, b Batch) Batch {
 	start := len(dst)
 	out := Batch(append(dst, b[:HeaderSize]...)[start:])
@@ -138,7 +138,7 @@ func Empty(dst []byte, b Batch) Batch {
 	return out
 }
 
-// Filler appends to dst a batch without records or producer that stands for the offsets from base to last.
+// Filler appends to dst a batch without records or producer that covers the offsets from base to last.
 func Filler(dst []byte, base, last int64, leaderEpoch int32) Batch {
 	start := len(dst)
 	out := Batch(append(dst, make([]byte, HeaderSize)...)[start:])

@@ -2,8 +2,8 @@ package batch
 
 import "fmt"
 
-// minRecordSize is the least a record takes: one byte each for length, attributes,
-// timestamp delta, offset delta, key length, value length and header count.
+// minRecordSize is the size of the smallest record: one byte each for length, attributes, timestamp delta, offset
+// delta, key length, value length and header count.
 const minRecordSize = 7
 
 // knownAttributes are the bits a producer may set.
@@ -11,19 +11,18 @@ const knownAttributes = codecMask | attrLogAppendTime | attrTransactional
 
 // Limits bounds what Validate accepts.
 type Limits struct {
-	// MaxBytes is max.message.bytes: the size of the batch as it came. 0: no limit.
+	// MaxBytes is max.message.bytes, which bounds the batch as received. 0 means no limit.
 	MaxBytes int
-	// CRC32C computes the checksum of a part of the batch, if the caller has a quicker way than to read it.
+	// CRC32C, if not nil, computes the checksum of a part of the batch. It lets the caller reuse a checksum that was
+	// computed while the bytes arrived.
 	CRC32C func(part []byte) uint32
 }
 
-// Validate decides whether b, the record set a producer sent for one partition,
-// is exactly one well-formed batch. It looks at the header and the CRC, so it
-// costs one pass over the bytes; it does not decompress or allocate, unless it
-// returns an error. What the records say is for ValidateRecords.
+// Validate checks that b, the record set that a producer sent for one partition, is exactly one batch with a valid
+// header and CRC. It reads the bytes once, does not decompress, and allocates only to return an error. ValidateRecords
+// checks the records.
 //
-// The order of the checks is Kafka's, so that a batch which is wrong in two ways
-// gets the same answer.
+// The checks run in Kafka's order, so that a batch with two faults gets the same error code.
 func Validate(b []byte, lim Limits) error {
 	if err := validateFrame(b); err != nil {
 		return err
@@ -37,7 +36,7 @@ func Validate(b []byte, lim Limits) error {
 	}
 	crc := h.computeCRC(lim.CRC32C)
 	if h.CRC() != crc {
-		return fmt.Errorf("%w: CRC is %#08x, %#08x computed", ErrCorrupt, h.CRC(), crc)
+		return fmt.Errorf("%w: stored CRC is %#08x, computed CRC is %#08x", ErrCorrupt, h.CRC(), crc)
 	}
 	if n := len(b) - h.Size(); n > 0 {
 		return fmt.Errorf("%w: %d bytes after the batch", ErrInvalidRecord, n)
@@ -49,24 +48,22 @@ func Validate(b []byte, lim Limits) error {
 		return err
 	}
 	if !hasCodecHeader(h.Codec(), h.Records()) {
-		return fmt.Errorf("%w: records are not %s", ErrInvalidRecord, h.Codec())
+		return fmt.Errorf("%w: records are not in %s format", ErrInvalidRecord, h.Codec())
 	}
 	return nil
 }
 
-// validateFrame checks that b starts with a v2 batch by magic and length, and that
-// no second one follows: fewer bytes than a batch needs may be left. A batch that is
-// cut short is ErrNotOneBatch, because Kafka sees no batch there; a length that
-// cannot be is ErrCorrupt.
+// validateFrame checks that b starts with a complete v2 batch and that no second batch follows it. A truncated batch is
+// ErrNotOneBatch, because Kafka sees no batch there. An impossible length is ErrCorrupt.
 func validateFrame(b []byte) error {
 	if len(b) < HeaderSize {
 		if len(b) == 0 {
-			return fmt.Errorf("%w: no bytes", ErrNotOneBatch)
+			return fmt.Errorf("%w: the record set is empty", ErrNotOneBatch)
 		}
 		if len(b) > posMagic && (b[posMagic] == 0 || b[posMagic] == 1) {
 			return fmt.Errorf("%w %d", ErrUnsupportedMagic, b[posMagic])
 		}
-		return fmt.Errorf("%w: %d bytes hold none", ErrNotOneBatch, len(b))
+		return fmt.Errorf("%w: %d bytes are less than a batch header", ErrNotOneBatch, len(b))
 	}
 	h := Batch(b)
 	switch m := h.Magic(); m {
@@ -74,16 +71,16 @@ func validateFrame(b []byte) error {
 	case 0, 1:
 		return fmt.Errorf("%w %d", ErrUnsupportedMagic, m)
 	default:
-		return fmt.Errorf("%w: magic %d", ErrCorrupt, m)
+		return fmt.Errorf("%w: invalid magic %d", ErrCorrupt, m)
 	}
 	switch n := h.Length(); {
 	case n < minLength:
-		return fmt.Errorf("%w: length %d", ErrCorrupt, n)
+		return fmt.Errorf("%w: invalid length %d", ErrCorrupt, n)
 	case h.Size() > len(b):
-		return fmt.Errorf("%w: batch of %d bytes in %d", ErrNotOneBatch, h.Size(), len(b))
+		return fmt.Errorf("%w: batch of %d bytes is truncated to %d", ErrNotOneBatch, h.Size(), len(b))
 	}
 	if _, _, err := Next(b[h.Size():]); err == nil {
-		return fmt.Errorf("%w: a second one after %d bytes", ErrNotOneBatch, h.Size())
+		return fmt.Errorf("%w: a second batch begins after %d bytes", ErrNotOneBatch, h.Size())
 	}
 	return nil
 }
@@ -92,17 +89,16 @@ func (b Batch) validateCounts() error {
 	count := b.Count()
 	switch {
 	case count < 1:
-		return fmt.Errorf("%w: record count %d", ErrInvalidRecord, count)
+		return fmt.Errorf("%w: invalid record count %d", ErrInvalidRecord, count)
 	case b.LastOffsetDelta() != count-1:
-		return fmt.Errorf("%w: last offset delta %d with %d records", ErrInvalidRecord, b.LastOffsetDelta(), count)
+		return fmt.Errorf("%w: last offset delta %d does not match the record count %d", ErrInvalidRecord, b.LastOffsetDelta(), count)
 	case int64(count)*minRecordSize > maxExpansion(b.Codec(), int64(b.Size()-HeaderSize)):
-		return fmt.Errorf("%w: %d records in %d bytes", ErrInvalidRecord, count, b.Size()-HeaderSize)
+		return fmt.Errorf("%w: %d records cannot fit in %d bytes", ErrInvalidRecord, count, b.Size()-HeaderSize)
 	}
 	return nil
 }
 
-// maxExpansion is what n bytes can possibly be once they are decompressed. A count beyond
-// it would use up offsets that nobody has, and roll a segment for each batch.
+// maxExpansion returns the largest size to which n bytes in codec c can decompress.
 func maxExpansion(c Codec, n int64) int64 {
 	switch c {
 	case Gzip:
@@ -121,13 +117,13 @@ func (b Batch) validateAttributes() error {
 	attrs := b.Attributes()
 	switch {
 	case attrs&attrControl != 0:
-		return fmt.Errorf("%w: control batch from a client", ErrInvalidRecord)
+		return fmt.Errorf("%w: clients may not write control batches", ErrInvalidRecord)
 	case b.Codec() > Zstd:
 		return fmt.Errorf("%w: %d", ErrUnsupportedCodec, b.Codec())
 	case attrs&^knownAttributes != 0:
-		return fmt.Errorf("%w: attributes %#04x", ErrInvalidRecord, uint16(attrs))
+		return fmt.Errorf("%w: unsupported bits in attributes %#04x", ErrInvalidRecord, uint16(attrs))
 	case b.HasProducer() && (b.ProducerEpoch() < 0 || b.BaseSequence() < 0):
-		return fmt.Errorf("%w: producer %d with epoch %d, sequence %d",
+		return fmt.Errorf("%w: producer %d has a negative epoch (%d) or sequence (%d)",
 			ErrInvalidRecord, b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
 	case attrs&attrTransactional != 0 && !b.HasProducer():
 		return fmt.Errorf("%w: transactional batch without producer id", ErrInvalidRecord)

@@ -6,34 +6,32 @@ import (
 	"math"
 )
 
-// DeepOptions are the rules of a topic that concern single records.
+// DeepOptions holds the rules of a topic that apply to individual records.
 type DeepOptions struct {
 	NowMs int64
-	// BeforeMaxMs and AfterMaxMs are message.timestamp.before.max.ms and
-	// message.timestamp.after.max.ms; math.MaxInt64 is no limit.
+	// BeforeMaxMs and AfterMaxMs are message.timestamp.before.max.ms and message.timestamp.after.max.ms. math.MaxInt64
+	// means no limit.
 	BeforeMaxMs, AfterMaxMs int64
-	// LogAppendTime says that the broker sets the timestamps, so those of the
-	// producer do not matter.
+	// LogAppendTime is set if the broker assigns the timestamps. The producer's timestamps are then not checked.
 	LogAppendTime bool
-	// Compacted says that each record must have a key.
+	// Compacted is set if each record must have a key.
 	Compacted bool
-	// MaxDecompressedBytes bounds the memory for a compressed batch; ErrBomb beyond.
+	// MaxDecompressedBytes bounds the decompressed size of the batch. A larger batch fails with ErrBomb.
 	MaxDecompressedBytes int
-	// MaxRecordBytes is max.decompressed.message.bytes. As in Kafka, it bounds each record of a compressed batch, without
-	// the record's length prefix, and does not apply to uncompressed batches. 0 means no limit.
+	// MaxRecordBytes is max.decompressed.message.bytes. As in Kafka, it bounds each record of a compressed batch,
+	// without the record's length prefix, and does not apply to uncompressed batches. 0 means no limit.
 	MaxRecordBytes int
 }
 
-// RecordError is what is wrong with one record: record_errors of the Produce
-// response.
+// RecordError describes one invalid record, for record_errors in the Produce response.
 type RecordError struct {
 	Index   int32
 	Err     error // ErrInvalidTimestamp or ErrInvalidRecord
 	Message string
 }
 
-// rejection is a batch refused for its records. Its text is Kafka's error message
-// as it is, its kind what errors.Is finds.
+// rejection is the error for a batch with invalid records. text is Kafka's message verbatim, and errors.Is matches
+// kind.
 type rejection struct {
 	text string
 	kind error
@@ -42,10 +40,10 @@ type rejection struct {
 func (r *rejection) Error() string { return r.text }
 func (r *rejection) Unwrap() error { return r.kind }
 
-// maxRecordErrors bounds the answer to a batch of which every record is wrong.
+// maxRecordErrors bounds the RecordErrors of one batch.
 const maxRecordErrors = 100
 
-// earliest and latest are the limits; a record may have a time in between.
+// earliest and latest return the inclusive limits of a record's timestamp.
 func (o *DeepOptions) earliest() int64 {
 	if o.BeforeMaxMs >= o.NowMs { // would be before 1970, and may overflow
 		return math.MinInt64
@@ -60,15 +58,15 @@ func (o *DeepOptions) latest() int64 {
 	return o.NowMs + o.AfterMaxMs
 }
 
-// ValidateRecords checks the records of a batch that passed Validate: their structure, that the offset deltas run from 0
-// to count-1, that timestamps are within the limits, and that keys are present if the topic is compacted. The rules are
-// the same for every codec. A compressed batch is decompressed first, which must not happen on an event loop.
+// ValidateRecords checks the records of a batch that passed Validate: their structure, that the offset deltas run from
+// 0 to count-1, that timestamps are within the limits, and that keys are present if the topic is compacted. The rules
+// are the same for every codec. A compressed batch is decompressed first, which must not happen on an event loop.
 //
-// The error applies to the whole batch and matches ErrInvalidRecord, ErrInvalidTimestamp or ErrBomb. The slice describes
-// up to 100 of the records that break a rule of the topic.
+// The error applies to the whole batch and matches ErrInvalidRecord, ErrInvalidTimestamp or ErrBomb. The slice
+// describes up to 100 of the records that break a rule of the topic.
 //
-// If the max timestamp in the header differs from that of the records, ValidateRecords corrects it and the CRC in place,
-// because retention and lookups by time rely on it. For example, sarama before 1.45.1 leaves it at -1.
+// If the max timestamp in the header differs from that of the records, ValidateRecords corrects it and the CRC in
+// place, because retention and lookups by time rely on it. For example, sarama before 1.45.1 leaves it at -1.
 func ValidateRecords(b Batch, o DeepOptions) ([]RecordError, error) {
 	if o.LogAppendTime && b.IsLogAppendTime() {
 		return refuseLogAppendTime(b)
@@ -111,9 +109,8 @@ func checkRecordSizes(records []byte, limit int) error {
 	return nil
 }
 
-// refuseLogAppendTime refuses each record of a batch that says the broker had
-// stamped it. Kafka minds that only where the broker does stamp; elsewhere the bit is
-// dropped.
+// refuseLogAppendTime rejects each record of a batch whose producer set the timestamp type to LogAppendTime. Kafka does
+// so only for topics that use LogAppendTime, and clears the attribute for others.
 func refuseLogAppendTime(b Batch) ([]RecordError, error) {
 	var w walk
 	for i := range min(b.Count(), maxRecordErrors) {
@@ -122,19 +119,17 @@ func refuseLogAppendTime(b Batch) ([]RecordError, error) {
 	return w.result()
 }
 
-// walk is one pass over the records of a batch.
+// walk is the state of one validating pass over the records of a batch.
 type walk struct {
 	base             int64 // base timestamp
-	max              int64 // timestamp so far
-	earliest, latest int64 // a timestamp may have
-	// shownEarliest and shownLatest are the limits as Kafka's text has them: they
-	// overflow.
+	max              int64 // largest timestamp so far
+	earliest, latest int64 // limits of a timestamp
+	// shownEarliest and shownLatest are the limits as Kafka prints them, including its overflow.
 	shownEarliest, shownLatest int64
-	keys                       bool // each record must have one
+	keys                       bool // each record must have a key
 
 	errors []RecordError
-	// refused is how many records break a rule, kind what the batch is refused with
-	// because of them.
+	// refused counts the records that break a rule, and kind is the resulting error for the batch.
 	refused int
 	kind    error
 }
@@ -164,7 +159,7 @@ func (w *walk) all(records []byte, count int32) error {
 				return fmt.Errorf("%w: record %d has offset delta %d", ErrInvalidRecord, i, r.OffsetDelta)
 			}
 			if !r.validateHeaders() {
-				return fmt.Errorf("%w: record %d: headers", ErrInvalidRecord, i)
+				return fmt.Errorf("%w: record %d has malformed headers", ErrInvalidRecord, i)
 			}
 			timestampDelta, nullKey, size = r.TimestampDelta, r.Key == nil, n
 		}
@@ -172,7 +167,7 @@ func (w *walk) all(records []byte, count int32) error {
 		ts := w.base + timestampDelta
 		w.max = max(w.max, ts)
 		if nullKey && w.keys || ts < w.earliest || ts > w.latest {
-			w.judge(i, ts, nullKey)
+			w.checkRules(i, ts, nullKey)
 		}
 	}
 	if len(records) != 0 {
@@ -181,11 +176,10 @@ func (w *walk) all(records []byte, count int32) error {
 	return nil
 }
 
-// skipPlain is readRecord for the record that is nearly every one, valid, with
-// offset delta i, without headers and below 1 MiB, at a fraction of the cost; size
-// is 0 for any other, and may be for the last few of b.
+// skipPlain is a fast path for readRecord. It handles a valid record that has offset delta i, no headers and less than
+// 1 MiB. It returns size 0 for any other record, and possibly for a record close to the end of b.
 func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int) {
-	// Lengths are left in zigzag: twice the number, or 1 for null. Other odd ones are negative.
+	// Lengths stay zigzag-encoded: twice the length, or 1 for null. Other odd values are negative.
 	const null, head = 1, 1 + binary.MaxVarintLen64 + 3*shortVarint
 	if len(b) < head {
 		return 0, false, 0
@@ -216,11 +210,11 @@ func skipPlain(b []byte, i int32) (timestampDelta int64, nullKey bool, size int)
 	return timestampDelta, keyLength == null, end
 }
 
-// shortVarint is the most bytes that shortUvarint reads.
+// shortVarint is the maximum number of bytes that shortUvarint reads.
 const shortVarint = 3
 
-// shortUvarint reads the varint at b[at], where shortVarint bytes are; -1 if it is longer. It is small enough to be inlined, which is what
-// it is for: calls took two thirds of the walk.
+// shortUvarint decodes the varint at b[at:], which must hold shortVarint bytes. It returns -1 for a longer varint. It
+// must stay small enough to be inlined: function calls took two thirds of the validation time.
 func shortUvarint(b []byte, at int) (u, next int) {
 	if u = int(b[at]); u < 0x80 {
 		return u, at + 1
@@ -234,9 +228,9 @@ func shortUvarint(b []byte, at int) (u, next int) {
 	return -1, at
 }
 
-// judge refuses record i, which is outside the limits or may be: a record without
-// timestamp is always inside.
-func (w *walk) judge(i int32, ts int64, nullKey bool) {
+// checkRules rejects record i, which lacks a required key or has a timestamp outside the limits. NoTimestamp is
+// allowed.
+func (w *walk) checkRules(i int32, ts int64, nullKey bool) {
 	switch {
 	case nullKey && w.keys:
 		w.refuse(i, ErrInvalidRecord, "Compacted topic cannot accept message without key")

@@ -85,7 +85,7 @@ func TestCompactedTopicWantsKeys(t *testing.T) {
 	}
 }
 
-func TestLyingMaxTimestampIsPutRight(t *testing.T) {
+func TestWrongMaxTimestampIsCorrected(t *testing.T) {
 	for _, lie := range []int64{5, -1, now * 2} {
 		b := build(t, 3)
 		want := b.MaxTimestamp()
