@@ -56,8 +56,8 @@ func (l *Log) skipPadding(at batchLocation, upTo int64, block bool) (_ batchLoca
 	return at, err
 }
 
-// limitBeforePadding lowers limit to the first padding that a read of budget bytes from at would reach. It looks only at
-// the segments whose end the read reaches, so most reads cost no I/O here.
+// limitBeforePadding lowers limit to the first padding that a read of budget bytes from at would reach. It looks only
+// at the segments whose end the read reaches, so most reads cost no I/O here.
 func (l *Log) limitBeforePadding(at batchLocation, limit mark, budget int64, block bool) (mark, error) {
 	for seg, pos := at.seg, at.pos; seg != nil; pos = 0 {
 		l.mu.Lock()

@@ -115,8 +115,8 @@ func (l *Log) maxTimestampFrom(start, upTo int64) (ts int64, err error) {
 	return ts, err
 }
 
-// forEachRecord calls f, which returns nil or errFound, with each record of b. It fails with ErrCorrupt if the records cannot be
-// decoded. A compressed batch waits for a decompression slot, which bounds the memory of concurrent lookups.
+// forEachRecord calls f, which returns nil or errFound, with each record of b. It fails with ErrCorrupt if the records
+// cannot be decoded. A compressed batch waits for a decompression slot, which bounds the memory of concurrent lookups.
 func (l *Log) forEachRecord(b batch.Batch, f func(*batch.Record) error) error {
 	if b.Codec() != batch.None {
 		l.dir.decompressionSlots <- struct{}{}

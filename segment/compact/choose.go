@@ -9,39 +9,39 @@ import (
 
 // candidate is a log that may be compacted.
 type candidate struct {
-	log   *segment.Log
-	state segment.Cleanable // with the segments that min.compaction.lag.ms leaves
-	ratio float64           // dirty bytes of all
-	due   bool
-	now   bool // whatever the ratio: max.compaction.lag.ms, or more is left of the last pass
+	log    *segment.Log
+	state  segment.Cleanable // without the segments that min.compaction.lag.ms excludes
+	ratio  float64           // dirty bytes divided by all cleanable bytes
+	due    bool
+	urgent bool // due at any ratio: max.compaction.lag.ms has passed, or the last pass was incomplete
 }
 
-// choose takes the log that is due and has the largest share of dirty bytes, and marks it as running. It also counts what
-// the metrics tell.
+// choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. It also
+// updates the dirty ratio metric.
 func (c *Cleaner) choose() (best candidate, ok bool) {
 	logs := c.opts.Logs()
 	present := make(map[*segment.Log]bool, len(logs))
 	largest := 0.0
 	for _, l := range logs {
 		present[l] = true
-		x, err := c.look(l)
+		x, err := c.evaluate(l)
 		if err != nil {
-			c.failedToLook(l, err)
+			c.evaluationFailed(l, err)
 			continue
 		}
 		if x.state.Config.Compact {
 			largest = max(largest, x.ratio)
 		}
-		if x.due && c.mayRun(l) && (!ok || x.now && !best.now || x.now == best.now && x.ratio > best.ratio) {
+		if x.due && c.mayRun(l) && (!ok || x.urgent && !best.urgent || x.urgent == best.urgent && x.ratio > best.ratio) {
 			best, ok = x, true
 		}
 	}
 	c.stats.dirtiest.Store(math.Float64bits(largest))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for l := range c.memory {
+	for l := range c.histories {
 		if !present[l] {
-			delete(c.memory, l)
+			delete(c.histories, l)
 		}
 	}
 	if ok {
@@ -50,36 +50,37 @@ func (c *Cleaner) choose() (best candidate, ok bool) {
 	return best, ok
 }
 
-// mayRun says that no pass is under way, and that the log does not rest because one has failed.
+// mayRun reports whether l has no pass running and is not backing off after a failure.
 func (c *Cleaner) mayRun(l *segment.Log) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m := c.memory[l]
+	m := c.histories[l]
 	return !c.running[l] && (m == nil || !c.opts.Now().Before(m.retryAt))
 }
 
-// failedToLook treats a log whose indexes or first batches cannot be read as one whose pass failed.
-func (c *Cleaner) failedToLook(l *segment.Log, err error) {
+// evaluationFailed treats a log whose indexes or first batches cannot be read like one whose pass failed.
+func (c *Cleaner) evaluationFailed(l *segment.Log, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m := c.remember(l)
+	m := c.historyOf(l)
 	if m.failed == nil && !errors.Is(err, segment.ErrSegmentGone) {
-		c.opts.Logger.Error("log cannot be compacted; it is tried again later", "topic", l.Topic(), "partition", l.Partition(), "error", err)
+		c.opts.Logger.Error("failed to check whether log needs compaction; will retry",
+			"topic", l.Topic(), "partition", l.Partition(), "error", err)
 	}
-	c.judge(m, err)
+	c.recordResult(m, err)
 }
 
-// longestOverdueMs is how long expired tombstones and markers wait for a log to become dirty enough: a week.
-const longestOverdueMs = 7 * 24 * 60 * 60 * 1000
+// maxOverdueMs is how long expired tombstones and markers wait for their log to become dirty enough: one week.
+const maxOverdueMs = 7 * 24 * 60 * 60 * 1000
 
-// look decides whether a log is due.
-func (c *Cleaner) look(l *segment.Log) (x candidate, err error) {
+// evaluate computes the dirty ratio of l and whether a pass is due.
+func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 	x = candidate{log: l, state: l.Cleanable(c.opts.Bound(l))}
 	if len(x.state.Segments) == 0 || !c.mayRun(l) {
 		return x, nil
 	}
 	nowMs := c.opts.ExpiryMs()
-	if err := x.leaveRecent(nowMs); err != nil {
+	if err := x.excludeRecent(nowMs); err != nil {
 		return x, err
 	}
 	var clean, dirty int64
@@ -94,23 +95,24 @@ func (c *Cleaner) look(l *segment.Log) (x candidate, err error) {
 		return x, nil
 	}
 	x.ratio = float64(dirty) / float64(clean+dirty)
-	late, err := x.tooLate(nowMs)
+	late, err := x.exceedsMaxLag(nowMs)
 	if err != nil {
 		return x, err
 	}
 	c.mu.Lock()
-	more := c.memory[l] != nil && c.memory[l].more
+	more := c.histories[l] != nil && c.histories[l].more
 	c.mu.Unlock()
-	x.now = dirty > 0 && (late || more)
-	// Tombstones go though nothing new comes. If something does they wait for the ratio, though not for ever: else the whole log would be
-	// written again each time that a day of deletes is over.
-	expired := dirty == 0 && x.state.HorizonMs <= nowMs || x.state.HorizonMs <= nowMs-longestOverdueMs
-	x.due = x.now || x.ratio > x.state.Config.MinDirtyRatio || expired
+	x.urgent = dirty > 0 && (late || more)
+	// Expired tombstones are removed at once from a log with no dirty segments. Otherwise they wait for the dirty
+	// ratio, up to maxOverdueMs, so that the whole log is not rewritten each time a delete horizon passes.
+	expired := dirty == 0 && x.state.HorizonMs <= nowMs || x.state.HorizonMs <= nowMs-maxOverdueMs
+	x.due = x.urgent || x.ratio > x.state.Config.MinDirtyRatio || expired
 	return x, nil
 }
 
-// leaveRecent leaves out the segments from the first dirty one on that has a record younger than min.compaction.lag.ms.
-func (x *candidate) leaveRecent(nowMs int64) error {
+// excludeRecent drops the first dirty segment that has a record younger than min.compaction.lag.ms, and all later
+// segments.
+func (x *candidate) excludeRecent(nowMs int64) error {
 	lag := x.state.Config.MinCompactionLagMs
 	if lag <= 0 {
 		return nil
@@ -131,8 +133,8 @@ func (x *candidate) leaveRecent(nowMs int64) error {
 	return nil
 }
 
-// tooLate says that a dirty segment begins with a record older than max.compaction.lag.ms.
-func (x *candidate) tooLate(nowMs int64) (bool, error) {
+// exceedsMaxLag reports whether a dirty segment begins with a batch older than max.compaction.lag.ms.
+func (x *candidate) exceedsMaxLag(nowMs int64) (bool, error) {
 	lag := x.state.Config.MaxCompactionLagMs
 	if lag <= 0 || lag >= nowMs {
 		return false, nil

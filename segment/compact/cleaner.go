@@ -11,25 +11,27 @@ import (
 	"millrace/segment/throttle"
 )
 
-// Config is what may change while the cleaner runs.
+// Config holds the settings that may change while the cleaner runs.
 type Config struct {
-	Threads           int     // passes at once; 0: compaction rests
-	DedupeBufferBytes int64   // memory for offset maps, of all passes together; taken while they run
-	LoadFactor        float64 // how full an offset map may become, above 0, at most 1
-	IOBufferBytes     int     // memory to write from, of all passes together
-	MaxBytesPerSecond float64 // read and written, by all passes together
-	BackoffMs         int64   // rest when there is nothing to do
+	Threads           int     // concurrent passes; 0 pauses compaction
+	DedupeBufferBytes int64   // total memory for offset maps, allocated only during a pass
+	LoadFactor        float64 // maximum load of an offset map, in (0, 1]
+	IOBufferBytes     int     // total memory for write buffers
+	MaxBytesPerSecond float64 // limit on the bytes read and written by all passes
+	BackoffMs         int64   // time to sleep when no log is due
 }
 
-// Options of a Cleaner.
+// Options configures a Cleaner.
 type Options struct {
-	// Logs lists the logs to look at. Any goroutine.
+	// Logs returns the logs to consider. It must be safe to call from any goroutine.
 	Logs func() []*segment.Log
-	// Bound is the offset that compaction of a log must stay below: its last stable offset. nil: what the log knows.
+	// Bound returns the offset below which a log may be compacted: its last stable offset. The default is the durable
+	// offset.
 	Bound  func(*segment.Log) int64
 	Config func() Config
 	Now    func() time.Time
-	// ExpiryMs is the time by which tombstones expire and records come of age, ms. nil: that of Now.
+	// ExpiryMs returns the time, in ms, against which delete horizons and compaction lags are checked. The default is
+	// Now.
 	ExpiryMs func() int64
 	Logger   *slog.Logger
 }
@@ -39,29 +41,29 @@ type Cleaner struct {
 	opts     Options
 	ctx      context.Context
 	stop     context.CancelFunc
-	wake     chan struct{} // capacity 1: look again
-	done     chan struct{} // closed when nothing runs any more
+	wake     chan struct{} // capacity 1; triggers a search for work
+	done     chan struct{} // closed when all passes have ended
 	throttle throttle.Throttle
 	stats    stats
 
-	mu      sync.Mutex
-	running map[*segment.Log]bool
-	memory  map[*segment.Log]*memory
+	mu        sync.Mutex
+	running   map[*segment.Log]bool
+	histories map[*segment.Log]*history
 }
 
-// memory is what the cleaner remembers of a log.
-type memory struct {
+// history is what the cleaner remembers about the earlier passes over a log.
+type history struct {
 	more    bool  // the last pass ended because its offset map was full
-	failed  error // of the last pass; the log is uncleanable
-	fails   int   // passes that failed since the last that did not
+	failed  error // error of the last pass, if it made the log uncleanable
+	fails   int   // consecutive failed passes
 	retryAt time.Time
 }
 
-// Start begins compacting. Close ends it, before the log dirs are closed.
+// Start starts a Cleaner. The caller must close it before closing the log dirs.
 func Start(o Options) *Cleaner {
 	c := &Cleaner{
 		opts: o, wake: make(chan struct{}, 1), done: make(chan struct{}),
-		running: map[*segment.Log]bool{}, memory: map[*segment.Log]*memory{},
+		running: map[*segment.Log]bool{}, histories: map[*segment.Log]*history{},
 	}
 	if c.opts.Bound == nil {
 		c.opts.Bound = (*segment.Log).DurableOffset
@@ -74,13 +76,13 @@ func Start(o Options) *Cleaner {
 	return c
 }
 
-// Close ends passes where they are, which leaves the logs as they are, and returns when nothing runs any more.
+// Close cancels running passes and waits for them to end. Segments that were not replaced yet stay unchanged.
 func (c *Cleaner) Close() {
 	c.stop()
 	<-c.done
 }
 
-// Wake has the cleaner look for work now.
+// Wake makes the cleaner look for work now.
 func (c *Cleaner) Wake() {
 	select {
 	case c.wake <- struct{}{}:
@@ -88,83 +90,83 @@ func (c *Cleaner) Wake() {
 	}
 }
 
-// run starts passes as long as there is something to do and a place free.
+// run starts a pass whenever a log is due and a thread is free.
 func (c *Cleaner) run() {
 	defer close(c.done)
 	var passes sync.WaitGroup
 	defer passes.Wait()
 	for c.ctx.Err() == nil {
 		cfg := c.opts.Config()
-		for c.free(cfg) {
+		for c.hasFreeThread(cfg) {
 			job, ok := c.choose()
 			if !ok {
 				break
 			}
 			passes.Go(func() {
-				background()
+				lowerThreadPriority()
 				c.clean(job, cfg)
 				c.Wake()
 			})
 		}
-		rest := time.NewTimer(max(time.Duration(cfg.BackoffMs)*time.Millisecond, leastRest))
+		backoff := time.NewTimer(max(time.Duration(cfg.BackoffMs)*time.Millisecond, minBackoff))
 		select {
 		case <-c.ctx.Done():
 		case <-c.wake:
-		case <-rest.C:
+		case <-backoff.C:
 		}
-		rest.Stop()
+		backoff.Stop()
 	}
 }
 
-// leastRest keeps a backoff of zero from becoming a loop.
-const leastRest = 50 * time.Millisecond
+// minBackoff keeps a backoff of zero from causing a busy loop.
+const minBackoff = 50 * time.Millisecond
 
-func (c *Cleaner) free(cfg Config) bool {
+func (c *Cleaner) hasFreeThread(cfg Config) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ctx.Err() == nil && len(c.running) < cfg.Threads
 }
 
-// clean is one pass over a log that choose has marked as running.
+// clean runs one pass over a log that choose has marked as running.
 func (c *Cleaner) clean(j candidate, cfg Config) {
 	began := c.opts.Now()
 	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: c.opts.ExpiryMs()}
 	more, err := p.run()
 	c.mu.Lock()
 	delete(c.running, j.log)
-	m := c.remember(j.log)
+	m := c.historyOf(j.log)
 	m.more = more && err == nil
-	said := m.failed
-	c.judge(m, err)
+	previous := m.failed
+	c.recordResult(m, err)
 	c.mu.Unlock()
 	log := c.opts.Logger.With("topic", j.log.Topic(), "partition", j.log.Partition())
 	switch {
 	case err == nil:
 		c.stats.runs.Add(1)
 		c.stats.lastRun.Store(c.opts.Now().Unix())
-		log.Debug("compacted", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
-	case m.failed != nil && said == nil:
-		log.Error("log cannot be compacted; it is tried again later", "error", err)
+		log.Debug("compacted log", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
+	case m.failed != nil && previous == nil:
+		log.Error("failed to compact log; will retry", "error", err)
 	case segment.IsTransient(err):
-		log.Warn("no space, or no open files, to compact", "error", err)
+		log.Warn("failed to compact log for lack of disk space or file descriptors; will retry", "error", err)
 	}
 }
 
-// How long a log rests whose pass failed: doubling.
+// The backoff after a failed pass starts at firstRetry and doubles up to lastRetry.
 const (
 	firstRetry = time.Minute
 	lastRetry  = time.Hour
 )
 
-// judge notes how a pass ended. Under c.mu.
-func (c *Cleaner) judge(m *memory, err error) {
+// recordResult records how a pass ended and when the log may be retried. c.mu must be held.
+func (c *Cleaner) recordResult(m *history, err error) {
 	now := c.opts.Now()
 	switch {
 	case err == nil:
 		m.failed, m.fails = nil, 0
 	case errors.Is(err, segment.ErrSegmentGone), errors.Is(err, segment.ErrClosed), errors.Is(err, segment.ErrDirOffline),
 		errors.Is(err, context.Canceled):
-		// Nothing is wrong with the log. It is looked at again, if it is still there.
+		// The log itself is healthy. It is retried if it still exists.
 		m.retryAt = now.Add(time.Second)
 	case segment.IsTransient(err):
 		c.stats.noSpace.Add(1)
@@ -177,12 +179,12 @@ func (c *Cleaner) judge(m *memory, err error) {
 	}
 }
 
-// remember is what is known of a log, made if need be. Under c.mu.
-func (c *Cleaner) remember(l *segment.Log) *memory {
-	m := c.memory[l]
+// historyOf returns the history of l, creating it if necessary. c.mu must be held.
+func (c *Cleaner) historyOf(l *segment.Log) *history {
+	m := c.histories[l]
 	if m == nil {
-		m = &memory{}
-		c.memory[l] = m
+		m = &history{}
+		c.histories[l] = m
 	}
 	return m
 }

@@ -234,11 +234,11 @@ func TestTombstonesGoByTheClockThatThingsExpireBy(t *testing.T) {
 	expiry := h.nowMs()
 	h.advance(3650 * day) // the wall clock leaps
 	c := &Cleaner{opts: Options{Bound: (*segment.Log).DurableOffset, Now: h.opts.Now, ExpiryMs: func() int64 { return expiry }}}
-	if x, err := c.look(h.log); x.due || err != nil {
+	if x, err := c.evaluate(h.log); x.due || err != nil {
 		t.Errorf("due before the horizon: %v", err)
 	}
 	expiry = h.nowMs()
-	if x, err := c.look(h.log); !x.due || err != nil {
+	if x, err := c.evaluate(h.log); !x.due || err != nil {
 		t.Errorf("not due after the horizon: %v", err)
 	}
 }
@@ -247,9 +247,9 @@ func TestTombstonesGoByTheClockThatThingsExpireBy(t *testing.T) {
 func TestWhatPassesCountsAgainstNoLog(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
 	for _, err := range []error{segment.ErrNoSpace, fmt.Errorf("write checkpoint: %w", unix.ENOSPC), fmt.Errorf("open: %w", unix.EMFILE)} {
-		c, m := &Cleaner{opts: Options{Now: func() time.Time { return now }}}, &memory{}
+		c, m := &Cleaner{opts: Options{Now: func() time.Time { return now }}}, &history{}
 		for range 3 {
-			c.judge(m, err)
+			c.recordResult(m, err)
 		}
 		if m.failed != nil || m.retryAt.Sub(now) > firstRetry {
 			t.Errorf("%v: failed %v, tried again in %v", err, m.failed, m.retryAt.Sub(now))

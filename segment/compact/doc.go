@@ -1,40 +1,44 @@
-// Package compact is log compaction: of the records of a key only the newest stays (cleanup.policy=compact).
+// Package compact implements log compaction (cleanup.policy=compact), which keeps only the newest record of each key.
 //
-// A Cleaner serves all log dirs of a process. One goroutine chooses the log with the largest share of bytes that were
-// never compacted; each pass over a log runs on a goroutine of its own, at most Config.Threads at once, on a
-// thread that gives way to all others (courtesy.go), and nothing here runs on an event loop or the writer. What a pass needs of
-// a log, and how a segment takes the place of others, is in package segment.
+// One Cleaner serves all log dirs of a process. Its scheduling goroutine chooses the log with the highest dirty ratio.
+// Each pass over a log runs on its own goroutine and low-priority thread (pacer.go), at most Config.Threads at a time.
+// Nothing here runs on an event loop or a log dir's writer. Package segment provides the segments to read, and swaps in
+// the rewritten ones atomically.
 //
 // # A pass
 //
-//	clean                      dirty                            not to be touched
+//	clean                      dirty                            not cleanable
 //	[ seg | seg | seg | seg ]  [ seg | seg | seg | seg | seg ]  [ seg | active )
 //	                           ^ FirstDirty        ^ end
 //
-// First the dirty segments are read into an offset map: hash of the key, last offset. When the map is full the pass ends
-// there, in the middle of a segment or batch if need be, and the next pass goes on; each gets further by at least one
-// record. Then all segments up to that end are read and written again in groups of at most segment.bytes, and each group
-// is replaced by what is left of it.
+// A pass first reads the dirty segments into an offset map from the hash of each key to its last offset. If the map
+// fills up, the pass ends at that record, even inside a batch, and the next pass continues from there. Every pass
+// advances by at least one record. The pass then rewrites all segments below its end, in groups of at most
+// segment.bytes, and replaces each group with one segment.
 //
-// # What stays
+// # What is kept
 //
-// In the order of Apache Kafka's rules:
+// A pass follows Apache Kafka's rules. It keeps:
 //
-//	a record above the end of the pass
-//	the newest record of each key below it
-//	of those, one without value (a tombstone) until the delete horizon of its batch: delete.retention.ms after the first
-//	  pass that kept it, written into the batch (KIP-534)
-//	nothing of an aborted transaction, and no record without key
-//	the marker of a transaction as long as one of its batches is there, and until a delete horizon of its own, which it
-//	  gets with the pass that leaves none
-//	of the last batch of each active producer at least the header, so that its sequence can be read from the log again
-//	of the last batch of a group of segments at least the header, so that segments follow each other without a gap
+//   - every record at or after the end of the pass.
+//   - the newest record of each key before the end. Records without a key and records of aborted transactions are
+//     removed.
+//   - a tombstone until the delete horizon of its batch. The first pass that keeps the tombstone sets the horizon to
+//     delete.retention.ms later (KIP-534).
+//   - a transaction marker while any batch of the transaction remains, and then until a delete horizon of its own.
+//   - at least the header of each active producer's last batch, so that its sequence number can be recovered from the
+//     log.
 //
-// Offsets never change, and a batch keeps its base and last offset, so that a consumer's position reaches the end. There
-// are gaps between batches then, but none between segments: a lost segment is noticed in a compacted log, too.
+// Offsets never change, and a rewritten batch keeps its base and last offset, so a consumer's position reaches the end
+// of the log.
 //
-// # When it goes wrong
+// Unlike Kafka, a pass also keeps at least the header of the last batch of each group. There are then gaps between
+// batches but never between segments, so recovery detects a lost segment in a compacted log too. Consumers are not sent
+// these empty batches; see segment.Log.ReadForConsumer.
 //
-// A log whose pass fails (damage, a batch that cannot be decompressed) stays as it is, is counted as uncleanable, and is
-// tried again after a minute, then ever more seldom; others go on. A full disk ends the pass and counts against no log.
+// # Failures
+//
+// If a pass fails, for example on a corrupt batch, the remaining segments stay unchanged and the log counts as
+// uncleanable. It is retried after a minute, then with exponential backoff, and other logs are not affected. A full
+// disk ends the pass but does not make the log uncleanable.
 package compact

@@ -147,7 +147,7 @@ func (h *harness) settle() {
 func (h *harness) pass() (more bool, err error) {
 	c := &Cleaner{opts: Options{Config: func() Config { return h.use }}}
 	x := candidate{state: h.log.Cleanable(math.MaxInt64)}
-	if err := x.leaveRecent(h.nowMs()); err != nil {
+	if err := x.excludeRecent(h.nowMs()); err != nil {
 		return false, err
 	}
 	p := &pass{cleaner: c, ctx: context.Background(), cfg: h.use, log: h.log, state: x.state, nowMs: h.nowMs(), expiryMs: h.nowMs()}

@@ -9,29 +9,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// entryBytes is what a key takes in the map: 16 bytes of hash and 8 of offset.
+// entryBytes is the size of one entry: 16 bytes of hash and 8 bytes of offset.
 const entryBytes = 24
 
-// offsetMap has the last offset of each key, by a hash of 16 bytes: an open-addressed table outside of the collector's
-// heap, whose size is fixed. The hash is seeded anew for each map, so that nobody can make keys that collide; that two
-// of 50 million do by chance has a probability of 2^-77. It is for one goroutine.
+// offsetMap maps the 16-byte hash of each key to its last offset. It is a fixed-size open-addressing table outside the
+// Go heap. Each map has its own hash seeds, so an attacker cannot construct colliding keys. The probability of a chance
+// collision among 50 million keys is 2^-77. An offsetMap is not safe for concurrent use.
 type offsetMap struct {
 	mem   []byte
 	table []entry
 	used  int
-	limit int // used never exceeds it
+	limit int // maximum of used
 	seeds [2]maphash.Seed
-	// latest is the last offset that is known to the map; what comes after it is not compacted.
+	// latest is the last offset that the map covers. Later records are not compacted.
 	latest int64
 }
 
 type entry struct {
 	a, b uint64
-	next uint64 // offset + 1; 0: free
+	next uint64 // offset + 1, or 0 in a free entry
 }
 
-// newOffsetMap makes a map in at most bytes of memory that is full with loadFactor of its entries in use. It is made no
-// larger than records asks for.
+// newOffsetMap creates a map that uses at most bytes of memory, and no more than the given number of records needs. The
+// map is full when the fraction loadFactor of its entries is in use.
 func newOffsetMap(bytes int64, loadFactor float64, records int64) (*offsetMap, error) {
 	slots := max(bytes/entryBytes, 2)
 	if need := float64(records)/loadFactor + 2; need < float64(slots) {
@@ -39,9 +39,9 @@ func newOffsetMap(bytes int64, loadFactor float64, records int64) (*offsetMap, e
 	}
 	mem, err := unix.Mmap(-1, 0, int(slots*entryBytes), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE|unix.MAP_NORESERVE)
 	if err != nil {
-		return nil, fmt.Errorf("map %d bytes for offsets: %w", slots*entryBytes, err)
+		return nil, fmt.Errorf("allocate %d bytes for the offset map: %w", slots*entryBytes, err)
 	}
-	// Every look-up is somewhere else in it: with small pages each also misses the page tables.
+	// Lookups are random accesses, so with small pages nearly every one would miss the TLB.
 	_ = unix.Madvise(mem, unix.MADV_HUGEPAGE)
 	return &offsetMap{
 		mem:   mem,
@@ -58,7 +58,8 @@ func (m *offsetMap) close() {
 	}
 }
 
-// find is the entry of a key, or the free one where it belongs. One is always free.
+// find returns the entry of key, or the free entry where it belongs, and the key's hash. At least one entry is always
+// free.
 func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
 	a, b = maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)
 	at, _ := bits.Mul64(a, uint64(len(m.table)))
@@ -73,7 +74,7 @@ func (m *offsetMap) find(key []byte) (e *entry, a, b uint64) {
 	}
 }
 
-// put enters the offset of a key, which is larger than all before it. False: the key is new and the map full.
+// put records the offset of key. Offsets must increase. It returns false if the key is new and the map is full.
 func (m *offsetMap) put(key []byte, offset int64) bool {
 	e, a, b := m.find(key)
 	if e.next == 0 {
@@ -86,7 +87,7 @@ func (m *offsetMap) put(key []byte, offset int64) bool {
 	return true
 }
 
-// get is the last offset of a key, -1 if it has none.
+// get returns the last offset of key, or -1 if the map does not hold it.
 func (m *offsetMap) get(key []byte) int64 {
 	e, _, _ := m.find(key)
 	return int64(e.next) - 1

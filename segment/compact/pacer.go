@@ -7,65 +7,65 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A pass is much work for one core, and nobody waits for it. What others wait for has to come first, and the priority of its
-// thread is only half of that: a virtual processor that computes without a pause may take interrupts no sooner than its next
-// timer tick. Where that was the one of the disk, commits of other partitions took 8 ms instead of 0.5. So a pass breathes.
+// A pass keeps a core busy, and must not delay produce requests. A low thread priority is not enough: a virtual CPU
+// that computes without pause may handle interrupts only at its next timer tick. When that CPU served the disk, commits
+// of other partitions took 8 ms instead of 0.5 ms. So a pass also sleeps briefly at short intervals.
 const (
-	// breathEvery is how long it works without a pause.
-	breathEvery = 100 * time.Microsecond
-	// breathTime is how long a pause is.
-	breathTime = 20 * time.Microsecond
-	// longestBreath bounds the pause after a write.
-	longestBreath = 20 * time.Millisecond
-	// breathLook is after how many records it looks at the clock.
-	breathLook = 64
+	// yieldInterval is how long a pass works between two sleeps.
+	yieldInterval = 100 * time.Microsecond
+	// yieldTime is the length of such a sleep.
+	yieldTime = 20 * time.Microsecond
+	// maxWritePause bounds the sleep after a write.
+	maxWritePause = 20 * time.Millisecond
+	// recordsPerClockCheck is the number of records between two readings of the clock.
+	recordsPerClockCheck = 64
 )
 
-// niceness is that of the threads of compaction. Where others want all processors they get a tenth of what one of those gets; with 19 it
-// was a seventieth, and logs grew for as long as that went on.
+// niceness is the nice value of compaction threads. When all CPUs are busy, such a thread gets a tenth of a normal
+// thread's share. At 19 it got a seventieth, and logs grew for as long as the load lasted.
 const niceness = 10
 
-// background makes the calling goroutine's thread one that gives way to all others. Only the end of the goroutine ends that,
-// and the thread with it: an unprivileged process cannot raise a priority again.
-func background() {
+// lowerThreadPriority locks the calling goroutine to its thread and lowers the thread's priority. An unprivileged
+// process cannot raise a priority again, so the goroutine must exit without unlocking, which ends the thread.
+func lowerThreadPriority() {
 	runtime.LockOSThread()
 	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), niceness)
-	// Else a pause takes 50 us longer.
+	// The default timer slack would add 50 us to each sleep.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
 }
 
-// breath is the pauses of one goroutine.
-type breath struct {
-	last    time.Time
-	records int
+// pacer schedules the sleeps of one goroutine.
+type pacer struct {
+	lastSleep time.Time
+	records   int // since the clock was last read
 }
 
-// record counts a record and pauses if it is time.
-func (b *breath) record() {
-	if b.records++; b.records >= breathLook {
-		b.pause()
+// countRecord counts a processed record, and yields if that is due.
+func (p *pacer) countRecord() {
+	if p.records++; p.records >= recordsPerClockCheck {
+		p.yield()
 	}
 }
 
-// pause pauses if it is time. The thread itself sleeps: a goroutine that is put aside takes longer to come back.
-func (b *breath) pause() {
-	b.records = 0
-	now := time.Now()
-	if now.Sub(b.last) < breathEvery {
-		return
-	}
-	b.sleep(breathTime)
-}
-
-// after gives the disk a pause as long as what it was just used for, which is a write if it took long.
-func (b *breath) after(took time.Duration) {
-	if took >= breathEvery {
-		b.sleep(min(took, longestBreath))
+// yield sleeps if yieldInterval has passed since the last sleep.
+func (p *pacer) yield() {
+	p.records = 0
+	if time.Since(p.lastSleep) >= yieldInterval {
+		p.sleep(yieldTime)
 	}
 }
 
-func (b *breath) sleep(d time.Duration) {
-	nap := unix.NsecToTimespec(int64(d))
-	_ = unix.Nanosleep(&nap, nil)
-	b.last = time.Now()
+// afterWrite leaves the disk idle for as long as an append took. A quick append only filled a buffer, and needs no
+// pause.
+func (p *pacer) afterWrite(took time.Duration) {
+	if took >= yieldInterval {
+		p.sleep(min(took, maxWritePause))
+	}
+}
+
+// sleep blocks the thread itself, because a parked goroutine takes longer to resume.
+func (p *pacer) sleep(d time.Duration) {
+	ts := unix.NsecToTimespec(int64(d))
+	_ = unix.Nanosleep(&ts, nil)
+	p.lastSleep = time.Now()
 }

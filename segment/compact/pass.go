@@ -2,6 +2,7 @@ package compact
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
@@ -15,18 +16,18 @@ type pass struct {
 	ctx      context.Context
 	cfg      Config
 	log      *segment.Log
-	state    segment.Cleanable // Segments ends where compaction must not go further
-	nowMs    int64             // horizons are set from it
-	expiryMs int64             // and are past by this
+	state    segment.Cleanable // Segments holds only those that may be compacted
+	nowMs    int64             // base of new delete horizons
+	expiryMs int64             // delete horizons up to this time have expired
 
 	offsets   *offsetMap
 	producers map[int64]segment.LastRecord
-	horizonMs int64 // earliest of what is left
+	horizonMs int64 // earliest delete horizon of a kept batch
 	buf       []byte
-	breath    breath
+	pacer     pacer
 }
 
-// run does the pass. more: the offset map was too small for all that is dirty.
+// run performs the pass. more reports that the offset map filled up before the end of the dirty segments.
 func (p *pass) run() (more bool, err error) {
 	if err := p.log.BeginCompaction(p.state.FirstDirty); err != nil {
 		return false, err
@@ -42,7 +43,7 @@ func (p *pass) run() (more bool, err error) {
 		p.producers[r.ProducerID] = r
 	}
 	end := p.offsets.latest + 1
-	// One for the whole log: a transaction may reach into the next group.
+	// All groups share one tracker, because a transaction may span groups.
 	txns := newTransactions(nil)
 	for _, group := range p.groups(end) {
 		if err := p.compact(group, txns); err != nil {
@@ -52,7 +53,7 @@ func (p *pass) run() (more bool, err error) {
 	return more, p.log.Compacted(end, p.horizonMs)
 }
 
-// readKeys makes the offset map and fills it from the dirty segments. more: it became full.
+// readKeys creates the offset map and fills it from the dirty segments. more reports that the map filled up.
 func (p *pass) readKeys() (more bool, err error) {
 	from := p.state.FirstDirty
 	records := int64(0)
@@ -75,7 +76,7 @@ func (p *pass) readKeys() (more bool, err error) {
 		}
 		full := false
 		err := s.Scan(from, func(b batch.Batch) (err error) {
-			full, err = p.takeKeys(b, txns)
+			full, err = p.mapKeys(b, txns)
 			if err == nil && full {
 				err = errFull
 			}
@@ -93,20 +94,20 @@ func (p *pass) readKeys() (more bool, err error) {
 }
 
 // errFull ends a scan because the offset map is full.
-var errFull = fmt.Errorf("offset map is full")
+var errFull = errors.New("offset map is full")
 
-func (p *pass) takeKeys(b batch.Batch, txns *transactions) (full bool, err error) {
+func (p *pass) mapKeys(b batch.Batch, txns *transactions) (full bool, err error) {
 	if err := p.account(len(b), 0); err != nil {
 		return false, err
 	}
-	worth, err := txns.read(b)
+	v, err := txns.read(b)
 	if err != nil {
 		return false, err
 	}
 	m := p.offsets
-	if !b.IsControl() && worth != useless {
-		err = batch.ForEach(b, mostUnpacked, func(r *batch.Record) error {
-			p.breath.record()
+	if !b.IsControl() && v != discardable {
+		err = batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
+			p.pacer.countRecord()
 			offset := b.BaseOffset() + int64(r.OffsetDelta)
 			if r.Key == nil || offset < p.state.FirstDirty || full {
 				return nil
@@ -126,7 +127,7 @@ func (p *pass) takeKeys(b batch.Batch, txns *transactions) (full bool, err error
 	return full, nil
 }
 
-// expect makes the aborted transactions of a segment known.
+// expect adds the aborted transactions of s to txns.
 func (p *pass) expect(txns *transactions, s segment.Sealed) error {
 	list, err := s.Aborted(nil)
 	if err != nil {
@@ -136,15 +137,11 @@ func (p *pass) expect(txns *transactions, s segment.Sealed) error {
 	return nil
 }
 
-// mostUnpacked bounds what one batch is decompressed to, bytes. What a batch may be when it is produced goes by its size then, and it can
-// have become smaller since, by another codec.
-const mostUnpacked = 512 << 20
-
-// groups divides the segments below end into groups that make one segment each: within segment.bytes, within what its
-// index may have, and with offsets that fit into 32 bits.
+// groups divides the segments below end into groups that each become one segment. A group fits in segment.bytes and in
+// segment.index.bytes, and its relative offsets fit in 32 bits.
 func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 	c := &p.state.Config
-	mostIndexed := int64(c.SegmentIndexBytes)/8*c.IndexStride() - 2
+	maxIndexed := int64(c.SegmentIndexBytes)/8*c.IndexStride() - 2
 	var size int64
 	for _, s := range p.state.Segments {
 		if s.BaseOffset >= end {
@@ -153,7 +150,7 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 		n := len(groups)
 		if n > 0 {
 			size += s.Size
-			if first := groups[n-1][0]; size <= int64(c.SegmentBytes) && size <= mostIndexed && s.NextOffset-1-first.BaseOffset <= math.MaxInt32 {
+			if first := groups[n-1][0]; size <= int64(c.SegmentBytes) && size <= maxIndexed && s.NextOffset-1-first.BaseOffset <= math.MaxInt32 {
 				groups[n-1] = append(groups[n-1], s)
 				continue
 			}
@@ -163,10 +160,10 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 	return groups
 }
 
-// account counts bytes read and written, and waits as long as they have to be paid for.
+// account counts bytes read and written, and waits as long as the throttle requires.
 func (p *pass) account(read, written int) error {
 	p.cleaner.stats.read.Add(int64(read))
 	p.cleaner.stats.written.Add(int64(written))
-	p.breath.pause()
+	p.pacer.yield()
 	return p.cleaner.throttle.Take(p.ctx, read+written, func() float64 { return p.cleaner.opts.Config().MaxBytesPerSecond })
 }

@@ -9,7 +9,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// compact writes what is left of a group of segments and puts that in its place.
+// compact rewrites a group of segments as one segment and swaps it in.
 func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
 	out, err := p.log.NewCleaned(group, p.cfg.IOBufferBytes/max(p.cfg.Threads, 1))
 	if err != nil {
@@ -27,30 +27,30 @@ func (p *pass) compact(group []segment.Sealed, txns *transactions) error {
 		}
 	}
 	if len(group) == 1 && !g.changed && g.next == g.end {
-		return nil // it was what it would become
+		return nil // the rewrite is identical to the segment
 	}
 	return out.Replace(p.ctx)
 }
 
-// groupPass is the writing of one group.
+// groupPass is the state of rewriting one group.
 type groupPass struct {
 	*pass
 	out     *segment.Cleaned
 	txns    *transactions
-	end     int64 // of the group
+	end     int64 // one past the last offset of the group
 	next    int64 // one past the last offset read
 	changed bool
 }
 
-// batch writes what is left of a batch.
+// batch writes the part of b that is kept.
 func (g *groupPass) batch(b batch.Batch) error {
 	g.next = b.NextOffset()
 	g.out.Passed(b.LeaderEpoch())
-	worth, err := g.txns.read(b)
+	v, err := g.txns.read(b)
 	if err != nil {
 		return err
 	}
-	left, err := g.leave(b, worth)
+	left, err := g.filter(b, v)
 	if err != nil {
 		return fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 	}
@@ -60,9 +60,9 @@ func (g *groupPass) batch(b batch.Batch) error {
 	if left == nil {
 		return g.account(len(b), 0)
 	}
-	g.txns.leave(left)
-	// One set by this pass may be past already, with delete.retention.ms=0, and still needs another pass. That one does not
-	// set it again.
+	g.txns.markKept(left)
+	// With delete.retention.ms=0, a horizon set by this pass has already expired, but removing the records takes
+	// another pass. That pass does not schedule a further one.
 	if left.HasDeleteHorizon() && (left.BaseTimestamp() > g.expiryMs || !b.HasDeleteHorizon()) {
 		g.horizonMs = min(g.horizonMs, left.BaseTimestamp())
 	}
@@ -70,14 +70,14 @@ func (g *groupPass) batch(b batch.Batch) error {
 	if err := g.out.Append(left); err != nil {
 		return err
 	}
-	g.breath.after(time.Since(began))
+	g.pacer.afterWrite(time.Since(began))
 	return g.account(len(b), len(left))
 }
 
-// leave is what is left of a batch, nil if nothing is. It is valid until the next call.
-func (g *groupPass) leave(b batch.Batch, worth use) (batch.Batch, error) {
+// filter returns the part of b that is kept, or nil. The result is valid until the next call.
+func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	expired := b.HasDeleteHorizon() && b.BaseTimestamp() <= g.expiryMs
-	if worth == useless && (expired || !b.IsControl()) {
+	if v == discardable && (expired || !b.IsControl()) {
 		return g.header(b), nil
 	}
 	if b.BaseOffset() > g.offsets.latest {
@@ -86,12 +86,12 @@ func (g *groupPass) leave(b batch.Batch, worth use) (batch.Batch, error) {
 	o := batch.RetainOptions{
 		HorizonMs: g.nowMs + min(g.state.Config.DeleteRetentionMs, math.MaxInt64-g.nowMs),
 		Level:     g.level(b.Codec()),
-		Limit:     mostUnpacked,
+		Limit:     batch.MaxDecompressedBytes,
 	}
 	if b.IsControl() {
-		o.Keep, o.Expires = func(*batch.Record) bool { return true }, worth != needed
+		o.Keep, o.Expires = func(*batch.Record) bool { return true }, v != needed
 	} else {
-		o.Keep = func(r *batch.Record) bool { return g.stays(b, r, expired) }
+		o.Keep = func(r *batch.Record) bool { return g.keeps(b, r, expired) }
 	}
 	left, kept, err := batch.Retain(g.buf[:0], b, o)
 	switch {
@@ -104,7 +104,7 @@ func (g *groupPass) leave(b batch.Batch, worth use) (batch.Batch, error) {
 	return left, nil
 }
 
-// level is that of the topic for a codec.
+// level returns the topic's compression level for a codec.
 func (g *groupPass) level(c batch.Codec) int {
 	levels := g.state.Config.CompressionLevels
 	if int(c) >= len(levels) || levels[c] == 0 {
@@ -113,9 +113,9 @@ func (g *groupPass) level(c batch.Codec) int {
 	return levels[c]
 }
 
-// stays is whether a record stays. expired: the delete horizon of its batch is past.
-func (g *groupPass) stays(b batch.Batch, r *batch.Record, expired bool) bool {
-	g.breath.record()
+// keeps reports whether r is kept. expired is set if the delete horizon of b has passed.
+func (g *groupPass) keeps(b batch.Batch, r *batch.Record, expired bool) bool {
+	g.pacer.countRecord()
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
 	switch {
 	case offset > g.offsets.latest:
@@ -128,7 +128,7 @@ func (g *groupPass) stays(b batch.Batch, r *batch.Record, expired bool) bool {
 	return offset >= g.offsets.get(r.Key)
 }
 
-// header is the header of a batch without records if it has to stay, else nil.
+// header returns b without its records if its header must be kept, and nil otherwise.
 func (g *groupPass) header(b batch.Batch) batch.Batch {
 	if b.NextOffset() != g.end && !g.isLastOfProducer(b) {
 		return nil
@@ -141,7 +141,7 @@ func (g *groupPass) header(b batch.Batch) batch.Batch {
 	return left
 }
 
-// isLastOfProducer says that what is known of an active producer comes from this batch.
+// isLastOfProducer reports whether the state of an active producer comes from b.
 func (g *groupPass) isLastOfProducer(b batch.Batch) bool {
 	if !b.HasProducer() {
 		return false
@@ -156,7 +156,7 @@ func (g *groupPass) isLastOfProducer(b batch.Batch) bool {
 	return b.IsControl() && b.ProducerEpoch() == last.ProducerEpoch
 }
 
-// keepBuffer makes the memory of left that of the next batch, unless it is b.
+// keepBuffer reuses the memory of left for the next batch, unless left is b itself.
 func (g *groupPass) keepBuffer(left, b batch.Batch) {
 	if &left[0] != &b[0] {
 		g.buf = left[:0]

@@ -511,7 +511,7 @@ func TestTombstonesThatNeedNotStayGoThoughNothingNewComes(t *testing.T) {
 	c := &Cleaner{opts: Options{Bound: (*segment.Log).DurableOffset, Now: h.opts.Now, ExpiryMs: h.nowMs}}
 	passes := 0
 	for ; passes < 10; passes++ {
-		x, err := c.look(h.log)
+		x, err := c.evaluate(h.log)
 		if err != nil {
 			t.Fatal(err)
 		}

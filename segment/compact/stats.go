@@ -14,20 +14,20 @@ type stats struct {
 	dirtiest                atomic.Uint64 // bits of a float64
 }
 
-// Stats is a snapshot of the counters since the start.
+// Stats is a snapshot of the cleaner's counters since it started.
 type Stats struct {
-	Runs          int64 // passes that went well
+	Runs          int64 // successful passes
 	Failures      int64 // passes that failed and made their log uncleanable
 	NoSpace       int64 // passes ended by a full disk
 	ReadBytes     int64
 	WrittenBytes  int64
-	MaxDirtyRatio float64   // of all compacted logs, when they were last looked at
-	LastRun       time.Time // end of the last pass that went well; zero: none yet
-	Active        int       // passes under way
+	MaxDirtyRatio float64   // highest dirty ratio of any log at the last check
+	LastRun       time.Time // end of the last successful pass; zero if there was none
+	Active        int       // running passes
 	Uncleanable   int       // logs whose last pass failed
 }
 
-// Stats reads the counters, each by itself.
+// Stats returns the current counters. They are read one by one, not atomically.
 func (c *Cleaner) Stats() Stats {
 	s := Stats{
 		Runs: c.stats.runs.Load(), Failures: c.stats.failures.Load(), NoSpace: c.stats.noSpace.Load(),
@@ -40,7 +40,7 @@ func (c *Cleaner) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Active = len(c.running)
-	for _, m := range c.memory {
+	for _, m := range c.histories {
 		if m.failed != nil {
 			s.Uncleanable++
 		}

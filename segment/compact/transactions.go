@@ -9,35 +9,35 @@ import (
 	"millrace/segment/batch"
 )
 
-// transactions follows the transactions of a log while its batches are read in order, and says of each batch whether
-// nobody needs it.
+// transactions tracks the transactions of a log while its batches are read in order, and classifies each batch.
 type transactions struct {
-	known   []segment.AbortedTxn           // those that begin later, by first offset
-	aborted map[int64]*transaction         // those under way, by producer id
-	others  map[int64]*transaction         // that are not aborted, as far as the index tells
-	keep    func(segment.AbortedTxn) error // enters what is left of an aborted transaction in an index; nil: nowhere
+	known   []segment.AbortedTxn           // aborted transactions not yet reached, sorted by first offset
+	aborted map[int64]*transaction         // open transactions that will abort, by producer ID
+	others  map[int64]*transaction         // open transactions that are in no transaction index
+	keep    func(segment.AbortedTxn) error // adds an aborted transaction to the new index; may be nil
 }
 
-// transaction is one of which the marker was not read yet.
+// transaction is a transaction whose marker has not been read yet.
 type transaction struct {
 	segment.AbortedTxn
-	seen    bool // a batch of it was read
-	records bool // one with records
-	left    bool // and something of it stays
+	seen    bool // one of its batches was read
+	records bool // one of those batches had records
+	kept    bool // one of those batches is kept
 }
 
 func newTransactions(keep func(segment.AbortedTxn) error) *transactions {
 	return &transactions{aborted: map[int64]*transaction{}, others: map[int64]*transaction{}, keep: keep}
 }
 
-// expect makes aborted transactions of the next segment known. The same may come with each segment it reaches into.
+// expect adds the aborted transactions of the next segment. A transaction may be added once for each segment that it
+// spans.
 func (t *transactions) expect(list []segment.AbortedTxn) {
 	t.known = append(t.known, list...)
 	slices.SortFunc(t.known, func(a, b segment.AbortedTxn) int { return int(min(max(a.FirstOffset-b.FirstOffset, -1), 1)) })
 }
 
-// begin takes in the aborted transactions that b may be of. Where reading begins in the middle of a segment some are over
-// before it: what their producers wrote later is not theirs.
+// begin activates the aborted transactions to which b may belong. If reading starts inside a segment, some of them have
+// already ended, and later batches of their producers do not belong to them.
 func (t *transactions) begin(b batch.Batch) {
 	if a := t.aborted[b.ProducerID()]; a != nil && a.LastOffset < b.BaseOffset() {
 		delete(t.aborted, b.ProducerID())
@@ -51,17 +51,17 @@ func (t *transactions) begin(b batch.Batch) {
 	}
 }
 
-// use is what a batch is good for.
-type use int8
+// verdict says whether the state of its transaction allows a batch to be removed.
+type verdict int8
 
 const (
-	needed  use = iota // as far as its transaction goes
-	bare               // a marker of which no batch stays after this pass
-	useless            // records of an aborted transaction, or a marker of which there was no batch any more
+	needed      verdict = iota // the transaction gives no reason to remove the batch
+	orphaned                   // a marker whose transaction loses its last batch in this pass
+	discardable                // aborted records, or a marker whose transaction has no batches left
 )
 
-// read says what a batch is good for.
-func (t *transactions) read(b batch.Batch) (use, error) {
+// read updates the state with b and returns the verdict on it.
+func (t *transactions) read(b batch.Batch) (verdict, error) {
 	t.begin(b)
 	switch {
 	case b.IsControl():
@@ -72,7 +72,7 @@ func (t *transactions) read(b batch.Batch) (use, error) {
 	id := b.ProducerID()
 	if a := t.aborted[id]; a != nil {
 		a.seen = true
-		return useless, nil
+		return discardable, nil
 	}
 	if t.others[id] == nil {
 		t.others[id] = &transaction{}
@@ -82,14 +82,14 @@ func (t *transactions) read(b batch.Batch) (use, error) {
 	return needed, nil
 }
 
-// leave notes that something of a batch stays.
-func (t *transactions) leave(b batch.Batch) {
+// markKept records that at least the header of b is kept.
+func (t *transactions) markKept(b batch.Batch) {
 	if b.IsControl() || !b.IsTransactional() {
 		return
 	}
 	for _, x := range []*transaction{t.aborted[b.ProducerID()], t.others[b.ProducerID()]} {
 		if x != nil {
-			x.left = true
+			x.kept = true
 		}
 	}
 }
@@ -100,9 +100,9 @@ const (
 	commitMarker = 1
 )
 
-func (t *transactions) marker(b batch.Batch) (use, error) {
+func (t *transactions) marker(b batch.Batch) (verdict, error) {
 	if b.Count() == 0 {
-		return useless, nil // its record was removed before
+		return discardable, nil // its record was removed before
 	}
 	kind := int16(-1)
 	err := batch.ForEach(b, maxMarkerBytes, func(r *batch.Record) error {
@@ -117,13 +117,13 @@ func (t *transactions) marker(b batch.Batch) (use, error) {
 	id := b.ProducerID()
 	x, a := t.others[id], t.aborted[id]
 	if kind != commitMarker && kind != abortMarker {
-		return needed, nil // of a kind that only others understand
+		return needed, nil // an unknown control record is kept
 	}
 	delete(t.others, id)
 	if kind == abortMarker {
 		delete(t.aborted, id)
 		if a == nil && x != nil && x.records {
-			// Taking its records for committed ones would bring them to life.
+			// Treating its records as committed would expose them to read_committed consumers.
 			return needed, fmt.Errorf("%w: the transaction of producer %d aborted at offset %d is not in the transaction index",
 				segment.ErrCorrupt, id, b.BaseOffset())
 		}
@@ -131,14 +131,14 @@ func (t *transactions) marker(b batch.Batch) (use, error) {
 	}
 	switch {
 	case x == nil || !x.seen:
-		return useless, nil
+		return discardable, nil
 	case kind == abortMarker && t.keep != nil:
 		err = t.keep(a.AbortedTxn)
 	}
-	if x.left {
+	if x.kept {
 		return needed, err
 	}
-	return bare, err
+	return orphaned, err
 }
 
 // maxMarkerBytes bounds the records of a control batch.
