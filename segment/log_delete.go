@@ -19,7 +19,7 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Suffixes of partition directories on their way out.
+// Markers in the names of partition directories that are deleted, or set aside as orphans.
 const (
 	deleteDirSuffix = "-delete"
 	orphanInfix     = ".orphan-"
@@ -28,13 +28,13 @@ const (
 // partitionFile matches the names of the files that Millrace or Kafka keep in a partition directory.
 var partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
 
-// Delete takes the log out of the dir: its directory is renamed aside and removed after file.delete.delay.ms, or at
-// the next start. Append and Read answer ErrClosed from now on; ranges handed out stay valid. When it returns nil
-// the name is free, on the disk.
+// Delete removes the log from its log dir. Its directory is renamed, and deleted after file.delete.delay.ms or at the
+// next start. Append and Read return ErrClosed from now on, but ranges that were already returned stay valid. When
+// Delete returns nil, the partition's name is durably free.
 func (l *Log) Delete() error { return DeleteLogs([]*Log{l})[0] }
 
-// DeleteLogs is Delete for many logs, and gives an error, or nil, for each. What waits for the disk is done once for all
-// of a dir: a topic with thousands of partitions is deleted while every other change of the metadata waits.
+// DeleteLogs deletes many logs and returns one error, or nil, for each. It syncs each log dir only once, because all
+// other metadata changes wait while a topic with thousands of partitions is deleted.
 func DeleteLogs(logs []*Log) []error {
 	errs := make([]error, len(logs))
 	of := map[*Dir][]*deletion{}
@@ -51,30 +51,30 @@ func DeleteLogs(logs []*Log) []error {
 
 // deletion is a log being deleted.
 type deletion struct {
-	log   *Log
-	aside string // its directory's new name; empty: it has none
-	err   *error
+	log       *Log
+	renamedTo string // new path of its directory; empty if it has none
+	err       *error
 }
 
 func (d *Dir) delete(list []*deletion) {
-	// All are closed before one is waited for: their writes land meanwhile.
+	// Close all logs before waiting for any, so that their writes complete concurrently.
 	list = slices.DeleteFunc(list, func(x *deletion) bool {
 		*x.err = x.log.beginDelete()
 		return *x.err != nil
 	})
 	for _, x := range list {
-		x.log.awaitLanded()
+		x.log.awaitQuiescent()
 	}
-	// No job and no reader may be half way when the names become free: it would touch files of logs made anew under them.
+	// No job may be running when the names become free, or it could touch the files of a re-created partition.
 	d.fileWorker.drain()
 	for _, x := range list {
-		if x.aside, *x.err = x.log.setAside(); *x.err != nil {
+		if x.renamedTo, *x.err = x.log.releaseAndRename(); *x.err != nil {
 			*x.err = fmt.Errorf("delete log: %w", *x.err)
 		}
 		d.forget(topicPartition{x.log.topic, x.log.partition}, x.log)
 	}
 	d.noteDeletedInJournal(list)
-	list = slices.DeleteFunc(list, func(x *deletion) bool { return x.aside == "" })
+	list = slices.DeleteFunc(list, func(x *deletion) bool { return x.renamedTo == "" })
 	if len(list) == 0 {
 		return
 	}
@@ -87,14 +87,14 @@ func (d *Dir) delete(list []*deletion) {
 	if err == nil {
 		err = d.space.RetryWithReserve(func() error { return errors.Join(d.startOffsets.Write(), d.recoveryPoints.Write()) })
 	}
-	// Whatever could not be written: on a full disk it is these files' space that is missing.
-	doomed := map[time.Duration][]string{}
+	// Delete the files even after an error: on a full disk, their space is what was missing.
+	byDelay := map[time.Duration][]string{}
 	for _, x := range list {
 		*x.err = err
 		delay := x.log.deleteDelay()
-		doomed[delay] = append(doomed[delay], x.aside)
+		byDelay[delay] = append(byDelay[delay], x.renamedTo)
 	}
-	for delay, paths := range doomed {
+	for delay, paths := range byDelay {
 		d.deleter.Schedule(delay, paths...)
 	}
 }
@@ -112,20 +112,20 @@ func (l *Log) beginDelete() error {
 	return nil
 }
 
-// awaitLanded waits until nothing changes the closed log any more but jobs of the keeper.
-func (l *Log) awaitLanded() {
+// awaitQuiescent waits until only jobs of the file worker can still change the closed log.
+func (l *Log) awaitQuiescent() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.truncating() { // it gives up, or is done soon
+	for l.truncating() { // it fails or finishes soon
 		l.changed.Wait()
 	}
 	l.awaitWritesInFlight()
 	l.changed.Broadcast()
 }
 
-// setAside renames the log's directory and lets go of its files and memory. aside is empty if there is no directory, or if it
-// could not be renamed.
-func (l *Log) setAside() (aside string, err error) {
+// releaseAndRename releases the files and memory of a closed log, and renames its directory. renamedTo is empty if
+// there is no directory or the rename failed.
+func (l *Log) releaseAndRename() (renamedTo string, err error) {
 	l.mu.Lock()
 	segments := l.segments
 	l.mu.Unlock()
@@ -134,31 +134,27 @@ func (l *Log) setAside() (aside string, err error) {
 		s.logDeleted = true
 		s.openMu.Unlock()
 	}
-	l.epochFile.mu.Lock() // nor may a checkpoint that writes epochs
+	l.epochFile.mu.Lock() // wait for a checkpoint that is writing to the directory
 	defer l.epochFile.mu.Unlock()
 	l.aborts.writeMu.Lock()
 	defer l.aborts.writeMu.Unlock()
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.tail.drop()
-	for _, s := range l.segments {
+	for _, s := range segments {
 		s.dropped = true
 		s.closeOut()
 		s.closeHandle()
+	}
+	prepared, absent := l.rollover.takePrepared(), l.directory.absent()
+	l.mu.Unlock()
+	for _, s := range segments {
 		s.forgetIndexes()
 	}
-	if l.rollover.prepared != nil {
-		l.rollover.prepared.discard(l.dir.disk)
-		l.rollover.prepared = nil
-	}
-	if l.directory.absent() {
+	prepared.discard(l.dir.disk)
+	if absent {
 		return "", nil
 	}
-	// Last: files that are open keep their space.
-	if aside, err = l.dir.renameAside(l.path); err != nil {
-		aside = ""
-	}
-	return aside, err
+	return l.dir.renameDeletedDir(l.path)
 }
 
 func (l *Log) deleteDelay() time.Duration {
@@ -167,19 +163,19 @@ func (l *Log) deleteDelay() time.Duration {
 	return l.cfg.deleteDelay()
 }
 
-// deleteDelay is file.delete.delay.ms. The largest values are longer than a Duration.
+// deleteDelay returns file.delete.delay.ms, capped to the longest Duration.
 func (c *LogConfig) deleteDelay() time.Duration {
 	return time.Duration(min(c.FileDeleteDelayMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
-// renameAside gives a partition's directory the name of one that is being deleted. The longer name may take a block of a full
-// disk.
-func (d *Dir) renameAside(path string) (aside string, err error) {
-	if aside, err = asideName(path); err != nil {
+// renameDeletedDir renames a partition directory to mark it as deleted, and returns the new path.
+func (d *Dir) renameDeletedDir(path string) (aside string, err error) {
+	if aside, err = deletedDirName(path); err != nil {
 		return "", err
 	}
 	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, aside) })
-	if vfs.IsNoSpace(err) { // what is to go later makes the space for that
+	if vfs.IsNoSpace(err) { // the longer name needs a block; removing the segments now frees one
+		d.files.closer.wait() // open files keep their space
 		entries, _ := os.ReadDir(path)
 		for _, e := range entries {
 			if strings.HasSuffix(e.Name(), logSuffix) && partitionFile.MatchString(e.Name()) {
@@ -188,34 +184,37 @@ func (d *Dir) renameAside(path string) (aside string, err error) {
 		}
 		err = d.disk.Rename(path, aside)
 	}
-	return aside, err
+	if err != nil {
+		return "", err
+	}
+	return aside, nil
 }
 
-// maxName is the longest file name, bytes. That of a partition's directory can be so long that nothing can be added.
-const maxName = 255
+// maxNameBytes is the length limit of a file name. A partition directory's name can reach it without any suffix.
+const maxNameBytes = 255
 
-// asideName is Kafka's name for a partition directory that is being deleted.
-func asideName(path string) (string, error) {
+// deletedDirName returns the path that Kafka gives a partition directory that is being deleted.
+func deletedDirName(path string) (string, error) {
 	var id [16]byte
 	if _, err := rand.Read(id[:]); err != nil {
 		return "", err
 	}
 	dir, name := filepath.Split(path)
 	suffix := "." + hex.EncodeToString(id[:]) + deleteDirSuffix
-	if len(name)+len(suffix) > maxName {
-		name = name[:maxName-len(suffix)]
+	if len(name)+len(suffix) > maxNameBytes {
+		name = name[:maxNameBytes-len(suffix)]
 	}
 	return filepath.Join(dir, name+suffix), nil
 }
 
-// orphanName is a free name to set an orphan aside under: its own, cut if need be so that topic and partition can still
-// be told, and the time.
+// orphanName returns an unused path for an orphan directory: its name followed by the time. If that is too long, the
+// topic name is shortened and the partition number is kept.
 func orphanName(path string, now time.Time) string {
 	dir, name := filepath.Split(path)
 	for at := now.UnixNano(); ; at++ {
 		suffix := fmt.Sprintf("%s%d", orphanInfix, at)
 		to := name + suffix
-		if over := len(to) - maxName; over > 0 {
+		if over := len(to) - maxNameBytes; over > 0 {
 			i := strings.LastIndexByte(name, '-')
 			to = name[:i-over] + name[i:] + suffix
 		}
@@ -226,18 +225,22 @@ func orphanName(path string, now time.Time) string {
 	}
 }
 
-// Orphans looks for partition directories that the metadata does not know, by name and topic id, and renames them
-// aside: data is never deleted because something else is missing. It returns their new paths. known is asked with zeros
-// where a directory does not say which topic id it belongs to, which damage can cause. Removed are directories that
-// were deleted before the last stop, and those of which deleted says that their topic was: a crash came before they were
-// renamed, or the dir was offline. Call it before or after opening logs; open ones are never orphans.
+// Orphans renames the partition directories that the metadata does not know by name and topic ID, and returns their new
+// paths. It keeps their data, because the metadata may be what is wrong. known is called with a zero ID if a
+// directory's partition.metadata is missing or corrupt.
+//
+// Orphans also deletes the directories that were marked as deleted before the last stop, and those for whose topic ID
+// deleted returns true. The latter remain if the broker crashed, or the log dir was offline, when the topic was
+// deleted.
+//
+// It may be called before or after logs are opened. An open log is never an orphan.
 func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) bool, deleted func(id [16]byte) bool) ([]string, error) {
 	entries, err := os.ReadDir(d.opts.Path)
 	if err != nil {
 		return nil, fmt.Errorf("list log dir: %w", err)
 	}
 	var aside, gone []string
-	late := 0 // directories of deleted topics
+	leftovers := 0 // directories of deleted topics
 	defer func() { d.deleter.Schedule(0, d.dropReusedLinks(gone, entries)...) }()
 	for _, e := range entries {
 		if !vfs.IsDir(d.opts.Path, e) {
@@ -261,7 +264,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		}
 		d.replayed.forget(e.Name())
 		if deleted(id) {
-			to, err := d.renameAside(path)
+			to, err := d.renameDeletedDir(path)
 			if err != nil {
 				return aside, fmt.Errorf("delete log of a deleted topic: %w", err)
 			}
@@ -270,12 +273,12 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 			}
 			d.manifest.forget(topicPartition{topic, partition})
 			gone = append(gone, to)
-			late++
+			leftovers++
 			continue
 		}
 		to, err := d.SetAside(e.Name())
 		if vfs.IsNoSpace(err) {
-			d.log.Error("partition directory unknown to the metadata keeps its name until the next start", "dir", path, "err", err)
+			d.log.Error("failed to set aside a partition directory that is not in the metadata; will retry at the next start", "dir", path, "err", err)
 			continue
 		}
 		if err != nil {
@@ -283,10 +286,10 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		}
 		aside = append(aside, to)
 	}
-	if late > 0 {
-		d.log.Info("removing partitions that were left of deleted topics", "dir", d.opts.Path, "partitions", late)
+	if leftovers > 0 {
+		d.log.Info("removing leftover partitions of deleted topics", "dir", d.opts.Path, "partitions", leftovers)
 	}
-	if len(aside)+late == 0 {
+	if len(aside)+leftovers == 0 {
 		return nil, nil
 	}
 	d.saveRecoveryPoints()
@@ -319,8 +322,8 @@ func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string 
 	})
 }
 
-// ForgetGone removes from the checkpoints what they say of logs that are neither open nor have a directory: they were deleted, or
-// moved to another dir, and a crash came before that was written. Call it when all logs of the dir are open, and none is being moved.
+// ForgetGone removes the checkpoint entries of logs that are not open and have no directory. Such entries remain if the
+// broker crashed just after a log was deleted or moved. Call it when all logs are open and none is being moved.
 func (d *Dir) ForgetGone() {
 	for _, c := range d.checkpoints() {
 		for _, tp := range c.Keys() {
@@ -329,7 +332,7 @@ func (d *Dir) ForgetGone() {
 			}
 			path := d.logPath(topicPartition{tp.Topic, tp.Partition})
 			if futureDir.MatchString(tp.Topic) {
-				path = filepath.Join(d.opts.Path, tp.Topic) // a replica that is to be moved goes by the name of its directory
+				path = filepath.Join(d.opts.Path, tp.Topic) // the entry of a future log is keyed by its directory name
 			}
 			if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 				c.Remove(tp.Topic, tp.Partition)
@@ -338,18 +341,18 @@ func (d *Dir) ForgetGone() {
 	}
 }
 
-// SetAside renames a partition's directory that is not open and that the metadata do not know, and says to what. It is on the
-// disk at the latest when what gets the name is.
+// SetAside renames a partition directory that is not open and not in the metadata, and returns its new path. The rename
+// becomes durable no later than a new directory with the old name.
 func (d *Dir) SetAside(name string) (to string, err error) {
 	path := filepath.Join(d.opts.Path, name)
 	to = orphanName(path, d.opts.Now())
 	if err := d.space.RetryWithReserve(func() error { return d.disk.Rename(path, to) }); err != nil {
-		return "", fmt.Errorf("set orphan aside: %w", err)
+		return "", fmt.Errorf("set aside orphan partition directory: %w", err)
 	}
 	if topic, partition, ok := parsePartitionDir(name); ok {
 		d.recoveryPoints.Remove(topic, partition) // the next log of that name has lost nothing
 	}
-	d.log.Warn("partition directory unknown to the metadata, set aside", "dir", to)
+	d.log.Warn("set aside a partition directory that is not in the metadata", "dir", to)
 	return to, nil
 }
 
@@ -360,7 +363,7 @@ func (d *Dir) isOpen(topic string, partition int32) bool {
 	return taken
 }
 
-// NamesPartition says that a directory of that name in a log dir is taken for one of a partition.
+// NamesPartition reports whether a directory with this name in a log dir is taken for a partition.
 func NamesPartition(name string) bool {
 	_, _, ok := parsePartitionDir(name)
 	return ok

@@ -15,18 +15,18 @@ import (
 	"millrace/segment/vfs"
 )
 
-// A future log is the copy of a partition's log that is to take its place, in another log dir. It has Kafka's name for
-// such a directory, TOPIC-PARTITION.HEXID-future, and is known by topic id and partition: a long topic name is cut. It
-// is a log like others, but its checkpoint entries are under the directory's name: those under the partition's may be of
-// another log.
+// A future log is a copy of a partition's log in another log dir, which will replace it. As in Kafka, its directory is
+// named TOPIC-PARTITION.HEXID-future. A long topic name is shortened there, so the log is identified by topic ID and
+// partition. It is an ordinary log, except that its checkpoint entries are keyed by its directory name, because those
+// under the partition's name may belong to another log.
 //
-//	CreateFuture, AppendAsFollower ...     the copy follows
-//	Seal                                   the copy is complete and on the disk
-//	(the metadata says that the partition is in this dir)
+//	CreateFuture, AppendAsFollower ...     the copy catches up
+//	Seal                                   the copy is complete and durable
+//	(the caller records the new log dir in the metadata)
 //	Promote, OpenLog                       the directory gets the partition's name
 //
-// A crash leaves the future as it is or, after Promote, the partition's log. Which of the two logs counts is not decided
-// here.
+// A crash leaves a future log or, after Promote, an ordinary one. The caller decides which of the two copies is
+// current.
 
 const futureDirSuffix = "-future"
 
@@ -39,7 +39,8 @@ type Future struct {
 	Partition int32
 }
 
-// Futures lists the future logs in the dir that are not open. One that does not say whose it is has a zero topic id.
+// Futures lists the future logs of the log dir that are not open. TopicID is zero if partition.metadata is missing or
+// corrupt.
 func (d *Dir) Futures() ([]Future, error) {
 	entries, err := os.ReadDir(d.opts.Path)
 	if err != nil {
@@ -61,7 +62,7 @@ func (d *Dir) Futures() ([]Future, error) {
 	return out, nil
 }
 
-// CreateFuture begins a future log of a partition.
+// CreateFuture creates an empty future log for a partition.
 func (d *Dir) CreateFuture(topic string, partition int32, o LogOptions) (*Log, error) {
 	name, err := futureName(topic, partition)
 	if err != nil {
@@ -70,7 +71,7 @@ func (d *Dir) CreateFuture(topic string, partition int32, o LogOptions) (*Log, e
 	return d.OpenFuture(Future{name, o.TopicID, partition}, o)
 }
 
-// OpenFuture opens a future log that was begun before.
+// OpenFuture opens a future log.
 func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	l, err := d.openLog(topicPartition{f.Name, f.Partition}, func() *Log {
 		l := newLog(d, f.Name, f.Partition, o)
@@ -80,7 +81,7 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	// By its directory the next start knows that there is a move to go on with.
+	// Create the directory now. It tells the next start that there is a move to resume.
 	l.mu.Lock()
 	err = l.runFileOp(l.createDirectory)
 	l.mu.Unlock()
@@ -97,12 +98,12 @@ func futureName(topic string, partition int32) (string, error) {
 		return "", err
 	}
 	suffix := fmt.Sprintf("-%d.%s%s", partition, hex.EncodeToString(id[:]), futureDirSuffix)
-	return topic[:min(len(topic), maxName-len(suffix))] + suffix, nil
+	return topic[:min(len(topic), maxNameBytes-len(suffix))] + suffix, nil
 }
 
-// Seal ends a future log: it is complete and on the disk with everything that current has, its producers, its leader
-// epochs and its start offset among it. The caller has copied all batches, and nothing is appended to current from then
-// on until the partition is served from one of the two. The log is closed, whatever comes of it.
+// Seal completes a future log: it takes over the producer state, leader epochs and log start offset of current, and
+// makes everything durable. The caller must have copied all batches, and must block appends to current until one of the
+// two logs serves the partition. The future log is closed even if Seal fails.
 func (l *Log) Seal(current *Log) error {
 	current.mu.Lock()
 	start, end := current.start.Load(), current.end.Load()
@@ -130,7 +131,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 			unsynced = append(unsynced, s.path)
 		}
 	}
-	// On the disk before it counts as closed: what a closed log has in the journal is given up.
+	// Sync before closing, because the journal discards the data of a closed log.
 	for _, path := range unsynced {
 		if e := vfs.SyncFile(l.dir.disk, path+logSuffix); e != nil && !errors.Is(e, unix.ENOENT) {
 			err = errors.Join(err, e)
@@ -140,10 +141,9 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if err != nil {
 		return err
 	}
-	// A log that has nothing left to copy: the copy takes its offset from the start offset, and must have no segments
-	// that end before it.
+	// If the current log is empty, the copy takes its end offset from the log start offset, and must have no segments.
 	if got := l.end.Load(); got != end && (start != end || len(l.segments) > 0) {
-		return fmt.Errorf("the copy ends at offset %d, the log at %d", got, end)
+		return fmt.Errorf("the future log ends at offset %d, but the current log at %d", got, end)
 	}
 	disk := l.dir.disk
 	for _, path := range unsynced {
@@ -156,7 +156,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if err := vfs.Replace(disk, filepath.Join(l.path, baseName(end)+snapshotSuffix), producers, true); err != nil {
 		return err
 	}
-	l.epochFile.mu.Lock() // a checkpoint may be writing them
+	l.epochFile.mu.Lock() // a checkpoint may be writing the same file
 	err = vfs.Replace(disk, filepath.Join(l.path, epochFileName), epochs, true)
 	l.epochFile.mu.Unlock()
 	if err != nil {
@@ -182,9 +182,9 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	return vfs.SyncDir(disk, l.dir.opts.Path)
 }
 
-// Promote gives a sealed future log the partition's name; OpenLog opens it. Whatever else has that name is set aside.
-// On the disk when it returns nil; after an error, or a crash in it, it is to be called again. It waits for file descriptors,
-// and may take the reserve of a full disk.
+// Promote durably gives a sealed future log the partition's name, so that OpenLog opens it. A directory that already
+// has the name is set aside. After an error or a crash, call Promote again. It waits for file descriptors, and may use
+// the reserve of a full disk.
 func (d *Dir) Promote(name, topic string, partition int32) error {
 	d.AwaitName(topic, partition)
 	return d.retryOnEMFILE(func() error {
@@ -195,7 +195,7 @@ func (d *Dir) Promote(name, topic string, partition int32) error {
 func (d *Dir) promote(name, topic string, partition int32) error {
 	path, from := filepath.Join(d.opts.Path, fmt.Sprintf("%s-%d", topic, partition)), filepath.Join(d.opts.Path, name)
 	if _, err := os.Lstat(from); errors.Is(err, os.ErrNotExist) {
-		if _, err := os.Lstat(path); err == nil { // all but the last step was done before
+		if _, err := os.Lstat(path); err == nil { // an earlier call has done the rename
 			return d.forgetFuture(name, partition)
 		}
 	}
@@ -213,9 +213,9 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 	d.replayed.forget(filepath.Base(path))
 	if _, err := os.Lstat(path); err == nil {
 		aside := orphanName(path, d.opts.Now())
-		d.log.Warn("directory in the way of a replica that was moved, set aside", "dir", aside)
+		d.log.Warn("set aside a directory that has the name of a moved replica", "dir", aside)
 		if err := d.disk.Rename(path, aside); err != nil {
-			return fmt.Errorf("set aside: %w", err)
+			return fmt.Errorf("set aside %s: %w", path, err)
 		}
 	}
 	if err := d.disk.Rename(from, path); err != nil {
@@ -224,7 +224,7 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 	return d.forgetFuture(name, partition)
 }
 
-// forgetFuture is the last step of Promote, when the log has its name.
+// forgetFuture is the last step of Promote, after the rename.
 func (d *Dir) forgetFuture(name string, partition int32) error {
 	if err := vfs.SyncDir(d.disk, d.opts.Path); err != nil {
 		return err
@@ -235,19 +235,19 @@ func (d *Dir) forgetFuture(name string, partition int32) error {
 	return nil
 }
 
-// TopicIDOf is the topic id that a partition's directory says it belongs to; zero if it does not.
+// TopicIDOf returns the topic ID in the partition.metadata of the named directory, or zero if it cannot be read.
 func (d *Dir) TopicIDOf(name string) [16]byte {
 	id, _ := readTopicID(filepath.Join(d.opts.Path, name))
 	return id
 }
 
-// Discard removes a directory that is not open: a future log that is not wanted any more, or a log whose successor is in
-// another dir.
+// Discard deletes the directory of a log that is not open: an abandoned future log, or a log that was moved to another
+// log dir.
 func (d *Dir) Discard(name string) error {
 	path := filepath.Join(d.opts.Path, name)
-	aside, err := d.renameAside(path)
+	aside, err := d.renameDeletedDir(path)
 	if err != nil {
-		return fmt.Errorf("discard: %w", err)
+		return fmt.Errorf("discard %s: %w", path, err)
 	}
 	if m := futureDir.FindStringSubmatch(name); m != nil {
 		if partition, err := strconv.ParseInt(m[1], 10, 32); err == nil {

@@ -147,7 +147,7 @@ func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, b
 		if !block {
 			return batchLocation{}, false, ErrWouldBlock
 		}
-		l.indexIsBad(seg)
+		l.rebuildBadIndexes(seg)
 		p, found, err = l.walkHeaders(seg, 0, seg.baseOffset, offset, true, block)
 	}
 	return p, found, err
@@ -193,7 +193,7 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 			// the next slab.
 			until = l.readableFromFile(seg, pos)
 			if pos < written && written < until {
-				until, more = written, l.tail.copyOut(seg, written, w.b[written-pos:headerSize]) // placed after the bytes from the file
+				until, more = written, l.tail.copyOut(seg, written, w.b[written-pos:headerSize])
 			}
 		}
 		l.mu.Unlock()

@@ -15,11 +15,12 @@ type trimState struct {
 	deletedTo int64      // highest start offset that it has stored on disk since the log was opened
 }
 
-// ApplyRetention deletes the oldest segments that the configuration no longer wants and says how many. One pass;
-// running it again changes nothing. The active segment is rolled first, if all of it is too old or retention.bytes is 0.
+// ApplyRetention deletes the oldest segments that are below the log start offset or exceed the retention limits, and
+// returns their number. It rolls the active segment if all of it has expired or retention.bytes is 0. It waits for the
+// disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
 	now := l.dir.opts.ExpiryMs()
-	if err := l.learnOldTimes(); err != nil {
+	if err := l.loadOldTimestamps(); err != nil {
 		return 0, err
 	}
 	for {
@@ -31,67 +32,93 @@ func (l *Log) ApplyRetention() (segments int, err error) {
 	}
 }
 
-// dropAtOnce is how many segments are dropped under one hold of the log's lock: appenders wait meanwhile.
-const dropAtOnce = 4
+// maxDropBatch is how many segments one call of dropDue deletes at most. Each costs a sync of the directory.
+const maxDropBatch = 4
 
-// dropDue drops the first of the segments that are due and says how many. It rolls an active one that is due only if that is said.
-func (l *Log) dropDue(now int64, roll bool) (n int, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.awaitFileOp()
-	if l.lifecycle.stopping() || l.truncating() || l.compaction.swapping || l.dir.closed.Load() {
-		return 0, nil
-	}
-	passed := l.countStart()
-	n = passed
-	if n == 0 && l.holdsOnlyDeleted() {
-		return 0, l.rollExpired(l.segments[0], now)
-	}
-	if l.cfg.DeleteByRetention {
-		if n, err = l.countRetained(n, now, roll); err != nil {
-			return 0, err
-		}
-	}
-	if n = min(n, dropAtOnce); n > 0 && !l.followed(n) {
-		n--
-	}
-	if n == 0 {
-		return 0, nil
-	}
-	if err := l.dropSegments(n); err != nil {
+// dropDue deletes the first few segments that are due, and returns their number. It rolls an active segment that is
+// due only if roll is set.
+func (l *Log) dropDue(now int64, roll bool) (int, error) {
+	n, belowStart, err := l.selectAndDrop(l.statFileAges(), now, roll)
+	if n == 0 || err != nil {
 		return 0, err
 	}
-	l.dir.log.Info("segments deleted", "topic", l.topic, "partition", l.partition, "segments", n, "startOffset", l.start.Load(),
-		"belowStartOffset", min(passed, n), "byRetention", max(n-passed, 0))
+	l.dir.log.Info("segments deleted", "topic", l.topic, "partition", l.partition, "segments", n,
+		"startOffset", l.start.Load(), "belowStartOffset", min(belowStart, n), "byRetention", max(n-belowStart, 0))
 	return n, nil
 }
 
-// worthRolling is how many bytes of deleted records a segment that is appended to may go on holding: Kafka Streams deletes what it has
-// read every 30 s, and there need not be a new segment each time.
-const worthRolling = 1 << 20
+// selectAndDrop does the work of dropDue. belowStart is how many segments were below the log start offset.
+func (l *Log) selectAndDrop(ages fileAges, now int64, roll bool) (n, belowStart int, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.awaitFileOp()
+	if !l.canMaintain() || l.compaction.swapping || l.dir.closed.Load() {
+		return 0, 0, nil
+	}
+	belowStart = l.countBelowStart()
+	n = min(belowStart, maxDropBatch)
+	if n == 0 && l.holdsOnlyDeleted() {
+		return 0, 0, l.rollExpired(l.segments[0], now)
+	}
+	if l.cfg.DeleteByRetention {
+		if n, err = l.countExpired(n, ages, now, roll); err != nil {
+			return 0, 0, err
+		}
+	}
+	if n > 0 && n == len(l.segments) {
+		// Block appends: the next one would create a segment, which may get the name of the last one.
+		return n, belowStart, l.runFileOp(func() error { return l.dropSegments(n) })
+	}
+	if n > 0 && !l.canDropFirst(n) {
+		n--
+	}
+	if n == 0 || !l.canMaintain() {
+		return 0, 0, nil
+	}
+	return n, belowStart, l.dropSegments(n)
+}
 
-// holdsOnlyDeleted says that the log is one segment, and all of it below the log start offset: its space is what whoever deleted the
-// records wants back. Under l.mu.
+// whileSwapping releases Log.mu while it calls f. No other goroutine removes or replaces segments in the meantime, but
+// the log may roll, or begin to close or to be truncated.
+func (l *Log) whileSwapping(f func()) {
+	l.compaction.swapping = true
+	l.mu.Unlock()
+	f()
+	l.mu.Lock()
+	l.compaction.swapping = false
+	l.changed.Broadcast()
+}
+
+// minRollBytes is the size from which an active segment that holds only deleted records is rolled. Kafka Streams
+// deletes what it has read every 30 s, which should not create a new segment each time.
+const minRollBytes = 1 << 20
+
+// holdsOnlyDeleted reports whether the log is one active segment that lies wholly below the log start offset, and is
+// worth rolling to free its space. Log.mu must be held.
 func (l *Log) holdsOnlyDeleted() bool {
 	if len(l.segments) != 1 {
 		return false
 	}
 	s := l.segments[0]
 	return !s.sealed() && !s.rolled() && !s.rebuildingIndex && s.size > 0 && s.nextOffset <= min(l.start.Load(), l.durable.Load()) &&
-		(s.size >= worthRolling || l.dir.space.Released())
+		(s.size >= minRollBytes || l.dir.space.Released())
 }
 
-// followed says that a start would know where the log goes on without its first n segments: by the next one, or by the recovery
-// point if that has no name yet, which on a full disk may take long. Under l.mu.
-func (l *Log) followed(n int) bool {
-	if n == len(l.segments) || l.segments[n].named {
+// canDropFirst reports whether a restart would know the log's next offset without the first n segments. It would from
+// the file name of segment n. On a full disk that file may wait long for its name; the recovery point then serves
+// instead, and is made durable here. Log.mu must be held, and may be released meanwhile.
+func (l *Log) canDropFirst(n int) (ok bool) {
+	if l.segments[n].named {
 		return true
 	}
-	return l.checkpoint.recoveryPoint >= l.segments[n].baseOffset && l.dir.space.RetryWithReserve(l.dir.recoveryPoints.Write) == nil
+	if l.checkpoint.recoveryPoint >= l.segments[n].baseOffset {
+		l.whileSwapping(func() { ok = l.dir.space.RetryWithReserve(l.dir.recoveryPoints.Write) == nil })
+	}
+	return ok
 }
 
-// countStart is how many segments are wholly below the log start offset.
-func (l *Log) countStart() (n int) {
+// countBelowStart returns how many segments lie wholly below the log start offset.
+func (l *Log) countBelowStart() (n int) {
 	start := l.start.Load()
 	for n < len(l.segments)-1 && l.segments[n+1].baseOffset <= start && l.segments[n].sealed() {
 		n++
@@ -99,9 +126,9 @@ func (l *Log) countStart() (n int) {
 	return n
 }
 
-// learnOldTimes makes the largest timestamps known of the segments that retention by time will look at. No lock is
-// held: indexes may have to be read.
-func (l *Log) learnOldTimes() error {
+// loadOldTimestamps loads the largest timestamps of the segments that retention by time will examine. It may read
+// indexes, so no lock may be held.
+func (l *Log) loadOldTimestamps() error {
 	l.mu.Lock()
 	segments, cfg := append([]*segment(nil), l.segments...), l.cfg
 	l.mu.Unlock()
@@ -111,7 +138,7 @@ func (l *Log) learnOldTimes() error {
 	for _, s := range segments {
 		ts, _, err := l.largestTimestamp(s)
 		if errors.Is(err, ErrClosed) || errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, errReplaced) {
-			return nil // deleted or compacted meanwhile: the next pass sees what is there then
+			return nil // deleted or compacted in the meantime; the next pass tries again
 		}
 		if err != nil {
 			return err
@@ -123,8 +150,10 @@ func (l *Log) learnOldTimes() error {
 	return nil
 }
 
-// countRetained adds to n the segments that are too old or too many bytes.
-func (l *Log) countRetained(n int, now int64, roll bool) (int, error) {
+// countExpired takes the number n of segments that are already due, and adds those that exceed retention.ms or
+// retention.bytes, up to maxDropBatch in total. Log.mu must be held. It is released only for a roll, and then the
+// result is 0.
+func (l *Log) countExpired(n int, ages fileAges, now int64, roll bool) (int, error) {
 	durable := l.durable.Load()
 	excess := int64(-1)
 	if l.cfg.RetentionBytes >= 0 {
@@ -133,107 +162,149 @@ func (l *Log) countRetained(n int, now int64, roll bool) (int, error) {
 			excess -= s.size
 		}
 	}
-	for ; n < len(l.segments); n++ {
+	for ; n < min(len(l.segments), maxDropBatch); n++ {
 		s := l.segments[n]
 		if s.nextOffset > durable || s.size == 0 && !s.sealed() {
 			break
 		}
 		bySize := excess >= s.size && excess > 0
 		if !bySize {
-			old, err := l.tooOld(n)
+			old, err := l.expired(s, ages)
 			if err != nil || !old {
 				return n, err
 			}
 		}
 		if !s.sealed() {
 			if n > 0 {
-				return n, nil // those before it first: on a full disk the next one finds room only then
+				return n, nil // delete the older ones first, since a full disk has no room for a roll
 			}
 			if s.rolled() || s.rebuildingIndex || !roll {
 				break // next time
 			}
-			return n, l.rollExpired(s, now) // the next pass takes it
+			return n, l.rollExpired(s, now) // the next pass deletes it
 		}
 		excess -= s.size
 	}
 	return n, nil
 }
 
-// rollExpired ends the active segment, because all of it is too old or deleted, or to have it read for damage. The log rests for
-// that, also if it was appended to a moment ago: what is to be deleted may be all that the disk is full of, and only a log that
-// rests begins a segment without space. Under l.mu.
+// rollExpired rolls the active segment so that it can be deleted or scrubbed. It first makes the log idle, even if it
+// was just appended to: the segment may be what fills the disk, and only an idle log can roll without free space.
+// Log.mu must be held, and is released meanwhile.
 func (l *Log) rollExpired(s *segment, now int64) error {
 	var err error
 	if s.idle() || l.closeIdle() {
 		err = l.rollIdle(s, now)
 	} else if err = l.rollActive(now); errors.Is(err, ErrNoSpace) {
-		l.dir.checkpointer.request() // what is not in its own file yet keeps the log from resting
+		l.dir.checkpointer.request() // journal-only data keeps the log from becoming idle
 	}
 	if err == nil {
-		l.dir.fileWorker.submit(l.retain) // after it is sealed
+		l.dir.fileWorker.submit(l.retentionJob) // runs after the segment is sealed
 	}
 	return err
 }
 
-// retain is ApplyRetention for the keeper. It rolls nothing: with retention.bytes=0 what was appended since the last roll would
-// have it called again and again. Each segment costs a flush, so after a few the keeper's other jobs have their turn.
-func (l *Log) retain() {
-	n, err := 0, l.learnOldTimes()
+// retentionJob is ApplyRetention as a job of the file worker. It does not roll expired segments, because with
+// retention.bytes=0 each roll would schedule it again. It deletes a few segments and then resubmits itself, so that
+// other jobs can run.
+func (l *Log) retentionJob() {
+	n, err := 0, l.loadOldTimestamps()
 	if err == nil {
 		n, err = l.dropDue(l.dir.opts.ExpiryMs(), false)
 	}
 	if n > 0 {
-		l.dir.fileWorker.submit(l.retain)
+		l.dir.fileWorker.submit(l.retentionJob)
 	}
 	l.reportRetention(err)
 }
 
-// reportRetention logs the error of a pass that nobody waits for, if it had one.
+// reportRetention logs the error of a background pass, if there is one.
 func (l *Log) reportRetention(err error) {
 	if err != nil && !l.isClosed() {
-		l.dir.log.Warn("retention", "topic", l.topic, "partition", l.partition, "err", err)
+		l.dir.log.Warn("failed to apply retention", "topic", l.topic, "partition", l.partition, "err", err)
 	}
 }
 
-// tooOld says that segment i is past retention.ms by its largest timestamp. Where that lies in the future, which a
-// client's clock can cause, the time of the file's last change counts, so that such records do not stay for ever.
-func (l *Log) tooOld(i int) (bool, error) {
-	s := l.segments[i]
+// expired reports whether a segment is older than retention.ms. Log.mu must be held.
+func (l *Log) expired(s *segment, ages fileAges) (bool, error) {
 	if l.cfg.RetentionMs < 0 || !s.timesKnown {
 		return false, nil
 	}
-	ts := s.maxTimestamp
-	age := l.dir.opts.AgeMs(ts)
-	if age < 0 || ts < 0 {
-		if ts > l.dir.nowMs() && !s.warnedOfFutureTimestamps {
-			s.warnedOfFutureTimestamps = true
-			l.dir.log.Warn("timestamps in the future; retention goes by the time of the last write", "file", s.path+logSuffix, "timestamp", ts)
-		}
-		var err error
-		if age, err = l.unwrittenFor(i); err != nil {
-			return false, err
-		}
+	if ageMs, ok := l.timestampAge(s); ok {
+		return ageMs > l.cfg.RetentionMs, nil
 	}
-	return age > l.cfg.RetentionMs, nil
+	if s.maxTimestamp > l.dir.nowMs() && !s.warnedOfFutureTimestamps {
+		s.warnedOfFutureTimestamps = true
+		l.dir.log.Warn("segment has timestamps in the future; retention uses its modification time instead",
+			"file", s.path+logSuffix, "timestamp", s.maxTimestamp)
+	}
+	age, ok := ages[segmentVersion{s, s.size, s.sealed()}]
+	return ok && age.ms > l.cfg.RetentionMs, age.err
 }
 
-// unwrittenFor is how long segment i was not written any more, ms, by the time of its file. If that lies in the future the clock of
-// this machine was wrong, and that of the first sealed one behind it counts which was written with a right one.
-func (l *Log) unwrittenFor(i int) (age int64, err error) {
-	for j := i; j < len(l.segments) && (j == i || l.segments[j].sealed()); j++ {
-		fi, err := os.Stat(l.segments[j].path + logSuffix)
-		if err != nil {
-			return 0, err
+// timestampAge returns the age of a segment's largest timestamp. ok is false if the segment has none, or if a client's
+// clock has put it in the future. Retention then uses the file's age, so that such records do not stay forever.
+func (l *Log) timestampAge(s *segment) (ms int64, ok bool) {
+	ms = l.dir.opts.AgeMs(s.maxTimestamp)
+	return ms, ms >= 0 && s.maxTimestamp >= 0
+}
+
+// fileAges holds the time since segment files were modified. It is collected before Log.mu is taken, and its key makes
+// the entry of a segment that has changed since then unreachable. Such a segment waits for the next pass.
+type fileAges map[segmentVersion]fileAge
+
+type segmentVersion struct {
+	seg    *segment
+	size   int64
+	sealed bool
+}
+
+type fileAge struct {
+	ms  int64
+	err error
+}
+
+// statFileAges returns the file ages that the next call of selectAndDrop may need. No lock may be held.
+func (l *Log) statFileAges() fileAges {
+	var versions []segmentVersion
+	var needed []int
+	l.mu.Lock()
+	if l.cfg.DeleteByRetention && l.cfg.RetentionMs >= 0 {
+		for i, s := range l.segments[:min(len(l.segments), maxDropBatch)] {
+			if _, ok := l.timestampAge(s); !ok && s.timesKnown && (s.size > 0 || s.sealed()) {
+				needed = append(needed, i)
+			}
 		}
-		if age = l.dir.opts.AgeMs(fi.ModTime().UnixMilli()); age >= 0 {
+	}
+	for i := 0; len(needed) > 0 && i < len(l.segments); i++ {
+		s := l.segments[i]
+		versions = append(versions, segmentVersion{s, s.size, s.sealed()})
+	}
+	l.mu.Unlock()
+	ages := fileAges{}
+	for _, i := range needed {
+		ages[versions[i]] = l.statFileAge(versions[i:])
+	}
+	return ages
+}
+
+// statFileAge returns the age of the file of segments[0]. If its modification time is in the future, this machine's
+// clock was wrong, and the first later sealed segment with a plausible time stands in for it.
+func (l *Log) statFileAge(segments []segmentVersion) (age fileAge) {
+	for i := 0; i < len(segments) && (i == 0 || segments[i].sealed); i++ {
+		fi, err := os.Stat(segments[i].seg.path + logSuffix)
+		if err != nil {
+			return fileAge{err: err}
+		}
+		if age.ms = l.dir.opts.AgeMs(fi.ModTime().UnixMilli()); age.ms >= 0 {
 			break
 		}
 	}
-	return age, nil
+	return age
 }
 
-// dropSegments takes the first n segments out of the log and has their files removed. After an error those are out whose files
-// were renamed. Under l.mu, which it gives up meanwhile: the file system may take its time, and event loops wait for l.mu.
+// dropSegments removes the first n segments from the log and schedules their files for deletion. After an error, only
+// the segments whose files were renamed are removed. Log.mu must be held, and is released meanwhile.
 func (l *Log) dropSegments(n int) error {
 	gone := l.segments[:n:n]
 	l.segments = append([]*segment(nil), l.segments[n:]...)
@@ -241,28 +312,24 @@ func (l *Log) dropSegments(n int) error {
 		s.dropped = true
 		s.closeHandle()
 		s.closeOut()
-		s.forgetIndexes()
 	}
 	before := l.start.Load()
 	start := before
 	if len(l.segments) > 0 {
 		start = max(start, l.segments[0].baseOffset)
 	} else {
-		start = l.end.Load() // the last one ended damaged and was not appended to
+		start = l.end.Load() // the last segment ended with a corrupt range, and was therefore sealed
 	}
 	l.start.Store(start)
 	delay := l.cfg.deleteDelay()
-	apart := len(l.segments) > 0 // else the next append could give the name of the last one to a new segment
-	if apart {
-		l.compaction.swapping = true
-		l.mu.Unlock()
-	}
-	paths, n, err := l.renameDropped(gone)
-	if apart {
-		l.mu.Lock()
-		l.compaction.swapping = false
-		l.changed.Broadcast()
-	}
+	var paths []string
+	var err error
+	l.whileSwapping(func() {
+		for _, s := range gone {
+			s.forgetIndexes()
+		}
+		paths, n, err = l.renameDropped(gone)
+	})
 	if stay := gone[n:]; len(stay) > 0 {
 		for _, s := range stay {
 			s.dropped = false
@@ -280,8 +347,8 @@ func (l *Log) dropSegments(n int) error {
 	return err
 }
 
-// renameDropped marks the files of segments for removal, in order, and says which they are and of how many segments. It stops at
-// one whose files cannot be renamed.
+// renameDropped marks the files of the segments as deleted, in order, and stops at the first segment for which that
+// fails. It returns the renamed paths and the number of segments that are done.
 func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err error) {
 	for i, s := range segments {
 		renamed, failed := l.dir.renameDeleted(s.path, l.dir.space.RetryWithReserve)
@@ -293,10 +360,10 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 			l.removeCorruptMarker(s)
 		}
 		if failed := l.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
-			err = failed // a start removes it
+			err = failed // the next start removes it
 		}
-		// Else a loss of power could bring this one back without the next, or without its leader epochs. That is risked where
-		// space or descriptors are lacking: deleting is what frees them.
+		// Without the sync, a power loss could bring this segment back without the next one, or without its leader
+		// epochs. That risk is accepted if space or descriptors are lacking, because deleting is what frees them.
 		if failed := vfs.SyncDir(l.dir.disk, l.path); failed != nil && !IsTransient(failed) && !errors.Is(failed, fs.ErrNotExist) {
 			l.dir.failSoon(failed)
 			return paths, i + 1, failed
@@ -305,9 +372,9 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 	return paths, len(segments), err
 }
 
-// renameDeleted gives a segment's files the suffix that marks them for removal. A crash in between leaves either a segment, whose indexes are
-// rebuilt, or none. That of aborted transactions is not, so it comes behind the log; without one a start removes it. The longer names may take
-// a block of a full disk: try is how to go about that.
+// renameDeleted appends the suffix .deleted to the files of a segment. After a crash in between, either the segment is
+// gone or its offset and time indexes are rebuilt. The transaction index of a sealed segment is not rebuilt, so it
+// is renamed after the .log file. A longer name may need a block of a full disk, so each rename runs through try.
 func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
 	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix} {
 		from := path + suffix
@@ -316,7 +383,7 @@ func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed 
 			continue
 		}
 		if err != nil && suffix == txnSuffix {
-			d.log.Warn("index of a deleted segment is left until the next start", "file", from, "err", err)
+			d.log.Warn("failed to delete the transaction index of a deleted segment; will retry at the next start", "file", from, "err", err)
 			continue
 		}
 		if err != nil {
@@ -327,9 +394,9 @@ func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed 
 	return renamed, nil
 }
 
-// AdvanceStartOffset makes offset the first that can be read (DeleteRecords). When it returns nil that is on the
-// disk; after an error all is there as before, but a start after a crash may have deleted it. Segments wholly below are
-// deleted by the next retention pass, which it asks for. Blocking. The offset may be inside a batch; the batch then still comes whole. Going back does nothing.
+// AdvanceStartOffset durably raises the log start offset to offset (DeleteRecords), and schedules the deletion of the
+// segments below it. A lower offset has no effect. If offset is inside a batch, reads still return that whole batch.
+// After an error the records are still readable, but may be gone after a crash. It waits for the disk.
 func (l *Log) AdvanceStartOffset(offset int64) error {
 	l.trim.mu.Lock()
 	defer l.trim.mu.Unlock()
@@ -342,8 +409,8 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 		l.mu.Unlock()
 		return ErrOffsetOutOfRange
 	}
-	// Where retention has moved the start the disk need not know.
-	if there, _ := l.dir.startOffsets.Get(l.topic, l.partition); offset <= min(there, l.start.Load()) {
+	// Retention raises the log start offset without storing it, so check the stored offset too.
+	if stored, _ := l.dir.startOffsets.Get(l.topic, l.partition); offset <= min(stored, l.start.Load()) {
 		l.mu.Unlock()
 		return nil
 	}
@@ -353,20 +420,21 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil && offset > l.end.Load() {
-		err = ErrOffsetOutOfRange // it was truncated meanwhile
+		err = ErrOffsetOutOfRange // truncated in the meantime
 	}
 	if err != nil {
-		if !l.lifecycle.closed() { // else the entry is gone, or another log's
+		if !l.lifecycle.closed() { // otherwise the entry is gone, or belongs to a re-created partition
 			l.dir.startOffsets.Set(l.topic, l.partition, l.start.Load())
 		}
 		return err
 	}
-	// Only now: retention deletes what is below, and a start after a crash that did not know would begin the offsets anew.
+	// Publish the offset only now that it is durable. If retention deleted all segments and a crash lost the offset,
+	// the log would begin again at offset 0.
 	l.trim.deletedTo = offset
 	l.dir.log.Info("records deleted on request", "topic", l.topic, "partition", l.partition, "below", offset)
 	l.start.Store(max(l.start.Load(), offset))
 	l.checkOffsets()
 	l.epochs.TruncateFromStart(offset)
-	l.dir.fileWorker.submit(l.retain)
+	l.dir.fileWorker.submit(l.retentionJob)
 	return nil
 }

@@ -43,13 +43,13 @@ func TestACompactedLogThatFellQuietRolls(t *testing.T) {
 	awaitDurable(t, l.Log)
 }
 
-// pointless is a disk that takes no recovery points while full says so.
-type pointless struct {
+// noRecoveryPoints is a disk that takes no recovery points while full says so.
+type noRecoveryPoints struct {
 	RealDisk
 	full atomic.Bool
 }
 
-func (d *pointless) Rename(from, to string) error {
+func (d *noRecoveryPoints) Rename(from, to string) error {
 	if d.full.Load() && filepath.Base(to) == recoveryPointFile {
 		return unix.ENOSPC
 	}
@@ -58,7 +58,7 @@ func (d *pointless) Rename(from, to string) error {
 
 // Without it a start would give out the same offsets again, if the next segment has no name by then.
 func TestTheLastSegmentWithANameStaysUntilAStartCanDoWithoutIt(t *testing.T) {
-	disk := &pointless{}
+	disk := &noRecoveryPoints{}
 	d := openDir(t, DirOptions{Disk: disk})
 	l := openTicking(t, d, ticks)
 	l.roll()

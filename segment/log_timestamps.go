@@ -211,7 +211,7 @@ func (l *Log) largestTimestamp(s *segment) (ts, at int64, err error) {
 	x, err := l.indexesOf(s, true)
 	if err == nil && x != nil && !l.timeIndexMatches(s, x) {
 		refuted := x
-		l.indexIsBad(s)
+		l.rebuildBadIndexes(s)
 		if x, err = l.indexesOf(s, true); err == nil && x == refuted {
 			err = l.scanTimestamps(s)
 		}
@@ -238,7 +238,7 @@ func (l *Log) scanTimestamps(seg *segment) error {
 	}
 	defer f.Release()
 	defer scan.Close()
-	return l.learnTimes(seg, scan)
+	return l.loadTimestamps(seg, scan)
 }
 
 // timeIndexMatches reports whether the last entry of the time index holds the segment's largest timestamp, as far as

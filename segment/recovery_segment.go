@@ -139,7 +139,7 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 		x.offsets.Release()
 		x.times.Release()
 	}
-	if r.log.dir.mayRebuild(bytes) {
+	if r.log.dir.canRebuildIndexes(bytes) {
 		r.x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
 	} else if err = removeIndexes(r.log.dir.disk, seg.path); err == nil {
 		err = unix.ENOSPC

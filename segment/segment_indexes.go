@@ -261,7 +261,7 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		if !l.dir.space.Released() { // else it may be so at each look-up
 			l.dir.log.Warn("index unusable, rebuilding it from the log", "file", seg.path, "err", err)
 		}
-		if x, err = l.mendIndexes(seg); errors.Is(err, unix.ENOSPC) {
+		if x, err = l.repairIndexes(seg); errors.Is(err, unix.ENOSPC) {
 			return nil, nil
 		} else if err != nil {
 			return nil, l.explainOpenError(seg, err)

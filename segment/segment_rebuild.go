@@ -14,10 +14,10 @@ import (
 	"millrace/segment/vfs"
 )
 
-// rebuiltSuffix ends the names of indexes that are being rebuilt. A start removes what is left of them.
+// rebuiltSuffix is appended to the names of indexes while they are rebuilt. Startup removes such files.
 const rebuiltSuffix = ".tmp"
 
-// rebuildIndexes makes the indexes of a segment that is not written new from its log. Blocking; seg.openMu is held.
+// rebuildIndexes rebuilds the indexes of a sealed or idle segment from its .log file. seg.openMu must be held.
 func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 	scan, f, err := l.scanFile(seg)
 	if err != nil {
@@ -27,44 +27,45 @@ func (l *Log) rebuildIndexes(seg *segment) (*indexes, error) {
 	defer scan.Close()
 	err = l.replaceIndexes(seg, scan)
 	if vfs.IsNoSpace(err) {
-		err = errors.Join(err, l.learnTimes(seg, scan))
+		err = errors.Join(err, l.loadTimestamps(seg, scan))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return openIndexes(seg.path, seg.baseOffset, false) // nothing to be cut
+	return openIndexes(seg.path, seg.baseOffset, false) // they are already truncated to size
 }
 
-// replaceIndexes gives the new indexes their names when they are whole and on the disk. Ones that end early look like good
-// ones, and retention would take the segment for older than it is. After an error the old ones are as they were.
+// replaceIndexes writes new indexes under temporary names, and renames them once they are complete and durable. An
+// incomplete index would look valid, and retention would take the segment for older than it is. After an error the old
+// indexes are unchanged.
 func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 	l.mu.Lock()
 	interval, entries := l.cfg.IndexIntervalBytes, seg.maxIndexEntries(&l.cfg)
 	l.mu.Unlock()
 	disk, path := l.dir.disk, seg.path
 	defer func() {
-		if err == nil || l.isClosed() { // the directory may be a successor's
+		if err == nil || l.isClosed() { // the path may belong to a re-created partition
 			return
 		}
 		for _, suffix := range []string{offsetSuffix, timeSuffix} {
 			_ = disk.Remove(path + suffix + rebuiltSuffix)
 		}
 	}()
-	if !l.dir.mayRebuild((entries + 2) * 8) {
+	if !l.dir.canRebuildIndexes((entries + 2) * 8) {
 		return unix.ENOSPC
 	}
 	x, err := createIndexes(path, rebuiltSuffix, seg.baseOffset, (entries+2)*8)
 	if err != nil {
 		return err
 	}
-	copyOf := newSegment("", seg.baseOffset)
-	copyOf.indexes.Store(x)
-	err = seg.eachGood(scan, func(b batch.Batch, pos int64) {
-		copyOf.countTimestamp(b)
-		copyOf.addIndexEntry(b.LastOffset(), pos, b.Size(), interval)
+	scratch := newSegment("", seg.baseOffset)
+	scratch.indexes.Store(x)
+	err = seg.forEachValid(scan, func(b batch.Batch, pos int64) {
+		scratch.countTimestamp(b)
+		scratch.addIndexEntry(b.LastOffset(), pos, b.Size(), interval)
 	})
-	if copyOf.maxTimestamp >= 0 {
-		_ = x.times.Append(copyOf.maxTimestamp, copyOf.maxTimestampAt)
+	if scratch.maxTimestamp >= 0 {
+		_ = x.times.Append(scratch.maxTimestamp, scratch.maxTimestampAt)
 	}
 	if err = errors.Join(err, x.offsets.Close(), x.times.Close()); err != nil {
 		return err
@@ -74,58 +75,62 @@ func (l *Log) replaceIndexes(seg *segment, scan *scan.Scanner) (err error) {
 			return err
 		}
 	}
-	if err := l.nameRebuilt(seg, path); err != nil {
+	if err := l.installRebuilt(seg, path); err != nil {
 		return err
 	}
 	return vfs.SyncDir(disk, filepath.Dir(path))
 }
 
-// nameRebuilt puts the new indexes in the place of the old ones, unless the segment is gone or being cut: then the names are
-// others'.
-func (l *Log) nameRebuilt(seg *segment, path string) error {
+// installRebuilt renames the new indexes over the old ones. It does so as a file operation, so that the segment cannot
+// be deleted or truncated meanwhile, which could give its file names to another segment.
+func (l *Log) installRebuilt(seg *segment, path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.awaitFileOp()
 	if !l.canModify() || seg.dropped {
 		return ErrClosed
 	}
-	for _, suffix := range []string{offsetSuffix, timeSuffix} {
-		if err := l.dir.disk.Rename(path+suffix+rebuiltSuffix, path+suffix); err != nil {
-			return fmt.Errorf("rebuild index: %w", err)
+	rename := func() error {
+		for _, suffix := range []string{offsetSuffix, timeSuffix} {
+			if err := l.dir.disk.Rename(path+suffix+rebuiltSuffix, path+suffix); err != nil {
+				return fmt.Errorf("rebuild index: %w", err)
+			}
 		}
+		return nil
 	}
-	return nil
+	return l.runFileOp(func() error { return l.withoutLock(rename) })
 }
 
-// learnTimes is for a segment whose times nobody knows, and that can have no index: the disk is full, and retention may be what
-// makes space.
-func (l *Log) learnTimes(seg *segment, scan *scan.Scanner) error {
+// loadTimestamps finds the largest timestamp of a segment by scanning it, unless that is known. It is for a full disk,
+// where no index can be built but retention may be what frees space.
+func (l *Log) loadTimestamps(seg *segment, scan *scan.Scanner) error {
 	l.mu.Lock()
 	known := seg.timesKnown
 	l.mu.Unlock()
 	if known {
 		return nil
 	}
-	copyOf := newSegment("", seg.baseOffset)
-	if err := seg.eachGood(scan, func(b batch.Batch, _ int64) { copyOf.countTimestamp(b) }); err != nil {
+	scratch := newSegment("", seg.baseOffset)
+	if err := seg.forEachValid(scan, func(b batch.Batch, _ int64) { scratch.countTimestamp(b) }); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	seg.maxTimestamp, seg.maxTimestampAt, seg.timesKnown = copyOf.maxTimestamp, copyOf.maxTimestampAt, true
+	seg.maxTimestamp, seg.maxTimestampAt, seg.timesKnown = scratch.maxTimestamp, scratch.maxTimestampAt, true
 	return nil
 }
 
-// eachGood calls f with the batches of a segment and where they begin. What is damaged or cannot be read is left out.
-func (s *segment) eachGood(scan *scan.Scanner, f func(b batch.Batch, pos int64)) error {
-	onward := func(int64) bool { return true }
-	skipUnreadable(scan, onward)
-	// With CRCs: damage may be why the index did not match.
-	p := segmentScrub{seg: s, scan: scan, wait: onward, onValid: f, size: s.size, nextOffset: s.nextOffset}
+// forEachValid calls f with each batch of the segment and its position. It skips corrupt and unreadable ranges.
+func (s *segment) forEachValid(scan *scan.Scanner, f func(b batch.Batch, pos int64)) error {
+	noPacing := func(int64) bool { return true }
+	skipUnreadable(scan, noPacing)
+	// Check CRCs, because corruption may be why the index did not match.
+	p := segmentScrub{seg: s, scan: scan, wait: noPacing, onValid: f, size: s.size, nextOffset: s.nextOffset}
 	return p.walk()
 }
 
-// ReadGood is ReadBatches for who wants what there is: it looks for the next good batch behind damage of any kind. It reads
-// the files, which first get what is committed. Blocking.
+// ReadGood is like ReadBatches, but skips corrupt ranges of any kind. It reads the segment files, after waiting for the
+// write-back of all committed data.
 func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
 	l.awaitWriteback()
@@ -137,7 +142,7 @@ func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 			return err
 		}
 		var failed error
-		err = seg.eachGood(scan, func(b batch.Batch, _ int64) {
+		err = seg.forEachValid(scan, func(b batch.Batch, _ int64) {
 			if failed == nil && b.LastOffset() >= offset && b.BaseOffset() < upTo {
 				failed = f(b)
 			}
@@ -151,8 +156,8 @@ func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 	return nil
 }
 
-// mendIndexes rebuilds the indexes of a segment that is not written. seg.openMu is held.
-func (l *Log) mendIndexes(seg *segment) (*indexes, error) {
+// repairIndexes rebuilds and adopts the indexes of a sealed or idle segment. seg.openMu must be held.
+func (l *Log) repairIndexes(seg *segment) (*indexes, error) {
 	l.mu.Lock()
 	l.awaitFileOp()
 	if !seg.sealed() && !seg.idle() {
@@ -172,11 +177,11 @@ func (l *Log) mendIndexes(seg *segment) (*indexes, error) {
 	return x, err
 }
 
-// lacksEntries says that a sealed segment's indexes are empty though its batches must have left entries: the files
-// were emptied, or their pages never reached the disk.
+// lacksEntries reports whether an index is empty although the segment's batches must have produced entries. That
+// happens if the file was truncated, or its pages never reached the disk.
 func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 	l.mu.Lock()
-	size := seg.size // one that rests may be appended to again
+	size := seg.size // an idle segment may be appended to again
 	l.mu.Unlock()
 	if size == 0 {
 		return false
@@ -197,8 +202,8 @@ func (l *Log) lacksEntries(seg *segment, x *indexes) bool {
 	return err == nil && first != nil && first.MaxTimestamp() >= 0 && first.Count() > 0
 }
 
-// indexIsBad has the indexes of a sealed segment rebuilt, once, by the next look-up that may wait.
-func (l *Log) indexIsBad(seg *segment) {
+// rebuildBadIndexes rebuilds the indexes of a sealed or idle segment after a lookup has found them wrong.
+func (l *Log) rebuildBadIndexes(seg *segment) {
 	l.mu.Lock()
 	usable := seg.sealed() || seg.idle()
 	l.mu.Unlock()
@@ -210,14 +215,14 @@ func (l *Log) indexIsBad(seg *segment) {
 	if seg.checkPathValid() != nil {
 		return
 	}
-	l.dir.log.Warn("index does not match the log, rebuilding it", "file", seg.path)
-	if _, err := l.mendIndexes(seg); err != nil {
-		l.dir.log.Warn("index not rebuilt", "file", seg.path, "err", err)
+	l.dir.log.Warn("index does not match its segment; rebuilding it", "file", seg.path)
+	if _, err := l.repairIndexes(seg); err != nil {
+		l.dir.log.Warn("failed to rebuild index", "file", seg.path, "err", err)
 	}
 }
 
-// mayRebuild reports whether there is space to rebuild the indexes of a segment whose offset index has the given size.
+// canRebuildIndexes reports whether there is space for the indexes of a segment whose offset index has the given size.
 // Reads work without indexes, though slowly, whereas offset commits fail without space.
-func (d *Dir) mayRebuild(bytes int) bool {
+func (d *Dir) canRebuildIndexes(bytes int) bool {
 	return d.space.CanSpare(int64(bytes + timeIndexBytes(bytes) + 2*blockSize))
 }

@@ -18,7 +18,7 @@ type Choice struct {
 // Kinds of choices. Directory changes reach the disk in order, as on a journaling file system, unless the kind says
 // otherwise.
 const (
-	contentsAndNames  = "last names lost, contents there"         // A: how many of the last changes of directories are missing
+	contentsAndNames  = "last names lost, contents there"         // A: how many directory changes are lost
 	onlyNames         = "last names lost, contents lost"          // A: as before
 	oneLost           = "one content lost"                        // A: index in pending
 	oneThere          = "one content there"                       // A: index in pending; B: 1 with all names
