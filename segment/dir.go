@@ -24,7 +24,7 @@ import (
 	"millrace/segment/vfs"
 )
 
-// blockSize is the alignment of direct writes: positions, lengths and memory, bytes.
+// blockSize is the alignment of the positions, lengths and memory of direct writes, in bytes.
 const blockSize = slab.Align
 
 func alignUp(n, to int64) int64 { return (n + to - 1) / to * to }
@@ -33,7 +33,7 @@ const (
 	defaultSlabBytes      = 256 << 20
 	defaultRetentionCheck = 5 * time.Minute
 	defaultOpenFiles      = 4096
-	// maxConcurrentOpens is how many logs are opened at once: with little to read they wait for the disk most of the time.
+	// maxConcurrentOpens is how many logs are opened at once. Opening mostly waits for the disk.
 	maxConcurrentOpens = 16
 )
 
@@ -42,8 +42,10 @@ type topicPartition struct {
 	partition int32
 }
 
-// Dir is one log dir: the logs in it, their writer, memory and background work.
+// Dir is one log dir: its logs, and the writer, memory and background work that they share. All methods may be called
+// from any goroutine.
 type Dir struct {
+	// Set by OpenDir.
 	opts        DirOptions
 	log         *slog.Logger
 	disk        Disk
@@ -51,68 +53,70 @@ type Dir struct {
 	root        *os.File        // the directory itself, to notice its removal
 	linkedDisks vfs.FileSystems // other file systems that hold partition directories, through symbolic links
 	directFlag  int             // O_DIRECT or 0
-	align       int64           // of writes: blockSize, or 1 with buffered I/O
+	align       int64           // alignment of writes: blockSize, or 1 with buffered I/O
 	engineName  string
 	ioName      string
-	clean       bool   // the last process shut down cleanly
-	id          string // directory.id of meta.properties
-	missingID   bool   // it had none
-	// metadataDir is where the node's metadata log is, if not here; as meta.properties has it.
-	metadataDir string
+	clean       bool // the last process shut down cleanly
 
-	space  *space.Manager
-	pool   *slab.Pool
-	writer *writer
-	// journal is where commits of many logs go together.
+	// From meta.properties.
+	id          string // directory.id
+	missingID   bool   // the file had no directory.id
+	metadataDir string // the log dir that holds the metadata log, if it is another one
+
+	// The write path.
+	pool               *slab.Pool
+	memoryWaiters      memoryWaiters
+	writer             *writer
+	asyncCoalescer     asyncCoalescer
 	journal            *journal.Journal
-	checkpointer       *checkpointer
 	preallocator       *journalPreallocator
 	journalReader      journalReader
 	backpressure       *backpressure.Policy
-	hasJournalOnlyData atomic.Bool // something was put on a shelf since the last round of everything
-	fileWorker         *fileWorker
-	files              *handleCache
-	housekeeping       *housekeeping
-	deleter            *deleter.Deleter
-	segmentCreator     segmentCreator
-	// temporaryFiles gives each segment file a name of its own until it has that of its segment.
-	temporaryFiles atomic.Int64
-	asyncCoalescer asyncCoalescer
-	memoryWaiters  memoryWaiters
-	stats          dirStats
-	// scrubber looks for damage in the background (scrub.go).
-	scrubber *scrubber
+	checkpointer       *checkpointer
+	hasJournalOnlyData atomic.Bool  // slabs were released before their write-back since the last full checkpoint
+	uncheckpointed     atomic.Int64 // bytes appended to all logs since the last checkpoint
 
-	openLogs     openLogs
-	manifest     manifest // what the last clean stop left
-	replayed     replayedOffsets
-	unsyncedLogs unsyncedLogs
+	// Files and disk space.
+	space          *space.Manager
+	files          *handleCache
+	openLogs       openLogs
+	fileWorker     *fileWorker
+	segmentCreator segmentCreator
+	deleter        *deleter.Deleter
+	temporaryFiles atomic.Int64 // numbers the segment files that have no final name yet
+	syncing        sync.Mutex   // held by syncAll
 
+	// What a start needs.
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
 	compaction     compactionState
+	manifest       manifest // left by the last clean shutdown
+	replayed       replayedOffsets
+	unsyncedLogs   unsyncedLogs
 
-	failure     atomic.Pointer[error]
-	stalls      stallDetector
-	fileOpSlots chan struct{} // holds a value for each file operation that is in a system call
-	syncing     sync.Mutex    // held by syncAll
-	// uncheckpointed is the bytes appended to any log since the last checkpoints of all.
-	uncheckpointed       atomic.Int64
-	memoryReclaimPending atomic.Bool   // wantMemory was called and not answered yet
-	openSlots            chan struct{} // holds a value for each log being opened
-	recoverySlots        chan struct{} // and for each that has much to be read
-	decompressionSlots   chan struct{} // and for each look-up by time that decompresses
+	// Health and maintenance.
+	failure      atomic.Pointer[error]
+	stalls       stallDetector
+	housekeeping *housekeeping
+	scrubber     *scrubber
+	stats        dirStats
+
+	// Semaphores.
+	openSlots          chan struct{} // logs that are being opened
+	recoverySlots      chan struct{} // logs whose recovery has much to read
+	fileOpSlots        chan struct{} // file operations that are in a system call
+	decompressionSlots chan struct{} // lookups by time that decompress a batch
 
 	mu   sync.Mutex
-	logs map[topicPartition]*Log
-	// deletedInJournal are logs deleted while the journal had something of them: the generation of its file.
+	logs map[topicPartition]*Log // nil while the log is being opened
+	// deletedInJournal has, for each deleted log that the journal still holds data of, the generation of that file.
 	deletedInJournal map[topicPartition]uint64
-	closed           atomic.Bool // Close has begun: nothing is opened or appended any more; set under mu
+	closed           atomic.Bool // Close has begun, so nothing is opened or appended any more; set under mu
 }
 
-// OpenDir takes a log dir into use, making it if need be: lock file, meta.properties, probe of engine and I/O
-// mode. It refuses a directory that another process holds or that belongs to another node or cluster. Logs are opened by
-// OpenLog.
+// OpenDir opens a log dir, creating it if necessary. It locks the directory, checks meta.properties, probes the I/O
+// engine and mode, and replays the commit journal. It returns ErrDirInUse if another process has the directory, and
+// ErrForeignDir if the directory belongs to another node or cluster. Use OpenLog to open the logs.
 func OpenDir(o DirOptions) (*Dir, error) {
 	o = o.withDefaults()
 	d := &Dir{opts: o, log: o.Logger, disk: o.Disk, logs: map[topicPartition]*Log{}, deletedInJournal: map[topicPartition]uint64{}}
@@ -126,43 +130,6 @@ func OpenDir(o DirOptions) (*Dir, error) {
 		return nil, fmt.Errorf("log dir %s: %w", o.Path, err)
 	}
 	return d, nil
-}
-
-func (o DirOptions) withDefaults() DirOptions {
-	if o.SlabBytes == 0 {
-		o.SlabBytes = defaultSlabBytes
-	}
-	if o.CheckpointBytes == 0 {
-		o.CheckpointBytes = defaultCheckpointBytes
-	}
-	if o.Now == nil {
-		o.Now = time.Now
-	}
-	if o.ExpiryMs == nil {
-		o.ExpiryMs = func() int64 { return o.Now().UnixMilli() }
-	}
-	if o.AgeMs == nil {
-		o.AgeMs = func(ms int64) int64 { return o.ExpiryMs() - ms }
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
-	if o.RetentionCheckInterval == 0 {
-		o.RetentionCheckInterval = defaultRetentionCheck
-	}
-	if o.StallTimeout <= 0 {
-		o.StallTimeout = defaultStallTimeout
-	}
-	if o.RecoveryThreads <= 0 {
-		o.RecoveryThreads = runtime.NumCPU()
-	}
-	if o.Commit == "" {
-		o.Commit = commitAuto
-	}
-	if o.Disk == nil {
-		o.Disk = RealDisk{}
-	}
-	return o
 }
 
 func (d *Dir) open() (err error) {
@@ -201,9 +168,9 @@ func (d *Dir) open() (err error) {
 		d.preallocator.allocate()
 	}
 	d.pool = slab.New(d.opts.SlabBytes)
-	mostLively, mostReading := fileLimits(d.opts.Dirs)
-	d.files = &handleCache{softLimit: min(mostReading, defaultOpenFiles), hardLimit: mostReading, loader: pagecache.NewLoader(), onOutOfFiles: d.reclaimFiles}
-	d.openLogs = openLogs{limit: mostLively, logs: map[*Log]struct{}{}}
+	maxOpen, maxReading := fileLimits(d.opts.Dirs)
+	d.files = &handleCache{softLimit: min(maxReading, defaultOpenFiles), hardLimit: maxReading, loader: pagecache.NewLoader(), onOutOfFiles: d.reclaimFiles}
+	d.openLogs = openLogs{limit: maxOpen, logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.limit = d.opts.MaxOpenLogs
 	}
@@ -236,20 +203,19 @@ func (d *Dir) open() (err error) {
 	return nil
 }
 
-// loadState reads the checkpoints and the clean-shutdown marker, removes the marker, and clears away what was
-// deleted before the last stop.
+// loadState reads the checkpoint files, consumes the clean-shutdown marker and creates the reserve.
 func (d *Dir) loadState() (err error) {
 	if d.recoveryPoints, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, recoveryPointFile)); err != nil {
 		if !errors.Is(err, checkpointfile.ErrCorrupt) {
 			return err
 		}
-		d.log.Warn("recovery points unreadable; logs are read from their start", "err", err)
+		d.log.Warn("recovery point checkpoint is corrupt; recovery will read all logs from their start", "err", err)
 	}
 	if d.startOffsets, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, startOffsetFile)); err != nil {
 		if !errors.Is(err, checkpointfile.ErrCorrupt) {
 			return err
 		}
-		d.log.Error("log start offsets unreadable; deleted records may be visible again", "err", err)
+		d.log.Error("log start offset checkpoint is corrupt; deleted records may become visible again", "err", err)
 	}
 	if err := d.compaction.load(d); err != nil {
 		return err
@@ -261,9 +227,9 @@ func (d *Dir) loadState() (err error) {
 	return nil
 }
 
-// OpenLog creates or recovers the partition's directory. It reads what recovery must and may be called from many
-// goroutines at once. OnDurable is not called for what is found. ErrClosed after Close. ErrNoSpace: the disk is full; it
-// can be tried again when there is space.
+// OpenLog opens a partition's log, and recovers it if necessary. It blocks, and may be called from many goroutines at
+// once. OnDurable is not called for existing records. OpenLog returns ErrClosed after Close, and ErrNoSpace if the disk
+// is full; in that case it may be retried.
 func (d *Dir) OpenLog(topic string, partition int32, o LogOptions) (*Log, error) {
 	return d.openLog(topicPartition{topic, partition}, func() *Log { return newLog(d, topic, partition, o) })
 }
@@ -278,7 +244,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 		d.mu.Unlock()
 		return nil, fmt.Errorf("open log %s: already open", d.logPath(tp))
 	}
-	d.logs[tp] = nil // taken; nobody else sees the log before it is recovered
+	d.logs[tp] = nil // reserves the name; the log is published after recovery
 	d.mu.Unlock()
 	d.AwaitName(tp.topic, tp.partition)
 	d.openSlots <- struct{}{}
@@ -298,13 +264,13 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	}
 	if err != nil {
 		if vfs.IsNoSpace(err) {
-			_ = d.disk.Remove(l.path) // it goes only if it is empty: half made
+			_ = d.disk.Remove(l.path) // removes only an empty, half-created directory
 		}
 		delete(d.logs, tp)
 		return nil, fmt.Errorf("open log %s: %w", l.path, err)
 	}
 	d.logs[tp] = l
-	d.replayed.forget(l.name()) // it may be cut now
+	d.replayed.forget(l.name()) // the log may be truncated from now on
 	if (l.recovery.needsSync || d.replayed.persisted.Load()) && d.unsyncedLogs.add(l) {
 		d.mu.Unlock()
 		err = d.syncRecovered([]*Log{l})
@@ -313,18 +279,19 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	return l, err
 }
 
-// AwaitName waits until the journal has nothing of a deleted log of that name: after a crash it would be taken for that of the log that has the
-// name next. OpenLog and Promote do so too; who holds up others during these comes here before. It takes a checkpoint, or none. Blocking.
+// AwaitName waits until the journal holds nothing of a deleted log of that name. After a crash, such entries would be
+// replayed into the next log of that name. The wait takes at most one checkpoint. OpenLog and Promote wait too; call
+// AwaitName first if you will hold a lock across them.
 func (d *Dir) AwaitName(topic string, partition int32) {
 	d.mu.Lock()
-	ghost := d.deletedInJournal[topicPartition{topic, partition}]
+	generation := d.deletedInJournal[topicPartition{topic, partition}]
 	d.mu.Unlock()
-	for ghost != 0 && ghost >= d.journal.Live() && d.offline() == nil && !d.closed.Load() {
+	for generation != 0 && generation >= d.journal.Live() && d.offline() == nil && !d.closed.Load() {
 		d.checkpointer.recycle()
 	}
 }
 
-// logPath is the directory of a partition.
+// logPath returns the path of a partition's directory.
 func (d *Dir) logPath(tp topicPartition) string {
 	return filepath.Join(d.opts.Path, fmt.Sprintf("%s-%d", tp.topic, tp.partition))
 }
@@ -338,7 +305,7 @@ func (d *Dir) forget(tp topicPartition, l *Log) {
 	}
 }
 
-// noteDeletedInJournal notes of which of the deleted logs the journal has something.
+// noteDeletedInJournal records which of the deleted logs still have data in the journal.
 func (d *Dir) noteDeletedInJournal(deleted []*deletion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -368,30 +335,30 @@ func (d *Dir) all() []*Log {
 	return logs
 }
 
-// saveRecoveryPoints writes the recovery points that the keeper has collected.
+// saveRecoveryPoints writes the recovery points if they have changed.
 func (d *Dir) saveRecoveryPoints() {
 	if err := d.recoveryPoints.Write(); err != nil {
-		d.log.Warn("recovery points not written; the next start reads more", "err", err)
+		d.log.Warn("failed to write the recovery points; recovery after a crash will take longer", "err", err)
 	}
 }
 
-// Engine names the engine that writes and why it was chosen.
+// Engine returns the name of the I/O engine, and why it was chosen.
 func (d *Dir) Engine() string { return d.engineName }
 
-// IO is "direct" or "buffered", with the reason if it is not what was asked for first.
+// IO returns "direct" or "buffered", followed by the reason if that is a fallback.
 func (d *Dir) IO() string { return d.ioName }
 
-// Path is the directory.
+// Path returns the path of the log dir.
 func (d *Dir) Path() string { return d.opts.Path }
 
-// ID is directory.id of meta.properties: whatever path it is mounted at, the dir is known by it.
+// ID returns the directory.id of meta.properties, which identifies the log dir wherever it is mounted.
 func (d *Dir) ID() string { return d.id }
 
-// WasClean says that the last process that used the dir shut down cleanly.
+// WasClean reports whether the last process that used the log dir shut down cleanly.
 func (d *Dir) WasClean() bool { return d.clean }
 
-// Usage is the size of the file system and what of it an unprivileged process may still use, bytes; 0, 0 if it cannot be
-// asked.
+// Usage returns the size of the file system, and how much of it an unprivileged process can still use. Both are 0 after
+// an error.
 func (d *Dir) Usage() (totalBytes, usableBytes int64) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(d.opts.Path, &st); err != nil {
@@ -401,22 +368,3 @@ func (d *Dir) Usage() (totalBytes, usableBytes int64) {
 }
 
 func (d *Dir) nowMs() int64 { return d.opts.Now().UnixMilli() }
-
-// reclaimMemory has slabs of idle logs given back, on the keeper. Called under a log's lock.
-func (d *Dir) reclaimMemory() {
-	if d.memoryReclaimPending.Swap(true) {
-		return
-	}
-	d.fileWorker.submitUrgent(func() {
-		d.memoryReclaimPending.Store(false)
-		for _, l := range d.openLogs.list() {
-			l.mu.Lock()
-			l.tail.releaseIdle(0)
-			if l.writebackDue() { // there was more memory when it was looked at last
-				l.submit()
-			}
-			l.mu.Unlock()
-		}
-		d.checkpointer.request() // what only the journal has is in slabs
-	})
-}

@@ -9,8 +9,8 @@ import (
 	"millrace/segment/vfs"
 )
 
-// Close drains and flushes all logs, cuts files to size, writes producer snapshots and checkpoints and, if all went
-// well, the clean-shutdown marker. Appends answer ErrClosed from its beginning on.
+// Close drains and flushes all logs, truncates their files to size, and writes producer snapshots and checkpoint files.
+// If all of that succeeds, it writes the clean-shutdown marker. Appends return ErrClosed as soon as Close begins.
 func (d *Dir) Close() error {
 	d.mu.Lock()
 	if d.closed.Load() {
@@ -19,14 +19,14 @@ func (d *Dir) Close() error {
 	}
 	d.closed.Store(true)
 	d.mu.Unlock()
-	failed := d.Err() != nil // and whoever had to know does
+	failed := d.Err() != nil // that failure has already been reported
 	d.scrubber.close()
 	d.housekeeping.close()
 	d.deleter.Close()
 	d.segmentCreator.close()
 	var errs []error
 	if d.hasJournalOnlyData.Load() && d.Err() == nil {
-		d.checkpointer.recycle() // quicker than each log by itself
+		d.checkpointer.recycle() // faster than a write-back for each log
 	}
 	logs := d.all()
 	for _, l := range logs {
@@ -42,7 +42,7 @@ func (d *Dir) Close() error {
 	d.journalReader.close()
 	d.fileWorker.drain()
 	if d.space.Low() {
-		d.space.Release() // what makes the next start quick is worth it, and the reserve is made anew then
+		d.space.Release() // snapshots speed up the next start, which recreates the reserve
 	}
 	errs = append(errs, vfs.Parallel(len(logs), func(i int) error { return logs[i].close() }))
 	d.writer.close()
@@ -71,10 +71,10 @@ func (d *Dir) Close() error {
 	}
 	if err == nil && d.Err() == nil {
 		d.replayed.prune(d)
-		// Apache Kafka does not start on a log dir with a directory that is no partition's. After a crash that keeps it from one
-		// of which the journal still has a part.
+		// Apache Kafka refuses a log dir with a directory that is not a partition. After a crash that is wanted,
+		// because the journal then holds data that Kafka would miss.
 		err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
-		if d.clean || d.allOpened() { // else Kafka would take what a crash has left for what a stop does
+		if d.clean || d.allOpened() { // otherwise Kafka would skip the recovery of crashed logs
 			err = errors.Join(err, d.writeCleanShutdown(logs))
 		}
 	}
@@ -92,8 +92,8 @@ func (d *Dir) Close() error {
 	return nil
 }
 
-// allOpened says that no partition's directory was left as it was found: one cannot be opened, or a start has ended before it came
-// to them.
+// allOpened reports whether every partition directory has been opened, and so recovered. That is not the case if
+// opening one failed, or the start ended early.
 func (d *Dir) allOpened() bool {
 	entries, err := os.ReadDir(d.opts.Path)
 	if err != nil {

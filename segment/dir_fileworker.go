@@ -2,11 +2,11 @@ package segment
 
 import "sync"
 
-// fileWorker is the dir's goroutine for what must not stall an appender or the writer: making, naming, extending and
-// sealing files, and the snapshots of rolled segments. Jobs lock logs themselves.
+// fileWorker is the log dir's goroutine for file work that must not block an append or the writer: creating, naming,
+// extending and sealing segments, and writing their producer snapshots. Jobs take Log.mu themselves.
 //
-// Order matters: the jobs of later run in the order they were handed in, so that a recovery point never passes
-// a segment that is not sealed or a snapshot that is not written. The jobs of soon overtake them; somebody waits for them.
+// Normal jobs run in the order of submission, so that a recovery point never passes an unsealed segment or an unwritten
+// snapshot. Urgent jobs overtake them.
 type fileWorker struct {
 	mu      sync.Mutex
 	wake    sync.Cond
@@ -14,86 +14,87 @@ type fileWorker struct {
 	normal  []func()
 	closing bool
 	stopped chan struct{}
-	// onIdle is called when the queues have run empty, and now and then if they do not.
+	// onIdle is called when the queues become empty, and periodically if they do not.
 	onIdle func()
 }
 
-func newFileWorker(rested func()) *fileWorker {
-	k := &fileWorker{stopped: make(chan struct{}), onIdle: rested}
-	k.wake.L = &k.mu
-	return k
+func newFileWorker(onIdle func()) *fileWorker {
+	w := &fileWorker{stopped: make(chan struct{}), onIdle: onIdle}
+	w.wake.L = &w.mu
+	return w
 }
 
-// submitUrgent hands in a job somebody waits for. It may be called with any lock held.
-func (k *fileWorker) submitUrgent(job func()) { k.add(&k.urgent, job) }
+// submitUrgent queues a job that an append is, or soon will be, waiting for. Any lock may be held.
+func (w *fileWorker) submitUrgent(job func()) { w.add(&w.urgent, job) }
 
-// submit hands in a job that runs after all those handed in by later before.
-func (k *fileWorker) submit(job func()) { k.add(&k.normal, job) }
+// submit queues a job behind all earlier ones. Any lock may be held.
+func (w *fileWorker) submit(job func()) { w.add(&w.normal, job) }
 
-func (k *fileWorker) add(queue *[]func(), job func()) {
-	k.mu.Lock()
+func (w *fileWorker) add(queue *[]func(), job func()) {
+	w.mu.Lock()
 	*queue = append(*queue, job)
-	k.mu.Unlock()
-	k.wake.Signal()
+	w.mu.Unlock()
+	w.wake.Signal()
 }
 
-func (k *fileWorker) run(stalls *stallDetector) {
-	defer close(k.stopped)
+func (w *fileWorker) run(stalls *stallDetector) {
+	defer close(w.stopped)
 	for jobs := 0; ; {
-		job, idle, ok := k.next()
+		job, idle, ok := w.next()
 		if !ok {
-			k.onIdle()
+			w.onIdle()
 			return
 		}
 		end := stalls.track()
 		job()
 		end()
 		if jobs++; idle || jobs == maxJobsBetweenIdle {
-			k.onIdle()
+			w.onIdle()
 			jobs = 0
 		}
 	}
 }
 
-// maxJobsBetweenIdle is how many jobs run at most between two rests: the queue of a busy dir may never be empty, and what rested
-// writes, the recovery points, must not wait for that.
+// maxJobsBetweenIdle bounds the number of jobs between two calls of onIdle. The queue of a busy log dir may never be
+// empty, and onIdle writes the recovery points.
 const maxJobsBetweenIdle = 32
 
-// next waits for a job. idle: it is the last one for now. Not ok: closed, and all jobs are done.
-func (k *fileWorker) next() (job func(), idle, ok bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for len(k.urgent) == 0 && len(k.normal) == 0 {
-		if k.closing {
+// next waits for a job. idle reports that no other job is queued. ok is false when the worker is closed and all jobs
+// are done.
+func (w *fileWorker) next() (job func(), idle, ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.urgent) == 0 && len(w.normal) == 0 {
+		if w.closing {
 			return nil, false, false
 		}
-		k.wake.Wait()
+		w.wake.Wait()
 	}
-	queue := &k.urgent
+	queue := &w.urgent
 	if len(*queue) == 0 {
-		queue = &k.normal
+		queue = &w.normal
 	}
 	job = (*queue)[0]
 	(*queue)[0] = nil
 	*queue = (*queue)[1:]
-	return job, len(k.urgent) == 0 && len(k.normal) == 0, true
+	return job, len(w.urgent) == 0 && len(w.normal) == 0, true
 }
 
-// drain waits until all jobs handed in so far are done. Not from a job, and with no log's lock held.
-func (k *fileWorker) drain() {
+// drain waits until all jobs submitted so far are done. It must not be called from a job, or with a Log.mu held.
+func (w *fileWorker) drain() {
 	done := make(chan struct{})
-	k.submit(func() { close(done) })
+	w.submit(func() { close(done) })
 	select {
 	case <-done:
-	case <-k.stopped: // closed meanwhile: nothing runs any more
+	case <-w.stopped: // the worker was closed meanwhile
 	}
 }
 
-// close runs what is queued and ends the goroutine.
-func (k *fileWorker) close() {
-	k.mu.Lock()
-	k.closing = true
-	k.mu.Unlock()
-	k.wake.Signal()
-	<-k.stopped
+// close runs the queued jobs and ends the goroutine.
+func (w *fileWorker) close() {
+	w.mu.Lock()
+	w.closing = true
+	w.mu.Unlock()
+	w.wake.Signal()
+	<-w.stopped
 }

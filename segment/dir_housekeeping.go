@@ -8,25 +8,25 @@ import (
 // Intervals of housekeeping.
 const (
 	housekeepingInterval = time.Second
-	// slabIdleTimeout is how long after it was taken a slab of a log without unwritten data is given up.
+	// slabIdleTimeout is how long a log without unwritten data keeps its current slab.
 	slabIdleTimeout = 10 * time.Second
-	// hotTailTimeout is how long written slabs are kept as hot tail while memory is not wanted.
+	// hotTailTimeout is how long written slabs stay in memory for readers, if the memory is not needed earlier.
 	hotTailTimeout = time.Minute
-	// checkpointInterval is how long appended bytes wait for a checkpoint, at most.
+	// checkpointInterval is how long appended bytes wait for a checkpoint, unless write-back is deferred.
 	checkpointInterval = 5 * time.Second
-	// diskFullRetentionInterval is how often retention is applied while the disk is full, whatever its interval.
+	// diskFullRetentionInterval is how often retention runs while the disk is full, whatever is configured.
 	diskFullRetentionInterval = 3 * time.Second
-	// producerExpiryInterval is how often silent producers are forgotten.
+	// producerExpiryInterval is how often inactive producers are expired.
 	producerExpiryInterval = time.Minute
 )
 
-// housekeeping is the dir's clock: it asks others for work that is due.
+// housekeeping is the log dir's periodic work. It mostly asks other goroutines to do what is due.
 type housekeeping struct {
 	dir  *Dir
 	quit chan struct{}
-	wake chan struct{} // capacity 1: too many files are open, or space was made
+	wake chan struct{} // capacity 1; signals that too many files are open, or that space was freed
 	done chan struct{}
-	// retaining has something in it while a pass of retention is under way.
+	// retaining holds a value while a retention pass is running.
 	retaining chan struct{}
 
 	lastRetention, lastExpiry, lastCheckpoint time.Time
@@ -61,17 +61,17 @@ func (h *housekeeping) run() {
 func (h *housekeeping) close() {
 	close(h.quit)
 	<-h.done
-	h.retaining <- struct{}{} // when the last pass is over
+	h.retaining <- struct{}{} // waits for the last pass
 }
 
 // tick does what is due.
 //
-// On a full disk nothing deleted is kept for its delay: readers hold what they read open, and a producer that is refused
-// is worth more than files that somebody might want back.
+// On a full disk, deleted files are removed without their delay. Readers keep the files they use open, and serving
+// producers matters more than the chance to restore a deleted file.
 func (h *housekeeping) tick(now time.Time) {
 	h.dir.checkFilesExist()
-	hungry := h.dir.space.ClearFull()
-	if hungry {
+	diskFull := h.dir.space.ClearFull()
+	if diskFull {
 		h.dir.deleter.Expedite()
 	}
 	h.dir.segmentCreator.retry()
@@ -81,7 +81,7 @@ func (h *housekeeping) tick(now time.Time) {
 	checkpoint := due(&h.lastCheckpoint, now, checkpointInterval)
 	expire := due(&h.lastExpiry, now, producerExpiryInterval)
 	interval := h.dir.opts.RetentionCheckInterval
-	if hungry {
+	if diskFull {
 		interval = min(interval, diskFullRetentionInterval)
 	}
 	retain := interval > 0 && len(h.retaining) == 0 && due(&h.lastRetention, now, interval)
@@ -91,7 +91,7 @@ func (h *housekeeping) tick(now time.Time) {
 		logs = h.dir.all()
 	}
 	for _, l := range logs {
-		if l.maintain(expire, hungry) && checkpoint {
+		if l.maintain(expire, diskFull) && checkpoint {
 			h.dir.checkpointer.suggest()
 		}
 	}
@@ -101,7 +101,8 @@ func (h *housekeeping) tick(now time.Time) {
 	}
 }
 
-// applyRetention applies retention beside the turns: it flushes for each segment, and there may be thousands.
+// applyRetention runs a retention pass. It has its own goroutine, because it syncs for each segment and there may be
+// thousands.
 func (h *housekeeping) applyRetention(logs []*Log) {
 	defer func() { <-h.retaining }()
 	for _, l := range logs {
@@ -121,8 +122,9 @@ func due(last *time.Time, now time.Time, every time.Duration) bool {
 	return true
 }
 
-// maintain looks after one log. It says whether a checkpoint would gain something.
-func (l *Log) maintain(expire, hungry bool) (gain bool) {
+// maintain rolls, expires producers of, or closes one log as is due. It reports whether the log has data for a
+// checkpoint.
+func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.canMaintain() || l.fileOp.running {
@@ -132,23 +134,23 @@ func (l *Log) maintain(expire, hungry bool) (gain bool) {
 	l.tail.releaseIdle(slabIdleTimeout)
 	if seg := l.active(); seg != nil && seg.size > 0 && seg.out != nil && elapsedMs(&seg.createdMs, now) > l.rollover.maxAgeMs(&l.cfg) {
 		if err := l.rollActive(now); err != nil {
-			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
+			l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 		}
 	} else if seg != nil && !l.compaction.swapping && l.compactionOverdue(seg, now) {
 		if err := l.rollIdle(seg, now); err != nil {
-			l.dir.log.Warn("segment not rolled", "topic", l.topic, "partition", l.partition, "err", err)
+			l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 		}
 	}
 	if expire {
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}
 	idle := idleTimeout
-	if hungry && !l.cfg.SpacePriority.UsesReserve() {
+	if diskFull && !l.cfg.SpacePriority.UsesReserve() {
 		idle = idleTimeoutDiskFull
 	}
 	if elapsedMs(&l.rollover.lastAppendMs, now) > idle.Milliseconds() {
 		if l.checkpoint.recoveryPoint < l.end.Load() {
-			l.dir.checkpointer.suggest() // so that a start need not open it
+			l.dir.checkpointer.suggest() // so that a start after a crash need not read it
 		} else {
 			l.closeIdle()
 		}
@@ -156,27 +158,28 @@ func (l *Log) maintain(expire, hungry bool) (gain bool) {
 	return l.checkpoint.bytesSinceCheckpoint > 0
 }
 
-// compactionOverdue says that a segment nobody appends to any more keeps records from being compacted for longer than they may wait. Under
-// l.mu.
+// compactionOverdue reports whether an idle segment must roll so that its records are compacted within
+// max.compaction.lag.ms. Log.mu must be held.
 func (l *Log) compactionOverdue(seg *segment, now int64) bool {
 	if !l.cfg.Compact || l.cfg.MaxCompactionLagMs == math.MaxInt64 || !seg.idle() || seg.rebuildingIndex || seg.size == 0 {
 		return false
 	}
 	since := seg.createdMs
 	if l.rollover.lastAppendMs == 0 && seg.firstTimestamp >= 0 {
-		since = min(since, seg.firstTimestamp) // it is as old as this process only because that was started anew
+		since = min(since, seg.firstTimestamp) // createdMs is only the time of the last start
 	}
 	return now-since > l.rollover.maxAgeMs(&l.cfg)
 }
 
-// elapsedMs is how much time has passed since a moment, ms. If the clock was put back meanwhile, the moment is now: nothing waits
-// until the clock is there again.
+// elapsedMs returns the time since *since. If the clock has been set back it resets *since to now, so that nothing
+// waits for the clock to catch up.
 func elapsedMs(since *int64, now int64) int64 {
 	*since = min(*since, now)
 	return now - *since
 }
 
-// wakeUp has it look for what is to be done at once. Any goroutine, with any lock held.
+// wakeUp makes housekeeping retry work that waits for space or file descriptors. Any goroutine may call it, with any
+// lock held.
 func (h *housekeeping) wakeUp() {
 	select {
 	case h.wake <- struct{}{}:

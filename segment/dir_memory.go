@@ -2,90 +2,93 @@ package segment
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/segment/slab"
 )
 
-// memoryWaiters lets those wait whose batches find no memory, until what is on its way to the disk has freed some.
+// memoryWaiters lets appenders wait until writes in flight have freed slab memory.
 type memoryWaiters struct {
+	reclaimPending atomic.Bool // a job of reclaimMemory is queued
+
 	mu        sync.Mutex
-	available chan struct{} // closed when there is memory again; nil if nobody waits
-	since     time.Time     // when somebody first waited for that; zero if nobody has
-	timedOut  bool          // that was too long ago
+	available chan struct{} // closed when memory is available; nil if there is no waiter
+	since     time.Time     // when the first waiter arrived, or zero
+	timedOut  bool          // since is more than memoryWaitTimeout ago
 }
 
-// memoryWaitTimeout is how long memory is short before nobody waits for it any more.
+// memoryWaitTimeout is how long memory may be exhausted before appenders stop waiting for it.
 const memoryWaitTimeout = 10 * time.Second
 
-// wait returns what is closed when there is memory again; nil if that takes too long already.
-func (r *memoryWaiters) wait() <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.timedOut {
+// wait returns a channel that is closed when memory is available, or nil if memory has been exhausted for too long.
+func (w *memoryWaiters) wait() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timedOut {
 		return nil
 	}
-	if r.available == nil {
-		r.available = make(chan struct{})
+	if w.available == nil {
+		w.available = make(chan struct{})
 	}
-	if r.since.IsZero() {
-		r.since = time.Now()
+	if w.since.IsZero() {
+		w.since = time.Now()
 	}
-	return r.available
+	return w.available
 }
 
-// wakeIfAvailable tells those who wait if there is memory.
-func (r *memoryWaiters) wakeIfAvailable(full func() bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if (r.available == nil && !r.timedOut) || full() {
+// wakeIfAvailable wakes the waiters unless full reports that memory is still exhausted.
+func (w *memoryWaiters) wakeIfAvailable(full func() bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if (w.available == nil && !w.timedOut) || full() {
 		return
 	}
-	r.since, r.timedOut = time.Time{}, false
-	if r.available != nil {
-		close(r.available)
-		r.available = nil
+	w.since, w.timedOut = time.Time{}, false
+	if w.available != nil {
+		close(w.available)
+		w.available = nil
 	}
 }
 
-// giveUp is called by who does not wait any longer. The others do, unless it has been too long for anybody: a client may be in a
-// hurry that they are not in.
-func (r *memoryWaiters) giveUp() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.since.IsZero() && time.Since(r.since) >= memoryWaitTimeout { // else there has just been some
-		r.timedOut = true
+// giveUp is called by a waiter whose own deadline has passed. The others keep waiting, unless memory has been exhausted
+// for memoryWaitTimeout.
+func (w *memoryWaiters) giveUp() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.since.IsZero() && time.Since(w.since) >= memoryWaitTimeout { // zero means that memory was available a moment ago
+		w.timedOut = true
 	}
 }
 
 func (d *Dir) memoryFull() bool { return d.pool.Pressure() >= slab.Full }
 
 const (
-	// memoryPollInterval is how often memory is looked for that others than the writer have freed.
+	// memoryPollInterval is how often waiters check for memory that readers, rather than the writer, have freed.
 	memoryPollInterval = 100 * time.Millisecond
-	// busyRetryDelay is how long Append is left alone that was refused for something else than memory on its way to the disk: readers
-	// hold it, or there are no descriptors.
+	// busyRetryDelay is the delay after an ErrBusy that no write will resolve: readers hold the memory, or file
+	// descriptors have run out.
 	busyRetryDelay = 5 * time.Millisecond
 )
 
-// AwaitMemory waits after ErrBusy until another Append is worth trying, but no longer than most. False: it is not. When memory
-// has been short for too long, whoever comes is told so at once.
-func (l *Log) AwaitMemory(most time.Duration) bool {
+// AwaitMemory waits, after an append returned ErrBusy, until another attempt is worthwhile. It reports false if that
+// did not happen within the timeout. When memory has been exhausted for a long time, it reports false at once.
+func (l *Log) AwaitMemory(timeout time.Duration) bool {
 	d := l.dir
 	if !d.memoryFull() {
-		time.Sleep(min(busyRetryDelay, most))
+		time.Sleep(min(busyRetryDelay, timeout))
 		return true
 	}
-	end := time.Now().Add(most)
-	again := time.NewTicker(min(memoryPollInterval, most))
-	defer again.Stop()
+	end := time.Now().Add(timeout)
+	poll := time.NewTicker(min(memoryPollInterval, timeout))
+	defer poll.Stop()
 	for {
-		coming := d.memoryWaiters.wait()
-		// Whoever freed some may have looked before that.
+		available := d.memoryWaiters.wait()
+		// Memory may have been freed before this waiter was registered.
 		if d.memoryWaiters.wakeIfAvailable(d.memoryFull); !d.memoryFull() || d.offline() != nil {
 			return true
 		}
-		if coming == nil {
+		if available == nil {
 			return false
 		}
 		if !time.Now().Before(end) {
@@ -93,8 +96,27 @@ func (l *Log) AwaitMemory(most time.Duration) bool {
 			return false
 		}
 		select {
-		case <-coming:
-		case <-again.C:
+		case <-available:
+		case <-poll.C:
 		}
 	}
+}
+
+// reclaimMemory has the file worker take slabs back from logs that do not need them. Any lock may be held.
+func (d *Dir) reclaimMemory() {
+	if d.memoryWaiters.reclaimPending.Swap(true) {
+		return
+	}
+	d.fileWorker.submitUrgent(func() {
+		d.memoryWaiters.reclaimPending.Store(false)
+		for _, l := range d.openLogs.list() {
+			l.mu.Lock()
+			l.tail.releaseIdle(0)
+			if l.writebackDue() { // the threshold falls as memory gets short
+				l.submit()
+			}
+			l.mu.Unlock()
+		}
+		d.checkpointer.request() // write-back frees the slabs of journaled data
+	})
 }

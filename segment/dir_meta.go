@@ -32,11 +32,11 @@ const (
 	partitionMetaFile = "partition.metadata" // in each partition's directory
 )
 
-// lockTimeout is how long the lock may be held yet by a process that was killed: until the kernel has done with its last writes,
-// which would go over what the next one writes (uring.New).
+// lockTimeout is how long a start waits for the lock of a killed process. The kernel releases that lock only after the
+// process's last writes, which could otherwise overwrite new data (see uring.New).
 const lockTimeout = 3 * time.Second
 
-// lockDir takes the dir for this process.
+// lockDir locks the log dir for this process.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -60,20 +60,20 @@ func lockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// lockAsKafka takes the other kind of lock that a file can have, which is Java's. The two do not see each other: Apache Kafka would
-// run on the same log.
+// lockAsKafka also takes an fcntl lock, which is the kind that Java uses. The two kinds do not exclude each other, so
+// without it Apache Kafka could run on the same log dir.
 func lockAsKafka(f *os.File) error {
 	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 	switch {
 	case errors.Is(err, unix.EACCES):
 		return unix.EWOULDBLOCK
 	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOLCK), errors.Is(err, unix.ENOTSUP):
-		return nil // a file system without them
+		return nil // the file system has no such locks
 	}
 	return err
 }
 
-// checkMeta compares meta.properties with who we are, or writes it for a new dir.
+// checkMeta checks that meta.properties names this node and cluster, or writes the file for a new log dir.
 func (d *Dir) checkMeta() error {
 	path := filepath.Join(d.opts.Path, metaFile)
 	props, err := readProperties(path)
@@ -84,13 +84,13 @@ func (d *Dir) checkMeta() error {
 		return err
 	}
 	if v := props["version"]; v != "1" {
-		return fmt.Errorf("%w: %s has version %q, this is for version 1", ErrForeignDir, metaFile, v)
+		return fmt.Errorf("%w: %s has version %q, and only version 1 is supported", ErrForeignDir, metaFile, v)
 	}
 	if id := props["cluster.id"]; id != d.opts.ClusterID {
-		return fmt.Errorf("%w: by its %s it is of cluster %q, this is %q", ErrForeignDir, metaFile, id, d.opts.ClusterID)
+		return fmt.Errorf("%w: %s has cluster.id %q, but this cluster is %q", ErrForeignDir, metaFile, id, d.opts.ClusterID)
 	}
 	if id := props["node.id"]; id != strconv.Itoa(int(d.opts.NodeID)) {
-		return fmt.Errorf("%w: by its %s it is of node %s, this is %d", ErrForeignDir, metaFile, id, d.opts.NodeID)
+		return fmt.Errorf("%w: %s has node.id %s, but this node is %d", ErrForeignDir, metaFile, id, d.opts.NodeID)
 	}
 	d.metadataDir = props[metadataDirKey]
 	d.id = props["directory.id"]
@@ -114,17 +114,17 @@ func (d *Dir) writeMeta(path string) error {
 	return vfs.WriteAtomic(d.disk, path, d.meta())
 }
 
-// MissingID says that the dir has partitions and had no directory.id: its meta.properties was lost, or is of a Kafka that knew
-// none. ID is a new one then, and is not written down before Name is called.
+// MissingID reports whether the log dir has partitions but had no directory.id, because its meta.properties was lost or
+// written by an old Kafka. ID then returns a new ID, which is not stored until SetID is called.
 func (d *Dir) MissingID() bool { return d.missingID }
 
-// SetID has a nameless dir known by an id from now on. Call it before the dir is used by others.
+// SetID stores the directory.id of a log dir that had none. Call it before other goroutines use the log dir.
 func (d *Dir) SetID(id string) error {
 	d.id, d.missingID = id, false
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
-// Holds says whether there is a directory of that partition, of the topic with that id.
+// Holds reports whether the log dir has a directory for that partition with that topic ID.
 func (d *Dir) Holds(topic string, partition int32, id [16]byte) bool {
 	found, err := readTopicID(d.logPath(topicPartition{topic, partition}))
 	return err == nil && found == id
@@ -141,14 +141,15 @@ func (d *Dir) meta() []byte {
 	return b
 }
 
-// metadataDirKey is a property of our own in meta.properties; Kafka passes over it.
+// metadataDirKey is Millrace's own property in meta.properties. Kafka ignores it.
 const metadataDirKey = "millrace.metadata.log.dir"
 
-// MetadataDir is what NoteMetadataDir has written, "" if it was never called for this dir.
+// MetadataDir returns the path that SetMetadataDir has stored, or "".
 func (d *Dir) MetadataDir() string { return d.metadataDir }
 
-// SetMetadataDir writes down in which log dir the node has its metadata log. Where that one is missing at a start, its disk not
-// mounted, this dir tells that there was one. Call it before the dir is used by others.
+// SetMetadataDir stores which log dir holds the node's metadata log. If that log dir is missing at a later start, for
+// example because its disk is not mounted, the node can tell that it is not new. Call SetMetadataDir before other
+// goroutines use the log dir.
 func (d *Dir) SetMetadataDir(path string) error {
 	if d.metadataDir == path {
 		return nil
@@ -157,7 +158,8 @@ func (d *Dir) SetMetadataDir(path string) error {
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, metaFile), d.meta()) })
 }
 
-// newDirectoryID is a random UUID in Kafka's form. Ids that begin with '-' would be taken for options.
+// newDirectoryID returns a random UUID in Kafka's encoding. It avoids a leading '-', which tools would take for an
+// option.
 func newDirectoryID() (string, error) {
 	for {
 		var u [16]byte
@@ -188,14 +190,14 @@ func readProperties(path string) (map[string]string, error) {
 		}
 		key, value, ok := strings.Cut(line, "=")
 		if !ok {
-			return nil, fmt.Errorf("%s: line %q", path, line)
+			return nil, fmt.Errorf("%s: invalid line %q", path, line)
 		}
 		props[strings.TrimSpace(key)] = strings.ReplaceAll(strings.TrimSpace(value), `\:`, ":")
 	}
 	return props, in.Err()
 }
 
-// checkPartitionMeta compares partition.metadata with the topic id, or writes it.
+// checkPartitionMeta checks that partition.metadata has the log's topic ID, or writes the file.
 func (l *Log) checkPartitionMeta() error {
 	err := l.verifyOrWritePartitionMeta()
 	if err == nil {
@@ -210,21 +212,21 @@ func (l *Log) verifyOrWritePartitionMeta() error {
 	content := []byte("version: 0\ntopic_id: " + id)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return vfs.Create(l.dir.disk, path, content, false) // made durable with the first segment
+		return vfs.Create(l.dir.disk, path, content, false) // synced with the first segment
 	}
 	if err != nil {
 		return err
 	}
 	if len(bytes.Trim(b, "\x00")) == 0 {
-		return vfs.Replace(l.dir.disk, path, content, false) // an empty file, or one of zeros, is what a power cut before that leaves
+		return vfs.Replace(l.dir.disk, path, content, false) // a power loss before that sync leaves an empty or zeroed file
 	}
 	if found := topicIDIn(b); found != id {
-		return fmt.Errorf("%s: belongs to topic id %q, this is %q", path, found, id)
+		return fmt.Errorf("%s: has topic ID %q, expected %q", path, found, id)
 	}
 	return nil
 }
 
-// topicIDIn is the topic id in the content of a partition.metadata file, "" if there is none.
+// topicIDIn returns the topic ID in the content of a partition.metadata file, or "".
 func topicIDIn(b []byte) (id string) {
 	for line := range strings.Lines(string(b)) {
 		if v, ok := strings.CutPrefix(strings.TrimSpace(line), "topic_id:"); ok {
@@ -234,7 +236,7 @@ func topicIDIn(b []byte) (id string) {
 	return id
 }
 
-// readTopicID reads the topic id a partition's directory belongs to.
+// readTopicID reads the topic ID of a partition directory.
 func readTopicID(dir string) (id [16]byte, err error) {
 	b, err := os.ReadFile(filepath.Join(dir, partitionMetaFile))
 	if err != nil {
@@ -247,8 +249,8 @@ func readTopicID(dir string) (id [16]byte, err error) {
 	return [16]byte(raw), nil
 }
 
-// CorruptTopicID says that what a directory gives as its topic id is the given one with a few bits or characters changed. Of two
-// random ids hardly a byte is the same.
+// CorruptTopicID reports whether found is id with a few bytes changed. Two random IDs have hardly a byte in common, so
+// such a difference means corruption rather than another topic.
 func CorruptTopicID(found, id [16]byte) bool {
 	wrong := 0
 	for i := range id {
@@ -259,15 +261,15 @@ func CorruptTopicID(found, id [16]byte) bool {
 	return wrong > 0 && wrong <= len(id)/4
 }
 
-// startsFile says how many starts of the node a log dir has seen, and by their directory.id which log dirs have seen that one:
+// startsFile holds the number of the node's last start, and the directory.id of each log dir that took part in it:
 //
 //	7 IDzEhX8TQl2zAWKZ0Xh5Lw Wc0vVh0sQ3yY0nYb1E3h4A
 //
-// An older copy of one dir, put back beside the others, has fewer than they say it should.
+// An old copy of one log dir, restored next to the others, is recognized by its lower number.
 const startsFile = ".millrace_starts"
 
-// Starts reads what NoteStart has written last; 0 if that is not there, or damaged.
-func (d *Dir) Starts() (n int64, beside []string) {
+// Starts returns what RecordStart has stored last, or 0 if the file is missing or corrupt.
+func (d *Dir) Starts() (n int64, others []string) {
 	b, err := os.ReadFile(d.StartsFile())
 	if err != nil {
 		return 0, nil
@@ -282,11 +284,11 @@ func (d *Dir) Starts() (n int64, beside []string) {
 	return n, fields[1:]
 }
 
-// RecordStart notes that the dir sees start n of the node, beside others. It is on the disk when it returns.
-func (d *Dir) RecordStart(n int64, beside []string) error {
-	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, beside...), " "))
+// RecordStart durably stores that this is start n of the node, and the IDs of the log dirs that take part in it.
+func (d *Dir) RecordStart(n int64, others []string) error {
+	content := fmt.Appendf(nil, "%s\n", strings.Join(append([]string{fmt.Sprint(n)}, others...), " "))
 	return d.space.RetryWithReserve(func() error { return vfs.WriteAtomic(d.disk, d.StartsFile(), content) })
 }
 
-// StartsFile is where it is noted. Without it the dir is taken as it is.
+// StartsFile returns the path of the file that RecordStart writes. A log dir without that file is accepted as it is.
 func (d *Dir) StartsFile() string { return filepath.Join(d.opts.Path, startsFile) }

@@ -8,11 +8,11 @@ import (
 	"millrace/segment/slab"
 )
 
-// LatencyBuckets is how many buckets the write latency histogram has. Bucket i counts operations that took less than
-// LatencyBound(i); the last one counts the rest.
+// LatencyBuckets is the number of buckets of the write latency histogram. Bucket i counts operations that took less
+// than LatencyBound(i), and the last bucket counts all others.
 const LatencyBuckets = 20
 
-// LatencyBound is the upper bound of bucket i: 16 us, doubling.
+// LatencyBound returns the upper bound of bucket i. The bounds start at 16 µs and double.
 func LatencyBound(i int) time.Duration { return 16 * time.Microsecond << i }
 
 // histogram counts durations in buckets that double.
@@ -47,29 +47,29 @@ type dirStats struct {
 	latency                                  histogram
 }
 
-// DirStats is a snapshot of a dir's counters since it was opened; bytes unless the name says otherwise.
+// DirStats is a snapshot of a log dir's gauges, and of its counters since it was opened.
 type DirStats struct {
 	Logs             int
 	OpenLogs         int   // logs whose active segment is open
 	IdleCloses       int64 // times that an idle log closed its files
 	AppendedBatches  int64
 	AppendedBytes    int64
-	Writes           int64 // write operations; AppendedBatches/Writes is how well commits are grouped
-	WrittenBytes     int64 // with the blocks written again
-	Flushes          int64 // operations that were durable, or made what is before them durable
+	Writes           int64 // write operations; AppendedBatches/Writes measures group commit
+	WrittenBytes     int64 // including rewrites of partial blocks
+	Flushes          int64 // durable writes and flushes
 	QueuedLogs       int64 // logs waiting for the writer now
-	InFlight         int64 // operations under way now
+	InFlight         int64 // writes and flushes in flight
 	SegmentsCreated  int64
 	SegmentRolls     int64
 	SegmentsDeleted  int64
 	NoSpace          int64 // allocations refused by a full disk
 	Stalls           int64 // times that the log dir became stalled
 	SlabReadBytes    int64 // read from memory
-	FileReadBytes    int64 // handed out as file ranges
-	CorruptReads     int64 // reads that met damage
-	CorruptRanges    int64 // damaged ranges found at start and by scrubbing
+	FileReadBytes    int64 // returned as file ranges
+	CorruptReads     int64 // reads that met a corrupt range
+	CorruptRanges    int64 // corrupt ranges found by recovery and scrubbing
 	RecoveredBytes   int64 // read by recovery
-	ReplayedBytes    int64 // taken from the commit journal at start
+	ReplayedBytes    int64 // replayed from the commit journal at startup
 	JournalWrites    int64 // commit groups written to the journal
 	JournalLogs      int64 // logs in those groups, summed
 	JournalBytes     int64 // size of those groups with padding, excluding zero-filling
@@ -78,9 +78,9 @@ type DirStats struct {
 	WritebackBytes   int64
 	JournalReadBytes int64 // journal-only data written back to segments
 	Checkpoints      int64
-	ScrubbedBytes    int64 // of sealed segments, held against their CRCs
-	ScrubPasses      int64 // times that all of them were
-	ScrubPassEndMs   int64 // when the last such pass ended, ms since the epoch; 0: none has
+	ScrubbedBytes    int64 // bytes of sealed segments whose CRCs were checked
+	ScrubPasses      int64 // completed passes over all sealed segments
+	ScrubPassEndMs   int64 // when the last pass ended, in ms since the epoch; 0 if none has
 	Slabs            slab.Stats
 
 	// WriteLatency counts operations by duration, see LatencyBound.
@@ -88,7 +88,7 @@ type DirStats struct {
 	WriteLatencySumNs int64
 }
 
-// Stats reads the counters, each by itself.
+// Stats returns the current statistics. The fields are read one by one, so they need not be consistent with each other.
 func (d *Dir) Stats() DirStats {
 	s := &d.stats
 	out := DirStats{

@@ -1,96 +1,96 @@
-// Package segment is the log of one partition on one disk: append, read, roll, recover, retain, truncate.
+// Package segment stores the log of each partition on disk. It appends, reads, rolls, recovers, truncates and applies
+// retention. It knows nothing about clients or other brokers.
+//
+// A [Dir] is one log dir, usually one disk. A [Log] is one partition in it, and consists of segments.
 //
 // # Files
 //
-// A Dir is one log dir. Each partition has a directory NAME-N with Apache Kafka's files, byte for byte: segments
-// (BASE.log) of record batches as they are on the wire, sparse indexes (BASE.index, BASE.timeindex, BASE.txnindex),
-// producer snapshots (OFFSET.snapshot), leader-epoch-checkpoint and partition.metadata. In the dir itself:
-// meta.properties, .lock, .millrace_stopped after a clean stop (recovery_manifest.go), .millrace_starts if there are other log dirs
-// (starts.go), recovery-point-offset-checkpoint,
-// log-start-offset-checkpoint, .kafka_cleanshutdown, the files of the commit journal in .journal (package journal),
-// .millrace_replayed between damage to the journal and the end of the start that found it (replayed.go), and
-// .reserve, disk space that is given up when the disk is full so that metadata and recovery can still be written
-// (package space). Until there is a reserve again, other logs are given no space.
+// Each partition has a directory TOPIC-N with Apache Kafka's files in Kafka's formats: segments (BASE.log), their
+// indexes (BASE.index, BASE.timeindex, BASE.txnindex), producer snapshots (OFFSET.snapshot), leader-epoch-checkpoint and
+// partition.metadata. The log dir has Kafka's meta.properties, checkpoint files and clean-shutdown marker, and some files
+// that only Millrace uses:
 //
-// Compaction (package segment/compact; what it needs of a log is in compaction_source.go, compaction_output.go and compaction_swap.go) adds
-// cleaner-offset-checkpoint, delete-horizon-checkpoint, .millrace_after_kafka once Apache Kafka may have compacted here, and
-// files .cleaned and .swap while a segment takes the place of others. It leaves gaps between the offsets of batches, none
-// between segments.
+//	.journal/              the commit journal, a write-ahead log that all partitions of the log dir share
+//	.reserve               disk space that is released when the disk is full, so that metadata can still be written
+//	.millrace_stopped      the state of all logs at the last clean shutdown, which lets a start skip recovery
+//	.millrace_starts       a start counter that detects a log dir restored from an old copy
+//	.millrace_replayed     the offsets that logs must reach, kept while recovery from a corrupt journal is unfinished
+//	.millrace_after_kafka  a marker that Kafka may have compacted logs in this log dir
 //
-// The active segment is preallocated in steps; zeros are the end. Sealed and cleanly closed files are cut to size.
+// The active segment is preallocated, and its data ends where zeros begin. Other segments are truncated to their size.
 //
-// # The way of a batch
+// # The write path
 //
-//	Append   under the log's mutex: producer check, offsets, copy to the tail slab, index, then submit
-//	writer   one goroutine per dir: everything pending of a log at once, one commit in flight per log: by a write to its
-//	         segment or, with those of other logs, by a write to the journal (writer_commit.go)
-//	complete durable offset advances, OnDurable
-//	spill    what the journal made durable goes to the segment in a large write; slabs that are written become the
-//	         evictable hot tail. While the disk has more to commit than it gets done (package backpressure) that is put off: slabs are given up
-//	         whose bytes the journal has (writer_deferred.go), and what is wanted later is fetched from there (writer_journalreader.go). When the journal is nearly
-//	         full, turns are paced by how fast its files become free
-//	round    a checkpoint of all logs: segments flushed, recovery points advanced, journal files free again (checkpoint.go)
-//	Read     from slabs while they are there, else ranges of the file; what is on the shelf is brought there first
+//  1. Append checks the producer's sequence, assigns offsets and copies the batch into a slab, a buffer from the log
+//     dir's memory pool. It then queues the log for the writer.
+//  2. The writer makes the new bytes durable with group commit. A log with many new bytes gets a synchronous write to
+//     its own segment. Logs with few new bytes share one synchronous write to the journal.
+//  3. When that write completes, the log's durable offset advances and OnDurable is called.
+//  4. Bytes that went to the journal are later copied to their segment in large writes. This is called write-back.
+//  5. A checkpoint flushes the segments, advances their recovery points and frees the journal files for reuse.
 //
-//	segment file   [ ........ written ........ | committed by the journal | in flight | pending )    preallocated zeros
-//	slabs                    [ parked ][ parked ][ owned ................................. )
-//	                         ^ evicted oldest first                              ^ size
+// A segment therefore has these regions:
 //
-// What is not written is in slabs owned by the log, or on the shelf: in a journal file that is kept for it.
+//	0           flushed       written       durablePos       size        allocated
+//	| on disk   | in the file | in the      | appended, not  | zeros     |
+//	|           |             | journal     | yet durable    |           |
 //
-// With direct I/O a write starts and ends at multiples of 4 KiB. The last, partial block is written from a copy padded
-// with zeros and is written again by the next write; the bytes acknowledged in it do not change, so a torn
-// rewrite cannot lose them. Memory handed to the kernel does not change while a write is under way.
+// While the disk is saturated, write-back is deferred so that commits get the bandwidth (package backpressure). Slabs
+// may then be released although their bytes are only in the journal. A read of such bytes waits for their write-back.
 //
-// # Who runs what
+// With direct I/O, writes start and end at multiples of 4 KiB. The last, partial block is padded with zeros and written
+// again by the next write. Its acknowledged bytes do not change, so a torn write cannot lose them.
 //
-//	any goroutine   Append, Read and the atomics: hold Log.mu for microseconds, never wait for the disk when
-//	                asked not to. The exceptions are appends: one that fills a segment before the keeper has made the next
-//	                file, and the first since the start or a rest, which opens files and is not for event loops (TryAppend)
-//	writer          writes log files and the journal of the dir (writer.go)
-//	rounds          takes checkpoints (checkpoint_loop.go, checkpoint.go)
-//	stock           makes journal files (writer_preallocator.go)
-//	fetcher         a few, while there is something to fetch: they write segments from the journal, as the writer does from slabs
-//	keeper          creates, names, extends and seals segments (dir_fileworker.go)
-//	housekeeping    a ticker that asks for the above, and starts passes of retention, one at a time (dir_housekeeping.go)
-//	deleter         removes files that are no longer needed, large ones gradually (package deleter)
-//	scrubber        reads sealed segments again and notes damaged ranges (scrub.go)
+// # The read path
 //
-// Lock order: a segment's openMu, then Log.mu, then writer.mu, fetcher, journal, slab pool, keeper. OnDurable is called
-// without any lock held.
-//
-// # Many logs
-//
-// A log that nothing was appended to costs a few hundred bytes of memory and no directory (log_open.go). An idle one rests
-// (log_idle.go): it has a directory, but no open file, no index map, no slab and no space beyond its size; nor has it after a
-// clean stop (recovery_manifest.go). Under the limit of open files those rest first that were idle for longest. New
-// directories and segments are named in groups that share flushes (segment_creator.go); segments sealed long ago are opened and
-// mapped on demand under bounds (handles.go, package index).
-//
-// # What always holds
-//
-//	StartOffset <= DurableOffset <= EndOffset
-//	offsets of batches rise; a batch is whole in one segment; segments are contiguous except where ErrCorrupt says so
-//	an offset is reported durable only after its batch, and all before it in the log, are on the disk: in the segment, or
-//	in a journal file that is not used again before they are in the segment, on the disk
-//	a recovery point is at or below what is in the segment on the disk, with all segments before it sealed
-//	a start replays the journal into the segments before any log is opened (recovery_journal.go), and empties it
-//	after a failed write or flush nothing is acknowledged any more in the dir: it is offline until restart
-//
-// # Moving to another dir
-//
-// A future log (log_future.go) in another dir follows by AppendAsFollower, is sealed when it has everything, and gets the
-// partition's name by Promote. Which of two logs of a partition counts is the caller's to say, before Promote and durably.
-//
-// # Cold data
-//
-// A Range of a file has a Ref that can bring it into the page cache (file.Load, package pagecache), and it is sent from there. A look-up of
-// a batch that is not there has its surroundings read in the same way, since they are what is wanted next.
+// Read returns references instead of copies. Recent data is returned as slab memory. Older data is returned as ranges
+// of segment files, which the caller sends with sendfile.
 //
 // # Durability
 //
-// Flush: durable means on the disk. Async: durable means appended, but behind an append that reaches flush.messages, which waits for
-// the flush; the same writer writes to the segments in the background, never to the journal, and flushes by flush.messages,
-// flush.ms and at checkpoints. Replicated: with one replica there is nobody else to hold the data, so it is
-// Flush.
+// With Flush, the default, a record counts as written when it is on disk. With Async it counts as written when it has
+// been appended, and is flushed according to flush.messages and flush.ms, and by checkpoints. Replicated is the same as
+// Flush while a partition has only one replica.
+//
+// # Recovery
+//
+// OpenDir replays the journal into the segments. OpenLog then checks every batch after the log's recovery point, and
+// truncates an incomplete write at the end. A corrupt range in the middle of a log is never truncated. It is logged,
+// and reads of it return ErrCorrupt.
+//
+// # Goroutines and locks
+//
+// Any goroutine may call Log and Dir. Event loops may call only methods that do not block: TryAppend, Read with block
+// set to false, and the getters. Those take Log.mu, so no goroutine calls the file system while it holds Log.mu of a log
+// that is in use (see log_fileop.go).
+//
+// Each Dir runs these goroutines:
+//
+//	writer                submits and completes writes to segments and the journal
+//	checkpointer          takes checkpoints
+//	journal preallocator  creates journal files before they are needed
+//	journal readers       write back data that is only in the journal
+//	file worker           creates, names, extends and seals segment files
+//	housekeeping          starts periodic work: time-based rolls, retention, closing idle logs
+//	deleter               removes deleted files gradually
+//	scrubber              rereads sealed segments to find corruption
+//	stall detector        reports a disk that completes no operations
+//
+// The lock order is segment.openMu, epochFile.mu, Log.mu, and then the locks of the writer, journal, slab pool and file
+// worker. OnDurable is called with no lock held. The states of a log and of a segment are in log_state.go.
+//
+// # Many partitions
+//
+// A log that was never appended to has no directory. A log that has been idle for a minute holds no file descriptor,
+// memory map, slab or preallocated space. Files of older segments are opened on demand, within a limit.
+//
+// # Invariants
+//
+//   - LogStartOffset <= LogEndOffset, and DurableOffset <= LogEndOffset.
+//   - Offsets rise, and a batch never spans segments. Compaction leaves gaps inside a segment but not between two, so
+//     recovery can detect a lost segment.
+//   - An offset is durable only when its batch and all earlier ones are on disk, in the segment or in the journal.
+//   - A journal file is reused only after all of its data is on disk in the segments.
+//   - Everything below a recovery point is on disk in the segments.
+//   - After a failed write or flush the log dir is offline, and nothing more is acknowledged until a restart.
 package segment

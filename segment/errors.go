@@ -6,31 +6,31 @@ import (
 	"millrace/segment/producer"
 )
 
-// Errors a caller acts on. Others are failures of the machine and carry operation, file and position.
+// Errors that a caller acts on. All others are failures of the machine, and name the operation, file and position.
 var (
 	ErrOffsetOutOfRange = errors.New("offset out of range")
-	// ErrWouldBlock: Read with block == false, or TryAppend, would have to wait for the disk.
-	ErrWouldBlock = errors.New("it would have to wait for the disk")
+	// ErrWouldBlock means that TryAppend, or Read with block == false, would have to wait for the disk.
+	ErrWouldBlock = errors.New("operation would block on disk I/O")
 	ErrDirOffline = errors.New("log dir offline")
-	// ErrDirInUse: another process, or this one by another path, has the log dir.
-	ErrDirInUse = errors.New("in use by another process, which holds its .lock")
-	// ErrForeignDir: the log dir belongs to another node, cluster or version.
-	ErrForeignDir = errors.New("belongs to another")
-	// ErrNoSpace: the disk is full; it passes as soon as there is space.
+	// ErrDirInUse means that another process, or this one through another path, has locked the log dir.
+	ErrDirInUse = errors.New("in use by another process, which holds its .lock file")
+	// ErrForeignDir means that the log dir belongs to another node or cluster, or has an unknown version.
+	ErrForeignDir = errors.New("cannot be used by this node")
+	// ErrNoSpace means that the disk is full. A retry succeeds once there is space.
 	ErrNoSpace = errors.New("no space in log dir")
 	ErrClosed  = errors.New("log closed")
-	// ErrBusy: the slab budget is used up by batches that wait for the disk, or the open files by other logs that are written;
-	// it passes.
+	// ErrBusy means that batches waiting for the disk use up the slab budget, or other logs use up the open files. A
+	// later retry succeeds.
 	ErrBusy = errors.New("write buffers exhausted")
-	// ErrCorrupt: the asked range of the log is damaged. It comes wrapped with file and positions.
+	// ErrCorrupt means that the requested range of the log is corrupt. It is wrapped with the file and positions.
 	ErrCorrupt = errors.New("corrupt log")
-	// ErrBatchTooLarge: the batch does not fit into a segment.
+	// ErrBatchTooLarge means that the batch does not fit into a segment.
 	ErrBatchTooLarge = errors.New("batch larger than segment.bytes")
-	// ErrInvalidBatch: the bytes given to Append are not one whole batch.
+	// ErrInvalidBatch means that the bytes given to Append are not exactly one batch.
 	ErrInvalidBatch = errors.New("invalid batch")
 
-	// ErrSegmentGone: a segment that compaction works on was deleted, cut or closed meanwhile.
-	ErrSegmentGone = errors.New("segment gone")
+	// ErrSegmentGone means that a segment was deleted, truncated or closed during its compaction.
+	ErrSegmentGone = errors.New("segment no longer exists")
 
 	ErrOutOfOrderSequence   = producer.ErrOutOfOrderSequence
 	ErrInvalidProducerEpoch = producer.ErrInvalidProducerEpoch
@@ -38,5 +38,5 @@ var (
 	ErrCoordinatorFenced    = producer.ErrCoordinatorFenced
 )
 
-// errReplaced: compaction has replaced the segment under a reader, which looks up its place anew.
+// errReplaced means that compaction has replaced the segment that a reader was using. The reader starts over.
 var errReplaced = errors.New("segment replaced")

@@ -58,20 +58,20 @@ type callbackState struct {
 	failed   atomic.Bool  // OnFailed was called
 }
 
-// Topic and Partition name the log.
+// Topic and Partition identify the log.
 func (l *Log) Topic() string    { return l.topic }
 func (l *Log) Partition() int32 { return l.partition }
 
-// LogStartOffset is the first offset that may be read.
+// LogStartOffset returns the first offset that may be read.
 func (l *Log) LogStartOffset() int64 { return l.start.Load() }
 
-// LogEndOffset is one past the last appended offset.
+// LogEndOffset returns one past the last appended offset.
 func (l *Log) LogEndOffset() int64 { return l.end.Load() }
 
-// DurableOffset is one past the last offset known to be on the disk, whatever the durability of the topic.
+// DurableOffset returns one past the last offset that is known to be on disk, whatever the durability of the topic.
 func (l *Log) DurableOffset() int64 { return l.durable.Load() }
 
-// Size is the bytes in all segments.
+// Size returns the total size of all segments in bytes.
 func (l *Log) Size() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,7 +85,7 @@ func (l *Log) sizeLocked() (n int64) {
 	return n
 }
 
-// SetConfig changes the configuration from the next append on.
+// SetConfig changes the configuration. The change applies from the next append.
 func (l *Log) SetConfig(c LogConfig) {
 	l.mu.Lock()
 	was, is := l.cfg.Durability, c.Durability
@@ -95,25 +95,25 @@ func (l *Log) SetConfig(c LogConfig) {
 		l.submit()
 	}
 	if l.async.unflushedRecords > 0 && c.FlushMs < l.cfg.FlushMs {
-		l.flushIn(0) // they may be overdue
+		l.flushIn(0) // the new flush.ms may already have passed
 	}
 	l.cfg = c
 	l.producers.SetExpiration(c.ProducerExpirationMs)
 	end := l.end.Load()
 	l.mu.Unlock()
 	if was != Async && is == Async {
-		l.notifyDurable(end) // nothing is to come that would tell those who wait
+		l.notifyDurable(end) // no later write would acknowledge these records
 	}
 }
 
-// LargestProducerID is that of the producers the log knows, -1 if there are none.
+// LargestProducerID returns the largest producer ID that the log knows, or -1.
 func (l *Log) LargestProducerID() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.LargestID()
 }
 
-// Producers describes the active producer ids, the one that has been silent longest first.
+// Producers describes the active producers, least recently active first.
 func (l *Log) Producers() []ProducerInfo {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,14 +125,14 @@ func (l *Log) Producers() []ProducerInfo {
 	return out
 }
 
-// FirstUnstableOffset is the first offset of the earliest open transaction; false if none is open.
+// FirstUnstableOffset returns the first offset of the earliest open transaction, or false if none is open.
 func (l *Log) FirstUnstableOffset() (int64, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.FirstUnstableOffset()
 }
 
-// name is that of the partition directory.
+// name returns the name of the partition directory.
 func (l *Log) name() string { return filepath.Base(l.path) }
 
 func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
@@ -147,7 +147,7 @@ func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
 	return l
 }
 
-// active is the segment appended to, nil if the log has none yet.
+// active returns the segment that takes appends, which may be idle, or nil if there is none.
 func (l *Log) active() *segment {
 	if n := len(l.segments); n > 0 && !l.segments[n-1].rolled() {
 		return l.segments[n-1]
@@ -155,7 +155,7 @@ func (l *Log) active() *segment {
 	return nil
 }
 
-// notifyDurable calls OnDurable unless a higher offset was reported already. No lock is held.
+// notifyDurable calls OnDurable unless a higher offset was already reported. No lock may be held.
 func (l *Log) notifyDurable(offset int64) {
 	for {
 		seen := l.callbacks.notified.Load()
@@ -171,15 +171,15 @@ func (l *Log) notifyDurable(offset int64) {
 	}
 }
 
-// fail tells the owner, once, that the log cannot be written any more.
+// fail calls OnFailed, at most once.
 func (l *Log) fail(err error) {
 	if !l.callbacks.failed.Swap(true) && l.opts.OnFailed != nil {
 		l.opts.OnFailed(err)
 	}
 }
 
-// Dir is the log dir that the log is in.
+// Dir returns the log dir that holds the log.
 func (l *Log) Dir() *Dir { return l.dir }
 
-// Err is why the log can no longer be written, nil if it can: its dir is offline.
+// Err returns why the log can no longer be written, or nil. The only reason is an offline log dir.
 func (l *Log) Err() error { return l.dir.offline() }

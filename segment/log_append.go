@@ -9,13 +9,12 @@ import (
 	"millrace/segment/batch"
 )
 
-// Append assigns offsets to one validated batch, patches base offset and leader epoch into its copy, checks and
-// updates producer state, and hands it to the writer. b is not changed and not kept. Any goroutine; it takes the log's
-// mutex for microseconds and does not wait for writes: ErrNoSpace, ErrBusy and ErrDirOffline come at once. The
-// first append after start creates or opens the active segment's files. Only while the log is truncated or rebuilds its
-// indexes it waits.
+// Append assigns offsets to one validated batch, checks and updates producer state, and hands a copy to the writer. The
+// copy gets the base offset and leader epoch; b is neither modified nor retained. When Append returns nil the batch can
+// be read, and OnDurable will report when it counts as written.
 //
-// When it returns nil the batch can be read, and OnDurable will tell when it counts as written.
+// Append does not wait for writes, and returns ErrNoSpace, ErrBusy and ErrDirOffline without retrying. It does wait for
+// files to be opened or extended, for a truncation and for an index rebuild.
 func (l *Log) Append(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 	for {
 		info, err := l.TryAppend(b, leaderEpoch)
@@ -26,7 +25,8 @@ func (l *Log) Append(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 	}
 }
 
-// TryAppend is Append for event loops: instead of waiting, or opening the active segment's files, it answers ErrWouldBlock.
+// TryAppend is Append for event loops. It makes no file system call. Where Append would wait, it returns ErrWouldBlock;
+// call AwaitAppends on another goroutine, and then try again.
 func (l *Log) TryAppend(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 	if len(b) < batch.HeaderSize || b.Size() != len(b) || b.LastOffsetDelta() < 0 {
 		return AppendInfo{}, ErrInvalidBatch
@@ -43,11 +43,11 @@ func (l *Log) TryAppend(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 	return info, err
 }
 
-// afterAppend is what an append leaves to be done without the log's mutex. Waking the writer under it would wake it to wait
-// for that mutex, which takes a detour through the scheduler that can be longer than a small write.
+// afterAppend is the work that an append leaves until Log.mu is released. A writer that was woken earlier would only
+// block on the mutex, and that detour through the scheduler can take longer than a small write.
 type afterAppend struct {
-	wakeWriter bool // the writer has something to do
-	durable    bool // the batch counts as durable already
+	wakeWriter bool // the log was enqueued
+	durable    bool // the batch may be acknowledged already
 }
 
 func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next afterAppend, err error) {
@@ -88,7 +88,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	return info, next, nil
 }
 
-// reserveMemory finds the memory for a batch. ErrBusy: it passes.
+// reserveMemory reserves slab memory for a batch. ErrBusy is temporary.
 func (l *Log) reserveMemory(seg *segment, b batch.Batch) error {
 	if l.tail.reserve(seg, len(b)) {
 		return nil
@@ -106,7 +106,8 @@ func (l *Log) appendsBlocked() bool {
 	return (l.truncating() || l.fileOp.running || seg != nil && seg.rebuildingIndex) && !l.lifecycle.closed()
 }
 
-// checkAppendable says why the log takes no batch now. From here on until the batch has its offsets nothing gives up l.mu.
+// checkAppendable returns why the log takes no batch now, or nil. The caller holds Log.mu from this check until the
+// batch has its offsets.
 func (l *Log) checkAppendable(leaderEpoch int32) error {
 	if l.appendsBlocked() {
 		return ErrWouldBlock
@@ -120,7 +121,7 @@ func (l *Log) checkAppendable(leaderEpoch int32) error {
 	return l.dir.offline()
 }
 
-// copyIn copies the batch to the tail with base offset and leader epoch in place; the CRC does not cover them.
+// copyIn copies the batch to the tail and fills in the base offset and leader epoch, which the CRC does not cover.
 func (l *Log) copyIn(seg *segment, b batch.Batch, base int64, leaderEpoch int32) {
 	var head [16]byte
 	binary.BigEndian.PutUint64(head[:], uint64(base))
@@ -130,7 +131,7 @@ func (l *Log) copyIn(seg *segment, b batch.Batch, base int64, leaderEpoch int32)
 	l.tail.write(seg, seg.size+int64(len(head)), b[len(head):])
 }
 
-// recordAppend enters an appended batch everywhere: indexes, producers, epochs, sizes, counters.
+// recordAppend updates indexes, producer state, epochs, sizes and counters for an appended batch.
 func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leaderEpoch int32, now int64) {
 	pos := seg.size
 	if seg.size == 0 {
@@ -169,7 +170,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.dir.stats.appendedBytes.Add(int64(len(b)))
 }
 
-// scheduleWrite sees to it that what was appended is written.
+// scheduleWrite arranges for the appended bytes to be written.
 func (l *Log) scheduleWrite(seg *segment) afterAppend {
 	next := afterAppend{durable: l.cfg.Durability == Async && !l.acksBlocked()}
 	if l.canCoalesce(seg) {
@@ -180,8 +181,8 @@ func (l *Log) scheduleWrite(seg *segment) afterAppend {
 	return next
 }
 
-// enqueue puts the log on the writer's list unless it is there or will be looked at when the write under way is done. True:
-// the writer has to be rung.
+// enqueue adds the log to the writer's queue, and reports whether the caller must wake the writer. A log with a commit
+// in flight is not added, because the writer looks at it again when that commit completes.
 func (l *Log) enqueue() bool {
 	if l.write.commit != opIdle {
 		return false
@@ -191,7 +192,7 @@ func (l *Log) enqueue() bool {
 	return true
 }
 
-// submit hands the log in and rings.
+// submit enqueues the log and wakes the writer.
 func (l *Log) submit() {
 	if l.enqueue() {
 		l.dir.writer.wake()

@@ -7,10 +7,10 @@ import (
 	"millrace/segment/batch"
 )
 
-// AppendAsFollower appends one batch that another log has given its offsets and leader epoch, both of which it keeps.
-// Offsets may leave gaps, as compaction does, but never go back: ErrOffsetOutOfRange; nor does the epoch. The other log has
-// checked the producer's sequence; here its state only follows. Otherwise as Append, which must not be used on the log at the
-// same time.
+// AppendAsFollower appends one batch and keeps the offsets and leader epoch that another log gave it. Offsets may leave
+// gaps, as after compaction, but must not go back (ErrOffsetOutOfRange), and neither may the epoch. The producer's
+// sequence is recorded but not checked, because the other log has checked it. Otherwise AppendAsFollower is like
+// Append, which must not be called on the same log concurrently.
 func (l *Log) AppendAsFollower(b batch.Batch) error {
 	if len(b) < batch.HeaderSize || b.Size() != len(b) || b.LastOffsetDelta() < 0 || b.BaseOffset() < 0 {
 		return ErrInvalidBatch
@@ -44,7 +44,7 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	if err := l.checkAppendable(b.LeaderEpoch()); err != nil {
 		return next, err
 	}
-	if len(l.segments) == 0 && base < l.end.Load() && last >= l.end.Load() { // the start is inside the batch
+	if len(l.segments) == 0 && base < l.end.Load() && last >= l.end.Load() { // the log start offset is inside the batch
 		l.beginAt(base)
 	}
 	if end := l.end.Load(); base < end {
@@ -63,8 +63,8 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	return l.scheduleWrite(seg), nil
 }
 
-// BeginAt moves a log that has no segments yet on to offset, for a copy of a log that starts there. Compaction may have taken away
-// the first records of that one, so the first batch does not say it.
+// BeginAt moves a log without segments forward to offset, so that it can copy a log that starts there. The first batch
+// cannot tell that offset, because compaction may have removed the first records.
 func (l *Log) BeginAt(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,8 +79,8 @@ func (l *Log) beginAt(offset int64) {
 	l.durable.Store(offset)
 }
 
-// fillGapBefore appends batches without records where the gap before b does not fit into a segment: offsets in one are 32 bits
-// relative to its base, and a gap between two of them is taken for a lost one.
+// fillGapBefore appends empty batches if the gap before b is too wide for one segment. Offsets within a segment are 32
+// bits relative to its base, and recovery takes a gap between two segments for a lost segment.
 func (l *Log) fillGapBefore(b batch.Batch) error {
 	for b.LastOffset()-l.end.Load() > math.MaxInt32 {
 		l.mu.Lock()

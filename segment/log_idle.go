@@ -12,79 +12,81 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A log that was not appended to for a while rests: it holds no open file, no map, no slab and no preallocated space, and
-// looks as it would after a clean stop. The next append opens its files again (activate). When very many logs are
-// appended to, those that were not for longest rest sooner, so that the process keeps within its limit of open files.
+// A log that has not been appended to for a while becomes idle. It then holds no open file, memory map, slab or
+// preallocated space, and its files look as they do after a clean shutdown. The next append activates it again. When
+// very many logs are being written, the least recently used ones are closed early, so that the process stays within its
+// limit of open files.
 
-// idleTimeout is how long after its last append a log rests.
+// idleTimeout is how long after its last append a log is closed.
 const idleTimeout = time.Minute
 
-// idleTimeoutDiskFull is the same while the disk is full: what it has preallocated may be all that others lack.
+// idleTimeoutDiskFull replaces idleTimeout while the disk is full, because other logs may need the preallocated space.
 const idleTimeoutDiskFull = 2 * time.Second
 
-// evictBatchSize is how many logs rest together, or half of those there are, if there are too many: first they need a checkpoint.
+// evictBatchSize is how many logs are closed together when too many are open, because closing needs a checkpoint first.
+// At most half of the open logs are closed for this reason.
 const evictBatchSize = 256
 
-// openLogs is the logs whose active segment is open: the ones housekeeping has to look after each second.
+// openLogs is the set of logs whose active segment is open. Housekeeping visits them every second.
 type openLogs struct {
-	limit      int         // there are to be at once
-	outOfFiles atomic.Bool // the process was out of descriptors, however few there are
+	limit      int         // how many logs may be open at once
+	outOfFiles atomic.Bool // the process ran out of file descriptors, even below the limit
 
 	mu    sync.Mutex
 	logs  map[*Log]struct{}
-	count atomic.Int64 // len(logs), for who does not want to wait for mu
+	count atomic.Int64 // len(logs), readable without mu
 }
 
-// add enters a log and says whether there are so many that others should rest. Under Log.mu.
-func (v *openLogs) add(l *Log) (crowded bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.logs[l] = struct{}{}
-	v.count.Store(int64(len(v.logs)))
-	return len(v.logs) > v.limit*9/10
+// add adds a log, and reports whether so many are open that some should be closed. Log.mu must be held.
+func (o *openLogs) add(l *Log) (crowded bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.logs[l] = struct{}{}
+	o.count.Store(int64(len(o.logs)))
+	return len(o.logs) > o.limit*9/10
 }
 
-// admits says that the log may be one of them: it is, or there is room.
-func (v *openLogs) admits(l *Log) bool {
-	if v.count.Load() < int64(v.limit) {
+// admits reports whether the log is already open, or there is room for it.
+func (o *openLogs) admits(l *Log) bool {
+	if o.count.Load() < int64(o.limit) {
 		return true
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	_, is := v.logs[l]
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_, is := o.logs[l]
 	return is
 }
 
-// crowded says that there are so many that none should have files for its next segment as well.
-func (v *openLogs) crowded() bool { return v.count.Load() > int64(v.limit/8) }
+// crowded reports whether so many logs are open that none should prepare its next segment file ahead of time.
+func (o *openLogs) crowded() bool { return o.count.Load() > int64(o.limit/8) }
 
-func (v *openLogs) remove(l *Log) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	delete(v.logs, l)
-	v.count.Store(int64(len(v.logs)))
+func (o *openLogs) remove(l *Log) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.logs, l)
+	o.count.Store(int64(len(o.logs)))
 }
 
-func (v *openLogs) list() []*Log {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	out := make([]*Log, 0, len(v.logs))
-	for l := range v.logs {
+func (o *openLogs) list() []*Log {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	out := make([]*Log, 0, len(o.logs))
+	for l := range o.logs {
 		out = append(out, l)
 	}
 	return out
 }
 
-// openLogShare of the open files the process may have go to active segments, an eighth as many to those after them, and
-// readShare to files open for reading. The rest is for connections, for what is open for a moment, and for some thirty that
-// every node has.
+// Shares of the process's limit of open files. Active segments get openLogShare, and prepared segment files an eighth
+// as many. Files that are open for reading get readFileShare. The rest is for connections, for files that are open
+// briefly, and for about thirty that every node keeps open.
 const (
 	openLogShare  = 0.57
 	readFileShare = 0.15
 	minOpenLogs   = 16
 )
 
-// fileLimits is how many logs may be lively, and how many files open for reading, with dirs log dirs.
+// fileLimits returns, for each of dirs log dirs, how many logs may be open and how many files may be open for reading.
 func fileLimits(dirs int) (logs, reading int) {
 	logs, reading = math.MaxInt32, math.MaxInt32
 	var r unix.Rlimit
@@ -96,22 +98,22 @@ func fileLimits(dirs int) (logs, reading int) {
 	return logs, reading
 }
 
-// MaxOpenLogs is how many logs of the process can have their files open for appending at once, in all of its log dirs
-// together or, with the number of dirs, in each.
+// MaxOpenLogs returns how many logs in each of dirs log dirs can be open for appending at once. With dirs == 1 that is
+// the limit of the whole process.
 func MaxOpenLogs(dirs int) int {
 	logs, _ := fileLimits(dirs)
 	return logs
 }
 
-// MaxFilesPerReader is how many segment files one reader should have open at once, on a node with that many log dirs: others could
-// not read while it does not go on.
+// MaxFilesPerReader returns how many segment files one reader should hold open at once on a node with dirs log dirs, so
+// that a stuck reader does not keep others from reading.
 func MaxFilesPerReader(dirs int) int {
 	_, reading := fileLimits(dirs)
 	return max(reading/8, 1)
 }
 
-// checkOpenLimit refuses to open the active segment while as many logs as may be have theirs open: readers and connections would
-// have no files. ErrBusy: others are asked to rest. Under l.mu.
+// checkOpenLimit returns ErrBusy if the log may not open its active segment because too many logs are open, and asks
+// housekeeping to close some. Log.mu must be held.
 func (l *Log) checkOpenLimit() error {
 	if l.cfg.SpacePriority.UsesReserve() || l.dir.openLogs.admits(l) {
 		return nil
@@ -120,7 +122,7 @@ func (l *Log) checkOpenLimit() error {
 	return ErrBusy
 }
 
-// markOpen notes that the active segment was opened. Under l.mu.
+// markOpen records that the active segment was opened. Log.mu must be held.
 func (l *Log) markOpen() {
 	l.rollover.lastAppendMs = l.dir.nowMs()
 	if l.dir.openLogs.add(l) {
@@ -128,17 +130,17 @@ func (l *Log) markOpen() {
 	}
 }
 
-// evictIdle has the logs rest that were not appended to for longest, if too many are lively.
+// evictIdle closes the least recently appended logs if too many are open.
 func (d *Dir) evictIdle() {
-	logs, most := d.openLogs.list(), d.openLogs.limit
+	logs, limit := d.openLogs.list(), d.openLogs.limit
 	if d.openLogs.outOfFiles.Swap(false) {
-		most = min(most, len(logs)) // clients have the rest
+		limit = min(limit, len(logs)) // connections hold the remaining descriptors
 		d.files.closeUnused()
 	}
-	if len(logs) <= most*9/10 {
+	if len(logs) <= limit*9/10 {
 		return
 	}
-	excess := max(len(logs)-most*8/10, min(len(logs)/2, evictBatchSize))
+	excess := max(len(logs)-limit*8/10, min(len(logs)/2, evictBatchSize))
 	type aged struct {
 		log *Log
 		at  int64
@@ -160,15 +162,16 @@ func (d *Dir) evictIdle() {
 		}
 		a.log.mu.Unlock()
 	}
-	d.checkpointer.request() // what is in the journal alone keeps a log from resting
+	d.checkpointer.request() // a log with data that is only in the journal cannot be closed
 }
 
-// busy says that something of the log is under way, or not on the disk in its own files. Under l.mu.
+// busy reports whether the log has work in progress, or data that is not on disk in its own files. Log.mu must be held.
 func (l *Log) busy(seg *segment) bool {
-	return !l.canMaintain() || l.fileOp.running || l.compaction.swapping || !l.write.idle() ||
-		l.checkpoint.pending != nil || l.rollover.preparing || l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.firstUnflushed() != nil ||
-		!seg.named || seg.extending || seg.growing ||
+	working := l.fileOp.running || l.compaction.swapping || !l.write.idle() || l.checkpoint.pending != nil ||
+		l.rollover.preparing || !seg.named || seg.extending || seg.growing
+	unsynced := l.recovery.needsSync || l.durable.Load() < l.end.Load() || l.firstUnflushed() != nil ||
 		len(l.segments) > 1 && !l.segments[len(l.segments)-2].sealed()
+	return !l.canMaintain() || working || unsynced
 }
 
 // closeIdle closes the files of the active segment unless the log is busy, and reports whether it did. Index entries
@@ -225,11 +228,11 @@ func (l *Log) deactivate(seg *segment) error {
 	return nil
 }
 
-// outOfFiles says that the process, or the machine, has no file descriptor left.
+// outOfFiles reports whether err means that the process or the machine has no file descriptor left.
 func outOfFiles(err error) bool { return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) }
 
-// retryOnEMFILE does f, on the keeper or another goroutine that may wait, until it does not lack file descriptors: clients can take
-// them all, and nothing has failed then that would take the dir offline.
+// retryOnEMFILE calls f until it no longer fails for lack of file descriptors. Clients can use up all descriptors, and
+// that must not take the log dir offline. retryOnEMFILE blocks.
 func (d *Dir) retryOnEMFILE(f func() error) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, time.Second) {
 		err := f()
@@ -237,20 +240,20 @@ func (d *Dir) retryOnEMFILE(f func() error) error {
 			return err
 		}
 		if pause == 256*time.Millisecond {
-			d.log.Warn("no open files left; segments wait for some", "dir", d.opts.Path, "err", err)
+			d.log.Warn("too many open files; segment operations wait until descriptors are free", "dir", d.opts.Path, "err", err)
 		}
 		d.reclaimFiles()
 		time.Sleep(pause)
 	}
 }
 
-// reclaimFiles has logs and readers give up descriptors that they can do without. Any lock may be held.
+// reclaimFiles asks housekeeping to close files that logs and readers can do without. Any lock may be held.
 func (d *Dir) reclaimFiles() {
 	d.openLogs.outOfFiles.Store(true)
 	d.housekeeping.wakeUp()
 }
 
-// busyIfOutOfFiles turns the lack of file descriptors into ErrBusy, and has other logs give up theirs.
+// busyIfOutOfFiles turns a lack of file descriptors into ErrBusy, and has other logs close their files.
 func (l *Log) busyIfOutOfFiles(err error) error {
 	if outOfFiles(err) {
 		l.dir.reclaimFiles()

@@ -10,8 +10,8 @@ import (
 	"millrace/segment/vfs"
 )
 
-// open recovers the log from its directory. Nobody else knows the log yet. A log that has none is empty, and gets one with
-// its first segment (makeDirectory): a hundred thousand partitions that nothing was written to cost the disk nothing.
+// open recovers the log from its directory. No other goroutine knows the log yet. A log without a directory gets one
+// with its first segment, so partitions that were never written cost nothing on disk.
 func (l *Log) open() error {
 	defer l.setLifecycle(logOpen)
 	if _, err := os.Lstat(l.path); errors.Is(err, os.ErrNotExist) {
@@ -41,7 +41,7 @@ func (l *Log) open() error {
 	}
 	if len(l.segments) > 0 {
 		l.directory.set(directoryDurable)
-	} else if !l.dir.clean { // it may be the flush of this file that has kept the first segment from being written
+	} else if !l.dir.clean { // a failed flush of this file may be why there is no segment
 		meta := filepath.Join(l.path, partitionMetaFile)
 		if err := l.dir.rewriteFile(meta); err != nil {
 			return err
@@ -51,8 +51,9 @@ func (l *Log) open() error {
 	return nil
 }
 
-// dropEmptyFirstSegment removes the first segment of a log if it is all there is and has nothing in it: nobody knows whether directory
-// and partition.metadata are on the disk. The next append makes it anew, and then they are.
+// dropEmptyFirstSegment removes the log's only segment if that is empty and begins at offset 0. In that case the
+// directory and partition.metadata may never have been synced. The next append creates the segment again, which syncs
+// them.
 func (l *Log) dropEmptyFirstSegment() error {
 	if len(l.segments) != 1 || l.segments[0].baseOffset != 0 || l.segments[0].size != 0 {
 		return nil
@@ -131,7 +132,7 @@ func (l *Log) createDirectory() error {
 	})
 }
 
-// beginClose has everything appended so far written and flushed.
+// beginClose refuses further appends, and has everything that was appended written and flushed.
 func (l *Log) beginClose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,7 +146,7 @@ func (l *Log) beginClose() {
 	l.awaitFileOp()
 }
 
-// drain waits until everything is durable and in the segment files, or cannot be any more.
+// drain waits until all records are durable and in the segment files, or the log dir is offline.
 func (l *Log) drain() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,8 +159,10 @@ func (l *Log) drain() error {
 	return nil
 }
 
-// close cuts the files to size and leaves a snapshot and a recovery point at the end; the dir makes that durable for
-// all logs at once. Nothing is queued or under way unless the dir is offline.
+// close truncates the files to size and writes a producer snapshot. Dir.Close then syncs all logs at once. No write may
+// be queued or in flight, unless the log dir is offline.
+//
+// close calls the file system under Log.mu. That is safe only because no event loop uses the log any more.
 func (l *Log) close() error {
 	errs := []error{l.writeTxnIndexes()}
 	l.mu.Lock()
@@ -205,21 +208,21 @@ func (l *Log) closeCleanly() error {
 	}
 	if l.epochFile.writeFailed() {
 		if err := vfs.Replace(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true); err != nil {
-			return fmt.Errorf("leader epochs: %w", err)
+			return fmt.Errorf("write leader epochs: %w", err)
 		}
 	}
 	end := l.end.Load()
 	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
 	if _, err := os.Stat(path); err != nil || l.producers.Len() > 0 && l.checkpoint.snapshotPath != path {
-		// Without space the next start has them from the file of stopped logs, or from the batches.
+		// Without space, the next start takes the producers from the clean-shutdown manifest or from the batches.
 		if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil && !vfs.IsNoSpace(err) {
-			return fmt.Errorf("producer snapshot: %w", err)
+			return fmt.Errorf("write producer snapshot: %w", err)
 		}
 	}
 	return nil
 }
 
-// markClosedCleanly notes that all of the closed log is on the disk.
+// markClosedCleanly sets the recovery point to the log end offset, after the closed log has been synced.
 func (l *Log) markClosedCleanly() {
 	if l.directory.absent() {
 		return
@@ -231,13 +234,13 @@ func (l *Log) markClosedCleanly() {
 // closeIndexes seals and unmaps the indexes.
 func (s *segment) closeIndexes() {
 	if x := s.indexes.Swap(nil); x != nil {
-		// What is not sealed is cut at the next start.
+		// If sealing fails, the next start truncates the files.
 		_ = x.offsets.Close()
 		_ = x.times.Close()
 	}
 }
 
-// forgetIndexes is closeIndexes for a segment that is gone, or about to be.
+// forgetIndexes closes the indexes of a segment that is being removed, without writing them.
 func (s *segment) forgetIndexes() {
 	if x := s.indexes.Swap(nil); x != nil {
 		x.offsets.Forget()

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"log/slog"
+	"runtime"
 	"time"
 
 	"millrace/segment/space"
@@ -16,42 +17,91 @@ const (
 	Async                        // in the leader's memory
 )
 
-// DirOptions configures one log dir.
+// DirOptions configures one log dir. A zero value selects the default that is given in parentheses.
 type DirOptions struct {
-	Path                   string
-	NodeID                 int32
-	ClusterID              string
-	Engine                 string // "auto" | "ring" | "pwritev2"
-	IO                     string // "auto" | "direct" | "buffered"
-	SlabBytes              int64  // budget for slabs, bytes; 0: 256 MiB
-	Now                    func() time.Time
-	ExpiryMs               func() int64         // the time by which records and producers expire, ms; nil: that of Now
-	AgeMs                  func(ms int64) int64 // how long ago a moment was, by which records expire, ms; negative: it is to come; nil: by ExpiryMs
-	Logger                 *slog.Logger
-	RetentionCheckInterval time.Duration // 0: 5 minutes; negative: never
-	StallTimeout           time.Duration // without a completed operation, after which the log dir is stalled; 0: 5 s
-	ScrubBytesPerSecond    int64         // how fast sealed segments are read again; 0: only those in which damage was met
-	ScrubInterval          time.Duration // from the begin of one pass over them to the next; 0: 7 days
-	RecoveryThreads        int           // logs with much to read that are recovered at once; 0: number of CPUs
-	CheckpointBytes        int64         // appended to a log between recovery points, bytes; at least twice that to all logs; 0: 64 MiB
-	Dirs                   int           // log dirs of the process, which share its open files; 0: one
-	MaxOpenLogs            int           // with an open active segment at once; 0: by the process's limit of open files
-	DecompressionSlots     chan struct{} // holds a value for each batch that is decompressed now, in all of the process; nil: one for each CPU
-	Disk                   Disk          // nil: the real one
-	Commit                 string        // "auto" | "direct" | "journal": how new bytes become durable; "": auto
-	JournalBytes           int64         // of the largest file of the commit journal; 0: 256 MiB, less on a small file system
-	AlwaysDeferWriteback   bool          // as if the disk had no time and memory were short: the journal's bytes are written to segments late; for tests
-	// OnOffline is called once, after every log's OnFailed, when the dir can no longer be written. Any goroutine; nil: nobody.
+	Path      string
+	NodeID    int32
+	ClusterID string
+	Logger    *slog.Logger
+
+	Engine       string // "auto", "ring" or "pwritev2"
+	IO           string // "auto", "direct" or "buffered"
+	Commit       string // how appended bytes become durable: "auto", "direct" or "journal" (auto)
+	SlabBytes    int64  // memory for write buffers and the hot tail (256 MiB)
+	JournalBytes int64  // size of the largest journal file (256 MiB, less on a small file system)
+	// CheckpointBytes is how many bytes one log may get between checkpoints (64 MiB). All logs together may get at
+	// least twice as many.
+	CheckpointBytes int64
+
+	Dirs            int // number of log dirs that share the process's limit of open files (1)
+	MaxOpenLogs     int // logs whose active segment may be open at once (derived from that limit)
+	RecoveryThreads int // logs with much to read that are recovered at once (the number of CPUs)
+	// DecompressionSlots is a semaphore that bounds how many batches the process decompresses at once (one per CPU).
+	DecompressionSlots chan struct{}
+
+	RetentionCheckInterval time.Duration // negative disables retention (5 minutes)
+	StallTimeout           time.Duration // time without a completed operation after which the dir is stalled (5 s)
+	ScrubInterval          time.Duration // between the starts of two scrub passes (7 days)
+	ScrubBytesPerSecond    int64         // rate of those passes; with 0 only suspect segments are scrubbed
+
+	Now      func() time.Time
+	ExpiryMs func() int64 // the clock by which records and producers expire (Now)
+	// AgeMs returns how long ago a timestamp was by that clock; the result is negative for the future (uses ExpiryMs).
+	AgeMs func(ms int64) int64
+
+	// OnOffline, if set, is called once when the log dir goes offline, after every log's OnFailed. It may be called on
+	// any goroutine.
 	OnOffline func(error)
-	// Burst is told before and after the OnDurable calls of writes that were completed together, on the writer goroutine:
-	// whom these wake may be woken once, at the end. nil: nobody.
+	// Burst, if set, is called on the writer goroutine around the OnDurable calls of writes that completed together.
+	// The owner can use it to wake each event loop once.
 	Burst interface {
 		Hold()
 		Release()
 	}
+
+	// For tests.
+	Disk                 Disk // (the real file system)
+	AlwaysDeferWriteback bool // behave as if the disk were saturated and memory short
 }
 
-// LogConfig is the part of a topic's configuration the log acts on. Units are in the names.
+func (o DirOptions) withDefaults() DirOptions {
+	if o.SlabBytes == 0 {
+		o.SlabBytes = defaultSlabBytes
+	}
+	if o.CheckpointBytes == 0 {
+		o.CheckpointBytes = defaultCheckpointBytes
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.ExpiryMs == nil {
+		o.ExpiryMs = func() int64 { return o.Now().UnixMilli() }
+	}
+	if o.AgeMs == nil {
+		o.AgeMs = func(ms int64) int64 { return o.ExpiryMs() - ms }
+	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
+	}
+	if o.RetentionCheckInterval == 0 {
+		o.RetentionCheckInterval = defaultRetentionCheck
+	}
+	if o.StallTimeout <= 0 {
+		o.StallTimeout = defaultStallTimeout
+	}
+	if o.RecoveryThreads <= 0 {
+		o.RecoveryThreads = runtime.NumCPU()
+	}
+	if o.Commit == "" {
+		o.Commit = commitAuto
+	}
+	if o.Disk == nil {
+		o.Disk = RealDisk{}
+	}
+	return o
+}
+
+// LogConfig is the part of a topic's configuration that the log acts on.
 type LogConfig struct {
 	SegmentBytes         int32
 	SegmentMs            int64
@@ -60,62 +110,61 @@ type LogConfig struct {
 	IndexIntervalBytes   int32
 	RetentionMs          int64 // -1: no limit
 	RetentionBytes       int64 // -1: no limit
-	DeleteByRetention    bool  // cleanup.policy has delete
-	Compact              bool  // cleanup.policy has compact; the next five are for package compact
+	DeleteByRetention    bool  // cleanup.policy includes delete
+	Compact              bool  // cleanup.policy includes compact; package compact uses the next five fields
 	MinDirtyRatio        float64
 	MinCompactionLagMs   int64
 	MaxCompactionLagMs   int64
 	DeleteRetentionMs    int64
-	CompressionLevels    [5]int // by codec, of what is compressed again; see batch.DefaultLevel
+	CompressionLevels    [5]int // by codec, for recompression; see batch.DefaultLevel
 	FlushMessages        int64
 	FlushMs              int64
 	FileDeleteDelayMs    int64
-	Preallocate          bool           // allocate segments whole instead of in steps
+	Preallocate          bool           // preallocate whole segments instead of steps
 	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
 	Durability           Durability
 	ProducerExpirationMs int64
 }
 
-// LogOptions opens one log.
+// LogOptions configures one log.
 type LogOptions struct {
 	TopicID [16]byte
 	Config  LogConfig
-	// OnDurable is called on the writer goroutine after a write: every record below offset counts as written. With Async it is
-	// called on the appending goroutine after the append, by SetConfig when it makes a log Async, and by whoever has flushed the
-	// log, for those that wait for flush.messages; a lower offset may come after a higher one then, and says nothing. It must
-	// not block and must not call into the log's append path.
+	// OnDurable reports that every record below offset counts as written. It is usually called on the writer goroutine.
+	// For an Async log it is also called by the appender, by SetConfig and by any goroutine that flushes the log, so a
+	// lower offset may arrive after a higher one and must be ignored. OnDurable must not block or append to the log.
 	OnDurable func(offset int64)
 	// OnFailed is called once, from any goroutine, when the log can no longer be written.
 	OnFailed func(error)
 }
 
-// AppendInfo is what an append did.
+// AppendInfo is the result of an append.
 type AppendInfo struct {
 	BaseOffset     int64
 	LastOffset     int64
 	LogStartOffset int64
-	AppendTimeMs   int64 // max timestamp of the batch when log append time, else -1; for a duplicate: of the first append
+	AppendTimeMs   int64 // the batch's log append time, or -1; for a duplicate, that of the original
 	Duplicate      bool  // an idempotent retry; nothing was appended
 }
 
-// Range is a piece of what Read found: memory of a slab or part of a file.
-// The holder calls Ref.Release exactly once.
+// Range is a part of the result of Read: either slab memory or a range of a file. The holder must call Ref.Release
+// exactly once.
 type Range struct {
-	Mem []byte // nil: file range
+	Mem []byte // nil for a file range
 	Fd  int    // never 0 for a file range
 	Off int64
 	Len int
 	Ref interface{ Release() }
 }
 
-// TimestampOffset is the answer to a look-up by time.
+// TimestampOffset is the result of a lookup by time.
 type TimestampOffset struct {
 	Timestamp   int64 // -1: none
 	Offset      int64 // -1: none
 	LeaderEpoch int32
 }
 
-// ProducerInfo describes one active producer id (DescribeProducers).
+// ProducerInfo describes one active producer, as DescribeProducers reports it.
 type ProducerInfo struct {
 	ProducerID            int64
 	ProducerEpoch         int32

@@ -10,89 +10,79 @@ import (
 	"millrace/segment/batch"
 )
 
-// Suffixes of a segment's files and of files on their way out.
+// Suffixes of a segment's files, and of files that are about to be removed.
 const (
 	logSuffix      = ".log"
 	offsetSuffix   = ".index"
 	timeSuffix     = ".timeindex"
 	txnSuffix      = ".txnindex"
 	snapshotSuffix = ".snapshot"
-	deletedSuffix  = ".deleted" // Kafka, too, removes such files at start
+	deletedSuffix  = ".deleted" // like Kafka, a start removes such files
 )
 
-// segment is one .log file with its indexes. Fields are guarded by Log.mu unless they are atomic or said to be
-// immutable.
+// segment is one .log file with its indexes. Log.mu guards the fields, unless they are atomic or say otherwise.
 type segment struct {
 	baseOffset int64  // immutable
-	path       string // directory and base name without suffix; changes only when the log is deleted
+	path       string // directory and base name, without a suffix; immutable
+	baseEpoch  int32  // leader epoch of the first batch, or -1 if unknown
+	createdMs  int64
 
-	// How far it is, bytes; see writer_commit.go. flushed <= written <= committed <= size <= allocated (once active).
+	state segmentState
+	// named is set when the file has its final name and its directory entry is on disk. Writes begin only then.
+	named     bool
+	extending bool // the file worker is preallocating the next step
+	dropped   bool // retention, truncation or deletion has removed the segment from the log
+	unsynced  bool // recovery found data in the file that may not be on disk, or truncated the file
+	// replaced is set when compaction has put another segment under the same name. Readers must then start over. It
+	// is set with openMu and Log.mu held.
+	replaced atomic.Bool
+
+	// Positions in bytes; see writer_commit.go. flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
-	allocated                          int64
-	nextOffset                         int64 // one past the last offset in it; baseOffset if empty
-	durableOffset                      int64 // one past the last offset below committed
-	writtenOffset                      int64 // one past an offset below written: the last one, or one before
-	// writebackTarget is a boundary that writes in pieces, which end anywhere, are on their way to: writtenOffset gets there with them.
+	allocated                          int64 // valid while out is open
+	nextOffset                         int64 // one past the last offset; baseOffset if the segment is empty
+	durableOffset                      int64 // one past the last offset below durablePos
+	writtenOffset                      int64 // a batch boundary at or below written
+	// writebackTarget is the batch boundary that a write-back in several pieces is heading for. The pieces end
+	// anywhere, so writtenOffset advances only when they reach it.
 	writebackTarget mark
-	journalOnly     journalExtents // what of it the journal alone may have
-	baseEpoch       int32          // of the first batch; for looking at, -1 unknown
+	journalOnly     journalExtents
+	journaled       uint64 // generation of the last journal file that holds data of the segment; 0 if none does
 
-	firstTimestamp int64 // max timestamp of the first batch, -1: unknown or empty
-	maxTimestamp   int64 // -1: none
-	maxTimestampAt int64 // last offset of the batch that has it
-	timesKnown     bool  // the three above are valid
-	timesAt        int64 // where that batch is while the time index may not have it on the disk, else -1 (agedTimes)
-	createdMs      int64
+	firstTimestamp int64 // largest timestamp of the first batch, or -1
+	maxTimestamp   int64 // largest timestamp of the segment, or -1
+	maxTimestampAt int64 // last offset of the batch that has maxTimestamp
+	timesKnown     bool  // the three fields above are valid
+	// timesAt is the position of that batch while its time index entry may not be on disk, and otherwise -1.
+	timesAt                  int64
+	warnedOfFutureTimestamps bool
 
 	aborts segmentAborts
 
-	bytesSinceIndex int
-	// journaled is the generation of the last journal file that has something of it, 0: none.
-	journaled uint64
+	out        *file                // open for writing until the segment is sealed or idle, otherwise nil
+	handle     atomic.Pointer[file] // open for reading, or nil; the handle cache may close it
+	listed     bool                 // in the handle cache; guarded by handleCache.mu
+	openMu     sync.Mutex           // serializes opening handle and indexes by path
+	logDeleted bool                 // the path may now belong to another log; guarded by openMu
 
-	// out is the file opened for writing while the segment is active or rolled and not sealed, else nil.
-	out *file
-	// named: the file has its final name and its directory entry is on the disk, so that writes may begin.
-	named bool
-	state segmentState
-	// rebuildingIndex is set while the indexes are being rebuilt. Appends wait for that.
-	rebuildingIndex bool
-	// extending: the keeper is allocating the next step.
-	extending bool
-	// dropped: retention or truncation took it out of the log.
-	dropped bool
-	// replaced: compaction put another segment in its place, under the same name. Its files are not opened any more; a
-	// reader starts over. Set with openMu and Log.mu held.
-	replaced atomic.Bool
-	// warnedOfFutureTimestamps: timestamps in the future were logged.
-	warnedOfFutureTimestamps bool
-	// endUnverified: taken over as it was found. Its last batch may not be the one before the next segment, if files were lost.
-	endUnverified bool
-	// unsynced: recovery has found something in it that may not be on the disk, or has cut it.
-	unsynced bool
-	// corruptionLogged: damage that a read met was logged.
-	corruptionLogged atomic.Bool
+	indexes         atomic.Pointer[indexes] // nil until they are created or first used
+	pendingEntries  []indexEntry            // entries that wait for indexes, or for larger ones
+	bytesSinceIndex int                     // appended since the last index entry
+	indexBytes      int                     // preallocated size of the offset index
+	growAt          int                     // entry count at which to request larger indexes; MaxInt once requested
+	growing         bool                    // the file worker is enlarging the indexes
+	rebuildingIndex bool                    // the indexes are being rebuilt, and appends wait
 
-	// handle is the file opened for reading, nil if it is not open. Swapped out by the handle cache.
-	handle atomic.Pointer[file]
-	listed bool // by the handle cache, under its mu
-
-	// indexes is nil until they are made or first used. waiting holds entries meanwhile (under Log.mu).
-	indexes        atomic.Pointer[indexes]
-	openMu         sync.Mutex // serialises opening indexes of a sealed segment and its handle
-	logDeleted     bool       // the log is deleted, and its names may be a successor's. Under openMu
-	pendingEntries []indexEntry
-	indexBytes     int  // allocated for the offset index
-	growAt         int  // with more entries than that the keeper is asked for larger indexes; MaxInt: it was
-	growing        bool // it is doing so; entries go to waiting
-
-	// bad are damaged ranges, ascending; written during recovery only. scrubbed replaces them once there are more: the
-	// list is not changed, but replaced by a longer one, under Log.mu, and read without.
+	// bad holds the corrupt ranges that recovery found, in order. scrubbed supersedes it once more are found. That
+	// slice is replaced under Log.mu, never modified, and read without the lock.
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
-	// suspect: there was damage before the start, and where is not known until the segment is scrubbed (scrub_marker.go).
-	// sought: that was asked for.
+	// suspect is set if the segment was corrupt before this start. The ranges are unknown until it has been scrubbed.
 	suspect, scrubRequested atomic.Bool
+	corruptionLogged        atomic.Bool
+	// endUnverified is set if the segment was opened without being read. If files were lost, there may be a gap
+	// between its last batch and the next segment.
+	endUnverified bool
 }
 
 // indexes are the two sparse indexes of a segment.
@@ -101,7 +91,7 @@ type indexes struct {
 	times   *index.Time
 }
 
-// indexEntry is an entry that could not be entered yet.
+// indexEntry is an entry for both indexes.
 type indexEntry struct {
 	lastOffset int64
 	pos        uint32
@@ -109,8 +99,8 @@ type indexEntry struct {
 	maxTsAt    int64
 }
 
-// badRange is a damaged piece of a segment: bytes [from, to) hold no valid batch, and with them are gone
-// offsets [fromOffset, toOffset).
+// badRange is a corrupt part of a segment. Bytes [from, to) hold no valid batch, and offsets [fromOffset, toOffset) are
+// lost.
 type badRange struct {
 	from, to             int64
 	fromOffset, toOffset int64
@@ -131,10 +121,10 @@ func newSegment(dir string, baseOffset int64) *segment {
 	}
 }
 
-// baseName is how Kafka names the files of a segment.
+// baseName returns Kafka's name for the files of a segment, without a suffix.
 func baseName(baseOffset int64) string { return fmt.Sprintf("%020d", baseOffset) }
 
-// retainHandle returns the file for reading with a reference for the caller, nil if it is not open.
+// retainHandle returns the file for reading with a reference for the caller, or nil if it is not open.
 func (s *segment) retainHandle() *file {
 	if f := s.handle.Load(); f != nil && f.tryRetain() {
 		return f
@@ -142,8 +132,8 @@ func (s *segment) retainHandle() *file {
 	return nil
 }
 
-// open returns the file for reading, with a reference for the caller. If it is not open and block is false it
-// answers ErrWouldBlock, since opening may have to read the directory.
+// open returns the file for reading with a reference for the caller. If the file is not open and block is false, open
+// returns ErrWouldBlock, because opening may have to read the directory.
 func (s *segment) open(files *handleCache, block bool) (*file, error) {
 	if f := s.retainHandle(); f != nil {
 		return f, nil
@@ -153,7 +143,7 @@ func (s *segment) open(files *handleCache, block bool) (*file, error) {
 	}
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
-	if f := s.retainHandle(); f != nil { // another was first
+	if f := s.retainHandle(); f != nil { // another goroutine opened it
 		return f, nil
 	}
 	if err := s.checkPathValid(); err != nil {
@@ -176,7 +166,7 @@ func (s *segment) open(files *handleCache, block bool) (*file, error) {
 	return f, nil
 }
 
-// checkPathValid says why the segment's files must not be opened by their names any more, nil if they may. Under openMu.
+// checkPathValid returns an error if the segment's files must no longer be opened by path. openMu must be held.
 func (s *segment) checkPathValid() error {
 	switch {
 	case s.logDeleted:
@@ -187,14 +177,15 @@ func (s *segment) checkPathValid() error {
 	return nil
 }
 
-// closeHandle gives up the segment's reference to its open file.
+// closeHandle drops the segment's reference to the file for reading.
 func (s *segment) closeHandle() {
 	if f := s.handle.Swap(nil); f != nil {
 		f.Release()
 	}
 }
 
-// retainOut takes a reference to the file for writing, nil if it is not open. Under Log.mu.
+// retainOut returns the file for writing with a reference for the caller, or nil if it is not open. Log.mu must be
+// held.
 func (s *segment) retainOut() *file {
 	if s.out == nil || !s.out.tryRetain() {
 		return nil
@@ -202,7 +193,7 @@ func (s *segment) retainOut() *file {
 	return s.out
 }
 
-// closeOut gives up the segment's reference to the file for writing. Under Log.mu.
+// closeOut drops the segment's reference to the file for writing. Log.mu must be held.
 func (s *segment) closeOut() {
 	if s.out != nil {
 		s.out.Release()
@@ -210,7 +201,7 @@ func (s *segment) closeOut() {
 	}
 }
 
-// badRanges are the damaged ranges known now, ascending.
+// badRanges returns the corrupt ranges that are known so far, in order.
 func (s *segment) badRanges() []badRange {
 	if p := s.scrubbed.Load(); p != nil {
 		return *p
@@ -218,7 +209,7 @@ func (s *segment) badRanges() []badRange {
 	return s.bad
 }
 
-// badAt returns the damaged range at or after pos, if there is one.
+// badAt returns the first corrupt range that ends after pos.
 func (s *segment) badAt(pos int64) (badRange, bool) {
 	for _, b := range s.badRanges() {
 		if b.to > pos {
@@ -228,13 +219,14 @@ func (s *segment) badAt(pos int64) (badRange, bool) {
 	return badRange{}, false
 }
 
-// endsBad says that the segment ends with a damaged range; then nothing is appended to it any more.
+// endsBad reports whether the segment ends with a corrupt range. Nothing is appended to such a segment.
 func (s *segment) endsBad() bool {
 	n := len(s.bad)
 	return n > 0 && s.bad[n-1].to >= s.size
 }
 
-// countTimestamp takes in the timestamp of a batch. One that compaction has emptied has none that a look-up could find.
+// countTimestamp updates the segment's largest timestamp, and reports whether b raised it. A batch that compaction has
+// emptied does not count, because a lookup could not find its timestamp.
 func (s *segment) countTimestamp(b batch.Batch) (largest bool) {
 	if ts := b.MaxTimestamp(); ts > s.maxTimestamp && b.Count() > 0 {
 		s.maxTimestamp, s.maxTimestampAt = ts, b.LastOffset()

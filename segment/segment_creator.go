@@ -14,38 +14,39 @@ import (
 	"millrace/segment/vfs"
 )
 
-// pendingSegment is a segment whose file has to get its name and a durable directory entry before it is written.
+// pendingSegment is a new segment whose file needs its final name and a durable directory entry before it is written.
 type pendingSegment struct {
 	log  *Log
 	seg  *segment
-	from string // present path of the file
-	// lastAttempt: the dir is closing, and the reserve was given up for it.
+	from string // current path of the file
+	// lastAttempt is set when the log dir is closing and the reserve was released for this segment.
 	lastAttempt bool
 }
 
-// segmentCreator collects newcomers, so that the first appends to a thousand partitions share flushes.
+// segmentCreator names and syncs new segments in batches, so that the first appends to a thousand partitions share
+// their flushes. Its work runs on the file worker.
 type segmentCreator struct {
 	dir *Dir
 
 	mu         sync.Mutex
 	waiting    []pendingSegment
-	noSpace    []pendingSegment // those that wait for space
-	closing    bool             // there will be no space in time any more
-	lastCount  int              // how many waited at the last look
-	batchBegan time.Time        // when the first look at them was
+	noSpace    []pendingSegment // segments that wait for disk space
+	closing    bool             // Dir.Close has begun, and cannot wait for space
+	lastCount  int              // len(waiting) at the last poll
+	batchBegan time.Time        // time of the first poll
 }
 
 const (
-	// minBatchGrowth is how many newcomers between two looks are a rush, and others are waited for: each flush of new directory entries has all who
-	// make some wait.
+	// minBatchGrowth is how many segments must arrive between two polls for the batch to stay open. Syncing new
+	// directory entries blocks everybody who is creating more, so one large batch beats several small ones.
 	minBatchGrowth = 8
-	// batchPollInterval is the time between looks.
+	// batchPollInterval is the time between polls.
 	batchPollInterval = 5 * time.Millisecond
-	// maxBatchWindow is how long the first one waits for others at most.
+	// maxBatchWindow is how long a batch stays open at most.
 	maxBatchWindow = 200 * time.Millisecond
 )
 
-// keepBatching says that more newcomers are coming in, and has the keeper look again. Under mu.
+// keepBatching reports whether segments are still arriving quickly, and then schedules another run. mu must be held.
 func (n *segmentCreator) keepBatching() bool {
 	now, more := time.Now(), len(n.waiting)-n.lastCount
 	if n.lastCount == 0 {
@@ -60,7 +61,7 @@ func (n *segmentCreator) keepBatching() bool {
 	return true
 }
 
-// add hands a segment over; the keeper names it and lets the writer begin. Under the log's lock.
+// add queues a new segment. The writer begins with it once it is named. Log.mu must be held.
 func (n *segmentCreator) add(c pendingSegment) {
 	n.mu.Lock()
 	n.waiting = append(n.waiting, c)
@@ -71,8 +72,8 @@ func (n *segmentCreator) add(c pendingSegment) {
 	}
 }
 
-// run names all that wait, on the keeper. Those of a log one after the other: if a crash left a later one alone the log would begin with it,
-// behind offsets that consumers still have to read.
+// run names all waiting segments. The segments of one log are named in order. If a crash left only a later one, the log
+// would begin there, after offsets that consumers have yet to read.
 func (n *segmentCreator) run() {
 	n.mu.Lock()
 	if n.keepBatching() {
@@ -95,7 +96,7 @@ func (n *segmentCreator) run() {
 		next := logs[k].segmentsAwaitingName()
 		for _, i := range byLog[logs[k]] {
 			if len(next) > 0 && next[0] != batch[i].seg {
-				errs[i] = unix.ENOSPC // it waits for another
+				errs[i] = unix.ENOSPC // an earlier segment of the log still waits for space
 				continue
 			}
 			errs[i] = n.dir.retryOnEMFILE(func() (err error) {
@@ -126,8 +127,8 @@ func (n *segmentCreator) run() {
 	}
 }
 
-// retryLater keeps a newcomer until there may be space: what was appended to it is not acknowledged meanwhile. Nothing has
-// failed that would take the dir offline.
+// retryLater keeps a segment that found no disk space. Its records are not acknowledged meanwhile, and the log dir
+// stays online.
 func (n *segmentCreator) retryLater(c pendingSegment) {
 	n.dir.space.NoteFull()
 	n.mu.Lock()
@@ -139,7 +140,7 @@ func (n *segmentCreator) retryLater(c pendingSegment) {
 	switch {
 	case !closing:
 	case c.lastAttempt:
-		c.abandon() // which takes the log's lock, and that comes first
+		c.abandon() // takes Log.mu, so n.mu must not be held
 	default:
 		c.lastAttempt = true
 		n.dir.space.Release()
@@ -147,8 +148,8 @@ func (n *segmentCreator) retryLater(c pendingSegment) {
 	}
 }
 
-// close has those that were put off tried a last time, with the reserve if need be (putOff): a log whose new segment finds no space even now
-// ends where its last one does.
+// close retries the segments that found no space one last time, using the reserve if necessary. If that fails too, the
+// log ends with its previous segment.
 func (n *segmentCreator) close() {
 	n.mu.Lock()
 	n.closing = true
@@ -156,7 +157,7 @@ func (n *segmentCreator) close() {
 	n.retry()
 }
 
-// retry has the keeper try those that were put off. Called by housekeeping.
+// retry queues the segments that found no space again. Housekeeping calls it.
 func (n *segmentCreator) retry() {
 	n.mu.Lock()
 	retry := len(n.noSpace) > 0
@@ -168,7 +169,7 @@ func (n *segmentCreator) retry() {
 	}
 }
 
-// segmentsAwaitingName lists the segments that wait for their names, in order; none if the log is closed.
+// segmentsAwaitingName returns the segments that are not named yet, in order. A closed log has none.
 func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -181,8 +182,8 @@ func (l *Log) segmentsAwaitingName() (waiting []*segment) {
 	return waiting
 }
 
-// rename gives the file its name and makes the log's directory durable, unless sync is false. fresh: the dir's own entry has to
-// follow.
+// rename gives the file its final name and, if sync is set, syncs the partition directory. fresh reports that the
+// partition directory is new, so the caller must sync the log dir too.
 func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	l := c.log
 	l.mu.Lock()
@@ -208,7 +209,7 @@ func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 	return fresh, vfs.SyncDir(l.dir.disk, filepath.Dir(path))
 }
 
-// finish lets the writer begin, or takes the dir offline because files cannot be made in it.
+// finish lets the writer begin with the segment or, after an error, takes the log dir offline.
 func (c pendingSegment) finish(err error) {
 	l := c.log
 	l.mu.Lock()
@@ -224,7 +225,7 @@ func (c pendingSegment) finish(err error) {
 	}
 }
 
-// abandon closes the log, whose last batches cannot be written any more, so that Dir.Close does not wait for them.
+// abandon closes a log whose last batches cannot be written, so that Dir.Close does not wait for them.
 func (c pendingSegment) abandon() {
 	l := c.log
 	l.mu.Lock()
@@ -234,5 +235,5 @@ func (c pendingSegment) abandon() {
 	}
 	l.changed.Broadcast()
 	l.mu.Unlock()
-	l.dir.log.Error("disk is full; records that wait for a segment are not written", "file", c.seg.path+logSuffix, "records", lost)
+	l.dir.log.Error("disk is full at shutdown; records that were waiting for a new segment file are not written", "file", c.seg.path+logSuffix, "records", lost)
 }

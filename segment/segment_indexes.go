@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// inMemoryIndexBytes is the first size of an offset index, which has no file then: most segments of a node with thousands of partitions
-	// never need more.
+	// inMemoryIndexBytes is the initial size of an offset index. An index of this size has no file, and most segments
+	// of a node with thousands of partitions never need more.
 	inMemoryIndexBytes = 512
-	// inMemorySegmentBytes is how large a segment gets before its indexes have files all the same: a start after a crash reads it from its beginning
-	// without them.
+	// inMemorySegmentBytes is the segment size at which indexes get files even if they have room. Without index files,
+	// recovery reads the whole segment.
 	inMemorySegmentBytes = 1 << 20
-	// firstIndexBytes is the first size with a file; it grows eightfold when half full.
+	// firstIndexBytes is the initial size of an offset index with a file. It grows eightfold when it is half full.
 	firstIndexBytes = 16 << 10
 )
 
-// takeIndexes makes x the segment's indexes and enters what waited. What finds no room goes on waiting, for larger ones.
+// takeIndexes makes x the segment's indexes and adds the pending entries that fit. The others wait for larger indexes.
 func (s *segment) takeIndexes(x *indexes, bytes int) {
 	for len(s.pendingEntries) > 0 && !x.full() {
 		x.add(s.pendingEntries[0])
@@ -37,16 +37,17 @@ func (s *segment) takeIndexes(x *indexes, bytes int) {
 	s.indexes.Store(x)
 }
 
-// IndexStride is how many bytes of log lie at least between two index entries: a batch has one at most, whatever index.interval.bytes says.
+// IndexStride returns the least number of log bytes between two index entries. A batch gets at most one entry, however
+// small index.interval.bytes is.
 func (c *LogConfig) IndexStride() int64 { return max(int64(c.IndexIntervalBytes), batch.HeaderSize) }
 
-// maxIndexEntries is how many index entries the segment's batches can have.
+// maxIndexEntries returns an upper bound of the index entries for the segment's batches.
 func (s *segment) maxIndexEntries(c *LogConfig) int {
 	return int(min(s.size/c.IndexStride(), s.nextOffset-s.baseOffset))
 }
 
-// indexBytesFor is the size of an offset index that has n entries: they fill half of it at most, unless it is as large as it
-// may be.
+// indexBytesFor returns the size of an offset index for n entries. The entries fill at most half of it, unless it has
+// the maximum size.
 func indexBytesFor(n int, c *LogConfig) int {
 	bytes, most := firstIndexBytes, maxIndexBytes(c)
 	for bytes < most && bytes/8/2 < n {
@@ -55,25 +56,25 @@ func indexBytesFor(n int, c *LogConfig) int {
 	return min(bytes, most)
 }
 
-// timeIndexBytes gives a time index as many entries as an offset index of the given size, and the one slot that it
-// keeps free for sealing.
+// timeIndexBytes returns the size of a time index with as many entries as an offset index of the given size, plus the
+// slot that is kept free for sealing.
 func timeIndexBytes(offsetIndexBytes int) int { return (offsetIndexBytes/8 + 1) * 12 }
 
-// createIndexes makes the indexes of the segment at path, empty. state ends their names while they are on their way, else it
-// is "". Small ones get their files when they are sealed.
-func createIndexes(path, state string, base int64, bytes int) (*indexes, error) {
-	if bytes <= inMemoryIndexBytes && state == "" {
+// createIndexes creates empty indexes for the segment at path. tempSuffix, which may be empty, is appended to the file
+// names. Small indexes with final names stay in memory until they are sealed.
+func createIndexes(path, tempSuffix string, base int64, bytes int) (*indexes, error) {
+	if bytes <= inMemoryIndexBytes && tempSuffix == "" {
 		// Old files would pass for the new indexes until these are sealed.
 		if err := removeIndexes(vfs.OS{}, path); err != nil {
 			return nil, err
 		}
 		return newInMemoryIndexes(path, base, bytes), nil
 	}
-	offsets, err := index.CreateOffset(path+offsetSuffix+state, base, bytes)
+	offsets, err := index.CreateOffset(path+offsetSuffix+tempSuffix, base, bytes)
 	if err != nil {
 		return nil, err
 	}
-	times, err := index.CreateTime(path+timeSuffix+state, base, timeIndexBytes(bytes))
+	times, err := index.CreateTime(path+timeSuffix+tempSuffix, base, timeIndexBytes(bytes))
 	if err != nil {
 		offsets.Forget()
 		return nil, err
@@ -81,7 +82,7 @@ func createIndexes(path, state string, base int64, bytes int) (*indexes, error) 
 	return &indexes{offsets, times}, nil
 }
 
-// removeIndexes removes the offset and the time index of the segment at path, if it has them.
+// removeIndexes removes the offset index and the time index of the segment at path, if they exist.
 func removeIndexes(disk Disk, path string) error {
 	for _, suffix := range []string{offsetSuffix, timeSuffix} {
 		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -91,8 +92,8 @@ func removeIndexes(disk Disk, path string) error {
 	return nil
 }
 
-// openIndexes opens the indexes of a segment for look-ups; it reads and checks them, and cuts them to size if the segment is
-// sealed. One that rests may be appended to again meanwhile.
+// openIndexes opens and checks the indexes of a segment for lookups. It truncates them to size only if the segment is
+// sealed, because an idle segment may be activated concurrently.
 func openIndexes(path string, base int64, sealed bool) (*indexes, error) {
 	openOffset, openTime := index.ViewOffset, index.ViewTime
 	if sealed {
@@ -117,13 +118,13 @@ func reopenIndexes(path string, base int64, bytes int) (*indexes, error) {
 	}
 	times, err := index.ReopenTime(path+timeSuffix, base, timeIndexBytes(bytes))
 	if err != nil {
-		offsets.Release() // not closed: that would cut the file, which an appender may have mapped
+		offsets.Release() // Close would truncate the file, which an appender may be using
 		return nil, err
 	}
 	return &indexes{offsets, times}, nil
 }
 
-// larger returns the same indexes with more room. x stays as it is, for look-ups, and without another entry.
+// larger returns the same indexes with more room. Lookups in x still work, but x must get no more entries.
 func (x *indexes) larger(bytes int) (*indexes, error) {
 	offsets, err := x.offsets.Larger(bytes)
 	if err != nil {
@@ -137,12 +138,14 @@ func (x *indexes) larger(bytes int) (*indexes, error) {
 	return &indexes{offsets, times}, nil
 }
 
-// staysInMemory says that indexes without files get none now, because what space is left is not for them.
+// staysInMemory reports whether in-memory indexes must do without files, because the disk is full and the log may not
+// use the reserve.
 func (l *Log) staysInMemory(x *indexes) bool {
 	return x.offsets.InMemory() && x.times.InMemory() && l.dir.space.Released() && !l.opts.Config.SpacePriority.UsesReserve()
 }
 
-// growIndexes makes the indexes large enough for what they have and what waits, on the keeper. Entries appended meanwhile wait.
+// growIndexes enlarges the indexes for their current and pending entries. It runs on the file worker. Entries that are
+// added meanwhile stay pending.
 func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
 	x, entries := seg.indexes.Load(), seg.indexEntries()
@@ -167,8 +170,8 @@ func (l *Log) growIndexes(seg *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		// Keep the old ones and try again later; once they are full, look-ups walk on from their last entry.
-		l.dir.log.Warn("index not enlarged", "file", path, "err", err)
+		// Keep the old indexes and retry later. Once they are full, lookups scan from their last entry.
+		l.dir.log.Warn("failed to enlarge an index; lookups scan more of the log", "file", path, "err", err)
 		seg.takeIndexes(x, seg.indexBytes)
 		seg.growAt = 2 * entries
 		return
@@ -226,8 +229,8 @@ func (l *Log) flushIndexes() error {
 	return nil
 }
 
-// indexesOf returns the segment's indexes, opened if it is sealed or rests and they are not yet. Nil: there are none, look-ups
-// walk from the start of the segment.
+// indexesOf returns the segment's indexes, and opens those of a sealed or idle segment if necessary. If it returns nil
+// there are none, and lookups scan from the start of the segment.
 func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 	if x := seg.indexes.Load(); x != nil {
 		return x, nil
@@ -250,16 +253,16 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 		return nil, err
 	}
 	x, err := openIndexes(seg.path, seg.baseOffset, sealed)
-	if outOfFiles(err) { // says nothing about the index
+	if outOfFiles(err) { // the index may be fine
 		l.dir.reclaimFiles()
 		return nil, err
 	}
 	if err == nil && l.lacksEntries(seg, x) {
-		err = errors.New("it has no entries")
+		err = errors.New("index has no entries")
 	}
 	if err != nil {
-		if !l.dir.space.Released() { // else it may be so at each look-up
-			l.dir.log.Warn("index unusable, rebuilding it from the log", "file", seg.path, "err", err)
+		if !l.dir.space.Released() { // on a full disk this could repeat for every lookup
+			l.dir.log.Warn("index is unusable; rebuilding it from the log", "file", seg.path, "err", err)
 		}
 		if x, err = l.repairIndexes(seg); errors.Is(err, unix.ENOSPC) {
 			return nil, nil
@@ -271,7 +274,8 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 	return l.installIndexes(seg, x), nil
 }
 
-// installIndexes makes x the indexes of a segment that is not written, and returns those that are. seg.openMu is held.
+// installIndexes makes x the indexes of a sealed or idle segment, and returns the indexes that are in effect.
+// seg.openMu must be held.
 func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -283,11 +287,12 @@ func (l *Log) installIndexes(seg *segment, x *indexes) *indexes {
 	return x
 }
 
-// addIndexEntry enters the batch at pos into the sparse indexes if enough bytes have passed since the last entry, as
-// Kafka does: the offset index gets the batch's last offset and first position, the time index the largest timestamp
-// of the segment so far. It says whether larger indexes are to be asked for.
+// addIndexEntry indexes the batch at pos if enough bytes have passed since the last entry. As in Kafka, the offset
+// index gets the batch's last offset and first position, and the time index gets the largest timestamp so far.
+// addIndexEntry reports whether the caller should request larger indexes.
 func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) (grow bool) {
-	grow = pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes && s.indexBytes <= inMemoryIndexBytes && s.growAt < math.MaxInt && s.indexes.Load() != nil
+	needsFiles := pos < inMemorySegmentBytes && pos+int64(size) >= inMemorySegmentBytes
+	grow = needsFiles && s.indexBytes <= inMemoryIndexBytes && s.growAt < math.MaxInt && s.indexes.Load() != nil
 	if s.bytesSinceIndex > int(intervalBytes) {
 		e := indexEntry{last, uint32(pos), s.maxTimestamp, s.maxTimestampAt}
 		x := s.indexes.Load()
@@ -303,7 +308,7 @@ func (s *segment) addIndexEntry(last, pos int64, size int, intervalBytes int32) 
 	return grow
 }
 
-// indexEntries is how many entries the segment's indexes have, or would have if there were room.
+// indexEntries returns the number of index entries, including pending ones.
 func (s *segment) indexEntries() int {
 	n := len(s.pendingEntries)
 	if x := s.indexes.Load(); x != nil {
@@ -312,24 +317,24 @@ func (s *segment) indexEntries() int {
 	return n
 }
 
-// full says that an index has no room for another entry. The time index keeps a slot for the one that ends it.
+// full reports whether either index has no room for another entry.
 func (x *indexes) full() bool { return x.offsets.Full() || x.times.Full() }
 
-// add enters an entry. An index that cannot take it is merely sparser: look-ups start further back.
+// add adds an entry to both indexes. If that fails the index is merely sparser.
 func (x *indexes) add(e indexEntry) {
-	// The errors left are "full", which rolls the segment with the next batch, and a failed page.
+	// The only possible error is a full index, which makes the next batch roll the segment.
 	_ = x.offsets.Append(e.lastOffset, e.pos)
 	if e.maxTs >= 0 {
 		_ = x.times.Append(e.maxTs, e.maxTsAt)
 	}
 }
 
-// full says that the segment has to roll because its indexes are full at their largest size.
+// indexFull reports whether the segment must roll because its indexes are full at their maximum size.
 func (s *segment) indexFull(c *LogConfig) bool {
 	return s.indexEntries()*8 >= maxIndexBytes(c)
 }
 
-// maxIndexBytes is the size of the largest offset index a segment may need.
+// maxIndexBytes returns the size of the largest offset index that a segment may need.
 func maxIndexBytes(c *LogConfig) int {
 	need := (int64(c.SegmentBytes)/c.IndexStride() + 2) * 8
 	return int(max(min(need, int64(c.SegmentIndexBytes)), 8))

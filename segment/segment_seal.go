@@ -8,18 +8,18 @@ import (
 	"millrace/segment/vfs"
 )
 
-// sealWhenWritten hands a rolled segment to the keeper once all of it is written.
+// sealWhenWritten hands a rolled segment to the file worker once all of it is written.
 func (l *Log) sealWhenWritten(seg *segment) {
 	if seg.state == segmentRolled && !seg.dropped && seg.written == seg.size {
 		seg.setState(segmentSealing)
-		if len(seg.pendingEntries) > 0 { // for larger indexes, which the keeper makes before it seals them
+		if len(seg.pendingEntries) > 0 { // these need larger indexes first
 			l.dir.fileWorker.submitUrgent(func() { l.growIndexes(seg) })
 		}
 		l.dir.fileWorker.submit(func() { l.seal(seg) })
 	}
 }
 
-// seal cuts a rolled segment's files to size and makes all of it durable, on the keeper. After it the recovery
+// seal truncates a rolled segment's files to size and syncs them. It runs on the file worker. Afterwards the recovery
 // point may pass the segment.
 func (l *Log) seal(seg *segment) {
 	l.mu.Lock()
@@ -35,11 +35,11 @@ func (l *Log) seal(seg *segment) {
 	}
 	err := l.dir.retryOnEMFILE(func() error { return l.sealFiles(seg, out) })
 	derivedSynced := l.syncDerivedState()
-	owed := int64(-1)
-	defer func() { l.notifyDurable(owed) }() // without the lock
+	acknowledged := int64(-1)
+	defer func() { l.notifyDurable(acknowledged) }() // runs after the unlock
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.canModify() || seg.dropped || l.dir.offline() != nil { // it may be a segment before this one that failed
+	if !l.canModify() || seg.dropped || l.dir.offline() != nil { // an earlier segment may have failed
 		return
 	}
 	if err != nil {
@@ -49,10 +49,10 @@ func (l *Log) seal(seg *segment) {
 	seg.setState(segmentSealed)
 	seg.allocated, seg.durablePos, seg.flushed = seg.size, seg.size, seg.size
 	seg.journalOnly = journalExtents{}
-	seg.pendingEntries = nil // if they found no space even now, the index is sparser at its end
+	seg.pendingEntries = nil // if they still found no space, the index is sparser at its end
 	seg.closeOut()
 	if l.durable.Load() < seg.nextOffset {
-		owed = l.flushedTo(seg.nextOffset) // an Async log: nothing else flushed it
+		acknowledged = l.flushedTo(seg.nextOffset) // nothing else has flushed this part of an Async log
 		l.changed.Broadcast()
 	}
 	if derivedSynced {
@@ -60,7 +60,8 @@ func (l *Log) seal(seg *segment) {
 	}
 }
 
-// sealFiles does seal's work on the files. The segment is rolled and written, so nothing it reads changes.
+// sealFiles does the file system work of seal. The segment is rolled and fully written, so the fields that sealFiles
+// reads no longer change.
 func (l *Log) sealFiles(seg *segment, out *file) error {
 	if err := l.dir.disk.Truncate(out.fd, seg.size); err != nil {
 		return fmt.Errorf("truncate to %d: %w", seg.size, err)
@@ -68,17 +69,17 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 	if err := out.flush(l, seg.path); err != nil {
 		return err
 	}
-	if x := seg.indexes.Load(); x != nil { // else there are none, or they were sealed when the log came to rest
+	if x := seg.indexes.Load(); x != nil { // an idle segment's indexes are already sealed
 		if seg.maxTimestamp >= 0 {
 			if err := x.times.Append(seg.maxTimestamp, seg.maxTimestampAt); err != nil {
-				l.dir.log.Warn("last entry of time index not written", "file", seg.path, "err", err)
+				l.dir.log.Warn("failed to add the last entry to a time index", "file", seg.path, "err", err)
 			}
 		}
 		if err := l.sealIndexes(seg, x); err != nil {
 			return err
 		}
 	}
-	// The recovery point passes the segment: after that its indexes are believed.
+	// Recovery trusts the indexes once the recovery point has passed the segment.
 	for _, suffix := range []string{offsetSuffix, timeSuffix} {
 		if err := vfs.SyncFile(l.dir.disk, seg.path+suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("sync index: %w", err)
@@ -87,11 +88,11 @@ func (l *Log) sealFiles(seg *segment, out *file) error {
 	return nil
 }
 
-// sealIndexes ends the indexes of a segment. Small ones that find no space for their files stay in memory, and a later start makes them anew.
+// sealIndexes seals a segment's indexes. On a full disk they stay in memory, and are rebuilt after the next start.
 func (l *Log) sealIndexes(seg *segment, x *indexes) error {
 	err := errors.Join(x.offsets.Seal(), x.times.Seal())
 	if vfs.IsNoSpace(err) {
-		l.dir.log.Warn("no space for an index; it is rebuilt after the next start", "file", seg.path, "err", err)
+		l.dir.log.Warn("no disk space for an index; it will be rebuilt after the next start", "file", seg.path, "err", err)
 		return nil
 	}
 	return err
