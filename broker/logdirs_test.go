@@ -239,8 +239,8 @@ func TestALogDirOfSomebodyElseIsRefused(t *testing.T) {
 		n.Restart(t)
 		n.Stop(t)
 	}
-	refused(t, brokertest.New(t, []string{mine, other}, nil), other, "of cluster")
-	refused(t, brokertest.New(t, []string{mine}, map[string]string{"node.id": "2"}), mine, "of node 1, this is 2")
+	refused(t, brokertest.New(t, []string{mine, other}, nil), other, "has cluster.id")
+	refused(t, brokertest.New(t, []string{mine}, map[string]string{"node.id": "2"}), mine, "has node.id 1, but this node is 2")
 
 	n := brokertest.New(t, []string{mine}, nil)
 	n.Restart(t)
