@@ -24,6 +24,11 @@ func (l *Log) open() error {
 		l.directory.set(directoryDurable)
 		return nil
 	}
+	if l.dir.manifest.loaded() { // so OpenDir has not looked, and the files may have been changed since the shutdown
+		if err := l.dir.checkMessageFormat(l.path); err != nil {
+			return err
+		}
+	}
 	if err := l.checkPartitionMeta(); err != nil {
 		return err
 	}

@@ -301,6 +301,9 @@ func (l *Log) beginsWithBatch(seg *segment) (bool, error) {
 	defer f.Release()
 	defer s.Close()
 	b, err := s.BatchAt(0, seg.baseOffset, math.MinInt32, true)
+	if b == nil && err == nil {
+		err = refuseOldMessage(s, seg.path+logSuffix, 0)
+	}
 	return b != nil, err
 }
 

@@ -63,6 +63,9 @@ type manifest struct {
 	logs map[topicPartition]*manifestEntry
 }
 
+// loaded reports whether the last shutdown was a clean one of Millrace that left a usable manifest.
+func (s *manifest) loaded() bool { return s.logs != nil }
+
 // take gives what is known of a log, once: it says nothing of a successor.
 func (s *manifest) take(l *Log) *manifestEntry {
 	return s.forget(topicPartition{l.topic, l.partition})
@@ -220,10 +223,13 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	var m cleanShutdownMarker
 	_ = json.Unmarshal(content, &m) // one that cannot be read names no file
 	_, unused := os.Stat(list)
-	switch {
-	case m.ManifestID != "":
+	if m.ManifestID != "" {
 		d.loadManifest(m.ManifestID, list)
-	case clean || unused == nil:
+	}
+	if err := d.checkMessageFormats(); err != nil { // while the dir is still as its last user left it
+		return clean, err
+	}
+	if m.ManifestID == "" && (clean || unused == nil) {
 		// Kafka was here since our last stop, and stopped cleanly or did not. Or that stop was cut off between the two files,
 		// which then costs a compaction.
 		if err := d.compaction.invalidateAfterKafka(d); err != nil {

@@ -39,6 +39,9 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	defer r.file.Release()
 	defer r.scan.Close()
+	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, 0); err != nil { // before the indexes are replaced
+		return err
+	}
 	pos, least, err := r.openIndexes(fileSize)
 	if err != nil {
 		return err
@@ -310,6 +313,9 @@ func (r *segmentRecovery) hasSuccessor() bool {
 // any order. So valid batches within that distance may belong to the same write, never acknowledged; if there is one
 // further away it was written after this was done.
 func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offset int64, found bool, err error) {
+	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, pos); err != nil {
+		return 0, 0, false, err
+	}
 	at, later, zeros, err := r.scan.Next(pos+1, least, r.epoch)
 	if err != nil {
 		return 0, 0, false, err

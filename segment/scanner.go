@@ -30,17 +30,21 @@ func (l *Log) scanFile(seg *segment) (*scan.Scanner, *file, error) {
 		return nil, nil, err
 	}
 	f := newFile(fd, l.dir.files)
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
-		f.Release()
-		return nil, nil, fmt.Errorf("stat %s: %w", seg.path+logSuffix, err)
-	}
-	s, err := newScanner(fd, st.Size)
+	s, err := scanWhole(fd)
 	if err != nil {
 		f.Release()
-		return nil, nil, err
+		return nil, nil, fmt.Errorf("scan %s: %w", seg.path+logSuffix, err)
 	}
 	return s, f, nil
+}
+
+// scanWhole returns a scanner over the whole file.
+func scanWhole(fd int) (*scan.Scanner, error) {
+	var st unix.Stat_t
+	if err := unix.Fstat(fd, &st); err != nil {
+		return nil, fmt.Errorf("stat: %w", err)
+	}
+	return newScanner(fd, st.Size)
 }
 
 // seek returns the position from which to look for offset, and the lowest offset that a batch there can have. It uses

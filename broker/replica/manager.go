@@ -45,6 +45,7 @@ type Manager struct {
 	listeners []func(LeadershipChange)
 	changed   chan struct{} // closed at the next change; nil if nobody waits for one
 	closed    bool
+	refusal   error // a reason, found while opening a partition, to refuse the start
 }
 
 // New returns a Manager without partitions. The package comment lists the calls that must follow.

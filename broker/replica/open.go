@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -90,6 +91,9 @@ func (m *Manager) open(r *localReplica) error {
 	case r.topic.deleted: // the deletion is already queued behind this task
 		return nil
 	case err != nil:
+		if errors.Is(err, segment.ErrOldMessageFormat) {
+			m.refusal = err
+		}
 		r.transition(offline)
 		return err
 	}

@@ -91,6 +91,12 @@ func (m *Manager) Load(im *meta.Image) {
 // missing or wrong, deletes the source logs of completed moves, and resumes interrupted moves. It must be called once,
 // after Load and before the first request.
 func (m *Manager) FinishStartup() error {
+	m.mu.Lock()
+	refusal := m.refusal
+	m.mu.Unlock()
+	if refusal != nil {
+		return refusal
+	}
 	for _, d := range m.dirs {
 		if err := d.SyncRecovered(); err != nil {
 			m.log.Error("failed to sync recovered logs; the log dir cannot be used", "dir", d.Path(), "err", err)

@@ -51,14 +51,18 @@ func (s *Scanner) CheckCRC(pos, size int64) (bool, error) {
 	if err != nil || len(h) < batch.HeaderSize {
 		return false, err
 	}
-	want, sum := batch.Batch(h).CRC(), uint32(0)
-	for at := pos + crcStart; at < pos+size; {
-		piece, err := s.Bytes(at, int(min(pos+size-at, WindowBytes/2)))
+	return s.matchesCRC(pos+crcStart, pos+size, castagnoli, batch.Batch(h).CRC())
+}
+
+func (s *Scanner) matchesCRC(from, to int64, table *crc32.Table, want uint32) (bool, error) {
+	var sum uint32
+	for from < to {
+		piece, err := s.Bytes(from, int(min(to-from, WindowBytes/2)))
 		if err != nil || len(piece) == 0 {
 			return false, err
 		}
-		sum = crc32.Update(sum, castagnoli, piece)
-		at += int64(len(piece))
+		sum = crc32.Update(sum, table, piece)
+		from += int64(len(piece))
 	}
 	return sum == want, nil
 }

@@ -1,0 +1,81 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/scan"
+	"millrace/segment/vfs"
+)
+
+// ErrOldMessageFormat is wrapped by the error of OpenDir and OpenLog for a log with messages in format v0 or v1. Such
+// messages are valid for Apache Kafka, so they must not be truncated or marked as corrupt. The broker refuses to start.
+var ErrOldMessageFormat = errors.New("only format v2 (Kafka 0.11 and later) is supported")
+
+// checkMessageFormats checks all logs of the dir, unless Millrace used it last: then it has a journal after a crash, and
+// a manifest after a clean shutdown. It runs before either is created, so an interrupted check is repeated.
+func (d *Dir) checkMessageFormats() error {
+	if _, err := os.Lstat(filepath.Join(d.opts.Path, journalDir)); err == nil || d.manifest.loaded() {
+		return nil
+	}
+	entries, err := os.ReadDir(d.opts.Path)
+	if err != nil {
+		return err
+	}
+	errs := make([]error, len(entries))
+	_ = vfs.Parallel(len(entries), func(i int) error {
+		if _, _, ok := parsePartitionDir(entries[i].Name()); ok {
+			errs[i] = d.checkMessageFormat(filepath.Join(d.opts.Path, entries[i].Name()))
+		}
+		return nil
+	})
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if len(errs) > 1 {
+		return fmt.Errorf("%w (%d partitions are affected)", errs[0], len(errs))
+	}
+	return errors.Join(errs...)
+}
+
+// checkMessageFormat looks at the first message of each segment in a partition directory, and changes nothing. That
+// finds the old messages of a topic whose format was upgraded, because they come first. Files that cannot be read are
+// left for recovery and readers to report.
+func (d *Dir) checkMessageFormat(dir string) error {
+	bases, _ := listOffsets(dir, logSuffix)
+	for _, base := range bases {
+		if err := d.checkFirstMessage(filepath.Join(dir, baseName(base)+logSuffix)); errors.Is(err, ErrOldMessageFormat) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Dir) checkFirstMessage(path string) error {
+	fd, err := vfs.Open(path, unix.O_RDONLY|d.directFlag)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	s, err := scanWhole(fd)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	return refuseOldMessage(s, path, 0)
+}
+
+// refuseOldMessage returns an error if a message in an old format begins at pos of the segment file at path.
+func refuseOldMessage(s *scan.Scanner, path string, pos int64) error {
+	magic, found, _ := s.OldMessageAt(pos) // what cannot be read is not known to be old
+	if !found {
+		return nil
+	}
+	return fmt.Errorf("partition %s has message format v%d in %s at position %d, but %w; "+
+		"start Apache Kafka on this log dir, remove the old messages (copy the topic to a new one and delete it, or use "+
+		"kafka-delete-records.sh and wait until their segments are deleted), then start Millrace again",
+		filepath.Base(filepath.Dir(path)), magic, path, pos, ErrOldMessageFormat)
+}
