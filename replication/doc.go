@@ -1,19 +1,27 @@
-// Package replication is one partition as a broker plays it: its role, its leader
-// epoch, its high watermark, and who waits for it to move.
+// Package replication holds the state of one partition on one broker: its role, its leader epoch, its high watermark,
+// and the requests that wait for the high watermark to advance.
 //
-// A Partition owns the segment.Log under it; nobody else appends to that log. With
-// one replica the high watermark is what the log counts as written; followers and
-// the in-sync set come to stand between the two, and nothing above this package
-// changes then.
+// A Partition owns the segment.Log under it; nothing else appends to that log. The log can be replaced by a copy in
+// another log dir (Swap). Appends wait meanwhile, and reads continue.
 //
-// Invariant: LogStartOffset <= LastStableOffset <= HighWatermark <= LogEndOffset.
+// Only the leader role with a single replica is implemented. There are no followers and no ISR, so the high watermark
+// is the offset that the log reports as durable. It never decreases and is not checkpointed. All acks settings wait
+// for it. No transaction can be open, so the last stable offset equals the high watermark.
 //
-// Goroutines. AppendAsLeader and Read run on event loops and never wait for the
-// disk (Read only when asked to). The log reports progress on the writer goroutine
-// of its log dir (or, for topics with durability=async, on the appending one);
-// acknowledgements and watchers are called there, so they must be short.
+// # Invariant
 //
-// The log can be replaced by one in another log dir (Swap): appends wait meanwhile, reads go on.
+//	LogStartOffset <= LastStableOffset <= HighWatermark <= LogEndOffset
 //
-// Lock order: Partition.moving, role, appending, log, writer queue; Partition.waiting is a leaf.
+// The order holds within the result of one call to Offsets, but not across separate calls to the four getters. Builds
+// with the invariants tag assert it in Offsets and whenever the log reports progress.
+//
+// # Goroutines
+//
+// All methods may be called from any goroutine. AppendAsLeader, and Read and Aborted with block set to false, run on
+// event loops and never wait for the disk; they return segment.ErrWouldBlock instead. Ackers and Watchers are called
+// by whichever goroutine advances the high watermark. That is usually the log dir's writer, and with durability=async
+// it is the appending goroutine, so they must not block.
+//
+// Lock order: Partition.startMu, appendMu, roleMu, then the log's locks. waiters.mu is a leaf. startMu and the write
+// side of appendMu may be held across disk I/O, so event loops never wait for them.
 package replication

@@ -1,34 +1,32 @@
 package replication
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 )
 
-// Watcher is called after the high watermark of a partition it watches moved, or
-// the partition went away. It runs on the goroutine that moved it (usually the
-// writer's) and must not block.
+// A Watcher is notified when the high watermark of a partition has advanced or the partition has failed. Advanced runs
+// on the goroutine that caused the change, usually the log dir's writer, and must not block.
 type Watcher interface {
 	Advanced(p *Partition)
 }
 
-// waiting holds who waits for the high watermark: acknowledgements in offset order,
-// and watchers (parked fetches).
-type waiting struct {
+// waiters holds everything that waits for the high watermark: pending acknowledgements and watchers (parked fetches).
+type waiters struct {
 	mu        sync.Mutex
-	failed    error        // later waiters fail at once
-	failedLog *placedLog   // it is because of this one, nil: not because of a log
-	acks      []pendingAck // acks[head:], ascending by end
+	failed    error         // if not nil, new acknowledgements fail at once
+	failedLog *partitionLog // the log that caused failed, or nil if no log did
+	acks      []pendingAck  // acks[head:] are pending, in ascending order of end
 	head      int
 	watchers  []Watcher
 
-	// telling says that a goroutine is telling others of the high watermark. It
-	// goes on until all that is covered has been told, so whoever moves the high
-	// watermark meanwhile (the acknowledged may append again, from within) leaves
-	// the telling to it. ready and notifying are its scratch, reused.
-	telling   bool
-	ready     []pendingAck
-	notifying []Watcher
+	// notifying is set while a goroutine delivers notifications. That goroutine continues until it has caught up with
+	// the high watermark. Others, including an Acker that appends again, only store the new value.
+	notifying bool
+	// Reused buffers of the notifying goroutine.
+	readyAcks     []pendingAck
+	readyWatchers []Watcher
 }
 
 type pendingAck struct {
@@ -37,8 +35,8 @@ type pendingAck struct {
 	token int
 }
 
-// add queues an acknowledgement, or gives it at once if hw has passed its end.
-func (w *waiting) add(hw *atomic.Int64, end int64, ack Acker, token int) {
+// add queues an acknowledgement, or delivers it at once if the high watermark has already reached end.
+func (w *waiters) add(hw *atomic.Int64, end int64, ack Acker, token int) {
 	w.mu.Lock()
 	if w.failed != nil {
 		err := w.failed
@@ -51,8 +49,7 @@ func (w *waiting) add(hw *atomic.Int64, end int64, ack Acker, token int) {
 		ack.Appended(token, nil)
 		return
 	}
-	// Two loops may append in one order and come here in the other, so the place is
-	// looked for from the end: almost always the last.
+	// Two event loops may append in one order and get here in the other. The right position is nearly always the last.
 	w.acks = append(w.acks, pendingAck{end, ack, token})
 	for i := len(w.acks) - 1; i > w.head && w.acks[i-1].end > end; i-- {
 		w.acks[i], w.acks[i-1] = w.acks[i-1], w.acks[i]
@@ -60,59 +57,82 @@ func (w *waiting) add(hw *atomic.Int64, end int64, ack Acker, token int) {
 	w.mu.Unlock()
 }
 
-// advanceHighWatermark moves the high watermark to offset, acknowledges what that
-// covers and wakes the watchers; it may leave those to a call that is under way.
-// Offsets that do not move it are ignored.
+// TimeOutAck ends the wait for the append with the given ack and token: ack receives ErrAckTimeout. It does nothing if
+// the outcome has been, or is being, delivered. The batch stays in the log, so that a retry by an idempotent producer is
+// recognized as a duplicate.
+func (p *Partition) TimeOutAck(ack Acker, token int) {
+	if p.waiters.remove(ack, token) {
+		ack.Appended(token, ErrAckTimeout)
+	}
+}
+
+// remove reports whether the acknowledgement was pending. It is cheap for the oldest ones, which time out first.
+func (w *waiters) remove(ack Acker, token int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	pending := w.acks[w.head:]
+	i := slices.IndexFunc(pending, func(a pendingAck) bool { return a.token == token && a.ack == ack })
+	if i < 0 {
+		return false
+	}
+	copy(pending[1:], pending[:i])
+	pending[0] = pendingAck{}
+	w.head++
+	w.compact()
+	return true
+}
+
+// advanceHighWatermark raises the high watermark to offset, acknowledges the appends below it and notifies the watchers.
+// If another call is already notifying, it leaves that work to the other call. A lower offset is ignored.
 func (p *Partition) advanceHighWatermark(offset int64) {
-	w := &p.waiting
+	w := &p.waiters
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if offset <= p.highWatermark.Load() {
 		return
 	}
 	p.highWatermark.Store(offset)
-	if w.telling {
+	if w.notifying {
 		return
 	}
-	w.telling = true
-	for told := int64(-1); told != p.highWatermark.Load(); {
-		told = p.highWatermark.Load()
-		w.collect(told)
+	w.notifying = true
+	for notified := int64(-1); notified != p.highWatermark.Load(); {
+		notified = p.highWatermark.Load()
+		w.collect(notified)
 		w.mu.Unlock()
-		w.tell(p)
+		w.notify(p)
 		w.mu.Lock()
 	}
-	w.telling = false
+	w.notifying = false
 }
 
-// collect moves what the high watermark covers, and every watcher, to the scratch.
-// Called with mu held.
-func (w *waiting) collect(highWatermark int64) {
+// collect moves the acknowledgements that are due to readyAcks and copies the watchers. The caller holds w.mu.
+func (w *waiters) collect(highWatermark int64) {
 	for w.head < len(w.acks) && w.acks[w.head].end <= highWatermark {
-		w.ready = append(w.ready, w.acks[w.head])
+		w.readyAcks = append(w.readyAcks, w.acks[w.head])
 		w.acks[w.head] = pendingAck{}
 		w.head++
 	}
 	w.compact()
-	w.notifying = append(w.notifying, w.watchers...)
+	w.readyWatchers = append(w.readyWatchers, w.watchers...)
 }
 
-// tell empties the scratch. Called by the telling goroutine, without mu.
-func (w *waiting) tell(p *Partition) {
-	for i := range w.ready {
-		w.ready[i].ack.Appended(w.ready[i].token, nil)
-		w.ready[i] = pendingAck{}
+// notify delivers the collected notifications. The caller must not hold w.mu.
+func (w *waiters) notify(p *Partition) {
+	for i := range w.readyAcks {
+		w.readyAcks[i].ack.Appended(w.readyAcks[i].token, nil)
+		w.readyAcks[i] = pendingAck{}
 	}
-	w.ready = w.ready[:0]
-	for i, x := range w.notifying {
+	w.readyAcks = w.readyAcks[:0]
+	for i, x := range w.readyWatchers {
 		x.Advanced(p)
-		w.notifying[i] = nil
+		w.readyWatchers[i] = nil
 	}
-	w.notifying = w.notifying[:0]
+	w.readyWatchers = w.readyWatchers[:0]
 }
 
-// compact gives the room of acknowledged entries back once they are the larger half.
-func (w *waiting) compact() {
+// compact reclaims the delivered entries of acks once they make up more than half of it.
+func (w *waiters) compact() {
 	switch {
 	case w.head == len(w.acks):
 		w.acks, w.head = w.acks[:0], 0
@@ -123,8 +143,8 @@ func (w *waiting) compact() {
 	}
 }
 
-// retire ends a log's part in the partition: another has taken its place, and what it failed with is over.
-func (w *waiting) retire(l *placedLog) {
+// retire records that l has been replaced. Its failures, past or future, no longer affect the partition.
+func (w *waiters) retire(l *partitionLog) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l.retired = true
@@ -133,12 +153,12 @@ func (w *waiting) retire(l *placedLog) {
 	}
 }
 
-// fail tells everybody who waits, now and later, that nothing more will be written.
+// fail fails all current and future acknowledgements and notifies the watchers.
 func (p *Partition) fail(err error) { p.failWith(nil, err) }
 
-// failWith is fail because of a log, unless another has taken its place; nil: whatever the log.
-func (p *Partition) failWith(l *placedLog, err error) {
-	w := &p.waiting
+// failWith is like fail for a failure of log l, and does nothing if l is retired. If l is nil, the failure is permanent.
+func (p *Partition) failWith(l *partitionLog, err error) {
+	w := &p.waiters
 	w.mu.Lock()
 	if l != nil && l.retired {
 		w.mu.Unlock()
@@ -159,17 +179,16 @@ func (p *Partition) failWith(l *placedLog, err error) {
 	}
 }
 
-// Watch adds a watcher until Unwatch. The caller looks once more at the high
-// watermark after it, so that no move is missed.
+// Watch adds a watcher. To avoid missing an advance, the caller must check the high watermark again afterwards.
 func (p *Partition) Watch(x Watcher) {
-	p.waiting.mu.Lock()
-	p.waiting.watchers = append(p.waiting.watchers, x)
-	p.waiting.mu.Unlock()
+	p.waiters.mu.Lock()
+	p.waiters.watchers = append(p.waiters.watchers, x)
+	p.waiters.mu.Unlock()
 }
 
-// Unwatch removes a watcher. A call of it may still be under way.
+// Unwatch removes a watcher. A call to its Advanced method may still be in progress.
 func (p *Partition) Unwatch(x Watcher) {
-	w := &p.waiting
+	w := &p.waiters
 	w.mu.Lock()
 	for i, y := range w.watchers {
 		if y == x {
@@ -183,9 +202,9 @@ func (p *Partition) Unwatch(x Watcher) {
 	w.mu.Unlock()
 }
 
-// Watched is the number of watchers, for metrics and tests.
+// Watched returns the number of watchers, for metrics and tests.
 func (p *Partition) Watched() int {
-	p.waiting.mu.Lock()
-	defer p.waiting.mu.Unlock()
-	return len(p.waiting.watchers)
+	p.waiters.mu.Lock()
+	defer p.waiters.mu.Unlock()
+	return len(p.waiters.watchers)
 }

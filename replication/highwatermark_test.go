@@ -35,7 +35,7 @@ func (f watcherFunc) Advanced(p *Partition) { f(p) }
 func TestAcknowledgementsComeWhenTheHighWatermarkCoversThem(t *testing.T) {
 	p, r := &Partition{}, &recorder{}
 	for i, end := range []int64{10, 20, 30} {
-		p.waiting.add(&p.highWatermark, end, r, i)
+		p.waiters.add(&p.highWatermark, end, r, i)
 	}
 	p.advanceHighWatermark(9)
 	if len(r.tokens) != 0 {
@@ -45,7 +45,7 @@ func TestAcknowledgementsComeWhenTheHighWatermarkCoversThem(t *testing.T) {
 	if !slices.Equal(r.tokens, []int{0, 1}) {
 		t.Fatalf("acknowledged %v at 20, want [0 1]", r.tokens)
 	}
-	p.waiting.add(&p.highWatermark, 15, r, 3) // came late: covered already
+	p.waiters.add(&p.highWatermark, 15, r, 3) // came late: covered already
 	if !slices.Equal(r.tokens, []int{0, 1, 3}) {
 		t.Fatalf("acknowledged %v, want [0 1 3]", r.tokens)
 	}
@@ -74,7 +74,7 @@ func TestEveryAppendIsAcknowledgedOnceAndInOrder(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
 				ends[next] = rapid.Int64Range(1, 500).Draw(t, "end")
-				p.waiting.add(&p.highWatermark, ends[next], r, next)
+				p.waiters.add(&p.highWatermark, ends[next], r, next)
 				next++
 			},
 			"advance": func(t *rapid.T) {
@@ -104,9 +104,9 @@ func TestAFailedLogAnswersEverybodyWhoWaits(t *testing.T) {
 	broken := errors.New("broken")
 	woken := 0
 	p.Watch(watcherFunc(func(*Partition) { woken++ }))
-	p.waiting.add(&p.highWatermark, 10, r, 0)
+	p.waiters.add(&p.highWatermark, 10, r, 0)
 	p.fail(broken)
-	p.waiting.add(&p.highWatermark, 20, r, 1)
+	p.waiters.add(&p.highWatermark, 20, r, 1)
 	if !errors.Is(r.errs[0], broken) || !errors.Is(r.errs[1], broken) {
 		t.Fatalf("errors %v, want both %v", r.errs, broken)
 	}
@@ -138,8 +138,8 @@ func (c *countingWatcher) Advanced(*Partition) { *c.calls++ }
 func TestAnAcknowledgementMayMoveTheHighWatermark(t *testing.T) {
 	p := &Partition{}
 	r := &recorder{}
-	p.waiting.add(&p.highWatermark, 1, ackerFunc(func(int, error) {
-		p.waiting.add(&p.highWatermark, 2, r, 7)
+	p.waiters.add(&p.highWatermark, 1, ackerFunc(func(int, error) {
+		p.waiters.add(&p.highWatermark, 2, r, 7)
 		p.advanceHighWatermark(2)
 	}), 0)
 	p.advanceHighWatermark(1)

@@ -10,12 +10,15 @@ import (
 	"millrace/segment/batch"
 )
 
-// Errors of the partition's role; the broker maps them to protocol codes.
+// Errors about the partition's role.
 var (
-	ErrNotLeader          = errors.New("not the leader")
+	ErrNotLeader          = errors.New("not the leader of the partition")
 	ErrFencedLeaderEpoch  = errors.New("fenced leader epoch")
 	ErrUnknownLeaderEpoch = errors.New("unknown leader epoch")
 )
+
+// ErrAckTimeout is passed to an Acker by TimeOutAck. The batch stays in the log and may still be committed.
+var ErrAckTimeout = errors.New("timed out waiting for the batch to be committed")
 
 // Isolation is the isolation level of a reader.
 type Isolation int8
@@ -26,37 +29,35 @@ const (
 	ReadCommitted   Isolation = 1
 )
 
-// Partition is one led partition.
+// Partition is this broker's replica of one partition.
 type Partition struct {
 	Topic   string
 	TopicID [16]byte
 	Index   int32
 
-	// log is replaced by a Swap, under appending; read by any goroutine.
-	log atomic.Pointer[placedLog]
+	log     atomic.Pointer[partitionLog] // replaced by a Swap, under appendMu
+	swapErr atomic.Pointer[error]        // set when a Swap has left the partition without a usable log
 
-	// appending is held for reading by appends, for a moment, and for writing while the log is replaced. After role,
-	// which nobody holds while waiting for it: loops take role too.
-	appending sync.RWMutex
-	broken    atomic.Pointer[error] // the log could neither be replaced nor kept
-	// moving keeps changes of the log start from a log that is being replaced. Before role.
-	moving sync.Mutex
+	// startMu keeps DeleteRecords from changing the start offset of a log that is being replaced.
+	startMu sync.Mutex
+	// appendMu is read-locked for each append, and write-locked while the log is replaced or a new epoch begins. An
+	// append therefore belongs to exactly one log and one leader epoch. Appends only ever try to lock it.
+	appendMu  sync.RWMutex
+	unblocked unblockWait
 
-	// role guards leaderEpoch and leads against a change while an append is
-	// under way: an append belongs to exactly one leader epoch.
-	role        sync.RWMutex
+	// roleMu guards leaderEpoch and isLeader. No other call is made while it is held.
+	roleMu      sync.RWMutex
 	leaderEpoch int32
-	leads       bool
+	isLeader    bool
 
-	// highWatermark is one past the last record that every in-sync replica has.
-	// Never goes back. Written under waiting.mu, read by any goroutine.
+	// highWatermark is the offset after the last record that every in-sync replica has. It never decreases. It is
+	// written under waiters.mu and read by any goroutine.
 	highWatermark atomic.Int64
-
-	waiting waiting
+	waiters       waiters
 }
 
-// Open opens (or creates and recovers) the log of a partition in dir. The
-// partition leads nothing until BecomeLeader. Blocking: it may scan the log's tail.
+// Open creates or recovers the log of a partition in dir. The partition accepts no appends until BecomeLeader is
+// called. Open may scan the end of the log.
 func Open(dir *segment.Dir, topic string, id [16]byte, index int32, cfg segment.LogConfig) (*Partition, error) {
 	p := &Partition{Topic: topic, TopicID: id, Index: index}
 	l, err := p.openLog(dir, cfg)
@@ -64,23 +65,23 @@ func Open(dir *segment.Dir, topic string, id [16]byte, index int32, cfg segment.
 		return nil, err
 	}
 	p.log.Store(l)
-	p.advanceHighWatermark(l.DurableOffset())
+	p.onDurable(l.DurableOffset())
 	return p, nil
 }
 
-// placedLog is a log of the partition, in one log dir.
-type placedLog struct {
+// partitionLog is the partition's log in one log dir.
+type partitionLog struct {
 	*segment.Log
-	retired bool // another one has taken its place. Under waiting.mu
+	retired bool // another log has replaced it; guarded by waiters.mu
 }
 
-// openLog opens the partition's log in dir without making it the one that is used. Blocking.
-func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*placedLog, error) {
-	l := &placedLog{}
+// openLog opens the partition's log in dir, but does not make it the current one.
+func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partitionLog, error) {
+	l := &partitionLog{}
 	log, err := dir.OpenLog(p.Topic, p.Index, segment.LogOptions{
 		TopicID:   p.TopicID,
 		Config:    cfg,
-		OnDurable: p.advanceHighWatermark,
+		OnDurable: p.onDurable,
 		OnFailed:  func(err error) { p.failWith(l, err) },
 	})
 	if err != nil {
@@ -90,66 +91,19 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*placedLog
 	return l, nil
 }
 
-// BecomeLeader starts leading in the given epoch. The epoch is on disk when it
-// returns. Calling it again with the same epoch changes nothing.
-func (p *Partition) BecomeLeader(epoch int32) error {
-	p.role.Lock()
-	defer p.role.Unlock()
-	if p.leads && p.leaderEpoch == epoch {
-		return nil
-	}
-	if log := p.Log(); epoch > log.LeaderEpoch() {
-		if err := log.AssignLeaderEpoch(epoch); err != nil {
-			return fmt.Errorf("lead %s-%d in epoch %d: %w", p.Topic, p.Index, epoch, err)
-		}
-	}
-	p.leaderEpoch, p.leads = epoch, true
-	return nil
-}
-
-// LeaderEpoch is the epoch this replica leads in.
-func (p *Partition) LeaderEpoch() int32 {
-	p.role.RLock()
-	defer p.role.RUnlock()
-	return p.leaderEpoch
-}
-
-// CheckLeaderEpoch compares the epoch a client knows with the current one
-// (KIP-320). -1 means that the client did not say.
-func (p *Partition) CheckLeaderEpoch(known int32) error {
-	p.role.RLock()
-	defer p.role.RUnlock()
-	switch {
-	case !p.leads:
-		return ErrNotLeader
-	case known < 0 || known == p.leaderEpoch:
-		return nil
-	case known < p.leaderEpoch:
-		return ErrFencedLeaderEpoch
-	default:
-		return ErrUnknownLeaderEpoch
-	}
-}
-
-// HighWatermark is one past the last record a consumer may see.
-func (p *Partition) HighWatermark() int64 { return p.highWatermark.Load() }
-
-// LastStableOffset is one past the last record a read_committed consumer may
-// see. No transaction can be open yet, so it is the high watermark.
-func (p *Partition) LastStableOffset() int64 { return p.highWatermark.Load() }
-
-// LogStartOffset is the first offset that may be read.
-func (p *Partition) LogStartOffset() int64 { return p.Log().LogStartOffset() }
-
-// LogEndOffset is one past the last appended record.
-func (p *Partition) LogEndOffset() int64 { return p.Log().LogEndOffset() }
-
-// Log is the log under the partition, for look-ups that need no role:
-// timestamps, epochs, sizes, producers. It may be replaced by one in another log dir at
-// any time, and answers segment.ErrClosed some time after that.
+// Log returns the partition's current log, for queries that do not depend on the role: timestamps, epochs, sizes and
+// producers. A Swap may replace the log at any time; the old one returns segment.ErrClosed soon afterwards.
 func (p *Partition) Log() *segment.Log { return p.log.Load().Log }
 
-// readBound is the offset a reader of the given isolation may not reach.
+// Err returns the reason why the partition can no longer be written, or nil.
+func (p *Partition) Err() error {
+	if err := p.swapErr.Load(); err != nil {
+		return *err
+	}
+	return p.Log().Err()
+}
+
+// readBound returns the first offset that a reader with the given isolation level may not see.
 func (p *Partition) readBound(iso Isolation) int64 {
 	if iso == ReadCommitted {
 		return p.LastStableOffset()
@@ -157,11 +111,10 @@ func (p *Partition) readBound(iso Isolation) int64 {
 	return p.HighWatermark()
 }
 
-// Read appends to dst the ranges of batches from the one that holds offset on, at
-// most maxBytes, up to what iso allows. An offset between that bound and the log
-// end gives no ranges and no error: the reader waits. With block false it answers
-// segment.ErrWouldBlock instead of waiting for the disk. The caller releases the
-// ranges, also those in dst when an error comes back.
+// Read appends to dst the byte ranges of the batches from the one that contains offset onwards, limited by maxBytes and
+// the isolation level. An offset between that limit and the log end offset yields no ranges and no error. If block is
+// false, Read returns segment.ErrWouldBlock instead of waiting for the disk. The caller must release the returned
+// ranges, even after an error.
 func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Isolation, minOne, block bool) ([]segment.Range, error) {
 	bound := p.readBound(iso)
 	for {
@@ -173,7 +126,7 @@ func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Is
 			return dst, nil
 		}
 		out, err := log.ReadForConsumer(dst, offset, maxBytes, bound, minOne, block)
-		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // replaced meanwhile
+		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // a Swap has replaced the log
 			dst = out
 			continue
 		}
@@ -181,8 +134,8 @@ func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Is
 	}
 }
 
-// Aborted appends the aborted transactions that a read_committed reader must know of for the Read that follows with the same
-// offset, maxBytes and block. There is nothing to know where that finds nothing.
+// Aborted appends to dst the aborted transactions that a read_committed consumer needs for the Read with the same
+// offset, maxBytes and block.
 func (p *Partition) Aborted(dst []segment.AbortedTxn, offset int64, maxBytes int, block bool) ([]segment.AbortedTxn, error) {
 	if offset >= p.LastStableOffset() {
 		return dst, nil
@@ -190,23 +143,23 @@ func (p *Partition) Aborted(dst []segment.AbortedTxn, offset int64, maxBytes int
 	for {
 		log := p.Log()
 		out, err := log.Aborted(dst, offset, maxBytes, block)
-		if log == p.Log() { // else replaced meanwhile, perhaps with its files gone
+		if log == p.Log() { // otherwise a Swap has replaced the log, and its files may be gone
 			return out, err
 		}
 	}
 }
 
-// ReadAll calls f with each batch from log start to the high watermark. Blocking.
+// ReadAll calls f with each batch from the log start offset to the high watermark. It waits for the disk.
 func (p *Partition) ReadAll(f func(batch.Batch) error) error {
 	log := p.Log()
 	return log.ReadBatches(log.LogStartOffset(), p.HighWatermark(), f)
 }
 
-// DeleteRecords moves the log start to offset (-1: the high watermark) and returns
-// the new log start. It is durable when it returns. Blocking.
+// DeleteRecords advances the log start offset to offset, or to the high watermark if offset is -1. It returns the new
+// log start offset once that is durable.
 func (p *Partition) DeleteRecords(offset int64) (int64, error) {
-	p.moving.Lock()
-	defer p.moving.Unlock()
+	p.startMu.Lock()
+	defer p.startMu.Unlock()
 	log, hw := p.Log(), p.HighWatermark()
 	if offset == -1 {
 		offset = hw
@@ -217,25 +170,25 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if err := log.AdvanceStartOffset(offset); err != nil {
 		return -1, fmt.Errorf("delete records of %s-%d before %d: %w", p.Topic, p.Index, offset, err)
 	}
-	return log.LogStartOffset(), nil
+	return p.Offsets().LogStart, nil
 }
 
-// Delete ends partitions: waiters are told, the logs are renamed aside and removed. It gives an error, or nil, for each.
+// Delete fails the waiters of the partitions and deletes their logs. It returns one error, or nil, for each partition.
 func Delete(ps []*Partition) []error {
 	logs := make([]*segment.Log, len(ps))
 	for i, p := range ps {
-		logs[i] = p.end()
+		logs[i] = p.stop()
 	}
 	return segment.DeleteLogs(logs)
 }
 
-// end has the partition take nothing more, and gives its log.
-func (p *Partition) end() *segment.Log {
-	p.role.Lock()
-	p.leads = false
-	p.role.Unlock()
+// stop gives up leadership, waits for appends and any Swap to end, and returns the log.
+func (p *Partition) stop() *segment.Log {
+	p.roleMu.Lock()
+	p.isLeader = false
+	p.roleMu.Unlock()
 	p.fail(ErrNotLeader)
-	p.appending.Lock()
-	defer p.appending.Unlock()
+	p.appendMu.Lock()
+	defer p.appendMu.Unlock()
 	return p.Log()
 }
