@@ -119,6 +119,9 @@ func (f *file) Unreadable() { f.unreadable.Store(true) }
 // Load brings n bytes at off into the page cache. It waits for the disk, and returns only I/O errors.
 func (f *file) Load(off int64, n int) error { return f.cache.loader.Load(f, off, n, f.stable.Load()) }
 
+// Device identifies the log dir of a file that is open for reading.
+func (f *file) Device() any { return f.cache }
+
 // WithFd calls use with the descriptor, unless the file is closed. The caller needs no reference.
 func (f *file) WithFd(use func(fd int)) {
 	if f.tryRetain() {

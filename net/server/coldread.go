@@ -2,6 +2,8 @@ package server
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +23,8 @@ type File interface {
 	// Unreadable reports that a range promised in a response could not be read from disk. The client will retry the
 	// same fetch, and should then get a shorter range.
 	Unreadable()
+	// Device returns a comparable value that identifies the disk of the file. Each disk gets its own reader goroutines.
+	Device() any
 }
 
 // file returns the part's File, or nil if the range is sent without checking the page cache.
@@ -33,6 +37,35 @@ func (p *Part) file() File {
 func (p *Part) reportDiskError(err error) {
 	if f := p.file(); f != nil && errors.Is(err, errDisk) {
 		f.Unreadable()
+	}
+}
+
+// readerPools holds the readers of each disk, so that a hung disk cannot occupy the readers of another.
+type readerPools struct {
+	size int // goroutines in each pool
+
+	mu    sync.Mutex
+	pools map[any]*readers // by File.Device
+}
+
+// of returns the pool for a file's disk, starting it if necessary.
+func (p *readerPools) of(f File) *readers {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	device := f.Device()
+	if p.pools[device] == nil {
+		p.pools[device] = startReaders(p.size)
+	}
+	return p.pools[device]
+}
+
+// close closes all pools. The event loops must have stopped.
+func (p *readerPools) close() {
+	p.mu.Lock()
+	pools := slices.Collect(maps.Values(p.pools))
+	p.mu.Unlock()
+	for _, pool := range pools {
+		pool.close()
 	}
 }
 
@@ -167,7 +200,7 @@ func (l *loop) readCold(c *Conn, r *Request, i, sent, n int) {
 	}
 	c.warm.reading, c.warm.next = true, sent+n
 	l.n.coldReads.Add(1)
-	l.s.readers.submit(coldRead{c: c, f: p.file(), off: p.Off + int64(sent), n: n})
+	l.s.readers.of(p.file()).submit(coldRead{c: c, f: p.file(), off: p.Off + int64(sent), n: n})
 	if c.cold == nil {
 		c.cold = new(coldStreams)
 	}

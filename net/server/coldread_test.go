@@ -97,3 +97,32 @@ func TestAFileIsToldWhatTheDiskCannotRead(t *testing.T) {
 		eventually(t, "references are released", h.released)
 	}
 }
+
+// twoDisks serves requests with a negative correlation ID from the first file and all others from the second.
+type twoDisks struct{ first, second *rangeServer }
+
+func (h twoDisks) Begin(r *Request) {
+	if r.Header.CorrelationID < 0 {
+		h.first.Begin(r)
+	} else {
+		h.second.Begin(r)
+	}
+}
+
+func TestAHungDiskDoesNotDelayColdReadsFromAnother(t *testing.T) {
+	hung, healthy := coldServer(t, 1<<20), coldServer(t, 1<<20)
+	hung.enter, hung.gate = make(chan struct{}, 1024), make(chan struct{})
+	s := startServer(t, Options{Handler: twoDisks{hung, healthy}, Loops: 1})
+	defer close(hung.gate)
+	for range 2 * DefaultReaders {
+		dial(t, s).send(rangeRequest(-1, 0, 1<<20))
+	}
+	eventually(t, "all readers of the hung disk wait", func() bool { return hung.loads.Load() == DefaultReaders })
+	c := dial(t, s)
+	c.send(rangeRequest(1, 0, 1<<20))
+	_, b, err := c.receive()
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkPattern(t, b, 0)
+}

@@ -105,6 +105,8 @@ func (r *rangeRef) Load(off int64, n int) error {
 	}
 }
 
+func (r *rangeRef) Device() any { return r.h }
+
 func (r *rangeRef) Unreadable() { r.h.unreadable.Add(1) }
 
 func (h *rangeServer) ref() Ref {

@@ -107,3 +107,10 @@ func (l *loop) resumeMemoryWaiters() {
 func (l *loop) canResumeWaiters() bool {
 	return len(l.memoryWaiters) > 0 && l.s.inputBytes.Load() < l.s.inputLow()
 }
+
+// InputShort reports whether unanswered requests hold more than half of the memory that the process allows them. Any
+// goroutine may call it.
+func (c *Conn) InputShort() bool {
+	s := c.loop.s
+	return s.inputBytes.Load() > s.o.MaxInputBytes/2
+}

@@ -25,7 +25,7 @@ type Options struct {
 	Logger    *slog.Logger   // default slog.Default()
 	Loops     int            // event loops; default GOMAXPROCS; at most MaxLoops
 	Wakeups   *WakeupBatcher // lets goroutines that answer many requests batch wakeups; may be nil
-	Readers   int            // goroutines that load file ranges into the page cache; default DefaultReaders
+	Readers   int            // goroutines per disk that load file ranges into the page cache; default DefaultReaders
 
 	MaxFrameBytes   int // socket.request.max.bytes; default 100 MiB
 	MaxControlBytes int // the limit for requests other than Produce; default 16 MiB

@@ -57,7 +57,7 @@ func (l *loop) readAhead(c *Conn, p *Part, sent int) {
 		until = min(until, p.Off+int64(p.Len))
 	}
 	for at = max(at, t.asked); at < until; at += aheadBlock {
-		if !l.prober.has(p.Fd, at, aheadBlock) && !l.s.readers.prefetch(f, at, aheadBlock) {
+		if !l.prober.has(p.Fd, at, aheadBlock) && !l.s.readers.of(f).prefetch(f, at, aheadBlock) {
 			return
 		}
 		t.asked = at + aheadBlock
@@ -70,7 +70,7 @@ func (l *loop) readParts(c *Conn, r *Request, i int) {
 	for k := max(s.parts, i+1); k < min(len(r.parts), i+1+aheadParts); k++ {
 		p := &r.parts[k]
 		n := min(p.Len, int(blockAfter(p.Off)-p.Off))
-		if f := p.file(); f != nil && p.Fd != 0 && !l.prober.has(p.Fd, p.Off, n) && !l.s.readers.prefetch(f, p.Off, n) {
+		if f := p.file(); f != nil && p.Fd != 0 && !l.prober.has(p.Fd, p.Off, n) && !l.s.readers.of(f).prefetch(f, p.Off, n) {
 			return
 		}
 		s.parts = k + 1

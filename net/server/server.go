@@ -24,7 +24,7 @@ type Server struct {
 	loops     []*loop
 	listeners []*Listener
 	writable  *writable
-	readers   *readers
+	readers   *readerPools
 	limits    limits
 
 	stopping   atomic.Bool  // gnet is being stopped
@@ -66,7 +66,7 @@ func Start(o Options) (*Server, error) {
 		s.closeListeners()
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	s.readers = startReaders(o.Readers)
+	s.readers = &readerPools{size: o.Readers, pools: map[any]*readers{}}
 	if err := s.startLoops(); err != nil {
 		s.closeListeners()
 		s.stopAll()
