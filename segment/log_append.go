@@ -54,7 +54,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
-	dup, err := l.producers.Check(b)
+	dup, err := l.checkProducer(b)
 	if err != nil {
 		return info, next, err
 	}

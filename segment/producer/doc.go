@@ -1,26 +1,25 @@
-// Package producer is what one log knows about the producers that write to it:
-// sequence numbers, so that a retried batch is recognised instead of appended
-// twice, and open transactions. It is Kafka's ProducerStateManager.
+// Package producer tracks the producers that write to one log: their sequence numbers, so that a retried batch is not
+// appended twice, and their open transactions. It corresponds to Kafka's ProducerStateManager.
 //
-// A State belongs to one log, and the holder of the log's mutex is the only one
-// to touch it: there is no lock inside. It is a function of the log's batches:
-// replaying them gives the same state, except that expiry goes by the clock.
+// A State has no lock of its own; the mutex of its log guards it. Replaying the log's batches rebuilds the same state,
+// except that expiry depends on the clock.
 //
-// The rules, for batches with a producer id:
+// The rules for batches with a producer ID are:
 //
-//   - The last 5 batches of a producer are remembered. A batch with the same
-//     epoch and the same first and last sequence as one of them is a duplicate.
-//   - Otherwise its first sequence must follow the last one (0 follows 2^31-1),
-//     or it is out of order: gaps, half-overlaps and the 6th-last batch alike.
-//   - A producer that is not known may start anywhere: its state may have expired.
-//   - A higher epoch starts at sequence 0; a lower one is refused.
+//   - The last 5 batches of each producer are remembered. A batch with the same epoch and the same first and last
+//     sequence as one of them is a duplicate.
+//   - Any other batch must continue the sequence (0 follows 2^31-1). Gaps, partial overlaps and retries of older
+//     batches are out of order.
+//   - An unknown producer may start at any sequence, because its state may have expired. There are two exceptions: a
+//     log that has never held a record requires sequence 0 (CheckFirst), and a batch that was refused for a transient
+//     reason must be retried first (Expect).
+//   - A higher epoch must start at sequence 0. A lower epoch is refused.
 //
 // # Snapshot
 //
-// A snapshot is Kafka's file, version 1, big-endian, followed by a section of our
-// own that Kafka does not look at. The CRC-32C covers everything after itself, the
-// section included, which is what Kafka checks, too: kafka-dump-log and an Apache
-// broker read our files, and we read theirs, where the section is missing.
+// A snapshot is Kafka's version 1 file, big-endian, followed by a Millrace section that Kafka ignores. The CRC-32C
+// covers everything after itself, including that section, just as Kafka computes it. Kafka and kafka-dump-log can
+// therefore read Millrace's snapshots, and Millrace can read Kafka's.
 //
 //	version int16 (1) | crc uint32 | count int32 | count x
 //	    producerID int64 | epoch int16 | lastSequence int32 | lastOffset int64 |
@@ -29,9 +28,7 @@
 //	    lastAppendMs int64 | older int8 (0 to 4) | older x, oldest first
 //	        lastSequence int32 | lastOffset int64 | offsetDelta int32 | timestamp int64
 //
-// Kafka keeps only the newest batch of each producer across a restart, and after
-// it refuses a retry of an older one with OUT_OF_ORDER_SEQUENCE_NUMBER. The
-// section keeps all five. It also has the time of the last append by the broker's
-// clock, which decides on expiry: record timestamps are the client's, and a
-// producer that writes old data would be forgotten at once.
+// Kafka keeps only the newest batch of each producer across a restart, and then refuses the retry of an older batch
+// with OUT_OF_ORDER_SEQUENCE_NUMBER. The Millrace section keeps all five. It also stores the broker's time of the last
+// append, which decides expiry. Record timestamps would not do: a producer that writes old data would expire at once.
 package producer

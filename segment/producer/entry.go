@@ -2,7 +2,7 @@ package producer
 
 import "math"
 
-// Window is how many batches of a producer are remembered. It bounds
+// Window is the number of recent batches that are remembered for each producer. It is the upper limit for
 // max.in.flight.requests.per.connection of idempotent clients.
 const Window = 5
 
@@ -13,8 +13,7 @@ type Entry struct {
 	TimestampMs                int64 // the batch's max timestamp
 }
 
-// newEntry is the batch that ends with lastSequence at lastOffset and has
-// offsetDelta+1 offsets.
+// newEntry returns the entry of a batch that ends with lastSequence at lastOffset and spans offsetDelta+1 offsets.
 func newEntry(lastSequence int32, lastOffset int64, offsetDelta int32, timestampMs int64) Entry {
 	return Entry{
 		BaseSequence: decrementSequence(lastSequence, offsetDelta),
@@ -35,7 +34,7 @@ func decrementSequence(seq, n int32) int32 {
 	return seq - n
 }
 
-// producer is what is known about one producer id.
+// producer is the state of one producer ID.
 type producer struct {
 	id               int64
 	epoch            int16
@@ -50,7 +49,7 @@ type producer struct {
 	prev, next *producer
 }
 
-// lastSequence is -1 if no batch of this epoch is remembered.
+// lastSequence returns -1 if no batch of the current epoch is remembered.
 func (p *producer) lastSequence() int32 {
 	if p.n == 0 {
 		return -1
@@ -67,8 +66,9 @@ func (p *producer) find(baseSequence, lastSequence int32) *Entry {
 	return nil
 }
 
-// add remembers a batch. One whose sequence goes back was taken when nothing was known of the producer, its records being deleted, and it
-// had begun anew. A start finds those before it as well: what comes next may look like one of them, and is not.
+// add remembers a batch. A sequence can go backwards during replay: the producer's state had been dropped with its
+// records, and the producer then started over. The older entries are discarded in that case, because new batches could
+// be mistaken for duplicates of them.
 func (p *producer) add(e Entry) {
 	if last := p.lastSequence(); e.BaseSequence <= last && last < math.MaxInt32 {
 		p.n = 0

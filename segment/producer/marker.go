@@ -6,8 +6,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// marker is the end of a transaction, as the single record of a control batch
-// says it.
+// marker is a transaction marker, the single record of a control batch.
 type marker struct {
 	aborted          bool
 	coordinatorEpoch int32
@@ -19,8 +18,8 @@ const (
 	controlCommit = 1
 )
 
-// parseMarker reads the marker of a control batch; false if it holds another kind
-// of control record or is damaged. The record is
+// parseMarker reads the marker of a control batch. It returns false if the batch holds another kind of control record or
+// is corrupt. The record's layout is
 //
 //	length | attributes int8 | timestamp delta | offset delta |
 //	key length | key: version int16, type int16 |
@@ -48,8 +47,7 @@ func parseMarker(b batch.Batch) (marker, bool) {
 	return marker{kind == controlAbort, int32(binary.BigEndian.Uint32(value[2:]))}, true
 }
 
-// recordReader takes fields from the front; after a field that is not there it
-// gives nothing more.
+// recordReader reads fields from the front of b. After a missing field it returns only zero values.
 type recordReader struct{ b []byte }
 
 func (r *recordReader) varint() int64 {

@@ -11,8 +11,8 @@ import (
 	"slices"
 )
 
-// ErrCorrupt means that a snapshot is damaged: rebuild the state from an older
-// one or from the start of the log. It comes wrapped with the file and the reason.
+// ErrCorrupt means that a snapshot is corrupt. The caller should rebuild the state from an older snapshot or from the
+// start of the log.
 var ErrCorrupt = errors.New("corrupt producer snapshot")
 
 const (
@@ -34,12 +34,12 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// SnapshotBytes is the least that a snapshot of the state takes: with one batch of each producer.
+// SnapshotBytes returns the minimum size of a snapshot of the state, which assumes one batch for each producer.
 func (s *State) SnapshotBytes() int {
 	return snapshotHeader + sectionHeader + len(s.producers)*(snapshotProducer+sectionProducer)
 }
 
-// AppendSnapshot appends the state in the format of the package's documentation.
+// AppendSnapshot appends a snapshot of the state to dst. The package comment describes the format.
 func (s *State) AppendSnapshot(dst []byte) []byte {
 	be := binary.BigEndian
 	start, olderBatches := len(dst), 0
@@ -82,9 +82,8 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	return dst
 }
 
-// WriteSnapshot writes the state to path by way of a temporary file. When it
-// returns nil the snapshot and its directory entry are on the disk; on error path
-// is what it was before.
+// WriteSnapshot atomically replaces the file at path with a snapshot of the state. When it returns nil, the file and
+// its directory entry are durable.
 func (s *State) WriteSnapshot(path string) error {
 	if err := writeDurable(path, s.AppendSnapshot(nil)); err != nil {
 		return fmt.Errorf("write producer snapshot %s: %w", path, err)
@@ -123,8 +122,8 @@ func writeDurable(path string, b []byte) error {
 	return d.Sync()
 }
 
-// ReadSnapshot replaces the state by the one in path. On error (ErrCorrupt if the
-// file is damaged) the state is unchanged.
+// ReadSnapshot replaces the state with the snapshot at path. After an error, which is ErrCorrupt if the file is
+// corrupt, the state is unchanged.
 func (s *State) ReadSnapshot(path string) error {
 	fi, err := os.Stat(path)
 	if err != nil {
@@ -143,8 +142,7 @@ func (s *State) ReadSnapshot(path string) error {
 	return nil
 }
 
-// DecodeSnapshot replaces the state by the one in b, or leaves it unchanged and
-// returns ErrCorrupt.
+// DecodeSnapshot replaces the state with the snapshot in b, or leaves it unchanged and returns ErrCorrupt.
 func (s *State) DecodeSnapshot(b []byte) error {
 	be := binary.BigEndian
 	if len(b) < snapshotHeader {
@@ -154,7 +152,7 @@ func (s *State) DecodeSnapshot(b []byte) error {
 		return fmt.Errorf("%w: version %d", ErrCorrupt, v)
 	}
 	if want, got := be.Uint32(b[snapshotCRCPos:]), crc32.Checksum(b[snapshotCountPos:], castagnoli); want != got {
-		return fmt.Errorf("%w: CRC %#x, %#x computed", ErrCorrupt, want, got)
+		return fmt.Errorf("%w: stored CRC %#x, computed CRC %#x", ErrCorrupt, want, got)
 	}
 	count := int64(int32(be.Uint32(b[snapshotCountPos:])))
 	rest := b[snapshotHeader:]
@@ -169,7 +167,7 @@ func (s *State) DecodeSnapshot(b []byte) error {
 			return err
 		}
 		if seen[p.id] != nil {
-			return fmt.Errorf("%w: producer %d twice", ErrCorrupt, p.id)
+			return fmt.Errorf("%w: producer %d appears twice", ErrCorrupt, p.id)
 		}
 		list[i], seen[p.id] = p, p
 	}
@@ -212,8 +210,8 @@ func decodeBatch(lastSequence uint32, lastOffset uint64, offsetDelta uint32, tim
 	return newEntry(seq, offset, delta, timestampMs), nil
 }
 
-// decodeSection adds what our own section knows. Without one, or with one of a
-// later version, what Kafka's part says has to do.
+// decodeSection adds the contents of the Millrace section to list. A missing section, or one of a later version, is
+// ignored.
 func decodeSection(b []byte, list []*producer) error {
 	be := binary.BigEndian
 	if len(b) < sectionHeader || string(b[:len(sectionMagic)]) != sectionMagic ||
@@ -247,7 +245,7 @@ func decodeSection(b []byte, list []*producer) error {
 	return nil
 }
 
-// replace makes list the state, in order of the last append.
+// replace makes list the state, ordered by the time of the last append.
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
 	s.producers, s.oldest, s.newest, s.open = byID, nil, nil, nil

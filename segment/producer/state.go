@@ -9,36 +9,31 @@ import (
 	"millrace/segment/batch"
 )
 
-// Why a batch is refused. They come wrapped with the numbers.
+// Reasons for refusing a batch. Check wraps them with the producer ID, epochs and sequences involved.
 var (
-	// ErrOutOfOrderSequence: OUT_OF_ORDER_SEQUENCE_NUMBER.
+	// ErrOutOfOrderSequence means that a batch neither follows nor repeats the producer's previous batches.
 	ErrOutOfOrderSequence = errors.New("out of order sequence")
-	// ErrInvalidProducerEpoch: INVALID_PRODUCER_EPOCH.
+	// ErrInvalidProducerEpoch means that the producer has been fenced by a newer epoch.
 	ErrInvalidProducerEpoch = errors.New("invalid producer epoch")
-	// ErrInvalidTxnState: INVALID_TXN_STATE, a plain batch inside the producer's own
-	// open transaction.
+	// ErrInvalidTxnState means that a non-transactional batch arrived while the producer has an open transaction.
 	ErrInvalidTxnState = errors.New("invalid transaction state")
-	// ErrCoordinatorFenced: TRANSACTION_COORDINATOR_FENCED, a marker of a transaction
-	// coordinator that has been replaced.
+	// ErrCoordinatorFenced means that a marker came from a transaction coordinator that has been replaced.
 	ErrCoordinatorFenced = errors.New("transaction coordinator fenced")
 )
 
-// maxProducers bounds the state of one log, because producer ids are the clients'
-// to make up: about 30 MB. Above it the one that has been silent longest is
-// forgotten, as if it had expired.
+// maxProducers limits the state of one log to about 30 MB, because clients can invent producer IDs. Beyond the limit,
+// the least recently active producer is evicted as if it had expired.
 const maxProducers = 100_000
 
-// State is the producers of one log.
+// State is the producer state of one log.
 type State struct {
 	expirationMs int64
 	producers    map[int64]*producer
-	// oldest and newest are the ends of the list of producers in order of their
-	// last append.
+	// oldest and newest are the ends of the list of producers, which is ordered by the time of the last append.
 	oldest, newest *producer
-	// open has the open transactions in order of their first offset, which is the
-	// order in which they were opened.
+	// open holds the open transactions in order of their first offset.
 	open []openTxn
-	// expected has the next batch of producers that are not known, where that is known: see Expect.
+	// expected holds the first sequence that is required from unknown producers. See Expect.
 	expected map[int64]expected
 }
 
@@ -48,7 +43,7 @@ type expected struct {
 	atMs     int64
 }
 
-// maxExpected bounds them: with more, all are forgotten.
+// maxExpected limits the size of State.expected. When the limit is reached, all entries are dropped.
 const maxExpected = 10_000
 
 type openTxn struct{ firstOffset, producerID int64 }
@@ -71,22 +66,20 @@ type CompletedTxn struct {
 	Aborted     bool
 }
 
-// New makes an empty state. A producer that has appended nothing for
-// expirationMs milliseconds and has no open transaction is forgotten by Expire.
+// New returns an empty State. Expire removes producers that have been idle for expirationMs milliseconds and have no
+// open transaction.
 func New(expirationMs int64) *State {
 	return &State{expirationMs: expirationMs, producers: make(map[int64]*producer)}
 }
 
-// SetExpiration changes after how many milliseconds of silence Expire forgets a
-// producer.
+// SetExpiration changes the idle time after which Expire removes a producer.
 func (s *State) SetExpiration(ms int64) { s.expirationMs = ms }
 
-// Len is the number of producers.
+// Len returns the number of producers.
 func (s *State) Len() int { return len(s.producers) }
 
-// Check decides about a validated batch before it is appended, and changes
-// nothing. dup is the remembered batch that b repeats; it is valid until the next
-// Update. A batch without producer id always passes.
+// Check decides whether a validated batch may be appended, without changing the state. If b is a retry, dup describes
+// the original batch and is valid until the next Update. A batch without a producer ID always passes.
 func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 	id := b.ProducerID()
 	if id < 0 {
@@ -95,7 +88,8 @@ func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 	p := s.producers[id]
 	if p == nil {
 		if e, ok := s.expected[id]; ok && !b.IsControl() && e.epoch == b.ProducerEpoch() && e.sequence != b.BaseSequence() {
-			return nil, fmt.Errorf("%w: producer %d: sequence %d, and %d found no room before it", ErrOutOfOrderSequence, id, b.BaseSequence(), e.sequence)
+			return nil, fmt.Errorf("%w: producer %d: sequence %d, but sequence %d must be retried first",
+				ErrOutOfOrderSequence, id, b.BaseSequence(), e.sequence)
 		}
 		return nil, nil
 	}
@@ -113,14 +107,26 @@ func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 		return nil, err
 	}
 	if p.txnFirstOffset >= 0 && !b.IsTransactional() {
-		return nil, fmt.Errorf("%w: producer %d: plain batch in the transaction open since offset %d",
+		return nil, fmt.Errorf("%w: producer %d: non-transactional batch in the transaction open since offset %d",
 			ErrInvalidTxnState, id, p.txnFirstOffset)
 	}
 	return nil, nil
 }
 
-// Expect notes that b, which passed Check, could not be appended for want of room and will come again. A producer that is not
-// known may begin with any sequence, and what it has sent behind that batch must not be taken for its first.
+// CheckFirst is an additional check for a log that has never held a record. No producer state can have expired or been
+// deleted there, so a first sequence above 0 means that b has overtaken an earlier batch. Appending b would make the
+// retry of that batch fail for good. Kafka has the same rule from version 4.5 (KAFKA-15591).
+func CheckFirst(b batch.Batch) error {
+	if b.ProducerID() < 0 || b.IsControl() || b.BaseSequence() <= 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: producer %d: sequence %d on a partition that was never written, expected 0",
+		ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence())
+}
+
+// Expect records that b passed Check but could not be appended for a transient reason, so that the producer will retry
+// it. An unknown producer may otherwise start at any sequence, and a batch that it has pipelined behind b would be
+// taken for its first.
 func (s *State) Expect(b batch.Batch, nowMs int64) {
 	id := b.ProducerID()
 	if id < 0 || b.IsControl() || s.producers[id] != nil {
@@ -162,9 +168,8 @@ func (p *producer) checkMarker(b batch.Batch) error {
 	return nil
 }
 
-// Update takes in a batch that was appended at baseOffset, or is replayed from
-// the log: nothing is refused. nowMs is the broker's clock. A marker that ends a
-// transaction gives ok and the transaction.
+// Update applies a batch that was appended at baseOffset or is being replayed from the log. It refuses nothing. nowMs
+// is the broker's clock. If b is a marker that ends a transaction, Update returns that transaction and true.
 func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTxn, ok bool) {
 	id := b.ProducerID()
 	if id < 0 {
@@ -210,7 +215,7 @@ func (s *State) closeTxn(p *producer) {
 	p.txnFirstOffset = -1
 }
 
-// touch returns the producer, made if need be, as the one that appended last.
+// touch returns the producer, creating it if necessary, and marks it as the most recently active.
 func (s *State) touch(id int64, epoch int16, nowMs int64) *producer {
 	p := s.producers[id]
 	if p == nil {
@@ -258,8 +263,7 @@ func (s *State) forget(p *producer) {
 	delete(s.producers, p.id)
 }
 
-// forgetOldest forgets the producer that has been silent longest among those
-// without open transaction.
+// forgetOldest evicts the least recently active producer that has no open transaction.
 func (s *State) forgetOldest() {
 	for p := s.oldest; p != nil; p = p.next {
 		if p.txnFirstOffset < 0 {
@@ -269,9 +273,8 @@ func (s *State) forgetOldest() {
 	}
 }
 
-// Expire forgets the producers that have appended nothing for the expiration
-// time. One with an open transaction stays. It looks at no more producers than it
-// forgets, and at those with open transactions.
+// Expire removes the producers that have been idle for the expiration time, except those with an open transaction. It
+// visits only expired producers.
 func (s *State) Expire(nowMs int64) {
 	maps.DeleteFunc(s.expected, func(_ int64, e expected) bool { return nowMs-e.atMs >= s.expirationMs })
 	for p := s.oldest; p != nil && nowMs-p.lastAppendMs >= s.expirationMs; {
@@ -283,7 +286,7 @@ func (s *State) Expire(nowMs int64) {
 	}
 }
 
-// Producers describes all producers, the one that has been silent longest first.
+// Producers describes all producers, the least recently active first.
 func (s *State) Producers() []Info {
 	infos := make([]Info, 0, len(s.producers))
 	for p := s.oldest; p != nil; p = p.next {
@@ -299,7 +302,8 @@ func (s *State) Producers() []Info {
 	return infos
 }
 
-// LargestID is the largest producer id, -1 if there is none. Ids of which few are left above are made up by a client.
+// LargestID returns the largest producer ID, or -1 if there is none. It ignores the upper half of the ID range: such
+// IDs were invented by a client, and allocating above them could exhaust the range.
 func (s *State) LargestID() int64 {
 	largest := int64(-1)
 	for id := range s.producers {
@@ -310,8 +314,7 @@ func (s *State) LargestID() int64 {
 	return largest
 }
 
-// FirstUnstableOffset is the first offset of the earliest open transaction; false
-// if none is open.
+// FirstUnstableOffset returns the first offset of the earliest open transaction, or false if none is open.
 func (s *State) FirstUnstableOffset() (int64, bool) {
 	if len(s.open) == 0 {
 		return 0, false
@@ -319,15 +322,15 @@ func (s *State) FirstUnstableOffset() (int64, bool) {
 	return s.open[0].firstOffset, true
 }
 
-// LastRecord is the last thing of a producer that is in the log.
+// LastRecord locates the last record that a producer has in the log.
 type LastRecord struct {
 	ProducerID    int64
-	LastOffset    int64 // of its last batch of records in its epoch; -1: there is none, its marker came last
+	LastOffset    int64 // of its last data batch in its current epoch; -1 if it has only a marker
 	ProducerEpoch int16
 }
 
-// LastRecords appends the last record of each producer. Compaction keeps the batch of it, so that what is known of the
-// producer can be read from the log again.
+// LastRecords appends the last record of each producer to dst. Compaction keeps the batches of these records, so that
+// the producer state can be rebuilt from the log.
 func (s *State) LastRecords(dst []LastRecord) []LastRecord {
 	for p := s.oldest; p != nil; p = p.next {
 		r := LastRecord{p.id, -1, p.epoch}

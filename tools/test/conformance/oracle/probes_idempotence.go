@@ -39,7 +39,8 @@ func story(name string, turns ...turn) Probe {
 func idempotenceProbes() []Probe {
 	const id = 700001
 	window := []turn{{id, 0, 0, 1}, {id, 0, 1, 1}, {id, 0, 2, 1}, {id, 0, 3, 1}, {id, 0, 4, 1}, {id, 0, 5, 1}}
-	wrapped := []turn{{id, 0, 2147483645, 2}, {id, 0, 2147483647, 2}, {id, 0, 1, 1}, {id, 0, 2147483647, 2}}
+	written := turn{id + 1, 0, 0, 1} // a partition that was never written accepts only sequence 0
+	wrapped := []turn{written, {id, 0, 2147483645, 2}, {id, 0, 2147483647, 2}, {id, 0, 1, 1}, {id, 0, 2147483647, 2}}
 	probes := []Probe{
 		story("in-order", turn{id, 0, 0, 2}, turn{id, 0, 2, 3}),
 		story("repeat", turn{id, 0, 0, 2}, turn{id, 0, 0, 2}, turn{id, 0, 2, 1}, turn{id, 0, 0, 2}),
@@ -49,7 +50,8 @@ func idempotenceProbes() []Probe {
 		story("half-overlap", turn{id, 0, 0, 3}, turn{id, 0, 1, 3}),
 		story("shorter-repeat", turn{id, 0, 0, 3}, turn{id, 0, 0, 2}),
 		story("longer-repeat", turn{id, 0, 0, 2}, turn{id, 0, 0, 3}),
-		story("unknown-producer-mid-way", turn{id, 0, 17, 1}, turn{id, 0, 18, 1}),
+		story("first-sequence-above-0", turn{id, 0, 1, 1}),
+		story("unknown-producer-mid-way", written, turn{id, 0, 17, 1}, turn{id, 0, 18, 1}),
 		story("epoch-up-at-0", turn{id, 0, 0, 1}, turn{id, 1, 0, 1}, turn{id, 1, 1, 1}),
 		story("epoch-up-not-0", turn{id, 0, 0, 1}, turn{id, 1, 1, 1}),
 		story("epoch-down", turn{id, 3, 0, 1}, turn{id, 2, 1, 1}, turn{id, 2, 0, 1}, turn{id, 3, 1, 1}),
@@ -61,8 +63,8 @@ func idempotenceProbes() []Probe {
 		story("id-negative", turn{-7, 0, 0, 1}),
 		story("two-producers", turn{id, 0, 0, 1}, turn{id + 1, 0, 0, 1}, turn{id, 0, 1, 1}, turn{id + 1, 0, 1, 1}),
 		story("wrap", wrapped...),
-		story("wrap-exact", turn{id, 0, 2147483647, 1}, turn{id, 0, 0, 1}, turn{id, 0, 0, 1}),
-		story("wrap-gap", turn{id, 0, 2147483647, 1}, turn{id, 0, 1, 1}),
+		story("wrap-exact", written, turn{id, 0, 2147483647, 1}, turn{id, 0, 0, 1}, turn{id, 0, 0, 1}),
+		story("wrap-gap", written, turn{id, 0, 2147483647, 1}, turn{id, 0, 1, 1}),
 	}
 	return append(probes, producerIDProbes()...)
 }

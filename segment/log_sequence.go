@@ -1,0 +1,28 @@
+package segment
+
+import (
+	"millrace/segment/batch"
+	"millrace/segment/producer"
+)
+
+// checkProducer checks the epoch and sequence of a batch. dup is not nil if b is a retry. The caller holds l.mu.
+func (l *Log) checkProducer(b batch.Batch) (dup *producer.Entry, err error) {
+	if l.end.Load() == 0 {
+		if err := producer.CheckFirst(b); err != nil {
+			return nil, err
+		}
+	}
+	return l.producers.Check(b)
+}
+
+// ExpectRetry records that the caller has given up on b after ErrWouldBlock. If the log does not know the producer, it
+// then refuses the producer's later batches until b has been retried.
+func (l *Log) ExpectRetry(b batch.Batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.lifecycle.closed() {
+		if _, err := l.checkProducer(b); err == nil {
+			l.producers.Expect(b, l.dir.nowMs())
+		}
+	}
+}
