@@ -121,7 +121,7 @@ func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err
 	left := time.Until(until)
 	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && left > 0 {
 		go func() { // the caller may be an event loop that is handling a member's disconnect
-			if !p.Await(err, left) {
+			if !p.Await(err, max(left, time.Second)) { // after ErrWouldBlock, left may be negative
 				time.Sleep(min(left, 100*time.Millisecond)) // Await can give up early, so back off and retry
 			}
 			p.append(b, done, until)

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 
 	"millrace/broker/replica"
@@ -11,8 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// errorCodes is the one place where what went wrong below becomes a code of the
-// protocol. The first match counts.
+// errorCodes maps the errors of the lower layers to protocol error codes. The first match wins.
 var errorCodes = []struct {
 	err  error
 	code *kerr.Error
@@ -25,15 +25,21 @@ var errorCodes = []struct {
 	{segment.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
 	{segment.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{segment.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
-	{segment.ErrBusy, kerr.RequestTimedOut}, // retried, and no reason to ask for metadata
+	{segment.ErrInvalidTxnState, kerr.InvalidTxnState},
+	{segment.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+	{segment.ErrBusy, kerr.RequestTimedOut}, // clients retry without refreshing their metadata
+	{segment.ErrWouldBlock, kerr.RequestTimedOut},
+	{segment.ErrInvalidBatch, kerr.CorruptMessage},
 	{segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{segment.ErrNoSpace, kerr.KafkaStorageError},
 	{segment.ErrDirOffline, kerr.KafkaStorageError},
-	{segment.ErrCorrupt, kerr.CorruptMessage}, // no replica has it better: asking again is no use
+	{segment.ErrCorrupt, kerr.CorruptMessage}, // there is no other replica, so a retry cannot help
 	{segment.ErrClosed, kerr.NotLeaderForPartition},
 	{replication.ErrNotLeader, kerr.NotLeaderForPartition},
 	{replication.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
 	{replication.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},
+	{replication.ErrAckTimeout, kerr.RequestTimedOut},
+	{batch.ErrShort, kerr.CorruptMessage},
 	{batch.ErrCorrupt, kerr.CorruptMessage},
 	{batch.ErrTooLarge, kerr.MessageTooLarge},
 	{batch.ErrInvalidRecord, kerr.InvalidRecord},
@@ -41,21 +47,25 @@ var errorCodes = []struct {
 	{batch.ErrUnsupportedCodec, kerr.UnsupportedCompressionType},
 }
 
-// ErrorCode is the protocol's code for an error of the layers below. What none of
-// the rows names is a failure of the machine: KAFKA_STORAGE_ERROR, which clients
-// retry.
+// ErrorCode returns the protocol error code for an error of the lower layers. An error without a row in errorCodes is
+// an I/O failure and becomes KAFKA_STORAGE_ERROR, which clients retry.
 func ErrorCode(err error) int16 {
 	if err == nil {
 		return 0
 	}
+	return cmp.Or(knownErrorCode(err), kerr.KafkaStorageError).Code
+}
+
+// knownErrorCode returns nil if err is not a protocol error and has no row in errorCodes.
+func knownErrorCode(err error) *kerr.Error {
 	var protocol *kerr.Error
 	if errors.As(err, &protocol) {
-		return protocol.Code
+		return protocol
 	}
 	for _, m := range errorCodes {
 		if errors.Is(err, m.err) {
-			return m.code.Code
+			return m.code
 		}
 	}
-	return kerr.KafkaStorageError.Code
+	return nil
 }

@@ -1,0 +1,120 @@
+package data
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"millrace/broker/replica"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+	"millrace/segment/producer"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// clientErrors has the code that a client must get for each error that can reach it.
+var clientErrors = map[string]struct {
+	err  error
+	code *kerr.Error
+}{
+	"segment.ErrOffsetOutOfRange":       {segment.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
+	"segment.ErrWouldBlock":             {segment.ErrWouldBlock, kerr.RequestTimedOut},
+	"segment.ErrBusy":                   {segment.ErrBusy, kerr.RequestTimedOut},
+	"segment.ErrDirOffline":             {segment.ErrDirOffline, kerr.KafkaStorageError},
+	"segment.ErrNoSpace":                {segment.ErrNoSpace, kerr.KafkaStorageError},
+	"segment.ErrClosed":                 {segment.ErrClosed, kerr.NotLeaderForPartition},
+	"segment.ErrCorrupt":                {segment.ErrCorrupt, kerr.CorruptMessage},
+	"segment.ErrBatchTooLarge":          {segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
+	"segment.ErrInvalidBatch":           {segment.ErrInvalidBatch, kerr.CorruptMessage},
+	"segment.ErrOutOfOrderSequence":     {segment.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
+	"segment.ErrInvalidProducerEpoch":   {segment.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
+	"segment.ErrInvalidTxnState":        {segment.ErrInvalidTxnState, kerr.InvalidTxnState},
+	"segment.ErrCoordinatorFenced":      {segment.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+	"producer.ErrOutOfOrderSequence":    {producer.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
+	"producer.ErrInvalidProducerEpoch":  {producer.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
+	"producer.ErrInvalidTxnState":       {producer.ErrInvalidTxnState, kerr.InvalidTxnState},
+	"producer.ErrCoordinatorFenced":     {producer.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+	"batch.ErrCorrupt":                  {batch.ErrCorrupt, kerr.CorruptMessage},
+	"batch.ErrShort":                    {batch.ErrShort, kerr.CorruptMessage},
+	"batch.ErrInvalidRecord":            {batch.ErrInvalidRecord, kerr.InvalidRecord},
+	"batch.ErrNotOneBatch":              {batch.ErrNotOneBatch, kerr.InvalidRecord},
+	"batch.ErrUnsupportedMagic":         {batch.ErrUnsupportedMagic, kerr.InvalidRecord},
+	"batch.ErrUnsupportedCodec":         {batch.ErrUnsupportedCodec, kerr.UnsupportedCompressionType},
+	"batch.ErrTooLarge":                 {batch.ErrTooLarge, kerr.MessageTooLarge},
+	"batch.ErrBomb":                     {batch.ErrBomb, kerr.MessageTooLarge},
+	"batch.ErrInvalidTimestamp":         {batch.ErrInvalidTimestamp, kerr.InvalidTimestamp},
+	"replication.ErrNotLeader":          {replication.ErrNotLeader, kerr.NotLeaderForPartition},
+	"replication.ErrFencedLeaderEpoch":  {replication.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
+	"replication.ErrUnknownLeaderEpoch": {replication.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},
+	"replication.ErrAckTimeout":         {replication.ErrAckTimeout, kerr.RequestTimedOut},
+	"replica.ErrUnknownPartition":       {replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
+	"replica.ErrOpening":                {replica.ErrOpening, kerr.NotLeaderForPartition},
+	"replica.ErrOffline":                {replica.ErrOffline, kerr.KafkaStorageError},
+	"replica.ErrLogDirNotFound":         {replica.ErrLogDirNotFound, kerr.LogDirNotFound},
+	"replica.ErrLogDirCordoned":         {replica.ErrLogDirCordoned, kerr.InvalidReplicaAssignment},
+}
+
+// internalErrors says why each of the other errors cannot reach a client.
+var internalErrors = map[string]string{
+	"segment.ErrDirInUse":    "only OpenDir returns it",
+	"segment.ErrForeignDir":  "only OpenDir returns it",
+	"segment.ErrSegmentGone": "only compaction sees it",
+	"producer.ErrCorrupt":    "recovery rebuilds the state from the log",
+}
+
+// An error without a row in errorCodes becomes KAFKA_STORAGE_ERROR, which clients retry however permanent the cause is.
+func TestEveryErrorThatCanReachAClientHasItsOwnRow(t *testing.T) {
+	for name, c := range clientErrors {
+		if got := knownErrorCode(fmt.Errorf("wrapped: %w", c.err)); got != c.code {
+			t.Errorf("%s: got %v, want %s", name, got, c.code.Message)
+		}
+	}
+	for _, dir := range []string{"segment", "segment/producer", "segment/batch", "replication", "broker/replica"} {
+		names := exportedErrors(t, filepath.Join("../..", dir))
+		if len(names) == 0 {
+			t.Errorf("found no errors in %s", dir)
+		}
+		for _, name := range names {
+			if _, ok := clientErrors[name]; !ok && internalErrors[name] == "" {
+				t.Errorf("%s is in neither clientErrors nor internalErrors", name)
+			}
+		}
+	}
+}
+
+// exportedErrors lists the package-level variables named Err* of the package in dir.
+func exportedErrors(t *testing.T, dir string) (names []string) {
+	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range file.Decls {
+			vars, ok := decl.(*ast.GenDecl)
+			if !ok || vars.Tok != token.VAR {
+				continue
+			}
+			for _, spec := range vars.Specs {
+				for _, name := range spec.(*ast.ValueSpec).Names {
+					if strings.HasPrefix(name.Name, "Err") {
+						names = append(names, file.Name.Name+"."+name.Name)
+					}
+				}
+			}
+		}
+	}
+	return names
+}
