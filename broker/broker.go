@@ -151,15 +151,15 @@ func (b *Broker) openServices(starting func()) (err error) {
 		OnLoadProgress: starting,
 	})
 	b.data = data.New(data.Options{
-		Replicas:         b.replicas,
-		LogDirs:          len(b.dirs),
-		Metadata:         b.meta,
-		SessionSlots:     int(image.Config.FetchSessionSlots),
-		FetchBudgetBytes: b.memory.decode,
-		BadRequests:      b.badRequests,
-		Unpacking:        b.decompressionSlots,
-		Logger:           b.log,
-		Now:              time.Now,
+		Replicas:           b.replicas,
+		LogDirs:            len(b.dirs),
+		Metadata:           b.meta,
+		SessionSlots:       int(image.Config.FetchSessionSlots),
+		FetchBudgetBytes:   b.memory.decode,
+		BadRequests:        b.badRequests,
+		DecompressionSlots: b.decompressionSlots,
+		Logger:             b.log,
+		Now:                time.Now,
 	})
 	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
 	if err := b.setOrphansAside(image); err != nil {

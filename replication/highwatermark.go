@@ -58,8 +58,8 @@ func (w *waiters) add(hw *atomic.Int64, end int64, ack Acker, token int) {
 }
 
 // TimeOutAck ends the wait for the append with the given ack and token: ack receives ErrAckTimeout. It does nothing if
-// the outcome has been, or is being, delivered. The batch stays in the log, so that a retry by an idempotent producer is
-// recognized as a duplicate.
+// the outcome has been, or is being, delivered. The batch stays in the log, so that a retry by an idempotent producer
+// is recognized as a duplicate.
 func (p *Partition) TimeOutAck(ack Acker, token int) {
 	if p.waiters.remove(ack, token) {
 		ack.Appended(token, ErrAckTimeout)
@@ -82,8 +82,8 @@ func (w *waiters) remove(ack Acker, token int) bool {
 	return true
 }
 
-// advanceHighWatermark raises the high watermark to offset, acknowledges the appends below it and notifies the watchers.
-// If another call is already notifying, it leaves that work to the other call. A lower offset is ignored.
+// advanceHighWatermark raises the high watermark to offset, acknowledges the appends below it and notifies the
+// watchers. If another call is already notifying, it leaves that work to the other call. A lower offset is ignored.
 func (p *Partition) advanceHighWatermark(offset int64) {
 	w := &p.waiters
 	w.mu.Lock()
@@ -156,7 +156,8 @@ func (w *waiters) retire(l *partitionLog) {
 // fail fails all current and future acknowledgements and notifies the watchers.
 func (p *Partition) fail(err error) { p.failWith(nil, err) }
 
-// failWith is like fail for a failure of log l, and does nothing if l is retired. If l is nil, the failure is permanent.
+// failWith is like fail for a failure of log l, and does nothing if l is retired. If l is nil, the failure is
+// permanent.
 func (p *Partition) failWith(l *partitionLog, err error) {
 	w := &p.waiters
 	w.mu.Lock()

@@ -44,8 +44,8 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 	if needsCodec(cfg, b) {
 		// The slots bound the memory that decompressed batches take. A slot is held for one batch only, so that a
 		// request with many batches does not delay other connections.
-		op.s.working <- struct{}{}
-		defer func() { <-op.s.working }()
+		op.s.decompressionSlots <- struct{}{}
+		defer func() { <-op.s.decompressionSlots }()
 	}
 	nowMs := op.s.now().UnixMilli()
 	errs, err := batch.ValidateRecords(b, deepOptions(cfg, b, nowMs))

@@ -20,6 +20,9 @@ func (s *Service) DeleteRecords(_ server.Client, req *kmsg.DeleteRecordsRequest)
 			if err == nil {
 				err = s.checkDeletable(t.Topic)
 			}
+			if err == nil && partition.Log().Dir().Stalled() {
+				err = kerr.RequestTimedOut
+			}
 			if err == nil {
 				rp.LowWatermark, err = partition.DeleteRecords(p.Offset)
 			}

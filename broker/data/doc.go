@@ -1,12 +1,20 @@
-// Package data is the data plane: Produce, Fetch and the look-ups and deletions by
-// offset, for the partitions this broker leads.
+// Package data handles the requests that read and write partitions: Produce, Fetch, ListOffsets, DeleteRecords,
+// OffsetForLeaderEpoch, DescribeProducers and AlterReplicaLogDirs. The partitions themselves belong to package replica.
+// errors.go is the only place where errors of the lower layers become protocol error codes.
 //
-// Service owns the table of open partitions. The table follows the metadata image
-// (Apply) and is read without a lock. Produce and Fetch begin on event loops and
-// never block there; ListOffsets, DeleteRecords and the other look-ups may wait for
-// the disk and run on goroutines of their own.
+// # Goroutines
 //
-// A produce or fetch in flight is an operation object (produceOp, fetchOp), pooled
-// and owned by one request from begin to reply. Fetch sessions (KIP-227) live in
-// sessions.go.
+// Produce and Fetch start on the connection's event loop and never block there. A Produce request that has to wait
+// continues on the connection's goroutine, and is answered by whichever goroutine delivers its last acknowledgement. A
+// Fetch that needs the disk continues on a goroutine of its own, and a Fetch that waits for data is parked and resumes
+// on its event loop. All other handlers run on the connection's goroutine and may wait for the disk.
+//
+// A request in progress is a pooled produceOp or fetchOp, which belongs to that request until the response is sent.
+//
+// # Hung disks
+//
+// Requests for one log dir must not be able to use up what requests for another dir need. A Produce request times out
+// after its timeout_ms, or earlier if its log dir is stalled and request memory is short (producetimeout.go). A Fetch
+// skips partitions that would need a stalled disk, and cold reads are limited for each log dir (fetchcold.go). The
+// other handlers return REQUEST_TIMED_OUT instead of touching a stalled disk.
 package data

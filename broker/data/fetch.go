@@ -15,92 +15,98 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// fetchCounters are totals since start, for metrics.
+// fetchCounters are totals since startup.
 type fetchCounters struct {
 	requests, bytes, parked, cold atomic.Int64
 }
 
-// fetchOp is one Fetch request from begin to reply. One goroutine at a time works
-// on it: the connection's loop, or a reader while it looks things up on the disk.
+// fetchOp is one Fetch request in progress. Only one goroutine works on it at a time: the connection's event loop, or
+// the goroutine of a cold read.
 type fetchOp struct {
 	s        *Service
 	r        *server.Request
 	req      wire.FetchRequest
 	maxBytes int
-	turn     *session // the one that the request goes on with; its next fetch begins when this one is answered
-	session  *session // nil: a full fetch without session
-	full     bool     // answer every partition, not only what changed
+	serving  *session // the session that this request continues; its next fetch starts when this one is answered
+	session  *session // nil for a fetch without a session
+	full     bool     // the response lists every partition, not only those that changed
 	deadline time.Time
+	budget   int64 // bytes taken from Service.fetchBudget
 
 	entries []fetchEntry
 	ranges  []segment.Range
 	resp    wire.FetchResponse
 	parts   []server.Part
-	bytes   int  // in ranges
-	failed  bool // some partition has an error: answer at once
-	// limited: some partition has more that waiting would not bring (cutShort): answer at once
-	limited bool
-	// wanting: there were no files for some partition that has more, or this fetch has its share of them
-	wanting bool
-	files   int // in ranges
+	collected
 
-	asked    int64      // taken of Service.fetchBudget
-	wait     *fetchWait // while parked
-	returned bool       // from a reader, without an answer
+	wait       *fetchWait   // not nil while the fetch is parked
+	wasCold    bool         // a cold read has already returned the fetch to its event loop
+	skippedDir *segment.Dir // the log dir for which the current cold read got no slot
 }
 
-// fetchEntry is one partition of a fetch, what is asked and what was found.
+// collected summarizes one pass over the partitions of a fetch.
+type collected struct {
+	bytes      int  // in ranges
+	files      int  // in ranges
+	failed     bool // a partition has an error, so the response is due
+	limited    bool // a partition has more data that waiting would not add (see cutShort), so the response is due
+	outOfFiles bool // a partition was skipped for lack of file descriptors, or because the fetch has used its share
+}
+
+// fetchEntry is the request and the result for one partition of a fetch.
 type fetchEntry struct {
-	key        partitionKey
-	fetch      sessionPartition
-	lastEpoch  int32
-	err        int16
-	partition  *replication.Partition
-	highWater  int64
-	lastStable int64
-	logStart   int64
-	diverging  wire.DivergingEpoch // Epoch -1: none
-	quiet      bool                // nothing to tell: left out of the answer
-	first, n   int                 // ranges[first : first+n]
-	bytes      int
-	aborted    []segment.AbortedTxn // for read_committed
+	key           partitionKey
+	fetch         sessionPartition
+	lastEpoch     int32
+	err           int16
+	partition     *replication.Partition
+	highWatermark int64
+	lastStable    int64
+	logStart      int64
+	diverging     wire.DivergingEpoch // Epoch is -1 if the logs do not diverge
+	omitted       bool                // unchanged, and left out of an incremental response
+	first, n      int                 // the entry's data is ranges[first : first+n]
+	bytes         int
+	aborted       []segment.AbortedTxn // only for read_committed
 }
 
 var fetchOps = sync.Pool{New: func() any { return new(fetchOp) }}
 
-// A partition takes some 30 bytes of a request and ten times that here. So fetches that name hundreds of them share a budget, in
-// bytes of requests; those of a session name only what changes. While a fetch has a part of it, others may wait, so it waits for
-// data no longer than by Kafka's default.
+// A partition takes about 30 bytes in a request and ten times as much in a fetchOp. Requests larger than
+// largeFetchBytes therefore share a budget. (Incremental fetches stay small, because they name only what changed.)
+// Because other fetches may be waiting for that budget, a large fetch waits for data no longer than Kafka's default
+// fetch.max.wait.ms.
 const (
-	manyAsked     = 16 << 10
-	manyMaxWaitMs = 500
+	largeFetchBytes     = 16 << 10
+	largeFetchMaxWaitMs = 500
 )
 
-// BeginFetch starts a Fetch request. It never blocks: what is in memory (or in the
-// page cache) is answered at once, an empty answer waits for data or its time, and
-// look-ups on the disk go to the readers. A fetch belongs to its connection's loop;
-// called with wait, on another goroutine, it goes there first. One of many partitions
-// answers false without wait.
+// BeginFetch starts a Fetch request. Data in memory or in the page cache is returned at once. A fetch that finds too
+// little data is parked until more arrives or its time is up, and one that needs the disk becomes a cold read.
+//
+// With wait set to false, BeginFetch runs on the connection's event loop and returns false for a large fetch, which has
+// to wait for the fetch budget. With wait set to true it runs on another goroutine, and hands the fetch back to the
+// event loop.
 func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
-	many := len(r.Body) > manyAsked
+	large := len(r.Body) > largeFetchBytes
 	switch {
-	case many && !wait:
+	case large && !wait:
 		return false
-	case many:
+	case large:
 		n := min(int64(len(r.Body)), s.fetchBudgetBytes)
-		_ = s.fetchBudget.Acquire(context.Background(), n) // fails only with its context
-		r.Conn.Post(fetchTurn{s, r, n})
+		_ = s.fetchBudget.Acquire(context.Background(), n) // cannot fail without a deadline
+		r.Conn.Post(beginFetchTask{s, r, n})
 	case wait:
-		r.Conn.Post(fetchTurn{s, r, 0})
+		r.Conn.Post(beginFetchTask{s, r, 0})
 	default:
 		s.beginFetch(r, 0)
 	}
 	return true
 }
 
-func (s *Service) beginFetch(r *server.Request, asked int64) {
+func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op := fetchOps.Get().(*fetchOp)
-	op.s, op.r, op.asked = s, r, asked
+	op.s, op.r, op.budget = s, r, budget
 	if err := wire.Guard(func() error { return op.req.Decode(r.Header.APIVersion, r.Body) }); err != nil {
 		s.badRequests.Malformed(r, err)
 		op.free()
@@ -111,45 +117,45 @@ func (s *Service) beginFetch(r *server.Request, asked int64) {
 	op.maxBytes = int(min(op.req.MaxBytes, s.metadata.Image().Config.FetchMaxBytes))
 	if op.continues() {
 		if x := s.sessions.use(op.req.SessionID, s.now()); x != nil && !x.enter(op) {
-			if op.turn == nil {
+			if op.serving == nil {
 				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
 			}
-			return // it begins when those before it are answered
+			return // the fetch starts when the earlier fetches of its session are answered
 		}
 	}
 	op.begin(r.Arrived)
 }
 
-// begin takes the first look. What a fetch waits for data is counted from now.
+// begin reads the partitions for the first time. The wait for data is counted from now.
 func (op *fetchOp) begin(now time.Time) {
-	if op.asked > 0 {
-		op.req.MaxWaitMs = min(op.req.MaxWaitMs, manyMaxWaitMs)
+	if op.budget > 0 {
+		op.req.MaxWaitMs = min(op.req.MaxWaitMs, largeFetchMaxWaitMs)
 	}
 	op.deadline = now.Add(time.Duration(op.req.MaxWaitMs) * time.Millisecond)
 	if code := op.openSession(); code != 0 {
 		op.refuse(code)
 		return
 	}
-	op.step(false)
+	op.step()
 }
 
-// fetchTurn begins a fetch that waited for its turn behind other requests, or for memory.
-type fetchTurn struct {
-	s     *Service
-	r     *server.Request
-	asked int64
+// beginFetchTask starts a fetch that has waited behind other requests of its connection, or for the fetch budget.
+type beginFetchTask struct {
+	s      *Service
+	r      *server.Request
+	budget int64
 }
 
-// Run is called on the connection's loop.
-func (t fetchTurn) Run() {
-	t.s.beginFetch(t.r, t.asked)
+// Run implements server.Task.
+func (t beginFetchTask) Run() {
+	t.s.beginFetch(t.r, t.budget)
 }
 
-// sessionTurn begins a fetch that waited for others of its session.
-type sessionTurn struct{ op *fetchOp }
+// resumeSessionTask starts a fetch that has waited for earlier fetches of its session.
+type resumeSessionTask struct{ op *fetchOp }
 
-// Run is called on the connection's loop.
-func (t sessionTurn) Run() {
+// Run implements server.Task.
+func (t resumeSessionTask) Run() {
 	if t.op.r.Conn.Closed() {
 		t.op.abandon()
 		return
@@ -157,10 +163,10 @@ func (t sessionTurn) Run() {
 	t.op.begin(time.Now())
 }
 
-// step looks at every partition, then answers, parks, or asks a reader.
-func (op *fetchOp) step(block bool) {
-	if err := op.collect(block); err != nil {
-		op.goCold()
+// step reads every partition and then responds, parks, or starts a cold read.
+func (op *fetchOp) step() {
+	if err := op.collect(false); err != nil {
+		op.startColdRead()
 		return
 	}
 	if op.satisfied() || !op.park() {
@@ -168,26 +174,19 @@ func (op *fetchOp) step(block bool) {
 	}
 }
 
-// goCold hands the fetch to the readers, which may wait for the disk.
-func (op *fetchOp) goCold() {
-	op.release()
-	op.s.fetched.cold.Add(1)
-	op.s.reads.submit(op)
-}
-
-// satisfied says whether the answer is due: enough bytes, an error, or nothing to
-// wait for (KIP-74; a partition at its own limit cannot give more either).
+// satisfied reports whether the response is due: there are enough bytes, there is an error, or waiting would not help
+// (KIP-74).
 func (op *fetchOp) satisfied() bool {
 	return op.failed || op.limited || op.bytes >= op.minBytes() || op.req.MaxWaitMs <= 0 || len(op.entries) == 0 || op.r.Conn.Closed()
 }
 
-// minBytes is what the client waits for; never more than it takes.
+// minBytes returns the number of bytes to wait for, which never exceeds the size limit of the response.
 func (op *fetchOp) minBytes() int { return min(int(op.req.MinBytes), op.maxBytes) }
 
-// collect reads each partition in order into entries and ranges. The only error is
-// segment.ErrWouldBlock; what was collected until then is released by the caller.
+// collect reads the partitions in order into entries and ranges. The only possible error is segment.ErrWouldBlock,
+// after which the caller must release the ranges.
 func (op *fetchOp) collect(block bool) error {
-	op.bytes, op.files, op.failed, op.limited, op.wanting = 0, 0, false, false, false
+	op.collected = collected{}
 	op.ranges = op.ranges[:0]
 	for i := range op.entries {
 		e := &op.entries[i]
@@ -197,15 +196,16 @@ func (op *fetchOp) collect(block bool) error {
 		op.failed = op.failed || e.err != 0 || e.diverging.Epoch >= 0
 		op.bytes += e.bytes
 	}
-	// What this fetch has found holds files itself, until it is sent.
-	op.limited = op.limited || op.wanting && op.bytes > 0
+	// Waiting for descriptors is pointless if this fetch holds some itself: they are released when the response is
+	// sent.
+	op.limited = op.limited || op.outOfFiles && op.bytes > 0
 	return nil
 }
 
-// read looks at one partition.
+// read reads one partition.
 func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	e.first, e.n, e.bytes, e.err = len(op.ranges), 0, 0, 0
-	e.highWater, e.lastStable, e.logStart = -1, -1, -1
+	e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 	e.diverging = wire.DivergingEpoch{Epoch: -1, EndOffset: -1}
 	e.aborted = nil
 	p, err := op.find(e)
@@ -217,28 +217,23 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 		return nil
 	}
 	e.partition = p
-	// The bounds are read before the data, so that a move in between is seen as one
-	// (park compares).
-	e.highWater, e.lastStable, e.logStart = p.HighWatermark(), p.LastStableOffset(), p.LogStartOffset()
+	// The offsets are read before the data, so that park notices if the high watermark advances in between.
+	offsets := p.Offsets()
+	e.highWatermark, e.lastStable, e.logStart = offsets.HighWatermark, offsets.LastStable, offsets.LogStart
 	if op.diverged(e) {
 		return nil
 	}
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
 	first := op.bytes == 0
 	if limit <= 0 && !first {
-		if e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > p.LogEndOffset() {
+		if e.fetch.fetchOffset < e.logStart || e.fetch.fetchOffset > offsets.LogEnd {
 			err = segment.ErrOffsetOutOfRange
 		}
 	} else if op.files >= op.s.filesPerFetch && e.fetch.fetchOffset < op.bound(e) {
-		op.wanting = true
+		op.outOfFiles = true
 		return nil
 	} else {
-		if replication.Isolation(op.req.Isolation) == replication.ReadCommitted {
-			e.aborted, err = p.Aborted(nil, e.fetch.fetchOffset, limit, block)
-		}
-		if err == nil {
-			op.ranges, err = p.Read(op.ranges, e.fetch.fetchOffset, limit, replication.Isolation(op.req.Isolation), first, block)
-		}
+		err = op.readLog(e, limit, first, block)
 	}
 	switch {
 	case err == nil:
@@ -246,12 +241,12 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 		return err
 	case segment.IsTransient(err):
 		op.drop(e.first)
-		op.wanting = true
+		op.outOfFiles = true
 		return nil
 	default:
 		op.drop(e.first)
 		e.err = ErrorCode(err)
-		e.highWater, e.lastStable, e.logStart = -1, -1, -1
+		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 		return nil
 	}
 	e.n = len(op.ranges) - e.first
@@ -265,8 +260,9 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	return nil
 }
 
-// cutShort says whether waiting would bring nothing to an entry, though there is more: it reached its own limit, did not
-// fit behind the others, or was read up to the end of an older segment. Kafka does not wait there either.
+// cutShort reports whether the partition has more data that waiting would not add to the response: the entry reached
+// its own size limit, did not fit after the other entries, or ended with an older segment. Kafka does not wait in these
+// cases either.
 func (op *fetchOp) cutShort(e *fetchEntry, first bool) bool {
 	switch {
 	case e.bytes == 0:
@@ -277,17 +273,17 @@ func (op *fetchOp) cutShort(e *fetchEntry, first bool) bool {
 	return e.bytes < op.minBytes() && e.partition.Log().HasMoreAfter(e.fetch.fetchOffset, op.bound(e))
 }
 
-// bound is the offset that this reader may not reach in the partition of an entry.
+// bound returns the first offset of the entry's partition that this consumer may not see.
 func (op *fetchOp) bound(e *fetchEntry) int64 {
 	if replication.Isolation(op.req.Isolation) == replication.ReadCommitted {
 		return e.lastStable
 	}
-	return e.highWater
+	return e.highWatermark
 }
 
-// find resolves the partition of an entry: by id from version 13 on.
+// find returns the partition of an entry, by topic ID from version 13 on and by name before.
 func (op *fetchOp) find(e *fetchEntry) (*replication.Partition, error) {
-	if op.req.ReplicaID >= 0 { // no followers: nobody may read as one
+	if op.req.ReplicaID >= 0 { // there are no followers yet
 		return nil, kerr.NotLeaderForPartition
 	}
 	var t *replica.Topic
@@ -301,16 +297,16 @@ func (op *fetchOp) find(e *fetchEntry) (*replication.Partition, error) {
 	return t.Lookup(e.key.index)
 }
 
-// diverged says whether the reader's last epoch ended before its offset: it then
-// holds records this log does not (KIP-595).
+// diverged reports whether the client's last fetched epoch ended before its fetch offset. The client then has records
+// that this log does not have (KIP-595).
 func (op *fetchOp) diverged(e *fetchEntry) bool {
 	if e.lastEpoch < 0 {
 		return false
 	}
 	epoch, end := endOfEpoch(e.partition, e.lastEpoch)
-	if epoch < 0 { // an epoch this log never had: where the two part cannot be said
+	if epoch < 0 { // the log never had this epoch, so the point of divergence is unknown
 		e.err = kerr.OffsetOutOfRange.Code
-		e.highWater, e.lastStable, e.logStart = -1, -1, -1
+		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 		return true
 	}
 	if epoch == e.lastEpoch && end >= e.fetch.fetchOffset {
@@ -331,24 +327,24 @@ func (op *fetchOp) drop(first int) {
 	op.ranges = op.ranges[:first]
 }
 
-// release gives back everything collected, before another look.
+// release releases all ranges.
 func (op *fetchOp) release() { op.drop(0) }
 
 func (op *fetchOp) free() {
-	if op.turn != nil {
-		op.turn.leave()
+	if op.serving != nil {
+		op.serving.leave()
 	}
-	if op.asked > 0 {
-		op.s.fetchBudget.Release(op.asked)
-		*op = fetchOp{} // nobody else needs so much memory
+	if op.budget > 0 {
+		op.s.fetchBudget.Release(op.budget)
+		*op = fetchOp{} // not pooled: ordinary fetches do not need such large buffers
 		return
 	}
 	clear(op.entries)
 	clear(op.parts)
 	clear(op.ranges)
 	op.entries, op.ranges, op.parts = op.entries[:0], op.ranges[:0], op.parts[:0]
-	op.s, op.r, op.turn, op.session, op.wait = nil, nil, nil, nil, nil
+	op.s, op.r, op.serving, op.session, op.wait = nil, nil, nil, nil, nil
 	op.resp.B = nil
-	op.full, op.returned = false, false
+	op.full, op.wasCold = false, false
 	fetchOps.Put(op)
 }

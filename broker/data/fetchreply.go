@@ -13,7 +13,7 @@ import (
 // noAborted is an empty list of aborted transactions, as opposed to null.
 var noAborted = []wire.AbortedTransaction{}
 
-// refuse answers the request as a whole with an error.
+// refuse responds with a top-level error.
 func (op *fetchOp) refuse(code int16) {
 	buf := bytebufferpool.Get()
 	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, 0, code, 0)
@@ -25,14 +25,13 @@ func (op *fetchOp) refuse(code int16) {
 	r.Reply(server.PooledPart(buf, 0))
 }
 
-// finish encodes the answer and hands it to the connection: header bytes of a
-// pooled buffer, with the ranges of the log between them. The ranges' references
-// go with it.
+// finish encodes the response and hands it to the connection, together with the references to its ranges. The response
+// consists of pieces of a pooled buffer with the log ranges between them.
 func (op *fetchOp) finish() {
 	sessionID := int32(0)
 	if op.session != nil {
 		sessionID = op.session.id
-		op.leaveOutUnchanged()
+		op.omitUnchanged()
 	}
 	op.s.fetched.bytes.Add(int64(op.bytes))
 
@@ -40,12 +39,12 @@ func (op *fetchOp) finish() {
 	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, 0, 0, sessionID)
 	op.resp.BeginTopics(op.countTopics())
 	for i := 0; i < len(op.entries); {
-		n, said := op.topicRun(i)
-		if said > 0 {
+		n, included := op.topicRun(i)
+		if included > 0 {
 			k := op.entries[i].key
-			op.resp.BeginTopic([]byte(k.name), k.id, said)
+			op.resp.BeginTopic([]byte(k.name), k.id, included)
 			for j := i; j < i+n; j++ {
-				if e := &op.entries[j]; !e.quiet {
+				if e := &op.entries[j]; !e.omitted {
 					op.encode(e)
 				}
 			}
@@ -57,35 +56,35 @@ func (op *fetchOp) finish() {
 	buf.B = op.resp.B
 	op.interleave(buf)
 	r := op.r
-	if op.turn != nil { // before the client can send the next one
-		op.turn.leave()
-		op.turn = nil
+	if op.serving != nil { // before the reply, which lets the client send its next fetch
+		op.serving.leave()
+		op.serving = nil
 	}
 	r.Reply(op.parts...)
-	op.ranges = op.ranges[:0] // theirs now
+	op.ranges = op.ranges[:0] // the connection owns the references now
 	op.free()
 }
 
-// leaveOutUnchanged makes those entries quiet of which the session's client need not hear.
-func (op *fetchOp) leaveOutUnchanged() {
+// omitUnchanged marks the entries that an incremental response leaves out.
+func (op *fetchOp) omitUnchanged() {
 	x := op.session
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i := range op.entries {
 		e := &op.entries[i]
-		e.quiet = !x.changed(e) && !op.full
+		e.omitted = !x.changed(e) && !op.full
 		if e.bytes > 0 {
-			x.servedLast(e.key)
+			x.moveToBack(e.key)
 		}
-		if e.quiet {
-			op.giveBack(e)
+		if e.omitted {
+			op.releaseEntry(e)
 		}
 	}
 }
 
-// giveBack releases what was found for an entry that is left out. There is something if a later request of the session
-// forgot the partition while this one waited: nobody else would release it.
-func (op *fetchOp) giveBack(e *fetchEntry) {
+// releaseEntry releases the ranges of an omitted entry. It has some if a later request removed the partition from the
+// session while this fetch was waiting.
+func (op *fetchOp) releaseEntry(e *fetchEntry) {
 	for i := range op.ranges[e.first : e.first+e.n] {
 		r := &op.ranges[e.first+i]
 		r.Ref.Release()
@@ -95,23 +94,23 @@ func (op *fetchOp) giveBack(e *fetchEntry) {
 	e.n, e.bytes = 0, 0
 }
 
-// topicRun is the length of the run of entries of one topic from i on, and how many
-// of them are told.
-func (op *fetchOp) topicRun(i int) (n, said int) {
+// topicRun returns the number of consecutive entries from i on that belong to one topic, and how many of them are not
+// omitted.
+func (op *fetchOp) topicRun(i int) (n, included int) {
 	k := op.entries[i].key
 	for j := i; j < len(op.entries) && op.entries[j].key.name == k.name && op.entries[j].key.id == k.id; j++ {
 		n++
-		if !op.entries[j].quiet {
-			said++
+		if !op.entries[j].omitted {
+			included++
 		}
 	}
-	return n, said
+	return n, included
 }
 
 func (op *fetchOp) countTopics() (topics int) {
 	for i := 0; i < len(op.entries); {
-		n, said := op.topicRun(i)
-		if said > 0 {
+		n, included := op.topicRun(i)
+		if included > 0 {
 			topics++
 		}
 		i += n
@@ -123,7 +122,7 @@ func (op *fetchOp) encode(e *fetchEntry) {
 	p := wire.FetchPartitionResponse{
 		Index:                e.key.index,
 		ErrorCode:            e.err,
-		HighWatermark:        e.highWater,
+		HighWatermark:        e.highWatermark,
 		LastStableOffset:     e.lastStable,
 		LogStartOffset:       e.logStart,
 		PreferredReadReplica: -1,
@@ -147,9 +146,9 @@ func (op *fetchOp) encode(e *fetchEntry) {
 	op.resp.Partition(&p)
 }
 
-// listsAborted says whether an entry has a list of aborted transactions, empty, or
-// null. Kafka sends a list to read_committed readers, and with the errors it finds
-// before it looks at the log, whatever the isolation level.
+// listsAborted reports whether the entry's list of aborted transactions is non-null. Kafka sends a list to
+// read_committed consumers. At any isolation level, it also sends one with the errors that it detects before reading
+// the log.
 func (op *fetchOp) listsAborted(e *fetchEntry) bool {
 	switch e.err {
 	case 0:
@@ -160,12 +159,11 @@ func (op *fetchOp) listsAborted(e *fetchEntry) bool {
 	return false
 }
 
-// leaderHintSince is the first version of Fetch whose answers say who leads a
-// partition that this broker does not (KIP-951).
+// leaderHintSince is the first Fetch version whose responses name the current leader (KIP-951).
 const leaderHintSince = 16
 
-// leaderHint fills in who leads the partition of an entry that was refused because
-// of its leader or leader epoch. The answer is false if there is nothing to say.
+// leaderHint fills in the current leader for an entry that failed because of its leader or leader epoch. It returns
+// false if the response carries no hint.
 func (op *fetchOp) leaderHint(e *fetchEntry, leader *wire.LeaderHint) bool {
 	if op.r.Header.APIVersion < leaderHintSince || e.err != kerr.NotLeaderForPartition.Code && e.err != kerr.FencedLeaderEpoch.Code {
 		return false
@@ -179,8 +177,8 @@ func (op *fetchOp) leaderHint(e *fetchEntry, leader *wire.LeaderHint) bool {
 	return true
 }
 
-// interleave lists the parts of the response: the buffer cut at the splits, and the
-// ranges of the entry that belongs to each.
+// interleave builds the parts of the response: the buffer, cut at each split, with the ranges of the corresponding
+// entry in between.
 func (op *fetchOp) interleave(buf *bytebufferpool.ByteBuffer) {
 	at, entry := 0, 0
 	for _, s := range op.resp.Splits {

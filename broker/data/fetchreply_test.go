@@ -20,13 +20,13 @@ func TestRecordsOfAForgottenPartitionAreGivenBack(t *testing.T) {
 	x.set(forgotten, sessionPartition{name: forgotten.name})
 	var told, left reference
 	op := &fetchOp{
-		session: x,
-		bytes:   30,
-		entries: []fetchEntry{{key: forgotten, n: 2, bytes: 20}, {key: kept, first: 2, n: 1, bytes: 10}},
-		ranges:  []segment.Range{{Len: 5, Ref: &left}, {Len: 15, Ref: &left}, {Len: 10, Ref: &told}},
+		session:   x,
+		collected: collected{bytes: 30},
+		entries:   []fetchEntry{{key: forgotten, n: 2, bytes: 20}, {key: kept, first: 2, n: 1, bytes: 10}},
+		ranges:    []segment.Range{{Len: 5, Ref: &left}, {Len: 15, Ref: &left}, {Len: 10, Ref: &told}},
 	}
 	x.forget(forgotten)
-	op.leaveOutUnchanged()
+	op.omitUnchanged()
 	if left.released != 2 {
 		t.Errorf("%d of 2 references to what is not sent were given back: its memory or file is kept for ever", left.released)
 	}

@@ -9,38 +9,38 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Epochs with a meaning of their own in a Fetch request (KIP-227).
+// Special session epochs of a Fetch request (KIP-227).
 const (
-	finalEpoch   = -1 // no session; closes the named one
+	finalEpoch   = -1 // a fetch without a session; closes the session that it names
 	initialEpoch = 0  // a full fetch that may open a session
 )
 
-// continues says whether the request goes on with a session.
+// continues reports whether the request is an incremental fetch.
 func (op *fetchOp) continues() bool {
 	return op.req.SessionEpoch != finalEpoch && op.req.SessionEpoch != initialEpoch
 }
 
-// openSession fills entries from the request and, if it goes on with one, the session.
-// It returns the error code that refuses the request as a whole.
+// openSession fills entries from the request and, for an incremental fetch, from its session. It returns a top-level
+// error code, or 0.
 func (op *fetchOp) openSession() int16 {
 	req := &op.req
-	tooLong := op.asksForTooLongName()
+	tooLong := op.hasOverlongName()
 	if !op.continues() {
 		if req.SessionID != 0 {
 			op.s.sessions.close(req.SessionID)
 		}
 		op.full = true
-		if op.asked > 0 { // append would take several times as much
+		if op.budget > 0 { // growing by append would allocate several times as much
 			n := 0
 			for i := range req.Topics {
 				n += len(req.Topics[i].Partitions)
 			}
 			op.entries = slices.Grow(op.entries, n)
 		}
-		op.eachAsked(func(k partitionKey, p *wire.FetchPartition) {
-			op.entries = append(op.entries, fetchEntry{key: k, fetch: asked(k, p), lastEpoch: p.LastFetchedEpoch})
+		op.eachRequested(func(k partitionKey, p *wire.FetchPartition) {
+			op.entries = append(op.entries, fetchEntry{key: k, fetch: newSessionPartition(k, p), lastEpoch: p.LastFetchedEpoch})
 		})
-		if req.SessionEpoch == initialEpoch && !tooLong { // also for no partitions yet, as Kafka
+		if req.SessionEpoch == initialEpoch && !tooLong { // even without partitions, as in Kafka
 			op.session = op.s.sessions.open(op.byID(), op.s.now())
 			if op.session != nil && !op.s.sessions.resize(op.session, len(op.entries)) {
 				op.session = nil
@@ -53,10 +53,10 @@ func (op *fetchOp) openSession() int16 {
 		}
 		return 0
 	}
-	if tooLong { // the client begins anew with a full fetch, which says what is wrong
+	if tooLong { // the client falls back to a full fetch, which reports the actual error
 		return kerr.InvalidFetchSessionEpoch.Code
 	}
-	x := op.turn
+	x := op.serving
 	if x == nil {
 		return kerr.FetchSessionIDNotFound.Code
 	}
@@ -68,7 +68,7 @@ func (op *fetchOp) openSession() int16 {
 	if x.byID != op.byID() {
 		return kerr.FetchSessionTopicIDError.Code
 	}
-	op.eachAsked(func(k partitionKey, p *wire.FetchPartition) { x.set(k, asked(k, p)) })
+	op.eachRequested(func(k partitionKey, p *wire.FetchPartition) { x.set(k, newSessionPartition(k, p)) })
 	op.eachForgotten(x.forget)
 	x.epoch = nextEpoch(x.epoch)
 	if !op.s.sessions.resize(x, len(x.parts)) {
@@ -87,16 +87,16 @@ func (op *fetchOp) openSession() int16 {
 	return 0
 }
 
-// byID says whether the request names topics by id.
+// byID reports whether the request names topics by ID.
 func (op *fetchOp) byID() bool { return op.r.Header.APIVersion >= 13 }
 
-// asksForTooLongName says whether the request names a topic that cannot exist for the length of its name. No session
-// remembers it: the number of partitions is bounded, and names of any length would still fill the memory.
-func (op *fetchOp) asksForTooLongName() bool {
+// hasOverlongName reports whether the request has a topic name that is too long to exist. Sessions must not store such
+// names: their partition count is limited, but unbounded names could still exhaust memory.
+func (op *fetchOp) hasOverlongName() bool {
 	return slices.ContainsFunc(op.req.Topics, func(t wire.FetchTopic) bool { return len(t.Name) > meta.MaxTopicName })
 }
 
-func (op *fetchOp) eachAsked(f func(partitionKey, *wire.FetchPartition)) {
+func (op *fetchOp) eachRequested(f func(partitionKey, *wire.FetchPartition)) {
 	for i := range op.req.Topics {
 		t := &op.req.Topics[i]
 		name := op.topicName(t.Name)
@@ -117,8 +117,7 @@ func (op *fetchOp) eachForgotten(f func(partitionKey)) {
 	}
 }
 
-// topicName is the topic's name as a string that outlives the frame: the open
-// topic's own, without a copy, if it is known.
+// topicName returns the name as a string that outlives the frame. For a known topic it does not allocate.
 func (op *fetchOp) topicName(name []byte) string {
 	if t := op.s.replicas.Topic(name); t != nil {
 		return t.Name()
@@ -126,7 +125,7 @@ func (op *fetchOp) topicName(name []byte) string {
 	return string(name)
 }
 
-func asked(k partitionKey, p *wire.FetchPartition) sessionPartition {
+func newSessionPartition(k partitionKey, p *wire.FetchPartition) sessionPartition {
 	return sessionPartition{
 		name: k.name, id: k.id, index: k.index,
 		fetchOffset: p.FetchOffset, maxBytes: p.MaxBytes, currentLeaderEpoch: p.CurrentLeaderEpoch,
@@ -134,16 +133,16 @@ func asked(k partitionKey, p *wire.FetchPartition) sessionPartition {
 	}
 }
 
-// changed says whether the client must hear of a partition in an incremental
-// answer, and remembers what it hears. Called with the session's mu held.
+// changed reports whether an incremental response must include the partition, and records the values that the response
+// will carry. The caller holds x.mu.
 func (x *session) changed(e *fetchEntry) bool {
 	el, ok := x.parts[e.key]
-	if !ok { // forgotten by a later request meanwhile
+	if !ok { // a later request has removed the partition
 		return false
 	}
 	p := el.Value.(*sessionPartition)
 	differs := e.bytes > 0 || e.err != 0 || p.sentError || e.diverging.Epoch >= 0 ||
-		p.sentHighWatermark != e.highWater || p.sentLogStart != e.logStart
-	p.sentHighWatermark, p.sentLogStart, p.sentError = e.highWater, e.logStart, e.err != 0
+		p.sentHighWatermark != e.highWatermark || p.sentLogStart != e.logStart
+	p.sentHighWatermark, p.sentLogStart, p.sentError = e.highWatermark, e.logStart, e.err != 0
 	return differs
 }

@@ -11,24 +11,23 @@ import (
 	"millrace/replication"
 )
 
-// fetchWait is one wait of a parked fetch. Partitions, the timer and the
-// connection's end call wake from their goroutines; it posts itself to the
-// connection's loop, where the fetch goes on. It is made anew for each wait: a
-// late wake of an earlier one finds no fetch and does nothing.
+// fetchWait is one wait of a parked fetch. Partitions, the timer and the closing connection call wake from their own
+// goroutines, and wake posts the fetchWait to the connection's event loop. Each wait has a new fetchWait, so that a
+// late wake-up for an earlier wait does nothing.
 type fetchWait struct {
 	conn        *server.Conn
-	op          *fetchOp // loop only; nil when the wait is over
+	op          *fetchOp // used only on the event loop; nil when the wait is over
 	watched     []*replication.Partition
 	posted      atomic.Bool
 	delay       purgatory.Delay
 	cancelClose func()
-	news        *fetchNews // of many partitions; nil: each wake looks at all of them
+	changed     *changedPartitions // nil if every wake-up reads all partitions
 }
 
-// Advanced is called when a watched partition's high watermark moved, or the partition went away.
+// Advanced implements replication.Watcher.
 func (w *fetchWait) Advanced(p *replication.Partition) {
-	if w.news != nil {
-		w.news.add(p)
+	if w.changed != nil {
+		w.changed.add(p)
 	}
 	w.wake()
 }
@@ -39,7 +38,7 @@ func (w *fetchWait) wake() {
 	}
 }
 
-// Run goes on with the fetch, on the connection's loop.
+// Run implements server.Task. It resumes the fetch.
 func (w *fetchWait) Run() {
 	w.posted.Store(false)
 	if op := w.op; op != nil {
@@ -47,8 +46,8 @@ func (w *fetchWait) Run() {
 	}
 }
 
-// park lets the fetch wait for data until its deadline. It answers false if there
-// is nothing to wait for any more, or nobody is to wait.
+// park makes the fetch wait for data until its deadline. It returns false if the deadline has passed or the broker is
+// shutting down.
 func (op *fetchOp) park() bool {
 	left := time.Until(op.deadline)
 	if left <= 0 || op.s.parked.Closed() {
@@ -56,38 +55,38 @@ func (op *fetchOp) park() bool {
 	}
 	op.release()
 	w := &fetchWait{conn: op.r.Conn, op: op}
-	if len(op.entries) > fewWatched {
-		w.news = newFetchNews(op.entries)
+	if len(op.entries) > maxLinearWatch {
+		w.changed = newChangedPartitions(op.entries)
 	}
 	op.wait = w
 	w.watch(op.entries)
 	op.s.fetched.parked.Add(1)
 	op.s.parked.Park(&w.delay, left, w.wake)
 	w.cancelClose = w.conn.OnClose(w.wake)
-	// A record that came between the look and the watch has woken nobody.
+	// A record that was committed between the read and the watch has not woken the fetch.
 	for i := range op.entries {
 		e := &op.entries[i]
-		if e.partition != nil && e.partition.HighWatermark() != e.highWater {
+		if e.partition != nil && e.partition.HighWatermark() != e.highWatermark {
 			w.Advanced(e.partition)
 		}
 	}
 	return true
 }
 
-// fewWatched is up to how many partitions a repeated one is looked for without a map.
-const fewWatched = 32
+// maxLinearWatch is the number of partitions up to which watch finds duplicates by linear search.
+const maxLinearWatch = 32
 
-// watch watches the partitions of the entries, each once, however often a request
-// names it: writers call every watch.
+// watch watches each partition once, however often the request names it, because the log dir's writer has to call every
+// watcher.
 func (w *fetchWait) watch(entries []fetchEntry) {
-	if w.news != nil { // it has each once
-		w.watched = slices.Collect(maps.Keys(w.news.places))
+	if w.changed != nil { // already free of duplicates
+		w.watched = slices.Collect(maps.Keys(w.changed.entryIndex))
 		for _, p := range w.watched {
 			p.Watch(w)
 		}
 		return
 	}
-	w.watched = make([]*replication.Partition, 0, min(len(entries), fewWatched))
+	w.watched = make([]*replication.Partition, 0, min(len(entries), maxLinearWatch))
 	var seen map[*replication.Partition]struct{}
 	for i := range entries {
 		p := entries[i].partition
@@ -98,7 +97,7 @@ func (w *fetchWait) watch(entries []fetchEntry) {
 			if slices.Contains(w.watched, p) {
 				continue
 			}
-			if len(w.watched) == fewWatched {
+			if len(w.watched) == maxLinearWatch {
 				seen = make(map[*replication.Partition]struct{}, len(entries)-i)
 				for _, x := range w.watched {
 					seen[x] = struct{}{}
@@ -116,7 +115,7 @@ func (w *fetchWait) watch(entries []fetchEntry) {
 	}
 }
 
-// end ends the wait.
+// end stops the timer and all watches.
 func (w *fetchWait) end() {
 	w.op.wait, w.op = nil, nil
 	w.delay.Leave()
@@ -126,28 +125,27 @@ func (w *fetchWait) end() {
 	}
 }
 
-// resume takes another look after a wake: it answers if that is due now, and
-// otherwise waits on.
+// resume reads the partitions again after a wake-up, and either responds or keeps waiting.
 func (op *fetchOp) resume() {
 	if op.r.Conn.Closed() {
 		op.wait.end()
 		op.abandon()
 		return
 	}
-	if !time.Now().Before(op.deadline) || op.s.parked.Closed() { // whatever there is now goes out
+	if !time.Now().Before(op.deadline) || op.s.parked.Closed() { // respond with whatever is available
 		op.wait.end()
 		op.deadline = time.Time{}
-		op.step(false)
+		op.step()
 		return
 	}
-	if news := op.wait.news; news != nil && !op.promising(news.take()) {
+	if changed := op.wait.changed; changed != nil && !op.mayComplete(changed.take()) {
 		return
 	}
 	err := op.collect(false)
 	switch {
 	case err != nil:
 		op.wait.end()
-		op.goCold()
+		op.startColdRead()
 	case op.satisfied():
 		op.wait.end()
 		op.finish()
@@ -156,7 +154,7 @@ func (op *fetchOp) resume() {
 	}
 }
 
-// abandon ends a fetch that nobody is there to hear the answer of.
+// abandon ends a fetch whose connection has been closed.
 func (op *fetchOp) abandon() {
 	r := op.r
 	op.free()

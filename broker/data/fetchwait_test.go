@@ -9,7 +9,7 @@ import (
 // A request may name a partition a hundred thousand times. It is watched once, or
 // whoever writes to it would pay for every mention.
 func TestAPartitionIsWatchedOnce(t *testing.T) {
-	for _, distinct := range []int{1, fewWatched, fewWatched + 1, 3 * fewWatched} {
+	for _, distinct := range []int{1, maxLinearWatch, maxLinearWatch + 1, 3 * maxLinearWatch} {
 		partitions := make([]replication.Partition, distinct)
 		var entries []fetchEntry
 		for range 5 {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Special timestamps of ListOffsets, with the version each came in.
+// Special timestamps of ListOffsets.
 const (
 	latestTimestamp        = -1
 	earliestTimestamp      = -2
@@ -21,18 +21,18 @@ const (
 	earliestPendingUpload  = -6 // v11, KIP-1023
 )
 
-var specialSince = map[int64]int16{
+// specialTimestampVersions gives the request version that introduced each special timestamp.
+var specialTimestampVersions = map[int64]int16{
 	latestTimestamp: 0, earliestTimestamp: 0, maxTimestamp: 7, earliestLocalTimestamp: 8, latestTieredTimestamp: 9, earliestPendingUpload: 11,
 }
 
-// ListOffsets answers look-ups by time, at the granularity of records. It may wait
-// for the disk.
+// ListOffsets finds the offsets of records by timestamp. It may wait for the disk.
 func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	asked := map[topicPartition]int{}
+	mentions := map[topicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			asked[topicPartition{t.Topic, p.Partition}]++
+			mentions[topicPartition{t.Topic, p.Partition}]++
 		}
 	}
 	for _, t := range req.Topics {
@@ -41,7 +41,7 @@ func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *km
 		for _, p := range t.Partitions {
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
-			if asked[topicPartition{t.Topic, p.Partition}] > 1 { // two answers for one partition could not be told apart
+			if mentions[topicPartition{t.Topic, p.Partition}] > 1 { // the client could not tell two results for one partition apart
 				rp.ErrorCode = kerr.InvalidRequest.Code
 			} else {
 				rp.ErrorCode = ErrorCode(s.listOffset(req, t.Topic, p, &rp))
@@ -58,11 +58,14 @@ func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.L
 	if err != nil {
 		return err
 	}
-	if since, special := specialSince[q.Timestamp]; q.Timestamp < 0 && (!special || req.Version < since) {
+	if since, special := specialTimestampVersions[q.Timestamp]; q.Timestamp < 0 && (!special || req.Version < since) {
 		return kerr.UnsupportedVersion
 	}
 	if err := p.CheckLeaderEpoch(q.CurrentLeaderEpoch); err != nil {
 		return err
+	}
+	if needsDisk := q.Timestamp >= 0 || q.Timestamp == maxTimestamp; needsDisk && p.Log().Dir().Stalled() {
+		return kerr.RequestTimedOut
 	}
 	bound := boundOf(p, req.IsolationLevel)
 	found := segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
@@ -70,9 +73,9 @@ func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.L
 	case latestTimestamp:
 		found.Offset, found.LeaderEpoch = bound, p.LeaderEpoch()
 	case earliestTimestamp, earliestLocalTimestamp:
-		found.Offset = p.LogStartOffset()
+		found.Offset = p.Offsets().LogStart
 		found.LeaderEpoch = p.Log().EpochForOffset(found.Offset)
-	case latestTieredTimestamp, earliestPendingUpload: // nothing is tiered
+	case latestTieredTimestamp, earliestPendingUpload: // there is no tiered storage
 	case maxTimestamp:
 		if found, err = p.Log().MaxTimestamp(); err == nil && found.Offset >= bound {
 			err = awaitHighWatermark(p, found.Offset+1)
@@ -96,7 +99,7 @@ func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.L
 	return nil
 }
 
-// boundOf is the offset that readers of the isolation level may not reach.
+// boundOf returns the first offset that a consumer with the given isolation level may not see.
 func boundOf(p *replication.Partition, isolation int8) int64 {
 	if replication.Isolation(isolation) == replication.ReadCommitted {
 		return p.LastStableOffset()
@@ -104,17 +107,17 @@ func boundOf(p *replication.Partition, isolation int8) int64 {
 	return p.HighWatermark()
 }
 
-// commitPatience is how long a look-up waits for the disk to take a record that was just appended: milliseconds, unless it
-// stalls.
-const commitPatience = 5 * time.Second
+// maxCommitWait is how long ListOffsets waits for a record that has just been appended to be committed. That normally
+// takes milliseconds.
+const maxCommitWait = 5 * time.Second
 
-// awaitHighWatermark waits until the high watermark reaches offset. The newest record is often one that is on its way to
-// the disk: without the wait, a partition that is being written would seem to have none.
+// awaitHighWatermark waits until the high watermark reaches offset. The record with the largest timestamp is often
+// still being written. Without the wait, a busy partition would appear to have no such record.
 func awaitHighWatermark(p *replication.Partition, offset int64) error {
 	moved := make(signal, 1)
 	p.Watch(moved)
 	defer p.Unwatch(moved)
-	late := time.NewTimer(commitPatience)
+	late := time.NewTimer(maxCommitWait)
 	defer late.Stop()
 	for p.HighWatermark() < offset {
 		if err := p.Err(); err != nil {
@@ -123,16 +126,16 @@ func awaitHighWatermark(p *replication.Partition, offset int64) error {
 		select {
 		case <-moved:
 		case <-late.C:
-			return kerr.OffsetNotAvailable // clients ask again
+			return kerr.OffsetNotAvailable // clients retry
 		}
 	}
 	return nil
 }
 
-// signal is a channel that holds a value once a partition it watches has moved.
+// signal is a Watcher that wakes a goroutine.
 type signal chan struct{}
 
-// Advanced is called when the high watermark moved or the partition failed.
+// Advanced implements replication.Watcher.
 func (s signal) Advanced(*replication.Partition) {
 	select {
 	case s <- struct{}{}:

@@ -23,7 +23,7 @@ func appendAt(t *testing.T, p *replication.Partition, timestamp int64) {
 		t.Fatal(err)
 	}
 	_, err = p.AppendAsLeader(b, nil, 0)
-	if errors.Is(err, segment.ErrWouldBlock) && p.Await(err, 0) { // the first append opens files
+	for errors.Is(err, segment.ErrWouldBlock) && p.Await(err, time.Minute) { // the first append opens files
 		_, err = p.AppendAsLeader(b, nil, 0)
 	}
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"millrace/broker/replica"
 	"millrace/net/server"
@@ -16,38 +15,40 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// produceCounters are totals since start, for metrics.
+// produceCounters are totals since startup.
 type produceCounters struct {
 	requests, batches, records, bytes, rejected atomic.Int64
 }
 
-// produceOp is one Produce request from begin to reply. It is pooled: it belongs
-// to the request until finish has encoded the answer.
+// produceOp is one Produce request in progress. It is pooled, and belongs to the request until finish has encoded the
+// response.
 type produceOp struct {
 	s         *Service
 	r         *server.Request
 	req       wire.ProduceRequest
-	results   []produceResult // one for each partition of the request, in its order
-	appended  int             // how many of them are decided
-	explained int             // records in them that have an error of their own
+	results   []produceResult // one for each partition of the request, in request order
+	appended  int             // the number of results whose batch has been appended or refused
+	explained int             // the number of per-record errors in results
 	checked   checkedBatch
-	names     []byte // the topics' names, once the frame is given back
+	names     []byte // backs the topic names after the frame has been freed
 
-	waits bool // begin may wait for memory, or until a log takes appends
+	mayBlock    bool         // the op is running off the event loop
+	timedOutDir *segment.Dir // the log dir in which an append of this request last timed out
+	ackWait     ackWait
 
-	// pending counts appends that are not yet acknowledged, plus one while begin
-	// still walks the request. Whoever brings it to zero finishes.
+	// pending counts the unacknowledged appends, plus one for each goroutine that is working on the op. The goroutine
+	// that brings it to zero sends the response.
 	pending atomic.Int32
 }
 
-// checkedBatch is a batch that passed its check and had to wait: its stamps may be in place already, which another check of what
-// arrived would take for damage.
+// checkedBatch is a batch that passed validation but could not be appended on the event loop. It must not be validated
+// again: check may have changed its timestamps, and the CRC computed on arrival would no longer match.
 type checkedBatch struct {
-	slot  int // in results: it is for that partition only
+	slot  int // index in results
 	batch batch.Batch
 }
 
-// of returns the batch if it is that of the slot, else nil.
+// of returns the batch if it belongs to the slot, and otherwise nil.
 func (c *checkedBatch) of(slot int) batch.Batch {
 	if c.slot != slot {
 		return nil
@@ -55,8 +56,8 @@ func (c *checkedBatch) of(slot int) batch.Batch {
 	return c.batch
 }
 
-// produceResult is the answer for one partition. Its slot is written by begin, and
-// err once more by the acknowledgement; pending orders the two before finish.
+// produceResult is the outcome for one partition. Appended writes ackErr, and appendAll writes the other fields,
+// possibly at the same time. produceOp.pending orders both before finish.
 type produceResult struct {
 	err          int16
 	baseOffset   int64
@@ -64,19 +65,18 @@ type produceResult struct {
 	logStart     int64
 	message      string
 	records      []batch.RecordError
-	lost         error // the append was taken, and will never be acknowledged; set by Appended
+	partition    *replication.Partition // nil unless the batch was appended
+	ackErr       error                  // why the appended batch was not acknowledged
 }
 
 var produceOps = sync.Pool{New: func() any { return new(produceOp) }}
 
-// BeginProduce starts a Produce request. Without wait it runs on the connection's
-// event loop, and answers false if a batch needs work that does not belong there
-// (recompression, decompression), or has to wait for memory or for a log that takes
-// no appends now: the caller then calls again with wait on another goroutine, which
-// goes on from there.
+// BeginProduce validates the batches of a Produce request and appends them to their logs. The response is sent later,
+// when every batch has been acknowledged or has timed out.
 //
-// The batches are checked, given their offsets and copied to the log before it
-// returns; the reply goes out when the last of them counts as written.
+// With wait set to false, BeginProduce runs on the connection's event loop. It returns false when it reaches a batch
+// that must be decompressed or recompressed, or that has to wait for memory or for its log. The caller must then call
+// it again on another goroutine with wait set to true, and it continues with that batch.
 func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 	op, begun := r.State.(*produceOp)
 	if !begun {
@@ -91,19 +91,20 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 		op.begin()
 		r.State = op
 	}
-	op.waits = wait
+	op.mayBlock = wait
 	if !op.appendAll() {
 		return false
 	}
 	op.keepNames()
 	r.FreeFrame()
-	if op.pending.Add(-1) == 0 {
-		op.finish()
+	if op.pending.Load() > 1 {
+		s.ackWaits.add(op)
 	}
+	op.release()
 	return true
 }
 
-// begin makes room for the results.
+// begin prepares the results.
 func (op *produceOp) begin() {
 	op.s.produced.requests.Add(1)
 	n := 0
@@ -117,8 +118,7 @@ func (op *produceOp) begin() {
 	op.pending.Store(1)
 }
 
-// keepNames moves the names that the answer repeats out of the frame, and forgets
-// the rest of it.
+// keepNames copies the topic names, which the response repeats, and drops all other references to the frame.
 func (op *produceOp) keepNames() {
 	op.names = op.names[:0]
 	for i := range op.req.Topics {
@@ -137,152 +137,111 @@ func (op *produceOp) keepNames() {
 	op.req.TransactionalID = nil
 }
 
-// topic resolves a topic of the request: by id from version 13 on, by name before.
-func (op *produceOp) topic(t *wire.ProduceTopic) (*replica.Topic, *kerr.Error) {
-	if op.r.Header.APIVersion >= 13 {
-		if x := op.s.replicas.TopicByID(t.TopicID); x != nil {
-			return x, nil
-		}
-		return nil, kerr.UnknownTopicID
-	}
-	if x := op.s.replicas.Topic(t.Name); x != nil {
-		return x, nil
-	}
-	return nil, kerr.UnknownTopicOrPartition
-}
-
-// beingMade says that the metadata know a topic that cannot be asked for yet.
-func (op *produceOp) beingMade(t *wire.ProduceTopic) bool {
-	if op.r.Header.APIVersion >= 13 {
-		return op.s.metadata.Image().TopicByID(t.TopicID) != nil
-	}
-	return op.s.metadata.Image().TopicBytes(t.Name) != nil
-}
-
-// beingAdded says the same of a partition.
-func (op *produceOp) beingAdded(t *replica.Topic, index int32) bool {
-	m := op.s.metadata.Image().TopicByID(t.ID())
-	return m != nil && index >= 0 && int(index) < len(m.Partitions)
-}
-
-// awaitMade waits until there says that what the metadata know can be asked for. The change may not have begun to be applied.
-func (op *produceOp) awaitMade(there func() bool) {
-	for time.Since(op.r.Arrived) < memoryPatience {
-		changed := op.s.replicas.Changed()
-		if there() {
-			return
-		}
-		select {
-		case <-changed:
-		case <-time.After(memoryPatience - time.Since(op.r.Arrived)):
-		}
-	}
-}
-
-// appendAll appends each batch of the request in order, from where it ended the last time, and notes the outcome. False: the next
-// one has to wait, which is not allowed here.
+// appendAll appends the remaining batches of the request in order and records their results. It returns false if the
+// next batch has to wait and the op may not block.
 func (op *produceOp) appendAll() bool {
-	k := 0
+	slot := 0
 	for i := range op.req.Topics {
-		t := &op.req.Topics[i]
-		x, unknown := op.topic(t)
-		if unknown != nil && op.beingMade(t) {
-			// Refused, it would come again behind the next batch of its producer, which would be taken by then.
-			if !op.waits {
-				return false
-			}
-			op.awaitMade(func() bool {
-				x, unknown = op.topic(t)
-				return unknown == nil
-			})
-		}
-		for j := range t.Partitions {
-			if k < op.appended {
-				k++
-				continue
-			}
-			res := &op.results[k]
-			*res = produceResult{baseOffset: -1, appendTimeMs: -1, logStart: -1}
-			switch {
-			case op.req.Acks < -1 || op.req.Acks > 1:
-				res.err = kerr.InvalidRequiredAcks.Code
-			case unknown != nil:
-				res.err = unknown.Code
-			default:
-				if !op.appendOne(x, &t.Partitions[j], k, res) {
+		requested := &op.req.Topics[i]
+		for j := range requested.Partitions {
+			if slot == op.appended {
+				if !op.appendOne(requested, &requested.Partitions[j], slot) {
 					return false
 				}
+				op.appended++
 			}
-			if res.err != 0 {
-				op.s.produced.rejected.Add(1)
-				op.logRejected(x, t, t.Partitions[j].Index, res)
-			}
-			k++
-			op.appended = k
+			slot++
 		}
 	}
 	return true
 }
 
-// appendOne checks and appends one batch. res.err is set before an acknowledgement
-// can arrive, and not touched after a successful append. False: it has to wait, which is not allowed here, and nothing was done.
-func (op *produceOp) appendOne(t *replica.Topic, in *wire.ProducePartition, slot int, res *produceResult) bool {
-	p, err := t.Lookup(in.Index)
-	if err == replica.ErrOpening || err == replica.ErrUnknownPartition && op.beingAdded(t, in.Index) { // as with a topic that is being made
-		if !op.waits {
+// appendOne records the result for one partition, or returns false if it has to wait and the op may not block.
+func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePartition, slot int) bool {
+	res := &op.results[slot]
+	*res = produceResult{baseOffset: -1, appendTimeMs: -1, logStart: -1}
+	t, p, err := op.lookup(requested, in.Index)
+	if op.req.Acks < -1 || op.req.Acks > 1 {
+		err = kerr.InvalidRequiredAcks
+	}
+	if err == replica.ErrOpening {
+		// Waiting spares the producer a retry, in which its next batch could overtake this one.
+		if !op.mayBlock {
 			return false
 		}
-		op.awaitMade(func() bool {
-			p, err = t.Lookup(in.Index)
-			return err != replica.ErrOpening && err != replica.ErrUnknownPartition
-		})
+		t, p, err = op.awaitOpen(requested, in.Index)
 	}
 	if err == nil {
-		err = op.mayAppend(t)
+		err = op.checkWritable(t)
 	}
 	if err != nil {
 		res.err = ErrorCode(err)
-		return true
+	} else if !op.checkAndAppend(t, p, in, slot) {
+		return false
 	}
-	cfg, b := t.Config(), op.checked.of(slot)
+	if res.err != 0 {
+		op.s.produced.rejected.Add(1)
+		op.logRejected(t, requested, in.Index, res)
+	}
+	return true
+}
+
+// lookup finds a partition, by topic ID from version 13 on and by name before. It returns replica.ErrOpening for every
+// partition that is in the metadata but not open yet. The topic may be non-nil despite an error.
+func (op *produceOp) lookup(requested *wire.ProduceTopic, index int32) (t *replica.Topic, p *replication.Partition, err error) {
+	byID := op.r.Header.APIVersion >= 13
+	if byID {
+		t, err = op.s.replicas.TopicByID(requested.TopicID), kerr.UnknownTopicID
+	} else {
+		t, err = op.s.replicas.Topic(requested.Name), kerr.UnknownTopicOrPartition
+	}
+	if t != nil {
+		if p, err = t.Lookup(index); err != replica.ErrUnknownPartition {
+			return t, p, err
+		}
+	}
+	// An image is published before the replica manager applies it.
+	im := op.s.metadata.Image()
+	m := im.TopicByID(requested.TopicID)
+	if !byID {
+		m = im.TopicBytes(requested.Name)
+	}
+	if m != nil && index >= 0 && int(index) < len(m.Partitions) {
+		err = replica.ErrOpening
+	}
+	return t, nil, err
+}
+
+// checkAndAppend validates and appends one batch, or returns false if that has to wait and the op may not block.
+func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, in *wire.ProducePartition, slot int) bool {
+	res, cfg, b := &op.results[slot], t.Config(), op.checked.of(slot)
 	if b == nil {
-		if !op.waits && needsCodec(cfg, in.Records) {
+		if !op.mayBlock && needsCodec(cfg, in.Records) {
 			return false
 		}
-		b, err = op.check(cfg, in, res)
-	}
-	if err != nil {
-		if res.message == "" {
-			res.message = err.Error()
+		var err error
+		if b, err = op.check(cfg, in, res); err != nil {
+			res.refuse(p, err)
+			return true
 		}
-		res.refuse(p, err)
-		return true
 	}
-	// With acks=0 the request stays open until the batch is written, too: that is
-	// what holds back a producer that is faster than the disk.
+	// A request with acks=0 also stays open until its batches are acknowledged. That applies backpressure to a producer
+	// that is faster than the disk.
 	op.pending.Add(1)
 	info, err := p.AppendAsLeader(b, op, slot)
-	for errors.Is(err, segment.ErrBusy) || errors.Is(err, segment.ErrWouldBlock) {
-		if !op.waits {
-			op.pending.Add(-1)
+	if mustWait(err) && op.mayBlock {
+		info, err = op.appendWhenPossible(p, cfg, b, slot, err)
+	}
+	if err != nil {
+		op.pending.Add(-1) // this goroutine's own count keeps it above zero
+		if mustWait(err) && !op.mayBlock {
 			op.checked = checkedBatch{slot, b}
 			return false
 		}
-		if !op.await(p, err) {
-			break
-		}
-		if cfg.LogAppendTime {
-			b.SetLogAppendTime(op.s.now().UnixMilli())
-		}
-		info, err = p.AppendAsLeader(b, op, slot)
-	}
-	if err != nil {
-		op.pending.Add(-1) // begin's own count keeps it above zero
-		res.message = err.Error()
 		res.refuse(p, err)
 		return true
 	}
-	res.baseOffset, res.logStart = info.BaseOffset, info.LogStartOffset
+	res.partition, res.baseOffset, res.logStart = p, info.BaseOffset, info.LogStartOffset
 	if info.Duplicate {
 		res.appendTimeMs = info.AppendTimeMs
 		return true
@@ -296,71 +255,68 @@ func (op *produceOp) appendOne(t *replica.Topic, in *wire.ProducePartition, slot
 	return true
 }
 
-// memoryPatience is how long after its arrival a request may wait for memory before batches are refused: clients wait for 30 s,
-// by default, and then send everything again.
-const memoryPatience = 10 * time.Second
-
-// await waits until the partition may take batches again, which it refused with err. False: it does not, or nobody waits for the
-// answer any more.
-func (op *produceOp) await(p *replication.Partition, err error) bool {
-	left := min(memoryPatience, time.Duration(op.req.TimeoutMs)*time.Millisecond) - time.Since(op.r.Arrived)
-	if errors.Is(err, segment.ErrBusy) && (left <= 0 || op.r.Conn.Closed()) {
-		return false
-	}
-	return p.Await(err, left)
+// mustWait reports whether an append failed only because it would have had to wait.
+func mustWait(err error) bool {
+	return errors.Is(err, segment.ErrBusy) || errors.Is(err, segment.ErrWouldBlock)
 }
 
-// adminClientID is the client id Kafka lets write to internal topics.
+// adminClientID is the only client ID that Kafka allows to write to internal topics.
 const adminClientID = "__admin_client"
 
-func (op *produceOp) mayAppend(t *replica.Topic) error {
-	if len(t.Name()) > 2 && t.Name()[:2] == "__" && string(op.r.Header.ClientID) != adminClientID {
-		if m := op.s.metadata.Image().Topic(t.Name()); m != nil && m.Internal {
+// checkWritable refuses writes to internal topics.
+func (op *produceOp) checkWritable(t *replica.Topic) error {
+	if name := t.Name(); len(name) > 2 && name[:2] == "__" && string(op.r.Header.ClientID) != adminClientID {
+		if m := op.s.metadata.Image().Topic(name); m != nil && m.Internal {
 			return kerr.InvalidTopicException
 		}
 	}
 	return nil
 }
 
-// Appended is called when one batch counts as written, or never will.
+// Appended implements replication.Acker.
 func (op *produceOp) Appended(slot int, err error) {
 	if err != nil {
-		op.results[slot].lost = err // the loop may be at the other fields yet
+		op.results[slot].ackErr = err
 	}
+	op.release()
+}
+
+// release drops one count of pending. The op must not be used afterwards.
+func (op *produceOp) release() {
 	if op.pending.Add(-1) == 0 {
 		op.finish()
 	}
 }
 
-// finish sends the reply. With acks=0 there is none: an error closes the
-// connection, which is the only way to tell such a producer.
+// finish sends the response. With acks=0 there is none, and closing the connection is the only way to report an error.
 func (op *produceOp) finish() {
-	r := op.r
+	op.s.ackWaits.remove(op)
+	r, failed := op.r, false
 	for i := range op.results {
-		if err := op.results[i].lost; err != nil {
-			op.results[i] = produceResult{err: ErrorCode(err), baseOffset: -1, appendTimeMs: -1, logStart: -1, message: err.Error()}
+		res := &op.results[i]
+		// With acks=0 a slow acknowledgement is not an error: the batch is in the log, and nothing more was promised.
+		if err := res.ackErr; err != nil && (op.req.Acks != 0 || err != replication.ErrAckTimeout) {
+			*res = produceResult{err: ErrorCode(err), baseOffset: -1, appendTimeMs: -1, logStart: -1, message: err.Error()}
 		}
+		failed = failed || res.err != 0
 	}
-	if op.req.Acks == 0 {
-		for i := range op.results {
-			if op.results[i].err != 0 {
-				op.free()
-				r.Fail("produce with acks=0 failed")
-				return
-			}
-		}
+	switch {
+	case op.req.Acks != 0:
+		part := op.encode()
+		op.free()
+		r.Reply(part)
+	case failed:
+		op.free()
+		r.Fail("produce with acks=0 failed")
+	default:
 		op.free()
 		r.ReplyNothing()
-		return
 	}
-	part := op.encode()
-	op.free()
-	r.Reply(part)
 }
 
 func (op *produceOp) free() {
 	clear(op.results)
 	op.results = op.results[:0]
-	op.s, op.r, op.checked = nil, nil, checkedBatch{}
+	op.s, op.r, op.checked, op.timedOutDir = nil, nil, checkedBatch{}, nil
 	produceOps.Put(op)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/valyala/bytebufferpool"
 )
 
-// encode makes the answer to a Produce request out of its results.
+// encode builds the Produce response from the results.
 func (op *produceOp) encode() server.Part {
 	buf := bytebufferpool.Get()
 	var w wire.ProduceResponse
@@ -43,13 +43,15 @@ func (op *produceOp) encode() server.Part {
 	return server.PooledPart(buf, 0)
 }
 
-// refuse notes that a batch for p was not appended. The log start is told with the
-// errors that Kafka meets at the append, and not with those it meets before, or that
-// cast doubt on the log.
+// refuse records that a batch for p was not appended. As in Kafka, the response includes the log start offset only for
+// errors that Kafka detects during the append itself, and not for storage errors.
 func (res *produceResult) refuse(p *replication.Partition, err error) {
 	res.err = ErrorCode(err)
+	if res.message == "" {
+		res.message = err.Error()
+	}
 	switch {
-	case err == kerr.UnsupportedCompressionType, // by the version of the request
+	case err == kerr.UnsupportedCompressionType, // the request version is too old for the codec
 		errors.Is(err, batch.ErrNotOneBatch), errors.Is(err, batch.ErrUnsupportedMagic):
 		return
 	}
@@ -60,7 +62,7 @@ func (res *produceResult) refuse(p *replication.Partition, err error) {
 	}
 }
 
-// explain adds what was wrong, as a whole and record by record (KIP-467).
+// explain adds the error message and the per-record errors (KIP-467).
 func (res *produceResult) explain(p *wire.ProducePartitionResponse) {
 	if res.message != "" {
 		p.ErrorMessage = &res.message

@@ -21,9 +21,11 @@ type Service struct {
 	log         *slog.Logger
 	badRequests BadRequestLog
 	now         func() time.Time
+	logDirs     int
 
-	working  chan struct{} // semaphore: one slot for each request whose batches are being decompressed
-	produced produceCounters
+	decompressionSlots chan struct{} // semaphore: one slot for each batch that is being decompressed
+	ackWaits           ackWaits
+	produced           produceCounters
 
 	fetchBudget      *semaphore.Weighted // limits the request bytes of large fetches in progress
 	fetchBudgetBytes int64
@@ -31,7 +33,7 @@ type Service struct {
 	filesPerFetch int
 	sessions      *sessionCache
 	parked        purgatory.Purgatory
-	reads         readers
+	cold          coldReads
 	fetched       fetchCounters
 }
 
@@ -51,8 +53,9 @@ type Options struct {
 	Metadata     Metadata
 	LogDirs      int // number of log dirs, which share the process's file descriptors
 	SessionSlots int // maximum number of fetch sessions
-	// Unpacking is a semaphore that limits concurrent decompression. If nil, there is one slot for each processor.
-	Unpacking chan struct{}
+	// DecompressionSlots is a semaphore that limits concurrent decompression. If nil, there is one slot for each
+	// processor.
+	DecompressionSlots chan struct{}
 	// FetchBudgetBytes limits the total request size of the large fetches in progress. The default is 8 MiB.
 	FetchBudgetBytes int64
 	Logger           *slog.Logger
@@ -63,21 +66,21 @@ type Options struct {
 // New returns a Service that is ready for requests.
 func New(o Options) *Service {
 	s := &Service{
-		replicas:         o.Replicas,
-		metadata:         o.Metadata,
-		log:              o.Logger,
-		badRequests:      o.BadRequests,
-		now:              o.Now,
-		working:          o.Unpacking,
-		fetchBudgetBytes: cmp.Or(o.FetchBudgetBytes, 8<<20),
-		filesPerFetch:    segment.MaxFilesPerReader(o.LogDirs),
-		sessions:         newSessionCache(o.SessionSlots),
+		replicas:           o.Replicas,
+		metadata:           o.Metadata,
+		log:                o.Logger,
+		badRequests:        o.BadRequests,
+		logDirs:            o.LogDirs,
+		now:                o.Now,
+		decompressionSlots: o.DecompressionSlots,
+		fetchBudgetBytes:   cmp.Or(o.FetchBudgetBytes, 8<<20),
+		filesPerFetch:      segment.MaxFilesPerReader(o.LogDirs),
+		sessions:           newSessionCache(o.SessionSlots),
 	}
-	if s.working == nil {
-		s.working = make(chan struct{}, runtime.GOMAXPROCS(0))
+	if s.decompressionSlots == nil {
+		s.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 	}
 	s.fetchBudget = semaphore.NewWeighted(s.fetchBudgetBytes)
-	s.reads.start()
 	return s
 }
 
@@ -85,5 +88,5 @@ func New(o Options) *Service {
 // draining connections: clients may be willing to wait much longer than a shutdown may take.
 func (s *Service) EndWaits() { s.parked.Close() }
 
-// Close stops the workers. All requests must have been answered or dropped with their connections.
-func (s *Service) Close() { s.reads.stop() }
+// Close waits for cold reads to end. All requests must have been answered or dropped with their connections.
+func (s *Service) Close() { s.cold.running.Wait() }

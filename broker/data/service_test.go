@@ -9,6 +9,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
+	"millrace/net/server"
 	"millrace/segment"
 )
 
@@ -16,12 +17,17 @@ import (
 type fixture struct {
 	*Service
 	broker *config.Broker
+	dir    *segment.Dir
 	image  atomic.Pointer[meta.Image]
 }
 
 func (f *fixture) Image() *meta.Image { return f.image.Load() }
 
 func (*fixture) Commit(func(*meta.Image) ([]meta.Change, error)) error { return nil }
+
+func (*fixture) Malformed(*server.Request, error) {}
+
+func (*fixture) BatchRejected(*server.Request, string, int32, int16, string) {}
 
 // newFixture returns a Service without topics. disk may be nil.
 func newFixture(t *testing.T, disk segment.Disk) *fixture {
@@ -30,17 +36,34 @@ func newFixture(t *testing.T, disk segment.Disk) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return openFixture(t, broker, disk)
+}
+
+// restart closes the log dir and returns a new Service with the same topics.
+func (f *fixture) restart(t *testing.T) *fixture {
+	t.Helper()
+	if err := f.dir.Close(); err != nil {
+		t.Fatal(err)
+	}
+	next := openFixture(t, f.broker, nil)
+	next.image.Store(f.Image())
+	next.replicas.Load(f.Image())
+	return next
+}
+
+func openFixture(t *testing.T, broker *config.Broker, disk segment.Disk) *fixture {
+	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	dir, err := segment.OpenDir(segment.DirOptions{Path: broker.LogDirs[0], NodeID: 1, ClusterID: "c", RetentionCheckInterval: -1, Disk: disk, Logger: log})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { dir.Close() })
-	f := &fixture{broker: broker}
+	f := &fixture{broker: broker, dir: dir}
 	f.image.Store(meta.NewImage(broker, "c"))
 	replicas := replica.New(replica.Options{Dirs: []*segment.Dir{dir}, Metadata: f, Logger: log})
 	t.Cleanup(replicas.Close)
-	f.Service = New(Options{Replicas: replicas, Metadata: f, LogDirs: 1, Logger: log, Now: time.Now})
+	f.Service = New(Options{Replicas: replicas, Metadata: f, BadRequests: f, LogDirs: 1, Logger: log, Now: time.Now})
 	t.Cleanup(f.Close)
 	return f
 }

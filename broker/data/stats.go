@@ -1,8 +1,8 @@
 package data
 
-// Stats are totals since start, and levels where the name is not a total's.
+// Stats are the counters and gauges of the data plane. Counters are totals since startup.
 type Stats struct {
-	Partitions      int64 // open now, in log dirs that are not offline
+	Partitions      int64 // gauge: open partitions in log dirs that are not offline
 	ProduceRequests int64
 	Batches         int64
 	Records         int64
@@ -10,12 +10,12 @@ type Stats struct {
 	Rejected        int64 // batches
 	FetchRequests   int64
 	FetchedBytes    int64
-	Parked          int64 // fetches waiting now
+	Parked          int64 // gauge: fetches that wait for data
 	ColdFetches     int64
-	Sessions        int64 // now
+	Sessions        int64 // gauge: fetch sessions
 }
 
-// Stats reads the counters, each by itself.
+// Stats returns the current values. They are read one at a time and are not a consistent snapshot.
 func (s *Service) Stats() Stats {
 	st := Stats{
 		Partitions:      s.replicas.OnlinePartitions(),

@@ -7,6 +7,13 @@ import (
 	"millrace/segment"
 )
 
+const (
+	// stallTimeout is how long a task may go without progress before its queue counts as stalled.
+	stallTimeout = 5 * time.Second
+	// stallCheckInterval is how often wait checks for a stall.
+	stallCheckInterval = 100 * time.Millisecond
+)
+
 // dirQueue runs the tasks that open and delete logs in one log dir, one at a time and in the order of submission. It
 // has no goroutine while it is empty.
 type dirQueue struct {
@@ -63,16 +70,26 @@ func (q *dirQueue) drained() <-chan struct{} {
 	return q.last
 }
 
-// wait reports whether the tasks submitted so far have finished. It gives up once the queue has made no progress for
-// the given time, and so returns at once if the queue has already been stalled for that long.
-func (q *dirQueue) wait(timeout time.Duration) bool {
-	done := q.drained()
-	for left := timeout - q.sinceProgress(); left > 0; left = timeout - q.sinceProgress() {
+// stalled reports whether the log dir is stalled, or has kept a task from making progress for stallTimeout.
+func (q *dirQueue) stalled() bool {
+	select {
+	case <-q.drained():
+		return q.dir.Stalled()
+	default:
+		return q.dir.Stalled() || q.sinceProgress() >= stallTimeout
+	}
+}
+
+// wait waits for the tasks submitted so far, and returns false if it gave up because the queue is stalled.
+func (q *dirQueue) wait() bool {
+	for done := q.drained(); ; {
 		select {
 		case <-done:
 			return true
-		case <-time.After(left):
+		case <-time.After(stallCheckInterval):
+			if q.stalled() {
+				return false
+			}
 		}
 	}
-	return false
 }

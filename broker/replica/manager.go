@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
@@ -24,7 +23,8 @@ type Options struct {
 	LostDirs []string // paths of the log dirs that could not be opened; missing partitions may be in them
 	Metadata Metadata
 	Logger   *slog.Logger
-	// OnLoadProgress, if not nil, is called every few seconds during a long Load as long as partitions are being opened.
+	// OnLoadProgress, if not nil, is called every few seconds during a long Load as long as partitions are being
+	// opened.
 	OnLoadProgress func()
 }
 
@@ -58,6 +58,7 @@ func New(o Options) *Manager {
 		placement:      newPlacement(o.Dirs, o.LostDirs, o.Logger),
 		queues:         map[*segment.Dir]*dirQueue{},
 	}
+	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
 	m.mover = newMover(o.Metadata, m.placement, o.Logger)
 	for _, d := range o.Dirs {
 		m.queues[d] = newDirQueue(d)
@@ -144,18 +145,15 @@ func (m *Manager) notifyLeadership(p *replication.Partition, leader bool) {
 	}
 }
 
-// stallTimeout is how long Apply waits for a log dir that makes no progress.
-const stallTimeout = 5 * time.Second
-
 // Apply brings the local partitions in line with the next image: it deletes the logs of removed topics, opens new
 // partitions and passes on configuration changes. It must be called for each image, in order.
 //
-// Apply normally returns when the new partitions can be used. If a log dir makes no progress for stallTimeout, Apply
-// returns and the work in that dir continues in the background; meanwhile Lookup returns ErrOpening. A partition that
-// fails to open is logged and stays offline.
+// Apply normally returns when the new partitions can be used. It does not wait for a stalled log dir: the work there
+// continues in the background, and Lookup returns ErrOpening meanwhile. A partition that fails to open is logged and
+// stays offline.
 func (m *Manager) Apply(prev, next *meta.Image) {
 	for _, q := range m.apply(prev, next) {
-		if !q.wait(stallTimeout) {
+		if !q.wait() {
 			m.log.Warn("log dir is not responding; its partitions will be opened and deleted in the background", "dir", q.dir.Path())
 		}
 	}

@@ -37,7 +37,8 @@ type move struct {
 
 	// future is replaced when the copy restarts, and when a swap is aborted after the log was sealed.
 	future atomic.Pointer[segment.Log]
-	// swapping is set while the metadata log may name the target dir: from the start of step 2 until the swap is aborted.
+	// swapping is set while the metadata log may name the target dir: from the start of step 2 until the swap is
+	// aborted.
 	swapping atomic.Bool
 	copier
 }

@@ -59,7 +59,7 @@ func (m *Manager) AlterLogDir(topic string, partition int32, path string) error 
 	switch {
 	case at < 0 && !slices.Contains(m.placement.lost, path):
 		return ErrLogDirNotFound
-	case at < 0 || m.dirs[at].Err() != nil || m.mover.closed.Load():
+	case at < 0 || m.dirs[at].Err() != nil || m.queues[m.dirs[at]].stalled() || m.mover.closed.Load():
 		return segment.ErrDirOffline
 	}
 	to := m.dirs[at]

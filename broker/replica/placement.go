@@ -24,6 +24,7 @@ type placement struct {
 	lost        []string                 // paths of the log dirs that could not be opened
 	log         *slog.Logger
 	usableBytes func(*segment.Dir) int64 // replaced in tests
+	stalled     func(*segment.Dir) bool
 
 	mu         sync.Mutex
 	partitions map[*segment.Dir]map[*replication.Partition]struct{}
@@ -33,10 +34,11 @@ type placement struct {
 
 func newPlacement(dirs []*segment.Dir, lost []string, log *slog.Logger) *placement {
 	pl := &placement{
-		dirs: dirs,
-		byID: map[meta.ID]*segment.Dir{},
-		lost: lost,
-		log:  log,
+		dirs:    dirs,
+		byID:    map[meta.ID]*segment.Dir{},
+		lost:    lost,
+		log:     log,
+		stalled: (*segment.Dir).Stalled,
 		usableBytes: func(d *segment.Dir) int64 {
 			_, usable := d.Usage()
 			return usable
@@ -178,11 +180,16 @@ func (pl *placement) plan(im *meta.Image) func(topicPartition) (*segment.Dir, bo
 	var all []candidate
 	cordoned := CordonedDirs(im)
 	for _, d := range pl.dirs {
-		if d.Err() == nil && !slices.Contains(cordoned, d.Path()) {
-			usable := pl.usableBytes(d)
-			all = append(all, candidate{d, usable, pl.count(d)})
-			most = max(most, usable)
+		switch {
+		case d.Err() != nil || slices.Contains(cordoned, d.Path()):
+		case pl.stalled(d): // counts as full; even asking for its free space could hang
+			all = append(all, candidate{d, 0, pl.count(d)})
+		default:
+			all = append(all, candidate{d, pl.usableBytes(d), pl.count(d)})
 		}
+	}
+	for _, c := range all {
+		most = max(most, c.usable)
 	}
 	all = slices.DeleteFunc(all, func(c candidate) bool { return float64(c.usable) < float64(most)*(1-freeSpaceTolerance) })
 	return func(tp topicPartition) (*segment.Dir, bool) {

@@ -18,8 +18,8 @@ const (
 	controlCommit = 1
 )
 
-// parseMarker reads the marker of a control batch. It returns false if the batch holds another kind of control record or
-// is corrupt. The record's layout is
+// parseMarker reads the marker of a control batch. It returns false if the batch holds another kind of control record
+// or is corrupt. The record's layout is
 //
 //	length | attributes int8 | timestamp delta | offset delta |
 //	key length | key: version int16, type int16 |

@@ -55,7 +55,7 @@ func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
 	x := newSessionCache(1).open(false, time.Now())
 	k := partitionKey{name: "t", index: 3}
 	x.set(k, sessionPartition{name: "t", index: 3, fetchOffset: 5, maxBytes: 100})
-	e := &fetchEntry{key: k, highWater: 5, logStart: 0}
+	e := &fetchEntry{key: k, highWatermark: 5, logStart: 0}
 	e.diverging.Epoch = -1
 	for _, step := range []struct {
 		what   string
@@ -64,7 +64,7 @@ func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
 	}{
 		{"first answer", func() {}, true},
 		{"nothing new", func() {}, false},
-		{"high watermark moved", func() { e.highWater = 6 }, true},
+		{"high watermark moved", func() { e.highWatermark = 6 }, true},
 		{"told already", func() {}, false},
 		{"log start moved", func() { e.logStart = 1 }, true},
 		{"data", func() { e.bytes = 10 }, true},
@@ -90,7 +90,7 @@ func TestPartitionsThatGotDataAreServedLast(t *testing.T) {
 	for _, k := range keys {
 		x.set(k, sessionPartition{name: k.name})
 	}
-	x.servedLast(keys[0])
+	x.moveToBack(keys[0])
 	var order string
 	for e := x.order.Front(); e != nil; e = e.Next() {
 		order += e.Value.(*sessionPartition).name
@@ -106,10 +106,10 @@ func TestAFetchOfManyPartitionsDoesNotWaitForItsSession(t *testing.T) {
 	if !x.enter(new(fetchOp)) {
 		t.Fatal("the first one waits")
 	}
-	if small := new(fetchOp); x.enter(small) || small.turn != x {
+	if small := new(fetchOp); x.enter(small) || small.serving != x {
 		t.Error("a second one does not wait for its turn")
 	}
-	if large := (&fetchOp{asked: 1 << 20}); x.enter(large) || large.turn != nil {
+	if large := (&fetchOp{budget: 1 << 20}); x.enter(large) || large.serving != nil {
 		t.Error("one that holds memory waits for its turn")
 	}
 }

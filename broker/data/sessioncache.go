@@ -9,10 +9,10 @@ import (
 	"millrace/broker/meta"
 )
 
-// Fetch sessions, KIP-227: the broker remembers what a consumer wants, so that it
-// sends only changes and gets only changes.
+// In a fetch session (KIP-227) the broker remembers a consumer's partitions and offsets, so that requests and responses
+// carry only what has changed.
 
-// sessionPartition is what a session remembers of one partition.
+// sessionPartition is the state of one partition in a session.
 type sessionPartition struct {
 	name               string // "" if the client fetches by id
 	id                 meta.ID
@@ -21,23 +21,21 @@ type sessionPartition struct {
 	maxBytes           int32
 	currentLeaderEpoch int32
 
-	// What the client was last told; a partition in which all of this is as before
-	// and which has no data is left out of an incremental answer.
+	// The values of the last response. If they are unchanged and there is no data, an incremental response omits the
+	// partition.
 	sentHighWatermark int64
 	sentLogStart      int64
 	sentError         bool
 }
 
-// partitionKey finds a partition in a session: by name or by id, whichever the
-// session's version uses.
+// partitionKey identifies a partition in a session, by topic name or by topic ID depending on the request version.
 type partitionKey struct {
 	name  string
 	id    meta.ID
 	index int32
 }
 
-// session is one fetch session. mu is held by the fetch in progress only while it
-// reads or changes the session, never while it waits.
+// session is one fetch session. A fetch holds mu only while it reads or changes the session, never while it waits.
 type session struct {
 	id int32
 
@@ -47,39 +45,40 @@ type session struct {
 	order list.List // of *sessionPartition: the order in which they are served
 	parts map[partitionKey]*list.Element
 
-	// A fetch under way has a copy of what it reads. There is one for each session, whatever a client sends ahead.
-	serving bool
+	// A fetch in progress holds a copy of the session's partitions. Only one runs at a time, however many the client
+	// pipelines.
+	busy    bool
 	waiting []*fetchOp
 
 	// Guarded by sessionCache.mu.
 	lastUsed time.Time
-	place    *list.Element
-	counted  int // partitions, as far as the cache has been told
+	lruEntry *list.Element
+	counted  int // the partition count last passed to resize
 }
 
-// enter reports whether op may go on with the session now. If not, it begins when those before it are answered, as with
-// Kafka, which takes a connection's requests one by one. One that holds memory which others wait for (fetchOp.asked) does not
-// wait itself: op.turn is nil then.
+// enter reports whether op may use the session now. Otherwise op starts when the earlier fetches are answered, as in
+// Kafka, which processes the requests of a connection one at a time. A fetch that holds part of the fetch budget must
+// not wait; enter then leaves op.serving nil.
 func (s *session) enter(op *fetchOp) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.serving && op.asked > 0 {
+	if s.busy && op.budget > 0 {
 		return false
 	}
-	op.turn = s
-	if s.serving {
+	op.serving = s
+	if s.busy {
 		s.waiting = append(s.waiting, op)
 		return false
 	}
-	s.serving = true
+	s.busy = true
 	return true
 }
 
-// leave ends the turn of a fetch and gives it to the next one.
+// leave ends the current fetch and starts the next waiting one.
 func (s *session) leave() {
 	s.mu.Lock()
 	if len(s.waiting) == 0 {
-		s.serving, s.waiting = false, nil
+		s.busy, s.waiting = false, nil
 		s.mu.Unlock()
 		return
 	}
@@ -87,7 +86,7 @@ func (s *session) leave() {
 	s.waiting[0] = nil
 	s.waiting = s.waiting[1:]
 	s.mu.Unlock()
-	next.r.Conn.Post(sessionTurn{next}) // which runs it here if the event loops have stopped
+	next.r.Conn.Post(resumeSessionTask{next}) // runs the task on this goroutine if the event loops have stopped
 }
 
 func (s *session) set(k partitionKey, p sessionPartition) {
@@ -107,9 +106,9 @@ func (s *session) forget(k partitionKey) {
 	}
 }
 
-// servedLast moves a partition that got data behind the others, so that all of
-// them come to their turn under a small limit.
-func (s *session) servedLast(k partitionKey) {
+// moveToBack moves a partition that returned data to the end of the order, so that a small response size limit starves
+// no partition.
+func (s *session) moveToBack(k partitionKey) {
 	if e, ok := s.parts[k]; ok {
 		s.order.MoveToBack(e)
 	}
@@ -127,11 +126,11 @@ func nextEpoch(e int32) int32 {
 // take its slot (min.incremental.fetch.session.eviction.ms of Kafka).
 const minEvictionAge = 2 * time.Minute
 
-// maxSessionPartitions bounds what all sessions remember together, which clients
-// choose: about 70 MB, and as much again if each is of a topic of its own with the longest name.
+// maxSessionPartitions limits the partitions of all sessions together. They take about 70 MB, or twice that if each
+// belongs to a different topic with a name of maximum length.
 const maxSessionPartitions = 250_000
 
-// sessionCache holds the sessions, at most slots.
+// sessionCache holds at most slots sessions.
 type sessionCache struct {
 	mu         sync.Mutex
 	slots      int
@@ -144,8 +143,8 @@ func newSessionCache(slots int) *sessionCache {
 	return &sessionCache{slots: slots, byID: map[int32]*session{}}
 }
 
-// open makes a session, or returns nil if the cache is full of sessions in use: the
-// fetch is then served without one.
+// open creates a session. It returns nil if the cache is full of active sessions, and the fetch is then served without
+// one.
 func (c *sessionCache) open(byID bool, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,18 +163,18 @@ func (c *sessionCache) open(byID bool, now time.Time) *session {
 		}
 	}
 	c.byID[s.id] = s
-	s.place = c.lru.PushBack(s)
+	s.lruEntry = c.lru.PushBack(s)
 	return s
 }
 
-// use returns a session and marks it used, nil if it is not known.
+// use returns a session and marks it as recently used. It returns nil for an unknown ID.
 func (c *sessionCache) use(id int32, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.byID[id]
 	if s != nil {
 		s.lastUsed = now
-		c.lru.MoveToBack(s.place)
+		c.lru.MoveToBack(s.lruEntry)
 	}
 	return s
 }
@@ -188,12 +187,12 @@ func (c *sessionCache) close(id int32) {
 	}
 }
 
-// resize notes that a session has n partitions. False: that would be too many in all;
-// the session is closed then, and its client goes on with full fetches.
+// resize records that a session has n partitions. If that exceeds maxSessionPartitions, it closes the session and
+// returns false; the client then continues with full fetches.
 func (c *sessionCache) resize(s *session, n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byID[s.id] != s { // closed meanwhile
+	if c.byID[s.id] != s { // already closed
 		return true
 	}
 	if n > s.counted && c.partitions-s.counted+n > maxSessionPartitions {
@@ -207,7 +206,7 @@ func (c *sessionCache) resize(s *session, n int) bool {
 
 func (c *sessionCache) remove(s *session) {
 	delete(c.byID, s.id)
-	c.lru.Remove(s.place)
+	c.lru.Remove(s.lruEntry)
 	c.partitions -= s.counted
 	s.counted = 0
 }

@@ -1,0 +1,119 @@
+package data
+
+import (
+	"sync"
+	"time"
+
+	"millrace/replication"
+	"millrace/segment"
+)
+
+const (
+	// coldReadsPerDir is the number of fetches that may wait for the disk of one log dir at the same time.
+	coldReadsPerDir = 8
+	// maxColdSlotWait is how long a fetch waits to become one of them before it skips the dir's partitions.
+	maxColdSlotWait = 2 * time.Second
+	// fileRetryInterval is the pause before a fetch that found no free file descriptor tries again.
+	fileRetryInterval = 5 * time.Millisecond
+)
+
+// coldReads tracks the fetches that need the disk to locate their data. Each runs on a goroutine of its own, so that
+// event loops never wait. Concurrency is limited for each log dir separately, so that a hung disk delays only its own
+// partitions.
+type coldReads struct {
+	running sync.WaitGroup
+
+	mu    sync.Mutex
+	slots map[*segment.Dir]chan struct{} // semaphores of coldReadsPerDir
+}
+
+func (c *coldReads) slotsOf(d *segment.Dir) chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.slots[d] == nil {
+		if c.slots == nil {
+			c.slots = map[*segment.Dir]chan struct{}{}
+		}
+		c.slots[d] = make(chan struct{}, coldReadsPerDir)
+	}
+	return c.slots[d]
+}
+
+// startColdRead moves the fetch to a goroutine that may wait for the disk.
+func (op *fetchOp) startColdRead() {
+	op.release()
+	op.s.fetched.cold.Add(1)
+	op.s.cold.running.Go(op.readCold)
+}
+
+// readCold reads all partitions again, waiting for the disk where necessary. If that yields too little, the fetch
+// returns to its event loop and parks. It does so only once if it has data, because the data may never stay cached.
+func (op *fetchOp) readCold() {
+	op.skippedDir = nil
+	_ = op.collect(true) // a blocking collect does not fail
+	if op.outOfFiles && !op.satisfied() && time.Now().Before(op.deadline) {
+		op.release()
+		op.s.cold.running.Go(func() {
+			time.Sleep(fileRetryInterval)
+			op.readCold()
+		})
+		return
+	}
+	if op.satisfied() || op.wasCold && op.bytes > 0 || !time.Now().Before(op.deadline) || op.s.parked.Closed() {
+		op.finish()
+		return
+	}
+	op.release()
+	op.wasCold = true
+	op.r.Conn.Post(parkTask{op})
+}
+
+// readLog appends the ranges of an entry to op.ranges. If the partition needs a disk that does not respond, readLog
+// appends nothing and returns nil, so that the fetch still delivers its other partitions.
+func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
+	err := op.readRanges(e, limit, minOne, false)
+	if err != segment.ErrWouldBlock {
+		return err
+	}
+	op.drop(e.first)
+	dir := e.partition.Log().Dir()
+	switch {
+	case dir.Stalled():
+		return nil
+	case !block:
+		return err
+	case dir == op.skippedDir:
+		return nil
+	}
+	slots := op.s.cold.slotsOf(dir)
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+		return op.readRanges(e, limit, minOne, true)
+	case <-time.After(maxColdSlotWait):
+		op.skippedDir = dir
+		return nil
+	}
+}
+
+func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err error) {
+	isolation := replication.Isolation(op.req.Isolation)
+	if isolation == replication.ReadCommitted {
+		if e.aborted, err = e.partition.Aborted(nil, e.fetch.fetchOffset, limit, block); err != nil {
+			return err
+		}
+	}
+	op.ranges, err = e.partition.Read(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
+	return err
+}
+
+// parkTask parks a fetch whose cold read found too little data.
+type parkTask struct{ op *fetchOp }
+
+// Run implements server.Task.
+func (t parkTask) Run() {
+	if t.op.r.Conn.Closed() || !t.op.park() {
+		t.op.deadline = time.Time{} // respond with whatever is available
+		t.op.step()
+	}
+}

@@ -1,0 +1,41 @@
+package data
+
+import (
+	"testing"
+
+	"millrace/net/server"
+	"millrace/net/wire"
+	"millrace/segment"
+)
+
+// After a restart no segment is open, so reading a partition needs its disk.
+func TestAFetchSkipsALogDirWhoseColdReadsAllHang(t *testing.T) {
+	f := newFixture(t, nil)
+	f.publish(t, "t", 1)()
+	appendAt(t, f.replicas.Partition("t", 0), 1)
+	f = f.restart(t)
+	fetch := func() int {
+		op := &fetchOp{s: f.Service, r: &server.Request{Header: wire.RequestHeader{APIVersion: 12}}, maxBytes: 1 << 20}
+		op.req.ReplicaID = -1
+		op.entries = []fetchEntry{{key: partitionKey{name: "t"}, fetch: sessionPartition{maxBytes: 1 << 20, currentLeaderEpoch: -1}, lastEpoch: -1}}
+		if err := op.collect(true); err != nil || op.failed {
+			t.Fatalf("error %v, code %d", err, op.entries[0].err)
+		}
+		op.release()
+		return op.bytes
+	}
+	occupy := func(d *segment.Dir) {
+		for range coldReadsPerDir {
+			f.cold.slotsOf(d) <- struct{}{}
+		}
+	}
+	occupy(f.dir)
+	if n := fetch(); n != 0 {
+		t.Errorf("read %d bytes without a slot", n)
+	}
+	<-f.cold.slotsOf(f.dir)
+	occupy(new(segment.Dir))
+	if fetch() == 0 {
+		t.Error("the hung reads of another log dir kept the fetch from reading")
+	}
+}
