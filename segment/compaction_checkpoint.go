@@ -94,6 +94,13 @@ func (d *Dir) checkpoints() []*checkpointfile.File {
 	return []*checkpointfile.File{d.startOffsets, d.recoveryPoints, d.compaction.firstDirty, d.compaction.horizons}
 }
 
+// removeCheckpointEntries removes a log from all checkpoint files, in memory only.
+func (d *Dir) removeCheckpointEntries(topic string, partition int32) {
+	for _, c := range d.checkpoints() {
+		c.Remove(topic, partition)
+	}
+}
+
 // copyEntries gives l, which is a copy of the log other, the entries that other has in from.
 func (c *compactionState) copyEntries(l *Log, from *compactionState, other *Log) {
 	dirty, ok := from.firstDirty.Get(other.topic, other.partition)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/filecache"
 	"millrace/segment/vfs"
 )
 
@@ -145,15 +146,15 @@ func (c *Cleaned) commit() error {
 // dir offline. A lack of descriptors or disk space is therefore retried.
 func (c *Cleaned) install(ctx context.Context) error {
 	l, seg := c.log, c.seg
-	var read *file
+	var read *filecache.File
 	err := l.dir.retryOnEMFILE(func() (err error) {
-		read, err = openFile(seg.path+logSuffix+swapSuffix, l.dir.files)
+		read, err = l.dir.files.Open(seg.path + logSuffix + swapSuffix)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	seg.handle.Store(read)
+	l.dir.files.Put(&seg.handle, read)
 	seg.timesKnown = true
 	l.markRecoveredSealed(seg)
 	seg.openMu.Lock()
@@ -176,13 +177,12 @@ func (c *Cleaned) install(ctx context.Context) error {
 	for _, s := range c.group {
 		s.seg.openMu.Unlock()
 	}
-	l.dir.files.add(seg)
 	for _, s := range c.group {
 		if x := s.seg.indexes.Swap(nil); x != nil {
 			x.offsets.Release()
 			x.times.Release()
 		}
-		s.seg.closeHandle()
+		s.seg.handle.Close()
 	}
 	first, rest, err := l.finishSwap(seg.path, c.group[1:], keep, func(f func() error) error { return l.retryUntilSpace(ctx, f) })
 	l.dir.deleter.Schedule(0, first...)

@@ -16,6 +16,8 @@ import (
 	"millrace/segment/backpressure"
 	"millrace/segment/checkpointfile"
 	"millrace/segment/deleter"
+	"millrace/segment/dirname"
+	"millrace/segment/filecache"
 	"millrace/segment/journal"
 	"millrace/segment/pagecache"
 	"millrace/segment/slab"
@@ -78,7 +80,8 @@ type Dir struct {
 
 	// Files and disk space.
 	space          *space.Manager
-	files          *handleCache
+	files          *filecache.Cache
+	loader         *pagecache.Loader
 	openLogs       openLogs
 	fileWorker     *fileWorker
 	segmentCreator segmentCreator
@@ -169,7 +172,8 @@ func (d *Dir) open() (err error) {
 	}
 	d.pool = slab.New(d.opts.SlabBytes)
 	maxOpen, maxReading := fileLimits(d.opts.Dirs)
-	d.files = &handleCache{softLimit: min(maxReading, defaultOpenFiles), hardLimit: maxReading, loader: pagecache.NewLoader(), onOutOfFiles: d.reclaimFiles}
+	d.loader = pagecache.NewLoader()
+	d.files = filecache.New(min(maxReading, defaultOpenFiles), maxReading, d.loader)
 	d.openLogs = openLogs{limit: maxOpen, logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.limit = d.opts.MaxOpenLogs
@@ -198,7 +202,7 @@ func (d *Dir) open() (err error) {
 	d.scrubber = startScrubber(d)
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
-		OwnsFile: partitionFile.MatchString, OnExpedited: d.housekeeping.wakeUp})
+		OwnsFile: dirname.IsPartitionFile, OnExpedited: d.housekeeping.wakeUp})
 	go d.housekeeping.run()
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
 
@@ -81,7 +82,7 @@ func (d *Dir) Close() error {
 	if !d.writer.dead.Load() {
 		d.pool.Close()
 	}
-	d.files.closer.wait()
+	d.files.AwaitClosed()
 	d.linkedDisks.Close()
 	d.stalls.close()
 	d.root.Close()
@@ -102,7 +103,7 @@ func (d *Dir) allOpened() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, e := range entries {
-		topic, partition, ok := parsePartitionDir(e.Name())
+		topic, partition, ok := dirname.ParsePartition(e.Name())
 		if tp := (topicPartition{topic, partition}); ok && d.logs[tp] == nil && vfs.IsDir(d.opts.Path, e) {
 			return false
 		}

@@ -121,11 +121,11 @@ func (l *Log) checkActiveFile() (deleted bool, err error) {
 		return false, nil
 	}
 	defer out.Release()
-	if err = checkPath(seg.path+logSuffix, out.fd); err == nil {
+	if err = checkPath(seg.path+logSuffix, out.Fd); err == nil {
 		return false, nil
 	}
 	var st unix.Stat_t
-	deleted = unix.Fstat(out.fd, &st) == nil && st.Nlink == 0
+	deleted = unix.Fstat(out.Fd, &st) == nil && st.Nlink == 0
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.canModify() || seg.dropped || seg.sealed() {

@@ -1,32 +1,20 @@
 package segment
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
-
-// Markers in the names of partition directories that are deleted, or set aside as orphans.
-const (
-	deleteDirSuffix = "-delete"
-	orphanInfix     = ".orphan-"
-)
-
-// partitionFile matches the names of the files that Millrace or Kafka keep in a partition directory.
-var partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
 
 // Delete removes the log from its log dir. Its directory is renamed, and deleted after file.delete.delay.ms or at the
 // next start. Append and Read return ErrClosed from now on, but ranges that were already returned stay valid. When
@@ -79,9 +67,7 @@ func (d *Dir) delete(list []*deletion) {
 		return
 	}
 	for _, x := range list {
-		for _, c := range d.checkpoints() {
-			c.Remove(x.log.topic, x.log.partition)
-		}
+		d.removeCheckpointEntries(x.log.topic, x.log.partition)
 	}
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
@@ -143,7 +129,7 @@ func (l *Log) releaseAndRename() (renamedTo string, err error) {
 	for _, s := range segments {
 		s.dropped = true
 		s.closeOut()
-		s.closeHandle()
+		s.handle.Close()
 	}
 	prepared, absent := l.rollover.takePrepared(), l.directory.absent()
 	l.mu.Unlock()
@@ -170,15 +156,13 @@ func (c *LogConfig) deleteDelay() time.Duration {
 
 // renameDeletedDir renames a partition directory to mark it as deleted, and returns the new path.
 func (d *Dir) renameDeletedDir(path string) (aside string, err error) {
-	if aside, err = deletedDirName(path); err != nil {
-		return "", err
-	}
+	aside = filepath.Join(d.opts.Path, dirname.Deleted(filepath.Base(path)))
 	err = d.space.RetryWithReserve(func() error { return d.disk.Rename(path, aside) })
 	if vfs.IsNoSpace(err) { // the longer name needs a block; removing the segments now frees one
-		d.files.closer.wait() // open files keep their space
+		d.files.AwaitClosed() // open files keep their space
 		entries, _ := os.ReadDir(path)
 		for _, e := range entries {
-			if strings.HasSuffix(e.Name(), logSuffix) && partitionFile.MatchString(e.Name()) {
+			if strings.HasSuffix(e.Name(), logSuffix) && dirname.IsPartitionFile(e.Name()) {
 				_ = d.disk.Remove(filepath.Join(path, e.Name()))
 			}
 		}
@@ -190,37 +174,12 @@ func (d *Dir) renameDeletedDir(path string) (aside string, err error) {
 	return aside, nil
 }
 
-// maxNameBytes is the length limit of a file name. A partition directory's name can reach it without any suffix.
-const maxNameBytes = 255
-
-// deletedDirName returns the path that Kafka gives a partition directory that is being deleted.
-func deletedDirName(path string) (string, error) {
-	var id [16]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		return "", err
-	}
-	dir, name := filepath.Split(path)
-	suffix := "." + hex.EncodeToString(id[:]) + deleteDirSuffix
-	if len(name)+len(suffix) > maxNameBytes {
-		name = name[:maxNameBytes-len(suffix)]
-	}
-	return filepath.Join(dir, name+suffix), nil
-}
-
-// orphanName returns an unused path for an orphan directory: its name followed by the time. If that is too long, the
-// topic name is shortened and the partition number is kept.
-func orphanName(path string, now time.Time) string {
-	dir, name := filepath.Split(path)
-	for at := now.UnixNano(); ; at++ {
-		suffix := fmt.Sprintf("%s%d", orphanInfix, at)
-		to := name + suffix
-		if over := len(to) - maxNameBytes; over > 0 {
-			i := strings.LastIndexByte(name, '-')
-			to = name[:i-over] + name[i:] + suffix
-		}
-		to = filepath.Join(dir, to)
-		if _, err := os.Lstat(to); err != nil {
-			return to
+// orphanPath returns an unused path under which the named directory can be set aside.
+func (d *Dir) orphanPath(name string) string {
+	for nanos := d.opts.Now().UnixNano(); ; nanos++ {
+		path := filepath.Join(d.opts.Path, dirname.Orphan(name, nanos))
+		if _, err := os.Lstat(path); err != nil {
+			return path
 		}
 	}
 }
@@ -247,11 +206,11 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 			continue
 		}
 		path := filepath.Join(d.opts.Path, e.Name())
-		if isDeletedDir(e.Name()) {
+		if dirname.IsDeleted(e.Name()) {
 			gone = append(gone, path)
 			continue
 		}
-		topic, partition, ok := parsePartitionDir(e.Name())
+		topic, partition, ok := dirname.ParsePartition(e.Name())
 		if !ok || d.isOpen(topic, partition) {
 			continue
 		}
@@ -268,9 +227,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 			if err != nil {
 				return aside, fmt.Errorf("delete log of a deleted topic: %w", err)
 			}
-			for _, c := range d.checkpoints() {
-				c.Remove(topic, partition)
-			}
+			d.removeCheckpointEntries(topic, partition)
 			d.manifest.forget(topicPartition{topic, partition})
 			gone = append(gone, to)
 			leftovers++
@@ -296,18 +253,13 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 	return aside, vfs.SyncDir(d.disk, d.opts.Path)
 }
 
-// isDeletedDir reports whether name marks a directory of a log dir as deleted.
-func isDeletedDir(name string) bool {
-	return strings.HasSuffix(name, deleteDirSuffix) && strings.Contains(name, ".")
-}
-
 // dropReusedLinks takes the paths of deleted directories and the entries of the log dir. A deleted directory may be a
 // symbolic link whose target has since been given to another partition. dropReusedLinks removes such links without
 // following them, and returns the other paths.
 func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string {
 	inUse := map[string]bool{}
 	for _, e := range entries {
-		if e.Type() == fs.ModeSymlink && !isDeletedDir(e.Name()) {
+		if e.Type() == fs.ModeSymlink && !dirname.IsDeleted(e.Name()) {
 			if target, ok := vfs.LinkedDir(filepath.Join(d.opts.Path, e.Name())); ok {
 				inUse[target] = true
 			}
@@ -331,7 +283,7 @@ func (d *Dir) ForgetGone() {
 				continue
 			}
 			path := d.logPath(topicPartition{tp.Topic, tp.Partition})
-			if futureDir.MatchString(tp.Topic) {
+			if _, future := dirname.ParseFuture(tp.Topic); future {
 				path = filepath.Join(d.opts.Path, tp.Topic) // the entry of a future log is keyed by its directory name
 			}
 			if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
@@ -345,11 +297,11 @@ func (d *Dir) ForgetGone() {
 // becomes durable no later than a new directory with the old name.
 func (d *Dir) SetAside(name string) (to string, err error) {
 	path := filepath.Join(d.opts.Path, name)
-	to = orphanName(path, d.opts.Now())
+	to = d.orphanPath(name)
 	if err := d.space.RetryWithReserve(func() error { return d.disk.Rename(path, to) }); err != nil {
 		return "", fmt.Errorf("set aside orphan partition directory: %w", err)
 	}
-	if topic, partition, ok := parsePartitionDir(name); ok {
+	if topic, partition, ok := dirname.ParsePartition(name); ok {
 		d.recoveryPoints.Remove(topic, partition) // the next log of that name has lost nothing
 	}
 	d.log.Warn("set aside a partition directory that is not in the metadata", "dir", to)
@@ -365,19 +317,6 @@ func (d *Dir) isOpen(topic string, partition int32) bool {
 
 // NamesPartition reports whether a directory with this name in a log dir is taken for a partition.
 func NamesPartition(name string) bool {
-	_, _, ok := parsePartitionDir(name)
+	_, _, ok := dirname.ParsePartition(name)
 	return ok
-}
-
-// parsePartitionDir splits TOPIC-PARTITION.
-func parsePartitionDir(name string) (topic string, partition int32, ok bool) {
-	i := strings.LastIndexByte(name, '-')
-	if i <= 0 || strings.Contains(name, orphanInfix) {
-		return "", 0, false
-	}
-	p, err := strconv.ParseInt(name[i+1:], 10, 32)
-	if err != nil || p < 0 || strconv.FormatInt(p, 10) != name[i+1:] {
-		return "", 0, false
-	}
-	return name[:i], int32(p), true
 }

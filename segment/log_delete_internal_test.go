@@ -43,7 +43,7 @@ func TestAReaderOfADeletedLogLeavesItsSuccessorAlone(t *testing.T) {
 	if _, err := old.indexesOf(seg, true); !errors.Is(err, ErrClosed) {
 		t.Errorf("look-up: %v", err)
 	}
-	if seg.handle.Load() != nil {
+	if seg.handle.Get() != nil {
 		t.Error("the successor's file is open")
 	}
 	if _, err := old.NewCleaned([]Sealed{{log: old, seg: seg, NextOffset: seg.nextOffset, Size: seg.size}}, 4096); !errors.Is(err, ErrSegmentGone) {

@@ -1,17 +1,14 @@
 package segment
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
 
@@ -27,10 +24,6 @@ import (
 //
 // A crash leaves a future log or, after Promote, an ordinary one. The caller decides which of the two copies is
 // current.
-
-const futureDirSuffix = "-future"
-
-var futureDir = regexp.MustCompile(`^.+-(\d+)\.[0-9a-f]{32}` + futureDirSuffix + `$`)
 
 // Future is the directory of a future log.
 type Future struct {
@@ -48,27 +41,19 @@ func (d *Dir) Futures() ([]Future, error) {
 	}
 	var out []Future
 	for _, e := range entries {
-		m := futureDir.FindStringSubmatch(e.Name())
-		if m == nil || !vfs.IsDir(d.opts.Path, e) {
-			continue
-		}
-		partition, err := strconv.ParseInt(m[1], 10, 32)
-		if err != nil || d.isOpen(e.Name(), int32(partition)) {
+		partition, ok := dirname.ParseFuture(e.Name())
+		if !ok || !vfs.IsDir(d.opts.Path, e) || d.isOpen(e.Name(), partition) {
 			continue
 		}
 		id, _ := readTopicID(filepath.Join(d.opts.Path, e.Name()))
-		out = append(out, Future{e.Name(), id, int32(partition)})
+		out = append(out, Future{e.Name(), id, partition})
 	}
 	return out, nil
 }
 
 // CreateFuture creates an empty future log for a partition.
 func (d *Dir) CreateFuture(topic string, partition int32, o LogOptions) (*Log, error) {
-	name, err := futureName(topic, partition)
-	if err != nil {
-		return nil, err
-	}
-	return d.OpenFuture(Future{name, o.TopicID, partition}, o)
+	return d.OpenFuture(Future{dirname.Future(topic, partition), o.TopicID, partition}, o)
 }
 
 // OpenFuture opens a future log.
@@ -90,15 +75,6 @@ func (d *Dir) OpenFuture(f Future, o LogOptions) (*Log, error) {
 		return nil, err
 	}
 	return l, nil
-}
-
-func futureName(topic string, partition int32) (string, error) {
-	var id [16]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		return "", err
-	}
-	suffix := fmt.Sprintf("-%d.%s%s", partition, hex.EncodeToString(id[:]), futureDirSuffix)
-	return topic[:min(len(topic), maxNameBytes-len(suffix))] + suffix, nil
 }
 
 // Seal completes a future log: it takes over the producer state, leader epochs and log start offset of current, and
@@ -212,7 +188,7 @@ func (d *Dir) promote(name, topic string, partition int32) error {
 	d.manifest.forget(topicPartition{topic, partition})
 	d.replayed.forget(filepath.Base(path))
 	if _, err := os.Lstat(path); err == nil {
-		aside := orphanName(path, d.opts.Now())
+		aside := d.orphanPath(filepath.Base(path))
 		d.log.Warn("set aside a directory that has the name of a moved replica", "dir", aside)
 		if err := d.disk.Rename(path, aside); err != nil {
 			return fmt.Errorf("set aside %s: %w", path, err)
@@ -229,9 +205,7 @@ func (d *Dir) forgetFuture(name string, partition int32) error {
 	if err := vfs.SyncDir(d.disk, d.opts.Path); err != nil {
 		return err
 	}
-	for _, c := range d.checkpoints() {
-		c.Remove(name, partition)
-	}
+	d.removeCheckpointEntries(name, partition)
 	return nil
 }
 
@@ -249,16 +223,10 @@ func (d *Dir) Discard(name string) error {
 	if err != nil {
 		return fmt.Errorf("discard %s: %w", path, err)
 	}
-	if m := futureDir.FindStringSubmatch(name); m != nil {
-		if partition, err := strconv.ParseInt(m[1], 10, 32); err == nil {
-			for _, c := range d.checkpoints() {
-				c.Remove(name, int32(partition))
-			}
-		}
-	} else if topic, partition, ok := parsePartitionDir(name); ok {
-		for _, c := range d.checkpoints() {
-			c.Remove(topic, partition)
-		}
+	if partition, ok := dirname.ParseFuture(name); ok {
+		d.removeCheckpointEntries(name, partition)
+	} else if topic, partition, ok := dirname.ParsePartition(name); ok {
+		d.removeCheckpointEntries(topic, partition)
 	}
 	d.deleter.Schedule(0, aside)
 	return vfs.SyncDir(d.disk, d.opts.Path)

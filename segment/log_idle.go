@@ -135,7 +135,7 @@ func (d *Dir) evictIdle() {
 	logs, limit := d.openLogs.list(), d.openLogs.limit
 	if d.openLogs.outOfFiles.Swap(false) {
 		limit = min(limit, len(logs)) // connections hold the remaining descriptors
-		d.files.closeUnused()
+		d.files.CloseUnused()
 	}
 	if len(logs) <= limit*9/10 {
 		return
@@ -191,7 +191,7 @@ func (l *Log) closeIdle() bool {
 // deactivate truncates the active segment's files to size and closes them. It is a file operation.
 func (l *Log) deactivate(seg *segment) error {
 	seg.setState(segmentIdle) // already now, so that a queued job does not enlarge the indexes
-	x, fd, size, prepared := seg.indexes.Load(), seg.out.fd, seg.size, l.rollover.takePrepared()
+	x, fd, size, prepared := seg.indexes.Load(), seg.out.Fd, seg.size, l.rollover.takePrepared()
 	if x != nil && seg.maxTimestamp >= 0 {
 		_ = x.times.Append(seg.maxTimestamp, seg.maxTimestampAt) // a full index merely lacks its last entry
 	}
@@ -218,7 +218,7 @@ func (l *Log) deactivate(seg *segment) error {
 		seg.indexes.Store(nil)
 	}
 	seg.closeOut()
-	seg.closeHandle()
+	seg.handle.Close()
 	seg.allocated = seg.size
 	l.tail.drop()
 	l.tail.slabs = nil

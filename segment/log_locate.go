@@ -3,15 +3,13 @@ package segment
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"sort"
 	"sync"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
-	"millrace/segment/pagecache"
+	"millrace/segment/filecache"
 )
 
 // batchLocation is the position and the offsets of a batch.
@@ -76,7 +74,7 @@ func (l *Log) locate(offset int64, block bool) (batchLocation, error) {
 		return l.locate(next.baseOffset, block)
 	}
 	// Segments have no gaps between them, so this one was truncated at a batch boundary, or the next one is missing.
-	return batchLocation{}, l.corrupt(seg, badRange{from: size, to: size, fromOffset: offset, toOffset: next.baseOffset})
+	return batchLocation{}, l.corrupt(seg, badRange{From: size, To: size, FromOffset: offset, ToOffset: next.baseOffset})
 }
 
 // readable returns the reason why the log cannot be read, or nil. If block is set, it waits for a truncation to end.
@@ -115,7 +113,7 @@ func (l *Log) headerInTail(m mark) (batchLocation, bool) {
 		}
 		pos = 0
 	}
-	if bad, ok := seg.badAt(pos); ok && pos >= bad.from {
+	if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
 		return batchLocation{}, false
 	}
 	var h [headerSize]byte
@@ -164,11 +162,11 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 	from, have := int64(0), 0 // the window holds bytes [from, from+have)
 	reach := len(w.b) / 4     // how much of the window is read
 	for {
-		if bad, ok := seg.badAt(pos); ok && pos >= bad.from {
-			if offset < bad.toOffset {
+		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
+			if offset < bad.ToOffset {
 				return batchLocation{}, false, l.corrupt(seg, bad)
 			}
-			pos, least, checked = bad.to, bad.toOffset, true // an index entry may point into the range
+			pos, least, checked = bad.To, bad.ToOffset, true // an index entry may point into the range
 		}
 		var h []byte
 		l.mu.Lock()
@@ -207,7 +205,7 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 			}
 			from, have = pos, n
 			if n < headerSize {
-				return batchLocation{}, false, l.corrupt(seg, badRange{from: pos, to: size, fromOffset: least, toOffset: seg.nextOffset})
+				return batchLocation{}, false, l.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: seg.nextOffset})
 			}
 		}
 		if h == nil {
@@ -221,7 +219,7 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 			}
 			checked = true
 		} else if !ok || p.base < least {
-			return batchLocation{}, false, l.corrupt(seg, badRange{from: pos, to: size, fromOffset: least, toOffset: least})
+			return batchLocation{}, false, l.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: least})
 		}
 		if p.last >= offset {
 			return p, true, nil
@@ -243,10 +241,10 @@ func (l *Log) corrupt(seg *segment, b badRange) error {
 	l.dir.stats.corruptReads.Add(1)
 	if !seg.corruptionLogged.Swap(true) {
 		l.dir.scrubber.suspect(l, seg)
-		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.from, "to", b.to,
-			"fromOffset", b.fromOffset, "toOffset", b.toOffset)
+		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
+			"fromOffset", b.FromOffset, "toOffset", b.ToOffset)
 	}
-	return fmt.Errorf("%w: %s bytes %d to %d (from offset %d)", ErrCorrupt, seg.path+logSuffix, b.from, b.to, b.fromOffset)
+	return fmt.Errorf("%w: %s bytes %d to %d (from offset %d)", ErrCorrupt, seg.path+logSuffix, b.From, b.To, b.FromOffset)
 }
 
 // readHeaders reads up to len(b) bytes at pos from the segment's file, whose first written bytes are final. It reads at
@@ -257,20 +255,13 @@ func (l *Log) readHeaders(seg *segment, b []byte, pos, written int64, block bool
 		return 0, err
 	}
 	defer f.Release()
-	f.markStable(written)
-	n, err := 0, ErrWouldBlock
-	if pagecache.Resident(f.fd, pos, pos+int64(len(b))) {
-		n, err = f.pread(b, pos, false)
-	}
-	if block && (err != nil || n < min(len(b), headerSize)) {
-		_ = f.Load(pos, len(b)) // the pread below reports any error
-		n, err = f.pread(b, pos, true)
+	f.MarkStable(written)
+	n, err := f.ReadAtLeast(b, pos, min(len(b), headerSize), block)
+	if errors.Is(err, filecache.ErrNotCached) {
+		return 0, ErrWouldBlock
 	}
 	if errors.Is(err, unix.EIO) {
 		l.dir.scrubber.suspect(l, seg)
-	}
-	if err == nil && !block && n < min(len(b), headerSize) {
-		return 0, ErrWouldBlock // the rest of the header is not in the page cache
 	}
 	return n, err
 }
@@ -288,40 +279,4 @@ func (l *Log) explainOpenError(seg *segment, err error) error {
 		return ErrOffsetOutOfRange
 	}
 	return err
-}
-
-// pread reads at pos. If block is false, it returns ErrWouldBlock for data that is not in the page cache.
-func (f *file) pread(b []byte, pos int64, block bool) (int, error) {
-	for {
-		var n int
-		var err error
-		if block {
-			n, err = unix.Pread(f.fd, b, pos)
-		} else {
-			n, err = preadNowait(f.fd, b, pos)
-		}
-		switch {
-		case err == nil:
-			return n, nil
-		case errors.Is(err, unix.EINTR):
-			continue
-		case !block && errors.Is(err, unix.EAGAIN):
-			return 0, ErrWouldBlock
-		case !block && errors.Is(err, unix.EOPNOTSUPP):
-			block = true // an in-memory file system, which never blocks
-			continue
-		}
-		return 0, fmt.Errorf("read %d bytes at %d: %w", len(b), pos, err)
-	}
-}
-
-// preadNowait calls preadv2 with RWF_NOWAIT. It avoids unix.Preadv2, which allocates its iovecs on the heap.
-func preadNowait(fd int, b []byte, pos int64) (int, error) {
-	v := unix.Iovec{Base: &b[0], Len: uint64(len(b))}
-	n, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&v)), 1, uintptr(pos), 0, unix.RWF_NOWAIT)
-	runtime.KeepAlive(&v)
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
 }

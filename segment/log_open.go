@@ -64,7 +64,7 @@ func (l *Log) dropEmptyFirstSegment() error {
 		return nil
 	}
 	s := l.segments[0]
-	s.closeHandle()
+	s.handle.Close()
 	s.forgetIndexes()
 	l.segments = nil
 	return removeSegmentFiles(l.dir.disk, s.path)
@@ -188,7 +188,7 @@ func (l *Log) close() error {
 	}
 	for _, s := range l.segments {
 		s.closeOut()
-		s.closeHandle()
+		s.handle.Close()
 		if x := s.indexes.Load(); x != nil && l.staysInMemory(x) {
 			s.forgetIndexes()
 		}
@@ -203,7 +203,7 @@ func (l *Log) closeCleanly() error {
 		if s.out == nil {
 			continue
 		}
-		if err := l.dir.disk.Truncate(s.out.fd, s.size); err != nil {
+		if err := l.dir.disk.Truncate(s.out.Fd, s.size); err != nil {
 			return fmt.Errorf("truncate %s to %d: %w", s.path+logSuffix, s.size, err)
 		}
 		if x := s.indexes.Load(); x != nil && s.maxTimestamp >= 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"millrace/segment/batch"
+	"millrace/segment/filecache"
 )
 
 // Read appends to dst the ranges that hold the batches from the one containing offset up to the batch boundary upTo.
@@ -142,7 +143,7 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 			end = min(end, limit.pos)
 		}
 		if bad, ok := seg.badAt(pos); ok {
-			end, last = min(end, bad.from), true
+			end, last = min(end, bad.From), true
 		}
 		if seg.suspect.Load() {
 			if !seg.scrubRequested.Swap(true) { // only once, because the scrub may fail
@@ -195,8 +196,8 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 			if err != nil {
 				return dst, err
 			}
-			f.markStable(written)
-			dst = append(dst, Range{Fd: f.fd, Off: pos, Len: int(n), Ref: f})
+			f.MarkStable(written)
+			dst = append(dst, Range{Fd: f.Fd, Off: pos, Len: int(n), Ref: f})
 			l.dir.stats.fileReadBytes.Add(n)
 		}
 		pos += n
@@ -226,20 +227,23 @@ func (l *Log) HasMoreAfter(offset, upTo int64) bool {
 // UnderPressure reports whether readers hold resources that others need: slab memory, open files or, on a full disk,
 // the space of deleted segments.
 func (d *Dir) UnderPressure() bool {
-	return d.pool.HeldByReaders() || d.files.contended() || d.space.Full()
+	return d.pool.HeldByReaders() || d.files.Contended() || d.space.Full()
 }
 
 // openToRead returns the segment's file with a reference for the caller. It opens the file if necessary and if block is
 // set.
-func (l *Log) openToRead(seg *segment, block bool) (*file, error) {
-	f := seg.retainHandle()
+func (l *Log) openToRead(seg *segment, block bool) (*filecache.File, error) {
+	f := seg.handle.Get()
+	if f == nil && !block {
+		return nil, ErrWouldBlock
+	}
 	if f == nil {
 		var err error
-		if f, err = l.openByName(seg, block); err != nil {
+		if f, err = l.openByName(seg); err != nil {
 			return nil, err
 		}
 	}
-	if f.unreadable.Load() && f.unreadable.Swap(false) {
+	if f.TakeUnreadable() { // the client whose response failed has retried
 		l.dir.scrubber.suspect(l, seg)
 	}
 	return f, nil
@@ -247,8 +251,8 @@ func (l *Log) openToRead(seg *segment, block bool) (*file, error) {
 
 // openByName opens the segment's file. If the log was closed or the segment dropped in the meantime, the goroutine that
 // did so may have missed the new handle, so it is closed here.
-func (l *Log) openByName(seg *segment, block bool) (*file, error) {
-	f, err := seg.open(l.dir.files, block)
+func (l *Log) openByName(seg *segment) (*filecache.File, error) {
+	f, err := l.fillHandle(seg)
 	if err != nil {
 		return nil, l.explainOpenError(seg, err)
 	}
@@ -256,13 +260,30 @@ func (l *Log) openByName(seg *segment, block bool) (*file, error) {
 	closed, dropped := l.lifecycle.closed(), seg.dropped
 	l.mu.Unlock()
 	if closed || dropped {
-		seg.closeHandle()
+		seg.handle.Close()
 	}
 	if closed { // the path may belong to a re-created partition by now
 		f.Release()
 		return nil, ErrClosed
 	}
 	return f, nil
+}
+
+// fillHandle opens the segment's file for reading, unless another goroutine has just done so.
+func (l *Log) fillHandle(seg *segment) (*filecache.File, error) {
+	seg.openMu.Lock()
+	defer seg.openMu.Unlock()
+	if f := seg.handle.Get(); f != nil {
+		return f, nil
+	}
+	if err := seg.checkPathValid(); err != nil {
+		return nil, err
+	}
+	f, err := l.dir.files.Fill(&seg.handle, seg.path+logSuffix)
+	if outOfFiles(err) && !errors.Is(err, filecache.ErrAllInUse) {
+		l.dir.reclaimFiles()
+	}
+	return f, err
 }
 
 // readChunk is how many bytes ReadBatches reads at a time.

@@ -28,7 +28,7 @@ func TestAReadThatMayNotWaitGivesAWholeBatchOrNone(t *testing.T) {
 	spilled(t, l.Log, 100)
 	spilled(t, l.Log, 3_000_000) // whose place is known from the end of the write before
 	l.mu.Lock()
-	slabs, handle := l.tail.slabs, l.active().handle.Load()
+	slabs, handle := l.tail.slabs, l.active().handle.Get()
 	if len(slabs) < 2 || handle != nil {
 		l.mu.Unlock()
 		t.Fatalf("%d slabs, handle %v", len(slabs), handle)
@@ -72,7 +72,7 @@ func TestAHeaderHalfOfWhichIsWrittenIsFound(t *testing.T) {
 	seg.written = written
 	l.tail.slabs, l.tail.owned = l.tail.slabs[1:], max(l.tail.owned-1, 0)
 	l.mu.Unlock()
-	if err := d.disk.WriteAt(seg.out.fd, make([]byte, 51), written); err != nil {
+	if err := d.disk.WriteAt(seg.out.Fd, make([]byte, 51), written); err != nil {
 		t.Fatal(err)
 	}
 	p, found, err := l.locateIn(seg, offset, true)

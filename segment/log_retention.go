@@ -310,7 +310,7 @@ func (l *Log) dropSegments(n int) error {
 	l.segments = append([]*segment(nil), l.segments[n:]...)
 	for _, s := range gone {
 		s.dropped = true
-		s.closeHandle()
+		s.handle.Close()
 		s.closeOut()
 	}
 	before := l.start.Load()

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/filecache"
 	"millrace/segment/space"
 	"millrace/segment/vfs"
 )
@@ -51,7 +52,7 @@ func (r *rolloverState) takePrepared() *preparedFile {
 type preparedFile struct {
 	path      string
 	out       *file // for writing
-	read      *file
+	read      *filecache.File
 	allocated int64
 }
 
@@ -107,7 +108,7 @@ func (l *Log) extend(seg *segment, need int64) error {
 	if need = alignUp(need, blockSize); need <= seg.allocated {
 		return nil
 	}
-	from, to, fd, priority := seg.allocated, allocateTo(seg.allocated, need, &l.cfg), seg.out.fd, l.cfg.SpacePriority
+	from, to, fd, priority := seg.allocated, allocateTo(seg.allocated, need, &l.cfg), seg.out.Fd, l.cfg.SpacePriority
 	err := l.withoutLock(func() (err error) {
 		to, err = l.dir.space.Allocate(fd, from, to, need, priority)
 		return err
@@ -159,7 +160,7 @@ func (l *Log) extendAhead(seg *segment) {
 	if out != nil {
 		if l.dir.space.HasRoom(to - from) {
 			// The reserve is not for space that is not needed yet.
-			to, err = l.dir.space.Allocate(out.fd, from, to, to, space.Data)
+			to, err = l.dir.space.Allocate(out.Fd, from, to, to, space.Data)
 		}
 		out.Release()
 	}
@@ -235,12 +236,12 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	var read *file
+	var read *filecache.File
 	to, err := l.dir.space.Allocate(fd, 0, allocateTo(0, 1, c), leastStep, c.SpacePriority)
 	if err != nil {
 		err = l.allocationFailed(path, 0, err)
 	} else {
-		read, err = openFile(path, l.dir.files)
+		read, err = l.dir.files.Open(path)
 	}
 	if err != nil {
 		unix.Close(fd)
@@ -276,10 +277,9 @@ func (l *Log) startSegment(now int64) {
 	p := l.rollover.takePrepared()
 	seg := newSegment(l.path, l.end.Load())
 	seg.out, seg.allocated = p.out, p.allocated
-	seg.handle.Store(p.read)
+	l.dir.files.Put(&seg.handle, p.read)
 	bytes := min(inMemoryIndexBytes, maxIndexBytes(&l.cfg))
 	seg.takeIndexes(newInMemoryIndexes(seg.path, seg.baseOffset, bytes), bytes)
-	l.dir.files.add(seg)
 	l.addSegment(seg, p.path, now)
 	l.markOpen()
 }
@@ -412,13 +412,13 @@ func (l *Log) activate(seg *segment) error {
 // direct write has to repeat.
 func (l *Log) openForWriting(path string, size int64) (out *file, partial []byte, err error) {
 	if n := size % l.dir.align; n > 0 {
-		read, err := openFile(path, l.dir.files)
+		read, err := l.dir.files.Open(path)
 		if err != nil {
 			return nil, nil, err
 		}
 		defer read.Release()
 		partial = make([]byte, n)
-		if err := readFull(read.fd, partial, size-n); err != nil {
+		if err := readFull(read.Fd, partial, size-n); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}

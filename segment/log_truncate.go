@@ -261,10 +261,10 @@ func (t *truncation) detach() {
 		f.Release()
 	}
 	for _, s := range t.removed {
-		s.closeHandle()
+		s.handle.Close()
 		s.forgetIndexes()
 	}
-	t.last.closeHandle()
+	t.last.handle.Close()
 	t.last.closeIndexes()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/dirname"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
 )
@@ -29,7 +30,7 @@ func (d *Dir) checkMessageFormats() error {
 	}
 	errs := make([]error, len(entries))
 	_ = vfs.Parallel(len(entries), func(i int) error {
-		if _, _, ok := parsePartitionDir(entries[i].Name()); ok {
+		if _, _, ok := dirname.ParsePartition(entries[i].Name()); ok {
 			errs[i] = d.checkMessageFormat(filepath.Join(d.opts.Path, entries[i].Name()))
 		}
 		return nil

@@ -16,6 +16,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
+	"millrace/segment/dirname"
 	"millrace/segment/journal"
 	"millrace/segment/scan"
 	"millrace/segment/vfs"
@@ -137,7 +138,7 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 		return err
 	}
 	recovered := int64(0)
-	if topic, partition, ok := parsePartitionDir(name); ok {
+	if topic, partition, ok := dirname.ParsePartition(name); ok {
 		recovered, _ = d.recoveryPoints.Get(topic, partition)
 	}
 	for len(entries) > 0 {

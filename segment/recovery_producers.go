@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"millrace/segment/batch"
+	"millrace/segment/scan"
 	"millrace/segment/vfs"
 )
 
@@ -111,7 +112,7 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 	}
 	defer file.Release()
 	defer s.Close()
-	skipUnreadable(s, func(int64) bool { return true }) // a lost sector is damage like any other
+	s.SkipUnreadableBlocks(func(int64) bool { return true }) // a lost sector is damage like any other
 	x := seg.indexes.Load()
 	if x == nil && from > seg.baseOffset && (seg.sealed() || seg.idle()) {
 		// Not kept: most segments are never looked up.
@@ -122,8 +123,8 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 	}
 	pos, least := seg.seek(s, x, from)
 	for pos < seg.size {
-		if bad, ok := seg.badAt(pos); ok && pos >= bad.from {
-			pos, least = bad.to, bad.toOffset
+		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
+			pos, least = bad.To, bad.ToOffset
 			continue
 		}
 		b, err := s.BatchAt(pos, least, math.MinInt32, false)
@@ -133,8 +134,8 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 		if b == nil {
 			// Damage in a segment that is trusted: reading it will say so.
 			l.dir.log.Error("damaged batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
-			damaged := segmentScrub{scan: s, size: seg.size, nextOffset: seg.nextOffset}
-			if pos, least, err = damaged.resumeAfter(pos, least); err != nil {
+			v := scan.Verifier{Scanner: s, Size: seg.size, NextOffset: seg.nextOffset}
+			if pos, least, err = v.ResumeAfter(pos, least); err != nil {
 				return err
 			}
 			continue

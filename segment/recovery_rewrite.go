@@ -42,7 +42,7 @@ func (r *segmentRecovery) rewrite(size bool) error {
 		err = r.rewriteBatches()
 	}
 	if err == nil && size {
-		err = d.disk.Truncate(r.file.fd, before.Size())
+		err = d.disk.Truncate(r.file.Fd, before.Size())
 	}
 	// Retention goes by this time where timestamps are of no use. If it cannot be set, the segment is kept longer.
 	_ = os.Chtimes(path, time.Time{}, before.ModTime())
@@ -65,7 +65,7 @@ func (r *segmentRecovery) rewriteBatches() error {
 		if err != nil {
 			return err
 		}
-		if err := r.log.dir.disk.WriteAt(r.file.fd, b, pos); err != nil {
+		if err := r.log.dir.disk.WriteAt(r.file.Fd, b, pos); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/batch"
+	"millrace/segment/filecache"
 	"millrace/segment/scan"
 )
 
@@ -26,7 +27,7 @@ type segmentRecovery struct {
 	async bool
 
 	scan  *scan.Scanner
-	file  *file
+	file  *filecache.File
 	x     *indexes // nil if there is no space for them
 	epoch int32
 	// The batches between these positions may be in the page cache alone (recovery_redo.go).
@@ -103,7 +104,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		return nil
 	}
 	if end < fileSize {
-		if err := r.log.dir.disk.Truncate(r.file.fd, end); err != nil {
+		if err := r.log.dir.disk.Truncate(r.file.Fd, end); err != nil {
 			return fmt.Errorf("truncate to %d: %w", end, err)
 		}
 	}
@@ -112,7 +113,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		r.log.recovery.modified = r.log.recovery.modified || changed
 		return nil
 	}
-	if err := r.log.dir.disk.Fsync(r.file.fd); err != nil {
+	if err := r.log.dir.disk.Fsync(r.file.Fd); err != nil {
 		return fmt.Errorf("fsync: %w", err)
 	}
 	return nil
@@ -251,7 +252,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 
 func (r *segmentRecovery) recordCorrupt(b badRange) {
 	r.log.dir.log.Error("log is damaged; the range is kept and answers an error", "file", r.seg.path+logSuffix,
-		"from", b.from, "to", b.to, "fromOffset", b.fromOffset, "toOffset", b.toOffset)
+		"from", b.From, "to", b.To, "fromOffset", b.FromOffset, "toOffset", b.ToOffset)
 	r.seg.bad = append(r.seg.bad, b)
 	r.log.writeCorruptMarker(r.seg)
 	r.log.dir.stats.corruptRanges.Add(1)

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/filecache"
 	"millrace/segment/scan"
 )
 
@@ -24,12 +25,12 @@ func newScanner(fd int, size int64) (*scan.Scanner, error) {
 }
 
 // scanFile opens a segment for reading from front to back. The caller closes the scanner and releases the file.
-func (l *Log) scanFile(seg *segment) (*scan.Scanner, *file, error) {
+func (l *Log) scanFile(seg *segment) (*scan.Scanner, *filecache.File, error) {
 	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR|l.dir.directFlag)
 	if err != nil {
 		return nil, nil, err
 	}
-	f := newFile(fd, l.dir.files)
+	f := l.dir.files.Adopt(fd)
 	s, err := scanWhole(fd)
 	if err != nil {
 		f.Release()

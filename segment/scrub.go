@@ -26,9 +26,6 @@ const (
 	defaultScrubInterval = 7 * 24 * time.Hour
 	// scrubDelay is the time from startup to the first pass, unless the interval is shorter.
 	scrubDelay = time.Minute
-	// maxUnreadableBlocks is how many unreadable blocks one scrub of a segment skips. With more than that the whole
-	// disk is failing, and each attempt may take seconds.
-	maxUnreadableBlocks = 1024
 	// suspectRate is the rate for scrubbing suspect segments if periodic passes are off, in bytes per second.
 	suspectRate = 16 << 20
 	// The scrubber checks sealWaitTries times, sealWaitInterval apart, whether a suspect segment has been sealed.
@@ -192,22 +189,22 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		return s.ctx.Err() == nil
 	}
 	defer pass.close()
-	err = pass.walk()
-	s.dir.stats.scrubbedBytes.Add(pass.read)
-	if pass.stopped {
+	err = pass.Run()
+	s.dir.stats.scrubbedBytes.Add(pass.ReadBytes)
+	if pass.Stopped {
 		return false
 	}
-	if err != nil && l.stillSealed(seg, pass.size) {
+	if err != nil && l.stillSealed(seg, pass.Size) {
 		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
-	if len(pass.found) > 0 && !s.dir.diskReadable() {
+	if len(pass.Found) > 0 && !s.dir.diskReadable() {
 		seg.allowScrubRetry()
 		return true // the whole disk is unreadable, which the next write reports
 	}
-	if len(pass.found) > 0 {
+	if len(pass.Found) > 0 {
 		l.writeCorruptMarker(seg)
 	}
-	published := l.publishCorruptRanges(seg, pass.size, pass.found)
+	published := l.publishCorruptRanges(seg, pass.Size, pass.Found)
 	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
 		l.removeCorruptMarker(seg)
 	}

@@ -29,8 +29,8 @@ func scrubWith(t *testing.T, segmentBytes int32, b batch.Batch, pread func(fd in
 		t.Fatal(pass, err)
 	}
 	defer pass.close()
-	pass.scan.Pread = pread
-	return pass, pass.walk()
+	pass.Scanner.Pread = pread
+	return pass, pass.Run()
 }
 
 // A sector that the disk cannot read any more costs the batches that lie in it, and nothing else.
@@ -45,17 +45,17 @@ func TestAnUnreadableSectorIsDamage(t *testing.T) {
 	})
 	size := int64(len(b))
 	first, behind := sector/size, (sector+blockSize-1)/size+1
-	want := badRange{from: first * size, to: behind * size, fromOffset: first, toOffset: behind}
-	if err != nil || len(pass.found) != 1 || pass.found[0] != want {
-		t.Errorf("damage %+v, %v; want %+v", pass.found, err, want)
+	want := badRange{From: first * size, To: behind * size, FromOffset: first, ToOffset: behind}
+	if err != nil || len(pass.Found) != 1 || pass.Found[0] != want {
+		t.Errorf("damage %+v, %v; want %+v", pass.Found, err, want)
 	}
 }
 
 // With the whole disk gone nothing is known of what was on it.
 func TestADiskThatReadsNothingIsNoDamage(t *testing.T) {
 	pass, err := scrubWith(t, 8<<20, oneRecord(t, 1<<20), func(int, []byte, int64) (int, error) { return 0, unix.EIO })
-	if !errors.Is(err, unix.EIO) || len(pass.found) > 0 {
-		t.Errorf("damage %+v, %v", pass.found, err)
+	if !errors.Is(err, unix.EIO) || len(pass.Found) > 0 {
+		t.Errorf("damage %+v, %v", pass.Found, err)
 	}
 }
 

@@ -29,14 +29,14 @@ func (l *Log) verifyBatch(p batchLocation, block bool) error {
 		return err
 	}
 	defer f.Release()
-	scan, err := newScanner(f.fd, p.pos+p.size)
+	scan, err := newScanner(f.Fd, p.pos+p.size)
 	if err != nil {
 		return err
 	}
 	defer scan.Close()
 	valid, err := scan.CheckCRC(p.pos, p.size)
 	if errors.Is(err, unix.EIO) || err == nil && !valid {
-		return l.corrupt(p.seg, badRange{from: p.pos, to: p.pos + p.size, fromOffset: p.base, toOffset: p.last + 1})
+		return l.corrupt(p.seg, badRange{From: p.pos, To: p.pos + p.size, FromOffset: p.base, ToOffset: p.last + 1})
 	}
 	return err
 }

@@ -8,6 +8,8 @@ import (
 
 	"millrace/index"
 	"millrace/segment/batch"
+	"millrace/segment/filecache"
+	"millrace/segment/scan"
 )
 
 // Suffixes of a segment's files, and of files that are about to be removed.
@@ -59,11 +61,10 @@ type segment struct {
 
 	aborts segmentAborts
 
-	out        *file                // open for writing until the segment is sealed or idle, otherwise nil
-	handle     atomic.Pointer[file] // open for reading, or nil; the handle cache may close it
-	listed     bool                 // in the handle cache; guarded by handleCache.mu
-	openMu     sync.Mutex           // serializes opening handle and indexes by path
-	logDeleted bool                 // the path may now belong to another log; guarded by openMu
+	out        *file          // open for writing until the segment is sealed or idle, otherwise nil
+	handle     filecache.Slot // open for reading; the file cache may close it
+	openMu     sync.Mutex     // serializes opening handle and indexes by path
+	logDeleted bool           // the path may now belong to another log; guarded by openMu
 
 	indexes         atomic.Pointer[indexes] // nil until they are created or first used
 	pendingEntries  []indexEntry            // entries that wait for indexes, or for larger ones
@@ -99,12 +100,8 @@ type indexEntry struct {
 	maxTsAt    int64
 }
 
-// badRange is a corrupt part of a segment. Bytes [from, to) hold no valid batch, and offsets [fromOffset, toOffset) are
-// lost.
-type badRange struct {
-	from, to             int64
-	fromOffset, toOffset int64
-}
+// badRange is a corrupt part of a segment.
+type badRange = scan.CorruptRange
 
 func newSegment(dir string, baseOffset int64) *segment {
 	return &segment{
@@ -124,48 +121,6 @@ func newSegment(dir string, baseOffset int64) *segment {
 // baseName returns Kafka's name for the files of a segment, without a suffix.
 func baseName(baseOffset int64) string { return fmt.Sprintf("%020d", baseOffset) }
 
-// retainHandle returns the file for reading with a reference for the caller, or nil if it is not open.
-func (s *segment) retainHandle() *file {
-	if f := s.handle.Load(); f != nil && f.tryRetain() {
-		return f
-	}
-	return nil
-}
-
-// open returns the file for reading with a reference for the caller. If the file is not open and block is false, open
-// returns ErrWouldBlock, because opening may have to read the directory.
-func (s *segment) open(files *handleCache, block bool) (*file, error) {
-	if f := s.retainHandle(); f != nil {
-		return f, nil
-	}
-	if !block {
-		return nil, ErrWouldBlock
-	}
-	s.openMu.Lock()
-	defer s.openMu.Unlock()
-	if f := s.retainHandle(); f != nil { // another goroutine opened it
-		return f, nil
-	}
-	if err := s.checkPathValid(); err != nil {
-		return nil, err
-	}
-	if err := files.makeRoom(); err != nil {
-		return nil, err
-	}
-	f, err := openFile(s.path+logSuffix, files)
-	if err != nil {
-		if outOfFiles(err) {
-			files.onOutOfFiles()
-		}
-		return nil, err
-	}
-	f.refs.Add(1) // one for the segment
-	f.used.Store(true)
-	s.handle.Store(f)
-	files.add(s)
-	return f, nil
-}
-
 // checkPathValid returns an error if the segment's files must no longer be opened by path. openMu must be held.
 func (s *segment) checkPathValid() error {
 	switch {
@@ -177,17 +132,10 @@ func (s *segment) checkPathValid() error {
 	return nil
 }
 
-// closeHandle drops the segment's reference to the file for reading.
-func (s *segment) closeHandle() {
-	if f := s.handle.Swap(nil); f != nil {
-		f.Release()
-	}
-}
-
 // retainOut returns the file for writing with a reference for the caller, or nil if it is not open. Log.mu must be
 // held.
 func (s *segment) retainOut() *file {
-	if s.out == nil || !s.out.tryRetain() {
+	if s.out == nil || !s.out.TryRetain() {
 		return nil
 	}
 	return s.out
@@ -212,7 +160,7 @@ func (s *segment) badRanges() []badRange {
 // badAt returns the first corrupt range that ends after pos.
 func (s *segment) badAt(pos int64) (badRange, bool) {
 	for _, b := range s.badRanges() {
-		if b.to > pos {
+		if b.To > pos {
 			return b, true
 		}
 	}
@@ -222,7 +170,7 @@ func (s *segment) badAt(pos int64) (badRange, bool) {
 // endsBad reports whether the segment ends with a corrupt range. Nothing is appended to such a segment.
 func (s *segment) endsBad() bool {
 	n := len(s.bad)
-	return n > 0 && s.bad[n-1].to >= s.size
+	return n > 0 && s.bad[n-1].To >= s.size
 }
 
 // countTimestamp updates the segment's largest timestamp, and reports whether b raised it. A batch that compaction has

@@ -121,12 +121,11 @@ func (l *Log) loadTimestamps(seg *segment, scan *scan.Scanner) error {
 }
 
 // forEachValid calls f with each batch of the segment and its position. It skips corrupt and unreadable ranges.
-func (s *segment) forEachValid(scan *scan.Scanner, f func(b batch.Batch, pos int64)) error {
-	noPacing := func(int64) bool { return true }
-	skipUnreadable(scan, noPacing)
-	// Check CRCs, because corruption may be why the index did not match.
-	p := segmentScrub{seg: s, scan: scan, wait: noPacing, onValid: f, size: s.size, nextOffset: s.nextOffset}
-	return p.walk()
+func (s *segment) forEachValid(sc *scan.Scanner, f func(b batch.Batch, pos int64)) error {
+	v := scan.Verifier{
+		Scanner: sc, Size: s.size, BaseOffset: s.baseOffset, NextOffset: s.nextOffset, Known: s.badRanges(), OnBatch: f,
+	}
+	return v.Run()
 }
 
 // ReadGood is like ReadBatches, but skips corrupt ranges of any kind. It reads the segment files, after waiting for the

@@ -63,7 +63,7 @@ func (l *Log) seal(seg *segment) {
 // sealFiles does the file system work of seal. The segment is rolled and fully written, so the fields that sealFiles
 // reads no longer change.
 func (l *Log) sealFiles(seg *segment, out *file) error {
-	if err := l.dir.disk.Truncate(out.fd, seg.size); err != nil {
+	if err := l.dir.disk.Truncate(out.Fd, seg.size); err != nil {
 		return fmt.Errorf("truncate to %d: %w", seg.size, err)
 	}
 	if err := out.flush(l, seg.path); err != nil {

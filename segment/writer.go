@@ -341,7 +341,7 @@ func (w *writer) account(op *uring.Op, begun time.Time) {
 	s := &w.dir.stats
 	s.inFlight.Add(-1)
 	if op.Durable {
-		w.dir.files.loader.NoteCommit()
+		w.dir.loader.NoteCommit()
 	}
 	s.latency.observe(time.Since(begun))
 	if op.Kind == uring.Datasync {

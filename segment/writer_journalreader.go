@@ -102,10 +102,10 @@ func (l *Log) writeBackFromJournal(mem, scratch []byte) {
 	}
 	l.write.writeback.set(opInFlight)
 	l.mu.Unlock()
-	b, err := f.read(out.fd, mem, scratch)
+	b, err := f.read(out.Fd, mem, scratch)
 	f.extents[0].file.Release()
 	if err == nil {
-		err = l.dir.disk.WriteAt(out.fd, b, f.from)
+		err = l.dir.disk.WriteAt(out.Fd, b, f.from)
 	}
 	if err != nil {
 		l.dir.fail(fmt.Errorf("write back bytes %d to %d of %s from the journal: %w",

@@ -107,7 +107,7 @@ func (f *writeOp) begin(l *Log, seg *segment, k commitPath) bool {
 		return false
 	}
 	f.path, f.log, f.seg, f.from = k, l, seg, seg.written
-	f.op.Fd = f.out.fd
+	f.op.Fd = f.out.Fd
 	return true
 }
 

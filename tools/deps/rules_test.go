@@ -15,6 +15,8 @@ const rules = `
 	segment/backpressure < segment;
 	segment/uring < segment/vfs;
 	segment/vfs < segment/space segment/checkpointfile segment/deleter;
+	segment/vfs segment/pagecache < segment/filecache;
+	segment/filecache segment/dirname < segment;
 	segment/space segment/checkpointfile segment/deleter < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;

@@ -1,4 +1,4 @@
-package segment
+package filecache
 
 import (
 	"sync"
@@ -7,10 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fileCloser closes the segment files of a log dir in the background. The last reference to a file may be released on
-// an event loop or under Log.mu, and close(2) can wait for the disk: it frees the blocks of a deleted file. Any
-// goroutine may call it. The zero value is ready, and has a goroutine only while there are files to close.
-type fileCloser struct {
+// closer closes descriptors in the background. The zero value is ready to use, and has a goroutine only while there is
+// work.
+type closer struct {
 	backlog atomic.Int64 // descriptors that are queued or being closed; written under mu
 
 	mu      sync.Mutex
@@ -20,7 +19,7 @@ type fileCloser struct {
 }
 
 // close queues a descriptor. It does not block.
-func (c *fileCloser) close(fd int) {
+func (c *closer) close(fd int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queue = append(c.queue, fd)
@@ -32,7 +31,7 @@ func (c *fileCloser) close(fd int) {
 }
 
 // wait returns when the descriptors queued before the call are closed.
-func (c *fileCloser) wait() {
+func (c *closer) wait() {
 	c.mu.Lock()
 	if !c.running {
 		c.mu.Unlock()
@@ -44,7 +43,7 @@ func (c *fileCloser) wait() {
 	<-done
 }
 
-func (c *fileCloser) run() {
+func (c *closer) run() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.queue)+len(c.waiters) > 0 {

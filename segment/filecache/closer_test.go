@@ -1,8 +1,9 @@
-package segment
+package filecache
 
 import (
 	"net"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -33,15 +34,18 @@ func blockingDescriptor(t *testing.T) (fd int, unblock func()) {
 func TestReleasingAFileDoesNotWaitForItsClose(t *testing.T) {
 	fd, unblock := blockingDescriptor(t)
 	defer unblock()
-	var cache handleCache
-	released := make(chan struct{}, 1)
+	cache, released := New(1, 1, nil), make(chan struct{})
 	go func() {
-		newFile(fd, &cache).Release()
-		released <- struct{}{}
+		cache.Adopt(fd).Release()
+		close(released)
 	}()
-	until(t, func() bool { return len(released) > 0 })
+	select {
+	case <-released:
+	case <-time.After(30 * time.Second):
+		t.Error("Release waits for close(2)")
+	}
 	unblock()
-	cache.closer.wait()
+	cache.AwaitClosed()
 	if n := cache.closer.backlog.Load(); n != 0 {
 		t.Errorf("%d files are still open", n)
 	}

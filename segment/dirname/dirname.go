@@ -1,0 +1,80 @@
+package dirname
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+const (
+	maxNameBytes = 255
+
+	deleteSuffix = "-delete"
+	futureSuffix = "-future"
+	orphanInfix  = ".orphan-"
+)
+
+var (
+	future        = regexp.MustCompile(`^.+-(\d+)\.[0-9a-f]{32}` + futureSuffix + `$`)
+	partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
+)
+
+// ParsePartition splits the name of a partition's directory. ok is false for any other name.
+func ParsePartition(name string) (topic string, partition int32, ok bool) {
+	i := strings.LastIndexByte(name, '-')
+	if i <= 0 || strings.Contains(name, orphanInfix) {
+		return "", 0, false
+	}
+	p, err := strconv.ParseInt(name[i+1:], 10, 32)
+	if err != nil || p < 0 || strconv.FormatInt(p, 10) != name[i+1:] {
+		return "", 0, false
+	}
+	return name[:i], int32(p), true
+}
+
+// IsPartitionFile reports whether name is that of a file that Millrace or Kafka keep in a partition's directory.
+func IsPartitionFile(name string) bool { return partitionFile.MatchString(name) }
+
+// Future returns a new, unique name for a future log of a partition.
+func Future(topic string, partition int32) string {
+	return withSuffix(topic, fmt.Sprintf("-%d.%s%s", partition, randomID(), futureSuffix))
+}
+
+// ParseFuture returns the partition number in the name of a future log. ok is false for any other name.
+func ParseFuture(name string) (partition int32, ok bool) {
+	m := future.FindStringSubmatch(name)
+	if m == nil {
+		return 0, false
+	}
+	p, err := strconv.ParseInt(m[1], 10, 32)
+	return int32(p), err == nil
+}
+
+// Deleted returns a new, unique name that marks the directory name as deleted.
+func Deleted(name string) string { return withSuffix(name, "."+randomID()+deleteSuffix) }
+
+// IsDeleted reports whether name marks a directory as deleted.
+func IsDeleted(name string) bool {
+	return strings.HasSuffix(name, deleteSuffix) && strings.Contains(name, ".")
+}
+
+// Orphan returns the name under which the partition directory name is set aside at the given Unix time in nanoseconds.
+// If that is too long, the topic is shortened and the partition number is kept.
+func Orphan(name string, nanos int64) string {
+	i := max(strings.LastIndexByte(name, '-'), 0)
+	return withSuffix(name[:i], fmt.Sprintf("%s%s%d", name[i:], orphanInfix, nanos))
+}
+
+// withSuffix appends suffix to as much of name as fits into a file name.
+func withSuffix(name, suffix string) string {
+	return name[:min(len(name), maxNameBytes-len(suffix))] + suffix
+}
+
+func randomID() string {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
+}

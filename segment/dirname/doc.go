@@ -1,0 +1,12 @@
+// Package dirname builds and parses the names of the directories in a log dir:
+//
+//	TOPIC-PARTITION                 a partition
+//	TOPIC-PARTITION.HEXID-future    a copy of a partition that is being moved into this log dir
+//	TOPIC-PARTITION.HEXID-delete    a partition that is being deleted
+//	TOPIC-PARTITION.orphan-NANOS    a partition that is not in the metadata, set aside for the operator
+//
+// The first three are Kafka's. A partition's name can be as long as the file system allows, so the others shorten it
+// where necessary.
+//
+// The package has no state and does no I/O.
+package dirname

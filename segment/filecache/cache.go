@@ -1,0 +1,170 @@
+package filecache
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/moment"
+	"millrace/segment/pagecache"
+	"millrace/segment/vfs"
+)
+
+const (
+	// maxEvictionScan bounds how many slots Put examines, because thousands may be in use.
+	maxEvictionScan = 32
+	// contentionWindow is how long Contended stays true after a reader was refused.
+	contentionWindow = 5 * time.Second
+)
+
+// ErrAllInUse is returned when the hard limit is reached and all open files are being read. It wraps EMFILE.
+var ErrAllInUse = fmt.Errorf("all segment files that may be open are being read: %w", unix.EMFILE)
+
+// Slot holds the read-only File of a segment, and one reference to it. The zero value is empty.
+type Slot struct {
+	file   atomic.Pointer[File]
+	listed bool // it is in Cache.ring; guarded by Cache.mu
+}
+
+// Get returns the file with a reference for the caller, or nil if the slot is empty.
+func (s *Slot) Get() *File {
+	if f := s.file.Load(); f != nil && f.TryRetain() {
+		return f
+	}
+	return nil
+}
+
+// Close empties the slot and releases its reference.
+func (s *Slot) Close() {
+	if f := s.file.Swap(nil); f != nil {
+		f.Release()
+	}
+}
+
+// Cache tracks the open files of one log dir.
+type Cache struct {
+	softLimit, hardLimit int
+
+	loader      *pagecache.Loader
+	closer      closer
+	open        atomic.Int64 // files from Open that still have a reference
+	lastRefusal moment.Moment
+
+	mu   sync.Mutex
+	ring []*Slot
+	hand int // index in ring
+}
+
+// New returns a Cache that keeps up to softLimit unused files open, and refuses readers when hardLimit are in use.
+func New(softLimit, hardLimit int, loader *pagecache.Loader) *Cache {
+	return &Cache{softLimit: softLimit, hardLimit: hardLimit, loader: loader}
+}
+
+// Adopt takes ownership of fd, which does not count towards the limits. The caller holds the only reference.
+func (c *Cache) Adopt(fd int) *File {
+	f := &File{Fd: fd, cache: c}
+	f.refs.Store(1)
+	return f
+}
+
+// Open opens path for reading, even beyond the hard limit. The caller holds the only reference.
+func (c *Cache) Open(path string) (*File, error) {
+	fd, err := vfs.Open(path, unix.O_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	f := c.Adopt(fd)
+	f.counted = true
+	c.open.Add(1)
+	return f, nil
+}
+
+// Fill opens path for reading and puts it into the empty slot s. It returns the file with a reference for the caller,
+// or ErrAllInUse. Calls for one slot must not overlap.
+func (c *Cache) Fill(s *Slot, path string) (*File, error) {
+	if err := c.makeRoom(); err != nil {
+		return nil, err
+	}
+	f, err := c.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	f.TryRetain()
+	c.Put(s, f)
+	return f, nil
+}
+
+// Put hands the caller's reference to f over to the empty slot s, and closes other files if too many are open.
+func (c *Cache) Put(s *Slot, f *File) {
+	s.file.Store(f)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !s.listed {
+		s.listed = true
+		c.ring = append(c.ring, s)
+	}
+	// Each step clears a reference bit or closes a file, so two rounds are enough.
+	for tries := min(2*len(c.ring), maxEvictionScan); len(c.ring) > c.softLimit && tries > 0; tries-- {
+		c.advanceHand(s)
+	}
+}
+
+// makeRoom closes unused files until another one may be opened.
+func (c *Cache) makeRoom() error {
+	if c.open.Load()+c.closer.backlog.Load() < int64(c.hardLimit) {
+		return nil
+	}
+	defer c.closer.wait() // after c.mu is released
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for tries := 2 * len(c.ring); tries > 0 && c.open.Load() >= int64(c.hardLimit); tries-- {
+		c.advanceHand(nil)
+	}
+	if c.open.Load() >= int64(c.hardLimit) {
+		c.lastRefusal.Mark()
+		return ErrAllInUse
+	}
+	return nil
+}
+
+// Contended reports whether Fill has recently refused a reader.
+func (c *Cache) Contended() bool { return c.lastRefusal.Age() < contentionWindow }
+
+// CloseUnused empties all slots whose files are not being read.
+func (c *Cache) CloseUnused() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for tries := 2 * len(c.ring); tries > 0; tries-- {
+		c.advanceHand(nil)
+	}
+}
+
+// AwaitClosed waits until all files whose last reference was released before the call are closed.
+func (c *Cache) AwaitClosed() { c.closer.wait() }
+
+// advanceHand moves the clock hand over one slot, and empties it unless its file was used since the last round. A file
+// that is being read is kept, because the next reader would open it a second time. c.mu must be held.
+func (c *Cache) advanceHand(except *Slot) {
+	if len(c.ring) == 0 {
+		return
+	}
+	if c.hand >= len(c.ring) {
+		c.hand = 0
+	}
+	victim := c.ring[c.hand]
+	f := victim.file.Load()
+	if victim == except || f != nil && (f.used.Swap(false) || f.refs.Load() > 1) {
+		c.hand++
+		return
+	}
+	if f != nil && victim.file.CompareAndSwap(f, nil) {
+		f.Release()
+	}
+	victim.listed = false
+	last := len(c.ring) - 1
+	c.ring[c.hand], c.ring[last] = c.ring[last], nil
+	c.ring = c.ring[:last]
+}

@@ -1,0 +1,140 @@
+package filecache
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/pagecache"
+)
+
+// ErrNotCached is returned by a read that may not wait, if the data is not in the page cache.
+var ErrNotCached = errors.New("data is not in the page cache")
+
+// File is an open file with a reference count.
+type File struct {
+	Fd int // valid while the caller holds a reference; never 0
+
+	cache      *Cache
+	counted    bool // it was opened by Cache.Open, and counts towards the limits
+	refs       atomic.Int32
+	used       atomic.Bool  // the reference bit of the clock algorithm
+	stable     atomic.Int64 // the bytes below this position no longer change
+	unreadable atomic.Bool
+}
+
+// TryRetain adds a reference, unless the last one has been released.
+func (f *File) TryRetain() bool {
+	for {
+		n := f.refs.Load()
+		if n == 0 {
+			return false
+		}
+		if f.refs.CompareAndSwap(n, n+1) {
+			if !f.used.Load() {
+				f.used.Store(true)
+			}
+			return true
+		}
+	}
+}
+
+// Retain adds a reference. The caller must know that another one is held throughout the call.
+func (f *File) Retain() { f.refs.Add(1) }
+
+// Release drops a reference. After the last one the file is closed in the background.
+func (f *File) Release() {
+	switch n := f.refs.Add(-1); {
+	case n == 0:
+		f.cache.closer.close(f.Fd)
+		if f.counted {
+			f.cache.open.Add(-1)
+		}
+	case n < 0:
+		panic("filecache: file released more often than retained")
+	}
+}
+
+// WithFd calls use with the descriptor, unless the file is closed. The caller needs no reference.
+func (f *File) WithFd(use func(fd int)) {
+	if f.TryRetain() {
+		defer f.Release()
+		use(f.Fd)
+	}
+}
+
+// Device returns a comparable value that identifies the log dir of the file.
+func (f *File) Device() any { return f.cache }
+
+// Unreadable records that the disk failed to read a part of the file.
+func (f *File) Unreadable() { f.unreadable.Store(true) }
+
+// TakeUnreadable reports whether Unreadable was called since the last call of TakeUnreadable.
+func (f *File) TakeUnreadable() bool { return f.unreadable.Load() && f.unreadable.Swap(false) }
+
+// MarkStable records that the bytes below position n are in the file and will not change. Load reads only those.
+func (f *File) MarkStable(n int64) {
+	for {
+		old := f.stable.Load()
+		if n <= old || f.stable.CompareAndSwap(old, n) {
+			return
+		}
+	}
+}
+
+// Load brings n bytes at off into the page cache. It returns only I/O errors.
+func (f *File) Load(off int64, n int) error { return f.cache.loader.Load(f, off, n, f.stable.Load()) }
+
+// ReadAtLeast reads up to len(b) bytes at pos, and at least least unless the file ends. If block is false and that many
+// bytes are not in the page cache, it returns ErrNotCached.
+func (f *File) ReadAtLeast(b []byte, pos int64, least int, block bool) (int, error) {
+	n, err := 0, ErrNotCached
+	if pagecache.Resident(f.Fd, pos, pos+int64(len(b))) {
+		n, err = f.pread(b, pos, false)
+	}
+	if err == nil && n < least {
+		n, err = 0, ErrNotCached
+	}
+	if err == nil || !block {
+		return n, err
+	}
+	_ = f.Load(pos, len(b)) // the pread below reports any error
+	return f.pread(b, pos, true)
+}
+
+func (f *File) pread(b []byte, pos int64, block bool) (n int, err error) {
+	for {
+		if block {
+			n, err = unix.Pread(f.Fd, b, pos)
+		} else {
+			n, err = preadNowait(f.Fd, b, pos)
+		}
+		switch {
+		case err == nil:
+			return n, nil
+		case errors.Is(err, unix.EINTR):
+		case !block && errors.Is(err, unix.EAGAIN):
+			return 0, ErrNotCached
+		case !block && errors.Is(err, unix.EOPNOTSUPP):
+			block = true // an in-memory file system, which never blocks
+		default:
+			return 0, fmt.Errorf("read %d bytes at %d: %w", len(b), pos, err)
+		}
+	}
+}
+
+// preadNowait calls preadv2 with RWF_NOWAIT. It avoids unix.Preadv2, which allocates its iovecs on the heap.
+func preadNowait(fd int, b []byte, pos int64) (int, error) {
+	v := unix.Iovec{Base: &b[0], Len: uint64(len(b))}
+	n, _, errno := unix.Syscall6(unix.SYS_PREADV2, uintptr(fd), uintptr(unsafe.Pointer(&v)), 1, uintptr(pos), 0,
+		unix.RWF_NOWAIT)
+	runtime.KeepAlive(&v)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}
