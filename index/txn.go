@@ -23,8 +23,8 @@ type AbortedTxn struct {
 }
 
 // Txns is the content of a .txnindex file: the transactions whose abort marker is in one segment, in the order of the
-// markers. Most segments have none, and no file. Unlike the other indexes it is not a hint, because a reader that misses
-// an entry takes aborted records for committed ones. The caller therefore writes the file, and decides when.
+// markers. Most segments have none, and no file. Unlike the other indexes it is not a hint, because a reader that
+// misses an entry takes aborted records for committed ones. The caller therefore writes the file, and decides when.
 type Txns []AbortedTxn
 
 // ReadTxns reads the transaction index of the segment that begins at baseOffset. A missing file is an empty index. The

@@ -18,8 +18,8 @@ import (
 // that have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends
 // wait, and reads that may not block return ErrWouldBlock.
 //
-// If Truncate fails before it has changed a segment, as it does for lack of space or file descriptors, the log is intact
-// and the call can be repeated. A later failure takes the log dir offline.
+// If Truncate fails before it has changed a segment, as it does for lack of space or file descriptors, the log is
+// intact and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,8 +43,8 @@ func (l *Log) Truncate(offset int64) error {
 	return err
 }
 
-// awaitTruncatable waits until no other truncation is in progress and, if there is anything to remove, until the whole
-// log is durable. Log.mu must be held.
+// awaitTruncatable waits until no other truncation and no file operation is in progress and, if there is anything to
+// remove, until the whole log is durable. Log.mu must be held.
 func (l *Log) awaitTruncatable(offset int64) error {
 	for ; ; l.changed.Wait() {
 		end := l.end.Load()
@@ -53,7 +53,7 @@ func (l *Log) awaitTruncatable(offset int64) error {
 			return ErrClosed
 		case err != nil:
 			return err
-		case l.truncating():
+		case l.truncating() || l.fileOp.running:
 			continue
 		case offset >= end:
 			return nil
@@ -115,7 +115,8 @@ func (l *Log) truncate(offset int64) error {
 
 // awaitWritesInFlight waits until nothing writes the log's files, or the writer is dead. Log.mu must be held.
 func (l *Log) awaitWritesInFlight() {
-	for l.fileOp.running || l.compaction.swapping || l.checkpoint.writingSnapshot || l.write.inFlight() && !l.dir.writer.dead.Load() {
+	for l.fileOp.running || l.compaction.swapping || l.checkpoint.writingSnapshot ||
+		l.write.inFlight() && !l.dir.writer.dead.Load() {
 		l.changed.Wait()
 	}
 }
@@ -303,8 +304,8 @@ func (t *truncation) changeFiles() error {
 }
 
 // recover recovers the last segment and the producer state from the files, as a restart would. It works on a private
-// copy of the log, so that it reads and flushes without Log.mu. The copy shares the earlier segments, which do not change
-// during a truncation.
+// copy of the log, so that it reads and flushes without Log.mu. The copy shares the earlier segments, which do not
+// change during a truncation.
 func (t *truncation) recover() (*Log, error) {
 	l := t.log
 	l.mu.Lock()

@@ -16,8 +16,9 @@ import (
 )
 
 // An aborted transaction belongs to the segment that holds its abort marker. An append only records it in memory. The
-// segment's .txnindex is replaced atomically before the recovery point passes the marker: when the segment is sealed, at
-// a checkpoint, and at close. Recovery therefore trusts the entries below the recovery point and rebuilds the others.
+// segment's .txnindex is replaced atomically before the recovery point passes the marker: when the segment is sealed,
+// at a checkpoint, and at close. Recovery therefore trusts the entries below the recovery point and rebuilds the
+// others.
 
 // abortState is what a log as a whole knows about its aborted transactions.
 type abortState struct {

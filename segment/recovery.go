@@ -29,16 +29,16 @@ type recoveryState struct {
 	abortsFrom    int64
 }
 
-// recover brings the log up from its directory. Segments wholly below the recovery point are taken as they are;
-// the rest is read, and a batch accepted only by length, CRC, offsets that rise and epochs that do not fall. It is
-// idempotent: a crash in it leaves what it can start from again.
+// recover opens the log from the files in its directory. It trusts the segments that are wholly below the recovery
+// point. In the others it accepts a batch only if its length and CRC are valid, its offsets rise and its leader epoch
+// does not fall. It is idempotent, so a crash during recovery does no harm.
 func (l *Log) recover() error {
 	bases, err := l.cleanDirectory()
 	if err != nil {
 		return err
 	}
 	if l.epochs, err = epoch.ReadFile(filepath.Join(l.path, epochFileName)); err != nil {
-		l.dir.log.Warn("leader epochs unreadable, taken from the batches", "err", err)
+		l.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
 	}
 	onDisk := l.epochs.Format()
 	rp, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
@@ -59,7 +59,7 @@ func (l *Log) recover() error {
 		end = l.segments[n-1].nextOffset
 		l.start.Store(max(l.start.Load(), l.segments[0].baseOffset))
 	} else if rp > end {
-		l.dir.log.Error("all segments are missing; offsets go on behind them", "dir", l.path, "was", rp)
+		l.dir.log.Error("all segments of the partition are missing; continuing at its recovery point", "dir", l.path, "offset", rp)
 		end = rp
 		l.start.Store(end)
 	}
@@ -71,14 +71,15 @@ func (l *Log) recover() error {
 		return err
 	}
 	if l.segmentsEndOffset() < end {
-		// Deleted records were lost, and nobody knows how far their producers were: any next batch is as good as for a new one.
+		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
+		// new.
 		l.producers = producer.New(l.cfg.ProducerExpirationMs)
 	}
 	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsyncedRecoveredFiles()) > 0, rp
-	// The batches that tell of an epoch are not read again once the recovery point has passed them.
+	// The recovery point may advance only once the state derived from the batches is durable (see syncDerivedState).
 	if err := l.saveRecoveredEpochs(onDisk, rp); err != nil {
 		l.epochFile.set(epochsWriteFailed)
-		l.dir.log.Warn("leader epochs not written", "dir", l.path, "err", err)
+		l.dir.log.Warn("failed to write leader-epoch-checkpoint", "dir", l.path, "err", err)
 		return nil
 	}
 	if err := l.writeTxnIndexes(); err != nil {
@@ -90,18 +91,19 @@ func (l *Log) recover() error {
 	}
 	l.recovery.recoveredTo = min(end, l.segmentsEndOffset())
 	if !l.snapshotDue() {
-		return nil // the next start reads that much again sooner than every log's snapshot is written
+		return nil // rereading so little at the next start is cheaper than writing a snapshot for every log
 	}
 	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
 	if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil {
-		l.dir.log.Warn("producer snapshot not written", "file", path, "err", err)
+		l.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
 	} else {
 		l.checkpoint.snapshotPath, l.checkpoint.bytesSinceSnapshot = path, 0
 	}
 	return nil
 }
 
-// saveRecoveredEpochs makes the leader epochs durable unless they are what is on the disk.
+// saveRecoveredEpochs writes leader-epoch-checkpoint durably if recovery has changed the epochs. onDisk is the content
+// that recovery began with.
 func (l *Log) saveRecoveredEpochs(onDisk []byte, rp int64) error {
 	content := l.epochs.Format()
 	path := filepath.Join(l.path, epochFileName)
@@ -111,12 +113,12 @@ func (l *Log) saveRecoveredEpochs(onDisk []byte, rp int64) error {
 	if l.dir.clean || rp > 0 {
 		return nil
 	}
-	l.epochFile.markUnsynced() // the first ones are flushed by the first checkpoint, and there has been none
+	l.epochFile.markUnsynced() // the first checkpoint flushes a new log's file, and there has been none
 	return l.dir.rewriteFile(path)
 }
 
-// segmentsEndOffset is one past the last offset in the segments; it is below the end only if data below the log start
-// offset was lost.
+// segmentsEndOffset returns the offset after the last one in the segments. It is below the log end offset only if
+// records below the log start offset were lost.
 func (l *Log) segmentsEndOffset() int64 {
 	if n := len(l.segments); n > 0 {
 		return l.segments[n-1].nextOffset
@@ -124,7 +126,7 @@ func (l *Log) segmentsEndOffset() int64 {
 	return l.end.Load()
 }
 
-// cleanDirectory removes what a crash left half made and lists the segments.
+// cleanDirectory removes the temporary and orphaned files that a crash left, and returns the segments' base offsets.
 func (l *Log) cleanDirectory() (bases []int64, err error) {
 	entries, err := os.ReadDir(l.path)
 	if err != nil {
@@ -156,7 +158,7 @@ func (l *Log) cleanDirectory() (bases []int64, err error) {
 	for _, e := range entries {
 		stem, suffix := splitName(e.Name())
 		base, perr := strconv.ParseInt(stem, 10, 64)
-		// An index, or a mark, whose segment is gone.
+		// Remove indexes and corruption markers whose segment is gone.
 		if (suffix == offsetSuffix || suffix == timeSuffix || suffix == txnSuffix || suffix == corruptMarkerSuffix) && perr == nil && !logs[base] {
 			_ = l.dir.disk.Remove(filepath.Join(l.path, e.Name()))
 		}
@@ -172,18 +174,18 @@ func splitName(name string) (stem, suffix string) {
 	return name, ""
 }
 
-// recoverSegment recovers segment i. It may remove empty segments behind it.
+// recoverSegment recovers segment i, given recovery point rp. It may remove later segments that hold no valid batch.
 func (l *Log) recoverSegment(i int, rp int64) error {
 	seg := l.segments[i]
 	fi, err := os.Stat(seg.path + logSuffix)
 	if err != nil {
 		return err
 	}
-	// A recovery point behind the base of the next segment was set after this one was sealed. One right there may
-	// be older than the roll: the file may still have its preallocated tail.
+	// A recovery point above the next segment's base offset was set after this segment was sealed. One equal to it may
+	// be older than the roll, so this file may still have its preallocated tail.
 	last := i == len(l.segments)-1
 	seg.suspect.Store(seg.hasCorruptMarker())
-	seg.scrubRequested.Store(false) // a truncation comes here, too
+	seg.scrubRequested.Store(false) // Truncate calls this function too
 	if !last && l.segments[i+1].baseOffset < rp {
 		if i > 0 && fi.Size() == 0 {
 			return l.dropEmptySegment(i, rp)
@@ -194,15 +196,15 @@ func (l *Log) recoverSegment(i int, rp int64) error {
 		l.markRecoveredSealed(seg)
 		return nil
 	}
-	// What follows decides what damage at the end of this segment means: a later segment is written only
-	// after all of this one.
+	// A later segment is written only after all of this one. If one has batches, invalid data at the end of this
+	// segment is corruption and not a torn write.
 	next, begun := int64(-1), false
 	for j := i + 1; j < len(l.segments) && !begun; j++ {
 		if begun, err = l.beginsWithBatch(l.segments[j]); err != nil {
 			return err
 		}
 	}
-	if begun || !last && l.recovery.replayedTo > l.segments[i+1].baseOffset { // also if it begins with damage
+	if begun || !last && l.recovery.replayedTo > l.segments[i+1].baseOffset { // even if its first batch is corrupt
 		next = l.segments[i+1].baseOffset
 	}
 	r := &segmentRecovery{log: l, seg: seg, recoveryPoint: rp, next: next, async: l.cfg.Durability == Async}
@@ -211,18 +213,18 @@ func (l *Log) recoverSegment(i int, rp int64) error {
 	}
 	l.dir.stats.recoveredBytes.Add(r.read)
 	if len(seg.bad) == 0 && l.epochs.DropContradicted(r.epoch, seg.nextOffset, seg.baseOffset) {
-		l.dir.log.Warn("leader epochs newer than the batches are not believed", "dir", l.path, "epoch", r.epoch)
+		l.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", l.path, "epoch", r.epoch)
 	}
 	if next >= 0 && seg.nextOffset > next && !begun {
 		if blank, err := l.allUnwritten(l.segments[i+1:]); err != nil {
 			return err
 		} else if blank {
-			next = -1 // a file was made, and then the log went on without it
+			next = -1 // the next file was created, but the log continued without it
 		}
 	}
 	if next >= 0 && !r.hasSuccessor() {
-		l.dir.log.Warn("log was not flushed up to its last segments; they are removed", "file", seg.path+logSuffix,
-			"offset", seg.nextOffset, "next", next)
+		l.dir.log.Warn("segment was not completely flushed before the crash; removing the later segments",
+			"file", seg.path+logSuffix, "end_offset", seg.nextOffset, "next_base_offset", next)
 		next = -1
 	}
 	if next < 0 {
@@ -234,18 +236,18 @@ func (l *Log) recoverSegment(i int, rp int64) error {
 	}
 	l.markRecoveredSealed(seg)
 	if i == len(l.segments)-1 && !seg.endsBad() {
-		seg.setState(segmentIdle) // appended to again
+		seg.setState(segmentIdle) // the next append continues it
 	}
 	return nil
 }
 
-// dropEmptySegment removes segment i, an empty file amid the log, and recovers the one that takes its place. Either Kafka's cleaner
-// has left nothing in it, or it is no segment of this log, or all of it is lost; then reads find that the one before it ends
-// too early.
+// dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its
+// place. Either Kafka's cleaner emptied the file, or it does not belong to the log, or its content is lost. In the last
+// case reads report that the previous segment ends too early.
 func (l *Log) dropEmptySegment(i int, rp int64) error {
 	seg := l.segments[i]
 	if l.segments[i+1].baseOffset > l.compaction.gapsBelow {
-		l.dir.log.Error("segment amid the log is empty; removed, what was in it answers an error", "file", seg.path+logSuffix)
+		l.dir.log.Error("removing an empty segment in the middle of the log; reads of its offsets will fail", "file", seg.path+logSuffix)
 	}
 	if err := removeSegmentFiles(l.dir.disk, seg.path); err != nil {
 		return err
@@ -261,7 +263,8 @@ func (l *Log) markRecoveredSealed(seg *segment) {
 	seg.durableOffset, seg.writtenOffset = seg.nextOffset, seg.nextOffset
 }
 
-// dropSegmentsAfter removes the segments behind i, none of which has a batch that counts, but for one that begins where i ends.
+// dropSegmentsAfter removes the segments after i, which hold no batch that counts. It keeps one that begins exactly
+// where segment i ends.
 func (l *Log) dropSegmentsAfter(i int) error {
 	keep := i + 1
 	for j := i + 1; j < len(l.segments); j++ {
@@ -270,7 +273,7 @@ func (l *Log) dropSegmentsAfter(i int) error {
 			keep = j + 1
 			continue
 		}
-		l.dir.log.Info("segment behind the end of the log removed", "file", s.path+logSuffix)
+		l.dir.log.Info("removing a segment beyond the log end offset", "file", s.path+logSuffix)
 		if err := removeSegmentFiles(l.dir.disk, s.path); err != nil {
 			return err
 		}
@@ -292,7 +295,7 @@ func removeSegmentFiles(disk Disk, path string) error {
 	return nil
 }
 
-// beginsWithBatch says that a segment begins with a valid batch.
+// beginsWithBatch reports whether a segment begins with a valid batch.
 func (l *Log) beginsWithBatch(seg *segment) (bool, error) {
 	s, f, err := l.scanFile(seg)
 	if err != nil {
@@ -307,7 +310,7 @@ func (l *Log) beginsWithBatch(seg *segment) (bool, error) {
 	return b != nil, err
 }
 
-// allUnwritten says that nothing was written to the beginnings of segments.
+// allUnwritten reports whether each of the segments is empty or begins with zeros.
 func (l *Log) allUnwritten(segments []*segment) (bool, error) {
 	for _, seg := range segments {
 		s, f, err := l.scanFile(seg)

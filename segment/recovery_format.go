@@ -18,8 +18,8 @@ import (
 // messages are valid for Apache Kafka, so they must not be truncated or marked as corrupt. The broker refuses to start.
 var ErrOldMessageFormat = errors.New("only format v2 (Kafka 0.11 and later) is supported")
 
-// checkMessageFormats checks all logs of the dir, unless Millrace used it last: then it has a journal after a crash, and
-// a manifest after a clean shutdown. It runs before either is created, so an interrupted check is repeated.
+// checkMessageFormats checks all logs of the dir, unless Millrace used it last: then it has a journal after a crash,
+// and a manifest after a clean shutdown. It runs before either is created, so an interrupted check is repeated.
 func (d *Dir) checkMessageFormats() error {
 	if _, err := os.Lstat(filepath.Join(d.opts.Path, journalDir)); err == nil || d.manifest.loaded() {
 		return nil

@@ -22,11 +22,11 @@ import (
 	"millrace/segment/vfs"
 )
 
-// journalDir is where the files of the commit journal are, in the log dir.
+// journalDir is the subdirectory of a log dir that holds the commit journal.
 const journalDir = ".journal"
 
-// openJournal takes what a crash left in the journal to the segment files and starts with an empty journal. Nothing
-// else uses the dir yet. A crash in it leaves the journal as it was, or what is written there already.
+// openJournal replays the journal that a crash left into the segment files, and starts an empty journal. Nothing else
+// uses the dir yet. It is safe to interrupt, because the old journal is discarded only after the replay is on disk.
 func (d *Dir) openJournal() error {
 	path := filepath.Join(d.opts.Path, journalDir)
 	found, err := journal.Scan(path)
@@ -38,15 +38,16 @@ func (d *Dir) openJournal() error {
 		return err
 	}
 	if found.Missing > 0 {
-		d.log.Error("commit journal is damaged; what is damaged of the turns is lost unless it is in the segments", "dir", path,
-			"turns", found.Missing)
+		d.log.Error("commit journal is corrupt; the affected records are lost unless they are already in the segments",
+			"dir", path, "commit_groups", found.Missing)
 		d.stats.corruptRanges.Add(1)
 	}
 	if len(found.Entries) > 0 {
 		if err := d.replay(found.Entries); err != nil {
 			return fmt.Errorf("replay journal: %w", err)
 		}
-		d.log.Info("commit journal replayed", "dir", d.opts.Path, "turns", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
+		d.log.Info("commit journal replayed", "dir", d.opts.Path,
+			"commit_groups", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
 	}
 	if found.Missing > 0 || d.replayed.persisted.Load() {
 		d.replayed.persist(d)
@@ -70,13 +71,13 @@ func (d *Dir) openJournal() error {
 const (
 	defaultJournalBytes = 256 << 20
 	minJournalBytes     = 1 << 20
-	// journalFiles is how many files the journal may have where there is space. A start after a crash has to replay them, which took 20 to
-	// 34 s for 3 GB.
+	// journalFiles is the most files that the journal may have. It bounds recovery time: replaying 3 GB took 20 to 34
+	// s.
 	journalFiles = 16
 )
 
-// LoadBytes is the most memory that a log dir with so many bytes of slabs takes besides, while the journal's files are written to the
-// segments. With fewer slabs than that it is none, or little on a small file system.
+// LoadBytes returns the most memory, besides its slabs, that a log dir uses while it writes journal-only data back to
+// the segments. With a small slab budget it uses none, or little on a small file system.
 func LoadBytes(slabs int64) int64 {
 	if slabs < defaultJournalBytes {
 		return 0
@@ -84,8 +85,8 @@ func LoadBytes(slabs int64) int64 {
 	return defaultJournalBytes
 }
 
-// journalSize is the size of the largest journal file, bytes, and how many there may be: all together take a sixteenth of the file
-// system, if that is enough for the fewest.
+// journalSize returns the size of the largest journal file and the most files. Together they take a sixteenth of the
+// file system, unless that is below the minimum.
 func (d *Dir) journalSize() (bytes int64, files int) {
 	total, _ := d.Usage()
 	share := total / 16
@@ -96,7 +97,7 @@ func (d *Dir) journalSize() (bytes int64, files int) {
 	return bytes, int(max(min(share/bytes, journalFiles), journal.MinFiles))
 }
 
-// replay writes the entries to their segment files, and those to the disk.
+// replay writes the entries to their segment files and flushes those.
 func (d *Dir) replay(entries []journal.Entry) error {
 	byName := map[string][]journal.Entry{}
 	for _, e := range entries {
@@ -114,8 +115,8 @@ func (d *Dir) replay(entries []journal.Entry) error {
 	return err
 }
 
-// replayLog writes the entries of one partition directory: what is above the recovery point, of the topic that has
-// the directory now, to segments that are still there.
+// replayLog replays the entries of one partition directory. It skips entries below the recovery point, entries of an
+// earlier topic with the same name, and entries of deleted segments.
 func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int) error) error {
 	path := filepath.Join(d.opts.Path, name)
 	id, err := readTopicID(path)
@@ -127,11 +128,12 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 	}
 	last := entries[len(entries)-1].TopicID
 	if err == nil && CorruptTopicID(id, last) {
-		err = fmt.Errorf("%w: topic id %x in %s, %x in the journal", ErrCorrupt, id, partitionMetaFile, last)
+		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", ErrCorrupt, id, partitionMetaFile, last)
 	}
 	if errors.Is(err, ErrCorrupt) {
-		// The log will not open before somebody has mended the file; what it was acknowledged is kept until then.
-		d.log.Error("directory does not say whose it is; the journal's last word on it counts", "dir", path, "err", err)
+		// The log does not open until an operator repairs the file. Its acknowledged records must be kept until then.
+		d.log.Error("partition.metadata is missing or corrupt; using the topic ID of the newest journal entry",
+			"dir", path, "err", err)
 		id, err = last, nil
 	}
 	if err != nil {
@@ -154,7 +156,7 @@ func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int)
 	return nil
 }
 
-// replaySegment writes entries of one segment.
+// replaySegment replays the entries of one segment.
 func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []journal.Entry, flush func(fd int) error) error {
 	fd, end := -1, int64(0)
 	for _, e := range entries {
@@ -164,7 +166,7 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 		if fd < 0 {
 			file := filepath.Join(dir, baseName(e.Segment)+logSuffix)
 			if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
-				return nil // retention took it
+				return nil // retention deleted the segment
 			}
 			var err error
 			if fd, err = d.disk.Open(file, unix.O_RDWR); err != nil {
@@ -194,15 +196,16 @@ func (d *Dir) replaySegment(dir string, id [16]byte, recovered int64, entries []
 	if err := flush(fd); err != nil {
 		return err
 	}
-	// Direct writes follow, and recovery reads past the page cache.
+	// Drop the cached pages: recovery and later writes use direct I/O.
 	_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED)
 	return nil
 }
 
-// containsBatch says that a segment has the batch at pos already. The CRC covers neither its offset nor its leader epoch: the segment's are right
-// unless a crash has torn its header, which leaves zeros up to the next sector.
+// containsBatch reports whether the segment already has batch b at pos. The CRC covers neither the base offset nor the
+// leader epoch. The segment's values are taken as right unless a crash tore the header, which leaves zeros up to the
+// next sector.
 func containsBatch(fd int, pos int64, b batch.Batch) bool {
-	const sector, crcAt = 512, 17 // the CRC, and all that it covers
+	const sector, crcAt = 512, 17 // from crcAt on come the CRC and the bytes that it covers
 	own := make(batch.Batch, len(b))
 	if readFull(fd, own, pos) != nil || own.Size() != len(b) || !bytes.Equal(own[crcAt:], b[crcAt:]) {
 		return false
@@ -211,13 +214,13 @@ func containsBatch(fd int, pos int64, b batch.Batch) bool {
 	return len(head) == crcAt || !scan.AllZero(head) || scan.AllZero(b[:len(head)])
 }
 
-// wholeEntry is the entry's data, at 0.
+// wholeEntry yields all of the entry's data, at position 0.
 func wholeEntry(e *journal.Entry) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) { yield(0, e.Data) }
 }
 
-// validBatches are the batches in the data of an entry that may be damaged, and where in it they are. The segment may have the others: they
-// are not written over it.
+// validBatches yields the valid batches of an entry that may be corrupt, with their positions in the entry. The other
+// bytes are not replayed, because the segment may have an intact copy of them.
 func validBatches(e *journal.Entry) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
 		least := e.Segment
@@ -237,27 +240,29 @@ func validBatches(e *journal.Entry) iter.Seq2[int64, []byte] {
 	}
 }
 
-// replayedFile says where logs have to reach that a start after damage to the journal has not settled yet. It has the format of a
-// checkpoint, with names of partition directories.
+// replayedFile holds replayedOffsets from the discovery of a corrupt journal until the recovered logs are on disk. It
+// is a checkpoint file whose keys are the names of partition directories.
 const replayedFile = ".millrace_replayed"
 
-// replayedOffsets is up to which offset the journal had records of logs that were not opened since, by the names of their
-// directories. A log's bytes are in the journal only if all before them are durable: what is missing below that offset was
-// acknowledged. It is no recovery point: above that, each batch has to be checked.
+// replayedOffsets records, by partition directory, the offset up to which the journal held records of logs that have
+// not been opened yet. A log's bytes enter the journal only when all earlier ones are durable, so anything missing
+// below that offset had been acknowledged. It is not a recovery point: each batch above the recovery point is still
+// checked.
 //
-// Nothing is missing as long as the journal is whole. Where it was damaged, a start that is killed before it has settled the logs
-// leaves the offsets to the next one: they are the only sign that what lies behind the damage counts.
+// Nothing is missing if the journal was intact. If it was corrupt, the offsets are the only evidence that the records
+// after the corruption count, so they are persisted in case this startup is interrupted.
 type replayedOffsets struct {
 	*checkpointfile.File
-	persisted atomic.Bool // some are on the disk
+	persisted atomic.Bool // replayedFile exists
 }
 
-// load takes over what a start that was not finished has left.
+// load reads the offsets that an interrupted startup left.
 func (r *replayedOffsets) load(d *Dir) (err error) {
 	r.File, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, replayedFile))
 	r.persisted.Store(err != nil || r.Len() > 0)
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
-		d.log.Error("records behind damage to the journal may be cut", "err", err)
+		d.log.Error("replayed offsets are corrupt; recovery may truncate records that follow corruption in the journal",
+			"err", err)
 		return nil
 	}
 	return err
@@ -272,16 +277,17 @@ func (r *replayedOffsets) end(name string) int64 {
 
 func (r *replayedOffsets) forget(name string) { r.Remove(name, 0) }
 
-// persist has the next start know, too.
+// persist writes the offsets for the next startup.
 func (r *replayedOffsets) persist(d *Dir) {
 	r.persisted.Store(true)
 	if err := d.space.RetryWithReserve(r.Write); err != nil {
-		d.log.Error("if this start is killed the next one may cut records behind damage to the journal", "err", err)
+		d.log.Error("failed to save replayed offsets; a crash during this startup may lose records that follow corruption "+
+			"in the journal", "err", err)
 	}
 }
 
-// prune takes logs that were opened from the disk, once their recovery points are there: a successor, or the log itself once
-// it is cut, need not reach as far.
+// prune removes the opened logs from replayedFile, after writing their recovery points. A log that is later truncated
+// or re-created need not reach the recorded offset.
 func (r *replayedOffsets) prune(d *Dir) {
 	if !r.persisted.Load() {
 		return
@@ -295,6 +301,6 @@ func (r *replayedOffsets) prune(d *Dir) {
 		err = d.disk.Remove(filepath.Join(d.opts.Path, replayedFile))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.log.Warn("what the journal had is not settled", "dir", d.opts.Path, "err", err)
+		d.log.Warn("failed to update the file of replayed offsets", "dir", d.opts.Path, "err", err)
 	}
 }

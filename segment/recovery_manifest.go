@@ -22,31 +22,34 @@ import (
 	"millrace/segment/vfs"
 )
 
-// A clean stop leaves a file with all that opening the logs takes, .millrace_stopped, so that the next start opens none of
-// their files and lists none of their directories. It counts only together with the clean-shutdown marker that names it:
-// that of Kafka, or of an earlier version, which ran in between, does not. Of each log the start still asks for the time of
-// the directory's last change and the sizes of the segments. What does not fit is recovered from its files.
+// A clean shutdown writes a manifest, .millrace_stopped, with everything that is needed to open the logs, so that the
+// next startup opens none of their files and lists none of their directories. The manifest counts only together with a
+// clean-shutdown marker that names its ID; a marker of Kafka, which may have run in between, names none. Startup still
+// compares each log's modification times and segment sizes, and recovers a log that differs or is not listed.
 //
-//	"MRSTOP" | version uint16 (2) | id [16] | logs uint32 | logs x
-//	    length uint32 | log, see (*stoppedLog).append; varints
-//	CRC-32C of all that, uint32; big-endian
+//	"MRSTOP" | version uint16 | ID [16] | number of logs uint32
+//	for each log: length uint32 | varints, see manifestEntry.append
+//	CRC-32C of all of the above, uint32
+//
+// Fixed-size integers are big-endian. Version 1 had the same layout, but also listed logs with aborted transactions in
+// the last segment, and did not imply that the message formats had been checked.
 const (
 	manifestMagic       = "MRSTOP"
 	manifestVersion     = 2
 	manifestHeaderBytes = len(manifestMagic) + 2 + 16 + 4
-	// A log with a larger producer snapshot is recovered: the file is not to become much larger than what it spares.
+	// A log with a larger producer snapshot is left out, so that the manifest stays cheaper to read than the logs.
 	maxManifestSnapshotBytes = 64 << 10
 )
 
-// manifestEntry is a log as it was closed.
+// manifestEntry is the state of a log when it was closed.
 type manifestEntry struct {
 	topic           string
 	partition       int32
 	topicID         [16]byte
-	dirMtimeNs      int64 // when the directory was changed last, by the stop
-	metadataMtimeNs int64 // and partition.metadata, as it was last read or written
+	dirMtimeNs      int64 // modification time of the directory at shutdown
+	metadataMtimeNs int64 // modification time of partition.metadata when it was last read or written
 	epochs          []epoch.Entry
-	producers       []byte // snapshot at the end offset; empty: there are none
+	producers       []byte // producer snapshot at the log end offset; empty if there are no producers
 	segments        []manifestSegment
 
 	// Of the last segment.
@@ -57,7 +60,7 @@ type manifestEntry struct {
 
 type manifestSegment struct{ base, size int64 }
 
-// manifest is the logs of the last clean stop that were not opened yet.
+// manifest holds the entries of the logs that have not been opened yet.
 type manifest struct {
 	mu   sync.Mutex
 	logs map[topicPartition]*manifestEntry
@@ -66,7 +69,7 @@ type manifest struct {
 // loaded reports whether the last shutdown was a clean one of Millrace that left a usable manifest.
 func (s *manifest) loaded() bool { return s.logs != nil }
 
-// take gives what is known of a log, once: it says nothing of a successor.
+// take removes and returns a log's entry, so that it cannot be applied to a later log of the same name. It may be nil.
 func (s *manifest) take(l *Log) *manifestEntry {
 	return s.forget(topicPartition{l.topic, l.partition})
 }
@@ -79,10 +82,10 @@ func (s *manifest) forget(tp topicPartition) *manifestEntry {
 	return found
 }
 
-// manifestEntry describes a log that was closed, nil if its files have to be looked at by the next start.
-func (l *Log) manifestEntry(doomed map[string]bool) *manifestEntry {
+// manifestEntry describes a closed log. It returns nil if the next startup must recover the log from its files.
+func (l *Log) manifestEntry(deleting map[string]bool) *manifestEntry {
 	n := len(l.segments)
-	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || doomed[l.path] {
+	if n == 0 || l.directory.absent() || l.lifecycle == logAbandoned || l.path != l.dir.logPath(topicPartition{l.topic, l.partition}) || deleting[l.path] {
 		return nil
 	}
 	s := &manifestEntry{topic: l.topic, partition: l.partition, topicID: l.opts.TopicID, epochs: l.epochs.Entries()}
@@ -113,7 +116,7 @@ func (l *Log) manifestEntry(doomed map[string]bool) *manifestEntry {
 	return s
 }
 
-// mtimeNs is when a file was changed last, ns; 0 if that cannot be asked.
+// mtimeNs returns the modification time of a file in nanoseconds, or 0 after an error.
 func mtimeNs(path string) int64 {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {
@@ -122,7 +125,7 @@ func mtimeNs(path string) int64 {
 	return st.Mtim.Nano()
 }
 
-// topicID is the topic id of a partition's directory if it was not changed since the stop.
+// topicID returns the topic ID of a partition directory, if the directory is unchanged since the shutdown.
 func (s *manifest) topicID(topic string, partition int32, path string) (id [16]byte, ok bool) {
 	s.mu.Lock()
 	found := s.logs[topicPartition{topic, partition}]
@@ -133,7 +136,7 @@ func (s *manifest) topicID(topic string, partition int32, path string) (id [16]b
 	return found.topicID, true
 }
 
-// openFromManifest takes the log over as it was stopped. False: it is not like that any more, and nothing has changed.
+// openFromManifest restores the log from its entry. If the files no longer match, it changes nothing and returns false.
 func (l *Log) openFromManifest(s *manifestEntry) bool {
 	rp, known := l.dir.recoveryPoints.Get(l.topic, l.partition)
 	start, _ := l.dir.startOffsets.Get(l.topic, l.partition)
@@ -168,7 +171,7 @@ func (l *Log) openFromManifest(s *manifestEntry) bool {
 	l.start.Store(start)
 	l.end.Store(end)
 	l.durable.Store(end)
-	if !known { // their file was damaged
+	if !known { // the file of recovery points was corrupt
 		l.dir.recoveryPoints.Set(l.topic, l.partition, end)
 	}
 	l.checkpoint.recoveryPoint, l.directory.metadataCtimeNs = end, s.metadataMtimeNs
@@ -177,21 +180,23 @@ func (l *Log) openFromManifest(s *manifestEntry) bool {
 	return true
 }
 
-// cleanShutdownMarker is the content of the clean-shutdown marker; Kafka's has the first two.
+// cleanShutdownMarker is the content of .kafka_cleanshutdown. Kafka writes the first two fields.
 type cleanShutdownMarker struct {
 	Version     int    `json:"version"`
 	BrokerEpoch int64  `json:"brokerEpoch"`
-	ManifestID  string `json:"millraceStopped,omitempty"` // id of the file of stopped logs; in each marker of ours
+	ManifestID  string `json:"millraceStopped,omitempty"` // set in every marker that Millrace writes
 }
 
-// writeCleanShutdown writes the file of stopped logs and then the marker.
+// writeCleanShutdown writes the manifest and then the clean-shutdown marker.
 func (d *Dir) writeCleanShutdown(logs []*Log) error {
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
 	if err := vfs.WriteAtomic(d.disk, filepath.Join(d.opts.Path, manifestFile), encodeManifest(id, d.manifestEntries(logs))); err != nil {
-		d.log.Warn("state of the logs not written; the next start looks at their files", "dir", d.opts.Path, "err", err)
+		d.log.Warn("failed to write the clean-shutdown manifest; the next startup will be slower",
+			"dir", d.opts.Path, "err", err)
 	}
-	m := cleanShutdownMarker{BrokerEpoch: -1, ManifestID: hex.EncodeToString(id[:])} // also without the file: it says whose marker this is
+	// The ID is set even without a manifest, because it distinguishes this marker from Kafka's.
+	m := cleanShutdownMarker{BrokerEpoch: -1, ManifestID: hex.EncodeToString(id[:])}
 	content, err := json.Marshal(m)
 	if err != nil {
 		return err
@@ -200,10 +205,10 @@ func (d *Dir) writeCleanShutdown(logs []*Log) error {
 }
 
 func (d *Dir) manifestEntries(logs []*Log) (list []*manifestEntry) {
-	doomed := d.deleter.PendingDirs()
+	deleting := d.deleter.PendingDirs()
 	for _, l := range logs {
 		l.mu.Lock()
-		if s := l.manifestEntry(doomed); s != nil {
+		if s := l.manifestEntry(deleting); s != nil {
 			list = append(list, s)
 		}
 		l.mu.Unlock()
@@ -211,8 +216,8 @@ func (d *Dir) manifestEntries(logs []*Log) (list []*manifestEntry) {
 	return list
 }
 
-// consumeCleanShutdown removes the marker and the file it names, on the disk, and remembers what is in that. It says whether
-// there was a marker.
+// consumeCleanShutdown loads the manifest, durably removes it and the clean-shutdown marker, and reports whether there
+// was a marker.
 func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	path, list := filepath.Join(d.opts.Path, cleanShutdownFile), filepath.Join(d.opts.Path, manifestFile)
 	content, err := os.ReadFile(path)
@@ -221,7 +226,7 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	}
 	clean = err == nil
 	var m cleanShutdownMarker
-	_ = json.Unmarshal(content, &m) // one that cannot be read names no file
+	_ = json.Unmarshal(content, &m) // an unreadable marker names no manifest
 	_, unused := os.Stat(list)
 	if m.ManifestID != "" {
 		d.loadManifest(m.ManifestID, list)
@@ -230,8 +235,8 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 		return clean, err
 	}
 	if m.ManifestID == "" && (clean || unused == nil) {
-		// Kafka was here since our last stop, and stopped cleanly or did not. Or that stop was cut off between the two files,
-		// which then costs a compaction.
+		// Kafka has used the dir since Millrace's last shutdown. Or that shutdown was interrupted between its two
+		// files, and then the only cost is one more compaction.
 		if err := d.compaction.invalidateAfterKafka(d); err != nil {
 			return clean, err
 		}
@@ -252,14 +257,14 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 	return clean, nil
 }
 
-// loadManifest reads the file of stopped logs that the marker names. Without it the logs are opened from their files.
+// loadManifest reads the manifest that the marker names. If that fails, the logs are recovered from their files.
 func (d *Dir) loadManifest(id, path string) {
 	b, err := os.ReadFile(path)
 	if err == nil {
 		d.manifest.logs, err = decodeManifest(b, id)
 	}
 	if err != nil {
-		d.log.Warn("state of the logs at the last stop not usable; their files are looked at", "file", path, "err", err)
+		d.log.Warn("cannot use the clean-shutdown manifest; opening the logs from their files", "file", path, "err", err)
 	}
 }
 
@@ -303,13 +308,13 @@ func decodeManifest(b []byte, id string) (map[topicPartition]*manifestEntry, err
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
 	if v := be.Uint16(b[len(manifestMagic):]); v != manifestVersion {
-		return nil, fmt.Errorf("version %d", v)
+		return nil, fmt.Errorf("unsupported version %d", v)
 	}
 	if want, got := be.Uint32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
-		return nil, fmt.Errorf("%w: CRC %#x, %#x computed", ErrCorrupt, want, got)
+		return nil, fmt.Errorf("%w: stored CRC %#x, computed %#x", ErrCorrupt, want, got)
 	}
 	if got := hex.EncodeToString(b[len(manifestMagic)+2:][:16]); got != id {
-		return nil, fmt.Errorf("it is %s, the marker names %s", got, id)
+		return nil, fmt.Errorf("the manifest has ID %s, but the clean-shutdown marker names %s", got, id)
 	}
 	n := be.Uint32(b[manifestHeaderBytes-4:])
 	logs := make(map[topicPartition]*manifestEntry, min(int(n), len(b)/32))
@@ -326,12 +331,12 @@ func decodeManifest(b []byte, id string) (map[topicPartition]*manifestEntry, err
 		b = b[4+size:]
 	}
 	if len(logs) != int(n) {
-		return nil, fmt.Errorf("%w: %d entries, %d announced", ErrCorrupt, len(logs), n)
+		return nil, fmt.Errorf("%w: found %d entries, expected %d", ErrCorrupt, len(logs), n)
 	}
 	return logs, nil
 }
 
-// varintReader reads what (*stoppedLog).append wrote; bad is set where it does not fit.
+// varintReader decodes the output of manifestEntry.append. It sets bad if the input is malformed.
 type varintReader struct {
 	b   []byte
 	bad bool
@@ -347,7 +352,7 @@ func (r *varintReader) next() int64 {
 	return v
 }
 
-// count reads how many things of at least size bytes follow.
+// count reads the length of a list whose elements take at least size bytes each.
 func (r *varintReader) count(size int) int {
 	n := r.next()
 	if n < 0 || n > int64(len(r.b)/size) {
@@ -389,18 +394,18 @@ func decodeManifestEntry(b []byte) (*manifestEntry, bool) {
 	return s, ok && s.nextOffset >= s.segments[len(s.segments)-1].base
 }
 
-// ManifestLog is what a clean stop left written of a log.
+// ManifestLog is the entry of one log in a clean-shutdown manifest.
 type ManifestLog struct {
 	Topic      string
 	Partition  int32
 	TopicID    [16]byte
 	NextOffset int64
 	Bases      []int64 // base offsets of its segments
-	Bytes      int64   // in them
+	Bytes      int64   // total size of the segments
 }
 
-// ReadManifest reads the file that a clean stop leaves in a log dir, by topic and partition. A damaged one wraps
-// ErrCorrupt.
+// ReadManifest reads a clean-shutdown manifest and returns its logs, sorted by topic and partition. The error for a
+// corrupt file wraps ErrCorrupt.
 func ReadManifest(path string) ([]ManifestLog, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {

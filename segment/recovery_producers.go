@@ -13,7 +13,8 @@ import (
 	"millrace/segment/vfs"
 )
 
-// recoverProducers loads the newest usable snapshot and replays the batches after it.
+// recoverProducers loads the newest usable producer snapshot, replays the batches after it, and removes the snapshots
+// that are of no use. end is the log end offset.
 func (l *Log) recoverProducers(end int64) error {
 	snapshots, err := l.snapshotOffsets()
 	if err != nil {
@@ -29,10 +30,11 @@ func (l *Log) recoverProducers(end int64) error {
 	loaded, first, beyond := false, from, false
 	for _, at := range snapshots {
 		path := filepath.Join(l.path, baseName(at)+snapshotSuffix)
-		// One from before the first segment says what was true before batches that retention has deleted. Producers that
-		// have gone on meanwhile would be told that their next batch is out of order; of one that is not known, any is next.
+		// A snapshot from before the first segment misses the batches that retention has deleted, so their producers
+		// would be told that their next batch is out of order. Forgetting them is better: an unknown producer may begin
+		// with any sequence number.
 		if at > end || at < first || loaded && !l.isSegmentBase(at) {
-			_ = l.dir.disk.Remove(path) // of batches that were cut, or obsolete
+			_ = l.dir.disk.Remove(path) // it describes truncated batches, or is obsolete
 			beyond = beyond || at > end
 			continue
 		}
@@ -40,7 +42,7 @@ func (l *Log) recoverProducers(end int64) error {
 			continue
 		}
 		if err := l.producers.ReadSnapshot(path); err != nil {
-			l.dir.log.Warn("producer snapshot unusable", "file", path, "err", err)
+			l.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
 			_ = l.dir.disk.Remove(path)
 			continue
 		}
@@ -49,8 +51,8 @@ func (l *Log) recoverProducers(end int64) error {
 		loaded = true
 	}
 	if beyond {
-		// If it came back after another crash, when others have been appended in the place of those batches, it would be
-		// believed.
+		// Otherwise another crash could bring the snapshot back after new batches have taken those offsets, and it
+		// would be trusted.
 		if err := vfs.SyncDir(l.dir.disk, l.path); err != nil {
 			return err
 		}
@@ -66,13 +68,13 @@ func (l *Log) recoverProducers(end int64) error {
 	})
 }
 
-// isSegmentBase says that a segment begins at offset.
+// isSegmentBase reports whether a segment begins at offset.
 func (l *Log) isSegmentBase(offset int64) bool {
 	i := l.segmentIndex(offset)
 	return i < len(l.segments) && l.segments[i].baseOffset == offset
 }
 
-// snapshotOffsets lists the offsets of producer snapshots, newest first.
+// snapshotOffsets returns the offsets of the producer snapshots, newest first.
 func (l *Log) snapshotOffsets() ([]int64, error) {
 	offsets, err := listOffsets(l.path, snapshotSuffix)
 	slices.Reverse(offsets)
@@ -91,8 +93,8 @@ func listOffsets(dir, suffix string) (offsets []int64, err error) {
 	return offsets, err
 }
 
-// eachHeader calls f with the batches from offset on, at start. Control batches come whole; of others only the header
-// is certain to be there.
+// eachHeader calls f with each batch from offset from on, during recovery. Control batches are passed whole. Of other
+// batches, f may use only the header.
 func (l *Log) eachHeader(from int64, f func(batch.Batch) error) error {
 	for i, seg := range l.segments {
 		if seg.nextOffset <= from || seg.size == 0 {
@@ -112,10 +114,10 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 	}
 	defer file.Release()
 	defer s.Close()
-	s.SkipUnreadableBlocks(func(int64) bool { return true }) // a lost sector is damage like any other
+	s.SkipUnreadableBlocks(func(int64) bool { return true }) // treat an unreadable sector as corruption
 	x := seg.indexes.Load()
 	if x == nil && from > seg.baseOffset && (seg.sealed() || seg.idle()) {
-		// Not kept: most segments are never looked up.
+		// The index is opened only for this scan, because most segments are never read.
 		if opened, err := openIndexes(seg.path, seg.baseOffset, true); err == nil {
 			defer opened.offsets.Release()
 			x = opened
@@ -132,8 +134,8 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 			return err
 		}
 		if b == nil {
-			// Damage in a segment that is trusted: reading it will say so.
-			l.dir.log.Error("damaged batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
+			// The corruption is in a trusted segment. Readers of that range will get an error.
+			l.dir.log.Error("skipping a corrupt batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
 			v := scan.Verifier{Scanner: s, Size: seg.size, NextOffset: seg.nextOffset}
 			if pos, least, err = v.ResumeAfter(pos, least); err != nil {
 				return err

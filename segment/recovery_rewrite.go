@@ -13,17 +13,18 @@ import (
 	"millrace/segment/vfs"
 )
 
-// A process that did not stop cleanly may have had a flush fail. Linux goes on showing what was to be flushed and calls it clean, so
-// another flush alone would succeed and leave a hole before what is acknowledged next. A start therefore makes those changes again,
-// in place and with the same bytes, which no crash can tear; they are flushed with all that was recovered (recovery_sync.go).
+// A flush may have failed in a process that did not shut down cleanly. Linux then keeps the unwritten pages in the page
+// cache and marks them clean, so another flush would succeed and leave a hole before the next acknowledged batch.
+// Recovery therefore repeats those writes, in place and with the same bytes, which no crash can tear. They are flushed
+// with the rest of the recovery (recovery_sync.go).
 
-// mustRewrite says that this is a start after such a process.
+// mustRewrite reports whether this is a startup after an unclean shutdown.
 func (r *segmentRecovery) mustRewrite() bool {
 	return r.log.lifecycle == logRecovering && !r.log.dir.clean
 }
 
-// markForRewrite takes in the next batch above the recovery point, by its positions. All of them are in doubt, whatever the log's durability is now:
-// the flush that failed may be the one that was to end its time as an Async log.
+// markForRewrite adds the positions of the next batch above the recovery point. This applies whatever the log's
+// durability is now, because the failed flush may have been the one that ended its time as an Async log.
 func (r *segmentRecovery) markForRewrite(from, to int64) {
 	if r.rewriteTo == 0 {
 		r.rewriteFrom = from
@@ -31,25 +32,26 @@ func (r *segmentRecovery) markForRewrite(from, to int64) {
 	r.rewriteTo = to
 }
 
-// rewrite writes the batches that are in doubt again and, with size, sets the size that the file has.
+// rewrite writes the marked batches again. If size is set, it also sets the file to its current size again.
 func (r *segmentRecovery) rewrite(size bool) error {
 	d, path := r.log.dir, r.seg.path+logSuffix
 	before, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	if d.directFlag == 0 { // direct reads have shown what the disk has
+	if d.directFlag == 0 { // with direct I/O the scan has read the disk itself
 		err = r.rewriteBatches()
 	}
 	if err == nil && size {
 		err = d.disk.Truncate(r.file.Fd, before.Size())
 	}
-	// Retention goes by this time where timestamps are of no use. If it cannot be set, the segment is kept longer.
+	// Retention uses the modification time if the timestamps are unusable. A failure here only keeps the segment
+	// longer.
 	_ = os.Chtimes(path, time.Time{}, before.ModTime())
 	return d.rewriteResult(path, err)
 }
 
-// rewriteIndexes writes the indexes of a rolled segment again: it may be their flush that has kept it from being sealed.
+// rewriteIndexes writes the indexes of a rolled segment again, because their failed flush may be why it was not sealed.
 func (r *segmentRecovery) rewriteIndexes() error {
 	l := r.log
 	if !r.mustRewrite() || r.seg == l.segments[len(l.segments)-1] {
@@ -72,7 +74,7 @@ func (r *segmentRecovery) rewriteBatches() error {
 	return nil
 }
 
-// rewriteFile writes all of a small file again, if it is there.
+// rewriteFile writes the content of a small file again, if the file exists.
 func (d *Dir) rewriteFile(path string) error {
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -88,13 +90,13 @@ func (d *Dir) rewriteFile(path string) error {
 	return d.rewriteResult(path, d.disk.WriteAt(fd, content, 0))
 }
 
-// rewriteResult judges how writing a file again has ended. Where files are copied on write it takes space, want of which must not keep the
-// node from starting.
+// rewriteResult returns the error of a rewrite, except for lack of space. A copy-on-write file system needs space to
+// overwrite a file, and a full disk must not keep the broker from starting.
 func (d *Dir) rewriteResult(path string, err error) error {
 	if vfs.IsNoSpace(err) {
-		d.log.Warn("no space to write again what was recovered", "file", path, "err", err)
+		d.log.Warn("no disk space to rewrite a recovered file; continuing without the rewrite", "file", path, "err", err)
 	} else if err != nil {
-		return fmt.Errorf("write %s again: %w", path, err)
+		return fmt.Errorf("rewrite %s: %w", path, err)
 	}
 	return nil
 }

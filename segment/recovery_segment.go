@@ -12,25 +12,26 @@ import (
 	"millrace/segment/scan"
 )
 
-// largeRecoveryBytes is from how many bytes on a segment is recovered by one of the recovery threads, bytes.
+// largeRecoveryBytes is the amount to read above which a segment's recovery counts against RecoveryThreads.
 const largeRecoveryBytes = 1 << 20
 
-// segmentRecovery finds the end of one segment and rebuilds what is missing of its indexes.
+// segmentRecovery finds the end of one segment and rebuilds the missing part of its indexes. In its methods, least is
+// the lowest offset that the next batch may have.
 type segmentRecovery struct {
 	log           *Log
 	seg           *segment
-	recoveryPoint int64 // everything below this offset was on the disk: missing or damaged means corrupt
-	next          int64 // base offset of the next segment if that, or one behind it, has batches; else -1
-	read          int64 // bytes looked at
-	// async: above the recovery point nothing was promised, and writes of any age may be missing. The log then ends where
-	// the first one is.
+	recoveryPoint int64 // everything below it was on disk, so missing or invalid data there is corruption
+	next          int64 // base offset of the next segment if any later segment has batches; otherwise -1
+	read          int64 // bytes scanned
+	// async is set for an Async log. Above the recovery point writes of any age may be missing, and the log ends at the
+	// first of them.
 	async bool
 
 	scan  *scan.Scanner
 	file  *filecache.File
 	x     *indexes // nil if there is no space for them
 	epoch int32
-	// The batches between these positions may be in the page cache alone (recovery_redo.go).
+	// The batches between these positions may be only in the page cache (recovery_rewrite.go).
 	rewriteFrom, rewriteTo int64
 }
 
@@ -69,31 +70,31 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	if r.x == nil {
 		if r.hasSuccessor() {
-			seg.pendingEntries = nil // the first look-up that finds space rebuilds them
+			seg.pendingEntries = nil // the first lookup that finds disk space rebuilds the indexes
 		}
 		return nil
 	}
-	// Also if nothing follows: nothing may be appended before the next clean stop.
+	// The last segment needs this entry too, because nothing may be appended before the next clean shutdown.
 	if seg.maxTimestamp >= 0 {
 		if err := r.x.times.Append(seg.maxTimestamp, seg.maxTimestampAt); err != nil {
-			r.log.dir.log.Warn("last entry of time index not written", "file", seg.path, "err", err)
+			r.log.dir.log.Warn("failed to write the last time index entry", "file", seg.path, "err", err)
 		}
 	}
 	if err := r.log.sealIndexes(seg, r.x); err != nil {
 		return err
 	}
 	seg.indexes.Store(r.x)
-	if begin > 0 { // else they were made anew
+	if begin > 0 { // otherwise the indexes are new
 		return r.rewriteIndexes()
 	}
 	return nil
 }
 
-// truncateFile makes the file end where the log ends, on the disk, before anything is appended again.
+// truncateFile makes the file end where the segment ends. That is on disk before the next append.
 func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	end := r.seg.size
 	if r.seg.endsBad() {
-		end = fileSize // damage at the end is kept
+		end = fileSize // a corrupt range at the end is kept
 	}
 	changed := end != fileSize || r.seg.nextOffset > r.recoveryPoint
 	if r.mustRewrite() {
@@ -119,15 +120,15 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 	return nil
 }
 
-// openIndexes opens the indexes as far as they can be trusted and says from which position and offset on the log has to
-// be read.
+// openIndexes opens the trusted part of the indexes, or creates new ones. It returns the position and offset from which
+// the segment must be scanned.
 func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err error) {
 	seg := r.seg
 	bytes := maxIndexBytes(&r.log.cfg)
 	if entries := fileSize/r.log.cfg.IndexStride() + 2; entries*8 < int64(bytes) {
 		bytes = int(entries * 8)
 	}
-	// If it cannot be read that is for readers to find.
+	// An unreadable first batch is left for readers to report.
 	if first, err := r.scan.BatchAt(0, seg.baseOffset, math.MinInt32, false); err == nil && first != nil {
 		seg.firstTimestamp, seg.baseEpoch = first.MaxTimestamp(), first.LeaderEpoch()
 	}
@@ -137,7 +138,7 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 			return pos, least, nil
 		}
 		if x.offsets.Entries() == 0 && x.times.Entries() == 0 {
-			r.x = x // of a small log: there is nothing in them to be distrusted
+			r.x = x // the indexes of a small log are empty, so they cannot be wrong
 			return 0, seg.baseOffset, nil
 		}
 		x.offsets.Release()
@@ -149,15 +150,16 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 		err = unix.ENOSPC
 	}
 	if errors.Is(err, unix.ENOSPC) {
-		// A full disk must not keep the log from being read: that is what an operator starts it for.
-		r.log.dir.log.Warn("no space for an index; reads scan until it is rebuilt", "file", seg.path, "err", err)
+		// A full disk must not keep the log from opening: operators start the broker to read and delete data.
+		r.log.dir.log.Warn("no disk space for an index; reads scan the segment until it is rebuilt", "file", seg.path, "err", err)
 	} else if err != nil {
 		return 0, 0, err
 	}
 	return 0, seg.baseOffset, nil
 }
 
-// lastTrustedEntry finds the last entry below the recovery point, checks it against the log and drops those after it.
+// lastTrustedEntry finds the last index entry below the recovery point, checks it against the log, and drops the
+// entries after it.
 func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, least int64, ok bool) {
 	seg := r.seg
 	entry, at := x.offsets.Lookup(r.recoveryPoint - 1)
@@ -168,21 +170,22 @@ func (r *segmentRecovery) lastTrustedEntry(x *indexes) (pos, least int64, ok boo
 	if err != nil || b == nil || b.LastOffset() != entry {
 		return 0, 0, false
 	}
-	r.epoch = math.MinInt32 // that of the batch is to be looked at like any other
+	r.epoch = math.MinInt32 // the epoch of this batch is checked like any other
 	least = b.BaseOffset()
 	x.offsets.Truncate(entry + 1)
 	x.times.Truncate(entry + 1)
 	if ts, offset, found := x.times.Last(); found {
 		seg.maxTimestamp, seg.maxTimestampAt = ts, offset
 	}
-	if seg.maxTimestampAt != entry { // else timestamps rise, and the time index goes as far as the other
+	if seg.maxTimestampAt != entry { // otherwise timestamps rise, and the time index is up to date
 		r.scanRecentTimestamps(x, int64(at))
 	}
 	return int64(at), least, true
 }
 
-// scanRecentTimestamps looks at the batches of the last timesWindow before position at for a timestamp that the time index does not have,
-// though the offset index goes further. Whatever cannot be read ends it, and is left for readers to find.
+// scanRecentTimestamps scans the timestampScanBytes before position at for a larger timestamp than the time index has,
+// because that index may have reached the disk later than the offset index. It stops at anything it cannot read, which
+// is left for readers to report.
 func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
 	seg := r.seg
 	entry, from := x.offsets.LookupPosition(uint32(max(at, timestampScanBytes) - timestampScanBytes))
@@ -198,7 +201,7 @@ func (r *segmentRecovery) scanRecentTimestamps(x *indexes, at int64) {
 	}
 }
 
-// walk accepts batches from pos on and returns where the log ends.
+// walk accepts batches from pos on, and returns the position and offset at which the segment ends.
 func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err error) {
 	if r.x == nil || r.x.offsets.Entries() == 0 {
 		r.epoch = math.MinInt32
@@ -221,7 +224,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 				pos, least = to, offset
 				continue
 			}
-			if b, err = r.scan.BatchAt(pos, least, r.epoch, false); err != nil { // the window has moved on
+			if b, err = r.scan.BatchAt(pos, least, r.epoch, false); err != nil { // checkGap invalidated b
 				return 0, 0, err
 			}
 		}
@@ -240,8 +243,9 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		pos, least = to, offset
 	}
 	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
-		// The file is whole as far as it goes and too short.
-		r.log.dir.log.Error("log is shorter than it was", "file", r.seg.path+logSuffix, "position", pos, "offset", least, "was", r.requiredEnd())
+		// Every batch in the file is valid, but the file is too short.
+		r.log.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
+			"file", r.seg.path+logSuffix, "position", pos, "fromOffset", least, "toOffset", r.requiredEnd())
 		r.seg.bad = append(r.seg.bad, badRange{pos, pos + 1, least, r.requiredEnd()})
 		r.log.writeCorruptMarker(r.seg)
 		r.log.dir.stats.corruptRanges.Add(1)
@@ -251,41 +255,42 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 }
 
 func (r *segmentRecovery) recordCorrupt(b badRange) {
-	r.log.dir.log.Error("log is damaged; the range is kept and answers an error", "file", r.seg.path+logSuffix,
+	r.log.dir.log.Error("segment has a corrupt range; reads of these offsets will fail", "file", r.seg.path+logSuffix,
 		"from", b.From, "to", b.To, "fromOffset", b.FromOffset, "toOffset", b.ToOffset)
 	r.seg.bad = append(r.seg.bad, b)
 	r.log.writeCorruptMarker(r.seg)
 	r.log.dir.stats.corruptRanges.Add(1)
 }
 
-// hasGap says that a batch has another offset or a later leader epoch than what is before it has one expect. The CRC covers neither.
+// hasGap reports whether a batch skips offsets or begins a new leader epoch. The CRC covers neither field.
 func (r *segmentRecovery) hasGap(b batch.Batch, least int64) bool {
 	return b.BaseOffset() != least || b.LeaderEpoch() > r.epoch
 }
 
-// maxEpochJump is more than the leader epochs between two records of a partition that nobody noted.
+// maxEpochJump is the most that a batch's leader epoch may plausibly exceed the newest one in leader-epoch-checkpoint.
 const maxEpochJump = 1000
 
-// checkGap asks the batch behind one that leaps, b at pos, whether it goes on from there. If it goes on from what was before, the
-// first one's header is wrong: with it everything behind would count as torn. Where nothing follows it is wrong if there
-// is no way to such an offset or epoch.
+// checkGap decides whether the header of b, a batch at pos for which hasGap is true, is corrupt. Accepting a corrupt
+// offset or epoch would make all later batches look like a torn write. The header is corrupt if the following batch
+// contradicts it or, when none follows, if its offset or epoch is impossible. The scan then continues at position to,
+// with offset.
 func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset int64, wrong bool, err error) {
 	next, epoch := b.NextOffset(), b.LeaderEpoch()
 	to, offset = pos+int64(b.Size()), least+int64(b.LastOffsetDelta())+1
-	behind, err := r.scan.BatchAt(to, least, r.epoch, true) // b is not valid any more
+	following, err := r.scan.BatchAt(to, least, r.epoch, true) // invalidates b
 	if err != nil {
 		return 0, 0, false, err
 	}
-	if behind == nil {
+	if following == nil {
 		// Above the recovery point any epoch is possible, because leader-epoch-checkpoint may not have been flushed.
 		known := r.log.epochs.Latest()
 		unknownEpoch := offset <= r.recoveryPoint && known >= 0 && int64(epoch) > int64(known)+maxEpochJump
 		return to, offset, r.next >= 0 && next > r.next || unknownEpoch, nil
 	}
-	return to, behind.BaseOffset(), behind.BaseOffset() < next || behind.LeaderEpoch() < epoch, nil
+	return to, following.BaseOffset(), following.BaseOffset() < next || following.LeaderEpoch() < epoch, nil
 }
 
-// requiredEnd is the offset that this segment must reach.
+// requiredEnd returns the offset that this segment is known to have reached.
 func (r *segmentRecovery) requiredEnd() int64 {
 	switch {
 	case r.async:
@@ -296,23 +301,24 @@ func (r *segmentRecovery) requiredEnd() int64 {
 	return max(r.recoveryPoint, r.log.recovery.replayedTo)
 }
 
-// endsEarly says that a segment without anything from offset least on is shorter than it was. What was deleted is not missed: an
-// Async log may never have had it on the disk.
+// endsEarly reports whether a segment that ends at offset least has lost records. Deleted records do not count, because
+// an Async log may never have written them.
 func (r *segmentRecovery) endsEarly(least int64) bool {
 	return least < r.requiredEnd() && r.log.start.Load() < r.requiredEnd()
 }
 
-// hasSuccessor says that the log goes on in a later segment. Valid when the end of this one is known.
+// hasSuccessor reports whether the log continues in a later segment. It is valid once the end of this segment is known.
 func (r *segmentRecovery) hasSuccessor() bool {
 	return r.next >= 0 && (!r.async || r.seg.nextOffset >= r.next)
 }
 
-// classifyInvalid decides about a position where no valid batch begins. found: it was acknowledged and is damaged up
-// to position to, where offset goes on. Else the log ends here.
+// classifyInvalid decides whether invalid data at pos is corruption or a torn write. If found is true, the data had
+// been acknowledged and is corrupt up to position to, where the log continues with offset. Otherwise the log ends at
+// pos.
 //
-// A write is at most maxWrite long unless it is one batch, only one is under way, and its blocks may reach the disk in
-// any order. So valid batches within that distance may belong to the same write, never acknowledged; if there is one
-// further away it was written after this was done.
+// A write is at most maxWrite long unless it is a single batch, only one write is in flight, and its blocks may reach
+// the disk in any order. Valid batches within that distance may therefore belong to the same unacknowledged write. A
+// valid batch further away proves that this write had completed.
 func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offset int64, found bool, err error) {
 	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, pos); err != nil {
 		return 0, 0, false, err
@@ -336,19 +342,19 @@ func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offse
 		if least < r.requiredEnd() || far && !r.async {
 			return at, offset, true, nil
 		}
-		r.log.dir.log.Warn("torn write cut", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
+		r.log.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
 		return 0, 0, false, nil
 	}
 	if r.endsEarly(least) {
 		return fileSize, r.requiredEnd(), true, nil
 	}
 	if !zeros {
-		r.log.dir.log.Warn("torn write cut", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
+		r.log.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
 	}
 	return 0, 0, false, nil
 }
 
-// accept takes in a batch and returns where the next one begins.
+// accept adds a batch to the segment and returns the position and offset after it.
 func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	seg := r.seg
 	r.epoch = b.LeaderEpoch()
@@ -364,7 +370,7 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	}
 	seg.indexes.Store(r.x)
 	seg.addIndexEntry(last, pos, b.Size(), r.log.cfg.IndexIntervalBytes)
-	// The epochs on the disk may be older than the batches, also where a truncation took some of them back.
+	// leader-epoch-checkpoint may be older than the batches. It may even predate a truncation.
 	if e := b.LeaderEpoch(); last >= r.log.start.Load() && e > r.log.epochs.At(last) {
 		r.log.epochs.Assign(e, b.BaseOffset())
 	}

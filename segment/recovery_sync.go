@@ -11,19 +11,18 @@ import (
 	"millrace/segment/vfs"
 )
 
-// What recovery found behind the recovery point may be in the page cache only, and where it cut a file the disk may not know
-// yet. All logs that a start recovers share the flushes for that: a thousand that were written just before a crash would
-// need some thousand of them otherwise. Until then a log's recovery point stays where it was; a log that is appended to
-// before is flushed by itself.
+// Batches that recovery found above the recovery point may be only in the page cache, and its truncations may not be on
+// disk yet. All logs of a startup share the flushes for that; otherwise a thousand logs would need several thousand.
+// Until then a log's recovery point does not move, and a log that is appended to flushes its own files first.
 
-// unsyncedLogs is the logs with something recovered that may not be on the disk.
+// unsyncedLogs collects the recovered logs that wait for SyncRecovered.
 type unsyncedLogs struct {
 	mu      sync.Mutex
 	logs    []*Log
-	started bool // SettleRecovered was called: logs opened from now on settle at once
+	started bool // SyncRecovered was called, so logs opened from now on are synced at once
 }
 
-// add takes a log that was recovered and says whether it has to be settled at once. No lock is held.
+// add registers a recovered log, or reports that the caller must sync it now.
 func (u *unsyncedLogs) add(l *Log) (now bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -33,8 +32,8 @@ func (u *unsyncedLogs) add(l *Log) (now bool) {
 	return u.started
 }
 
-// SyncRecovered makes durable what was recovered of the logs opened so far, so that the next start need not read it
-// again. After an error the dir is offline. Blocking; to be called once, when the logs of a start are open.
+// SyncRecovered makes the recovery of the logs opened so far durable, so that the next startup need not repeat it. Call
+// it once, when the logs of a startup are open. It blocks. An error takes the log dir offline.
 func (d *Dir) SyncRecovered() error {
 	d.unsyncedLogs.mu.Lock()
 	logs := d.unsyncedLogs.logs
@@ -49,7 +48,7 @@ func (d *Dir) SyncRecovered() error {
 
 func (d *Dir) syncRecovered(logs []*Log) error {
 	if err := d.flushRecoveredLogs(logs); err != nil {
-		err = fmt.Errorf("flush what was recovered: %w", err)
+		err = fmt.Errorf("flush recovered logs: %w", err)
 		d.fail(err)
 		return err
 	}
@@ -64,24 +63,24 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 		l.mu.Unlock()
 	}
 	d.replayed.prune(d)
-	d.fileWorker.submit(func() {}) // it writes the recovery points when it is done
+	d.fileWorker.submit(func() {}) // the worker writes the recovery points when it becomes idle
 	return nil
 }
 
-// flushRecoveredLogs flushes the logs. Most were idle, and have merely had their size set again (recovery_redo.go): for those a flush of the file
-// system does even where it does not tell of every failure.
+// flushRecoveredLogs flushes the logs. Most were idle, and only had their file size set again (recovery_rewrite.go).
+// For those, one syncfs is enough even on kernels where it does not report every failure.
 func (d *Dir) flushRecoveredLogs(logs []*Log) error {
-	stirred := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
-	if !d.disk.SyncfsReportsErrors() && len(logs)-len(stirred) > vfs.MaxSingleSyncs {
+	modified := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.recovery.modified })
+	if !d.disk.SyncfsReportsErrors() && len(logs)-len(modified) > vfs.MaxSingleSyncs {
 		if err := d.syncAll(); err != nil {
 			return err
 		}
-		logs = stirred
+		logs = modified
 	}
 	return d.flushAll(len(logs), func(i int) error { return d.retryOnEMFILE(logs[i].flushRecovered) })
 }
 
-// flushRecovered flushes all of one log. One that was deleted meanwhile needs nothing.
+// flushRecovered flushes the files that recovery touched. It does nothing if the log was deleted meanwhile.
 func (l *Log) flushRecovered() error {
 	l.mu.Lock()
 	var files []string
@@ -107,8 +106,8 @@ func (l *Log) flushRecovered() error {
 	return nil
 }
 
-// unsyncedRecoveredFiles is the files of segments in which recovery found something new, or that it cut. The indexes are among them, which
-// may be missing: once the recovery point has passed a segment they are believed. Under l.mu.
+// unsyncedRecoveredFiles returns the files of the segments that recovery extended or truncated. Their indexes, which
+// may not exist, are included because they are trusted once the recovery point has passed. Log.mu must be held.
 func (l *Log) unsyncedRecoveredFiles() (files []string) {
 	for _, s := range l.segments {
 		if s.unsynced {
@@ -118,8 +117,8 @@ func (l *Log) unsyncedRecoveredFiles() (files []string) {
 	return files
 }
 
-// syncBeforeAppend flushes the segments of a log that was not settled yet: what they end with must not change by a crash
-// once there is something behind it. The recovery point is left to the next checkpoint. It is part of a file operation.
+// syncBeforeAppend flushes the recovered segments if SyncRecovered has not: a crash must not change their end once new
+// batches follow it. The next checkpoint advances the recovery point. It is part of a file operation.
 func (l *Log) syncBeforeAppend() error {
 	if !l.recovery.needsSync {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// state is what a recovered log shows.
+// state is the content of a recovered log.
 type state struct {
 	start, end int64
 	epoch      int64
@@ -41,25 +41,25 @@ func (s *state) has(b *Batch) bool {
 
 var crcTable = crc64.MakeTable(crc64.ECMA)
 
-// sum is over a batch but for base offset and leader epoch, which the log sets.
+// sum is a checksum of a batch without its base offset and leader epoch, which the log sets.
 func sum(b batch.Batch) uint64 {
 	return crc64.Update(crc64.Checksum(b[8:12], crcTable), crcTable, b[16:])
 }
 
 func dirOptions(path string, disk segment.Disk, commit string) segment.DirOptions {
-	putsOff := commit == deferredCommit
-	if putsOff {
+	deferred := commit == deferredCommit
+	if deferred {
 		commit = "journal"
 	}
 	return segment.DirOptions{
 		Path: path, NodeID: 1, ClusterID: "cluster", Engine: "pwritev2", IO: "buffered", SlabBytes: 1 << 20,
 		Logger: slog.New(slog.DiscardHandler), RetentionCheckInterval: -1, RecoveryThreads: 1, Disk: disk,
-		CheckpointBytes: 6000, Commit: commit, AlwaysDeferWriteback: putsOff, JournalBytes: 16 << 10,
+		CheckpointBytes: 6000, Commit: commit, AlwaysDeferWriteback: deferred, JournalBytes: 16 << 10,
 		Now: func() time.Time { return time.UnixMilli(1_700_000_000_000) },
 	}
 }
 
-// recovered is a dir with its logs after a start.
+// recovered is a log dir and its logs after recovery.
 type recovered struct {
 	dir    *segment.Dir
 	logs   map[*LogFacts]*segment.Log
@@ -83,11 +83,11 @@ func (r *recovered) awaitDurable(f *LogFacts) error {
 	return nil
 }
 
-// promote finishes moves from other dirs that the metadata knows of.
+// promote completes the moves from other log dirs that the metadata has recorded by position at.
 func (f *Facts) promote(d *segment.Dir, at int) error {
 	futures, err := d.Futures()
 	if err != nil {
-		return fmt.Errorf("logs on their way here: %w", err)
+		return fmt.Errorf("list future logs: %w", err)
 	}
 	for _, x := range futures {
 		for _, l := range f.Logs {
@@ -101,8 +101,8 @@ func (f *Facts) promote(d *segment.Dir, at int) error {
 	return nil
 }
 
-// recover starts as a broker does at a position: directories that the metadata does not know are set aside, then the logs
-// are opened. durable is called for what is appended later.
+// recover opens an image as a broker would at position at: it renames the directories that the metadata does not know,
+// and then opens the logs. durable, if not nil, is called when later appends become durable.
 func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*LogFacts, int64)) (*recovered, error) {
 	for _, l := range f.Logs {
 		if l.deletedAt(at) {
@@ -113,7 +113,7 @@ func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*Lo
 	}
 	d, err := segment.OpenDir(dirOptions(path, disk, f.Commit))
 	if err != nil {
-		return nil, fmt.Errorf("boot fails: %w", err)
+		return nil, fmt.Errorf("startup failed: %w", err)
 	}
 	r := &recovered{dir: d, logs: map[*LogFacts]*segment.Log{}, states: map[*LogFacts]*state{}, durable: map[*LogFacts]int64{}}
 	r.durableChanged.L = &r.mu
@@ -125,7 +125,7 @@ func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*Lo
 		return l != nil && (id == [16]byte{} || id == l.ID)
 	}, func(id [16]byte) bool { return f.deleted(id, at) })
 	if err != nil {
-		return r, fmt.Errorf("boot fails: %w", err)
+		return r, fmt.Errorf("startup failed: %w", err)
 	}
 	for _, l := range f.Logs {
 		if !l.existsAt(at) || f.logAt(l.Topic, at) != l {
@@ -147,7 +147,7 @@ func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*Lo
 			OnFailed: func(error) { r.durableChanged.Broadcast() },
 		})
 		if err != nil {
-			return r, fmt.Errorf("boot fails: %w", err)
+			return r, fmt.Errorf("startup failed: %w", err)
 		}
 		r.logs[l] = log
 		if r.states[l], err = readState(log); err != nil {
@@ -157,7 +157,7 @@ func (f *Facts) recover(path string, disk segment.Disk, at int, durable func(*Lo
 	return r, nil
 }
 
-// logAt is the newest log of a name that the metadata knows at a position.
+// logAt returns the newest log of a topic name that exists at a position, or nil.
 func (f *Facts) logAt(topic string, at int) (found *LogFacts) {
 	for _, l := range f.Logs {
 		if l.Topic == topic && l.existsAt(at) {
@@ -167,12 +167,12 @@ func (f *Facts) logAt(topic string, at int) (found *LogFacts) {
 	return found
 }
 
-// deleted says that the metadata knows at a position that a topic id was deleted.
+// deleted reports whether the deletion of a topic ID has begun at a position.
 func (f *Facts) deleted(id [16]byte, at int) bool {
 	return slices.ContainsFunc(f.Logs, func(l *LogFacts) bool { return l.ID == id && l.Deleted.From < at })
 }
 
-// mustBeGone looks for the directory of a log that was deleted, unless a later log has its name.
+// mustBeGone checks that a deleted log has no directory, unless a later log has the same name.
 func (f *Facts) mustBeGone(path string, gone *LogFacts, at int) error {
 	for _, l := range f.Logs {
 		if l.Topic == gone.Topic && l.Created <= at && !l.deletedAt(at) {
@@ -180,13 +180,13 @@ func (f *Facts) mustBeGone(path string, gone *LogFacts, at int) error {
 		}
 	}
 	if _, err := os.Lstat(filepath.Join(path, gone.Topic+"-0")); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s: deleted, acknowledged so, and there again (%v)", gone.Topic, err)
+		return fmt.Errorf("%s: the directory is back after its deletion was acknowledged (%v)", gone.Topic, err)
 	}
 	return nil
 }
 
-// mustNameItsTopic looks for the topic id in the directory of a log that has acknowledged something: without it a later topic of that
-// name would take the records for its own.
+// mustNameItsTopic checks that a log with acknowledged records has its topic ID on disk. Otherwise a later topic with
+// the same name would adopt the records.
 func (f *LogFacts) mustNameItsTopic(path string, at int) error {
 	if !slices.ContainsFunc(f.Batches, func(b *Batch) bool { return b.mustExist(at) }) {
 		return nil
@@ -198,17 +198,17 @@ func (f *LogFacts) mustNameItsTopic(path string, at int) error {
 	return nil
 }
 
-// readState reads all that a log shows, and checks that it hangs together.
+// readState reads a whole log and checks that it is consistent in itself.
 func readState(l *segment.Log) (*state, error) {
 	s := &state{start: l.LogStartOffset(), end: l.LogEndOffset(), epoch: int64(l.LeaderEpoch()), producers: l.Producers()}
 	slices.SortFunc(s.producers, func(a, b segment.ProducerInfo) int { return int(a.ProducerID - b.ProducerID) })
 	if d := l.DurableOffset(); d != s.end {
-		return s, fmt.Errorf("durable up to %d, ends at %d", d, s.end)
+		return s, fmt.Errorf("durable offset %d, log end offset %d", d, s.end)
 	}
 	next, txns := s.start, txnModel{open: map[int64]int64{}}
 	err := l.ReadBatches(s.start, s.end, func(b batch.Batch) error {
 		if !b.ValidCRC() {
-			return fmt.Errorf("batch at %d is damaged", b.BaseOffset())
+			return fmt.Errorf("batch at %d is corrupt", b.BaseOffset())
 		}
 		switch {
 		case b.BaseOffset() > next:
@@ -246,12 +246,12 @@ func readState(l *segment.Log) (*state, error) {
 		delete(last, p.ProducerID)
 	}
 	if len(last) > 0 {
-		return s, fmt.Errorf("producers not known: %v", last)
+		return s, fmt.Errorf("producers missing from the producer state: %v", last)
 	}
 	return s, nil
 }
 
-// check compares what a log shows after a crash at a position with the facts.
+// check compares a log that was recovered from a crash at position at with the facts.
 func (f *LogFacts) check(s *state, at int) error {
 	least, most := bounds(f.Starts, at, 0, f.RetentionUpTo)
 	if s.start < least || s.start > most {
@@ -277,13 +277,13 @@ func (f *LogFacts) check(s *state, at int) error {
 	}
 	for _, b := range s.batches {
 		if !known[foundBatch{b.base, b.last, b.sum, 0, 0}] {
-			return fmt.Errorf("%s: batch at %d to %d must not be there", f.Topic, b.base, b.last)
+			return fmt.Errorf("%s: batch at %d to %d was never appended, or was removed", f.Topic, b.base, b.last)
 		}
 	}
 	return nil
 }
 
-// same compares two looks at a log, of which the second may have more batches.
+// same checks that state b is state a with the given number of batches appended.
 func same(a, b *state, appended int) error {
 	if a.start != b.start || len(b.batches) != len(a.batches)+appended || !slices.Equal(a.batches, b.batches[:len(a.batches)]) {
 		return fmt.Errorf("first %d to %d with %d batches, then %d to %d with %d, %d appended between",

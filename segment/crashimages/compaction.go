@@ -12,7 +12,7 @@ import (
 // sealTimeout is how long compaction waits for segments that the log is about to seal.
 const sealTimeout = 100 * time.Millisecond
 
-// compact makes one pass over the log as package compact does, but chance decides which batches stay.
+// compact runs one compaction pass as package compact does, but keeps a random subset of the batches.
 func (l *liveLog) compact() {
 	w := l.w
 	state := l.Cleanable(math.MaxInt64)
@@ -33,7 +33,7 @@ func (l *liveLog) compact() {
 	w.must(l.Compacted(end, segment.NoHorizon), "end compaction")
 }
 
-// replace puts one segment with some of their batches in the place of a group.
+// replace replaces a group of segments with one that holds some of their batches.
 func (l *liveLog) replace(group []segment.Sealed) {
 	w := l.w
 	last := map[int64]int64{}
@@ -44,7 +44,7 @@ func (l *liveLog) replace(group []segment.Sealed) {
 	w.must(err, "new segment")
 	defer out.Discard()
 	end := group[len(group)-1].NextOffset
-	left := map[int64]bool{} // base offsets of what is left out
+	left := map[int64]bool{} // base offsets of the removed batches
 	for _, s := range group {
 		w.must(s.Scan(s.BaseOffset, func(b batch.Batch) error {
 			if b.NextOffset() != end && last[b.ProducerID()] != b.LastOffset() && w.rnd.IntN(2) == 0 {

@@ -1,16 +1,20 @@
-// Package crashimages asks of the log what it promises for a loss of power at any moment.
+// Package crashimages tests that the log keeps its durability promises after a power loss at any moment.
 //
-// A scenario runs the log over a segmenttest.Recorder and notes, with the recorder's position, what was acknowledged:
-// facts.go. Then crashes are taken from the recording, at any position and with any part of what was not yet certain on
-// the disk, and each image is recovered as a broker would, in memory: check.go. It must hold that
+// A scenario runs the log on a segmenttest.Recorder, and notes at which position of the recording each operation was
+// acknowledged (facts.go). A crash image is the content of the disk at one position, with any subset of the changes
+// that were not yet flushed. Each image is recovered as a broker would recover it, and must satisfy the following
+// (check.go):
 //
-//   - the dir and its logs open
-//   - what was acknowledged before the crash is there, and nothing is that was never appended, or was truncated or
-//     deleted and acknowledged so
-//   - offsets follow each other, but for batches that compaction left out, and producers and epochs are those of the batches
-//   - appends go on, and a second recovery finds the same
-//   - all that again for a crash in that recovery, or after it: what a recovered log has shown it must not lose
+//   - The log dir and its logs open.
+//   - Every batch acknowledged before the crash is present. No batch is present that was never appended, or whose
+//     truncation or deletion was acknowledged.
+//   - Offsets are contiguous, except where compaction removed batches.
+//   - Producer state, leader epochs and aborted transactions agree with the batches.
+//   - Appends succeed, and a second recovery finds the same log.
+//   - All of this also holds for a crash during or after that recovery. A log never loses what it has served.
 //
-// A run of a scenario is not the same twice, since goroutines take their turns as they like; a recording is. What fails
-// is therefore kept as a file, and Replay repeats it.
+// Runs of a scenario differ with goroutine scheduling, but checking a recording is deterministic. A Violation therefore
+// contains its recording; Save writes it to a file, and Replay checks it again.
+//
+// Only tests import this package. Run starts its own goroutines.
 package crashimages

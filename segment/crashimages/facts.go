@@ -6,69 +6,68 @@ import (
 	"millrace/segment"
 )
 
-// never is the position of what has not happened.
+// never is the position of an event that has not happened.
 const never = math.MaxInt
 
-// Facts are what one run has done and been promised, with positions in its recording. A thing that began at position b
-// and returned at e has done nothing in an image at a position up to b, and must show in one from e on; in
-// between it may.
+// Facts records the operations of one run, with their positions in the recording. If an operation began at position b
+// and returned at e, it has no effect in images up to b, may have one in between, and must be visible from e on.
 type Facts struct {
-	Commit string // of segment.DirOptions
+	Commit string // the commit mode; see commitModes
 	Logs   []*LogFacts
-	Cleans []span // clean shutdowns, until the dir was opened again
+	Cleans []span // from each clean shutdown until the dir was opened again
 }
 
 type span struct{ From, To int }
 
-// LogFacts are about one log: a partition of one topic id.
+// LogFacts records the operations on one log, which is partition 0 of one topic ID.
 type LogFacts struct {
 	Topic   string
 	ID      [16]byte
 	Config  segment.LogConfig
 	Created int
-	Deleted span // of Delete; From is never while the topic lives
+	Deleted span // the call of Delete; From is never while the topic exists
 	Batches []*Batch
-	Starts  []change // log start offsets, asked for
+	Starts  []change // requested log start offsets
 	Epochs  []change // leader epochs that were assigned
 	// RetentionUpTo is the highest log start offset that retention may have set by itself.
 	RetentionUpTo int64
-	Gaps          []gap // that compaction had left before the run began
+	Gaps          []gap // left by compaction before the run began
 }
 
-// gap is offsets from From on, up to but not To, that no batch has.
+// gap is the offsets in [From, To), which no batch has.
 type gap struct{ From, To int64 }
 
-// Batch was appended.
+// Batch is an appended batch.
 type Batch struct {
 	Base, Last int64
 	Sum        uint64
-	Durable    int  // acknowledged
-	Truncated  span // of the truncation that took it
-	Compacted  span // of the replacement of a segment that left it out
+	Durable    int  // position of its acknowledgement
+	Truncated  span // the truncation that removed it
+	Compacted  span // the segment replacement that removed it
 	Producer   int64
-	Sequence   int32 // of the last record
+	Sequence   int32 // its producer's last sequence number afterwards
 }
 
-// change is something that was to become Value.
+// change is an operation that sets something to Value.
 type change struct {
 	Value int64
 	Span  span
-	Start int64 // of a leader epoch, its first offset
+	Start int64 // for a leader epoch, its start offset
 }
 
-// existsAt says that the metadata knows the log at a position.
+// existsAt reports whether the metadata lists the log at a position.
 func (f *LogFacts) existsAt(at int) bool { return f.Created <= at && at <= f.Deleted.From }
 
-// deletedAt says that the log is deleted for certain.
+// deletedAt reports whether the log's deletion has completed at a position.
 func (f *LogFacts) deletedAt(at int) bool { return f.Deleted.To <= at }
 
-// mustExist says that a batch has to be there in an image at a position, may that it can be.
+// mustExist reports whether an image at a position must contain the batch, and mayExist whether it may.
 func (b *Batch) mustExist(at int) bool {
 	return b.Durable <= at && at <= b.Truncated.From && at <= b.Compacted.From
 }
 func (b *Batch) mayExist(at int) bool { return at < b.Truncated.To && at < b.Compacted.To }
 
-// explains says that a gap between batches is one that compaction has left, or may have.
+// explains reports whether compaction may have caused a gap by position at.
 func (f *LogFacts) explains(g gap, at int) bool {
 	for next := g.From; next < g.To; {
 		from := next
@@ -89,7 +88,7 @@ func (f *LogFacts) explains(g gap, at int) bool {
 	return true
 }
 
-// bounds are the least a value must be and the most it may be at a position.
+// bounds returns the range in which a value that only rises must lie at a position.
 func bounds(changes []change, at int, least, most int64) (int64, int64) {
 	for _, c := range changes {
 		if c.Span.To <= at {
@@ -102,8 +101,8 @@ func bounds(changes []change, at int, least, most int64) (int64, int64) {
 	return least, max(least, most)
 }
 
-// epoch is the least leader epoch of a log that ends at an offset, after a crash at a position. One that would begin
-// behind the end is forgotten with what was before it.
+// epoch returns the lowest valid leader epoch for a log that ends at offset end after a crash at position at. An epoch
+// that starts after the log end offset is lost with the batches before it.
 func (f *LogFacts) epoch(at int, end int64) int64 {
 	least := int64(-1)
 	for _, c := range f.Epochs {
@@ -114,7 +113,7 @@ func (f *LogFacts) epoch(at int, end int64) int64 {
 	return least
 }
 
-// clean says that the last thing before a position was a clean shutdown.
+// clean reports whether the dir was cleanly shut down at a position.
 func (f *Facts) clean(at int) bool {
 	for _, s := range f.Cleans {
 		if s.From <= at && at <= s.To {
@@ -124,7 +123,8 @@ func (f *Facts) clean(at int) bool {
 	return false
 }
 
-// after are the facts of a run that begins with what a recovery of an image at a position has found.
+// after returns the initial facts of a run that continues from the image at position at. found is what recovery found,
+// and returned is the position, in the new recording, at which recovery ended.
 func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 	out := &Facts{Commit: f.Commit}
 	for _, l := range f.Logs {
@@ -132,7 +132,7 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 		if s == nil {
 			gone := &LogFacts{Topic: l.Topic, ID: l.ID, Created: -1, Deleted: span{-1, -1}}
 			if !l.deletedAt(at) {
-				gone.Deleted.To = returned // by then it was set aside
+				gone.Deleted.To = returned // recovery has renamed the directory by then
 			}
 			if l.Created <= at {
 				out.Logs = append(out.Logs, gone)
@@ -146,7 +146,7 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 		n.Gaps = s.gaps
 		n.Epochs = []change{{s.epoch, span{-1, returned}, s.end}}
 		for _, e := range l.Epochs {
-			if e.Span.To <= at && e.Start <= s.end { // others are forgotten, also when the log has grown to where they began
+			if e.Span.To <= at && e.Start <= s.end { // the others are lost, even if the log grows again
 				n.Epochs = append(n.Epochs, change{e.Value, span{-1, 0}, e.Start})
 			}
 		}
@@ -161,11 +161,11 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 			}
 			switch {
 			case b.Last < s.start:
-				c.Durable = never // nobody can have seen it
+				c.Durable = never // below the log start offset, so no consumer has seen it
 			case s.has(b):
 				c.Durable = min(c.Durable, returned)
 			default:
-				c.Truncated = span{-1, returned} // it is not there, so it must not come back
+				c.Truncated = span{-1, returned} // recovery did not find it, so it must not come back
 			}
 			n.Batches = append(n.Batches, &c)
 		}

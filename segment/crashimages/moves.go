@@ -7,7 +7,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// idleLogs has more logs than may have their files open.
+// idleLogs writes to more logs than may be open at once.
 func idleLogs(w *world) {
 	w.maxOpenLogs = 2
 	w.open()
@@ -25,7 +25,7 @@ func idleLogs(w *world) {
 	}
 }
 
-// moves has a log copied, as from another dir, and the copy take the name of a partition; then that is deleted, and another copied.
+// moves copies a log, as a move from another log dir does, and promotes the copy. It then deletes the copy and repeats.
 func moves(w *world) {
 	w.open()
 	from := w.create("from", config(4000))
@@ -61,7 +61,7 @@ func moves(w *world) {
 	}
 }
 
-// copyTo has the copy go on to the end of the log.
+// copyTo appends to the future log the batches that it lacks.
 func (l *liveLog) copyTo(future *segment.Log) {
 	future.BeginAt(l.LogStartOffset())
 	l.w.must(l.ReadBatches(max(future.LogEndOffset(), l.LogStartOffset()), l.LogEndOffset(), func(b batch.Batch) error {
@@ -69,7 +69,7 @@ func (l *liveLog) copyTo(future *segment.Log) {
 	}), "copy")
 }
 
-// moved has the metadata know of a sealed copy from now on. All that is in the log is on the disk in it.
+// moved records that a sealed copy of l is now a partition. All batches of l are durable in it.
 func (l *liveLog) moved(topic string, id [16]byte, cfg segment.LogConfig) *liveLog {
 	w, at := l.w, l.w.rec.Position()
 	facts := &LogFacts{Topic: topic, ID: id, Config: cfg, Created: at, Deleted: span{never, never}}

@@ -12,7 +12,7 @@ import (
 	"millrace/segment/segmenttest"
 )
 
-// appendToAll appends a batch to each log that is flushed and waits for it.
+// appendToAll appends a batch to each log that is not Async, and waits until it is durable.
 func (r *recovered) appendToAll() error {
 	for f, l := range r.logs {
 		if f.Config.Durability == segment.Async {
@@ -29,7 +29,7 @@ func (r *recovered) appendToAll() error {
 	return nil
 }
 
-// appendOne appends a small batch. before is told of it.
+// appendOne appends a small batch. If before is not nil, it is called with the batch's facts first.
 func appendOne(l *segment.Log, before func(*Batch)) error {
 	build := batch.NewBuilder()
 	build.Add(1_700_000_000_000, nil, fmt.Appendf(nil, "after recovery, at %d", l.LogEndOffset()))
@@ -47,7 +47,7 @@ func appendOne(l *segment.Log, before func(*Batch)) error {
 	return err
 }
 
-// nested records the recovery of an image and what is appended after it, and checks images of that.
+// nested records the recovery of an image and the appends after it, and checks crash images of that recording.
 func (c *checker) nested(rec *segmenttest.Recording, s spot, dir string) error {
 	inner := &checker{
 		scenario: c.scenario + ", in recovery", seed: c.seed, dir: filepath.Join(c.dir, "nested"), independent: c.independent,
@@ -80,8 +80,8 @@ func (c *checker) nested(rec *segmenttest.Recording, s spot, dir string) error {
 	return err
 }
 
-// resume recovers and checks a dir as it was left at a position, and has a batch acknowledged by each log. The facts are what
-// holds from then on, by the recorder's positions. The caller closes the dir if there is one, also after an error.
+// resume recovers and checks the image of position at, and appends one acknowledged batch to each log. It returns the
+// facts that hold from then on, with the positions of recorder. The caller closes a returned dir, even after an error.
 func (c *checker) resume(dir string, recorder *segmenttest.Recorder, at int) (*recovered, *Facts, error) {
 	var mu sync.Mutex
 	now := map[*LogFacts]*LogFacts{}
@@ -125,7 +125,7 @@ func (c *checker) resume(dir string, recorder *segmenttest.Recorder, at int) (*r
 
 var factsSeed = maphash.MakeSeed()
 
-// hash tells apart what must hold at positions.
+// hash returns a value that is equal for two positions if the same must hold at both.
 func (f *Facts) hash(at int) uint64 {
 	var h maphash.Hash
 	h.SetSeed(factsSeed)

@@ -15,42 +15,42 @@ import (
 	"millrace/segment/segmenttest"
 )
 
-// Options of Run.
+// Options configures Run.
 type Options struct {
-	Images      int    // how many at least, over all scenarios
-	Seed        uint64 // of the scenarios and the choice of images
-	Dir         string // for the files of runs and images; best in memory
+	Images      int    // minimum number of images, over all scenarios
+	Seed        uint64 // seeds the scenarios and the choice of images
+	Dir         string // scratch directory; preferably in memory
 	Workers     int
-	Scenario    string // empty: all
-	Independent bool   // changes of directories may be lost out of order
+	Scenario    string // name of the only scenario to run; empty for all
+	Independent bool   // directory changes may be lost in any order
 }
 
-// perRecording is how many images are taken from one run: more runs tell more than more images of one.
+// perRecording is the most images that are taken from one run. More runs find more bugs than more images of one run.
 const perRecording = 1000
 
-// In one of nestedEvery images the recovery is recorded, too, and nestedImages are taken from it.
+// For one image in nestedEvery, the recovery is recorded too, and nestedImages images are taken from that recording.
 const (
 	nestedEvery  = 40
 	nestedImages = 25
 )
 
-// Count is what was looked at.
+// Count is the amount of checking done for one scenario.
 type Count struct {
 	Runs   int
-	Images int // different ones, each with what must hold
-	Nested int // of these in or after a recovery
+	Images int // distinct pairs of image and expectation
+	Nested int // how many of them are of a crash during or after a recovery
 }
 
-// followUp is what is done with a recovered image after it was looked at.
+// followUp is what happens to a recovered image after it was checked.
 type followUp int
 
 const (
 	noFollowUp            followUp = iota
-	recoverAgain                   // it is killed and recovered again
-	appendAndRecoverAgain          // something is appended to each log, and then the same
+	recoverAgain                   // kill the process and recover again
+	appendAndRecoverAgain          // the same, after an append to each log
 )
 
-// Violation is an image that does not hold what was promised, and all that is needed to see it again.
+// Violation is a crash image that breaks a promise, with everything that is needed to reproduce it.
 type Violation struct {
 	Scenario  string
 	Seed      uint64
@@ -67,7 +67,7 @@ func (v *Violation) Error() string {
 		v.Choice, v.Problem)
 }
 
-// Save keeps a violation in a file, for Replay.
+// Save writes the violation to a file, for Replay.
 func (v *Violation) Save(path string) error {
 	f, err := os.Create(path)
 	if err != nil {
@@ -77,7 +77,7 @@ func (v *Violation) Save(path string) error {
 	return gob.NewEncoder(f).Encode(v)
 }
 
-// Replay checks the image of a file that Save has made, in the directory dir. events is what came before the crash.
+// Replay checks the image in a file from Save again, in directory dir. events describes what preceded the crash.
 func Replay(file, dir string) (events string, err error) {
 	f, err := os.Open(file)
 	if err != nil {
@@ -100,7 +100,8 @@ func Replay(file, dir string) (events string, err error) {
 	return events, nil
 }
 
-// Run looks at images until there are enough, or one is wrong: then it returns a *Violation.
+// Run checks images until it has checked enough, or returns a *Violation for the first that fails. The counts are by
+// scenario.
 func Run(o Options) (map[string]*Count, error) {
 	r := &runner{o: o, counts: map[string]*Count{}}
 	for _, s := range scenarios {
@@ -136,7 +137,7 @@ type runner struct {
 	err    error
 }
 
-// one runs a scenario and takes images from it.
+// one runs a scenario once and checks images of that run.
 func (r *runner) one(n int) {
 	name := r.chosen[n%len(r.chosen)]
 	seed := r.o.Seed + uint64(n)
@@ -160,17 +161,17 @@ func (r *runner) one(n int) {
 	}
 }
 
-// checker takes images from one run.
+// checker checks the images of one run.
 type checker struct {
 	scenario       string
 	seed           uint64
 	dir            string
 	independent    bool
-	syncsRecovered bool              // a recovery that is recorded ends with SettleRecovered; else the first appends come before it
-	customScript   func(w *world)    // instead of a scenario
-	prepare        func(path string) // makes what is on the disk when the run begins; nil: nothing
+	syncsRecovered bool              // a recorded recovery calls SyncRecovered before the first appends
+	customScript   func(w *world)    // runs instead of a named scenario
+	prepare        func(path string) // if not nil, creates the initial content of the disk
 	facts          *Facts
-	seen           map[uint64]bool // images with what must hold of them
+	seen           map[uint64]bool // hashes of the checked pairs of image and expectation
 	count          Count
 }
 
@@ -188,7 +189,7 @@ func (c *checker) run(limit int) error {
 		return err
 	}
 	if err := w.play(c.script()); err != nil {
-		return fmt.Errorf("%s, seed %d: the run itself fails: %w", c.scenario, c.seed, err)
+		return fmt.Errorf("%s, seed %d: the scenario failed without a crash: %w", c.scenario, c.seed, err)
 	}
 	recording := w.rec.Recording()
 	w.finish()
@@ -200,7 +201,7 @@ func (c *checker) run(limit int) error {
 	return c.images(recording, w.from, limit, true)
 }
 
-// script is what the scenario of that name does.
+// script returns the function that performs the scenario.
 func (c *checker) script() func(w *world) {
 	for _, s := range scenarios {
 		if s.name == c.scenario {
@@ -224,8 +225,7 @@ func (w *world) play(script func(w *world)) (err error) {
 	return nil
 }
 
-// finish makes the facts complete. Nothing may be acknowledged any more that the recording does not have; what is, is at
-// a position behind it.
+// finish completes the facts. Any later acknowledgement has a position beyond the end of the recording.
 func (w *world) finish() {
 	for _, l := range w.logs {
 		l.noteRetention()
@@ -237,7 +237,7 @@ type spot struct {
 	choice segmenttest.Choice
 }
 
-// images checks images of crashes at positions from first on, limit of them, or all there are at as many positions.
+// images checks up to limit images of crashes at positions from first on.
 func (c *checker) images(rec *segmenttest.Recording, first, limit int, nest bool) error {
 	rnd := rand.New(rand.NewPCG(c.seed, 2))
 	positions := rnd.Perm(rec.Positions() - first)
@@ -252,7 +252,7 @@ func (c *checker) images(rec *segmenttest.Recording, first, limit int, nest bool
 	for done := 0; len(spots) > 0 && done < limit; {
 		some := spots[:min(len(spots), limit-done)]
 		spots = spots[len(some):]
-		slices.SortStableFunc(some, func(a, b spot) int { return a.at - b.at }) // what a crash leaves is worked out once
+		slices.SortStableFunc(some, func(a, b spot) int { return a.at - b.at }) // each position is computed once
 		n, err := c.checkSpots(rec, some, done, nest)
 		if err != nil {
 			return err
@@ -262,7 +262,7 @@ func (c *checker) images(rec *segmenttest.Recording, first, limit int, nest bool
 	return nil
 }
 
-// checkSpots checks images, ordered by position, but for those that were seen before, and says how many.
+// checkSpots checks the images that were not checked before, and returns their number. spots is sorted by position.
 func (c *checker) checkSpots(rec *segmenttest.Recording, spots []spot, done int, nest bool) (n int, err error) {
 	crash := rec.Crash(spots[0].at)
 	for _, s := range spots {
@@ -284,7 +284,7 @@ func (c *checker) checkSpots(rec *segmenttest.Recording, spots []spot, done int,
 	return n, nil
 }
 
-// image checks one.
+// image checks one image.
 func (c *checker) image(rec *segmenttest.Recording, s spot, img *segmenttest.Image, n int, nest bool) error {
 	dir := filepath.Join(c.dir, fmt.Sprintf("image-%d", c.count.Images))
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -307,7 +307,7 @@ func (c *checker) image(rec *segmenttest.Recording, s spot, img *segmenttest.Ima
 	return nil
 }
 
-// recover recovers a dir, checks it, and goes on as then says.
+// recover recovers and checks a dir, and then performs the follow-up.
 func (c *checker) recover(dir string, at int, then followUp) error {
 	disk := &segmenttest.Volatile{}
 	first, err := c.recoverAndCheck(dir, disk, at, nil)
@@ -368,4 +368,4 @@ func (c *checker) recoverAndCheck(dir string, disk segment.Disk, at int, durable
 	return r, nil
 }
 
-var errNotClean = errors.New("a clean shutdown is not seen")
+var errNotClean = errors.New("recovery did not recognize the clean shutdown")

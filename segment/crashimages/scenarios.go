@@ -2,7 +2,7 @@ package crashimages
 
 import "millrace/segment"
 
-// scenarios are what the log is put through, by name.
+// scenarios lists the workloads by name.
 var scenarios = []struct {
 	name string
 	run  func(w *world)
@@ -30,7 +30,7 @@ func config(segmentBytes int32) segment.LogConfig {
 	}
 }
 
-// appendSome appends a few batches of mixed sizes, and waits for them now and then.
+// appendSome appends a few batches of mixed sizes, and sometimes waits until they are durable.
 func (l *liveLog) appendSome() {
 	w := l.w
 	for range 1 + w.rnd.IntN(3) {
@@ -44,7 +44,7 @@ func (l *liveLog) appendSome() {
 
 func (w *world) pick(logs ...*liveLog) *liveLog { return logs[w.rnd.IntN(len(logs))] }
 
-// randomOffset is an offset between the start and the end of the log, one of the two at times.
+// randomOffset returns an offset from the log start offset to the log end offset, inclusive.
 func (l *liveLog) randomOffset() int64 {
 	start, end := l.LogStartOffset(), l.LogEndOffset()
 	return start + l.w.rnd.Int64N(end-start+1)
@@ -189,7 +189,7 @@ func compaction(w *world) {
 	a.awaitDurable()
 }
 
-// journal has many logs with little to write each, so that turns of the journal have several and its files go round.
+// journal makes small writes to many logs, so that commit groups span several logs and journal files are reused.
 func journal(w *world) {
 	w.facts.Commit = []string{"journal", deferredCommit}[w.rnd.IntN(2)]
 	w.open()

@@ -47,7 +47,8 @@ func (l *liveLog) appendTransactional(producer int64) {
 	l.appendBuilt(build, sequence-1)
 }
 
-// txnModel derives the aborted transactions of a log from its batches, which must include the first of each transaction.
+// txnModel derives the aborted transactions of a log from its batches, which must include the first of each
+// transaction.
 type txnModel struct {
 	open    map[int64]int64 // first offset by producer ID
 	aborted []segment.AbortedTxn

@@ -14,20 +14,20 @@ import (
 	"millrace/segment/segmenttest"
 )
 
-// world is a dir in use by a scenario, and what is known about it.
+// world is the log dir of a running scenario, and the facts about it.
 type world struct {
 	path        string
 	rec         *segmenttest.Recorder
-	disk        segment.Disk // rec, or what passes on to it
+	disk        segment.Disk // rec, or a wrapper around it
 	rnd         *rand.Rand
 	dir         *segment.Dir
 	logs        map[string]*liveLog
-	from        int // images are taken from here on
-	maxOpenLogs int // logs with open files; 0: no limit
+	from        int // first position of which images are taken
+	maxOpenLogs int // 0 means no limit
 
 	mu             sync.Mutex
 	facts          *Facts
-	durableChanged sync.Cond // durable offsets
+	durableChanged sync.Cond // broadcast when a durable offset advances or a log fails
 }
 
 // liveLog is an open log and its facts.
@@ -38,7 +38,7 @@ type liveLog struct {
 	epoch int32
 }
 
-// failure is how steps of a scenario end it.
+// failure is the panic value with which a step ends its scenario.
 type failure struct{ error }
 
 func (w *world) must(err error, what string) {
@@ -47,7 +47,8 @@ func (w *world) must(err error, what string) {
 	}
 }
 
-// commitModes are the ways in which the log can commit; runs take turns. Late is journal, with segments written as late as may be.
+// commitModes lists the ways in which the log can commit; runs rotate through them. deferredCommit is "journal" with
+// write-back deferred as long as possible.
 var commitModes = []string{"journal", "direct", "auto", deferredCommit}
 
 const deferredCommit = "late"
@@ -62,7 +63,7 @@ func newWorld(path string, seed uint64) (*world, error) {
 	return w, nil
 }
 
-// startImagesHere says that crashes before this moment are not.
+// startImagesHere excludes crashes before this moment.
 func (w *world) startImagesHere() { w.from = w.rec.Position() }
 
 func (w *world) open() {
@@ -79,10 +80,10 @@ func (w *world) open() {
 	}
 }
 
-// closeCleanly closes the dir cleanly: all that was appended is then on the disk.
+// closeCleanly closes the dir, after which every appended batch is on disk.
 func (w *world) closeCleanly() {
 	w.must(w.dir.Close(), "close")
-	w.must(w.dir.Err(), "close") // Close does not tell again of a failure before it
+	w.must(w.dir.Err(), "close") // Close does not report an earlier failure
 	for _, l := range w.logs {
 		l.noteRetention()
 	}
@@ -126,7 +127,7 @@ func (w *world) openLog(l *liveLog) {
 	w.must(err, "open log")
 }
 
-// durable notes an acknowledgement.
+// durable records an acknowledgement.
 func (w *world) durable(f *LogFacts, offset int64) {
 	at := w.rec.Position()
 	w.mu.Lock()
@@ -153,7 +154,7 @@ func (l *liveLog) append(n, size int) {
 	}
 	value := make([]byte, 0, size+sha256.Size)
 	for i := range n {
-		// Content that no other batch has.
+		// Each batch gets unique content.
 		for value = value[:0]; len(value) < size; {
 			var seed [16]byte
 			binary.BigEndian.PutUint64(seed[:], w.rnd.Uint64())
@@ -179,7 +180,7 @@ func (l *liveLog) appendBuilt(build *batch.Builder, lastSequence int32) {
 	l.facts.Batches = append(l.facts.Batches, b)
 	w.mu.Unlock()
 	info, err := l.Append(built, l.epoch)
-	for errors.Is(err, segment.ErrBusy) { // another log has to give its files up
+	for errors.Is(err, segment.ErrBusy) { // another log must close its files first
 		time.Sleep(time.Millisecond)
 		info, err = l.Append(built, l.epoch)
 	}
@@ -198,7 +199,8 @@ func (f *LogFacts) nextSequence(producer int64) int32 {
 	return 0
 }
 
-// awaitDurable waits until all that was appended is acknowledged. An async log acknowledges what it has flushed.
+// awaitDurable waits until every appended batch is acknowledged. For an Async log it only records what has been
+// flushed.
 func (l *liveLog) awaitDurable() {
 	w := l.w
 	if l.facts.Config.Durability == segment.Async {
@@ -224,13 +226,13 @@ func (l *liveLog) truncate(offset int64) {
 			cut = append(cut, b)
 		}
 	}
-	end := offset // a batch goes whole
+	end := offset // lowered below if offset is inside a batch
 	if len(cut) > 0 {
 		end = cut[0].Base
 	}
 	for i, e := range l.facts.Epochs {
 		if e.Start >= end {
-			l.facts.Epochs[i].Span.To = never // nothing is left of it
+			l.facts.Epochs[i].Span.To = never // the truncation removes the epoch
 		}
 	}
 	w.mu.Unlock()
@@ -256,12 +258,12 @@ func (l *liveLog) assignEpoch() {
 	l.epoch++
 	l.facts.Epochs = append(l.facts.Epochs, change{int64(l.epoch), span{w.rec.Position(), never}, l.LogEndOffset()})
 	w.must(l.AssignLeaderEpoch(l.epoch), "assign leader epoch")
-	if l.LogEndOffset() > 0 { // else nothing was ever appended
+	if l.LogEndOffset() > 0 { // the epoch of an empty log is not made durable
 		l.facts.Epochs[len(l.facts.Epochs)-1].Span.To = w.rec.Position()
 	}
 }
 
-// noteRetention notes how far retention has come. It works in the background, too.
+// noteRetention records how far retention, which also runs in the background, has moved the log start offset.
 func (l *liveLog) noteRetention() {
 	if l.facts.Config.RetentionBytes >= 0 {
 		l.facts.RetentionUpTo = max(l.facts.RetentionUpTo, l.LogStartOffset())

@@ -38,8 +38,8 @@ func (c *Cache) Assign(epoch int32, start int64) bool {
 }
 
 // EndOffsetFor returns the largest epoch at or below the given one, and its end offset: the start of the next epoch, or
-// end for the latest. An epoch older than all entries ends where the first entry begins, because its records were deleted
-// and not truncated. The result is -1, -1 if the cache is empty or epoch is negative.
+// end for the latest. An epoch older than all entries ends where the first entry begins, because its records were
+// deleted and not truncated. The result is -1, -1 if the cache is empty or epoch is negative.
 func (c *Cache) EndOffsetFor(epoch int32, end int64) (int32, int64) {
 	for i := len(c.entries) - 1; i >= 0; i-- {
 		if c.entries[i].Epoch > epoch {

@@ -2,7 +2,8 @@
 // records the offset at which each leader epoch begins. Followers and consumers use that to find the offset at which
 // their copy of the log diverges from the leader's (KIP-101, KIP-320).
 //
-// The file is text, as in Apache Kafka: the version (0), the number of entries, and one line "EPOCH STARTOFFSET" for each.
+// The file is text, as in Apache Kafka: the version (0), the number of entries, and one line "EPOCH STARTOFFSET" for
+// each.
 //
 // Epochs rise strictly from entry to entry, and start offsets never fall. A Cache is not safe for concurrent use. The
 // caller locks it, and decides when to write the file.

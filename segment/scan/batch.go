@@ -12,8 +12,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 const crcStart = 21
 
 // BatchAt returns the batch at pos, or nil if there is none. A batch must have magic 2, lie within the file, and have a
-// base offset and leader epoch of at least minOffset and minEpoch. If check is set, its CRC must match too and the result
-// is the whole batch; otherwise the result is only the header.
+// base offset and leader epoch of at least minOffset and minEpoch. If check is set, its CRC must match too and the
+// result is the whole batch; otherwise the result is only the header.
 func (s *Scanner) BatchAt(pos, minOffset int64, minEpoch int32, check bool) (batch.Batch, error) {
 	h, err := s.Bytes(pos, batch.HeaderSize)
 	if err != nil || len(h) < batch.HeaderSize {
