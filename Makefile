@@ -1,9 +1,9 @@
-# Millrace: build, run and test. `make` alone explains the targets.
+# Millrace: build, run and test. `make` alone lists the targets.
 
 SHELL := /bin/bash
 
-# The ring (io_uring) is behind a build tag, and its library needs the linker flag (ARCHITECTURE.md, "Two engines").
-# GOFLAGS of the caller are kept.
+# The io_uring engine is behind a build tag, and its library needs the linker flag (see ARCHITECTURE.md). The caller's
+# GOFLAGS are kept.
 export GOFLAGS := $(strip $(GOFLAGS) -tags=uring -ldflags=-checklinkname=0)
 export CGO_ENABLED ?= 0
 
@@ -11,13 +11,13 @@ PREFIX    ?= /usr/local
 DATA_DIR  ?= data
 ARGS      ?=
 FUZZTIME  ?= 10s
-# Rounds of kill -9 under load in `make test`. How long a restart with 1 GB takes is printed there, and held to a second
-# by tools/test/crash/run.sh itself, on a machine that does nothing else.
+# Rounds of kill -9 under load in `make test`. That target allows 10 s for a restart with a 1 GB log; run
+# tools/test/crash/run.sh on an idle machine to enforce the 1 s target.
 CRASH_ROUNDS ?= 10
-# Crash images of the log, and the seed of what is done to it.
+# Number of crash images, and the random seed of their workload.
 IMAGES    ?= 100000
 SEED      ?= 1
-# Rounds of filling the disk in `make test`; 20 are all there are.
+# Rounds of filling the disk in `make test`; 20 covers every combination.
 DISKFULL_ROUNDS ?= 5
 
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -25,35 +25,35 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 .DEFAULT_GOAL := help
 .PHONY: help run build install test test-go test-clients test-crash test-diskfull soak race fuzz bench bench-topics bench-produce bench-consume bench-latency bench-conns bench-partitions bench-compaction conformance lint fmt check clean
 
-## help: this list
+## help: list the targets
 help:
-	@sed -n 's/^## \([a-z-]*\): /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "  make %-14s %s\n", $$1, $$2 }'
+	@sed -n 's/^## \([a-z-]*\): /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "  make %-17s %s\n", $$1, $$2 }'
 
-## build: bin/millrace, the broker and its tools in one program
+## build: build bin/millrace, which contains the broker and its tools
 build:
 	@mkdir -p bin
 	go build -trimpath -o bin/millrace ./tools/millrace
 
-## run: a broker on 127.0.0.1:9092, data in ./data, metrics on 127.0.0.1:9644 (ARGS="--set key=value" adds flags)
+## run: start a broker on 127.0.0.1:9092, data in ./data, metrics on 127.0.0.1:9644 (ARGS="--set key=value" adds flags)
 run: build
 	bin/millrace serve --dev --data-dir $(DATA_DIR) $(ARGS)
 
-## install: bin/millrace and the systemd unit below PREFIX (/usr/local), settings in /etc/millrace (DESTDIR goes before all of them)
+## install: install the binary and systemd unit under PREFIX (/usr/local) and the config in /etc/millrace (honors DESTDIR)
 install:
-	@# sudo has another PATH, often with no go or an old one in it: then what was built before is installed.
-	@if test -n "$$SUDO_USER" -a -x bin/millrace; then echo "installing bin/millrace as it was built"; \
+	@# sudo's PATH often has no go, or an old one, so under sudo the existing binary is installed.
+	@if test -n "$$SUDO_USER" -a -x bin/millrace; then echo "installing the existing bin/millrace"; \
 		elif command -v go >/dev/null; then $(MAKE) --no-print-directory build; \
-		else test -x bin/millrace || { echo "there is no go in the PATH, and no bin/millrace: make build first"; exit 1; }; fi
+		else test -x bin/millrace || { echo "go is not in PATH and bin/millrace does not exist: run make build first"; exit 1; }; fi
 	install -D -m 0755 bin/millrace $(DESTDIR)$(PREFIX)/bin/millrace
 	install -D -m 0644 tools/systemd/millrace.service $(DESTDIR)$(PREFIX)/lib/systemd/system/millrace.service
 	sed -i 's#/usr/local/bin/millrace#$(PREFIX)/bin/millrace#' $(DESTDIR)$(PREFIX)/lib/systemd/system/millrace.service
 	test -e $(DESTDIR)/etc/millrace/millrace.properties || \
 		install -D -m 0644 tools/systemd/millrace.properties $(DESTDIR)/etc/millrace/millrace.properties
 
-## test: everything that must hold: both engines, the clients of other languages, kill -9 under load, a full disk
+## test: run test-go, test-clients, test-crash and test-diskfull
 test: test-go test-clients test-crash test-diskfull
 
-## test-go: go vet and the Go tests, on the ring and on pwritev2
+## test-go: run go vet and the Go tests, with the io_uring and pwritev2 engines
 test-go:
 	tools/deps/install
 	go vet ./...
@@ -61,35 +61,35 @@ test-go:
 	go test -count=1 ./tools/deps
 	cd bench/mqload && GOFLAGS= go vet ./... && GOFLAGS= go test ./...
 	GOFLAGS= go vet ./segment/... ./tools/millrace/...
-	@# Crash images are made with one engine, which both builds have.
+	@# The crash image tests use the same engine in both builds, so they run only once.
 	GOFLAGS= go test $$(GOFLAGS= go list ./segment/... | grep -v /crashimages) ./broker
 
-## test-clients: kcat, Java, Python, Node and Go clients against a broker, each reading what the others wrote
+## test-clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
 test-clients: build
 	tools/test/clients/install.sh
 	tools/test/clients/run.sh
 
-## test-crash: kill -9 under load (CRASH_ROUNDS times), then everything acknowledged is there, once and in order
+## test-crash: kill -9 the broker under load CRASH_ROUNDS times; check for lost, duplicate or reordered records
 test-crash: build
 	tools/test/crash/run.sh $(CRASH_ROUNDS) --big-log-limit 10s
 
-## test-diskfull: a 64 MB disk filled to the last block and freed (DISKFULL_ROUNDS times), with restarts in between
+## test-diskfull: fill and free a 64 MB disk DISKFULL_ROUNDS times, with restarts in between
 test-diskfull: build
 	tools/test/diskfull/run.sh $(DISKFULL_ROUNDS)
 
-## soak: everything at once with kills and restarts for an hour: nothing lost, nothing grows (ARGS="--minutes 2" for less)
+## soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
 soak: build
 	go run ./tools/test/soak $(ARGS)
 
-## crash-images: IMAGES (100,000) images of what a loss of power leaves of the log, each recovered and checked (SEED)
+## crash-images: simulate IMAGES (100,000) power failures and check recovery from each (SEED sets the seed)
 crash-images:
 	go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$' -images $(IMAGES) -seed $(SEED)
 
-## race: the Go tests under the race detector, with the assertions that are too dear for production
+## race: run the Go tests with the race detector and the expensive invariant checks
 race:
 	CGO_ENABLED=1 go test -race -timeout 30m -tags=uring,invariants ./...
 
-## fuzz: each fuzz target for FUZZTIME (10s)
+## fuzz: run each fuzz target for FUZZTIME (10s)
 fuzz:
 	@set -e; for dir in $$(grep -rl --include='*_test.go' --exclude-dir='.?*' '^func Fuzz' . | xargs -n1 dirname | sort -u); do \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9_]*' $$dir/*_test.go | cut -c6-); do \
@@ -98,56 +98,56 @@ fuzz:
 		done; \
 	done
 
-## bench: side by side with Apache Kafka and the bare floor (ARGS are flags of bench/run)
+## bench: compare with Apache Kafka and the minimal broker in bench/floor (ARGS go to bench/run; --quick is a smoke test)
 bench: build
 	go run ./bench/run $(ARGS)
 
-## bench-topics: the same load over 1 to 10,000 topics, beside Kafka and RocketMQ (ARGS as with bench; here and below --quick proves that it works)
+## bench-topics: spread a fixed load over 1 to 10,000 topics; compare with Kafka and RocketMQ
 bench-topics: build
 	go run ./bench/run topics $(ARGS)
 
-## bench-produce: producing in many shapes, beside Kafka with and without flushes (ARGS=--full for every combination)
+## bench-produce: compare produce workloads with Kafka, with and without fsync (ARGS=--full for every combination)
 bench-produce: build
 	go run ./bench/run produce $(ARGS)
 
-## bench-consume: reading at the tail and from the disk, and what that does to producers
+## bench-consume: measure tail reads, reads from disk and their effect on producers
 bench-consume: build
 	go run ./bench/run consume $(ARGS)
 
-## bench-latency: end to end at 1,000 and 20,000 records/s, beside Kafka, NATS and RabbitMQ
+## bench-latency: compare end-to-end latency at 1,000 and 20,000 records/s with Kafka, NATS and RabbitMQ
 bench-latency: build
 	go run ./bench/run latency $(ARGS)
 
-## bench-conns: 10,000 idle and 200 busy connections: nothing refused, memory within its limit
+## bench-conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit
 bench-conns: build
 	go run ./bench/conns $(ARGS)
 
-## bench-partitions: 100,000 partitions, 1,000 written, and 4,096 written ones: starts, memory, open files (ARGS)
+## bench-partitions: measure startup time, memory and open files with 100,000 mostly empty and with 4,096 written partitions
 bench-partitions: build
 	go run ./tools/test/partitions $(ARGS)
 
-## bench-compaction: 5 GB of 50 million records compacted within 1 GB, checked one by one (ARGS="--records N --gb X")
+## bench-compaction: compact 50 million records (5 GB) in 1 GB of memory and verify them (ARGS="--records N --gb X")
 bench-compaction: build
 	go run ./bench/compaction $(ARGS)
 
-## conformance: the franz-go suite and the comparison with Apache Kafka, probe by probe
+## conformance: run the franz-go test suite and compare responses with Apache Kafka's
 conformance: build
 	go run ./tools/test/conformance $(ARGS)
 
-## lint: gofmt, go vet, staticcheck, and golangci-lint where it is installed
+## lint: run gofmt, go vet, staticcheck, and golangci-lint if it is installed
 lint:
 	@unformatted=$$(gofmt -l $$(go list -f '{{.Dir}}' ./...)); test -z "$$unformatted" || { echo "$$unformatted"; echo "run make fmt"; exit 1; }
 	go vet ./...
 	GOFLAGS= go run $(STATICCHECK) -tags uring ./...
 	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring ./...; fi
 
-## fmt: gofmt over everything
+## fmt: format all Go files
 fmt:
 	gofmt -w $$(go list -f '{{.Dir}}' ./...)
 
-## check: exactly what CI runs
+## check: run the same checks as CI
 check: build lint test
 
-## clean: remove what was built (not the data)
+## clean: remove build output (keeps the data)
 clean:
 	rm -rf bin

@@ -24,9 +24,8 @@ const (
 	bigReadLimit = 5 * time.Minute
 )
 
-// bigLog fills a log of o.bigGB over some partitions, kills the broker while more is
-// coming, and returns how long the restart took until it served. No partition may end
-// before what was acknowledged, and each must have all its records.
+// bigLog writes o.bigGB to the given number of partitions, kills the broker under load and returns the time until the
+// restarted broker served requests. It fails if any acknowledged record is missing.
 func bigLog(ctx context.Context, o *options, dir string, partitions int, out io.Writer) (time.Duration, error) {
 	b := o.broker(dir)
 	defer b.Kill()
@@ -62,14 +61,13 @@ func bigLog(ctx context.Context, o *options, dir string, partitions int, out io.
 func reach(ends, acked map[int32]int64) (failed error) {
 	for p, want := range acked {
 		if ends[p] < want {
-			failed = errors.Join(failed, fmt.Errorf("partition %d ends at %d after the restart, acknowledged were offsets up to %d", p, ends[p], want-1))
+			failed = errors.Join(failed, fmt.Errorf("partition %d ends at %d after the restart, but offsets up to %d were acknowledged", p, ends[p], want-1))
 		}
 	}
 	return failed
 }
 
-// readBig reads every partition in full, one after the other; the client checks the CRC of each batch. It takes seconds
-// for a GB, and counts as failed after bigReadLimit.
+// readBig reads each partition in full; the client verifies every batch's CRC. It fails after bigReadLimit.
 func readBig(ctx context.Context, addr string, ends map[int32]int64, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, bigReadLimit)
 	defer cancel()
@@ -86,29 +84,29 @@ func readBig(ctx context.Context, addr string, ends map[int32]int64, out io.Writ
 	return nil
 }
 
-// consecutive wants each offset from 0 to end once, with all of its value.
+// consecutive checks that each offset in [0, end) appears once, in order, with a complete value.
 func consecutive(records iter.Seq[*kgo.Record], end int64) error {
 	next := int64(0)
 	for r := range records {
 		if r.Offset != next {
-			return fmt.Errorf("offset %d where %d was due", r.Offset, next)
+			return fmt.Errorf("got offset %d, want %d", r.Offset, next)
 		}
 		if len(r.Value) != bigValue {
-			return fmt.Errorf("offset %d has a value of %d bytes, written were %d", r.Offset, len(r.Value), bigValue)
+			return fmt.Errorf("offset %d has a value of %d bytes, want %d", r.Offset, len(r.Value), bigValue)
 		}
 		next++
 	}
 	if next < end {
-		return fmt.Errorf("nothing from offset %d on, the log ends at %d", next, end)
+		return fmt.Errorf("no records from offset %d on, but the log ends at %d", next, end)
 	}
 	return nil
 }
 
 // fill produces until o.bigGB have been acknowledged, then kills the broker while the
-// producer goes on. It returns one past the highest acknowledged offset of each partition.
+// producer is running. It returns one past the highest acknowledged offset of each partition.
 func fill(ctx context.Context, o *options, b *rig.Broker) (map[int32]int64, error) {
 	cl, err := kgo.NewClient(append(rig.ClientOptions(o.listen), kgo.DefaultProduceTopic(bigTopic),
-		kgo.ProducerBatchCompression(kgo.NoCompression()))...) // bytes of values are bytes of log
+		kgo.ProducerBatchCompression(kgo.NoCompression()))...) // so that the log is as large as the values
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +146,7 @@ func fill(ctx context.Context, o *options, b *rig.Broker) (map[int32]int64, erro
 	case <-ctx.Done():
 		err = fmt.Errorf("%d of %d records acknowledged, %d failed: %w", acked.Load(), want, failed.Load(), ctx.Err())
 	case <-b.Ended():
-		err = errors.New("broker ended by itself")
+		err = errors.New("broker exited unexpectedly")
 	}
 	if err == nil {
 		err = b.Kill()

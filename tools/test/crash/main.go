@@ -15,8 +15,8 @@ func main() {
 	program.Main("crash", parseOptions, func(ctx context.Context, o *options) error { return run(ctx, o, os.Stdout) })
 }
 
-// run does everything the options ask for; it fails if anything acknowledged was not
-// kept, or a restart took too long. The data of a failed run stays for inspection.
+// run performs the selected checks. It fails if acknowledged data was lost or a restart took too long. The data of a
+// failed run is kept for inspection.
 func run(ctx context.Context, o *options, out io.Writer) error {
 	dir, temporary := o.dir, o.dir == ""
 	if temporary {
@@ -58,13 +58,13 @@ func runKills(ctx context.Context, o *options, dir string, out io.Writer) error 
 		err = errors.Join(err, errors.New(v.String()))
 	}
 	if err == nil {
-		fmt.Fprintln(out, "nothing lost, nothing twice, order kept, offsets without gaps, committed offsets kept")
+		fmt.Fprintln(out, "ok: no lost, duplicate or reordered records, no offset gaps, no lost commits")
 	}
 	return err
 }
 
-// runBigLogs measures the restart with one large partition, whose log is one segment,
-// and with the same bytes spread out.
+// runBigLogs measures the restart time with one large single-segment partition, and with the same data in 16
+// partitions.
 func runBigLogs(ctx context.Context, o *options, dir string, out io.Writer) error {
 	if o.bigGB == 0 {
 		return nil

@@ -16,18 +16,17 @@ import (
 )
 
 const (
-	// topic is what the producers write to. Its segments are small, so that kills meet
-	// rolls, several segments and sealed files.
+	// topic receives the producers' records. Its segments are small, so that kills interrupt rolls and recovery finds
+	// several sealed segments.
 	topic        = "crash"
 	groupID      = "crash"
 	segmentBytes = "4194304"
 
-	// killedAgain is in how many of the rounds the broker is killed once more while it
-	// recovers: one in so many; recovering is for at most so long then.
+	// In one of every killedAgain rounds, the broker is killed a second time, at most recoveringMax into its startup.
 	killedAgain   = 4
 	recoveringMax = 150 * time.Millisecond
 
-	// settle bounds what is waited for after the last round.
+	// settle bounds each wait for the broker or the clients to catch up.
 	settle = time.Minute
 )
 
@@ -44,8 +43,7 @@ type rounds struct {
 	restarts  rig.Restarts
 }
 
-// runRounds kills the broker o.rounds times and returns what is wrong with the result.
-// An error is about what could not be done at all.
+// runRounds kills the broker o.rounds times. Violations are collected in the result; an error means that a step failed.
 func runRounds(ctx context.Context, o *options, dir string, out io.Writer) (*rounds, error) {
 	r := &rounds{
 		o: o, out: out, broker: o.broker(dir), rng: rand.New(rand.NewPCG(o.seed, 0)),
@@ -64,7 +62,8 @@ func runRounds(ctx context.Context, o *options, dir string, out io.Writer) (*rou
 	}
 	defer stop()
 	go r.consumer.Run(ctx)
-	// A new group takes seconds to form, longer than the broker lives: killed before, it would read nothing until the end.
+	// A new group takes seconds to form, which is longer than a round. Without this wait it would read nothing until
+	// the last round has ended.
 	if err := r.consumer.AwaitReading(ctx, settle); err != nil {
 		return r, r.broker.Explain(err)
 	}
@@ -73,7 +72,7 @@ func runRounds(ctx context.Context, o *options, dir string, out io.Writer) (*rou
 			return r, fmt.Errorf("round %d: %w", round, err)
 		}
 		if vs := r.found.List(); len(vs) > 0 {
-			break // what follows would only bury it
+			break // later violations would obscure the first
 		}
 	}
 	return r, r.finish(ctx, stop)
@@ -100,8 +99,7 @@ func (r *rounds) startClients(ctx context.Context) (stop func(), err error) {
 	return func() { cancel(); running.Wait() }, nil
 }
 
-// round lets the broker live for a while, kills it, starts it again, and looks at what
-// can be seen at once.
+// round runs the broker for a random time, kills it, restarts it and does the checks that need no full read.
 func (r *rounds) round(ctx context.Context, n int) error {
 	alive := r.o.minAlive + time.Duration(r.rng.Int64N(int64(r.o.maxAlive-r.o.minAlive)+1))
 	if err := r.broker.StayAlive(ctx, alive); err != nil {
@@ -118,7 +116,7 @@ func (r *rounds) round(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	acked := make([]int64, r.o.partitions) // what is acknowledged by now must be there after the restart
+	acked := make([]int64, r.o.partitions) // these offsets must survive the restart
 	for p := range acked {
 		acked[p] = r.history.AcknowledgedEnd(int32(p))
 	}
@@ -128,7 +126,7 @@ func (r *rounds) round(ctx context.Context, n int) error {
 	}
 	r.restarts = append(r.restarts, took)
 	fmt.Fprintf(r.out, "round %d: killed after %v%s, serving again after %v\n", n, alive.Round(time.Millisecond), again, took.Round(time.Millisecond))
-	return r.lookAt(ctx, acked)
+	return r.checkAfterRestart(ctx, acked)
 }
 
 func (r *rounds) killWhileStarting(ctx context.Context, after time.Duration) error {
@@ -141,8 +139,8 @@ func (r *rounds) killWhileStarting(ctx context.Context, after time.Duration) err
 	return r.broker.Kill()
 }
 
-// lookAt checks end offsets, committed offsets and that no producer has given up.
-func (r *rounds) lookAt(ctx context.Context, acked []int64) error {
+// checkAfterRestart checks end offsets, committed offsets and that no producer has failed.
+func (r *rounds) checkAfterRestart(ctx context.Context, acked []int64) error {
 	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
 	err := rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
@@ -153,7 +151,7 @@ func (r *rounds) lookAt(ctx context.Context, acked []int64) error {
 		for p, end := range ends {
 			if end < acked[p] {
 				r.found.Add(history.Violation{Kind: history.Lost, Partition: p,
-					Text: fmt.Sprintf("the log ends at %d after the restart, acknowledged were offsets up to %d", end, acked[p]-1)})
+					Text: fmt.Sprintf("the log ends at %d after the restart, but offsets up to %d were acknowledged", end, acked[p]-1)})
 			}
 		}
 		_, err = r.consumer.Observe(ctx, adm, r.o.partitions)
@@ -165,7 +163,7 @@ func (r *rounds) lookAt(ctx context.Context, acked []int64) error {
 	return r.broker.Explain(err)
 }
 
-// finish lets the clients come to rest, kills the broker once more, and reads everything.
+// finish flushes the producers, kills the broker once more, and reads everything.
 func (r *rounds) finish(ctx context.Context, stop func()) error {
 	stop()
 	ctx, cancel := context.WithTimeout(ctx, 3*settle)

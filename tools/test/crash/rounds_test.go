@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// shortRounds is how many kills the test does; MILLRACE_CRASH_ROUNDS asks for more, and
-// run.sh does more in any case.
+// shortRounds is the default number of kills. MILLRACE_CRASH_ROUNDS overrides it; run.sh does more.
 const shortRounds = 3
 
 func TestNothingAcknowledgedIsLostWhenTheBrokerIsKilled(t *testing.T) {

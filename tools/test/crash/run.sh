@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Kills bin/millrace (built if missing) ROUNDS times under load and checks what is left;
-# then holds the restart with a log of 1 GB to a second. More flags: see --help.
+# Kills bin/millrace (built if missing) ROUNDS times under load and checks that no data is lost.
+# Then checks that a restart with a 1 GB log takes at most a second. See --help for flags.
 #   tools/test/crash/run.sh [ROUNDS] [FLAGS...]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)

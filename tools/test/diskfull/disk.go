@@ -11,17 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// insideEnv says to the program that it runs in its namespace already.
+// insideEnv is set when the program already runs in its own namespace.
 const insideEnv = "DISKFULL_INSIDE"
 
-// exitError is how the program ended inside its namespace.
+// exitError carries the exit status of the process in the namespace.
 type exitError struct{ code int }
 
 func (e *exitError) Error() string { return fmt.Sprintf("exit status %d", e.code) }
 
-// inNamespace runs the program again in a mount namespace of its own, where what it mounts is seen by nobody else and goes
-// when it ends, however it ends. It returns nil inside, and outside an error with how that went. Without the right to make
-// one it tries a user namespace, in which everybody may mount.
+// inNamespace re-executes the program in a private mount namespace, whose mounts disappear however the program exits.
+// Without permission for that, it also creates a user namespace. It returns nil in the child, and an error with the
+// child's exit status in the parent.
 func inNamespace() error {
 	if os.Getenv(insideEnv) != "" {
 		return nil
@@ -30,7 +30,7 @@ func inNamespace() error {
 	if errors.Is(err, unix.EPERM) {
 		err = runInside(syscall.CLONE_NEWNS|syscall.CLONE_NEWUSER, []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}})
 		if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSPC) {
-			err = fmt.Errorf("neither this user nor a user namespace may mount a disk to fill (see sysctl user.max_user_namespaces, kernel.apparmor_restrict_unprivileged_userns): %w", err)
+			err = fmt.Errorf("no permission to mount a tmpfs, even in a user namespace (see sysctl user.max_user_namespaces, kernel.apparmor_restrict_unprivileged_userns): %w", err)
 		}
 	}
 	if err == nil {
@@ -60,7 +60,7 @@ func runInside(flags uintptr, uids []syscall.SysProcIDMap) error {
 	return err
 }
 
-// mount puts a tmpfs of so many MiB at dir.
+// mount mounts a tmpfs of mb MiB at dir.
 func mount(dir string, mb int) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
@@ -71,7 +71,8 @@ func mount(dir string, mb int) error {
 	return nil
 }
 
-// unmount takes it away. A broker that was killed has its lock file open until the kernel has ended its ring, a moment later.
+// unmount unmounts dir, retrying while it is busy: a killed broker's lock file stays open until the kernel has torn
+// down its io_uring.
 func unmount(dir string) error {
 	for end := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		err := unix.Unmount(dir, 0)
@@ -84,7 +85,7 @@ func unmount(dir string) error {
 	}
 }
 
-// freeBytes is what is left on the file system of dir.
+// freeBytes returns the free space on the file system of dir.
 func freeBytes(dir string) (int64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
@@ -93,10 +94,10 @@ func freeBytes(dir string) (int64, error) {
 	return int64(st.Bavail) * st.Bsize, nil
 }
 
-// ballast is a file of somebody else's on the same disk.
+// ballast is an unrelated file on the broker's disk.
 type ballast struct{ path string }
 
-// topUp lets it take all that is left, to the last block. It may be called again and again.
+// topUp grows the file until no block is free. It may be called repeatedly.
 func (b *ballast) topUp() error {
 	f, err := os.OpenFile(b.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -118,7 +119,7 @@ func (b *ballast) topUp() error {
 	return nil
 }
 
-// remove gives its space back; it need not exist.
+// remove deletes the file if it exists.
 func (b *ballast) remove() error {
 	if err := os.Remove(b.path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

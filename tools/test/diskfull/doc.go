@@ -1,16 +1,16 @@
-// Command diskfull fills the disk under a broker again and again and checks what it still does, and what is left.
+// Command diskfull repeatedly fills a broker's disk and checks that the broker keeps working and loses no data.
 //
-// The log dir is a tmpfs of 64 MB, mounted in a mount namespace of the program's own, so that nothing of it outlives the
-// program; without the right to mount it takes a user namespace as well. Where the system allows neither it fails: it
+// The log dir is a 64 MB tmpfs in a private mount namespace, so the mount never outlives the program. Without
+// permission to mount, the program also creates a user namespace. If the system allows neither, the program fails: it
 // never passes without having filled a disk.
 //
-// In each round records are produced until the last small one is refused, in some rounds with a file of somebody else's
-// that takes what is left. Each refusal must be an error that producers retry, and nothing that was refused may be in the
-// log. On the full disk everything must still be readable, offsets of a new group are committed, topics are created and
-// deleted, and the broker is restarted in one of several ways. Then space returns: by retention, the deletion of a topic,
-// DeleteRecords, or because the file is gone. Within a few seconds everything must be writable again, also topics that
-// were created while there was no space. Where only the file is gone, all that was produced must still be there.
+// Each round produces records until even the smallest is rejected. In some rounds an unrelated file takes the remaining
+// space. Every rejection must be retriable, and no rejected record may appear in the log. While the disk is full, all
+// records must be readable, a new group commits offsets, topics are created and deleted, and the broker is restarted in
+// one of several ways. Space is then freed by retention, topic deletion, DeleteRecords or removal of the unrelated
+// file. Within a few seconds every topic must be writable again, including those created on the full disk. If only the
+// unrelated file was removed, every produced record must still exist.
 //
-// All the while an idempotent producer writes and a group reads a topic of their own. At the end everything is read
-// back and judged by package history.
+// Throughout the run, an idempotent producer and a consumer group use a separate topic. At the end, package history
+// checks that topic's contents.
 package main

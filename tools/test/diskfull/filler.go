@@ -18,8 +18,8 @@ import (
 // produceTimeout bounds one produce request, the wait for its answer included.
 const produceTimeout = 10 * time.Second
 
-// filler produces to one topic request by request, each one batch without idempotence, so that each answer is about
-// exactly the records of its request.
+// filler produces to one topic, one non-idempotent batch per request, so that each response applies to exactly the
+// records of its request.
 type filler struct {
 	addr, topic string
 	partitions  int32
@@ -35,8 +35,8 @@ func newFiller(ctx context.Context, addr, topic string, partitions int32, config
 	return &filler{addr: addr, topic: topic, partitions: partitions, h: history.New()}, nil
 }
 
-// send produces one batch of records with values of the given size. refused is the answer if it was refused, which the
-// history then knows; err is about what cannot be judged.
+// send produces one batch with values of the given size and records the outcome in the history. refused is the broker's
+// error code, if any; err means that the outcome is unknown.
 func (f *filler) send(partition int32, records, size int) (refused *kerr.Error, err error) {
 	b := batch.NewBuilder()
 	stamps := make([]history.Stamp, records)
@@ -65,7 +65,7 @@ func (f *filler) send(partition int32, records, size int) (refused *kerr.Error, 
 	return nil, nil
 }
 
-// produce is one request and its answer.
+// produce sends one request and returns its response.
 func (f *filler) produce(partition int32, records []byte) (*kmsg.ProduceResponseTopicPartition, error) {
 	if f.conn == nil {
 		c, err := net.DialTimeout("tcp", f.addr, time.Second)
@@ -88,7 +88,7 @@ func (f *filler) produce(partition int32, records []byte) (*kmsg.ProduceResponse
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, fmt.Errorf("answer for %d topics", len(resp.Topics))
+		return nil, fmt.Errorf("response has %d topics, want one topic with one partition", len(resp.Topics))
 	}
 	return &resp.Topics[0].Partitions[0], nil
 }
@@ -115,7 +115,7 @@ func (f *filler) fill(ctx context.Context) (bytes int64, err error) {
 				}
 				if refused != nil {
 					if !refused.Retriable {
-						return bytes, fmt.Errorf("produce on a full disk is refused with %s, which is not retried", refused.Message)
+						return bytes, fmt.Errorf("produce on a full disk failed with non-retriable error %s", refused.Message)
 					}
 					break
 				}
@@ -150,7 +150,7 @@ func (f *filler) awaitWritable(ctx context.Context) error {
 	return nil
 }
 
-// check reads everything back and judges it. Nothing may have been deleted from the front.
+// check reads the whole topic and checks it against the history. The log start offsets must be 0.
 func (f *filler) check(ctx context.Context, found *rig.Findings) error {
 	return rig.WithAdmin(f.addr, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, f.topic)

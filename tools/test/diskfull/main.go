@@ -14,7 +14,7 @@ import (
 	"millrace/tools/test/rig"
 )
 
-// options is one run, as the flags gave it.
+// options holds the command-line flags.
 type options struct {
 	binary string
 	listen string
@@ -29,14 +29,14 @@ type options struct {
 func parseOptions(args []string) (*options, error) {
 	var o options
 	f := flag.NewFlagSet("diskfull", flag.ContinueOnError)
-	f.StringVar(&o.binary, "bin", "bin/millrace", "the broker's program")
+	f.StringVar(&o.binary, "bin", "bin/millrace", "path of the broker binary")
 	f.StringVar(&o.listen, "listen", "", "the broker's address (default: a free port on 127.0.0.1)")
-	f.StringVar(&o.http, "http", "", "its address for metrics and profiles (default: likewise)")
+	f.StringVar(&o.http, "http", "", "the broker's HTTP address (default: a free port on 127.0.0.1)")
 	f.Func("set", "broker setting KEY=VALUE; may be repeated", func(s string) error { o.sets = append(o.sets, s); return nil })
-	f.IntVar(&o.rounds, "rounds", 20, "how often to fill the disk; 20 is each way to free it with each way to restart")
-	f.StringVar(&o.disk, "disk", "", "empty folder of a small file system to fill, instead of a tmpfs of its own")
+	f.IntVar(&o.rounds, "rounds", 20, "number of times to fill the disk; 20 covers every combination of restart and way to free space")
+	f.StringVar(&o.disk, "disk", "", "empty directory on a small file system to fill instead of a private tmpfs")
 	f.IntVar(&o.mb, "mb", 64, "size of the disk, MiB")
-	f.Uint64Var(&o.seed, "seed", 0, "seed of the producer's moments (default: a random one, printed)")
+	f.Uint64Var(&o.seed, "seed", 0, "random seed for the producer (default: a random one, printed)")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func main() {
 	program.Main("diskfull", parseOptions, func(ctx context.Context, o *options) error { return run(ctx, o, os.Stdout) })
 }
 
-// run mounts the disk, does the rounds, and says what is wrong. The broker's output stays after a failure.
+// run mounts the disk, runs the rounds and returns all failures. The broker's output is kept after a failure.
 func run(ctx context.Context, o *options, out io.Writer) error {
 	dir, err := os.MkdirTemp("", "millrace-diskfull-")
 	if err != nil {

@@ -16,29 +16,29 @@ import (
 )
 
 const (
-	// keptTopic is what the idempotent producer writes to from the first round to the end.
+	// keptTopic is the topic that the idempotent producer writes to for the whole run.
 	keptTopic      = "kept"
 	keptPartitions = 2
 	keptGroup      = "kept-readers"
 
-	// fillerPartitions share the disk in each round. Segments are small, so that retention has some to delete, or each has one
-	// that takes all there is.
+	// fillerPartitions is the number of partitions that fill the disk in each round. They have either small segments,
+	// so that retention can delete some, or one segment larger than the disk.
 	fillerPartitions = 2
 	fillerSegment    = "4194304"
 	oneSegment       = "1073741824"
 
-	// writableWithin is how soon after space returned everything must be writable again.
+	// writableWithin is how soon every topic must be writable after space is freed.
 	writableWithin = 5 * time.Second
-	// worksWithin bounds what must work on the full disk.
+	// worksWithin bounds the operations that must succeed on a full disk.
 	worksWithin = 10 * time.Second
-	// settle bounds what is waited for after the last round.
+	// settle bounds each wait for the broker or the clients to catch up.
 	settle = time.Minute
 )
 
-// keptPace keeps the topic that is never deleted small beside the disk.
+// keptPace keeps keptTopic small relative to the disk.
 var keptPace = rig.Pace{Every: 20 * time.Millisecond, Burst: 8, ValueBytes: 300}
 
-// settings suit a small disk: what is deleted goes soon, and few partitions for offsets.
+// settings suit a small disk: a small slab budget and frequent retention checks.
 var settings = []string{
 	"log.slab.bytes=33554432",
 	"log.retention.check.interval.ms=1000",
@@ -58,13 +58,13 @@ type rounds struct {
 	consumer *rig.Consumer
 
 	filler *filler // of this round; nil once its topic is deleted
-	late   *filler // whose topic was created on the full disk
-	greedy *filler // whose topic was created when not a block was left, nil if that was refused
+	late   *filler // for the topic created on the full disk
+	greedy *filler // for the topic created with no free block; nil if creation failed
 	// oneSegment: partitions of this round's filler have one segment each
 	oneSegment bool
 
-	created   int              // topics created when not a block was left
-	commits   map[string]int64 // what groups committed on full disks
+	created   int              // topics created with no free block
+	commits   map[string]int64 // offsets committed on a full disk, by group
 	restarts  rig.Restarts
 	recovered rig.Restarts // times from the return of space until everything was writable
 	filled    int64
@@ -86,7 +86,7 @@ func newRounds(o *options, dir, disk string, out io.Writer) (*rounds, error) {
 	return r, err
 }
 
-// run does the rounds. The error is about what could not be done; what must not be is in found.
+// run runs the rounds. Violations are collected in found; an error means that a step failed.
 func (r *rounds) run(ctx context.Context) error {
 	defer r.broker.Kill()
 	if _, err := r.broker.StartServing(ctx, "", 0); err != nil {
@@ -105,7 +105,7 @@ func (r *rounds) run(ctx context.Context) error {
 			return r.broker.Explain(fmt.Errorf("round %d: %w", n+1, err))
 		}
 		if len(r.found.List()) > 0 {
-			return nil // what follows would only bury it
+			return nil // later violations would obscure the first
 		}
 	}
 	stop()
@@ -113,7 +113,7 @@ func (r *rounds) run(ctx context.Context) error {
 	return r.finish(ctx)
 }
 
-// round fills the disk, looks at what works on it, and frees it.
+// round fills the disk, checks the broker's behavior and frees space.
 func (r *rounds) round(ctx context.Context, n int) error {
 	free, restart := freeing[n%len(freeing)], restarting[n%len(restarting)]
 	others := n%len(freeing) == len(freeing)-1
@@ -127,7 +127,7 @@ func (r *rounds) round(ctx context.Context, n int) error {
 		return err
 	}
 	if others {
-		// Some records first: they have to be there afterwards.
+		// Write some records first; they must survive the round.
 		if _, err := r.filler.send(0, 64, 4096); err != nil {
 			return err
 		}
@@ -167,14 +167,14 @@ func (r *rounds) round(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	fmt.Fprintf(r.out, "round %d: %d KB produced until refused, %d KB free of it; %s; writable %v after %s\n",
+	fmt.Fprintf(r.out, "round %d: %d KB produced before rejection, %d KB left free; %s; writable %v after %s\n",
 		n+1, bytes>>10, left>>10, restart.name, took.Round(time.Millisecond), free.name)
 	return r.clear(ctx)
 }
 
-// onFullDisk does all that must work on a full disk.
+// onFullDisk runs the operations that must succeed on a full disk.
 func (r *rounds) onFullDisk(ctx context.Context, n int, when string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 3*worksWithin, errors.New("it takes too long on a full disk"))
+	ctx, cancel := context.WithTimeoutCause(ctx, 3*worksWithin, errors.New("timed out on the full disk"))
 	defer cancel()
 	group := fmt.Sprintf("group-%d-%s", n, when)
 	steps := []struct {
@@ -199,13 +199,13 @@ func (r *rounds) onFullDisk(ctx context.Context, n int, when string) error {
 	return nil
 }
 
-// refusesToFill produces batches that no longer fit; what a restart has cut from the ends of files may be filled.
+// refusesToFill produces until batches are rejected again. A restart may have freed some space by truncating files.
 func (r *rounds) refusesToFill(ctx context.Context) error {
 	_, err := r.filler.fill(ctx)
 	return err
 }
 
-// commit commits an offset for a group that nobody has heard of and reads it back.
+// commit commits an offset for a new group and reads it back.
 func (r *rounds) commit(ctx context.Context, group string, at int64) error {
 	return rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
 		err := eventually(ctx, func() error {
@@ -228,7 +228,7 @@ func (r *rounds) committed(ctx context.Context, adm *kadm.Client, group string) 
 			return err
 		}
 		if o, ok := offsets.Lookup(keptTopic, 0); !ok || o.At != r.commits[group] {
-			return fmt.Errorf("group %q: committed offset is %d, confirmed was %d", group, o.At, r.commits[group])
+			return fmt.Errorf("group %q: committed offset is %d, but %d was confirmed", group, o.At, r.commits[group])
 		}
 		return nil
 	})
@@ -246,8 +246,8 @@ func (r *rounds) deleteLate(ctx context.Context) error {
 	return deleteTopic(ctx, r.o.listen, topic)
 }
 
-// withoutABlock creates a topic while the other file takes every block, the reserve's too, as soon as it is free. That
-// may be refused; if it is not, the topic is there when space returns.
+// withoutABlock creates a topic while the ballast file takes every free block, including the broker's released reserve.
+// Creation may fail; if it succeeds, the topic must be usable once space is freed.
 func (r *rounds) withoutABlock(ctx context.Context, n int) error {
 	for range 3 {
 		if err := r.ballast.topUp(); err != nil {
@@ -265,13 +265,13 @@ func (r *rounds) withoutABlock(ctx context.Context, n int) error {
 	return r.ballast.topUp()
 }
 
-// free lets space return and waits until everything is writable.
+// free frees space and waits until everything is writable.
 func (r *rounds) free(ctx context.Context, how way) (time.Duration, error) {
 	if err := how.do(r, ctx); err != nil {
 		return 0, err
 	}
 	begin := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, writableWithin, fmt.Errorf("not writable %v after space returned", writableWithin))
+	ctx, cancel := context.WithTimeoutCause(ctx, writableWithin, fmt.Errorf("not writable %v after space was freed", writableWithin))
 	defer cancel()
 	for _, f := range []*filler{r.filler, r.late, r.greedy} {
 		if f == nil {
@@ -281,7 +281,7 @@ func (r *rounds) free(ctx context.Context, how way) (time.Duration, error) {
 			return 0, errors.Join(err, context.Cause(ctx))
 		}
 	}
-	if err := r.keptGoesOn(ctx); err != nil {
+	if err := r.awaitProducerProgress(ctx); err != nil {
 		return 0, err
 	}
 	took := time.Since(begin)
@@ -289,8 +289,8 @@ func (r *rounds) free(ctx context.Context, how way) (time.Duration, error) {
 	return took, nil
 }
 
-// keptGoesOn waits until the idempotent producer has got on.
-func (r *rounds) keptGoesOn(ctx context.Context) error {
+// awaitProducerProgress waits until the idempotent producer has had another record acknowledged.
+func (r *rounds) awaitProducerProgress(ctx context.Context) error {
 	_, before, _ := r.history.Counts()
 	for {
 		if err := r.producer.Failure(); err != nil {
@@ -301,13 +301,13 @@ func (r *rounds) keptGoesOn(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the idempotent producer does not get on: %w", context.Cause(ctx))
+			return fmt.Errorf("the idempotent producer made no progress: %w", context.Cause(ctx))
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }
 
-// clear deletes the round's topics and judges what is left of them first.
+// clear checks the round's topics and then deletes them.
 func (r *rounds) clear(ctx context.Context) error {
 	for _, f := range []*filler{r.late, r.greedy} {
 		if f == nil {
@@ -379,10 +379,10 @@ func (r *rounds) finish(ctx context.Context) error {
 // report prints what was done.
 func (r *rounds) report() {
 	sent, acked, _ := r.history.Counts()
-	fmt.Fprintf(r.out, "%d rounds, %d MB produced to full disks, %d commits on full disks, %d topics created without a block left; idempotent producer: %d records sent, %d acknowledged, %d consumed\n",
+	fmt.Fprintf(r.out, "%d rounds, %d MB produced to full disks, %d commits on full disks, %d topics created with no free block; idempotent producer: %d records sent, %d acknowledged, %d consumed\n",
 		r.o.rounds, r.filled>>20, len(r.commits), r.created, sent, acked, r.consumer.Records())
-	fmt.Fprintf(r.out, "writable after space returned: median %v, max %v; restart to serving: median %v, max %v\n",
+	fmt.Fprintf(r.out, "writable after space was freed: median %v, max %v; restart to serving: median %v, max %v\n",
 		r.recovered.Median().Round(time.Millisecond), r.recovered.Max().Round(time.Millisecond),
 		r.restarts.Median().Round(time.Millisecond), r.restarts.Max().Round(time.Millisecond))
-	fmt.Fprintln(r.out, "nothing acknowledged lost, nothing refused written, order kept, committed offsets kept")
+	fmt.Fprintln(r.out, "ok: no lost or reordered records, no rejected records in the log, no lost commits")
 }

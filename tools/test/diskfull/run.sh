@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Fills a disk of 64 MB under bin/millrace (built if missing) ROUNDS times and checks what
-# works on it and what is left. More flags: see --help.
+# Fills a disk of 64 MB under bin/millrace (built if missing) ROUNDS times and checks that
+# the broker keeps working and loses no data. See --help for flags.
 #   tools/test/diskfull/run.sh [ROUNDS] [FLAGS...]
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)

@@ -11,13 +11,13 @@ import (
 	"millrace/tools/test/rig"
 )
 
-// way is one of several ways to do a thing, with its name.
+// way is a named variant of a step in a round.
 type way struct {
 	name string
 	do   func(*rounds, context.Context) error
 }
 
-// freeing are the ways in which space returns. The last one's disk is filled by somebody else.
+// freeing lists the ways to free space. For the last one, the ballast file fills the disk.
 var freeing = []way{
 	{"retention", (*rounds).freeByRetention},
 	{"deletion of the topic", (*rounds).freeByDeletion},
@@ -25,8 +25,8 @@ var freeing = []way{
 	{"removal of the other file", func(r *rounds, _ context.Context) error { return r.ballast.remove() }},
 }
 
-// restarting are the ways in which the broker is restarted on the full disk. Their number has no factor in common with
-// that of freeing, so that as many rounds as their product have each with each.
+// restarting lists the ways to restart the broker on the full disk. Its length is coprime with that of freeing, so
+// len(freeing)*len(restarting) rounds cover every combination.
 var restarting = []way{
 	{"no restart", func(*rounds, context.Context) error { return nil }},
 	{"kill -9", (*rounds).kill},
@@ -70,7 +70,8 @@ func (r *rounds) serveAgain(ctx context.Context) error {
 	return nil
 }
 
-// freeByRetention goes by size or, since that leaves the last segment alone, by time.
+// freeByRetention lowers retention.bytes, or retention.ms for single-segment partitions, because size-based retention
+// keeps the last segment.
 func (r *rounds) freeByRetention(ctx context.Context) error {
 	limit := kadm.AlterConfig{Name: "retention.bytes", Value: kadm.StringPtr("1048576")}
 	if r.oneSegment {
@@ -115,7 +116,7 @@ func wrap(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// eventually does f again until it succeeds or ctx ends. What clients see on the way are errors that they retry.
+// eventually retries f until it succeeds or ctx ends, as a client would.
 func eventually(ctx context.Context, f func() error) error {
 	for {
 		err := f()

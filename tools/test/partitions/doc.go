@@ -1,4 +1,4 @@
-// Command partitions measures what very many partitions cost one broker: it creates them, writes some, restarts it
-// cleanly and after kill -9, and holds times, memory, descriptors and maps against the targets. Then the same with a log dir
-// in which every partition was written.
+// Command partitions measures the cost of a large number of partitions on one broker. It creates the partitions, writes
+// to some, and restarts the broker cleanly and after kill -9. It compares times, memory and open files with their
+// targets. A second scenario does the same with a log dir in which every partition has data.
 package main

@@ -17,9 +17,9 @@ import (
 type options struct {
 	binary, dir           string
 	port                  int
-	topics, per           int // partitions of the first case
-	write                 int // of them are written
-	all                   int // partitions of the second case
+	topics, per           int // partitions of the first scenario
+	write                 int // number of those partitions to write to
+	all                   int // partitions of the second scenario
 	strict, keep          bool
 	cleanLimit, killLimit time.Duration
 	allLimit              time.Duration
@@ -33,18 +33,18 @@ func main() {
 func parseOptions(args []string) (*options, error) {
 	var o options
 	f := flag.NewFlagSet("partitions", flag.ContinueOnError)
-	f.StringVar(&o.binary, "binary", "bin/millrace", "the broker")
-	f.StringVar(&o.dir, "dir", ".cache/partitions", "where the log dirs are made and removed")
-	f.IntVar(&o.port, "port", 21650, "of the broker; the next one is for HTTP")
-	f.IntVar(&o.topics, "topics", 1000, "topics of the first case")
-	f.IntVar(&o.per, "per-topic", 100, "partitions of each")
-	f.IntVar(&o.write, "write", 1000, "partitions that are written, one or more of each topic")
-	f.IntVar(&o.all, "all", 4096, "topics of one partition of the second case, all written")
-	f.DurationVar(&o.cleanLimit, "clean-limit", 20*time.Second, "target of a clean start")
-	f.DurationVar(&o.killLimit, "kill-limit", 60*time.Second, "target of a start after kill -9")
-	f.DurationVar(&o.allLimit, "all-limit", time.Second, "target of a clean start of the second case")
-	f.DurationVar(&o.createLimit, "create-limit", time.Minute, "target of creating all partitions")
-	f.BoolVar(&o.strict, "strict", false, "a missed target is an error")
+	f.StringVar(&o.binary, "binary", "bin/millrace", "path of the broker binary")
+	f.StringVar(&o.dir, "dir", ".cache/partitions", "parent directory of the temporary log dirs")
+	f.IntVar(&o.port, "port", 21650, "broker port; HTTP uses the next port")
+	f.IntVar(&o.topics, "topics", 1000, "number of topics in the first scenario")
+	f.IntVar(&o.per, "per-topic", 100, "partitions per topic in the first scenario")
+	f.IntVar(&o.write, "write", 1000, "number of partitions to write to, at least one per topic")
+	f.IntVar(&o.all, "all", 4096, "number of single-partition topics in the second scenario, all written to")
+	f.DurationVar(&o.cleanLimit, "clean-limit", 20*time.Second, "target time for a clean start")
+	f.DurationVar(&o.killLimit, "kill-limit", 60*time.Second, "target time for a start after kill -9")
+	f.DurationVar(&o.allLimit, "all-limit", time.Second, "target time for a clean start in the second scenario")
+	f.DurationVar(&o.createLimit, "create-limit", time.Minute, "target time for creating all partitions")
+	f.BoolVar(&o.strict, "strict", false, "fail if a target is missed")
 	f.BoolVar(&o.keep, "keep", false, "keep the data")
 	return &o, f.Parse(args)
 }
@@ -84,7 +84,7 @@ func (o *options) close(n *node) error {
 	return err
 }
 
-// idle is the first case: very many partitions, some of them written.
+// idle is the first scenario: very many partitions, some of them written.
 func (o *options) idle(ctx context.Context, r *report) (err error) {
 	n, err := o.broker("idle")
 	if err != nil {
@@ -106,13 +106,13 @@ func (o *options) idle(ctx context.Context, r *report) (err error) {
 		if err != nil {
 			return n.Explain(err)
 		}
-		r.duration("write a batch to each, one after the other", took, 0)
+		r.duration("write one batch to each partition, sequentially", took, 0)
 		return nil
 	}
 	if err := write(0); err != nil {
 		return err
 	}
-	if err := n.resources(r, "when written"); err != nil {
+	if err := n.resources(r, "after writing"); err != nil {
 		return err
 	}
 	begin := time.Now()
@@ -124,14 +124,14 @@ func (o *options) idle(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	r.duration("clean start to serving", took, o.cleanLimit)
-	if err := n.resources(r, "after it"); err != nil {
+	if err := n.resources(r, "after the restart"); err != nil {
 		return err
 	}
 	if took, worst, err := n.metadata(o.topics * o.per); err != nil {
 		return n.Explain(err)
 	} else {
 		r.duration("metadata of all topics", took, 0)
-		r.duration("longest wait of another connection meanwhile", worst, 0)
+		r.duration("max latency on other connections meanwhile", worst, 0)
 	}
 	if err := write(1); err != nil {
 		return err
@@ -143,13 +143,13 @@ func (o *options) idle(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	r.duration("start after kill -9 to serving", took, o.killLimit)
-	if err := n.resources(r, "after it"); err != nil {
+	if err := n.resources(r, "after the restart"); err != nil {
 		return err
 	}
 	return write(2)
 }
 
-// written is the second case: every partition was written.
+// written is the second scenario: every partition was written.
 func (o *options) written(ctx context.Context, r *report) (err error) {
 	n, err := o.broker("written")
 	if err != nil {
@@ -166,7 +166,7 @@ func (o *options) written(ctx context.Context, r *report) (err error) {
 	if _, err := n.write(o.all, 1, 0); err != nil {
 		return n.Explain(err)
 	}
-	if err := n.resources(r, "when written"); err != nil {
+	if err := n.resources(r, "after writing"); err != nil {
 		return err
 	}
 	begin := time.Now()
@@ -179,7 +179,7 @@ func (o *options) written(ctx context.Context, r *report) (err error) {
 		return err
 	}
 	r.duration("clean start to serving", took, o.allLimit)
-	if err := n.resources(r, "after it"); err != nil {
+	if err := n.resources(r, "after the restart"); err != nil {
 		return err
 	}
 	if _, err := n.write(o.all, 1, 1); err != nil {

@@ -20,7 +20,7 @@ func askMetadata(c net.Conn, req *kmsg.MetadataRequest) (partitions int, err err
 	}
 	n := int64(binary.BigEndian.Uint32(head[:])) - 4
 	if n < 0 || n > 1<<30 {
-		return 0, fmt.Errorf("response of %d bytes", n)
+		return 0, fmt.Errorf("invalid response size %d", n)
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(c, body); err != nil {

@@ -37,7 +37,7 @@ func (n *node) dial() (net.Conn, error) {
 // partitionsPerRequest is Kafka's limit for one request.
 const partitionsPerRequest = 10_000
 
-// create makes topics, as many in one request as it takes.
+// create creates the topics, with as many in each request as the limit allows.
 func (n *node) create(topics, partitions int) (time.Duration, error) {
 	c, err := n.dial()
 	if err != nil {
@@ -68,11 +68,11 @@ func (n *node) create(topics, partitions int) (time.Duration, error) {
 	return time.Since(begin), nil
 }
 
-// topicsPerProduce is how many topics one produce request is for.
+// topicsPerProduce is the number of topics in one Produce request.
 const topicsPerProduce = 64
 
-// write appends a batch of one record to the first partitions of each topic. round is how many are there already: the
-// offset each must get.
+// write appends one record to the first partitions of each topic. round is the number of earlier writes, and so the
+// offset that each record must get.
 func (n *node) write(topics, partitions int, round int64) (time.Duration, error) {
 	c, err := n.dial()
 	if err != nil {
@@ -108,7 +108,7 @@ func (n *node) write(topics, partitions int, round int64) (time.Duration, error)
 					return 0, fmt.Errorf("produce to %s-%d: %w", t.Topic, p.Partition, err)
 				}
 				if p.BaseOffset != round {
-					return 0, fmt.Errorf("a record of %s-%d got offset %d, it is number %d there", t.Topic, p.Partition, p.BaseOffset, round)
+					return 0, fmt.Errorf("a record of %s-%d got offset %d, want %d", t.Topic, p.Partition, p.BaseOffset, round)
 				}
 			}
 		}
@@ -116,8 +116,8 @@ func (n *node) write(topics, partitions int, round int64) (time.Duration, error)
 	return time.Since(begin), nil
 }
 
-// metadata asks for all topics, and meanwhile, on other connections that a loop serves, for ApiVersions. It returns how long
-// that took and the longest of the others.
+// metadata requests metadata for all topics while other connections send ApiVersions. It returns the latency of the
+// Metadata request and the highest ApiVersions latency.
 func (n *node) metadata(partitions int) (took, worst time.Duration, err error) {
 	c, err := n.dial()
 	if err != nil {
@@ -135,7 +135,7 @@ func (n *node) metadata(partitions int) (took, worst time.Duration, err error) {
 	close(done)
 	worst = <-waits
 	if err == nil && got < partitions {
-		err = fmt.Errorf("metadata of %d partitions, there are %d", got, partitions)
+		err = fmt.Errorf("metadata lists %d partitions, want %d", got, partitions)
 	}
 	return took, worst, err
 }
@@ -165,7 +165,7 @@ func (n *node) longestWait(done <-chan struct{}) (worst time.Duration) {
 	}
 }
 
-// resources reports what the process holds.
+// resources reports the process's resident memory, open files and memory maps.
 func (n *node) resources(r *report, when string) error {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Targets of what an idle partition may cost, for all of them together.
+// Resource targets for the whole broker.
 const (
 	rssLimit   = 2000 // MB
 	filesLimit = 20_000
@@ -25,7 +25,7 @@ func (r *report) row(what, value, target string, missed bool) {
 	fmt.Printf("  %-48s %12s  %s\n", what, value, target)
 }
 
-// duration reports a time; a target of 0 is none.
+// duration reports a time; 0 means no target.
 func (r *report) duration(what string, took, target time.Duration) {
 	text := ""
 	if target > 0 {
@@ -34,7 +34,7 @@ func (r *report) duration(what string, took, target time.Duration) {
 	r.row(what, took.Round(time.Millisecond).String(), text, target > 0 && took > target)
 }
 
-// number reports a number; a target of 0 is none.
+// number reports a number; 0 means no target.
 func (r *report) number(what string, n, target int, unit string) {
 	text := ""
 	if target > 0 {

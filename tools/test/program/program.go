@@ -1,5 +1,5 @@
-// Package program is how the programs begin and end that load, break or measure brokers. Their main functions call it, and
-// nobody else.
+// Package program provides the common entry point of the test and benchmark commands. Only their main functions call
+// it.
 package program
 
 import (
@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// Main parses the command line and runs, until an interrupt or SIGTERM cancels the context. An error is printed behind name
-// and ends the process with 1, a call for help with 2.
+// Main parses the command line and calls run with a context that SIGINT or SIGTERM cancels. On error it prints name and
+// the error and exits with status 1. On --help it exits with status 2.
 func Main[O any](name string, parse func(args []string) (O, error), run func(ctx context.Context, o O) error) {
 	o, err := parse(os.Args[1:])
 	if errors.Is(err, flag.ErrHelp) {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// CreateTopic makes a topic of one replica.
+// CreateTopic creates a topic with one replica.
 func CreateTopic(ctx context.Context, addr, topic string, partitions int, config map[string]*string) error {
 	return WithAdmin(addr, func(adm *kadm.Client) error {
 		res, err := adm.CreateTopic(ctx, int32(partitions), 1, config, topic)
@@ -20,7 +20,7 @@ func CreateTopic(ctx context.Context, addr, topic string, partitions int, config
 	})
 }
 
-// WithAdmin runs f with a new admin client, which has no memory of an earlier broker.
+// WithAdmin runs f with a new admin client, so that no state is cached from an earlier broker process.
 func WithAdmin(addr string, f func(*kadm.Client) error) error {
 	cl, err := kgo.NewClient(ClientOptions(addr)...)
 	if err != nil {

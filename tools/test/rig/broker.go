@@ -14,20 +14,20 @@ import (
 // startLimit is how long a restart may take before it counts as failed.
 const startLimit = time.Minute
 
-// Broker is the process under test. Its methods are for one goroutine; Addr and HTTP may be read by any.
+// Broker is the process under test. Call its methods from one goroutine; any goroutine may read Addr and HTTP.
 type Broker struct {
 	Addr string // HOST:PORT of the listener
-	HTTP string // HOST:PORT of metrics and profiles; empty: there is none
-	Log  string // the file that takes the process's output
+	HTTP string // HOST:PORT of metrics and profiles; empty if disabled
+	Log  string // file that receives the process's output
 
 	command []string
 	cmd     *exec.Cmd
-	// ended is closed when the process is gone; then result is what Wait said.
+	// ended is closed when the process has exited; result then holds the error from Wait.
 	ended  chan struct{}
 	result error
 }
 
-// NewBroker prepares a broker of the program binary with the given data dir and output; sets are KEY=VALUE.
+// NewBroker prepares a Millrace process with the given data dir and output file. sets are KEY=VALUE settings.
 func NewBroker(binary, data, log, addr, http string, sets []string) *Broker {
 	command := []string{binary, "serve", "--data-dir", data, "--listen", addr, "--http", http}
 	for _, s := range sets {
@@ -36,12 +36,12 @@ func NewBroker(binary, data, log, addr, http string, sets []string) *Broker {
 	return &Broker{Addr: addr, HTTP: http, Log: log, command: command}
 }
 
-// NewCommand prepares another broker that speaks Kafka's protocol, by its command line, split at spaces.
+// NewCommand prepares any Kafka-compatible broker from its command line, which is split at spaces.
 func NewCommand(command, log, addr string) *Broker {
 	return &Broker{Addr: addr, Log: log, command: strings.Fields(command)}
 }
 
-// Start runs the process; it does not wait until it serves.
+// Start starts the process without waiting for it to serve requests.
 func (b *Broker) Start() error {
 	out, err := os.OpenFile(b.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -64,8 +64,8 @@ func (b *Broker) Start() error {
 	return nil
 }
 
-// StartServing runs the process and returns how long it took until it served: until it answers the end offset of every
-// partition of the topic, or, for an empty topic, ApiVersions.
+// StartServing starts the process and returns the time until it answered ListOffsets for every partition of the topic.
+// If topic is "", it waits for an ApiVersions response instead.
 func (b *Broker) StartServing(ctx context.Context, topic string, partitions int) (time.Duration, error) {
 	begin := time.Now()
 	if err := b.Start(); err != nil {
@@ -79,11 +79,11 @@ func (b *Broker) StartServing(ctx context.Context, topic string, partitions int)
 	case err := <-served:
 		return time.Since(begin), b.Explain(err)
 	case <-b.ended:
-		return 0, b.Explain(fmt.Errorf("broker ended while starting: %v", b.result))
+		return 0, b.Explain(fmt.Errorf("broker exited during startup: %v", b.result))
 	}
 }
 
-// StayAlive waits for d and fails if the broker ends by itself in that time.
+// StayAlive waits for d and fails if the broker exits in that time.
 func (b *Broker) StayAlive(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
@@ -91,11 +91,11 @@ func (b *Broker) StayAlive(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	case <-b.ended:
-		return b.Explain(fmt.Errorf("broker ended by itself: %v", b.result))
+		return b.Explain(fmt.Errorf("broker exited unexpectedly: %v", b.result))
 	}
 }
 
-// Kill ends the process with SIGKILL and returns when it is gone.
+// Kill sends SIGKILL and waits for the process to exit.
 func (b *Broker) Kill() error {
 	if b.cmd == nil {
 		return nil
@@ -108,8 +108,7 @@ func (b *Broker) Kill() error {
 	return nil
 }
 
-// Stop ends the process with SIGTERM, which is a clean shutdown, and returns when it is gone: an error if it did not
-// end well.
+// Stop sends SIGTERM and waits for the process to exit. It returns an error unless the shutdown was clean.
 func (b *Broker) Stop(ctx context.Context) error {
 	if b.cmd == nil {
 		return nil
@@ -129,10 +128,10 @@ func (b *Broker) Stop(ctx context.Context) error {
 	}
 }
 
-// Ended is closed when the process that runs now is gone.
+// Ended returns a channel that is closed when the current process has exited.
 func (b *Broker) Ended() <-chan struct{} { return b.ended }
 
-// PID is the process's id, 0 while there is none.
+// PID returns the process ID, or 0 if no process is running.
 func (b *Broker) PID() int {
 	if b.cmd == nil {
 		return 0

@@ -1,9 +1,9 @@
-// Package rig is what the programs share that put a real broker under load, hurt it, and check what is left: the
-// broker as a process (Broker), the clients (Producer, Consumer), reading everything back (ReadBack), and package
-// history, which judges it.
+// Package rig is the harness shared by the programs that test a real broker under load and faults. It provides the
+// broker process (Broker), clients (Producer, Consumer) and a reader for whole partitions (ReadBack). Package history
+// checks the results.
 //
-// Producer and Consumer note in the history what they were told, never what they hope: an outcome that is in doubt stays
-// unknown. They are made to come back within milliseconds of a broker that was killed, and never give up by themselves.
+// Producer and Consumer record only outcomes that the broker confirmed; any other outcome stays unknown. They reconnect
+// within milliseconds of a restart and retry indefinitely.
 //
-// A Broker belongs to one goroutine. Producers, consumers, findings and the history may be used from any.
+// A Broker must be used from one goroutine. Producers, consumers, findings and the history are safe for concurrent use.
 package rig

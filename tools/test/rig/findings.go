@@ -14,24 +14,24 @@ type Findings struct {
 	all []history.Violation
 }
 
-// Add notes violations.
+// Add records violations.
 func (f *Findings) Add(vs ...history.Violation) {
 	f.mu.Lock()
 	f.all = append(f.all, vs...)
 	f.mu.Unlock()
 }
 
-// List is what was noted so far.
+// List returns the violations recorded so far.
 func (f *Findings) List() []history.Violation {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.all)
 }
 
-// Restarts are the times from the start of the process until it served.
+// Restarts holds the time from process start to first response, for each restart.
 type Restarts []time.Duration
 
-// Median is the middle one, 0 if there are none.
+// Median returns the median duration, or 0 if there are none.
 func (r Restarts) Median() time.Duration {
 	if len(r) == 0 {
 		return 0
@@ -40,7 +40,7 @@ func (r Restarts) Median() time.Duration {
 	return s[len(s)/2]
 }
 
-// Max is the longest, 0 if there are none.
+// Max returns the longest duration, or 0 if there are none.
 func (r Restarts) Max() time.Duration {
 	if len(r) == 0 {
 		return 0

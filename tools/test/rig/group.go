@@ -18,11 +18,11 @@ import (
 	"millrace/tools/test/rig/history"
 )
 
-// commitTimeout bounds one commit, so that one into a dead broker ends as unknown soon.
+// commitTimeout bounds one commit, so that a commit sent to a dead broker fails quickly.
 const commitTimeout = 5 * time.Second
 
-// Consumer is the one member of a group on one topic, which is not compacted. It commits what it has read, and
-// notes in the history what it was given.
+// Consumer is the only member of a group that reads one non-compacted topic. It commits the offsets it has read and
+// adds the records it receives to the history.
 type Consumer struct {
 	topic, group string
 	cl           *kgo.Client
@@ -32,7 +32,7 @@ type Consumer struct {
 	records      atomic.Int64
 }
 
-// NewConsumer makes the member for a topic whose records h knows; what it sees that must not be goes to found.
+// NewConsumer returns a consumer for a topic whose records are tracked in h. It reports violations to found.
 func NewConsumer(addr, topic, group string, h *history.History, found *Findings) (*Consumer, error) {
 	commits := history.NewCommits()
 	lose := func(_ context.Context, _ *kgo.Client, lost map[string][]int32) {
@@ -48,7 +48,7 @@ func NewConsumer(addr, topic, group string, h *history.History, found *Findings)
 		kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.OnPartitionsLost(lose),
 		kgo.OnPartitionsRevoked(lose),
-		kgo.BlockRebalanceOnPoll(), // no loss between a poll and the judgement of what it gave
+		kgo.BlockRebalanceOnPoll(), // keep the partitions until the polled records are checked
 	)...)
 	if err != nil {
 		return nil, err
@@ -56,16 +56,16 @@ func NewConsumer(addr, topic, group string, h *history.History, found *Findings)
 	return &Consumer{topic: topic, group: group, cl: cl, commits: commits, h: h, found: found}, nil
 }
 
-// Run reads and commits until ctx ends. Reading does not wait for commits: a commit becomes durable after what was
-// fetched before it, so that a record shown too early would always be durable by the next poll, and nobody would notice.
+// Run reads and commits until ctx ends. Polling does not wait for commits. A commit becomes durable after the records
+// fetched before it, so waiting would hide a broker that serves records before they are durable.
 func (c *Consumer) Run(ctx context.Context) {
-	due := make(chan map[int32]kgo.EpochOffset, 1) // what to commit next
+	due := make(chan map[int32]kgo.EpochOffset, 1) // offsets to commit next
 	var committing sync.WaitGroup
 	defer committing.Wait()
 	defer close(due)
 	committing.Go(func() {
 		for ends := range due {
-			// The client gives a commit up when the broker is gone, and there may be nothing more to read.
+			// Retry here: the client abandons a commit when the broker is down, and no later poll may trigger another.
 			for !c.commit(ctx, ends) && ctx.Err() == nil {
 				select {
 				case later := <-due:
@@ -94,7 +94,7 @@ func (c *Consumer) Run(ctx context.Context) {
 			continue
 		}
 		select {
-		case earlier := <-due: // not begun yet: one commit for both
+		case earlier := <-due: // not sent yet: merge the two commits
 			maps.Copy(earlier, ends)
 			ends = earlier
 		default:
@@ -103,7 +103,7 @@ func (c *Consumer) Run(ctx context.Context) {
 	}
 }
 
-// noteLosses notes what the client itself has found out: that the log ends before what it has read.
+// noteLosses reports data loss detected by the client: the log ends before an offset that was already consumed.
 func (c *Consumer) noteLosses(fetches kgo.Fetches) {
 	fetches.EachError(func(_ string, partition int32, err error) {
 		var loss *kgo.ErrDataLoss
@@ -113,7 +113,7 @@ func (c *Consumer) noteLosses(fetches kgo.Fetches) {
 	})
 }
 
-// values are the records as the history wants them.
+// values converts client records to history records.
 func values(records []*kgo.Record) iter.Seq[history.Record] {
 	return func(yield func(history.Record) bool) {
 		for _, r := range records {
@@ -124,17 +124,17 @@ func values(records []*kgo.Record) iter.Seq[history.Record] {
 	}
 }
 
-// Records is the number of records read.
+// Records returns the number of records read.
 func (c *Consumer) Records() int64 { return c.records.Load() }
 
-// AwaitReading returns when the group has read something; an error if that takes longer than d.
+// AwaitReading waits until the group has read a record. It returns an error after d.
 func (c *Consumer) AwaitReading(ctx context.Context, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	for c.Records() == 0 {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("group %s reads nothing: %w", c.group, context.Cause(ctx))
+			return fmt.Errorf("group %s has read no records: %w", c.group, context.Cause(ctx))
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -144,7 +144,7 @@ func (c *Consumer) AwaitReading(ctx context.Context, d time.Duration) error {
 // Close leaves the group.
 func (c *Consumer) Close() { c.cl.CloseAllowingRebalance() }
 
-// commit asks for one commit and notes what was confirmed of it; all says that it was everything.
+// commit sends one commit, records the confirmed offsets and reports whether every partition was confirmed.
 func (c *Consumer) commit(ctx context.Context, ends map[int32]kgo.EpochOffset) (all bool) {
 	confirmed := 0
 	for partition, end := range ends {
@@ -169,7 +169,7 @@ func (c *Consumer) commit(ctx context.Context, ends map[int32]kgo.EpochOffset) (
 	return confirmed == len(ends)
 }
 
-// Observe asks the broker for the group's committed offsets and judges them, and where the group has jumped forward.
+// Observe fetches and checks the group's committed offsets. It also checks the offsets that the group has skipped.
 func (c *Consumer) Observe(ctx context.Context, adm *kadm.Client, partitions int) (map[int32]int64, error) {
 	confirmed := make([]int64, partitions)
 	for p := range confirmed {
@@ -191,7 +191,7 @@ func (c *Consumer) Observe(ctx context.Context, adm *kadm.Client, partitions int
 		out[int32(p)] = got
 		c.found.Add(c.commits.Observe(int32(p), at, got)...)
 	}
-	return out, c.judgeJumps(ctx, adm) // last, so that it has all that was committed
+	return out, c.judgeJumps(ctx, adm) // last, to cover every committed offset
 }
 
 func (c *Consumer) judgeJumps(ctx context.Context, adm *kadm.Client) error {
@@ -207,8 +207,8 @@ func (c *Consumer) judgeJumps(ctx context.Context, adm *kadm.Client) error {
 	return nil
 }
 
-// fetchOffsets asks until there is an answer: after a restart the coordinator has to read what was committed, which takes
-// the longer the more that is.
+// fetchOffsets retries until the coordinator answers. After a restart the coordinator first loads the committed
+// offsets, which takes time proportional to their number.
 func fetchOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm.OffsetResponses, error) {
 	for {
 		offsets, err := adm.FetchOffsets(ctx, group)
@@ -223,8 +223,8 @@ func fetchOffsets(ctx context.Context, adm *kadm.Client, group string) (kadm.Off
 	}
 }
 
-// CatchUp waits until the group has committed the end of every partition: after the last
-// crash it must be able to go on.
+// CatchUp waits until the group has committed the end offset of every partition, which shows that the group still makes
+// progress after the last crash.
 func (c *Consumer) CatchUp(ctx context.Context, adm *kadm.Client, ends map[int32]int64) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -244,7 +244,7 @@ func (c *Consumer) CatchUp(ctx context.Context, adm *kadm.Client, ends map[int32
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the group does not reach the end of the log: committed %v of %v", at, ends)
+			return fmt.Errorf("the group did not reach the end of the log: committed %v of %v", at, ends)
 		case <-tick.C:
 		}
 	}

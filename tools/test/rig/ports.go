@@ -6,16 +6,15 @@ import (
 	"net"
 )
 
-// Ports are taken from below the range that the kernel gives to outgoing connections:
-// clients dial a dead broker all the time, and one that is given the very port it dials
-// connects to itself and keeps the broker from listening.
+// Ports are chosen below the kernel's ephemeral range. Clients keep dialing a dead broker, and a client that is
+// assigned the port it dials connects to itself and prevents the broker from listening.
 const (
 	firstPort = 15000
 	lastPort  = 30000
 )
 
-// FindPorts fills in a free port on 127.0.0.1 where the address is empty. They could be taken between here and the
-// broker's start; then the broker says so and the run fails.
+// FindPorts sets each empty address to a free port on 127.0.0.1. If another process takes the port before the broker
+// starts, the broker reports the conflict and the run fails.
 func FindPorts(addrs ...*string) error {
 	for _, addr := range addrs {
 		for tries := 0; *addr == ""; tries++ {

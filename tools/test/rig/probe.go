@@ -12,12 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// probeEvery is how often a starting broker is asked whether it serves. Clients with
-// their back-off would only find out tenths of a second later.
+// probeEvery is how often a starting broker is polled. A regular client's backoff would add tenths of a second to the
+// measured startup time.
 const probeEvery = 2 * time.Millisecond
 
-// awaitServing returns when the broker answers the end offset of every partition of the
-// topic, or, for an empty topic, ApiVersions.
+// awaitServing waits until the broker answers ListOffsets for every partition of the topic, or ApiVersions if topic is
+// "".
 func awaitServing(ctx context.Context, addr, topic string, partitions int) error {
 	tick := time.NewTicker(probeEvery)
 	defer tick.Stop()
@@ -34,7 +34,7 @@ func awaitServing(ctx context.Context, addr, topic string, partitions int) error
 	}
 }
 
-// serves asks once.
+// serves makes one attempt.
 func serves(addr, topic string, partitions int) error {
 	c, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
@@ -75,7 +75,7 @@ func serves(addr, topic string, partitions int) error {
 	return nil
 }
 
-// RoundTrip sends a request of a version with the plain (not flexible) response header and reads its response.
+// RoundTrip sends a request and reads its response. The request version must use the non-flexible response header.
 func RoundTrip(c net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("crash")).AppendRequest(nil, req, 1)
 	if _, err := c.Write(frame); err != nil {
@@ -87,7 +87,7 @@ func RoundTrip(c net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	}
 	n := int(binary.BigEndian.Uint32(head[:])) - 4
 	if n < 0 || n > 1<<20 {
-		return fmt.Errorf("response of %d bytes", n)
+		return fmt.Errorf("invalid response size %d", n)
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(c, body); err != nil {

@@ -12,31 +12,30 @@ import (
 	"millrace/tools/test/rig/history"
 )
 
-// Pace is how fast a producer writes: a burst of up to Burst records each Every, with values of up to ValueBytes.
+// Pace sets a producer's rate: up to Burst records per interval Every, with values of up to ValueBytes.
 type Pace struct {
 	Every      time.Duration
 	Burst      int
 	ValueBytes int
 }
 
-// DefaultPace keeps a log small enough to read back, and has kills meet batches of every size.
+// DefaultPace keeps the log small enough to read back, while varying the size of the batches that a kill interrupts.
 var DefaultPace = Pace{Every: 10 * time.Millisecond, Burst: 40, ValueBytes: 4096}
 
-// ClientOptions are what every client of a run is made with: it comes back within
-// milliseconds of the broker.
+// ClientOptions returns the options for every client of a run. They make it reconnect within milliseconds of a restart.
 func ClientOptions(addr string) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(addr),
 		kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.DialTimeout(2 * time.Second),
-		// A kill right after a connection's first request looks like a broker that wants
-		// another security protocol, which the client would not try again.
+		// A kill right after a connection's first request looks like a security protocol mismatch, which the client
+		// would not retry by default.
 		kgo.AlwaysRetryEOF(),
 	}
 }
 
-// codecs are what the producers compress with, in turn.
+// codecs are assigned to producers round-robin.
 var codecs = []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(), kgo.SnappyCompression()}
 
 // Producer writes stamped records to all partitions until it is told to stop.
@@ -51,7 +50,8 @@ type Producer struct {
 	failed chan error
 }
 
-// NewProducer makes an idempotent producer for a topic; id tells it apart in h and chooses its codec, seed its moments.
+// NewProducer returns an idempotent producer for a topic. id identifies it in h and selects its codec. seed determines
+// its burst sizes, partitions and value sizes.
 func NewProducer(addr, topic string, id int32, seed uint64, h *history.History) (*Producer, error) {
 	cl, err := kgo.NewClient(append(ClientOptions(addr),
 		kgo.DefaultProduceTopic(topic),
@@ -67,8 +67,8 @@ func NewProducer(addr, topic string, id int32, seed uint64, h *history.History) 
 	return &Producer{Pace: DefaultPace, id: id, cl: cl, h: h, rng: rand.New(rand.NewPCG(seed, uint64(id)+1)), failed: make(chan error, 1)}, nil
 }
 
-// Run produces bursts until ctx ends. It is the only goroutine that hands over this
-// producer's records, so that their numbers rise in the order of handing over.
+// Run produces bursts until ctx ends. No other goroutine sends this producer's records, so their sequence numbers
+// follow the send order.
 func (p *Producer) Run(ctx context.Context, partitions int) {
 	tick := time.NewTicker(p.Pace.Every)
 	defer tick.Stop()
@@ -84,11 +84,11 @@ func (p *Producer) Run(ctx context.Context, partitions int) {
 	}
 }
 
-// send hands one record over; its outcome goes to the history when it is known.
+// send produces one record and adds the outcome to the history once it is known.
 func (p *Producer) send(partition int32) {
 	stamp := p.h.Invoke(p.id, partition)
 	size := history.MinValueBytes + p.rng.IntN(1+p.rng.IntN(p.Pace.ValueBytes))
-	// Not the run's context: a record must not be given up because the rounds are over.
+	// Do not use the run's context: records in flight must not be abandoned when the last round ends.
 	p.cl.Produce(context.Background(), &kgo.Record{Partition: partition, Value: stamp.Encode(size)}, func(r *kgo.Record, err error) {
 		if err == nil {
 			p.h.Acknowledge(stamp, r.Offset)
@@ -104,7 +104,7 @@ func (p *Producer) send(partition int32) {
 	})
 }
 
-// Failure is the error with which the producer gave up, nil if it did not.
+// Failure returns the producer's first permanent error, or nil.
 func (p *Producer) Failure() error {
 	select {
 	case err := <-p.failed:
@@ -115,15 +115,14 @@ func (p *Producer) Failure() error {
 	}
 }
 
-// Flush waits until every record handed over has its outcome; an error if that takes longer than ctx, or the producer
-// has given up.
+// Flush waits until every record sent has an outcome. It returns an error if ctx ends first or the producer has failed.
 func (p *Producer) Flush(ctx context.Context) error {
 	err := p.cl.Flush(ctx)
 	if err = errors.Join(err, p.Failure()); err != nil {
-		return fmt.Errorf("producer %d has records left: %w", p.id, err)
+		return fmt.Errorf("flush producer %d: %w", p.id, err)
 	}
 	return nil
 }
 
-// Close ends the client.
+// Close closes the client.
 func (p *Producer) Close() { p.cl.Close() }

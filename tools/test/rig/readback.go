@@ -12,7 +12,7 @@ import (
 	"millrace/tools/test/rig/history"
 )
 
-// StartOffsets asks for the log start offset of each partition.
+// StartOffsets returns the log start offset of each partition.
 func StartOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
 	listed, err := adm.ListStartOffsets(ctx, topic)
 	if err = errors.Join(err, listed.Error()); err != nil {
@@ -23,7 +23,7 @@ func StartOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int3
 	return out, nil
 }
 
-// EndOffsets asks for the log end offset of each partition.
+// EndOffsets returns the log end offset of each partition.
 func EndOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
 	listed, err := adm.ListEndOffsets(ctx, topic)
 	if err = errors.Join(err, listed.Error()); err != nil {
@@ -34,8 +34,8 @@ func EndOffsets(ctx context.Context, adm *kadm.Client, topic string) (map[int32]
 	return out, nil
 }
 
-// ReadBack reads a partition of a topic from offset start to end, in the order in which the broker gives it, and hands
-// each record to the checker. failed is why it ended before the end. opts are further ones for the client.
+// ReadBack yields a partition's records in [start, end), in the order the broker returns them. If reading stops early,
+// it stores the error in *failed. opts are additional client options.
 func ReadBack(ctx context.Context, addr, topic string, partition int32, start, end int64, failed *error, opts ...kgo.Opt) iter.Seq[history.Record] {
 	return func(yield func(history.Record) bool) {
 		for r := range ReadRecords(ctx, addr, topic, partition, start, end, failed, opts...) {
@@ -46,7 +46,7 @@ func ReadBack(ctx context.Context, addr, topic string, partition int32, start, e
 	}
 }
 
-// ReadRecords is ReadBack with all that the client knows of a record.
+// ReadRecords is like ReadBack but yields the client's full records.
 func ReadRecords(ctx context.Context, addr, topic string, partition int32, start, end int64, failed *error, opts ...kgo.Opt) iter.Seq[*kgo.Record] {
 	return func(yield func(*kgo.Record) bool) {
 		if start >= end {

@@ -22,7 +22,7 @@ const (
 	churnPartitions = 3
 	churnRecords    = 60
 	churnEvery      = time.Second
-	// churnTimeout bounds each step, so that one into a dead broker ends soon.
+	// churnTimeout bounds each step, so that a request to a dead broker fails quickly.
 	churnTimeout = 5 * time.Second
 )
 
@@ -36,7 +36,7 @@ type churn struct {
 	pending []string        // topics that may exist and are yet to be deleted
 }
 
-// run goes on until ctx ends. Steps that meet a dead broker are tried again later.
+// run loops until ctx ends. Failed deletions are retried later.
 func (c *churn) run(ctx context.Context) {
 	tick := time.NewTicker(churnEvery)
 	defer tick.Stop()
@@ -52,7 +52,7 @@ func (c *churn) run(ctx context.Context) {
 		c.pending = append(c.pending, name)
 		c.mu.Unlock()
 		step, cancel := context.WithTimeout(ctx, churnTimeout)
-		// What fails here meets a broker that is down; the deletion tells in the end.
+		// Errors are expected while the broker is down. The final check in gone reports any topic left behind.
 		if rig.CreateTopic(step, c.addr, name, churnPartitions, nil) == nil {
 			_ = c.use(step, name)
 		}
@@ -121,8 +121,8 @@ func (c *churn) delete(ctx context.Context, topic string) error {
 	})
 }
 
-// gone says which deleted topics are still there, or again, in the metadata or, for longer than their files are kept, as
-// directories in data.
+// gone returns an error if a deleted topic is still in the metadata, or its directories are still in data when ctx
+// ends.
 func (c *churn) gone(ctx context.Context, data string) error {
 	if err := c.deletePending(ctx); err != nil {
 		return err
@@ -134,7 +134,7 @@ func (c *churn) gone(ctx context.Context, data string) error {
 		}
 		for _, name := range topics.Names() {
 			if strings.HasPrefix(name, churnPrefix) {
-				return fmt.Errorf("topic %s was deleted and is there", name)
+				return fmt.Errorf("topic %s still exists after its deletion", name)
 			}
 		}
 		for {
@@ -151,7 +151,7 @@ func (c *churn) gone(ctx context.Context, data string) error {
 	})
 }
 
-// count is the number of topics made and deleted.
+// count returns the number of topics created and deleted.
 func (c *churn) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

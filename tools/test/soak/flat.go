@@ -7,9 +7,8 @@ import (
 	"slices"
 )
 
-// figure is one of the things that must not grow, with its limit: a later median may exceed an earlier one by the factor
-// and, on top of that, by slack. The slack is for what a small figure varies by from one third of a minute to the next;
-// what grows without bound passes both sooner or later, and in an hour sooner.
+// figure is a resource measurement that must not grow. A later median may be at most the earlier one times factor, plus
+// slack. The slack absorbs short-term variation in small values; a real leak eventually exceeds both.
 type figure struct {
 	name   string
 	of     func(sample) int64
@@ -24,14 +23,14 @@ var figures = []figure{
 	{"goroutines", func(s sample) int64 { return s.goroutines }, 1.10, 10},
 }
 
-// entries is judged over the whole run: the data dir outlives the process.
+// entries is checked over the whole run, because the data dir outlives the process.
 var entries = figure{"entries of the data dir", func(s sample) int64 { return s.entries }, 1.15, 60}
 
 func (f figure) exceeds(early, late int64) bool {
 	return late > int64(float64(early)*f.factor)+f.slack
 }
 
-// median of a figure, 0 without samples.
+// median returns the figure's median, or 0 without samples.
 func (f figure) median(samples []sample) int64 {
 	if len(samples) == 0 {
 		return 0
@@ -49,23 +48,23 @@ func (f figure) grows(samples []sample) (early, late int64, err error) {
 	samples = warm(samples)
 	third := len(samples) / 3
 	if third < minThird {
-		return 0, 0, fmt.Errorf("%s: %d samples after warm-up are too few to judge", f.name, len(samples))
+		return 0, 0, fmt.Errorf("%s: %d samples after warm-up are too few", f.name, len(samples))
 	}
 	early, late = f.median(samples[:third]), f.median(samples[len(samples)-third:])
 	if f.exceeds(early, late) {
-		err = fmt.Errorf("%s grow: median of the first third %d, of the last %d", f.name, early, late)
+		err = fmt.Errorf("%s grew: median of the first third %d, of the last %d", f.name, early, late)
 	}
 	return early, late, err
 }
 
-// minThird is the fewest samples in a third that say anything.
+// minThird is the minimum number of samples in a third for a meaningful median.
 const minThird = 5
 
-// warm leaves the first quarter out.
+// warm drops the first quarter of the samples as warm-up.
 func warm(samples []sample) []sample { return samples[len(samples)/4:] }
 
-// judge holds the long lives, each by itself and the last against the first, and the whole run to the limits, and
-// prints the figures.
+// judge prints the figures and checks their growth within each long life, from the first long life to the last, and
+// over the whole run.
 func judge(all []sample, long []int, out io.Writer) error {
 	byLife := map[int][]sample{}
 	for _, s := range all {
@@ -82,7 +81,7 @@ func judge(all []sample, long []int, out io.Writer) error {
 		}
 		first, last := byLife[long[0]], byLife[long[len(long)-1]]
 		if a, b := f.median(warm(first)), f.median(warm(last)); f.exceeds(a, b) {
-			errs = append(errs, fmt.Errorf("%s grow from life to life: median of the first long one %d, of the last %d", f.name, a, b))
+			errs = append(errs, fmt.Errorf("%s grew from life to life: median of the first long one %d, of the last %d", f.name, a, b))
 		}
 	}
 	early, late, err := entries.grows(all)

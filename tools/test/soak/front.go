@@ -10,9 +10,8 @@ import (
 	"millrace/tools/test/rig/history"
 )
 
-// judgeFront judges where a partition begins. Only DeleteRecords and retention move the start. Above all that
-// DeleteRecords was asked for it can only be retention, which leaves at least retention.bytes; with less than that in
-// the log, records at its front are lost.
+// judgeFront checks a partition's log start offset. Only retention can move it past the highest offset requested by
+// DeleteRecords, and retention leaves at least retention.bytes. If less is left, records were lost.
 func judgeFront(p int32, start, asked, bytes int64) []history.Violation {
 	if start <= asked || bytes >= retentionBytes {
 		return nil
@@ -21,7 +20,7 @@ func judgeFront(p int32, start, asked, bytes int64) []history.Violation {
 		Text: fmt.Sprintf("the log starts at %d with %d bytes, retention leaves %d, and DeleteRecords was asked for %d at most", start, bytes, retentionBytes, asked)}}
 }
 
-// batchBytes counts the bytes of the batches that a client reads, as they lie in the log.
+// batchBytes counts the bytes of the batches that a client reads, as stored in the log.
 type batchBytes struct{ n atomic.Int64 }
 
 // OnFetchBatchRead is called by the client for each batch.

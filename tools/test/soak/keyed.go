@@ -20,13 +20,13 @@ const (
 	keyedTopic      = "keyed"
 	keyedPartitions = 2
 	keys            = 400
-	// tombstoneEvery is which versions of a key are deletions: each so-manieth.
+	// Every tombstoneEvery-th version of a key is a tombstone.
 	tombstoneEvery = 8
 	keyedEvery     = 10 * time.Millisecond
 	keyedValue     = 200
 )
 
-// keyedConfig lets compaction have work within minutes.
+// keyedConfig makes compaction run within minutes.
 var keyedConfig = map[string]*string{
 	"cleanup.policy":            kadm.StringPtr("compact"),
 	"segment.bytes":             kadm.StringPtr("1048576"),
@@ -34,7 +34,7 @@ var keyedConfig = map[string]*string{
 	"delete.retention.ms":       kadm.StringPtr("1000"),
 }
 
-// keyed writes versions of keys to a compacted topic. The version stands in a header, since deletions have no value.
+// keyed writes versions of keys to a compacted topic. The version is in a header, because tombstones have no value.
 type keyed struct {
 	cl *kgo.Client
 
@@ -91,14 +91,14 @@ func (k *keyed) send(key int) {
 // flush waits until everything sent is acknowledged.
 func (k *keyed) flush(ctx context.Context) error {
 	if err := k.cl.Flush(ctx); err != nil {
-		return fmt.Errorf("keyed records are left: %w", err)
+		return fmt.Errorf("flush keyed records: %w", err)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.failed
 }
 
-// check reads the topic and compares it with the model; it is at rest. records is how many there are.
+// check compares the topic with the model and returns the number of records read. The producer must be paused.
 func (k *keyed) check(ctx context.Context, addr string, found *rig.Findings) (records int, err error) {
 	k.mu.Lock()
 	want := k.sent
@@ -142,7 +142,7 @@ func compareKeys(want, last []int64) (vs []history.Violation) {
 	for key := range want {
 		if last[key] != want[key] && (last[key] != 0 || !isTombstone(want[key])) {
 			vs = append(vs, history.Violation{Kind: history.Lost, Partition: int32(key % keyedPartitions),
-				Text: fmt.Sprintf("key %d is at version %d, acknowledged was %d", key, last[key], want[key])})
+				Text: fmt.Sprintf("key %d is at version %d, but version %d was acknowledged", key, last[key], want[key])})
 		}
 	}
 	return vs

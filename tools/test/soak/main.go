@@ -14,7 +14,7 @@ import (
 	"millrace/tools/test/rig"
 )
 
-// options is one run, as the flags gave it.
+// options holds the command-line flags.
 type options struct {
 	binary  string
 	listen  string
@@ -28,13 +28,13 @@ type options struct {
 func parseOptions(args []string) (*options, error) {
 	var o options
 	f := flag.NewFlagSet("soak", flag.ContinueOnError)
-	f.StringVar(&o.binary, "bin", "bin/millrace", "the broker's program")
+	f.StringVar(&o.binary, "bin", "bin/millrace", "path of the broker binary")
 	f.StringVar(&o.listen, "listen", "", "the broker's address (default: a free port on 127.0.0.1)")
-	f.StringVar(&o.http, "http", "", "its address for metrics and profiles (default: likewise)")
-	f.StringVar(&o.dir, "dir", "", "folder for data, output and samples, made if missing (default: a temporary one, removed after success)")
+	f.StringVar(&o.http, "http", "", "the broker's HTTP address (default: a free port on 127.0.0.1)")
+	f.StringVar(&o.dir, "dir", "", "directory for data, output and samples, created if missing (default: a temporary one, removed after success)")
 	f.Func("set", "broker setting KEY=VALUE; may be repeated", func(s string) error { o.sets = append(o.sets, s); return nil })
-	f.Float64Var(&o.minutes, "minutes", 60, "how long; at least 2, for lives long enough to measure")
-	f.Uint64Var(&o.seed, "seed", 0, "seed of the random moments (default: a random one, printed)")
+	f.Float64Var(&o.minutes, "minutes", 60, "duration in minutes; at least 2, to collect enough samples")
+	f.Uint64Var(&o.seed, "seed", 0, "random seed (default: a random one, printed)")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func main() {
 	program.Main("soak", parseOptions, func(ctx context.Context, o *options) error { return run(ctx, o, os.Stdout) })
 }
 
-// run soaks the broker; it fails if anything was lost or has grown. The data of a failed run stays for inspection.
+// run fails if data was lost or resource use grew. The data of a failed run is kept for inspection.
 func run(ctx context.Context, o *options, out io.Writer) error {
 	dir, temporary := o.dir, o.dir == ""
 	if temporary {
@@ -76,7 +76,7 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("seed %d, data in %s: %w", o.seed, dir, err)
 	}
-	fmt.Fprintln(out, "nothing lost, nothing twice, order kept, committed offsets kept, last values kept, deleted topics gone, everything flat")
+	fmt.Fprintln(out, "ok: no lost, duplicate or reordered records, no lost commits or keys, deleted topics gone, no resource growth")
 	if temporary {
 		return os.RemoveAll(dir)
 	}

@@ -13,12 +13,12 @@ type life struct {
 }
 
 const (
-	// cycle is about how long several short lives and a long one take together; there are at least two.
+	// cycle is the approximate duration of several short lives plus one long life. A run has at least two cycles.
 	cycle = 10 * time.Minute
-	// shortShare of a cycle are short lives, which last shortLife on average.
+	// shortShare is the fraction of a cycle spent in short lives, which last shortLife on average.
 	shortShare = 0.25
 	shortLife  = 5 * time.Second
-	// killed is in how many of three lives the end is kill -9.
+	// killed of every three lives end with kill -9, on average.
 	killed = 2
 )
 

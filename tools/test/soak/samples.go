@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// sample is what the broker takes up at one moment.
+// sample is the broker's resource use at one point in time.
 type sample struct {
 	at         time.Time
 	life       int // index in the plan
@@ -22,8 +22,8 @@ type sample struct {
 	files      int64 // open descriptors
 	maps       int64 // lines of /proc/PID/maps
 	goroutines int64
-	damaged    int64 // ranges that the broker holds to be damaged; nobody has damaged any
-	entries    int64 // files and folders below the data dir
+	corrupt    int64 // corrupt ranges reported by the broker; must be 0
+	entries    int64 // files and directories below the data dir
 }
 
 // take measures the process pid. An error means that it has just ended or is not there yet.
@@ -65,7 +65,7 @@ func field(text []byte, name string) (int64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("no %q", name)
+	return 0, fmt.Errorf("no line starts with %q", name)
 }
 
 // ask reads the broker's metrics.
@@ -88,16 +88,16 @@ func (s *sample) ask(ctx context.Context, addr string) error {
 	if s.goroutines, err = field(text, "go_goroutines "); err != nil {
 		return err
 	}
-	_, damaged, found := strings.Cut(string(text), "\nmillrace_log_corrupt_ranges_total{")
+	_, corrupt, found := strings.Cut(string(text), "\nmillrace_log_corrupt_ranges_total{")
 	if !found {
-		return fmt.Errorf("no corrupt ranges among the metrics of %s", addr)
+		return fmt.Errorf("%s does not export millrace_log_corrupt_ranges_total", addr)
 	}
-	_, damaged, _ = strings.Cut(damaged, "}")
-	s.damaged, err = field([]byte(damaged), "")
+	_, corrupt, _ = strings.Cut(corrupt, "}")
+	s.corrupt, err = field([]byte(corrupt), "")
 	return err
 }
 
-// count is the number of files and folders below dir; what goes while it counts does not matter.
+// count returns the number of files and directories below dir; concurrent deletions are ignored.
 func count(dir string) (n int64, err error) {
 	err = filepath.WalkDir(dir, func(string, fs.DirEntry, error) error {
 		n++
@@ -106,7 +106,7 @@ func count(dir string) (n int64, err error) {
 	return n, err
 }
 
-// tsv is the sample as a line of samples.tsv.
+// tsv formats the sample as a line of samples.tsv.
 func (s sample) tsv(begin time.Time) string {
 	return fmt.Sprintf("%.1f\t%d\t%d\t%d\t%d\t%d\t%d\n", s.at.Sub(begin).Seconds(), s.life, s.rssBytes, s.files, s.maps, s.goroutines, s.entries)
 }

@@ -26,10 +26,11 @@ const (
 	eventsGroup      = "events-readers"
 	producers        = 3
 
-	// retentionBytes is so small that retention deletes too, beside DeleteRecords, and a partition turns over in a minute.
+	// retentionBytes is small enough that retention deletes data as well as DeleteRecords, and that a partition's
+	// contents are replaced within a minute.
 	retentionBytes = 2 << 20
 
-	// settle bounds what is waited for while the producers are at rest.
+	// settle bounds each wait while the producers are paused.
 	settle = 2 * time.Minute
 	// deleteRecordsEvery is how often records are deleted from the front of a partition.
 	deleteRecordsEvery = 5 * time.Second
@@ -43,7 +44,7 @@ var (
 	}
 )
 
-// settings let in minutes happen what takes days.
+// settings shorten the intervals of background work, so that minutes cover what normally takes days.
 var settings = []string{
 	"log.slab.bytes=16777216",
 	"log.retention.check.interval.ms=2000",
@@ -110,7 +111,7 @@ func newSoak(o *options, dir string, out io.Writer) (*soak, error) {
 	return s, err
 }
 
-// run goes through the lives. The error is about what could not be done; what must not be is in found.
+// run executes the planned lives. Violations are collected in found; an error means that a step failed.
 func (s *soak) run(ctx context.Context) error {
 	defer s.broker.Kill()
 	defer s.tsv.Close()
@@ -133,7 +134,7 @@ func (s *soak) run(ctx context.Context) error {
 			return s.broker.Explain(fmt.Errorf("life %d of %d: %w", i+1, len(s.lives), err))
 		}
 		if len(s.found.List()) > 0 {
-			return nil // what follows would only bury it
+			return nil // later violations would obscure the first
 		}
 	}
 	settled, cancel := context.WithTimeout(ctx, settle)
@@ -145,7 +146,7 @@ func (s *soak) run(ctx context.Context) error {
 	return s.broker.Explain(errors.Join(err, s.churn.gone(settled, s.data)))
 }
 
-// catchUp has the group read to the end, so that all of it is judged.
+// catchUp waits until the group has read, and so checked, every record.
 func (s *soak) catchUp(ctx context.Context) error {
 	return rig.WithAdmin(s.o.listen, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, eventsTopic)
@@ -156,7 +157,7 @@ func (s *soak) catchUp(ctx context.Context) error {
 	})
 }
 
-// live lets the broker live and ends it, and starts the next one.
+// live runs one broker process for its planned time, stops it and starts the next one.
 func (s *soak) live(ctx context.Context, i int, l life) error {
 	stop := s.produce(ctx)
 	err := s.watch(ctx, i, l.d)
@@ -165,7 +166,7 @@ func (s *soak) live(ctx context.Context, i int, l life) error {
 		err = s.check(ctx)
 		stop = s.produce(ctx)
 		if err == nil {
-			err = s.watchNothing(ctx)
+			err = s.runBriefly(ctx)
 		}
 	}
 	if err == nil {
@@ -179,17 +180,17 @@ func (s *soak) live(ctx context.Context, i int, l life) error {
 		fmt.Fprintf(s.out, "%v: life %d of %d is over, %d records in the compacted topic\n",
 			time.Since(s.begin).Round(time.Second), i+1, len(s.lives), s.records)
 	}
-	if err := s.lookAt(ctx); err != nil {
+	if err := s.checkAfterRestart(ctx); err != nil {
 		return err
 	}
-	// While the producers are at rest, and before retention has deleted what was written around the end.
+	// Check now, while the producers are paused and before retention deletes the records written just before the stop.
 	return s.check(ctx)
 }
 
-// watchNothing lets the producers write a little, so that the end meets them.
-func (s *soak) watchNothing(ctx context.Context) error { return s.broker.StayAlive(ctx, time.Second) }
+// runBriefly lets the producers run briefly, so that the broker is stopped under load.
+func (s *soak) runBriefly(ctx context.Context) error { return s.broker.StayAlive(ctx, time.Second) }
 
-// produce starts the producers; stop waits until they have stopped handing over.
+// produce starts the producers; stop waits until they have stopped sending.
 func (s *soak) produce(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -200,7 +201,7 @@ func (s *soak) produce(ctx context.Context) (stop func()) {
 	return func() { cancel(); running.Wait() }
 }
 
-// sampleEvery is between two samples: each second in short runs, seldom enough in long ones.
+// sampleEvery returns the sampling interval: one second in short runs, up to five in long ones.
 func (s *soak) sampleEvery() time.Duration {
 	return max(time.Second, min(5*time.Second, time.Duration(s.o.minutes*float64(time.Minute)/900)))
 }
@@ -215,8 +216,8 @@ func (s *soak) watch(ctx context.Context, i int, d time.Duration) error {
 		if err != nil {
 			return fmt.Errorf("take a sample: %w", err)
 		}
-		if x.damaged > 0 {
-			return fmt.Errorf("the broker holds %d ranges of its log to be damaged", x.damaged)
+		if x.corrupt > 0 {
+			return fmt.Errorf("the broker reports %d corrupt ranges", x.corrupt)
 		}
 		x.life = i
 		s.samples = append(s.samples, x)
@@ -227,7 +228,7 @@ func (s *soak) watch(ctx context.Context, i int, d time.Duration) error {
 	return nil
 }
 
-// end stops the broker as the plan says while the clients go on, and starts it again.
+// end stops the broker as the plan says while the clients keep running, and starts it again.
 func (s *soak) end(ctx context.Context, l life) error {
 	if l.kill {
 		s.stops.kills++
@@ -247,8 +248,8 @@ func (s *soak) end(ctx context.Context, l life) error {
 	return err
 }
 
-// lookAt checks what can be seen at once after a restart.
-func (s *soak) lookAt(ctx context.Context) error {
+// checkAfterRestart does the checks that need no full read.
+func (s *soak) checkAfterRestart(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
 	var failed error
@@ -267,7 +268,7 @@ func (s *soak) lookAt(ctx context.Context) error {
 		for p, start := range starts {
 			if start < deleted[p] {
 				s.found.Add(history.Violation{Kind: history.WentBack, Partition: p,
-					Text: fmt.Sprintf("the log starts at %d, DeleteRecords has answered %d", start, deleted[p])})
+					Text: fmt.Sprintf("the log starts at %d, but DeleteRecords returned %d", start, deleted[p])})
 			}
 		}
 		_, err = s.consumer.Observe(ctx, adm, eventsPartitions)
@@ -275,7 +276,7 @@ func (s *soak) lookAt(ctx context.Context) error {
 	})
 }
 
-// check reads everything that is there and judges it. Nothing is produced.
+// check reads and verifies both topics. The producers must be paused.
 func (s *soak) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
@@ -332,7 +333,7 @@ func (s *soak) checkPartition(ctx context.Context, p int32) error {
 	})
 }
 
-// flat judges the samples.
+// flat checks the samples for resource growth.
 func (s *soak) flat(out io.Writer) error {
 	var long []int
 	for i, l := range s.lives {
@@ -341,7 +342,7 @@ func (s *soak) flat(out io.Writer) error {
 		}
 	}
 	if len(long) == 0 {
-		return errors.New("no long life to judge")
+		return errors.New("no samples from a long-running broker process")
 	}
 	w := bufio.NewWriter(out)
 	defer w.Flush()
@@ -355,6 +356,6 @@ func (s *soak) report(took time.Duration) {
 		took.Round(time.Second), s.stops.kills, s.stops.shutdowns,
 		s.starts.Median().Round(time.Millisecond), s.starts.Max().Round(time.Millisecond),
 		len(s.checks), s.checks.Median().Round(time.Millisecond), s.checks.Max().Round(time.Millisecond))
-	fmt.Fprintf(s.out, "%d records sent, %d acknowledged, %d consumed; %d topics made and deleted; records deleted %d times\n",
+	fmt.Fprintf(s.out, "%d records sent, %d acknowledged, %d consumed; %d topics created and deleted; records deleted %d times\n",
 		sent, acked, s.consumer.Records(), s.churn.count(), s.trimmer.count())
 }

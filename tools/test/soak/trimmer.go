@@ -15,11 +15,11 @@ import (
 type trimmer struct {
 	addr string
 
-	working sync.Mutex // held while records are being deleted, and while it rests
+	working sync.Mutex // held while records are being deleted, and while paused
 
 	mu    sync.Mutex
-	low   map[int32]int64 // the highest log start that was answered
-	asked map[int32]int64 // the highest log start that was asked for, answered or not
+	low   map[int32]int64 // the highest log start returned by the broker
+	asked map[int32]int64 // the highest log start requested, with or without a response
 	times int
 }
 
@@ -27,7 +27,7 @@ func newTrimmer(addr string) *trimmer {
 	return &trimmer{addr: addr, low: map[int32]int64{}, asked: map[int32]int64{}}
 }
 
-// run goes on until ctx ends.
+// run loops until ctx ends.
 func (t *trimmer) run(ctx context.Context) {
 	tick := time.NewTicker(deleteRecordsEvery)
 	defer tick.Stop()
@@ -38,7 +38,7 @@ func (t *trimmer) run(ctx context.Context) {
 		case <-tick.C:
 		}
 		t.working.Lock()
-		// What fails meets a broker that is down.
+		// Errors are expected while the broker is down.
 		_ = t.trim(ctx, rand.Int32N(eventsPartitions))
 		t.working.Unlock()
 	}
@@ -61,7 +61,7 @@ func (t *trimmer) trim(ctx context.Context, p int32) error {
 		to := starts[p] + (ends[p]-starts[p])/4
 		offsets.AddOffset(eventsTopic, p, to, -1)
 		t.mu.Lock()
-		t.asked[p] = max(t.asked[p], to) // before it is sent: without an answer it may have been done
+		t.asked[p] = max(t.asked[p], to) // record first: it may take effect even without a response
 		t.mu.Unlock()
 		res, err := adm.DeleteRecords(ctx, offsets)
 		if err != nil {
@@ -77,11 +77,11 @@ func (t *trimmer) trim(ctx context.Context, p int32) error {
 	})
 }
 
-// pause returns when nothing is being deleted, until resume.
+// pause waits for any deletion in progress and blocks further ones until resume.
 func (t *trimmer) pause()  { t.working.Lock() }
 func (t *trimmer) resume() { t.working.Unlock() }
 
-// answered is the log start of each partition that DeleteRecords has answered last.
+// answered returns the highest log start offset that DeleteRecords has returned for each partition.
 func (t *trimmer) answered() map[int32]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,7 +92,7 @@ func (t *trimmer) answered() map[int32]int64 {
 	return out
 }
 
-// askedFor is the highest log start of a partition that any DeleteRecords has asked for.
+// askedFor returns the highest log start offset requested for a partition.
 func (t *trimmer) askedFor(p int32) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,9 +8,8 @@ type Record struct {
 	Key, Value []byte
 }
 
-// Check judges a partition by its records in offset order, the first of which must be at
-// offset start: what was acknowledged below is not asked for. It returns nothing if the log may have come from this history. The
-// history must be at rest.
+// Check returns the violations in a partition, given its records in offset order beginning at start. Records
+// acknowledged below start are not required. No producer may be active during the call.
 func (h *History) Check(partition int32, start int64, records iter.Seq[Record]) []Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -39,11 +38,11 @@ type progress struct {
 
 func (c *checker) record(r Record) {
 	if r.Offset != c.next {
-		c.add(Gap, "offset %d where %d was due", r.Offset, c.next)
+		c.add(Gap, "got offset %d, want %d", r.Offset, c.next)
 	}
 	c.next = r.Offset + 1
 	if !c.h.wasShown(c.partition, r) {
-		c.add(Changed, "offset %d: a reader was given another record there", r.Offset)
+		c.add(Changed, "offset %d: a consumer received a different record at this offset", r.Offset)
 	}
 	s, err := Decode(r.Value)
 	if err != nil {
@@ -52,7 +51,7 @@ func (c *checker) record(r Record) {
 	}
 	l := c.h.lanes[laneKey{s.Producer, c.partition}]
 	if l != nil && s.Partition == c.partition && s.Seq >= 0 && s.Seq < l.base {
-		c.add(Duplicate, "offset %d: record %d of producer %d was below the log start before", r.Offset, s.Seq, s.Producer)
+		c.add(Duplicate, "offset %d: record %d of producer %d reappeared after it was deleted", r.Offset, s.Seq, s.Producer)
 		return
 	}
 	if l == nil || s.Partition != c.partition || !l.knows(s.Seq) {
@@ -62,11 +61,11 @@ func (c *checker) record(r Record) {
 	c.place(r.Offset, s, l)
 }
 
-// place judges a record that was sent by what its lane knows of it.
+// place checks a sent record against its lane.
 func (c *checker) place(offset int64, s Stamp, l *lane) {
 	e := l.at(s.Seq)
 	if e.outcome == refused {
-		c.add(Phantom, "offset %d: record %d of producer %d was refused", offset, s.Seq, s.Producer)
+		c.add(Phantom, "offset %d: record %d of producer %d was rejected", offset, s.Seq, s.Producer)
 	}
 	p := c.lanes[s.Producer]
 	if p == nil {
@@ -75,7 +74,7 @@ func (c *checker) place(offset int64, s Stamp, l *lane) {
 	}
 	switch {
 	case p.seen[s.Seq-l.base]:
-		c.add(Duplicate, "offset %d: record %d of producer %d was there before", offset, s.Seq, s.Producer)
+		c.add(Duplicate, "offset %d: record %d of producer %d appears twice", offset, s.Seq, s.Producer)
 		return
 	case s.Seq < p.last:
 		c.add(Reordered, "offset %d: record %d of producer %d comes after its record %d", offset, s.Seq, s.Producer, p.last)
@@ -87,10 +86,10 @@ func (c *checker) place(offset int64, s Stamp, l *lane) {
 	p.last = max(p.last, s.Seq)
 }
 
-// missing finds what was acknowledged, or shown to a reader, and has not been read.
+// missing reports records that were acknowledged or consumed but not read back.
 func (c *checker) missing() {
 	if end := c.h.shownEnd(c.partition); end > c.next {
-		c.add(Lost, "a reader was given records up to offset %d, the log ends at %d", end-1, c.next)
+		c.add(Lost, "a consumer received records up to offset %d, but the log ends at %d", end-1, c.next)
 	}
 	for k, l := range c.h.lanes {
 		if k.partition != c.partition {

@@ -2,7 +2,7 @@ package history
 
 import "sync"
 
-// Commits is what one consumer group committed.
+// Commits tracks the offset commits of one consumer group.
 type Commits struct {
 	mu    sync.Mutex
 	parts map[int32]*committed
@@ -10,10 +10,10 @@ type Commits struct {
 
 // committed is one partition's commits.
 type committed struct {
-	asked int64 // the highest offset any commit asked for
+	asked int64 // the highest offset of any commit sent
 	acked int64 // the highest offset whose commit was confirmed
-	seen  int64 // the highest offset the broker has answered
-	lost  bool  // the member lost the partition, and was given nothing of it since
+	seen  int64 // the highest offset the broker has returned
+	lost  bool  // the member lost the partition and has received no records from it since
 	from  int64 // acked when it was lost
 }
 
@@ -30,7 +30,7 @@ func (c *Commits) of(partition int32) *committed {
 	return p
 }
 
-// Ask notes a commit about to be sent.
+// Ask records a commit about to be sent.
 func (c *Commits) Ask(partition int32, offset int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -38,7 +38,7 @@ func (c *Commits) Ask(partition int32, offset int64) {
 	p.asked = max(p.asked, offset)
 }
 
-// Acknowledge notes that a commit was confirmed.
+// Acknowledge records that a commit was confirmed.
 func (c *Commits) Acknowledge(partition int32, offset int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,14 +46,14 @@ func (c *Commits) Acknowledge(partition int32, offset int64) {
 	p.acked = max(p.acked, offset)
 }
 
-// Acknowledged is the highest confirmed offset of a partition, -1 if there is none.
+// Acknowledged returns the highest confirmed offset of a partition, or -1 if there is none.
 func (c *Commits) Acknowledged(partition int32) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.of(partition).acked
 }
 
-// Lose notes that the member has to ask anew where to go on.
+// Lose records that the member lost the partition and must fetch its committed offset again.
 func (c *Commits) Lose(partition int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,8 +61,8 @@ func (c *Commits) Lose(partition int32) {
 	p.lost, p.from = true, p.acked
 }
 
-// Give judges the offset of the first record that the member was given at a time: it may not be below what was confirmed. After a
-// loss that is what was confirmed before it: a commit may be confirmed while the member is told where to go on.
+// Give checks that the first offset of a poll is not below the confirmed offset. After Lose it compares with the offset
+// confirmed before the loss, because a commit may be confirmed while the member fetches its position.
 func (c *Commits) Give(partition int32, offset int64) []Violation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,13 +73,13 @@ func (c *Commits) Give(partition int32, offset int64) []Violation {
 	}
 	f := findings{partition: partition}
 	if offset < confirmed {
-		f.add(WentBack, "the group was given offset %d again after %d had been confirmed", offset, confirmed)
+		f.add(WentBack, "the group received offset %d again after %d had been confirmed", offset, confirmed)
 	}
 	return f.list()
 }
 
-// Observe judges a committed offset that the broker answered (-1: none). Commits may be
-// under way meanwhile, so confirmed is what Acknowledged gave before the broker was asked.
+// Observe checks a committed offset returned by the broker (-1 for none). Commits may be in flight, so confirmed must
+// be the result of Acknowledged from before the request was sent.
 func (c *Commits) Observe(partition int32, confirmed, offset int64) []Violation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,12 +87,12 @@ func (c *Commits) Observe(partition int32, confirmed, offset int64) []Violation 
 	f := findings{partition: partition}
 	switch {
 	case offset < confirmed:
-		f.add(WentBack, "the broker answers %d, but has confirmed %d", offset, confirmed)
+		f.add(WentBack, "the broker returned %d, but has confirmed %d", offset, confirmed)
 	case offset < p.seen:
-		f.add(WentBack, "the broker answers %d, but has answered %d before", offset, p.seen)
+		f.add(WentBack, "the broker returned %d, but has returned %d before", offset, p.seen)
 	}
 	if offset > p.asked {
-		f.add(NeverAsked, "the broker answers %d, but no commit went beyond %d", offset, p.asked)
+		f.add(NeverAsked, "the broker returned %d, but no commit went beyond %d", offset, p.asked)
 	}
 	p.seen = max(p.seen, offset)
 	return f.list()

@@ -1,28 +1,25 @@
-// Package history records what producers and consumers did to a log, and what came of
-// it, and judges whether the log that is read back afterwards can have come from that.
+// Package history records the operations of producers and consumers with their outcomes, and checks that the log read
+// back afterwards is consistent with them.
 //
-// A lane is one producer's records in one partition, numbered from 0 in the order in
-// which they were handed over. Each record is at first unknown: it may be in the log or
-// not. An acknowledgement makes it sure to be there, at its offset; a definite refusal
-// makes it sure not to be. Read back in offset order, a partition must then hold
+// A lane is one producer's records in one partition, numbered from 0 in send order. A record's outcome is unknown at
+// first: it may or may not be in the log. An acknowledged record must be there, at its offset; a rejected record must
+// not. Reading a partition in offset order can reveal these violations:
 //
-//   - each acknowledged record of every lane (else it is lost), at the offset that was
-//     acknowledged (else it is moved),
-//   - no record twice (duplicate),
-//   - the records of one lane in rising order (else they are reordered),
-//   - nothing that was never sent, or was refused (phantom),
-//   - nothing whose bytes differ from what was sent (corrupt),
-//   - each offset from the first to the last once (else there is a gap).
+//   - Lost: an acknowledged record is missing.
+//   - Moved: a record is not at its acknowledged offset.
+//   - Duplicate: a record appears twice.
+//   - Reordered: a lane's records are out of order.
+//   - Phantom: a record was never sent, or was rejected.
+//   - Corrupt: a record's bytes differ from those sent.
+//   - Gap: offsets are not consecutive.
 //
-// Records that stayed unknown may be missing or present, anywhere their lane's order
-// lets them be.
+// A record with an unknown outcome may be missing, or present anywhere that its lane's order allows.
 //
-// What a reader was given meanwhile (Show) is bound to stay: its offsets follow each other without a gap, except up to
-// the log start, and what is read back later at the same offset is the same record (else it is changed). A record that
-// is shown before it is durable, and replaced after a crash, is found by that.
+// Records delivered to a consumer during the run (Show) must be permanent. Their offsets must be consecutive, except
+// for a skip up to the log start offset, and a later read of an offset must return the same record (otherwise Changed).
+// This detects a record that is served before it is durable and replaced after a crash.
 //
-// Committed offsets are judged by Commits: what a group has committed and was told so
-// never goes back, and is never more than was asked for.
+// Commits checks committed offsets: a confirmed offset never decreases and never exceeds the highest one requested.
 //
-// History and Commits may be used from any goroutine.
+// History and Commits are safe for concurrent use.
 package history

@@ -2,7 +2,7 @@ package history
 
 import "sync"
 
-// NoOffset is the offset of an acknowledgement that named none.
+// NoOffset is the offset of an acknowledgement that carried no offset.
 const NoOffset int64 = -1
 
 // outcome is what is known of a record.
@@ -22,13 +22,13 @@ type entry struct {
 
 type laneKey struct{ producer, partition int32 }
 
-// History is what producers sent and what they were told.
+// History records the records that producers sent and the broker's responses.
 type History struct {
 	mu    sync.Mutex
 	lanes map[laneKey]*lane
 	ends  map[int32]int64 // partition: one past the highest acknowledged offset
 
-	// What Trim has forgotten.
+	// trimmed is the number of records dropped by Trim.
 	trimmed int64
 
 	shown *shown
@@ -49,8 +49,7 @@ func New() *History {
 	return &History{lanes: map[laneKey]*lane{}, ends: map[int32]int64{}, shown: newShown()}
 }
 
-// Invoke numbers the next record of a lane. It is called before the record is handed to
-// the client, in the order in which records are handed over.
+// Invoke assigns the next sequence number of a lane. Call it before passing each record to the client, in send order.
 func (h *History) Invoke(producer, partition int32) Stamp {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -64,7 +63,7 @@ func (h *History) Invoke(producer, partition int32) Stamp {
 	return Stamp{Producer: producer, Partition: partition, Seq: l.next() - 1}
 }
 
-// Acknowledge notes that the broker has confirmed a record, at an offset or at NoOffset.
+// Acknowledge records that the broker has confirmed a record, at an offset or at NoOffset.
 func (h *History) Acknowledge(s Stamp, offset int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -72,24 +71,24 @@ func (h *History) Acknowledge(s Stamp, offset int64) {
 	h.ends[s.Partition] = max(h.ends[s.Partition], offset+1)
 }
 
-// Refuse notes that a record is certainly not in the log. An error that leaves doubt
-// (a timeout, a broken connection) is no refusal: such a record stays unknown.
+// Refuse records that the broker rejected a record, so it must not be in the log. Do not call it for an ambiguous error
+// such as a timeout or a broken connection: that record's outcome stays unknown.
 func (h *History) Refuse(s Stamp) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	*h.lanes[laneKey{s.Producer, s.Partition}].at(s.Seq) = entry{refused, NoOffset}
 }
 
-// AcknowledgedEnd is one past the highest acknowledged offset of a partition: no log end
-// offset seen from now on may be below it.
+// AcknowledgedEnd returns one past the highest acknowledged offset of a partition. No later log end offset may be
+// lower.
 func (h *History) AcknowledgedEnd(partition int32) int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.ends[partition]
 }
 
-// Trim forgets the records of a partition that were acknowledged below offset start, as far as they come first in their
-// lanes: a log that begins at start is not asked for them any more. They still may not turn up again.
+// Trim drops each lane's leading records that were acknowledged below offset start. Check no longer requires them, but
+// still reports them if they reappear.
 func (h *History) Trim(partition int32, start int64) {
 	h.forgetShown(partition, start)
 	h.mu.Lock()
@@ -108,7 +107,7 @@ func (h *History) Trim(partition int32, start int64) {
 	}
 }
 
-// Counts is the number of records sent, acknowledged and refused.
+// Counts returns the numbers of records sent, acknowledged and rejected.
 func (h *History) Counts() (sent, acked, refusals int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

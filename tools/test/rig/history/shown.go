@@ -6,26 +6,26 @@ import (
 	"sync"
 )
 
-// shown is what one reader was given while the log was written and the broker hurt. It has a lock of its own, since Check
-// holds the history's while it reads a partition back, and the reader goes on.
+// shown tracks the records that one consumer received during the run. It has its own lock, because Check holds the
+// history's lock while it reads a partition and the consumer keeps running.
 type shown struct {
 	mu    sync.Mutex
 	seed  maphash.Seed
 	parts map[int32]*shownPart
-	jumps []jump // not judged yet, in the order in which they were seen
+	jumps []jump // not checked yet, in the order in which they were seen
 }
 
 // shownPart is one partition's records as they were shown.
 type shownPart struct {
-	next int64 // the offset that is due
+	next int64 // the next expected offset
 	end  int64 // one past the highest offset that was shown
 
-	// sums are of the values from offset base on. Offsets below are forgotten.
+	// sums holds the hashes of the values from offset base on.
 	base int64
 	sums []uint64
 }
 
-// jump is a place where the reader was given offset to when from was due.
+// jump records that the consumer received offset to when it expected offset from.
 type jump struct {
 	partition int32
 	from, to  int64
@@ -43,7 +43,7 @@ func (s *shown) of(partition int32) *shownPart {
 	return p
 }
 
-// same notes the value at an offset. It is false if another one was shown there before.
+// same records the value at an offset and reports whether it matches any value received there before.
 func (s *shown) same(p *shownPart, r Record) bool {
 	sum := maphash.Bytes(s.seed, r.Value)
 	switch i := r.Offset - p.base; {
@@ -52,14 +52,14 @@ func (s *shown) same(p *shownPart, r Record) bool {
 		return p.sums[i] == sum
 	case i == int64(len(p.sums)):
 		p.sums = append(p.sums, sum)
-	default: // a jump: either the log begins here now, or it is a violation of its own
+	default: // a jump: either the new log start offset, or a violation that JudgeJumps reports
 		p.base, p.sums = r.Offset, []uint64{sum}
 	}
 	return true
 }
 
-// Show notes the records of a partition that a reader got from one poll, and judges what can be judged at once. The
-// first may have been shown before: a group goes on where it has committed. A jump forward is judged by JudgeJumps.
+// Show records and checks a partition's records from one poll. The poll may begin with records received before, because
+// a group resumes at its committed offset. Skipped offsets are checked later by JudgeJumps.
 func (h *History) Show(partition int32, poll iter.Seq[Record]) []Violation {
 	s := h.shown
 	s.mu.Lock()
@@ -72,13 +72,13 @@ func (h *History) Show(partition int32, poll iter.Seq[Record]) []Violation {
 		case r.Offset > p.next:
 			s.jumps = append(s.jumps, jump{partition, p.next, r.Offset})
 		case r.Offset < p.next && !first:
-			f.add(Gap, "a reader was given offset %d where %d was due", r.Offset, p.next)
+			f.add(Gap, "a consumer received offset %d instead of %d", r.Offset, p.next)
 		}
 		if _, err := Decode(r.Value); err != nil {
-			f.add(Corrupt, "a reader was given offset %d: %v", r.Offset, err)
+			f.add(Corrupt, "a consumer received offset %d: %v", r.Offset, err)
 		}
 		if !s.same(p, r) {
-			f.add(Changed, "a reader was given another record at offset %d than before", r.Offset)
+			f.add(Changed, "a consumer received a different record at offset %d than before", r.Offset)
 		}
 		p.next, first = r.Offset+1, false
 		p.end = max(p.end, p.next)
@@ -86,15 +86,15 @@ func (h *History) Show(partition int32, poll iter.Seq[Record]) []Violation {
 	return f.list()
 }
 
-// Jumps is how many jumps forward wait for JudgeJumps.
+// Jumps returns the number of offset skips that JudgeJumps has not checked yet.
 func (h *History) Jumps() int {
 	h.shown.mu.Lock()
 	defer h.shown.mu.Unlock()
 	return len(h.shown.jumps)
 }
 
-// JudgeJumps judges the first n jumps by the log start offsets, which were asked for after Jumps had said n: a reader may
-// only jump over what was deleted from the front, and a log start does not go back.
+// JudgeJumps checks the first n skips: a consumer may skip only offsets below the log start offset. starts must have
+// been fetched after Jumps returned n; the check relies on log start offsets never decreasing.
 func (h *History) JudgeJumps(n int, starts map[int32]int64) (vs []Violation) {
 	s := h.shown
 	s.mu.Lock()
@@ -102,7 +102,7 @@ func (h *History) JudgeJumps(n int, starts map[int32]int64) (vs []Violation) {
 	for _, j := range s.jumps[:n] {
 		if j.to > starts[j.partition] {
 			f := findings{partition: j.partition}
-			f.add(Gap, "a reader was given offset %d where %d was due, and the log starts at %d", j.to, j.from, starts[j.partition])
+			f.add(Gap, "a consumer received offset %d instead of %d, and the log starts at %d", j.to, j.from, starts[j.partition])
 			vs = append(vs, f.list()...)
 		}
 	}
@@ -117,7 +117,7 @@ func (h *History) shownEnd(partition int32) int64 {
 	return h.shown.of(partition).end
 }
 
-// forgetShown forgets what was shown below start, which is not read back any more.
+// forgetShown drops the hashes below start, which will not be read again.
 func (h *History) forgetShown(partition int32, start int64) {
 	h.shown.mu.Lock()
 	defer h.shown.mu.Unlock()
@@ -127,7 +127,7 @@ func (h *History) forgetShown(partition int32, start int64) {
 	}
 }
 
-// wasShown says whether a record that is read back may be the one that was shown at its offset.
+// wasShown reports whether r is consistent with the record, if any, that the consumer received at its offset.
 func (h *History) wasShown(partition int32, r Record) bool {
 	h.shown.mu.Lock()
 	defer h.shown.mu.Unlock()

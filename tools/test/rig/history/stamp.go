@@ -6,21 +6,21 @@ import (
 	"hash/crc32"
 )
 
-// Stamp says which record a value is.
+// Stamp identifies a record. It is encoded in the record's value.
 type Stamp struct {
 	Producer  int32
 	Partition int32
 	Seq       int64
 }
 
-// stampBytes are the stamp and the checksum over everything that follows the checksum.
+// stampBytes is the size of the stamp plus the leading checksum, which covers the rest of the value.
 const stampBytes = 4 + 4 + 4 + 8
 
-// MinValueBytes is the smallest value that Encode makes.
+// MinValueBytes is the smallest value that Encode returns.
 const MinValueBytes = stampBytes
 
-// Encode makes the value of a record: the stamp and a filling that depends on it, of
-// size bytes in all (at least MinValueBytes), under a checksum.
+// Encode returns a record value of size bytes (at least MinValueBytes): a checksum, the stamp and padding derived from
+// it.
 func (s Stamp) Encode(size int) []byte {
 	b := make([]byte, 4, max(size, stampBytes))
 	b = binary.BigEndian.AppendUint32(b, uint32(s.Producer))
@@ -33,13 +33,13 @@ func (s Stamp) Encode(size int) []byte {
 	return b
 }
 
-// Decode reads a value back; an error means that the bytes are not what was encoded.
+// Decode returns the stamp of a value, or an error if the value is corrupt.
 func Decode(value []byte) (Stamp, error) {
 	if len(value) < stampBytes {
 		return Stamp{}, fmt.Errorf("value of %d bytes has no stamp", len(value))
 	}
 	if sum := crc32.ChecksumIEEE(value[4:]); sum != binary.BigEndian.Uint32(value) {
-		return Stamp{}, fmt.Errorf("checksum of the value is %08x, it says %08x", sum, binary.BigEndian.Uint32(value))
+		return Stamp{}, fmt.Errorf("value checksum mismatch: computed %08x, stored %08x", sum, binary.BigEndian.Uint32(value))
 	}
 	return Stamp{
 		Producer:  int32(binary.BigEndian.Uint32(value[4:])),

@@ -2,10 +2,10 @@ package history
 
 import "fmt"
 
-// Kind is the sort of a violation.
+// Kind classifies a violation.
 type Kind string
 
-// The sorts of violations, as the package comment explains them.
+// The kinds of violation. See the package comment.
 const (
 	Lost       Kind = "lost"
 	Duplicate  Kind = "duplicate"
@@ -15,11 +15,11 @@ const (
 	Corrupt    Kind = "corrupt"
 	Gap        Kind = "gap"
 	Changed    Kind = "changed"
-	WentBack   Kind = "committed offset went back"
-	NeverAsked Kind = "committed offset never asked for"
+	WentBack   Kind = "committed offset decreased"
+	NeverAsked Kind = "committed offset never requested"
 )
 
-// Violation is one thing that must not be.
+// Violation is one inconsistency between the log and the history.
 type Violation struct {
 	Kind      Kind
 	Partition int32
@@ -30,8 +30,8 @@ func (v Violation) String() string {
 	return fmt.Sprintf("%s: partition %d: %s", v.Kind, v.Partition, v.Text)
 }
 
-// perKind bounds how many violations of one kind are told one by one; the rest is a
-// number. A lost segment would otherwise fill the screen with its records.
+// perKind limits how many violations of one kind are listed; the rest are only counted. A lost segment would otherwise
+// print a line for each of its records.
 const perKind = 10
 
 // findings collects the violations of one partition.
@@ -50,7 +50,7 @@ func (f *findings) add(kind Kind, format string, args ...any) {
 	}
 }
 
-// list is what was found, with a last line for each kind that was cut short.
+// list returns the violations, with a summary line for each kind that exceeded perKind.
 func (f *findings) list() []Violation {
 	for kind, n := range f.counts {
 		if n > perKind {
