@@ -1,4 +1,4 @@
-// Package deps holds the tests of what the compiler does not hold: the order of imports, that the documents name what
-// exists, and that nothing is left to be done. They ask the go command, whose answers the test cache does not see:
-// run them with -count=1, as make test does.
+// Package deps tests repository rules that the compiler cannot enforce: imports follow the layering, documents refer
+// only to things that exist, and the source has no unfinished-work markers. The tests run the go command, whose output
+// the test cache does not track, so run them with -count=1, as make test does.
 package deps

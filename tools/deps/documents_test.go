@@ -53,7 +53,7 @@ func TestTheReadmeIsShortAndShowsHowToRunAndTest(t *testing.T) {
 	}
 }
 
-// `net/server/conn.go:begin` in a document is a promise that the file has such a function, method or type.
+// `net/server/conn.go:begin` in a document must name a declaration in that file.
 var reference = regexp.MustCompile("`([a-z0-9_./-]+\\.go):([A-Za-z_][A-Za-z0-9_.]*)`")
 
 func TestDocumentsNameWhatExists(t *testing.T) {
@@ -73,7 +73,7 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 	}
 }
 
-// declarations are the functions, types and variables of a file; a method is M and T.M.
+// declarations returns the top-level names of a file. A method is listed as both M and T.M.
 func declarations(path string) (map[string]bool, error) {
 	f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 	if err != nil {
@@ -132,7 +132,7 @@ func TestDocumentsNameTargetsOfTheMakefile(t *testing.T) {
 		}
 	}
 	for _, document := range documents(t) {
-		// In prose "make" is a verb: commands are in code.
+		// "make" is also a verb, so look only at code spans and blocks.
 		for _, code := range regexp.MustCompile("(?s)```.*?```|`[^`\n]+`").FindAllString(readDocument(t, document), -1) {
 			for _, m := range command.FindAllStringSubmatch(code, -1) {
 				if !targets[m[1]] {
@@ -203,7 +203,7 @@ func TestDocumentsQuoteLogMessagesThatExist(t *testing.T) {
 	}
 }
 
-// What is not done is an issue and not a remark, and every package says what it is.
+// Unfinished work belongs in an issue, not in a comment, and every package has a doc comment.
 func TestTheSourceIsFinished(t *testing.T) {
 	unfinished := regexp.MustCompile(`\b(` + "TO" + `DO|FIX` + `ME|X` + `XX)\b|t\.Skip|panic\("(stub|not implemented|unimplemented)`)
 	documented := map[string]bool{}

@@ -12,10 +12,10 @@ import (
 
 const module = "millrace"
 
-// order is what each package may import, all of it.
+// order maps each package to all the packages that it may import, transitively.
 type order map[string]map[string]bool
 
-// parse reads rules. Lines may come in any order; a circle is an error.
+// parse reads rules. Lines may come in any order; a cycle is an error.
 func parse(t *testing.T, rules string) order {
 	t.Helper()
 	direct := order{}
@@ -53,7 +53,7 @@ func parse(t *testing.T, rules string) order {
 		reach = func(q string) {
 			for l := range direct[q] {
 				if l == p {
-					t.Fatalf("%s stands above itself", p)
+					t.Fatalf("the rules contain a cycle through %s", p)
 				}
 				if !closed[p][l] {
 					closed[p][l] = true
@@ -66,7 +66,7 @@ func parse(t *testing.T, rules string) order {
 	return closed
 }
 
-// place is the entry of rules that a package falls under; empty: none.
+// place returns the entry of rules that covers a package, or "" if there is none.
 func (o order) place(p string) string {
 	if o[p] != nil {
 		return p
@@ -84,7 +84,7 @@ func (o order) allows(from, to string) bool {
 	return o[from][to] || from == to && strings.HasSuffix(from, "/...")
 }
 
-// goList runs go list with one line of output a package.
+// goList runs go list with one line of output per package.
 func goList(t *testing.T, format string) (lines []string) {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-f", format, module+"/...")
@@ -100,7 +100,7 @@ func goList(t *testing.T, format string) (lines []string) {
 	return lines
 }
 
-// ours cuts the module's name off, and leaves other modules' packages out.
+// ours returns this module's packages among imports, without the module prefix.
 func ours(imports []string) (out []string) {
 	for _, p := range imports {
 		if p, ok := strings.CutPrefix(p, module+"/"); ok {
@@ -120,20 +120,20 @@ func TestImportsPointDown(t *testing.T) {
 		}
 		from := o.place(p)
 		if from == "" {
-			t.Errorf("%s has no place in the order of imports (tools/deps/rules_test.go)", p)
+			t.Errorf("%s is missing from the import rules (tools/deps/rules_test.go)", p)
 			continue
 		}
 		for _, imported := range fields[1:] {
 			if _, ok := testSupport[imported]; ok {
 				t.Errorf("%s imports %s, which is for tests", p, imported)
 			} else if !o.allows(from, o.place(imported)) {
-				t.Errorf("%s imports %s, which does not stand below it", p, imported)
+				t.Errorf("%s imports %s, which is not in a lower layer", p, imported)
 			}
 		}
 	}
 }
 
-// Tests, too, use only what stands below: what needs more of the broker is a test of the upper package.
+// Tests follow the layering too: a test that needs a higher layer belongs to that layer's package.
 func TestTestsImportDown(t *testing.T) {
 	o := parse(t, rules)
 	for _, line := range goList(t, `{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}}`) {
@@ -145,14 +145,14 @@ func TestTestsImportDown(t *testing.T) {
 				imported = base
 			}
 			if imported != p && from != "" && !o.allows(from, o.place(imported)) && testSupport[p] != imported {
-				t.Errorf("the tests of %s import %s, which does not stand below it", p, imported)
+				t.Errorf("the tests of %s import %s, which is not in a lower layer", p, imported)
 			}
 		}
 	}
 }
 
-// A service with many dependencies is two services.
-func TestNoServiceWantsTooMuch(t *testing.T) {
+// A service with many dependencies should be split.
+func TestBrokerPackagesHaveFewImports(t *testing.T) {
 	const most = 9
 	for _, line := range goList(t, `{{.ImportPath}} {{join .Imports " "}}`) {
 		fields := ours(strings.Fields(line))
@@ -162,7 +162,7 @@ func TestNoServiceWantsTooMuch(t *testing.T) {
 	}
 }
 
-func TestTheOrderKnowsItsLayers(t *testing.T) {
+func TestImportRulesEnforceTheLayers(t *testing.T) {
 	o := parse(t, rules)
 	for _, c := range []struct {
 		from, to string

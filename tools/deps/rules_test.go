@@ -1,14 +1,14 @@
 package deps
 
-// rules is the order of imports. A line
+// rules defines the import layering. A line
 //
 //	a b < c d
 //
-// says: c and d may import a and b, and whatever these may. Packages on one side of a line do not import each other
-// unless another line says so. NAME/... is a tree of programs, whose parts may import each other and which nothing
-// else imports. A package that is not here is an error: put it in its place first.
+// means that c and d may import a, b and everything that those may import. Packages on the same side of a line must not
+// import each other unless another line allows it. NAME/... is a tree of programs whose packages may import each other
+// and which nothing else imports. Every package must be listed.
 const rules = `
-	# Where a record is, and how it gets to the disk.
+	# Storage and replication.
 	tools/invariant < index segment/batch segment/slab segment/pagecache segment/uring segment/journal segment/segmenttest;
 	segment/moment < segment/pagecache segment;
 	tools/invariant < segment/backpressure;
@@ -25,12 +25,12 @@ const rules = `
 	segment/throttle < segment/compact broker/replica;
 	segment < segment/compact replication;
 
-	# Bytes in and out. It knows frames, not topics.
+	# Networking. These packages know frames, not topics.
 	tools/invariant < net/wire;
 	net/wire < net/server net/client;
 	net/server net/client < replication;
 
-	# What the protocol means.
+	# Kafka protocol semantics.
 	replication < broker/config broker/auth broker/quota broker/purgatory broker/http broker/coordinator;
 	broker/config < broker/meta;
 	broker/meta < broker/replica;
@@ -47,7 +47,7 @@ const rules = `
 	broker < tools/millrace/... tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions tools/test/conformance/... tools/test/clients/... tools/systemd tools/deps bench/...;
 `
 
-// testSupport are the packages that only tests import, and what they are built on.
+// testSupport maps each test-only package to the package that it builds on.
 var testSupport = map[string]string{
 	"broker/meta/metatest":         "broker/meta",
 	"replication/replicationtest":  "replication",

@@ -13,8 +13,7 @@ import (
 	"time"
 )
 
-// startTimeout is how long a broker may take until it listens; Kafka's first start
-// on a slow disk is the measure.
+// startTimeout bounds the wait for a broker to listen. It allows for Kafka's first start on a slow disk.
 const startTimeout = 90 * time.Second
 
 // runningBroker is a broker that this command started.
@@ -39,9 +38,8 @@ func startKafka(ctx context.Context, launcher, dir string) (*runningBroker, erro
 	return &runningBroker{net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), stop}, nil
 }
 
-// launcherSettings are what the launcher writes into Kafka's server.properties:
-// a setting that is there has another source in DescribeConfigs than a default of
-// the same value, so Millrace is told the same.
+// launcherSettings are the settings that the launcher writes to Kafka's server.properties. Millrace gets them too,
+// because DescribeConfigs reports a different source for an explicit setting than for an equal default.
 var launcherSettings = []string{
 	"node.id=1", "group.initial.rebalance.delay.ms=0", "num.partitions=1", "default.replication.factor=1",
 	"min.insync.replicas=1", "log.retention.hours=168", "log.segment.bytes=1073741824", "socket.request.max.bytes=104857600",
@@ -99,15 +97,15 @@ func listening(addr string, ended <-chan struct{}) error {
 		}
 		select {
 		case <-ended:
-			return fmt.Errorf("ended before it listened on %s", addr)
+			return fmt.Errorf("exited before listening on %s", addr)
 		case <-deadline:
-			return fmt.Errorf("does not listen on %s after %v", addr, startTimeout)
+			return fmt.Errorf("not listening on %s after %v", addr, startTimeout)
 		case <-tick.C:
 		}
 	}
 }
 
-// freePort gives a loopback port that is free together with the one gap above it.
+// freePort returns a loopback port p such that p and p+gap are both free.
 func freePort(gap int) (int, error) {
 	for range 50 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

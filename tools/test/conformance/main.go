@@ -32,12 +32,12 @@ func main() {
 	var o options
 	flag.StringVar(&o.kafka, "kafka", "", "HOST:PORT of a running Kafka 4.4 (default: start one)")
 	flag.StringVar(&o.millrace, "millrace", "", "HOST:PORT of a running Millrace (default: start one)")
-	flag.StringVar(&o.peers, "peers", "bench/peers/peers", "launcher of Kafka")
-	flag.StringVar(&o.program, "program", "bin/millrace", "the program under test")
-	flag.StringVar(&o.dir, "dir", "tools/test/conformance", "folder of differences.txt and kgo-allow.txt")
-	flag.StringVar(&o.run, "run", "", "only probes or tests whose name matches this expression")
-	flag.IntVar(&o.parallel, "parallel", 6, "probes at a time")
-	flag.IntVar(&o.records, "records", 20000, "records per test of the kgo suite; its own default, 500000, is load rather than conformance")
+	flag.StringVar(&o.peers, "peers", "bench/peers/peers", "script that starts Kafka")
+	flag.StringVar(&o.program, "program", "bin/millrace", "path of the Millrace binary")
+	flag.StringVar(&o.dir, "dir", "tools/test/conformance", "directory containing differences.txt and kgo-allow.txt")
+	flag.StringVar(&o.run, "run", "", "run only probes or tests whose name matches this regular expression")
+	flag.IntVar(&o.parallel, "parallel", 6, "number of probes to run concurrently")
+	flag.IntVar(&o.records, "records", 20000, "records per test of the kgo suite (its own default of 500000 makes it a load test)")
 	flag.BoolVar(&o.verbose, "v", false, "print every field of Kafka's answers, and the output of failed tests")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -52,7 +52,7 @@ func main() {
 	}
 }
 
-// conform runs the parts named in args, or both, and reports whether all hold.
+// conform runs the parts named in args, or both, and reports whether all passed.
 func conform(ctx context.Context, o options, args []string) (ok bool, err error) {
 	wants := func(part string) bool { return len(args) == 0 || slices.Contains(args, part) }
 	scratch, err := os.MkdirTemp("", "conformance-")

@@ -3,15 +3,13 @@
 //
 //	go run ./tools/test/conformance/capture --listen 127.0.0.1:P --broker 127.0.0.1:Q --client NAME --out DIR
 //
-// It is a proxy that passes bytes both ways unchanged and keeps the first request
-// of each API and version that fits the size limit, as the file
-// CLIENT-API-vVERSION in DIR: the frame without its four length bytes, so header
-// and body. The broker must advertise the proxy's address, or clients leave it
-// after their first metadata.
+// It is a transparent proxy that saves the first request of each API and version that fits the size limit. The file
+// DIR/CLIENT-API-vVERSION holds the request header and body, without the length prefix. The broker must advertise the
+// proxy's address, or clients bypass the proxy after their first Metadata request.
 //
-// record.sh in this folder starts such a broker, Apache Kafka, and puts each
-// client through the proxy; its result is in ../testdata/frames.
+// record.sh in this directory starts Apache Kafka that way and runs each client through the proxy. Its output is in
+// ../testdata/frames.
 //
-// One goroutine per direction of each connection; the set of kept frames has one
-// mutex. A frame that cannot be framed ends its connection.
+// Each connection has one goroutine per direction, and a mutex guards the set of saved frames. An invalid frame length
+// closes the connection.
 package main

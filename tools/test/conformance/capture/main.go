@@ -17,16 +17,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// maxFrame bounds a request on its way through, bytes; Kafka's own limit is the same.
+// maxFrame is the largest request forwarded, in bytes. Kafka has the same limit.
 const maxFrame = 100 << 20
 
 func main() {
-	listen := flag.String("listen", "", "HOST:PORT to take clients on, which the broker advertises")
+	listen := flag.String("listen", "", "HOST:PORT to listen on; the broker must advertise it")
 	broker := flag.String("broker", "", "HOST:PORT of the broker")
 	r := &recorder{kept: map[string]bool{}}
-	flag.StringVar(&r.client, "client", "", "name of the client, first part of the file names")
-	flag.StringVar(&r.dir, "out", "tools/test/conformance/testdata/frames", "folder for the frames")
-	flag.IntVar(&r.limit, "limit", 4096, "largest frame kept, bytes")
+	flag.StringVar(&r.client, "client", "", "client name, used as the file name prefix")
+	flag.StringVar(&r.dir, "out", "tools/test/conformance/testdata/frames", "output directory")
+	flag.IntVar(&r.limit, "limit", 4096, "largest frame to save, in bytes")
 	flag.Parse()
 	if *listen == "" || *broker == "" || r.client == "" {
 		flag.Usage()
@@ -60,7 +60,7 @@ type recorder struct {
 	kept map[string]bool // file names; guarded by mu
 }
 
-// pass carries one connection until either side ends it.
+// pass proxies one connection until either side closes it.
 func (r *recorder) pass(client net.Conn, addr string) {
 	defer client.Close()
 	broker, err := net.Dial("tcp", addr)
@@ -85,7 +85,7 @@ func (r *recorder) pass(client net.Conn, addr string) {
 	}
 }
 
-// readFrame gives the next frame with its length.
+// readFrame returns the next frame with its length.
 func readFrame(from io.Reader) ([]byte, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(from, size[:]); err != nil {
@@ -93,15 +93,15 @@ func readFrame(from io.Reader) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n < 8 || n > maxFrame {
-		return nil, fmt.Errorf("frame of %d bytes", n)
+		return nil, fmt.Errorf("invalid frame size %d", n)
 	}
 	frame := append(size[:], make([]byte, n)...)
 	_, err := io.ReadFull(from, frame[4:])
 	return frame, err
 }
 
-// keep stores payload if it is the first of its API and version. A failure to
-// store is told and otherwise ignored: the client's run goes on.
+// keep saves payload if it is the first of its API and version. Write errors are only logged, so the client can
+// continue.
 func (r *recorder) keep(payload []byte) {
 	if len(payload) > r.limit {
 		return

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # record.sh: record the requests of real clients against Apache Kafka into ../testdata/frames.
-# Needs Java and Go; uses kcat, python3 and npm where they are there. Everything else goes to a
-# scratch folder: SCRATCH=... keeps what is installed for the next time.
+# Needs Java and Go; uses kcat, python3 and npm if available. Other files go to a
+# scratch directory; set SCRATCH=... to reuse the installed clients between runs.
 set -euo pipefail
 cd "$(dirname "$0")/../../../.."
 here=tools/test/conformance/capture frames=$PWD/tools/test/conformance/testdata/frames
@@ -22,8 +22,8 @@ trap finish EXIT
 KAFKA_HEAP_OPTS=-Xmx512m "$peers" start kafka --port "$broker" --dir "$scratch/kafka" --fresh \
   --set "advertised.listeners=PLAINTEXT://$seeds"
 
-# record NAME COMMAND...: one client through the proxy under its name. A client that fails is told
-# and does not end the recording: what it sent until then is kept.
+# record NAME COMMAND...: run one client through the proxy. If the client fails, the failure is reported, its frames
+# are kept and the recording continues.
 record() {
   local name=$1; shift
   "$scratch/capture" --listen "$seeds" --broker "127.0.0.1:$broker" --client "$name" --out "$frames" & running=$!
@@ -64,7 +64,7 @@ kcat_client() {
   kcat -b "$seeds" -Q -t capture-kcat:0:1
   timeout 15 kcat -b "$seeds" -G capture-kcat -o beginning -c 100 capture-kcat || true
 }
-franz_client() { # the client's own tests use nearly all of it
+franz_client() { # the client's own tests cover nearly all of its requests
   KGO_SEEDS=$seeds KGO_TEST_RF=1 KGO_TEST_RECORDS=500 KGO_LOG_LEVEL=none "$scratch/kgo.test" \
     -test.run 'TestGroupETL|TestTxnEtl|TestClient_Produce|TestIssue434|TestPing|TestPooling|TestAddRemovePartitions' -test.timeout 80s
 }

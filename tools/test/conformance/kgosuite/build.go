@@ -11,8 +11,7 @@ import (
 
 const module = "github.com/twmb/franz-go"
 
-// Build compiles the test program of kgo in dir, which it makes, and gives its
-// path.
+// Build creates dir, compiles kgo's test binary in it and returns the binary's path.
 func Build(ctx context.Context, dir string) (program string, err error) {
 	if _, err := output(ctx, "go", "mod", "download", module); err != nil {
 		return "", err
@@ -44,8 +43,7 @@ func output(ctx context.Context, name string, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// copyTree copies the folder from to a new folder to, with files that can be
-// written: those of the module cache cannot.
+// copyTree copies the directory from to the new directory to. Unlike the module cache, the copy is writable.
 func copyTree(to, from string) error {
 	return filepath.WalkDir(from, func(path string, d os.DirEntry, err error) error {
 		if err != nil {

@@ -1,10 +1,9 @@
 // Package kgosuite runs the tests of franz-go's kgo package against a broker.
 //
-// The tests are the client's own, of the version in go.mod: Build copies the
-// module out of the module cache, which is read-only, and compiles its test
-// program there; Run starts it with the variables that point it at a broker of one
-// node; Report holds the results against the list of tests that may not pass.
+// The tests are those of the franz-go version in go.mod. Build copies the module out of the read-only module cache and
+// compiles its test binary. Run runs the binary against a single-node broker. Report compares the results with the
+// allow list.
 //
-// A test that fails or is skipped must be listed with a reason, and a listed one
-// must not pass. An entry names a test or a sub-test and covers what is below it.
+// A test that fails or is skipped must be on the allow list with a reason, and a listed test must not pass. An entry
+// names a test or a subtest and covers its subtests.
 package kgosuite

@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// Allowed is the list of tests that may not pass.
+// Allowed is the list of tests that are allowed to fail or be skipped.
 type Allowed struct {
 	reasons map[string]string
 	used    map[string]bool
 }
 
-// ReadAllowed reads an allow list: a test and its reason on each line, set apart
-// by a tab; lines that start with # are left out.
+// ReadAllowed reads an allow list. Each line has a test name and a reason, separated by a tab. Lines that start with #
+// are ignored.
 func ReadAllowed(r io.Reader) (*Allowed, error) {
 	a := &Allowed{reasons: map[string]string{}, used: map[string]bool{}}
 	scan := bufio.NewScanner(r)
@@ -26,14 +26,14 @@ func ReadAllowed(r io.Reader) (*Allowed, error) {
 		}
 		name, reason, ok := strings.Cut(line, "\t")
 		if !ok || strings.TrimSpace(reason) == "" {
-			return nil, fmt.Errorf("allow list line %d: want a test and its reason, set apart by a tab", n)
+			return nil, fmt.Errorf("allow list line %d: want a test and its reason, separated by a tab", n)
 		}
 		a.reasons[name] = reason
 	}
 	return a, scan.Err()
 }
 
-// Hanging gives the tests whose reason says that they hang.
+// Hanging returns the tests whose reason says that they hang.
 func (a *Allowed) Hanging() []string {
 	var names []string
 	for name, reason := range a.reasons {
@@ -45,7 +45,7 @@ func (a *Allowed) Hanging() []string {
 	return names
 }
 
-// reason gives why test may not pass: the entry of it or of a test above it.
+// reason returns the reason in the entry for test or for one of its parents.
 func (a *Allowed) reason(test string) string {
 	for name := test; ; {
 		if why, ok := a.reasons[name]; ok {
@@ -60,9 +60,8 @@ func (a *Allowed) reason(test string) string {
 	}
 }
 
-// Report prints a line for each top-level test, and for each sub-test that did not
-// pass, and reports whether the results are as the list says. If only a part of
-// the suite ran, entries of tests that did not run are left alone.
+// Report prints a line for each top-level test and each subtest that did not pass, and reports whether the results
+// match the allow list. If partly is set, entries for tests that did not run are ignored.
 func Report(w io.Writer, results []Result, allowed *Allowed, partly, verbose bool) bool {
 	sort.SliceStable(results, func(a, b int) bool { return results[a].Name < results[b].Name })
 	below := map[string]bool{} // tests with a sub-test that did not pass: their verdict follows from it
@@ -83,7 +82,7 @@ func Report(w io.Writer, results []Result, allowed *Allowed, partly, verbose boo
 		switch {
 		case r.Verdict == "PASS" && listed:
 			ok = false
-			fmt.Fprintf(w, "PASS %s (%s): take it from the allow list\n", r.Name, r.Took)
+			fmt.Fprintf(w, "PASS %s (%s): remove it from the allow list\n", r.Name, r.Took)
 			allowed.used[r.Name] = true
 		case r.Verdict == "PASS":
 			if !strings.Contains(r.Name, "/") {
@@ -110,7 +109,7 @@ func Report(w io.Writer, results []Result, allowed *Allowed, partly, verbose boo
 			fmt.Fprintf(w, "MISSING %s is on the allow list and did not run\n", name)
 		}
 	}
-	fmt.Fprintf(w, "%d tests and sub-tests, %d passed, %d allowed not to, %d not allowed\n",
+	fmt.Fprintf(w, "%d tests and sub-tests, %d passed, %d allowed failures, %d unexpected\n",
 		len(results), count["PASS"], count["allowed"], count["bad"])
 	return ok
 }

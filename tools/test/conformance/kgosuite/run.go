@@ -19,8 +19,7 @@ type Options struct {
 	Seeds   string // HOST:PORT
 	Records int    // produced by each of the large tests
 	Only    string // expression on test names; empty for all
-	// Hanging are tests that would wait for ever for what the broker does not
-	// have. They are run alone, and for a short time.
+	// Hanging lists tests that would wait forever for an unsupported feature. They run separately with a short timeout.
 	Hanging []string
 }
 
@@ -34,14 +33,13 @@ type Result struct {
 // a half minutes on two cores.
 const suiteTimeout = 12 * time.Minute
 
-// hangingTimeout is how long a test that is known to hang is watched: longer than
-// it takes against a broker that has what it needs is not necessary to see that it
-// got nowhere, since it fails the run only by passing.
+// hangingTimeout bounds a test that is known to hang. Such a test fails the run only by passing, so it needs no more
+// time than a passing run would take.
 const hangingTimeout = 20 * time.Second
 
 var verdict = regexp.MustCompile(`^\s*--- (PASS|FAIL|SKIP): (\S+) \(([0-9.]+s)\)$`)
 
-// Run runs the test program against a broker and gives each test's verdict. Tests
+// Run runs the test program against a broker and returns each test's verdict. Tests
 // that were cut off by a panic or the time limit count as failed.
 func Run(ctx context.Context, program string, o Options) ([]Result, error) {
 	args := []string{"-test.v", "-test.timeout", suiteTimeout.String()}
@@ -69,7 +67,7 @@ func Run(ctx context.Context, program string, o Options) ([]Result, error) {
 	return results, ctx.Err()
 }
 
-// run runs the test program once. Tests that fail are no error here.
+// run runs the test program once. Failing tests do not cause an error.
 func run(ctx context.Context, program string, o Options, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = filepath.Join(filepath.Dir(program), "src", "pkg", "kgo") // the tests read files of their package

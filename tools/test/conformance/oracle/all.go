@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// All gives every probe, in the order of their names, so that two runs do the
-// same things in the same order.
+// All returns every probe, sorted by name so that runs are repeatable.
 func All() []Probe {
 	probes := slices.Concat(
 		handshakeProbes(),

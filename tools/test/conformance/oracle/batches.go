@@ -25,8 +25,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // leaves them alone while a run lasts.
 var epochMs = time.Now().Add(-time.Hour).UnixMilli()
 
-// batch builds the bytes of one record batch, true or false as the probe wants it.
-// The zero value with records is a plain batch without a producer id.
+// batch describes a record batch, which may be deliberately invalid. With only records set, it is a valid batch without
+// a producer ID.
 type batch struct {
 	records    []kmsg.Record
 	firstMs    int64 // timestamp of the first record; epochMs if 0
@@ -35,7 +35,7 @@ type batch struct {
 	codec      kgo.CompressionCodec
 	producer   *producer
 	magic      int8           // 2 if 0
-	tear       func(b []byte) // damages the finished bytes
+	tear       func(b []byte) // corrupts the encoded bytes
 
 	// editRecords and editStream change the records before and after compression.
 	editRecords, editStream func([]byte) []byte
@@ -48,19 +48,19 @@ type producer struct {
 	seq   int32
 }
 
-// value makes a record without key.
+// value creates a record without key.
 func value(v string) kmsg.Record { return kmsg.Record{Value: []byte(v)} }
 
-// keyed makes a record with a key.
+// keyed creates a record with a key.
 func keyed(k, v string) kmsg.Record { return kmsg.Record{Key: []byte(k), Value: []byte(v)} }
 
-// at gives rec a timestamp of delta ms after the first record of its batch.
+// at sets rec's timestamp to delta ms after the first record of its batch.
 func at(rec kmsg.Record, delta int64) kmsg.Record {
 	rec.TimestampDelta64 = delta
 	return rec
 }
 
-// values makes n records.
+// values creates n records.
 func values(n int) []kmsg.Record {
 	recs := make([]kmsg.Record, n)
 	for i := range recs {
@@ -117,7 +117,7 @@ func seal(b []byte) {
 	}
 }
 
-// encodeRecords gives the records section and the largest timestamp delta.
+// encodeRecords returns the records section and the largest timestamp delta.
 func encodeRecords(records []kmsg.Record) (body []byte, last int64) {
 	for i, rec := range records {
 		rec.OffsetDelta = int32(i)
@@ -129,7 +129,7 @@ func encodeRecords(records []kmsg.Record) (body []byte, last int64) {
 	return body, last
 }
 
-// compress gives body in the codec and the number of the codec actually used.
+// compress returns body in the codec and the number of the codec actually used.
 func compress(codec kgo.CompressionCodec, body []byte) ([]byte, int16) {
 	c, err := kgo.DefaultCompressor(codec)
 	if err != nil || c == nil {
@@ -139,8 +139,8 @@ func compress(codec kgo.CompressionCodec, body []byte) ([]byte, int16) {
 	return out, int16(used)
 }
 
-// batchFields writes down the batches of a fetch answer, field by field. A batch
-// that is cut at the end, as a byte limit may leave it, is told by its size.
+// batchFields appends the fields of the batches in a fetch response. A final batch truncated by a byte limit is
+// recorded by its size.
 func batchFields(dst []Field, path string, b []byte) []Field {
 	if len(b) == 0 {
 		return append(dst, Field{path, "no batches"})

@@ -12,9 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// answerTimeout is how long a probe waits for a frame before it writes down that
-// there was none. Both brokers answer everything here in well under a second,
-// also on a loaded machine; group rebalances are the slowest.
+// answerTimeout is how long a probe waits for a response before recording that there was none. Responses normally take
+// well under a second; group rebalances are the slowest.
 const answerTimeout = 15 * time.Second
 
 // maxAnswer bounds one response frame, bytes: a broken length must not make the
@@ -45,7 +44,7 @@ func dial(addr string) (*Conn, error) {
 // Close ends the connection from our side.
 func (c *Conn) Close() { _ = c.nc.Close() }
 
-// header is a request header as the probe wants it, true or not.
+// header is a request header that may be deliberately invalid.
 type header struct {
 	key, version int16
 	correlation  int32
@@ -78,7 +77,7 @@ func sized(payload []byte) []byte {
 // clientID is what every well-formed request of a probe carries.
 var clientID = "probe"
 
-// encode gives the whole frame of req at its version and the correlation id in it.
+// encode returns the whole frame of req at its version and the correlation id in it.
 func (c *Conn) encode(req kmsg.Request) ([]byte, int32) {
 	c.correlation++
 	h := header{req.Key(), req.GetVersion(), c.correlation, &clientID, req.IsFlexible()}
@@ -92,9 +91,8 @@ func (c *Conn) Write(b []byte) {
 	_, _ = c.nc.Write(b)
 }
 
-// ReadFrame gives the payload of the next frame: correlation id, header tags if
-// any, body. It fails with errNoAnswer after wait, and with errClosed when the
-// broker ended the connection.
+// ReadFrame returns the payload of the next frame: correlation ID, any header tags and body. It returns errNoAnswer
+// after wait, and errClosed if the broker closed the connection.
 func (c *Conn) ReadFrame(wait time.Duration) ([]byte, error) {
 	_ = c.nc.SetReadDeadline(time.Now().Add(wait))
 	var size [4]byte
@@ -103,11 +101,11 @@ func (c *Conn) ReadFrame(wait time.Duration) ([]byte, error) {
 	}
 	n := int32(binary.BigEndian.Uint32(size[:]))
 	if n < 4 || n > maxAnswer {
-		return nil, fmt.Errorf("answer claims %d bytes", n)
+		return nil, fmt.Errorf("invalid response size %d", n)
 	}
 	payload := make([]byte, n)
 	if _, err := io.ReadFull(c.nc, payload); err != nil {
-		return nil, fmt.Errorf("answer of %d bytes is cut: %w", n, readError(err))
+		return nil, fmt.Errorf("response of %d bytes is truncated: %w", n, readError(err))
 	}
 	return payload, nil
 }
@@ -124,14 +122,14 @@ func readError(err error) error {
 // answer, since kmsg and the broker then agree on every byte.
 func decode(payload []byte, req kmsg.Request, correlation int32) (kmsg.Response, int, error) {
 	if got := int32(binary.BigEndian.Uint32(payload)); got != correlation {
-		return nil, 0, fmt.Errorf("answer has correlation id %d, the request had %d", got, correlation)
+		return nil, 0, fmt.Errorf("response has correlation ID %d, want %d", got, correlation)
 	}
 	body := payload[4:]
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
 	if resp.IsFlexible() && req.Key() != apiVersionsKey {
 		if len(body) == 0 || body[0] != 0 {
-			return nil, 0, errors.New("answer lacks the empty tag section of its header")
+			return nil, 0, errors.New("response header lacks the empty tag section")
 		}
 		body = body[1:]
 	}

@@ -18,12 +18,12 @@ type Difference struct {
 	line, occurrences int    // of a declared difference
 }
 
-// String gives the line that would declare d.
+// String returns the line that would declare d.
 func (d Difference) String() string {
 	return strings.Join([]string{d.Probe, d.Field, d.Kafka, d.Millrace, d.Reason}, "\t")
 }
 
-// covers reports whether the declared difference d speaks of found.
+// covers reports whether the declared difference d matches found.
 func (d Difference) covers(found Difference) bool {
 	return match(d.Probe, found.Probe) && match(d.Field, found.Field) &&
 		match(d.Kafka, found.Kafka) && match(d.Millrace, found.Millrace)
@@ -32,9 +32,8 @@ func (d Difference) covers(found Difference) bool {
 // Declared is the content of the differences file.
 type Declared struct{ lines []Difference }
 
-// ReadDeclared reads a differences file: one difference a line, five columns set
-// apart by tabs (probe, field, Kafka's value, Millrace's value, reason), * in the
-// first four for any run of characters, lines that start with # left out.
+// ReadDeclared reads a differences file. Each line has five tab-separated columns: probe, field, Kafka's value,
+// Millrace's value and reason. In the first four, * matches any characters. Lines that start with # are ignored.
 func ReadDeclared(r io.Reader) (*Declared, error) {
 	d := &Declared{}
 	scan := bufio.NewScanner(r)
@@ -45,15 +44,14 @@ func ReadDeclared(r io.Reader) (*Declared, error) {
 		}
 		c := strings.Split(text, "\t")
 		if len(c) != 5 || strings.TrimSpace(c[4]) == "" {
-			return nil, fmt.Errorf("differences line %d: want probe, field, Kafka, Millrace and reason, set apart by tabs", n)
+			return nil, fmt.Errorf("differences line %d: want probe, field, Kafka, Millrace and reason, separated by tabs", n)
 		}
 		d.lines = append(d.lines, Difference{Probe: c[0], Field: c[1], Kafka: c[2], Millrace: c[3], Reason: c[4], line: n})
 	}
 	return d, scan.Err()
 }
 
-// reason finds the line that speaks of found, remembers that it occurred, and
-// gives its reason, or nothing.
+// reason marks the line that matches found as used and returns its reason, or "" if no line matches.
 func (d *Declared) reason(found Difference) string {
 	for i := range d.lines {
 		if d.lines[i].covers(found) {
@@ -64,7 +62,7 @@ func (d *Declared) reason(found Difference) string {
 	return ""
 }
 
-// gone gives the declared differences that did not occur among the probes that
+// gone returns the declared differences that did not occur among the probes that
 // ran.
 func (d *Declared) gone(ran []string) []Difference {
 	var gone []Difference
@@ -85,7 +83,7 @@ func speaksOf(d Difference, probes []string) bool {
 	return false
 }
 
-// compare gives the fields in which two answers to one probe differ, in the order
+// compare returns the fields in which two answers to one probe differ, in the order
 // in which they were seen.
 func compare(probe string, kafka, millrace []Field) []Difference {
 	other := make(map[string]string, len(millrace))
@@ -93,7 +91,7 @@ func compare(probe string, kafka, millrace []Field) []Difference {
 		other[f.Path] = f.Value
 	}
 	var diffs []Difference
-	var missing string // a list element that one side lacks: its fields are not told one by one
+	var missing string // a list element that one side lacks: its fields are not reported individually
 	differ := func(path, k, m string) {
 		if missing != "" && strings.HasPrefix(path, missing) {
 			return

@@ -12,15 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Field is one leaf of an answer: where it stands and what it says.
+// Field is one leaf value of a response, with its path.
 type Field struct{ Path, Value string }
 
 // present is the value of a list element itself, so that an element that one
 // broker lacks is one difference and not one for each field in it.
 const present = "present"
 
-// fields writes v down depth first, in the order of the wire. Lists matched by a
-// Keyed rule are sorted and named by that field, others by position.
+// fields appends the fields of v depth first, in wire order. Elements of a list that matches a Keyed rule are sorted
+// and named by the key field; other elements are named by position.
 func fields(dst []Field, path string, v reflect.Value, rules []Rule) []Field {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -96,8 +96,8 @@ func listFields(dst []Field, path string, v reflect.Value, rules []Rule) []Field
 	return dst
 }
 
-// elementNames gives the name of each element of the list at path, or nil if no
-// Keyed rule speaks of it.
+// elementNames returns the name of each element of the list at path, or nil if no
+// Keyed rule matches it.
 func elementNames(path string, v reflect.Value, rules []Rule) []string {
 	for _, r := range rules {
 		if r.key == "" || !match(r.pattern, path) {

@@ -12,15 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Probe is one question, or a short story of questions, put to a broker.
+// Probe is a short sequence of requests to a broker.
 type Probe struct {
-	Name  string // unique; what the differences file calls it
-	Rules []Rule // what of the answers cannot be equal
+	Name  string // unique; the key in the differences file
+	Rules []Rule // mask the values that cannot match
 	Alone bool   // sees or changes the state of the whole broker
 	Play  func(r *Run)
 }
 
-// Run is one probe against one broker. It collects what was seen.
+// Run is one execution of a probe against one broker. It collects the observed fields.
 type Run struct {
 	addr   string
 	prefix string // of every topic, group and instance name; the same for both brokers
@@ -30,10 +30,9 @@ type Run struct {
 	labels map[string]int // how often each label was used
 }
 
-// play runs p against the broker at addr and gives what it saw. run makes names
-// unique, so that a broker can be asked twice; what is seen shows ~ for the unique
-// part. A connection that cannot be opened
-// is an error; everything a broker does is an observation.
+// play runs p against the broker at addr and returns the observed fields. run makes names unique, so that a broker can
+// be reused; the fields show ~ for the unique part. Only a failure to connect is an error; everything the broker does
+// is an observation.
 func play(p Probe, addr, run string) (seen []Field, err error) {
 	r := &Run{addr: addr, prefix: run + "-" + p.Name, rules: p.Rules, labels: map[string]int{}}
 	var wg sync.WaitGroup
@@ -64,10 +63,10 @@ func (r *Run) open() (*Conn, error) {
 	return c, err
 }
 
-// Conn is the first connection of the run.
+// Conn returns the run's first connection.
 func (r *Run) Conn() *Conn { return r.conns[0] }
 
-// Dial opens a further connection; a broker that takes none ends the run.
+// Dial opens another connection. A failure ends the run.
 func (r *Run) Dial() *Conn {
 	c, err := r.open()
 	if err != nil {
@@ -76,16 +75,16 @@ func (r *Run) Dial() *Conn {
 	return c
 }
 
-// Name gives a topic, group or instance name of this probe alone.
+// Name returns a topic, group or instance name that is unique to this probe.
 func (r *Run) Name(suffix string) string { return r.prefix + "-" + suffix }
 
-// Note writes a value down under label.
+// Note records a value under label.
 func (r *Run) Note(label string, value any) {
 	r.seen = append(r.seen, Field{r.unique(label), fmt.Sprint(value)})
 }
 
-// unique numbers a label that was used before in this run: a story may ask the
-// same thing twice, and the second answer must not be compared with the first.
+// unique appends a number to a label that was already used in this run, so that repeated requests are compared
+// separately.
 func (r *Run) unique(label string) string {
 	r.labels[label]++
 	if n := r.labels[label]; n > 1 {
@@ -94,19 +93,18 @@ func (r *Run) unique(label string) string {
 	return label
 }
 
-// fail writes down why the story ends here, and ends it: what a broker does not
-// answer is a difference at that step, not at all later ones.
+// fail records err and ends the run, so that a missing response is one difference rather than one for every later step.
 func (r *Run) fail(label string, err error) {
 	r.Note(label, err)
 	runtime.Goexit()
 }
 
-// see writes down a decoded answer.
+// see records a decoded response.
 func (r *Run) see(label string, resp kmsg.Response) {
 	r.seen = fields(r.seen, r.unique(label), reflect.ValueOf(resp), r.rules)
 }
 
-// send gives the answer to req, without writing it down.
+// send returns the response to req without recording it.
 func send[T kmsg.Response](r *Run, c *Conn, label string, version int16, req kmsg.Request) T {
 	req.SetVersion(version)
 	frame, correlation := c.encode(req)
@@ -130,7 +128,7 @@ func receive[T kmsg.Response](r *Run, c *Conn, label string, req kmsg.Request, c
 	return resp.(T)
 }
 
-// ask sends req at version on the first connection and writes the answer down.
+// ask sends req at version on the first connection and records the response.
 func ask[T kmsg.Response](r *Run, label string, version int16, req kmsg.Request) T {
 	return askOn[T](r, r.Conn(), label, version, req)
 }
@@ -152,12 +150,10 @@ func (r *Run) askAnyOn(c *Conn, label string, version int16, req kmsg.Request) {
 	askOn[kmsg.Response](r, c, label, version, req)
 }
 
-// quiet is how long a probe listens to be sure that nothing comes. Only probes
-// that expect silence on an open connection pay it.
+// quiet is how long a probe waits to conclude that no response is coming.
 const quiet = 700 * time.Millisecond
 
-// outcome writes down what the broker does with bytes that deserve no answer:
-// closed, silent, or answered all the same.
+// outcome records the broker's reaction to invalid input: it closed the connection, stayed silent or answered.
 func (r *Run) outcome(label string, c *Conn, wait time.Duration) {
 	_, err := c.ReadFrame(wait)
 	switch {

@@ -10,7 +10,7 @@ import (
 
 var configRules = []Rule{
 	messages, topicIDs, configsByName, Keyed("*.ConfigResources", "Name"),
-	Masked("*].Documentation"), // words for people
+	Masked("*].Documentation"), // free text
 }
 
 const (
@@ -68,9 +68,8 @@ func alters(name string, changes ...change) Probe {
 	}}
 }
 
-// settled waits until the broker has applied what it accepted: Kafka applies
-// changes from its metadata log a moment after the answer, in order, so a topic
-// made afterwards is there only when they are in effect.
+// settled waits until the broker has applied the accepted changes. Kafka applies its metadata log in order, shortly
+// after responding, so the changes are in effect once a topic created after them is visible.
 func (r *Run) settled() {
 	r.labels["settled"]++
 	r.topic(fmt.Sprint("settled", r.labels["settled"]), 1)

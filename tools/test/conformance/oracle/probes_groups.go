@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The classic group protocol: members come, are given work, stay, go.
+// The classic group protocol: join, sync, heartbeat and leave.
 
 var groupRules = []Rule{
 	endpoint, messages, memberIDs, leaderIDs, topicsByName, topicIDs, Keyed("*.Groups", "Group"),
@@ -28,7 +28,7 @@ type groupStory struct {
 	id string
 }
 
-// member is one member: a connection, its id and where it stands.
+// member is one member: a connection, its id and its state.
 type member struct {
 	g          *groupStory
 	c          *Conn
@@ -79,7 +79,7 @@ func (m *member) start(label string) (finish func()) {
 	}
 }
 
-// sync asks for this member's work, and hands out that of others if any.
+// sync asks for this member's assignment, and sends any assignments for the others.
 func (m *member) sync(label string, work map[string]string) {
 	m.g.r.askAnyOn(m.c, label, 5, m.syncRequest(work))
 }
@@ -116,7 +116,7 @@ func (m *member) commit(label, topic string, offset int64) {
 	m.g.r.askAnyOn(m.c, label, 9, req)
 }
 
-// stable makes a group of one member with work.
+// stable creates a stable group of one member with an assignment.
 func (g *groupStory) stable() *member {
 	m := g.newMember()
 	m.join("join")
@@ -398,7 +398,7 @@ func rebalanceProbes() []Probe {
 	}
 }
 
-// awaitState waits until the coordinator tells that the group is in state.
+// awaitState waits until the coordinator reports that the group is in state.
 func (g *groupStory) awaitState(state string) {
 	g.r.until("state "+state, func() bool {
 		req := kmsg.NewPtrDescribeGroupsRequest()
@@ -407,7 +407,7 @@ func (g *groupStory) awaitState(state string) {
 	})
 }
 
-// describeAnyOrder tells state and number of members: members have no order.
+// describeAnyOrder records the state and the number of members: members have no order.
 func (g *groupStory) describeAnyOrder(label string) {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{g.id}

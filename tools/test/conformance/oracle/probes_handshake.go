@@ -30,8 +30,8 @@ func handshakeProbes() []Probe {
 	return append(probes, pipelines()...)
 }
 
-// announced reads the answer to an ApiVersions request of version 0 and writes down
-// that it is one; what is in it, the probes apiversions-* compare.
+// announced reads an ApiVersions v0 response and records only that it arrived. The apiversions-* probes compare its
+// contents.
 func (r *Run) announced(label string, c *Conn, correlation int32) {
 	resp := receive[*kmsg.ApiVersionsResponse](r, c, label, apiVersions("", ""), correlation)
 	r.Note(label+".ErrorCode", errorName(resp.ErrorCode))
@@ -126,7 +126,7 @@ func notKafka() []Probe {
 	return probes
 }
 
-// oddFrames: well framed, wrong inside.
+// oddFrames: valid framing, malformed content.
 func oddFrames() []Probe {
 	raw := func(name string, frame []byte) Probe {
 		return Probe{Name: "frame-" + name, Play: func(r *Run) {
@@ -183,7 +183,7 @@ func oddFrames() []Probe {
 	return probes
 }
 
-// pipelines: many requests under way on one connection, frames in pieces.
+// pipelines: many requests in flight on one connection, frames in pieces.
 func pipelines() []Probe {
 	return []Probe{
 		{Name: "pipeline-50-requests-one-write", Play: func(r *Run) {

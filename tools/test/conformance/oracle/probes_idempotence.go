@@ -11,21 +11,19 @@ import (
 
 var idempotenceRules = []Rule{Keyed("*.ActiveProducers", "ProducerID"), topicIDs, messages, endpoint}
 
-// turn is one produce of an idempotent story: producer id, epoch, first sequence,
-// number of records.
-type turn struct {
+// produceStep is one idempotent Produce request: producer ID, epoch, first sequence and number of records.
+type produceStep struct {
 	id    int64
 	epoch int16
 	seq   int32
 	n     int
 }
 
-// story sends turns to one partition, in order, and tells each answer and the end
-// of the log.
-func story(name string, turns ...turn) Probe {
+// story sends the steps to one partition in order, and records each response and the log end offset.
+func story(name string, steps ...produceStep) Probe {
 	return Probe{Name: "idempotent-" + name, Rules: idempotenceRules, Play: func(r *Run) {
 		topic, _ := r.topic("t", 1)
-		for i, t := range turns {
+		for i, t := range steps {
 			set := batch{records: values(t.n), producer: &producer{t.id, t.epoch, t.seq}}.bytes()
 			r.askAny(fmt.Sprintf("%d seq %d", i, t.seq), 9, produceTo(topic, 0, set))
 		}
@@ -38,33 +36,33 @@ func story(name string, turns ...turn) Probe {
 
 func idempotenceProbes() []Probe {
 	const id = 700001
-	window := []turn{{id, 0, 0, 1}, {id, 0, 1, 1}, {id, 0, 2, 1}, {id, 0, 3, 1}, {id, 0, 4, 1}, {id, 0, 5, 1}}
-	written := turn{id + 1, 0, 0, 1} // a partition that was never written accepts only sequence 0
-	wrapped := []turn{written, {id, 0, 2147483645, 2}, {id, 0, 2147483647, 2}, {id, 0, 1, 1}, {id, 0, 2147483647, 2}}
+	window := []produceStep{{id, 0, 0, 1}, {id, 0, 1, 1}, {id, 0, 2, 1}, {id, 0, 3, 1}, {id, 0, 4, 1}, {id, 0, 5, 1}}
+	written := produceStep{id + 1, 0, 0, 1} // a partition that was never written accepts only sequence 0
+	wrapped := []produceStep{written, {id, 0, 2147483645, 2}, {id, 0, 2147483647, 2}, {id, 0, 1, 1}, {id, 0, 2147483647, 2}}
 	probes := []Probe{
-		story("in-order", turn{id, 0, 0, 2}, turn{id, 0, 2, 3}),
-		story("repeat", turn{id, 0, 0, 2}, turn{id, 0, 0, 2}, turn{id, 0, 2, 1}, turn{id, 0, 0, 2}),
-		story("repeat-5-back", append(window[:5:5], turn{id, 0, 0, 1})...),
-		story("repeat-6-back", append(window[:6:6], turn{id, 0, 0, 1}, turn{id, 0, 1, 1})...),
-		story("gap", turn{id, 0, 0, 1}, turn{id, 0, 2, 1}),
-		story("half-overlap", turn{id, 0, 0, 3}, turn{id, 0, 1, 3}),
-		story("shorter-repeat", turn{id, 0, 0, 3}, turn{id, 0, 0, 2}),
-		story("longer-repeat", turn{id, 0, 0, 2}, turn{id, 0, 0, 3}),
-		story("first-sequence-above-0", turn{id, 0, 1, 1}),
-		story("unknown-producer-mid-way", written, turn{id, 0, 17, 1}, turn{id, 0, 18, 1}),
-		story("epoch-up-at-0", turn{id, 0, 0, 1}, turn{id, 1, 0, 1}, turn{id, 1, 1, 1}),
-		story("epoch-up-not-0", turn{id, 0, 0, 1}, turn{id, 1, 1, 1}),
-		story("epoch-down", turn{id, 3, 0, 1}, turn{id, 2, 1, 1}, turn{id, 2, 0, 1}, turn{id, 3, 1, 1}),
-		story("epoch-negative", turn{id, -1, 0, 1}),
-		story("epoch-max", turn{id, 32767, 0, 1}, turn{id, 32767, 1, 1}),
-		story("sequence-negative", turn{id, 0, -1, 1}),
-		story("sequence-very-negative", turn{id, 0, -5, 1}),
-		story("id-without-more", turn{-1, 0, 0, 1}),
-		story("id-negative", turn{-7, 0, 0, 1}),
-		story("two-producers", turn{id, 0, 0, 1}, turn{id + 1, 0, 0, 1}, turn{id, 0, 1, 1}, turn{id + 1, 0, 1, 1}),
+		story("in-order", produceStep{id, 0, 0, 2}, produceStep{id, 0, 2, 3}),
+		story("repeat", produceStep{id, 0, 0, 2}, produceStep{id, 0, 0, 2}, produceStep{id, 0, 2, 1}, produceStep{id, 0, 0, 2}),
+		story("repeat-5-back", append(window[:5:5], produceStep{id, 0, 0, 1})...),
+		story("repeat-6-back", append(window[:6:6], produceStep{id, 0, 0, 1}, produceStep{id, 0, 1, 1})...),
+		story("gap", produceStep{id, 0, 0, 1}, produceStep{id, 0, 2, 1}),
+		story("half-overlap", produceStep{id, 0, 0, 3}, produceStep{id, 0, 1, 3}),
+		story("shorter-repeat", produceStep{id, 0, 0, 3}, produceStep{id, 0, 0, 2}),
+		story("longer-repeat", produceStep{id, 0, 0, 2}, produceStep{id, 0, 0, 3}),
+		story("first-sequence-above-0", produceStep{id, 0, 1, 1}),
+		story("unknown-producer-mid-way", written, produceStep{id, 0, 17, 1}, produceStep{id, 0, 18, 1}),
+		story("epoch-up-at-0", produceStep{id, 0, 0, 1}, produceStep{id, 1, 0, 1}, produceStep{id, 1, 1, 1}),
+		story("epoch-up-not-0", produceStep{id, 0, 0, 1}, produceStep{id, 1, 1, 1}),
+		story("epoch-down", produceStep{id, 3, 0, 1}, produceStep{id, 2, 1, 1}, produceStep{id, 2, 0, 1}, produceStep{id, 3, 1, 1}),
+		story("epoch-negative", produceStep{id, -1, 0, 1}),
+		story("epoch-max", produceStep{id, 32767, 0, 1}, produceStep{id, 32767, 1, 1}),
+		story("sequence-negative", produceStep{id, 0, -1, 1}),
+		story("sequence-very-negative", produceStep{id, 0, -5, 1}),
+		story("id-without-more", produceStep{-1, 0, 0, 1}),
+		story("id-negative", produceStep{-7, 0, 0, 1}),
+		story("two-producers", produceStep{id, 0, 0, 1}, produceStep{id + 1, 0, 0, 1}, produceStep{id, 0, 1, 1}, produceStep{id + 1, 0, 1, 1}),
 		story("wrap", wrapped...),
-		story("wrap-exact", written, turn{id, 0, 2147483647, 1}, turn{id, 0, 0, 1}, turn{id, 0, 0, 1}),
-		story("wrap-gap", written, turn{id, 0, 2147483647, 1}, turn{id, 0, 1, 1}),
+		story("wrap-exact", written, produceStep{id, 0, 2147483647, 1}, produceStep{id, 0, 0, 1}, produceStep{id, 0, 0, 1}),
+		story("wrap-gap", written, produceStep{id, 0, 2147483647, 1}, produceStep{id, 0, 1, 1}),
 	}
 	return append(probes, producerIDProbes()...)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Metadata, DescribeTopicPartitions and DescribeCluster: who is there and what exists.
+// Metadata, DescribeTopicPartitions and DescribeCluster.
 
 var metadataRules = []Rule{endpoint, clusterID, topicIDs, topicsByName, messages, internalEpochs}
 

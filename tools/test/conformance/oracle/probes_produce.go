@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Produce: what a batch must be, what the answer says, what is left in the log.
+// Produce: batch validation, responses and the resulting log contents.
 
 var produceRules = []Rule{Keyed("*.Partitions", "Partition"), topicIDs, messages, appendTimes, endpoint}
 

@@ -7,8 +7,8 @@ import (
 // Incremental fetch sessions (KIP-227).
 
 func sessionProbes() []Probe {
-	// session is a probe on a topic of three partitions; open makes a session on
-	// all of them and gives its id.
+	// session is a probe on a topic of three partitions; open creates a session on
+	// all of them and returns its id.
 	session := func(name string, play func(r *Run, s *sessionStory)) Probe {
 		return Probe{Name: "session-" + name, Rules: append([]Rule{Keyed("*.Partitions", "Partition")}, fetchRules...), Play: func(r *Run) {
 			topic, id := r.topic("t", 3)
@@ -152,7 +152,7 @@ func (s *sessionStory) request(epoch int32, entries ...kmsg.FetchRequestTopicPar
 	return req
 }
 
-// open makes a session with partitions 0, 1, ... at offsets.
+// open creates a session with partitions 0, 1, ... at offsets.
 func (s *sessionStory) open(label string, offsets ...int64) { s.openOn(label, 0, offsets...) }
 
 // openOn is open with a session id in the request, which replaces that session.

@@ -8,7 +8,7 @@ import (
 )
 
 // served is the version range of each API of the broker under test. Kafka 4.4
-// serves the same ranges; the probes just outside them hold both to it. Keys that
+// serves the same ranges; the probes just outside them check this on both. Keys that
 // Kafka announces and Millrace does not are in the differences file, not here.
 var served = []struct {
 	key, min, max int16
@@ -56,7 +56,7 @@ func versionProbes() []Probe {
 var middleVersions = map[int16]bool{1: true, 2: true, 3: true, 8: true, 9: true, 10: true, 11: true, 13: true, 15: true}
 
 // outside asks for a version that no broker serves: the connection is closed
-// without an answer, and the broker lives.
+// without an answer, and the broker keeps running.
 func outside(name string, key, version int16) Probe {
 	return Probe{Name: fmt.Sprintf("version-%s-outside-v%d", name, version), Play: func(r *Run) {
 		req := kmsg.RequestForKey(key)

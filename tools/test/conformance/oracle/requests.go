@@ -57,8 +57,7 @@ func commit(group, topic string, partition int32, offset int64) *kmsg.OffsetComm
 	return req
 }
 
-// committed asks for one stored offset, in the form of the version: one group at
-// the top below 8, a list of groups from there.
+// committed requests one committed offset. Versions below 8 name one group; later ones take a list.
 func committed(version int16, group, topic string, partition int32) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	if version < 8 {

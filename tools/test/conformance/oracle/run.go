@@ -17,7 +17,7 @@ type Options struct {
 	Verbose         bool   // print every field seen
 }
 
-// result is what one probe came to.
+// result is the outcome of one probe.
 type result struct {
 	probe  Probe
 	diffs  []Difference
@@ -25,8 +25,8 @@ type result struct {
 	err    error
 }
 
-// Compare plays all probes and reports to w. It gives false if a difference is
-// not declared, a declared one is gone, or a broker could not be asked.
+// Compare runs all probes and writes a report to w. It returns false if a difference is not declared, a declared one no
+// longer occurs, or a broker could not be reached.
 func Compare(w io.Writer, o Options) bool {
 	probes, names := selected(o.Only)
 	var mu sync.Mutex

@@ -7,21 +7,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Steps that bring a broker to where a probe begins. Nothing of them is written
-// down unless they fail; the same requests have probes of their own.
+// Setup steps for probes. They record nothing unless they fail; their requests have separate probes.
 
-// settle is how long a set-up step may take to come true, and poll how often it
-// is asked: brokers do not announce that a new topic has a leader.
+// settle bounds a setup step, and poll is its polling interval. Brokers do not announce that a new topic has a leader.
 const (
 	settle = 15 * time.Second
 	poll   = 5 * time.Millisecond
 )
 
-// until asks again until done says so.
+// until polls until done returns true.
 func (r *Run) until(label string, done func() bool) {
 	for end := time.Now().Add(settle); !done(); time.Sleep(poll) {
 		if time.Now().After(end) {
-			r.fail(label, fmt.Errorf("not within %v", settle))
+			r.fail(label, fmt.Errorf("timed out after %v", settle))
 		}
 	}
 }
@@ -48,7 +46,7 @@ func createTopics(topics ...kmsg.CreateTopicsRequestTopic) *kmsg.CreateTopicsReq
 }
 
 // topic creates a topic of this probe and waits until each partition has a
-// leader that answers. It gives the topic's name and id.
+// leader that answers. It returns the topic's name and id.
 func (r *Run) topic(suffix string, partitions int32, configs ...string) (string, [16]byte) {
 	name := r.Name(suffix)
 	resp := send[*kmsg.CreateTopicsResponse](r, r.Conn(), "setup.create", 7, createTopics(newTopic(name, partitions, configs...)))
@@ -93,7 +91,7 @@ func produceTo(topic string, partition int32, records []byte) *kmsg.ProduceReque
 	return req
 }
 
-// put appends record sets to partition 0 of topic and insists that they land.
+// put appends record sets to partition 0 of topic and fails the run on any error.
 func (r *Run) put(topic string, sets ...[]byte) {
 	for _, set := range sets {
 		resp := send[*kmsg.ProduceResponse](r, r.Conn(), "setup.produce", 9, produceTo(topic, 0, set))
