@@ -178,7 +178,7 @@ func (b *Broker) storageMetrics() []http.Metric {
 				emit(stalled, d.Path())
 			}
 		}},
-		row("log_dir_stalls_total", "Times that the log dir became stalled.", http.Counter, func(s segment.DirStats) int64 { return s.Stalls }),
+		row("dir_stalls_total", "Times that the log dir became stalled.", http.Counter, func(s segment.DirStats) int64 { return s.Stalls }),
 		{Name: "log_dir_usable_bytes", Help: "Free space of the log dir's file system.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
 			for _, d := range b.dirs {
 				_, usable := d.Usage()
