@@ -25,7 +25,7 @@ func connect(addr string) (*kgo.Client, error) {
 	return kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
 }
 
-// topicBytes is the size of the compacted topic in its log dir.
+// topicBytes returns the size of the compacted topic on disk.
 func topicBytes(ctx context.Context, c *kgo.Client) (n int64, err error) {
 	dirs, err := kadm.NewClient(c).DescribeAllLogDirs(ctx, kadm.TopicsSet{topic: {0: struct{}{}}})
 	if err != nil {
@@ -37,16 +37,16 @@ func topicBytes(ctx context.Context, c *kgo.Client) (n int64, err error) {
 	return n, nil
 }
 
-// compact lets compaction run and returns when there is nothing left to do.
+// compact enables compaction and waits until it has nothing left to do.
 func (o *options) compact(ctx context.Context, c *kgo.Client) error {
 	one := "1"
 	if _, err := kadm.NewClient(c).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "log.cleaner.threads", Value: &one}}); err != nil {
 		return err
 	}
-	for idle := 0; idle < 5; { // between two passes nothing is under way for a moment
+	for idle := 0; idle < 5; { // the cleaner is briefly idle between two passes
 		pause := 200 * time.Millisecond
 		if idle == 0 {
-			pause = time.Second // a look takes the broker milliseconds: five a second would be a p99 of their own
+			pause = time.Second // a scrape takes milliseconds, so five per second would affect the p99
 		}
 		if err := sleep(ctx, pause); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (o *options) compact(ctx context.Context, c *kgo.Client) error {
 	return nil
 }
 
-// metrics reads the numbers of compaction.
+// metrics fetches the broker's compaction metrics.
 func metrics(ctx context.Context, url string) (map[string]float64, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -92,14 +92,14 @@ func metrics(ctx context.Context, url string) (map[string]float64, error) {
 	return out, in.Err()
 }
 
-// measure produces to the other topic at a steady pace while f runs, and gives the latencies.
+// measure produces to the other topic at a fixed rate while f runs, and returns the latencies.
 func (o *options) measure(ctx context.Context, f func(context.Context) error) (*histogram.Histogram, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(o.addr()), kgo.DefaultProduceTopic(other), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	if err := cl.ProduceSync(ctx, &kgo.Record{Value: []byte("first")}).FirstErr(); err != nil { // the topic is there, and the connection
+	if err := cl.ProduceSync(ctx, &kgo.Record{Value: []byte("first")}).FirstErr(); err != nil { // warm up the topic and connection
 		return nil, err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -1,10 +1,10 @@
-// Command compaction fills a compacted topic, has it compacted, and checks what is left record by record.
+// Command compaction fills a compacted topic, lets the broker compact it, and verifies every remaining record.
 //
-// Every record follows from its number: key, value and whether it is a tombstone. One idempotent producer writes them to
-// one partition in order, so that a record's number is its offset, and what each offset must hold is known without
-// storing it; the model is one number for each key, that of its newest record. While the topic is loaded compaction rests
+// A record's number determines its key, its value and whether it is a tombstone. One idempotent producer writes the
+// records in order to one partition, so each number equals its offset and the expected content need not be stored. The
+// model keeps only the number of each key's newest record. Compaction is disabled while the topic is filled
 // (log.cleaner.threads=0).
 //
-// Beside it a producer writes to another topic at a steady pace, before compaction and during it: its p99 must stay below
-// twice what it was. The broker's memory is what its dedupe buffer allows, and is printed.
+// A second producer writes to another topic at a fixed rate, before and during compaction. The run fails if its p99
+// more than doubles (--ratio), or if the broker's peak memory, which depends on the dedupe buffer, exceeds --memory.
 package main

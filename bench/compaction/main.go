@@ -15,7 +15,7 @@ import (
 	"millrace/tools/test/program"
 )
 
-// options is one run, as the flags gave it.
+// options holds the command-line flags.
 type options struct {
 	dir          string
 	port         int
@@ -34,23 +34,23 @@ type options struct {
 func parseOptions(args []string) (*options, error) {
 	var o options
 	f := flag.NewFlagSet("compaction", flag.ContinueOnError)
-	f.StringVar(&o.dir, "dir", ".cache/compaction", "folder for the broker's data")
-	f.IntVar(&o.port, "port", 21092, "its port; metrics are on the next one")
+	f.StringVar(&o.dir, "dir", ".cache/compaction", "directory for the broker's data")
+	f.IntVar(&o.port, "port", 21092, "broker port; metrics use the next port")
 	f.Int64Var(&o.records, "records", 50_000_000, "records to compact")
-	f.Int64Var(&o.keys, "keys", 10_000_000, "keys they have")
-	f.Float64Var(&o.gb, "gb", 5, "size of the topic before, 10^9 bytes")
+	f.Int64Var(&o.keys, "keys", 10_000_000, "number of distinct keys")
+	f.Float64Var(&o.gb, "gb", 5, "size of the topic before compaction, in GB")
 	f.Int64Var(&o.dedupeBytes, "dedupe-bytes", 640<<20, "log.cleaner.dedupe.buffer.size")
-	f.Float64Var(&o.memory, "memory", 1, "most that the broker may take of memory, 10^9 bytes")
+	f.Float64Var(&o.memory, "memory", 1, "limit on the broker's peak resident memory, in GB")
 	f.Int64Var(&o.segmentBytes, "segment-bytes", 256<<20, "segment.bytes of the topic")
-	f.Float64Var(&o.rate, "rate", 1000, "records/s to the other topic")
-	f.DurationVar(&o.before, "before", 20*time.Second, "how long its latency is measured before compaction")
-	f.Float64Var(&o.ratio, "ratio", 2, "most its p99 may rise by, as a factor")
-	f.Func("set", "a setting of the broker, KEY=VALUE; may be repeated", func(s string) error { o.sets = append(o.sets, s); return nil })
+	f.Float64Var(&o.rate, "rate", 1000, "records per second to produce to the other topic")
+	f.DurationVar(&o.before, "before", 20*time.Second, "how long to measure the other topic's latency before compaction")
+	f.Float64Var(&o.ratio, "ratio", 2, "maximum factor by which the other topic's p99 may rise during compaction")
+	f.Func("set", "broker setting as KEY=VALUE; may be repeated", func(s string) error { o.sets = append(o.sets, s); return nil })
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
 	if o.records < 1 || o.keys < 1 || o.gb <= 0 || o.rate <= 0 {
-		return nil, errors.New("records, keys, gb and rate must be positive")
+		return nil, errors.New("--records, --keys, --gb and --rate must be positive")
 	}
 	return &o, nil
 }
@@ -88,7 +88,7 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%d records of %d keys, %.2f GB, in %v\n", o.records, o.keys, float64(before)/1e9, time.Since(begin).Round(time.Second))
+	fmt.Fprintf(w, "produced %d records with %d keys, %.2f GB, in %v\n", o.records, o.keys, float64(before)/1e9, time.Since(begin).Round(time.Second))
 
 	quiet, err := o.measure(ctx, func(ctx context.Context) error { return sleep(ctx, o.before) })
 	if err != nil {
@@ -109,20 +109,20 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 		return err
 	}
 	peak := usage.PeakMiB * (1 << 20) / 1e9
-	fmt.Fprintf(w, "compacted to %.2f GB in %v; broker RSS at most %.2f GB\n", float64(after)/1e9, took.Round(time.Second), peak)
+	fmt.Fprintf(w, "compacted to %.2f GB in %v; peak broker RSS %.2f GB\n", float64(after)/1e9, took.Round(time.Second), peak)
 	p99 := [2]float64{quiet.Millis()["p99"], busy.Millis()["p99"]}
-	fmt.Fprintf(w, "another topic at %.0f records/s: p50 %.2f ms, p99 %.2f ms before; p50 %.2f ms, p99 %.2f ms meanwhile (%d and %d records)\n",
+	fmt.Fprintf(w, "another topic at %.0f records/s: p50 %.2f ms, p99 %.2f ms before; p50 %.2f ms, p99 %.2f ms during compaction (%d and %d records)\n",
 		o.rate, quiet.Millis()["p50"], p99[0], busy.Millis()["p50"], p99[1], quiet.Count(), busy.Count())
-	fmt.Fprintf(w, "its p99.9 and maximum: %.2f and %.2f ms before, %.2f and %.2f ms meanwhile\n",
+	fmt.Fprintf(w, "p99.9 and maximum: %.2f and %.2f ms before, %.2f and %.2f ms during compaction\n",
 		quiet.Millis()["p99.9"], quiet.Millis()["max"], busy.Millis()["p99.9"], busy.Millis()["max"])
 	if err := m.check(ctx, o, w); err != nil {
 		return err
 	}
 	if p99[1] >= o.ratio*p99[0] {
-		err = fmt.Errorf("p99 rose %.1f times, the limit is %.1f", p99[1]/p99[0], o.ratio)
+		err = fmt.Errorf("p99 rose by a factor of %.1f; the limit is %.1f", p99[1]/p99[0], o.ratio)
 	}
 	if peak > o.memory {
-		err = errors.Join(err, fmt.Errorf("%.2f GB of memory, the limit is %.2f", peak, o.memory))
+		err = errors.Join(err, fmt.Errorf("the broker used %.2f GB of memory; the limit is %.2f", peak, o.memory))
 	}
 	return err
 }

@@ -15,21 +15,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// model says what each record is, and has the newest of each key.
+// model computes the content of each record and tracks the newest record of each key.
 type model struct {
 	keys    uint64
 	padding []byte  // of a value
 	newest  []int64 // by key: the number of its newest record, -1 if it has none
-	// settled is the same among the records below bound, which must be compacted: those behind may be in the active
-	// segment.
+	// settled is like newest, but only for records below bound. Those must be compacted, whereas later ones may be in
+	// the active segment.
 	settled []int64
 	bound   int64
 }
 
-// recordOverhead is about what a record takes beside its value: framing, key, and its share of a batch's header.
+// recordOverhead is the approximate size of a record without its value: framing, key, and its share of the batch
+// header.
 const recordOverhead = 17
 
-// tombstoneEvery is of how many records one has no value.
+// tombstoneEvery is the ratio of records to tombstones.
 const tombstoneEvery = 20
 
 func newModel(o *options) *model {
@@ -42,7 +43,7 @@ func newModel(o *options) *model {
 	return m
 }
 
-// mix is the finalizer of splitmix64: numbers that look like chance and are the same each time.
+// mix is the splitmix64 finalizer, used as a deterministic source of random numbers.
 func mix(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -52,7 +53,7 @@ func mix(x uint64) uint64 {
 
 func (m *model) key(i int64) uint64 { return mix(uint64(i)) % m.keys }
 
-// value appends what record i holds, nil for a tombstone.
+// value appends the value of record i to dst. It returns nil for a tombstone.
 func (m *model) value(dst []byte, i int64) []byte {
 	if mix(uint64(i)^1<<63)%tombstoneEvery == 0 {
 		return nil
@@ -101,8 +102,8 @@ func (m *model) fill(ctx context.Context, c *kgo.Client, o *options) error {
 	return nil
 }
 
-// check reads all that is left. Each record must be what was written at its offset; the newest of each key must be there;
-// an older one only if no other of its key is below the bound.
+// check reads the compacted topic. Each record must match what was written at its offset, and the newest record of each
+// key must be present. Below the bound, only the last record of each key may remain.
 func (m *model) check(ctx context.Context, o *options, w io.Writer) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(o.addr()), kgo.KeepRetryableFetchErrors(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
@@ -122,7 +123,7 @@ func (m *model) check(ctx context.Context, o *options, w io.Writer) error {
 			k := m.key(r.Offset)
 			want = m.value(want[:0], r.Offset)
 			if r.Offset < at || string(r.Key) != strconv.FormatUint(k, 10) || (r.Value == nil) != (want == nil) || !bytes.Equal(r.Value, want) {
-				wrong = errors.Join(wrong, fmt.Errorf("offset %d after %d holds key %s and %d bytes", r.Offset, at, r.Key, len(r.Value)))
+				wrong = errors.Join(wrong, fmt.Errorf("unexpected record at offset %d (reading from %d): key %s, value of %d bytes", r.Offset, at, r.Key, len(r.Value)))
 			}
 			at = r.Offset + 1
 			left++
@@ -133,7 +134,7 @@ func (m *model) check(ctx context.Context, o *options, w io.Writer) error {
 			case m.newest[k] == r.Offset:
 				found++
 			case r.Offset < m.bound && m.settled[k] != r.Offset:
-				wrong = errors.Join(wrong, fmt.Errorf("offset %d is not compacted away: key %d is at %d, too", r.Offset, k, m.settled[k]))
+				wrong = errors.Join(wrong, fmt.Errorf("offset %d was not compacted away: key %d is also at offset %d", r.Offset, k, m.settled[k]))
 			default:
 				older++
 			}
@@ -148,7 +149,7 @@ func (m *model) check(ctx context.Context, o *options, w io.Writer) error {
 			keys++
 		}
 	}
-	fmt.Fprintf(w, "%d records are left, %d of them tombstones; the newest of %d of %d keys; %d that only the active segment makes old\n", left, tombstones, found, keys, older)
+	fmt.Fprintf(w, "%d records remain, including %d tombstones; found the newest record for %d of %d keys; %d records are superseded only by the active segment\n", left, tombstones, found, keys, older)
 	if found != keys {
 		return fmt.Errorf("%d keys have lost their newest record", keys-found)
 	}

@@ -24,13 +24,13 @@ const (
 	valueBytes = 1024
 )
 
-// busyResult is what the busy connections did.
+// busyResult holds the statistics of the busy connections.
 type busyResult struct {
 	rounds  atomic.Int64
 	latency histogram.Histogram // of a produce and a fetch
 }
 
-// createTopic makes the topic of the busy connections.
+// createTopic creates the topic that the busy connections use.
 func createTopic(ctx context.Context, addr string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {
@@ -47,7 +47,7 @@ func createTopic(ctx context.Context, addr string) error {
 	return nil
 }
 
-// runBusy works on n connections until ctx ends; the first failure of each is an error.
+// runBusy runs n busy connections until ctx is done, and returns the first error of each.
 func runBusy(ctx context.Context, addr string, n int, res *busyResult) []error {
 	errs := make([]error, n)
 	var running sync.WaitGroup
@@ -98,7 +98,7 @@ func produce(c net.Conn, partition int32, value []byte) (int64, error) {
 		return 0, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, fmt.Errorf("response is for %d topics", len(resp.Topics))
+		return 0, fmt.Errorf("unexpected response with %d topics", len(resp.Topics))
 	}
 	rp := resp.Topics[0].Partitions[0]
 	return rp.BaseOffset, kerr.ErrorForCode(rp.ErrorCode)
@@ -118,14 +118,14 @@ func fetch(c net.Conn, partition int32, offset int64, value []byte) error {
 		return err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return fmt.Errorf("response is for %d topics", len(resp.Topics))
+		return fmt.Errorf("unexpected response with %d topics", len(resp.Topics))
 	}
 	rp := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(rp.ErrorCode); err != nil {
 		return err
 	}
 	if !bytes.Contains(rp.RecordBatches, value) {
-		return fmt.Errorf("offset %d does not hold what was acknowledged there (%d bytes came)", offset, len(rp.RecordBatches))
+		return fmt.Errorf("offset %d does not hold the acknowledged record (fetched %d bytes)", offset, len(rp.RecordBatches))
 	}
 	return nil
 }

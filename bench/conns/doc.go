@@ -1,10 +1,8 @@
-// Command conns opens many idle connections and some busy ones to one broker and says
-// whether it bears them: nothing refused, nothing dropped, and little memory.
+// Command conns opens many idle connections and some busy ones to one broker. It fails if the broker refuses or drops a
+// connection, or exceeds a memory limit.
 //
-// The idle connections come from several addresses of 127/8, as one address has too few
-// ports for very many, and from as many processes as the limit of open files asks for
-// (this program starts itself as a worker). Each one asks for ApiVersions when it is
-// opened and again at the end: a connection that the broker has dropped meanwhile is
-// counted. The busy ones each produce a batch of their own and fetch it back, again and
-// again, all the while.
+// Idle connections use several source addresses in 127/8, because one address has too few ports. They are spread over
+// worker processes, which are copies of this program, to stay within the open file limit. Each sends ApiVersions when
+// it opens and again at the end, which detects dropped connections. Meanwhile each busy connection repeatedly produces
+// a batch and fetches it back.
 package main

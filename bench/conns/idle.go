@@ -10,11 +10,11 @@ import (
 	"strconv"
 )
 
-// source is the address from which idle connection i is made.
+// source returns the source address of idle connection i.
 func (o *options) source(i int) string { return fmt.Sprintf("127.0.0.%d", 2+i%o.sources) }
 
-// hold is the worker: it opens its connections, says so on out, and when a line comes in
-// asks on each of them again and says how many still answer. It ends with in.
+// hold is the main function of a worker. It opens its connections and prints their number to out. For each line on in,
+// it probes them and prints how many still respond. It returns when in is closed.
 func (o *options) hold(in io.Reader, out io.Writer) error {
 	conns := make([]net.Conn, 0, o.idle)
 	for i := range o.idle {
@@ -33,7 +33,7 @@ func (o *options) hold(in io.Reader, out io.Writer) error {
 		alive := 0
 		for i, c := range conns {
 			if err := askVersions(c); err != nil {
-				fmt.Fprintf(os.Stderr, "idle connection %d is gone: %v\n", o.first+i, err)
+				fmt.Fprintf(os.Stderr, "idle connection %d was dropped: %v\n", o.first+i, err)
 				continue
 			}
 			alive++
@@ -50,7 +50,7 @@ type worker struct {
 	out *bufio.Scanner
 }
 
-// startWorker starts a process for n connections from the first on.
+// startWorker starts a worker for n connections, numbered from first.
 func (o *options) startWorker(addr string, first, n int) (*worker, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -72,10 +72,10 @@ func (o *options) startWorker(addr string, first, n int) (*worker, error) {
 	return &worker{cmd, in, bufio.NewScanner(out)}, nil
 }
 
-// count reads the next number that the worker tells.
+// count reads the next number that the worker prints.
 func (w *worker) count() (int, error) {
 	if !w.out.Scan() {
-		return 0, fmt.Errorf("worker ended: %w", w.cmd.Wait())
+		return 0, fmt.Errorf("worker exited: %w", w.cmd.Wait())
 	}
 	return strconv.Atoi(w.out.Text())
 }
@@ -88,7 +88,7 @@ func (w *worker) check() (int, error) {
 	return w.count()
 }
 
-// stop closes the worker's connections by ending it.
+// stop ends the worker, which closes its connections.
 func (w *worker) stop() error {
 	if err := w.in.Close(); err != nil {
 		return err

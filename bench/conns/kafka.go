@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// answerWithin is how long the broker may take for one answer.
+// answerWithin is the timeout of one request.
 const answerWithin = 30 * time.Second
 
-// maxResponse bounds what a response may claim to be, in bytes.
+// maxResponse is the largest accepted response size in bytes.
 const maxResponse = 16 << 20
 
 // dialFrom connects from a given address, or from any if it is empty.
@@ -43,10 +43,10 @@ func ask(c net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	}
 	n := int(int32(binary.BigEndian.Uint32(head[:]))) - 4
 	if n < 0 || n > maxResponse {
-		return fmt.Errorf("response of %d bytes", n)
+		return fmt.Errorf("invalid response size %d", n)
 	}
 	if id := binary.BigEndian.Uint32(head[4:]); id != 7 {
-		return fmt.Errorf("response to request %d", id)
+		return fmt.Errorf("unexpected correlation ID %d", id)
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(c, body); err != nil {
@@ -55,7 +55,7 @@ func ask(c net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	return resp.ReadFrom(body)
 }
 
-// askVersions is the exchange by which an idle connection shows that it is alive.
+// askVersions sends ApiVersions to check that a connection is alive.
 func askVersions(c net.Conn) error {
 	req, resp := kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse()
 	if err := ask(c, req, resp); err != nil {
@@ -67,7 +67,7 @@ func askVersions(c net.Conn) error {
 	return nil
 }
 
-// oneRecord is a batch of one record with this value.
+// oneRecord returns a batch with a single record that has the given value.
 func oneRecord(value []byte) []byte {
 	rec := kmsg.NewRecord()
 	rec.Value = value

@@ -23,14 +23,14 @@ func main() {
 	})
 }
 
-// run starts the broker and loads it; it fails if anything was refused or dropped, or
-// memory went beyond the limit.
+// run starts the broker and applies the load. It fails if a connection was refused or dropped, or if memory exceeded
+// the limit.
 func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 	dir, err := filepath.Abs(o.dir)
 	if err != nil {
 		return err
 	}
-	// What a failed start has left running is to be stopped too.
+	// A failed start may also leave processes running.
 	defer func() { err = errors.Join(err, launch.Stop(o.peer, dir)) }()
 	pids, err := launch.Start(ctx, o.peer, dir, o.port, o.sets)
 	if err != nil {
@@ -39,8 +39,7 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 	return o.load(ctx, fmt.Sprintf("127.0.0.1:%d", o.port), pids, w)
 }
 
-// load opens the idle connections, works on the busy ones, asks the idle ones whether
-// they are still there, and judges.
+// load opens the idle connections, runs the busy ones, probes the idle ones again, and checks the limits.
 func (o *options) load(ctx context.Context, addr string, pids []int, w io.Writer) error {
 	if err := createTopic(ctx, addr); err != nil {
 		return err
@@ -63,7 +62,7 @@ func (o *options) load(ctx context.Context, addr string, pids []int, w io.Writer
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%d of %d idle connections in %v; broker RSS %.1f MB before, %.1f MB with them\n",
+	fmt.Fprintf(w, "opened %d of %d idle connections in %v; broker RSS %.1f MB before, %.1f MB with them\n",
 		opened, o.idle, time.Since(begin).Round(time.Millisecond), megabytes(before.RSSMiB), megabytes(idle.RSSMiB))
 	var res busyResult
 	busy, cancel := context.WithTimeout(ctx, o.duration)
@@ -82,14 +81,14 @@ func (o *options) load(ctx context.Context, addr string, pids []int, w io.Writer
 		return err
 	}
 	ms := res.latency.Millis()
-	fmt.Fprintf(w, "%d busy connections: %d times produced and fetched in %v, p50 %.1f ms, p99 %.1f ms\n", o.busy, res.rounds.Load(), o.duration, ms["p50"], ms["p99"])
-	fmt.Fprintf(w, "%d idle connections still answer; broker RSS %.1f MB, most %.1f MB (limit %.0f), CPU %.1f s\n",
+	fmt.Fprintf(w, "%d busy connections: %d produce and fetch round trips in %v, p50 %.1f ms, p99 %.1f ms\n", o.busy, res.rounds.Load(), o.duration, ms["p50"], ms["p99"])
+	fmt.Fprintf(w, "%d idle connections still respond; broker RSS %.1f MB, peak %.1f MB (limit %.0f), CPU %.1f s\n",
 		alive, megabytes(after.RSSMiB), megabytes(after.PeakMiB), o.rssMB, after.Since(before).CPUSeconds())
 	if opened < o.idle || alive < opened {
 		failed = errors.Join(failed, fmt.Errorf("%d idle connections refused, %d dropped", o.idle-opened, opened-alive))
 	}
 	if megabytes(after.PeakMiB) >= o.rssMB {
-		failed = errors.Join(failed, fmt.Errorf("the broker had %.1f MB, the limit is %.0f", megabytes(after.PeakMiB), o.rssMB))
+		failed = errors.Join(failed, fmt.Errorf("the broker used %.1f MB of memory; the limit is %.0f", megabytes(after.PeakMiB), o.rssMB))
 	}
 	return failed
 }

@@ -16,12 +16,11 @@ import (
 const (
 	// maxFrame is the largest request in bytes, as Kafka's default.
 	maxFrame = 100 << 20
-	// pipelined is how many answers of a connection may be outstanding before the
-	// next request is read.
+	// pipelined is the maximum number of outstanding responses per connection.
 	pipelined = 64
 )
 
-// reply is one answer that is due: it waits for what it must, then writes to the socket.
+// reply is a pending response. It waits until the response is ready and then writes it to the socket.
 type reply func(*net.TCPConn) error
 
 // frames recycles request bodies; a body is free once its batches are in a write buffer.
@@ -55,7 +54,7 @@ func (s *server) readRequests(c *net.TCPConn, replies chan<- reply, gone <-chan 
 		}
 		n := binary.BigEndian.Uint32(length[:])
 		if n < 8 || n > maxFrame {
-			return fmt.Errorf("frame of %d bytes", n)
+			return fmt.Errorf("invalid frame size %d", n)
 		}
 		frame := newFrame(int(n))
 		if _, err := io.ReadFull(in, frame); err != nil {
@@ -110,7 +109,7 @@ func parseHeader(frame []byte) (request, error) {
 	if req := kmsg.RequestForKey(r.key); req != nil {
 		if req.SetVersion(r.version); req.IsFlexible() {
 			if len(r.body) == 0 || r.body[0] != 0 {
-				return r, errors.New("tagged fields in a request header")
+				return r, errors.New("tagged fields in request headers are not supported")
 			}
 			r.body = r.body[1:]
 		}
@@ -118,7 +117,7 @@ func parseHeader(frame []byte) (request, error) {
 	return r, nil
 }
 
-// answer is the reply that kmsg encodes.
+// answer returns a reply that sends resp.
 func answer(correlation int32, resp kmsg.Response) reply {
 	return func(c *net.TCPConn) error {
 		_, err := c.Write(encode(correlation, resp))

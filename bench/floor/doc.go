@@ -1,24 +1,19 @@
-// Command floor is the barest server that a Kafka client can produce to and consume
-// from: what a broker cannot fall below on this machine, to set its figures against.
+// Command floor is a minimal server that a Kafka client can produce to and consume from. It does only the work of
+// moving the bytes, and so gives a baseline for real brokers on the same machine.
 //
-// It does what moving the bytes costs, and nothing else. A Produce frame is read whole,
-// the CRC of its batches is checked, their base offsets are set, and they are copied
-// into aligned memory and written to the partition's one file, by O_DIRECT and DSYNC
-// (or, with --io=buffered, into the page cache without a flush); the answer waits for
-// that write, and one write takes everything that came in during the one before. A Fetch is answered by
-// sendfile from the same file, in whole batches. There are no indexes, segments, groups,
-// sessions, limits, checks of sequence numbers, recovery or memory of topics.
+// It reads a whole Produce request, checks the CRC of each batch, sets its base offset and copies it into aligned
+// memory. Each partition has one file, written with O_DIRECT and DSYNC or, with --io=buffered, through the page cache
+// without a flush. The response waits for that write, and each write includes everything that arrived during the
+// previous one. Fetch sends whole batches from the same file with sendfile. There are no indexes, segments, groups,
+// fetch sessions, limits, sequence checks, recovery or persistent metadata.
 //
-// With --io=slabs it is the floor of producing without waiting for the disk: a sink on
-// gnet's event loops, which reads Produce frames from the socket straight into slabs,
-// answers when a frame is complete, and writes full slabs to one file by O_DIRECT, as
-// they are, over and over. It checks no CRC, and nothing can be fetched. With
-// --io=nothing the slabs are not even written: what is measured then is the client.
+// With --io=slabs it is a sink, the baseline for producing without waiting for the disk. The sink runs on gnet's event
+// loops, reads Produce requests directly into slabs and responds as soon as a request is complete. It writes full slabs
+// unchanged to one circular file with O_DIRECT. It checks no CRCs and does not support Fetch. With --io=nothing the
+// slabs are discarded, which measures the client alone.
 //
-// Else plain sockets, two goroutines per connection and one per partition: for large frames
-// that costs the same as an event loop with direct reads, and has fewer parts.
-//
-// Ownership: a connection's reader goroutine parses and appends, its responder goroutine
-// alone writes to the socket, in the order of requests. A partition's writer goroutine
-// alone writes to its file. Partition state is under the partition's mutex.
+// The other modes use plain sockets, with two goroutines per connection and one per partition. For large requests that
+// is as cheap as an event loop, and simpler. A connection's reader goroutine parses and appends. Only its responder
+// goroutine writes to the socket, in request order. Only a partition's writer goroutine writes to its file. The
+// partition's mutex guards its state.
 package main

@@ -21,9 +21,9 @@ type piece struct {
 	pos, size int64
 }
 
-// fetch answers when there are enough bytes or the time is up, by sendfile.
+// fetch returns a reply that waits for enough bytes or the timeout, and then sends the batches with sendfile.
 func (s *server) fetch(correlation int32, req *kmsg.FetchRequest) reply {
-	for i := range req.Topics { // the names are views into the frame, and that is about to be reused
+	for i := range req.Topics { // the names point into the frame, which is about to be reused
 		req.Topics[i].Topic = strings.Clone(req.Topics[i].Topic)
 	}
 	return func(c *net.TCPConn) error {
@@ -44,8 +44,8 @@ func (s *server) fetch(correlation int32, req *kmsg.FetchRequest) reply {
 	}
 }
 
-// slice lays the response out (versions 4 to 11, always as a new full answer, for there
-// are no fetch sessions) and counts the bytes of batches in it.
+// slice builds the response and counts the batch bytes in it. It supports versions 4 to 11, and always builds a full
+// response because there are no fetch sessions.
 func (s *server) slice(correlation int32, req *kmsg.FetchRequest) (pieces []piece, bytes int64) {
 	be := binary.BigEndian
 	b := be.AppendUint32(make([]byte, 4, 512), uint32(correlation)) // the first 4 bytes become the frame's length
@@ -99,7 +99,7 @@ func (s *server) slice(correlation int32, req *kmsg.FetchRequest) (pieces []piec
 	return pieces, bytes
 }
 
-// send writes the pieces to the socket: heads held back for the file bytes that follow.
+// send writes the pieces to the socket. Encoded bytes are held back until the file range that follows them is sent.
 func send(c *net.TCPConn, pieces []piece) error {
 	raw, err := c.SyscallConn()
 	if err != nil {

@@ -14,8 +14,8 @@ const (
 	clusterID      = "floor"
 )
 
-// served is the newest version of each request that is answered. Fetch stops where its
-// encoding becomes flexible and names give way to topic ids.
+// served maps each supported API key to its newest supported version. Fetch stops before the flexible versions and
+// topic IDs.
 var served = map[int16]int16{
 	0:              9,
 	fetchKey:       11,
@@ -27,8 +27,7 @@ var served = map[int16]int16{
 	22:             3,
 }
 
-// handle takes one request and says what its answer will be. The frame is free when it
-// returns.
+// handle processes one request and returns its reply. The caller may reuse frame afterwards.
 func (s *server) handle(frame []byte) (reply, error) {
 	r, req, err := parse(frame)
 	if err != nil {
@@ -43,8 +42,8 @@ func (s *server) handle(frame []byte) (reply, error) {
 	return answer(r.correlation, s.control(r, req)), nil
 }
 
-// parse decodes a request, as views into the frame. One for versions in a version that
-// is not served is decoded as version 0: its answer says which are.
+// parse decodes a request, which then points into frame. An ApiVersions request of an unsupported version is decoded as
+// version 0, so that the response can list the supported ones.
 func parse(frame []byte) (request, kmsg.Request, error) {
 	r, err := parseHeader(frame)
 	if err != nil {
@@ -52,14 +51,14 @@ func parse(frame []byte) (request, kmsg.Request, error) {
 	}
 	newest, ok := served[r.key]
 	if !ok {
-		return r, nil, fmt.Errorf("request %s is not served", kmsg.NameForKey(r.key))
+		return r, nil, fmt.Errorf("unsupported request %s", kmsg.NameForKey(r.key))
 	}
 	req := kmsg.RequestForKey(r.key)
 	if r.version > newest && r.key == apiVersionsKey {
 		return r, req, nil
 	}
 	if r.version > newest {
-		return r, nil, fmt.Errorf("version %d of request %s is not served", r.version, kmsg.NameForKey(r.key))
+		return r, nil, fmt.Errorf("unsupported version %d of request %s", r.version, kmsg.NameForKey(r.key))
 	}
 	req.SetVersion(r.version)
 	if err := req.(interface{ UnsafeReadFrom([]byte) error }).UnsafeReadFrom(r.body); err != nil {

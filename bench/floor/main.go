@@ -10,9 +10,9 @@ import (
 )
 
 func main() {
-	dir := flag.String("dir", "", "folder for the partition files; what is in it is not read")
+	dir := flag.String("dir", "", "directory for the partition files; existing data is ignored")
 	listen := flag.String("listen", "127.0.0.1:18092", "address to listen on")
-	mode := flag.String("io", "direct", "direct (O_DIRECT and DSYNC) | buffered (page cache, not flushed) | slabs (a sink: acknowledged before it is written, all to one file) | nothing (a sink that keeps nothing)")
+	mode := flag.String("io", "direct", "direct (O_DIRECT and DSYNC) | buffered (page cache, not flushed) | slabs (acknowledge first, then write everything to one file) | nothing (discard all data)")
 	flag.Parse()
 	if err := run(*dir, *listen, *mode); err != nil {
 		fmt.Fprintln(os.Stderr, "floor:", err)
@@ -22,7 +22,7 @@ func main() {
 
 func run(dir, listen, mode string) error {
 	if dir == "" {
-		return errors.New("--dir is needed")
+		return errors.New("--dir is required")
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -39,5 +39,5 @@ func run(dir, listen, mode string) error {
 	case "nothing":
 		return serveSink(listen, "")
 	}
-	return fmt.Errorf("--io %q is not known", mode)
+	return fmt.Errorf("unknown --io %q", mode)
 }

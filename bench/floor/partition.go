@@ -15,14 +15,14 @@ const (
 	block = 4096
 	// bufferBytes is the size of each of a partition's two write buffers.
 	bufferBytes = 8 << 20
-	// extent is how much of a file is allocated at a time; the first comes with the file,
-	// so that no record has to wait for it.
+	// extent is the unit of preallocation in bytes. The first extent is allocated with the file, so that no record
+	// waits for it.
 	extent = 256 << 20
 )
 
 var errClosed = errors.New("partition is closed")
 
-// span is where a batch is: bytes [pos, pos+size) hold offsets up to last.
+// span locates a batch: bytes [pos, pos+size) hold offsets up to last.
 type span struct {
 	pos, size, last int64
 }
@@ -35,11 +35,11 @@ type partition struct {
 	out    *os.File // written, with O_DIRECT if direct
 	in     *os.File // sent from, through the page cache
 	grown  func()
-	// sending is held shared by a response while it goes out from in.
+	// sending is read-locked while a response is being sent from in.
 	sending sync.RWMutex
 
 	mu        sync.Mutex
-	cond      sync.Cond // fill has room or has bytes, or closed
+	cond      sync.Cond // signals that fill has room or data, or that the partition is closed
 	fill      buffer
 	spare     []byte
 	spans     []span
@@ -176,7 +176,7 @@ func (p *partition) flush(b buffer) error {
 	return nil
 }
 
-// allocate makes the file's blocks up to a position, so that writes do not change its size.
+// allocate preallocates the file up to position to, so that writes do not change its size.
 func (p *partition) allocate(to int64) error {
 	for p.allocated < to {
 		if err := unix.Fallocate(int(p.out.Fd()), 0, p.allocated, extent); err != nil {
@@ -213,8 +213,8 @@ func (p *partition) end() int64 {
 	return end
 }
 
-// close removes the file and ends the writer goroutine, which frees what it writes with.
-// The file is closed when the last response has been sent from it.
+// close removes the file and stops the writer goroutine, which frees its buffers. The file is closed once the last
+// response has been sent from it.
 func (p *partition) close() {
 	p.mu.Lock()
 	if p.err == nil {
@@ -230,7 +230,7 @@ func (p *partition) close() {
 	}()
 }
 
-// release frees the write buffers and the written file; the writer goroutine's last act.
+// release frees the write buffers and closes out. The writer goroutine calls it before exiting.
 func (p *partition) release() {
 	_ = unix.Munmap(p.fill.mem)
 	_ = unix.Munmap(p.spare)

@@ -26,7 +26,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func setBaseOffset(batch []byte, offset int64) { binary.BigEndian.PutUint64(batch, uint64(offset)) }
 
-// checkBatch says whether b is one whole batch with the right CRC, and of how many records.
+// checkBatch returns the record count of b, and reports whether b is one whole batch with a valid CRC.
 func checkBatch(b []byte) (records int64, ok bool) {
 	if len(b) < headerSize || int(binary.BigEndian.Uint32(b[posLength:]))+overhead != len(b) {
 		return 0, false
@@ -64,8 +64,8 @@ func (s *server) produce(correlation int32, req *kmsg.ProduceRequest) (reply, er
 	}, nil
 }
 
-// appendBatch appends one partition's part of a request and sets its error code, at
-// once or, when the write fails, before writes is done.
+// appendBatch appends one partition's batch and sets its error code, either immediately or, if the write fails, before
+// writes is done.
 func (s *server) appendBatch(p *kmsg.ProduceResponseTopicPartition, topic string, batch []byte, writes *sync.WaitGroup) {
 	part := s.partition(topic, p.Partition)
 	if part == nil {

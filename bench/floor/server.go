@@ -7,11 +7,11 @@ import (
 	"sync"
 )
 
-// server is the topics and who waits for them to grow.
+// server holds the topics and wakes fetches that wait for records.
 type server struct {
 	dir    string
 	direct bool
-	// bare partitions have no file: the sink keeps what they get.
+	// bare is set if partitions have no files, because the sink stores their data.
 	bare bool
 	host string
 	port int32
@@ -45,7 +45,7 @@ func (s *server) serve(l net.Listener) error {
 	}
 }
 
-// create makes a topic with its files; it reports false if the topic is there already.
+// create creates a topic and its files. It reports false if the topic already exists.
 func (s *server) create(name string, partitions int) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +85,7 @@ func (s *server) remove(name string) bool {
 	return ok
 }
 
-// partition is nil if there is none such.
+// partition returns the given partition, or nil if it does not exist.
 func (s *server) partition(topic string, index int32) *partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +104,7 @@ func (s *server) grown() {
 	s.mu.Unlock()
 }
 
-// growth is a channel that is closed at the next growth of any partition.
+// growth returns a channel that is closed when any partition next grows.
 func (s *server) growth() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()

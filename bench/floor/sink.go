@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// directRead is what must be missing of a frame to read it past gnet's own buffer.
+	// directRead is the minimum remainder of a frame, in bytes, that is read directly instead of through gnet's buffer.
 	directRead = 16 << 10
-	// readTurn is what one connection may read directly before others have a turn.
+	// readTurn is how many bytes one connection may read directly before other connections are served.
 	readTurn = 2 << 20
 )
 
-// sink acknowledges Produce requests when they are in a slab. Its event loops own their
-// connections; slabs and the names of topics are under locks of their own.
+// sink acknowledges Produce requests as soon as they are in a slab. Each event loop owns its connections. The slabs and
+// the topic names have their own locks.
 type sink struct {
 	gnet.BuiltinEventEngine
 	names  *server
@@ -34,7 +34,7 @@ type sink struct {
 	booted chan gnet.Engine
 }
 
-// sinkConn is the frame that a connection is in the middle of.
+// sinkConn holds a connection's partially read frame.
 type sinkConn struct {
 	prefix  [4]byte
 	prefixN int
@@ -43,7 +43,7 @@ type sinkConn struct {
 	slab    *slab
 }
 
-// newSink makes a sink that listens on addr and writes to path (nothing if that is empty).
+// newSink returns a sink that listens on addr and writes to path. If path is empty, it discards the data.
 func newSink(addr, path string) (*sink, error) {
 	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -108,7 +108,7 @@ func (s *sink) OnTraffic(c gnet.Conn) gnet.Action {
 	return gnet.Close
 }
 
-// consume takes what gnet has read, and the rest of a large frame from the socket.
+// consume processes the data that gnet has read, and reads the rest of a large frame from the socket.
 func (s *sink) consume(c gnet.Conn, in *sinkConn, data []byte) error {
 	for len(data) > 0 {
 		if in.frame == nil {
@@ -120,7 +120,7 @@ func (s *sink) consume(c gnet.Conn, in *sinkConn, data []byte) error {
 			}
 			size := binary.BigEndian.Uint32(in.prefix[:])
 			if size < 8 || size > maxFrame {
-				return fmt.Errorf("frame of %d bytes", size)
+				return fmt.Errorf("invalid frame size %d", size)
 			}
 			var err error
 			if in.slab, in.frame, err = s.slabs.reserve(int(size)); err != nil {
@@ -156,7 +156,7 @@ func (s *sink) consume(c gnet.Conn, in *sinkConn, data []byte) error {
 	return nil
 }
 
-// complete answers the frame if all of it is there.
+// complete responds to the frame if it has been read completely.
 func (s *sink) complete(c gnet.Conn, in *sinkConn) error {
 	if in.frame == nil || in.fill < len(in.frame) {
 		return nil
@@ -171,7 +171,7 @@ func (s *sink) complete(c gnet.Conn, in *sinkConn) error {
 	return err
 }
 
-// reply is the encoded answer to a frame, nil for none.
+// reply returns the encoded response to a frame, or nil if there is none.
 func (s *sink) reply(frame []byte) ([]byte, error) {
 	r, req, err := parse(frame)
 	if err != nil {
@@ -179,7 +179,7 @@ func (s *sink) reply(frame []byte) ([]byte, error) {
 	}
 	switch req := req.(type) {
 	case *kmsg.FetchRequest:
-		return nil, errors.New("a sink serves no Fetch")
+		return nil, errors.New("the sink does not support Fetch")
 	case *kmsg.ProduceRequest:
 		if req.Acks == 0 {
 			return nil, nil

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// slabBytes is the size of a slab, and the most that a frame may have.
+	// slabBytes is the size of a slab, and so the maximum size of a frame.
 	slabBytes = 32 << 20
 	// slabCount is how many slabs there are before a new frame waits for the disk.
 	slabCount = 8
-	// sinkBytes is where the sink's file begins again.
+	// sinkBytes is the position at which the sink's file wraps around.
 	sinkBytes = 8 << 30
 )
 
@@ -25,11 +25,11 @@ const (
 type slab struct {
 	mem []byte
 	n   int
-	// refs is the frames being read, and one for being the current slab.
+	// refs counts the frames being read, plus one while this is the current slab.
 	refs atomic.Int32
 }
 
-// slabs are what frames are read into, and the file that full ones are written to.
+// slabs is the pool of slabs and the file that full slabs are written to.
 type slabs struct {
 	file *os.File // nil: nothing is written
 	free chan *slab
@@ -70,12 +70,11 @@ func newSlab() (*slab, error) {
 	return &slab{mem: mem}, nil
 }
 
-// reserve is room for a frame of n bytes; release follows when it is complete or given
-// up. It waits for the disk, but not for ever: frames that are being read by the loop
-// that waits here may be what holds all slabs.
+// reserve returns space for a frame of n bytes. The caller must call release when the frame is complete or abandoned.
+// The wait for a free slab times out, because incomplete frames of the calling event loop may hold all slabs.
 func (s *slabs) reserve(n int) (*slab, []byte, error) {
 	if n > slabBytes {
-		return nil, nil, fmt.Errorf("frame of %d bytes", n)
+		return nil, nil, fmt.Errorf("frame of %d bytes is larger than a slab", n)
 	}
 	if err := s.failed.Load(); err != nil {
 		return nil, nil, *err
@@ -106,7 +105,7 @@ func (s *slabs) reserve(n int) (*slab, []byte, error) {
 	return sl, mem, nil
 }
 
-// release gives up one reference; the last one hands the slab to the writer.
+// release drops one reference. Dropping the last passes the slab to the writer.
 func (s *slabs) release(sl *slab) {
 	if sl.refs.Add(-1) == 0 {
 		s.full <- sl

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Bytes of a batch's header, and of those that its length does not count.
+// The size of a batch header, and of the part of it that the length field does not count.
 const (
 	batchHeader   = 61
 	batchOverhead = 12
@@ -14,8 +14,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encodeBatch is a record batch (format 2, no compression, no producer id) of n of the
-// values, from number first on.
+// encodeBatch returns a record batch (magic 2, uncompressed, no producer ID) of n values, starting at index first.
 func encodeBatch(values [][]byte, first, n int, at time.Time) []byte {
 	be := binary.BigEndian
 	b := make([]byte, batchHeader, batchHeader+n*(len(values[0])+16))

@@ -13,8 +13,8 @@ func (o *options) consumerOptions() []kgo.Opt {
 	return append(o.clientOptions(), kgo.FetchMaxWait(o.fetchWait))
 }
 
-// consume is the phase that only reads: the first records of every partition, until
-// the number asked for is there. Connecting and looking up metadata are part of it.
+// consume reads every partition from the beginning until it has the requested number of records. The measured time
+// includes connecting and fetching metadata.
 func (o *options) consume(ctx context.Context, w io.Writer) error {
 	if o.raw {
 		return o.consumeRaw(ctx, w)
@@ -43,7 +43,7 @@ func (o *options) consume(ctx context.Context, w io.Writer) error {
 		}
 	})
 	if n := ph.Done.Load(); n < o.records {
-		ph.Fail(fmt.Errorf("only %d of %d records came in %v", n, o.records, o.maxTime))
+		ph.Fail(fmt.Errorf("received only %d of %d records in %v", n, o.records, o.maxTime))
 	}
 	return o.end(w, ph, "consume", nil, nil)
 }
@@ -57,8 +57,7 @@ func (c consumers) close() {
 	}
 }
 
-// newConsumers gives each client its share of the partitions, to be read from the offset
-// that at says.
+// newConsumers divides the partitions among new clients, which start at the offsets that at returns.
 func (o *options) newConsumers(at func(topic string, partition int32) kgo.Offset) (consumers, error) {
 	shares := make([]map[string]map[int32]kgo.Offset, o.consumers)
 	i := 0
@@ -90,7 +89,7 @@ func (o *options) newConsumers(at func(topic string, partition int32) kgo.Offset
 	return out, nil
 }
 
-// poll hands what arrives to each, from several goroutines, until ctx ends.
+// poll passes fetched records to each, from several goroutines, until ctx is done.
 func (c consumers) poll(ctx context.Context, each func(kgo.Fetches)) {
 	var done sync.WaitGroup
 	for _, cl := range c {

@@ -1,14 +1,11 @@
-// Command load drives any Kafka-compatible broker with franz-go and prints one JSON
-// line per phase: throughput, latency quantiles, and the processor time and memory
-// that the broker used meanwhile.
+// Command load drives any Kafka-compatible broker with franz-go. It prints one JSON line per phase, with throughput,
+// latency quantiles, and the broker's CPU time and memory.
 //
-// Megabytes are 10^6 bytes of record values. The latency of a record runs from the
-// moment it is handed to the client (or was due, when a rate is set and the client was
-// late) until its acknowledgement; the end-to-end latency until the consumer has it.
-// At full speed the former is mostly time spent in the client's own queue.
+// A megabyte is 10^6 bytes of record values. A record's latency starts when it is passed to the client or, if a rate is
+// set and the client is late, when it was due. Produce latency ends at the acknowledgement, and end-to-end latency when
+// the consumer receives the record. At full speed, produce latency is mostly time spent in the client's queue.
 //
-// With --raw the produce phase uses plain sockets and batches that were encoded before
-// the clock started, many topics in a request, so that thousands of topics cost the
-// client no more than one; its latency is that of a request. The consume phase then
-// counts records by the headers of their batches.
+// With --raw, the produce phase sends pre-encoded batches on plain sockets, with many topics per request, so that
+// thousands of topics cost the client no more than one. Latency is then measured per request. The consume phase counts
+// records from batch headers without decoding them.
 package main

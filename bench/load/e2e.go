@@ -16,10 +16,10 @@ import (
 	"millrace/bench/internal/payload"
 )
 
-// arrival is how long after the last acknowledgement the consumers may take for the rest.
+// arrival is how long consumers may take for the remaining records after the last acknowledgement.
 const arrival = 5 * time.Second
 
-// endToEnd is the phase in which some clients write and others read at the same time.
+// endToEnd runs the phase that produces and consumes concurrently.
 func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 	consumers, err := o.newTailConsumers(ctx)
 	if err != nil {
@@ -46,7 +46,7 @@ func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 	}
 	publish, e2e := new(histogram.Histogram), new(histogram.Histogram)
 	var got, sent atomic.Int64
-	sent.Store(o.records) // until it is known better
+	sent.Store(o.records) // an upper bound until sending ends
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	finished := make(chan struct{})
@@ -76,15 +76,15 @@ func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 	case <-time.After(arrival):
 	}
 	if n := got.Load(); n < sent.Load() {
-		ph.Fail(fmt.Errorf("only %d of %d records came back", n, sent.Load()))
+		ph.Fail(fmt.Errorf("received only %d of %d records", n, sent.Load()))
 	}
 	stop()
 	<-finished
 	return o.end(w, ph, "e2e", publish, e2e)
 }
 
-// newTailConsumers returns clients that read each partition from exactly the offset
-// that is its end now: what is produced from here on is read, and nothing else.
+// newTailConsumers returns clients that start at each partition's current end offset, so they read exactly the records
+// produced from now on.
 func (o *options) newTailConsumers(ctx context.Context) (consumers, error) {
 	var ends kadm.ListedOffsets
 	err := o.withAdmin(func(adm *kadm.Client) (err error) {
@@ -98,7 +98,7 @@ func (o *options) newTailConsumers(ctx context.Context) (consumers, error) {
 		return nil, err
 	}
 	return o.newConsumers(func(topic string, partition int32) kgo.Offset {
-		end, _ := ends.Lookup(topic, partition) // one that is missing would be an error above
+		end, _ := ends.Lookup(topic, partition) // a missing partition would have failed above
 		return kgo.NewOffset().At(end.Offset)
 	})
 }

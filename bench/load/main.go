@@ -26,7 +26,7 @@ func main() {
 	}
 }
 
-// phases are the modes; each creates what it needs unless told otherwise.
+// phases maps each --mode to its implementation.
 var phases = map[string]struct {
 	needsTopics bool
 	run         []func(*options, context.Context, io.Writer) error
@@ -40,11 +40,11 @@ var phases = map[string]struct {
 	"ping":    {false, nil},
 }
 
-// run does one invocation and writes its lines to w.
+// run runs the selected mode and writes its results to w.
 func (o *options) run(ctx context.Context, w io.Writer) error {
 	mode, ok := phases[o.mode]
 	if !ok {
-		return fmt.Errorf("--mode %q is not known", o.mode)
+		return fmt.Errorf("unknown --mode %q", o.mode)
 	}
 	if o.mode == "ping" {
 		return o.ping(ctx)

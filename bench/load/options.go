@@ -13,7 +13,7 @@ import (
 	"millrace/bench/internal/payload"
 )
 
-// options is one invocation, as the flags gave it.
+// options holds the command-line flags.
 type options struct {
 	seeds       []string
 	mode        string
@@ -67,39 +67,39 @@ func parseOptions(args []string) (*options, error) {
 	var seeds, config, pids string
 	f := flag.NewFlagSet("load", flag.ContinueOnError)
 	f.StringVar(&seeds, "brokers", "127.0.0.1:29092", "comma-separated seed brokers")
-	f.StringVar(&o.mode, "mode", "both", "produce | consume | both (one after the other) | e2e (at the same time) | create | delete (topics only) | ping (wait until the broker answers)")
-	f.StringVar(&o.prefix, "topic", "load", "topic name; with --topics above 1, its prefix")
+	f.StringVar(&o.mode, "mode", "both", "produce | consume | both (produce, then consume) | e2e (produce and consume concurrently) | create | delete (topics only) | ping (wait until the broker responds)")
+	f.StringVar(&o.prefix, "topic", "load", "topic name, or name prefix if --topics is above 1")
 	f.IntVar(&o.topics, "topics", 1, "number of topics")
 	f.IntVar(&o.partitions, "partitions", 1, "partitions of each topic")
 	f.IntVar(&o.replication, "rf", 1, "replication factor")
 	f.StringVar(&config, "topic-config", "", "comma-separated key=value settings for created topics")
 	f.BoolVar(&o.create, "create", true, "create the topics if they do not exist")
 	f.BoolVar(&o.remove, "delete", false, "delete the topics at the end")
-	f.IntVar(&o.producers, "producers", 1, "clients that produce at the same time, each with a connection and a buffer of its own")
-	f.IntVar(&o.consumers, "consumers", 1, "clients that consume at the same time; each has its share of the partitions")
-	f.IntVar(&o.keys, "keys", 0, "records have one of so many keys, which choose the partition; 0 is no keys")
-	f.IntVar(&o.inARow, "in-a-row", 1, "how many records in a row go to the same topic")
+	f.IntVar(&o.producers, "producers", 1, "number of concurrent producers, each with its own connection and buffer")
+	f.IntVar(&o.consumers, "consumers", 1, "number of concurrent consumers, which divide the partitions among them")
+	f.IntVar(&o.keys, "keys", 0, "number of distinct keys, which determine the partition; 0 sends no keys")
+	f.IntVar(&o.inARow, "in-a-row", 1, "number of consecutive records to send to the same topic")
 	f.IntVar(&o.size, "size", 1024, "value size in bytes (at least 16)")
 	f.Int64Var(&o.records, "records", 1_000_000, "records to produce or consume in total")
-	f.DurationVar(&o.maxTime, "max-time", 2*time.Minute, "stop a phase after this long, finished or not")
-	f.BoolVar(&o.cut, "cut", false, "a produce phase that reaches --max-time reports what it did, and that is no error")
-	f.BoolVar(&o.untilEOF, "until-eof", false, "a produce phase ends early, without an error, when standard input does")
+	f.DurationVar(&o.maxTime, "max-time", 2*time.Minute, "time limit of each phase")
+	f.BoolVar(&o.cut, "cut", false, "report a partial result instead of an error when a produce phase reaches --max-time")
+	f.BoolVar(&o.untilEOF, "until-eof", false, "end the produce phase without an error when standard input is closed")
 	f.StringVar(&o.acks, "acks", "all", "0 | 1 | all")
 	f.StringVar(&o.compression, "compression", "none", "none | gzip | snappy | lz4 | zstd")
 	f.BoolVar(&o.idempotent, "idempotent", true, "idempotent producer (with --acks all only)")
 	f.DurationVar(&o.linger, "linger", 0, "producer linger")
 	f.IntVar(&o.batchBytes, "batch-bytes", 1_000_012, "largest batch in bytes")
-	f.IntVar(&o.buffer, "buffer", 10_000, "records the producer may hold unacknowledged")
-	f.IntVar(&o.bufferBytes, "buffer-bytes", 0, "bytes that all producers together may hold unacknowledged; 0 is no limit but --buffer")
+	f.IntVar(&o.buffer, "buffer", 10_000, "maximum unacknowledged records per producer")
+	f.IntVar(&o.bufferBytes, "buffer-bytes", 0, "maximum unacknowledged bytes across all producers; 0 applies only --buffer")
 	f.IntVar(&o.inflight, "inflight", 5, "produce requests in flight per broker (an idempotent producer always has 5)")
 	f.Float64Var(&o.rate, "rate", 0, "records per second over all topics; 0 is as fast as possible")
 	f.StringVar(&o.payload, "payload", "text", "text (compresses about 4:1) | random | zero")
-	f.BoolVar(&o.raw, "raw", false, "plain sockets: produce ready-made batches, many topics in a request, on --producers connections with --inflight requests each (not idempotent, one partition a topic); consume without decoding")
-	f.IntVar(&o.batchRecords, "batch-records", 16, "least records of a --raw batch; fewer topics than fill a request have larger batches")
+	f.BoolVar(&o.raw, "raw", false, "use plain sockets: produce pre-encoded batches on --producers connections with --inflight requests each (not idempotent, one partition per topic), and consume without decoding")
+	f.IntVar(&o.batchRecords, "batch-records", 16, "minimum records per --raw batch; batches are larger if there are too few topics to fill a request")
 	f.IntVar(&o.requestBytes, "request-bytes", 1<<20, "bytes of values in a --raw request")
-	f.DurationVar(&o.fetchWait, "fetch-wait", 500*time.Millisecond, "consumer's longest fetch wait")
-	f.StringVar(&pids, "broker-pid", "", "comma-separated broker process ids to account for")
-	f.StringVar(&o.label, "label", "", "copied into the output")
+	f.DurationVar(&o.fetchWait, "fetch-wait", 500*time.Millisecond, "maximum time that the broker may hold a fetch request")
+	f.StringVar(&pids, "broker-pid", "", "comma-separated PIDs of the broker, for measuring its CPU time and memory")
+	f.StringVar(&o.label, "label", "", "label to include in the output")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -120,8 +120,7 @@ func parseOptions(args []string) (*options, error) {
 	return &o, o.check()
 }
 
-// check refuses values that would only fail later, and settles what depends on another
-// option: an idempotent producer needs acks=all.
+// check validates the options and resolves dependencies between them: idempotence requires acks=all.
 func (o *options) check() error {
 	if o.size < payload.StampBytes {
 		return fmt.Errorf("--size must be at least %d", payload.StampBytes)
@@ -130,14 +129,14 @@ func (o *options) check() error {
 		return errors.New("--topics, --partitions and --records must be positive")
 	}
 	if o.producers < 1 || o.consumers < 1 || o.inARow < 1 || o.keys < 0 || o.inflight < 1 {
-		return errors.New("--producers, --consumers, --in-a-row and --inflight must be positive, and --keys not negative")
+		return errors.New("--producers, --consumers, --in-a-row and --inflight must be positive, and --keys must not be negative")
 	}
 	if o.raw {
 		if len(o.seeds) != 1 || o.rate > 0 || o.keys > 0 || o.compression != "none" {
-			return errors.New("--raw is for one broker, without --rate, --keys and --compression")
+			return errors.New("--raw requires a single broker and cannot be combined with --rate, --keys or --compression")
 		}
 		if o.partitions != 1 && o.mode != "consume" {
-			return errors.New("--raw produces to topics of one partition only")
+			return errors.New("--raw can produce only to single-partition topics")
 		}
 		if o.batchRecords < 1 || o.requestBytes < o.batchRecords*o.size {
 			return errors.New("--request-bytes must hold at least one batch of --batch-records")
@@ -145,19 +144,19 @@ func (o *options) check() error {
 		o.idempotent = false
 	}
 	if _, ok := codecs[o.compression]; !ok {
-		return fmt.Errorf("--compression %q is not known", o.compression)
+		return fmt.Errorf("unknown --compression %q", o.compression)
 	}
 	switch o.acks {
 	case "all", "-1":
 	case "0", "1":
 		o.idempotent = false
 	default:
-		return fmt.Errorf("--acks %q is not known", o.acks)
+		return fmt.Errorf("unknown --acks %q", o.acks)
 	}
 	return nil
 }
 
-// topicNames are the names of the topics of this run.
+// topicNames returns the names of this run's topics.
 func (o *options) topicNames() []string {
 	if o.topics == 1 {
 		return []string{o.prefix}
@@ -169,7 +168,7 @@ func (o *options) topicNames() []string {
 	return out
 }
 
-// clientOptions are what every client of this run is made with.
+// clientOptions returns the options that all clients share.
 func (o *options) clientOptions() []kgo.Opt {
 	return []kgo.Opt{kgo.SeedBrokers(o.seeds...), kgo.MetadataMinAge(250 * time.Millisecond)}
 }

@@ -15,7 +15,7 @@ import (
 	"millrace/bench/internal/payload"
 )
 
-// grace is how long what was sent before a phase was cut may take to be acknowledged.
+// grace is how long to wait for outstanding acknowledgements after a phase is stopped early.
 const grace = time.Minute
 
 func (o *options) producerOptions() []kgo.Opt {
@@ -38,8 +38,8 @@ func (o *options) producerOptions() []kgo.Opt {
 	return opts
 }
 
-// newProducers returns clients that know the metadata of every topic already, so that
-// the measured part does not begin with looking it up.
+// newProducers returns clients that have already fetched the metadata of every topic, so that the lookup is not
+// measured.
 func (o *options) newProducers(ctx context.Context) (producers, error) {
 	var out producers
 	for range o.producers {
@@ -66,7 +66,7 @@ func (p producers) close() {
 	}
 }
 
-// produce is the phase that only writes.
+// produce runs the phase that only produces.
 func (o *options) produce(ctx context.Context, w io.Writer) error {
 	if o.raw {
 		return o.produceRaw(ctx, w)
@@ -95,8 +95,8 @@ func (o *options) produce(ctx context.Context, w io.Writer) error {
 	return o.end(w, ph, "produce", publish, nil)
 }
 
-// phaseTime gives the time in which records may be sent, and the time in which they may
-// be acknowledged. The latter is longer only if a phase may be cut short.
+// phaseTime returns the contexts that limit sending and waiting for acknowledgements. The second lasts longer only if
+// the phase may be stopped early.
 func (o *options) phaseTime(ctx context.Context) (sending, acknowledged context.Context, cancel func()) {
 	limit := o.maxTime
 	if o.cut {

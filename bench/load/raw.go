@@ -18,16 +18,15 @@ import (
 	"millrace/bench/internal/payload"
 )
 
-// rawVersion of Produce is the newest whose encoding has no tagged fields and that every
-// broker here serves; the answer is as small as in later ones.
+// rawVersion is the newest Produce version without tagged fields that all measured brokers support. Its response is as
+// small as in later versions.
 const rawVersion = 7
 
-// rawLoad is a produce phase on plain sockets. A client library spends most of its time
-// on partitions when there are thousands of them, and would be what is measured; this
-// one sends batches that were encoded before the clock started, so that it costs the same
-// whatever the number of topics. Every request carries requestBytes of values: to one
-// topic as one batch, to several as one batch each, of batchRecords records at least,
-// to as many topics as that takes; the next request goes to the topics that follow.
+// rawLoad is a produce phase on plain sockets. With thousands of partitions a client library becomes the bottleneck, so
+// rawLoad sends pre-encoded batches, at the same cost for any number of topics.
+//
+// Every request carries requestBytes of values. With one topic that is a single batch. Otherwise it is one batch of at
+// least batchRecords records for each of several topics, and the next request goes to the following topics.
 type rawLoad struct {
 	o       *options
 	topics  []string
@@ -51,7 +50,7 @@ func (o *options) newRawLoad() (*rawLoad, error) {
 	l := &rawLoad{o: o, topics: o.topicNames(), publish: new(histogram.Histogram)}
 	total := o.requestBytes / o.size
 	l.spread = min(o.topics, max(total/o.batchRecords, 1))
-	// A record in a batch has up to 14 bytes besides its value, a batch its header.
+	// A record has up to 14 bytes of overhead, and a batch has its header.
 	n := max(min(total/l.spread, (o.batchBytes-batchHeader)/(o.size+14)), 1)
 	l.records, l.size = int64(n), int64(n*l.spread)
 	l.plan = newRawPlan((o.records+l.size-1)/l.size, l.spread, o.topics)
@@ -96,16 +95,16 @@ func (o *options) produceRaw(ctx context.Context, w io.Writer) error {
 	return o.end(w, l.ph, "produce", l.publish, nil)
 }
 
-// drive sends requests on one connection and returns when all are answered.
+// drive sends requests on one connection and returns when all have a response.
 func (l *rawLoad) drive(sending context.Context, c net.Conn) error {
-	sent := make(chan rawRequest, l.o.inflight-1) // and one that the reader has taken out
+	sent := make(chan rawRequest, l.o.inflight-1) // the reader holds one more
 	answers := make(chan error, 1)
 	go func() {
 		err := l.readAnswers(c, sent)
 		if err != nil {
-			_ = c.Close()    // which ends the sending, too
-			l.plan.stop()    // what was on its way here is lost
-			for range sent { // the sender must not wait for an answer that never comes
+			_ = c.Close()    // also stops the sender
+			l.plan.stop()    // the requests in flight are lost
+			for range sent { // unblock the sender
 			}
 		}
 		answers <- err
@@ -113,7 +112,7 @@ func (l *rawLoad) drive(sending context.Context, c net.Conn) error {
 	err := l.sendAll(sending, c, sent)
 	close(sent)
 	if answer := <-answers; answer != nil {
-		return answer // the cause, where sending failed too
+		return answer // the root cause if sending also failed
 	}
 	return err
 }
@@ -135,8 +134,8 @@ func (l *rawLoad) sendAll(sending context.Context, c net.Conn, sent chan<- rawRe
 	}
 }
 
-// encode lays out a request. Its own bytes are appended to head, whose memory may be
-// used again once the frame is sent; the batches are shared.
+// encode builds a request frame. It reuses the memory of head for everything but the batches, which are shared. The
+// caller may reuse the returned buffer once the frame is sent.
 func (l *rawLoad) encode(head []byte, id uint32, r rawRequest) (frame net.Buffers, reuse []byte) {
 	be := binary.BigEndian
 	batch := l.batches[r.batch]
@@ -177,26 +176,25 @@ func (l *rawLoad) requiredAcks() int16 {
 	return -1
 }
 
-// readAnswers takes the answers of one connection, which come in the order of requests,
-// until sent is closed and each is answered.
+// readAnswers reads the responses of one connection in request order, until sent is closed and drained.
 func (l *rawLoad) readAnswers(c net.Conn, sent <-chan rawRequest) error {
 	in := bufio.NewReaderSize(c, 64<<10)
 	var body []byte
 	for r := range sent {
 		var length [4]byte
 		if _, err := io.ReadFull(in, length[:]); err != nil {
-			return fmt.Errorf("read an answer: %w", err)
+			return fmt.Errorf("read response: %w", err)
 		}
 		n := int(binary.BigEndian.Uint32(length[:]))
 		if n < 4 || n > l.o.requestBytes+1<<20 {
-			return fmt.Errorf("answer of %d bytes", n)
+			return fmt.Errorf("invalid response size %d", n)
 		}
 		if cap(body) < n {
 			body = make([]byte, n)
 		}
 		body = body[:n]
 		if _, err := io.ReadFull(in, body); err != nil {
-			return fmt.Errorf("read an answer: %w", err)
+			return fmt.Errorf("read response: %w", err)
 		}
 		refused, err := l.count(body[4:], r)
 		if err != nil {
@@ -210,13 +208,12 @@ func (l *rawLoad) readAnswers(c net.Conn, sent <-chan rawRequest) error {
 	return nil
 }
 
-// count adds what an answer acknowledges, and returns the topics that are to be sent to
-// again, as every client does when the error says that it passes.
+// count counts the records that a response acknowledges, and returns the topics that failed with a retriable error.
 func (l *rawLoad) count(body []byte, r rawRequest) (refused []int, err error) {
 	resp := kmsg.NewPtrProduceResponse()
 	resp.SetVersion(rawVersion)
 	if err := resp.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("parse an answer: %w", err)
+		return nil, fmt.Errorf("parse response: %w", err)
 	}
 	codes := make(map[string]int16, len(resp.Topics))
 	for _, t := range resp.Topics {
@@ -227,7 +224,7 @@ func (l *rawLoad) count(body []byte, r rawRequest) (refused []int, err error) {
 	for _, t := range r.topics {
 		code, ok := codes[l.topics[t]]
 		if !ok {
-			return nil, fmt.Errorf("an answer leaves topic %s out", l.topics[t])
+			return nil, fmt.Errorf("response is missing topic %s", l.topics[t])
 		}
 		switch err := kerr.ErrorForCode(code); {
 		case err == nil:

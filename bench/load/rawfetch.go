@@ -14,16 +14,15 @@ import (
 )
 
 const (
-	// rawFetchVersion of Fetch is the newest whose encoding has no tagged fields.
+	// rawFetchVersion is the newest Fetch version without tagged fields.
 	rawFetchVersion = 11
-	// What one Fetch may bring, as much as franz-go and the Java client ask for.
+	// Size limits of a Fetch request, equal to the defaults of franz-go and the Java client.
 	fetchBytes          = 50 << 20
 	fetchPartitionBytes = 1 << 20
 )
 
-// rawReader reads its share of the partitions on a socket of its own, one Fetch after the
-// other, and looks no further than the headers of batches: decoding records costs a client
-// more than reading costs a broker, and would be what is measured.
+// rawReader fetches its share of the partitions on its own socket, one request at a time. It parses only batch headers,
+// because decoding records costs a client more than serving them costs a broker.
 type rawReader struct {
 	req  *kmsg.FetchRequest
 	conn net.Conn
@@ -57,18 +56,18 @@ func (o *options) consumeRaw(ctx context.Context, w io.Writer) error {
 			})
 			if reading.Err() == nil {
 				ph.Fail(ended)
-				stop() // what this one does not read never comes
+				stop() // the total can no longer be reached
 			}
 		})
 	}
 	done.Wait()
 	if n := ph.Done.Load(); n < o.records {
-		ph.Fail(fmt.Errorf("only %d of %d records came in %v", n, o.records, o.maxTime))
+		ph.Fail(fmt.Errorf("received only %d of %d records in %v", n, o.records, o.maxTime))
 	}
 	return o.end(w, ph, "consume", nil, nil)
 }
 
-// fetchRequests divide the partitions among the consumers, from offset 0 on.
+// fetchRequests divides the partitions among the consumers, starting at offset 0.
 func (o *options) fetchRequests() []*kmsg.FetchRequest {
 	out := make([]*kmsg.FetchRequest, min(o.consumers, o.topics*o.partitions))
 	for i := range out {
@@ -97,8 +96,8 @@ func (o *options) fetchRequests() []*kmsg.FetchRequest {
 	return out
 }
 
-// run fetches until the connection ends, with an error that says why, and tells got how
-// many records each answer has.
+// run fetches until the connection fails or is closed, and returns the reason. It calls got with the number of records
+// in each response.
 func (r *rawReader) run(got func(records int64)) (ended error) {
 	in := bufio.NewReaderSize(r.conn, 64<<10)
 	var out []byte
@@ -127,31 +126,31 @@ func (r *rawReader) run(got func(records int64)) (ended error) {
 	}
 }
 
-// answer reads one answer, whose batches are views into memory that the next one uses.
+// answer reads one response. Its batches are valid until the next call.
 func (r *rawReader) answer(in *bufio.Reader) (*kmsg.FetchResponse, error) {
 	var head [8]byte // length and correlation id
 	if _, err := io.ReadFull(in, head[:]); err != nil {
-		return nil, fmt.Errorf("read an answer: %w", err)
+		return nil, fmt.Errorf("read response: %w", err)
 	}
 	n := int(binary.BigEndian.Uint32(head[:])) - 4
 	if n < 0 || n > 2*fetchBytes {
-		return nil, fmt.Errorf("answer of %d bytes", n)
+		return nil, fmt.Errorf("invalid response size %d", n)
 	}
 	if cap(r.body) < n {
 		r.body = make([]byte, n+n/4)
 	}
 	if _, err := io.ReadFull(in, r.body[:n]); err != nil {
-		return nil, fmt.Errorf("read an answer: %w", err)
+		return nil, fmt.Errorf("read response: %w", err)
 	}
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SetVersion(rawFetchVersion)
 	if err := resp.UnsafeReadFrom(r.body[:n]); err != nil {
-		return nil, fmt.Errorf("parse an answer: %w", err)
+		return nil, fmt.Errorf("parse response: %w", err)
 	}
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// advance moves the offsets of the next request past what came.
+// advance moves the offsets of the next request past the records in resp, and returns their number.
 func (r *rawReader) advance(resp *kmsg.FetchResponse) (records int64, err error) {
 	for _, rt := range resp.Topics {
 		for _, rp := range rt.Partitions {
@@ -160,7 +159,7 @@ func (r *rawReader) advance(resp *kmsg.FetchResponse) (records int64, err error)
 			}
 			part := r.partition(rt.Topic, rp.Partition)
 			if part == nil {
-				return 0, fmt.Errorf("%s-%d was not asked for", rt.Topic, rp.Partition)
+				return 0, fmt.Errorf("response contains unrequested partition %s-%d", rt.Topic, rp.Partition)
 			}
 			n, next := countRecords(rp.RecordBatches, part.FetchOffset)
 			part.FetchOffset = next
@@ -182,8 +181,8 @@ func (r *rawReader) partition(topic string, p int32) *kmsg.FetchRequestTopicPart
 	return nil
 }
 
-// countRecords is how many records from offset on whole batches have, and the offset
-// that follows them. A batch that is cut off at the end counts nothing.
+// countRecords returns the number of records at or after offset, and the offset that follows them. It ignores a
+// truncated last batch.
 func countRecords(batches []byte, offset int64) (records, next int64) {
 	be := binary.BigEndian
 	next = offset

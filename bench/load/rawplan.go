@@ -8,31 +8,29 @@ import (
 
 // rawRequest is one Produce request: a batch for each of some topics.
 type rawRequest struct {
-	batch  int   // which of the batches
+	batch  int   // index of the batch variant
 	topics []int // by number
-	// first is when it was sent first, what its latency counts from.
+	// first is when the request was first sent. Latency counts from then.
 	first time.Time
-	// due is when a request that was refused may be sent again.
+	// due is the earliest time to retry a refused request.
 	due time.Time
 }
 
-// backoff is how long a batch waits that was refused for the moment, Kafka's
-// retry.backoff.ms.
+// backoff is the delay before a refused batch is retried, like Kafka's retry.backoff.ms.
 const backoff = 100 * time.Millisecond
 
-// rawPlan hands requests to the connections: those of the phase one after the other, and
-// in between those that have to be sent again. All of it is under mu.
+// rawPlan distributes new requests and retries among the connections. mu guards all fields.
 type rawPlan struct {
 	mu   sync.Mutex
-	cond sync.Cond // again has more, or nothing is open any more, or stopped
+	cond sync.Cond // signals a new retry, the last response, or stop
 
 	next, total int64
 	spread      int // topics in a request
 	topics      int
-	// open is how many requests are not answered yet.
+	// open is the number of requests that have no response yet.
 	open    int
-	again   []rawRequest // in the order of due
-	refused int64        // batches that were sent again
+	again   []rawRequest // retries, ordered by due
+	refused int64        // number of retried batches
 	stopped bool
 }
 
@@ -42,8 +40,8 @@ func newRawPlan(total int64, spread, topics int) *rawPlan {
 	return p
 }
 
-// take is what to send next; ok is false if everything is acknowledged, or the time for
-// sending is over. It waits while only unanswered requests may bring more.
+// take returns the next request to send. ok is false if everything is acknowledged or sending is done. It blocks while
+// only requests in flight could yield more work.
 func (p *rawPlan) take(sending context.Context) (r rawRequest, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -75,7 +73,7 @@ func (p *rawPlan) take(sending context.Context) (r rawRequest, ok bool) {
 	return r, false
 }
 
-// answered says that a request is done but for the topics that refused it for the moment.
+// answered marks a request as complete and schedules a retry for the refused topics.
 func (p *rawPlan) answered(r rawRequest, refused []int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,7 +85,7 @@ func (p *rawPlan) answered(r rawRequest, refused []int) {
 	p.cond.Broadcast()
 }
 
-// stop ends the handing out.
+// stop makes take return no more requests.
 func (p *rawPlan) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

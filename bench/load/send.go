@@ -33,9 +33,8 @@ type sender struct {
 	pending sync.WaitGroup
 }
 
-// run sends all records, paced when a rate is set, until sending ends, and returns when
-// each that was sent has been acknowledged or has failed, for which they have until ctx
-// ends.
+// run sends records, at the given rate if one is set, until all are sent or sending is done. It then waits until each
+// is acknowledged or has failed, or until ctx is done.
 func (s *sender) run(sending, ctx context.Context, producers producers) {
 	s.topics, s.pace = s.o.topicNames(), pace.Pace{Start: time.Now(), Rate: s.o.rate}
 	var done sync.WaitGroup
@@ -46,7 +45,7 @@ func (s *sender) run(sending, ctx context.Context, producers producers) {
 	s.pending.Wait()
 }
 
-// produce is one producer's part: whichever record is next, until there are none.
+// produce sends the next unsent record on cl until none are left.
 func (s *sender) produce(sending, ctx context.Context, cl *kgo.Client) {
 	for sending.Err() == nil {
 		i := s.next.Add(1) - 1

@@ -29,8 +29,7 @@ func (o *options) withAdmin(f func(*kadm.Client) error) error {
 	return f(kadm.NewClient(cl))
 }
 
-// createTopics creates the topics that are missing and returns when every partition
-// has a leader that knows it, and its whole in-sync set.
+// createTopics creates the missing topics and waits until every partition has an active leader and a full ISR.
 func (o *options) createTopics(ctx context.Context) error {
 	return o.withAdmin(func(adm *kadm.Client) error {
 		for names := range slices.Chunk(o.topicNames(), topicsPerRequest) {
@@ -48,8 +47,8 @@ func (o *options) createTopics(ctx context.Context) error {
 	})
 }
 
-// allLead asks every leader for the end of its partitions: metadata may tell of one
-// before it knows itself, and what is sent to it then is refused.
+// allLead reports whether every leader answers ListOffsets for its partitions. Metadata can name a leader before that
+// broker has taken the role, and it would refuse records until then.
 func (o *options) allLead(ctx context.Context, adm *kadm.Client) bool {
 	ends, err := adm.ListEndOffsets(ctx, o.topicNames()...)
 	return err == nil && ends.Error() == nil
@@ -71,7 +70,7 @@ func (o *options) allHaveLeaders(ctx context.Context, adm *kadm.Client) bool {
 	return ready >= o.topics*o.partitions
 }
 
-// deleteTopics deletes the topics of this run; one that is not there is no error.
+// deleteTopics deletes this run's topics, ignoring those that do not exist.
 func (o *options) deleteTopics(ctx context.Context) error {
 	return o.withAdmin(func(adm *kadm.Client) error {
 		for names := range slices.Chunk(o.topicNames(), topicsPerRequest) {
@@ -92,7 +91,7 @@ func (o *options) deleteTopics(ctx context.Context) error {
 // ping returns when the broker answers ApiVersions and Metadata.
 func (o *options) ping(ctx context.Context) error {
 	return o.withAdmin(func(adm *kadm.Client) error {
-		return poll(ctx, o.maxTime, "an answer of the broker", func() bool {
+		return poll(ctx, o.maxTime, "a response from the broker", func() bool {
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 			defer cancel()
 			_, err := adm.BrokerMetadata(ctx)
@@ -101,7 +100,7 @@ func (o *options) ping(ctx context.Context) error {
 	})
 }
 
-// poll asks ready ten times a second until it agrees, for at most d.
+// poll calls ready ten times per second until it returns true, for at most d.
 func poll(ctx context.Context, d time.Duration, what string, ready func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()

@@ -1,9 +1,7 @@
-// Command mqload is what bench/load is for Kafka's protocol, for NATS JetStream and
-// RabbitMQ (classic queues and streams), with their own clients: one producer and one
-// consumer at a given rate, end to end. It prints the same JSON and understands those
-// flags of bench/load that make sense here.
+// Command mqload measures the end-to-end latency of NATS JetStream and RabbitMQ (classic queues and streams) with their
+// own clients, using one producer and one consumer at a given rate. It prints the same JSON as bench/load and accepts a
+// subset of its flags.
 //
-// Messages are persistent and their producer gets a confirmation of each; what that
-// promises is the broker's and its settings' affair. It is a module of its own, so that
-// Millrace does not depend on its rivals' clients.
+// Messages are persistent, and the broker confirms each one. What a confirmation guarantees depends on the broker and
+// its settings. mqload is a separate module so that Millrace does not depend on these clients.
 package main

@@ -16,24 +16,23 @@ import (
 	"millrace/bench/internal/result"
 )
 
-// queue is what messages go through: made anew, with a producer and a consumer.
+// queue is a newly created queue or stream with one producer and one consumer.
 type queue interface {
-	// publish sends a message and returns without its confirmation.
+	// publish sends a message without waiting for its confirmation.
 	publish(ctx context.Context, value []byte) error
 	// close deletes the queue and ends the connections.
 	close() error
 }
 
-// handlers are what a queue tells, each from one goroutine at a time.
+// handlers are the callbacks of a queue. Each is called from one goroutine at a time.
 type handlers struct {
-	// got is a message that was consumed.
+	// got is called for each consumed message.
 	got func(value []byte)
-	// confirmed is the confirmation of the oldest message that has none; err says that the
-	// broker did not take it.
+	// confirmed is called for the oldest unconfirmed message. err is non-nil if the broker rejected it.
 	confirmed func(err error)
 }
 
-// kinds open a queue of a broker.
+// kinds maps each --kind to the function that opens its queue.
 var kinds = map[string]func(ctx context.Context, o *options, h handlers) (queue, error){
 	"nats":            openNATS,
 	"rabbitmq":        openRabbit,
@@ -41,15 +40,15 @@ var kinds = map[string]func(ctx context.Context, o *options, h handlers) (queue,
 }
 
 const (
-	// arrival is how long after the last message the consumer may take for the rest.
+	// arrival is how long the consumer may take for the remaining messages after the last is sent.
 	arrival = 5 * time.Second
 	// startTime is how long a broker that has just been started may take to answer.
 	startTime = time.Minute
-	// grace is how long what was sent before a phase was cut may take to be confirmed.
+	// grace is how long to wait for outstanding confirmations after a phase is stopped early.
 	grace = time.Minute
 )
 
-// endToEnd sends at the rate and looks at when each message is confirmed and arrives.
+// endToEnd sends at the configured rate and measures when each message is confirmed and consumed.
 func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 	limit := o.maxTime
 	if o.cut {
@@ -64,7 +63,7 @@ func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 	l := newLoad(o, values)
 	q, err := retry(ctx, func() (queue, error) { return kinds[o.kind](ctx, o, handlers{got: l.got, confirmed: l.confirmed}) })
 	if err != nil {
-		return fmt.Errorf("open a queue of %s at %s: %w", o.kind, o.broker, err)
+		return fmt.Errorf("open %s queue at %s: %w", o.kind, o.broker, err)
 	}
 	x, err := l.run(ctx, q)
 	if closed := q.close(); err == nil {
@@ -76,7 +75,7 @@ func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 	return json.NewEncoder(w).Encode(x)
 }
 
-// retry opens until it works or the time is up.
+// retry calls open until it succeeds or times out.
 func retry(ctx context.Context, open func() (queue, error)) (queue, error) {
 	end := time.Now().Add(startTime)
 	for {
@@ -92,8 +91,8 @@ func retry(ctx context.Context, open func() (queue, error)) (queue, error) {
 	}
 }
 
-// load is a phase under way. The first message is a probe: when it has arrived, producer
-// and consumer are there, and the clock starts.
+// load is a running phase. The first message is a probe: its arrival shows that producer and consumer are ready, and
+// starts the clock.
 type load struct {
 	o      *options
 	values [][]byte
@@ -106,7 +105,7 @@ type load struct {
 	received    atomic.Int64
 	// expected is how many messages are to be received, once that is known.
 	expected atomic.Int64
-	// probed is closed when the probe has come, arrived when the last message has.
+	// probed is closed when the probe arrives, and arrived when the last message does.
 	probed, arrived chan struct{}
 	once            sync.Once // closes arrived
 	started         atomic.Bool
@@ -136,7 +135,7 @@ func (l *load) arrivedAll() {
 func (l *load) confirmed(err error) {
 	at := <-l.sent
 	switch {
-	case l.ph == nil: // the probe's
+	case l.ph == nil: // confirmation of the probe
 	case err != nil:
 		l.ph.Fail(err)
 	default:
@@ -146,7 +145,7 @@ func (l *load) confirmed(err error) {
 	l.unconfirmed.Done()
 }
 
-// send is one message; at is the time its latency counts from.
+// send publishes one message, whose latency counts from at.
 func (l *load) send(ctx context.Context, q queue, i int64, at time.Time) error {
 	l.unconfirmed.Add(1)
 	l.sent <- at
@@ -180,7 +179,7 @@ func (l *load) run(ctx context.Context, q queue) (x result.Phase, err error) {
 	select {
 	case <-l.arrived:
 	case <-time.After(arrival):
-		l.ph.Fail(fmt.Errorf("only %d of %d messages came", l.received.Load(), sent))
+		l.ph.Fail(fmt.Errorf("received only %d of %d messages", l.received.Load(), sent))
 	}
 	return l.ph.End(result.Phase{
 		Phase: "e2e", Topics: 1, Partitions: 1, Producers: 1, Consumers: 1, Size: l.o.size, Acks: "confirmed", Compression: "none", Rate: l.o.rate,
@@ -199,7 +198,7 @@ func (l *load) probe(ctx context.Context, q queue) error {
 	return wait(ctx, l.unconfirmed.Wait)
 }
 
-// wait returns when f does or ctx ends, then with its error.
+// wait returns nil when f returns, or the error of ctx if ctx is done first.
 func wait(ctx context.Context, f func()) error {
 	done := make(chan struct{})
 	go func() { f(); close(done) }()

@@ -13,7 +13,7 @@ import (
 	"millrace/bench/internal/measure"
 )
 
-// options is one invocation, as the flags gave it.
+// options holds the command-line flags.
 type options struct {
 	kind    string
 	broker  string
@@ -47,15 +47,15 @@ func parseOptions(args []string) (*options, error) {
 	var pids string
 	f := flag.NewFlagSet("mqload", flag.ContinueOnError)
 	f.StringVar(&o.kind, "kind", "nats", "nats | rabbitmq | rabbitmq-stream")
-	f.StringVar(&o.broker, "brokers", "127.0.0.1:24222", "the broker")
-	f.StringVar(&pids, "broker-pid", "", "comma-separated broker process ids to account for")
-	f.StringVar(&o.mode, "mode", "e2e", "e2e: one client writes and another reads at the same time")
-	f.StringVar(&o.name, "topic", "load", "name of the stream or queue, which is made and deleted")
+	f.StringVar(&o.broker, "brokers", "127.0.0.1:24222", "address of the broker")
+	f.StringVar(&pids, "broker-pid", "", "comma-separated PIDs of the broker, for measuring its CPU time and memory")
+	f.StringVar(&o.mode, "mode", "e2e", "e2e (produce and consume concurrently); the only mode")
+	f.StringVar(&o.name, "topic", "load", "name of the stream or queue to create and later delete")
 	f.IntVar(&o.size, "size", 1024, "value size in bytes (at least 16)")
 	f.Int64Var(&o.records, "records", 10_000, "records to produce and consume")
 	f.Float64Var(&o.rate, "rate", 1000, "records per second; 0 is as fast as possible")
-	f.DurationVar(&o.maxTime, "max-time", 2*time.Minute, "stop after this long, finished or not")
-	f.BoolVar(&o.cut, "cut", false, "a phase that reaches --max-time reports what it did, and that is no error")
+	f.DurationVar(&o.maxTime, "max-time", 2*time.Minute, "time limit of the phase")
+	f.BoolVar(&o.cut, "cut", false, "report a partial result instead of an error when the phase reaches --max-time")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -68,11 +68,11 @@ func parseOptions(args []string) (*options, error) {
 	}
 	switch {
 	case kinds[o.kind] == nil:
-		return nil, fmt.Errorf("--kind %q is not known", o.kind)
+		return nil, fmt.Errorf("unknown --kind %q", o.kind)
 	case o.mode != "e2e":
-		return nil, fmt.Errorf("--mode %q is not known", o.mode)
+		return nil, fmt.Errorf("unknown --mode %q", o.mode)
 	case o.size < 16 || o.records < 1:
-		return nil, errors.New("--size must be at least 16 and --records positive")
+		return nil, errors.New("--size must be at least 16 and --records must be positive")
 	}
 	return &o, nil
 }

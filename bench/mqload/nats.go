@@ -9,21 +9,21 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// natsQueue is a stream in a file with one subject.
+// natsQueue is a file-backed JetStream stream with one subject.
 type natsQueue struct {
 	o          *options
 	prod, cons *nats.Conn
 	js         jetstream.JetStream
 	consuming  jetstream.ConsumeContext
-	// acks are the acknowledgements to come, in the order of messages.
+	// acks holds the pending acknowledgements in message order.
 	acks chan jetstream.PubAckFuture
 }
 
 // natsPending is how many messages may wait for their acknowledgement.
 const natsPending = 10_000
 
-// natsStall is how long the client waits when so many are pending; a broker that flushes
-// each message may be slower than the rate.
+// natsStall is how long a publish may block once natsPending is reached. A broker that flushes each message may not
+// keep up with the rate.
 const natsStall = time.Minute
 
 func openNATS(ctx context.Context, o *options, h handlers) (queue, error) {

@@ -14,8 +14,8 @@ type rabbitQueue struct {
 	ch         *amqp.Channel
 }
 
-// errNack is a message that the broker did not take.
-var errNack = errors.New("not confirmed")
+// errNack means that the broker rejected a message.
+var errNack = errors.New("broker rejected the message")
 
 func openRabbit(_ context.Context, o *options, h handlers) (queue, error) {
 	q := &rabbitQueue{o: o}
@@ -55,7 +55,7 @@ func (q *rabbitQueue) open(h handlers) (err error) {
 	if err != nil {
 		return err
 	}
-	// Without acknowledgements of the consumer: the others' consumers send none either.
+	// Use auto-ack, because the consumers of the other brokers send no acknowledgements either.
 	messages, err := reading.Consume(q.o.name, "", true, false, false, false, nil)
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ type streamQueue struct {
 	cons *stream.Consumer
 }
 
-// streamPort is where streams are, above the port of AMQP.
+// streamPort is the offset of the stream port from the AMQP port.
 const streamPort = 1
 
 // streamCredits is how many chunks the broker may send ahead. At low rates each message

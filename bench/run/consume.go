@@ -10,11 +10,11 @@ import (
 	"millrace/bench/internal/result"
 )
 
-// consumeSuite is reading: behind the producers, and from the disk.
+// consumeSuite measures reads at the tail of the log and from disk.
 type consumeSuite struct {
 	tailGB      float64
 	catchUpGB   float64
-	pace        float64 // records per second of the producer that is disturbed
+	pace        float64 // records per second of the producer in the disturbance scenario
 	before      time.Duration
 	library     bool
 	recordBytes int
@@ -22,12 +22,12 @@ type consumeSuite struct {
 
 func (s *consumeSuite) flags(f *flag.FlagSet, o *options) {
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case")
-	f.Float64Var(&s.tailGB, "tail-gb", 2, "amount of a tail phase, 10^9 bytes of values")
-	f.Float64Var(&s.catchUpGB, "catch-up-gb", 4, "amount of a catch-up phase, 10^9 bytes of values")
-	f.Float64Var(&s.pace, "pace", 5000, "records per second of the producer beside a reader that catches up")
-	f.DurationVar(&s.before, "before", 10*time.Second, "how long that producer is measured without the reader")
+	f.Float64Var(&s.tailGB, "tail-gb", 2, "GB of record values per tail phase")
+	f.Float64Var(&s.catchUpGB, "catch-up-gb", 4, "GB of record values per catch-up phase")
+	f.Float64Var(&s.pace, "pace", 5000, "records per second to produce during a cold catch-up")
+	f.DurationVar(&s.before, "before", 10*time.Second, "how long to measure the producer before the cold catch-up")
 	f.BoolVar(&s.library, "library", false, "catch up with franz-go instead of a reader that decodes no records")
-	f.IntVar(&s.recordBytes, "record-bytes", 1024, "bytes of a record's value")
+	f.IntVar(&s.recordBytes, "record-bytes", 1024, "record value size in bytes")
 }
 
 func (s *consumeSuite) check(o *options, quick bool) error {
@@ -39,7 +39,7 @@ func (s *consumeSuite) check(o *options, quick bool) error {
 
 func (s *consumeSuite) contenders() []contender { return the(rival, ours, floor) }
 
-// consumerCounts are the numbers of consumers, each with a partition of its own.
+// consumerCounts are the numbers of consumers to measure. Each consumer has its own partition.
 var consumerCounts = []int{1, 16}
 
 func (s *consumeSuite) measure(ctx context.Context, b *bench) error {
@@ -80,7 +80,7 @@ func consumersText(n int) string {
 	return fmt.Sprintf("%d consumers", n)
 }
 
-// works are a producer's, that of a producer with consumers behind it, and the consumers'.
+// works returns the work for producing only, for producing with consumers at the tail, and for consuming only.
 func (s *consumeSuite) works(n int, gb float64) (produce, tail, read work) {
 	w := work{partitions: n, size: s.recordBytes, records: recordsOf(gb, s.recordBytes), maxTime: shortTime}
 	produce, tail, read = w, w, w
@@ -90,16 +90,15 @@ func (s *consumeSuite) works(n int, gb float64) (produce, tail, read work) {
 	return produce, tail, read
 }
 
-// pushGB is more than Millrace keeps of what was just written in memory of its own.
+// pushGB exceeds the amount of recent data that Millrace keeps in its own memory.
 const pushGB = 0.4
 
-// push is what makes a cold topic cold for a broker with such memory: writing another.
+// push returns work that writes another topic, to displace the measured topic from the broker's own memory.
 func (s *consumeSuite) push() work {
 	return work{mode: "produce", size: s.recordBytes, records: recordsOf(pushGB, s.recordBytes), maxTime: shortTime}
 }
 
-// disturb measures a paced producer before and while a reader of another topic catches up
-// from the disk.
+// disturb measures a rate-limited producer before and during a cold read of another topic.
 func (s *consumeSuite) disturb(ctx context.Context, b *bench, p *peer, round int) error {
 	cold, other, victim := b.newTopic(), b.newTopic(), b.newTopic()
 	fill, _, read := s.works(1, s.catchUpGB)
@@ -144,13 +143,13 @@ func (s *consumeSuite) print(w io.Writer, r *rows) {
 	if s.library {
 		reader = "franz-go"
 	}
-	fmt.Fprintf(w, "A partition for each consumer. Tail: one producer at full speed and consumers behind it (broker CPU is for both). Catch-up: %s; before a cold one another topic is written and the page cache of the broker's files given up.\n", reader)
+	fmt.Fprintf(w, "Each consumer has its own partition. Tail: consumers follow one producer at full speed (broker CPU covers both).\nCatch-up: %s. Before a cold read, another topic is written and the broker's files are evicted from the page cache.\n", reader)
 	fmt.Fprintf(w, "Disturbance: a producer of %.0f records/s, acks=all, before and during a cold catch-up of another topic.\n\n", s.pace)
 	r.printThroughput(w, inScenarios("tail", "catch-up", "disturbance"), theFloor)
 	r.printMemory(w)
 }
 
-// beforehand is the same producer without a reader beside it.
+// beforehand returns the cell of the same producer before the cold read.
 func beforehand(c cell) cell { c.phase = "produce before"; return c }
 
 var consumeTargets = func() []target {

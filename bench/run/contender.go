@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The contenders that targets are about, and those that they are compared with.
+// Names of the contenders.
 const (
 	ours         = "millrace"
 	oursAsync    = "millrace-async"
@@ -25,11 +25,10 @@ const (
 // contender is a broker with its settings.
 type contender struct {
 	name    string   // in rows and tables
-	program string   // in bench/peers; empty is the name
+	program string   // name in bench/peers; defaults to name
 	sets    []string // settings, KEY=VALUE
-	client  client   // how it is driven
-	// renewed contenders begin each measurement from nothing, because they do not free
-	// what a topic leaves when it is deleted.
+	client  client   // the load client that drives it
+	// renewed contenders restart empty for each measurement, because they do not free the data of deleted topics.
 	renewed bool
 	// onRequest contenders take part only if --peers names them.
 	onRequest bool
@@ -41,15 +40,15 @@ type client string
 const (
 	kafkaClient  client = ""         // bench/load
 	rocketClient client = "rocketmq" // RocketLoad
-	natsClient   client = "nats"     // bench/mqload, and so the next
+	natsClient   client = "nats"     // bench/mqload, like the following ones
 	rabbitClient client = "rabbitmq"
 	streamClient client = "rabbitmq-stream"
 )
 
-// soonDeleted has files deleted after one second instead of sixty, by both brokers alike.
+// soonDeleted makes Kafka and Millrace delete files after one second instead of sixty.
 const soonDeleted = "log.segment.delete.delay.ms=1000"
 
-// known are all contenders.
+// known lists all contenders.
 var known = []contender{
 	{name: clientLimit, program: "floor", sets: []string{"io=nothing"}},
 	{name: rival, sets: []string{soonDeleted}},
@@ -65,8 +64,7 @@ var known = []contender{
 	{name: rabbitStream, program: "rabbitmq", client: streamClient},
 }
 
-// the gives the known contenders with these
-// names, in this order.
+// the returns the known contenders with the given names, in that order.
 func the(names ...string) []contender {
 	out := make([]contender, 0, len(names))
 	for _, n := range names {
@@ -84,7 +82,7 @@ func optional(cs []contender) []contender {
 	return cs
 }
 
-// namesOf lists contenders, those on request left out if wanted.
+// namesOf returns the names of cs. If byDefault is set, it omits contenders that take part only on request.
 func namesOf(cs []contender, byDefault bool) []string {
 	var out []string
 	for _, c := range cs {
@@ -95,13 +93,13 @@ func namesOf(cs []contender, byDefault bool) []string {
 	return out
 }
 
-// pick takes the named ones out of all; the order is that of the names.
+// pick returns the contenders in the comma-separated list names, in that order.
 func pick(all []contender, names string) ([]contender, error) {
 	var out []contender
 	for n := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(all, func(c contender) bool { return c.name == n })
 		if i < 0 {
-			return nil, fmt.Errorf("--peers: %q is none of %v", n, namesOf(all, false))
+			return nil, fmt.Errorf("--peers: unknown peer %q; want one of %v", n, namesOf(all, false))
 		}
 		out = append(out, all[i])
 	}

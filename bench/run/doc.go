@@ -1,23 +1,21 @@
-// Command run measures Millrace beside other brokers and the bare floor, in one run, and
-// says whether the targets are met. Its first argument is a suite, of which there is one
-// for each file named after it: overview (the default), topics, produce, consume, latency.
-// `make bench` and `make bench-SUITE` call it; ARGS are its flags.
+// Command run benchmarks Millrace against other brokers and the floor (bench/floor), and prints tables of results and a
+// comparison with reference targets. Its first argument selects a suite: overview (the default), topics, produce,
+// consume or latency. `make bench` and `make bench-SUITE` run it with the flags in ARGS.
 //
-// All contenders run from the beginning; in each round each of them is measured in turn
-// with the same amounts on fresh topics (A B A B), after a warm-up. The topics are deleted
-// afterwards, and the next measurement waits until their files are gone: new page cache
-// costs ten times what recently used page cache costs on many virtual machines, so
-// whoever comes second would otherwise pay for the first. Every row of the load clients is
-// kept as JSON; the tables give medians with the lowest and the highest. CPU time is the
-// broker's alone, and per 10^9 bytes of record values, because client and broker share
-// the machine and MB/s alone say little.
+// All brokers run for the whole benchmark. After a warm-up, each round measures them in turn (A B A B) with the same
+// amount of data on new topics. The topics are then deleted, and the next measurement waits until their files are gone.
+// On many virtual machines fresh page cache costs ten times as much as recently used page cache, so the second broker
+// would otherwise pay for the first.
 //
-// Kafka runs as it comes, except that it deletes files after one second instead of
-// sixty; it acknowledges before the data is on the disk. Millrace flushes before each
-// acknowledgement, and so does the floor. Who else takes part is in contender.go.
+// Every result of a load client is saved as a row of JSON. Tables show medians with the minimum and maximum. They also
+// show the broker's own CPU time per 10^9 bytes of record values, because MB/s alone says little when client and broker
+// share a machine.
 //
-// A suite declares flags, contenders and targets, and says what is measured by trials:
-// phases of work for a load client (work.go), which measure.go runs in rounds. Rows are
-// grouped into cells by what they agree in (rows.go); spread.go, tables.go and targets.go
-// make medians, tables and verdicts of cells.
+// Kafka runs with its defaults, except that it deletes files after one second instead of sixty. It acknowledges records
+// before they are on disk, whereas Millrace and the floor flush first. contender.go lists all brokers and their
+// settings.
+//
+// Each suite is in the file of its name and declares flags, contenders, targets and trials. A trial is a sequence of
+// phases for a load client (work.go), which measure.go runs in rounds. Rows of the same case form a cell (rows.go),
+// from which spread.go, tables.go and targets.go compute medians, tables and verdicts.
 package main

@@ -33,8 +33,7 @@ func (o *options) buildClients(ctx context.Context) error {
 
 func (o *options) program(name string) string { return filepath.Join(o.dir, name) }
 
-// load runs one phase of a load client against a broker and hands each line it prints to
-// each, which may be nil.
+// load runs one phase of a load client against a broker and passes each result to each, which may be nil.
 func (o *options) load(ctx context.Context, p *peer, topic string, w work, each func(result.Phase) error) error {
 	running, err := o.startLoad(ctx, p, topic, w)
 	if err != nil {
@@ -43,13 +42,13 @@ func (o *options) load(ctx context.Context, p *peer, topic string, w work, each 
 	return running.wait(each)
 }
 
-// loading is a load client at work.
+// loading is a running load client.
 type loading struct {
 	cmd  *exec.Cmd
 	p    *peer
 	w    work
 	out  bytes.Buffer
-	stop io.Closer // ends a phase that runs until told
+	stop io.Closer // closing it ends a phase that has untilTold set
 }
 
 func (o *options) startLoad(ctx context.Context, p *peer, topic string, w work) (*loading, error) {
@@ -74,7 +73,7 @@ func (o *options) startLoad(ctx context.Context, p *peer, topic string, w work) 
 		l.stop = in
 	}
 	if err := l.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("load on %s: %w", p.name, err)
+		return nil, fmt.Errorf("run load client against %s: %w", p.name, err)
 	}
 	return l, nil
 }
@@ -83,20 +82,20 @@ func (o *options) common(p *peer) []string {
 	return []string{"--brokers", p.addr, "--broker-pid", p.pidList()}
 }
 
-// wait returns when the client has ended.
+// wait waits for the client to exit and passes its results to each.
 func (l *loading) wait(each func(result.Phase) error) error {
 	if err := l.cmd.Wait(); err != nil {
-		return fmt.Errorf("load on %s: %w", l.p.name, err)
+		return fmt.Errorf("run load client against %s: %w", l.p.name, err)
 	}
 	if each == nil {
 		return nil
 	}
 	phases, err := parsePhases(l.out.Bytes())
 	if err != nil {
-		return fmt.Errorf("output of the load on %s: %w", l.p.name, err)
+		return fmt.Errorf("parse load client output for %s: %w", l.p.name, err)
 	}
 	for _, x := range phases {
-		if x.Size == 0 { // RocketLoad does not repeat what it was told
+		if x.Size == 0 { // RocketLoad does not echo its parameters
 			x.Size, x.Partitions, x.Topics, x.Producers, x.Acks = l.w.size, max(l.w.partitions, 1), max(l.w.topics, 1), l.w.rocketBatches(), "all"
 		}
 		if err := each(x); err != nil {
@@ -106,8 +105,7 @@ func (l *loading) wait(each func(result.Phase) error) error {
 	return nil
 }
 
-// parsePhases reads the lines of a load client; those that are not JSON are the chatter
-// of some library.
+// parsePhases parses the output of a load client. It ignores lines that are not JSON, which libraries may print.
 func parsePhases(out []byte) ([]result.Phase, error) {
 	var phases []result.Phase
 	for line := range strings.Lines(string(out)) {

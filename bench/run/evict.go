@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// evict gives up the page cache of all files below dir, after what is not written yet
-// has been. Pages that a broker has mapped stay: indexes, not records.
+// evict flushes all files below dir and evicts them from the page cache. Pages that a broker has mapped stay cached,
+// but those hold indexes, not records.
 func evict(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {

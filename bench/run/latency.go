@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// latencySuite is the time from sending to receiving at given rates, Millrace beside
-// Kafka and the brokers that are known for it.
+// latencySuite measures end-to-end latency at fixed rates, against Kafka, NATS and RabbitMQ.
 type latencySuite struct {
 	rateText    string
 	rates       []int
@@ -21,7 +20,7 @@ func (s *latencySuite) flags(f *flag.FlagSet, o *options) {
 	f.StringVar(&s.rateText, "rates", "1000,20000", "records per second, comma-separated")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each rate")
 	f.DurationVar(&s.length, "length", 20*time.Second, "length of one phase")
-	f.IntVar(&s.recordBytes, "record-bytes", 1024, "bytes of a record's value")
+	f.IntVar(&s.recordBytes, "record-bytes", 1024, "record value size in bytes")
 }
 
 func (s *latencySuite) check(o *options, quick bool) (err error) {
@@ -33,8 +32,7 @@ func (s *latencySuite) check(o *options, quick bool) (err error) {
 }
 
 func (s *latencySuite) contenders() []contender {
-	// Streams: their Go client falls behind at a chunk for each message, and would be what
-	// is measured.
+	// RabbitMQ streams are optional: with one chunk per message, their Go client falls behind and dominates the result.
 	return append(the(ours, oursAsync, rival, nats, natsAlways, rabbit), optional(the(rabbitStream, rivalFlushed, floor))...)
 }
 
@@ -50,11 +48,10 @@ func (s *latencySuite) measure(ctx context.Context, b *bench) error {
 
 func rateText(rate int) string { return withCommas(rate) + " records/s" }
 
-// warmLatency is how long a broker is driven before its latency counts; Java compiles
-// what is used often, and that takes a while.
+// warmLatency is the length of the warm-up. The JVM needs that time to compile its hot code.
 const warmLatency = 5 * time.Second
 
-// measureLatency sends at a rate for some time and looks at when each record arrives.
+// measureLatency produces at a fixed rate for the given time and measures when each record is consumed.
 func measureLatency(ctx context.Context, b *bench, scenario, setting string, rate float64, length time.Duration, size int) error {
 	w := work{mode: "e2e", size: size, rate: rate, maxTime: 2*length + warmLatency, cut: true}
 	warm := w
@@ -67,12 +64,12 @@ func measureLatency(ctx context.Context, b *bench, scenario, setting string, rat
 }
 
 func (s *latencySuite) print(w io.Writer, r *rows) {
-	fmt.Fprintf(w, "One producer, one consumer, one partition (or queue), records of %d bytes; acknowledged by the leader's disk only in millrace, nats-always and kafka-flushed.\n\n", s.recordBytes)
+	fmt.Fprintf(w, "One producer, one consumer, one partition (or queue), records of %d bytes. Of the brokers, only millrace, nats-always and kafka-flushed flush before they acknowledge.\n\n", s.recordBytes)
 	r.printLatency(w, inScenarios("latency"))
 	r.printMemory(w)
 }
 
-// latencyTargets are absolute where the machine is quiet, and relative to others.
+// latencyTargets has absolute bounds, which assume a quiet machine, and bounds relative to other brokers.
 var latencyTargets = func() []target {
 	base := target{scenario: "latency", phase: "e2e", unit: "ms", factor: 1}
 	slow := func(c cell) bool { return c.setting == rateText(1000) }

@@ -16,7 +16,7 @@ import (
 	"millrace/bench/internal/pace"
 )
 
-// describeMachine is what a reader needs to know to place the figures.
+// describeMachine returns a one-line description of the machine and of the disk that holds dir.
 func describeMachine(dir string) string {
 	var u unix.Utsname
 	_ = unix.Uname(&u)
@@ -24,7 +24,7 @@ func describeMachine(dir string) string {
 	s := fmt.Sprintf("%d CPUs, %s, Linux %s, %s", runtime.NumCPU(), cpuModel(), kernel, runtime.Version())
 	disk, err := describeDisk(dir)
 	if err != nil {
-		return s + fmt.Sprintf("; the disk could not be measured (%v)", err)
+		return s + fmt.Sprintf("; failed to measure the disk: %v", err)
 	}
 	return s + "; " + disk
 }
@@ -39,8 +39,8 @@ func cpuModel() string {
 	return runtime.GOARCH
 }
 
-// describeDisk says what the disk makes of durable direct writes with no broker in between: a flush costs little on some disks and much
-// on others, and whoever flushes before the acknowledgement is bound by it. It takes about five seconds.
+// describeDisk measures durable direct writes without a broker, which takes about five seconds. The cost of a flush
+// varies widely between disks, and limits every broker that flushes before it acknowledges.
 func describeDisk(dir string) (string, error) {
 	const large, small, fileBytes = 4 << 20, 4 << 10, 1 << 30
 	path := filepath.Join(dir, "flush-probe")
@@ -48,7 +48,7 @@ func describeDisk(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer unix.Sync() // the blocks are given back before anybody is measured
+	defer unix.Sync() // free the blocks before the first measurement
 	defer os.Remove(path)
 	defer f.Close()
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, fileBytes); err != nil {
@@ -70,7 +70,7 @@ func describeDisk(dir string) (string, error) {
 	}
 	mbPerS := float64(written) / 1e6 / time.Since(begun).Seconds()
 
-	// Over blocks that were written before, as a journal's are.
+	// Overwrite blocks that were written before, as the journal does.
 	var times []time.Duration
 	paced := pace.Pace{Start: time.Now(), Rate: 1000}
 	for i := int64(0); i == 0 || time.Since(paced.Start) < 3*time.Second; i++ {
@@ -83,6 +83,6 @@ func describeDisk(dir string) (string, error) {
 	}
 	slices.Sort(times)
 	ms := func(permille int) float64 { return times[len(times)*permille/1000].Seconds() * 1000 }
-	return fmt.Sprintf("bare durable writes, one at a time: %.0f MB/s in pieces of 4 MiB; 4 KiB at 1,000/s take p50 %.2f ms, p99 %.2f, p99.9 %.2f",
+	return fmt.Sprintf("sequential durable writes: %.0f MB/s with 4 MiB writes; 4 KiB writes at 1,000/s take p50 %.2f ms, p99 %.2f, p99.9 %.2f",
 		mbPerS, ms(500), ms(990), ms(999)), nil
 }

@@ -14,11 +14,10 @@ func main() {
 	program.Main("bench", parseOptions, func(ctx context.Context, o *options) error { return o.run(ctx, os.Stdout) })
 }
 
-// run does the suite and prints tables and verdicts. Rows measured before an error are
-// printed all the same.
+// run runs the suite and prints its tables and verdicts. After an error it still prints the rows measured so far.
 func (o *options) run(ctx context.Context, w io.Writer) error {
 	if _, err := os.Stat(launch.Script); err != nil {
-		return fmt.Errorf("run from the root of the checkout: %w", err)
+		return fmt.Errorf("must be run from the root of the checkout: %w", err)
 	}
 	if err := os.MkdirAll(o.dir, 0o755); err != nil {
 		return err
@@ -50,12 +49,12 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 	rows.printDisturbed(w)
 	missed := printVerdicts(w, o.suite.judge(rows))
 	if err == nil && missed > 0 && o.strict {
-		err = fmt.Errorf("%d targets are missed", missed)
+		err = fmt.Errorf("missed %d targets", missed)
 	}
 	return err
 }
 
-// startAll starts the contenders. They run from the beginning to the end.
+// startAll starts the contenders, which keep running until the benchmark ends.
 func (b *bench) startAll(ctx context.Context) error {
 	for i, c := range b.o.peers {
 		p, err := b.o.startPeer(ctx, i, c)

@@ -11,13 +11,12 @@ import (
 	"millrace/bench/internal/result"
 )
 
-// trial is what is measured of each contender in each round of a case: phases one after
-// the other on fresh topics.
+// trial is a sequence of phases on new topics. Each contender runs it once per round.
 type trial struct {
 	scenario string
-	setting  string // what tells cases of the scenario apart, besides partitions
+	setting  string // distinguishes cases of the scenario that have the same partition count
 	phases   []phase
-	// warm is what contenders that begin from nothing do first; may be nil.
+	// warm is the warm-up for contenders that restart before each measurement. It may be nil.
 	warm *work
 }
 
@@ -25,11 +24,11 @@ type trial struct {
 type phase struct {
 	name string // in the rows
 	work work
-	// before is done first, outside the measurement; may be nil.
+	// before runs before the phase and is not measured. It may be nil.
 	before func(p *peer, topic string) error
-	// hidden phases prepare others and leave no row.
+	// hidden phases prepare for later ones and produce no row.
 	hidden bool
-	// aside phases are on topics of their own.
+	// aside phases use separate topics.
 	aside bool
 }
 
@@ -39,7 +38,7 @@ func (b *bench) rounds(ctx context.Context, n int, peers []*peer, t trial) error
 		for _, p := range peers {
 			err := b.measure(ctx, p, t, b.keep(t, p, round))
 			if err != nil && ctx.Err() == nil && b.rows.mayFail(p.name) {
-				b.rows.note("%s, %s, round %d: %s could not be measured: %v", t.scenario, caseText(1, t.setting), round, p.name, err)
+				b.rows.note("%s, %s, round %d: failed to measure %s: %v", t.scenario, caseText(1, t.setting), round, p.name, err)
 				err = nil
 			}
 			if err != nil {
@@ -50,15 +49,15 @@ func (b *bench) rounds(ctx context.Context, n int, peers []*peer, t trial) error
 	return nil
 }
 
-// warmUp lets every peer do the phases of a case once, and keeps no rows.
+// warmUp runs the phases once on every peer and discards the results.
 func (b *bench) warmUp(ctx context.Context, peers []*peer, phases ...phase) error {
 	for _, p := range peers {
 		if p.renewed {
-			continue // what it learned would be lost
+			continue // the restart would undo the warm-up
 		}
 		err := b.measure(ctx, p, trial{phases: phases}, func(phase, result.Phase) error { return nil })
 		if err != nil && ctx.Err() == nil && b.rows.mayFail(p.name) {
-			continue // what it is measured at will tell
+			continue // the measurement will report the failure
 		}
 		if err != nil {
 			return err
@@ -67,20 +66,20 @@ func (b *bench) warmUp(ctx context.Context, peers []*peer, phases ...phase) erro
 	return nil
 }
 
-// keep gives the function that takes the phases of a round of a trial into the rows.
+// keep returns a function that records the results of one round of a trial as rows.
 func (b *bench) keep(t trial, p *peer, round int) func(phase, result.Phase) error {
 	return func(ph phase, x result.Phase) error { return b.keepTogether(t, p, round, ph.name, x, false) }
 }
 
-// keepTogether adds a row; together says that another load client was at work, on purpose.
+// keepTogether adds a row. together means that another load client was deliberately running at the same time.
 func (b *bench) keepTogether(t trial, p *peer, round int, name string, x result.Phase, together bool) error {
 	x.Phase = name
 	fmt.Fprintf(os.Stderr, "%s, %s, round %d, %s: %s\n", t.scenario, caseText(x.Partitions, t.setting), round, p.name, brief(x))
 	return b.rows.add(row{Scenario: t.scenario, Setting: t.setting, Peer: p.name, Round: round, Time: time.Now(), Together: together, Phase: x})
 }
 
-// measure runs the phases of a trial on fresh topics, hands their figures to each, and
-// returns when the topics are gone again.
+// measure runs the phases of a trial on new topics and passes their results to each. It returns when the topics have
+// been deleted.
 func (b *bench) measure(ctx context.Context, p *peer, t trial, each func(phase, result.Phase) error) error {
 	if p.renewed {
 		if err := b.o.restart(ctx, p); err != nil {
@@ -92,7 +91,7 @@ func (b *bench) measure(ctx context.Context, p *peer, t trial, each func(phase, 
 			}
 		}
 	}
-	// What the one before left to the page cache is not to be written at the cost of this one.
+	// Flush the previous broker's dirty pages, so that this broker does not pay for them.
 	unix.Sync()
 	names, topic := []string{}, ""
 	fresh := func() string {
@@ -129,16 +128,16 @@ func (b *bench) measure(ctx context.Context, p *peer, t trial, each func(phase, 
 	return b.o.remove(ctx, p, t.phases[0].work, names...)
 }
 
-// newTopic is a name that this run has not used.
+// newTopic returns a topic name that this run has not used.
 func (b *bench) newTopic() string {
 	b.topics++
 	return fmt.Sprintf("bench%d", b.topics)
 }
 
-// remove deletes the topics of a trial and returns when nothing of them is on the disk.
+// remove deletes the topics of a trial and waits until their files are gone.
 func (o *options) remove(ctx context.Context, p *peer, of work, topics ...string) error {
 	if p.client != kafkaClient {
-		return nil // renewed, or its client has deleted what it made
+		return nil // the broker restarts empty, or its client deletes its own queue
 	}
 	w := work{mode: "delete", topics: of.topics, partitions: of.partitions}
 	for _, topic := range topics {
@@ -154,14 +153,14 @@ func (o *options) remove(ctx context.Context, p *peer, of work, topics ...string
 	return nil
 }
 
-// brief is a row for the eye while the run goes on.
+// brief formats a result as a progress line.
 func brief(x result.Phase) string {
 	text := fmt.Sprintf("%s %.0f MB/s, %.2f broker CPU s/GB", x.Phase, x.MBPerS, x.BrokerCPUGB)
 	if ms := x.E2EMs; ms != nil && x.Rate > 0 {
 		text = fmt.Sprintf("%s p50 %.2f ms, p99 %.2f, p99.9 %.2f", x.Phase, ms["p50"], ms["p99"], ms["p99.9"])
 	}
 	if x.CutShort {
-		text += fmt.Sprintf(", cut after %.0f s", x.Seconds)
+		text += fmt.Sprintf(", stopped after %.0f s", x.Seconds)
 	}
 	if x.Errors > 0 {
 		text += fmt.Sprintf(", %d ERRORS, the first: %s", x.Errors, x.FirstError)
@@ -169,7 +168,7 @@ func brief(x result.Phase) string {
 	return text
 }
 
-// caseText names a case: by its setting, or else by its partitions.
+// caseText names a case by its setting or, if it has none, by its partition count.
 func caseText(partitions int, setting string) string {
 	switch {
 	case setting != "":

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// options are what every suite has, as the flags gave it.
+// options holds the flags that all suites share.
 type options struct {
 	suite suite
 	name  string // of the suite
@@ -26,8 +26,7 @@ type options struct {
 	basePort int
 }
 
-// parseOptions takes the name of a suite, if the first argument is none of the flags,
-// and its flags.
+// parseOptions parses the optional suite name and the flags that follow it.
 func parseOptions(args []string) (*options, error) {
 	o := &options{name: "overview", sets: map[string][]string{}}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
@@ -35,7 +34,7 @@ func parseOptions(args []string) (*options, error) {
 	}
 	make, ok := suites[o.name]
 	if !ok {
-		return nil, fmt.Errorf("%q is none of %v", o.name, suiteNames())
+		return nil, fmt.Errorf("unknown suite %q; want one of %v", o.name, suiteNames())
 	}
 	o.suite = make()
 	all := o.suite.contenders()
@@ -43,14 +42,14 @@ func parseOptions(args []string) (*options, error) {
 	var quick bool
 	f := flag.NewFlagSet("run "+o.name, flag.ContinueOnError)
 	f.StringVar(&peers, "peers", strings.Join(namesOf(all, true), ","),
-		fmt.Sprintf("who takes part, comma-separated, of %s", strings.Join(namesOf(all, false), ", ")))
-	f.BoolVar(&quick, "quick", false, "one short round of everything; the amounts are too small for conclusions")
+		fmt.Sprintf("comma-separated brokers to measure, from: %s", strings.Join(namesOf(all, false), ", ")))
+	f.BoolVar(&quick, "quick", false, "run one short round of each case as a smoke test; the figures are meaningless")
 	f.BoolVar(&o.strict, "strict", false, "exit with an error when a target is missed")
-	f.StringVar(&o.dir, "dir", ".cache/bench", "folder for brokers' data and programs, on a disk that takes direct writes")
-	f.StringVar(&o.results, "results", "bench/results", "folder for the raw rows")
+	f.StringVar(&o.dir, "dir", ".cache/bench", "directory for broker data and binaries; must support direct I/O")
+	f.StringVar(&o.results, "results", "bench/results", "directory for the raw result rows")
 	f.IntVar(&o.basePort, "base-port", 17100, "first of the 200 ports used")
-	f.Float64Var(&o.warmGB, "warm-gb", 0.5, "amount of the warm-up before a case, 10^9 bytes of values")
-	f.Func("set", "PEER:KEY=VALUE, a setting of one of them; may be repeated", func(s string) error {
+	f.Float64Var(&o.warmGB, "warm-gb", 0.5, "GB of record values to send as a warm-up before each case")
+	f.Func("set", "broker setting as PEER:KEY=VALUE; may be repeated", func(s string) error {
 		peer, kv, ok := strings.Cut(s, ":")
 		if !ok || !strings.Contains(kv, "=") {
 			return errors.New("want PEER:KEY=VALUE")
@@ -63,7 +62,7 @@ func parseOptions(args []string) (*options, error) {
 		return nil, err
 	}
 	if f.NArg() > 0 {
-		return nil, fmt.Errorf("%q is not understood", f.Arg(0))
+		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
 	var err error
 	if o.peers, err = pick(all, peers); err != nil {
@@ -71,7 +70,7 @@ func parseOptions(args []string) (*options, error) {
 	}
 	for name := range o.sets {
 		if !slices.ContainsFunc(all, func(c contender) bool { return c.name == name }) {
-			return nil, fmt.Errorf("--set: %q does not take part", name)
+			return nil, fmt.Errorf("--set: %q is not among --peers", name)
 		}
 	}
 	if quick {
@@ -96,8 +95,8 @@ func parseInts(flag, text string) ([]int, error) {
 	return out, nil
 }
 
-// recordsOf is how many records of a size make so many gigabytes.
+// recordsOf returns how many records of the given size add up to gb gigabytes.
 func recordsOf(gb float64, size int) int64 { return max(int64(gb*1e9)/int64(size), 1) }
 
-// shortTime is the limit of phases that should take seconds.
+// shortTime is the timeout of phases that should take seconds.
 const shortTime = 10 * time.Minute

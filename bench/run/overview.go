@@ -17,8 +17,7 @@ import (
 	"millrace/bench/internal/result"
 )
 
-// overview is a little of everything: idle memory, short and sustained producing,
-// consuming, latency.
+// overview is the default suite: idle memory, short and sustained produce runs, consuming, and latency.
 type overview struct {
 	scenarioText, partitionText string
 
@@ -32,7 +31,7 @@ type overview struct {
 	recordBytes int
 	settle      time.Duration
 
-	// slabMiB is Millrace's slab budget, as it tells.
+	// slabMiB is the slab budget that Millrace reports.
 	slabMiB float64
 }
 
@@ -40,16 +39,16 @@ type overview struct {
 var overviewScenarios = []string{"idle", "short", "latency", "sustained"}
 
 func (s *overview) flags(f *flag.FlagSet, o *options) {
-	f.StringVar(&s.scenarioText, "scenarios", strings.Join(overviewScenarios, ","), "which to run, comma-separated")
+	f.StringVar(&s.scenarioText, "scenarios", strings.Join(overviewScenarios, ","), "comma-separated scenarios to run")
 	f.StringVar(&s.partitionText, "partitions", "1,16", "partition counts of the short and the sustained scenario")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of the short and the latency scenario")
 	f.IntVar(&s.sustained, "sustained-rounds", 2, "rounds of the sustained scenario")
-	f.Float64Var(&s.shortGB, "short-gb", 2, "amount of one short run, 10^9 bytes of values")
-	f.Float64Var(&s.sustainedGB, "sustained-gb", 10, "amount of one sustained run, 10^9 bytes of values")
+	f.Float64Var(&s.shortGB, "short-gb", 2, "GB of record values per short run")
+	f.Float64Var(&s.sustainedGB, "sustained-gb", 10, "GB of record values per sustained run")
 	f.DurationVar(&s.latency, "latency", 30*time.Second, "length of one latency run")
 	f.Float64Var(&s.latencyRate, "latency-rate", 1000, "records per second of the latency scenario")
-	f.IntVar(&s.recordBytes, "record-bytes", 1024, "bytes of a record's value")
-	f.DurationVar(&s.settle, "settle", 5*time.Second, "time between the start of a broker and looking at its idle memory")
+	f.IntVar(&s.recordBytes, "record-bytes", 1024, "record value size in bytes")
+	f.DurationVar(&s.settle, "settle", 5*time.Second, "how long to wait after startup before measuring idle memory")
 }
 
 func (s *overview) check(o *options, quick bool) (err error) {
@@ -59,7 +58,7 @@ func (s *overview) check(o *options, quick bool) (err error) {
 	s.scenarios = strings.Split(s.scenarioText, ",")
 	for _, name := range s.scenarios {
 		if !slices.Contains(overviewScenarios, name) {
-			return fmt.Errorf("--scenarios: %q is none of %v", name, overviewScenarios)
+			return fmt.Errorf("--scenarios: unknown scenario %q; want one of %v", name, overviewScenarios)
 		}
 	}
 	s.partitions, err = parseInts("partitions", s.partitionText)
@@ -89,7 +88,7 @@ func (s *overview) measure(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// idle looks at the memory of brokers that have done nothing yet.
+// idle measures the memory of brokers that have served no load yet.
 func (s *overview) idle(ctx context.Context, b *bench) error {
 	select {
 	case <-ctx.Done():
@@ -109,7 +108,7 @@ func (s *overview) idle(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// works is a produce phase of so many gigabytes and its like for consuming.
+// works returns the work for producing gb gigabytes and for consuming them.
 func (s *overview) works(partitions int, gb float64) (produce, consume work) {
 	produce = work{mode: "produce", partitions: partitions, size: s.recordBytes, records: recordsOf(gb, s.recordBytes), maxTime: shortTime}
 	consume = produce
@@ -158,7 +157,7 @@ func (s *overview) print(w io.Writer, r *rows) {
 	r.printMemory(w)
 }
 
-// overviewTargets are what Millrace is to reach as one node, for each number of partitions.
+// overviewTargets are the reference targets for a single node. They apply to each partition count.
 var overviewTargets = []target{
 	{scenario: "short", phase: "produce", figure: mbPerS, name: "produce, short and warm", unit: "MB/s", atLeast: true, factor: 1.2, than: rival},
 	{scenario: "short", phase: "produce", figure: cpuPerGB, name: "produce, short and warm", unit: "broker CPU s/GB", factor: 0.5, than: rival},
@@ -172,7 +171,7 @@ var overviewTargets = []target{
 	{scenario: "latency", phase: "e2e", figure: endToEndMs("p99"), name: "end to end p99", unit: "ms", factor: 0.5, than: rival},
 }
 
-// Memory targets are in MB of 10^6 bytes, what the kernel tells in MiB.
+// Memory targets are stated in MB (10^6 bytes), but the kernel reports MiB.
 const (
 	idleTargetMiB      = 60 * 1e6 / (1 << 20)
 	aboveSlabTargetMiB = 150 * 1e6 / (1 << 20)
@@ -216,5 +215,5 @@ func slabBudgetMiB(ctx context.Context, addr string) (float64, error) {
 			}
 		}
 	}
-	return 0, errors.New("the broker does not know log.slab.bytes")
+	return 0, errors.New("the broker does not report log.slab.bytes")
 }

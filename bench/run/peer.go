@@ -15,8 +15,8 @@ import (
 	"millrace/bench/internal/proc"
 )
 
-// portsPerPeer keeps a broker's other listeners clear of the next broker's. Kafka's
-// controller, 100 above its broker, is clear of eight brokers.
+// portsPerPeer is the distance between the ports of two brokers, which leaves room for their other listeners. Kafka's
+// controller listens 100 above its broker, so eight brokers fit below it.
 const portsPerPeer = 12
 
 // peer is a running contender.
@@ -28,8 +28,8 @@ type peer struct {
 	pids []int
 }
 
-// startPeer starts contender i of the run from nothing and returns when it answers. The
-// peer that comes with an error may have processes, and has to be stopped too.
+// startPeer starts contender i with no data and waits until it responds. A peer that is returned with an error may have
+// running processes, so the caller must still stop it.
 func (o *options) startPeer(ctx context.Context, i int, c contender) (*peer, error) {
 	if c.program == "" {
 		c.program = c.name
@@ -55,7 +55,7 @@ func (o *options) start(ctx context.Context, p *peer) error {
 	return o.load(ctx, p, "", work{mode: "ping", maxTime: time.Minute}, nil)
 }
 
-// restart ends a broker and begins again from nothing.
+// restart stops a broker and starts it again with no data.
 func (o *options) restart(ctx context.Context, p *peer) error {
 	if err := p.stop(); err != nil {
 		return err
@@ -71,19 +71,18 @@ func (p *peer) pidList() string {
 	return strings.Join(text, ",")
 }
 
-// stop ends the broker, whatever happened to the run.
+// stop stops the broker, even if the run was canceled.
 func (p *peer) stop() error {
 	return launch.Stop(p.program, p.dir)
 }
 
-// usage is what the broker has used so far.
+// usage returns the broker's resource usage so far.
 func (p *peer) usage() (proc.Usage, error) { return proc.Of(p.pids...) }
 
-// goneTime is how long the files of deleted topics may stay; with ten thousand topics
-// that takes minutes.
+// goneTime bounds the wait for the files of deleted topics to disappear. With 10,000 topics that takes minutes.
 const goneTime = 5 * time.Minute
 
-// awaitGone returns when no file or folder of the topic is left on the disk.
+// awaitGone waits until no file or directory of the topic is left on disk.
 func (p *peer) awaitGone(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, goneTime)
 	defer cancel()
@@ -92,18 +91,18 @@ func (p *peer) awaitGone(ctx context.Context, topic string) error {
 	for p.has(topic) {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("files of topic %s of %s are still there: %w", topic, p.name, context.Cause(ctx))
+			return fmt.Errorf("wait for the files of topic %s on %s to be deleted: %w", topic, p.name, context.Cause(ctx))
 		case <-tick.C:
 		}
 	}
 	return nil
 }
 
-// has tells whether anything named after a partition of the topic is on the disk; a
-// deleted topic's folders keep its name until they are gone.
+// has reports whether any file or directory is named after a partition of the topic. The directories of a deleted topic
+// keep its name until they are removed.
 func (p *peer) has(topic string) bool {
 	found := false
-	// Entries that vanish under the walk are what is hoped for.
+	// Entries are expected to vanish during the walk, so errors are ignored.
 	_ = filepath.WalkDir(p.dir, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && strings.HasPrefix(d.Name(), topic+"-") {
 			found = true
@@ -114,7 +113,7 @@ func (p *peer) has(topic string) bool {
 	return found
 }
 
-// command runs a program of the checkout with its output on ours.
+// command runs a program and forwards its output.
 func command(ctx context.Context, name string, args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// produceSuite is producing in many shapes: short and warm, and sustained.
+// produceSuite measures short and sustained produce runs under a variety of loads.
 type produceSuite struct {
 	full        bool
 	cases       []produceCase
@@ -20,12 +20,12 @@ type produceSuite struct {
 	sustained   int // rounds of the sustained scenario
 }
 
-// produceCase is one shape of the load.
+// produceCase describes one load.
 type produceCase struct {
 	partitions, size, producers int
 	keys                        bool
 	acks                        string
-	// async cases are measured with what does not wait for the disk, too.
+	// async cases also measure the contenders that do not wait for the disk.
 	async bool
 }
 
@@ -37,8 +37,7 @@ const (
 	flushedPartitions = 16
 )
 
-// usualCases change one thing at a time and take about twenty minutes with the sustained
-// scenario.
+// usualCases vary one parameter at a time. With the sustained scenario they take about twenty minutes.
 var usualCases = []produceCase{
 	{partitions: 1, size: 1024, producers: 1, acks: "all", async: true},
 	{partitions: 16, size: 1024, producers: 1, acks: "all", async: true},
@@ -49,7 +48,7 @@ var usualCases = []produceCase{
 	{partitions: 1, size: 1024, producers: 16, acks: "1"},
 }
 
-// allCases is every combination.
+// allCases returns every combination of parameters.
 func allCases() []produceCase {
 	var out []produceCase
 	for _, partitions := range []int{1, 16} {
@@ -93,13 +92,13 @@ func (c produceCase) work(records int64, limit time.Duration) work {
 }
 
 func (s *produceSuite) flags(f *flag.FlagSet, o *options) {
-	f.BoolVar(&s.full, "full", false, "every combination instead of a few; takes hours")
+	f.BoolVar(&s.full, "full", false, "run every combination of parameters; takes hours")
 	f.IntVar(&o.rounds, "rounds", 2, "rounds of each short case")
 	f.IntVar(&s.sustained, "sustained-rounds", 1, "rounds of the sustained scenario")
-	f.Float64Var(&s.shortGB, "short-gb", 1, "amount of one short phase, 10^9 bytes of values")
-	f.Int64Var(&s.mostRecords, "most-records", 4_000_000, "records of one short phase at most")
-	f.Float64Var(&s.sustainedGB, "sustained-gb", 20, "amount of one sustained phase, 10^9 bytes of values")
-	f.DurationVar(&s.limit, "limit", 30*time.Second, "a short phase that takes longer is cut, and what it did until then is its result")
+	f.Float64Var(&s.shortGB, "short-gb", 1, "GB of record values per short phase")
+	f.Int64Var(&s.mostRecords, "most-records", 4_000_000, "maximum number of records per short phase")
+	f.Float64Var(&s.sustainedGB, "sustained-gb", 20, "GB of record values per sustained phase")
+	f.DurationVar(&s.limit, "limit", 30*time.Second, "stop a short phase after this long and report its partial result")
 }
 
 func (s *produceSuite) check(o *options, quick bool) error {
@@ -148,7 +147,7 @@ func (s *produceSuite) measure(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// sustainedCases are measured long enough that the page cache is always new.
+// sustainedCases returns the cases that run long enough to keep needing fresh page cache.
 func (s *produceSuite) sustainedCases() []produceCase {
 	out := []produceCase{{partitions: 16, size: 1024, producers: 1, acks: "all"}}
 	if s.full {
@@ -157,7 +156,7 @@ func (s *produceSuite) sustainedCases() []produceCase {
 	return out
 }
 
-// itsFloor is what the figures of a contender are a share of.
+// itsFloor returns the floor that a contender is compared with.
 func itsFloor(peer string) string {
 	if peer == oursAsync || peer == floorAsync {
 		return floorAsync
@@ -166,7 +165,7 @@ func itsFloor(peer string) string {
 }
 
 func (s *produceSuite) print(w io.Writer, r *rows) {
-	fmt.Fprintf(w, "Idempotent producers where acks=all; what is not acknowledged is at most %d MB for more than one producer.\n\n", bufferBytes/1_000_000)
+	fmt.Fprintf(w, "Producers with acks=all are idempotent. Multiple producers share a limit of %d MB of unacknowledged records.\n\n", bufferBytes/1_000_000)
 	r.printThroughput(w, inScenarios("short", "sustained"), itsFloor)
 	r.printMemory(w)
 }

@@ -14,12 +14,12 @@ import (
 // row is one phase of one contender in one round.
 type row struct {
 	Scenario string `json:"scenario"`
-	// Setting is what tells cases of a scenario apart, besides partitions.
+	// Setting distinguishes cases of a scenario that have the same partition count.
 	Setting string    `json:"setting,omitempty"`
 	Peer    string    `json:"peer"`
 	Round   int       `json:"round"`
 	Time    time.Time `json:"time"`
-	// Together is measured while another load client was at work on purpose.
+	// Together is set if another load client was deliberately running at the same time.
 	Together bool `json:"together,omitempty"`
 	result.Phase
 }
@@ -28,14 +28,14 @@ type row struct {
 type rows struct {
 	all  []row
 	file *os.File
-	// lenient rows of others than Millrace may have errors: a broker that fails under a load
-	// is a result of the suite.
+	// lenient allows errors in the rows of brokers other than Millrace, for suites in which failing under load is a
+	// result.
 	lenient bool
-	// notes tell what could not be measured.
+	// notes describe the measurements that failed.
 	notes []string
 }
 
-// newRows opens the file of raw rows of a run that begins now.
+// newRows creates the file of raw rows for a new run.
 func newRows(dir, name string) (*rows, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func newRows(dir, name string) (*rows, error) {
 	return &rows{file: f}, nil
 }
 
-// add keeps a row; one with errors ends the run, for its figures mean nothing.
+// add records a row. A row with errors fails the run, because its figures are meaningless.
 func (r *rows) add(x row) error {
 	r.all = append(r.all, x)
 	b, err := json.Marshal(x)
@@ -63,19 +63,19 @@ func (r *rows) add(x row) error {
 	return nil
 }
 
-// mayFail tells whether the run goes on without what a contender could not do.
+// mayFail reports whether the run continues after a failure of the given contender.
 func (r *rows) mayFail(peer string) bool {
 	return r.lenient && !slices.Contains([]string{ours, oursAsync, clientLimit, floor, floorAsync}, peer)
 }
 
-// note keeps what could not be measured, and shows it at once.
+// note records a failed measurement and prints it immediately.
 func (r *rows) note(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	fmt.Fprintln(os.Stderr, text)
 	r.notes = append(r.notes, text)
 }
 
-// cell is what the rows of one case agree in.
+// cell identifies the rows that differ only in their round.
 type cell struct {
 	scenario, phase string
 	partitions      int
@@ -85,10 +85,10 @@ type cell struct {
 
 func (x row) cell() cell { return cell{x.Scenario, x.Phase.Phase, x.Partitions, x.Setting, x.Peer} }
 
-// with is the same case of another contender.
+// with returns the same case for another contender.
 func (c cell) with(peer string) cell { c.peer = peer; return c }
 
-// of picks the rows of a case.
+// of returns the rows of a cell.
 func (r *rows) of(c cell) []row {
 	var out []row
 	for _, x := range r.all {
@@ -99,8 +99,8 @@ func (r *rows) of(c cell) []row {
 	return out
 }
 
-// cells are the cases that have rows, in the order in which they first came, contenders
-// of the same case under each other.
+// cells returns the cells that have wanted rows, in order of first appearance, with the contenders of each case
+// adjacent.
 func (r *rows) cells(want func(row) bool) []cell {
 	var out []cell
 	for _, x := range r.all {
@@ -112,7 +112,7 @@ func (r *rows) cells(want func(row) bool) []cell {
 	return out
 }
 
-// firstOf is the position of the first row of a case, whoever's.
+// firstOf returns the index of the first row of a case, for any contender.
 func (r *rows) firstOf(c cell) int {
 	return slices.IndexFunc(r.all, func(x row) bool { return x.cell().with("") == c.with("") })
 }

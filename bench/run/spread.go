@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// spread is the median, the lowest and the highest of some values.
+// spread is the median, minimum and maximum of a set of values.
 type spread struct{ median, low, high float64 }
 
-// spreadOf is the spread of values; all zero if there are none.
+// spreadOf returns the spread of values, or zeros if there are none.
 func spreadOf(values []float64) spread {
 	if len(values) == 0 {
 		return spread{}
@@ -28,7 +28,7 @@ func (s spread) format(places int) string {
 	return fmt.Sprintf("%.*f (%.*f-%.*f)", places, s.median, places, s.low, places, s.high)
 }
 
-// spread is that of one figure over the rows of a case; ok is false if there are none.
+// spread returns the spread of one figure over the rows of a cell. ok is false if the cell has no rows.
 func (r *rows) spread(c cell, figure func(row) float64) (s spread, ok bool) {
 	var values []float64
 	for _, x := range r.of(c) {

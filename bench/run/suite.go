@@ -8,13 +8,11 @@ import (
 	"slices"
 )
 
-// suite is one command of this program: who takes part, what is measured, and what it
-// is to reach.
+// suite is one subcommand: its contenders, measurements and targets.
 type suite interface {
 	// flags declares the suite's own flags and the defaults of the common ones.
 	flags(f *flag.FlagSet, o *options)
-	// check judges the flags after parsing; quick asks for amounts that only show that
-	// everything works.
+	// check validates the parsed flags. If quick is set, it reduces the amounts to those of a smoke test.
 	check(o *options, quick bool) error
 	// contenders are the brokers that can take part, in the order in which they are measured.
 	contenders() []contender
@@ -23,7 +21,7 @@ type suite interface {
 	judge(r *rows) []verdict
 }
 
-// suites are the commands by their names; without one it is the overview.
+// suites maps subcommand names to suites.
 var suites = map[string]func() suite{
 	"overview": func() suite { return new(overview) },
 	"topics":   func() suite { return new(topicsSuite) },
@@ -34,16 +32,16 @@ var suites = map[string]func() suite{
 
 func suiteNames() []string { return slices.Sorted(maps.Keys(suites)) }
 
-// bench is a run under way.
+// bench is the state of one run.
 type bench struct {
 	o     *options
 	peers []*peer // running, in the order of measuring
 	rows  *rows
-	// topics counts the topics made, so that each has a new name.
+	// topics counts the topics created, so that each gets a new name.
 	topics int
 }
 
-// running are the peers with these names, in the order of measuring.
+// running returns the peers with the given names, in measurement order.
 func (b *bench) running(names ...string) []*peer {
 	var out []*peer
 	for _, p := range b.peers {

@@ -9,13 +9,13 @@ import (
 	"text/tabwriter"
 )
 
-// Tables give medians, with the lowest and the highest in parentheses.
+// Tables show medians, with the minimum and maximum in parentheses.
 
-// quiet is the share of the machine that others may use before a phase counts as
-// disturbed.
+// quiet is the share of the machine's CPU time that other processes, or the hypervisor, may take before a phase counts
+// as disturbed.
 const quiet = 0.15
 
-// printDisturbed counts the phases that were not measured on a quiet machine.
+// printDisturbed warns about phases that were not measured on a quiet machine.
 func (r *rows) printDisturbed(w io.Writer) {
 	var shared, stolen int
 	for _, x := range r.all {
@@ -29,14 +29,14 @@ func (r *rows) printDisturbed(w io.Writer) {
 	}
 	warn := func(phases int, who string) {
 		if phases > 0 {
-			fmt.Fprintf(w, "WARNING: in %d of %d phases %s more than %.0f %% of the machine; these figures are not to be relied on\n\n", phases, len(r.all), who, 100*quiet)
+			fmt.Fprintf(w, "WARNING: in %d of %d phases %s more than %.0f %% of the machine; these figures are unreliable\n\n", phases, len(r.all), who, 100*quiet)
 		}
 	}
 	warn(shared, "other processes used")
 	warn(stolen, "the hypervisor took")
 }
 
-// printNotes tells of phases that had errors or no time to finish.
+// printNotes lists the phases that had errors or retries, or ran out of time.
 func (r *rows) printNotes(w io.Writer) {
 	any := false
 	for _, x := range r.all {
@@ -45,9 +45,9 @@ func (r *rows) printNotes(w io.Writer) {
 		case x.Errors > 0:
 			what = fmt.Sprintf("%d errors, the first: %s", x.Errors, x.FirstError)
 		case x.CutShort && !x.Together:
-			what = fmt.Sprintf("cut after %.0f s with %.2f GB, %d batches refused and sent again", x.Seconds, x.GB(), x.Retries)
+			what = fmt.Sprintf("stopped after %.0f s with %.2f GB, %d batches refused and retried", x.Seconds, x.GB(), x.Retries)
 		case x.Retries > 0:
-			what = fmt.Sprintf("%d batches refused and sent again", x.Retries)
+			what = fmt.Sprintf("%d batches refused and retried", x.Retries)
 		default:
 			continue
 		}
@@ -63,8 +63,7 @@ func (r *rows) printNotes(w io.Writer) {
 	}
 }
 
-// printThroughput shows the rows that are wanted with their share of the floor's, which
-// is that of whom floorOf names.
+// printThroughput prints the wanted rows, each also relative to the contender that floorOf returns for it.
 func (r *rows) printThroughput(w io.Writer, want func(row) bool, floorOf func(peer string) string) {
 	cells := r.cells(want)
 	if len(cells) == 0 {
@@ -83,10 +82,10 @@ func (r *rows) printThroughput(w io.Writer, want func(row) bool, floorOf func(pe
 	fmt.Fprintln(w)
 }
 
-// theFloor is the floor of everyone in suites that have one.
+// theFloor is the floorOf function of suites that have a single floor.
 func theFloor(string) string { return floor }
 
-// millis is a latency, or a dash where there is none.
+// millis formats a latency, or a dash if there is none.
 func millis(s spread) string {
 	if s.median == 0 {
 		return "-"
@@ -94,12 +93,12 @@ func millis(s spread) string {
 	return fmt.Sprintf("%.1f", s.median)
 }
 
-// ofFloor is a median as a share of a floor's in the same case.
+// ofFloor formats a median relative to that of the floor in the same case.
 func (r *rows) ofFloor(c cell, floor string, figure func(row) float64) string {
 	return r.share(c, c.with(floor), figure)
 }
 
-// share is a median as a share of another case's; a dash if there is none.
+// share formats a median relative to that of another cell, or a dash if that cell has no rows.
 func (r *rows) share(c, of cell, figure func(row) float64) string {
 	own, _ := r.spread(c, figure)
 	its, ok := r.spread(of, figure)
@@ -141,7 +140,7 @@ func (r *rows) printLatency(w io.Writer, want func(row) bool) {
 
 func (r *rows) printMemory(w io.Writer) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "memory, MiB\tidle after start\tmost in this run")
+	fmt.Fprintln(t, "memory, MiB\tidle after start\tpeak in this run")
 	var seen []string
 	for _, x := range r.all {
 		if slices.Contains(seen, x.Peer) {
@@ -159,7 +158,7 @@ func (r *rows) printMemory(w io.Writer) {
 	fmt.Fprintln(w)
 }
 
-// peak is the most memory a broker ever had in the run.
+// peak returns a broker's peak resident memory during the run.
 func (r *rows) peak(peer string) float64 {
 	most := 0.0
 	for _, x := range r.all {
@@ -175,7 +174,7 @@ func inScenarios(names ...string) func(row) bool {
 	return func(x row) bool { return slices.Contains(names, x.Scenario) }
 }
 
-// withCommas writes 10000 as 10,000.
+// withCommas formats 10000 as 10,000.
 func withCommas(n int) string {
 	s := fmt.Sprint(n)
 	var parts []string

@@ -5,35 +5,35 @@ import (
 	"io"
 )
 
-// verdict is a target with what was measured.
+// verdict is a target and the figure measured for it.
 type verdict struct {
 	target string
 	have   string
 	met    bool
 }
 
-// target compares a median of a contender, in every case of a scenario's phase, with a
-// multiple of another median, or with a bound.
+// target compares a contender's median with a multiple of another median, or with a fixed bound. It applies to every
+// case of one phase of a scenario.
 type target struct {
 	scenario, phase string
 	figure          func(row) float64
 	name, unit      string
 	atLeast         bool
 	factor          float64
-	// than is who is compared with in the same case. Nobody: factor is the bound itself.
+	// than is the contender to compare with. If it is empty, factor is an absolute bound.
 	than string
-	// who is whom the target is for; empty is Millrace as it comes.
+	// who is the contender that the target applies to. Empty means Millrace with its defaults.
 	who string
-	// only picks cases; nil is all of them.
+	// only selects cases. Nil selects all.
 	only func(cell) bool
-	// against changes the case that is compared with, e.g. to that of one topic; may be nil.
+	// against maps a case to the case to compare with, such as the one with a single topic. It may be nil.
 	against func(cell) cell
-	// limitOf names a contender that shows what the client can do: whoever reaches
-	// clientShare of its figure meets the target, too. Empty: nobody.
+	// limitOf optionally names a contender that shows the load client's limit. Reaching clientShare of its figure also
+	// meets the target.
 	limitOf string
 }
 
-// clientShare is how near to the client's own limit counts as having reached it.
+// clientShare is the fraction of the load client's limit that counts as reaching it.
 const clientShare = 0.97
 
 // judge evaluates every target in every case that this run has figures for.
@@ -90,7 +90,7 @@ func (r *rows) compare(t target, c cell) (v verdict, ok bool) {
 		have:   fmt.Sprintf("%.2f, %.2f x", have.median, have.median/max(other.median, 1e-9)),
 		met:    t.met(have.median, t.factor*other.median),
 	}
-	// What another broker's client got more than is not the client's limit.
+	// The figure is not the client's limit if another broker exceeded it.
 	if limit, ok := r.spread(c.with(t.limitOf), t.figure); ok && t.limitOf != "" && limit.median >= other.median {
 		v.target += fmt.Sprintf(" or the client's limit (%s: %.2f)", t.limitOf, limit.median)
 		v.met = v.met || t.met(have.median, clientShare*limit.median)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// topicsSuite is the same load over ever more topics of one partition.
+// topicsSuite sends the same load to a growing number of single-partition topics.
 type topicsSuite struct {
 	countText   string
 	counts      []int
@@ -21,7 +21,7 @@ type topicsSuite struct {
 }
 
 const (
-	// topicsProducers is the connections of the load, each with five requests in flight.
+	// topicsProducers is the number of connections. Each has five requests in flight.
 	topicsProducers = 4
 	// warmTopics is the number of topics of the warm-up.
 	warmTopics = 64
@@ -30,10 +30,10 @@ const (
 func (s *topicsSuite) flags(f *flag.FlagSet, o *options) {
 	f.StringVar(&s.countText, "counts", "1,64,256,1024,4096,10000", "numbers of topics, comma-separated")
 	f.IntVar(&o.rounds, "rounds", 2, "rounds of each number of topics")
-	f.Float64Var(&s.gb, "gb", 1.5, "amount of one phase, 10^9 bytes of values")
-	f.DurationVar(&s.limit, "limit", time.Minute, "a phase that takes longer is cut, and what it did until then is its result")
-	f.IntVar(&s.rocketMost, "rocketmq-topics", 1024, "the most topics that RocketMQ is measured with")
-	f.IntVar(&s.recordBytes, "record-bytes", 1024, "bytes of a record's value")
+	f.Float64Var(&s.gb, "gb", 1.5, "GB of record values per phase")
+	f.DurationVar(&s.limit, "limit", time.Minute, "stop a phase after this long and report its partial result")
+	f.IntVar(&s.rocketMost, "rocketmq-topics", 1024, "largest number of topics to measure RocketMQ with")
+	f.IntVar(&s.recordBytes, "record-bytes", 1024, "record value size in bytes")
 }
 
 func (s *topicsSuite) check(o *options, quick bool) (err error) {
@@ -56,7 +56,7 @@ func (s *topicsSuite) measure(ctx context.Context, b *bench) error {
 	}
 	one := warm
 	one.topics = 1
-	gone := map[string]bool{} // who failed with fewer topics
+	gone := map[string]bool{} // contenders that failed with fewer topics
 	for _, n := range s.counts {
 		t := trial{
 			scenario: "topics", setting: topicsText(n), warm: &one,
@@ -74,7 +74,7 @@ func (s *topicsSuite) measure(ctx context.Context, b *bench) error {
 				if ctx.Err() != nil || !b.rows.mayFail(p.name) {
 					return err
 				}
-				b.rows.note("%s takes no further part after %s: %v", p.name, t.setting, err)
+				b.rows.note("skipping %s after it failed with %s: %v", p.name, t.setting, err)
 				gone[p.name] = true
 			}
 		}
@@ -82,7 +82,7 @@ func (s *topicsSuite) measure(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// work is one phase: ready-made batches to n topics.
+// work returns one phase, which sends pre-encoded batches to n topics.
 func (s *topicsSuite) work(n int) work {
 	return work{
 		mode: "produce", topics: n, size: s.recordBytes, records: recordsOf(s.gb, s.recordBytes),
@@ -97,13 +97,13 @@ func topicsText(n int) string {
 	return withCommas(n) + " topics"
 }
 
-// oneTopic is the case of one topic instead of many.
+// oneTopic returns the corresponding case with a single topic.
 func oneTopic(c cell) cell { c.setting = topicsText(1); return c }
 
 func (s *topicsSuite) print(w io.Writer, r *rows) {
-	fmt.Fprintf(w, "%d connections with five requests of %.1f MB in flight each, acks=all, records of %d bytes; a request to many topics has a batch of at least %d records for each of up to %d.\n",
+	fmt.Fprintf(w, "%d connections with five requests of %.1f MB in flight each, acks=all, records of %d bytes; a request to many topics has a batch of at least %d records for each of up to %d topics.\n",
 		topicsProducers, float64(rawBytes)/1e6, s.recordBytes, rawRecords, max(rawBytes/s.recordBytes/rawRecords, 1))
-	fmt.Fprint(w, "RocketMQ: its own client, with as many batches of the same size under way, or as it takes without refusing some. First: topics just made. Client-limit: a server that keeps nothing.\n\n")
+	fmt.Fprint(w, "RocketMQ uses its own client, with the same number and size of batches in flight, or fewer if it refuses some. First: newly created topics. Client-limit: a server that discards all data.\n\n")
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "topics\tphase\tbroker\tMB/s\tof 1 topic\tbroker CPU s/GB\tuser\tsys\tp50 ms\tp99\tclient CPU s\tRSS MiB")
 	for _, c := range r.cells(inScenarios("topics")) {
@@ -116,7 +116,7 @@ func (s *topicsSuite) print(w io.Writer, r *rows) {
 	fmt.Fprintln(w)
 }
 
-// topicsTargets hold for new topics and warm ones alike.
+// topicsTargets apply to both new and warm topics.
 var topicsTargets = func() []target {
 	var out []target
 	for _, phase := range []string{"first", "warm"} {

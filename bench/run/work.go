@@ -18,28 +18,27 @@ type work struct {
 	consumers  int
 	keys       int
 	acks       string
-	// raw is a producer on plain sockets with ready-made batches.
+	// raw selects the client that uses plain sockets and pre-encoded batches.
 	raw bool
-	// maxTime ends the phase; with cut what was done until then is the result.
+	// maxTime limits the phase. If cut is set, reaching it yields a partial result instead of an error.
 	maxTime time.Duration
 	cut     bool
-	// untilTold ends the phase when the client's standard input does.
+	// untilTold ends the phase when the client's standard input is closed.
 	untilTold bool
 }
 
 const (
-	// bufferBytes is what all producers of a phase together may hold, as much as one
-	// Java producer by default times two; it is shared, so that more producers are not
-	// more in flight.
+	// bufferBytes limits the unacknowledged data of all producers of a phase, at twice the Java producer's default. It
+	// is shared so that more producers do not put more data in flight.
 	bufferBytes = 64 << 20
-	// rawRecords is the least records of a raw batch; with records of 1 KiB that is the
-	// batch.size of the Java producer, 16 KiB.
+	// rawRecords is the minimum number of records in a raw batch. With 1 KiB records it equals the Java producer's
+	// batch.size of 16 KiB.
 	rawRecords = 16
-	// rawBytes is the values in one raw request.
+	// rawBytes is the total size of the values in one raw request.
 	rawBytes = 1_000_000
 )
 
-// loadArgs are the flags for bench/load, and for bench/mqload, which knows some of them.
+// loadArgs returns the flags for bench/load. bench/mqload accepts a subset of them.
 func (w work) loadArgs(topic string) []string {
 	args := []string{"--mode", w.mode, "--topic", topic}
 	number := func(flag string, n int) {
@@ -82,8 +81,8 @@ func (w work) loadArgs(topic string) []string {
 	return args
 }
 
-// rocketArgs are the arguments for RocketLoad: as many batches under way, of as many
-// records each, as raw producers have to the same number of topics.
+// rocketArgs returns the arguments for RocketLoad. The number and size of batches in flight match those of raw
+// producers with the same number of topics.
 func (w work) rocketArgs(topic string) []string {
 	batches := w.rocketBatches()
 	batch := max(rawBytes/w.size/(batches/rawRequests), 1)
@@ -94,7 +93,7 @@ func (w work) rocketArgs(topic string) []string {
 	}
 }
 
-// rocketBatches is how many batches are under way: raw producers have one for each of up to 61 topics in a request.
+// rocketBatches returns the number of batches in flight. A raw request has one for each of up to 61 topics.
 func (w work) rocketBatches() int {
 	return rawRequests * min(max(w.topics, 1), max(rawBytes/w.size/rawRecords, 1))
 }

@@ -1,6 +1,5 @@
-// Package histogram records durations for the quantiles of a benchmark.
+// Package histogram records durations and computes their quantiles.
 //
-// A histogram has 64 linear steps in every power of two of nanoseconds, so that a
-// quantile is never wrong by more than 1.6 %, takes no lock and allocates nothing
-// per value. Any number of goroutines may add at the same time.
+// A histogram has 64 linear buckets per power of two of nanoseconds, so the error of a quantile is at most 1.6 %.
+// Adding a value takes no lock, allocates nothing, and is safe for concurrent use.
 package histogram

@@ -12,12 +12,12 @@ const (
 	steps    = 1 << stepBits
 )
 
-// Histogram counts durations. The zero value is ready.
+// Histogram counts durations. The zero value is ready to use.
 type Histogram struct {
 	counts [64 * steps]atomic.Int64
 }
 
-// Add counts one duration; what is below a nanosecond counts as one.
+// Add records one duration. Durations below one nanosecond count as one nanosecond.
 func (h *Histogram) Add(d time.Duration) {
 	h.counts[step(d)].Add(1)
 }
@@ -41,7 +41,7 @@ func upper(i int) time.Duration {
 	return time.Duration((i%steps + steps + 1) << (i/steps - 1))
 }
 
-// Count is the number of durations added.
+// Count returns the number of recorded durations.
 func (h *Histogram) Count() int64 {
 	var total int64
 	for i := range h.counts {
@@ -50,8 +50,8 @@ func (h *Histogram) Count() int64 {
 	return total
 }
 
-// Quantile is the smallest duration that at least the share q (0 to 1) of all added
-// durations do not pass, rounded up to its step; 0 if there are none.
+// Quantile returns the q-quantile (0 to 1) of the recorded durations, rounded up to the end of its bucket. It returns 0
+// if the histogram is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	total := h.Count()
 	if total == 0 {
@@ -78,8 +78,8 @@ var names = []struct {
 	q    float64
 }{{"p50", .5}, {"p90", .9}, {"p99", .99}, {"p99.9", .999}, {"p99.99", .9999}, {"max", 1}}
 
-// Millis is the usual quantiles in milliseconds by their names: p50, p90, p99,
-// p99.9, p99.99 and max. Nil if nothing was added.
+// Millis returns the quantiles p50, p90, p99, p99.9, p99.99 and max in milliseconds, keyed by name. It returns nil if
+// the histogram is empty.
 func (h *Histogram) Millis() map[string]float64 {
 	if h.Count() == 0 {
 		return nil

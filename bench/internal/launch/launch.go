@@ -1,4 +1,5 @@
-// Package launch starts and stops brokers by the script bench/peers/peers, from the root of the checkout.
+// Package launch starts and stops brokers with the script bench/peers/peers. The working directory must be the root of
+// the checkout.
 package launch
 
 import (
@@ -13,14 +14,14 @@ import (
 	"millrace/bench/internal/proc"
 )
 
-// Script starts and stops every broker.
+// Script is the path of the script that starts and stops brokers.
 const Script = "bench/peers/peers"
 
-// HTTPOffset is where Millrace's HTTP listener is, above its port.
+// HTTPOffset is the offset of Millrace's HTTP port from its Kafka port.
 const HTTPOffset = 5
 
-// Start starts the broker of that name from nothing, with settings KEY=VALUE, and returns its processes when its port is
-// open. After an error there may be some too: Stop is to be called all the same.
+// Start starts the named broker with no data and the given KEY=VALUE settings, waits until its port is open, and
+// returns its PIDs. The caller must call Stop even after an error, because processes may have started.
 func Start(ctx context.Context, name, dir string, port int, sets []string) (pids []int, err error) {
 	args := []string{"start", name, "--dir", dir, "--port", strconv.Itoa(port), "--fresh"}
 	for _, s := range sets {
@@ -34,17 +35,17 @@ func Start(ctx context.Context, name, dir string, port int, sets []string) (pids
 		return nil, err
 	}
 	if pids, err = parsePids(string(text), proc.Alive); err != nil {
-		return nil, fmt.Errorf("process ids of %s: %w", name, err)
+		return nil, fmt.Errorf("read PIDs of %s: %w", name, err)
 	}
 	return pids, nil
 }
 
-// Stop ends the broker, whatever happened to the run.
+// Stop stops the broker. It takes no context, so that it also works after the run was canceled.
 func Stop(name, dir string) error {
 	return script(context.Background(), "stop", name, "--dir", dir)
 }
 
-// script runs the script with its output on ours.
+// script runs Script and forwards its output.
 func script(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, Script, args...)
 	cmd.Env = append(os.Environ(), "PEERS_HTTP_OFFSET="+strconv.Itoa(HTTPOffset))
@@ -55,8 +56,8 @@ func script(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// parsePids reads the lines "PID STARTTIME" of a started broker, of those that are alive: some begin with a helper that
-// ends.
+// parsePids parses "PID STARTTIME" lines and returns the PIDs that are still alive. Some brokers start through a
+// launcher that exits.
 func parsePids(text string, alive func(int) bool) ([]int, error) {
 	var pids []int
 	for line := range strings.Lines(text) {
@@ -70,7 +71,7 @@ func parsePids(text string, alive func(int) bool) ([]int, error) {
 		}
 	}
 	if len(pids) == 0 {
-		return nil, fmt.Errorf("none of %q is alive", text)
+		return nil, fmt.Errorf("no process in %q is running", text)
 	}
 	return pids, nil
 }

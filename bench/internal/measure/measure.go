@@ -1,5 +1,5 @@
-// Package measure accounts for one stretch of a load: time, records, errors, and the
-// processor time and memory that client, brokers and everybody else used meanwhile.
+// Package measure records the duration, record count and errors of one phase of load, and the CPU time and memory that
+// the client, the brokers and other processes used during it.
 package measure
 
 import (
@@ -13,8 +13,8 @@ import (
 	"millrace/bench/internal/result"
 )
 
-// Stretch is a phase under way. Any goroutine may count; Begin and End belong to the one
-// that runs the phase.
+// Stretch is the measurement of a running phase. Any goroutine may count records and errors. Only the goroutine that
+// runs the phase may call Begin and End.
 type Stretch struct {
 	pids    []int
 	start   time.Time
@@ -22,16 +22,16 @@ type Stretch struct {
 	client  proc.Usage
 	machine proc.Machine
 
-	// Done counts records.
+	// Done counts completed records.
 	Done atomic.Int64
-	// Retries is how many batches had to be sent again, for the caller to set before End.
+	// Retries is the number of retried batches. The caller sets it before End.
 	Retries int64
 
 	fails atomic.Int64
 	first atomic.Pointer[string]
 }
 
-// Begin starts the clock, after the processes have been looked at. pids are the broker's.
+// Begin samples resource usage and then starts the clock. pids are the broker's processes.
 func Begin(pids []int) (*Stretch, error) {
 	broker, err := proc.Of(pids...)
 	if err != nil {
@@ -48,15 +48,15 @@ func Begin(pids []int) (*Stretch, error) {
 	return &Stretch{pids: pids, broker: broker, client: client, machine: machine, start: time.Now()}, nil
 }
 
-// Fail counts an error; the text of the first one goes into the result.
+// Fail counts an error. The result includes the text of the first one.
 func (s *Stretch) Fail(err error) {
 	s.fails.Add(1)
 	text := err.Error()
 	s.first.CompareAndSwap(nil, &text)
 }
 
-// End stops the clock and completes x, which says what the load was, with what was
-// measured. asked is how many records were to be done. Publish and endToEnd may be nil.
+// End stops the clock and returns x, which describes the load, with the measurements filled in. asked is the number of
+// records requested. publish and endToEnd may be nil.
 func (s *Stretch) End(x result.Phase, asked int64, publish, endToEnd *histogram.Histogram) (result.Phase, error) {
 	seconds := time.Since(s.start).Seconds()
 	broker, err := proc.Of(s.pids...)

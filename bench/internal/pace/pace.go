@@ -1,5 +1,4 @@
-// Package pace says when the records of a paced load are due, and from when their latency
-// counts.
+// Package pace schedules the records of a rate-limited load and determines when their latency starts.
 package pace
 
 import (
@@ -10,23 +9,22 @@ import (
 )
 
 const (
-	// lateness is how much later than due a record may be handed over before its latency
-	// counts from when it was due. Below it is the coarseness of timers, the same for every
-	// broker; above it something held the sender up, and leaving that out would hide it.
+	// lateness is how late a record may be sent before its latency counts from when it was due. Shorter delays are
+	// timer jitter, which is the same for every broker. Longer ones mean that the sender was blocked, which the result
+	// must show.
 	lateness = time.Millisecond
-	// coarse is what a sleep of Go's scheduler may take too long: it waits for the network
-	// in whole milliseconds.
+	// coarse is how far time.Sleep may overshoot, because Go's network poller waits in whole milliseconds.
 	coarse = 1500 * time.Microsecond
 )
 
-// Pace is a rate in records per second, from a start on; 0 is as fast as possible.
+// Pace is a schedule: a rate in records per second and a start time. A rate of 0 is unlimited.
 type Pace struct {
 	Start time.Time
 	Rate  float64
 }
 
-// Await returns at once without a rate, else when record i is due, and gives the time
-// from which its latency counts.
+// Await waits until record i is due, and returns the time from which its latency counts. It returns immediately if the
+// rate is unlimited.
 func (p Pace) Await(i int64) time.Time {
 	now := time.Now()
 	if p.Rate <= 0 {
@@ -43,7 +41,7 @@ func (p Pace) Await(i int64) time.Time {
 	return now
 }
 
-// sleep is time.Sleep to some 60 microseconds: the last stretch is left to the kernel.
+// sleep is like time.Sleep, but accurate to about 60 microseconds because it ends with nanosleep.
 func sleep(d time.Duration) {
 	end := time.Now().Add(d)
 	if d > coarse {
@@ -51,10 +49,10 @@ func sleep(d time.Duration) {
 	}
 	if rest := time.Until(end); rest > 0 {
 		ts := unix.NsecToTimespec(rest.Nanoseconds())
-		_ = unix.Nanosleep(&ts, nil) // an early wake-up by a signal is one record a little early
+		_ = unix.Nanosleep(&ts, nil) // a signal only makes one record slightly early
 	}
 }
 
-// SpareProcessors makes room in Go's scheduler for threads that sleep in the kernel,
-// each of which may hold on to a processor of it for a while.
+// SpareProcessors raises GOMAXPROCS to at least 8, because a thread that sleeps in the kernel may hold one of the
+// scheduler's processors for a while.
 func SpareProcessors() { runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), 8)) }

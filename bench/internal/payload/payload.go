@@ -1,4 +1,4 @@
-// Package payload makes the values that load clients send.
+// Package payload generates the record values that load clients send.
 package payload
 
 import (
@@ -13,12 +13,12 @@ import (
 // finds no repetition inside its window, few enough to stay in the processor's cache.
 const distinctValues = 512
 
-// StampBytes is the room at the start of a value for the send time and to spare.
+// StampBytes is the number of bytes reserved for the send time at the start of a value.
 const StampBytes = 16
 
 var words = strings.Fields("order status created shipped customer amount currency warehouse region sku quantity price discount total note paid")
 
-// Values returns the values of one run, the same for every run with the same options.
+// Values returns values of the given kind and size. The result is deterministic.
 func Values(kind string, size int) ([][]byte, error) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	out := make([][]byte, distinctValues)
@@ -36,21 +36,21 @@ func Values(kind string, size int) ([][]byte, error) {
 				b = fmt.Appendf(b, "%q:%d,%q:\"%x\",", words[rng.IntN(len(words))], rng.IntN(100000), words[rng.IntN(len(words))], rng.Uint32())
 			}
 		default:
-			return nil, fmt.Errorf("payload %q is not known", kind)
+			return nil, fmt.Errorf("unknown payload %q", kind)
 		}
 		out[i] = b[:size]
 	}
 	return out, nil
 }
 
-// Stamped is a copy of a value that begins with the time it was sent (or was due).
+// Stamped returns a copy of value that begins with the time sent.
 func Stamped(value []byte, sent time.Time) []byte {
 	v := append(make([]byte, 0, len(value)), value...)
 	binary.BigEndian.PutUint64(v, uint64(sent.UnixNano()))
 	return v
 }
 
-// SentAt reads the stamp of a value back.
+// SentAt returns the time that Stamped wrote into value.
 func SentAt(value []byte) time.Time {
 	return time.Unix(0, int64(binary.BigEndian.Uint64(value)))
 }

@@ -1,3 +1,3 @@
-// Package proc reads what a process used, from /proc: processor time in user and in
-// kernel mode, and resident memory. A benchmark asks before and after a phase.
+// Package proc reads the CPU time and resident memory of processes from /proc. Benchmarks sample them before and after
+// each phase.
 package proc

@@ -12,26 +12,26 @@ import (
 // fixed it at 100 towards user space on every architecture that Go runs on.
 const ticksPerSecond = 100
 
-// Usage is what one or several processes have used since they started.
+// Usage is the resource usage of one or more processes since they started.
 type Usage struct {
 	UserSeconds float64
 	SysSeconds  float64
-	// RSSMiB is the memory resident now, PeakMiB the most that ever was.
+	// RSSMiB is the current resident memory, and PeakMiB its maximum so far.
 	RSSMiB  float64
 	PeakMiB float64
 }
 
-// CPUSeconds is the processor time in both modes.
+// CPUSeconds returns the sum of user and system time.
 func (u Usage) CPUSeconds() float64 { return u.UserSeconds + u.SysSeconds }
 
-// Since is the processor time used after before was taken; memory is as it is now.
+// Since returns the CPU time used since the sample before. The memory figures are those of u.
 func (u Usage) Since(before Usage) Usage {
 	u.UserSeconds -= before.UserSeconds
 	u.SysSeconds -= before.SysSeconds
 	return u
 }
 
-// Of adds up the usage of the processes with these ids, threads that ended included.
+// Of returns the total usage of the given processes, including their exited threads.
 func Of(pids ...int) (Usage, error) {
 	var sum Usage
 	for _, pid := range pids {
@@ -69,7 +69,7 @@ func cpuTicks(stat []byte) (user, sys float64, err error) {
 	end := bytes.LastIndexByte(stat, ')')
 	fields := strings.Fields(string(stat[end+1:]))
 	if end < 0 || len(fields) < 13 {
-		return 0, 0, fmt.Errorf("%d fields after the command", len(fields))
+		return 0, 0, fmt.Errorf("stat line has only %d fields after the command", len(fields))
 	}
 	if user, err = strconv.ParseFloat(fields[11], 64); err != nil {
 		return 0, 0, err
@@ -91,15 +91,15 @@ func kibibytes(status []byte, name string) float64 {
 	return 0
 }
 
-// Machine is processor time of the whole machine since it started.
+// Machine is the CPU time of the whole machine since boot.
 type Machine struct {
-	// BusySeconds is what all processes and the kernel have used.
+	// BusySeconds is the time used by all processes and the kernel.
 	BusySeconds float64
-	// StolenSeconds is how long processors had work and a hypervisor did not run them.
+	// StolenSeconds is the time during which the hypervisor did not run CPUs that had work.
 	StolenSeconds float64
 }
 
-// OfMachine reads the machine's times.
+// OfMachine returns the machine's current CPU times.
 func OfMachine() (Machine, error) {
 	stat, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -116,7 +116,7 @@ func parseMachine(stat string) (Machine, error) {
 	return Machine{BusySeconds: (user + nice + system + irq + softirq) / ticksPerSecond, StolenSeconds: steal / ticksPerSecond}, nil
 }
 
-// Alive tells whether there is a process with this id that has not ended.
+// Alive reports whether the process exists and has not exited.
 func Alive(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -1,9 +1,7 @@
-// Package result is the form in which a load client reports and a runner reads: one
-// phase of one run as a line of JSON.
+// Package result defines the JSON line that a load client prints for each phase and that the runner reads.
 package result
 
-// Phase is one measured stretch. Megabytes are 10^6 and gigabytes 10^9 bytes of record
-// values; MiB are of memory.
+// Phase is the result of one measured phase. MB and GB are 10^6 and 10^9 bytes of record values. Memory is in MiB.
 type Phase struct {
 	Label       string  `json:"label,omitempty"`
 	Phase       string  `json:"phase"`
@@ -18,9 +16,9 @@ type Phase struct {
 	Idempotent  bool    `json:"idempotent"`
 	Rate        float64 `json:"rate"`
 	Records     int64   `json:"records"`
-	// CutShort says that time was up before all records were sent.
+	// CutShort is set if the time limit was reached before all records were sent.
 	CutShort bool `json:"cut_short,omitempty"`
-	// Retries is batches that a broker refused for the moment and that were sent again.
+	// Retries is the number of batches that were retried after a retriable error.
 	Retries     int64              `json:"retries,omitempty"`
 	Errors      int64              `json:"errors"`
 	FirstError  string             `json:"first_error,omitempty"`
@@ -37,13 +35,12 @@ type Phase struct {
 	BrokerRSSMiB  float64 `json:"broker_rss_mib"`
 	BrokerPeakMiB float64 `json:"broker_peak_rss_mib"`
 	ClientCPUS    float64 `json:"client_cpu_s"`
-	// OtherCPUS is what everything else on the machine used meanwhile: a phase in which
-	// that is much was not measured on a quiet machine. Kernel threads that write back for
-	// the broker count here too.
+	// OtherCPUS is the CPU time that everything else on the machine used during the phase, including kernel threads
+	// that write back the broker's data. A high value means that the machine was not quiet.
 	OtherCPUS float64 `json:"other_cpu_s"`
-	// StolenCPUS is how long a hypervisor kept processors from their work meanwhile.
+	// StolenCPUS is the CPU time that the hypervisor withheld during the phase.
 	StolenCPUS float64 `json:"stolen_cpu_s"`
 }
 
-// GB is the bytes of values moved, in 10^9.
+// GB returns the total size of the record values in units of 10^9 bytes.
 func (p Phase) GB() float64 { return float64(p.Records) * float64(p.Size) / 1e9 }
