@@ -158,7 +158,6 @@ func (b *Broker) openServices(starting func()) (err error) {
 		FetchBudgetBytes:   b.memory.decode,
 		BadRequests:        b.badRequests,
 		DecompressionSlots: b.decompressionSlots,
-		Logger:             b.log,
 		Now:                time.Now,
 	})
 	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.

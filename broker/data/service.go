@@ -2,7 +2,6 @@ package data
 
 import (
 	"cmp"
-	"log/slog"
 	"runtime"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 type Service struct {
 	replicas    *replica.Manager
 	metadata    Metadata
-	log         *slog.Logger
 	badRequests BadRequestLog
 	now         func() time.Time
 	logDirs     int
@@ -58,7 +56,6 @@ type Options struct {
 	DecompressionSlots chan struct{}
 	// FetchBudgetBytes limits the total request size of the large fetches in progress. The default is 8 MiB.
 	FetchBudgetBytes int64
-	Logger           *slog.Logger
 	BadRequests      BadRequestLog
 	Now              func() time.Time
 }
@@ -68,7 +65,6 @@ func New(o Options) *Service {
 	s := &Service{
 		replicas:           o.Replicas,
 		metadata:           o.Metadata,
-		log:                o.Logger,
 		badRequests:        o.BadRequests,
 		logDirs:            o.LogDirs,
 		now:                o.Now,

@@ -63,7 +63,7 @@ func openFixture(t *testing.T, broker *config.Broker, disk segment.Disk) *fixtur
 	f.image.Store(meta.NewImage(broker, "c"))
 	replicas := replica.New(replica.Options{Dirs: []*segment.Dir{dir}, Metadata: f, Logger: log})
 	t.Cleanup(replicas.Close)
-	f.Service = New(Options{Replicas: replicas, Metadata: f, BadRequests: f, LogDirs: 1, Logger: log, Now: time.Now})
+	f.Service = New(Options{Replicas: replicas, Metadata: f, BadRequests: f, LogDirs: 1, Now: time.Now})
 	t.Cleanup(f.Close)
 	return f
 }
