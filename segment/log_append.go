@@ -206,19 +206,20 @@ func (l *Log) segmentFor(b batch.Batch, last, now int64) (*segment, error) {
 	if size > int64(l.cfg.SegmentBytes) {
 		return nil, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, size, l.cfg.SegmentBytes)
 	}
-	seg := l.active()
+	seg, needs := l.active(), appendNeeds{batchBytes: size, marker: b.IsControl()}
 	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
-		return nil, l.fileOp.request(appendNeeds{batchBytes: size})
+		return nil, l.fileOp.request(needs)
 	}
 	if l.mustRoll(seg, size, last, b.MaxTimestamp(), now) {
 		if l.rollover.prepared == nil {
-			return nil, l.fileOp.request(appendNeeds{batchBytes: size, roll: true})
+			needs.roll = true
+			return nil, l.fileOp.request(needs)
 		}
 		l.roll(now)
 		seg = l.active()
 	}
 	if alignUp(seg.size+size, blockSize) > seg.allocated {
-		return nil, l.fileOp.request(appendNeeds{batchBytes: size})
+		return nil, l.fileOp.request(needs)
 	}
 	l.fileOp.err = nil
 	return seg, nil

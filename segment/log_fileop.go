@@ -1,6 +1,9 @@
 package segment
 
-import "millrace/tools/invariant"
+import (
+	"millrace/segment/space"
+	"millrace/tools/invariant"
+)
 
 // Event loops take Log.mu, so no goroutine may call the file system while it holds Log.mu: one hung disk would stop
 // every connection. Work that opens, extends, rolls or closes the last segment is a file operation instead. A log runs
@@ -27,6 +30,7 @@ type fileOpState struct {
 type appendNeeds struct {
 	batchBytes int64
 	roll       bool // the batch belongs in the next segment
+	marker     bool // the batch is a transaction marker, which may use the disk space reserve
 }
 
 // request records what an append lacks, and returns the error for that append.
@@ -99,14 +103,18 @@ func (l *Log) AwaitAppends() {
 
 // prepareAppend takes the next step towards appending a batch. It is a file operation.
 func (l *Log) prepareAppend(needs appendNeeds) error {
+	priority := l.cfg.SpacePriority
+	if needs.marker {
+		priority = max(priority, space.Marker)
+	}
 	switch seg := l.active(); {
 	case seg == nil:
-		return l.createFirstActive()
+		return l.createFirstActive(priority)
 	case seg.out == nil:
-		return l.activate(seg)
+		return l.activate(seg, priority)
 	case needs.roll:
-		return l.prepareNextFile()
+		return l.prepareNextFile(priority)
 	default:
-		return l.extend(seg, seg.size+needs.batchBytes)
+		return l.extend(seg, seg.size+needs.batchBytes, priority)
 	}
 }

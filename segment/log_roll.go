@@ -104,11 +104,11 @@ func allocateTo(allocated, need int64, c *LogConfig) int64 {
 }
 
 // extend preallocates the active segment up to need bytes, if the file worker has not done so. It is a file operation.
-func (l *Log) extend(seg *segment, need int64) error {
+func (l *Log) extend(seg *segment, need int64, priority space.Priority) error {
 	if need = alignUp(need, blockSize); need <= seg.allocated {
 		return nil
 	}
-	from, to, fd, priority := seg.allocated, allocateTo(seg.allocated, need, &l.cfg), seg.out.Fd, l.cfg.SpacePriority
+	from, to, fd := seg.allocated, allocateTo(seg.allocated, need, &l.cfg), seg.out.Fd
 	err := l.withoutLock(func() (err error) {
 		to, err = l.dir.space.Allocate(fd, from, to, need, priority)
 		return err
@@ -196,11 +196,12 @@ func (l *Log) prepareAhead() {
 }
 
 // prepareNextFile creates the next segment's file, unless it exists. It is a file operation.
-func (l *Log) prepareNextFile() error {
+func (l *Log) prepareNextFile(priority space.Priority) error {
 	if l.rollover.prepared != nil {
 		return nil
 	}
 	cfg, path := l.cfg, l.temporaryPath()
+	cfg.SpacePriority = priority
 	if len(l.segments) == 0 && l.end.Load() == 0 {
 		path = filepath.Join(l.path, baseName(0)+logSuffix) // no earlier segment can continue in its place
 	}
@@ -252,7 +253,7 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 }
 
 // createFirstActive gives a log without an active segment one. It is a file operation.
-func (l *Log) createFirstActive() error {
+func (l *Log) createFirstActive(priority space.Priority) error {
 	if err := l.checkOpenLimit(); err != nil {
 		return err
 	}
@@ -262,7 +263,7 @@ func (l *Log) createFirstActive() error {
 	if err := l.syncBeforeAppend(); err != nil {
 		return err
 	}
-	if err := l.prepareNextFile(); err != nil {
+	if err := l.prepareNextFile(priority); err != nil {
 		return err
 	}
 	if l.canMaintain() {
@@ -305,7 +306,7 @@ func (l *Log) roll(now int64) {
 // rollActive is roll for background work, which may wait for the next file to be created. See runFileOp.
 func (l *Log) rollActive(now int64) error {
 	return l.runFileOp(func() error {
-		if err := l.prepareNextFile(); err != nil {
+		if err := l.prepareNextFile(l.cfg.SpacePriority); err != nil {
 			return err
 		}
 		if !l.canMaintain() {
@@ -367,7 +368,7 @@ func (l *Log) endSegment(old *segment) {
 }
 
 // activate opens the files of the idle last segment for appending. It is a file operation.
-func (l *Log) activate(seg *segment) error {
+func (l *Log) activate(seg *segment, priority space.Priority) error {
 	if err := l.checkOpenLimit(); err != nil {
 		return err
 	}
@@ -379,7 +380,7 @@ func (l *Log) activate(seg *segment) error {
 		partial []byte
 		x       *indexes
 	)
-	size, priority, bytes := seg.size, l.cfg.SpacePriority, indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
+	size, bytes := seg.size, indexBytesFor(seg.maxIndexEntries(&l.cfg), &l.cfg)
 	err := l.withoutLock(func() (err error) {
 		if out, partial, err = l.openForWriting(seg.path+logSuffix, size); err != nil {
 			return err

@@ -196,3 +196,33 @@ func TestWhatIsLeftOfTheReserveIsNotForIndexesAndSnapshots(t *testing.T) {
 		t.Errorf("after the start: %d batches, and the first one again is %+v", len(l.contents()), info)
 	}
 }
+
+// A transaction that cannot end blocks all read_committed consumers of the partition.
+func TestATransactionCanEndOnAFullDisk(t *testing.T) {
+	for state, segmentBytes := range map[string]int32{"segment is full": 1100, "segment is closed": 1 << 20} {
+		t.Run(state, func(t *testing.T) {
+			h := onOne(t)
+			disk := reserveDisk{segmenttest.NewDisk()}
+			h.opts.Disk, h.cfg.SegmentBytes = disk, segmentBytes
+			d := h.open()
+			l := h.log(d, "t")
+			l.appendInTxn(7, 1000)
+			l.settle()
+			if state == "segment is closed" {
+				if err := d.Close(); err != nil {
+					t.Fatal(err)
+				}
+				l = h.log(h.open(), "t")
+			}
+			disk.SetFree(0)
+			if _, err := l.Append(build(t, 1, 500, h.nowMs()), 0); !errors.Is(err, segment.ErrNoSpace) {
+				t.Fatalf("records on a full disk: %v", err)
+			}
+			l.endTxn(7, commitMarker)
+			l.settle()
+			if offset, open := l.FirstUnstableOffset(); open {
+				t.Errorf("the transaction at offset %d is still open", offset)
+			}
+		})
+	}
+}
