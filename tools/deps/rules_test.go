@@ -16,7 +16,7 @@ const rules = `
 	segment/uring < segment/vfs;
 	segment/vfs < segment/space segment/checkpointfile segment/deleter;
 	segment/vfs segment/pagecache < segment/filecache;
-	segment/filecache segment/dirname < segment;
+	segment/filecache segment/dirname segment/throttle < segment;
 	segment/space segment/checkpointfile segment/deleter < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;
