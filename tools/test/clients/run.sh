@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The client matrix: every client writes with every codec it has, every client reads what all wrote, every client
-# resumes in a group; then kafka-dump-log reads every segment. Prints a line per cell, ends with 'N passed, N failed'.
+# Runs the client matrix: every client writes with each of its codecs, reads the records of all the others and
+# resumes in a group; then kafka-dump-log reads every segment. Prints a line per check, ends with 'N passed, N failed'.
 #   tools/test/clients/run.sh [FLAGS OF tools/test/clients/matrix...]        after tools/test/clients/install.sh
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)

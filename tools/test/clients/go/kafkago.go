@@ -89,7 +89,7 @@ func (k kafkaGo) member(ctx context.Context, name string, p *progress) error {
 		}
 		var refused kafka.Error
 		if errors.As(err, &refused) && refused.Temporary() {
-			continue // the other member came in between: join again, as the library's own Reader does
+			continue // the other member joined meanwhile: join again, as the library's own Reader does
 		}
 		if err != nil {
 			return fmt.Errorf("member %s: %w", name, err)
@@ -112,7 +112,7 @@ func (k kafkaGo) claim(ctx context.Context, gen *kafka.Generation, name string, 
 	for {
 		m, err := r.ReadMessage(ctx)
 		if err != nil {
-			return // the generation ended; what is missing is noticed by the time limit
+			return // the generation ended; the time limit catches missing records
 		}
 		if m.Offset >= k.cmd.Until {
 			continue

@@ -1,7 +1,7 @@
 // Command clients drives the Go clients of Kafka for the client matrix: franz-go, sarama and kafka-go.
 //
-// It reads one command (JSON) from standard input, carries it out with the client that the command names, and prints
-// JSON lines. ../README.md describes both. It is a module of its own, so that the broker's stays small.
+// It reads one command (JSON) from standard input, executes it with the client that the command names, and prints
+// JSON lines. ../README.md describes both. It is a separate module, to keep these dependencies out of the broker's.
 package main
 
 import (

@@ -2,7 +2,7 @@ package main
 
 import "sync"
 
-// progress is what the two members of a group have reached together. Safe for several goroutines.
+// progress tracks the combined progress of a group's two members. It is safe for concurrent use.
 type progress struct {
 	mu sync.Mutex
 	// assigned is how many partitions each member holds.
@@ -18,7 +18,7 @@ func newProgress(cmd *command) *progress {
 	return &progress{assigned: map[string]int{}, committed: map[int32]int64{}, cmd: cmd, done: make(chan struct{})}
 }
 
-// hold notes how many partitions a member holds now, and announces once that both hold some.
+// hold records how many partitions a member holds now, and announces once that both hold some.
 func (p *progress) hold(member string, partitions int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -30,7 +30,7 @@ func (p *progress) hold(member string, partitions int) {
 	p.finish()
 }
 
-// commit notes a committed offset.
+// commit records a committed offset.
 func (p *progress) commit(partition int32, offset int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -128,7 +128,7 @@ func text(b []byte) *string {
 	return &s
 }
 
-// output writes JSON lines; safe for several goroutines.
+// output writes JSON lines; it is safe for concurrent use.
 var output = struct {
 	sync.Mutex
 	*bufio.Writer

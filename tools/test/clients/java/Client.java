@@ -223,7 +223,7 @@ public final class Client {
         }
     }
 
-    /** What the two members of a group have reached together. Safe for several threads. */
+    /** The combined progress of a group's two members. Thread-safe. */
     private static final class Progress {
         private final int partitions;
         private final long until;
@@ -236,7 +236,7 @@ public final class Client {
             this.until = until;
         }
 
-        /** Notes how many partitions a member holds now, and announces once that both hold some. */
+        /** Records how many partitions a member holds now, and announces once that both hold some. */
         synchronized void hold(String member, int held) {
             assigned.put(member, held);
             int a = assigned.getOrDefault("A", 0);

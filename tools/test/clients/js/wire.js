@@ -37,8 +37,8 @@ export function printRecord ({ topic, partition, offset, timestamp, key, value, 
   })
 }
 
-// Progress is what the two members of a group have reached together; done resolves when both worked and every
-// partition is committed up to the wanted offset.
+// Progress tracks the combined progress of a group's two members. done resolves when both have had partitions and every
+// partition is committed up to the target offset.
 export class Progress {
   constructor (command) {
     this.command = command
@@ -48,7 +48,7 @@ export class Progress {
     this.done = new Promise(resolve => { this.resolve = resolve })
   }
 
-  // hold notes how many partitions a member holds now, and announces once that both hold some.
+  // hold records how many partitions a member holds now, and announces once that both hold some.
   hold (member, partitions) {
     this.assigned[member] = partitions
     const { A, B } = this.assigned

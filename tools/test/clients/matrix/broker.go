@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// The broker must serve and must be gone within these.
+// Time limits for the broker's startup and shutdown.
 const (
 	startLimit = 30 * time.Second
 	stopLimit  = 60 * time.Second
 )
 
-// broker is the process under test. Its methods are for one goroutine.
+// broker is the process under test. It is not safe for concurrent use.
 type broker struct {
 	bin, dir, addr, http string
 	cmd                  *exec.Cmd
@@ -77,7 +77,7 @@ func (b *broker) start(ctx context.Context) error {
 		select {
 		case err := <-b.ended:
 			b.cmd = nil
-			return fmt.Errorf("broker ended while starting: %v; see %s", err, b.logFile())
+			return fmt.Errorf("broker exited during startup: %v; see %s", err, b.logFile())
 		case <-ctx.Done():
 			return fmt.Errorf("broker does not accept connections: %w; see %s", ctx.Err(), b.logFile())
 		case <-time.After(20 * time.Millisecond):
@@ -100,7 +100,7 @@ func (b *broker) stop() error {
 		}
 		return nil
 	case <-time.After(stopLimit):
-		return fmt.Errorf("broker still runs %v after SIGTERM; see %s", stopLimit, b.logFile())
+		return fmt.Errorf("broker is still running %v after SIGTERM; see %s", stopLimit, b.logFile())
 	}
 }
 

@@ -10,25 +10,25 @@ import (
 
 var allCodecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// client is a row of the table: how to run one client, and what it cannot express.
+// client is a row of the table: how to run one client, and its limitations.
 type client struct {
 	name string
 	// argv runs its program; nil for kcat, which kcat.go drives.
 	argv   []string
 	codecs []string
-	// idempotent: it has an idempotent producer.
+	// idempotent is set if the client has an idempotent producer.
 	idempotent bool
 	limits     []limit
 }
 
-// limit is something a client cannot express.
+// limit is a known limitation of a client.
 type limit struct {
 	reason string
-	// omit says which records it cannot write; nil if none.
+	// omit reports whether the client cannot write a record. It may be nil.
 	omit func(record) bool
-	// see changes what is expected of it as a reader; nil if nothing.
+	// see adjusts the record that the client is expected to read. It may be nil.
 	see func(*seen)
-	// ownTimestamps: it writes its own timestamps.
+	// ownTimestamps is set if the client chooses the timestamps itself.
 	ownTimestamps bool
 }
 
@@ -121,9 +121,9 @@ var kafkaPythonLimits = append([]limit{
 
 var kafkajsLimits = []limit{
 	{reason: "fails to write headers with null values", omit: func(r record) bool { return anyHeader(r, nullHeader) }},
-	{reason: "headers are an object: values of one key stand together", see: func(s *seen) { s.headers = groupHeaders(s.headers) }},
+	{reason: "stores headers in an object, so values are grouped by key", see: func(s *seen) { s.headers = groupHeaders(s.headers) }},
 }
 
 var platformaticLimits = []limit{
-	{reason: "headers are a map, when written: keys cannot repeat", omit: repeatedHeader},
+	{reason: "takes headers as a map, so it cannot write repeated keys", omit: repeatedHeader},
 }

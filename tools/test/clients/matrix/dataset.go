@@ -32,8 +32,8 @@ type record struct {
 	headers    []header
 }
 
-// dataSet makes the records: every kind of headers with every kind of key and value, and some large values. Records of
-// the same partition and headers stand together, since kcat takes both once per process.
+// dataSet returns the records: every kind of headers with every kind of key and value, and some large values. Records of
+// the same partition and headers are adjacent, since kcat takes both once per process.
 func dataSet(start time.Time) []record {
 	allBytes := make([]byte, 256)
 	for i := range allBytes {
@@ -89,7 +89,7 @@ func base64Text(b []byte) *string {
 	return &s
 }
 
-// text is a key or value as clients print it.
+// text formats a key or value as clients print it.
 func text(b []byte) string {
 	switch {
 	case b == nil:

@@ -17,7 +17,7 @@ const groupPartitions = 4
 // rounds are the pairs of members that share a group, one after the other.
 var rounds = []struct {
 	name string
-	// produced is how many records each partition holds once both members are in; until is up to where they commit.
+	// produced is the number of records in each partition once both members have joined. They commit up to until.
 	produced, until int64
 	restart         bool
 }{
@@ -37,7 +37,7 @@ type session struct {
 	failed    bool
 }
 
-// groups lets each client share a group with another of its kind, and resume.
+// groups checks, for each client, that two members share a group and that later members resume from its commits.
 func (m *matrix) groups(ctx context.Context) error {
 	sessions := map[string]*session{}
 	var topics []string
@@ -105,9 +105,9 @@ func (m *matrix) round(ctx context.Context, s *session, i int) (again int, err e
 		for _, offset := range offsets {
 			switch {
 			case offset < s.committed[p]:
-				return 0, fmt.Errorf("partition %d: offset %d read again, committed was %d", p, offset, s.committed[p])
+				return 0, fmt.Errorf("partition %d: offset %d was read again after %d was committed", p, offset, s.committed[p])
 			case offset > next:
-				return 0, fmt.Errorf("partition %d: offset %d read, %d expected: skipped", p, offset, next)
+				return 0, fmt.Errorf("partition %d: skipped records: read offset %d, want %d", p, offset, next)
 			case offset < next:
 				again++
 			default:
@@ -140,7 +140,7 @@ func (m *matrix) programPair(ctx context.Context, s *session, until int64, ready
 			committed[l.Partition] = max(committed[l.Partition], l.Offset)
 		case "":
 			if l.Offset < committed[l.Partition] {
-				failed = errors.Join(failed, fmt.Errorf("member %s read offset %d of partition %d, committed was %d", l.Member, l.Offset, l.Partition, committed[l.Partition]))
+				failed = errors.Join(failed, fmt.Errorf("member %s read offset %d of partition %d after %d was committed", l.Member, l.Offset, l.Partition, committed[l.Partition]))
 			}
 			read[l.Partition] = append(read[l.Partition], l.Offset)
 		}

@@ -13,24 +13,24 @@ import (
 	"syscall"
 )
 
-// Between key and value, and after each record, on kcat's standard input; and after each record on its output.
+// Separators between key and value in kcat's input, and after each record in its input and output.
 const (
 	kcatKey    = "\x01K\x01"
 	kcatRecord = "\x01R\x01"
 )
 
 var kcatLimits = []limit{
-	{reason: "writes its own timestamps: it has no option for them", ownTimestamps: true},
-	{reason: "headers are on the command line: no zero bytes in values and no empty key, when written", omit: func(r record) bool {
+	{reason: "has no option to set timestamps", ownTimestamps: true},
+	{reason: "takes headers on the command line, so it cannot write an empty header key or a zero byte in a value", omit: func(r record) bool {
 		return anyHeader(r, func(h header) bool { return h.key == "" || bytes.IndexByte(h.value, 0) >= 0 })
 	}},
-	{reason: "skips empty lines: no empty value without a key", omit: func(r record) bool {
+	{reason: "skips empty lines, so it cannot write an empty value without a key", omit: func(r record) bool {
 		return r.key == nil && r.value != nil && len(r.value) == 0
 	}},
-	{reason: "prints header values up to the first zero byte, and all headers as one text", see: func(s *seen) { s.headers = kcatHeaders(s.headers) }},
+	{reason: "prints header values up to the first zero byte, and all headers as one string", see: func(s *seen) { s.headers = kcatHeaders(s.headers) }},
 }
 
-// kcatHeaders is one text for all headers, as kcat prints them.
+// kcatHeaders joins all headers into one string, as kcat prints them.
 func kcatHeaders(headers [][2]string) [][2]string {
 	var all []string
 	for _, h := range headers {
@@ -146,7 +146,7 @@ func (k *kcatConsumer) next() (topic string, partition int32, s seen, err error)
 		headers = append(headers, b)
 	}
 	if err != nil {
-		return "", 0, seen{}, fmt.Errorf("kcat printed half a record: %w", err)
+		return "", 0, seen{}, fmt.Errorf("kcat printed a truncated record: %w", err)
 	}
 	if headers = bytes.TrimSuffix(headers, []byte(kcatRecord+"\n")); len(headers) > 0 {
 		s.headers = [][2]string{{string(headers), ""}}

@@ -30,7 +30,7 @@ type matrix struct {
 	report  report
 	broker  *broker // nil with --brokers
 	clients []client
-	// writers are the clients whose topics are whole.
+	// writers are the clients whose topics were written completely.
 	writers []client
 	records []record
 	// dir holds records files, the data of the broker and its copy.
@@ -40,13 +40,13 @@ type matrix struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.bin, "bin", "bin/millrace", "the broker to test")
-	flag.StringVar(&o.clients, "clients", "tools/test/clients", "folder of the client programs")
+	flag.StringVar(&o.bin, "bin", "bin/millrace", "path of the broker binary")
+	flag.StringVar(&o.clients, "clients", "tools/test/clients", "directory of the client programs")
 	flag.StringVar(&o.brokers, "brokers", "", "test this running broker (host:port) instead; it is not restarted and its segments are not read")
-	flag.StringVar(&o.only, "only", "", "comma-separated clients instead of all")
-	flag.StringVar(&o.phases, "phases", "", "comma-separated phases instead of all; most need the write phase")
+	flag.StringVar(&o.only, "only", "", "comma-separated clients to run (default: all)")
+	flag.StringVar(&o.phases, "phases", "", "comma-separated phases to run (default: all); most need the write phase")
 	flag.BoolVar(&o.keep, "keep", false, "keep data and output")
-	flag.IntVar(&o.workers, "workers", 3, "programs at a time")
+	flag.IntVar(&o.workers, "workers", 3, "number of client programs to run concurrently")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -103,7 +103,7 @@ func run(ctx context.Context, o options) (failed int, err error) {
 	return 0, nil
 }
 
-// kafkaTool gives the command line of one of Apache Kafka's tools.
+// kafkaTool returns the command line of one of Apache Kafka's tools.
 func (m *matrix) kafkaTool(name string, args ...string) []string {
 	return append([]string{filepath.Join(m.options.clients, "..", "..", "..", "bench", "peers", "peers"), "kafka-tool", name}, args...)
 }

@@ -29,7 +29,7 @@ type line struct {
 	Count     int          `json:"count"`
 }
 
-// runProgram runs a client's program with one command and hands over each line it prints.
+// runProgram runs a client's program with one command and calls each for every line it prints.
 func (c client) runProgram(ctx context.Context, command map[string]any, each func(line)) error {
 	command["client"] = c.name
 	command["timeout_s"] = int(programLimit/time.Second) - 10
@@ -65,7 +65,7 @@ func (c client) runProgram(ctx context.Context, command map[string]any, each fun
 	return bad
 }
 
-// startable is a process that does not outlive this one, and where its standard error goes.
+// startable returns a command that is killed when this process exits, and the buffer for its standard error.
 func startable(ctx context.Context, argv []string) (*exec.Cmd, *bytes.Buffer) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

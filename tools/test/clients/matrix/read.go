@@ -48,7 +48,7 @@ func (r record) seen(offset int) seen {
 	return s
 }
 
-// groupHeaders puts headers of the same key together, where the first of them stands.
+// groupHeaders puts headers of the same key together, at the position of the first one.
 func groupHeaders(headers [][2]string) [][2]string {
 	var grouped [][2]string
 	for i, h := range headers {
@@ -105,7 +105,7 @@ func (m *matrix) consume(ctx context.Context, c client, group string, counts map
 	return c.runProgram(ctx, command, func(l line) { collect(l.Topic, l.Partition, l.seen()) })
 }
 
-// compareWriter compares what one client read of all that another wrote.
+// compareWriter checks the records that reader consumed against those that writer produced.
 func (m *matrix) compareWriter(reader, writer client, got map[string]*[topicPartitions][]seen) {
 	records, codecs := 0, []string{}
 	var wrong []string
@@ -124,7 +124,7 @@ func (m *matrix) compareWriter(reader, writer client, got map[string]*[topicPart
 		const shown = 4
 		more := ""
 		if len(wrong) > shown {
-			more = fmt.Sprintf("\nand %d partitions more", len(wrong)-shown)
+			more = fmt.Sprintf("\nand %d more partitions", len(wrong)-shown)
 			wrong = wrong[:shown]
 		}
 		err = fmt.Errorf("%s%s", strings.Join(wrong, "\n"), more)

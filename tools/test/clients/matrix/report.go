@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// report prints and counts cells. Safe for several goroutines.
+// report prints and counts cells. It is safe for concurrent use.
 type report struct {
 	mu             sync.Mutex
 	passed, failed int
@@ -31,7 +31,7 @@ func (r *report) failures() int {
 	return r.failed
 }
 
-// close prints what clients cannot express, and the sum.
+// close prints the clients' limitations and the totals.
 func (r *report) close(clients []client) {
 	for _, c := range clients {
 		for _, limit := range c.limits {

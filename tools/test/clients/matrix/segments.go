@@ -50,15 +50,15 @@ func (m *matrix) segments(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.report.cell("dump after a clean end: logs", "--deep-iteration", m.dumpLogs(ctx, m.broker.data()))
+	m.report.cell("dump after a clean shutdown: logs", "--deep-iteration", m.dumpLogs(ctx, m.broker.data()))
 	for _, check := range []string{"--index-sanity-check", "--verify-index-only"} {
-		m.report.cell("dump after a clean end: indexes", check, m.dumpIndexes(ctx, check))
+		m.report.cell("dump after a clean shutdown: indexes", check, m.dumpIndexes(ctx, check))
 	}
 	return nil
 }
 
-// cutPreallocated cuts the zeros that a killed broker leaves after the last batch of a preallocated segment, as Kafka
-// does (log.preallocate): kafka-dump-log takes them for damage. Anything but zeros there is an error.
+// cutPreallocated truncates the zeros that a killed broker leaves after the last batch of a preallocated segment, as
+// Kafka does with log.preallocate. kafka-dump-log would report them as corruption. Any other trailing data is an error.
 func cutPreallocated(data string) (logs int, err error) {
 	files, err := partitionFiles(data, "*.log")
 	if err != nil {
@@ -88,7 +88,7 @@ func cutPreallocated(data string) (logs int, err error) {
 	return len(files), nil
 }
 
-// complaint is what kafka-dump-log prints of damage; its exit code alone does not tell.
+// complaint matches kafka-dump-log's reports of corruption, which its exit status does not reflect.
 var complaint = regexp.MustCompile(`(?i)mismatch|corrupt|exception|isvalid: false|invalid bytes|non-consecutive|out of order|not found|error`)
 
 var batchLine = regexp.MustCompile(`(?m)^baseOffset: \d+ lastOffset: \d+ count: (\d+) `)
@@ -157,7 +157,7 @@ func complaints(out []byte) error {
 		}
 	}
 	if found != nil {
-		return fmt.Errorf("%d complaints, the first: %s", len(found), found[0])
+		return fmt.Errorf("kafka-dump-log reported %d problems, the first: %s", len(found), found[0])
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ type topic struct {
 	codec  string
 	// partitions hold the records in order.
 	partitions [topicPartitions][]record
-	// ownTimestamps: the writer chose the timestamps.
+	// ownTimestamps is set if the writer chose the timestamps.
 	ownTimestamps bool
 }
 
@@ -36,7 +36,7 @@ func (t *topic) count() (n int) {
 	return n
 }
 
-// connect makes a client of our own, for what is not under test.
+// connect returns a franz-go client for setup and verification.
 func (m *matrix) connect(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(m.brokers))...)
 }
@@ -89,7 +89,7 @@ func (m *matrix) endOffsets(ctx context.Context, names ...string) (kadm.ListedOf
 	return kadm.NewClient(cl).ListEndOffsets(ctx, names...)
 }
 
-// awaitMembers waits until a group is stable with so many members.
+// awaitMembers waits until a group is stable with the given number of members.
 func (m *matrix) awaitMembers(ctx context.Context, group string, members int) error {
 	cl, err := m.connect()
 	if err != nil {

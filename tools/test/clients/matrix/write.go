@@ -39,7 +39,7 @@ func (m *matrix) write(ctx context.Context) error {
 			failed.Store(c.name, true)
 		}
 	})
-	// What was not written whole cannot be read whole: its failure is reported once, here.
+	// Skip incompletely written topics in later phases, so that each failure is reported only once.
 	for name, t := range m.topics {
 		if _, ok := failed.Load(t.writer); ok {
 			delete(m.topics, name)
@@ -85,7 +85,7 @@ func (m *matrix) writeClient(ctx context.Context, prefix string, c client, recor
 	}
 	var targets []map[string]any
 	for _, codec := range c.codecs {
-		// Uncompressed batches go without idempotence, so that both are seen.
+		// Uncompressed batches are sent without idempotence, so that both modes are covered.
 		targets = append(targets, map[string]any{"topic": topicName(prefix, c, codec), "codec": codec,
 			"idempotent": c.idempotent && codec != "none"})
 	}

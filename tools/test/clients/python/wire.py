@@ -49,7 +49,7 @@ def print_record(topic, partition, offset, timestamp, key, value, headers, membe
 
 
 class Progress:
-    """What the two members of a group have reached together. Safe for several threads."""
+    """The combined progress of a group's two members. Thread-safe."""
 
     def __init__(self, command):
         self.command = command
@@ -59,7 +59,7 @@ class Progress:
         self.committed = {}
 
     def hold(self, member, partitions):
-        """Notes how many partitions a member holds now, and announces once that both hold some."""
+        """Records how many partitions a member holds now, and announces once that both hold some."""
         with self.lock:
             self.assigned[member] = partitions
             both = self.assigned.get("A", 0) and self.assigned.get("B", 0)
@@ -68,7 +68,7 @@ class Progress:
                 print_line(event="ready")
 
     def commit(self, partition, offset):
-        """Notes a committed offset."""
+        """Records a committed offset."""
         with self.lock:
             print_line(event="committed", partition=partition, offset=offset)
             self.committed[partition] = offset
