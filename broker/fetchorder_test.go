@@ -38,7 +38,7 @@ func TestAFetchBehindAControlRequestParks(t *testing.T) {
 
 // Kafka takes a connection's requests one by one. A fetch of a session that was looked at while the one before it waited took
 // memory for all partitions of the session, and told of the past.
-func TestFetchesOfASessionTakeTurns(t *testing.T) {
+func TestPipelinedFetchesOfASessionRunOneAtATime(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)
 	c.CreateTopic("t", 1)

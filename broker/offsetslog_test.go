@@ -49,7 +49,7 @@ func findCoordinator(t *testing.T, c *brokertest.Conn, group string) {
 }
 
 // A damaged commit costs its own group a step back, and the others nothing.
-func TestGroupsAreServedThoughACommitIsDamaged(t *testing.T) {
+func TestGroupsAreServedDespiteACorruptCommit(t *testing.T) {
 	for name, damage := range map[string]func(log []byte, key int){
 		"a key": func(log []byte, key int) { log[key] ^= 1 },
 		"a batch header": func(log []byte, key int) {

@@ -278,7 +278,7 @@ func TestATopicsCompressionTypeIsApplied(t *testing.T) {
 }
 
 // The broker answers for records that it packs anew: what a consumer could not read is refused.
-func TestDamageUnderCompressionIsNotRepacked(t *testing.T) {
+func TestMalformedCompressedBatchIsNotRecompressed(t *testing.T) {
 	c := brokertest.Start(t, nil).Dial(t)
 	c.CreateTopic("repacked", 1, "compression.type", "uncompressed")
 	b := batch.Batch(records(t, 3, func(b *batch.Builder) { b.Codec = batch.Gzip }))

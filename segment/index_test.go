@@ -11,7 +11,7 @@ import (
 	"millrace/segment/batch"
 )
 
-func TestDamagedIndexesAreRebuilt(t *testing.T) {
+func TestCorruptIndexesAreRebuilt(t *testing.T) {
 	indexFiles := func(h *harness) (paths []string) {
 		for _, suffix := range []string{"*.index", "*.timeindex"} {
 			names, err := filepath.Glob(filepath.Join(h.path, "t-0", suffix))

@@ -151,7 +151,7 @@ func TestAnIndexThatCouldNotGrowGrowsLater(t *testing.T) {
 }
 
 // Each rest leaves an entry in the time index. With a record every other minute it was full within three days.
-func TestALogThatOftenRestsKeepsItsTimes(t *testing.T) {
+func TestLogThatIsOftenClosedAsIdleKeepsItsTimeIndex(t *testing.T) {
 	c := unlimited
 	c.SegmentBytes, c.SegmentIndexBytes = 20_000, 80
 	l := openTicking(t, openDir(t, DirOptions{}), c)
@@ -204,7 +204,7 @@ func withoutIndexSpace(t *testing.T, d *Dir, none bool) *ticking {
 	return l
 }
 
-func TestALogWhoseIndexFoundNoSpaceRestsAndKeepsItsTimes(t *testing.T) {
+func TestIdleCloseKeepsTheTimeIndexAfterAnIndexRanOutOfSpace(t *testing.T) {
 	for _, none := range []bool{false, true} {
 		l := withoutIndexSpace(t, openDir(t, DirOptions{}), none)
 		checkFirstSegment(t, l, ticks)

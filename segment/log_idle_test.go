@@ -88,7 +88,7 @@ func TestClosingAnIdleLogBlocksNoEventLoop(t *testing.T) {
 	}
 }
 
-func TestWithFewFilesLogsAreOpenInTurn(t *testing.T) {
+func TestLowFileLimitClosesLogsToOpenOthers(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		h.opts.MaxOpenLogs = 10
 		d := h.open()

@@ -338,7 +338,7 @@ func TestATimeIndexWithoutItsEndDeletesNothingEarly(t *testing.T) {
 }
 
 // A wrong digit could delete what nobody asked to, so none is believed.
-func TestDamagedStartOffsetsDeleteNothing(t *testing.T) {
+func TestCorruptStartOffsetsDeleteNothing(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
 	l := h.log(d, "t")

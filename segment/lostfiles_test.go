@@ -118,7 +118,7 @@ func TestAnEmptyFileAmidTheLogHidesNothing(t *testing.T) {
 }
 
 // A producer that sends a batch again, because a crash took the answer, must not have it in the log twice.
-func TestProducersBehindADamagedBatchAreKnownAfterACrash(t *testing.T) {
+func TestProducerStateAfterACorruptBatchSurvivesACrash(t *testing.T) {
 	h := inMemory(t)
 	h.cfg.SegmentBytes = 4000
 	d := h.open()
@@ -147,7 +147,7 @@ func TestProducersBehindADamagedBatchAreKnownAfterACrash(t *testing.T) {
 }
 
 // With durability=async a crash may take records that were deleted already. Who wrote them goes on behind them.
-func TestAProducerGoesOnBehindDeletedRecordsThatWereLost(t *testing.T) {
+func TestProducerContinuesAfterDeletedRecordsAreLostInACrash(t *testing.T) {
 	h := inMemory(t)
 	disk := segmenttest.NewDisk()
 	h.opts.Disk, h.cfg.Durability = disk, segment.Async

@@ -177,7 +177,7 @@ func TestRetentionFreesAFullDiskOfLogsWithOneSegment(t *testing.T) {
 }
 
 // Logs that were appended to a moment ago are not given the space that comes before the deletion either.
-func TestRetentionFreesAFullDiskOfLogsThatDoNotRest(t *testing.T) {
+func TestRetentionFreesAFullDiskWhenNoLogIsIdle(t *testing.T) {
 	h, disk := onBlocklessDisk(t)
 	h.cfg.SegmentBytes = 1 << 30 // else the next segment's file is there already
 	h.cfg.RetentionMs = 1000

@@ -85,7 +85,7 @@ func TestAfterACleanStopNoFileOfALogIsNeededToOpenIt(t *testing.T) {
 }
 
 // A recovery point with a wrong digit is no reason to read the logs, nor is it believed.
-func TestDamagedRecoveryPointsAfterACleanStop(t *testing.T) {
+func TestCorruptRecoveryPointsAfterACleanShutdown(t *testing.T) {
 	h := inMemory(t)
 	stoppedWithoutFiles(t, h)
 	replaceIn(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"), "t 0 3\n", "t 0 8\n")

@@ -7,7 +7,7 @@ import (
 )
 
 // Retention goes by the time of the file where records have no timestamp, or one in the future.
-func TestACrashMakesNoIdleSegmentYounger(t *testing.T) {
+func TestRecoveryKeepsTheModificationTimeOfIdleSegments(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
 	h.log(d, "t").append(build(t, 1, 1000, -1))

@@ -124,7 +124,7 @@ func TestReorderedBlocksOfTheLastWriteAreCut(t *testing.T) {
 }
 
 // Damage of what was acknowledged is never turned into a shorter log.
-func TestDamageBelowTheRecoveryPointIsReported(t *testing.T) {
+func TestCorruptionBelowTheRecoveryPointIsReported(t *testing.T) {
 	for _, unclean := range []bool{false, true} {
 		t.Run(fmt.Sprintf("unclean=%v", unclean), func(t *testing.T) {
 			h := onOne(t)

@@ -81,7 +81,7 @@ func (d *rolllessDisk) Open(path string, flags int) (int, error) {
 
 // On a full disk the last segment cannot be ended, and so not be scrubbed. When there is space again it is, and what is behind the damage
 // can be read.
-func TestDamageOnAFullDiskIsMeasuredWhenThereIsSpace(t *testing.T) {
+func TestCorruptionOnAFullDiskIsScrubbedOnceSpaceIsFreed(t *testing.T) {
 	h, disk := onOne(t), &rolllessDisk{}
 	h.opts.Disk = disk
 	size := tenBatches(t, h)

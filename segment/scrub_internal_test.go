@@ -34,7 +34,7 @@ func scrubWith(t *testing.T, segmentBytes int32, b batch.Batch, pread func(fd in
 }
 
 // A sector that the disk cannot read any more costs the batches that lie in it, and nothing else.
-func TestAnUnreadableSectorIsDamage(t *testing.T) {
+func TestUnreadableSectorCountsAsCorruption(t *testing.T) {
 	const sector = 5 * blockSize
 	b := oneRecord(t, 3000)
 	pass, err := scrubWith(t, 64<<10, b, func(fd int, b []byte, off int64) (int, error) {
@@ -52,7 +52,7 @@ func TestAnUnreadableSectorIsDamage(t *testing.T) {
 }
 
 // With the whole disk gone nothing is known of what was on it.
-func TestADiskThatReadsNothingIsNoDamage(t *testing.T) {
+func TestUnreadableDiskIsNotReportedAsCorruption(t *testing.T) {
 	pass, err := scrubWith(t, 8<<20, oneRecord(t, 1<<20), func(int, []byte, int64) (int, error) { return 0, unix.EIO })
 	if !errors.Is(err, unix.EIO) || len(pass.Found) > 0 {
 		t.Errorf("damage %+v, %v", pass.Found, err)
@@ -60,7 +60,7 @@ func TestADiskThatReadsNothingIsNoDamage(t *testing.T) {
 }
 
 // A small segment is all bad sectors then, if one goes by their number. Consumers would be sent past good records.
-func TestADiskThatIsGoneDamagesNoSmallSegment(t *testing.T) {
+func TestMissingDiskDoesNotMarkSmallSegmentsCorrupt(t *testing.T) {
 	c := unlimited
 	c.SegmentBytes = 8000
 	d := openDir(t, DirOptions{})

@@ -68,7 +68,7 @@ func readAt(t *testing.T, l *watched, offset int64) ([]byte, error) {
 	return bytesOf(ranges)
 }
 
-func TestScrubbingFindsDamageAndWhatIsGoodIsServed(t *testing.T) {
+func TestScrubbingFindsCorruptionAndIntactBatchesAreServed(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		batch func(n int) int // of n
@@ -132,7 +132,7 @@ func TestScrubbingFindsDamageAndWhatIsGoodIsServed(t *testing.T) {
 }
 
 // Most clients do not check CRCs, and the first read comes before the scrub that it asks for.
-func TestDamageThatWasFoundIsNotServedAfterAStart(t *testing.T) {
+func TestKnownCorruptRangeIsNotServedAfterARestart(t *testing.T) {
 	h := scrubbing(onOne(t))
 	d := h.open()
 	_, batches := sealedLog(t, h, d)
@@ -153,7 +153,7 @@ func TestDamageThatWasFoundIsNotServedAfterAStart(t *testing.T) {
 
 // The ends of the last writes are remembered, and a read that begins at one needs no search. It must not miss the damage there:
 // without an error and without records a consumer would wait for ever.
-func TestAReadThatNeedsNoSearchFindsDamage(t *testing.T) {
+func TestReadThatNeedsNoSearchFindsCorruption(t *testing.T) {
 	h := scrubbing(onOne(t))
 	h.cfg.SegmentBytes = 16 << 10
 	d := h.open()
@@ -188,7 +188,7 @@ func containsOffset(t *testing.T, b []byte, offset int64) bool {
 }
 
 // A copied log has batches as values; they are no place to go on at.
-func TestDamageDoesNotEndAtABatchInsideARecord(t *testing.T) {
+func TestCorruptRangeDoesNotEndAtABatchInsideARecord(t *testing.T) {
 	h := scrubbing(onOne(t))
 	d := h.open()
 	h.cfg.SegmentBytes = 16 << 10
@@ -215,7 +215,7 @@ func TestDamageDoesNotEndAtABatchInsideARecord(t *testing.T) {
 	}
 }
 
-func TestDamageThatALookUpMeetsIsMeasuredAtOnce(t *testing.T) {
+func TestCorruptionFoundByALookupIsScrubbedAtOnce(t *testing.T) {
 	h := scrubbing(onOne(t))
 	h.opts.ScrubInterval = time.Hour
 	d := h.open()
@@ -235,7 +235,7 @@ func TestDamageThatALookUpMeetsIsMeasuredAtOnce(t *testing.T) {
 	}
 }
 
-func TestDamageThatASenderMeetsIsMeasuredSoon(t *testing.T) {
+func TestCorruptionFoundWhileSendingIsScrubbedSoon(t *testing.T) {
 	h := scrubbing(onOne(t))
 	h.opts.ScrubInterval = time.Hour
 	d := h.open()
@@ -293,7 +293,7 @@ func tenBatches(t *testing.T, h *harness) (size int) {
 }
 
 // A quiet log never ends its last segment, and who reads there would get no further. Nor need anything else be scrubbed for that.
-func TestDamageInTheLastSegmentIsMeasuredToo(t *testing.T) {
+func TestCorruptionInTheLastSegmentIsScrubbed(t *testing.T) {
 	h := onOne(t)
 	size := tenBatches(t, h)
 	corruptAt(t, h.logFile("t", 0, ".log"), int64(size)+100, int64(size)+101)

@@ -62,7 +62,7 @@ func TestOffsetsExpireAfterTheGroupTurnedEmpty(t *testing.T) {
 }
 
 // Who resets the offsets of a group that has rested for long wants them kept.
-func TestOffsetsCommittedToARestingGroupHaveTheirWholeTime(t *testing.T) {
+func TestOffsetsCommittedToAnEmptyGroupGetTheFullRetention(t *testing.T) {
 	b := newBench(t, retention(2))
 	ids, _ := b.stable("g", 1)
 	b.leave("g", named(ids[0]))

@@ -75,7 +75,6 @@ func TestWhoMayCommit(t *testing.T) {
 	}
 }
 
-// A29.
 func TestEmptyCommitSucceedsAndMakesNoGroup(t *testing.T) {
 	b := newBench(t)
 	r := kmsg.NewPtrOffsetCommitRequest()
@@ -119,7 +118,7 @@ func TestCommitIsAnsweredAndVisibleOnlyWhenWritten(t *testing.T) {
 	}
 }
 
-func TestCommitsOfOneTurnAreOneAppendAndKeepTheirOrder(t *testing.T) {
+func TestQueuedCommitsShareOneAppendAndKeepTheirOrder(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.OffsetsTopicPartitions = 1 })
 	b.disk.hold = true
 	var fs []*future[*kmsg.OffsetCommitResponse]

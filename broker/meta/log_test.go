@@ -160,7 +160,7 @@ func TestALogWithoutItsBeginningNeedsTheSnapshot(t *testing.T) {
 	}
 }
 
-func TestDamagedFileStopsTheStartAndIsNamed(t *testing.T) {
+func TestCorruptFileFailsStartupAndIsNamed(t *testing.T) {
 	for name, damage := range map[string]func(data []byte) (_ []byte, at int){
 		"bit flipped in the middle":     func(data []byte) ([]byte, int) { data[len(data)/2] ^= 1; return data, len(data) / 2 },
 		"bit flipped in the last batch": func(data []byte) ([]byte, int) { data[len(data)-2] ^= 1; return data, len(data) - 2 },

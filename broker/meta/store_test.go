@@ -358,7 +358,7 @@ func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
 	}
 }
 
-func TestDamagedLogStopsTheStart(t *testing.T) {
+func TestCorruptLogFailsStartup(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		damage func(*metatest.Log)

@@ -221,7 +221,7 @@ func TestRepliesBeforeARefusedFrameAreSent(t *testing.T) {
 }
 
 // It is still sending what was refused when its last answers go out. A connection that is closed then is reset, and they are lost.
-func TestRepliesBeforeARefusedFrameSurviveItsRest(t *testing.T) {
+func TestRepliesBeforeARefusedFrameSurviveItsUnreadBytes(t *testing.T) {
 	p := newParked()
 	s := startServer(t, Options{Handler: p})
 	c := dial(t, s)

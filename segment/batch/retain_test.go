@@ -117,7 +117,7 @@ func TestRetainLeavesAHorizon(t *testing.T) {
 	}
 }
 
-func TestRetainRefusesBombsAndDamage(t *testing.T) {
+func TestRetainRefusesBombsAndCorruptBatches(t *testing.T) {
 	w := NewBuilder()
 	w.Codec = Gzip
 	w.Add(0, []byte("k"), make([]byte, 1<<20))

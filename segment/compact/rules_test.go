@@ -216,7 +216,7 @@ func TestSequencesSurviveWithoutASnapshot(t *testing.T) {
 	})
 }
 
-func TestYoungSegmentsWait(t *testing.T) {
+func TestSegmentsWithinMinCompactionLagAreNotCompacted(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.cfg.MinCompactionLagMs = 60_000
 	h.open()
@@ -276,7 +276,7 @@ func TestADeletionAfterAnAbortedTransactionHolds(t *testing.T) {
 	})
 }
 
-func TestDamageIsNotRewritten(t *testing.T) {
+func TestCorruptDataIsNotRewritten(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.open()
 	h.say("a=1", "a=2")
@@ -476,7 +476,7 @@ func TestGapsOfAPassThatKafkaDidNotEndAreReadAndCompacted(t *testing.T) {
 	}
 }
 
-func TestYoungSegmentsWithoutTimestampsWait(t *testing.T) {
+func TestMinCompactionLagAppliesToSegmentsWithoutTimestamps(t *testing.T) {
 	h := newHarness(t, "buffered", t.TempDir())
 	h.cfg.MinCompactionLagMs = 60_000
 	h.open()

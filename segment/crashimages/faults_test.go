@@ -24,7 +24,7 @@ func sampleAfter(t *testing.T, before func(path string), script func(w *world)) 
 }
 
 // The recovery point that is on the disk when a truncation begins may lie behind what is left of the log.
-func TestCrashInTruncationLeavesNoDamage(t *testing.T) {
+func TestCrashInTruncationLeavesNoCorruption(t *testing.T) {
 	sample(t, func(w *world) {
 		w.open()
 		l := w.create("a", config(4000))
@@ -90,7 +90,7 @@ func TestCrashKeepsTheFirstEpoch(t *testing.T) {
 }
 
 // Segments of a log that is not flushed reach the disk in any order. It then ends where the first write is missing.
-func TestCrashOfAsyncLogIsNoDamage(t *testing.T) {
+func TestCrashOfAsyncLogIsNotReportedAsCorruption(t *testing.T) {
 	sample(t, func(w *world) {
 		w.facts.Commit = "direct"
 		w.open()

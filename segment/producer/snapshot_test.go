@@ -87,7 +87,7 @@ func TestSnapshotBytesStay(t *testing.T) {
 	}
 }
 
-func TestDamagedSnapshotIsRefused(t *testing.T) {
+func TestCorruptSnapshotIsRefused(t *testing.T) {
 	good := example(t).AppendSnapshot(nil)
 	before := example(t)
 	want := before.Producers()

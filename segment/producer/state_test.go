@@ -221,7 +221,7 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-func TestDamagedMarkerIsNoMarker(t *testing.T) {
+func TestCorruptMarkerIsNotTreatedAsAMarker(t *testing.T) {
 	good := endTxn(t, 1, 0, controlCommit, 0)
 	for cut := batch.HeaderSize; cut < len(good)-1; cut++ {
 		b := append(batch.Batch(nil), good[:cut]...)

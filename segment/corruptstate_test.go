@@ -44,7 +44,7 @@ func onlyInTheJournal(t *testing.T) *harness {
 
 // A wrong digit makes a recovery point too high. What only the journal has is replayed all the same, and nothing is missed that
 // never was.
-func TestADamagedRecoveryPointIsNotBelieved(t *testing.T) {
+func TestCorruptRecoveryPointIsNotTrusted(t *testing.T) {
 	for _, wrong := range []string{"t 0 9\n", "t 0 13\n", "t 0 93\n"} {
 		h := onlyInTheJournal(t)
 		replaceIn(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"), "t 0 3\n", wrong)
@@ -81,7 +81,7 @@ func TestATopicIDOfZeroBytesIsWrittenAgain(t *testing.T) {
 }
 
 // A wrong character in partition.metadata keeps the log from opening. When somebody has mended it, nothing is missing.
-func TestADamagedTopicIDCostsNothing(t *testing.T) {
+func TestCorruptTopicIDLosesNoRecords(t *testing.T) {
 	h := onlyInTheJournal(t)
 	meta := filepath.Join(h.path, "t-0", "partition.metadata")
 	replaceIn(t, meta, "topic_id: A", "topic_id: B")
@@ -97,7 +97,7 @@ func TestADamagedTopicIDCostsNothing(t *testing.T) {
 
 // A turn of the journal is damaged, and the start that finds that is killed before it is done. What was acknowledged behind the
 // damage is served by the next one, too.
-func TestAStartThatFoundDamageIsKilled(t *testing.T) {
+func TestCrashWhileRecoveringACorruptJournalKeepsLaterRecords(t *testing.T) {
 	for name, reach := range map[string]func(h *harness){
 		"before the log is opened":        func(h *harness) { h.open() },
 		"before what it found is settled": func(h *harness) { h.log(h.open(), "t") },

@@ -25,7 +25,7 @@ func damageHeader(t *testing.T, l *ticking, seg *segment, offset int64) {
 }
 
 // A look-up that meets the damage takes the index for a bad one and has it rebuilt.
-func TestWhatIsBehindADamagedHeaderKeepsItsIndex(t *testing.T) {
+func TestBatchesAfterACorruptHeaderStayIndexed(t *testing.T) {
 	l := openTicking(t, openDir(t, DirOptions{}), ticks)
 	first := l.roll()
 	damageHeader(t, l, first, 1000)
@@ -42,7 +42,7 @@ func TestWhatIsBehindADamagedHeaderKeepsItsIndex(t *testing.T) {
 	checkFirstSegment(t, l, ticks)
 }
 
-func TestDamageBehindASegmentIsNotInTheWayOfItsTimes(t *testing.T) {
+func TestCorruptionInALaterSegmentDoesNotAffectTimestampLookups(t *testing.T) {
 	l := openTicking(t, openDir(t, DirOptions{}), ticks)
 	l.roll()
 	second := l.roll()
