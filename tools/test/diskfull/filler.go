@@ -100,8 +100,8 @@ func (f *filler) close() {
 	}
 }
 
-// fill produces until a batch of one small record is refused in every partition. Each refusal must be one that producers
-// retry. It returns the bytes of values that were acknowledged.
+// fill produces until every partition rejects even one small record. Each rejection must be retriable. It returns the
+// number of value bytes acknowledged.
 func (f *filler) fill(ctx context.Context) (bytes int64, err error) {
 	for _, c := range []struct{ records, size int }{{64, 4096}, {16, 4096}, {1, 4096}, {1, history.MinValueBytes}} {
 		for p := range f.partitions {

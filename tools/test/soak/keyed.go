@@ -136,8 +136,8 @@ func (k *keyed) check(ctx context.Context, addr string, found *rig.Findings) (re
 	return records, err
 }
 
-// compareKeys finds keys whose last version in the log is not the last one that was acknowledged. A key that was deleted
-// last may be gone; it may not be back at an earlier version.
+// compareKeys reports keys whose latest version in the log is not the latest acknowledged one. A key whose latest
+// version is a tombstone may be absent, but must not reappear at an earlier version.
 func compareKeys(want, last []int64) (vs []history.Violation) {
 	for key := range want {
 		if last[key] != want[key] && (last[key] != 0 || !isTombstone(want[key])) {

@@ -32,8 +32,8 @@ type record struct {
 	headers    []header
 }
 
-// dataSet returns the records: every kind of headers with every kind of key and value, and some large values. Records of
-// the same partition and headers are adjacent, since kcat takes both once per process.
+// dataSet returns every combination of header, key and value kinds, plus some large values. Records with the same
+// partition and headers are adjacent, because kcat takes both once per process.
 func dataSet(start time.Time) []record {
 	allBytes := make([]byte, 256)
 	for i := range allBytes {
