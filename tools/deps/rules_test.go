@@ -22,7 +22,7 @@ const rules = `
 	segment/batch < segment/scan;
 	segment/epoch segment/scan < segment;
 	index segment/batch segment/producer segment/slab segment/pagecache segment/uring segment/journal < segment;
-	segment/throttle < segment/compact broker/replica;
+	segment/throttle < segment segment/compact broker/replica;
 	segment < segment/compact replication;
 
 	# Networking. These packages know frames, not topics.
