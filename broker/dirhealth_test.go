@@ -100,8 +100,11 @@ func TestAFrozenLogDirIsReportedAndBlocksOnlyItsOwnPartitions(t *testing.T) {
 				return status == 503 && strings.Contains(text, n.Dirs[1]+" is stalled")
 			})
 			await(t, "the stall is logged", func() bool { return logged(n, "log dir is stalled") })
-			if _, text := page(t, n, "/metrics"); !strings.Contains(text, fmt.Sprintf("log_dir_stalled{dir=%q} 1", n.Dirs[1])) {
-				t.Error("the metrics do not show the stall")
+			_, metrics := page(t, n, "/metrics")
+			for _, name := range []string{"millrace_log_dir_stalled", "millrace_log_dir_stalls_total"} {
+				if want := fmt.Sprintf("%s{dir=%q} 1", name, n.Dirs[1]); !strings.Contains(metrics, want) {
+					t.Errorf("the metrics lack %s", want)
+				}
 			}
 			if status, text := page(t, n, "/healthz"); status != 200 {
 				t.Errorf("healthz: %d %s", status, text)

@@ -51,3 +51,20 @@ func TestAPartitionThatWasEmptiedAcceptsAnyFirstSequence(t *testing.T) {
 		t.Errorf("unknown producer at sequence 41: error %d, offset %d", p.ErrorCode, p.BaseOffset)
 	}
 }
+
+// librdkafka continues its sequence when a topic is deleted and created again, and treats a refusal as fatal.
+func TestAProducerContinuesItsSequenceInARecreatedTopic(t *testing.T) {
+	c := brokertest.Start(t, nil).Dial(t)
+	for seq := range int32(2) {
+		c.CreateTopic("t", 1)
+		if p := produce(c, "t", sequenced(t, 7, seq)); p.ErrorCode != 0 || p.BaseOffset != 0 {
+			t.Fatalf("sequence %d: error %d, offset %d", seq, p.ErrorCode, p.BaseOffset)
+		}
+		del := kmsg.NewPtrDeleteTopicsRequest()
+		del.TopicNames, del.TimeoutMillis = []string{"t"}, 10_000
+		del.Version = 4
+		if code := c.Do(del).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != 0 {
+			t.Fatalf("DeleteTopics: error %d", code)
+		}
+	}
+}

@@ -56,7 +56,10 @@ func (d *Dir) delete(list []*deletion) {
 	// No job may be running when the names become free, or it could touch the files of a re-created partition.
 	d.fileWorker.drain()
 	for _, x := range list {
-		if x.renamedTo, *x.err = x.log.releaseAndRename(); *x.err != nil {
+		end := d.stalls.track()
+		x.renamedTo, *x.err = x.log.releaseAndRename()
+		end()
+		if *x.err != nil {
 			*x.err = fmt.Errorf("delete log: %w", *x.err)
 		}
 		d.forget(topicPartition{x.log.topic, x.log.partition}, x.log)
@@ -69,6 +72,7 @@ func (d *Dir) delete(list []*deletion) {
 	for _, x := range list {
 		d.removeCheckpointEntries(x.log.topic, x.log.partition)
 	}
+	defer d.stalls.track()()
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
 		err = d.space.RetryWithReserve(func() error { return errors.Join(d.startOffsets.Write(), d.recoveryPoints.Write()) })

@@ -7,7 +7,7 @@ import (
 
 // checkProducer checks the epoch and sequence of a batch. dup is not nil if b is a retry. The caller holds l.mu.
 func (l *Log) checkProducer(b batch.Batch) (dup *producer.Entry, err error) {
-	if l.end.Load() == 0 {
+	if l.end.Load() == 0 && !l.cfg.Recreated {
 		if err := producer.CheckFirst(b); err != nil {
 			return nil, err
 		}

@@ -124,6 +124,9 @@ type LogConfig struct {
 	SpacePriority        space.Priority // how much of the disk space reserve the log may use on a full disk
 	Durability           Durability
 	ProducerExpirationMs int64
+	// Recreated is set if the topic replaces a deleted one of the same name. Producers that were running then continue
+	// their sequences, so the first batch of an empty log need not have sequence 0.
+	Recreated bool
 }
 
 // LogOptions configures one log.

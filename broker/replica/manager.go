@@ -46,7 +46,12 @@ type Manager struct {
 	changed   chan struct{} // closed at the next change; nil if nobody waits for one
 	closed    bool
 	refusal   error // a reason, found while opening a partition, to refuse the start
+	// deletedNames holds the names of topics that were deleted since the start, and have not been created again.
+	deletedNames map[string]bool
 }
+
+// maxDeletedNames bounds Manager.deletedNames, which is emptied when it is full.
+const maxDeletedNames = 10_000
 
 // New returns a Manager without partitions. The package comment lists the calls that must follow.
 func New(o Options) *Manager {
@@ -193,6 +198,10 @@ func (m *Manager) removeTopic(id meta.ID) []*localReplica {
 	}
 	m.topics.remove(t)
 	t.deleted = true
+	if m.deletedNames == nil || len(m.deletedNames) >= maxDeletedNames {
+		m.deletedNames = map[string]bool{}
+	}
+	m.deletedNames[t.name] = true
 	replicas := *t.replicas.Load()
 	for _, r := range replicas {
 		if p := r.online(); p != nil {
@@ -208,13 +217,15 @@ func (m *Manager) updateTopic(mt *meta.Topic, b *config.Broker) []*localReplica 
 	t := m.topics.byID(mt.ID)
 	var replicas []*localReplica
 	if t == nil {
-		t = &Topic{name: mt.Name, id: mt.ID}
+		t = &Topic{name: mt.Name, id: mt.ID, recreated: m.deletedNames[mt.Name]}
+		delete(m.deletedNames, mt.Name)
 		defer m.topics.put(t) // only once it is complete
 	} else {
 		replicas = slices.Clip(*t.replicas.Load())
 	}
 	t.config.Store(mt.Config)
 	t.logConfig = logConfigOf(mt, b)
+	t.logConfig.Recreated = t.recreated
 	for _, r := range replicas {
 		if p := r.online(); p != nil {
 			p.Log().SetConfig(t.logConfig)

@@ -31,6 +31,7 @@ type Topic struct {
 	// Guarded by Manager.mu.
 	logConfig segment.LogConfig
 	deleted   bool
+	recreated bool // see segment.LogConfig.Recreated
 }
 
 // Name returns the name of the topic.
