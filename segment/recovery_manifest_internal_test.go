@@ -37,7 +37,7 @@ func TestTheFirstAppendAfterAStartWaitsForNoReader(t *testing.T) {
 	}
 }
 
-func FuzzStopped(f *testing.F) {
+func FuzzManifest(f *testing.F) {
 	id := [16]byte{1, 2}
 	f.Add(encodeManifest(id, nil)[manifestHeaderBytes:])
 	f.Add((&manifestEntry{

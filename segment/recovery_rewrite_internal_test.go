@@ -56,7 +56,7 @@ var redoConfig = LogConfig{
 	FlushMessages: 1 << 60, FlushMs: 1 << 60,
 }
 
-func TestAStartWritesAgainWhatIsInDoubtAndNoMore(t *testing.T) {
+func TestRecoveryRewritesOnlyWhatMayBeUnflushed(t *testing.T) {
 	const batches, recoveryPoint = 28, 5 // in two segments
 	b := oneRecord(t, 512<<10)
 	for _, c := range []struct {

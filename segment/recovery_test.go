@@ -20,7 +20,7 @@ import (
 
 // A tail torn at any byte of the last three batches, cut off there, zero from there on or garbage from there on: what
 // is whole stays, the rest goes, and appending goes on.
-func TestTornTailAtEachByteIsCut(t *testing.T) {
+func TestTornTailAtEachByteIsTruncated(t *testing.T) {
 	h := inMemory(t)
 	d := h.open()
 	l := h.log(d, "whole")
@@ -103,7 +103,7 @@ func TestTornTailAtEachByteIsCut(t *testing.T) {
 }
 
 // Blocks of one write may reach the disk in any order: an earlier one may be missing while a later one is there.
-func TestReorderedBlocksOfTheLastWriteAreCut(t *testing.T) {
+func TestReorderedBlocksOfTheLastWriteAreTruncated(t *testing.T) {
 	h := onOne(t)
 	d := h.open()
 	l := h.log(d, "t")

@@ -210,7 +210,7 @@ func (l *liveLog) awaitDurable() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for n := len(l.facts.Batches); n > 0 && l.facts.Batches[n-1].Truncated.From == never && l.facts.Batches[n-1].Durable == never; {
-		w.must(w.dir.Err(), "settle")
+		w.must(w.dir.Err(), "await durability")
 		w.durableChanged.Wait()
 	}
 }
