@@ -267,8 +267,23 @@ func (r *segmentRecovery) hasGap(b batch.Batch, least int64) bool {
 	return b.BaseOffset() != least || b.LeaderEpoch() > r.epoch
 }
 
-// maxEpochJump is the most that a batch's leader epoch may plausibly exceed the newest one in leader-epoch-checkpoint.
-const maxEpochJump = 1000
+// These bound how far the leader epoch of the last batch may exceed the newest known one before it counts as corrupt.
+const (
+	// Below the recovery point, leader-epoch-checkpoint was flushed after the batch.
+	maxEpochJump = 1000
+	// Above it the file may be stale, and a new replica of an old partition skips many epochs. This many take ten years
+	// at one election every five minutes.
+	maxUnflushedEpochJump = 1 << 20
+)
+
+// plausibleEpoch reports whether the batch that ends before offset next can have this leader epoch.
+func (r *segmentRecovery) plausibleEpoch(epoch int32, next int64) bool {
+	known, limit := int64(r.log.epochs.Latest()), int64(maxEpochJump)
+	if next > r.recoveryPoint {
+		limit = maxUnflushedEpochJump
+	}
+	return known < 0 || int64(epoch) <= known+limit
+}
 
 // checkGap decides whether the header of b, a batch at pos for which hasGap is true, is corrupt. Accepting a corrupt
 // offset or epoch would make all later batches look like a torn write. The header is corrupt if the following batch
@@ -282,10 +297,7 @@ func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset 
 		return 0, 0, false, err
 	}
 	if following == nil {
-		// Above the recovery point any epoch is possible, because leader-epoch-checkpoint may not have been flushed.
-		known := r.log.epochs.Latest()
-		unknownEpoch := offset <= r.recoveryPoint && known >= 0 && int64(epoch) > int64(known)+maxEpochJump
-		return to, offset, r.next >= 0 && next > r.next || unknownEpoch, nil
+		return to, offset, r.next >= 0 && next > r.next || !r.plausibleEpoch(epoch, offset), nil
 	}
 	return to, following.BaseOffset(), following.BaseOffset() < next || following.LeaderEpoch() < epoch, nil
 }
