@@ -24,6 +24,7 @@ import (
 	"millrace/net/server"
 	"millrace/segment"
 	"millrace/segment/compact"
+	"millrace/segment/dirmeta"
 )
 
 // Options configures a broker.
@@ -197,7 +198,7 @@ func (b *Broker) setOrphansAside(image *meta.Image) error {
 			if t == nil || int(partition) >= len(t.Partitions) {
 				return false
 			}
-			return id == [16]byte{} || t.ID == meta.ID(id) || segment.CorruptTopicID(id, t.ID) || image.TopicByID(id) != nil
+			return id == [16]byte{} || t.ID == meta.ID(id) || dirmeta.CorruptTopicID(id, t.ID) || image.TopicByID(id) != nil
 		}, func(id [16]byte) bool {
 			_, ok := removed[id]
 			return ok

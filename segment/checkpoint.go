@@ -110,7 +110,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 		d.backpressure.CheckpointStep()
 	}
 	points = written
-	d.fileWorker.drain() // a recovery point must not pass a rolled segment that is not sealed
+	d.fileWorker.Drain() // a recovery point must not pass a rolled segment that is not sealed
 	if d.offline() != nil {
 		return false // a failed flush is reported only once, so a later success proves nothing
 	}

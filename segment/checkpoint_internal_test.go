@@ -129,7 +129,7 @@ func TestACheckpointWithoutDescriptorsIsTriedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	appendDurably(t, l, 3)
-	d.fileWorker.drain() // the file worker may be making the indexes, and would wait for descriptors
+	d.fileWorker.Drain() // the file worker may be making the indexes, and would wait for descriptors
 	var was unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &was); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"millrace/segment/backpressure"
 	"millrace/segment/checkpointfile"
 	"millrace/segment/deleter"
+	"millrace/segment/dirmeta"
 	"millrace/segment/dirname"
 	"millrace/segment/filecache"
 	"millrace/segment/journal"
@@ -24,6 +25,7 @@ import (
 	"millrace/segment/space"
 	"millrace/segment/uring"
 	"millrace/segment/vfs"
+	"millrace/segment/workqueue"
 )
 
 // blockSize is the alignment of the positions, lengths and memory of direct writes, in bytes.
@@ -83,17 +85,19 @@ type Dir struct {
 	files          *filecache.Cache
 	loader         *pagecache.Loader
 	openLogs       openLogs
-	fileWorker     *fileWorker
 	segmentCreator segmentCreator
 	deleter        *deleter.Deleter
 	temporaryFiles atomic.Int64 // numbers the segment files that have no final name yet
-	syncing        sync.Mutex   // held by syncAll
+	// fileWorker creates, names, extends and seals segments, and writes their producer snapshots. The order of its normal
+	// jobs ensures that a recovery point never passes an unsealed segment or an unwritten snapshot.
+	fileWorker *workqueue.Queue
+	syncing    sync.Mutex // held by syncAll
 
 	// What a start needs.
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
 	compaction     compactionState
-	manifest       manifest // left by the last clean shutdown
+	manifest       manifestCache // left by the last clean shutdown
 	replayed       replayedOffsets
 	unsyncedLogs   unsyncedLogs
 
@@ -142,7 +146,7 @@ func (d *Dir) open() (err error) {
 	if d.root, err = os.Open(d.opts.Path); err != nil {
 		return err
 	}
-	if d.lock, err = lockDir(d.opts.Path); err != nil {
+	if d.lock, err = dirmeta.Lock(d.opts.Path); err != nil {
 		return err
 	}
 	if err := d.checkMeta(); err != nil {
@@ -186,7 +190,6 @@ func (d *Dir) open() (err error) {
 	}
 	d.segmentCreator.dir = d
 	d.journalReader.dir = d
-	d.fileWorker = newFileWorker(d.saveRecoveryPoints)
 	if d.writer, err = newWriter(d, d.disk.Engine(engine)); err != nil {
 		return err
 	}
@@ -196,7 +199,10 @@ func (d *Dir) open() (err error) {
 		return fmt.Errorf("I/O engine %s: %w", engine.Name(), err)
 	}
 	d.stalls.start(d)
-	go d.fileWorker.run(&d.stalls)
+	d.fileWorker = workqueue.Start(func(job func()) {
+		defer d.stalls.track()()
+		job()
+	}, d.saveRecoveryPoints)
 	go d.checkpointer.run()
 	go d.preallocator.run()
 	d.scrubber = startScrubber(d)

@@ -41,7 +41,7 @@ func (d *Dir) Close() error {
 	d.checkpointer.close()
 	d.preallocator.close()
 	d.journalReader.close()
-	d.fileWorker.drain()
+	d.fileWorker.Drain()
 	if d.space.Low() {
 		d.space.Release() // snapshots speed up the next start, which recreates the reserve
 	}
@@ -58,7 +58,7 @@ func (d *Dir) Close() error {
 			l.markClosedCleanly()
 		}
 	}
-	d.fileWorker.close()
+	d.fileWorker.Close()
 	if err := d.startOffsets.Write(); err != nil {
 		errs = append(errs, err)
 	}

@@ -107,7 +107,7 @@ func (d *Dir) reclaimMemory() {
 	if d.memoryWaiters.reclaimPending.Swap(true) {
 		return
 	}
-	d.fileWorker.submitUrgent(func() {
+	d.fileWorker.SubmitUrgent(func() {
 		d.memoryWaiters.reclaimPending.Store(false)
 		for _, l := range d.openLogs.list() {
 			l.mu.Lock()

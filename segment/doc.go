@@ -14,6 +14,7 @@
 //	.reserve               disk space that is released when the disk is full, so that metadata can still be written
 //	.millrace_stopped      the state of all logs at the last clean shutdown, which lets a start skip recovery
 //	.millrace_starts       a start counter that detects a log dir restored from an old copy
+//	.millrace_clock        the broker's clock, to detect a jump in time across a restart
 //	.millrace_replayed     the offsets that logs must reach, kept while recovery from a corrupt journal is unfinished
 //	.millrace_after_kafka  a marker that Kafka may have compacted logs in this log dir
 //

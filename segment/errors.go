@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 
+	"millrace/segment/dirmeta"
 	"millrace/segment/producer"
 )
 
@@ -13,7 +14,7 @@ var (
 	ErrWouldBlock = errors.New("operation would block on disk I/O")
 	ErrDirOffline = errors.New("log dir offline")
 	// ErrDirInUse means that another process, or this one through another path, has locked the log dir.
-	ErrDirInUse = errors.New("in use by another process, which holds its .lock file")
+	ErrDirInUse = dirmeta.ErrLocked
 	// ErrForeignDir means that the log dir belongs to another node or cluster, or has an unknown version.
 	ErrForeignDir = errors.New("cannot be used by this node")
 	// ErrNoSpace means that the disk is full. A retry succeeds once there is space.

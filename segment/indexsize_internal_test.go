@@ -102,7 +102,7 @@ func TestAnIndexThatIsMadeLateHasAllThatWaitedForIt(t *testing.T) {
 	d := openDir(t, DirOptions{})
 	l := openTicking(t, d, ticks)
 	busy := make(chan struct{})
-	d.fileWorker.submitUrgent(func() { <-busy })
+	d.fileWorker.SubmitUrgent(func() { <-busy })
 	for range 3000 { // more than an index has room for at first
 		l.append(100)
 	}
@@ -131,7 +131,7 @@ func TestAnIndexThatCouldNotGrowGrowsLater(t *testing.T) {
 				l.append(100)
 			}
 		}
-		d.fileWorker.drain()
+		d.fileWorker.Drain()
 		if err := os.Rename(file+".away", file); err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +169,7 @@ func (l *ticking) appendUntilIndexed() {
 	l.t.Helper()
 	for l.active() == nil || l.active().indexes.Load().offsets.InMemory() {
 		l.append(100)
-		l.dir.fileWorker.drain()
+		l.dir.fileWorker.Drain()
 	}
 	l.append(100)
 }
@@ -191,7 +191,7 @@ func withoutIndexSpace(t *testing.T, d *Dir, none bool) *ticking {
 	for l.n < 1500 {
 		l.append(100)
 	}
-	d.fileWorker.drain()
+	d.fileWorker.Drain()
 	if err := os.RemoveAll(file); err != nil {
 		t.Fatal(err)
 	}

@@ -143,13 +143,13 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	}
 	if seg.addIndexEntry(last, pos, len(b), l.cfg.IndexIntervalBytes) && seg.indexBytes < maxIndexBytes(&l.cfg) {
 		seg.growAt = math.MaxInt
-		l.dir.fileWorker.submitUrgent(func() { l.growIndexes(seg) })
+		l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 	}
 	seg.size += int64(len(b))
 	seg.nextOffset = last + 1
 	if leaderEpoch > l.epochs.Latest() {
 		l.epochs.Assign(leaderEpoch, base)
-		l.dir.fileWorker.submit(l.saveEpochs)
+		l.dir.fileWorker.Submit(l.saveEpochs)
 	}
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
 		l.recordAbort(seg, done)

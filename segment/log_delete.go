@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/segment/dirmeta"
 	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
@@ -54,7 +55,7 @@ func (d *Dir) delete(list []*deletion) {
 		x.log.awaitQuiescent()
 	}
 	// No job may be running when the names become free, or it could touch the files of a re-created partition.
-	d.fileWorker.drain()
+	d.fileWorker.Drain()
 	for _, x := range list {
 		end := d.stalls.track()
 		x.renamedTo, *x.err = x.log.releaseAndRename()
@@ -220,7 +221,7 @@ func (d *Dir) Orphans(known func(topic string, partition int32, id [16]byte) boo
 		}
 		id, ok := d.manifest.topicID(topic, partition, path)
 		if !ok {
-			id, _ = readTopicID(path)
+			id, _ = dirmeta.ReadTopicID(path)
 		}
 		if known(topic, partition, id) {
 			continue

@@ -31,7 +31,7 @@ func TestAReaderOfADeletedLogLeavesItsSuccessorAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	anew := written(12) // so large that its index has a file
-	d.fileWorker.drain()
+	d.fileWorker.Drain()
 	index := anew.segments[0].path + offsetSuffix
 	before, err := os.Stat(index)
 	if err != nil {

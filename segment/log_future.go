@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/dirmeta"
 	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
@@ -45,7 +46,7 @@ func (d *Dir) Futures() ([]Future, error) {
 		if !ok || !vfs.IsDir(d.opts.Path, e) || d.isOpen(e.Name(), partition) {
 			continue
 		}
-		id, _ := readTopicID(filepath.Join(d.opts.Path, e.Name()))
+		id, _ := dirmeta.ReadTopicID(filepath.Join(d.opts.Path, e.Name()))
 		out = append(out, Future{e.Name(), id, partition})
 	}
 	return out, nil
@@ -97,7 +98,7 @@ func (l *Log) Seal(current *Log) error {
 func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	l.beginClose()
 	err := l.drain()
-	l.dir.fileWorker.drain()
+	l.dir.fileWorker.Drain()
 	if l.start.Load() < start {
 		l.start.Store(start)
 	}
@@ -138,7 +139,7 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := vfs.SyncFile(disk, filepath.Join(l.path, partitionMetaFile)); err != nil {
+	if err := vfs.SyncFile(disk, filepath.Join(l.path, dirmeta.PartitionFile)); err != nil {
 		return err
 	}
 	if err := vfs.SyncDir(disk, l.path); err != nil {
@@ -211,7 +212,7 @@ func (d *Dir) forgetFuture(name string, partition int32) error {
 
 // TopicIDOf returns the topic ID in the partition.metadata of the named directory, or zero if it cannot be read.
 func (d *Dir) TopicIDOf(name string) [16]byte {
-	id, _ := readTopicID(filepath.Join(d.opts.Path, name))
+	id, _ := dirmeta.ReadTopicID(filepath.Join(d.opts.Path, name))
 	return id
 }
 
@@ -230,4 +231,10 @@ func (d *Dir) Discard(name string) error {
 	}
 	d.deleter.Schedule(0, aside)
 	return vfs.SyncDir(d.disk, d.opts.Path)
+}
+
+// BelongsTo reports whether the named directory has the given topic ID, or a corrupt copy of it.
+func (d *Dir) BelongsTo(name string, id [16]byte) bool {
+	found := d.TopicIDOf(name)
+	return found == id || dirmeta.CorruptTopicID(found, id)
 }

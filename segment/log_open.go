@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"millrace/segment/checkpointfile"
+	"millrace/segment/dirmeta"
 	"millrace/segment/vfs"
 )
 
@@ -47,11 +48,11 @@ func (l *Log) open() error {
 	if len(l.segments) > 0 {
 		l.directory.set(directoryDurable)
 	} else if !l.dir.clean { // a failed flush of this file may be why there is no segment
-		meta := filepath.Join(l.path, partitionMetaFile)
+		meta := filepath.Join(l.path, dirmeta.PartitionFile)
 		if err := l.dir.rewriteFile(meta); err != nil {
 			return err
 		}
-		l.directory.metadataCtimeNs = mtimeNs(meta)
+		l.directory.metadataMtimeNs = mtimeNs(meta)
 	}
 	return nil
 }
@@ -122,7 +123,7 @@ func (l *Log) createDirectory() error {
 		})
 		if vfs.IsNoSpace(err) {
 			// A later topic of the same name must not find this topic's ID.
-			_ = l.dir.disk.Remove(filepath.Join(l.path, partitionMetaFile))
+			_ = l.dir.disk.Remove(filepath.Join(l.path, dirmeta.PartitionFile))
 			_ = l.dir.disk.Remove(l.path) // succeeds only if the directory is empty
 			return l.allocationFailed(l.path, 0, err)
 		}

@@ -199,7 +199,7 @@ func (l *Log) rollExpired(s *segment, now int64) error {
 		l.dir.checkpointer.request() // journal-only data keeps the log from becoming idle
 	}
 	if err == nil {
-		l.dir.fileWorker.submit(l.retentionJob) // runs after the segment is sealed
+		l.dir.fileWorker.Submit(l.retentionJob) // runs after the segment is sealed
 	}
 	return err
 }
@@ -213,7 +213,7 @@ func (l *Log) retentionJob() {
 		n, err = l.dropDue(l.dir.opts.ExpiryMs(), false)
 	}
 	if n > 0 {
-		l.dir.fileWorker.submit(l.retentionJob)
+		l.dir.fileWorker.Submit(l.retentionJob)
 	}
 	l.reportRetention(err)
 }
@@ -338,7 +338,7 @@ func (l *Log) dropSegments(n int) error {
 		l.start.CompareAndSwap(start, max(before, stay[0].baseOffset, l.trim.deletedTo))
 	}
 	l.epochs.TruncateFromStart(l.start.Load())
-	l.dir.fileWorker.submit(l.saveEpochs)
+	l.dir.fileWorker.Submit(l.saveEpochs)
 	l.dir.stats.segmentsDeleted.Add(int64(n))
 	l.dir.deleter.Schedule(delay, paths...)
 	if l.dir.space.Released() {
@@ -435,6 +435,6 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	l.start.Store(max(l.start.Load(), offset))
 	l.checkOffsets()
 	l.epochs.TruncateFromStart(offset)
-	l.dir.fileWorker.submit(l.retentionJob)
+	l.dir.fileWorker.Submit(l.retentionJob)
 	return nil
 }

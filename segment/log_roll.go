@@ -139,11 +139,11 @@ func (l *Log) allocateAhead(seg *segment) {
 	if seg.allocated < int64(l.cfg.SegmentBytes) {
 		if !seg.extending {
 			seg.extending = true
-			l.dir.fileWorker.submitUrgent(func() { l.extendAhead(seg) })
+			l.dir.fileWorker.SubmitUrgent(func() { l.extendAhead(seg) })
 		}
 	} else if l.rollover.prepared == nil && !l.rollover.preparing && !l.dir.openLogs.crowded() {
 		l.rollover.preparing = true
-		l.dir.fileWorker.submitUrgent(l.prepareAhead)
+		l.dir.fileWorker.SubmitUrgent(l.prepareAhead)
 	}
 }
 
@@ -361,7 +361,7 @@ func (l *Log) endSegment(old *segment) {
 	l.checkpoint.bytesSinceSnapshot = 0
 	snapshot, at := l.producers.AppendSnapshot(nil), l.end.Load()
 	path := filepath.Join(l.path, baseName(at)+snapshotSuffix)
-	l.dir.fileWorker.submit(func() { l.writeSnapshot(path, snapshot) })
+	l.dir.fileWorker.Submit(func() { l.writeSnapshot(path, snapshot) })
 	l.tail.park()
 	l.sealWhenWritten(old)
 	l.dir.stats.rolls.Add(1)

@@ -75,7 +75,7 @@ var directoryTransitions = invariant.Transitions[directoryState]{
 // partitionDirectory is what a log knows about its directory. Guarded by Log.mu.
 type partitionDirectory struct {
 	state           directoryState
-	metadataCtimeNs int64 // when partition.metadata was last changed, if known
+	metadataMtimeNs int64 // when partition.metadata was last changed, if known
 	checkedTo       int64 // the log end offset at the last checkActiveFile
 }
 

@@ -72,7 +72,7 @@ func (l *Log) awaitTruncatable(offset int64) error {
 // truncateEpochs removes the leader epochs that start at or after offset. Log.mu must be held.
 func (l *Log) truncateEpochs(offset int64) {
 	if l.epochs.TruncateFromEnd(offset) {
-		l.dir.fileWorker.submit(l.saveEpochs)
+		l.dir.fileWorker.Submit(l.saveEpochs)
 	}
 }
 
@@ -100,7 +100,7 @@ func (l *Log) truncate(offset int64) error {
 	l.checkpoint.pending = nil
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	l.dir.fileWorker.drain() // jobs that began before the truncation may still use the files
+	l.dir.fileWorker.Drain() // jobs that began before the truncation may still use the files
 	t, err := l.prepareTruncation(offset)
 	if err != nil {
 		return fmt.Errorf("prepare to truncate %s to offset %d: %w", l.path, offset, err)

@@ -16,6 +16,7 @@ import (
 
 	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
+	"millrace/segment/dirmeta"
 	"millrace/segment/dirname"
 	"millrace/segment/journal"
 	"millrace/segment/scan"
@@ -119,18 +120,18 @@ func (d *Dir) replay(entries []journal.Entry) error {
 // earlier topic with the same name, and entries of deleted segments.
 func (d *Dir) replayLog(name string, entries []journal.Entry, flush func(fd int) error) error {
 	path := filepath.Join(d.opts.Path, name)
-	id, err := readTopicID(path)
+	id, err := dirmeta.ReadTopicID(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, serr := os.Lstat(path); errors.Is(serr, fs.ErrNotExist) {
 			return nil // deleted
 		}
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+		err = fmt.Errorf("%w: %w", dirmeta.ErrCorrupt, err)
 	}
 	last := entries[len(entries)-1].TopicID
-	if err == nil && CorruptTopicID(id, last) {
-		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", ErrCorrupt, id, partitionMetaFile, last)
+	if err == nil && dirmeta.CorruptTopicID(id, last) {
+		err = fmt.Errorf("%w: topic ID %x in %s, %x in the journal", dirmeta.ErrCorrupt, id, dirmeta.PartitionFile, last)
 	}
-	if errors.Is(err, ErrCorrupt) {
+	if errors.Is(err, dirmeta.ErrCorrupt) {
 		// The log does not open until an operator repairs the file. Its acknowledged records must be kept until then.
 		d.log.Error("partition.metadata is missing or corrupt; using the topic ID of the newest journal entry",
 			"dir", path, "err", err)

@@ -220,7 +220,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 			if to, offset, wrong, err := r.checkGap(b, pos, least); err != nil {
 				return 0, 0, err
 			} else if wrong {
-				r.recordCorrupt(badRange{pos, to, least, offset})
+				r.recordCorrupt(badRange{From: pos, To: to, FromOffset: least, ToOffset: offset})
 				pos, least = to, offset
 				continue
 			}
@@ -239,14 +239,14 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		if !found {
 			return pos, least, nil
 		}
-		r.recordCorrupt(badRange{pos, to, least, offset})
+		r.recordCorrupt(badRange{From: pos, To: to, FromOffset: least, ToOffset: offset})
 		pos, least = to, offset
 	}
 	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
 		// Every batch in the file is valid, but the file is too short.
 		r.log.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
 			"file", r.seg.path+logSuffix, "position", pos, "fromOffset", least, "toOffset", r.requiredEnd())
-		r.seg.bad = append(r.seg.bad, badRange{pos, pos + 1, least, r.requiredEnd()})
+		r.seg.bad = append(r.seg.bad, badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
 		r.log.writeCorruptMarker(r.seg)
 		r.log.dir.stats.corruptRanges.Add(1)
 		return pos + 1, r.requiredEnd(), nil

@@ -63,7 +63,7 @@ func (d *Dir) syncRecovered(logs []*Log) error {
 		l.mu.Unlock()
 	}
 	d.replayed.prune(d)
-	d.fileWorker.submit(func() {}) // the worker writes the recovery points when it becomes idle
+	d.fileWorker.Submit(func() {}) // the worker writes the recovery points when it becomes idle
 	return nil
 }
 

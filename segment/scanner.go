@@ -2,7 +2,6 @@ package segment
 
 import (
 	"fmt"
-	"hash/crc32"
 	"math"
 
 	"golang.org/x/sys/unix"
@@ -10,8 +9,6 @@ import (
 	"millrace/segment/filecache"
 	"millrace/segment/scan"
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // preadFile is how scanners read segment files. Tests replace it to inject read errors.
 var preadFile = unix.Pread

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/segment/dirmeta"
 	"millrace/segment/vfs"
 )
 
@@ -57,7 +58,7 @@ func (n *segmentCreator) keepBatching() bool {
 		return false
 	}
 	n.lastCount = len(n.waiting)
-	time.AfterFunc(batchPollInterval, func() { n.dir.fileWorker.submitUrgent(n.run) })
+	time.AfterFunc(batchPollInterval, func() { n.dir.fileWorker.SubmitUrgent(n.run) })
 	return true
 }
 
@@ -68,7 +69,7 @@ func (n *segmentCreator) add(c pendingSegment) {
 	first := len(n.waiting) == 1
 	n.mu.Unlock()
 	if first {
-		n.dir.fileWorker.submitUrgent(n.run)
+		n.dir.fileWorker.SubmitUrgent(n.run)
 	}
 }
 
@@ -165,7 +166,7 @@ func (n *segmentCreator) retry() {
 	n.noSpace = nil
 	n.mu.Unlock()
 	if retry {
-		n.dir.fileWorker.submitUrgent(n.run)
+		n.dir.fileWorker.SubmitUrgent(n.run)
 	}
 }
 
@@ -202,7 +203,7 @@ func (c *pendingSegment) rename(sync bool) (fresh bool, err error) {
 		return fresh, nil
 	}
 	if fresh {
-		if err := vfs.SyncFile(l.dir.disk, filepath.Join(filepath.Dir(path), partitionMetaFile)); err != nil {
+		if err := vfs.SyncFile(l.dir.disk, filepath.Join(filepath.Dir(path), dirmeta.PartitionFile)); err != nil {
 			return false, err
 		}
 	}

@@ -13,9 +13,9 @@ func (l *Log) sealWhenWritten(seg *segment) {
 	if seg.state == segmentRolled && !seg.dropped && seg.written == seg.size {
 		seg.setState(segmentSealing)
 		if len(seg.pendingEntries) > 0 { // these need larger indexes first
-			l.dir.fileWorker.submitUrgent(func() { l.growIndexes(seg) })
+			l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 		}
-		l.dir.fileWorker.submit(func() { l.seal(seg) })
+		l.dir.fileWorker.Submit(func() { l.seal(seg) })
 	}
 }
 

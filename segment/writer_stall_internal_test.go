@@ -67,7 +67,7 @@ func commitWithABusyFileWorker(t *testing.T, d *Dir) {
 	}
 	busy := make(chan struct{})
 	defer close(busy)
-	d.fileWorker.submit(func() { <-busy })
+	d.fileWorker.Submit(func() { <-busy })
 	for range 20 { // 72 MB, of which the journal takes 32
 		appendAll()
 		for _, l := range logs {

@@ -104,7 +104,7 @@ func (m *Manager) deleteLeftovers(d *segment.Dir, x *deletion) {
 		}
 		var err error
 		name, id := r.name().String(), r.topic.id
-		if found := d.TopicIDOf(name); found == id || segment.CorruptTopicID(found, id) {
+		if d.BelongsTo(name, id) {
 			err = d.Discard(name)
 		} else {
 			_, err = d.SetAside(name)

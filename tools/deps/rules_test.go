@@ -20,7 +20,9 @@ const rules = `
 	segment/space segment/checkpointfile segment/deleter < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;
-	segment/epoch segment/scan < segment;
+	segment/epoch < segment/manifest;
+	segment/vfs < segment/dirmeta;
+	segment/manifest segment/scan segment/dirmeta segment/workqueue < segment;
 	index segment/batch segment/producer segment/slab segment/pagecache segment/uring segment/journal < segment;
 	segment/throttle < segment segment/compact broker/replica;
 	segment < segment/compact replication;

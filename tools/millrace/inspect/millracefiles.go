@@ -1,13 +1,15 @@
 package inspect
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
-	"millrace/segment"
 	"millrace/segment/journal"
+	"millrace/segment/manifest"
 )
 
 // This file handles the files that Kafka does not have: the journal and the clean-shutdown manifest.
@@ -40,20 +42,28 @@ func verifyJournal(path string, r *Report) error {
 }
 
 func dumpManifest(w io.Writer, path string) error {
-	logs, err := segment.ReadManifest(path)
+	_, logs, err := manifest.ReadFile(path)
 	if err != nil {
 		return err
 	}
+	slices.SortFunc(logs, func(a, b *manifest.Entry) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
 	for _, l := range logs {
+		var size int64
+		for _, s := range l.Segments {
+			size += s.Size
+		}
 		fmt.Fprintf(w, "topic: %s partition: %d topicId: %s segments: %d baseOffset: %d nextOffset: %d bytes: %d\n",
-			l.Topic, l.Partition, base64.RawURLEncoding.EncodeToString(l.TopicID[:]), len(l.Bases), l.Bases[0], l.NextOffset, l.Bytes)
+			l.Topic, l.Partition, base64.RawURLEncoding.EncodeToString(l.TopicID[:]), len(l.Segments),
+			l.Segments[0].BaseOffset, l.NextOffset, size)
 	}
 	return nil
 }
 
 func verifyManifest(path string, r *Report) error {
-	_, err := segment.ReadManifest(path)
-	if errors.Is(err, segment.ErrCorrupt) {
+	_, _, err := manifest.ReadFile(path)
+	if errors.Is(err, manifest.ErrCorrupt) {
 		r.problem(path, -1, "%v", err)
 		return nil
 	}

@@ -1,0 +1,171 @@
+// Package dirmeta handles the small files by which Kafka identifies directories: the lock and meta.properties of a log
+// dir, and the partition.metadata of a partition directory.
+//
+// The package has no state. Any goroutine may call it, but its functions wait for the disk.
+package dirmeta
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
+)
+
+const (
+	lockFile = ".lock"
+	// PartitionFile is the file in each partition directory that holds the topic ID.
+	PartitionFile = "partition.metadata"
+)
+
+var (
+	// ErrLocked means that another process, or this one through another path, has locked the log dir.
+	ErrLocked = errors.New("in use by another process, which holds its .lock file")
+	// ErrCorrupt means that a PartitionFile holds no valid topic ID.
+	ErrCorrupt = errors.New("corrupt topic ID")
+)
+
+// lockTimeout is how long a start waits for the lock of a killed process. The kernel releases that lock only after the
+// process's last writes, which could otherwise overwrite new data (see uring.New).
+const lockTimeout = 3 * time.Second
+
+// Lock locks a log dir until the returned file is closed. It returns ErrLocked if the log dir is in use.
+func Lock(dir string) (*os.File, error) {
+	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	for end := time.Now().Add(lockTimeout); ; time.Sleep(5 * time.Millisecond) {
+		if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(end) {
+			break
+		}
+	}
+	if err == nil {
+		err = lockAsKafka(f)
+	}
+	if err != nil {
+		f.Close()
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, ErrLocked
+		}
+		return nil, fmt.Errorf("lock: %w", err)
+	}
+	return f, nil
+}
+
+// lockAsKafka also takes an fcntl lock, which is the kind that Java uses. The two kinds do not exclude each other, so
+// without it Apache Kafka could run on the same log dir.
+func lockAsKafka(f *os.File) error {
+	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
+	switch {
+	case errors.Is(err, unix.EACCES):
+		return unix.EWOULDBLOCK
+	case errors.Is(err, unix.EINVAL), errors.Is(err, unix.ENOLCK), errors.Is(err, unix.ENOTSUP):
+		return nil // the file system has no such locks
+	}
+	return err
+}
+
+// NewDirectoryID returns a random UUID in Kafka's encoding. It avoids a leading '-', which tools would take for an
+// option.
+func NewDirectoryID() string {
+	for {
+		var u [16]byte
+		_, _ = rand.Read(u[:]) // never fails
+		u[6] = u[6]&0x0f | 0x40
+		u[8] = u[8]&0x3f | 0x80
+		if id := base64.RawURLEncoding.EncodeToString(u[:]); id[0] != '-' {
+			return id
+		}
+	}
+}
+
+// ReadProperties reads a file of key=value lines.
+func ReadProperties(path string) (map[string]string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	props := map[string]string{}
+	in := bufio.NewScanner(f)
+	for in.Scan() {
+		line := strings.TrimSpace(in.Text())
+		if line == "" || line[0] == '#' || line[0] == '!' {
+			continue
+		}
+		key, value, ok := strings.Cut(line, "=")
+		if !ok {
+			return nil, fmt.Errorf("%s: invalid line %q", path, line)
+		}
+		props[strings.TrimSpace(key)] = strings.ReplaceAll(strings.TrimSpace(value), `\:`, ":")
+	}
+	return props, in.Err()
+}
+
+// EnsureTopicID checks that a partition directory has the given topic ID. If it has none, EnsureTopicID writes the
+// file without syncing it.
+func EnsureTopicID(disk vfs.FS, dir string, topicID [16]byte) error {
+	path := filepath.Join(dir, PartitionFile)
+	id := base64.RawURLEncoding.EncodeToString(topicID[:])
+	content := []byte("version: 0\ntopic_id: " + id)
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return vfs.Create(disk, path, content, false) // synced with the first segment
+	}
+	if err != nil {
+		return err
+	}
+	if len(bytes.Trim(b, "\x00")) == 0 {
+		return vfs.Replace(disk, path, content, false) // a power loss before that sync leaves an empty or zeroed file
+	}
+	if found := topicIDIn(b); found != id {
+		return fmt.Errorf("%s: has topic ID %q, expected %q", path, found, id)
+	}
+	return nil
+}
+
+// topicIDIn returns the topic ID in the content of a partition.metadata file, or "".
+func topicIDIn(b []byte) (id string) {
+	for line := range strings.Lines(string(b)) {
+		if v, ok := strings.CutPrefix(strings.TrimSpace(line), "topic_id:"); ok {
+			id = strings.TrimSpace(v)
+		}
+	}
+	return id
+}
+
+// ReadTopicID reads the topic ID of a partition directory.
+func ReadTopicID(dir string) (id [16]byte, err error) {
+	b, err := os.ReadFile(filepath.Join(dir, PartitionFile))
+	if err != nil {
+		return id, err
+	}
+	raw, err := base64.RawURLEncoding.DecodeString(topicIDIn(b))
+	if err != nil || len(raw) != len(id) {
+		return id, fmt.Errorf("%w: %s in %s", ErrCorrupt, PartitionFile, dir)
+	}
+	return [16]byte(raw), nil
+}
+
+// CorruptTopicID reports whether found is id with a few bytes changed. Two random IDs have hardly a byte in common, so
+// such a difference means corruption rather than another topic.
+func CorruptTopicID(found, id [16]byte) bool {
+	wrong := 0
+	for i := range id {
+		if found[i] != id[i] {
+			wrong++
+		}
+	}
+	return wrong > 0 && wrong <= len(id)/4
+}

@@ -1,0 +1,188 @@
+// Package manifest is the format of the clean-shutdown manifest, .millrace_stopped. The file lists the state of each
+// log when its log dir was closed, so that the next startup can open the logs without reading them.
+//
+//	"MRSTOP" | version uint16 | ID [16] | number of logs uint32
+//	for each log: length uint32 | varints, see Entry.append
+//	CRC-32C of all of the above, uint32
+//
+// Fixed-size integers are big-endian. Version 1 had the same layout, but also listed logs with aborted transactions in
+// the last segment, and did not imply that the message formats had been checked.
+//
+// The package has no state, and any goroutine may call it.
+package manifest
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+
+	"millrace/segment/epoch"
+)
+
+const (
+	magic       = "MRSTOP"
+	version     = 2
+	headerBytes = len(magic) + 2 + 16 + 4
+)
+
+// ErrCorrupt means that a file is not a valid manifest.
+var ErrCorrupt = errors.New("corrupt manifest")
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Entry is the state of a log when it was closed.
+type Entry struct {
+	Topic           string
+	Partition       int32
+	TopicID         [16]byte
+	DirMtimeNs      int64 // modification time of the directory at shutdown
+	MetadataMtimeNs int64 // modification time of partition.metadata when it was last read or written
+	Epochs          []epoch.Entry
+	Producers       []byte // producer snapshot at the log end offset; empty if there are no producers
+	Segments        []Segment
+
+	// Of the last segment.
+	NextOffset                                   int64
+	FirstTimestamp, MaxTimestamp, MaxTimestampAt int64
+	BaseEpoch                                    int32
+}
+
+// Segment describes one segment of a log.
+type Segment struct{ BaseOffset, Size int64 }
+
+// Encode returns the content of a manifest with the given ID.
+func Encode(id [16]byte, logs []*Entry) []byte {
+	be := binary.BigEndian
+	b := be.AppendUint16([]byte(magic), version)
+	b = be.AppendUint32(append(b, id[:]...), uint32(len(logs)))
+	for _, s := range logs {
+		at := len(b)
+		b = s.append(append(b, 0, 0, 0, 0))
+		be.PutUint32(b[at:], uint32(len(b)-at-4))
+	}
+	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+func (s *Entry) append(b []byte) []byte {
+	put := func(values ...int64) {
+		for _, v := range values {
+			b = binary.AppendVarint(b, v)
+		}
+	}
+	put(int64(len(s.Topic)))
+	b = append(b, s.Topic...)
+	put(int64(s.Partition))
+	b = append(b, s.TopicID[:]...)
+	put(s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset, s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, int64(s.BaseEpoch), int64(len(s.Epochs)))
+	for _, e := range s.Epochs {
+		put(int64(e.Epoch), e.StartOffset)
+	}
+	put(int64(len(s.Segments)))
+	for _, seg := range s.Segments {
+		put(seg.BaseOffset, seg.Size)
+	}
+	put(int64(len(s.Producers)))
+	return append(b, s.Producers...)
+}
+
+// ReadFile reads a manifest. The error for an invalid file wraps ErrCorrupt, unless only its version is unknown.
+func ReadFile(path string) (id [16]byte, logs []*Entry, err error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return id, nil, err
+	}
+	if logs, err = decode(b); err != nil {
+		return id, nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return [16]byte(b[len(magic)+2:]), logs, nil
+}
+
+func decode(b []byte) (logs []*Entry, err error) {
+	be := binary.BigEndian
+	if len(b) < headerBytes+4 || !bytes.HasPrefix(b, []byte(magic)) {
+		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
+	}
+	if v := be.Uint16(b[len(magic):]); v != version {
+		return nil, fmt.Errorf("unsupported version %d", v)
+	}
+	if want, got := be.Uint32(b[len(b)-4:]), crc32.Checksum(b[:len(b)-4], castagnoli); want != got {
+		return nil, fmt.Errorf("%w: stored CRC %#x, computed %#x", ErrCorrupt, want, got)
+	}
+	n := be.Uint32(b[headerBytes-4:])
+	for b = b[headerBytes : len(b)-4]; len(b) > 0; {
+		if len(b) < 4 || be.Uint32(b) > uint32(len(b)-4) {
+			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
+		}
+		size := int(be.Uint32(b))
+		s, ok := decodeEntry(b[4 : 4+size])
+		if !ok {
+			return nil, fmt.Errorf("%w: entry %d", ErrCorrupt, len(logs))
+		}
+		logs, b = append(logs, s), b[4+size:]
+	}
+	if len(logs) != int(n) {
+		return nil, fmt.Errorf("%w: found %d entries, expected %d", ErrCorrupt, len(logs), n)
+	}
+	return logs, nil
+}
+
+// varintReader decodes the output of Entry.append. It sets bad if the input is malformed.
+type varintReader struct {
+	b   []byte
+	bad bool
+}
+
+func (r *varintReader) next() int64 {
+	v, n := binary.Varint(r.b)
+	if n <= 0 {
+		r.bad, r.b = true, nil
+		return 0
+	}
+	r.b = r.b[n:]
+	return v
+}
+
+// count reads the length of a list whose elements take at least size bytes each.
+func (r *varintReader) count(size int) int {
+	n := r.next()
+	if n < 0 || n > int64(len(r.b)/size) {
+		r.bad = true
+		return 0
+	}
+	return int(n)
+}
+
+func (r *varintReader) take(n int) []byte {
+	if n > len(r.b) {
+		r.bad = true
+		return make([]byte, n)
+	}
+	out := r.b[:n]
+	r.b = r.b[n:]
+	return out
+}
+
+func decodeEntry(b []byte) (*Entry, bool) {
+	r := &varintReader{b: b}
+	s := &Entry{}
+	s.Topic = string(r.take(r.count(1)))
+	s.Partition = int32(r.next())
+	copy(s.TopicID[:], r.take(16))
+	s.DirMtimeNs, s.MetadataMtimeNs, s.NextOffset = r.next(), r.next(), r.next()
+	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt, s.BaseEpoch = r.next(), r.next(), r.next(), int32(r.next())
+	for range r.count(2) {
+		s.Epochs = append(s.Epochs, epoch.Entry{Epoch: int32(r.next()), StartOffset: r.next()})
+	}
+	for range r.count(2) {
+		s.Segments = append(s.Segments, Segment{r.next(), r.next()})
+	}
+	s.Producers = r.take(r.count(1))
+	ok := !r.bad && len(r.b) == 0 && len(s.Segments) > 0
+	for i, seg := range s.Segments {
+		ok = ok && seg.BaseOffset >= 0 && seg.Size >= 0 && (i == 0 || seg.BaseOffset > s.Segments[i-1].BaseOffset)
+	}
+	return s, ok && s.NextOffset >= s.Segments[len(s.Segments)-1].BaseOffset
+}
