@@ -29,14 +29,13 @@ import (
 
 // Options configures a broker.
 type Options struct {
-	Config     *config.Broker
-	Properties map[string]string // the properties that Config was parsed from, for reports
-	Logger     *slog.Logger
-	Version    string
-	Disk       func(dir string) segment.Disk // for tests: the disk of a log dir; nil or a nil result is the real disk
-	Cores      int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
-	Memory     int64                         // memory limit of the process in bytes; 0 means none
-	Starting   func()                        // called periodically while a long start makes progress; may be nil
+	Config   *config.Broker
+	Logger   *slog.Logger
+	Version  string
+	Disk     func(dir string) segment.Disk // for tests: the disk of a log dir; nil or a nil result is the real disk
+	Cores    int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
+	Memory   int64                         // memory limit of the process in bytes; 0 means none
+	Starting func()                        // called periodically while a long start makes progress; may be nil
 }
 
 // Broker is a running Millrace node.

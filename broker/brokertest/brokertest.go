@@ -77,7 +77,7 @@ func (n *Node) TryStart(t testing.TB) error {
 		t.Fatalf("configuration: %v", err)
 	}
 	o := n.Options
-	o.Config, o.Properties, o.Version = cfg, n.props, "test"
+	o.Config, o.Version = cfg, "test"
 	o.Logger = slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	b, err := broker.Start(t.Context(), o)
 	if err != nil {

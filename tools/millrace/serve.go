@@ -89,7 +89,7 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
 	b, err := broker.Start(ctx, broker.Options{
-		Config: cfg, Properties: props, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit(),
+		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit(),
 		Starting: func() { _ = notify("EXTEND_TIMEOUT_USEC=600000000") }, // equal to the unit's TimeoutStartSec
 	})
 	if err != nil {

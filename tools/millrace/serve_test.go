@@ -302,7 +302,7 @@ func TestEachLineOfALogInJSONIsJSON(t *testing.T) {
 	first.stop(t)
 	second := startNode(t, nil, "--data-dir", dir, "--log-json", "--set", "log.cleaner.max.compaction.lag.ms=50")
 	second.stop(t)
-	if !strings.Contains(second.stderr.String(), "not usable") {
+	if !strings.Contains(second.stderr.String(), "ignoring an invalid config") {
 		t.Errorf("nothing is said of the config that does not fit:\n%s", second.stderr)
 	}
 	for line := range strings.Lines(second.stderr.String()) {
