@@ -197,3 +197,23 @@ func TestOffsetsOfARemovedPartitionDirectoryAreNotAssignedAgain(t *testing.T) {
 		t.Errorf("error %d, offsets %d to %d, want the record at %d", f.ErrorCode, f.LogStartOffset, f.HighWatermark, p.BaseOffset)
 	}
 }
+
+func TestATopicThatIsRecreatedAfterLosingItsDirectoryBeginsAtZero(t *testing.T) {
+	n := brokertest.Start(t, nil)
+	c := n.Dial(t)
+	c.CreateTopic("t", 1)
+	if p := produceTo(c, "t", 0, records(t, 3, nil)); p.ErrorCode != 0 {
+		t.Fatalf("produce: error %d", p.ErrorCode)
+	}
+	n.Stop(t)
+	if err := os.RemoveAll(filepath.Join(n.Dirs[0], "t-0")); err != nil {
+		t.Fatal(err)
+	}
+	n.Restart(t)
+	c = n.Dial(t)
+	deleteTopic(t, c, "t")
+	c.CreateTopic("t", 1)
+	if p := produceTo(c, "t", 0, records(t, 1, nil)); p.ErrorCode != 0 || p.BaseOffset != 0 {
+		t.Errorf("produce to the new topic: error %d, offset %d", p.ErrorCode, p.BaseOffset)
+	}
+}

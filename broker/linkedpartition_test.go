@@ -48,3 +48,29 @@ func TestALostMetadataLogIsNoticedBesideALinkedPartition(t *testing.T) {
 	}
 	refused(t, n, "t-0")
 }
+
+func TestAPartitionThatIsLinkedIntoASecondLogDirIsRefusedAndKept(t *testing.T) {
+	for name, moved := range map[string]bool{"link in the recorded log dir": true, "link in the other log dir": false} {
+		t.Run(name, func(t *testing.T) {
+			n, second := twoFilled(t, nil)
+			n.Stop(t)
+			partition := fmt.Sprintf("t-%d", second)
+			target, link := filepath.Join(n.Dirs[1], partition), filepath.Join(n.Dirs[0], partition)
+			if moved {
+				if err := os.Rename(target, link); err != nil {
+					t.Fatal(err)
+				}
+				target, link = link, target
+			}
+			if err := os.Symlink(target, link); err != nil {
+				t.Fatal(err)
+			}
+			refused(t, n, target, link, "remove the symbolic link")
+			if err := os.Remove(link); err != nil {
+				t.Fatal(err)
+			}
+			n.Restart(t)
+			expectFilled(t, n, second)
+		})
+	}
+}

@@ -83,7 +83,10 @@ func (l *Log) isJournaled(group []Sealed) bool {
 func (l *Log) beginSwap(group []Sealed) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.canMaintain() || l.compaction.swapping || l.compaction.pauses > 0 || !l.cfg.Compact || l.groupAt(group) < 0 {
+	for l.compaction.swapping { // retention is removing segments, probably other ones
+		l.changed.Wait()
+	}
+	if !l.canMaintain() || l.compaction.pauses > 0 || !l.cfg.Compact || l.groupAt(group) < 0 {
 		return false
 	}
 	if last := group[len(group)-1]; last.NextOffset > l.checkpoint.recoveryPoint {

@@ -66,7 +66,10 @@ func (d *Dir) delete(list []*deletion) {
 		d.forget(topicPartition{x.log.topic, x.log.partition}, x.log)
 	}
 	d.noteDeletedInJournal(list)
-	list = slices.DeleteFunc(list, func(x *deletion) bool { return x.renamedTo == "" })
+	// A log without a directory has left nothing on disk, unless it continues the offsets of a lost directory.
+	list = slices.DeleteFunc(list, func(x *deletion) bool {
+		return *x.err != nil || x.renamedTo == "" && x.log.LogStartOffset() == 0
+	})
 	if len(list) == 0 {
 		return
 	}
@@ -82,8 +85,9 @@ func (d *Dir) delete(list []*deletion) {
 	byDelay := map[time.Duration][]string{}
 	for _, x := range list {
 		*x.err = err
-		delay := x.log.deleteDelay()
-		byDelay[delay] = append(byDelay[delay], x.renamedTo)
+		if delay := x.log.deleteDelay(); x.renamedTo != "" {
+			byDelay[delay] = append(byDelay[delay], x.renamedTo)
+		}
 	}
 	for delay, paths := range byDelay {
 		d.deleter.Schedule(delay, paths...)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -41,6 +42,27 @@ func scanDirs(dirs []*segment.Dir, log *slog.Logger) *dirScan {
 	return s
 }
 
+// checkDistinct returns an error if symbolic links make one partition directory appear in two log dirs. The second
+// appearance would be taken for the old log of a moved replica, and deleted.
+func (s *dirScan) checkDistinct() error {
+	paths := map[string][]string{} // by name
+	for d, names := range s.directories {
+		for name := range names {
+			path := filepath.Join(d.Path(), name)
+			for _, other := range paths[name] {
+				a, errA := os.Stat(path)
+				b, errB := os.Stat(other)
+				if errA == nil && errB == nil && os.SameFile(a, b) {
+					return fmt.Errorf("%s and %s are the same directory, but a partition can be in only one log dir: "+
+						"remove the symbolic link to it", path, other)
+				}
+			}
+			paths[name] = append(paths[name], path)
+		}
+	}
+	return nil
+}
+
 // takeFuture removes the future log of a partition from the scan of d and returns it. d may be nil.
 func (s *dirScan) takeFuture(d *segment.Dir, id meta.ID, index int32) (segment.Future, bool) {
 	i := slices.IndexFunc(s.futures[d], func(f segment.Future) bool { return f.TopicID == id && f.Partition == index })
@@ -66,7 +88,11 @@ const loadReportInterval = 10 * time.Second
 // Load opens the partitions of the first image. Unlike Apply, it waits however long that takes: after a crash of
 // Apache Kafka, recovery reads up to a whole segment of each partition.
 func (m *Manager) Load(im *meta.Image) {
-	m.placement.swapScan(scanDirs(m.dirs, m.log))
+	scan := scanDirs(m.dirs, m.log)
+	if m.refusal = scan.checkDistinct(); m.refusal != nil {
+		return // FinishStartup reports it
+	}
+	m.placement.swapScan(scan)
 	report := time.NewTicker(loadReportInterval)
 	defer report.Stop()
 	var before int64
