@@ -17,6 +17,7 @@ type disk struct {
 	created    map[string]string // overrides the offsets topic was created with
 	hold       bool              // appends wait for release
 	fail       error             // what appends get
+	opening    map[int32]bool    // partitions that are not open yet
 }
 
 type fakeTopic struct {
@@ -35,7 +36,7 @@ func (d *disk) Partition(topic string, p int32) coordinator.Partition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	t, ok := d.topics[topic]
-	if !ok || p >= t.partitions {
+	if !ok || p >= t.partitions || d.opening[p] {
 		return nil
 	}
 	if d.partitions[p] == nil {

@@ -74,5 +74,7 @@ func (s *Service) coordinates(keyType int8, key string) (*kerr.Error, string) {
 	if !sh.leads() {
 		return kerr.CoordinatorNotAvailable, "The coordinator is not available."
 	}
+	// A new group also waits for the partition where it may be misplaced, which may have been opened late too.
+	all[legacyPartitionFor(key, int32(len(all)))].leads()
 	return nil, "NONE"
 }

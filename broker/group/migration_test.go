@@ -288,6 +288,26 @@ func TestGroupIsNotTakenForNewWhileItsOldPartitionIsUnreadable(t *testing.T) {
 	}
 }
 
+func TestGroupIsServedWhenItsOldPartitionOpensLate(t *testing.T) {
+	w := newTwoBrokers(t)
+	w.legacy.commitAlone(0, 9)
+	b := w.logDir(t)
+	b.disk.opening = map[int32]bool{wrongPartition: true}
+	b.restart()
+	wantCode(t, "OffsetFetch", b.fetchCode(movedGroup), 15)
+
+	b.disk.mu.Lock()
+	b.disk.opening = nil
+	b.disk.mu.Unlock()
+	find := kmsg.NewPtrFindCoordinatorRequest()
+	find.Version, find.CoordinatorKey = 3, movedGroup
+	wantCode(t, "FindCoordinator", b.s.FindCoordinator(b.client(), find).ErrorCode, 0)
+	b.settle()
+	if got, want := b.summary(), "9 -1 [orders:Empty]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestFailedMigrationKeepsTheRecordsAndIsRetried(t *testing.T) {
 	w := newTwoBrokers(t)
 	w.legacy.commitAlone(0, 9)

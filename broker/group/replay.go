@@ -27,7 +27,7 @@ func (r *replay) record(key, value []byte) error {
 	}
 	if r.unreadable++; r.unreadable <= maxUnreadableLogged {
 		r.sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", r.sh.index,
-			"key", string(key[:min(len(key), 100)]), "error", err)
+			"key", string(key[:min(len(key), 100)]), "err", err)
 	}
 	return nil
 }

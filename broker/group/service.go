@@ -168,7 +168,7 @@ func (s *Service) ensureTopic() {
 		if err != nil {
 			if time.Since(s.createFailureLogged) >= time.Minute { // clients retry several times a second
 				s.createFailureLogged = time.Now()
-				s.log.Error("failed to create "+OffsetsTopic+"; consumer groups are unavailable", "error", err)
+				s.log.Error("failed to create "+OffsetsTopic+"; consumer groups are unavailable", "err", err)
 			}
 			return
 		}

@@ -117,7 +117,7 @@ func (sh *shard) append(records []coordinator.Record, done func(*kerr.Error)) {
 			return
 		}
 		if err != nil && !sh.failing { // log once per run of failures
-			sh.svc.log.Error("failed to append to "+OffsetsTopic, "partition", sh.index, "error", err)
+			sh.svc.log.Error("failed to append to "+OffsetsTopic, "partition", sh.index, "err", err)
 		}
 		sh.failing = err != nil
 		done(coordinator.ErrorCode(err))
@@ -213,7 +213,7 @@ func (sh *shard) failLoad(err error) {
 	wait := min(time.Second<<min(sh.retries, 6), time.Minute)
 	sh.retries++
 	sh.svc.log.Error("failed to load a partition of "+OffsetsTopic+"; its groups are unavailable",
-		"partition", sh.index, "error", err, "retry_in", wait)
+		"partition", sh.index, "err", err, "retry_in", wait)
 	sh.arm(&sh.retry, wait)
 }
 
