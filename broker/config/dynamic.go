@@ -27,11 +27,14 @@ type Layers struct{ PerBroker, ClusterDefault map[string]string }
 // Usable returns the configs in d that are valid together with the static configuration and with each other.
 func (b *Broker) Usable(d Layers) Layers {
 	usable := Layers{map[string]string{}, map[string]string{}}
+	layers := []struct{ from, to map[string]string }{{d.PerBroker, usable.PerBroker}, {d.ClusterDefault, usable.ClusterDefault}}
+	// There can be any number of configs without effect. They conflict with nothing, so each is checked on its own, last.
+	withoutEffect := func(name string) bool { o := BrokerOption(name); return o == nil || o.Unused }
 	for more := true; more; { // accepting one config can make another valid
 		more = false
-		for _, layer := range []struct{ from, to map[string]string }{{d.PerBroker, usable.PerBroker}, {d.ClusterDefault, usable.ClusterDefault}} {
+		for _, layer := range layers {
 			for _, k := range slices.Sorted(maps.Keys(layer.from)) {
-				if _, there := layer.to[k]; there {
+				if _, there := layer.to[k]; there || withoutEffect(k) {
 					continue
 				}
 				layer.to[k] = layer.from[k]
@@ -40,6 +43,13 @@ func (b *Broker) Usable(d Layers) Layers {
 				} else {
 					more = true
 				}
+			}
+		}
+	}
+	for _, layer := range layers {
+		for k, v := range layer.from {
+			if withoutEffect(k) && check(known(map[string]string{k: v})) == nil {
+				layer.to[k] = v
 			}
 		}
 	}

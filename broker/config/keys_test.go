@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"testing"
@@ -113,5 +114,22 @@ func TestAMistypedKeyGetsASuggestion(t *testing.T) {
 	const want = "Unknown topic config name: retenion.ms; did you mean retention.ms?"
 	if err := ValidateTopic(b, map[string]string{"retenion.ms": "1"}); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+// The controller holds the metadata lock meanwhile. With a rebuild of the config for each key, this test takes hours.
+func TestManyConfigsWithoutEffectDoNotSlowDownARefusal(t *testing.T) {
+	b, _, err := Load(map[string]string{"log.dirs": t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	was := map[string]string{}
+	for i := range 20_000 {
+		was["confluent."+strconv.Itoa(i)] = "x"
+	}
+	now := maps.Clone(was)
+	now["max.connections.per.ip.overrides"] = "bad"
+	if _, err := b.WithAltered(Layers{ClusterDefault: now}, Layers{ClusterDefault: was}); err == nil {
+		t.Error("the invalid value was accepted")
 	}
 }
