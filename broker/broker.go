@@ -139,7 +139,7 @@ func (b *Broker) openServices(starting func()) (err error) {
 			continue
 		}
 		if err := d.SetMetadataDir(b.metadata.Path()); err != nil {
-			b.log.Warn("failed to record the location of the metadata log in a log dir; a missing metadata log may go unnoticed", "dir", d.Path(), "error", err)
+			b.log.Warn("failed to record the location of the metadata log in a log dir; a missing metadata log may go unnoticed", "dir", d.Path(), "err", err)
 		}
 	}
 	image := b.meta.Image()
@@ -161,10 +161,11 @@ func (b *Broker) openServices(starting func()) (err error) {
 		Now:                time.Now,
 	})
 	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
-	if err := b.setOrphansAside(image); err != nil {
+	removed := b.meta.TakeRemoved()
+	if err := b.setOrphansAside(image, removed); err != nil {
 		return err
 	}
-	b.replicas.Load(image)
+	b.replicas.Load(image, removed)
 	b.meta.Subscribe(b.replicas.Apply)
 	for _, d := range b.dirs {
 		d.ForgetGone()
@@ -186,8 +187,7 @@ func (b *Broker) openServices(starting func()) (err error) {
 //
 // Directories of topics that the metadata log records as deleted are removed. They are left over from a crash, or from
 // a log dir that was offline during the deletion.
-func (b *Broker) setOrphansAside(image *meta.Image) error {
-	removed := b.meta.TakeRemoved()
+func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string) error {
 	for _, d := range b.dirs {
 		_, err := d.Orphans(func(topic string, partition int32, id [16]byte) bool {
 			if topic == meta.ClusterMetadata {
@@ -268,7 +268,7 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.server != nil {
 		// A client that does not read its responses does not make the shutdown fail.
 		if err := b.server.Shutdown(ctx); err != nil {
-			b.log.Warn("closed connections with unsent responses at shutdown", "error", err)
+			b.log.Warn("closed connections with unsent responses at shutdown", "err", err)
 		}
 	}
 	if b.controller != nil {

@@ -54,10 +54,17 @@ func TestAPartitionThatWasEmptiedAcceptsAnyFirstSequence(t *testing.T) {
 
 // librdkafka continues its sequence when a topic is deleted and created again, and treats a refusal as fatal.
 func TestAProducerContinuesItsSequenceInARecreatedTopic(t *testing.T) {
-	c := brokertest.Start(t, nil).Dial(t)
-	for seq := range int32(2) {
-		c.CreateTopic("t", 1)
-		if p := produce(c, "t", sequenced(t, 7, seq)); p.ErrorCode != 0 || p.BaseOffset != 0 {
+	n := brokertest.Start(t, nil)
+	for seq, restart := range []string{"never", "never", "before the creation", "after the creation"} {
+		if restart == "before the creation" {
+			n.Restart(t)
+		}
+		n.Dial(t).CreateTopic("t", 1)
+		if restart == "after the creation" {
+			n.Restart(t)
+		}
+		c := n.Dial(t)
+		if p := produce(c, "t", sequenced(t, 7, int32(seq))); p.ErrorCode != 0 || p.BaseOffset != 0 {
 			t.Fatalf("sequence %d: error %d, offset %d", seq, p.ErrorCode, p.BaseOffset)
 		}
 		del := kmsg.NewPtrDeleteTopicsRequest()

@@ -47,7 +47,7 @@ func (f *fixture) restart(t *testing.T) *fixture {
 	}
 	next := openFixture(t, f.broker, nil)
 	next.image.Store(f.Image())
-	next.replicas.Load(f.Image())
+	next.replicas.Load(f.Image(), nil)
 	return next
 }
 

@@ -22,7 +22,7 @@ type draft struct {
 	features      map[string]int16               // nil: unchanged
 	registrations map[int32]*RegisterBrokerRecord
 	nextProducer  int64
-	removed       []ID // deleted topics, in order
+	removed       map[ID]string // names of deleted topics
 	replicas      replicaSets
 	directories   directorySets
 	lenient       func(error) // if not nil, invalid configs are reported here and ignored
@@ -180,8 +180,11 @@ func (r *RemoveTopicRecord) apply(d *draft) error {
 	if dt == nil {
 		return fmt.Errorf("cannot delete unknown topic ID %s", r.ID)
 	}
-	d.removed = append(d.removed, r.ID)
 	name := dt.topic.Name
+	if d.removed == nil {
+		d.removed = map[ID]string{}
+	}
+	d.removed[r.ID] = name
 	dt.removed, dt.topic = true, nil
 	d.names[name] = nil
 	// A replay sees every topic that ever existed. To bound memory, keep no entry for a topic that is not in base.

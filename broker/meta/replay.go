@@ -33,7 +33,7 @@ func (s *Store) replay(clusterID string) (im *Image, unfinished bool, err error)
 	base := &Image{Version: -1, ClusterID: clusterID, NodeID: s.static.NodeID}
 	d := newDraft(base)
 	d.lenient = func(err error) {
-		s.logger.Warn("ignoring an invalid config in the metadata log", "error", err)
+		s.logger.Warn("ignoring an invalid config in the metadata log", "err", err)
 	}
 	r := replayer{draft: d}
 	if s.log.StartOffset() != 0 {

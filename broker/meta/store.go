@@ -29,7 +29,7 @@ type Store struct {
 	failed      error // set if the log failed after an append, which leaves its contents unknown
 	unfinished  bool  // the log ends inside a transaction; the next write aborts it
 
-	removed []ID // topics that the replayed log deletes; cleared by TakeRemoved
+	removed map[ID]string // topics that the replayed log deletes; cleared by TakeRemoved
 }
 
 // Options configures a Store.
@@ -161,15 +161,12 @@ const (
 // Image returns the current image, which is never nil. Any goroutine may call it.
 func (s *Store) Image() *Image { return s.image.Load() }
 
-// TakeRemoved returns the IDs of all topics that were deleted before the store was opened. Their leftover directories
-// can be removed. The store then forgets the IDs, so a second call returns none.
-func (s *Store) TakeRemoved() map[ID]struct{} {
+// TakeRemoved returns the names, by ID, of all topics that were deleted before the store was opened. Their leftover
+// directories can be removed. The store then forgets them, so a second call returns none.
+func (s *Store) TakeRemoved() map[ID]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	removed := make(map[ID]struct{}, len(s.removed))
-	for _, id := range s.removed {
-		removed[id] = struct{}{}
-	}
+	removed := s.removed
 	s.removed = nil
 	return removed
 }

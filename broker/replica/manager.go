@@ -46,11 +46,11 @@ type Manager struct {
 	changed   chan struct{} // closed at the next change; nil if nobody waits for one
 	closed    bool
 	refusal   error // a reason, found while opening a partition, to refuse the start
-	// deletedNames holds the names of topics that were deleted since the start, and have not been created again.
+	// deletedNames holds the names of topics that were deleted, and have not been created again.
 	deletedNames map[string]bool
 }
 
-// maxDeletedNames bounds Manager.deletedNames, which is emptied when it is full.
+// maxDeletedNames bounds Manager.deletedNames, which the next deletion empties when it is full.
 const maxDeletedNames = 10_000
 
 // New returns a Manager without partitions. The package comment lists the calls that must follow.
@@ -61,6 +61,7 @@ func New(o Options) *Manager {
 		log:            o.Logger,
 		onLoadProgress: o.OnLoadProgress,
 		placement:      newPlacement(o.Dirs, o.LostDirs, o.Logger),
+		deletedNames:   map[string]bool{},
 		queues:         map[*segment.Dir]*dirQueue{},
 	}
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
@@ -198,7 +199,7 @@ func (m *Manager) removeTopic(id meta.ID) []*localReplica {
 	}
 	m.topics.remove(t)
 	t.deleted = true
-	if m.deletedNames == nil || len(m.deletedNames) >= maxDeletedNames {
+	if len(m.deletedNames) >= maxDeletedNames {
 		m.deletedNames = map[string]bool{}
 	}
 	m.deletedNames[t.name] = true

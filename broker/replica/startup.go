@@ -86,8 +86,12 @@ func (pl *placement) swapScan(s *dirScan) *dirScan {
 const loadReportInterval = 10 * time.Second
 
 // Load opens the partitions of the first image. Unlike Apply, it waits however long that takes: after a crash of
-// Apache Kafka, recovery reads up to a whole segment of each partition.
-func (m *Manager) Load(im *meta.Image) {
+// Apache Kafka, recovery reads up to a whole segment of each partition. deleted has the names of the topics that
+// were deleted before im.
+func (m *Manager) Load(im *meta.Image, deleted map[meta.ID]string) {
+	for _, name := range deleted {
+		m.deletedNames[name] = true
+	}
 	scan := scanDirs(m.dirs, m.log)
 	if m.refusal = scan.checkDistinct(); m.refusal != nil {
 		return // FinishStartup reports it
