@@ -91,7 +91,7 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 			if op.r.Conn.Closed() {
 				return false
 			}
-			left = min(left, maxMemoryWait-time.Since(op.r.Arrived))
+			left = min(max(left, minWait-time.Since(op.r.Arrived)), maxMemoryWait-time.Since(op.r.Arrived))
 		case dir != op.timedOutDir && !dir.Stalled():
 			left = max(left, minWait-time.Since(began))
 		}
