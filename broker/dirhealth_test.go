@@ -177,6 +177,26 @@ func TestALogDirThatIsRemovedOrRenamedGoesOffline(t *testing.T) {
 	}
 }
 
+func TestALogDirGoesOfflineWhenAnIdlePartitionIsFoundRemoved(t *testing.T) {
+	for name, use := range map[string]func(*brokertest.Conn, int32){
+		"by a consumer": func(c *brokertest.Conn, p int32) { c.Do(fetchRequest(fetchPart{topic: "t", index: p})) },
+		"by a producer": func(c *brokertest.Conn, p int32) { produceTo(c, "t", p, records(t, 1, nil)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, second := twoFilled(t, nil)
+			n.Restart(t)
+			if err := os.RemoveAll(filepath.Join(n.Dirs[1], fmt.Sprintf("t-%d", second))); err != nil {
+				t.Fatal(err)
+			}
+			use(n.Dial(t), second)
+			await(t, "the reason is logged", func() bool { return logged(n, "removed, renamed or replaced") })
+			expectOneOffline(t, n, second, true)
+			_ = n.Shutdown(t.Context()) // it reports the failure
+			n.Broker = nil
+		})
+	}
+}
+
 func TestOffsetsOfARemovedPartitionDirectoryAreNotAssignedAgain(t *testing.T) {
 	n, second := twoFilled(t, nil)
 	dir := filepath.Join(n.Dirs[1], fmt.Sprintf("t-%d", second))

@@ -134,6 +134,22 @@ func (l *Log) checkActiveFile() (deleted bool, err error) {
 	return deleted, err
 }
 
+// checkDirectoryExists takes the log dir offline if err, the result of opening one of the log's files, shows that the
+// partition directory has been removed. checkFilesExist does not notice that for a log whose files are closed. No lock
+// may be held.
+func (l *Log) checkDirectoryExists(err error) {
+	if !errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	l.mu.Lock()
+	created := !l.directory.absent()
+	l.mu.Unlock()
+	// A log that the broker deletes is closed before its directory is renamed.
+	if _, err := os.Stat(l.path); created && errors.Is(err, fs.ErrNotExist) && !l.isClosed() {
+		l.dir.failSoon(&os.PathError{Op: "check", Path: l.path, Err: errRemoved})
+	}
+}
+
 // defaultStallTimeout is the default of DirOptions.StallTimeout.
 const defaultStallTimeout = 5 * time.Second
 

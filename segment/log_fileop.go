@@ -83,7 +83,9 @@ func (l *Log) withoutLock(f func() error) error {
 	l.dir.fileOpSlots <- struct{}{}
 	defer func() { <-l.dir.fileOpSlots }()
 	defer l.dir.stalls.track()()
-	return f()
+	err := f()
+	l.checkDirectoryExists(err)
+	return err
 }
 
 // AwaitAppends waits, after TryAppend returned ErrWouldBlock, until another attempt is worthwhile. It opens, creates or

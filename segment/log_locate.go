@@ -242,7 +242,7 @@ func (l *Log) corrupt(seg *segment, b badRange) error {
 	if !seg.corruptionLogged.Swap(true) {
 		l.dir.scrubber.suspect(l, seg)
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
-			"fromOffset", b.FromOffset, "toOffset", b.ToOffset)
+			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}
 	return fmt.Errorf("%w: %s bytes %d to %d (from offset %d)", ErrCorrupt, seg.path+logSuffix, b.From, b.To, b.FromOffset)
 }
@@ -268,6 +268,7 @@ func (l *Log) readHeaders(seg *segment, b []byte, pos, written int64, block bool
 
 // explainOpenError translates an error from opening the files of a segment that was closed, replaced or deleted.
 func (l *Log) explainOpenError(seg *segment, err error) error {
+	l.checkDirectoryExists(err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
