@@ -13,12 +13,13 @@
 //	.journal/              the commit journal, a write-ahead log that all partitions of the log dir share
 //	.reserve               disk space that is released when the disk is full, so that metadata can still be written
 //	.millrace_stopped      the state of all logs at the last clean shutdown, which lets a start skip recovery
-//	.millrace_starts       a start counter that detects a log dir restored from an old copy
+//	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the others
 //	.millrace_clock        the broker's clock, to detect a jump in time across a restart
-//	.millrace_replayed     the offsets that logs must reach, kept while recovery from a corrupt journal is unfinished
-//	.millrace_after_kafka  a marker that Kafka may have compacted logs in this log dir
+//	.millrace_replayed     how far the journal had acknowledged each log; exists only while recovering a corrupt one
+//	.millrace_after_kafka  Kafka has used this log dir, so gaps between compacted segments are not lost files
 //
-// The active segment is preallocated, and its data ends where zeros begin. Other segments are truncated to their size.
+// The active segment is preallocated, and its data ends where zeros begin. After a roll the old segment is sealed: it is
+// truncated to its size and synced with its indexes, and is never written again.
 //
 // # The write path
 //
@@ -30,7 +31,7 @@
 //  4. Bytes that went to the journal are later copied to their segment in large writes. This is called write-back.
 //  5. A checkpoint flushes the segments, advances their recovery points and frees the journal files for reuse.
 //
-// A segment therefore has these regions:
+// A segment's file therefore has these regions. The names are those of the byte positions in type segment:
 //
 //	0           flushed       written       durablePos       size        allocated
 //	| on disk   | in the file | in the      | appended, not  | zeros     |
@@ -49,9 +50,9 @@
 //
 // # Durability
 //
-// With Flush, the default, a record counts as written when it is on disk. With Async it counts as written when it has
-// been appended, and is flushed according to flush.messages and flush.ms, and by checkpoints. Replicated is the same as
-// Flush while a partition has only one replica.
+// The topic config "durability" selects a [Durability]. With Flush, the default, a record counts as written when it is
+// on disk. With Async it counts as written when it has been appended, and is flushed according to flush.messages and
+// flush.ms, and by checkpoints. Replicated is the same as Flush while a partition has only one replica.
 //
 // # Recovery
 //
@@ -61,16 +62,16 @@
 //
 // # Goroutines and locks
 //
-// Any goroutine may call Log and Dir. Event loops may call only methods that do not block: TryAppend, Read with block
-// set to false, and the getters. Those take Log.mu, so no goroutine calls the file system while it holds Log.mu of a log
-// that is in use (see log_fileop.go).
+// Any goroutine may call Log and Dir. The broker's network event loops each serve many connections, so they may call
+// only methods that do not block: TryAppend, Read with block set to false, and the getters. Those take Log.mu, so no
+// goroutine calls the file system while it holds Log.mu of a log that is in use (see log_fileop.go).
 //
 // Each Dir runs these goroutines:
 //
 //	writer                submits and completes writes to segments and the journal
 //	checkpointer          takes checkpoints
 //	journal preallocator  creates journal files before they are needed
-//	journal readers       write back data that is only in the journal
+//	journal readers       copy data that is only in the journal to its segments
 //	file worker           creates, names, extends and seals segment files
 //	housekeeping          starts periodic work: time-based rolls, retention, closing idle logs
 //	deleter               removes deleted files gradually
@@ -88,8 +89,8 @@
 // # Invariants
 //
 //   - LogStartOffset <= LogEndOffset, and DurableOffset <= LogEndOffset.
-//   - Offsets rise, and a batch never spans segments. Compaction leaves gaps inside a segment but not between two, so
-//     recovery can detect a lost segment.
+//   - Offsets rise, and a batch never spans segments. Each segment ends at the offset where the next one begins, even
+//     after compaction, so a gap between two segments means that a file was lost.
 //   - An offset is durable only when its batch and all earlier ones are on disk, in the segment or in the journal.
 //   - A journal file is reused only after all of its data is on disk in the segments.
 //   - Everything below a recovery point is on disk in the segments.
