@@ -92,7 +92,7 @@ func (l *badRequestLog) Malformed(r *server.Request, err error) {
 	c, name := r.Client(), kmsg.NameForKey(r.Header.APIKey)
 	if l.admit("malformed request", c, name) {
 		l.log.Warn("malformed request; closing the connection", "client", c.ID, "host", c.Host,
-			"api", name, "version", r.Header.APIVersion, "error", err)
+			"api", name, "version", r.Header.APIVersion, "err", err)
 	}
 }
 

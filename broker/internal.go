@@ -87,7 +87,7 @@ func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	if unreadable && log.ReadBatches(start, end, func(batch.Batch) error { return nil }) == nil {
 		return log.ReadBatches(start, end, f) // the I/O error was transient: replay the skipped batches too
 	}
-	p.log.Error("internal topic is corrupt; the group state and committed offsets in the corrupt range are lost", "partition", fmt.Sprintf("%s-%d", p.Topic, p.Index), "error", err)
+	p.log.Error("internal topic is corrupt; the group state and committed offsets in the corrupt range are lost", "partition", fmt.Sprintf("%s-%d", p.Topic, p.Index), "err", err)
 	return nil
 }
 

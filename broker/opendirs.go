@@ -90,7 +90,7 @@ func (b *Broker) openDirs(o Options) error {
 		if len(b.dirs) == 0 {
 			return l.err
 		}
-		b.log.Error("failed to open log dir; its partitions are offline", "dir", l.path, "error", l.err)
+		b.log.Error("failed to open log dir; its partitions are offline", "dir", l.path, "err", l.err)
 	}
 	if newCluster {
 		b.log.Info("log dirs are empty; creating a new cluster", "dirs", strings.Join(paths, ","))

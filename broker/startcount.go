@@ -42,7 +42,7 @@ func (b *Broker) checkStartCounts() error {
 	var ids []string
 	for _, d := range b.dirs {
 		if err := d.RecordStart(last+1, nil); err != nil {
-			b.log.Warn("failed to record the start count in a log dir; restoring an older copy of it would go unnoticed", "dir", d.Path(), "error", err)
+			b.log.Warn("failed to record the start count in a log dir; restoring an older copy of it would go unnoticed", "dir", d.Path(), "err", err)
 			continue
 		}
 		ids = append(ids, d.ID())
@@ -52,7 +52,7 @@ func (b *Broker) checkStartCounts() error {
 			continue
 		}
 		if err := d.RecordStart(last+1, ids); err != nil {
-			b.log.Warn("failed to record the list of log dirs in a log dir", "dir", d.Path(), "error", err)
+			b.log.Warn("failed to record the list of log dirs in a log dir", "dir", d.Path(), "err", err)
 		}
 	}
 	return nil

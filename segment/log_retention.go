@@ -43,7 +43,7 @@ func (l *Log) dropDue(now int64, roll bool) (int, error) {
 		return 0, err
 	}
 	l.dir.log.Info("segments deleted", "topic", l.topic, "partition", l.partition, "segments", n,
-		"startOffset", l.start.Load(), "belowStartOffset", min(belowStart, n), "byRetention", max(n-belowStart, 0))
+		"start_offset", l.start.Load(), "below_start_offset", min(belowStart, n), "by_retention", max(n-belowStart, 0))
 	return n, nil
 }
 

@@ -245,7 +245,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
 		// Every batch in the file is valid, but the file is too short.
 		r.log.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
-			"file", r.seg.path+logSuffix, "position", pos, "fromOffset", least, "toOffset", r.requiredEnd())
+			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
 		r.seg.bad = append(r.seg.bad, badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
 		r.log.writeCorruptMarker(r.seg)
 		r.log.dir.stats.corruptRanges.Add(1)
@@ -256,7 +256,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 
 func (r *segmentRecovery) recordCorrupt(b badRange) {
 	r.log.dir.log.Error("segment has a corrupt range; reads of these offsets will fail", "file", r.seg.path+logSuffix,
-		"from", b.From, "to", b.To, "fromOffset", b.FromOffset, "toOffset", b.ToOffset)
+		"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	r.seg.bad = append(r.seg.bad, b)
 	r.log.writeCorruptMarker(r.seg)
 	r.log.dir.stats.corruptRanges.Add(1)

@@ -51,6 +51,6 @@ func (c *Controller) commit(what string, build func(im *meta.Image) []meta.Chang
 	case errors.Is(err, meta.ErrRejected):
 		return errorf(kerr.InvalidRequest, "%v", err)
 	}
-	c.log.Error("failed to commit a metadata change", "change", what, "error", err)
+	c.log.Error("failed to commit a metadata change", "change", what, "err", err)
 	return errorf(kerr.KafkaStorageError, "The metadata log could not be written.")
 }

@@ -73,7 +73,7 @@ func Start(o Options) (*Server, error) {
 	go func() {
 		defer close(s.done)
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			o.Logger.Error("HTTP server stopped unexpectedly", "error", err)
+			o.Logger.Error("HTTP server stopped unexpectedly", "err", err)
 		}
 	}()
 	return s, nil

@@ -45,7 +45,7 @@ func (p *ProducerIDs) take() (int64, error) {
 		first, err := p.allocator.AllocateProducerIDs(blockSize, p.used())
 		if err != nil {
 			if !p.failing {
-				p.log.Error("failed to allocate producer IDs; new idempotent producers cannot write", "error", err)
+				p.log.Error("failed to allocate producer IDs; new idempotent producers cannot write", "err", err)
 			}
 			p.failing = true
 			return -1, fmt.Errorf("allocate producer ids: %w", err)

@@ -65,7 +65,7 @@ func (c *Cleaner) evaluationFailed(l *segment.Log, err error) {
 	m := c.historyOf(l)
 	if m.failed == nil && !errors.Is(err, segment.ErrSegmentGone) {
 		c.opts.Logger.Error("failed to check whether log needs compaction; will retry",
-			"topic", l.Topic(), "partition", l.Partition(), "error", err)
+			"topic", l.Topic(), "partition", l.Partition(), "err", err)
 	}
 	c.recordResult(m, err)
 }

@@ -146,9 +146,9 @@ func (c *Cleaner) clean(j candidate, cfg Config) {
 		c.stats.lastRun.Store(c.opts.Now().Unix())
 		log.Debug("compacted log", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
 	case m.failed != nil && previous == nil:
-		log.Error("failed to compact log; will retry", "error", err)
+		log.Error("failed to compact log; will retry", "err", err)
 	case segment.IsTransient(err):
-		log.Warn("failed to compact log for lack of disk space or file descriptors; will retry", "error", err)
+		log.Warn("failed to compact log for lack of disk space or file descriptors; will retry", "err", err)
 	}
 }
 

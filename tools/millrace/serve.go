@@ -97,14 +97,14 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 	}
 	printBanner(cmd.OutOrStdout(), cfg, b.Report())
 	if err := notify("READY=1"); err != nil {
-		log.Warn("failed to notify systemd of startup", "error", err)
+		log.Warn("failed to notify systemd of startup", "err", err)
 	}
 
 	var failure error
 	select {
 	case <-stopped:
 	case failure = <-b.Done():
-		log.Error("broker failed; shutting down", "error", failure)
+		log.Error("broker failed; shutting down", "err", failure)
 	}
 	// If this fails, systemd still notices when the process exits.
 	_ = notify("STOPPING=1")
