@@ -62,10 +62,11 @@ var clientErrors = map[string]struct {
 
 // internalErrors says why each of the other errors cannot reach a client.
 var internalErrors = map[string]string{
-	"segment.ErrDirInUse":    "only OpenDir returns it",
-	"segment.ErrForeignDir":  "only OpenDir returns it",
-	"segment.ErrSegmentGone": "only compaction sees it",
-	"producer.ErrCorrupt":    "recovery rebuilds the state from the log",
+	"segment.ErrDirInUse":         "only OpenDir returns it",
+	"segment.ErrForeignDir":       "only OpenDir returns it",
+	"segment.ErrSegmentGone":      "only compaction sees it",
+	"segment.ErrOldMessageFormat": "it ends the start",
+	"producer.ErrCorrupt":         "recovery rebuilds the state from the log",
 }
 
 // An error without a row in errorCodes becomes KAFKA_STORAGE_ERROR, which clients retry however permanent the cause is.
