@@ -114,9 +114,10 @@ func appendSnappy(dst, src []byte) []byte {
 
 var lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
 
-// lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. Kafka's default is 9.
+// lz4Level maps Kafka's levels, 1 to 17, to the library's, which end at 9. For its default, 9, Kafka uses the fast
+// compressor instead of the high-compression one (Lz4BlockOutputStream).
 func lz4Level(level int) lz4.CompressionLevel {
-	if level <= 1 {
+	if level <= 1 || level == 9 {
 		return lz4.Fast
 	}
 	return lz4.CompressionLevel(1 << (8 + min(level, 9)))
