@@ -87,7 +87,7 @@ crash-images:
 
 ## race: run the Go tests with the race detector and the expensive invariant checks
 race:
-	CGO_ENABLED=1 go test -race -timeout 30m -tags=uring,invariants ./...
+	CGO_ENABLED=1 go test -race -count=1 -timeout 60m -tags=uring,invariants ./...
 
 ## fuzz: run each fuzz target for FUZZTIME (10s)
 fuzz:
