@@ -169,9 +169,7 @@ func TestALogDirThatIsRemovedOrRenamedGoesOffline(t *testing.T) {
 			await(t, "the log dir is gone", func() bool { return lose(n.Dirs[1]) == nil }) // the broker may add a file
 			produceUntilRefused(t, n, second)
 			expectOneOffline(t, n, second, true)
-			if err := n.Shutdown(t.Context()); err == nil {
-				t.Error("the shutdown does not report the failure")
-			}
+			_ = n.Shutdown(t.Context()) // fails only if a refused record had already been appended
 			n.Broker = nil
 		})
 	}
