@@ -26,6 +26,9 @@ const rules = `
 	index segment/batch segment/producer segment/slab segment/pagecache segment/uring segment/journal < segment;
 	segment/throttle < segment segment/compact broker/replica;
 	segment < segment/compact replication;
+	tools/invariant segment/epoch < replication/isr;
+	replication/isr < replication/election;
+	replication/election < replication;
 
 	# Networking. These packages know frames, not topics.
 	tools/invariant < net/wire;

@@ -1,0 +1,67 @@
+package isr
+
+import (
+	"errors"
+	"time"
+)
+
+// Errors of requests. Each corresponds to the Kafka error code of the same name.
+var (
+	ErrNotLeader                    = errors.New("not the leader of the partition")
+	ErrFencedLeaderEpoch            = errors.New("fenced leader epoch")
+	ErrUnknownLeaderEpoch           = errors.New("unknown leader epoch")
+	ErrOffsetNotAvailable           = errors.New("the new leader does not know the high watermark yet")
+	ErrNotEnoughReplicas            = errors.New("fewer in-sync replicas than min.insync.replicas")
+	ErrNotEnoughReplicasAfterAppend = errors.New("fewer in-sync replicas than min.insync.replicas after the append")
+)
+
+// ActionKind says what the caller must do, and which fields of the Action are set.
+type ActionKind uint8
+
+// The actions. BeginEpoch, Append, Truncate and Restart are log operations: the caller may run them in the background,
+// and must call Replica.LogOperationDone afterwards. At most one is in progress.
+const (
+	// BeginEpoch starts LeaderEpoch at the log end offset, durably.
+	BeginEpoch ActionKind = iota + 1
+	// Append appends the batches of the Frame that was just passed to Step.
+	Append
+	// Truncate durably removes the records and leader epochs from Offset on. Offset may be the log end offset.
+	Truncate
+	// Restart durably discards all records and leader epochs, and makes the log begin at Offset. A crash meanwhile
+	// must not leave a log that ends below both Offset and the old log end offset.
+	Restart
+
+	// AdvanceLogStart raises the log start offset to Offset. The caller then calls Replica.LogAdvanced.
+	AdvanceLogStart
+	// SetHighWatermark publishes Offset as the high watermark, and acknowledges the waiting appends with AcksAll that
+	// end at or below it. The high watermark falls only on a follower, after an unclean election.
+	SetHighWatermark
+	// AcknowledgeLocal acknowledges the waiting appends with AcksLeader that end at or below Offset.
+	AcknowledgeLocal
+	// FailAppends fails all waiting appends that have the given Acks with Err. They may still be committed.
+	FailAppends
+
+	// Send sends Message.
+	Send
+	// StartSending begins to send frames to the follower Message.To, from Message.Offset on, in place of any earlier
+	// subscription of that follower. The first frame is due at once, even if it is empty. See Replica.Frame.
+	StartSending
+	// StopSending stops sending frames to the follower Message.To.
+	StopSending
+	// Propose sends Proposal, which must not be modified, to the controller. The answer is not needed.
+	Propose
+	// SetTimer asks for a call to Replica.Tick at time At. It replaces the replica's earlier timer.
+	SetTimer
+)
+
+// Action is something that the caller of a Replica must do. Actions must be started in order.
+type Action struct {
+	Kind        ActionKind
+	Acks        Acks
+	LeaderEpoch LeaderEpoch
+	Offset      int64
+	At          time.Duration
+	Err         error
+	Proposal    *AlterPartition
+	Message     Message
+}

@@ -1,0 +1,39 @@
+package isr
+
+import (
+	"math"
+	"time"
+)
+
+// never is a time that is not reached.
+const never = time.Duration(math.MaxInt64)
+
+// Clock measures the time during which a broker was running. A leader that was paused must not count the pause as lag
+// of its followers, and no single partition can tell a pause from being idle. A broker therefore has one Clock, and
+// takes the time of every event from it.
+type Clock struct {
+	// MaxStep is the longest interval between two calls to Advance that counts in full.
+	MaxStep time.Duration
+
+	monotonic, running time.Duration
+}
+
+// Advance takes a reading of a monotonic clock and returns the running time. It must be called more often than MaxStep.
+func (c *Clock) Advance(monotonic time.Duration) time.Duration {
+	if monotonic > c.monotonic {
+		c.running += min(monotonic-c.monotonic, c.MaxStep)
+		c.monotonic = monotonic
+	}
+	return c.running
+}
+
+// backoff schedules retries with pauses that double. The zero value is due at once.
+type backoff struct {
+	due   time.Duration
+	pause time.Duration
+}
+
+func (b *backoff) postpone(now time.Duration, t *Timeouts) {
+	b.pause = min(max(2*b.pause, t.MinBackoff), t.MaxBackoff)
+	b.due = now + b.pause
+}

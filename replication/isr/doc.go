@@ -1,0 +1,75 @@
+// Package isr is the replication protocol of one replica of one partition: its role, the high watermark, the in-sync
+// replica set (ISR) and truncation. Package election is the controller's half.
+//
+// A [Replica] is a state machine. It has no goroutine, clock, disk or socket. The caller reports events and carries out
+// the [Action] values that each returns:
+//
+//	metadata has changed                       Update
+//	the log has grown, or was flushed          LogAdvanced
+//	a message has arrived                      Step
+//	a connection has ended                     StreamLost
+//	a log operation has finished               LogOperationDone
+//	the timer has fired                        Tick
+//	the log has failed, or is being closed     Stop
+//
+// Client requests use CheckLeader, CheckAppend, HighWatermark and LatestOffset. The caller keeps the queues of waiting
+// appends and their time-outs. The file replica.go in package replicationtest is a complete caller.
+//
+// # The protocol
+//
+//	follower                                           leader
+//	Subscribe(log end offset, epoch of last record) ->
+//	                                                <- Diverged or OutOfRange: cut the log and subscribe again
+//	                                                <- Frame(batches, high watermark), Frame, ...
+//	Progress(stored offset), Progress, ...          ->
+//
+// The leader sends batches as soon as they are appended, so its flush and those of the followers overlap. The high
+// watermark is the least stored offset in the maximal ISR, the leader's included. The maximal ISR is the committed one
+// plus the followers that the leader has proposed. "Stored" depends on the [Durability].
+//
+// Only the controller changes the ISR. The leader has at most one AlterPartition request under way, and learns the
+// outcome from the metadata alone: a reply could be lost, and a request that timed out could still succeed.
+//
+// A follower joins when it has reached both the high watermark and the start of the leader's epoch, and is not lagging.
+// It leaves at once if its stream is lost, and after Timeouts.SlowFollower if it is slow, provided that
+// min.insync.replicas members, and at least two, keep up. Otherwise it leaves after Timeouts.MaxLag.
+//
+// A partition that is idle and fully replicated sends nothing and has no timer.
+//
+// # What the transport must do
+//
+// Flow control, compression, throttling and the choice of connection belong to the transport. It must:
+//
+//   - deliver the messages between two brokers in order, or else call StreamLost on both of them. That includes a
+//     connection that has gone silent. Reordered and repeated messages cost a new subscription, but are safe;
+//   - between StartSending and StopSending, send a frame whenever the log end offset, the high watermark or the log
+//     start offset has changed. A frame without batches may wait a few milliseconds for batches to carry its news;
+//   - hold back a partition's next frame until the Append of the previous one is done;
+//   - drop messages for partitions that the broker does not have yet. The follower repeats its subscription.
+//
+// # Invariants
+//
+//   - Every member of the committed ISR and of the ELR has stored all records below the high watermark, unless it has
+//     since crashed or lost its disk. The high watermark therefore stands still while the ISR is below the minimum.
+//   - A leader epoch and an offset identify one record. A restarted broker therefore never leads in an old epoch.
+//   - A follower appends, reports and takes over the high watermark only after the leader has accepted its log.
+//   - Appends that wait when a leadership ends are failed, before any truncation.
+//
+// # Differences from Kafka
+//
+// Position and acknowledgement are separate messages, so a follower's flush does not stop the flow of data.
+//
+// A follower whose log ends exactly at the leader's log start offset discards its log, unless the leader knows its last
+// epoch. Keeping such a log lets records that were never committed be served after a later election.
+//
+// A follower that has reached the high watermark does not join while it is lagging. Otherwise a stalled follower would
+// rejoin at once whenever its removal had taken the ISR below the minimum.
+//
+// With Async, acks=all requires min.insync.replicas but waits only for the leader's memory. The high watermark still
+// waits for the ISR, so consumers do not see records that a failover removes.
+//
+// # Goroutines
+//
+// Nothing in this package is safe for concurrent use. The caller holds one lock per Replica, during an event and until
+// its actions are started or queued. A Replica calls its Log and Cluster under that lock.
+package isr

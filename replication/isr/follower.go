@@ -1,0 +1,132 @@
+package isr
+
+// phase is the state of a subscription on the follower.
+type phase uint8
+
+const (
+	unsubscribed phase = iota
+	subscribing        // Subscribe was sent, and is repeated until the leader answers
+	streaming          // the leader has confirmed that the log is a prefix of its own
+)
+
+// following is the state of one leader epoch on a follower.
+type following struct {
+	phase        phase
+	subscription Subscription
+
+	// The leader's offsets in the newest frame.
+	leaderHighWatermark, leaderLogStart int64
+	// requestedLogStart is the offset of the last AdvanceLogStart action.
+	requestedLogStart int64
+	// The offsets in the last Progress message.
+	reportedOffset, reportedLogStart int64
+}
+
+// advanceFollower subscribes or reports, whichever is due.
+func (r *Replica) advanceFollower() {
+	switch {
+	case r.follow.phase == streaming:
+		r.report()
+	case r.operation != noOperation || !r.reached(r.retry.due):
+	case r.log.LeaderEpoch() != r.log.EpochForOffset(r.log.LogEndOffset()-1):
+		// A leader that wrote nothing has left its epoch in the log, which would refuse records of older epochs.
+		r.startOperation(truncating, Action{Kind: Truncate, Offset: r.log.LogEndOffset()})
+	default:
+		r.subscribe()
+	}
+}
+
+// subscribe sends a new subscription, or repeats the unanswered one. A leader ignores subscriptions until it has
+// learned of its election. A repetition keeps its number, so that a slow answer is still valid.
+func (r *Replica) subscribe() {
+	if r.follow.phase == unsubscribed {
+		r.subscriptions++
+		r.follow = following{
+			phase:          subscribing,
+			subscription:   Subscription{r.state.LeaderEpoch, r.cfg.BrokerEpoch, r.subscriptions},
+			reportedOffset: unknownOffset,
+		}
+	}
+	r.sendToLeader(Message{Kind: Subscribe, Offset: r.log.LogEndOffset(), LastEpoch: LastEpoch(r.log)})
+	r.retry.postpone(r.now, &r.cfg.Timeouts)
+	r.reached(r.retry.due)
+}
+
+// dropSubscription abandons the subscription. A new one follows after a pause.
+func (r *Replica) dropSubscription() {
+	r.follow.phase = unsubscribed
+	if r.operation != noOperation {
+		r.operation = superseded
+	}
+	r.retry.postpone(r.now, &r.cfg.Timeouts)
+}
+
+func (r *Replica) report() {
+	f := &r.follow
+	if offset, start := r.storedOffset(), r.log.LogStartOffset(); offset > f.reportedOffset || start > f.reportedLogStart {
+		f.reportedOffset, f.reportedLogStart = offset, start
+		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start})
+	}
+}
+
+func (r *Replica) sendToLeader(m Message) {
+	m.From, m.To, m.Subscription = r.cfg.Broker, r.state.Leader, r.follow.subscription
+	r.emit(Action{Kind: Send, Message: m})
+}
+
+func (r *Replica) stepFollower(m *Message) {
+	switch {
+	case r.follow.phase == unsubscribed || m.From != r.state.Leader || m.Subscription != r.follow.subscription:
+	case r.operation != noOperation: // the caller did not wait for the previous append
+		r.dropSubscription()
+	case m.Kind == Frame:
+		r.acceptFrame(m)
+	case m.Kind == Diverged && r.follow.phase == subscribing:
+		r.truncateDiverged(m)
+	case m.Kind == OutOfRange:
+		r.cutLog(Restart, m.LogStartOffset)
+	}
+}
+
+func (r *Replica) acceptFrame(m *Message) {
+	if m.Offset != r.log.LogEndOffset() {
+		r.dropSubscription()
+		return
+	}
+	r.follow.phase = streaming
+	r.follow.leaderHighWatermark, r.follow.leaderLogStart = m.HighWatermark, m.LogStartOffset
+	if m.EndOffset > m.Offset {
+		r.startOperation(appending, Action{Kind: Append})
+	} else {
+		r.adoptLeaderOffsets()
+	}
+}
+
+// adoptLeaderOffsets takes over the leader's high watermark and log start offset, as far as the log reaches.
+func (r *Replica) adoptLeaderOffsets() {
+	f := &r.follow
+	r.retry = backoff{}
+	r.setHighWatermark(max(r.highWatermark, min(f.leaderHighWatermark, r.log.LogEndOffset())))
+	if start := min(f.leaderLogStart, r.highWatermark); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
+		f.requestedLogStart = start
+		r.emit(Action{Kind: AdvanceLogStart, Offset: start})
+	}
+}
+
+// truncateDiverged removes the records that the leader certainly lacks (KIP-101). If the follower lacks the epoch that
+// the leader named, the logs may differ earlier still. The next subscription finds that out (KIP-279).
+func (r *Replica) truncateDiverged(m *Message) {
+	_, end := r.log.EndOffsetForEpoch(int32(m.LastEpoch))
+	if offset := min(end, m.EndOffset); offset >= r.log.LogStartOffset() {
+		r.cutLog(Truncate, offset)
+	} else {
+		r.cutLog(Restart, m.LogStartOffset)
+	}
+}
+
+// cutLog ends the subscription and starts a Truncate or Restart. A new subscription follows as soon as that is done.
+func (r *Replica) cutLog(kind ActionKind, offset int64) {
+	r.follow.phase, r.retry.due = unsubscribed, r.now
+	r.setHighWatermark(min(r.highWatermark, offset))
+	r.startOperation(truncating, Action{Kind: kind, Offset: offset})
+}

@@ -1,0 +1,75 @@
+package isr
+
+import (
+	"errors"
+	"testing"
+)
+
+func TestAFollowerReportsOnlyWhatIsDurable(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.step(frame(1, 10, 12))
+	f.want(Append)
+	f.log.end = 12
+	f.done()
+	f.wantNo(Send)
+	f.grow(12, 12)
+	equal(t, f.want(Send).Message, Message{Kind: Progress, From: 1, To: 2, Subscription: subscription(1), Offset: 12})
+}
+
+func TestAnUnansweredSubscriptionIsRepeatedUnchanged(t *testing.T) {
+	f := newFixture(t, 2, Flush)
+	f.update()
+	first := f.want(Send).Message
+	equal(t, first.LastEpoch, 1)
+	f.wait(f.cfg.MinBackoff)
+	equal(t, f.want(Send).Message, first)
+}
+
+func TestAGapBetweenFramesStartsANewSubscription(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.step(frame(1, 11, 12))
+	f.wantNo(Append)
+	f.wait(f.cfg.MinBackoff)
+	equal(t, f.want(Send).Message.Subscription, subscription(2))
+	f.step(frame(1, 10, 11))
+	f.wantNo(Append)
+	f.step(frame(2, 10, 11))
+	f.want(Append)
+}
+
+func TestAnElectionWaitsForTheTruncationInProgress(t *testing.T) {
+	f := newFixture(t, 2, Flush)
+	f.update()
+	f.step(Message{Kind: Diverged, From: 2, Subscription: subscription(1), LastEpoch: 1, EndOffset: 7})
+	equal(t, f.want(Truncate).Offset, 7)
+	f.meta.Leader, f.meta.LeaderEpoch = 1, testLeaderEpoch+1
+	f.update()
+	f.wantNo(BeginEpoch)
+	f.log.durable, f.log.end = 7, 7
+	f.done()
+	f.want(BeginEpoch)
+	f.actions = f.LogOperationDone(nil, f.time, errors.New("disk full"))
+	equal(t, f.Role(), BecomingLeader)
+	f.wait(f.cfg.MinBackoff)
+	f.want(BeginEpoch)
+}
+
+func TestAFollowerBehindTheLeadersLogStartBeginsThere(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.step(Message{Kind: OutOfRange, From: 2, Subscription: subscription(1), LogStartOffset: 50})
+	equal(t, f.want(Restart).Offset, 50)
+	*f.log = fakeLog{start: 50, durable: 50, end: 50}
+	f.done()
+	equal(t, f.HighWatermark(), 50)
+	m := f.want(Send).Message
+	equal(t, m.Offset, 50)
+	equal(t, m.LastEpoch, NoLeaderEpoch)
+}
+
+func TestAStoppedFollowerUnsubscribes(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.actions = f.Stop(nil, f.time, ErrNotLeader)
+	equal(t, f.want(Send).Message.Kind, Unsubscribe)
+	f.update()
+	equal(t, f.Role(), Stopped)
+}

@@ -1,0 +1,216 @@
+package isr
+
+import (
+	"errors"
+	"testing"
+	"time"
+)
+
+func TestDurabilityDecidesWhatAnAppendWaitsFor(t *testing.T) {
+	for _, c := range []struct {
+		durability Durability
+		isr        []BrokerID
+		wait       Acks
+		stored     int64
+	}{
+		{Flush, []BrokerID{1, 2, 3}, AcksAll, 12},
+		{Replicated, []BrokerID{1, 2, 3}, AcksAll, 15},
+		{Replicated, []BrokerID{1}, AcksAll, 12},
+		{Async, []BrokerID{1, 2, 3}, AcksLeader, 15},
+	} {
+		f := newLeader(t, c.durability)
+		f.meta.MinISR = 1
+		f.commitISR(c.isr...)
+		_, wait, err := f.CheckAppend(f.time, AcksAll)
+		equal(t, err, nil)
+		equal(t, wait, c.wait)
+		f.grow(12, 15)
+		equal(t, f.want(AcknowledgeLocal).Offset, c.stored)
+		f.progress(2, 15)
+		f.progress(3, 15)
+		equal(t, f.Acknowledged(AcksLeader), c.stored)
+		equal(t, f.Acknowledged(AcksAll), c.stored)
+	}
+}
+
+func TestHighWatermarkWaitsForTheMaximalISRUntilTheMetadataDecides(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.commitISR(1, 2)
+	f.wantProposal(1, 2, 3)
+	f.grow(11, 11)
+	f.progress(2, 11)
+	f.wait(time.Minute)
+	f.wantProposal(1, 2, 3)
+	equal(t, f.HighWatermark(), 10)
+	f.commitISR(1, 2) // refused
+	equal(t, f.HighWatermark(), 11)
+
+	f.progress(3, 11)
+	f.wantNo(Propose)
+	f.wait(f.cfg.ProposalRetry)
+	f.wantProposal(1, 2, 3)
+}
+
+func TestBelowTheMinimumISRNothingIsCommitted(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.grow(11, 11)
+	f.commitISR(1)
+	failure := f.want(FailAppends)
+	equal(t, failure.Acks, AcksAll)
+	equal(t, failure.Err, ErrNotEnoughReplicasAfterAppend)
+	_, _, err := f.CheckAppend(f.time, AcksAll)
+	equal(t, err, ErrNotEnoughReplicas)
+	_, _, err = f.CheckAppend(f.time, AcksLeader)
+	equal(t, err, nil)
+	f.progress(2, 11)
+	f.progress(3, 11)
+	equal(t, f.HighWatermark(), 10)
+}
+
+func TestAFollowerWithoutAStreamLeavesAtOnceIfTwoMembersRemain(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.meta.MinISR = 1
+	f.update()
+	f.lose(3)
+	f.wantProposal(1, 2)
+	f.commitISR(1, 2)
+	f.lose(2)
+	f.wait(f.cfg.MaxLag - 1)
+	f.wantNo(Propose)
+	f.wait(1)
+	f.wantProposal(1)
+}
+
+func TestASlowFollowerLeavesIfTheOtherKeepsUp(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.grow(11, 11)
+	f.progress(2, 11)
+	f.wait(f.cfg.SlowFollower - 1)
+	f.wantNo(Propose)
+	f.wait(1)
+	f.wantProposal(1, 2)
+}
+
+func TestFollowersThatStallTogetherStayUntilMaxLagAndDoNotRejoin(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.grow(11, 11)
+	f.wait(f.cfg.MaxLag - 1)
+	f.wantNo(Propose)
+	f.wait(1)
+	f.wantProposal(1)
+	f.commitISR(1)
+	f.wantNo(Propose)
+	f.progress(2, 11)
+	f.wantProposal(1, 2)
+}
+
+func TestAFollowerThatIsAlwaysALittleBehindStays(t *testing.T) {
+	f := newLeader(t, Flush)
+	for end := int64(11); end < 1000; end++ {
+		f.grow(end, end)
+		f.progress(2, end)
+		f.progress(3, end-1)
+		f.wait(100 * time.Millisecond)
+		equal(t, f.lead.proposal, nil)
+	}
+}
+
+func TestTheLeadersOwnStallIsNotLag(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.grow(10, 11) // the disk stands still
+	f.wait(time.Hour)
+	f.wantNo(Propose)
+
+	clock := Clock{MaxStep: 200 * time.Millisecond}
+	clock.Advance(100 * time.Millisecond)
+	equal(t, clock.Advance(time.Hour), 300*time.Millisecond) // the process stood still
+}
+
+func TestAFencedFollowerIsProposedOnlyOnceItIsActive(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.fenced = 3
+	f.commitISR(1, 2)
+	f.wantNo(Propose)
+	f.fenced = 0
+	f.update()
+	f.wantProposal(1, 2, 3)
+}
+
+func TestANewLeaderDoesNotKnowTheLatestOffset(t *testing.T) {
+	f := newFixture(t, 1, Flush)
+	f.elect()
+	f.subscribeFrom(2)
+	f.subscribeFrom(3)
+	f.progress(2, 10)
+	f.progress(3, 9)
+	_, err := f.LatestOffset(f.time, NoLeaderEpoch)
+	equal(t, err, ErrOffsetNotAvailable)
+	f.progress(3, 10)
+	latest, err := f.LatestOffset(f.time, testLeaderEpoch)
+	equal(t, err, nil)
+	equal(t, latest, 10)
+	equal(t, f.CheckLeader(f.time, testLeaderEpoch-1), ErrFencedLeaderEpoch)
+	equal(t, f.CheckLeader(f.time, testLeaderEpoch+1), ErrUnknownLeaderEpoch)
+}
+
+func TestALeaderServesUntilItHasLostBothControllerAndISR(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.controllerLost = true
+	equal(t, f.CheckLeader(f.time, NoLeaderEpoch), nil)
+	f.lose(2)
+	equal(t, f.CheckLeader(f.time, NoLeaderEpoch), ErrNotLeader)
+	f.controllerLost = false
+	equal(t, f.CheckLeader(f.time, NoLeaderEpoch), nil)
+}
+
+func TestTheLeaderIgnoresStaleMessages(t *testing.T) {
+	f := newLeader(t, Flush)
+	f.grow(11, 11)
+	f.progress(2, 11)
+	for _, m := range []Message{
+		{Kind: Progress, Subscription: subscription(0), Offset: 11},
+		{Kind: Progress, Subscription: subscription(1), Offset: 12},
+		{Kind: Progress, Subscription: Subscription{testLeaderEpoch, testBrokerEpoch - 1, 1}, Offset: 11},
+		{Kind: Subscribe, Subscription: subscription(0)},
+		{Kind: Subscribe, Subscription: subscription(1)},
+		{Kind: Subscribe, Subscription: Subscription{testLeaderEpoch, testBrokerEpoch - 1, 9}},
+		{Kind: Subscribe, Subscription: Subscription{testLeaderEpoch - 1, testBrokerEpoch, 9}},
+		{Kind: Subscribe, Subscription: Subscription{testLeaderEpoch + 1, testBrokerEpoch, 9}},
+		{Kind: Unsubscribe, Subscription: subscription(0)},
+	} {
+		m.From = 3
+		if f.step(m); len(f.actions) > 0 {
+			t.Errorf("%+v caused %+v", m, f.actions)
+		}
+	}
+}
+
+func TestFramesEndWithTheSubscription(t *testing.T) {
+	f := newLeader(t, Flush)
+	m, _ := f.Frame(2, subscription(1), 10, 10)
+	equal(t, m.HighWatermark, 10)
+	f.log.start = 5
+	m, _ = f.Frame(2, subscription(1), 4, 6)
+	equal(t, m.Kind, OutOfRange)
+	failure := errors.New("disk error")
+	f.actions = f.Stop(nil, f.time, failure)
+	f.want(StopSending)
+	equal(t, f.want(FailAppends).Err, failure)
+	_, ok := f.Frame(2, subscription(1), 10, 10)
+	equal(t, ok, false)
+}
+
+func TestMetadataAboutAnEarlierRunIsIgnored(t *testing.T) {
+	f := newFixture(t, 1, Flush)
+	f.cfg.BrokerEpoch++
+	f.update()
+	equal(t, f.Role(), Inactive)
+}
+
+func TestAnIdleReplicaHasNoTimer(t *testing.T) {
+	for _, f := range []*fixture{newLeader(t, Flush), newStreamingFollower(t)} {
+		f.wait(f.cfg.SlowFollower)
+		equal(t, len(f.actions), 0)
+		equal(t, f.timer, never)
+	}
+}

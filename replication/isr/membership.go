@@ -1,0 +1,180 @@
+package isr
+
+import "time"
+
+// unknownOffset is the progress of a follower that has not reported in its current subscription.
+const unknownOffset = -1
+
+// streamState is the state of a follower's subscription on the leader.
+type streamState uint8
+
+const (
+	streamAwaited streamState = iota // the follower has not subscribed yet, or is truncating
+	streamOpen
+	streamLost
+)
+
+// membership is a follower's relation to the ISR. The maximal ISR consists of the leader and of the followers that are
+// joining or inSync.
+type membership uint8
+
+const (
+	outOfSync membership = iota
+	joining              // proposed, but not in the committed ISR
+	inSync               // in the committed ISR, even if its removal has been proposed
+)
+
+// follower is what the leader knows about one follower.
+type follower struct {
+	id           BrokerID
+	membership   membership
+	stream       streamState
+	subscription Subscription // the newest that was seen
+	offset       int64        // as last reported
+	logStart     int64        // as last reported
+
+	// The leader had stored the records below target at time behindSince, and the follower still lacks some of them.
+	// Under steady load a follower is always a little behind, but it keeps reaching its target and getting a new one.
+	// behindSince is never if the follower has caught up.
+	target      int64
+	behindSince time.Duration
+}
+
+func newFollower(id BrokerID) follower {
+	return follower{
+		id:           id,
+		subscription: Subscription{BrokerEpoch: NoBrokerEpoch},
+		offset:       unknownOffset,
+		logStart:     unknownOffset,
+		behindSince:  never,
+	}
+}
+
+// trackLag measures against what the leader has stored, so that a slow disk on the leader is not blamed on a follower.
+func (f *follower) trackLag(now time.Duration, stored int64) {
+	switch {
+	case f.offset >= stored:
+		f.behindSince = never
+	case f.behindSince == never || f.offset >= f.target:
+		f.behindSince, f.target = now, stored
+	}
+}
+
+func (f *follower) lag(now time.Duration) time.Duration { return max(0, now-f.behindSince) }
+
+// Reasons for an AlterPartition request.
+const (
+	reasonCaughtUp   = "follower caught up"
+	reasonStreamLost = "follower's stream was lost"
+	reasonSlow       = "follower holds back the high watermark"
+	reasonMaxLag     = "follower exceeded replica.lag.time.max.ms"
+)
+
+// reviewISR proposes a change of the ISR if one is due, or repeats the proposal under way.
+func (r *Replica) reviewISR() {
+	if r.lead.proposal != nil {
+		if r.reached(r.lead.resendAt) {
+			r.sendProposal()
+		}
+		return
+	}
+	redundant := r.keepingUp() >= max(2, r.state.EffectiveMinISR())
+	for i := range r.lead.followers {
+		if reason := r.reasonToChange(&r.lead.followers[i], redundant); reason != "" {
+			r.propose(reason, redundant)
+			return
+		}
+	}
+}
+
+// keepingUp counts the members of the ISR that keep up, the leader included. The limit is half of SlowFollower, so that
+// followers that stalled at about the same time do not count as evidence against each other.
+func (r *Replica) keepingUp() int {
+	n := 1
+	for i := range r.lead.followers {
+		f := &r.lead.followers[i]
+		if f.membership == inSync && f.offset != unknownOffset && f.lag(r.now) < r.cfg.SlowFollower/2 {
+			n++
+		}
+	}
+	return n
+}
+
+// reasonToChange returns why f should leave or join the ISR, or "". redundant says that enough members keep up.
+func (r *Replica) reasonToChange(f *follower, redundant bool) string {
+	switch {
+	case f.membership != inSync:
+		if r.mayJoin(f) && r.reached(r.lead.joinAt) {
+			return reasonCaughtUp
+		}
+	case f.behindSince == never:
+	case redundant && f.stream == streamLost:
+		return reasonStreamLost
+	case r.reached(f.behindSince+r.cfg.SlowFollower) && redundant:
+		return reasonSlow
+	case r.reached(f.behindSince + r.cfg.MaxLag):
+		return reasonMaxLag
+	}
+	return ""
+}
+
+// mayJoin reports whether f has every record that may have been committed, and would be accepted by the controller.
+func (r *Replica) mayJoin(f *follower) bool {
+	if f.offset < max(r.highWatermark, r.lead.epochStart) {
+		return false
+	}
+	// Below min.insync.replicas the high watermark stands still, so even a stalled follower has reached it.
+	if f.lag(r.now) >= r.cfg.SlowFollower {
+		return false
+	}
+	epoch, active := r.cfg.Cluster.Broker(f.id)
+	return active && epoch == f.subscription.BrokerEpoch
+}
+
+// propose asks for all the changes that are due. reason is that of the first one.
+func (r *Replica) propose(reason string, redundant bool) {
+	self := Member{r.cfg.Broker, r.cfg.BrokerEpoch}
+	members := []Member{self}
+	for i := range r.lead.followers {
+		f := &r.lead.followers[i]
+		changes := r.reasonToChange(f, redundant) != ""
+		if changes && f.membership == outOfSync {
+			f.membership = joining
+		}
+		if f.membership == joining || f.membership == inSync && !changes {
+			members = append(members, Member{f.id, f.subscription.BrokerEpoch})
+		}
+	}
+	r.lead.proposal = &AlterPartition{
+		Leader:         self,
+		LeaderEpoch:    r.state.LeaderEpoch,
+		PartitionEpoch: r.state.PartitionEpoch,
+		ISR:            members,
+		Reason:         reason,
+	}
+	r.sendProposal()
+}
+
+func (r *Replica) sendProposal() {
+	r.emit(Action{Kind: Propose, Proposal: r.lead.proposal})
+	r.lead.resendAt = r.now + r.cfg.ProposalRetry
+	r.reached(r.lead.resendAt)
+}
+
+// FollowerStatus is the leader's view of a follower, for metrics, DeleteRecords and the choice of a replica to read from.
+type FollowerStatus struct {
+	ID             BrokerID
+	InSync         bool  // in the committed ISR
+	Offset         int64 // -1 if unknown
+	LogStartOffset int64 // -1 if unknown
+	Lag            time.Duration
+}
+
+// Followers appends the status of each follower to dst. It appends nothing unless the replica is the leader.
+func (r *Replica) Followers(dst []FollowerStatus, now time.Duration) []FollowerStatus {
+	for i := range r.lead.followers {
+		f := &r.lead.followers[i]
+		dst = append(dst, FollowerStatus{f.id, f.membership == inSync, f.offset, f.logStart, f.lag(now)})
+	}
+	return dst
+}

@@ -1,0 +1,73 @@
+package isr
+
+import "fmt"
+
+// MessageKind says what a Message means, and which of its fields are set.
+type MessageKind uint8
+
+// The messages from a follower to its leader, and then those from a leader to a follower.
+const (
+	// Subscribe asks for the records from Offset on, which is the follower's log end offset. LastEpoch is the epoch of
+	// the record before Offset, or NoLeaderEpoch if the follower's log is empty.
+	Subscribe MessageKind = iota + 1
+	// Progress reports that the follower has the records below Offset, as the durability policy defines it, and that
+	// its log starts at LogStartOffset.
+	Progress
+	// Unsubscribe ends the subscription, because the follower has stopped.
+	Unsubscribe
+
+	// Frame accompanies the batches from Offset to EndOffset, and carries the leader's HighWatermark and
+	// LogStartOffset. It may be empty. The first frame of a subscription tells the follower that it was accepted.
+	Frame
+	// Diverged refuses a subscription. LastEpoch is the leader's largest epoch that is not above the follower's, and
+	// EndOffset is where that epoch ends in the leader's log (KIP-279). LogStartOffset is set too.
+	Diverged
+	// OutOfRange refuses or ends a subscription. The follower must discard its log and begin at LogStartOffset.
+	OutOfRange
+)
+
+var messageNames = [...]string{"", "Subscribe", "Progress", "Unsubscribe", "Frame", "Diverged", "OutOfRange"}
+
+func (k MessageKind) String() string {
+	if k == 0 || int(k) >= len(messageNames) {
+		return fmt.Sprintf("MessageKind(%d)", uint8(k))
+	}
+	return messageNames[k]
+}
+
+// Subscription identifies one subscription of one follower. Every message names the subscription that it belongs to,
+// and is dropped if that subscription is not the current one.
+type Subscription struct {
+	LeaderEpoch LeaderEpoch
+	BrokerEpoch BrokerEpoch // of the follower
+	Number      uint64      // rises with each subscription of a Replica
+}
+
+// Message is a message between two replicas of a partition. The transport adds the partition, and a Frame's batches.
+type Message struct {
+	Kind           MessageKind
+	From, To       BrokerID
+	Subscription   Subscription
+	LastEpoch      LeaderEpoch
+	Offset         int64
+	EndOffset      int64
+	HighWatermark  int64
+	LogStartOffset int64
+}
+
+// AlterPartition is a leader's request to replace the ISR. The controller grants it only if the partition still has
+// the given epochs.
+type AlterPartition struct {
+	Leader         Member
+	LeaderEpoch    LeaderEpoch
+	PartitionEpoch PartitionEpoch
+	ISR            []Member // includes the leader
+	Reason         string   // for the log
+}
+
+// Member is a member of a proposed ISR, with the broker epoch that the leader saw in its subscription (KIP-903). The
+// epoch is NoBrokerEpoch for a member of the committed ISR that has not subscribed yet.
+type Member struct {
+	ID    BrokerID
+	Epoch BrokerEpoch
+}

@@ -1,0 +1,279 @@
+package isr
+
+import (
+	"slices"
+	"time"
+
+	"millrace/tools/invariant"
+)
+
+// Role is the part that a replica plays in its partition.
+type Role uint8
+
+// The roles.
+const (
+	Inactive       Role = iota // there is no leader, or no metadata for this run of the broker
+	BecomingLeader             // elected, but the new epoch is not in the log yet
+	Leader
+	Follower
+	Stopped // final
+)
+
+func (r Role) String() string {
+	return [...]string{"inactive", "becoming leader", "leader", "follower", "stopped"}[r]
+}
+
+var roleTransitions = invariant.Transitions[Role]{
+	Inactive:       {Inactive, BecomingLeader, Follower, Stopped},
+	BecomingLeader: {Inactive, Leader},
+	Leader:         {Inactive},
+	Follower:       {Inactive},
+}
+
+// operation is the log operation in progress.
+type operation uint8
+
+const (
+	noOperation operation = iota
+	beginningEpoch
+	appending
+	truncating // or restarting
+	superseded // begun in an earlier role or subscription, so its outcome means nothing
+)
+
+// Replica is the replication state of one partition on one broker.
+//
+// The methods that take dst and now are events. They append the resulting actions to dst and return it. The time now
+// comes from the broker's Clock, and must not decrease.
+type Replica struct {
+	cfg   *Config
+	log   Log
+	state PartitionState
+	role  Role
+
+	// highWatermark is an offset below which all records are known to be committed.
+	// Invariant: between log operations, highWatermark <= the log end offset.
+	highWatermark int64
+
+	operation operation
+	retry     backoff       // of BeginEpoch or Subscribe
+	timer     time.Duration // when the caller will call Tick, or never
+
+	lead   leadership // valid in role Leader
+	follow following  // valid in role Follower
+	// subscriptions counts the subscriptions made in all leader epochs.
+	subscriptions uint64
+
+	// The arguments of the current event.
+	out []Action
+	now time.Duration
+}
+
+// New returns an inactive replica. highWatermark is the checkpointed high watermark, or 0. A process must create only
+// one Replica for a partition, because subscriptions are numbered within a broker epoch.
+func New(cfg *Config, log Log, highWatermark int64) *Replica {
+	return &Replica{
+		cfg:           cfg,
+		log:           log,
+		state:         PartitionState{Leader: NoLeader, LeaderEpoch: NoLeaderEpoch, PartitionEpoch: -1},
+		highWatermark: min(max(highWatermark, log.LogStartOffset()), log.LogEndOffset()),
+		timer:         never,
+	}
+}
+
+// Role returns the replica's role.
+func (r *Replica) Role() Role { return r.role }
+
+// State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
+func (r *Replica) State() PartitionState { return r.state }
+
+// HighWatermark returns the bound for consumers, retention and compaction. It may be behind that of an earlier leader;
+// see LatestOffset.
+func (r *Replica) HighWatermark() int64 { return r.highWatermark }
+
+// Update tells the replica the partition's committed metadata. Call it when the partition or its topic's config has
+// changed, and when a broker that holds a replica has registered or was unfenced. Versions may be skipped or repeated.
+func (r *Replica) Update(dst []Action, now time.Duration, s PartitionState) []Action {
+	r.begin(dst, now)
+	epoch, _ := r.cfg.Cluster.Broker(r.cfg.Broker)
+	switch {
+	case r.role == Stopped || s.PartitionEpoch < r.state.PartitionEpoch:
+	case epoch != r.cfg.BrokerEpoch:
+		// The metadata is about another run of this broker. Followers may hold records of the old leader epoch that
+		// this log lost in a crash, so leading on in that epoch would give two records the same epoch and offset.
+		r.resign(ErrNotLeader)
+	case r.role == Inactive || s.LeaderEpoch != r.state.LeaderEpoch:
+		r.resign(ErrNotLeader)
+		r.state = s
+		r.assumeRole()
+	case r.role == Leader:
+		r.updateLeadership(s)
+	default:
+		r.state = s
+	}
+	return r.finish()
+}
+
+// LogAdvanced tells the replica that the log's end, durable or start offset has risen. It does not allocate.
+func (r *Replica) LogAdvanced(dst []Action, now time.Duration) []Action {
+	r.begin(dst, now)
+	return r.finish()
+}
+
+// Step handles a message from another replica, and drops it if it is stale. The batches of a Frame are appended only
+// if the actions include Append. Step does not allocate for Frame and Progress, unless the ISR has to change.
+func (r *Replica) Step(dst []Action, now time.Duration, m Message) []Action {
+	r.begin(dst, now)
+	if m.Subscription.LeaderEpoch == r.state.LeaderEpoch {
+		switch r.role {
+		case Leader:
+			r.stepLeader(&m)
+		case Follower:
+			r.stepFollower(&m)
+		}
+	}
+	return r.finish()
+}
+
+// StreamLost tells the replica that messages to or from peer may have been lost. The call must come before any message
+// of the next connection is sent or passed to Step.
+func (r *Replica) StreamLost(dst []Action, now time.Duration, peer BrokerID) []Action {
+	r.begin(dst, now)
+	switch {
+	case r.role == Leader:
+		if f := r.lead.follower(peer); f != nil && f.stream == streamOpen {
+			r.closeStream(f, streamLost)
+		}
+	case r.role == Follower && peer == r.state.Leader && r.follow.phase != unsubscribed:
+		r.dropSubscription()
+	}
+	return r.finish()
+}
+
+// LogOperationDone reports the end of the log operation in progress. After an error the replica tries again later. If
+// the log has failed for good, call Stop instead.
+func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) []Action {
+	r.begin(dst, now)
+	done := r.operation
+	invariant.Check(done != noOperation, "no log operation is in progress")
+	r.operation = noOperation
+	r.setHighWatermark(min(max(r.highWatermark, r.log.LogStartOffset()), r.log.LogEndOffset()))
+	switch {
+	case done == superseded:
+	case err != nil && r.role == Follower:
+		r.dropSubscription()
+	case err != nil:
+		r.retry.postpone(now, &r.cfg.Timeouts)
+	case done == beginningEpoch:
+		r.beginLeadership()
+	case done == appending:
+		r.adoptLeaderOffsets()
+	}
+	return r.finish()
+}
+
+// Tick is the call that SetTimer asks for. Other calls do no harm.
+func (r *Replica) Tick(dst []Action, now time.Duration) []Action {
+	r.begin(dst, now)
+	r.timer = never
+	return r.finish()
+}
+
+// Stop ends the replica for good, because its log has failed or is being closed. Waiting appends fail with err.
+func (r *Replica) Stop(dst []Action, now time.Duration, err error) []Action {
+	r.begin(dst, now)
+	if r.role == Follower && r.follow.phase != unsubscribed {
+		r.sendToLeader(Message{Kind: Unsubscribe})
+	}
+	if r.role != Stopped {
+		r.resign(err)
+		roleTransitions.Move(&r.role, Stopped)
+	}
+	return r.finish()
+}
+
+func (r *Replica) begin(dst []Action, now time.Duration) { r.out, r.now = dst, now }
+
+// finish ends every event. The events only record facts; finish derives the actions that are due from the whole state,
+// so that no order of events can miss one.
+func (r *Replica) finish() []Action {
+	switch r.role {
+	case BecomingLeader:
+		if r.operation == noOperation && r.reached(r.retry.due) {
+			r.startOperation(beginningEpoch, Action{Kind: BeginEpoch, LeaderEpoch: r.state.LeaderEpoch})
+		}
+	case Leader:
+		r.advanceLeader()
+	case Follower:
+		r.advanceFollower()
+	}
+	if invariant.Enabled && r.operation == noOperation && r.role != Stopped {
+		end := r.log.LogEndOffset()
+		invariant.Check(r.highWatermark <= end, "high watermark %d passed log end offset %d", r.highWatermark, end)
+	}
+	out := r.out
+	r.out = nil
+	return out
+}
+
+// resign gives up the current role. Waiting appends must fail now: after a truncation, other records would be
+// committed at their offsets.
+func (r *Replica) resign(err error) {
+	if r.role == Leader {
+		for i := range r.lead.followers {
+			r.closeStream(&r.lead.followers[i], streamLost)
+		}
+		r.emit(Action{Kind: FailAppends, Acks: AcksLeader, Err: err})
+		r.emit(Action{Kind: FailAppends, Acks: AcksAll, Err: err})
+	}
+	if r.operation != noOperation {
+		r.operation = superseded
+	}
+	r.lead, r.follow, r.retry = leadership{}, following{}, backoff{}
+	roleTransitions.Move(&r.role, Inactive)
+}
+
+func (r *Replica) assumeRole() {
+	switch {
+	case r.state.Leader == r.cfg.Broker:
+		roleTransitions.Move(&r.role, BecomingLeader)
+	case r.state.Leader != NoLeader && slices.Contains(r.state.Replicas, r.cfg.Broker):
+		roleTransitions.Move(&r.role, Follower)
+	}
+}
+
+func (r *Replica) emit(a Action) { r.out = append(r.out, a) }
+
+func (r *Replica) startOperation(op operation, a Action) {
+	invariant.Check(r.operation == noOperation, "a log operation is already in progress")
+	r.operation = op
+	r.emit(a)
+}
+
+func (r *Replica) setHighWatermark(offset int64) {
+	if offset != r.highWatermark {
+		r.highWatermark = offset
+		r.emit(Action{Kind: SetHighWatermark, Offset: offset})
+	}
+}
+
+// reached reports whether time t has come. If not, it makes sure that Tick is called by then. A timer is never moved to
+// a later time or cancelled, because that would be work for every append. It fires in vain instead.
+func (r *Replica) reached(t time.Duration) bool {
+	if t <= r.now {
+		return true
+	}
+	if t < r.timer {
+		r.timer = t
+		r.emit(Action{Kind: SetTimer, At: t})
+	}
+	return false
+}
+
+// storedOffset returns the offset below which this replica has all records, as the durability policy defines it.
+func (r *Replica) storedOffset() int64 {
+	if d := r.state.Durability; d == Flush || d == Replicated && r.role == Leader && len(r.state.ISR) == 1 {
+		return r.log.DurableOffset()
+	}
+	return r.log.LogEndOffset()
+}

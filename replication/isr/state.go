@@ -1,0 +1,120 @@
+package isr
+
+import "time"
+
+// BrokerID is a broker's node.id. It is an alias, so that replica lists can be shared with the metadata image.
+type BrokerID = int32
+
+type (
+	// BrokerEpoch identifies one run of a broker process. Each registration gets a higher one.
+	BrokerEpoch int64
+	// LeaderEpoch identifies one leadership of a partition.
+	LeaderEpoch int32
+	// PartitionEpoch rises with every change to a partition's metadata.
+	PartitionEpoch int32
+)
+
+// Values that mean "none" or "unknown".
+const (
+	NoLeader      BrokerID    = -1
+	NoBrokerEpoch BrokerEpoch = -1
+	NoLeaderEpoch LeaderEpoch = -1
+)
+
+// Durability is the topic config "durability". It says when a replica counts as having a record. The values are those
+// of package segment.
+type Durability int8
+
+// The durability policies.
+const (
+	Flush      Durability = iota // on disk
+	Replicated                   // in memory, but on disk while the leader is alone in the ISR
+	Async                        // in memory; producers wait for the leader only, whatever their acks
+)
+
+// Acks is the acks field of a Produce request.
+type Acks int16
+
+// The values of acks that wait for an acknowledgement. An append with acks=0 is admitted like one with AcksLeader.
+const (
+	AcksLeader Acks = 1
+	AcksAll    Acks = -1
+)
+
+// PartitionState is the committed metadata of a partition. Its slices are never modified, and may be retained.
+type PartitionState struct {
+	Leader         BrokerID
+	LeaderEpoch    LeaderEpoch
+	PartitionEpoch PartitionEpoch
+	Replicas       []BrokerID // the first is the preferred leader
+	ISR            []BrokerID
+	MinISR         int // min.insync.replicas
+	Durability     Durability
+}
+
+// EffectiveMinISR returns MinISR limited to the number of replicas, so that a topic with one replica stays writable.
+func (s *PartitionState) EffectiveMinISR() int { return max(1, min(s.MinISR, len(s.Replicas))) }
+
+// UnderMinISR reports whether the ISR is too small for the high watermark to advance.
+func (s *PartitionState) UnderMinISR() bool { return len(s.ISR) < s.EffectiveMinISR() }
+
+// Log is the read-only view that a Replica has of its log. *segment.Log implements it. No method may block.
+type Log interface {
+	LogStartOffset() int64
+	LogEndOffset() int64
+	// DurableOffset returns the offset below which all records are on disk.
+	DurableOffset() int64
+	// LeaderEpoch, EpochForOffset and EndOffsetForEpoch are Latest, At and EndOffsetFor of the log's epoch.Cache.
+	LeaderEpoch() int32
+	EpochForOffset(offset int64) int32
+	EndOffsetForEpoch(epoch int32) (foundEpoch int32, endOffset int64)
+}
+
+// LastEpoch returns the leader epoch of the last record in log, or NoLeaderEpoch if the log is empty.
+func LastEpoch(log Log) LeaderEpoch {
+	end := log.LogEndOffset()
+	if end == log.LogStartOffset() {
+		return NoLeaderEpoch
+	}
+	return LeaderEpoch(log.EpochForOffset(end - 1))
+}
+
+// Cluster is what a broker knows about the cluster. No method may block.
+type Cluster interface {
+	// Broker returns the epoch of a broker's registration, or NoBrokerEpoch, and whether the broker is neither fenced
+	// nor stopping. During Replica.Update it must answer from the metadata image that the PartitionState came from.
+	Broker(id BrokerID) (epoch BrokerEpoch, active bool)
+	// ControllerReachable reports whether the controller has answered a heartbeat within the session timeout.
+	ControllerReachable() bool
+}
+
+// Config is shared by all replicas of one broker, and must not change while they are in use.
+type Config struct {
+	Broker      BrokerID
+	BrokerEpoch BrokerEpoch // from this process's registration
+	Cluster     Cluster
+	Timeouts
+}
+
+// Timeouts are the time limits of the protocol. All must be positive. Safety depends on none of them.
+type Timeouts struct {
+	// SlowFollower is how long a follower may hold the high watermark back while enough others keep up.
+	SlowFollower time.Duration
+	// MaxLag is replica.lag.time.max.ms: a follower that is behind for this long always leaves the ISR.
+	MaxLag time.Duration
+	// ProposalRetry is the interval at which an AlterPartition request is repeated, and the pause after a refusal.
+	ProposalRetry time.Duration
+	// MinBackoff and MaxBackoff bound the pause before a subscription or a failed log operation is repeated.
+	MinBackoff, MaxBackoff time.Duration
+}
+
+// DefaultTimeouts returns the time limits for production.
+func DefaultTimeouts() Timeouts {
+	return Timeouts{
+		SlowFollower:  2 * time.Second,
+		MaxLag:        30 * time.Second,
+		ProposalRetry: 500 * time.Millisecond,
+		MinBackoff:    10 * time.Millisecond,
+		MaxBackoff:    time.Second,
+	}
+}
