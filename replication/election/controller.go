@@ -1,0 +1,144 @@
+package election
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// Reasons for refusing a request. Each corresponds to the Kafka error code of the same name.
+var (
+	ErrStaleBrokerEpoch            = errors.New("stale broker epoch")
+	ErrDuplicateBrokerRegistration = errors.New("a broker with this node.id and other log dirs is still running")
+	ErrUnknownTopicOrPartition     = errors.New("unknown partition")
+	ErrLogDirNotFound              = errors.New("the broker has no such log dir")
+	ErrFencedLeaderEpoch           = errors.New("the broker is not the leader in this epoch")
+	ErrInvalidUpdateVersion        = errors.New("stale partition epoch")
+	ErrInvalidRequest              = errors.New("the ISR must consist of distinct replicas and include the leader")
+	ErrIneligibleReplica           = errors.New("a proposed replica is fenced, stopping, offline or has restarted")
+	ErrElectionNotNeeded           = errors.New("election not needed")
+	ErrPreferredLeaderNotAvailable = errors.New("the preferred leader is not in the ISR")
+	ErrEligibleLeadersNotAvailable = errors.New("no replica is available")
+)
+
+// Timeouts are the controller's time limits. All must be positive.
+type Timeouts struct {
+	// Session is how long a broker may be silent before it is fenced. Tick must be called at least four times as often.
+	Session time.Duration
+	// CandidateWait is how long an election without an ISR waits for further candidates once it has one.
+	CandidateWait time.Duration
+	// QueryRetry is the interval at which an unanswered LogQuery is repeated.
+	QueryRetry time.Duration
+}
+
+// DefaultTimeouts returns the time limits for production, which assume a heartbeat every 250 ms.
+func DefaultTimeouts() Timeouts {
+	return Timeouts{Session: 1500 * time.Millisecond, CandidateWait: 3 * time.Second, QueryRetry: 250 * time.Millisecond}
+}
+
+// Controller makes the decisions of one term of the active controller. It holds only what may be lost in a failover.
+//
+// Its methods are events. Each takes the current metadata and the time on a monotonic clock. A Decision must be carried
+// out even if it comes with an error, and the answer to a request may be sent only after its records are committed.
+type Controller struct {
+	timeouts Timeouts
+	sessions map[isr.BrokerID]*session
+	lastTick time.Duration
+
+	// pending holds the elections that wait for log reports. pendingOrder has the same elections and some that have
+	// ended, oldest first.
+	pending      map[PartitionID]*pendingElection
+	pendingOrder []*pendingElection
+}
+
+// New starts a term, once the controller has applied all that its predecessors committed. Every broker gets a full
+// session timeout. The Decision resumes the elections that were unfinished.
+func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
+	c := &Controller{
+		timeouts: t,
+		sessions: map[isr.BrokerID]*session{},
+		lastTick: now,
+		pending:  map[PartitionID]*pendingElection{},
+	}
+	d := c.draft(st, now)
+	for b := range st.Brokers() {
+		d.session(b.ID)
+	}
+	d.reviewAll("controller changed")
+	return c, d.finish()
+}
+
+// Tick fences the brokers whose sessions have expired, and continues the pending elections. It visits the partitions
+// only if it fences a broker.
+func (c *Controller) Tick(st State, now time.Duration) Decision {
+	d := c.draft(st, now)
+	// A controller that was paused has not read the heartbeats that came meanwhile.
+	paused := now-c.lastTick > c.timeouts.Session/2
+	c.lastTick = now
+	for b := range st.Brokers() {
+		switch s := d.session(b.ID); {
+		case paused:
+			s.lastHeartbeat = now
+		case b.Status.running() && now-s.lastHeartbeat >= c.timeouts.Session:
+			d.fence(b, reasonSessionExpired)
+		}
+	}
+	if len(d.brokers) > 0 {
+		d.reviewAll(reasonSessionExpired)
+	} else {
+		d.reviewPending()
+	}
+	c.pendingOrder = slices.DeleteFunc(c.pendingOrder, func(e *pendingElection) bool { return c.pending[e.id] != e })
+	return d.finish()
+}
+
+// draft is a Decision that is being made. It overlays the State with the changes to brokers. Each partition is visited
+// once, after all those changes, and gets at most one record.
+type draft struct {
+	*Controller
+	st  State
+	now time.Duration
+
+	brokers []Broker // the new state of the changed brokers
+	// brokerRecords go after the partitions' records, so that no prefix of the log has an inactive broker in an ISR.
+	// For the same reason, the record that unfences a broker is not among them, and goes first.
+	brokerRecords []Record
+	decision      Decision
+}
+
+func (c *Controller) draft(st State, now time.Duration) *draft {
+	return &draft{Controller: c, st: st, now: now}
+}
+
+func (d *draft) broker(id isr.BrokerID) Broker {
+	for _, b := range d.brokers {
+		if b.ID == id {
+			return b
+		}
+	}
+	b, _ := d.st.Broker(id)
+	return b
+}
+
+// changeBroker records the new state of a broker. logDirs is nil if they are unchanged.
+func (d *draft) changeBroker(b Broker, status Status, logDirs []UUID, reason string) {
+	b.Status = status
+	replace(&b.LogDirs, logDirs)
+	d.brokers = append(d.brokers, b)
+	record := BrokerChange{ID: b.ID, Epoch: b.Epoch, Status: status, LogDirs: logDirs, Reason: reason}
+	if status == Active && logDirs == nil {
+		d.decision.Records = append(d.decision.Records, record)
+	} else {
+		d.brokerRecords = append(d.brokerRecords, record)
+	}
+}
+
+func (d *draft) finish() Decision {
+	d.decision.Records = append(d.decision.Records, d.brokerRecords...)
+	for _, b := range d.brokers {
+		d.session(b.ID).changedBefore = d.st.NextOffset() + int64(len(d.decision.Records))
+	}
+	return d.decision
+}

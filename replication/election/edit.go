@@ -1,0 +1,113 @@
+package election
+
+import (
+	"slices"
+
+	"millrace/replication/isr"
+	"millrace/tools/invariant"
+)
+
+// edit is a change to one partition that is being made. Its slices are replaced, never modified.
+type edit struct {
+	Partition           // the new state
+	old       Partition // the state in the metadata
+	reason    string
+	kind      editKind
+}
+
+type editKind uint8
+
+const (
+	ifChanged editKind = iota // there is a record only if something has changed
+	always                    // the partition epoch must rise in any case
+	unclean                   // the new leader may lack committed records
+)
+
+func newEdit(p Partition, reason string) edit { return edit{Partition: p, old: p, reason: reason} }
+
+// setISR replaces the ISR. The high watermark cannot advance while the ISR is below the minimum, so the members that
+// leave then keep every committed record, and become eligible leaders (KIP-966).
+func (e *edit) setISR(members []isr.BrokerID) {
+	former := e.ISR
+	e.ISR, e.ELR = members, without(append(slices.Clip(e.ELR), former...), members...)
+	if !e.UnderMinISR() {
+		e.ELR = nil
+	}
+	if !slices.Contains(members, e.Leader) {
+		e.Leader = isr.NoLeader
+	}
+}
+
+// disqualify removes a replica that may have lost records from both the ISR and the ELR.
+func (e *edit) disqualify(id isr.BrokerID) {
+	if slices.Contains(e.ISR, id) || slices.Contains(e.ELR, id) {
+		e.setISR(without(e.ISR, id))
+		e.ELR = without(e.ELR, id)
+	}
+}
+
+// without returns a new, non-nil slice with the elements of s that are not among removed.
+func without[T comparable](s []T, removed ...T) []T {
+	rest := make([]T, 0, len(s))
+	for _, x := range s {
+		if !slices.Contains(removed, x) {
+			rest = append(rest, x)
+		}
+	}
+	return rest
+}
+
+// available reports whether the replica of p on a broker can be the leader or be in the ISR.
+func (d *draft) available(p *Partition, id isr.BrokerID) bool {
+	b, dir := d.broker(id), p.directory(id)
+	return b.Status == Active && (slices.Contains(b.LogDirs, dir) || dir == UUID{} && len(b.LogDirs) > 0)
+}
+
+func (d *draft) reviewAll(reason string) {
+	for p := range d.st.Partitions() {
+		e := newEdit(p, reason)
+		d.review(&e)
+	}
+}
+
+// review completes an edit and adds its record. It removes unavailable replicas from the ISR, clears an ELR that is no
+// longer valid, and elects a leader if there is none.
+func (d *draft) review(e *edit) {
+	unavailable := func(id isr.BrokerID) bool { return !d.available(&e.Partition, id) }
+	if slices.ContainsFunc(e.ISR, unavailable) || len(e.ELR) > 0 && !e.UnderMinISR() {
+		e.setISR(slices.DeleteFunc(slices.Clone(e.ISR), unavailable))
+	}
+	if e.Leader == isr.NoLeader {
+		d.elect(e)
+	}
+	if e.Leader != isr.NoLeader {
+		delete(d.pending, e.ID)
+	}
+	if invariant.Enabled {
+		invariant.Check(e.Leader == isr.NoLeader || slices.Contains(e.ISR, e.Leader), "leader %d is not in ISR %v", e.Leader, e.ISR)
+		invariant.Check(len(without(e.ELR, e.ISR...)) == len(e.ELR), "ELR %v overlaps ISR %v", e.ELR, e.ISR)
+	}
+	c := PartitionChange{
+		ID:          e.ID,
+		Leader:      LeaderUnchanged,
+		ISR:         changed(e.old.ISR, e.ISR),
+		ELR:         changed(e.old.ELR, e.ELR),
+		Directories: changed(e.old.Directories, e.Directories),
+		Reason:      e.reason,
+		Unclean:     e.kind == unclean,
+	}
+	if e.Leader != e.old.Leader || c.Unclean {
+		c.Leader = e.Leader
+	}
+	if e.kind == always || c.Leader != LeaderUnchanged || c.ISR != nil || c.ELR != nil || c.Directories != nil {
+		d.decision.Records = append(d.decision.Records, c)
+	}
+}
+
+// changed returns the value of a record's field: nil if the list has not changed, and otherwise never nil.
+func changed[T comparable](old, next []T) []T {
+	if slices.Equal(old, next) {
+		return nil
+	}
+	return append([]T{}, next...)
+}

@@ -1,0 +1,224 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// Reasons for elections.
+const (
+	reasonEligible  = "elected from the eligible leader replicas"
+	reasonUnclean   = "unclean election"
+	reasonSole      = "the only replica is back"
+	reasonPreferred = "preferred leader restored"
+	reasonWaiting   = "election without an ISR"
+)
+
+// pendingElection is an election without an ISR. It compares the logs of the candidates.
+type pendingElection struct {
+	id PartitionID
+	// leaderEpoch is the epoch in which the partition has no leader. Reports from other epochs are stale.
+	leaderEpoch      isr.LeaderEpoch
+	uncleanRequested bool
+	deadline         time.Duration // when to stop waiting for further candidates
+	queryAt          time.Duration // when to repeat the queries
+	queried          []isr.BrokerID
+	reports          []LogReport
+}
+
+// elect chooses a leader from the ISR, or else from the ELR, or else, if that is allowed, from all replicas. It leaves
+// the partition without a leader if there is no candidate, or if it has to wait for reports.
+func (d *draft) elect(e *edit) {
+	for _, id := range e.Replicas {
+		if slices.Contains(e.ISR, id) {
+			e.Leader = id
+			return
+		}
+	}
+	available := func(id isr.BrokerID) bool { return d.available(&e.Partition, id) }
+	switch pending := d.pendingFor(e); {
+	case slices.ContainsFunc(e.ELR, available):
+		if id := d.longestLog(e, e.ELR); id != isr.NoLeader {
+			e.setISR([]isr.BrokerID{id})
+			e.Leader, e.reason = id, reasonEligible
+		}
+	case len(e.Replicas) == 1 && available(e.Replicas[0]):
+		// No other copy exists, so waiting cannot bring back what this one lost.
+		e.electUnclean(e.Replicas[0], reasonSole)
+	case (e.UncleanElection || pending != nil && pending.uncleanRequested) && slices.ContainsFunc(e.Replicas, available):
+		if id := d.longestLog(e, e.Replicas); id != isr.NoLeader {
+			e.electUnclean(id, reasonUnclean)
+		}
+	default:
+		delete(d.pending, e.ID)
+	}
+}
+
+// electUnclean makes id's log the truth. The former eligible leaders may differ from it, so they are eligible no more.
+func (e *edit) electUnclean(id isr.BrokerID, reason string) {
+	e.Leader, e.ISR, e.ELR = id, []isr.BrokerID{id}, nil
+	e.kind, e.reason = unclean, reason
+}
+
+// leaderlessEpoch returns the leader epoch that the partition will have if this edit leaves it without a leader.
+func (e *edit) leaderlessEpoch() isr.LeaderEpoch {
+	if e.old.Leader != isr.NoLeader {
+		return e.old.LeaderEpoch + 1
+	}
+	return e.old.LeaderEpoch
+}
+
+func (d *draft) pendingFor(e *edit) *pendingElection {
+	if p := d.pending[e.ID]; p != nil && p.leaderEpoch == e.leaderlessEpoch() {
+		return p
+	}
+	return nil
+}
+
+func (d *draft) startElection(e *edit) *pendingElection {
+	p := d.pendingFor(e)
+	if p == nil {
+		p = &pendingElection{id: e.ID, leaderEpoch: e.leaderlessEpoch(), deadline: d.now + d.timeouts.CandidateWait}
+		d.pending[e.ID] = p
+		d.pendingOrder = append(d.pendingOrder, p)
+	}
+	return p
+}
+
+// longestLog returns the available candidate with the highest last epoch and end offset, or isr.NoLeader while it is
+// waiting for reports. At least one candidate must be available. Ties go to the earlier replica.
+//
+// Any eligible leader would do if disks never failed. But recovery takes a corrupt last batch for a torn write, so a
+// replica that crashed may have lost committed records without knowing it.
+func (d *draft) longestLog(e *edit, candidates []isr.BrokerID) isr.BrokerID {
+	if len(candidates) == 1 {
+		return candidates[0]
+	}
+	p := d.startElection(e)
+	if d.now >= p.queryAt {
+		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
+	}
+	var best *LogReport
+	reported := 0
+	for _, id := range e.Replicas {
+		if !slices.Contains(candidates, id) || !d.available(&e.Partition, id) {
+			continue
+		}
+		if r := p.report(d.broker(id)); r != nil {
+			reported++
+			if best == nil || r.LastEpoch > best.LastEpoch || r.LastEpoch == best.LastEpoch && r.EndOffset > best.EndOffset {
+				best = r
+			}
+		} else if !slices.Contains(p.queried, id) {
+			p.queried = append(p.queried, id)
+			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, p.leaderEpoch})
+		}
+	}
+	if best == nil || reported < len(candidates) && d.now < p.deadline {
+		return isr.NoLeader
+	}
+	return best.Broker
+}
+
+// report returns the report from the current run of b, or nil.
+func (p *pendingElection) report(b Broker) *LogReport {
+	for i := range p.reports {
+		if r := &p.reports[i]; r.Broker == b.ID && r.BrokerEpoch == b.Epoch {
+			return r
+		}
+	}
+	return nil
+}
+
+func (d *draft) reviewPending() {
+	for _, pending := range d.pendingOrder {
+		if d.pending[pending.id] != pending {
+			continue
+		}
+		if p, ok := d.st.Partition(pending.id); ok {
+			e := newEdit(p, reasonWaiting)
+			d.review(&e)
+		} else {
+			delete(d.pending, pending.id)
+		}
+	}
+}
+
+// LogReported handles the answer to a LogQuery. Stale answers are ignored.
+func (c *Controller) LogReported(st State, now time.Duration, r LogReport) Decision {
+	pending := c.pending[r.Partition]
+	p, exists := st.Partition(r.Partition)
+	b, known := st.Broker(r.Broker)
+	if !exists || !known || b.Epoch != r.BrokerEpoch || pending == nil || pending.leaderEpoch != r.LeaderEpoch {
+		return Decision{}
+	}
+	pending.reports = slices.DeleteFunc(pending.reports, func(old LogReport) bool { return old.Broker == r.Broker })
+	pending.reports = append(pending.reports, r)
+	return c.reviewOne(st, now, newEdit(p, reasonWaiting))
+}
+
+func (c *Controller) reviewOne(st State, now time.Duration, e edit) Decision {
+	d := c.draft(st, now)
+	d.review(&e)
+	return d.finish()
+}
+
+// ElectUnclean starts an election among all available replicas of a partition that has no leader. An eligible leader is
+// still preferred if one is available. The election ends in a later Decision, within about CandidateWait. A change of
+// controller cancels it.
+func (c *Controller) ElectUnclean(st State, now time.Duration, id PartitionID) (Decision, error) {
+	d := c.draft(st, now)
+	p, ok := st.Partition(id)
+	switch {
+	case !ok:
+		return Decision{}, ErrUnknownTopicOrPartition
+	case p.Leader != isr.NoLeader:
+		return Decision{}, ErrElectionNotNeeded
+	case !slices.ContainsFunc(p.Replicas, func(id isr.BrokerID) bool { return d.available(&p, id) }):
+		return Decision{}, ErrEligibleLeadersNotAvailable
+	}
+	e := newEdit(p, reasonWaiting)
+	d.startElection(&e).uncleanRequested = true
+	d.review(&e)
+	return d.finish(), nil
+}
+
+// ElectPreferred makes the first replica of a partition its leader.
+func (c *Controller) ElectPreferred(st State, now time.Duration, id PartitionID) (Decision, error) {
+	p, ok := st.Partition(id)
+	if !ok {
+		return Decision{}, ErrUnknownTopicOrPartition
+	}
+	d := c.draft(st, now)
+	err := d.electPreferred(p)
+	return d.finish(), err
+}
+
+// RestorePreferredLeaders is ElectPreferred for all partitions, but moves at most limit leaders. Call it every
+// leader.imbalance.check.interval.seconds if auto.leader.rebalance.enable is set.
+func (c *Controller) RestorePreferredLeaders(st State, now time.Duration, limit int) Decision {
+	d := c.draft(st, now)
+	for p := range st.Partitions() {
+		if len(d.decision.Records) >= limit {
+			break
+		}
+		_ = d.electPreferred(p) // the errors only say that this leader stays
+	}
+	return d.finish()
+}
+
+func (d *draft) electPreferred(p Partition) error {
+	preferred := p.Replicas[0]
+	switch {
+	case p.Leader == preferred:
+		return ErrElectionNotNeeded
+	case !slices.Contains(p.ISR, preferred) || !d.available(&p, preferred):
+		return ErrPreferredLeaderNotAvailable
+	}
+	e := newEdit(p, reasonPreferred)
+	e.Leader = preferred
+	d.review(&e)
+	return nil
+}

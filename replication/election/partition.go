@@ -1,0 +1,90 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// AlterPartition replaces the ISR if the request has the partition's current epochs.
+//
+// If it has them but is refused, the Decision still raises the partition epoch. That is how the leader learns of the
+// refusal, and it keeps a delayed copy of the request from succeeding later. The error is only for the log.
+func (c *Controller) AlterPartition(st State, now time.Duration, id PartitionID, r isr.AlterPartition) (Decision, error) {
+	d := c.draft(st, now)
+	p, ok := st.Partition(id)
+	switch {
+	case !ok:
+		return Decision{}, ErrUnknownTopicOrPartition
+	case d.broker(r.Leader.ID).Epoch != r.Leader.Epoch:
+		return Decision{}, ErrStaleBrokerEpoch
+	case p.Leader == isr.NoLeader || p.Leader != r.Leader.ID || p.LeaderEpoch != r.LeaderEpoch:
+		return Decision{}, ErrFencedLeaderEpoch
+	case p.PartitionEpoch != r.PartitionEpoch:
+		return Decision{}, ErrInvalidUpdateVersion
+	}
+	e := newEdit(p, r.Reason)
+	e.kind = always
+	members, err := d.checkMembers(&p, r.ISR)
+	if err == nil {
+		e.setISR(members)
+	} else {
+		e.reason = "ISR change refused: " + err.Error()
+	}
+	d.review(&e)
+	return d.finish(), err
+}
+
+// checkMembers returns the proposed ISR in the order of the replicas.
+func (d *draft) checkMembers(p *Partition, proposed []isr.Member) ([]isr.BrokerID, error) {
+	var members []isr.BrokerID
+	for _, id := range p.Replicas {
+		i := slices.IndexFunc(proposed, func(m isr.Member) bool { return m.ID == id })
+		if i < 0 {
+			continue
+		}
+		// A present member needs no check: its fencing or restart would have changed the partition epoch. A new one
+		// may have lost its disk since the leader saw it catch up (KIP-841, KIP-903).
+		if !slices.Contains(p.ISR, id) && (!d.available(p, id) || d.broker(id).Epoch != proposed[i].Epoch) {
+			return nil, ErrIneligibleReplica
+		}
+		members = append(members, id)
+	}
+	if len(members) != len(proposed) || !slices.Contains(members, p.Leader) {
+		return nil, ErrInvalidRequest
+	}
+	return members, nil
+}
+
+// AssignDirectory records which log dir holds a broker's replica (KIP-858). A replica that was on a lost disk can join
+// the ISR only after this call. A replica that is in the ISR or ELR stays there, so the new dir must have all its records.
+func (c *Controller) AssignDirectory(st State, now time.Duration, id PartitionID, broker isr.Member, dir UUID) (Decision, error) {
+	p, _ := st.Partition(id)
+	b, known := st.Broker(broker.ID)
+	i := slices.Index(p.Replicas, broker.ID)
+	switch {
+	case !known || b.Epoch != broker.Epoch:
+		return Decision{}, ErrStaleBrokerEpoch
+	case i < 0:
+		return Decision{}, ErrUnknownTopicOrPartition
+	case !slices.Contains(b.LogDirs, dir):
+		return Decision{}, ErrLogDirNotFound
+	}
+	e := newEdit(p, "replica assigned to a log dir")
+	e.Directories = make([]UUID, len(p.Replicas))
+	copy(e.Directories, p.Directories)
+	e.Directories[i] = dir
+	return c.reviewOne(st, now, e), nil
+}
+
+// ConfigChanged must be called for each partition whose MinISR or UncleanElection changes, with a State that has the
+// new values. The records must be committed atomically with the config: a lower minimum lets the high watermark advance
+// without the eligible leaders.
+func (c *Controller) ConfigChanged(st State, now time.Duration, id PartitionID) Decision {
+	p, ok := st.Partition(id)
+	if !ok {
+		return Decision{}
+	}
+	return c.reviewOne(st, now, newEdit(p, "topic config changed"))
+}

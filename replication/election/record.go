@@ -1,0 +1,62 @@
+package election
+
+import "millrace/replication/isr"
+
+// Decision is the result of an event.
+type Decision struct {
+	// Records must be committed to the metadata log atomically, and in order.
+	Records []Record
+	// Queries must be sent to their brokers. Answers go to Controller.LogReported. A lost query is repeated.
+	Queries []LogQuery
+}
+
+// Record is a RegisterBroker, a BrokerChange or a PartitionChange. Each corresponds to one KRaft record.
+type Record interface{ record() }
+
+// RegisterBroker corresponds to RegisterBrokerRecord. The caller adds the listeners, rack and features.
+type RegisterBroker struct{ Broker }
+
+// BrokerChange corresponds to BrokerRegistrationChangeRecord.
+type BrokerChange struct {
+	ID      isr.BrokerID
+	Epoch   isr.BrokerEpoch
+	Status  Status
+	LogDirs []UUID // nil: unchanged
+	Reason  string // for the log
+}
+
+// LeaderUnchanged, as the Leader of a PartitionChange, keeps the leader and the leader epoch.
+const LeaderUnchanged isr.BrokerID = -2
+
+// PartitionChange corresponds to PartitionChangeRecord. A nil slice leaves its field unchanged, and an empty non-nil
+// slice clears it. A change without any other effect still raises the partition epoch, and must be committed.
+type PartitionChange struct {
+	ID          PartitionID
+	Leader      isr.BrokerID // a broker, isr.NoLeader or LeaderUnchanged
+	ISR         []isr.BrokerID
+	ELR         []isr.BrokerID
+	Directories []UUID
+
+	Reason string // for the log
+	// Unclean says that the new leader may lack committed records. It must be logged as a warning.
+	Unclean bool
+}
+
+func (RegisterBroker) record()  {}
+func (BrokerChange) record()    {}
+func (PartitionChange) record() {}
+
+// LogQuery asks a broker where its replica's log ends.
+type LogQuery struct {
+	Broker      isr.BrokerID
+	Partition   PartitionID
+	LeaderEpoch isr.LeaderEpoch // identifies the election
+}
+
+// LogReport is the answer to a LogQuery.
+type LogReport struct {
+	LogQuery
+	BrokerEpoch isr.BrokerEpoch
+	LastEpoch   isr.LeaderEpoch // from isr.LastEpoch
+	EndOffset   int64
+}

@@ -1,0 +1,76 @@
+package election
+
+import (
+	"iter"
+	"slices"
+
+	"millrace/replication/isr"
+)
+
+// UUID is a topic, directory or incarnation ID. It is an alias, so that a single meta.ID can be assigned to it.
+type UUID = [16]byte
+
+// PartitionID names a partition.
+type PartitionID struct {
+	Topic UUID
+	Index int32
+}
+
+// Status is the state of a broker's registration.
+type Status uint8
+
+// The states of a registration. The comments give the fields of Kafka's registration that are set.
+const (
+	Fenced   Status = iota + 1 // Fenced: the broker has just registered, or is presumed dead
+	Active                     // neither: only an active broker can be a leader or be in an ISR
+	Stopping                   // InControlledShutdown: the broker has handed over its partitions
+	Stopped                    // both: the broker was told that it may exit
+)
+
+func (s Status) String() string {
+	return [...]string{"unregistered", "fenced", "active", "stopping", "stopped"}[s]
+}
+
+// running reports whether the broker is presumed to be alive.
+func (s Status) running() bool { return s == Active || s == Stopping }
+
+// Broker is a broker's registration, as far as elections depend on it.
+type Broker struct {
+	ID          isr.BrokerID
+	Epoch       isr.BrokerEpoch
+	Incarnation UUID
+	Status      Status
+	LogDirs     []UUID // the log dirs that have not failed
+}
+
+// Partition is the metadata of a partition, with the configs of its topic that elections depend on.
+type Partition struct {
+	ID PartitionID
+	isr.PartitionState
+	// ELR lists the eligible leader replicas: not in the ISR, but known to have every committed record (KIP-966).
+	ELR []isr.BrokerID
+	// Directories holds the log dir of each replica. A nil slice or a zero UUID means unassigned.
+	Directories []UUID
+	// UncleanElection is unclean.leader.election.enable.
+	UncleanElection bool
+}
+
+// directory returns the log dir of the replica on broker, or the zero UUID.
+func (p *Partition) directory(broker isr.BrokerID) UUID {
+	if i := slices.Index(p.Replicas, broker); i >= 0 && i < len(p.Directories) {
+		return p.Directories[i]
+	}
+	return UUID{}
+}
+
+// State is the metadata that a decision is based on. It must include the records of all earlier decisions. The
+// controller does not modify the slices in it.
+type State interface {
+	// NextOffset returns the offset that the next record in the metadata log will have.
+	NextOffset() int64
+	Broker(id isr.BrokerID) (Broker, bool)
+	Partition(id PartitionID) (Partition, bool)
+	// Brokers and Partitions must iterate in an order that depends only on the metadata.
+	Brokers() iter.Seq[Broker]
+	Partitions() iter.Seq[Partition]
+}
