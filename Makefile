@@ -85,6 +85,11 @@ soak: build
 crash-images:
 	go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$' -images $(IMAGES) -seed $(SEED)
 
+## simulate: run the replication protocol through SEEDS (10,000) random fault schedules, from SEED on; SEEDS=1 prints a trace
+.PHONY: simulate
+simulate:
+	go test ./replication/replicationtest -tags=invariants -count=1 -v -timeout 3h -run 'TestSimulation$$' -seeds $(or $(SEEDS),10000) -seed $(SEED)
+
 ## race: run the Go tests with the race detector and the expensive invariant checks
 race:
 	CGO_ENABLED=1 go test -race -count=1 -timeout 60m -tags=uring,invariants ./...

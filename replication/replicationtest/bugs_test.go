@@ -1,0 +1,67 @@
+package replicationtest
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// unflushedLog claims that everything is durable as soon as it is appended.
+type unflushedLog struct{ *memoryLog }
+
+func (l unflushedLog) DurableOffset() int64 { return l.LogEndOffset() }
+
+// dataLoss lists the violations that harm clients.
+var dataLoss = []error{ErrAcknowledgedLost, ErrReadVanished, ErrOffsetWentBack, ErrDiverged}
+
+// Each bug is planted by changing the input or output of the unmodified state machines.
+var plantedBugs = []struct {
+	name  string
+	hooks hooks
+	want  []error
+}{
+	// A follower keeps its diverging records. The leader never accepts it, so the ISR stays small.
+	{"no truncation", hooks{action: func(a *isr.Action) {
+		if a.Kind == isr.Truncate {
+			a.Offset = 1 << 62
+		}
+	}}, []error{ErrNoProgress}},
+	// The leader takes any report for a confirmation of its whole log.
+	{"early high watermark", hooks{clientChecksOnly: true, message: func(r *replica, m *isr.Message) {
+		if m.Kind == isr.Progress {
+			m.Offset = r.log.LogEndOffset()
+		}
+	}}, dataLoss},
+	// The leader compares only offsets, as Kafka did before KIP-101.
+	{"ignored epoch", hooks{clientChecksOnly: true, message: func(r *replica, m *isr.Message) {
+		if m.Kind == isr.Subscribe && m.LastEpoch != isr.NoLeaderEpoch && m.Offset > r.log.start {
+			m.LastEpoch = isr.LeaderEpoch(r.log.EpochForOffset(m.Offset - 1))
+		}
+	}}, dataLoss},
+	{"unflushed records count", hooks{log: func(l *memoryLog) isr.Log { return unflushedLog{l} }}, []error{ErrUnsafeCandidate}},
+	{"high watermark advances below the minimum ISR", hooks{state: func(s *isr.PartitionState) { s.MinISR = 1 }}, []error{ErrUnsafeCandidate}},
+	{"ignored partition epoch", hooks{proposal: func(im *election.Image, id election.PartitionID, r *isr.AlterPartition) {
+		p, _ := im.Partition(id)
+		r.PartitionEpoch = p.PartitionEpoch
+	}}, []error{ErrUnsafeCandidate}},
+	{"every shutdown counts as clean", hooks{registration: func(r *election.Registration) { r.CleanShutdownEpoch = r.Replaces }}, []error{ErrUnsafeCandidate}},
+}
+
+func TestPlantedBugsAreFound(t *testing.T) {
+	const limit = 200
+	for _, bug := range plantedBugs {
+		t.Run(bug.name, func(t *testing.T) {
+			for seed := range uint64(limit) {
+				err := run(*first+seed, new(Stats), nil, bug.hooks)
+				if slices.ContainsFunc(bug.want, func(want error) bool { return errors.Is(err, want) }) {
+					t.Logf("found: %v", err)
+					return
+				}
+			}
+			t.Errorf("not found in %d seeds", limit)
+		})
+	}
+}

@@ -1,0 +1,204 @@
+package replicationtest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"millrace/replication/isr"
+)
+
+// The kinds of violation. The error of Run wraps one of them.
+var (
+	ErrAcknowledgedLost = errors.New("an acknowledged record is lost")
+	ErrReadVanished     = errors.New("a record that a consumer has seen is gone")
+	ErrOffsetWentBack   = errors.New("the latest offset went back")
+	ErrUnsafeCandidate  = errors.New("a replica in the ISR or ELR lacks a committed record")
+	ErrDiverged         = errors.New("replicas differ")
+	ErrNoProgress       = errors.New("no progress after healing")
+	ErrNotIdle          = errors.New("an idle partition causes work")
+	ErrProtocol         = errors.New("a state machine broke its contract")
+)
+
+// history is what the clients of one partition have been told.
+type history struct {
+	promises []promise // by offset
+	// latest holds, by leader epoch, the highest offset that a client knows to be committed.
+	latest []int64
+	// voided says that an unclean election has withdrawn the promises.
+	voided bool
+}
+
+// promise is a record that must stay at its offset.
+type promise struct {
+	record record          // zero if no client knows of one
+	epoch  isr.LeaderEpoch // in which a client learned of it
+	broken error           // the violation if the record is lost
+}
+
+func (h *history) void() { *h = history{voided: true} }
+
+func (h *history) announce(epoch isr.LeaderEpoch, end int64) {
+	for int(epoch) >= len(h.latest) {
+		h.latest = append(h.latest, 0)
+	}
+	h.latest[epoch] = max(h.latest[epoch], end)
+}
+
+// promised returns the history of a partition, or nil if the run may lose records.
+func (w *world) promised(index int) *history {
+	if w.unclean || w.histories[index].voided {
+		return nil
+	}
+	return &w.histories[index]
+}
+
+func (r *replica) promise(offset int64, rec record, broken error) {
+	h := r.promised(r.index)
+	if h == nil {
+		return
+	}
+	for offset >= int64(len(h.promises)) {
+		h.promises = append(h.promises, promise{})
+	}
+	epoch := r.machine.State().LeaderEpoch
+	switch p := &h.promises[offset]; {
+	case p.broken == nil:
+		*p = promise{rec, epoch, broken}
+	case p.record != rec:
+		r.violate(p.broken, "p%d offset %d was %v, and is %v on broker %d", r.index, offset, p.record, rec, r.id)
+	}
+	h.announce(epoch, offset+1)
+}
+
+func (r *replica) checkAcknowledged(w waitingAppend) {
+	r.stats.Acknowledged++
+	if w.acks == isr.AcksAll {
+		r.promise(w.offset, w.record, ErrAcknowledgedLost)
+	} else if r.durability == isr.Flush && w.offset >= r.log.durable {
+		r.violate(ErrProtocol, "broker %d acknowledged offset %d of p%d before its flush", r.id, w.offset, r.index)
+	}
+}
+
+// consume reads up to the high watermark. Every replica has a consumer, as with fetching from followers (KIP-392).
+func (r *replica) consume(highWatermark int64) {
+	if highWatermark > r.log.LogEndOffset() {
+		r.violate(ErrProtocol, "broker %d has high watermark %d above log end %d", r.id, highWatermark, r.log.LogEndOffset())
+		return
+	}
+	for offset := max(r.readTo, r.log.start); offset < highWatermark; offset++ {
+		r.promise(offset, r.log.at(offset), ErrReadVanished)
+	}
+	r.readTo = highWatermark
+	r.checkCandidates(r.index)
+}
+
+// checkLatestOffset compares a leader's answer with all that was announced in its own and earlier epochs. A deposed
+// leader may be behind its successor, but a client that has seen the later epoch does not accept its answer (KIP-320).
+func (r *replica) checkLatestOffset() {
+	h := r.promised(r.index)
+	latest, err := r.machine.LatestOffset(r.runningTime(), isr.NoLeaderEpoch)
+	if h == nil || err != nil {
+		return
+	}
+	epoch := r.machine.State().LeaderEpoch
+	h.announce(epoch, latest)
+	if before := slices.Max(h.latest[:epoch+1]); latest < before {
+		r.violate(ErrOffsetWentBack, "broker %d answers %d for p%d in epoch %d, after %d", r.id, latest, r.index, epoch, before)
+	}
+}
+
+// has reports whether the log has the record below end, or has deleted it from its start.
+func (l *memoryLog) has(offset int64, rec record, end int64) bool {
+	return offset < l.start || offset < end && l.at(offset) == rec
+}
+
+// checkNewLeader checks that a leader has all records that were promised before its epoch.
+func (r *replica) checkNewLeader() {
+	h := r.promised(r.index)
+	if h == nil {
+		return
+	}
+	for offset, p := range h.promises {
+		if p.broken != nil && p.epoch <= r.machine.State().LeaderEpoch && !r.log.has(int64(offset), p.record, r.log.LogEndOffset()) {
+			r.violate(p.broken, "leader %d of p%d lacks %v at offset %d", r.id, r.index, p.record, offset)
+		}
+	}
+}
+
+// checkCandidates checks that every replica that could be elected has the newest promised record. That finds a bug
+// without waiting for the crash that would make it visible to clients.
+func (w *world) checkCandidates(index int) {
+	h := w.promised(index)
+	if h == nil || len(h.promises) == 0 || w.hooks.clientChecksOnly {
+		return
+	}
+	offset, p := int64(len(h.promises)-1), w.partition(index)
+	for _, id := range p.Replicas {
+		n := w.node(id)
+		if !slices.Contains(p.ISR, id) && !slices.Contains(p.ELR, id) || !n.lossRegistered() {
+			continue
+		}
+		log := n.disk.logs[index]
+		end := log.LogEndOffset()
+		if w.durability == isr.Flush {
+			end = log.durable
+		}
+		if !log.has(offset, h.promises[offset].record, end) {
+			w.violate(ErrUnsafeCandidate, "broker %d lacks offset %d of %s", id, offset, describePartition(p))
+		}
+	}
+}
+
+// leader returns the replica that leads in the partition's current epoch, or nil.
+func (w *world) leader(index int) *replica {
+	p := w.partition(index)
+	if p.Leader == isr.NoLeader || w.node(p.Leader).process == nil {
+		return nil
+	}
+	r := w.node(p.Leader).process.replicas[index]
+	if r == nil || r.machine.Role() != isr.Leader || r.machine.State().PartitionEpoch != p.PartitionEpoch {
+		return nil
+	}
+	return r
+}
+
+// unsettled says why a partition is not fully replicated and committed, or returns "".
+func (w *world) unsettled(index int) string {
+	p, leader := w.partition(index), w.leader(index)
+	if leader == nil || len(p.ISR) < len(p.Replicas) {
+		return describePartition(p)
+	}
+	if len(leader.waiting) > 0 {
+		return fmt.Sprintf("p%d has unacknowledged appends", index)
+	}
+	end := leader.log.LogEndOffset()
+	for _, id := range p.Replicas {
+		process := w.node(id).process
+		if process == nil || process.replicas[index] == nil {
+			return fmt.Sprintf("broker %d is down", id)
+		}
+		if r := process.replicas[index]; r.machine.HighWatermark() != end || r.log.LogEndOffset() != end {
+			return fmt.Sprintf("p%d ends at %d, but at %d with high watermark %d on broker %d",
+				index, end, r.log.LogEndOffset(), r.machine.HighWatermark(), id)
+		}
+	}
+	return ""
+}
+
+// checkIdentical compares the replicas of a settled partition with each other and with the promises.
+func (w *world) checkIdentical(index int) {
+	leader := w.leader(index)
+	leader.checkNewLeader()
+	for _, id := range w.partition(index).Replicas {
+		log := w.node(id).disk.logs[index]
+		// A follower's log may start later: a leader may have died before it had told all followers of a deletion.
+		if log.start < leader.log.start {
+			w.violate(ErrDiverged, "p%d starts at %d on broker %d, and at %d on the leader", index, log.start, id, leader.log.start)
+			return
+		}
+		if !slices.Equal(log.records, leader.log.records[log.start-leader.log.start:]) {
+			w.violate(ErrDiverged, "p%d on brokers %d and %d", index, id, leader.id)
+		}
+	}
+}

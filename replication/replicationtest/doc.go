@@ -1,0 +1,27 @@
+// Package replicationtest simulates clusters that run the real state machines of packages isr and election. A run uses
+// one goroutine and simulated time, and depends only on its seed.
+//
+//	make simulate                    10,000 seeds
+//	make simulate SEEDS=1 SEED=42    one seed, with a trace
+//
+// The seed selects the number of brokers and replicas, min.insync.replicas, the durability and the kinds of fault. For
+// ten seconds, producers write to every broker that believes it is the leader, while messages are lost, delayed and
+// repeated, links are cut, brokers crash, pause and shut down, all nodes lose power, and disks stall, fail or are wiped
+// (faults.go). Then the faults end. Faults that destroy records stay within what the protocol promises to survive,
+// except in runs with unclean elections. Those check only the last three of these properties:
+//
+//   - No record that was acknowledged at the high watermark is lost.
+//   - No record that a consumer has read, from any replica, vanishes or changes.
+//   - The latest offset does not go back, in the same or a later leader epoch.
+//   - Every member of the ISR and ELR has the newest committed record.
+//   - After the faults, the cluster commits records again without help, and the ISRs become full.
+//   - The replicas end identical.
+//   - An idle cluster causes no actions and no metadata records.
+//
+// The logs are in memory, with one record per batch and no compaction. The metadata quorum is not simulated: a decision
+// is committed at once, and reaches each broker late. There is no flow control.
+//
+// The transcripts in testdata run the same cluster without randomness. Run the tests with -update to rewrite their output.
+//
+// Different runs share nothing, and may use different goroutines.
+package replicationtest

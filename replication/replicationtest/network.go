@@ -1,0 +1,132 @@
+package replicationtest
+
+import (
+	"time"
+
+	"millrace/replication/isr"
+)
+
+const (
+	// controllerID is the controller's address in the network. The controller runs on a machine of its own.
+	controllerID isr.BrokerID = 0
+	maxBrokers                = 5
+)
+
+// network connects the nodes. Brokers exchange replication messages over one ordered connection per pair, which breaks
+// when a message is lost. Messages to and from the controller are lost, repeated and reordered independently.
+type network struct {
+	*world
+	blocked     [maxBrokers + 1][maxBrokers + 1]bool        // by sender and receiver
+	connections [maxBrokers + 1][maxBrokers + 1]*connection // the newest, by lower and higher ID
+	// lossRate and replayRate are the probabilities that a message is lost, and that a copy of it arrives much later.
+	lossRate, replayRate float64
+}
+
+type connectionState uint8
+
+const (
+	connected connectionState = iota
+	draining                  // broken, but the messages in flight still arrive
+	reset                     // broken
+)
+
+type connection struct {
+	state   connectionState
+	ends    [2]*process      // by ascending broker ID; nil if that broker was down
+	arrival [2]time.Duration // of the last message to each end
+}
+
+// packet is a replication message with its partition and records.
+type packet struct {
+	partition int
+	message   isr.Message
+	records   []record
+}
+
+// datagram delivers a message to or from the controller.
+func (n *network) datagram(from, to isr.BrokerID, deliver func()) {
+	if n.blocked[from][to] || n.chance(n.lossRate) {
+		return
+	}
+	n.after(n.latency(), deliver)
+	if n.chance(n.replayRate) {
+		n.after(n.between(ms, 2000*ms), deliver)
+	}
+}
+
+func (n *network) send(from *process, p packet) {
+	to := p.message.To
+	if from.connections[to] == nil {
+		from.connections[to] = n.dial(from.id, to)
+	}
+	c := from.connections[to]
+	switch {
+	case c.state != connected:
+		return
+	case n.blocked[from.id][to]:
+		n.disconnect(c, 1000*ms) // only a time-out reveals it
+		return
+	case c.ends[0] == nil || c.ends[1] == nil || n.chance(n.lossRate):
+		n.disconnect(c, 20*ms)
+		return
+	}
+	end := 0
+	if to > from.id {
+		end = 1
+	}
+	receiver := c.ends[end]
+	c.arrival[end] = max(c.arrival[end], n.now+n.latency())
+	receiver.after(c.arrival[end]-n.now, func() {
+		if c.state == connected && receiver.connections[from.id] != c {
+			receiver.connectionLost(from.id, receiver.connections[from.id])
+			receiver.connections[from.id] = c
+		}
+		if c.state != reset && receiver.connections[from.id] == c {
+			receiver.receive(p)
+		}
+	})
+	if n.chance(n.replayRate) { // as if it had been delayed on another connection
+		n.after(n.between(ms, 2000*ms), func() { n.node(to).deliver(func(q *process) { q.receive(p) }) })
+	}
+}
+
+func (n *network) dial(a, b isr.BrokerID) *connection {
+	a, b = min(a, b), max(a, b)
+	ends := [2]*process{n.node(a).process, n.node(b).process}
+	c := n.connections[a][b]
+	if c == nil || c.state != connected || c.ends != ends {
+		c = &connection{ends: ends}
+		n.connections[a][b] = c
+	}
+	return c
+}
+
+// disconnect breaks a connection. Each end notices that on its own, after between half of noticeWithin and all of it.
+func (n *network) disconnect(c *connection, noticeWithin time.Duration) {
+	if c == nil || c.state != connected {
+		return
+	}
+	c.state = reset
+	if n.chance(0.5) {
+		c.state = draining
+	}
+	for _, p := range c.ends {
+		if p == nil {
+			continue
+		}
+		p.after(n.between(noticeWithin/2, noticeWithin), func() {
+			for _, peer := range n.nodes {
+				p.connectionLost(peer.id, c)
+			}
+		})
+	}
+}
+
+// disconnectAll breaks the connections of a broker.
+func (n *network) disconnectAll(id isr.BrokerID, noticeWithin time.Duration) {
+	for _, peer := range n.nodes {
+		n.disconnect(n.connections[min(id, peer.id)][max(id, peer.id)], noticeWithin)
+	}
+}
+
+func (n *network) unblockAll() { clear(n.blocked[:]) }

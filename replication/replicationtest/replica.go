@@ -1,0 +1,291 @@
+package replicationtest
+
+import (
+	"errors"
+	"slices"
+
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+var errDisk = errors.New("disk error")
+
+// replica carries out the actions of one isr.Replica, as a broker does.
+type replica struct {
+	*process
+	index   int
+	machine *isr.Replica
+	log     *memoryLog
+
+	waiting   []waitingAppend
+	senders   [maxBrokers + 1]*sender // by follower
+	inbox     []packet                // messages that wait for an append
+	frame     []record                // the records of the message in Step
+	appending bool
+	flushing  bool
+	timers    int   // numbers the timers; only the newest fires
+	readTo    int64 // the consumer of this replica has read the records below this offset
+}
+
+type waitingAppend struct {
+	offset int64
+	record record
+	acks   isr.Acks
+}
+
+// sender is the leader's end of a subscription.
+type sender struct {
+	subscription isr.Subscription
+	last         isr.Message // the last frame, or only its EndOffset before the first
+	scheduled    bool
+}
+
+func newReplica(p *process, index int) *replica {
+	r := &replica{process: p, index: index, log: p.disk.logs[index]}
+	var log isr.Log = r.log
+	if p.hooks.log != nil {
+		log = p.hooks.log(r.log)
+	}
+	r.machine = isr.New(p.config, log, r.log.highWatermark)
+	return r
+}
+
+func (r *replica) tracef(format string, args ...any) {
+	if r.trace != nil {
+		r.world.tracef("broker %d: p%d "+format, append([]any{r.id, r.index}, args...)...)
+	}
+}
+
+func (r *replica) update() {
+	if p, ok := r.image.Partition(partitionID(r.index)); ok {
+		if r.hooks.state != nil {
+			r.hooks.state(&p.PartitionState)
+		}
+		r.act(r.machine.Update(nil, r.runningTime(), p.PartitionState))
+	}
+}
+
+func (r *replica) stop(err error) { r.act(r.machine.Stop(nil, r.runningTime(), err)) }
+func (r *replica) logAdvanced()   { r.act(r.machine.LogAdvanced(nil, r.runningTime())) }
+
+// assignDirectory tells the controller if the replica is on another disk than the metadata says.
+func (r *replica) assignDirectory() {
+	p, ok := r.image.Partition(partitionID(r.index))
+	if !ok || p.Directories[slices.Index(p.Replicas, r.id)] == r.disk.id {
+		return
+	}
+	c, self, dir := &r.controller, isr.Member{ID: r.id, Epoch: r.config.BrokerEpoch}, r.disk.id
+	c.request(r.id, func() election.Decision {
+		d, _ := c.active.AssignDirectory(&c.image, r.now, p.ID, self, dir) // repeated until the metadata shows it
+		return d
+	})
+}
+
+func (r *replica) produce(value string, acks isr.Acks) error {
+	epoch, wait, err := r.machine.CheckAppend(r.runningTime(), acks)
+	if err != nil {
+		return err
+	}
+	a := waitingAppend{r.log.LogEndOffset(), record{int32(epoch), value}, wait}
+	r.append(a.record)
+	r.waiting = append(r.waiting, a)
+	r.logAdvanced()
+	return nil
+}
+
+func (r *replica) append(records ...record) {
+	for _, rec := range records {
+		if !r.log.append(rec) {
+			r.violate(ErrProtocol, "broker %d appends epoch %d after epoch %d", r.id, rec.epoch, r.log.LeaderEpoch())
+		}
+	}
+	r.flush()
+}
+
+func (r *replica) flush() {
+	if r.flushing || r.log.durable == r.log.LogEndOffset() {
+		return
+	}
+	r.flushing = true
+	end, cuts, delay := r.log.LogEndOffset(), r.log.cuts, r.latency()
+	if r.durability != isr.Flush {
+		delay *= 20
+	}
+	r.after(max(delay, r.diskStalledUntil-r.now), func() {
+		if r.flushing = false; r.log.cuts == cuts {
+			r.log.durable = max(r.log.durable, end)
+		}
+		r.flush()
+		r.logAdvanced()
+	})
+}
+
+// deleteRecords advances the leader's log start offset, as retention does.
+func (r *replica) deleteRecords(offset int64) {
+	r.log.advanceStart(offset)
+	r.logAdvanced()
+}
+
+func (r *replica) receive(p packet) {
+	r.inbox = append(r.inbox, p)
+	r.drainInbox()
+}
+
+func (r *replica) drainInbox() {
+	for len(r.inbox) > 0 && !r.appending {
+		p := r.inbox[0]
+		r.inbox, r.frame = r.inbox[1:], p.records
+		if r.hooks.message != nil {
+			r.hooks.message(r, &p.message)
+		}
+		r.act(r.machine.Step(nil, r.runningTime(), p.message))
+	}
+}
+
+// act carries out the actions of one event, and then lets the clients look at the replica.
+func (r *replica) act(actions []isr.Action) {
+	r.stats.Actions += len(actions)
+	for _, a := range actions {
+		if r.hooks.action != nil {
+			r.hooks.action(&a)
+		}
+		r.carryOut(a)
+	}
+	for to, s := range r.senders {
+		if s != nil {
+			r.scheduleFrame(isr.BrokerID(to), s)
+		}
+	}
+	r.checkLatestOffset()
+}
+
+func (r *replica) carryOut(a isr.Action) {
+	switch a.Kind {
+	case isr.BeginEpoch, isr.Append, isr.Truncate, isr.Restart:
+		r.startOperation(a)
+	case isr.AdvanceLogStart:
+		r.log.advanceStart(a.Offset)
+		r.after(0, r.logAdvanced)
+	case isr.SetHighWatermark:
+		r.acknowledge(isr.AcksAll, a.Offset)
+		r.consume(a.Offset)
+	case isr.AcknowledgeLocal:
+		r.acknowledge(isr.AcksLeader, a.Offset)
+	case isr.FailAppends:
+		r.waiting = slices.DeleteFunc(r.waiting, func(w waitingAppend) bool {
+			if w.acks == a.Acks {
+				r.tracef("fails %s: %v", w.record.value, a.Err)
+			}
+			return w.acks == a.Acks
+		})
+	case isr.Send:
+		if m := a.Message; m.Kind == isr.Diverged {
+			r.tracef("tells broker %d that it has diverged: epoch %d ends at offset %d", m.To, m.LastEpoch, m.EndOffset)
+		}
+		r.network.send(r.process, packet{r.index, a.Message, nil})
+	case isr.StartSending:
+		r.tracef("sends to broker %d from offset %d", a.Message.To, a.Message.Offset)
+		r.senders[a.Message.To] = &sender{subscription: a.Message.Subscription, last: isr.Message{EndOffset: a.Message.Offset}}
+	case isr.StopSending:
+		r.senders[a.Message.To] = nil
+	case isr.Propose:
+		r.propose(*a.Proposal)
+	case isr.SetTimer:
+		r.timers++
+		timer := r.timers
+		r.after(a.At-r.runningTime(), func() {
+			if timer == r.timers {
+				r.act(r.machine.Tick(nil, r.runningTime()))
+			}
+		})
+	}
+}
+
+// startOperation runs a log operation in the background. Sometimes it fails without an effect.
+func (r *replica) startOperation(a isr.Action) {
+	records, delay := r.frame, r.latency()
+	if a.Kind == isr.Append {
+		r.appending, delay = true, delay/10
+	}
+	r.after(delay, func() {
+		err := errDisk
+		if !r.chance(r.network.lossRate) {
+			r.changeLog(a, records)
+			err = nil
+		}
+		r.appending = false
+		wasLeader := r.machine.Role() == isr.Leader
+		r.act(r.machine.LogOperationDone(nil, r.runningTime(), err))
+		if !wasLeader && r.machine.Role() == isr.Leader {
+			r.checkNewLeader()
+		}
+		r.drainInbox()
+	})
+}
+
+func (r *replica) changeLog(a isr.Action, records []record) {
+	switch a.Kind {
+	case isr.BeginEpoch:
+		r.tracef("begins epoch %d at offset %d", a.LeaderEpoch, r.log.LogEndOffset())
+		r.log.epochs.Assign(int32(a.LeaderEpoch), r.log.LogEndOffset())
+	case isr.Append:
+		r.append(records...)
+	case isr.Truncate:
+		if end := r.log.LogEndOffset(); a.Offset < end {
+			r.tracef("truncates from offset %d to %d", end, a.Offset)
+			r.stats.Truncations++
+		}
+		r.log.truncate(a.Offset)
+	case isr.Restart:
+		r.tracef("discards its log and begins at offset %d", a.Offset)
+		r.stats.Restarts++
+		r.log.restart(a.Offset)
+	}
+}
+
+func (r *replica) acknowledge(acks isr.Acks, end int64) {
+	r.waiting = slices.DeleteFunc(r.waiting, func(w waitingAppend) bool {
+		due := w.acks == acks && w.offset < end
+		if due {
+			if r.trace != nil && r.random == nil { // too many for the trace of a random run
+				r.tracef("acknowledges %s at offset %d", w.record.value, w.offset)
+			}
+			r.checkAcknowledged(w)
+		}
+		return due
+	})
+}
+
+func (r *replica) propose(request isr.AlterPartition) {
+	c, id := &r.controller, partitionID(r.index)
+	c.request(r.id, func() election.Decision {
+		if r.hooks.proposal != nil {
+			r.hooks.proposal(&c.image, id, &request)
+		}
+		d, err := c.active.AlterPartition(&c.image, r.now, id, request)
+		if err != nil && len(d.Records) == 0 {
+			r.world.tracef("controller: p%d ignores an ISR change from broker %d: %v", r.index, r.id, err)
+		}
+		return d
+	})
+}
+
+// scheduleFrame sends a frame soon if the follower lacks records or news.
+func (r *replica) scheduleFrame(to isr.BrokerID, s *sender) {
+	upToDate := s.last.Kind == isr.Frame && s.last.EndOffset >= r.log.LogEndOffset() &&
+		s.last.HighWatermark == r.machine.HighWatermark() && s.last.LogStartOffset == r.log.start
+	if upToDate || s.scheduled || s.last.Kind == isr.OutOfRange {
+		return
+	}
+	s.scheduled = true
+	offset := s.last.EndOffset
+	records := r.log.read(offset, 8+r.upTo(24))
+	r.after(r.between(ms, 3*ms), func() {
+		m, ok := r.machine.Frame(to, s.subscription, offset, offset+int64(len(records)))
+		if ok && r.senders[to] == s {
+			s.last, s.scheduled = m, false
+			r.network.send(r.process, packet{r.index, m, records})
+			r.scheduleFrame(to, s)
+		}
+	})
+}
