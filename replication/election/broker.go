@@ -47,10 +47,10 @@ type Registration struct {
 	// It keeps a delayed request of a dead process from displacing its successor.
 	Replaces isr.BrokerEpoch
 	// CleanShutdownEpoch is the broker epoch of the previous process if that flushed all logs before it exited, and
-	// otherwise isr.NoBrokerEpoch (KIP-966).
+	// otherwise isr.NoBrokerEpoch (KIP-966). A process must durably remove that proof before it writes to a log.
 	CleanShutdownEpoch isr.BrokerEpoch
 	// Damaged lists the partitions whose logs may lack records that were once on disk, because they are corrupt,
-	// missing or restored from a backup.
+	// missing or restored from a backup. The broker must remember them across restarts until Register has succeeded.
 	Damaged []PartitionID
 }
 

@@ -56,6 +56,11 @@
 // Reassignment is not implemented. A crash just after a topic's durability has changed to flush is taken to be harmless,
 // although the records from before the change may not have been flushed yet.
 //
+// A replica that leaves an ISR which stays large enough is not eligible, even if nothing is committed afterwards. So
+// after a power loss on all nodes, the first broker that registers may have to wait for a second one.
+//
+// A registration that lists no log dirs cannot be shown to be dead. Its successor waits for the session timeout.
+//
 // # Goroutines
 //
 // Nothing in this package is safe for concurrent use. One goroutine makes all decisions.
