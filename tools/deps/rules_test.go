@@ -29,6 +29,8 @@ const rules = `
 	tools/invariant segment/epoch < replication/isr;
 	replication/isr < replication/election;
 	replication/election < replication;
+	segment < replication/quorum;
+	replication/quorum < broker/meta;
 
 	# Networking. These packages know frames, not topics.
 	tools/invariant < net/wire;

@@ -1,0 +1,83 @@
+package quorum
+
+import (
+	"fmt"
+	"os"
+
+	"millrace/segment/batch"
+)
+
+// adopt turns a log without quorum state, written by Apache Kafka or an earlier version, into the first snapshot of a
+// quorum of one. The old records stay on disk until the next snapshot. After a crash the adoption is repeated.
+func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
+	if !cfg.alone() {
+		return Stored{}, fmt.Errorf("the log has records but no %s; to keep them, start once with node %d as the only voter and "+
+			"add the other voters afterwards; to join a running cluster instead, remove the directory", stateFileName, cfg.NodeID)
+	}
+	end, err := s.replay(sm)
+	if err != nil {
+		return Stored{}, fmt.Errorf("adopt the log: %w", err)
+	}
+	data, err := takeSnapshot(sm)
+	if err != nil {
+		return Stored{}, err
+	}
+	id := newRaftID(cfg.NodeID)
+	first := firstSnapshot(id, []raftID{id}, end.term, end.offset, data)
+	st := state{id: id, term: max(end.term, 1), commit: first.index, snapshot: first.snapshotMeta}
+	if err := s.commitSnapshot(st, data); err != nil {
+		return Stored{}, err
+	}
+	cfg.Logger.Info("adopted the metadata log as the first snapshot of a quorum", "offset", end.offset, "epoch", end.term)
+	return Stored{state: st, data: data}, nil
+}
+
+// replay applies the whole log to sm, and returns its end offset and last epoch.
+func (s *storage) replay(sm StateMachine) (at position, err error) {
+	if s.log.LogStartOffset() > 0 {
+		if at, err = s.restoreOldest(sm); err != nil {
+			return at, err
+		}
+	}
+	end := s.log.LogEndOffset()
+	err = s.log.ReadBatches(at.offset, end, func(b batch.Batch) error {
+		if b.BaseOffset() != at.offset {
+			return fmt.Errorf("batch has base offset %d", b.BaseOffset())
+		}
+		if err := sm.Apply(b); err != nil {
+			return err
+		}
+		at.offset = b.NextOffset()
+		return nil
+	})
+	if err != nil {
+		return at, fmt.Errorf("at offset %d: %w", at.offset, err)
+	}
+	if at.offset != end {
+		return at, fmt.Errorf("the records end at offset %d, not at %d", at.offset, end)
+	}
+	at.term = max(at.term, Epoch(s.log.LeaderEpoch()))
+	return at, nil
+}
+
+// restoreOldest restores the oldest snapshot that the log continues, so that as much of the log as possible is checked.
+func (s *storage) restoreOldest(sm StateMachine) (position, error) {
+	files, err := s.snapshotFiles()
+	if err != nil {
+		return position{}, err
+	}
+	for _, at := range files {
+		if at.offset < s.log.LogStartOffset() || at.offset > s.log.LogEndOffset() {
+			continue
+		}
+		data, err := os.ReadFile(s.snapshotPath(at))
+		if err == nil {
+			err = sm.Restore(at.offset, data)
+		}
+		if err != nil {
+			return at, fmt.Errorf("restore %s: %w", s.snapshotPath(at), err)
+		}
+		return at, nil
+	}
+	return position{}, fmt.Errorf("the log starts at offset %d, and no snapshot covers the earlier records", s.log.LogStartOffset())
+}

@@ -1,0 +1,191 @@
+package quorum
+
+import (
+	"fmt"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"millrace/segment/batch"
+)
+
+// StateMachine is the owner's state, which the committed batches build. Its methods are called one at a time. They may
+// block, but must not wait for a proposal. An error stops the node.
+//
+// The result of Apply must depend on nothing but the batches, so that all nodes reach the same state.
+type StateMachine interface {
+	// Apply applies the next committed batch. Offsets are contiguous, because the batches include the NoOpRecords that
+	// the quorum writes itself. b is valid only during the call.
+	Apply(b batch.Batch) error
+	// Snapshot returns the whole state after the batches applied so far, including any change that spans batches and
+	// is not complete yet. The quorum keeps the result, which must not be modified afterwards.
+	Snapshot() ([]byte, error)
+	// Restore replaces the whole state by a snapshot. The next batch begins at endOffset. data must not be modified.
+	Restore(endOffset int64, data []byte) error
+	// LeaderChanged reports a change of leadership. When l.Active is set, all earlier commits have been applied.
+	LeaderChanged(l Leadership)
+}
+
+type taskKind uint8
+
+const (
+	taskApply taskKind = iota
+	taskSnapshot
+	taskRestore
+	taskLeadership
+)
+
+// Task is one step of work for the StateMachine. Tasks must run in the order in which the Core issues them.
+type Task struct {
+	kind       taskKind
+	batches    []batch.Batch
+	end        position // after the batches, or of the snapshot to restore
+	data       []byte
+	leadership Leadership
+}
+
+// TaskResult is the result of a Task.
+type TaskResult struct {
+	snapshot []byte
+	err      error
+}
+
+// Run does the task. It does not use the Core, so any goroutine may call it.
+func (t Task) Run(sm StateMachine) (r TaskResult) {
+	switch t.kind {
+	case taskApply:
+		for _, b := range t.batches {
+			if err := sm.Apply(b); err != nil {
+				return TaskResult{err: fmt.Errorf("apply the metadata batch at offset %d: %w", b.BaseOffset(), err)}
+			}
+		}
+	case taskSnapshot:
+		r.snapshot, r.err = takeSnapshot(sm)
+	case taskRestore:
+		if t.end.offset == 0 {
+			break
+		}
+		if err := sm.Restore(t.end.offset, t.data); err != nil {
+			r.err = fmt.Errorf("restore the metadata snapshot at offset %d: %w", t.end.offset, err)
+		}
+	case taskLeadership:
+		sm.LeaderChanged(t.leadership)
+	}
+	return r
+}
+
+func takeSnapshot(sm StateMachine) ([]byte, error) {
+	data, err := sm.Snapshot()
+	if err != nil {
+		return nil, fmt.Errorf("take a metadata snapshot: %w", err)
+	}
+	if len(data) > MaxSnapshotBytes {
+		return nil, fmt.Errorf("metadata snapshot has %d bytes, the limit is %d", len(data), MaxSnapshotBytes)
+	}
+	return data, nil
+}
+
+// taskQueue holds the tasks that have not completed.
+type taskQueue struct {
+	tasks   []queuedTask
+	started int // how many of tasks have been handed out
+	applied position
+	// bytesSinceSnapshot counts the batches that were queued after the last taskSnapshot or taskRestore.
+	bytesSinceSnapshot int64
+}
+
+type queuedTask struct {
+	Task
+	afterWrites uint64      // how many writes must be durable before the task starts
+	request     *pb.Message // the MsgStorageApply of a taskApply
+}
+
+func (c *Core) queueApply(m *pb.Message) {
+	t := queuedTask{Task: Task{kind: taskApply}, request: m}
+	changesMembers := false
+	for _, e := range m.GetEntries() {
+		b := c.log.batchOf(e)
+		t.batches = append(t.batches, b)
+		t.end = position{e.GetIndex(), Epoch(e.GetTerm()), b.NextOffset()}
+		changesMembers = changesMembers || e.GetType() == pb.EntryConfChange
+		c.tasks.bytesSinceSnapshot += int64(len(b))
+	}
+	// The library hands out only durable entries, so the stored commit index never passes the end of the stored log.
+	c.state.commit = max(c.state.commit, t.end.index)
+	if changesMembers { // after a restart, the node must not count votes by an older membership than it has used
+		c.saveState()
+		t.afterWrites = c.writes.issued
+	}
+	c.tasks.tasks = append(c.tasks.tasks, t)
+	if c.tasks.bytesSinceSnapshot >= c.cfg.SnapshotBytes {
+		c.queueSnapshot()
+	}
+}
+
+func (c *Core) queueRestore(s snapshot) {
+	c.tasks.bytesSinceSnapshot = 0
+	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: Task{kind: taskRestore, end: s.position, data: s.data}, afterWrites: c.writes.issued})
+}
+
+// queueSnapshot asks the StateMachine for a snapshot, unless it has been asked already.
+func (c *Core) queueSnapshot() {
+	for _, t := range c.tasks.tasks {
+		if t.kind == taskSnapshot {
+			return
+		}
+	}
+	c.tasks.bytesSinceSnapshot = 0
+	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: Task{kind: taskSnapshot}})
+}
+
+func (c *Core) startTasks() {
+	q := &c.tasks
+	for ; q.started < len(q.tasks) && q.tasks[q.started].afterWrites <= c.writes.done; q.started++ {
+		c.out.Tasks = append(c.out.Tasks, q.tasks[q.started].Task)
+	}
+}
+
+// Applied reports the result of the next task.
+func (c *Core) Applied(r TaskResult) {
+	if c.phase == phaseStopped {
+		return
+	}
+	q := &c.tasks
+	t := q.tasks[0]
+	q.tasks[0] = queuedTask{}
+	q.tasks, q.started = q.tasks[1:], q.started-1
+	switch {
+	case r.err != nil:
+		c.stop(r.err)
+	case t.kind == taskApply:
+		q.applied = t.end
+		for _, e := range t.request.GetEntries() {
+			c.applyChange(e)
+		}
+		for _, m := range t.request.GetResponses() {
+			c.step(m)
+		}
+	case t.kind == taskRestore:
+		q.applied = t.end
+	case t.kind == taskSnapshot:
+		c.snapshotTaken(r.snapshot)
+	}
+	c.completeProposals()
+	c.advance()
+}
+
+// applyChange applies e if it is a membership change.
+func (c *Core) applyChange(e *pb.Entry) {
+	ch, ok := changeInEntry(e)
+	if !ok || e.GetIndex() <= c.state.snapshot.index { // a snapshot with a later membership has arrived meanwhile
+		return
+	}
+	if c.members, ok = c.members.with(ch); ok {
+		c.raft.ApplyConfChange(ch.confChange())
+		c.cfg.Logger.Info("quorum membership changed", "change", ch.kind.String(), "member", ch.id.String(),
+			"voters", len(c.members.voters), "learners", len(c.members.learners))
+	}
+}
+
+func (c *Core) queueLeadership(l Leadership) {
+	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: Task{kind: taskLeadership, leadership: l}})
+}

@@ -1,0 +1,244 @@
+package quorum
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"millrace/tools/invariant"
+)
+
+type phase uint8
+
+const (
+	// phaseStarting waits for all writes and tasks, and then creates a RawNode. The Core sends and receives nothing
+	// meanwhile. It returns to this phase when it takes a new raft ID or founds a quorum.
+	phaseStarting phase = iota
+	phaseRunning
+	phaseStopped
+)
+
+var phaseTransitions = invariant.Transitions[phase]{
+	phaseStarting: {phaseRunning, phaseStopped},
+	phaseRunning:  {phaseStarting, phaseStopped},
+}
+
+// Core is one member of a quorum as a state machine, without goroutines, clock or I/O. Each method is an event, and
+// Output returns the resulting actions. It is not safe for concurrent use. Only simulations use a Core directly; a
+// broker uses a Node.
+type Core struct {
+	cfg   Config
+	phase phase
+	err   error // why the Core has stopped
+	now   ticks
+	out   Output
+
+	raft    *raft.RawNode // nil until the first phaseRunning
+	state   state         // as it will be stored when all issued writes are durable, except that commit may be ahead
+	members membership    // the configuration that raft uses
+	log     *memoryLog
+	writes  writeQueue
+	tasks   taskQueue
+
+	run      run
+	peers    peerTable
+	incoming snapshot // the snapshot that is being received
+	warnedAt map[string]ticks
+
+	leadership Leadership   // as last reported
+	leader     *leaderState // nil unless this node leads
+	failover   failover
+	proposals  proposalQueue
+}
+
+// Output is what the caller of a Core has to do.
+type Output struct {
+	Frames  []Frame  // to send; they may be lost, repeated, delayed or reordered
+	Writes  []Write  // to make durable in order, and to report with Stored or StorageFailed
+	Tasks   []Task   // to run in order, and to report with Applied
+	Results []Result // of proposals
+}
+
+// NewCore returns a Core that starts from the given storage content, with a StateMachine that is empty.
+func NewCore(cfg Config, from Stored) (*Core, error) {
+	cfg, err := cfg.normalized()
+	if err != nil {
+		return nil, err
+	}
+	s := snapshot{from.state.snapshot, from.data}
+	c := &Core{
+		cfg: cfg, state: from.state, members: s.members, log: newMemoryLog(s),
+		warnedAt: map[string]ticks{}, leadership: Leadership{Leader: NoNode},
+	}
+	switch {
+	case c.state.diverged:
+		return nil, ErrDiverged
+	case c.state.id == 0:
+		c.state.id, c.state.term = newRaftID(cfg.NodeID), 1
+		c.saveState()
+	case c.state.id.node() != cfg.NodeID:
+		return nil, fmt.Errorf("the metadata log belongs to node %d, but this is node %d", c.state.id.node(), cfg.NodeID)
+	}
+	if err := c.load(from); err != nil {
+		return nil, withRemedy(err)
+	}
+	c.queueRestore(s)
+	c.advance()
+	return c, nil
+}
+
+// load fills the log from storage.
+func (c *Core) load(from Stored) error {
+	var entries []*pb.Entry
+	var lastChange uint64
+	for _, b := range from.batches {
+		e := entryOf(b, c.log.last()+1)
+		if end := c.log.endOffset(c.log.last()); b.BaseOffset() != end || Epoch(b.LeaderEpoch()) > c.state.term || c.state.snapshot.quorum == 0 {
+			return fmt.Errorf("batch at offset %d in epoch %d does not continue the quorum's log at offset %d in epoch %d",
+				b.BaseOffset(), b.LeaderEpoch(), end, c.state.term)
+		}
+		if e.GetType() == pb.EntryConfChange {
+			// A leader proposes a change only after it has applied the one before.
+			c.state.commit, lastChange = max(c.state.commit, lastChange), e.GetIndex()
+		}
+		c.log.put(e.GetIndex(), b)
+		entries = append(entries, e)
+	}
+	c.state.commit = max(c.state.commit, c.state.snapshot.index)
+	if c.state.commit > c.log.last() {
+		return fmt.Errorf("the metadata log ends at offset %d and lacks %d committed batches",
+			c.log.endOffset(c.log.last()), c.state.commit-c.log.last())
+	}
+	return c.log.Append(entries)
+}
+
+// start ends phaseStarting.
+func (c *Core) start() {
+	if c.state.diverged {
+		c.stop(ErrDiverged)
+		return
+	}
+	if c.raft != nil {
+		c.state.commit = max(c.state.commit, c.raft.BasicStatus().GetCommit())
+	}
+	hardState := &pb.HardState{Term: new(uint64(c.state.term)), Vote: new(uint64(c.state.vote)), Commit: new(c.state.commit)}
+	var err error
+	c.raft, err = raft.NewRawNode(&raft.Config{
+		ID:                        uint64(c.state.id),
+		Storage:                   startingLog{c.log, hardState, c.members},
+		Applied:                   c.tasks.applied.index,
+		ElectionTick:              electionTicks,
+		HeartbeatTick:             heartbeatTicks,
+		MaxSizePerMsg:             256 << 10,
+		MaxCommittedSizePerReady:  4 << 20,
+		MaxUncommittedEntriesSize: 8 * MaxBatchBytes,
+		MaxInflightMsgs:           64,
+		MaxInflightBytes:          MaxBatchBytes,
+		AsyncStorageWrites:        true,
+		CheckQuorum:               true,
+		PreVote:                   true,
+		StepDownOnRemoval:         true,
+		DisableProposalForwarding: true,
+		Logger:                    raftLogger{c.cfg.Logger},
+	})
+	must(err)
+	phaseTransitions.Move(&c.phase, phaseRunning)
+	c.run = newRun(mark{c.state.term, c.state.vote != 0, c.log.last()})
+	c.sayHello()
+	c.found()
+}
+
+// stop stops the Core for good.
+func (c *Core) stop(err error) {
+	phaseTransitions.Move(&c.phase, phaseStopped)
+	c.err, c.leader, c.leadership = err, nil, Leadership{Leader: NoNode, Epoch: c.state.term}
+	c.abandonProposals(0, err)
+}
+
+// Err returns why the Core has stopped, or nil. A stopped Core ignores events and issues nothing more, not even a
+// change of leadership.
+func (c *Core) Err() error { return c.err }
+
+// Output returns the actions that have accumulated since the last call.
+func (c *Core) Output() Output {
+	out := c.out
+	c.out = Output{}
+	return out
+}
+
+// Tick advances time by TickInterval.
+func (c *Core) Tick() {
+	c.now++
+	if c.phase == phaseRunning {
+		if c.stalled() {
+			c.warn("metadata log is not being written; this node will not lead the quorum until it recovers")
+		}
+		if c.leader != nil || !c.stalled() {
+			c.raft.Tick()
+			c.tickFailover()
+		}
+		if c.now%helloTicks == 0 {
+			c.peers.forgetAbsent(c.now, c.members)
+			c.sayHello()
+		}
+		c.advance()
+		if c.leader != nil {
+			c.tickLeader()
+		}
+	}
+	c.advance()
+}
+
+// advance does all work that the last event has made possible. Every event ends with it, so between events c.log and
+// c.state agree with the RawNode.
+func (c *Core) advance() {
+	for c.phase != phaseStopped {
+		c.releaseStored()
+		if c.phase == phaseRunning && c.raft.HasReady() {
+			c.handleReady(c.raft.Ready())
+			continue
+		}
+		c.observeLeadership()
+		c.startTasks()
+		switch {
+		case c.writes.failure != nil && !c.canHandOver():
+			c.stop(c.writes.failure)
+		case c.phase == phaseStarting && c.writes.idle() && len(c.tasks.tasks) == 0:
+			c.start()
+		case !c.campaignIfAlone():
+			return
+		}
+	}
+}
+
+func (c *Core) handleReady(rd raft.Ready) {
+	var voteRequests []*pb.Message
+	for _, m := range rd.Messages { // the storage messages come last
+		switch m.GetType() {
+		case pb.MsgPreVote, pb.MsgVote:
+			voteRequests = append(voteRequests, m)
+		case pb.MsgStorageAppend:
+			c.store(m, voteRequests)
+			voteRequests = nil
+		case pb.MsgStorageApply:
+			c.queueApply(m)
+		case pb.MsgSnap:
+			c.beginTransfer(raftID(m.GetTo()))
+		default:
+			c.send(raftID(m.GetTo()), raftBody{m})
+		}
+	}
+	invariant.Check(len(voteRequests) == 0, "%d vote requests came without a write", len(voteRequests))
+}
+
+// step hands m to raft. The only possible error says that m is a response from a node that is no longer a member.
+func (c *Core) step(m *pb.Message) { _ = c.raft.Step(m) }
+
+// warn logs a condition that persists, at most once in warningTicks.
+func (c *Core) warn(msg string, args ...any) {
+	if at, ok := c.warnedAt[msg]; !ok || c.now-at >= warningTicks {
+		c.warnedAt[msg] = c.now
+		c.cfg.Logger.Warn(msg, args...)
+	}
+}

@@ -1,0 +1,71 @@
+// Package quorum replicates the metadata log with Raft (go.etcd.io/raft/v3). It owns __cluster_metadata-0, its
+// snapshots, the election of its leader and the set of its members. It does not interpret the records.
+//
+// # Use
+//
+// A broker calls [Open] with a log dir, a [StateMachine] and a [Transport], and passes the frames that arrive to
+// [Node.Receive]. Every node applies the committed batches to its StateMachine. When LeaderChanged reports an active
+// [Leadership], that node may build batches from its state and commit them with [Node.Propose]. A single node is a
+// quorum of one and needs no Transport.
+//
+// After a restart the StateMachine is given the snapshot and the batches that are known to be committed, and the rest
+// once there is a leader. Its state can therefore be older than before the restart until then.
+//
+// A [Node] is a thin runner around a [Core], which has all the logic and no goroutine, clock or I/O. A simulation steps
+// Cores and uses a [Stored] as each disk. Election time-outs and raft IDs come from crypto/rand, so a simulation must
+// call testing/cryptotest.SetGlobalRandom, which rules out parallel tests.
+//
+// # Entries and files
+//
+// One Raft entry is one batch, and its term is the batch's leader epoch. The Raft index is the snapshot's index plus a
+// count of batches; callers see only offsets. The empty entry of a new leader is stored as a NoOpRecord, and a
+// membership change as a NoOpRecord with a tagged field. Besides the segments, the log's directory holds:
+//
+//	millrace-quorum-state    raft ID, term, vote, commit index, and the snapshot's index, members and checksum
+//	OFFSET-EPOCH.checkpoint  the bytes of StateMachine.Snapshot, unchanged, under Kafka's name for a snapshot
+//
+// A log without the state file is adopted: it is replayed and becomes the first snapshot of a quorum of one, with its
+// last epoch as the term. The latest snapshot and the entries since the one before it are also kept in memory.
+//
+// # Membership
+//
+// Every node sends a hello frame to the configured voters five times a second. A new quorum is founded by the voter
+// with the lowest node ID, once all voters have told it that they have none. The first start therefore needs every
+// voter; later a majority is enough. The leader adds each node that says hello as a learner, and promotes a learner
+// that is a configured voter once it has caught up. It makes one change at a time. To grow a quorum, restart its
+// members with the longer list of voters, and start the new ones. Nodes of another quorum, and new nodes with another
+// list of voters or a node ID that is in use, are refused, and both sides log the reason.
+//
+// # Wiped and restored nodes
+//
+// A raft ID is the node ID and a random number, and belongs to one life of one disk. A wiped node has a new one, and
+// ignores messages for the old one. The leader removes the old ID when it has been silent for a second, and the node
+// joins like any other. A removed ID is never added again.
+//
+// A node cannot tell by itself that its directory is an old copy. So every frame carries a mark of the sender's durable
+// term, vote and acknowledged entries, and returns the highest marks that the sender has seen of the receiver. A node
+// that learns of a mark beyond its storage takes a new raft ID before it handles the frame, and joins again.
+//
+// Peers keep marks in memory. A restored voter goes unnoticed if it only meets peers that have restarted too, or that
+// never heard of the promises that it lost. It then looks like a voter that has crashed, and can help to elect a leader
+// that lacks committed entries. Restoring a voter is safe while the other voters keep running; wiping one is safe as
+// long as a majority keeps its data.
+//
+// # Invariants
+//
+//   - Storage gets the term and vote, then the entries. Responses and vote requests are sent only after that.
+//   - The commit index is stored before a membership change is applied. At a start, every membership change in the log
+//     but the last counts as committed. Otherwise a node could count votes by a list that is two changes old.
+//   - A batch is applied only when it is committed and durable on this node. All nodes apply the same bytes.
+//   - A leader is active only after it has applied an entry of its own epoch.
+//   - A leader whose storage has failed, or has stood still for two seconds, hands over. It cannot win an election
+//     until its writes complete. A full disk counts as standing still.
+//
+// Frames are validated but not authenticated. The Transport must keep strangers out.
+//
+// # Goroutines
+//
+// A Node has three: the loop, which owns the Core and calls the Transport; one that writes to storage; and one that
+// calls the StateMachine. Any goroutine may call a Node, except that Transport.Send must not call it at all, and the
+// StateMachine must not call Propose, RemoveMember or Close.
+package quorum

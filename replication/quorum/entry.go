@@ -1,0 +1,110 @@
+package quorum
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"millrace/segment/batch"
+	"millrace/tools/invariant"
+)
+
+// Raft's own entries are stored as a batch with one NoOpRecord, which Kafka's tools can read. The value of the record
+// is the frame version 1, the API key 20, the version 0, and the tagged fields.
+var (
+	// noOpValue has no tagged field. It stands for the empty entry of a new leader.
+	noOpValue = []byte{1, 20, 0, 0}
+	// changePrefix begins one field with tag 10000 and changeBytes bytes: the changeKind and the raftID.
+	changePrefix = []byte{1, 20, 0, 1, 0x90, 0x4e, changeBytes}
+
+	noOpBatch       = ownBatch(noOpValue)
+	changeBatchSize = len(changeBatch(change{}))
+)
+
+const changeBytes = 9
+
+// ownBatch builds a batch with a fixed timestamp, so that all nodes store the same bytes.
+func ownBatch(value []byte) batch.Batch {
+	w := batch.NewBuilder()
+	w.Add(0, nil, value)
+	b, err := w.Build(nil)
+	invariant.Check(err == nil, "build a batch of one record: %v", err)
+	return b
+}
+
+func changeBatch(c change) batch.Batch {
+	return ownBatch(binary.BigEndian.AppendUint64(append(slices.Clone(changePrefix), byte(c.kind)), uint64(c.id)))
+}
+
+// changeInBatch returns the membership change that b stands for, if it has exactly the form that changeBatch builds.
+func changeInBatch(b batch.Batch) (c change, ok bool) {
+	if len(b) != changeBatchSize {
+		return change{}, false
+	}
+	field := b[len(b)-1-changeBytes:] // the last byte is the record's header count
+	c = change{changeKind(field[0]), raftID(binary.BigEndian.Uint64(field[1:]))}
+	ok = c.kind >= addLearner && c.kind <= removeMember && c.id.valid() && bytes.Equal(b.Records(), changeBatch(c).Records())
+	return c, ok && b.Count() == 1
+}
+
+// changeInEntry returns the membership change in e, if there is one.
+func changeInEntry(e *pb.Entry) (change, bool) {
+	if e.GetType() != pb.EntryConfChange {
+		return change{}, false
+	}
+	var cc pb.ConfChange
+	err := proto.Unmarshal(e.GetData(), &cc)
+	invariant.Check(err == nil, "decode the membership change at index %d: %v", e.GetIndex(), err)
+	return change{changeKind(slices.Index(confChangeTypes, cc.GetType()) + 1), raftID(cc.GetNodeId())}, true
+}
+
+// appendEntry appends e to dst as a batch at baseOffset.
+func appendEntry(dst []byte, e *pb.Entry, baseOffset int64) []byte {
+	content := e.GetData()
+	if c, ok := changeInEntry(e); ok {
+		content = changeBatch(c)
+	} else if len(content) == 0 {
+		content = noOpBatch
+	}
+	dst = append(dst, content...)
+	b := batch.Batch(dst[len(dst)-len(content):])
+	b.SetBaseOffset(baseOffset)
+	b.SetLeaderEpoch(int32(e.GetTerm()))
+	return dst
+}
+
+// entryOf is the inverse of appendEntry. The entry may alias b.
+func entryOf(b batch.Batch, index uint64) *pb.Entry {
+	e := &pb.Entry{Index: new(index), Term: new(uint64(b.LeaderEpoch())), Type: pb.EntryNormal.Enum(), Data: b}
+	if c, ok := changeInBatch(b); ok {
+		data, err := proto.Marshal(c.confChange())
+		invariant.Check(err == nil, "encode the membership change at index %d: %v", index, err)
+		e.Type, e.Data = pb.EntryConfChange.Enum(), data
+	}
+	return e
+}
+
+// checkBatch returns an error unless b is exactly one batch that every node's segment.Log will accept.
+func checkBatch(b batch.Batch) error {
+	_, size, err := batch.Next(b)
+	switch {
+	case err != nil:
+		return fmt.Errorf("not a batch: %w", err)
+	case size != len(b):
+		return batch.ErrNotOneBatch
+	case size > MaxBatchBytes:
+		return fmt.Errorf("%w: %d bytes, the limit is %d", batch.ErrTooLarge, size, MaxBatchBytes)
+	case !b.ValidCRC():
+		return batch.ErrCorrupt
+	case b.Count() < 1 || b.Count() > MaxBatchBytes || b.LastOffsetDelta() != b.Count()-1:
+		return fmt.Errorf("batch of %d records has last offset delta %d", b.Count(), b.LastOffsetDelta())
+	case b.ProducerID() != batch.NoProducerID || b.IsTransactional() || b.IsControl():
+		return errors.New("batch has a producer ID, or is a transactional or control batch")
+	}
+	return nil
+}

@@ -1,0 +1,204 @@
+package quorum
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"millrace/segment/batch"
+)
+
+// Frame is a message for another node. The receiver of an Output owns Data.
+type Frame struct {
+	To   NodeID
+	Data []byte
+}
+
+const frameVersion = 1
+
+// frame is a decoded frame. On the wire it is frameVersion, the fields in order, a kind byte and the body.
+//
+// Raft's messages are not sent as protobuf. The library trusts its input and panics on many values, so the format has
+// room only for the message types and fields that are used here.
+type frame struct {
+	quorum quorumID
+	from   raftID
+	to     raftID     // 0 in a hello to a node from which the sender has not heard
+	mark   runMark    // the sender's
+	seen   [2]runMark // what the sender has seen of to
+	body   body
+}
+
+// body is one of raftBody, helloBody, refusalBody, chunkBody and chunkAckBody.
+type body interface {
+	// appendTo appends the kind and the fields.
+	appendTo(b []byte) []byte
+}
+
+const (
+	kindRaft = iota + 1
+	kindHello
+	kindRefusal
+	kindChunk
+	kindChunkAck
+)
+
+// raftBody is a message of the raft library. Its entries travel as batches.
+type raftBody struct{ *pb.Message }
+
+// helloBody announces a node to a voter.
+type helloBody struct {
+	voters []NodeID // the sender's Config.Voters
+}
+
+// refusalBody tells a node why its frames are ignored. It is never answered.
+type refusalBody uint8
+
+const (
+	refusedRetired refusalBody = iota
+	refusedOtherQuorum
+	refusedOtherVoters
+	refusedDuplicate
+)
+
+// chunkBody is a piece of a snapshot's data.
+type chunkBody struct {
+	term     Epoch // in which the sender leads
+	snapshot snapshotMeta
+	at       int
+	data     []byte
+}
+
+// chunkAckBody says how many bytes of a snapshot have arrived.
+type chunkAckBody struct {
+	index    uint64
+	received int
+}
+
+// transferContext marks the vote requests of a leadership transfer in the raft library.
+const transferContext = "CampaignTransfer"
+
+func (f frame) encode() []byte {
+	b := append(make([]byte, 0, 160), frameVersion)
+	b = appendUint64(appendUint64(appendUint64(b, f.quorum), f.from), f.to)
+	for _, m := range []runMark{f.mark, f.seen[0], f.seen[1]} {
+		b = appendUint64(b, m.run)
+		b = kbin.AppendInt32(b, int32(m.term))
+		b = kbin.AppendBool(b, m.voted)
+		b = appendUint64(b, m.index)
+	}
+	return f.body.appendTo(b)
+}
+
+func (m raftBody) appendTo(b []byte) []byte {
+	b = append(b, kindRaft, byte(m.GetType()))
+	b = kbin.AppendInt32(b, int32(m.GetTerm()))
+	b = kbin.AppendInt32(b, int32(m.GetLogTerm()))
+	b = appendUint64(appendUint64(appendUint64(b, m.GetIndex()), m.GetCommit()), m.GetRejectHint())
+	b = kbin.AppendBool(b, m.GetReject())
+	b = kbin.AppendBool(b, string(m.GetContext()) == transferContext)
+	for _, e := range m.GetEntries() {
+		b = appendEntry(b, e, 0)
+	}
+	return b
+}
+
+func (h helloBody) appendTo(b []byte) []byte {
+	b = kbin.AppendUint16(append(b, kindHello), uint16(len(h.voters)))
+	for _, node := range h.voters {
+		b = kbin.AppendInt32(b, int32(node))
+	}
+	return b
+}
+
+func (r refusalBody) appendTo(b []byte) []byte { return append(b, kindRefusal, byte(r)) }
+
+func (c chunkBody) appendTo(b []byte) []byte {
+	b = appendSnapshotMeta(kbin.AppendInt32(append(b, kindChunk), int32(c.term)), c.snapshot)
+	return append(kbin.AppendInt32(b, int32(c.at)), c.data...)
+}
+
+func (a chunkAckBody) appendTo(b []byte) []byte {
+	return kbin.AppendInt32(appendUint64(append(b, kindChunkAck), a.index), int32(a.received))
+}
+
+// decodeFrame decodes and validates a frame. The result aliases data.
+func decodeFrame(data []byte) (frame, error) {
+	if len(data) > MaxFrameBytes {
+		return frame{}, fmt.Errorf("%w: %d bytes, the limit is %d", ErrMalformedFrame, len(data), MaxFrameBytes)
+	}
+	d := decoder{Reader: kbin.Reader{Src: data}}
+	d.require(d.Int8() == frameVersion, "version")
+	f := frame{quorum: quorumID(d.optionalID()), from: d.id(), to: d.optionalID(), mark: d.mark(), seen: [2]runMark{d.mark(), d.mark()}}
+	switch d.Int8() {
+	case kindRaft:
+		f.body = d.raft(f.from, f.to)
+	case kindHello:
+		f.body = d.hello()
+	case kindRefusal:
+		reason := refusalBody(d.Int8())
+		d.require(reason <= refusedDuplicate, "reason")
+		f.body = reason
+	case kindChunk:
+		c := chunkBody{d.epoch(), d.snapshotMeta(), d.size(), d.rest()}
+		d.require(c.term > 0 && c.snapshot.term <= c.term && c.snapshot.quorum == f.quorum && c.at+len(c.data) <= c.snapshot.size, "chunk")
+		f.body = c
+	case kindChunkAck:
+		f.body = chunkAckBody{d.index(), d.size()}
+	default:
+		d.require(false, "kind")
+	}
+	if err := d.finish(); err != nil {
+		return frame{}, fmt.Errorf("%w: %w", ErrMalformedFrame, err)
+	}
+	return f, nil
+}
+
+func (d *decoder) mark() runMark {
+	return runMark{runID(d.Int64()), mark{d.epoch(), d.Bool(), d.index()}}
+}
+
+func (d *decoder) hello() (h helloBody) {
+	for range d.count() {
+		h.voters = append(h.voters, NodeID(d.Int32()))
+	}
+	return h
+}
+
+func (d *decoder) raft(from, to raftID) raftBody {
+	m := &pb.Message{
+		From: new(uint64(from)), To: new(uint64(to)), Type: pb.MessageType(d.Int8()).Enum(),
+		Term: new(uint64(d.epoch())), LogTerm: new(uint64(d.epoch())),
+		Index: new(d.index()), Commit: new(d.index()), RejectHint: new(d.index()), Reject: new(d.Bool()),
+	}
+	d.require(m.GetTerm() > 0, "term") // term 0 marks a local message
+	if d.Bool() {
+		d.require(m.GetType() == pb.MsgVote, "transfer flag")
+		m.Context = []byte(transferContext)
+	}
+	switch m.GetType() {
+	case pb.MsgApp:
+		d.require(m.GetIndex() > 0, "index") // every log begins with a snapshot
+		d.entries(m)
+	case pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow,
+		pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgVoteResp:
+	default:
+		d.require(false, "message type")
+	}
+	return raftBody{m}
+}
+
+func (d *decoder) entries(m *pb.Message) {
+	previous := int64(m.GetLogTerm())
+	for b, err := range batch.All(d.rest()) {
+		if err != nil || checkBatch(b) != nil {
+			d.require(false, "batch")
+			return
+		}
+		term := int64(b.LeaderEpoch())
+		d.require(term > 0 && term >= previous && term <= int64(m.GetTerm()), "epoch of a batch")
+		previous = term
+		m.Entries = append(m.Entries, entryOf(b, m.GetIndex()+uint64(len(m.Entries))+1))
+	}
+}

@@ -1,0 +1,124 @@
+package quorum
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// sayHello announces this node to the voters. Hello frames found a quorum, ask to join one, and spread marks.
+func (c *Core) sayHello() {
+	for _, node := range c.cfg.Voters {
+		if node == c.cfg.NodeID {
+			continue
+		}
+		var to raftID
+		if p := c.peers.latestOn(node); p != nil {
+			to = p.id
+		}
+		c.sendTo(node, to, helloBody{c.cfg.Voters})
+	}
+	if c.leadership.Leader == NoNode && c.now >= 2*silenceTicks {
+		if absent := c.absentVoters(); len(absent) > 0 {
+			c.warn("metadata quorum has no leader; waiting for voters", "nodes", absent)
+		}
+	}
+}
+
+// absentVoters returns the other configured voters from which nothing has come lately.
+func (c *Core) absentVoters() (absent []NodeID) {
+	for _, node := range c.cfg.Voters {
+		if node != c.cfg.NodeID && !c.peers.latestOn(node).present(c.now) {
+			absent = append(absent, node)
+		}
+	}
+	return absent
+}
+
+func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
+	first := p.hello == helloNone
+	switch {
+	case !slices.Equal(h.voters, c.cfg.Voters):
+		p.hello = helloOtherVoters
+		if !c.members.isMember(p.id) { // members may differ while the list is being changed, one node at a time
+			c.refuse(p.id, refusedOtherVoters)
+		}
+		return
+	case f.quorum == 0 && f.to == c.state.id:
+		p.hello = helloUnjoined
+	default:
+		p.hello = helloAgreed
+	}
+	if old := c.peers.find(c.members.memberOn(p.id.node())); old != nil && old != p && old.heardAt-p.firstHeardAt >= silenceTicks {
+		c.refuse(p.id, refusedDuplicate)
+	}
+	if first && c.peers.find(p.id) != nil {
+		c.send(p.id, helloBody{c.cfg.Voters})
+	}
+	c.found()
+}
+
+var refusalReasons = [...]string{
+	refusedOtherQuorum: "the nodes belong to different clusters; correct controller.quorum.voters, or give the refused node empty log dirs",
+	refusedOtherVoters: "the nodes have different controller.quorum.voters; use the same list on all nodes",
+	refusedDuplicate:   "another running node has the same node.id; give each node its own",
+}
+
+func (c *Core) refuse(id raftID, why refusalBody) {
+	c.warn("refused a node that tried to join the metadata quorum", "node", id.node(), "reason", refusalReasons[why])
+	c.send(id, why)
+}
+
+func (c *Core) receiveRefusal(from raftID, why refusalBody) {
+	if why == refusedRetired {
+		c.renewID("the quorum has removed this member", from)
+		return
+	}
+	c.warn("a voter refused to let this node join the metadata quorum", "node", from.node(), "reason", refusalReasons[why])
+}
+
+// found begins a new quorum if this node is the voter with the lowest node ID, and no voter has a quorum. A majority
+// would not do: two wiped voters out of three would found a second cluster.
+func (c *Core) found() {
+	if c.state.snapshot.quorum != 0 || c.cfg.NodeID != c.cfg.Voters[0] {
+		return
+	}
+	voters := []raftID{c.state.id}
+	for _, node := range c.cfg.Voters[1:] {
+		p := c.peers.latestOn(node)
+		if !p.present(c.now) || p.hello != helloUnjoined {
+			return
+		}
+		voters = append(voters, p.id)
+	}
+	c.cfg.Logger.Info("founding a new metadata quorum", "voters", c.cfg.Voters)
+	s := firstSnapshot(c.state.id, voters, 0, 0, nil)
+	c.members, c.log = s.members, newMemoryLog(s)
+	c.saveSnapshot(s)
+	c.queueRestore(s)
+	phaseTransitions.Move(&c.phase, phaseStarting)
+}
+
+// nextChange returns the membership change that the leader should make for the nodes that have said hello.
+func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
+	for _, p := range c.peers {
+		if !p.present(c.now) || !p.agrees() || c.members.isVoter(p.id) || c.members.isRetired(p.id) {
+			continue
+		}
+		if c.members.isLearner(p.id) {
+			if slices.Contains(c.cfg.Voters, p.id.node()) && progress[p.id].Match >= c.leader.recentCommit {
+				return change{promoteLearner, p.id}, true
+			}
+			continue
+		}
+		old := c.members.memberOn(p.id.node())
+		if old == 0 {
+			return change{addLearner, p.id}, true
+		}
+		// The node has a new raft ID, or two processes have one node ID. Only silence of the old ID tells them apart.
+		if !c.peers.find(old).present(c.now) && c.now-c.leader.since >= silenceTicks {
+			return change{removeMember, old}, true
+		}
+	}
+	return change{}, false
+}

@@ -1,0 +1,172 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// leaderState exists for the duration of one leadership.
+type leaderState struct {
+	epoch  Epoch
+	since  ticks
+	commit uint64 // the commit index after the last event
+	// recentCommit is the commit index at the previous heartbeat. A member that has reached it counts as caught up;
+	// under load, hardly any member is ever at the very end of the log.
+	recentCommit uint64
+	caughtUpAt   map[raftID]ticks
+	changeIndex  uint64 // of the last membership change that this leader has proposed
+	transfers    []*transfer
+	lastTarget   raftID // of the last attempt to hand over
+}
+
+// observeLeadership notices and reports a change of leadership.
+func (c *Core) observeLeadership() {
+	now := Leadership{Leader: NoNode, Epoch: c.state.term}
+	var status raft.BasicStatus
+	if c.phase == phaseRunning {
+		status = c.raft.BasicStatus()
+	}
+	if status.Lead != raft.None {
+		now.Leader = raftID(status.Lead).node()
+	}
+	leads := status.RaftState == raft.StateLeader
+	if c.leader != nil && (!leads || c.leader.epoch != now.Epoch) {
+		c.abandonProposals(c.leader.commit, fmt.Errorf("leadership in epoch %d has ended", c.leader.epoch))
+		c.leader = nil
+	}
+	if leads {
+		if c.leader == nil {
+			c.leader = &leaderState{epoch: now.Epoch, since: c.now, recentCommit: c.log.last(), caughtUpAt: map[raftID]ticks{}}
+		}
+		c.leader.commit = status.GetCommit()
+		now.Active = c.tasks.applied.term == now.Epoch
+	}
+	if now == c.leadership {
+		return
+	}
+	if now.Leader != c.leadership.Leader || now.Leader != NoNode {
+		c.cfg.Logger.Info("quorum leadership changed", "leader", now.Leader, "epoch", now.Epoch, "active", now.Active)
+	}
+	c.leadership = now
+	c.queueLeadership(now)
+}
+
+// progress returns raft's knowledge of each member's log.
+func (c *Core) progress() map[raftID]tracker.Progress {
+	all := map[raftID]tracker.Progress{}
+	c.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) { all[raftID(id)] = p })
+	return all
+}
+
+func (c *Core) tickLeader() {
+	if c.stalled() {
+		c.handOver("its storage is stalled or has failed")
+	}
+	if c.now%heartbeatTicks != 0 {
+		return
+	}
+	progress := c.progress()
+	for id, p := range progress {
+		if p.Match >= c.leader.recentCommit && c.peers.find(id).present(c.now) {
+			c.leader.caughtUpAt[id] = c.peers.find(id).heardAt
+		}
+	}
+	c.tickTransfers(progress)
+	if ch, ok := c.nextChange(progress); ok {
+		_ = c.proposeChange(ch) // a change that is rejected now comes up again
+	}
+	c.leader.recentCommit = max(c.leader.recentCommit, c.leader.commit)
+}
+
+// Resign asks a leader to hand over to another voter, as before a controlled shutdown. Proposals are rejected
+// meanwhile. If no voter takes over within an election time-out, this node continues to lead.
+func (c *Core) Resign() {
+	if c.leader != nil {
+		c.handOver("it was asked to resign")
+		c.advance()
+	}
+}
+
+// handOver starts a leadership transfer to the present voter with the longest log, unless one is under way. It avoids
+// the voter that it tried last, which may be stalled too.
+func (c *Core) handOver(reason string) {
+	if c.raft.BasicStatus().LeadTransferee != raft.None {
+		return
+	}
+	progress := c.progress()
+	var target raftID
+	for _, id := range c.members.voters {
+		if id == c.state.id || !c.peers.find(id).present(c.now) {
+			continue
+		}
+		if last := c.leader.lastTarget; target == 0 || target == last || id != last && progress[id].Match > progress[target].Match {
+			target = id
+		}
+	}
+	if target != 0 {
+		c.cfg.Logger.Info("quorum leader is handing over", "to", target.node(), "reason", reason)
+		c.leader.lastTarget = target
+		c.raft.TransferLeader(uint64(target))
+	}
+}
+
+// canHandOver reports whether a node whose storage has failed should keep running to hand its leadership over.
+func (c *Core) canHandOver() bool {
+	return c.leader != nil && len(c.members.voters) > 1 && c.now-c.writes.failedAt < 2*electionTicks
+}
+
+// campaignIfAlone spares the only voter the election time-out. It reports whether it has started a campaign.
+func (c *Core) campaignIfAlone() bool {
+	if c.phase != phaseRunning || c.leader != nil || !c.members.isOnlyVoter(c.state.id) {
+		return false
+	}
+	if s := c.raft.BasicStatus(); s.RaftState != raft.StateFollower || s.Applied < s.GetCommit() {
+		return false
+	}
+	must(c.raft.Campaign())
+	return c.raft.HasReady()
+}
+
+// failover schedules the early campaigns of a voter that has found the leader's port closed.
+type failover struct {
+	epoch       Epoch // of the dead leader
+	next, until ticks
+}
+
+// PeerClosed reports that connections to a node are refused, so its process is gone. If it was the leader, the voters
+// elect another without waiting for the election time-out. A wrong report is harmless: the voters that still hear
+// from the leader refuse the pre-vote.
+func (c *Core) PeerClosed(node NodeID) {
+	if c.phase != phaseRunning || node == c.cfg.NodeID {
+		return
+	}
+	if c.leader != nil {
+		c.raft.ReportUnreachable(uint64(c.members.memberOn(node)))
+	} else if node == c.leadership.Leader {
+		must(c.raft.ForgetLeader())
+		others := slices.DeleteFunc(slices.Clone(c.members.voters), func(id raftID) bool { return id.node() == node })
+		if rank := slices.Index(others, c.state.id); rank >= 0 { // the voters take turns, so that they do not split the vote
+			c.failover = failover{c.state.term, c.now + ticks(rank*campaignTicks), c.now + electionTicks}
+			c.tickFailover()
+		}
+	}
+	c.advance()
+}
+
+// tickFailover campaigns when it is this voter's turn. One attempt is not enough, because the other voters ignore it
+// until they have found the port closed too.
+func (c *Core) tickFailover() {
+	f := &c.failover
+	if c.now < f.next || c.now >= f.until {
+		return
+	}
+	if s := c.raft.BasicStatus(); s.Lead != raft.None || Epoch(s.GetTerm()) != f.epoch {
+		*f = failover{}
+		return
+	}
+	f.next = c.now + ticks((len(c.members.voters)-1)*campaignTicks)
+	must(c.raft.Campaign())
+}

@@ -1,0 +1,66 @@
+package quorum
+
+// mark summarizes the promises that a node has made durable. A node's mark never decreases, even across a crash,
+// unless its storage loses data or is replaced by an old copy.
+type mark struct {
+	term  Epoch
+	voted bool   // in term
+	index uint64 // the last entry acknowledged in term; it cannot be truncated before the term rises
+}
+
+// exceeds reports whether m has a promise that o lacks.
+func (m mark) exceeds(o mark) bool {
+	if m.term != o.term {
+		return m.term > o.term
+	}
+	return m.index > o.index || m.voted && !o.voted
+}
+
+func (m *mark) raise(to mark) {
+	if to.term > m.term {
+		*m = to
+	} else if to.term == m.term {
+		m.voted, m.index = m.voted || to.voted, max(m.index, to.index)
+	}
+}
+
+// runID identifies one start of a RawNode. It is random.
+type runID uint64
+
+// runMark is a mark that a node had during one run.
+type runMark struct {
+	run runID
+	mark
+}
+
+// run is this node's side of the detection of lost state.
+type run struct {
+	id      runID
+	initial mark // an upper bound of the marks of earlier runs, according to storage
+	current mark
+}
+
+func newRun(initial mark) run {
+	return run{runID(random()), initial, mark{term: initial.term, voted: initial.voted}}
+}
+
+// hasForgotten reports whether a peer has seen a promise from an earlier run that this run did not start with.
+func (r run) hasForgotten(seen [2]runMark) bool {
+	for _, s := range seen {
+		if s.run != r.id && s.exceeds(r.initial) {
+			return true
+		}
+	}
+	return false
+}
+
+// renewID gives up a raft ID whose promises this node cannot keep, or that the quorum has removed. The node keeps its
+// log, which is valid as far as it goes, and asks to join as a new member.
+func (c *Core) renewID(reason string, witness raftID) {
+	old := c.state.id
+	c.state.id, c.state.vote, c.state.diverged = newRaftID(c.cfg.NodeID), 0, c.members.isOnlyVoter(old)
+	c.cfg.Logger.Warn("giving up this node's identity in the metadata quorum", "reason", reason, "peer", witness.node(),
+		"old", old.String(), "new", c.state.id.String())
+	c.saveState()
+	phaseTransitions.Move(&c.phase, phaseStarting)
+}

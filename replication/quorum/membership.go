@@ -1,0 +1,123 @@
+package quorum
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// raftID identifies one life of one node's storage. The high half is the node ID, so that a message can be routed
+// without a table. The low half is random and not zero.
+type raftID uint64
+
+func newRaftID(node NodeID) raftID {
+	return raftID(node)<<32 | raftID(max(uint32(random()), 1))
+}
+
+func (id raftID) node() NodeID   { return NodeID(id >> 32) }
+func (id raftID) valid() bool    { return id.node() >= 0 && uint32(id) != 0 }
+func (id raftID) String() string { return fmt.Sprintf("%d/%08x", id.node(), uint32(id)) }
+
+// random uses crypto/rand, as the raft library does for its time-outs, so that a simulation has one source to seed.
+func random() uint64 {
+	var b [8]byte
+	rand.Read(b[:])
+	return binary.BigEndian.Uint64(b[:])
+}
+
+// maxMembers bounds the members of a quorum, and separately the retired IDs that it remembers.
+const maxMembers = 1024
+
+// membership is the configuration of a quorum. A node has at most one member. The slices are never modified.
+type membership struct {
+	voters   []raftID // sorted
+	learners []raftID // sorted
+	retired  []raftID // removed members, oldest first; they are never added again
+}
+
+// changeKind is stored in the log, so the values must not change.
+type changeKind uint8
+
+const (
+	addLearner changeKind = iota + 1
+	promoteLearner
+	removeMember
+)
+
+func (k changeKind) String() string {
+	return [...]string{addLearner: "add learner", promoteLearner: "promote learner", removeMember: "remove member"}[k]
+}
+
+// change is one membership change.
+type change struct {
+	kind changeKind
+	id   raftID
+}
+
+var confChangeTypes = []pb.ConfChangeType{
+	addLearner - 1:     pb.ConfChangeAddLearnerNode,
+	promoteLearner - 1: pb.ConfChangeAddNode,
+	removeMember - 1:   pb.ConfChangeRemoveNode,
+}
+
+func (c change) confChange() *pb.ConfChange {
+	return &pb.ConfChange{Type: confChangeTypes[c.kind-1].Enum(), NodeId: new(uint64(c.id))}
+}
+
+func (m membership) all() []raftID            { return slices.Concat(m.voters, m.learners) }
+func (m membership) isVoter(id raftID) bool   { return slices.Contains(m.voters, id) }
+func (m membership) isLearner(id raftID) bool { return slices.Contains(m.learners, id) }
+func (m membership) isMember(id raftID) bool  { return m.isVoter(id) || m.isLearner(id) }
+func (m membership) isRetired(id raftID) bool { return slices.Contains(m.retired, id) }
+
+func (m membership) isOnlyVoter(id raftID) bool { return len(m.voters) == 1 && m.voters[0] == id }
+
+// memberOn returns the member on a node, or 0.
+func (m membership) memberOn(node NodeID) raftID {
+	for _, id := range m.all() {
+		if id.node() == node {
+			return id
+		}
+	}
+	return 0
+}
+
+// with returns the membership after c. ok is false if c is not possible; the raft library panics on some such changes.
+func (m membership) with(c change) (next membership, ok bool) {
+	add := func(ids []raftID) []raftID { return slices.Sorted(slices.Values(append(slices.Clone(ids), c.id))) }
+	remove := func(ids []raftID) []raftID {
+		return slices.DeleteFunc(slices.Clone(ids), func(id raftID) bool { return id == c.id })
+	}
+	switch {
+	case c.kind == addLearner && m.memberOn(c.id.node()) == 0 && !m.isRetired(c.id) && len(m.all()) < maxMembers:
+		return membership{m.voters, add(m.learners), m.retired}, true
+	case c.kind == promoteLearner && m.isLearner(c.id):
+		return membership{add(m.voters), remove(m.learners), m.retired}, true
+	case c.kind == removeMember && m.isMember(c.id) && !m.isOnlyVoter(c.id):
+		retired := append(slices.Clone(m.retired), c.id)
+		return membership{remove(m.voters), remove(m.learners), retired[max(0, len(retired)-maxMembers):]}, true
+	}
+	return m, false
+}
+
+// valid reports whether m has a voter and no node twice.
+func (m membership) valid() bool {
+	all := m.all()
+	slices.Sort(all)
+	distinct := slices.CompactFunc(all, func(a, b raftID) bool { return a.node() == b.node() })
+	return len(m.voters) > 0 && len(distinct) == len(m.voters)+len(m.learners) && len(distinct) <= maxMembers
+}
+
+func (m membership) confState() *pb.ConfState {
+	cs := &pb.ConfState{}
+	for _, id := range m.voters {
+		cs.Voters = append(cs.Voters, uint64(id))
+	}
+	for _, id := range m.learners {
+		cs.Learners = append(cs.Learners, uint64(id))
+	}
+	return pb.EnsureConfState(cs)
+}

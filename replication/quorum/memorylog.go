@@ -1,0 +1,95 @@
+package quorum
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"millrace/segment/batch"
+	"millrace/tools/invariant"
+)
+
+// memoryLog is the raft library's view of storage, and maps indexes to offsets. It keeps the latest snapshot and the
+// entries since the snapshot before it in memory, so that the library never waits for a read.
+type memoryLog struct {
+	// MemoryStorage has the entries that are durable.
+	*raft.MemoryStorage
+	snapshot snapshot
+	// ends[i] is the end of the entry with index base+i. It includes the entries that are being written.
+	ends []entryEnd
+	base uint64
+}
+
+type entryEnd struct {
+	offset int64
+	bytes  int64 // total size of the batches up to here, from an arbitrary origin
+}
+
+func newMemoryLog(s snapshot) *memoryLog {
+	l := &memoryLog{MemoryStorage: raft.NewMemoryStorage()}
+	l.reset(s)
+	if s.index > 0 {
+		must(l.ApplySnapshot(s.raftSnapshot()))
+	}
+	return l
+}
+
+// must asserts that a call to the raft library, which fails only if it is misused, has succeeded.
+func must(err error) { invariant.Check(err == nil, "raft library: %v", err) }
+
+// Snapshot implements raft.Storage. The data travels apart from raft's messages.
+func (l *memoryLog) Snapshot() (*pb.Snapshot, error) { return l.snapshot.raftSnapshot(), nil }
+
+// reset makes the log continue after s.
+func (l *memoryLog) reset(s snapshot) {
+	l.snapshot, l.base, l.ends = s, s.index, []entryEnd{{offset: s.offset}}
+}
+
+func (l *memoryLog) last() uint64 { return l.base + uint64(len(l.ends)) - 1 }
+
+// endOffset returns one past the last offset of the entry at index, or -1 if the entry is not in memory.
+func (l *memoryLog) endOffset(index uint64) int64 {
+	if index < l.base || index > l.last() {
+		return -1
+	}
+	return l.ends[index-l.base].offset
+}
+
+func (l *memoryLog) bytesAfter(index uint64) int64 {
+	return l.ends[len(l.ends)-1].bytes - l.ends[index-l.base].bytes
+}
+
+// batchOf returns a new copy of e as it is stored. The entry before e must be in the log.
+func (l *memoryLog) batchOf(e *pb.Entry) batch.Batch {
+	offset := l.endOffset(e.GetIndex() - 1)
+	invariant.Check(offset >= 0, "entry %d does not follow the log [%d, %d]", e.GetIndex(), l.base, l.last())
+	return appendEntry(nil, e, offset)
+}
+
+// put makes b the entry at index, and the last one.
+func (l *memoryLog) put(index uint64, b batch.Batch) {
+	l.ends = l.ends[:index-l.base]
+	l.ends = append(l.ends, entryEnd{b.NextOffset(), l.ends[len(l.ends)-1].bytes + int64(len(b))})
+}
+
+// compact drops the entries up to and including index.
+func (l *memoryLog) compact(index uint64) {
+	if index <= l.base {
+		return
+	}
+	must(l.Compact(index))
+	l.ends, l.base = slices.Clone(l.ends[index-l.base:]), index
+}
+
+// startingLog is a memoryLog with the state from which a RawNode starts.
+type startingLog struct {
+	*memoryLog
+	hardState *pb.HardState
+	members   membership
+}
+
+// InitialState implements raft.Storage.
+func (l startingLog) InitialState() (*pb.HardState, *pb.ConfState, error) {
+	return l.hardState, l.members.confState(), nil
+}

@@ -1,0 +1,253 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"millrace/segment"
+	"millrace/segment/batch"
+	"millrace/segment/vfs"
+)
+
+// Transport carries frames to other nodes. Frames that arrive are passed to Node.Receive.
+type Transport interface {
+	// Send queues a frame of at most MaxFrameBytes, and owns it afterwards. It must not block or call the Node; it
+	// drops the frame if the node is unreachable or its queue is full. Frames may be lost, repeated or reordered.
+	//
+	// A learner sends only to voters, and always sends first. Voters do not know its address, so frames to a learner
+	// go back over the connection that the learner has opened.
+	Send(to NodeID, frame []byte)
+}
+
+// Options configures a Node.
+type Options struct {
+	Config
+	// Dir is the log dir that holds the metadata log. The Node opens the log, which then stays open until Dir is closed.
+	Dir *segment.Dir
+	// Disk must be the DirOptions.Disk of Dir. nil is the real file system.
+	Disk         vfs.FS
+	StateMachine StateMachine
+	// Transport may be nil if no other node will ever send a frame.
+	Transport Transport
+}
+
+// Node runs a Core with a clock, a log dir and a Transport. Any goroutine may call its methods.
+type Node struct {
+	transport Transport
+	calls     chan func() // run by the loop
+	closing   chan struct{}
+	closeOnce sync.Once
+	done      chan struct{} // closed when the loop has ended
+	workers   sync.WaitGroup
+
+	// The loop owns these. After done is closed they no longer change, and any goroutine may read them.
+	core    *Core
+	waiters map[ProposalID]chan<- Result
+}
+
+// Open opens or creates the metadata log and starts the node. It blocks on the disk, but does not wait for a leader or
+// for the log to be applied. The StateMachine must be empty, and may be called before Open returns.
+func Open(o Options) (*Node, error) {
+	cfg, err := o.normalized()
+	if err != nil {
+		return nil, err
+	}
+	if o.Disk == nil {
+		o.Disk = vfs.OS{}
+	}
+	n := &Node{
+		transport: o.Transport, calls: make(chan func()), closing: make(chan struct{}), done: make(chan struct{}),
+		waiters: map[ProposalID]chan<- Result{},
+	}
+	disk, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, n.done)
+	if err == nil {
+		n.core, err = NewCore(cfg, stored)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open metadata log %s: %w", filepath.Join(o.Dir.Path(), logName), err)
+	}
+	writes, tasks := make(chan []Write), make(chan []Task)
+	n.workers.Go(func() { n.runWrites(disk, writes) })
+	n.workers.Go(func() { n.runTasks(o.StateMachine, tasks) })
+	go n.loop(writes, tasks)
+	return n, nil
+}
+
+// loop owns the Core. It never waits for the disk or the StateMachine, so heartbeats continue when those are slow.
+func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
+	defer close(n.done)
+	defer close(toStorage)
+	defer close(toStateMachine)
+	ticker := time.NewTicker(TickInterval)
+	defer ticker.Stop()
+	var writes []Write
+	var tasks []Task
+	for {
+		out := n.core.Output()
+		n.deliver(out)
+		if n.core.Err() != nil {
+			return
+		}
+		writes, tasks = append(writes, out.Writes...), append(tasks, out.Tasks...)
+		select {
+		case <-ticker.C:
+			n.core.Tick()
+		case f := <-n.calls:
+			f()
+		case unlessEmpty(toStorage, writes) <- writes:
+			writes = nil
+		case unlessEmpty(toStateMachine, tasks) <- tasks:
+			tasks = nil
+		case <-n.closing:
+			n.core.stop(ErrClosed)
+		}
+	}
+}
+
+// unlessEmpty returns ch if there is work to send, and otherwise nil, which a select never chooses.
+func unlessEmpty[T any](ch chan<- []T, work []T) chan<- []T {
+	if len(work) == 0 {
+		return nil
+	}
+	return ch
+}
+
+func (n *Node) deliver(out Output) {
+	if n.transport != nil {
+		for _, f := range out.Frames {
+			n.transport.Send(f.To, f.Data)
+		}
+	}
+	for _, r := range out.Results {
+		n.waiters[r.ID] <- r
+		delete(n.waiters, r.ID)
+	}
+}
+
+func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
+	for writes := range queue {
+		if err := disk.write(writes); err != nil {
+			n.call(func() { n.core.StorageFailed(err) })
+			return
+		}
+		n.call(func() { n.core.Stored(len(writes)) })
+	}
+}
+
+func (n *Node) runTasks(sm StateMachine, queue <-chan []Task) {
+	defer func() {
+		<-n.done
+		sm.LeaderChanged(n.core.leadership)
+	}()
+	for tasks := range queue {
+		for _, t := range tasks {
+			r := t.Run(sm)
+			if !n.call(func() { n.core.Applied(r) }) || r.err != nil {
+				return
+			}
+		}
+	}
+}
+
+// call runs f on the loop and waits for it. It reports false, without running f, if the node has stopped.
+func (n *Node) call(f func()) bool {
+	ran := make(chan struct{})
+	select {
+	case n.calls <- func() { f(); close(ran) }:
+		<-ran
+		return true
+	case <-n.done:
+		return false
+	}
+}
+
+// Receive handles a frame from another node, and owns it afterwards. It does not wait for the disk. It returns
+// ErrMalformedFrame, or the result of Err if the node has stopped.
+func (n *Node) Receive(data []byte) error {
+	f, err := decodeFrame(data)
+	if err == nil && !n.call(func() { n.core.receive(f) }) {
+		return n.Err()
+	}
+	return err
+}
+
+// PeerClosed reports that connections to a node are refused. See Core.PeerClosed.
+func (n *Node) PeerClosed(node NodeID) { n.call(func() { n.core.PeerClosed(node) }) }
+
+// Resign starts to hand the leadership over, and does not wait for the result. See Core.Resign.
+func (n *Node) Resign() { n.call(n.core.Resign) }
+
+// Propose commits one batch, if this node is the active leader in epoch, and returns its base offset. When it returns
+// nil, the batch is durable on a majority of the voters and this node's StateMachine has applied it. Any error matches
+// either ErrRejected or ErrUnknownOutcome. b is neither modified nor retained.
+//
+// If ctx ends first, the outcome is unknown and the batch may still be applied in the same epoch. A caller that builds
+// each batch from the result of the previous one must not propose again before that, or before the epoch has ended.
+func (n *Node) Propose(ctx context.Context, epoch Epoch, b batch.Batch) (baseOffset int64, err error) {
+	return n.await(ctx, func() (ProposalID, error) { return n.core.Propose(epoch, b) })
+}
+
+// RemoveMember removes a stopped node from the quorum and waits until the change is applied. Errors are as for Propose.
+// See Core.RemoveMember.
+func (n *Node) RemoveMember(ctx context.Context, node NodeID) error {
+	_, err := n.await(ctx, func() (ProposalID, error) { return n.core.RemoveMember(node) })
+	return err
+}
+
+func (n *Node) await(ctx context.Context, propose func() (ProposalID, error)) (baseOffset int64, err error) {
+	if err := ctx.Err(); err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrRejected, err)
+	}
+	result := make(chan Result, 1)
+	ran := n.call(func() {
+		var id ProposalID
+		if id, err = propose(); err == nil {
+			n.waiters[id] = result
+		}
+	})
+	if !ran {
+		return 0, fmt.Errorf("%w: %w", ErrNotLeader, n.Err())
+	}
+	if err != nil {
+		return 0, err
+	}
+	select {
+	case r := <-result:
+		return r.BaseOffset, r.Err
+	case <-ctx.Done():
+		return 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, ctx.Err())
+	}
+}
+
+// Status returns the current status. It does not wait for the disk or the StateMachine.
+func (n *Node) Status() (s Status) {
+	if !n.call(func() { s = n.core.Status() }) {
+		s = n.core.Status()
+	}
+	return s
+}
+
+// Done returns a channel that is closed when the node has stopped, because of Close or a failure.
+func (n *Node) Done() <-chan struct{} { return n.done }
+
+// Err returns why the node has stopped, or nil while it runs: ErrClosed, ErrDiverged, or an error of the storage or of
+// the StateMachine.
+func (n *Node) Err() error {
+	select {
+	case <-n.done:
+		return n.core.Err()
+	default:
+		return nil
+	}
+}
+
+// Close stops the node and waits for its goroutines; it must be called even after a failure, and before Dir is closed.
+// Waiting proposals get ErrUnknownOutcome. The last call to the StateMachine reports that there is no leader.
+func (n *Node) Close() {
+	n.closeOnce.Do(func() { close(n.closing) })
+	<-n.done
+	n.workers.Wait()
+}

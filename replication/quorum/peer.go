@@ -1,0 +1,87 @@
+package quorum
+
+import (
+	"cmp"
+	"slices"
+)
+
+// peer is what this node has heard from one raft ID.
+type peer struct {
+	id                    raftID
+	firstHeardAt, heardAt ticks
+	// marks are the highest marks of two of the peer's runs. With only one, a restored peer could overwrite the
+	// evidence against it before it is told.
+	marks [2]runMark
+	hello helloState
+}
+
+// helloState is what a peer's last hello has said.
+type helloState uint8
+
+const (
+	helloNone        helloState = iota
+	helloOtherVoters            // the peer is configured with other voters than this node
+	helloAgreed                 // the peer is configured with the same voters
+	helloUnjoined               // as helloAgreed; the peer also has no quorum, and said so after it had heard from this node
+)
+
+func (p *peer) agrees() bool           { return p.hello == helloAgreed || p.hello == helloUnjoined }
+func (p *peer) present(now ticks) bool { return p != nil && now-p.heardAt < silenceTicks }
+
+func (p *peer) witness(m runMark) {
+	for i := range p.marks {
+		if p.marks[i].run == m.run {
+			p.marks[i].raise(m.mark)
+			return
+		}
+	}
+	if p.marks[0].exceeds(p.marks[1].mark) {
+		p.marks[1] = m
+	} else {
+		p.marks[0] = m
+	}
+}
+
+// peerTable is sorted by ID.
+type peerTable []*peer
+
+func (t peerTable) search(id raftID) (int, bool) {
+	return slices.BinarySearchFunc(t, id, func(p *peer, id raftID) int { return cmp.Compare(p.id, id) })
+}
+
+// find returns the peer with an ID, or nil.
+func (t peerTable) find(id raftID) *peer {
+	if i, ok := t.search(id); ok {
+		return t[i]
+	}
+	return nil
+}
+
+// latestOn returns the peer on a node that was heard last, or nil.
+func (t peerTable) latestOn(node NodeID) (latest *peer) {
+	for _, p := range t {
+		if p.id.node() == node && (latest == nil || p.heardAt > latest.heardAt) {
+			latest = p
+		}
+	}
+	return latest
+}
+
+// heard records a frame and returns its sender. A full table takes only members.
+func (t *peerTable) heard(f frame, now ticks, members membership) *peer {
+	p := t.find(f.from)
+	if p == nil {
+		p = &peer{id: f.from, firstHeardAt: now}
+		if i, _ := t.search(f.from); len(*t) < 2*maxMembers || members.isMember(f.from) {
+			*t = slices.Insert(*t, i, p)
+		}
+	}
+	p.heardAt = now
+	p.witness(f.mark)
+	return p
+}
+
+// forgetAbsent drops the absent peers that are not members.
+func (t *peerTable) forgetAbsent(now ticks, members membership) {
+	*t = slices.DeleteFunc(*t, func(p *peer) bool { return !p.present(now) && !members.isMember(p.id) })
+}

@@ -1,0 +1,136 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+
+	"millrace/segment/batch"
+)
+
+// ProposalID identifies a proposal to one Core.
+type ProposalID uint64
+
+// Result is the outcome of a proposal that the Core has accepted.
+type Result struct {
+	ID ProposalID
+	// BaseOffset is the offset of the batch, if Err is nil. The batch is then committed and has been applied on this node.
+	BaseOffset int64
+	Err        error // nil, or matches ErrUnknownOutcome
+}
+
+type proposalQueue struct {
+	pending []proposal // in the order of their indexes
+	lastID  ProposalID
+}
+
+type proposal struct {
+	id         ProposalID
+	index      uint64
+	baseOffset int64
+}
+
+// Propose appends a copy of b to the log if this node is the active leader in epoch. The quorum assigns the base offset
+// and the leader epoch. An error matches ErrRejected; otherwise exactly one Result follows.
+//
+// The epoch is that of the state from which the caller has built b. It keeps a batch from being committed if the node
+// has lost and regained the leadership in between.
+func (c *Core) Propose(epoch Epoch, b batch.Batch) (ProposalID, error) {
+	if err := checkBatch(b); err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrRejected, err)
+	}
+	if _, ok := changeInBatch(b); ok {
+		return 0, fmt.Errorf("%w: the batch has the form of a membership change", ErrRejected)
+	}
+	if epoch != c.leadership.Epoch || !c.acceptsProposals() {
+		return 0, ErrNotLeader
+	}
+	if err := c.raft.Propose(b); err != nil { // the library copies b
+		return 0, fmt.Errorf("%w: too many bytes are not committed yet", ErrRejected)
+	}
+	return c.track(), nil
+}
+
+// RemoveMember removes a node from the quorum, if this node is the active leader. A node that is still running joins
+// again, so stop it first. The leader cannot remove itself; let it resign. A removal is rejected if it would leave no
+// reachable majority. Errors and results are as for Propose.
+func (c *Core) RemoveMember(node NodeID) (ProposalID, error) {
+	id := c.members.memberOn(node)
+	switch {
+	case !c.acceptsProposals():
+		return 0, ErrNotLeader
+	case id == 0:
+		return 0, fmt.Errorf("%w: node %d is not a member of the quorum", ErrRejected, node)
+	case id == c.state.id:
+		return 0, fmt.Errorf("%w: node %d is the leader of the quorum", ErrRejected, node)
+	case !c.hasMajorityWithout(id):
+		return 0, fmt.Errorf("%w: without node %d, too few of the voters are reachable", ErrRejected, node)
+	}
+	if err := c.proposeChange(change{removeMember, id}); err != nil {
+		return 0, err
+	}
+	return c.track(), nil
+}
+
+// hasMajorityWithout reports whether the quorum could still commit after the removal of a member.
+func (c *Core) hasMajorityWithout(removed raftID) bool {
+	var voters, present int
+	for _, id := range c.members.voters {
+		if id == removed {
+			continue
+		}
+		voters++
+		if id == c.state.id || c.peers.find(id).present(c.now) {
+			present++
+		}
+	}
+	return 2*present > voters
+}
+
+func (c *Core) acceptsProposals() bool {
+	return c.leadership.Active && c.writes.failure == nil && c.raft.BasicStatus().LeadTransferee == 0
+}
+
+func (c *Core) proposeChange(ch change) error {
+	if !c.acceptsProposals() {
+		return ErrNotLeader
+	}
+	// The library would report success, and append an empty entry in place of the change.
+	if c.leader.changeIndex > c.tasks.applied.index {
+		return ErrChangePending
+	}
+	if _, ok := c.members.with(ch); !ok {
+		return fmt.Errorf("%w: cannot %v %v", ErrRejected, ch.kind, ch.id)
+	}
+	if err := c.raft.ProposeConfChange(ch.confChange()); err != nil {
+		return fmt.Errorf("%w: too many bytes are not committed yet", ErrRejected)
+	}
+	c.leader.changeIndex = c.log.last() + 1
+	return nil
+}
+
+// track registers the entry that raft has just accepted, which is not in c.log yet.
+func (c *Core) track() ProposalID {
+	q, last := &c.proposals, c.log.last()
+	q.lastID++
+	q.pending = append(q.pending, proposal{q.lastID, last + 1, c.log.endOffset(last)})
+	c.advance()
+	return q.lastID
+}
+
+func (c *Core) completeProposals() {
+	q := &c.proposals
+	for len(q.pending) > 0 && q.pending[0].index <= c.tasks.applied.index {
+		c.out.Results = append(c.out.Results, Result{ID: q.pending[0].id, BaseOffset: q.pending[0].baseOffset})
+		q.pending = q.pending[1:]
+	}
+}
+
+// abandonProposals reports an unknown outcome for the proposals after index commit. Another leader may replace them.
+func (c *Core) abandonProposals(commit uint64, cause error) {
+	c.proposals.pending = slices.DeleteFunc(c.proposals.pending, func(p proposal) bool {
+		if p.index > commit {
+			c.out.Results = append(c.out.Results, Result{ID: p.id, Err: fmt.Errorf("%w: %w", ErrUnknownOutcome, cause)})
+		}
+		return p.index > commit
+	})
+}

@@ -1,0 +1,112 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+)
+
+// NodeID is a node's node.id.
+type NodeID int32
+
+// NoNode stands for a node that is not known.
+const NoNode NodeID = -1
+
+// Epoch is a leader epoch of the metadata log, which is a Raft term.
+type Epoch int32
+
+// Limits in bytes.
+const (
+	// MaxBatchBytes bounds a proposed batch. Kafka's metadata log has the same limit.
+	MaxBatchBytes = 8 << 20
+	// MaxFrameBytes bounds a frame. A Transport must refuse a larger one before it allocates memory for it.
+	MaxFrameBytes = MaxBatchBytes + 64<<10
+	// MaxSnapshotBytes bounds a snapshot.
+	MaxSnapshotBytes = 1 << 30
+)
+
+// TickInterval is the time that one call of Core.Tick stands for.
+const TickInterval = 20 * time.Millisecond
+
+// ticks is a time since the start of a Core, or a duration, in units of TickInterval.
+type ticks int64
+
+const (
+	heartbeatTicks = 5   // between a leader's heartbeats
+	electionTicks  = 25  // the shortest election time-out; the longest is twice that
+	campaignTicks  = 3   // between the campaigns of voters that found the leader's port closed
+	helloTicks     = 10  // between a node's hello frames to the voters
+	silenceTicks   = 50  // without a frame, after which a peer counts as absent
+	stallTicks     = 100 // without a completed write, after which storage counts as stalled
+	warningTicks   = 500 // between repetitions of a warning
+)
+
+// A proposal that fails has an error that matches either ErrRejected or ErrUnknownOutcome.
+var (
+	// ErrRejected means that the proposal was not appended to the log and will never be committed.
+	ErrRejected = errors.New("proposal rejected")
+	// ErrNotLeader means that this node is not the active leader in the given epoch, or is handing its leadership
+	// over. It matches ErrRejected.
+	ErrNotLeader = fmt.Errorf("%w: not the active leader of the metadata quorum", ErrRejected)
+	// ErrChangePending means that an earlier membership change has not been applied yet. It matches ErrRejected.
+	ErrChangePending = fmt.Errorf("%w: another membership change is in progress", ErrRejected)
+	// ErrUnknownOutcome means that the proposal may be committed now or later, or never.
+	ErrUnknownOutcome = errors.New("outcome of the proposal is unknown")
+)
+
+var (
+	// ErrMalformedFrame means that received bytes are not a valid frame. The connection should be closed.
+	ErrMalformedFrame = errors.New("malformed quorum frame")
+	// ErrClosed means that the Node was closed.
+	ErrClosed = errors.New("metadata quorum closed")
+	// ErrDiverged stops a node that was restored from an old copy in which it is the only voter. Such a node commits
+	// on its own as soon as it starts, so its log can no longer be reconciled with the others.
+	ErrDiverged = errors.New("this node was restored from an old copy in which it is the only voter, and other nodes have newer " +
+		"metadata; if there are other voters, remove " + logName + " and start again; otherwise, to continue from the copy, " +
+		"remove " + logName + "/" + stateFileName + " here and " + logName + " on all other nodes")
+)
+
+// Config configures one member of a quorum.
+type Config struct {
+	NodeID NodeID
+	// Voters are the nodes of controller.quorum.voters, in any order. A node that is not among them is a learner.
+	Voters []NodeID
+	// SnapshotBytes is how many bytes of batches are applied between two snapshots. 0 means 20 MiB, the default of
+	// Kafka's metadata.log.max.record.bytes.between.snapshots.
+	SnapshotBytes int64
+	Logger        *slog.Logger // nil: slog.Default
+}
+
+// normalized checks c and returns it with defaults and sorted voters.
+func (c Config) normalized() (Config, error) {
+	c.Voters = slices.Sorted(slices.Values(c.Voters))
+	switch {
+	case c.NodeID < 0:
+		return c, fmt.Errorf("node ID %d is negative", c.NodeID)
+	case len(c.Voters) == 0 || len(c.Voters) > maxMembers:
+		return c, fmt.Errorf("the quorum needs between 1 and %d voters, not %d", maxMembers, len(c.Voters))
+	case c.Voters[0] < 0 || len(slices.Compact(slices.Clone(c.Voters))) != len(c.Voters):
+		return c, fmt.Errorf("voters %v contain a negative or repeated node ID", c.Voters)
+	}
+	if c.SnapshotBytes <= 0 {
+		c.SnapshotBytes = 20 << 20
+	}
+	if c.Logger == nil {
+		c.Logger = slog.Default()
+	}
+	return c, nil
+}
+
+// alone reports whether this node is configured as the only voter.
+func (c Config) alone() bool { return len(c.Voters) == 1 && c.Voters[0] == c.NodeID }
+
+// Leadership is what a node knows about the quorum's leader.
+type Leadership struct {
+	Leader NodeID // NoNode if none is known
+	Epoch  Epoch
+	// Active is set if this node is the leader and has applied a batch of Epoch, and therefore every batch that an
+	// earlier leader has committed. Only then may it build proposals from its state.
+	Active bool
+}

@@ -1,0 +1,177 @@
+package quorum
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"millrace/tools/invariant"
+)
+
+const (
+	chunkBytes       = 256 << 10
+	chunkRetryTicks  = 15  // without an answer, after which a chunk is sent again
+	transferEndTicks = 500 // without progress, after which a transfer is given up
+	// maxRetainedBytes bounds the entries that a leader keeps in memory for a member that is catching up.
+	maxRetainedBytes = 256 << 20
+)
+
+// snapshotTaken stores the snapshot that the StateMachine has made, and drops old entries from memory.
+func (c *Core) snapshotTaken(data []byte) {
+	previous := c.state.snapshot
+	if c.tasks.applied.index <= previous.index { // a later snapshot has arrived meanwhile
+		return
+	}
+	c.log.snapshot = newSnapshot(c.tasks.applied, previous.quorum, c.members, data)
+	c.saveSnapshot(c.log.snapshot)
+	c.log.compact(min(previous.index, c.neededAfter()))
+}
+
+// neededAfter returns the index after which present members still need the entries. Without this, a member whose
+// transfer takes longer than the time between two snapshots would need one snapshot after another.
+func (c *Core) neededAfter() uint64 {
+	needed := c.log.last()
+	if c.leader == nil {
+		return needed
+	}
+	for id, p := range c.progress() {
+		has := p.Match
+		if t := c.leader.transferTo(id); t != nil {
+			has = max(has, t.snapshot.index)
+		}
+		if has >= c.log.base && c.peers.find(id).present(c.now) && c.log.bytesAfter(has) <= maxRetainedBytes {
+			needed = min(needed, has)
+		}
+	}
+	return needed
+}
+
+// transfer is a snapshot on its way to a member, one chunk at a time. It lasts until the member has acknowledged the
+// snapshot to raft.
+type transfer struct {
+	to         raftID
+	snapshot   snapshot
+	stage      transferStage
+	received   int // bytes, according to the member's last answer
+	sentAt     ticks
+	progressAt ticks
+}
+
+type transferStage uint8
+
+const (
+	transferSending   transferStage = iota
+	transferDelivered               // the member has all bytes and is storing them
+)
+
+func (l *leaderState) transferTo(id raftID) *transfer {
+	for _, t := range l.transfers {
+		if t.to == id {
+			return t
+		}
+	}
+	return nil
+}
+
+func (c *Core) beginTransfer(to raftID) {
+	if c.leader == nil || !c.log.snapshot.members.isMember(to) {
+		// The library ignores a snapshot that does not list its receiver. It asks again after the next heartbeat.
+		c.queueSnapshot()
+		c.raft.ReportSnapshot(uint64(to), raft.SnapshotFailure)
+		return
+	}
+	t := &transfer{to: to, snapshot: c.log.snapshot, progressAt: c.now}
+	c.leader.transfers = append(slices.DeleteFunc(c.leader.transfers, func(t *transfer) bool { return t.to == to }), t)
+	c.cfg.Logger.Info("sending a metadata snapshot", "to", to.node(), "offset", t.snapshot.offset, "bytes", t.snapshot.size)
+	c.sendChunk(t)
+}
+
+func (c *Core) sendChunk(t *transfer) {
+	t.sentAt = c.now
+	data := t.snapshot.data[t.received:min(t.received+chunkBytes, t.snapshot.size)]
+	c.send(t.to, chunkBody{c.leader.epoch, t.snapshot.snapshotMeta, t.received, data})
+}
+
+func (c *Core) receiveChunkAck(from raftID, a chunkAckBody) {
+	if c.leader == nil {
+		return
+	}
+	t := c.leader.transferTo(from)
+	switch {
+	case t == nil || t.stage != transferSending || a.index != t.snapshot.index || a.received > t.snapshot.size:
+	case a.received == t.snapshot.size:
+		t.stage, t.progressAt = transferDelivered, c.now
+		c.raft.ReportSnapshot(uint64(from), raft.SnapshotFinish)
+	case a.received != t.received: // answering a repeated acknowledgement would double all further chunks
+		t.received, t.progressAt = a.received, c.now
+		c.sendChunk(t)
+	}
+}
+
+func (c *Core) tickTransfers(progress map[raftID]tracker.Progress) {
+	c.leader.transfers = slices.DeleteFunc(c.leader.transfers, func(t *transfer) bool {
+		p, isMember := progress[t.to]
+		switch {
+		case !isMember || p.Match >= t.snapshot.index && p.State != tracker.StateSnapshot:
+			return true
+		case c.now-t.progressAt >= transferEndTicks || !c.peers.find(t.to).present(c.now):
+			c.raft.ReportSnapshot(uint64(t.to), raft.SnapshotFailure)
+			return true
+		case t.stage == transferSending && c.now-t.sentAt >= chunkRetryTicks:
+			c.sendChunk(t)
+		}
+		return false
+	})
+}
+
+// receiveChunk collects a snapshot, and hands it to raft when it is complete.
+func (c *Core) receiveChunk(from raftID, ch chunkBody) {
+	meta, in := ch.snapshot, &c.incoming
+	commit := c.raft.BasicStatus().GetCommit()
+	switch {
+	case ch.term < c.state.term || c.stalled():
+		return
+	case meta.index <= commit:
+		c.send(from, chunkAckBody{meta.index, meta.size})
+		return
+	case meta.offset < c.log.endOffset(commit): // not a snapshot of this log
+		return
+	case in.position != meta.position || in.size != meta.size || in.crc != meta.crc:
+		*in = snapshot{snapshotMeta: meta}
+	}
+	if ch.at == len(in.data) {
+		in.data = append(in.data, ch.data...)
+	}
+	if len(in.data) == in.size && !in.intact() {
+		c.warn("received a metadata snapshot with a wrong checksum", "node", from.node(), "offset", meta.offset)
+		*in = snapshot{}
+		return
+	}
+	c.send(from, chunkAckBody{meta.index, len(in.data)})
+	if len(in.data) == in.size {
+		c.step(&pb.Message{
+			Type: pb.MsgSnap.Enum(), From: new(uint64(from)), To: new(uint64(c.state.id)), Term: new(uint64(ch.term)),
+			Snapshot: in.raftSnapshot(),
+		})
+		c.advance() // calls install if raft accepts the snapshot
+		*in = snapshot{}
+	}
+}
+
+// install replaces the log by the snapshot that has just been received.
+func (c *Core) install(accepted *pb.Snapshot) {
+	s := c.incoming
+	invariant.Check(s.index == accepted.GetMetadata().GetIndex(), "raft accepted snapshot %d, but %d was received",
+		accepted.GetMetadata().GetIndex(), s.index)
+	c.cfg.Logger.Info("installing a metadata snapshot", "offset", s.offset, "epoch", s.term, "bytes", s.size)
+	// The log does not contain the snapshot's last entry, so whatever it has beyond that offset cannot be committed.
+	// That part goes first, or a crash could leave it behind the snapshot. The part before may count toward a commit,
+	// and goes only when the snapshot is durable.
+	c.issue(Write{kind: writeTruncate, offset: s.offset})
+	c.saveSnapshot(s)
+	c.members = s.members
+	c.log.reset(s)
+	c.queueRestore(s)
+}

@@ -1,0 +1,81 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"millrace/segment/batch"
+)
+
+// snapshotPath returns the name that Kafka gives to a snapshot (KIP-630).
+func (s *storage) snapshotPath(at position) string {
+	return filepath.Join(s.path, fmt.Sprintf("%020d-%010d.checkpoint", at.offset, at.term))
+}
+
+// snapshotFiles returns the offsets and epochs of the snapshot files, oldest first.
+func (s *storage) snapshotFiles() (found []position, err error) {
+	entries, err := os.ReadDir(s.path)
+	for _, e := range entries {
+		var at position
+		if _, err := fmt.Sscanf(strings.TrimSuffix(e.Name(), ".checkpoint"), "%d-%d", &at.offset, &at.term); err == nil &&
+			filepath.Base(s.snapshotPath(at)) == e.Name() {
+			found = append(found, at)
+		}
+	}
+	return found, err
+}
+
+// commitSnapshot writes the file of st.snapshot and then st. A snapshot file counts only once the state names it.
+func (s *storage) commitSnapshot(st state, data []byte) error {
+	if st.snapshot.offset > 0 {
+		if err := s.writeFile(s.snapshotPath(st.snapshot.position), data); err != nil {
+			return err
+		}
+	}
+	return s.writeFile(s.statePath(), st.encode())
+}
+
+// replaceSnapshot stores a snapshot, and removes the log and the snapshots before it.
+func (s *storage) replaceSnapshot(st state, data []byte) error {
+	at := st.snapshot.position
+	if err := s.commitSnapshot(st, data); err != nil || at.offset == 0 {
+		return err
+	}
+	if err := s.continueAfter(at); err != nil {
+		return err
+	}
+	if err := s.retry(func() error { return s.log.AdvanceStartOffset(at.offset) }); err != nil {
+		return err
+	}
+	files, err := s.snapshotFiles()
+	for _, f := range files {
+		if f.offset < at.offset {
+			err = errors.Join(err, s.fs.Remove(s.snapshotPath(f)))
+		}
+	}
+	return err
+}
+
+// continueAfter makes the log ready for the batch that follows a snapshot. If the snapshot came from another node, the
+// log may be shorter, or end in a later epoch that was never committed. A segment.Log cannot be restarted at an offset,
+// so it is then emptied and filled up with batches that have no records.
+func (s *storage) continueAfter(at position) error {
+	if end := s.log.LogEndOffset(); end > at.offset || end == at.offset && Epoch(s.log.LeaderEpoch()) <= at.term {
+		return nil
+	}
+	if err := s.truncate(s.log.LogStartOffset()); err != nil {
+		return err
+	}
+	for end := s.log.LogEndOffset(); end < at.offset; end = s.log.LogEndOffset() {
+		if err := s.append(batch.Filler(nil, end, min(at.offset, end+1<<30)-1, int32(at.term))); err != nil {
+			return err
+		}
+	}
+	if err := s.awaitDurable(); err != nil {
+		return err
+	}
+	return s.retry(func() error { return s.log.AdvanceStartOffset(at.offset) })
+}

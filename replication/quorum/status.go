@@ -1,0 +1,72 @@
+package quorum
+
+import "time"
+
+// Status is one node's view of the quorum. On the leader it has what DescribeQuorum needs (KIP-595, KIP-836).
+// All offsets are one past the last record.
+type Status struct {
+	Leadership
+	LogEndOffset  int64
+	HighWatermark int64 // after a restart it is too low until a leader is known
+	AppliedOffset int64
+	// Voters and Learners are sorted by node ID. Learners are DescribeQuorum's observers. Both are empty until this
+	// node has joined a quorum.
+	Voters, Learners []Replica
+	// WaitingFor lists the configured voters from which nothing has come lately, while no leader is known.
+	WaitingFor []NodeID
+	// StorageStalled is set while writes to the metadata log make no progress.
+	StorageStalled bool
+}
+
+// Replica describes one member. Only the leader knows more than the node ID; unknown values are -1.
+type Replica struct {
+	NodeID        NodeID
+	LogEndOffset  int64         // how far the member's durable log is known to match the leader's
+	SinceHeard    time.Duration // for LastFetchTimestamp
+	SinceCaughtUp time.Duration // for LastCaughtUpTimestamp
+}
+
+// Status returns the current status. The caller owns the result.
+func (c *Core) Status() Status {
+	s := Status{
+		Leadership:     c.leadership,
+		LogEndOffset:   c.log.endOffset(c.log.last()),
+		HighWatermark:  c.log.endOffset(c.state.commit),
+		AppliedOffset:  c.tasks.applied.offset,
+		Voters:         c.replicas(c.members.voters),
+		Learners:       c.replicas(c.members.learners),
+		StorageStalled: c.stalled(),
+	}
+	if c.phase == phaseRunning {
+		s.HighWatermark = c.log.endOffset(c.raft.BasicStatus().GetCommit())
+	}
+	if s.Leader == NoNode {
+		s.WaitingFor = c.absentVoters()
+	}
+	return s
+}
+
+func (c *Core) replicas(ids []raftID) (replicas []Replica) {
+	if c.leader == nil {
+		for _, id := range ids {
+			replicas = append(replicas, Replica{id.node(), -1, -1, -1})
+		}
+		return replicas
+	}
+	progress := c.progress()
+	since := func(at ticks) time.Duration { return time.Duration(c.now-at) * TickInterval }
+	for _, id := range ids {
+		r := Replica{id.node(), c.log.endOffset(progress[id].Match), -1, -1}
+		if p := c.peers.find(id); p != nil {
+			r.SinceHeard = since(p.heardAt)
+		}
+		if at, ok := c.leader.caughtUpAt[id]; ok {
+			r.SinceCaughtUp = since(at)
+		}
+		if id == c.state.id {
+			r.SinceHeard, r.SinceCaughtUp = 0, 0
+		}
+		replicas = append(replicas, r)
+	}
+	return replicas
+}

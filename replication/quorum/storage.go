@@ -1,0 +1,218 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"millrace/segment"
+	"millrace/segment/batch"
+	"millrace/segment/space"
+	"millrace/segment/vfs"
+)
+
+const (
+	logTopic = "__cluster_metadata"
+	logName  = logTopic + "-0"
+	// stateFileName differs from Kafka's quorum-state, which has another format and which Kafka may need again.
+	stateFileName = "millrace-quorum-state"
+	// retryInterval is the pause before a write is repeated that lacked disk space, memory or file descriptors.
+	retryInterval = 100 * time.Millisecond
+)
+
+// logTopicID is the fixed topic ID of the metadata log, as in Kafka.
+var logTopicID = [16]byte{15: 1}
+
+// logConfig has no retention. The segments are small because they are preallocated.
+var logConfig = segment.LogConfig{
+	SegmentBytes:         64 << 20,
+	SegmentMs:            (7 * 24 * time.Hour).Milliseconds(),
+	SegmentIndexBytes:    1 << 20,
+	IndexIntervalBytes:   4096,
+	RetentionMs:          -1,
+	RetentionBytes:       -1,
+	FlushMessages:        math.MaxInt64,
+	FlushMs:              math.MaxInt64,
+	Durability:           segment.Flush,
+	ProducerExpirationMs: math.MaxInt64,
+	SpacePriority:        space.Metadata,
+}
+
+// storage carries out writes in a log dir. One goroutine uses it at a time.
+type storage struct {
+	fs      vfs.FS
+	path    string // of the log's directory
+	log     *segment.Log
+	changed chan struct{}   // signals that the durable offset has moved or the log has failed
+	stop    <-chan struct{} // ends waits with ErrClosed
+}
+
+// openStorage opens the metadata log and returns its content. It uses sm only to adopt a log without quorum state.
+func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, stop <-chan struct{}) (*storage, Stored, error) {
+	s := &storage{fs: disk, path: filepath.Join(dir.Path(), logName), changed: make(chan struct{}, 1), stop: stop}
+	if err := s.openLog(dir, cfg); err != nil {
+		return nil, Stored{}, err
+	}
+	content, err := os.ReadFile(s.statePath())
+	if errors.Is(err, fs.ErrNotExist) {
+		if s.log.LogEndOffset() == 0 {
+			return s, Stored{}, nil
+		}
+		stored, err := s.adopt(cfg, sm)
+		return s, stored, err
+	}
+	if err != nil {
+		return nil, Stored{}, err
+	}
+	st, err := decodeState(content)
+	if err != nil {
+		return nil, Stored{}, withRemedy(fmt.Errorf("%s is corrupt: %w", s.statePath(), err))
+	}
+	stored, err := s.load(st)
+	return s, stored, err
+}
+
+// withRemedy adds to an error about damaged storage what the operator can do.
+func withRemedy(err error) error {
+	return fmt.Errorf("%w; if the other voters are running, move %s away and start again to copy it from them", err, logName)
+}
+
+func (s *storage) statePath() string { return filepath.Join(s.path, stateFileName) }
+
+// openLog opens the log, and creates its directory, which a segment.Log would do only at the first append.
+func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
+	signal := func() {
+		select {
+		case s.changed <- struct{}{}:
+		default:
+		}
+	}
+	options := segment.LogOptions{
+		TopicID: logTopicID, Config: logConfig, OnDurable: func(int64) { signal() }, OnFailed: func(error) { signal() },
+	}
+	if s.log, err = dir.OpenLog(logTopic, 0, options); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(s.path); !errors.Is(err, fs.ErrNotExist) {
+		// The last run may have ended between a rename and the sync of the directory, and the state is about to be used.
+		return errors.Join(err, vfs.SyncDir(s.fs, s.path), vfs.SyncDir(s.fs, dir.Path()))
+	}
+	if end := s.log.LogEndOffset(); end > 0 { // the log dir remembers the offsets of a directory that was removed
+		if cfg.alone() {
+			return fmt.Errorf("the directory is missing, but had records up to offset %d", end)
+		}
+		if err := s.log.Delete(); err != nil {
+			return err
+		}
+		if s.log, err = dir.OpenLog(logTopic, 0, options); err != nil {
+			return err
+		}
+	}
+	if err := s.fs.Mkdir(s.path); err != nil {
+		return err
+	}
+	return vfs.SyncDir(s.fs, dir.Path())
+}
+
+// load reads the snapshot that st names and the batches after it.
+func (s *storage) load(st state) (stored Stored, err error) {
+	stored.state = st
+	if st.snapshot.offset > 0 {
+		path := s.snapshotPath(st.snapshot.position)
+		if stored.data, err = os.ReadFile(path); err != nil {
+			return Stored{}, err
+		}
+		if !(snapshot{st.snapshot, stored.data}).intact() {
+			return Stored{}, withRemedy(fmt.Errorf("%s is corrupt: wrong size or checksum", path))
+		}
+	}
+	// A crash can leave the leader epoch of a lost batch behind, and the log would refuse the batches of earlier epochs.
+	if err := s.log.Truncate(s.log.LogEndOffset()); err != nil {
+		return Stored{}, err
+	}
+	if err := s.continueAfter(st.snapshot.position); err != nil { // finish an installation that a crash has interrupted
+		return Stored{}, err
+	}
+	err = s.log.ReadBatches(st.snapshot.offset, s.log.LogEndOffset(), func(b batch.Batch) error {
+		stored.batches = append(stored.batches, slices.Clone(b))
+		return nil
+	})
+	if err != nil {
+		return Stored{}, withRemedy(fmt.Errorf("read from offset %d: %w", st.snapshot.offset, err))
+	}
+	return stored, nil
+}
+
+// write makes writes durable in order. Consecutive batches share a flush.
+func (s *storage) write(writes []Write) error {
+	for _, w := range writes {
+		if err := s.writeOne(w); err != nil {
+			return fmt.Errorf("write metadata log %s: %w", s.path, err)
+		}
+	}
+	if err := s.awaitDurable(); err != nil {
+		return fmt.Errorf("flush metadata log %s: %w", s.path, err)
+	}
+	return nil
+}
+
+func (s *storage) writeOne(w Write) error {
+	if w.kind == writeBatch {
+		return s.append(w.batch)
+	}
+	if err := s.awaitDurable(); err != nil {
+		return err
+	}
+	switch w.kind {
+	case writeTruncate:
+		return s.truncate(w.offset)
+	case writeSnapshot:
+		return s.replaceSnapshot(w.state, w.data)
+	}
+	return s.writeFile(s.statePath(), w.state.encode())
+}
+
+func (s *storage) append(b batch.Batch) error {
+	return s.retry(func() error { return s.log.AppendAsFollower(b) })
+}
+
+func (s *storage) truncate(offset int64) error {
+	return s.retry(func() error { return s.log.Truncate(offset) })
+}
+
+func (s *storage) writeFile(path string, content []byte) error {
+	return s.retry(func() error { return vfs.WriteAtomic(s.fs, path, content) })
+}
+
+func (s *storage) awaitDurable() error {
+	for {
+		if err := s.log.Err(); err != nil || s.log.DurableOffset() >= s.log.LogEndOffset() {
+			return err
+		}
+		select {
+		case <-s.changed:
+		case <-s.stop:
+			return ErrClosed
+		}
+	}
+}
+
+// retry repeats f while it lacks a resource. Raft cannot take an entry back, so a full disk is a stall and not an error.
+func (s *storage) retry(f func() error) error {
+	for {
+		err := f()
+		if err == nil || s.log.Err() != nil || !errors.Is(err, segment.ErrBusy) && !segment.IsTransient(err) {
+			return err
+		}
+		select {
+		case <-time.After(retryInterval):
+		case <-s.stop:
+			return ErrClosed
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package quorum
+
+import (
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"millrace/segment/batch"
+	"millrace/tools/invariant"
+)
+
+type writeKind uint8
+
+const (
+	writeState    writeKind = iota // replace the state
+	writeTruncate                  // remove the batch that contains offset, and all later ones
+	writeBatch                     // append batch
+	writeSnapshot                  // store data, replace the state, and remove the log before the state's snapshot
+)
+
+// Write is one step of storage work. Writes must become durable in the order in which the Core issues them.
+type Write struct {
+	kind   writeKind
+	state  state
+	offset int64
+	batch  batch.Batch
+	data   []byte
+}
+
+// Stored is the durable content of one node's storage, from which a Core starts. The zero value is an empty disk.
+// A simulation uses a Stored as the node's disk. A copy made by assignment is independent of the original.
+type Stored struct {
+	state   state
+	data    []byte        // of state.snapshot
+	batches []batch.Batch // after state.snapshot
+}
+
+// Apply makes w durable in s.
+func (s *Stored) Apply(w Write) {
+	switch w.kind {
+	case writeState:
+		s.state = w.state
+	case writeTruncate:
+		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.NextOffset() > w.offset })
+	case writeBatch:
+		s.batches = append(slices.Clip(s.batches), w.batch)
+	case writeSnapshot:
+		s.state, s.data = w.state, w.data
+		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.BaseOffset() < w.state.snapshot.offset })
+	}
+}
+
+// writeQueue tracks the writes that are under way, and what waits for them.
+type writeQueue struct {
+	issued, done uint64 // numbers of writes
+	progressAt   ticks  // when a write last completed, or the queue stopped being empty
+	waiting      []afterWrite
+	failure      error
+	failedAt     ticks
+}
+
+// afterWrite is what happens when the first seq writes are durable.
+type afterWrite struct {
+	seq      uint64
+	mark     mark // of the state at that point
+	snapshot *pb.Snapshot
+	entries  []*pb.Entry
+	messages []*pb.Message
+}
+
+func (q *writeQueue) idle() bool { return q.done == q.issued }
+
+// stalled reports whether storage has failed or has made no progress for a long time.
+func (c *Core) stalled() bool {
+	return c.writes.failure != nil || !c.writes.idle() && c.now-c.writes.progressAt >= stallTicks
+}
+
+// Stored reports that the next n writes are durable.
+func (c *Core) Stored(n int) {
+	c.writes.done += uint64(n)
+	invariant.Check(c.writes.done <= c.writes.issued, "%d writes completed, but %d were issued", c.writes.done, c.writes.issued)
+	if n > 0 {
+		c.writes.progressAt = c.now
+	}
+	c.advance()
+}
+
+// StorageFailed reports that no further write will complete. A leader hands over first; then the Core stops with err.
+func (c *Core) StorageFailed(err error) {
+	if c.writes.failure == nil {
+		c.writes.failure, c.writes.failedAt = err, c.now
+	}
+	c.advance()
+}
+
+func (c *Core) issue(w Write) {
+	if c.writes.idle() {
+		c.writes.progressAt = c.now
+	}
+	c.writes.issued++
+	if c.writes.failure == nil {
+		c.out.Writes = append(c.out.Writes, w)
+	}
+}
+
+func (c *Core) saveState() { c.issue(Write{kind: writeState, state: c.state}) }
+
+func (c *Core) saveSnapshot(s snapshot) {
+	c.state.snapshot, c.state.commit = s.snapshotMeta, max(c.state.commit, s.index)
+	c.issue(Write{kind: writeSnapshot, state: c.state, data: s.data})
+}
+
+// store turns a MsgStorageAppend into writes: term and vote, snapshot, entries. Its responses, and the vote requests
+// that were made with it, wait for them.
+//
+// The library would send vote requests at once. A candidate could then be elected by the others, lead, crash before its
+// term is on disk, and be elected in the same term again. Holding them also keeps a node with stalled storage from winning.
+func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
+	if term, vote := Epoch(m.GetTerm()), raftID(m.GetVote()); term != 0 && (term != c.state.term || vote != c.state.vote) {
+		c.state.term, c.state.vote = term, vote
+		c.saveState()
+	}
+	if m.GetSnapshot() != nil {
+		c.install(m.GetSnapshot())
+	}
+	for _, e := range m.GetEntries() {
+		b := c.log.batchOf(e)
+		if e.GetIndex() <= c.log.last() {
+			c.issue(Write{kind: writeTruncate, offset: b.BaseOffset()})
+		}
+		c.log.put(e.GetIndex(), b)
+		c.issue(Write{kind: writeBatch, batch: b})
+	}
+	c.writes.waiting = append(c.writes.waiting, afterWrite{
+		seq:      c.writes.issued,
+		mark:     mark{term: c.state.term, voted: c.state.vote != 0},
+		snapshot: m.GetSnapshot(),
+		entries:  m.GetEntries(),
+		messages: slices.Concat(voteRequests, m.GetResponses()),
+	})
+}
+
+// releaseStored continues with everything whose writes are durable.
+func (c *Core) releaseStored() {
+	for len(c.writes.waiting) > 0 && c.writes.waiting[0].seq <= c.writes.done {
+		w := c.writes.waiting[0]
+		c.writes.waiting[0] = afterWrite{}
+		c.writes.waiting = c.writes.waiting[1:]
+		if w.snapshot != nil {
+			must(c.log.ApplySnapshot(w.snapshot))
+		}
+		must(c.log.Append(w.entries))
+		if c.phase != phaseRunning {
+			continue
+		}
+		c.run.current.raise(w.mark)
+		for _, m := range w.messages {
+			if m.GetType() == pb.MsgAppResp && !m.GetReject() {
+				c.run.current.raise(mark{term: Epoch(m.GetTerm()), index: m.GetIndex()})
+			}
+			if raftID(m.GetTo()) == c.state.id {
+				c.step(m)
+			} else {
+				c.send(raftID(m.GetTo()), raftBody{m})
+			}
+		}
+	}
+}
