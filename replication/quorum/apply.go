@@ -123,7 +123,8 @@ func (c *Core) queueApply(m *pb.Message) {
 
 func (c *Core) queueRestore(s snapshot) {
 	c.tasks.bytesSinceSnapshot = 0
-	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: Task{kind: taskRestore, end: s.position, data: s.data}, afterWrites: c.writes.issued})
+	t := Task{kind: taskRestore, end: s.position, data: s.data}
+	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: t, afterWrites: c.writes.issued})
 }
 
 // queueSnapshot asks the StateMachine for a snapshot, unless it has been asked already.

@@ -24,8 +24,12 @@
 //	millrace-quorum-state    raft ID, term, vote, commit index, and the snapshot's index, members and checksum
 //	OFFSET-EPOCH.checkpoint  the bytes of StateMachine.Snapshot, unchanged, under Kafka's name for a snapshot
 //
-// A log without the state file is adopted: it is replayed and becomes the first snapshot of a quorum of one, with its
-// last epoch as the term. The latest snapshot and the entries since the one before it are also kept in memory.
+// The snapshot's index and members are in the state file so that Kafka's tools can read a snapshot in Kafka's format.
+// The latest snapshot and the entries since the one before it are also kept in memory.
+//
+// A log without the state file is adopted: it becomes the first snapshot of a quorum of one, with its last epoch as the
+// term. Open replays it into the StateMachine, which may thus be given Kafka's own snapshot and control batches, and
+// then asks for a snapshot. Whatever that snapshot leaves out is lost.
 //
 // # Membership
 //
@@ -35,6 +39,9 @@
 // that is a configured voter once it has caught up. It makes one change at a time. To grow a quorum, restart its
 // members with the longer list of voters, and start the new ones. Nodes of another quorum, and new nodes with another
 // list of voters or a node ID that is in use, are refused, and both sides log the reason.
+//
+// The stored membership overrides the configured voters. A node with empty storage that is configured as the only
+// voter founds a quorum at once, so keep the list up to date on a node that began alone.
 //
 // # Wiped and restored nodes
 //
@@ -53,7 +60,8 @@
 //
 // # Invariants
 //
-//   - Storage gets the term and vote, then the entries. Responses and vote requests are sent only after that.
+//   - Storage gets the term and vote, then the entries. Responses are sent only after that. So are vote requests,
+//     which the library would send at once: a node could then lead twice in one term, with a crash in between.
 //   - The commit index is stored before a membership change is applied. At a start, every membership change in the log
 //     but the last counts as committed. Otherwise a node could count votes by a list that is two changes old.
 //   - A batch is applied only when it is committed and durable on this node. All nodes apply the same bytes.

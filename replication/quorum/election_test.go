@@ -126,13 +126,14 @@ func TestALeaderWhoseDiskStandsStillHandsOverAndDoesNotWinAgain(t *testing.T) {
 	second := c.leader()
 	c.crash(second)
 	c.reportClosed(second)
+	waiting := len(sick.core.writes.waiting)
 	for range 500 {
 		if c.run(1); sick.core.leader != nil {
 			t.Fatal("the node with the frozen disk leads again")
 		}
 	}
-	if n := len(sick.core.writes.waiting); n > 50 {
-		t.Errorf("%d answers wait for the frozen disk", n)
+	if n := len(sick.core.writes.waiting); n > waiting {
+		t.Errorf("the answers that wait for the frozen disk grew from %d to %d", waiting, n)
 	}
 	c.start(second)
 	c.commit(5)

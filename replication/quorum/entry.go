@@ -28,10 +28,11 @@ var (
 
 const changeBytes = 9
 
-// ownBatch builds a batch with a fixed timestamp, so that all nodes store the same bytes.
+// ownBatch builds a batch without a timestamp, so that all nodes store the same bytes. Any other fixed timestamp would
+// make a segment that begins with the batch look old, and roll at the next append.
 func ownBatch(value []byte) batch.Batch {
 	w := batch.NewBuilder()
-	w.Add(0, nil, value)
+	w.Add(batch.NoTimestamp, nil, value)
 	b, err := w.Build(nil)
 	invariant.Check(err == nil, "build a batch of one record: %v", err)
 	return b

@@ -79,7 +79,6 @@ func Open(o Options) (*Node, error) {
 // loop owns the Core. It never waits for the disk or the StateMachine, so heartbeats continue when those are slow.
 func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 	defer close(n.done)
-	defer close(toStorage)
 	defer close(toStateMachine)
 	ticker := time.NewTicker(TickInterval)
 	defer ticker.Stop()
@@ -128,7 +127,14 @@ func (n *Node) deliver(out Output) {
 }
 
 func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
-	for writes := range queue {
+	for {
+		var writes []Write
+		select {
+		case writes = <-queue:
+		case <-disk.changed: // the log dir may have failed while the quorum was idle
+		case <-n.done:
+			return
+		}
 		if err := disk.write(writes); err != nil {
 			n.call(func() { n.core.StorageFailed(err) })
 			return

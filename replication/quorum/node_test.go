@@ -236,3 +236,17 @@ func TestAProposalOnAHeldDiskHasAnUnknownOutcome(t *testing.T) {
 	m.disk.Resume()
 	r.await("apply", func() bool { return m.ledger.current().Entries == 2 })
 }
+
+func TestAnIdleNodeStopsWhenItsLogDirFails(t *testing.T) {
+	r := newRig(t, 1)
+	r.start(0)
+	r.commit()
+	m := r.members[0]
+	other, err := m.dir.OpenLog("other", 0, segment.LogOptions{TopicID: [16]byte{1}, Config: logConfig})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.disk.FailNext(syscall.EIO)
+	_, _ = other.Append(entryBatch(0, 0), 0) // the failure may come during or after the call
+	r.await("stop", func() bool { return m.node.Load().Err() != nil })
+}

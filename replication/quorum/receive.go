@@ -78,11 +78,16 @@ func (c *Core) receiveRaft(m *pb.Message) {
 		if c.leader != nil {
 			c.renewID("a follower has committed entries that this leader lacks", from)
 		}
-	case c.stalled() && term <= c.state.term && (t == pb.MsgApp || t == pb.MsgPreVote || t == pb.MsgTimeoutNow):
+	case c.stalled() && onlyWaitsForStorage(t, term, c.state.term):
 		// The answers would pile up behind the stalled write.
 	default:
 		c.step(m)
 	}
+}
+
+// onlyWaitsForStorage reports whether a message has no effect, on a node in ownTerm, before a write has completed.
+func onlyWaitsForStorage(t pb.MessageType, term, ownTerm Epoch) bool {
+	return t == pb.MsgPreVote || term < ownTerm || term == ownTerm && (t == pb.MsgApp || t == pb.MsgVote || t == pb.MsgTimeoutNow)
 }
 
 func (c *Core) send(to raftID, b body) { c.sendTo(to.node(), to, b) }

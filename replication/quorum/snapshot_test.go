@@ -24,7 +24,7 @@ func deposedWithConflicts(c *cluster) (old *simNode) {
 	c.run(2 * silenceTicks)
 	c.commit(30)
 	if log := c.leader().core.log; log.base <= old.core.state.commit || log.snapshot.index > old.core.log.last() {
-		c.t.Fatalf("the leader's log starts after %d with snapshot %d; the old leader's ends at %d", log.base, log.snapshot.index, old.core.log.last())
+		c.t.Fatalf("log starts after %d, snapshot is at %d, old log ends at %d", log.base, log.snapshot.index, old.core.log.last())
 	}
 	return old
 }

@@ -129,32 +129,37 @@ func TestAPowerLossLeavesEveryCompletedWriteAndAtMostOneMore(t *testing.T) {
 	if err := dir.Close(); err != nil {
 		t.Fatal(err)
 	}
-	recording, images := recorder.Recording(), t.TempDir()
-	for at, done := ends[0], 0; at <= ends[len(writes)]; at++ {
-		for done < len(writes) && ends[done+1] <= at {
-			done++
-		}
-		if !*allImages && at%5 != 4 {
-			continue
-		}
-		crash := recording.Crash(at)
-		choices := crash.Choices(1, false)
-		if !*allImages {
-			choices = choices[at%len(choices):][:1]
-		}
-		for _, choice := range choices {
-			path, err := os.MkdirTemp(images, "")
-			if err = errors.Join(err, crash.Image(choice).WriteTo(path)); err == nil {
-				err = recoverImage(t, path, states[done:], writes[done:])
+	recording := recorder.Recording()
+	for i := range writes {
+		t.Run(fmt.Sprint("write=", i), func(t *testing.T) {
+			for at := ends[i] + 1; at < ends[i+1]; at++ {
+				if *allImages || at%5 == 4 {
+					recoverImages(t, recording.Crash(at), states[i:i+2], writes[i:])
+				}
 			}
-			if err = errors.Join(err, os.RemoveAll(path)); err != nil {
-				t.Fatalf("crash at event %d after %d writes, image %+v: %v", at, done, choice, err)
-			}
+			recoverImages(t, recording.Crash(ends[i+1]), states[i+1:i+2], writes[i+1:])
+		})
+	}
+}
+
+func recoverImages(t *testing.T, crash *segmenttest.Crash, states []Stored, writes []Write) {
+	choices := crash.Choices(1, false)
+	if !*allImages {
+		choices = choices[crash.At%len(choices):][:1]
+	}
+	for _, choice := range choices {
+		path := t.TempDir()
+		err := crash.Image(choice).WriteTo(path)
+		if err == nil {
+			err = recoverImage(t, path, states, writes)
+		}
+		if err = errors.Join(err, os.RemoveAll(path)); err != nil {
+			t.Fatalf("crash at event %d, image %+v: %v", crash.At, choice, err)
 		}
 	}
 }
 
-// recoverImage checks that a log dir holds one of the first two states, and that it accepts the next writes.
+// recoverImage checks that a log dir holds one of states, and that it accepts the next writes.
 func recoverImage(t *testing.T, path string, states []Stored, writes []Write) error {
 	disk := &segmenttest.Volatile{}
 	dir := openDir(t, path, 0, disk)
@@ -164,9 +169,9 @@ func recoverImage(t *testing.T, path string, states []Stored, writes []Write) er
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(states[:min(2, len(states))], func(want Stored) bool { return sameStored(got, want) })
+	i := slices.IndexFunc(states, func(want Stored) bool { return sameStored(got, want) })
 	if i < 0 {
-		return fmt.Errorf("storage holds %+v, want %+v or its successor", got, states[0])
+		return fmt.Errorf("storage holds %+v, want one of %+v", got, states)
 	}
 	return s.write(writes[i:min(i+2, len(writes))])
 }
