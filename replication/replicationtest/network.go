@@ -6,11 +6,10 @@ import (
 	"millrace/replication/isr"
 )
 
-const (
-	// controllerID is the controller's address in the network. The controller runs on a machine of its own.
-	controllerID isr.BrokerID = 0
-	maxBrokers                = 5
-)
+// controllerID is the controller's address in the network. The controller runs on a machine of its own.
+const controllerID isr.BrokerID = 0
+
+const maxBrokers = 5
 
 // network connects the nodes. Brokers exchange replication messages over one ordered connection per pair, which breaks
 // when a message is lost. Messages to and from the controller are lost, repeated and reordered independently.
