@@ -78,7 +78,8 @@ func (m *matrix) writeCompacted(ctx context.Context, cl *kgo.Client) (compactedT
 	if err = errors.Join(err, created.Error()); err != nil {
 		return nil, fmt.Errorf("create topics: %w", err)
 	}
-	topics, records := compactedTopics{}, realisticRecords(now)
+	// The timestamps are in the past, because those that a client sets by itself are expected to be later.
+	topics, records := compactedTopics{}, realisticRecords(now.Add(-time.Minute))
 	var mu sync.Mutex
 	m.eachClient(func(c client) {
 		written, err := m.writeClient(ctx, compactedPrefix, c, records)
