@@ -120,7 +120,8 @@ func TestFetchesOfManyPartitionsShareTheMemory(t *testing.T) {
 	req.Topics = append(req.Topics, topic)
 	var readers sync.WaitGroup
 	for range clients {
-		c := client(t, n.addr, kgo.MaxVersions(kversion.V2_8_0())) // topics by name
+		// The old version names topics. The last request waits for all others, which takes long under the race detector.
+		c := client(t, n.addr, kgo.MaxVersions(kversion.V2_8_0()), kgo.RequestTimeoutOverhead(50*time.Second))
 		readers.Go(func() {
 			one := *req
 			resp, err := c.Broker(1).Request(ctx, &one)
