@@ -101,7 +101,11 @@ func TestANodeKeepsToItsMemory(t *testing.T) {
 // A consumer names each partition once. Whoever names one thousands of times has thousands of answers made, and all that it takes
 // to make them stays for as long as there is nothing to tell.
 func TestFetchesOfManyPartitionsShareTheMemory(t *testing.T) {
-	const limitMB, clients, partitions = 128, 40, 25_000
+	const limitMB, partitions = 128, 25_000
+	clients := 40
+	if raceDetector() {
+		clients = 10 // each request takes most of a second, and the memory limit is not checked
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Second)
 	defer cancel()
 	n := startNode(t, []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", limitMB)}, "--data-dir", filepath.Join(t.TempDir(), "data"))
@@ -120,8 +124,7 @@ func TestFetchesOfManyPartitionsShareTheMemory(t *testing.T) {
 	req.Topics = append(req.Topics, topic)
 	var readers sync.WaitGroup
 	for range clients {
-		// The old version names topics. The last request waits for all others, which takes long under the race detector.
-		c := client(t, n.addr, kgo.MaxVersions(kversion.V2_8_0()), kgo.RequestTimeoutOverhead(50*time.Second))
+		c := client(t, n.addr, kgo.MaxVersions(kversion.V2_8_0())) // topics by name
 		readers.Go(func() {
 			one := *req
 			resp, err := c.Broker(1).Request(ctx, &one)
