@@ -66,6 +66,7 @@ type Conn struct {
 	paused           bool // read interest is removed
 	waitingForMemory bool // paused for the process's input budget
 	refused          bool // paused for good; closes once its queue is sent
+	detached         bool // another descriptor of the socket is in use, so the socket must not be shut down or read
 }
 
 // closer is a callback registered with OnClose.

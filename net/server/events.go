@@ -99,14 +99,14 @@ func (g gnetLog) Fatalf(f string, a ...any) { g.log.Error("gnet: " + fmt.Sprintf
 
 // fdConn converts a socket to a net.Conn and takes ownership of fd.
 func fdConn(fd int) (net.Conn, error) {
-	f := os.NewFile(uintptr(fd), "wakeup socket")
+	f := os.NewFile(uintptr(fd), "socket")
 	if f == nil {
-		return nil, errors.New("wakeup socket: invalid file descriptor")
+		return nil, errors.New("invalid socket descriptor")
 	}
 	defer f.Close() // net.FileConn duplicates it
 	c, err := net.FileConn(f)
 	if err != nil {
-		return nil, fmt.Errorf("wakeup socket: %w", err)
+		return nil, fmt.Errorf("open socket: %w", err)
 	}
 	return c, nil
 }

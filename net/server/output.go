@@ -57,6 +57,9 @@ func (l *loop) flush(c *Conn) error {
 			c.stall = stall{}
 			break
 		}
+		if c.detached {
+			return errDetached
+		}
 		if r.failed {
 			if c.refused && r.next == nil {
 				c.pop()

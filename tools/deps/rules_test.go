@@ -34,8 +34,8 @@ const rules = `
 
 	# Networking. These packages know frames, not topics.
 	tools/invariant < net/wire;
-	net/wire < net/server net/client;
-	net/server net/client < replication;
+	net/wire < net/server net/peer;
+	net/server net/peer < replication;
 
 	# Kafka protocol semantics.
 	replication < broker/config broker/auth broker/quota broker/purgatory broker/http broker/coordinator;

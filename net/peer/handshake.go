@@ -1,0 +1,180 @@
+package peer
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"millrace/net/wire"
+)
+
+// APIKey is the API key of a hello. It is far above the keys that Kafka assigns.
+const APIKey = 10_000
+
+const (
+	version          = 0
+	maxHelloBytes    = 1024
+	handshakeTimeout = 5 * time.Second
+)
+
+// Purpose says what a connection is used for.
+type Purpose uint8
+
+// The purposes.
+const (
+	Identify       Purpose = iota + 1 // only the handshake, to learn the cluster ID; either ID may be empty
+	Control                           // the metadata quorum, and requests to the controller
+	Watch                             // carries nothing; the controller holds it to notice when a broker's process ends
+	ReplicaTail                       // replication of the partitions that are up to date
+	ReplicaCatchUp                    // replication of the partitions that are behind
+)
+
+// Identity names a node.
+type Identity struct {
+	ClusterID string
+	NodeID    int32
+}
+
+// Conn is a connection on which the handshake has succeeded. It has no deadline.
+type Conn struct {
+	*net.TCPConn
+	Remote  Identity
+	Purpose Purpose
+}
+
+// Errors of the handshake.
+var (
+	ErrNotPeer      = errors.New("not a Millrace node of a compatible version")
+	ErrOtherCluster = errors.New("the node belongs to another cluster")
+	ErrWrongNode    = errors.New("the address belongs to another node")
+)
+
+// hello is the first message of a connection.
+type hello struct {
+	purpose Purpose
+	to      int32
+	from    Identity
+}
+
+// check returns why the node that h has reached must not talk to the sender.
+func (h hello) check(reached Identity) error {
+	switch {
+	case h.purpose != Identify && h.from.ClusterID != reached.ClusterID:
+		return fmt.Errorf("%w: node %d has cluster.id %q, but node %d has %q; check controller.quorum.voters and log.dirs on both",
+			ErrOtherCluster, h.from.NodeID, h.from.ClusterID, reached.NodeID, reached.ClusterID)
+	case h.to != reached.NodeID:
+		return fmt.Errorf("%w: node %d wanted node %d, but reached node %d; check controller.quorum.voters and advertised.listeners",
+			ErrWrongNode, h.from.NodeID, h.to, reached.NodeID)
+	}
+	return nil
+}
+
+func (h hello) frame() []byte {
+	b := binary.BigEndian.AppendUint16(make([]byte, 4, 64), APIKey)
+	b = binary.BigEndian.AppendUint16(b, version)
+	b = append(b, 0, 0, 0, 0, 0xff, 0xff, byte(h.purpose))
+	b = binary.BigEndian.AppendUint32(b, uint32(h.to))
+	return finishFrame(h.from.appendTo(b))
+}
+
+func parseHello(apiVersion int16, body []byte) (hello, error) {
+	if apiVersion != version || len(body) < 9 || len(body) > maxHelloBytes {
+		return hello{}, ErrNotPeer
+	}
+	h := hello{purpose: Purpose(body[0]), to: int32(binary.BigEndian.Uint32(body[1:])), from: parseIdentity(body[5:])}
+	if h.purpose < Identify || h.purpose > ReplicaCatchUp || h.from.NodeID < 0 {
+		return hello{}, ErrNotPeer
+	}
+	return h, nil
+}
+
+func (id Identity) appendTo(b []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(b, uint32(id.NodeID)), id.ClusterID...)
+}
+
+// parseIdentity requires at least four bytes.
+func parseIdentity(b []byte) Identity {
+	return Identity{NodeID: int32(binary.BigEndian.Uint32(b)), ClusterID: string(b[4:])}
+}
+
+func finishFrame(b []byte) []byte {
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	return b
+}
+
+// Dial connects to node remoteID at addr. ctx bounds only the dial and the handshake. If the port is closed, the error
+// matches syscall.ECONNREFUSED.
+func Dial(ctx context.Context, addr string, self Identity, remoteID int32, purpose Purpose) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	nc, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { nc.Close() })
+	remote, err := greet(nc, hello{purpose, remoteID, self})
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		nc.Close()
+		return nil, fmt.Errorf("handshake with %s: %w", addr, err)
+	}
+	return &Conn{nc.(*net.TCPConn), remote, purpose}, nil
+}
+
+// greet sends h and checks the reply.
+func greet(nc net.Conn, h hello) (Identity, error) {
+	if _, err := nc.Write(h.frame()); err != nil {
+		return Identity{}, err
+	}
+	reply, err := ReadFrame(nc, nil, maxHelloBytes)
+	if errors.Is(err, ErrFrameTooLarge) || err == nil && (len(reply) < 6 || binary.BigEndian.Uint16(reply) != version) {
+		err = ErrNotPeer
+	}
+	if err != nil {
+		return Identity{}, err
+	}
+	remote := parseIdentity(reply[2:])
+	return remote, h.check(remote)
+}
+
+// Accept reads and answers the hello on a new TCP connection. On error it closes nc.
+func Accept(nc net.Conn, self Identity) (*Conn, error) {
+	_ = nc.SetReadDeadline(time.Now().Add(handshakeTimeout)) // fails only if nc is closed, and then so does the read
+	frame, err := ReadFrame(nc, nil, maxHelloBytes)
+	if err != nil {
+		nc.Close()
+		return nil, err
+	}
+	header, body, err := wire.ParseRequestHeader(frame)
+	if err != nil || header.APIKey != APIKey {
+		nc.Close()
+		return nil, ErrNotPeer
+	}
+	return Answer(nc, self, header.APIVersion, body)
+}
+
+// Answer is like Accept for a connection whose hello has already been read as a Kafka request.
+func Answer(nc net.Conn, self Identity, apiVersion int16, body []byte) (c *Conn, err error) {
+	defer func() {
+		if err != nil {
+			nc.Close()
+		}
+	}()
+	h, err := parseHello(apiVersion, body)
+	if err != nil {
+		return nil, err
+	}
+	_ = nc.SetDeadline(time.Now().Add(handshakeTimeout))
+	if _, err := nc.Write(finishFrame(self.appendTo(binary.BigEndian.AppendUint16(make([]byte, 4, 64), version)))); err != nil {
+		return nil, err
+	}
+	if err := h.check(self); err != nil {
+		return nil, err
+	}
+	return &Conn{nc.(*net.TCPConn), h.from, h.purpose}, nc.SetDeadline(time.Time{})
+}

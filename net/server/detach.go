@@ -1,0 +1,27 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net"
+
+	"golang.org/x/sys/unix"
+)
+
+var errDetached = errors.New("handed over to another protocol")
+
+// Detach ends the request and takes its connection away from the server, for a protocol that is served by goroutines.
+// The caller owns the result. Detach must be called from Handler.Begin. It fails, and closes the connection, if other
+// requests are in flight. Input that has arrived after r is lost, so the client must wait for an answer.
+func (r *Request) Detach() (net.Conn, error) {
+	defer r.Fail("detached") // closes only the server's descriptor
+	if r.Conn.inFlight > 1 {
+		return nil, errors.New("detach connection: other requests are in flight")
+	}
+	fd, err := unix.FcntlInt(uintptr(r.Conn.fd), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("detach connection: %w", err)
+	}
+	r.Conn.detached = true
+	return fdConn(fd)
+}
