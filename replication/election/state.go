@@ -74,3 +74,15 @@ type State interface {
 	Brokers() iter.Seq[Broker]
 	Partitions() iter.Seq[Partition]
 }
+
+// Proposal is a leader's AlterPartition request together with the partition that it is about.
+type Proposal struct {
+	Partition PartitionID
+	isr.AlterPartition
+}
+
+// Assignment says in which log dir a broker keeps its replica of a partition (KIP-858).
+type Assignment struct {
+	Partition PartitionID
+	Dir       UUID
+}
