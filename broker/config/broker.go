@@ -13,8 +13,9 @@ type Broker struct {
 	NodeID    int32
 	Rack      string
 	LogDirs   []string
-	Cordoned  []string // the LogDirs that get no new partitions: cordoned.log.dirs and a separate metadata.log.dir
-	Listeners []Listener
+	Cordoned  []string   // the LogDirs that get no new partitions: cordoned.log.dirs and a separate metadata.log.dir
+	Listeners []Listener // without the controller listener; empty on a node that is not a broker
+	Cluster   Cluster
 
 	SocketRequestMaxBytes   int32
 	MaxConnections          int32
@@ -85,9 +86,15 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 		// for partitions there.
 		b.LogDirs, b.Cordoned = append([]string{dir}, b.LogDirs...), append([]string{dir}, b.Cordoned...)
 	}
-	if b.Listeners, warnings, err = b.listeners(); err != nil {
+	var controllerListener *Listener
+	if b.Listeners, controllerListener, warnings, err = b.listeners(); err != nil {
 		return nil, err
 	}
+	more, err := b.fillCluster(controllerListener)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, more...)
 
 	b.SocketRequestMaxBytes = int32(b.num("socket.request.max.bytes"))
 	b.MaxConnections = int32(b.num("max.connections"))

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -65,48 +66,53 @@ func parseEndpoint(s string) (endpoint, error) {
 	return endpoint{strings.ToUpper(name), host, port}, nil
 }
 
-// listeners parses listeners, advertised.listeners and the protocol map. Controller listeners are left out.
-func (b *Broker) listeners() (found []Listener, warnings []Warning, err error) {
+// listeners parses listeners, advertised.listeners and the protocol map. Of the controller listeners only the first
+// is used, and it is returned separately.
+func (b *Broker) listeners() (found []Listener, controller *Listener, warnings []Warning, err error) {
 	protocols, err := parseProtocolMap(b.str("listener.security.protocol.map"))
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	advertised, err := b.endpoints("advertised.listeners")
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	bound, err := b.endpoints("listeners")
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	isController := func(name string) bool {
 		return slices.ContainsFunc(b.list("controller.listener.names"), func(c string) bool { return strings.EqualFold(c, name) })
 	}
 	for _, e := range bound {
 		if isController(e.name) {
-			warnings = append(warnings, warn("not opening the controller listener: Millrace has no separate controller",
-				"listener", e.name))
+			if controller == nil {
+				controller = &Listener{Name: e.name, Protocol: cmp.Or(protocols[e.name], "PLAINTEXT"), Host: e.host, Port: e.port}
+			}
 			continue
 		}
 		l := Listener{Name: e.name, Protocol: protocols[e.name], Host: e.host, Port: e.port}
 		if l.Protocol == "" {
-			return nil, nil, b.invalid("listener.security.protocol.map", "there is no security protocol for listener "+e.name)
+			return nil, nil, nil, b.invalid("listener.security.protocol.map", "there is no security protocol for listener "+e.name)
 		}
 		if l.Protocol != "PLAINTEXT" {
-			return nil, nil, b.invalid("listeners", fmt.Sprintf("listener %s has the security protocol %s; Millrace supports only PLAINTEXT", e.name, l.Protocol))
+			return nil, nil, nil, b.invalid("listeners", fmt.Sprintf("listener %s has the security protocol %s; Millrace supports only PLAINTEXT", e.name, l.Protocol))
 		}
 		warnings = append(warnings, l.advertise(advertised)...)
 		found = append(found, l)
 	}
-	if len(found) == 0 {
-		return nil, nil, b.invalid("listeners", "there is no listener for clients")
+	switch isBroker := b.hasRole("broker"); {
+	case isBroker && len(found) == 0:
+		return nil, nil, nil, b.invalid("listeners", "there is no listener for clients")
+	case !isBroker && b.hasRole("controller") && len(found) > 0:
+		return nil, nil, nil, b.invalid("listeners", "a node without the broker role can have only the listeners of controller.listener.names")
 	}
 	for _, a := range advertised {
 		if !isController(a.name) && !slices.ContainsFunc(bound, func(e endpoint) bool { return e.name == a.name }) {
-			return nil, nil, b.invalid("advertised.listeners", "there is no listener "+a.name)
+			return nil, nil, nil, b.invalid("advertised.listeners", "there is no listener "+a.name)
 		}
 	}
-	return found, warnings, nil
+	return found, controller, warnings, nil
 }
 
 // endpoints parses a list of endpoints. Names must be unique, and so must the addresses in listeners.

@@ -31,10 +31,12 @@ func Load(props map[string]string) (*Broker, []Warning, error) {
 	if err := b.reconcileNodeID(); err != nil {
 		return nil, nil, err
 	}
-	warnings = append(warnings, b.replicationWarnings()...)
 	more, err := b.fill()
 	if err != nil {
 		return nil, nil, err
+	}
+	if b.Cluster.Standalone() {
+		warnings = append(warnings, b.replicationWarnings()...)
 	}
 	if _, err := b.cordonedDirs(); err != nil {
 		return nil, nil, err

@@ -15,6 +15,8 @@ var differs = map[string]string{
 	"node.id":                               "has a default",
 	"process.roles":                         "has a default",
 	"controller.listener.names":             "has a default",
+	"broker.heartbeat.interval.ms":          "shorter, for a quicker failover",
+	"broker.session.timeout.ms":             "likewise",
 	"log.dir":                               "another default",
 	"group.coordinator.rebalance.protocols": "the protocols that are served",
 }

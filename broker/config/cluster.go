@@ -1,0 +1,178 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Cluster holds the settings that place a node in its cluster. None of them is dynamic.
+type Cluster struct {
+	IsBroker, IsController bool // process.roles
+	// Voters is controller.quorum.voters. It is never empty: by default it holds this node, without an address.
+	Voters              []Voter
+	ControllerListener  string // the HOST:PORT to bind; empty: none
+	InterBrokerListener string // the name of one of Broker.Listeners; empty on a node that is not a broker
+
+	HeartbeatInterval               time.Duration
+	SessionTimeout                  time.Duration
+	ReplicaLagTimeMax               time.Duration
+	LeaderImbalanceCheckInterval    time.Duration
+	HighWatermarkCheckpointInterval time.Duration
+	AutoLeaderRebalance             bool
+	ControlledShutdown              bool
+	RackAwareReads                  bool   // replica.selector.class is the rack-aware selector (KIP-392)
+	ReplicaFetchCompression         string // auto | none | s2 | zstd
+}
+
+// Voter is one entry of controller.quorum.voters.
+type Voter struct {
+	ID      int32
+	Address string // HOST:PORT of the voter's controller listener
+}
+
+// Standalone reports whether no other node can ever join this one.
+func (c *Cluster) Standalone() bool { return c.IsController && c.ControllerListener == "" }
+
+// The values of replica.selector.class that Kafka ships.
+const (
+	rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+	leaderSelector    = "org.apache.kafka.common.replica.LeaderSelector"
+)
+
+// IsSet reports whether the operator has set a broker config, statically or dynamically.
+func (b *Broker) IsSet(name string) bool {
+	_, static := b.static[name]
+	_, cluster := b.clusterDefault[name]
+	_, own := b.perBroker[name]
+	return static || cluster || own
+}
+
+// fillCluster sets b.Cluster from the roles, the listeners and the list of voters. controllerListener may be nil.
+func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, err error) {
+	selector := b.str("replica.selector.class")
+	b.Cluster = Cluster{
+		IsBroker:                        b.hasRole("broker"),
+		IsController:                    b.hasRole("controller"),
+		HeartbeatInterval:               b.duration("broker.heartbeat.interval.ms", time.Millisecond),
+		SessionTimeout:                  b.duration("broker.session.timeout.ms", time.Millisecond),
+		ReplicaLagTimeMax:               b.duration("replica.lag.time.max.ms", time.Millisecond),
+		LeaderImbalanceCheckInterval:    b.duration("leader.imbalance.check.interval.seconds", time.Second),
+		HighWatermarkCheckpointInterval: b.duration("replica.high.watermark.checkpoint.interval.ms", time.Millisecond),
+		AutoLeaderRebalance:             b.boolean("auto.leader.rebalance.enable"),
+		ControlledShutdown:              b.boolean("controlled.shutdown.enable"),
+		RackAwareReads:                  selector == "" || selector == rackAwareSelector,
+		ReplicaFetchCompression:         b.str("replica.fetch.compression"),
+	}
+	c := &b.Cluster
+	if !c.RackAwareReads && selector != leaderSelector {
+		warnings = append(warnings, warn("ignoring unknown replica selector; consumers read from the leader", "class", selector))
+	}
+	if !c.IsBroker && !c.IsController {
+		return nil, b.invalid("process.roles", "must be broker, controller or broker,controller")
+	}
+	if c.Voters, err = b.voters(); err != nil {
+		return nil, err
+	}
+	if c.InterBrokerListener, err = b.interBrokerListener(); err != nil {
+		return nil, err
+	}
+	alone := c.IsBroker && c.IsController && len(c.Voters) == 1
+	switch l := controllerListener; {
+	case !c.IsController:
+	case l == nil && alone:
+	case l == nil:
+		return nil, b.invalid("listeners", "a controller needs a listener that is named in controller.listener.names")
+	case c.Voters[0].Address == "":
+		warnings = append(warnings, warn("not opening the controller listener, because controller.quorum.voters is not set", "listener", l.Name))
+	case l.Protocol != "PLAINTEXT" && alone:
+		warnings = append(warnings, warn("not opening the controller listener, because Millrace supports only PLAINTEXT", "listener", l.Name))
+	default:
+		c.ControllerListener = l.Address()
+		if !l.Loopback() {
+			warnings = append(warnings, warn("controller listener is reachable from other machines WITHOUT AUTHENTICATION OR ENCRYPTION: "+
+				"restrict it to the cluster's nodes with a firewall", "listener", l.Name, "address", l.Address()))
+		}
+	}
+	if !c.Standalone() {
+		return warnings, b.checkClusterSettings()
+	}
+	return warnings, nil
+}
+
+// checkClusterSettings returns an error for settings that do no harm on a single node, but cannot work in a cluster.
+func (b *Broker) checkClusterSettings() error {
+	if 2*b.Cluster.HeartbeatInterval > b.Cluster.SessionTimeout {
+		return b.invalid("broker.heartbeat.interval.ms",
+			fmt.Sprintf("must be at most half of broker.session.timeout.ms, which is %d", b.Cluster.SessionTimeout.Milliseconds()))
+	}
+	protocols, err := parseProtocolMap(b.str("listener.security.protocol.map"))
+	for _, name := range b.list("controller.listener.names") {
+		if p := protocols[strings.ToUpper(name)]; p != "" && p != "PLAINTEXT" {
+			return b.invalid("listener.security.protocol.map",
+				fmt.Sprintf("controller listener %s has the security protocol %s; Millrace supports only PLAINTEXT", name, p))
+		}
+	}
+	return err
+}
+
+func (b *Broker) hasRole(role string) bool { return slices.Contains(b.list("process.roles"), role) }
+
+// duration returns a config that counts the given unit. The result is limited to a century, so that sums of durations
+// cannot overflow.
+func (b *Broker) duration(name string, unit time.Duration) time.Duration {
+	const century = 100 * 365 * 24 * time.Hour
+	return time.Duration(min(b.num(name), int64(century/unit))) * unit
+}
+
+// voters parses controller.quorum.voters and checks it against this node's roles.
+func (b *Broker) voters() ([]Voter, error) {
+	const name = "controller.quorum.voters"
+	var voters []Voter
+	has := func(id int32) bool { return slices.ContainsFunc(voters, func(v Voter) bool { return v.ID == id }) }
+	for _, entry := range b.list(name) {
+		idText, address, _ := strings.Cut(entry, "@")
+		id, idErr := strconv.ParseInt(idText, 10, 32)
+		host, port, err := splitHostPort(address)
+		if idErr != nil || id < 0 || err != nil || host == "" {
+			return nil, b.invalid(name, "entry "+entry+" is not ID@HOST:PORT")
+		}
+		if has(int32(id)) {
+			return nil, b.invalid(name, "node "+idText+" is listed twice")
+		}
+		voters = append(voters, Voter{int32(id), net.JoinHostPort(host, strconv.Itoa(int(port)))})
+	}
+	switch c := &b.Cluster; {
+	case len(voters) == 0 && c.IsBroker && c.IsController && len(b.list("controller.quorum.bootstrap.servers")) <= 1:
+		return []Voter{{ID: b.NodeID}}, nil
+	case len(voters) == 0:
+		return nil, b.invalid(name, "must list the controllers of the cluster as ID@HOST:PORT; controller.quorum.bootstrap.servers is not used")
+	case c.IsController && !has(b.NodeID):
+		return nil, b.invalid(name, fmt.Sprintf("must include this node (node.id=%d), because process.roles includes controller", b.NodeID))
+	case !c.IsController && has(b.NodeID):
+		return nil, b.invalid(name, fmt.Sprintf("must not include this node (node.id=%d), because process.roles does not include controller", b.NodeID))
+	}
+	return voters, nil
+}
+
+// interBrokerListener returns the name of the listener for replication. The default is PLAINTEXT, as in Kafka, or else
+// the first listener.
+func (b *Broker) interBrokerListener() (string, error) {
+	has := func(name string) bool {
+		return slices.ContainsFunc(b.Listeners, func(l Listener) bool { return l.Name == name })
+	}
+	switch name := strings.ToUpper(b.str("inter.broker.listener.name")); {
+	case !b.Cluster.IsBroker:
+		return "", nil
+	case has(name):
+		return name, nil
+	case name != "" && len(b.list("controller.quorum.voters")) > 0:
+		return "", b.invalid("inter.broker.listener.name", "must name one of listeners that is not a controller listener")
+	case has("PLAINTEXT"):
+		return "PLAINTEXT", nil
+	}
+	return b.Listeners[0].Name, nil
+}
