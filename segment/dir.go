@@ -98,6 +98,7 @@ type Dir struct {
 	startOffsets   *checkpointfile.File
 	compaction     compactionState
 	manifest       manifestCache // left by the last clean shutdown
+	brokerEpochs   markerEpochs
 	replayed       replayedOffsets
 	unsyncedLogs   unsyncedLogs
 

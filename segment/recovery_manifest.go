@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -155,6 +156,20 @@ type cleanShutdownMarker struct {
 	ManifestID  string `json:"millraceStopped,omitempty"` // set in every marker that Millrace writes
 }
 
+// markerEpochs holds the broker epochs of the clean-shutdown marker. -1 means none.
+type markerEpochs struct {
+	previous int64        // from the marker that OpenDir has removed
+	current  atomic.Int64 // for the marker that Close writes
+}
+
+// CleanShutdownEpoch returns the broker epoch in which the log dir was last closed cleanly, with all its logs flushed.
+// It returns -1 if the last process crashed or had no epoch. OpenDir has durably removed that proof (KIP-966).
+func (d *Dir) CleanShutdownEpoch() int64 { return d.brokerEpochs.previous }
+
+// SetBrokerEpoch sets the epoch that a clean Close records. Without this call Close records CleanShutdownEpoch again,
+// so a start that is interrupted before the broker has registered does not count as a crash.
+func (d *Dir) SetBrokerEpoch(epoch int64) { d.brokerEpochs.current.Store(epoch) }
+
 // writeCleanShutdown writes the manifest and then the clean-shutdown marker.
 func (d *Dir) writeCleanShutdown(logs []*Log) error {
 	var id [16]byte
@@ -164,7 +179,7 @@ func (d *Dir) writeCleanShutdown(logs []*Log) error {
 			"dir", d.opts.Path, "err", err)
 	}
 	// The ID is set even without a manifest, because it distinguishes this marker from Kafka's.
-	m := cleanShutdownMarker{BrokerEpoch: -1, ManifestID: hex.EncodeToString(id[:])}
+	m := cleanShutdownMarker{BrokerEpoch: d.brokerEpochs.current.Load(), ManifestID: hex.EncodeToString(id[:])}
 	content, err := json.Marshal(m)
 	if err != nil {
 		return err
@@ -193,8 +208,10 @@ func (d *Dir) consumeCleanShutdown() (clean bool, err error) {
 		return false, err
 	}
 	clean = err == nil
-	var m cleanShutdownMarker
-	_ = json.Unmarshal(content, &m) // an unreadable marker names no manifest
+	m := cleanShutdownMarker{BrokerEpoch: -1}
+	_ = json.Unmarshal(content, &m) // an unreadable marker names no manifest and no epoch
+	d.brokerEpochs.previous = m.BrokerEpoch
+	d.brokerEpochs.current.Store(m.BrokerEpoch)
 	_, unused := os.Stat(list)
 	if m.ManifestID != "" {
 		d.loadManifest(m.ManifestID, list)
