@@ -45,6 +45,7 @@ type Core struct {
 	peers    peerTable
 	incoming snapshot // the snapshot that is being received
 	warnedAt map[string]ticks
+	refusals map[NodeID]receivedRefusal
 
 	leadership Leadership   // as last reported
 	leader     *leaderState // nil unless this node leads
@@ -69,7 +70,7 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	s := snapshot{from.state.snapshot, from.data}
 	c := &Core{
 		cfg: cfg, state: from.state, members: s.members, log: newMemoryLog(s),
-		warnedAt: map[string]ticks{}, leadership: Leadership{Leader: NoNode},
+		warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{}, leadership: Leadership{Leader: NoNode},
 	}
 	switch {
 	case c.state.diverged:

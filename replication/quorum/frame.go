@@ -155,6 +155,18 @@ func decodeFrame(data []byte) (frame, error) {
 	return f, nil
 }
 
+// Sender returns the node that a frame claims to come from, or NoNode if the frame is too short to tell. A Transport
+// should refuse a frame whose sender is not the node at the other end of the connection.
+func Sender(data []byte) NodeID {
+	d := decoder{Reader: kbin.Reader{Src: data}}
+	d.Int8()
+	d.optionalID()
+	if from := d.id(); d.Ok() {
+		return from.node()
+	}
+	return NoNode
+}
+
 func (d *decoder) mark() runMark {
 	return runMark{runID(d.Int64()), mark{d.epoch(), d.Bool(), d.index()}}
 }

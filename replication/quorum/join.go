@@ -69,10 +69,29 @@ func (c *Core) refuse(id raftID, why refusalBody) {
 	c.send(id, why)
 }
 
+// receivedRefusal is the latest refusal from a voter.
+type receivedRefusal struct {
+	why refusalBody
+	at  ticks
+}
+
+// recentRefusals returns the refusals that voters have sent lately. A voter refuses each hello anew.
+func (c *Core) recentRefusals() (recent []Refusal) {
+	for _, node := range c.cfg.Voters {
+		if r, ok := c.refusals[node]; ok && c.now-r.at < silenceTicks {
+			recent = append(recent, Refusal{node, refusalReasons[r.why]})
+		}
+	}
+	return recent
+}
+
 func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	if why == refusedRetired {
 		c.renewID("the quorum has removed this member", from)
 		return
+	}
+	if slices.Contains(c.cfg.Voters, from.node()) {
+		c.refusals[from.node()] = receivedRefusal{why, c.now}
 	}
 	c.warn("a voter refused to let this node join the metadata quorum", "node", from.node(), "reason", refusalReasons[why])
 }

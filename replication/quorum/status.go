@@ -14,8 +14,16 @@ type Status struct {
 	Voters, Learners []Replica
 	// WaitingFor lists the configured voters from which nothing has come lately, while no leader is known.
 	WaitingFor []NodeID
+	// Refusals lists the configured voters that refuse to let this node join.
+	Refusals []Refusal
 	// StorageStalled is set while writes to the metadata log make no progress.
 	StorageStalled bool
+}
+
+// Refusal says why a voter refuses this node.
+type Refusal struct {
+	Voter  NodeID
+	Reason string // for the operator; it says what to do
 }
 
 // Replica describes one member. Only the leader knows more than the node ID; unknown values are -1.
@@ -35,6 +43,7 @@ func (c *Core) Status() Status {
 		AppliedOffset:  c.tasks.applied.offset,
 		Voters:         c.replicas(c.members.voters),
 		Learners:       c.replicas(c.members.learners),
+		Refusals:       c.recentRefusals(),
 		StorageStalled: c.stalled(),
 	}
 	if c.phase == phaseRunning {
