@@ -35,7 +35,8 @@ const rules = `
 	# Networking. These packages know frames, not topics.
 	tools/invariant < net/wire;
 	net/wire < net/server net/peer;
-	net/server net/peer < replication;
+	net/peer segment replication/election < replication/stream;
+	net/server replication/stream < replication;
 
 	# Kafka protocol semantics.
 	replication < broker/config broker/auth broker/quota broker/purgatory broker/http broker/coordinator;
