@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
@@ -26,6 +27,9 @@ func DecodeRecord(value []byte) (Change, error) {
 	if version > d.maxVersion {
 		return nil, fmt.Errorf("metadata record of type %d has version %d, but the highest supported version is %d", key, version, d.maxVersion)
 	}
+	if d.decode == nil {
+		return &opaqueRecord{key, bytes.Clone(value)}, nil
+	}
 	c := d.decode(&r, version)
 	if !r.Ok() {
 		return nil, fmt.Errorf("metadata record of type %d, version %d, %d bytes is malformed", key, version, len(value))
@@ -35,7 +39,7 @@ func DecodeRecord(value []byte) (Change, error) {
 
 type recordDecoder struct {
 	maxVersion uint32
-	decode     func(r *kbin.Reader, version uint32) Change
+	decode     func(r *kbin.Reader, version uint32) Change // nil: the record is opaque
 }
 
 var decoders = map[uint32]recordDecoder{
@@ -45,30 +49,28 @@ var decoders = map[uint32]recordDecoder{
 	keyPartition:                {2, decodePartition},
 	keyConfig:                   {0, decodeConfig},
 	keyPartitionChange:          {2, decodePartitionChange},
-	keyFenceBroker:              {0, decodeIgnored},
-	keyUnfenceBroker:            {0, decodeIgnored},
+	keyFenceBroker:              {0, decodeFencing(1)},
+	keyUnfenceBroker:            {0, decodeFencing(-1)},
 	keyRemoveTopic:              {0, decodeRemoveTopic},
-	keyDelegationToken:          {0, decodeIgnored},
-	keyUserScramCredential:      {0, decodeIgnored},
+	keyDelegationToken:          {0, nil},
+	keyUserScramCredential:      {0, nil},
 	keyFeatureLevel:             {0, decodeFeatureLevel},
-	keyClientQuota:              {0, decodeIgnored},
+	keyClientQuota:              {0, nil},
 	keyProducerIDs:              {0, decodeProducerIDs},
-	keyBrokerRegistrationChange: {3, decodeIgnored},
-	keyAccessControlEntry:       {0, decodeIgnored},
-	keyRemoveAccessControlEntry: {0, decodeIgnored},
-	keyNoOp:                     {0, decodeIgnored},
-	keyZkMigrationState:         {0, decodeIgnored},
-	keyRemoveUserScram:          {0, decodeIgnored},
+	keyBrokerRegistrationChange: {3, decodeBrokerRegistrationChange},
+	keyAccessControlEntry:       {0, nil},
+	keyRemoveAccessControlEntry: {0, nil},
+	keyNoOp:                     {0, func(*kbin.Reader, uint32) Change { return &NoOpRecord{} }},
+	keyZkMigrationState:         {0, nil},
+	keyRemoveUserScram:          {0, nil},
 	keyBeginTransaction:         {0, func(*kbin.Reader, uint32) Change { return &beginTransactionRecord{} }},
 	keyEndTransaction:           {0, func(*kbin.Reader, uint32) Change { return &endTransactionRecord{} }},
 	keyAbortTransaction:         {0, func(*kbin.Reader, uint32) Change { return &abortTransactionRecord{} }},
-	keyRemoveDelegationToken:    {0, decodeIgnored},
-	keyRegisterController:       {0, decodeIgnored},
-	keyClearElr:                 {0, decodeIgnored},
-	keyUnregisterController:     {0, decodeIgnored},
+	keyRemoveDelegationToken:    {0, nil},
+	keyRegisterController:       {0, nil},
+	keyClearElr:                 {0, decodeClearELR},
+	keyUnregisterController:     {0, nil},
 }
-
-func decodeIgnored(*kbin.Reader, uint32) Change { return &ignoredRecord{} }
 
 // int32s reads a compact array. It returns nil for a null array.
 func int32s(r *kbin.Reader) []int32 {
@@ -251,8 +253,43 @@ func decodeRegisterBroker(r *kbin.Reader, version uint32) Change {
 	c.Rack = r.CompactNullableString()
 	c.Fenced = r.Bool()
 	if version >= 1 {
-		r.Bool() // InControlledShutdown
+		c.InControlledShutdown = r.Bool()
 	}
+	eachTag(r, func(tag uint32, r *kbin.Reader) {
+		if tag == 0 {
+			c.LogDirs = ids(r)
+		}
+	})
+	return c
+}
+
+func decodeBrokerRegistrationChange(r *kbin.Reader, _ uint32) Change {
+	c := &BrokerRegistrationChangeRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64()}
+	eachTag(r, func(tag uint32, r *kbin.Reader) {
+		switch tag {
+		case 0:
+			c.Fenced = r.Int8()
+		case 1:
+			c.InControlledShutdown = r.Int8()
+		case 2:
+			c.LogDirs = ids(r)
+		}
+	})
+	return c
+}
+
+// decodeFencing returns the decoder of FenceBrokerRecord or UnfenceBrokerRecord, which early versions of Kafka write in
+// place of a BrokerRegistrationChangeRecord.
+func decodeFencing(fenced int8) func(*kbin.Reader, uint32) Change {
+	return func(r *kbin.Reader, _ uint32) Change {
+		c := &BrokerRegistrationChangeRecord{BrokerID: r.Int32(), BrokerEpoch: r.Int64(), Fenced: fenced}
+		skipTags(r)
+		return c
+	}
+}
+
+func decodeClearELR(r *kbin.Reader, _ uint32) Change {
+	c := &clearELRRecord{TopicName: r.CompactString()}
 	skipTags(r)
 	return c
 }

@@ -1,10 +1,11 @@
 package meta
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"strconv"
 
 	"millrace/broker/config"
 )
@@ -22,7 +23,8 @@ type draft struct {
 	features      map[string]int16               // nil: unchanged
 	registrations map[int32]*RegisterBrokerRecord
 	nextProducer  int64
-	removed       map[ID]string // names of deleted topics
+	removed       *removedTopic
+	opaque        []*opaqueRecord
 	replicas      replicaSets
 	directories   directorySets
 	lenient       func(error) // if not nil, invalid configs are reported here and ignored
@@ -46,6 +48,8 @@ func newDraft(base *Image) *draft {
 		names:        make(map[string]*draftTopic),
 		configs:      make(map[Resource]map[string]string),
 		nextProducer: base.NextProducerID,
+		removed:      base.removed,
+		opaque:       slices.Clip(base.opaque),
 		replicas:     make(replicaSets),
 		directories:  make(directorySets),
 	}
@@ -132,6 +136,7 @@ func (r *PartitionRecord) apply(d *draft) error {
 		PartitionEpoch: r.PartitionEpoch,
 		Replicas:       d.replicas.share(r.Replicas),
 		ISR:            d.replicas.share(r.ISR),
+		ELR:            d.replicas.share(r.EligibleLeaders),
 		Directories:    d.directories.share(r.Directories),
 	}
 	parts := dt.partitions()
@@ -159,6 +164,9 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 	if r.ISR != nil {
 		p.ISR = d.replicas.share(r.ISR)
 	}
+	if r.EligibleLeaders != nil {
+		p.ELR = d.replicas.share(r.EligibleLeaders)
+	}
 	if r.Replicas != nil {
 		p.Replicas = d.replicas.share(r.Replicas)
 	}
@@ -181,10 +189,7 @@ func (r *RemoveTopicRecord) apply(d *draft) error {
 		return fmt.Errorf("cannot delete unknown topic ID %s", r.ID)
 	}
 	name := dt.topic.Name
-	if d.removed == nil {
-		d.removed = map[ID]string{}
-	}
-	d.removed[r.ID] = name
+	d.removed = d.removed.add(r.ID, name)
 	dt.removed, dt.topic = true, nil
 	d.names[name] = nil
 	// A replay sees every topic that ever existed. To bound memory, keep no entry for a topic that is not in base.
@@ -215,7 +220,9 @@ func (r *ConfigRecord) apply(d *draft) error {
 		d.configs[r.Resource] = own
 	}
 	setOverride(own, r)
-	d.brokerConfig = d.brokerConfig || r.Type == BrokerResource
+	if r.Type == BrokerResource && (r.Name == "" || r.Name == strconv.Itoa(int(d.base.NodeID))) {
+		d.brokerConfig = true
+	}
 	return nil
 }
 
@@ -254,6 +261,51 @@ func (r *RegisterBrokerRecord) apply(d *draft) error {
 	return nil
 }
 
+func (r *BrokerRegistrationChangeRecord) apply(d *draft) error {
+	old := d.brokers()[r.BrokerID]
+	if old == nil || old.BrokerEpoch != r.BrokerEpoch {
+		return fmt.Errorf("cannot change broker %d, which is not registered with epoch %d", r.BrokerID, r.BrokerEpoch)
+	}
+	next := *old
+	if r.Fenced != 0 {
+		next.Fenced = r.Fenced > 0
+	}
+	if r.InControlledShutdown > 0 {
+		next.InControlledShutdown = true
+	}
+	if r.LogDirs != nil {
+		next.LogDirs = r.LogDirs
+	}
+	d.brokers()[r.BrokerID] = &next
+	return nil
+}
+
+func (r *clearELRRecord) apply(d *draft) error {
+	names := []string{r.TopicName}
+	if r.TopicName == "" {
+		names = slices.Collect(maps.Keys(d.names))
+		d.base.byName.each(func(name string, _ *Topic) { names = append(names, name) })
+	}
+	for _, name := range names {
+		dt := d.byName(name)
+		if dt == nil {
+			continue
+		}
+		for i, p := range dt.topic.Partitions {
+			if len(p.ELR) > 0 { // Kafka applies a PartitionChangeRecord to exactly these
+				dt.partitions()[i].ELR = nil
+				dt.partitions()[i].PartitionEpoch++
+			}
+		}
+	}
+	return nil
+}
+
+func (r *opaqueRecord) apply(d *draft) error {
+	d.opaque = append(d.opaque, r)
+	return nil
+}
+
 func (r *UnregisterBrokerRecord) apply(d *draft) error {
 	delete(d.brokers(), r.BrokerID)
 	return nil
@@ -269,7 +321,7 @@ func (d *draft) brokers() map[int32]*RegisterBrokerRecord {
 	return d.registrations
 }
 
-func (*ignoredRecord) apply(*draft) error          { return nil }
+func (*NoOpRecord) apply(*draft) error             { return nil }
 func (*beginTransactionRecord) apply(*draft) error { return errNestedTransaction }
 func (*endTransactionRecord) apply(*draft) error   { return errNestedTransaction }
 func (*abortTransactionRecord) apply(*draft) error { return errNestedTransaction }
@@ -279,16 +331,19 @@ var errNestedTransaction = fmt.Errorf("unexpected begin, end or abort transactio
 // replicaSets interns replica lists, so that 100,000 partitions on one node share one slice.
 type replicaSets map[string][]int32
 
-// share returns the interned slice that equals v, and interns v if there is none.
+// share returns the interned slice that equals v, and interns v if there is none. It returns nil if v is empty.
 func (s replicaSets) share(v []int32) []int32 {
-	var key strings.Builder
-	for _, id := range v {
-		key.Write([]byte{byte(id >> 24), byte(id >> 16), byte(id >> 8), byte(id)})
+	if len(v) == 0 {
+		return nil
 	}
-	if kept, ok := s[key.String()]; ok {
+	key := make([]byte, 0, 64)
+	for _, id := range v {
+		key = binary.BigEndian.AppendUint32(key, uint32(id))
+	}
+	if kept, ok := s[string(key)]; ok {
 		return kept
 	}
-	s[key.String()] = v
+	s[string(key)] = v
 	return v
 }
 
@@ -298,19 +353,19 @@ type directorySets map[string][]ID
 // share returns the interned slice that equals v, and interns v if there is none. It returns nil if all directories are
 // unknown.
 func (s directorySets) share(v []ID) []ID {
-	var key strings.Builder
+	key := make([]byte, 0, 128)
 	known := false
 	for _, id := range v {
-		key.Write(id[:])
+		key = append(key, id[:]...)
 		known = known || !id.IsZero()
 	}
 	if !known {
 		return nil
 	}
-	if kept, ok := s[key.String()]; ok {
+	if kept, ok := s[string(key)]; ok {
 		return kept
 	}
-	s[key.String()] = v
+	s[string(key)] = v
 	return v
 }
 

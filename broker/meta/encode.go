@@ -142,7 +142,7 @@ func (r *FeatureLevelRecord) append(dst []byte) []byte {
 }
 
 func (r *RegisterBrokerRecord) append(dst []byte) []byte {
-	dst = appendFrame(dst, keyRegisterBroker, 2)
+	dst = appendFrame(dst, keyRegisterBroker, 3)
 	dst = kbin.AppendInt32(dst, r.BrokerID)
 	dst = kbin.AppendBool(dst, false) // IsMigratingZkBroker
 	dst = append(dst, r.IncarnationID[:]...)
@@ -164,8 +164,34 @@ func (r *RegisterBrokerRecord) append(dst []byte) []byte {
 	}
 	dst = kbin.AppendCompactNullableString(dst, r.Rack)
 	dst = kbin.AppendBool(dst, r.Fenced)
-	dst = kbin.AppendBool(dst, false) // InControlledShutdown
-	return append(dst, noTags)
+	dst = kbin.AppendBool(dst, r.InControlledShutdown)
+	var t tags
+	if len(r.LogDirs) > 0 {
+		t.add(0, appendIDs(nil, r.LogDirs))
+	}
+	return t.appendTo(dst)
+}
+
+func (r *BrokerRegistrationChangeRecord) append(dst []byte) []byte {
+	dst = appendFrame(dst, keyBrokerRegistrationChange, 2)
+	dst = kbin.AppendInt32(dst, r.BrokerID)
+	dst = kbin.AppendInt64(dst, r.BrokerEpoch)
+	var t tags
+	if r.Fenced != 0 {
+		t.add(0, []byte{byte(r.Fenced)})
+	}
+	if r.InControlledShutdown != 0 {
+		t.add(1, []byte{byte(r.InControlledShutdown)})
+	}
+	if r.LogDirs != nil {
+		t.add(2, appendIDs(nil, r.LogDirs))
+	}
+	return t.appendTo(dst)
+}
+
+func (r *clearELRRecord) append(dst []byte) []byte {
+	dst = appendFrame(dst, keyClearElr, 0)
+	return append(kbin.AppendCompactString(dst, r.TopicName), noTags)
 }
 
 func (r *UnregisterBrokerRecord) append(dst []byte) []byte {
@@ -187,6 +213,8 @@ func (*abortTransactionRecord) append(dst []byte) []byte {
 	return append(appendFrame(dst, keyAbortTransaction, 0), noTags)
 }
 
-func (*ignoredRecord) append(dst []byte) []byte {
+func (r *opaqueRecord) append(dst []byte) []byte { return append(dst, r.Value...) }
+
+func (*NoOpRecord) append(dst []byte) []byte {
 	return append(appendFrame(dst, keyNoOp, 0), noTags)
 }

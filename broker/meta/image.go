@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -13,7 +14,7 @@ type Image struct {
 	Version   int64 // last offset of the metadata log it includes; -1: none
 	ClusterID string
 	NodeID    int32
-	Brokers   []Node
+	Brokers   []Node           // all registered brokers, whatever their status, sorted by ID
 	Config    *config.Broker   // with the dynamic configs of this node applied
 	Features  map[string]int16 // finalized feature levels
 
@@ -35,12 +36,30 @@ type Image struct {
 	defaults *config.Topic
 	// registrations has the last registration of each broker.
 	registrations map[int32]*RegisterBrokerRecord
+	// static is this node's configuration without dynamic configs. If it is nil, configs are not resolved.
+	static  *config.Broker
+	removed *removedTopic
+	opaque  []*opaqueRecord
 }
 
-// Node is one broker.
-type Node struct {
-	ID   int32
-	Rack string // empty: none
+// With returns the image that would follow im if changes were committed. Its Version counts one offset for each change.
+// An error matches ErrRejected. The new image keeps the slices in changes.
+func (im *Image) With(changes []Change) (*Image, error) {
+	if len(changes) == 0 {
+		return im, nil
+	}
+	d := newDraft(im)
+	for _, c := range changes {
+		if err := c.apply(d); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrRejected, err)
+		}
+	}
+	next, err := d.index()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRejected, err)
+	}
+	next.Version += int64(len(changes))
+	return next, nil
 }
 
 // Topic is one topic. It is immutable once published.
@@ -60,6 +79,7 @@ type Partition struct {
 	PartitionEpoch int32
 	Replicas       []int32
 	ISR            []int32
+	ELR            []int32 // eligible leader replicas (KIP-966)
 	// Directories holds the directory.id of each replica's log dir, and is shared like Replicas. A nil slice or a zero
 	// ID means unknown.
 	Directories []ID
@@ -165,25 +185,6 @@ func (im *Image) Resources(of ResourceType) []string {
 	return names
 }
 
-// EndPoint returns the address that a broker has registered for the named listener.
-func (im *Image) EndPoint(broker int32, listener string) (host string, port int32, ok bool) {
-	r := im.registrations[broker]
-	if r == nil {
-		return "", 0, false
-	}
-	for _, e := range r.EndPoints {
-		if e.Name == listener {
-			return e.Host, int32(e.Port), true
-		}
-	}
-	return "", 0, false
-}
-
-// HasBroker reports whether a broker is registered.
-func (im *Image) HasBroker(id int32) bool {
-	return slices.ContainsFunc(im.Brokers, func(n Node) bool { return n.ID == id })
-}
-
 // EachChanged calls f for each topic that differs between prev and im. A nil prev has no topics. old is nil for a
 // created topic, and now is nil for a deleted one. If their IDs differ, the topic was deleted and created again.
 // EachChanged skips the shards that both images share.
@@ -230,12 +231,13 @@ func eachChanged(before, after *shard[string, *Topic], f func(old, now *Topic)) 
 }
 
 // NewImage returns an image with the given topics, for tests and tools that have no log. The image takes ownership of
-// the topics and does not resolve their Config.
+// the topics and does not resolve their Config. The node of cfg is its only broker, and is active.
 func NewImage(cfg *config.Broker, clusterID string, topics ...*Topic) *Image {
-	im := &Image{Version: -1, ClusterID: clusterID, Config: cfg}
+	im := &Image{Version: -1, ClusterID: clusterID, Config: cfg, static: cfg}
 	if cfg != nil {
 		im.NodeID = cfg.NodeID
-		im.Brokers = []Node{{ID: cfg.NodeID, Rack: cfg.Rack}}
+		im.registrations = map[int32]*RegisterBrokerRecord{cfg.NodeID: {BrokerID: cfg.NodeID, Rack: &cfg.Rack}}
+		im.Brokers = nodes(im.registrations)
 	}
 	d := newDraft(im)
 	for _, t := range topics {

@@ -1,18 +1,16 @@
 package meta
 
 import (
-	"maps"
 	"slices"
 
 	"millrace/broker/config"
 )
 
-// index builds the image that follows base. static is the node's configuration without dynamic configs. If it is nil,
-// configs are not resolved. The caller must set Version. The cost is proportional to the changed topics, plus one copy
-// of the sorted list of topic pointers.
-func (d *draft) index(static *config.Broker) (*Image, error) {
+// index builds the image that follows base. The caller must set Version, and must not use the draft afterwards. The cost
+// is proportional to the partitions of the changed topics.
+func (d *draft) index() (*Image, error) {
 	next := *d.base
-	next.NextProducerID = d.nextProducer
+	next.NextProducerID, next.removed, next.opaque = d.nextProducer, d.removed, d.opaque
 	if d.features != nil {
 		next.Features = d.features
 	}
@@ -21,23 +19,11 @@ func (d *draft) index(static *config.Broker) (*Image, error) {
 		next.Brokers = nodes(d.registrations)
 	}
 	d.indexConfigs(&next)
-	if err := d.resolve(&next, static); err != nil {
+	if err := d.resolve(&next, next.static); err != nil {
 		return nil, err
 	}
 	d.indexTopics(&next)
 	return &next, nil
-}
-
-func nodes(registrations map[int32]*RegisterBrokerRecord) []Node {
-	var out []Node
-	for _, id := range slices.Sorted(maps.Keys(registrations)) {
-		n := Node{ID: id}
-		if rack := registrations[id].Rack; rack != nil {
-			n.Rack = *rack
-		}
-		out = append(out, n)
-	}
-	return out
 }
 
 func (d *draft) indexConfigs(next *Image) {
@@ -73,7 +59,7 @@ func (d *draft) resolve(next *Image, static *config.Broker) error {
 			}
 		}
 	}
-	if next.defaults == nil {
+	if next.defaults == nil && len(d.topics) > 0 {
 		defaults, err := next.Config.ResolveTopic(nil)
 		if err != nil {
 			return err

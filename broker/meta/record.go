@@ -82,7 +82,23 @@ type RegisterBrokerRecord struct {
 	Features      []BrokerFeature
 	Rack          *string
 	Fenced        bool
+	// InControlledShutdown is set once the broker has asked to stop.
+	InControlledShutdown bool
+	LogDirs              []ID // the log dirs that have not failed
 }
+
+// BrokerRegistrationChangeRecord changes the registration that has the given epoch.
+type BrokerRegistrationChangeRecord struct {
+	BrokerID             int32
+	BrokerEpoch          int64
+	Fenced               int8 // 1: fence; -1: unfence; 0: no change
+	InControlledShutdown int8 // 1: begin; 0: no change
+	LogDirs              []ID // nil: no change
+}
+
+// clearELRRecord empties the eligible leader replicas of a topic, or of all topics if the name is empty. Only Kafka
+// writes it.
+type clearELRRecord struct{ TopicName string }
 
 // UnregisterBrokerRecord removes a broker's registration.
 type UnregisterBrokerRecord struct {
@@ -112,9 +128,15 @@ type (
 	abortTransactionRecord struct{}
 )
 
-// ignoredRecord is a Kafka record that does not affect the image: a no-op, a broker or controller life cycle event, or
-// a feature that Millrace lacks, such as quotas or ACLs. The record stays in the log, where Kafka finds it again.
-type ignoredRecord struct{}
+// NoOpRecord only takes up an offset. The quorum writes one for each new leader and each change of its members.
+type NoOpRecord struct{}
+
+// opaqueRecord is a record of a feature that Millrace lacks, such as quotas or ACLs. Snapshots repeat these records in
+// their order, so that they are not lost when the start of the log is deleted.
+type opaqueRecord struct {
+	Type  uint32
+	Value []byte // with the frame
+}
 
 // API keys of the records (Kafka's MetadataRecordType).
 const (

@@ -56,7 +56,8 @@ func TestKafkasOwnRecordsAreRead(t *testing.T) {
 		}
 		// Where the same version is written here, the bytes are the same.
 		switch c.(type) {
-		case *TopicRecord, *PartitionRecord, *ConfigRecord, *RemoveTopicRecord, *FeatureLevelRecord, *UnregisterBrokerRecord:
+		case *TopicRecord, *PartitionRecord, *ConfigRecord, *RemoveTopicRecord, *FeatureLevelRecord, *UnregisterBrokerRecord,
+			*opaqueRecord, *NoOpRecord, *clearELRRecord:
 			if again := c.append(nil); !bytes.Equal(again, value) {
 				t.Errorf("%s written as %x, Kafka has %x", types[i], again, value)
 			}
@@ -97,7 +98,7 @@ func anyOptional(t *rapid.T, name string) *string {
 
 func anyChange(t *rapid.T) Change {
 	i32, i64, i16, i8 := rapid.Int32(), rapid.Int64(), rapid.Int16(), rapid.Int8()
-	switch rapid.IntRange(0, 8).Draw(t, "type") {
+	switch rapid.IntRange(0, 10).Draw(t, "type") {
 	case 0:
 		return &TopicRecord{Name: anyText(t, "name"), ID: anyID(t)}
 	case 1:
@@ -130,10 +131,21 @@ func anyChange(t *rapid.T) Change {
 		return &FeatureLevelRecord{anyText(t, "name"), i16.Draw(t, "level")}
 	case 7:
 		return &UnregisterBrokerRecord{i32.Draw(t, "broker"), i64.Draw(t, "epoch")}
+	case 8:
+		c := &BrokerRegistrationChangeRecord{i32.Draw(t, "broker"), i64.Draw(t, "epoch"), i8.Draw(t, "fenced"), i8.Draw(t, "stopping"), nil}
+		if n := rapid.IntRange(-1, 3).Draw(t, "log dirs"); n >= 0 {
+			c.LogDirs = anyIDs(t, n)
+		}
+		return c
+	case 9:
+		return &clearELRRecord{anyText(t, "name")}
 	}
 	r := &RegisterBrokerRecord{
 		BrokerID: i32.Draw(t, "broker"), IncarnationID: anyID(t), BrokerEpoch: i64.Draw(t, "epoch"),
-		Rack: anyOptional(t, "rack"), Fenced: rapid.Bool().Draw(t, "fenced"),
+		Rack: anyOptional(t, "rack"), Fenced: rapid.Bool().Draw(t, "fenced"), InControlledShutdown: rapid.Bool().Draw(t, "stopping"),
+	}
+	if n := rapid.IntRange(0, 3).Draw(t, "log dirs"); n > 0 {
+		r.LogDirs = anyIDs(t, n)
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "endpoints") {
 		r.EndPoints = append(r.EndPoints, BrokerEndPoint{anyText(t, "name"), anyText(t, "host"), rapid.Uint16().Draw(t, "port"), i16.Draw(t, "protocol")})

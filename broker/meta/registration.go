@@ -1,37 +1,146 @@
 package meta
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"millrace/broker/config"
+	"millrace/replication/election"
+	"millrace/replication/isr"
 )
+
+// The feature metadata.version, and its level (4.4-IV2) that matches the records written here. The first controller of
+// a cluster finalizes it with a FeatureLevelRecord.
+const (
+	MetadataVersion       = "metadata.version"
+	MetadataLevel   int16 = 33
+)
+
+// Node is one registered broker.
+type Node struct {
+	ID          int32
+	Rack        string // empty: none
+	Epoch       isr.BrokerEpoch
+	Incarnation ID
+	Status      election.Status
+	LogDirs     []ID // the log dirs that have not failed
+	EndPoints   []BrokerEndPoint
+
+	logDirs []election.UUID // LogDirs again, so that an election need not convert them for each partition
+}
+
+// nodes returns the brokers in the order of their IDs.
+func nodes(registrations map[int32]*RegisterBrokerRecord) []Node {
+	var out []Node
+	for _, id := range slices.Sorted(maps.Keys(registrations)) {
+		r := registrations[id]
+		n := Node{ID: id, Epoch: isr.BrokerEpoch(r.BrokerEpoch), Incarnation: r.IncarnationID, Status: r.status(), EndPoints: r.EndPoints}
+		if len(r.LogDirs) > 0 {
+			n.LogDirs, n.logDirs = r.LogDirs, convertIDs[election.UUID](r.LogDirs)
+		}
+		if r.Rack != nil {
+			n.Rack = *r.Rack
+		}
+		out = append(out, n)
+	}
+	return out
+}
+
+func (r *RegisterBrokerRecord) status() election.Status {
+	switch {
+	case r.Fenced && r.InControlledShutdown:
+		return election.Stopped
+	case r.Fenced:
+		return election.Fenced
+	case r.InControlledShutdown:
+		return election.Stopping
+	}
+	return election.Active
+}
+
+// statusFlags is the inverse of RegisterBrokerRecord.status.
+func statusFlags(s election.Status) (fenced, inControlledShutdown bool) {
+	return s == election.Fenced || s == election.Stopped, s == election.Stopping || s == election.Stopped
+}
+
+// Broker returns the registration of a broker.
+func (im *Image) Broker(id int32) (Node, bool) {
+	i, ok := slices.BinarySearchFunc(im.Brokers, id, func(n Node, id int32) int { return cmp.Compare(n.ID, id) })
+	if !ok {
+		return Node{}, false
+	}
+	return im.Brokers[i], true
+}
+
+// HasBroker reports whether a broker is registered.
+func (im *Image) HasBroker(id int32) bool {
+	_, ok := im.Broker(id)
+	return ok
+}
+
+// BrokerInfo returns what a broker has registered about itself. The caller must not modify the slices.
+func (im *Image) BrokerInfo(id int32) (BrokerInfo, bool) {
+	r := im.registrations[id]
+	if r == nil {
+		return BrokerInfo{}, false
+	}
+	n, _ := im.Broker(id)
+	return BrokerInfo{n.Rack, r.EndPoints, r.Features}, true
+}
+
+// EndPoint returns the address that a broker has registered for the named listener.
+func (im *Image) EndPoint(broker int32, listener string) (host string, port int32, ok bool) {
+	r := im.registrations[broker]
+	if r == nil {
+		return "", 0, false
+	}
+	for _, e := range r.EndPoints {
+		if e.Name == listener {
+			return e.Host, int32(e.Port), true
+		}
+	}
+	return "", 0, false
+}
+
+// ReplicaOffline reports whether the replica of p on a broker is offline, as a Metadata response lists it: the broker
+// is unregistered or fenced, or the replica's log dir has failed.
+func (im *Image) ReplicaOffline(p *Partition, broker int32) bool {
+	n, ok := im.Broker(broker)
+	if !ok || n.Status == election.Fenced || n.Status == election.Stopped {
+		return true
+	}
+	dir := p.Directory(broker)
+	return !dir.IsZero() && !slices.Contains(n.LogDirs, dir)
+}
+
+// BrokerInfo is the part of a broker's registration that elections do not depend on.
+type BrokerInfo struct {
+	Rack      string // empty: none
+	EndPoints []BrokerEndPoint
+	Features  []BrokerFeature
+}
 
 // securityProtocols maps each security protocol to its number in Kafka.
 var securityProtocols = map[string]int16{"PLAINTEXT": 0, "SSL": 1, "SASL_PLAINTEXT": 2, "SASL_SSL": 3}
 
-// registration returns this node's registration record, without the incarnation ID and epoch, which are set when the
-// record is written. A port that is chosen at bind time is registered as 0.
-func registration(cfg *config.Broker) *RegisterBrokerRecord {
-	r := &RegisterBrokerRecord{
-		BrokerID: cfg.NodeID,
-		Features: []BrokerFeature{{metadataVersion, metadataLevel, metadataLevel}},
-	}
-	if cfg.Rack != "" {
-		r.Rack = &cfg.Rack
-	}
+// LocalBrokerInfo describes the node that cfg configures. EndPoints is in the order of cfg.Listeners. A port that is
+// chosen at bind time is 0, and the caller must fill it in.
+func LocalBrokerInfo(cfg *config.Broker) BrokerInfo {
+	info := BrokerInfo{Rack: cfg.Rack, Features: []BrokerFeature{{MetadataVersion, MetadataLevel, MetadataLevel}}}
 	for _, l := range cfg.Listeners {
-		r.EndPoints = append(r.EndPoints, BrokerEndPoint{
+		info.EndPoints = append(info.EndPoints, BrokerEndPoint{
 			Name: l.Name, Host: l.AdvertisedHost, Port: uint16(l.AdvertisedPort), SecurityProtocol: securityProtocols[l.Protocol],
 		})
 	}
-	return r
+	return info
 }
 
-// same reports whether other, which may be nil, describes the node as r does.
-func (r *RegisterBrokerRecord) same(other *RegisterBrokerRecord) bool {
-	if other == nil || r.Fenced != other.Fenced || (r.Rack == nil) != (other.Rack == nil) {
-		return false
+// record returns a registration that has only the fields of info.
+func (info BrokerInfo) record(broker int32) *RegisterBrokerRecord {
+	r := &RegisterBrokerRecord{BrokerID: broker, EndPoints: info.EndPoints, Features: info.Features}
+	if info.Rack != "" {
+		r.Rack = &info.Rack
 	}
-	return (r.Rack == nil || *r.Rack == *other.Rack) &&
-		slices.Equal(r.EndPoints, other.EndPoints) && slices.Equal(r.Features, other.Features)
+	return r
 }

@@ -30,7 +30,7 @@ func (e *CorruptionError) Unwrap() error { return e.Err }
 // replay builds the image from the whole log. unfinished reports whether the log ends inside a transaction, whose
 // changes are left out of the image.
 func (s *Store) replay(clusterID string) (im *Image, unfinished bool, err error) {
-	base := &Image{Version: -1, ClusterID: clusterID, NodeID: s.static.NodeID}
+	base := &Image{Version: -1, ClusterID: clusterID, NodeID: s.static.NodeID, static: s.static}
 	d := newDraft(base)
 	d.lenient = func(err error) {
 		s.logger.Warn("ignoring an invalid config in the metadata log", "err", err)
@@ -57,12 +57,12 @@ func (s *Store) replay(clusterID string) (im *Image, unfinished bool, err error)
 	if end := s.log.EndOffset(); r.next != end {
 		return nil, false, s.corruption(r.next, fmt.Errorf("log ends at offset %d, not at %d", r.next, end))
 	}
-	im, err = d.index(s.static)
+	im, err = d.index()
 	if err != nil {
 		return nil, false, fmt.Errorf("replay metadata log %s: %w", s.log.Path(), err)
 	}
 	im.Version = r.next - 1
-	s.removed = d.removed
+	s.removed = im.Removed()
 	return im, r.open, nil
 }
 

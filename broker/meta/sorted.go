@@ -9,23 +9,41 @@ import (
 	"sync/atomic"
 )
 
-// sortedTopics caches all topics of one image in name order. The list is built on first use. Each later image merges
-// its changes into a copy of the list. Creating many topics in a row therefore needs no sorting, even while a client
-// polls all topics.
-type sortedTopics struct{ list atomic.Pointer[[]*Topic] }
+// sortedTopics caches all topics of one image in name order. A commit only notes the names that it changes, and the
+// first call of Topics merges them into the list of an earlier image. So a commit does not copy the list, and a client
+// that polls all topics does not cause a sort after each commit.
+type sortedTopics struct{ state atomic.Pointer[sortedState] }
+
+// sortedState is a sorted list and the changes that it lacks. It is immutable.
+type sortedState struct {
+	list    []*Topic
+	changed *changedNames // nil: list is up to date
+}
+
+// changedNames lists the names of the topics that one commit has changed, and links to the commits before it.
+type changedNames struct {
+	names []string
+	older *changedNames
+	total int // names here and in older
+}
 
 // Topics returns all topics in name order. The caller must not modify the slice.
 func (im *Image) Topics() []*Topic {
 	if im.sorted == nil {
 		return nil // the image has never had a topic
 	}
-	if list := im.sorted.list.Load(); list != nil {
-		return *list
+	var list []*Topic
+	switch s := im.sorted.state.Load(); {
+	case s == nil:
+		list = make([]*Topic, 0, im.byName.size)
+		im.byName.each(func(_ string, t *Topic) { list = append(list, t) })
+		slices.SortFunc(list, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
+	case s.changed == nil:
+		return s.list
+	default:
+		list = s.merge(im)
 	}
-	list := make([]*Topic, 0, im.byName.size)
-	im.byName.each(func(_ string, t *Topic) { list = append(list, t) })
-	slices.SortFunc(list, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
-	im.sorted.list.Store(&list)
+	im.sorted.state.Store(&sortedState{list: list})
 	return list
 }
 
@@ -39,26 +57,39 @@ func (im *Image) TopicsFrom(name string) []*Topic {
 // sortedAfter returns the sortedTopics of the image that follows base.
 func (d *draft) sortedAfter() *sortedTopics {
 	next := &sortedTopics{}
-	if d.base.sorted != nil {
-		if list := d.base.sorted.list.Load(); list != nil {
-			merged := d.mergeInto(*list)
-			next.list.Store(&merged)
-		}
+	if d.base.sorted == nil {
+		return next
+	}
+	s := d.base.sorted.state.Load()
+	if s == nil {
+		return next
+	}
+	total := len(d.names)
+	if s.changed != nil {
+		total += s.changed.total
+	}
+	if total < len(s.list)/2 { // beyond that, merging is no faster than sorting
+		next.state.Store(&sortedState{s.list, &changedNames{slices.Collect(maps.Keys(d.names)), s.changed, total}})
 	}
 	return next
 }
 
-// mergeInto returns a copy of list with the draft's changes applied.
-func (d *draft) mergeInto(list []*Topic) []*Topic {
-	out := make([]*Topic, 0, len(list)+len(d.names))
-	for _, name := range slices.Sorted(maps.Keys(d.names)) {
+// merge returns a copy of the list in which the changed topics are those of im.
+func (s *sortedState) merge(im *Image) []*Topic {
+	names := make([]string, 0, s.changed.total)
+	for c := s.changed; c != nil; c = c.older {
+		names = append(names, c.names...)
+	}
+	slices.Sort(names)
+	list, out := s.list, make([]*Topic, 0, im.byName.size)
+	for _, name := range slices.Compact(names) {
 		i, found := slices.BinarySearchFunc(list, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
 		out = append(out, list[:i]...)
 		if list = list[i:]; found {
 			list = list[1:]
 		}
-		if dt := d.names[name]; dt != nil {
-			out = append(out, dt.topic)
+		if t := im.Topic(name); t != nil {
+			out = append(out, t)
 		}
 	}
 	return append(out, list...)

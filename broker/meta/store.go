@@ -111,13 +111,11 @@ func checkSingleNode(im *Image) (err error) {
 func (s *Store) bootstrap(o Options) error {
 	return s.Commit(func(im *Image) ([]Change, error) {
 		var changes []Change
-		if im.Features[metadataVersion] == 0 {
-			changes = append(changes, &FeatureLevelRecord{metadataVersion, metadataLevel})
+		if im.Features[MetadataVersion] == 0 {
+			changes = append(changes, &FeatureLevelRecord{MetadataVersion, MetadataLevel})
 		}
-		r := registration(s.static)
-		if !r.same(im.registrations[r.BrokerID]) {
-			r.IncarnationID, r.BrokerEpoch = NewID(), im.Version+1
-			changes = append(changes, r)
+		if !im.HasBroker(im.NodeID) {
+			changes = append(changes, LocalBrokerInfo(s.static).record(im.NodeID))
 		}
 		for _, n := range im.Brokers {
 			if o.SingleNode && n.ID != im.NodeID {
@@ -151,12 +149,6 @@ func elections(im *Image, uncleanShutdown bool) (changes []Change) {
 	})
 	return changes
 }
-
-// The level of the metadata.version feature (4.4-IV2) that matches the record versions written here.
-const (
-	metadataVersion       = "metadata.version"
-	metadataLevel   int16 = 33
-)
 
 // Image returns the current image, which is never nil. Any goroutine may call it.
 func (s *Store) Image() *Image { return s.image.Load() }
@@ -209,7 +201,7 @@ func (s *Store) Commit(build func(im *Image) ([]Change, error)) error {
 			return fmt.Errorf("%w: %w", ErrRejected, err)
 		}
 	}
-	next, err := d.index(s.static)
+	next, err := d.index()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRejected, err)
 	}

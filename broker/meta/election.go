@@ -1,0 +1,143 @@
+package meta
+
+import (
+	"iter"
+
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// PartitionState returns the state of partition i, with the configs of the topic that replication depends on.
+func (t *Topic) PartitionState(i int32) isr.PartitionState {
+	p := &t.Partitions[i]
+	s := isr.PartitionState{
+		Leader:         p.Leader,
+		LeaderEpoch:    isr.LeaderEpoch(p.LeaderEpoch),
+		PartitionEpoch: isr.PartitionEpoch(p.PartitionEpoch),
+		Replicas:       p.Replicas,
+		ISR:            p.ISR,
+		MinISR:         1,
+	}
+	if t.Config == nil {
+		return s
+	}
+	s.MinISR = int(t.Config.MinInSyncReplicas)
+	switch t.Config.Durability {
+	case "replicated":
+		s.Durability = isr.Replicated
+	case "async":
+		s.Durability = isr.Async
+	}
+	return s
+}
+
+// ElectionState returns the image as the input of an election.Controller. Brokers are in the order of their IDs, and
+// partitions in the order of their topics' names.
+func (im *Image) ElectionState() election.State { return electionState{im} }
+
+type electionState struct{ im *Image }
+
+func (s electionState) NextOffset() int64 { return s.im.Version + 1 }
+
+func (s electionState) Broker(id isr.BrokerID) (election.Broker, bool) {
+	n, ok := s.im.Broker(id)
+	return n.electionBroker(), ok
+}
+
+func (s electionState) Brokers() iter.Seq[election.Broker] {
+	return func(yield func(election.Broker) bool) {
+		for _, n := range s.im.Brokers {
+			if !yield(n.electionBroker()) {
+				return
+			}
+		}
+	}
+}
+
+func (s electionState) Partition(id election.PartitionID) (election.Partition, bool) {
+	t := s.im.TopicByID(id.Topic)
+	if t == nil || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
+		return election.Partition{}, false
+	}
+	return t.electionPartition(id.Index, convertIDs[election.UUID](t.Partitions[id.Index].Directories)), true
+}
+
+func (s electionState) Partitions() iter.Seq[election.Partition] {
+	return func(yield func(election.Partition) bool) {
+		converted := map[*ID][]election.UUID{} // partitions share their lists of directories
+		for _, t := range s.im.Topics() {
+			for i := range t.Partitions {
+				var dirs []election.UUID
+				if own := t.Partitions[i].Directories; len(own) > 0 {
+					if dirs = converted[&own[0]]; len(dirs) != len(own) {
+						dirs = convertIDs[election.UUID](own)
+						converted[&own[0]] = dirs
+					}
+				}
+				if !yield(t.electionPartition(int32(i), dirs)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (n *Node) electionBroker() election.Broker {
+	return election.Broker{ID: n.ID, Epoch: n.Epoch, Incarnation: n.Incarnation, Status: n.Status, LogDirs: n.logDirs}
+}
+
+func (t *Topic) electionPartition(i int32, dirs []election.UUID) election.Partition {
+	return election.Partition{
+		ID:              election.PartitionID{Topic: t.ID, Index: i},
+		PartitionState:  t.PartitionState(i),
+		ELR:             t.Partitions[i].ELR,
+		Directories:     dirs,
+		UncleanElection: t.Config != nil && t.Config.UncleanLeaderElection,
+	}
+}
+
+// convertIDs copies a list of IDs to another type. The result is nil only if the list is.
+func convertIDs[To, From ~[16]byte](list []From) []To {
+	if list == nil {
+		return nil
+	}
+	out := make([]To, len(list))
+	for i, id := range list {
+		out[i] = To(id)
+	}
+	return out
+}
+
+// DecisionChanges returns one change for each record of d. info completes a registration, and may be nil if d has none.
+func DecisionChanges(d election.Decision, info *BrokerInfo) []Change {
+	changes := make([]Change, 0, len(d.Records))
+	for _, r := range d.Records {
+		switch r := r.(type) {
+		case election.RegisterBroker:
+			c := info.record(r.ID)
+			c.IncarnationID, c.BrokerEpoch, c.LogDirs = r.Incarnation, int64(r.Epoch), convertIDs[ID](r.LogDirs)
+			c.Fenced, c.InControlledShutdown = statusFlags(r.Status)
+			changes = append(changes, c)
+		case election.BrokerChange:
+			changes = append(changes, registrationChange(r))
+		case election.PartitionChange:
+			changes = append(changes, &PartitionChangeRecord{
+				Partition: r.ID.Index, TopicID: r.ID.Topic, Leader: r.Leader, ISR: r.ISR, EligibleLeaders: r.ELR,
+				Directories: convertIDs[ID](r.Directories), LeaderRecoveryState: -1,
+			})
+		}
+	}
+	return changes
+}
+
+func registrationChange(r election.BrokerChange) *BrokerRegistrationChangeRecord {
+	c := &BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: int64(r.Epoch), Fenced: -1, LogDirs: convertIDs[ID](r.LogDirs)}
+	fenced, inControlledShutdown := statusFlags(r.Status)
+	if fenced {
+		c.Fenced = 1
+	}
+	if inControlledShutdown {
+		c.InControlledShutdown = 1
+	}
+	return c
+}
