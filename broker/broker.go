@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"math"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -125,9 +124,8 @@ func (b *Broker) openServices(starting func()) (err error) {
 	if b.metadata, err = b.metadataDir(); err != nil {
 		return err
 	}
-	if b.meta, err = meta.Open(b.metadata, b.config, b.clusterID, meta.Options{
-		Logger: b.log, SingleNode: true,
-		UncleanShutdown: slices.ContainsFunc(b.dirs, func(d *segment.Dir) bool { return !d.WasClean() }),
+	if b.meta, err = meta.Open(meta.Options{
+		Dir: b.metadata, Config: b.config, ClusterID: b.clusterID, Logger: b.log,
 	}); err != nil {
 		return err
 	}
@@ -161,12 +159,12 @@ func (b *Broker) openServices(starting func()) (err error) {
 		Now:                time.Now,
 	})
 	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
-	removed := b.meta.TakeRemoved()
+	removed := image.Removed()
 	if err := b.setOrphansAside(image, removed); err != nil {
 		return err
 	}
 	b.replicas.Load(image, removed)
-	b.meta.Subscribe(b.replicas.Apply)
+	b.meta.Subscribe(image, b.replicas.Apply)
 	for _, d := range b.dirs {
 		d.ForgetGone()
 	}
@@ -223,7 +221,7 @@ func (b *Broker) serve(o Options) error {
 		Now:      time.Now,
 		ExpiryMs: b.expiry.nowMs,
 	})
-	b.meta.Subscribe(b.deleteOffsetsOfDeletedTopics)
+	b.meta.Subscribe(b.meta.Image(), b.deleteOffsetsOfDeletedTopics)
 	b.groups.Start()
 
 	d := newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.badRequests)

@@ -175,7 +175,7 @@ func TestCreatePartitionsAnswersEachTopicOnce(t *testing.T) {
 func TestAutoCreateMakesTopicsSoonAndOnce(t *testing.T) {
 	b := open(t, map[string]string{"num.partitions": "3", "offsets.topic.num.partitions": "7"})
 	all := make(chan struct{})
-	b.store.Subscribe(func(_, next *meta.Image) {
+	b.store.Subscribe(b.image(), func(_, next *meta.Image) {
 		if len(next.Topics()) == 3 {
 			close(all)
 		}

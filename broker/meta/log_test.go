@@ -3,10 +3,13 @@ package meta_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
@@ -17,20 +20,45 @@ import (
 // onDisk opens a Store in a log dir; close ends both.
 func onDisk(t *testing.T, path string) (s *meta.Store, close func(), err error) {
 	t.Helper()
-	dir, err := segment.OpenDir(segment.DirOptions{
-		Path: path, NodeID: 1, ClusterID: metatest.ClusterID, Engine: "pwritev2", IO: "buffered",
-		SlabBytes: 16 << 20, RetentionCheckInterval: -1,
+	return openWith(t, path, meta.Options{})
+}
+
+// openWith completes o and opens a Store in a log dir. The default is node 1 alone.
+func openWith(t *testing.T, path string, o meta.Options) (s *meta.Store, close func(), err error) {
+	t.Helper()
+	if o.Config == nil {
+		o.Config = metatest.Config(t, map[string]string{"log.dirs": path})
+	}
+	o.ClusterID, o.Logger = metatest.ClusterID, slog.New(slog.DiscardHandler)
+	o.Dir, err = segment.OpenDir(segment.DirOptions{
+		Path: path, NodeID: o.Config.NodeID, ClusterID: o.ClusterID, Engine: "pwritev2", IO: "buffered",
+		SlabBytes: 16 << 20, RetentionCheckInterval: -1, Disk: o.Disk, Logger: o.Logger,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	close = func() {
-		if err := dir.Close(); err != nil {
+	s, err = meta.Open(o)
+	opened := s
+	close = sync.OnceFunc(func() {
+		if opened != nil {
+			opened.Close()
+		}
+		if err := o.Dir.Close(); err != nil {
 			t.Error(err)
 		}
-	}
-	s, err = meta.Open(dir, metatest.Config(t, map[string]string{"log.dirs": path}), metatest.ClusterID, meta.Options{})
+	})
+	t.Cleanup(close)
 	return s, close, err
+}
+
+// eventually waits for a condition that no event announces.
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); !holds(); time.Sleep(2 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
 }
 
 func TestTopicsAreThereAfterARestart(t *testing.T) {
@@ -102,26 +130,38 @@ func TestALogThatKafkaHasLedIsWrittenOn(t *testing.T) {
 // Apache Kafka deletes the beginning of the metadata log once it has a snapshot of it.
 func TestALogWithoutItsBeginningNeedsTheSnapshot(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data[1]") // not a glob pattern
-	s, close, err := onDisk(t, path)
+	s, close, err := openWith(t, path, meta.Options{SnapshotBytes: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	create(t, s, "before", 2)
 	end := s.Image().Version + 1
-	close()
+	l, _ := s.Leadership()
 	file := func(format string, a ...any) string {
 		return filepath.Join(path, "__cluster_metadata-0", fmt.Sprintf(format, a...))
 	}
-	snapshot := file("%020d-%010d.checkpoint", end, 0)
-	b := leaderChange(t)
-	b.SetBaseOffset(end)
-	if err := errors.Join(
-		os.Rename(file("%020d.log", 0), snapshot),
-		os.WriteFile(file("%020d-%010d.checkpoint", end-1, 0), nil, 0o644), // older than the log
-		os.WriteFile(file("%020d.log", end), b, 0o644),
-	); err != nil {
+	snapshot := file("%020d-%010d.checkpoint", end, l.Epoch)
+	eventually(t, "the snapshot is written", func() bool { _, err := os.Stat(snapshot); return err == nil })
+	close()
+	content, err := os.ReadFile(snapshot)
+	if err != nil {
 		t.Fatal(err)
 	}
+	b := leaderChange(t)
+	b.SetBaseOffset(end)
+	b.SetLeaderEpoch(int32(l.Epoch))
+	asKafkaLeftIt := func() {
+		t.Helper()
+		if err := errors.Join(
+			os.RemoveAll(path), os.MkdirAll(file(""), 0o755),
+			os.WriteFile(snapshot, content, 0o644),
+			os.WriteFile(file("%020d-%010d.checkpoint", end-1, 0), nil, 0o644), // older than the log
+			os.WriteFile(file("%020d.log", end), b, 0o644),
+		); err != nil {
+			t.Fatal(err)
+		}
+	}
+	asKafkaLeftIt()
 	for range 2 {
 		s, close, err = onDisk(t, path)
 		if err != nil {
@@ -133,6 +173,7 @@ func TestALogWithoutItsBeginningNeedsTheSnapshot(t *testing.T) {
 		create(t, s, fmt.Sprintf("after-%d", s.Image().Version), 1)
 		close()
 	}
+	asKafkaLeftIt()
 	good, err := os.ReadFile(snapshot)
 	if err != nil {
 		t.Fatal(err)

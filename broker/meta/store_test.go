@@ -1,14 +1,16 @@
 package meta_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/replication/quorum"
 )
 
 func create(t testing.TB, s *meta.Store, name string, partitions int) *meta.Topic {
@@ -58,7 +60,12 @@ func TestImageAfterARestartIsTheSame(t *testing.T) {
 	set(t, s, meta.Resource{Type: meta.GroupResource, Name: "g"}, "consumer.session.timeout.ms", "50000")
 	remove(t, s, "gone")
 
-	for name, im := range map[string]*meta.Image{"live": s.Image(), "replayed": metatest.Reopen(t, log, nil).Image()} {
+	live, end := s.Image(), log.EndOffset()
+	replayed := metatest.Reopen(t, log, nil).Image()
+	if live.Version != end-1 || replayed.Version != log.EndOffset()-1 {
+		t.Errorf("versions %d and %d, the log ends at %d and %d", live.Version, replayed.Version, end, log.EndOffset())
+	}
+	for name, im := range map[string]*meta.Image{"live": live, "replayed": replayed} {
 		t.Run(name, func(t *testing.T) {
 			a := im.Topic("a.b")
 			if a == nil || len(a.Partitions) != 3 || a.Partitions[2].Leader != 1 || a.Internal {
@@ -82,9 +89,6 @@ func TestImageAfterARestartIsTheSame(t *testing.T) {
 			if got := im.Colliding("a_b"); got != "a.b" {
 				t.Errorf("a_b collides with %q", got)
 			}
-			if im.Version != log.EndOffset()-1 {
-				t.Errorf("version %d, log ends at %d", im.Version, log.EndOffset())
-			}
 			if len(im.Brokers) != 1 || im.Brokers[0].ID != 1 {
 				t.Errorf("brokers are %v", im.Brokers)
 			}
@@ -92,22 +96,13 @@ func TestImageAfterARestartIsTheSame(t *testing.T) {
 	}
 }
 
-func TestRestartWithoutAChangeWritesNothing(t *testing.T) {
-	_, log := metatest.Open(t, nil)
-	end := log.EndOffset()
-	metatest.Reopen(t, log, nil)
-	if log.EndOffset() != end {
-		t.Errorf("log grew from %d to %d", end, log.EndOffset())
-	}
-}
-
-func TestSubscribersSeeEachChangeInOrderBeforeCommitReturns(t *testing.T) {
+func TestSubscribersSeeEachChangeInOrder(t *testing.T) {
 	s, _ := metatest.Open(t, nil)
 	var seen []string
 	for i := range 2 {
-		s.Subscribe(func(prev, next *meta.Image) {
-			if s.Image() != next {
-				t.Error("a subscriber runs before the image is published")
+		s.Subscribe(s.Image(), func(prev, next *meta.Image) {
+			if s.Image().Version < next.Version {
+				t.Error("a subscriber runs before the image is current")
 			}
 			next.EachChanged(prev, func(old, now *meta.Topic) {
 				switch {
@@ -122,10 +117,95 @@ func TestSubscribersSeeEachChangeInOrderBeforeCommitReturns(t *testing.T) {
 		})
 	}
 	create(t, s, "a", 1)
+	published(t, s)
 	set(t, s, meta.Resource{Type: meta.TopicResource, Name: "a"}, "retention.ms", "1")
+	published(t, s)
 	remove(t, s, "a")
+	published(t, s)
 	if got, want := strings.Join(seen, ","), "0 +a,1 +a,0 ~a,1 ~a,0 -a,1 -a"; got != want {
 		t.Errorf("saw %s, want %s", got, want)
+	}
+}
+
+func published(t *testing.T, s *meta.Store) {
+	t.Helper()
+	if err := s.AwaitPublished(t.Context(), s.Image().Version); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestSlowSubscriberDelaysNoCommitAndSkipsVersions(t *testing.T) {
+	s, _ := metatest.Open(t, nil)
+	from := s.Image()
+	create(t, s, "a", 1)
+	entered, release := make(chan string, 2), make(chan struct{})
+	s.Subscribe(from, func(prev, next *meta.Image) {
+		entered <- fmt.Sprintf("%d to %d", len(prev.Topics()), len(next.Topics()))
+		<-release
+	})
+	first := <-entered
+	create(t, s, "b", 1)
+	create(t, s, "c", 1)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := s.AwaitPublished(ended, s.Image().Version); !errors.Is(err, context.Canceled) {
+		t.Errorf("while the subscriber runs: %v", err)
+	}
+	close(release)
+	published(t, s)
+	if second := <-entered; first != "0 to 1" || second != "1 to 3" {
+		t.Errorf("the subscriber went from %s and from %s topics", first, second)
+	}
+}
+
+func TestCloseEndsWaits(t *testing.T) {
+	s, _ := metatest.Open(t, nil)
+	waited := make(chan error)
+	go func() { waited <- s.AwaitPublished(t.Context(), 1<<40) }()
+	s.Close()
+	if err := <-waited; !errors.Is(err, quorum.ErrClosed) {
+		t.Errorf("wait: %v", err)
+	}
+	if err := s.Commit(func(*meta.Image) ([]meta.Change, error) { return nil, nil }); !errors.Is(err, meta.ErrNotController) {
+		t.Errorf("commit: %v", err)
+	}
+}
+
+func TestCommitInAnotherEpochIsRefused(t *testing.T) {
+	s, _ := metatest.Open(t, nil)
+	l, _ := s.Leadership()
+	build := func(*meta.Image) ([]meta.Change, error) { return topicChanges("a", 1), nil }
+	if err := s.CommitIn(l.Epoch-1, build); !errors.Is(err, meta.ErrNotController) {
+		t.Errorf("earlier epoch: %v", err)
+	}
+	if err := s.CommitIn(l.Epoch, build); err != nil {
+		t.Errorf("current epoch: %v", err)
+	}
+}
+
+func TestConcurrentCommitsSeeEachOther(t *testing.T) {
+	s, _ := metatest.Open(t, nil)
+	var wg sync.WaitGroup
+	for range 20 {
+		wg.Go(func() {
+			for i := range 25 {
+				var next int64
+				err := s.Commit(func(im *meta.Image) ([]meta.Change, error) {
+					if i%5 == 0 {
+						return []meta.Change{&meta.RemoveTopicRecord{ID: meta.NewID()}}, nil
+					}
+					next = im.NextProducerID + 1
+					return []meta.Change{&meta.ProducerIDsRecord{NextProducerID: next}}, nil
+				})
+				if (i%5 == 0) != errors.Is(err, meta.ErrRejected) || s.Image().NextProducerID < next {
+					t.Errorf("commit %d of %d: %v, and the image has %d", i, next, err, s.Image().NextProducerID)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	if got := s.Image().NextProducerID; got != 400 {
+		t.Errorf("400 increments gave %d", got)
 	}
 }
 
@@ -169,9 +249,9 @@ func TestAnOldImageStaysAsItWas(t *testing.T) {
 func TestFailedCommitLeavesTheImage(t *testing.T) {
 	failure := errors.New("no space")
 	for _, c := range []struct {
-		name   string
-		fail   func(*metatest.Log)
-		sticks bool // later commits fail too: it is unknown what is on the disk
+		name      string
+		fail      func(*metatest.Log)
+		uncertain bool
 	}{
 		{"nothing appended", func(l *metatest.Log) { l.AppendError = failure }, false},
 		{"not durable", func(l *metatest.Log) { l.DurableError = failure }, true},
@@ -184,22 +264,18 @@ func TestFailedCommitLeavesTheImage(t *testing.T) {
 			commit := func(name string) error {
 				return s.Commit(func(*meta.Image) ([]meta.Change, error) { return topicChanges(name, 17_000), nil })
 			}
-			if err := commit("a"); !errors.Is(err, failure) {
+			if err := commit("a"); !errors.Is(err, failure) || errors.Is(err, meta.ErrUncertain) != c.uncertain {
 				t.Fatalf("commit: %v", err)
 			}
 			if s.Image().Topic("a") != nil || s.Image().Topic("before") == nil {
 				t.Error("the image changed")
 			}
 			log.AppendError, log.DurableError = nil, nil
-			err := commit("b")
-			if sticks := errors.Is(err, meta.ErrUncertain); sticks != c.sticks {
+			if err := commit("b"); err != nil {
 				t.Errorf("next commit: %v", err)
 			}
-			if c.sticks {
-				return
-			}
 			im := metatest.Reopen(t, log, nil).Image()
-			if im.Topic("a") != nil || im.Topic("b") == nil || im.Version != s.Image().Version {
+			if im.Topic("a") != nil || im.Topic("b") == nil || im.Version != log.EndOffset()-1 {
 				t.Errorf("after a restart: %d topics, version %d", len(im.Topics()), im.Version)
 			}
 		})
@@ -283,7 +359,8 @@ func TestLogDirsThatKafkaDoesNotKnowAreNotKnown(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		im := metatest.Reopen(t, log, nil).Image()
+		s = metatest.Reopen(t, log, nil)
+		im := s.Image()
 		if id := im.Topic("t").Partitions[0].Directory(im.NodeID); !id.IsZero() {
 			t.Errorf("it is in %s", id)
 		}
@@ -316,23 +393,28 @@ func TestBrokerConfigsChangeThoughATopicHasAnOldOverride(t *testing.T) {
 
 func TestLargeCommitIsAtomic(t *testing.T) {
 	s, log := metatest.Open(t, nil)
-	before := len(log.Batches())
 	create(t, s, "large", 20_000)
-	all := len(log.Batches())
-	if all-before < 2 {
-		t.Fatalf("commit took %d batches; the test wants several", all-before)
-	}
-	if got := metatest.Reopen(t, log, nil).Image().PartitionCount; got != 20_000 {
+	s = metatest.Reopen(t, log, nil)
+	if got := s.Image().PartitionCount; got != 20_000 {
 		t.Errorf("replayed %d partitions", got)
 	}
-	log.Truncate(all - 1)
-	cut := metatest.Reopen(t, log, nil)
-	if cut.Image().Topic("large") != nil {
-		t.Error("half a commit was replayed")
+	before := s.Image().Version
+	log.AppendError, log.AppendsLeft = errors.New("crash"), 1
+	if err := s.Commit(func(*meta.Image) ([]meta.Change, error) { return topicChanges("cut", 20_000), nil }); err == nil {
+		t.Fatal("the commit took one batch; the test wants several")
 	}
-	create(t, cut, "after", 1)
+	end := log.EndOffset()
+	if s.Image().Version != before || end <= before+1 {
+		t.Errorf("version went from %d to %d, the log ends at %d", before, s.Image().Version, end)
+	}
+	log.AppendError = nil
+	s = metatest.Reopen(t, log, nil)
+	if err := s.AwaitApplied(t.Context(), end); err != nil { // the new leader aborts the transaction unasked
+		t.Fatal(err)
+	}
+	create(t, s, "after", 1)
 	im := metatest.Reopen(t, log, nil).Image()
-	if im.Topic("after") == nil || im.Topic("large") != nil || im.Version != log.EndOffset()-1 {
+	if im.Topic("after") == nil || im.Topic("cut") != nil || im.Version != log.EndOffset()-1 {
 		t.Errorf("after the cut: %d topics, version %d", len(im.Topics()), im.Version)
 	}
 }
@@ -355,34 +437,6 @@ func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
 	}
 	if _, err := s.AllocateProducerIDs(0, -1); err == nil {
 		t.Error("allocated no ids")
-	}
-}
-
-func TestCorruptLogFailsStartup(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		damage func(*metatest.Log)
-	}{
-		{"flipped bit", func(l *metatest.Log) { b := l.Batches()[1]; b[len(b)-1] ^= 1 }},
-		{"flipped header bit", func(l *metatest.Log) { l.Batches()[1][22] ^= 1 }},
-		{"batch lost", func(l *metatest.Log) { copy(l.Batches()[1:], l.Batches()[2:]) }},
-		{"batch cut", func(l *metatest.Log) { l.Batches()[1] = l.Batches()[1][:70] }},
-		{"batch emptied", func(l *metatest.Log) { l.Batches()[1] = nil }},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			s, log := metatest.Open(t, nil)
-			create(t, s, "a", 1)
-			create(t, s, "b", 1)
-			c.damage(log)
-			_, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{})
-			var damaged *meta.CorruptionError
-			if !errors.As(err, &damaged) || damaged.Path != "memory" {
-				t.Fatalf("open: %v", err)
-			}
-			if damaged.Offset <= 0 {
-				t.Errorf("error does not say where: %v", err)
-			}
-		})
 	}
 }
 
@@ -414,7 +468,7 @@ func TestTopicsCreatedOneByOneAreAllThereInOrder(t *testing.T) {
 	}
 }
 
-// 10,000 topics, the disk left out.
+// 10,000 topics, without syncs.
 func BenchmarkCreateTopicsOneByOne(b *testing.B) {
 	for b.Loop() {
 		s, _ := metatest.Open(b, nil)
@@ -447,7 +501,7 @@ func TestTopicBytesDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestTheIDsOfRemovedTopicsAreKnownOnceAfterAStart(t *testing.T) {
+func TestTheIDsOfRemovedTopicsAreKnownAfterAStart(t *testing.T) {
 	s, log := metatest.Open(t, nil)
 	gone := create(t, s, "a", 2)
 	remove(t, s, "a")
@@ -456,90 +510,11 @@ func TestTheIDsOfRemovedTopicsAreKnownOnceAfterAStart(t *testing.T) {
 	create(t, s, "a", 1)
 
 	s = metatest.Reopen(t, log, nil)
-	removed := s.TakeRemoved()
+	removed := s.Image().Removed()
 	if _, ok := removed[gone.ID]; !ok || len(removed) != 2 {
 		t.Errorf("removed are %v", removed)
 	}
 	if _, ok := removed[again.ID]; !ok {
 		t.Errorf("removed are %v", removed)
-	}
-	if len(s.TakeRemoved()) != 0 {
-		t.Error("they are kept")
-	}
-}
-
-// Apache Kafka's last broker leaves its partitions without a leader when it stops, and with eligible leader replicas
-// (KIP-966) out of the in-sync ones, too.
-func TestPartitionsWithoutALeaderAreLedAfterAStart(t *testing.T) {
-	s, log := metatest.Open(t, nil)
-	topic := create(t, s, "t", 4)
-	err := s.Commit(func(*meta.Image) ([]meta.Change, error) {
-		leaderless := func(partition int32) *meta.PartitionChangeRecord {
-			return &meta.PartitionChangeRecord{Partition: partition, TopicID: topic.ID, Leader: -1, LeaderRecoveryState: -1}
-		}
-		eligible, elsewhere := leaderless(2), leaderless(3)
-		eligible.ISR, eligible.EligibleLeaders = []int32{}, []int32{1}
-		elsewhere.Replicas, elsewhere.ISR = []int32{1, 2}, []int32{2}
-		return []meta.Change{leaderless(1), eligible, elsewhere}, nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, p := range metatest.Reopen(t, log, nil).Image().Topic("t").Partitions {
-		got = append(got, fmt.Sprintf("%d in epoch %d, in sync %v", p.Leader, p.LeaderEpoch, p.ISR))
-	}
-	want := []string{"1 in epoch 0, in sync [1]", "1 in epoch 2, in sync [1]", "1 in epoch 2, in sync [1]", "-1 in epoch 1, in sync [2]"}
-	if !slices.Equal(got, want) {
-		t.Errorf("leaders\n%q\nwant\n%q", got, want)
-	}
-}
-
-// The data of a node of a cluster of Apache Kafka is not served by a node that does not replicate, and stays as it is: a
-// record more, and the cluster's metadata quorum would have two histories.
-func TestANodeAloneRefusesTheDataOfACluster(t *testing.T) {
-	s, log := metatest.Open(t, nil)
-	topic := create(t, s, "t", 2)
-	replicas := func(on ...int32) {
-		t.Helper()
-		err := s.Commit(func(*meta.Image) ([]meta.Change, error) {
-			return []meta.Change{&meta.PartitionChangeRecord{Partition: 1, TopicID: topic.ID, Leader: -1, LeaderRecoveryState: -1, Replicas: on}}, nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	replicas(2, 1)
-	end := log.EndOffset()
-	_, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{SingleNode: true})
-	if err == nil || !strings.Contains(err.Error(), "partition t-1 has replicas on nodes [2 1], and this is node 1") {
-		t.Errorf("error %v", err)
-	}
-	if log.EndOffset() != end {
-		t.Errorf("the log ended at %d and ends at %d", end, log.EndOffset())
-	}
-	replicas(1)
-	if _, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{SingleNode: true}); err != nil {
-		t.Errorf("all replicas are here: %v", err)
-	}
-}
-
-// Apache Kafka knows nodes that were stopped for good until they are unregistered; no new partition may go there.
-func TestANodeAloneForgetsTheOthers(t *testing.T) {
-	s, log := metatest.Open(t, nil)
-	err := s.Commit(func(*meta.Image) ([]meta.Change, error) {
-		return []meta.Change{&meta.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 7}}, nil
-	})
-	if err != nil || len(s.Image().Brokers) != 2 {
-		t.Fatalf("brokers %v, %v", s.Image().Brokers, err)
-	}
-	for range 2 {
-		s, err := meta.OpenOn(log, metatest.Config(t, nil), metatest.ClusterID, meta.Options{SingleNode: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := s.Image().Brokers; len(got) != 1 || got[0].ID != 1 {
-			t.Errorf("brokers %v", got)
-		}
 	}
 }

@@ -18,6 +18,9 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	if err != nil {
 		return Stored{}, fmt.Errorf("adopt the log: %w", err)
 	}
+	if err := sm.Adopt(); err != nil {
+		return Stored{}, err
+	}
 	data, err := takeSnapshot(sm)
 	if err != nil {
 		return Stored{}, err
@@ -51,13 +54,13 @@ func (s *storage) replay(sm StateMachine) (at position, err error) {
 		return nil
 	})
 	if err != nil {
-		return at, fmt.Errorf("at offset %d: %w", at.offset, err)
+		return at, s.corruption(at.offset, err)
 	}
 	if at.offset != end {
-		return at, fmt.Errorf("the records end at offset %d, not at %d", at.offset, end)
+		return at, s.corruption(at.offset, fmt.Errorf("the records end at offset %d, not at %d", at.offset, end))
 	}
 	at.term = max(at.term, Epoch(s.log.LeaderEpoch()))
-	return at, nil
+	return at, sm.Publish()
 }
 
 // restoreOldest restores the oldest snapshot that the log continues, so that as much of the log as possible is checked.
@@ -71,13 +74,14 @@ func (s *storage) restoreOldest(sm StateMachine) (position, error) {
 			continue
 		}
 		data, err := os.ReadFile(s.snapshotPath(at))
-		if err == nil {
-			err = sm.Restore(at.offset, data)
-		}
 		if err != nil {
-			return at, fmt.Errorf("restore %s: %w", s.snapshotPath(at), err)
+			return at, err
+		}
+		if err := sm.Restore(at.offset, data); err != nil {
+			return at, &CorruptionError{s.snapshotPath(at), at.offset, -1, err}
 		}
 		return at, nil
 	}
-	return position{}, fmt.Errorf("the log starts at offset %d, and no snapshot covers the earlier records", s.log.LogStartOffset())
+	start := s.log.LogStartOffset()
+	return position{}, &CorruptionError{s.path, start, -1, fmt.Errorf("the log starts at offset %d, and no snapshot covers the earlier records", start)}
 }

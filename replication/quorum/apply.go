@@ -16,6 +16,12 @@ type StateMachine interface {
 	// Apply applies the next committed batch. Offsets are contiguous, because the batches include the NoOpRecords that
 	// the quorum writes itself. b is valid only during the call.
 	Apply(b batch.Batch) error
+	// Publish ends a run of calls to Apply. The batches count as applied when it returns, so a StateMachine may put off
+	// costly work until then.
+	Publish() error
+	// Adopt is called when a log without quorum state has been applied, before it becomes the first snapshot. It may
+	// change the state. An error refuses the log, and nothing is written.
+	Adopt() error
 	// Snapshot returns the whole state after the batches applied so far, including any change that spans batches and
 	// is not complete yet. The quorum keeps the result, which must not be modified afterwards.
 	Snapshot() ([]byte, error)
@@ -55,9 +61,10 @@ func (t Task) Run(sm StateMachine) (r TaskResult) {
 	case taskApply:
 		for _, b := range t.batches {
 			if err := sm.Apply(b); err != nil {
-				return TaskResult{err: fmt.Errorf("apply the metadata batch at offset %d: %w", b.BaseOffset(), err)}
+				return TaskResult{err: &applyError{b.BaseOffset(), err}}
 			}
 		}
+		r.err = sm.Publish()
 	case taskSnapshot:
 		r.snapshot, r.err = takeSnapshot(sm)
 	case taskRestore:

@@ -191,6 +191,13 @@ func (c *Core) Tick() {
 	c.advance()
 }
 
+// idle reports whether Tick has nothing to do until the next event: this node leads a quorum of one, hears from no
+// other node, and waits for no write.
+func (c *Core) idle() bool {
+	return c.leadership.Active && c.cfg.alone() && c.members.isOnlyVoter(c.state.id) && len(c.members.learners) == 0 &&
+		len(c.peers) == 0 && c.writes.idle()
+}
+
 // advance does all work that the last event has made possible. Every event ends with it, so between events c.log and
 // c.state agree with the RawNode.
 func (c *Core) advance() {

@@ -113,7 +113,7 @@ func (c *Core) found() {
 	c.cfg.Logger.Info("founding a new metadata quorum", "voters", c.cfg.Voters)
 	s := firstSnapshot(c.state.id, voters, 0, 0, nil)
 	c.members, c.log = s.members, newMemoryLog(s)
-	c.saveSnapshot(s)
+	c.saveSnapshot(writeSnapshot, s)
 	c.queueRestore(s)
 	phaseTransitions.Move(&c.phase, phaseStarting)
 }

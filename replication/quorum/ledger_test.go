@@ -95,6 +95,9 @@ func (l *ledger) Apply(b batch.Batch) error {
 	return l.history.agree(*s)
 }
 
+func (l *ledger) Publish() error { return nil }
+func (l *ledger) Adopt() error   { return nil }
+
 func (l *ledger) Snapshot() ([]byte, error) {
 	data, err := binary.Append(nil, binary.BigEndian, l.current())
 	return append(data, bytes.Repeat([]byte{7}, l.padding)...), err

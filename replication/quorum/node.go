@@ -32,11 +32,14 @@ type Options struct {
 	StateMachine StateMachine
 	// Transport may be nil if no other node will ever send a frame.
 	Transport Transport
+	// CheckEmpty, if not nil, is called if storage has no records, before any is written. Its error fails Open.
+	CheckEmpty func() error
 }
 
 // Node runs a Core with a clock, a log dir and a Transport. Any goroutine may call its methods.
 type Node struct {
 	transport Transport
+	disk      *storage
 	calls     chan func() // run by the loop
 	closing   chan struct{}
 	closeOnce sync.Once
@@ -63,7 +66,11 @@ func Open(o Options) (*Node, error) {
 		waiters: map[ProposalID]chan<- Result{},
 	}
 	disk, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, n.done)
+	if err == nil && o.CheckEmpty != nil && stored.state.snapshot.offset == 0 && len(stored.batches) == 0 {
+		err = o.CheckEmpty()
+	}
 	if err == nil {
+		n.disk = disk
 		n.core, err = NewCore(cfg, stored)
 	}
 	if err != nil {
@@ -82,6 +89,7 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 	defer close(toStateMachine)
 	ticker := time.NewTicker(TickInterval)
 	defer ticker.Stop()
+	ticking := true
 	var writes []Write
 	var tasks []Task
 	for {
@@ -91,6 +99,13 @@ func (n *Node) loop(toStorage chan<- []Write, toStateMachine chan<- []Task) {
 			return
 		}
 		writes, tasks = append(writes, out.Writes...), append(tasks, out.Tasks...)
+		if ticking == n.core.idle() {
+			if ticking = !ticking; ticking {
+				ticker.Reset(TickInterval)
+			} else {
+				ticker.Stop()
+			}
+		}
 		select {
 		case <-ticker.C:
 			n.core.Tick()
@@ -151,6 +166,9 @@ func (n *Node) runTasks(sm StateMachine, queue <-chan []Task) {
 	for tasks := range queue {
 		for _, t := range tasks {
 			r := t.Run(sm)
+			if refused, ok := r.err.(*applyError); ok {
+				r.err = n.disk.corruption(refused.offset, refused.err)
+			}
 			if !n.call(func() { n.core.Applied(r) }) || r.err != nil {
 				return
 			}
@@ -234,6 +252,14 @@ func (n *Node) Status() (s Status) {
 		s = n.core.Status()
 	}
 	return s
+}
+
+// NoSpace returns an error that matches segment.ErrNoSpace while a write waits for disk space, and otherwise nil.
+func (n *Node) NoSpace() error {
+	if err := n.disk.shortage.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Done returns a channel that is closed when the node has stopped, because of Close or a failure.

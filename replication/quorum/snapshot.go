@@ -25,7 +25,7 @@ func (c *Core) snapshotTaken(data []byte) {
 		return
 	}
 	c.log.snapshot = newSnapshot(c.tasks.applied, previous.quorum, c.members, data)
-	c.saveSnapshot(c.log.snapshot)
+	c.saveSnapshot(writeOwnSnapshot, c.log.snapshot)
 	c.log.compact(min(previous.index, c.neededAfter()))
 }
 
@@ -170,7 +170,7 @@ func (c *Core) install(accepted *pb.Snapshot) {
 	// That part goes first, or a crash could leave it behind the snapshot. The part before may count toward a commit,
 	// and goes only when the snapshot is durable.
 	c.issue(Write{kind: writeTruncate, offset: s.offset})
-	c.saveSnapshot(s)
+	c.saveSnapshot(writeSnapshot, s)
 	c.members = s.members
 	c.log.reset(s)
 	c.queueRestore(s)

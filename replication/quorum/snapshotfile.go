@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/vfs"
 )
 
 // snapshotPath returns the name that Kafka gives to a snapshot (KIP-630).
@@ -35,15 +37,44 @@ func (s *storage) commitSnapshot(st state, data []byte) error {
 			return err
 		}
 	}
+	return s.nameSnapshot(st)
+}
+
+func (s *storage) nameSnapshot(st state) error {
+	s.snapshot = st.snapshot
 	return s.writeFile(s.statePath(), st.encode())
 }
 
 // replaceSnapshot stores a snapshot, and removes the log and the snapshots before it.
 func (s *storage) replaceSnapshot(st state, data []byte) error {
-	at := st.snapshot.position
-	if err := s.commitSnapshot(st, data); err != nil || at.offset == 0 {
+	if err := s.commitSnapshot(st, data); err != nil || st.snapshot.offset == 0 {
 		return err
 	}
+	return s.removeBefore(st.snapshot.position)
+}
+
+// replaceSnapshotIfRoom is like replaceSnapshot, but keeps the old snapshot and the log if the disk is full. A snapshot
+// can be larger than the space reserve. Waiting for space would hold up the commits that delete topics.
+func (s *storage) replaceSnapshotIfRoom(st state, data []byte) error {
+	err := segment.ErrNoSpace
+	if s.dir.CanSpare(int64(len(data))) {
+		err = vfs.WriteAtomic(s.fs, s.snapshotPath(st.snapshot.position), data)
+	}
+	if segment.IsTransient(err) {
+		st.snapshot = s.snapshot
+		return s.nameSnapshot(st)
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.nameSnapshot(st); err != nil {
+		return err
+	}
+	return s.removeBefore(st.snapshot.position)
+}
+
+// removeBefore removes the log and the snapshots before the snapshot at a position.
+func (s *storage) removeBefore(at position) error {
 	if err := s.continueAfter(at); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"millrace/segment"
@@ -45,16 +46,24 @@ var logConfig = segment.LogConfig{
 
 // storage carries out writes in a log dir. One goroutine uses it at a time.
 type storage struct {
+	dir     *segment.Dir
 	fs      vfs.FS
 	path    string // of the log's directory
 	log     *segment.Log
 	changed chan struct{}   // signals that the durable offset has moved or the log has failed
 	stop    <-chan struct{} // ends waits with ErrClosed
+	// opening is set until openStorage returns. Nothing can end a wait then, so a full disk is an error.
+	opening bool
+	// snapshot is the snapshot that the state file names. It is older than the Core's if that one found no space.
+	snapshot snapshotMeta
+	// shortage is the error of a write that waits for disk space. Any goroutine may read it.
+	shortage atomic.Pointer[error]
 }
 
 // openStorage opens the metadata log and returns its content. It uses sm only to adopt a log without quorum state.
 func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, stop <-chan struct{}) (*storage, Stored, error) {
-	s := &storage{fs: disk, path: filepath.Join(dir.Path(), logName), changed: make(chan struct{}, 1), stop: stop}
+	s := &storage{dir: dir, fs: disk, path: filepath.Join(dir.Path(), logName), changed: make(chan struct{}, 1), stop: stop, opening: true}
+	defer func() { s.opening = false }()
 	if err := s.openLog(dir, cfg); err != nil {
 		return nil, Stored{}, err
 	}
@@ -72,6 +81,11 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 	st, err := decodeState(content)
 	if err != nil {
 		return nil, Stored{}, withRemedy(fmt.Errorf("%s is corrupt: %w", s.statePath(), err))
+	}
+	if cfg.alone() && st.snapshot.members.isOnlyVoter(st.id) && Epoch(s.log.LeaderEpoch()) > st.term {
+		// The term is stored before any batch of it, so Apache Kafka has led this log since the state was written.
+		stored, err := s.adopt(cfg, sm)
+		return s, stored, err
 	}
 	stored, err := s.load(st)
 	return s, stored, err
@@ -113,7 +127,7 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 			return err
 		}
 	}
-	if err := s.fs.Mkdir(s.path); err != nil {
+	if err := s.dir.RetryWithReserve(func() error { return s.fs.Mkdir(s.path) }); err != nil {
 		return err
 	}
 	return vfs.SyncDir(s.fs, dir.Path())
@@ -121,14 +135,16 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 
 // load reads the snapshot that st names and the batches after it.
 func (s *storage) load(st state) (stored Stored, err error) {
-	stored.state = st
+	stored.state, s.snapshot = st, st.snapshot
 	if st.snapshot.offset > 0 {
 		path := s.snapshotPath(st.snapshot.position)
-		if stored.data, err = os.ReadFile(path); err != nil {
+		if stored.data, err = os.ReadFile(path); errors.Is(err, fs.ErrNotExist) {
+			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, -1, err})
+		} else if err != nil {
 			return Stored{}, err
 		}
 		if !(snapshot{st.snapshot, stored.data}).intact() {
-			return Stored{}, withRemedy(fmt.Errorf("%s is corrupt: wrong size or checksum", path))
+			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, -1, errors.New("wrong size or checksum")})
 		}
 	}
 	// A crash can leave the leader epoch of a lost batch behind, and the log would refuse the batches of earlier epochs.
@@ -138,12 +154,16 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	if err := s.continueAfter(st.snapshot.position); err != nil { // finish an installation that a crash has interrupted
 		return Stored{}, err
 	}
-	err = s.log.ReadBatches(st.snapshot.offset, s.log.LogEndOffset(), func(b batch.Batch) error {
-		stored.batches = append(stored.batches, slices.Clone(b))
+	next, end := st.snapshot.offset, s.log.LogEndOffset()
+	err = s.log.ReadBatches(next, end, func(b batch.Batch) error {
+		stored.batches, next = append(stored.batches, slices.Clone(b)), b.NextOffset()
 		return nil
 	})
+	if err == nil && next != end {
+		err = fmt.Errorf("the records end at offset %d, not at %d", next, end)
+	}
 	if err != nil {
-		return Stored{}, withRemedy(fmt.Errorf("read from offset %d: %w", st.snapshot.offset, err))
+		return Stored{}, withRemedy(s.corruption(next, err))
 	}
 	return stored, nil
 }
@@ -173,7 +193,10 @@ func (s *storage) writeOne(w Write) error {
 		return s.truncate(w.offset)
 	case writeSnapshot:
 		return s.replaceSnapshot(w.state, w.data)
+	case writeOwnSnapshot:
+		return s.replaceSnapshotIfRoom(w.state, w.data)
 	}
+	w.state.snapshot = s.snapshot
 	return s.writeFile(s.statePath(), w.state.encode())
 }
 
@@ -186,7 +209,9 @@ func (s *storage) truncate(offset int64) error {
 }
 
 func (s *storage) writeFile(path string, content []byte) error {
-	return s.retry(func() error { return vfs.WriteAtomic(s.fs, path, content) })
+	return s.retry(func() error {
+		return s.dir.RetryWithReserve(func() error { return vfs.WriteAtomic(s.fs, path, content) })
+	})
 }
 
 func (s *storage) awaitDurable() error {
@@ -204,10 +229,20 @@ func (s *storage) awaitDurable() error {
 
 // retry repeats f while it lacks a resource. Raft cannot take an entry back, so a full disk is a stall and not an error.
 func (s *storage) retry(f func() error) error {
+	defer s.shortage.Store(nil)
 	for {
 		err := f()
 		if err == nil || s.log.Err() != nil || !errors.Is(err, segment.ErrBusy) && !segment.IsTransient(err) {
 			return err
+		}
+		if vfs.IsNoSpace(err) {
+			err = fmt.Errorf("%w: %w", segment.ErrNoSpace, err)
+		}
+		if errors.Is(err, segment.ErrNoSpace) {
+			if s.opening {
+				return err
+			}
+			s.shortage.Store(new(err))
 		}
 		select {
 		case <-time.After(retryInterval):

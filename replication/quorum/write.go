@@ -12,10 +12,11 @@ import (
 type writeKind uint8
 
 const (
-	writeState    writeKind = iota // replace the state
-	writeTruncate                  // remove the batch that contains offset, and all later ones
-	writeBatch                     // append batch
-	writeSnapshot                  // store data, replace the state, and remove the log before the state's snapshot
+	writeState       writeKind = iota // replace the state
+	writeTruncate                     // remove the batch that contains offset, and all later ones
+	writeBatch                        // append batch
+	writeSnapshot                     // store data, replace the state, and remove the log before the state's snapshot
+	writeOwnSnapshot                  // the same for a snapshot of this node's log, which storage may leave out
 )
 
 // Write is one step of storage work. Writes must become durable in the order in which the Core issues them.
@@ -44,7 +45,7 @@ func (s *Stored) Apply(w Write) {
 		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.NextOffset() > w.offset })
 	case writeBatch:
 		s.batches = append(slices.Clip(s.batches), w.batch)
-	case writeSnapshot:
+	case writeSnapshot, writeOwnSnapshot:
 		s.state, s.data = w.state, w.data
 		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.BaseOffset() < w.state.snapshot.offset })
 	}
@@ -105,9 +106,9 @@ func (c *Core) issue(w Write) {
 
 func (c *Core) saveState() { c.issue(Write{kind: writeState, state: c.state}) }
 
-func (c *Core) saveSnapshot(s snapshot) {
+func (c *Core) saveSnapshot(kind writeKind, s snapshot) {
 	c.state.snapshot, c.state.commit = s.snapshotMeta, max(c.state.commit, s.index)
-	c.issue(Write{kind: writeSnapshot, state: c.state, data: s.data})
+	c.issue(Write{kind: kind, state: c.state, data: s.data})
 }
 
 // store turns a MsgStorageAppend into writes: term and vote, snapshot, entries. Its responses, and the vote requests

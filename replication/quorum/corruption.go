@@ -1,0 +1,78 @@
+package quorum
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"millrace/segment/batch"
+)
+
+// CorruptionError reports where the metadata log or a snapshot is corrupt. It stops the node.
+type CorruptionError struct {
+	Path     string // segment or snapshot file, or the log's directory if no file is known
+	Offset   int64  // of the batch, or the end offset of the snapshot
+	Position int64  // byte position of the batch in the file; -1: unknown
+	Err      error
+}
+
+func (e *CorruptionError) Error() string {
+	if e.Position < 0 {
+		return fmt.Sprintf("metadata log %s is corrupt (offset %d): %v", e.Path, e.Offset, e.Err)
+	}
+	return fmt.Sprintf("metadata log %s is corrupt at position %d (offset %d): %v", e.Path, e.Position, e.Offset, e.Err)
+}
+
+func (e *CorruptionError) Unwrap() error { return e.Err }
+
+// applyError reports that the StateMachine has refused a committed batch. A Node turns it into a CorruptionError.
+type applyError struct {
+	offset int64
+	err    error
+}
+
+func (e *applyError) Error() string {
+	return fmt.Sprintf("apply the metadata batch at offset %d: %v", e.offset, e.err)
+}
+
+func (e *applyError) Unwrap() error { return e.err }
+
+// corruption returns a CorruptionError with the segment file and position of the batch at offset. Any goroutine may
+// call it.
+func (s *storage) corruption(offset int64, cause error) error {
+	e := &CorruptionError{Path: s.path, Offset: offset, Position: -1, Err: cause}
+	entries, _ := os.ReadDir(s.path) // sorted; without them the error names the directory
+	for _, entry := range entries {
+		name, isSegment := strings.CutSuffix(entry.Name(), ".log")
+		if base, err := strconv.ParseInt(name, 10, 64); isSegment && err == nil && base <= offset {
+			e.Path = filepath.Join(s.path, entry.Name())
+		}
+	}
+	if e.Path != s.path {
+		e.Position = positionOf(e.Path, offset)
+	}
+	return e
+}
+
+// positionOf returns the byte position in a segment file of the first batch that ends after offset or has an invalid
+// header. It returns -1 if the file cannot be opened.
+func positionOf(file string, offset int64) int64 {
+	f, err := os.Open(file)
+	if err != nil {
+		return -1
+	}
+	defer f.Close()
+	var header [batch.HeaderSize]byte
+	for position := int64(0); ; {
+		if _, err := f.ReadAt(header[:], position); err != nil {
+			return position
+		}
+		b := batch.Batch(header[:])
+		if b.Magic() != 2 || b.Length() <= 0 || b.LastOffsetDelta() < 0 || b.NextOffset() > offset {
+			return position
+		}
+		position += int64(b.Size())
+	}
+}
