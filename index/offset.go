@@ -181,12 +181,21 @@ func (x *Offset) TryLookup(offset int64, block bool) (entryOffset int64, pos uin
 
 // LookupPosition returns the last entry whose position is at most pos. Otherwise it is like Lookup.
 func (x *Offset) LookupPosition(pos uint32) (entryOffset int64, at uint32) {
-	e, _, err := x.floor(true, func(e entryBytes) bool { return e.position() <= pos })
+	entryOffset, at, _ = x.TryLookupPosition(pos, true)
+	return entryOffset, at
+}
+
+// TryLookupPosition is to LookupPosition what TryLookup is to Lookup.
+func (x *Offset) TryLookupPosition(pos uint32, block bool) (entryOffset int64, at uint32, ok bool) {
+	e, _, err := x.floor(block, func(e entryBytes) bool { return e.position() <= pos })
+	if errors.Is(err, errNotResident) {
+		return 0, 0, false
+	}
 	if err != nil {
 		x.fail(fmt.Errorf("look up %s: %w", x.path, err))
-		return x.base, 0
+		return x.base, 0, true
 	}
-	return x.base + int64(e.relativeOffset()), e.position()
+	return x.base + int64(e.relativeOffset()), e.position(), true
 }
 
 // relativeOffset and position decode an entry of an offset index.

@@ -104,7 +104,7 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 	for _, c := range points {
 		if c.log.awaitWritten(c) {
 			written = append(written, c)
-		} else {
+		} else if c.log.needsJournal() {
 			recyclable = false
 		}
 		d.backpressure.CheckpointStep()
@@ -114,6 +114,11 @@ func (d *Dir) runCheckpoint(x checkpointScope) (freed bool) {
 	if d.offline() != nil {
 		return false // a failed flush is reported only once, so a later success proves nothing
 	}
+	logs := make([]*Log, len(points))
+	for i, c := range points {
+		logs[i] = c.log
+	}
+	d.replaceStaleEpochFiles(logs)
 	if err := d.flushWritten(points); outOfFiles(err) {
 		d.log.Warn("checkpoint failed because too many files are open; retrying", "dir", d.opts.Path, "err", err)
 		d.housekeeping.wakeUp()
@@ -162,8 +167,8 @@ func (l *Log) beginCheckpoint(upTo uint64) (c *checkpoint, ok bool) {
 	if l.lifecycle.closed() {
 		return nil, l.lifecycle != logAbandoned // the journal has the only copy of an abandoned log's data
 	}
-	if l.truncating() {
-		return nil, l.write.journalGeneration < l.dir.journal.Live() || l.firstUnflushed() == nil
+	if l.truncation == truncationCutting {
+		return nil, true // the journal holds nothing of the log
 	}
 	end := l.end.Load()
 	if l.recovery.needsSync || l.firstUnflushed() == nil && end <= l.checkpoint.recoveryPoint {
@@ -244,6 +249,13 @@ func (l *Log) awaitWritten(c *checkpoint) bool {
 		}
 		l.changed.Wait()
 	}
+}
+
+// needsJournal reports whether the journal holds data of the log.
+func (l *Log) needsJournal() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lifecycle == logAbandoned || l.write.journalGeneration >= l.dir.journal.Live()
 }
 
 // unflushed is a segment file with written bytes that may not be on disk.
@@ -385,7 +397,7 @@ func (f *unflushed) flushed() {
 	}
 	f.seg.flushed = max(f.seg.flushed, f.pos)
 	acknowledged := int64(-1)
-	if oldest := l.firstUnflushed(); l.cfg.Durability == Async && (oldest == nil || oldest == f.seg) {
+	if oldest := l.firstUnflushed(); l.cfg.Durability == Async && (oldest == nil || oldest == f.seg) && f.offset > l.durable.Load() {
 		acknowledged = l.flushedTo(f.offset)
 	}
 	l.changed.Broadcast()

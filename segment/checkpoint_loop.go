@@ -62,7 +62,7 @@ func (r *checkpointer) suggest() {
 }
 
 // recycle waits for a checkpoint that rotates the journal, and reports whether everything journaled before the call was
-// recycled. It fails if a log is being truncated, file descriptors are exhausted, or the log dir is offline or closed.
+// recycled. It fails if file descriptors are exhausted, or the log dir is offline or closed.
 // After a failed checkpoint it sleeps briefly, so callers can retry in a loop. No lock may be held.
 func (r *checkpointer) recycle() bool {
 	answer := make(chan bool, 1)

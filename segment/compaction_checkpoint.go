@@ -14,8 +14,11 @@ import (
 type logCompactionState struct {
 	// gapsBelow is the offset below which there may be gaps between segments, because Kafka compacted them.
 	gapsBelow int64
-	pauses    int  // calls of PauseCompaction without a matching ResumeCompaction
-	swapping  bool // segments are being removed from the log, or replaced
+	// validBelow is the lowest offset to which the log was truncated since BeginCompaction. The pass in progress knows
+	// nothing about the records from there on.
+	validBelow int64
+	pauses     int  // calls of PauseCompaction without a matching ResumeCompaction
+	swapping   bool // segments are being removed from the log, or replaced
 }
 
 // Files of a log dir that track compaction. The first is Kafka's. The second has the same format, with timestamps in
@@ -33,7 +36,7 @@ const NoHorizon = math.MaxInt64
 // compactionState records how far the logs of a log dir are compacted.
 //
 // firstDirty holds the first offset that has never been compacted. A log's entry is durable before its first segment is
-// replaced, so a log without an entry has no gaps in its offsets.
+// replaced, so a log without an entry has lost no records to its own compaction.
 //
 // horizons holds the earliest delete horizon that the last pass left in a log. A log gets an entry only when Millrace
 // has recompacted everything that Kafka may have compacted, because only Kafka leaves gaps between segments.
@@ -91,7 +94,9 @@ func (c *compactionState) invalidateAfterKafka(d *Dir) error {
 
 // checkpoints returns all checkpoint files that may have an entry for a log.
 func (d *Dir) checkpoints() []*checkpointfile.File {
-	return []*checkpointfile.File{d.startOffsets, d.recoveryPoints, d.compaction.firstDirty, d.compaction.horizons}
+	return []*checkpointfile.File{
+		d.startOffsets, d.recoveryPoints, d.highWatermarks.File, d.damage, d.compaction.firstDirty, d.compaction.horizons,
+	}
 }
 
 // removeCheckpointEntries removes a log from all checkpoint files, in memory only.
@@ -141,6 +146,7 @@ func (c *compactionState) forget(l *Log) error {
 
 // truncateFromEnd records that the log was truncated to offset.
 func (c *compactionState) truncateFromEnd(l *Log, offset int64) {
+	l.compaction.validBelow = min(l.compaction.validBelow, offset)
 	if o, ok := c.firstDirty.Get(l.topic, l.partition); ok && o > offset {
 		c.firstDirty.Set(l.topic, l.partition, offset)
 	}
@@ -163,6 +169,7 @@ func (l *Log) BeginCompaction(firstDirty int64) error {
 		l.mu.Unlock()
 		return ErrClosed
 	}
+	l.compaction.validBelow = math.MaxInt64
 	if _, ok := c.firstDirty.Get(l.topic, l.partition); !ok {
 		c.firstDirty.Set(l.topic, l.partition, firstDirty)
 		if l.compaction.gapsBelow == 0 {
@@ -188,7 +195,7 @@ func (l *Log) Compacted(firstDirty, horizonMs int64) error {
 		l.mu.Unlock()
 		return ErrClosed
 	}
-	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, l.end.Load()))
+	c.firstDirty.Set(l.topic, l.partition, min(firstDirty, l.compaction.validBelow, l.end.Load()))
 	if firstDirty >= l.compaction.gapsBelow {
 		c.horizons.Set(l.topic, l.partition, max(horizonMs, 0))
 		l.compaction.gapsBelow = 0

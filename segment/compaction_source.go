@@ -20,8 +20,9 @@ type Sealed struct {
 	BaseOffset, NextOffset int64
 	Size                   int64 // bytes
 
-	log *Log
-	seg *segment
+	log         *Log
+	seg         *segment
+	truncations int64 // Log.truncations when the segment was listed
 }
 
 // Cleanable describes the part of a log that may be compacted.
@@ -50,8 +51,8 @@ func (l *Log) Config() LogConfig {
 	return l.cfg
 }
 
-// Cleanable returns the sealed segments that lie below bound, the first open transaction and the recovery point. It
-// returns none if the log is not compacted, is paused or cannot be written.
+// Cleanable returns the sealed segments that lie below bound, the high watermark, the first open transaction and the
+// recovery point. It returns none if the log is not compacted, is paused or cannot be written.
 func (l *Log) Cleanable(bound int64) Cleanable {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,7 +68,7 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 	if ms, ok := l.dir.compaction.horizons.Get(l.topic, l.partition); ok {
 		c.HorizonMs = ms
 	}
-	bound = min(bound, l.durable.Load(), l.checkpoint.recoveryPoint)
+	bound = min(bound, l.committedAndDurable(), l.checkpoint.recoveryPoint)
 	if unstable, ok := l.producers.FirstUnstableOffset(); ok {
 		bound = min(bound, unstable)
 	}
@@ -76,7 +77,7 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 			break
 		}
 		if s.nextOffset > start {
-			c.Segments = append(c.Segments, Sealed{s.baseOffset, s.nextOffset, s.size, l, s})
+			c.Segments = append(c.Segments, Sealed{s.baseOffset, s.nextOffset, s.size, l, s, l.truncations.Load()})
 		}
 	}
 	return c

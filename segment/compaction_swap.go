@@ -89,6 +89,9 @@ func (l *Log) beginSwap(group []Sealed) bool {
 	if !l.canMaintain() || l.compaction.pauses > 0 || !l.cfg.Compact || l.groupAt(group) < 0 {
 		return false
 	}
+	if group[0].truncations != l.truncations.Load() {
+		return false // the records that superseded those of the group may be gone
+	}
 	if last := group[len(group)-1]; last.NextOffset > l.checkpoint.recoveryPoint {
 		return false
 	}

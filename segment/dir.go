@@ -96,6 +96,8 @@ type Dir struct {
 	// What a start needs.
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
+	highWatermarks highWatermarks
+	damage         *checkpointfile.File
 	compaction     compactionState
 	manifest       manifestCache // left by the last clean shutdown
 	brokerEpochs   markerEpochs
@@ -113,6 +115,7 @@ type Dir struct {
 	openSlots          chan struct{} // logs that are being opened
 	recoverySlots      chan struct{} // logs whose recovery has much to read
 	fileOpSlots        chan struct{} // file operations that are in a system call
+	truncationSlots    chan struct{} // calls of Truncate and Restart that work on their own files
 	decompressionSlots chan struct{} // lookups by time that decompress a batch
 
 	mu   sync.Mutex
@@ -185,6 +188,7 @@ func (d *Dir) open() (err error) {
 	}
 	d.openSlots = make(chan struct{}, max(maxConcurrentOpens, d.opts.RecoveryThreads))
 	d.fileOpSlots = make(chan struct{}, maxFileOps)
+	d.truncationSlots = make(chan struct{}, maxFileOps)
 	d.recoverySlots = make(chan struct{}, d.opts.RecoveryThreads)
 	if d.decompressionSlots = d.opts.DecompressionSlots; d.decompressionSlots == nil {
 		d.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
@@ -227,6 +231,18 @@ func (d *Dir) loadState() (err error) {
 			return err
 		}
 		d.log.Error("log start offset checkpoint is corrupt; deleted records may become visible again", "err", err)
+	}
+	if d.highWatermarks.File, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, highWatermarkFile)); err != nil {
+		if !errors.Is(err, checkpointfile.ErrCorrupt) {
+			return err
+		}
+		d.log.Warn("high watermark checkpoint is corrupt; high watermarks begin at the log start offsets", "err", err)
+	}
+	if d.damage, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, damageFile)); err != nil {
+		if !errors.Is(err, checkpointfile.ErrCorrupt) {
+			return err
+		}
+		d.log.Error("list of damaged logs is corrupt; damage is unknown until it is found again", "err", err)
 	}
 	if err := d.compaction.load(d); err != nil {
 		return err

@@ -42,6 +42,12 @@ func (d *Dir) Close() error {
 	d.preallocator.close()
 	d.journalReader.close()
 	d.fileWorker.Drain()
+	if d.Err() == nil {
+		d.replaceStaleEpochFiles(logs)
+		for _, l := range logs {
+			l.noteHighWatermark()
+		}
+	}
 	if d.space.Low() {
 		d.space.Release() // snapshots speed up the next start, which recreates the reserve
 	}
@@ -61,6 +67,11 @@ func (d *Dir) Close() error {
 	d.fileWorker.Close()
 	if err := d.startOffsets.Write(); err != nil {
 		errs = append(errs, err)
+	}
+	if err := d.damage.Write(); err != nil {
+		errs = append(errs, err)
+	} else if err := d.highWatermarks.Write(); err != nil {
+		d.log.Warn("failed to write the high watermarks", "dir", d.opts.Path, "err", err)
 	}
 	if err := d.compaction.write(); err != nil {
 		errs = append(errs, err)

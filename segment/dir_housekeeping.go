@@ -28,15 +28,17 @@ type housekeeping struct {
 	done chan struct{}
 	// retaining holds a value while a retention pass is running.
 	retaining chan struct{}
+	// saving holds a value while offsets are being written to the checkpoint files.
+	saving chan struct{}
 
-	lastRetention, lastExpiry, lastCheckpoint time.Time
+	lastRetention, lastExpiry, lastCheckpoint, lastHighWatermarks time.Time
 }
 
 func newHousekeeping(d *Dir) *housekeeping {
 	now := time.Now()
 	return &housekeeping{
 		dir: d, quit: make(chan struct{}), wake: make(chan struct{}, 1), done: make(chan struct{}), retaining: make(chan struct{}, 1),
-		lastRetention: now, lastExpiry: now, lastCheckpoint: now,
+		lastRetention: now, lastExpiry: now, lastCheckpoint: now, lastHighWatermarks: now, saving: make(chan struct{}, 1),
 	}
 }
 
@@ -62,6 +64,7 @@ func (h *housekeeping) close() {
 	close(h.quit)
 	<-h.done
 	h.retaining <- struct{}{} // waits for the last pass
+	h.saving <- struct{}{}
 }
 
 // tick does what is due.
@@ -98,6 +101,19 @@ func (h *housekeeping) tick(now time.Time) {
 	if retain {
 		h.retaining <- struct{}{}
 		go h.applyRetention(logs)
+	}
+	if len(h.saving) == 0 && h.dir.Err() == nil {
+		h.saving <- struct{}{}
+		go h.saveOffsets(due(&h.lastHighWatermarks, now, h.dir.opts.HighWatermarkCheckpointInterval))
+	}
+}
+
+// saveOffsets runs Dir.saveOffsets. It has its own goroutine, because housekeeping must go on while the disk hangs. A
+// full disk is reported elsewhere.
+func (h *housekeeping) saveOffsets(withHighWatermarks bool) {
+	defer func() { <-h.saving }()
+	if err := h.dir.saveOffsets(withHighWatermarks); err != nil && !IsTransient(err) {
+		h.dir.log.Warn("failed to write an offset checkpoint; retrying", "dir", h.dir.opts.Path, "err", err)
 	}
 }
 

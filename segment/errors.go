@@ -27,7 +27,8 @@ var (
 	ErrCorrupt = errors.New("corrupt log")
 	// ErrBatchTooLarge means that the batch does not fit into a segment.
 	ErrBatchTooLarge = errors.New("batch larger than segment.bytes")
-	// ErrInvalidBatch means that the bytes given to Append are not exactly one batch.
+	// ErrInvalidBatch means that the bytes given to Append are not exactly one batch, or that those given to
+	// AppendAsFollower are not whole batches in order.
 	ErrInvalidBatch = errors.New("invalid batch")
 
 	// ErrSegmentGone means that a segment was deleted, truncated or closed during its compaction.
@@ -39,5 +40,5 @@ var (
 	ErrCoordinatorFenced    = producer.ErrCoordinatorFenced
 )
 
-// errReplaced means that compaction has replaced the segment that a reader was using. The reader starts over.
+// errReplaced means that compaction or truncation has replaced the segment that a reader was using. The reader starts over.
 var errReplaced = errors.New("segment replaced")

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -23,7 +24,12 @@ type Log struct {
 	durable atomic.Int64 // one past the last offset known to be on disk
 	end     atomic.Int64 // one past the last appended offset
 
-	callbacks callbackState
+	highWatermark atomic.Int64 // set by the owner, without mu; noHighWatermark until then
+	damagedAt     atomic.Int64 // first damaged offset, or notDamaged; written under mu
+	// truncations counts the calls of Truncate and Restart that began to remove records. A reader that sees it change
+	// may have mixed old positions with new files, and starts over. Written under mu.
+	truncations atomic.Int64
+	failed      atomic.Bool // OnFailed was called
 
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex
@@ -50,12 +56,6 @@ type Log struct {
 	recovery   recoveryState
 	trim       trimState
 	compaction logCompactionState
-}
-
-// callbackState records what the owner of a log has been told through LogOptions.
-type callbackState struct {
-	notified atomic.Int64 // highest offset passed to OnDurable
-	failed   atomic.Bool  // OnFailed was called
 }
 
 // Topic and Partition identify the log.
@@ -141,7 +141,10 @@ func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
 	l.changed.L = &l.mu
 	l.tail = tail{pool: d.pool, align: d.align, class: slab.Small, urgent: o.Config.SpacePriority.UsesReserve()}
 	l.producers = producer.New(o.Config.ProducerExpirationMs)
-	l.callbacks.notified.Store(-1)
+	l.highWatermark.Store(noHighWatermark)
+	l.damagedAt.Store(notDamaged)
+	l.epochFile.newest = epoch.None
+	l.compaction.validBelow = math.MaxInt64
 	l.aborts.end.Store(abortsUnknown)
 	l.rollover.drawJitter(&l.cfg)
 	return l
@@ -155,25 +158,16 @@ func (l *Log) active() *segment {
 	return nil
 }
 
-// notifyDurable calls OnDurable unless a higher offset was already reported. No lock may be held.
+// notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
 func (l *Log) notifyDurable(offset int64) {
-	for {
-		seen := l.callbacks.notified.Load()
-		if offset <= seen {
-			return
-		}
-		if l.callbacks.notified.CompareAndSwap(seen, offset) {
-			break
-		}
-	}
-	if l.opts.OnDurable != nil {
+	if offset >= 0 && l.opts.OnDurable != nil {
 		l.opts.OnDurable(offset)
 	}
 }
 
 // fail calls OnFailed, at most once.
 func (l *Log) fail(err error) {
-	if !l.callbacks.failed.Swap(true) && l.opts.OnFailed != nil {
+	if !l.failed.Swap(true) && l.opts.OnFailed != nil {
 		l.opts.OnFailed(err)
 	}
 }

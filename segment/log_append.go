@@ -64,6 +64,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 			AppendTimeMs: dup.TimestampMs, Duplicate: true,
 		}, next, nil
 	}
+	if len(b) > int(l.cfg.SegmentBytes) {
+		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
+	}
 	now := l.dir.nowMs()
 	base := l.end.Load()
 	last := base + int64(b.LastOffsetDelta())
@@ -148,9 +151,9 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	seg.size += int64(len(b))
 	seg.nextOffset = last + 1
 	if leaderEpoch > l.epochs.Latest() {
-		l.epochs.Assign(leaderEpoch, base)
-		l.dir.fileWorker.Submit(l.saveEpochs)
+		l.epochs.Assign(leaderEpoch, max(base, l.start.Load()))
 	}
+	l.epochFile.require(l.epochs.Last())
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
 		l.recordAbort(seg, done)
 	}
@@ -203,9 +206,6 @@ func (l *Log) submit() {
 // If that needs a system call, segmentFor leaves the work to AwaitAppends and returns ErrWouldBlock.
 func (l *Log) segmentFor(b batch.Batch, last, now int64) (*segment, error) {
 	size := int64(len(b))
-	if size > int64(l.cfg.SegmentBytes) {
-		return nil, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, size, l.cfg.SegmentBytes)
-	}
 	seg, needs := l.active(), appendNeeds{batchBytes: size, marker: b.IsControl()}
 	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
 		return nil, l.fileOp.request(needs)

@@ -79,7 +79,9 @@ func (d *Dir) delete(list []*deletion) {
 	defer d.stalls.track()()
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
-		err = d.space.RetryWithReserve(func() error { return errors.Join(d.startOffsets.Write(), d.recoveryPoints.Write()) })
+		err = d.space.RetryWithReserve(func() error {
+			return errors.Join(d.highWatermarks.Write(), d.damage.Write(), d.startOffsets.Write(), d.recoveryPoints.Write())
+		})
 	}
 	// Delete the files even after an error: on a full disk, their space is what was missing.
 	byDelay := map[time.Duration][]string{}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"millrace/segment/epoch"
 	"millrace/segment/vfs"
 	"millrace/tools/invariant"
 )
@@ -32,6 +33,40 @@ type epochFile struct {
 	mu      sync.Mutex // serializes writes of the file; taken before Log.mu
 	state   epochFileState
 	version int // counts transitions, so that a flush can tell whether the file was replaced meanwhile
+
+	// The file lags behind the cache. It needs the epochs of all records below the recovery point, because recovery
+	// finds the later ones in the batches. An epoch without records need never be written.
+	newest          epoch.Entry // the last entry that the file has, or will have once it is no longer stale
+	required, saved int         // count the changes of newest, and those of them that the file has
+}
+
+// require notes that a record was appended while last was the newest entry of the cache.
+func (f *epochFile) require(last epoch.Entry) {
+	if last != f.newest {
+		f.newest = last
+		f.required++
+	}
+}
+
+// stale reports whether the file must be written before the recovery point advances.
+func (f *epochFile) stale() bool { return f.saved != f.required }
+
+// removed notes that the file was durably removed.
+func (f *epochFile) removed() {
+	f.newest, f.saved = epoch.None, f.required
+	f.set(epochsDurable)
+}
+
+// epochContent is the content of a leader-epoch-checkpoint that is being written.
+type epochContent struct {
+	bytes    []byte
+	required int // epochFile.required when the content was taken
+}
+
+// takeEpochs returns the content for the file. Log.mu must be held.
+func (l *Log) takeEpochs() epochContent {
+	l.epochFile.require(l.epochs.Last())
+	return epochContent{l.epochs.Format(), l.epochFile.required}
 }
 
 func (f *epochFile) set(next epochFileState) {
@@ -85,24 +120,42 @@ func (l *Log) EpochForOffset(offset int64) int32 {
 	return l.epochs.At(offset)
 }
 
-// AssignLeaderEpoch starts a leader epoch at the log end offset. When it returns nil, leader-epoch-checkpoint is on
-// disk, unless nothing was ever appended to the log. It blocks.
+// AssignLeaderEpoch starts a leader epoch at the log end offset, in memory. The epoch survives a crash once one of its
+// records does. AssignLeaderEpoch does not block, and returns ErrWouldBlock during Truncate and Restart.
 func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	l.mu.Lock()
-	err := l.readable(true) // a truncation is about to move the log end offset
-	changed := err == nil && l.epochs.Assign(epoch, l.end.Load())
-	l.mu.Unlock()
-	if !changed {
+	defer l.mu.Unlock()
+	if err := l.readable(false); err != nil {
 		return err
 	}
-	return l.writeEpochs()
+	l.epochs.Assign(epoch, l.end.Load())
+	return nil
+}
+
+// dropEpochsWithoutRecords removes the newest epochs if the log has no record of them. Log.mu must be held.
+func (l *Log) dropEpochsWithoutRecords() {
+	if end := l.end.Load(); l.start.Load() < end {
+		l.epochs.TruncateFromEnd(end)
+	} else {
+		l.epochs.TruncateFromEnd(0)
+	}
+}
+
+// dropEpochsBelow removes the epochs of the records below offset, which no crash may bring back. That does not make the
+// file stale. Log.mu must be held.
+func (l *Log) dropEpochsBelow(offset int64) {
+	current := l.epochs.Last() == l.epochFile.newest
+	l.epochs.TruncateFromStart(offset)
+	if current {
+		l.epochFile.newest = l.epochs.Last()
+	}
 }
 
 func (l *Log) writeEpochs() error {
 	l.epochFile.mu.Lock()
 	defer l.epochFile.mu.Unlock()
 	l.mu.Lock()
-	path, content := filepath.Join(l.path, epochFileName), l.epochs.Format()
+	path, content := filepath.Join(l.path, epochFileName), l.takeEpochs()
 	closed, absent := l.lifecycle.closed(), l.directory.absent()
 	// Until the directory is durable no batch has been written, so there is nothing to protect with a flush.
 	next := epochsDurable
@@ -121,9 +174,9 @@ func (l *Log) writeEpochs() error {
 	}
 	err := l.dir.space.RetryWithReserve(func() error {
 		if next == epochsUnsynced {
-			return vfs.Replace(l.dir.disk, path, content, false)
+			return vfs.Replace(l.dir.disk, path, content.bytes, false)
 		}
-		return vfs.WriteAtomic(l.dir.disk, path, content)
+		return vfs.WriteAtomic(l.dir.disk, path, content.bytes)
 	})
 	if err != nil {
 		next, err = epochsWriteFailed, fmt.Errorf("write leader epochs: %w", err)
@@ -131,6 +184,9 @@ func (l *Log) writeEpochs() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.epochFile.set(next)
+	if err == nil {
+		l.epochFile.saved = content.required
+	}
 	return err
 }
 
@@ -163,7 +219,7 @@ func (l *Log) markEpochsSynced(version int) {
 // be held.
 func (l *Log) syncDerivedState() bool {
 	l.mu.Lock()
-	durable := l.epochFile.state == epochsDurable
+	durable := l.epochFile.state == epochsDurable && !l.epochFile.stale()
 	l.mu.Unlock()
 	err := l.writeTxnIndexes()
 	if !durable {

@@ -29,8 +29,9 @@ type fileOpState struct {
 // appendNeeds describes a batch that cannot be appended without a file operation. The zero value needs nothing.
 type appendNeeds struct {
 	batchBytes int64
-	roll       bool // the batch belongs in the next segment
-	marker     bool // the batch is a transaction marker, which may use the disk space reserve
+	roll       bool  // the batch belongs in the next segment
+	marker     bool  // the batch is a transaction marker, which may use the disk space reserve
+	below      int64 // how far below the log end offset the first segment must begin; see AppendAsFollower
 }
 
 // request records what an append lacks, and returns the error for that append.
@@ -111,7 +112,7 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	}
 	switch seg := l.active(); {
 	case seg == nil:
-		return l.createFirstActive(priority)
+		return l.createFirstActive(priority, needs.below)
 	case seg.out == nil:
 		return l.activate(seg, priority)
 	case needs.roll:

@@ -1,70 +1,191 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"millrace/segment/batch"
 )
 
-// AppendAsFollower appends one batch and keeps the offsets and leader epoch that another log gave it. Offsets may leave
-// gaps, as after compaction, but must not go back (ErrOffsetOutOfRange), and neither may the epoch. The producer's
-// sequence is recorded but not checked, because the other log has checked it. Otherwise AppendAsFollower is like
-// Append, which must not be called on the same log concurrently.
-func (l *Log) AppendAsFollower(b batch.Batch) error {
-	if len(b) < batch.HeaderSize || b.Size() != len(b) || b.LastOffsetDelta() < 0 || b.BaseOffset() < 0 {
-		return ErrInvalidBatch
-	}
-	if !b.ValidCRC() {
-		return fmt.Errorf("append to %s: %w: batch at offset %d", l.path, batch.ErrCorrupt, b.BaseOffset())
-	}
-	if err := l.fillGapBefore(b); err != nil {
+// followerMemoryTimeout is how long AppendAsFollower waits for the memory for one batch.
+const followerMemoryTimeout = 2 * time.Second
+
+// followerRunBytes is roughly how much a follower copies before it releases Log.mu, which event loops may be waiting for.
+const followerRunBytes = 64 << 10
+
+// errSegmentsOverlap means that an empty log must discard its segments before it can take a batch that begins below its
+// log start offset.
+var errSegmentsOverlap = fmt.Errorf("%w: deleted records overlap the batch", ErrWouldBlock)
+
+// AppendAsFollower appends whole batches, and keeps the offsets and leader epochs that another log gave them. Producers'
+// sequences are recorded but not checked, because the other log has checked them. For the same reason a batch may
+// exceed segment.bytes. It must not be called concurrently with another append to the same log.
+//
+// Offsets may leave gaps, as after compaction, but must not go back (ErrOffsetOutOfRange), and neither may the epochs.
+// The first batch may contain the log end offset in two cases. If the log is empty, its start offset lies inside the
+// batch, and the batch is stored whole. If the batch has no records, the part from the log end offset on is stored.
+//
+// Nothing is appended unless all batches are intact and in order. AppendAsFollower waits for files like Append, and also
+// for memory, until it gives up with ErrBusy. After such an error, LogEndOffset tells how many batches were appended.
+func (l *Log) AppendAsFollower(batches []byte) error {
+	if err := l.checkBatches(batches); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	next, err := l.appendAt(b)
-	for err == ErrWouldBlock {
-		l.mu.Unlock()
-		l.AwaitAppends()
-		l.mu.Lock()
-		next, err = l.appendAt(b)
+	var deadline time.Time
+	for {
+		rest, err := l.appendChecked(batches)
+		if len(rest) < len(batches) {
+			batches, deadline = rest, time.Time{}
+		}
+		switch {
+		case errors.Is(err, errSegmentsOverlap):
+			if err := l.Restart(l.end.Load()); err != nil {
+				return err
+			}
+		case errors.Is(err, ErrWouldBlock):
+			l.AwaitAppends()
+		case errors.Is(err, ErrBusy):
+			if deadline.IsZero() {
+				deadline = time.Now().Add(followerMemoryTimeout)
+			}
+			if left := time.Until(deadline); left <= 0 || !l.AwaitMemory(left) {
+				return err
+			}
+		default:
+			return err
+		}
 	}
-	l.mu.Unlock()
-	if next.wakeWriter {
-		l.dir.writer.wake()
-	}
-	if next.durable {
-		l.notifyDurable(b.NextOffset())
-	}
-	return err
 }
 
+// TryAppendAsFollower is AppendAsFollower without waiting. It makes no file system call. After ErrWouldBlock or ErrBusy,
+// pass rest, the batches that were not appended, to AppendAsFollower on a goroutine that may block.
+func (l *Log) TryAppendAsFollower(batches []byte) (rest []byte, err error) {
+	if err := l.checkBatches(batches); err != nil {
+		return batches, err
+	}
+	if rest, err = l.appendChecked(batches); errors.Is(err, errSegmentsOverlap) {
+		err = ErrWouldBlock
+	}
+	return rest, err
+}
+
+// checkBatches checks that batches is one or more whole batches with valid CRCs, whose offsets rise and whose leader
+// epochs do not fall.
+func (l *Log) checkBatches(batches []byte) error {
+	least, epoch := int64(0), int32(math.MinInt32)
+	for {
+		b := batch.Batch(batches)
+		if len(b) < headerSize || b.Size() < headerSize || b.Size() > len(b) || b.Magic() != 2 || b.LastOffsetDelta() < 0 ||
+			b.BaseOffset() < least || b.NextOffset() <= b.BaseOffset() || b.LeaderEpoch() < epoch {
+			return ErrInvalidBatch
+		}
+		if b = b[:b.Size()]; !b.ValidCRC() {
+			return fmt.Errorf("append to %s: %w: batch at offset %d", l.path, batch.ErrCorrupt, b.BaseOffset())
+		}
+		if batches, least, epoch = batches[len(b):], b.NextOffset(), b.LeaderEpoch(); len(batches) == 0 {
+			return nil
+		}
+	}
+}
+
+// appendChecked appends batches that have passed checkBatches until one fails, and returns those that remain. It wakes
+// the writer only at the end, so that they share a commit.
+func (l *Log) appendChecked(batches []byte) (rest []byte, err error) {
+	wake, acknowledged := false, int64(-1)
+	for len(batches) > 0 && err == nil {
+		l.mu.Lock()
+		for copied := 0; len(batches) > 0 && copied < followerRunBytes; {
+			b := batch.Batch(batches)
+			b = b[:b.Size()]
+			var next afterAppend
+			stored := l.nextToStore(b)
+			if next, err = l.appendAt(stored); err != nil {
+				break
+			}
+			if wake = wake || next.wakeWriter; next.durable {
+				acknowledged = stored.NextOffset()
+			}
+			if copied += len(stored); stored.NextOffset() == b.NextOffset() {
+				batches = batches[len(b):]
+			}
+		}
+		l.mu.Unlock()
+	}
+	if wake {
+		l.dir.writer.wake()
+	}
+	l.notifyDurable(acknowledged)
+	return batches, err
+}
+
+// nextToStore returns the batch to append next on the way to the end of b. That is b itself, or an empty batch in two
+// rare cases. Log.mu must be held.
+func (l *Log) nextToStore(b batch.Batch) batch.Batch {
+	end := l.end.Load()
+	switch {
+	case b.BaseOffset() < end && end <= b.LastOffset() && b.Count() == 0 && !b.HasProducer():
+		// The other log has replaced batches with padding, and this log has some of those batches.
+		return batch.Filler(nil, end, b.LastOffset(), max(b.LeaderEpoch(), l.epochs.At(end-1)))
+	case b.BaseOffset() > end && b.LastOffset()-end > math.MaxInt32:
+		// Offsets within a segment are 32 bits relative to its base, and recovery takes a gap between two segments for
+		// a lost segment.
+		epoch := l.epochs.At(end - 1)
+		if epoch < 0 { // there is no batch yet
+			epoch = b.LeaderEpoch()
+		}
+		return batch.Filler(nil, end, min(end+math.MaxInt32, b.BaseOffset()-1), epoch)
+	}
+	return b
+}
+
+// appendAt appends one batch at its own offsets. Log.mu must be held.
 func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
-	base, last := b.BaseOffset(), b.LastOffset()
-	if err := l.checkAppendable(b.LeaderEpoch()); err != nil {
+	base, last, epoch := b.BaseOffset(), b.LastOffset(), b.LeaderEpoch()
+	if epoch < l.epochs.Latest() && !l.appendsBlocked() {
+		l.dropEpochsWithoutRecords()
+	}
+	if err := l.checkAppendable(epoch); err != nil {
 		return next, err
 	}
-	if len(l.segments) == 0 && base < l.end.Load() && last >= l.end.Load() { // the log start offset is inside the batch
-		l.beginAt(base)
-	}
-	if end := l.end.Load(); base < end {
-		return next, fmt.Errorf("append to %s at offset %d, end is %d: %w", l.path, base, end, ErrOffsetOutOfRange)
+	if err := l.checkContinues(base, last); err != nil {
+		return next, err
 	}
 	now := l.dir.nowMs()
 	seg, err := l.segmentFor(b, last, now)
 	if err != nil {
+		if len(l.segments) == 0 {
+			l.fileOp.wanted.below = max(l.end.Load()-base, 0)
+		}
 		return next, l.busyIfOutOfFiles(err)
+	}
+	if base < seg.nextOffset { // the log has rolled at its log end offset
+		return next, errSegmentsOverlap
 	}
 	if err := l.reserveMemory(seg, b); err != nil {
 		return next, err
 	}
-	l.copyIn(seg, b, base, b.LeaderEpoch())
-	l.recordAppend(seg, b, base, last, b.LeaderEpoch(), now)
+	l.tail.write(seg, seg.size, b)
+	l.recordAppend(seg, b, base, last, epoch, now)
 	return l.scheduleWrite(seg), nil
 }
 
-// BeginAt moves a log without segments forward to offset, so that it can copy a log that starts there. The first batch
-// cannot tell that offset, because compaction may have removed the first records.
+// checkContinues checks that a batch with the given offsets may follow the log. Log.mu must be held.
+func (l *Log) checkContinues(base, last int64) error {
+	switch end := l.end.Load(); {
+	case base >= end:
+		return nil
+	case last < end || l.start.Load() < end:
+		return fmt.Errorf("append to %s at offset %d, end is %d: %w", l.path, base, end, ErrOffsetOutOfRange)
+	case len(l.segments) > 0 && (l.active() == nil || l.segmentsEndOffset() > base):
+		return errSegmentsOverlap
+	}
+	return nil
+}
+
+// BeginAt moves a log without segments forward to offset, in memory only, so that it can copy a log that starts there.
+// The first batch cannot tell that offset, because compaction may have removed the first records.
 func (l *Log) BeginAt(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,21 +198,4 @@ func (l *Log) beginAt(offset int64) {
 	l.start.Store(offset)
 	l.end.Store(offset)
 	l.durable.Store(offset)
-}
-
-// fillGapBefore appends empty batches if the gap before b is too wide for one segment. Offsets within a segment are 32
-// bits relative to its base, and recovery takes a gap between two segments for a lost segment.
-func (l *Log) fillGapBefore(b batch.Batch) error {
-	for b.LastOffset()-l.end.Load() > math.MaxInt32 {
-		l.mu.Lock()
-		end, epoch := l.end.Load(), l.epochs.Latest()
-		l.mu.Unlock()
-		if epoch < 0 { // there is no batch yet
-			epoch = b.LeaderEpoch()
-		}
-		if err := l.AppendAsFollower(batch.Filler(nil, end, min(end+math.MaxInt32, b.BaseOffset()-1), epoch)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -87,6 +87,10 @@ func (l *Log) Seal(current *Log) error {
 	producers, epochs := current.producers.AppendSnapshot(nil), current.epochs.Format()
 	current.mu.Unlock()
 	l.dir.compaction.copyEntries(l, &current.dir.compaction, current)
+	l.dir.highWatermarks.Set(l.topic, l.partition, min(current.CheckpointedHighWatermark(), end))
+	if offset, damaged := current.FirstDamagedOffset(); damaged {
+		l.dir.damage.Set(l.topic, l.partition, offset)
+	}
 	err := l.sealFuture(start, end, producers, epochs)
 	l.dir.forget(topicPartition{l.topic, l.partition}, l)
 	if err != nil {
@@ -147,14 +151,10 @@ func (l *Log) sealFuture(start, end int64, producers, epochs []byte) error {
 	}
 	l.markClosedCleanly()
 	l.dir.startOffsets.Set(l.topic, l.partition, start)
-	if err := l.dir.startOffsets.Write(); err != nil {
-		return err
-	}
-	if err := l.dir.recoveryPoints.Write(); err != nil {
-		return err
-	}
-	if err := l.dir.compaction.write(); err != nil {
-		return err
+	for _, c := range l.dir.checkpoints() {
+		if err := c.Write(); err != nil {
+			return err
+		}
 	}
 	return vfs.SyncDir(disk, l.dir.opts.Path)
 }

@@ -20,6 +20,9 @@ type batchLocation struct {
 	base, last int64 // first and last offset
 }
 
+// end returns the boundary after the batch.
+func (p batchLocation) end() mark { return mark{p.seg, p.pos + p.size, p.last + 1} }
+
 // headerSize is how much of a batch a lookup reads.
 const headerSize = batch.HeaderSize
 
@@ -126,7 +129,8 @@ func (l *Log) headerInTail(m mark) (batchLocation, bool) {
 
 // locateIn finds the first batch of seg whose last offset is at or above offset.
 func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, bool, error) {
-	pos, least, checked := int64(0), seg.baseOffset, true
+	fromStart := headerWalk{seg: seg, least: seg.baseOffset, wanted: offset, checked: true, block: block}
+	walk, reached := fromStart, func(p batchLocation) bool { return p.last >= offset }
 	x, err := l.indexesOf(seg, block)
 	if err != nil {
 		return batchLocation{}, false, err
@@ -137,16 +141,16 @@ func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, b
 			return batchLocation{}, false, ErrWouldBlock
 		}
 		if at > 0 {
-			pos, least, checked = int64(at), entry, false
+			walk.pos, walk.least, walk.checked = int64(at), entry, false
 		}
 	}
-	p, found, err := l.walkHeaders(seg, pos, least, offset, checked, block)
+	p, found, err := l.walkHeaders(walk, reached)
 	if errors.Is(err, errBadIndex) {
 		if !block {
 			return batchLocation{}, false, ErrWouldBlock
 		}
 		l.rebuildBadIndexes(seg)
-		p, found, err = l.walkHeaders(seg, 0, seg.baseOffset, offset, true, block)
+		p, found, err = l.walkHeaders(fromStart, reached)
 	}
 	return p, found, err
 }
@@ -154,16 +158,27 @@ func (l *Log) locateIn(seg *segment, offset int64, block bool) (batchLocation, b
 // errBadIndex means that an index entry does not match the batch at its position.
 var errBadIndex = errors.New("index does not match log")
 
-// walkHeaders follows batch headers from pos to the first batch whose last offset is at least offset. If checked is
-// false, pos comes from an index entry, and the batch there must end at offset least.
-func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block bool) (batchLocation, bool, error) {
+// headerWalk says where and how walkHeaders begins.
+type headerWalk struct {
+	seg    *segment
+	pos    int64
+	least  int64 // the lowest offset that the batch at pos may have
+	wanted int64 // corrupt ranges below this offset are skipped; any other is an error
+	// checked is false if pos comes from an index entry. The batch there must then end at offset least.
+	checked bool
+	block   bool
+}
+
+// walkHeaders follows batch headers to the first batch for which done returns true.
+func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batchLocation, bool, error) {
+	seg, pos, least, checked, block := walk.seg, walk.pos, walk.least, walk.checked, walk.block
 	w := headerWindows.Get().(*headerWindow)
 	defer headerWindows.Put(w)
 	from, have := int64(0), 0 // the window holds bytes [from, from+have)
 	reach := len(w.b) / 4     // how much of the window is read
 	for {
 		if bad, ok := seg.badAt(pos); ok && pos >= bad.From {
-			if offset < bad.ToOffset {
+			if walk.wanted < bad.ToOffset {
 				return batchLocation{}, false, l.corrupt(seg, bad)
 			}
 			pos, least, checked = bad.To, bad.ToOffset, true // an index entry may point into the range
@@ -221,7 +236,7 @@ func (l *Log) walkHeaders(seg *segment, pos, least, offset int64, checked, block
 		} else if !ok || p.base < least {
 			return batchLocation{}, false, l.corrupt(seg, badRange{From: pos, To: size, FromOffset: least, ToOffset: least})
 		}
-		if p.last >= offset {
+		if done(p) {
 			return p, true, nil
 		}
 		pos, least = pos+p.size, p.last+1
@@ -236,8 +251,16 @@ func (l *Log) readableFromFile(seg *segment, pos int64) int64 {
 	return max(seg.written, min(pos+headerSize, seg.size))
 }
 
-// corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed.
+// corrupt counts a read of a corrupt range and returns its error. The first one has the segment scrubbed. No
+// lock may be held.
 func (l *Log) corrupt(seg *segment, b badRange) error {
+	l.mu.Lock()
+	dropped := seg.dropped
+	l.noteCorrupt(seg, b)
+	l.mu.Unlock()
+	if dropped { // a truncation may have shortened the file
+		return l.explainOpenError(seg, ErrOffsetOutOfRange)
+	}
 	l.dir.stats.corruptReads.Add(1)
 	if !seg.corruptionLogged.Swap(true) {
 		l.dir.scrubber.suspect(l, seg)

@@ -23,6 +23,8 @@ func (l *Log) open() error {
 	l.directory.set(directoryCreated)
 	if s := l.dir.manifest.take(l); s != nil && l.openFromManifest(s) {
 		l.directory.set(directoryDurable)
+		l.loadDamage()
+		l.checkRecoveredEnd()
 		return nil
 	}
 	if l.dir.manifest.loaded() { // so OpenDir has not looked, and the files may have been changed since the shutdown
@@ -33,6 +35,10 @@ func (l *Log) open() error {
 	if err := l.checkPartitionMeta(); err != nil {
 		return err
 	}
+	if err := l.recoverRestart(); err != nil {
+		return err
+	}
+	l.loadDamage()
 	if start, ok := l.dir.startOffsets.Get(l.topic, l.partition); ok {
 		l.start.Store(start)
 	}
@@ -42,6 +48,7 @@ func (l *Log) open() error {
 	if err != nil {
 		return err
 	}
+	l.checkRecoveredEnd()
 	if err := l.dropEmptyFirstSegment(); err != nil {
 		return err
 	}
@@ -83,11 +90,14 @@ func (l *Log) openWithoutDirectory() error {
 		l.dir.stats.corruptRanges.Add(1)
 		l.beginAt(max(recoveryPoint, start))
 		l.checkpoint.recoveryPoint = recoveryPoint
+		l.loadDamage()
+		l.noteDamage(start)
+		l.checkRecoveredEnd()
 		return l.dir.compaction.forget(l)
 	}
 	// The files on disk may still describe a deleted log of the same name. They are rewritten now, because the new
 	// directory can reach the disk at any time, and a start after a crash would apply the old entries to it.
-	for _, c := range []*checkpointfile.File{l.dir.recoveryPoints, l.dir.startOffsets} {
+	for _, c := range []*checkpointfile.File{l.dir.highWatermarks.File, l.dir.recoveryPoints, l.dir.startOffsets} {
 		if offset, ok := c.Get(l.topic, l.partition); ok && offset == 0 {
 			continue // harmless, and Kafka writes such an entry for every partition
 		}
@@ -95,7 +105,7 @@ func (l *Log) openWithoutDirectory() error {
 			return err
 		}
 	}
-	return l.dir.compaction.forget(l)
+	return errors.Join(l.dir.damage.Forget(l.topic, l.partition), l.dir.compaction.forget(l))
 }
 
 // createDirectory creates the partition directory if there is none. The directory is synced together with the first
@@ -106,11 +116,10 @@ func (l *Log) createDirectory() error {
 	}
 	priority := l.cfg.SpacePriority
 	return l.withoutLock(func() error {
-		// An epoch that is assigned from now on is written after the directory exists.
 		l.epochFile.mu.Lock()
 		defer l.epochFile.mu.Unlock()
 		l.mu.Lock()
-		epochs, hasEpochs := l.epochs.Format(), l.epochs.Latest() >= 0
+		epochs, hasEpochs := l.takeEpochs(), l.epochs.Latest() >= 0
 		l.mu.Unlock()
 		err := l.allocateAs(priority, func() error {
 			if err := l.dir.disk.Mkdir(l.path); err != nil && !errors.Is(err, os.ErrExist) {
@@ -119,7 +128,7 @@ func (l *Log) createDirectory() error {
 			if err := l.checkPartitionMeta(); err != nil || !hasEpochs {
 				return err
 			}
-			return vfs.Create(l.dir.disk, filepath.Join(l.path, epochFileName), epochs, false)
+			return vfs.Create(l.dir.disk, filepath.Join(l.path, epochFileName), epochs.bytes, false)
 		})
 		if vfs.IsNoSpace(err) {
 			// A later topic of the same name must not find this topic's ID.
@@ -133,6 +142,7 @@ func (l *Log) createDirectory() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.directory.set(directoryCreated)
+		l.epochFile.saved = epochs.required
 		l.epochFile.markUnsynced()
 		return nil
 	})
@@ -212,7 +222,7 @@ func (l *Log) closeCleanly() error {
 			_ = x.times.Append(s.maxTimestamp, s.maxTimestampAt)
 		}
 	}
-	if l.epochFile.writeFailed() {
+	if l.epochFile.writeFailed() || l.epochFile.stale() {
 		if err := vfs.Replace(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true); err != nil {
 			return fmt.Errorf("write leader epochs: %w", err)
 		}

@@ -21,7 +21,7 @@ func (l *Log) Read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 }
 
 func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, padding paddingMode) ([]Range, error) {
-	end := l.end.Load()
+	truncations, end := l.truncations.Load(), l.end.Load()
 	if offset < l.start.Load() || offset > end {
 		return dst, ErrOffsetOutOfRange
 	}
@@ -29,15 +29,29 @@ func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, mi
 	if offset >= upTo {
 		return dst, nil
 	}
+	found := len(dst)
 	for {
 		dst, err := l.read(dst, offset, maxBytes, upTo, minOne, block, padding)
-		if !errors.Is(err, errReplaced) {
+		truncated := l.truncations.Load() != truncations
+		if !truncated && !errors.Is(err, errReplaced) {
 			return dst, err
 		}
+		dst = releaseFrom(dst, found)
 		if !block {
 			return dst, ErrWouldBlock // the new segment's files are not open
 		}
+		if truncated {
+			return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, padding)
+		}
 	}
+}
+
+// releaseFrom releases ranges[n:] and returns ranges[:n].
+func releaseFrom(ranges []Range, n int) []Range {
+	for _, r := range ranges[n:] {
+		r.Ref.Release()
+	}
+	return ranges[:n]
 }
 
 func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, padding paddingMode) ([]Range, error) {
@@ -78,10 +92,7 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 		return dst, nil // return what was found so far
 	}
 	if err != nil {
-		for _, r := range dst[found:] {
-			r.Ref.Release()
-		}
-		return dst[:found], l.outOfRangeIfDeleted(offset, err)
+		return releaseFrom(dst, found), l.outOfRangeIfDeleted(offset, err)
 	}
 	return dst, nil
 }

@@ -4,20 +4,13 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"sync"
 
 	"millrace/segment/vfs"
 )
 
-// trimState is the state of AdvanceStartOffset.
-type trimState struct {
-	mu        sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
-	deletedTo int64      // highest start offset that it has stored on disk since the log was opened
-}
-
 // ApplyRetention deletes the oldest segments that are below the log start offset or exceed the retention limits, and
-// returns their number. It rolls the active segment if all of it has expired or retention.bytes is 0. It waits for the
-// disk.
+// returns their number. The limits apply only to segments that end at or below the high watermark. It rolls the active
+// segment if all of it has expired or retention.bytes is 0. It waits for the disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
 	now := l.dir.opts.ExpiryMs()
 	if err := l.loadOldTimestamps(); err != nil {
@@ -154,7 +147,7 @@ func (l *Log) loadOldTimestamps() error {
 // retention.bytes, up to maxDropBatch in total. Log.mu must be held. It is released only for a roll, and then the
 // result is 0.
 func (l *Log) countExpired(n int, ages fileAges, now int64, roll bool) (int, error) {
-	durable := l.durable.Load()
+	bound := l.committedAndDurable()
 	excess := int64(-1)
 	if l.cfg.RetentionBytes >= 0 {
 		excess = l.sizeLocked() - l.cfg.RetentionBytes
@@ -164,7 +157,7 @@ func (l *Log) countExpired(n int, ages fileAges, now int64, roll bool) (int, err
 	}
 	for ; n < min(len(l.segments), maxDropBatch); n++ {
 		s := l.segments[n]
-		if s.nextOffset > durable || s.size == 0 && !s.sealed() {
+		if s.nextOffset > bound || s.size == 0 && !s.sealed() {
 			break
 		}
 		bySize := excess >= s.size && excess > 0
@@ -337,7 +330,12 @@ func (l *Log) dropSegments(n int) error {
 		l.segments = append(stay, l.segments...)
 		l.start.CompareAndSwap(start, max(before, stay[0].baseOffset, l.trim.deletedTo))
 	}
-	l.epochs.TruncateFromStart(l.start.Load())
+	if len(l.segments) > 0 {
+		l.dropEpochsBelow(l.segments[0].baseOffset)
+	} else if l.dropEpochsBelow(start); !l.lifecycle.closed() {
+		l.storeStartOffset(start) // or the next start would take the missing segments for lost
+	}
+	l.startAdvanced(before)
 	l.dir.fileWorker.Submit(l.saveEpochs)
 	l.dir.stats.segmentsDeleted.Add(int64(n))
 	l.dir.deleter.Schedule(delay, paths...)
@@ -392,49 +390,4 @@ func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed 
 		renamed = append(renamed, from+deletedSuffix)
 	}
 	return renamed, nil
-}
-
-// AdvanceStartOffset durably raises the log start offset to offset (DeleteRecords), and schedules the deletion of the
-// segments below it. A lower offset has no effect. If offset is inside a batch, reads still return that whole batch.
-// After an error the records are still readable, but may be gone after a crash. It waits for the disk.
-func (l *Log) AdvanceStartOffset(offset int64) error {
-	l.trim.mu.Lock()
-	defer l.trim.mu.Unlock()
-	l.mu.Lock()
-	if l.lifecycle.closed() {
-		l.mu.Unlock()
-		return ErrClosed
-	}
-	if offset > l.end.Load() {
-		l.mu.Unlock()
-		return ErrOffsetOutOfRange
-	}
-	// Retention raises the log start offset without storing it, so check the stored offset too.
-	if stored, _ := l.dir.startOffsets.Get(l.topic, l.partition); offset <= min(stored, l.start.Load()) {
-		l.mu.Unlock()
-		return nil
-	}
-	l.dir.startOffsets.Set(l.topic, l.partition, offset)
-	l.mu.Unlock()
-	err := l.dir.space.RetryWithReserve(l.dir.startOffsets.Write)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err == nil && offset > l.end.Load() {
-		err = ErrOffsetOutOfRange // truncated in the meantime
-	}
-	if err != nil {
-		if !l.lifecycle.closed() { // otherwise the entry is gone, or belongs to a re-created partition
-			l.dir.startOffsets.Set(l.topic, l.partition, l.start.Load())
-		}
-		return err
-	}
-	// Publish the offset only now that it is durable. If retention deleted all segments and a crash lost the offset,
-	// the log would begin again at offset 0.
-	l.trim.deletedTo = offset
-	l.dir.log.Info("records deleted on request", "topic", l.topic, "partition", l.partition, "below", offset)
-	l.start.Store(max(l.start.Load(), offset))
-	l.checkOffsets()
-	l.epochs.TruncateFromStart(offset)
-	l.dir.fileWorker.Submit(l.retentionJob)
-	return nil
 }

@@ -252,8 +252,9 @@ func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	return &preparedFile{path: path, out: newFile(fd, l.dir.files), read: read, allocated: to}, nil
 }
 
-// createFirstActive gives a log without an active segment one. It is a file operation.
-func (l *Log) createFirstActive(priority space.Priority) error {
+// createFirstActive gives a log without an active segment one, which begins the given number of offsets below the log
+// end offset. It is a file operation.
+func (l *Log) createFirstActive(priority space.Priority, below int64) error {
 	if err := l.checkOpenLimit(); err != nil {
 		return err
 	}
@@ -267,16 +268,16 @@ func (l *Log) createFirstActive(priority space.Priority) error {
 		return err
 	}
 	if l.canMaintain() {
-		l.startSegment(l.dir.nowMs())
+		l.startSegment(l.end.Load()-below, l.dir.nowMs())
 	}
 	return nil
 }
 
-// startSegment makes the prepared file the active segment, which begins at the log end offset. It makes no system call:
-// the segment creator renames the file and syncs the directory, and only the writer waits for that.
-func (l *Log) startSegment(now int64) {
+// startSegment makes the prepared file the active segment, which begins at offset base. It makes no system call: the
+// segment creator renames the file and syncs the directory, and only the writer waits for that.
+func (l *Log) startSegment(base, now int64) {
 	p := l.rollover.takePrepared()
-	seg := newSegment(l.path, l.end.Load())
+	seg := newSegment(l.path, base)
 	seg.out, seg.allocated = p.out, p.allocated
 	l.dir.files.Put(&seg.handle, p.read)
 	bytes := min(inMemoryIndexBytes, maxIndexBytes(&l.cfg))
@@ -297,7 +298,7 @@ func (l *Log) addSegment(seg *segment, path string, now int64) {
 // roll ends the active segment and starts the next one in the prepared file. It makes no system call.
 func (l *Log) roll(now int64) {
 	old := l.active()
-	l.startSegment(now)
+	l.startSegment(l.end.Load(), now)
 	l.tail.close()
 	l.tail.partial = nil
 	l.endSegment(old)

@@ -16,22 +16,91 @@ import (
 
 // Truncate removes everything from offset on, including the whole batch that contains offset, and the leader epochs
 // that have no record left. When it returns nil, the segment files are truncated on disk. It blocks. Meanwhile appends
-// wait, and reads that may not block return ErrWouldBlock.
+// wait, and reads that may not block return ErrWouldBlock. Concurrent calls for the logs of one log dir share their
+// checkpoints. A call that removes no records does no I/O, unless it ends damage (see Damaged).
+//
+// Ranges that were read before stay safe to use. Those of removed records may end early, but never hold newer records.
 //
 // If Truncate fails before it has changed a segment, as it does for lack of space or file descriptors, the log is
 // intact and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
+	repaired, err := l.truncateLocking(offset)
+	if repaired {
+		// After a failure a crash could bring the damage back, which costs only another truncation.
+		l.dir.saveDamage()
+	}
+	return err
+}
+
+// truncateLocking is Truncate, except that it does not write that the log is no longer damaged.
+func (l *Log) truncateLocking(offset int64) (repaired bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.awaitTruncatable(offset); err != nil {
-		return err
+	if err := l.awaitDrained(func() bool { return l.start.Load() <= offset && offset < l.end.Load() }); err != nil {
+		return false, err
 	}
-	if end := l.end.Load(); offset >= end {
-		l.truncateEpochs(end) // a leader that was deposed before its first write leaves an epoch there
-		return nil
+	end := l.end.Load()
+	if offset >= end {
+		l.epochs.TruncateFromEnd(end) // a leader that was deposed before its first write leaves an epoch there
+		return l.endDamageFrom(end), nil
 	}
+	if offset < l.start.Load() {
+		return false, ErrOffsetOutOfRange
+	}
+	t := &truncation{log: l}
+	if err := l.whileCutting(func() error { return t.run(offset) }); err != nil {
+		return false, err
+	}
+	repaired = l.endDamageFrom(l.end.Load())
+	if seg := l.active(); t.beingRead && seg != nil && seg.size > 0 && l.canMaintain() {
+		if err := l.rollIdle(seg, l.dir.nowMs()); err != nil {
+			l.dir.log.Warn("failed to roll a truncated segment that is still being read", "file", seg.path+logSuffix, "err", err)
+		}
+	}
+	return repaired, nil
+}
+
+// awaitDrained waits until no other truncation and no file operation is in progress and, if removes returns true, until
+// the whole log is durable. Log.mu must be held.
+func (l *Log) awaitDrained(removes func() bool) error {
+	for ; ; l.changed.Wait() {
+		end := l.end.Load()
+		switch err := l.dir.offline(); {
+		case l.lifecycle.stopping():
+			return ErrClosed
+		case err != nil:
+			return err
+		case l.truncating() || l.fileOp.running:
+			continue
+		case !removes() || l.durable.Load() >= end:
+			return nil
+		}
+		if l.cfg.Durability == Async {
+			l.async.flushTarget = end
+		}
+		l.submit()
+	}
+}
+
+// whileCutting calls cut when all records are on disk in the segment files, the journal holds none of them, and nothing
+// else uses the files. Log.mu must be held since awaitDrained. It is released during all I/O and during cut, when the
+// log's truncation state keeps other goroutines away.
+func (l *Log) whileCutting(cut func() error) error {
 	l.setTruncation(truncationDraining)
-	err := l.truncate(offset)
+	l.truncations.Add(1)
+	err := l.evictFromJournal()
+	l.awaitWritesInFlight()
+	if err == nil && l.lifecycle.stopping() {
+		err = ErrClosed
+	}
+	l.checkpoint.pending = nil
+	l.changed.Broadcast()
+	if err == nil {
+		l.mu.Unlock()
+		l.dir.fileWorker.Drain() // jobs that began before the truncation may still use the files
+		err = cut()
+		l.mu.Lock()
+	}
 	l.setTruncation(truncationNone)
 	l.changed.Broadcast()
 	for _, s := range l.segments {
@@ -43,39 +112,6 @@ func (l *Log) Truncate(offset int64) error {
 	return err
 }
 
-// awaitTruncatable waits until no other truncation and no file operation is in progress and, if there is anything to
-// remove, until the whole log is durable. Log.mu must be held.
-func (l *Log) awaitTruncatable(offset int64) error {
-	for ; ; l.changed.Wait() {
-		end := l.end.Load()
-		switch err := l.dir.offline(); {
-		case l.lifecycle.stopping():
-			return ErrClosed
-		case err != nil:
-			return err
-		case l.truncating() || l.fileOp.running:
-			continue
-		case offset >= end:
-			return nil
-		case offset < l.start.Load():
-			return ErrOffsetOutOfRange
-		case l.durable.Load() >= end:
-			return nil
-		}
-		if l.cfg.Durability == Async {
-			l.async.flushTarget = end
-		}
-		l.submit()
-	}
-}
-
-// truncateEpochs removes the leader epochs that start at or after offset. Log.mu must be held.
-func (l *Log) truncateEpochs(offset int64) {
-	if l.epochs.TruncateFromEnd(offset) {
-		l.dir.fileWorker.Submit(l.saveEpochs)
-	}
-}
-
 // truncation is one call of Truncate, from the moment that the writer leaves the log alone.
 type truncation struct {
 	log       *Log
@@ -84,25 +120,16 @@ type truncation struct {
 	pos       int64      // the new size of last
 	next      int64      // the offset that is appended next
 	snapshots []int64    // the offsets of all producer snapshots
+	repairs   bool       // the truncation removes all corruption of last
+	// beingRead is set if readers hold ranges of last's file. Nothing is appended to that file again, or they would
+	// send the new records as if they followed the old ones.
+	beingRead bool
 }
 
-// truncate does the work of Truncate. Log.mu must be held. It is released during all I/O, when the log's truncation
-// state keeps other goroutines away.
-func (l *Log) truncate(offset int64) error {
-	err := l.evictFromJournal()
-	l.awaitWritesInFlight()
-	if err == nil && l.lifecycle.stopping() {
-		err = ErrClosed
-	}
-	if err != nil {
-		return err
-	}
-	l.checkpoint.pending = nil
-	l.mu.Unlock()
-	defer l.mu.Lock()
-	l.dir.fileWorker.Drain() // jobs that began before the truncation may still use the files
-	t, err := l.prepareTruncation(offset)
-	if err != nil {
+// run does the work of Truncate. See whileCutting.
+func (t *truncation) run(offset int64) error {
+	l := t.log
+	if err := t.prepare(offset); err != nil {
 		return fmt.Errorf("prepare to truncate %s to offset %d: %w", l.path, offset, err)
 	}
 	if err := t.apply(); err != nil {
@@ -121,21 +148,28 @@ func (l *Log) awaitWritesInFlight() {
 	}
 }
 
-// evictFromJournal writes everything committed to the segment files, flushes them, and waits until the journal holds
-// nothing of the log. Otherwise recovery would replay old entries over the truncated files. Log.mu must be held, and is
-// released meanwhile.
-func (l *Log) evictFromJournal() error {
-	for l.firstUnwritten() != nil && !l.lifecycle.closed() {
+// evictFromJournal waits until the journal holds nothing of the log, and everything is on disk in the segment files.
+// Otherwise recovery would replay old entries over the truncated files. A checkpoint does that for all logs at once.
+// Log.mu must be held, and is released meanwhile.
+func (l *Log) evictFromJournal() (err error) {
+	for l.write.journalGeneration >= l.dir.journal.Live() || l.firstUnwritten() != nil {
 		if err := l.dir.offline(); err != nil {
 			return err
 		}
-		l.submit()
-		l.changed.Wait()
+		if l.lifecycle.stopping() {
+			return ErrClosed
+		}
+		if l.submit(); l.write.journalGeneration < l.dir.journal.Live() {
+			l.changed.Wait()
+			continue
+		}
+		l.mu.Unlock()
+		l.dir.checkpointer.recycle()
+		l.mu.Lock()
 	}
 	l.setTruncation(truncationCutting)
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	var err error
 	for _, f := range l.unflushedFiles(nil) {
 		if err == nil {
 			if err = f.out.flush(l, f.seg.path); err == nil {
@@ -144,34 +178,39 @@ func (l *Log) evictFromJournal() error {
 		}
 		f.out.Release()
 	}
-	for err == nil && l.write.journalGeneration >= l.dir.journal.Live() {
-		if !l.dir.checkpointer.recycle() {
-			if err = l.dir.offline(); err == nil && l.isClosing() {
-				err = ErrClosed
-			}
-		}
-	}
 	return err
 }
 
-// prepareTruncation does the steps that leave the log usable if they fail.
-func (l *Log) prepareTruncation(offset int64) (t *truncation, err error) {
+// prepare does the steps that leave the log usable if they fail.
+func (t *truncation) prepare(offset int64) error {
+	l := t.log
 	l.mu.Lock()
 	i := l.segmentIndex(offset)
-	t = &truncation{log: l, last: l.segments[i], removed: slices.Clone(l.segments[i+1:])}
+	t.last, t.removed = l.segments[i], slices.Clone(l.segments[i+1:])
 	l.mu.Unlock()
+	if err := t.readFiles(offset); err != nil {
+		return err
+	}
+	bad, corrupt := t.last.badAt(0)
+	damagedAt, damaged := l.FirstDamagedOffset()
+	t.repairs = damaged && damagedAt >= t.next && (!corrupt || bad.From >= t.pos)
+	// If a crash left the recovery point above the log end offset, recovery would report the difference as lost.
+	return l.lowerRecoveryPoint(t.next)
+}
+
+// readFiles finds where to cut, and what else to remove.
+func (t *truncation) readFiles(offset int64) (err error) {
+	l := t.log
+	l.dir.truncationSlots <- struct{}{}
+	defer func() { <-l.dir.truncationSlots }()
 	if t.pos, t.next, err = l.positionOf(t.last, offset); err != nil {
-		return nil, err
+		return err
 	}
 	if t.snapshots, err = l.snapshotOffsets(); err != nil {
-		return nil, err
+		return err
 	}
 	// The aborted transactions that remain are read back from the file afterwards.
-	if err := l.writeTxnIndexes(); err != nil {
-		return nil, err
-	}
-	// If a crash left the recovery point above the log end offset, recovery would report the difference as lost.
-	return t, l.lowerRecoveryPoint(t.next)
+	return l.writeTxnIndexes()
 }
 
 // positionOf returns the position in seg of the batch that contains offset, and the offset after the batch before it.
@@ -196,25 +235,28 @@ func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error
 	return pos, next, nil
 }
 
-// lowerRecoveryPoint durably moves the recovery point back to offset, if it is higher.
+// lowerRecoveryPoint durably moves the recovery point and the high watermark back to offset, if they are higher.
 func (l *Log) lowerRecoveryPoint(offset int64) error {
 	l.mu.Lock()
 	l.recovery.recoveredTo = min(l.recovery.recoveredTo, offset)
 	if l.checkpoint.recoveryPoint > offset {
 		l.checkpoint.recoveryPoint = offset
 		l.dir.recoveryPoints.Set(l.topic, l.partition, offset)
-		l.dir.compaction.truncateFromEnd(l, offset)
 	}
+	l.dir.compaction.truncateFromEnd(l, offset)
+	l.lowerHighWatermark(max(offset, l.start.Load()))
 	l.mu.Unlock()
 	// Even if it was not higher: an earlier attempt may have lowered it in memory only.
 	return l.dir.space.RetryWithReserve(func() error {
-		return errors.Join(l.dir.recoveryPoints.Write(), l.dir.compaction.write())
+		return errors.Join(l.dir.recoveryPoints.Write(), l.dir.compaction.write(), l.dir.saveOffsets(false), l.dir.highWatermarks.Write())
 	})
 }
 
 // apply changes the files and then the state of the log. There is no way back, so it waits for file descriptors.
 func (t *truncation) apply() error {
 	l := t.log
+	l.dir.truncationSlots <- struct{}{}
+	defer func() { <-l.dir.truncationSlots }()
 	t.detach()
 	var recovered *Log
 	err := l.dir.retryOnEMFILE(func() error {
@@ -238,35 +280,48 @@ func (t *truncation) apply() error {
 
 // detach takes the removed segments out of the log, and closes their files and those of the last one.
 func (t *truncation) detach() {
-	l := t.log
+	read := t.last.handle.Get()
+	t.log.detachSegments(len(t.removed)+1, t.last)
+	if read != nil {
+		t.beingRead = read.Shared()
+		read.Release()
+	}
+}
+
+// detachSegments closes the files of the log's last n segments, and takes them out of the log. The first of them stays
+// in the log if it is kept, until the caller replaces it.
+func (l *Log) detachSegments(n int, kept *segment) {
 	var files []*file
 	l.mu.Lock()
 	l.tail.drop()
 	l.write.marks.reset()
 	l.write.points.reset()
-	prepared := l.rollover.prepared
-	l.rollover.prepared = nil
-	for _, s := range append(t.removed, t.last) {
+	prepared := l.rollover.takePrepared()
+	first := max(len(l.segments)-n, 0)
+	detached := slices.Clone(l.segments[first:])
+	for _, s := range detached {
 		if s.out != nil {
 			files = append(files, s.out)
 		}
 		s.out, s.dropped = nil, true
 	}
-	l.segments = l.segments[:len(l.segments)-len(t.removed)]
+	if kept != nil {
+		first++
+	}
+	l.segments = l.segments[:first]
 	l.mu.Unlock()
 
-	if prepared != nil {
-		prepared.discard(l.dir.disk)
-	}
+	prepared.discard(l.dir.disk)
 	for _, f := range files {
 		f.Release()
 	}
-	for _, s := range t.removed {
-		s.handle.Close()
-		s.forgetIndexes()
+	for _, s := range detached {
+		if s.handle.Close(); s == kept {
+			s.closeIndexes()
+		} else {
+			s.forgetIndexes()
+		}
 	}
-	t.last.handle.Close()
-	t.last.closeIndexes()
 }
 
 // changeFiles removes segments, newest first, and truncates the last one. It can be repeated after an error.
@@ -288,6 +343,12 @@ func (t *truncation) changeFiles() error {
 		if err := disk.Remove(filepath.Join(dir, baseName(at)+snapshotSuffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+	}
+	if t.repairs {
+		t.log.removeCorruptMarker(t.last)
+	}
+	if t.beingRead && t.pos == 0 { // an empty segment cannot roll, so it gets a new file
+		return vfs.WriteAtomic(disk, t.last.path+logSuffix, nil)
 	}
 	if err := vfs.SyncDir(disk, dir); err != nil {
 		return err
@@ -340,9 +401,8 @@ func (t *truncation) install(recovered *Log) {
 	l.durable.Store(end)
 	l.end.Store(end)
 	l.checkOffsets()
-	l.callbacks.notified.Store(min(l.callbacks.notified.Load(), end))
 	l.async.flushTarget = min(l.async.flushTarget, end)
-	l.truncateEpochs(end)
+	l.epochs.TruncateFromEnd(end)
 	l.producers = recovered.producers
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
 	l.checkpoint.snapshotPath = recovered.checkpoint.snapshotPath

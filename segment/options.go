@@ -13,7 +13,7 @@ type Durability int8
 
 const (
 	Flush      Durability = iota // on disk (default)
-	Replicated                   // in memory of every in-sync replica; with one replica the same as Flush
+	Replicated                   // written like Flush; replication may acknowledge a batch before that, from memory
 	Async                        // in the leader's memory
 )
 
@@ -43,6 +43,8 @@ type DirOptions struct {
 	StallTimeout           time.Duration // time without a completed operation after which the dir is stalled (5 s)
 	ScrubInterval          time.Duration // between the starts of two scrub passes (7 days)
 	ScrubBytesPerSecond    int64         // rate of those passes; with 0 only suspect segments are scrubbed
+	// HighWatermarkCheckpointInterval is how often changed high watermarks are written, to within a second (5 s).
+	HighWatermarkCheckpointInterval time.Duration
 
 	Now      func() time.Time
 	ExpiryMs func() int64 // the clock by which records and producers expire (Now)
@@ -85,6 +87,9 @@ func (o DirOptions) withDefaults() DirOptions {
 	}
 	if o.RetentionCheckInterval == 0 {
 		o.RetentionCheckInterval = defaultRetentionCheck
+	}
+	if o.HighWatermarkCheckpointInterval <= 0 {
+		o.HighWatermarkCheckpointInterval = defaultHighWatermarkCheckpointInterval
 	}
 	if o.StallTimeout <= 0 {
 		o.StallTimeout = defaultStallTimeout
@@ -133,12 +138,19 @@ type LogConfig struct {
 type LogOptions struct {
 	TopicID [16]byte
 	Config  LogConfig
-	// OnDurable reports that every record below offset counts as written. It is usually called on the writer goroutine.
-	// For an Async log it is also called by the appender, by SetConfig and by any goroutine that flushes the log, so a
-	// lower offset may arrive after a higher one and must be ignored. OnDurable must not block or append to the log.
+	// OnDurable reports that every record below offset counts as written. It is called after every advance of
+	// DurableOffset, usually on the writer goroutine. For an Async log, whose records count as written before they are
+	// on disk, it is also called by the appender and by SetConfig.
+	//
+	// Calls may be concurrent, and may repeat an offset or arrive out of order. One may even arrive after Truncate or
+	// Restart has removed the records, so an owner that calls those must rely on DurableOffset instead of the argument.
+	// OnDurable must not block or append to the log.
 	OnDurable func(offset int64)
 	// OnFailed is called once, from any goroutine, when the log can no longer be written.
 	OnFailed func(error)
+	// OnDamaged is called on a background goroutine when the open log becomes damaged, or is found to be damaged from an
+	// earlier offset. It must not block. See Log.Damaged.
+	OnDamaged func()
 }
 
 // AppendInfo is the result of an append.

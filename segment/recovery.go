@@ -60,13 +60,20 @@ func (l *Log) recover() error {
 		l.start.Store(max(l.start.Load(), l.segments[0].baseOffset))
 	} else if rp > end {
 		l.dir.log.Error("all segments of the partition are missing; continuing at its recovery point", "dir", l.path, "offset", rp)
+		l.noteDamage(end)
 		end = rp
 		l.start.Store(end)
 	}
 	end = max(end, l.start.Load())
 	l.end.Store(end)
 	l.durable.Store(end)
-	l.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
+	l.epochs.TruncateFromEnd(end + 1)    // an epoch that starts at the end has no batch yet
+	l.epochFile.newest = l.epochs.Last() // saveRecoveredEpochs makes it so
+	for _, s := range l.segments {
+		for _, b := range s.bad {
+			l.noteCorrupt(s, b)
+		}
+	}
 	if err := l.recoverProducers(end); err != nil {
 		return err
 	}
@@ -248,6 +255,7 @@ func (l *Log) dropEmptySegment(i int, rp int64) error {
 	seg := l.segments[i]
 	if l.segments[i+1].baseOffset > l.compaction.gapsBelow {
 		l.dir.log.Error("removing an empty segment in the middle of the log; reads of its offsets will fail", "file", seg.path+logSuffix)
+		l.noteCorrupt(seg, badRange{FromOffset: seg.baseOffset, ToOffset: l.segments[i+1].baseOffset})
 	}
 	if err := removeSegmentFiles(l.dir.disk, seg.path); err != nil {
 		return err

@@ -136,7 +136,7 @@ func (l *Log) openFromManifest(s *manifest.Entry) bool {
 	last.timesKnown, last.createdMs, last.baseEpoch = true, l.dir.nowMs(), s.BaseEpoch
 	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt
 	l.segments, l.epochs = segments, epoch.NewCache(s.Epochs)
-	l.epochs.TruncateFromEnd(end + 1)
+	l.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
 	l.start.Store(start)
 	l.end.Store(end)
 	l.durable.Store(end)

@@ -383,6 +383,9 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	seg.indexes.Store(r.x)
 	seg.addIndexEntry(last, pos, b.Size(), r.log.cfg.IndexIntervalBytes)
 	// leader-epoch-checkpoint may be older than the batches. It may even predate a truncation.
+	if last >= r.recoveryPoint && r.epoch >= 0 {
+		r.log.epochs.DropNewer(r.epoch, last+1)
+	}
 	if e := b.LeaderEpoch(); last >= r.log.start.Load() && e > r.log.epochs.At(last) {
 		r.log.epochs.Assign(e, b.BaseOffset())
 	}

@@ -107,6 +107,7 @@ func (l *Log) publishCorruptRanges(seg *segment, size int64, found []badRange) b
 	seg.scrubbed.Store(&all)
 	l.dir.stats.corruptRanges.Add(int64(len(found)))
 	for _, b := range found {
+		l.noteCorrupt(seg, b)
 		l.dir.log.Error("found a corrupt range in a segment; reads of its offsets will fail", "file", seg.path+logSuffix,
 			"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}

@@ -6,6 +6,9 @@ type Entry struct {
 	StartOffset int64
 }
 
+// None stands for no entry.
+var None = Entry{Epoch: -1, StartOffset: -1}
+
 // Cache is the leader epochs of one log. The zero value is empty.
 type Cache struct{ entries []Entry }
 
@@ -16,11 +19,14 @@ func NewCache(entries []Entry) Cache { return Cache{entries} }
 func (c *Cache) Entries() []Entry { return c.entries }
 
 // Latest returns the newest epoch, or -1 if the cache is empty.
-func (c *Cache) Latest() int32 {
+func (c *Cache) Latest() int32 { return c.Last().Epoch }
+
+// Last returns the newest entry, or None if the cache is empty.
+func (c *Cache) Last() Entry {
 	if len(c.entries) == 0 {
-		return -1
+		return None
 	}
-	return c.entries[len(c.entries)-1].Epoch
+	return c.entries[len(c.entries)-1]
 }
 
 // Assign begins an epoch at offset start, and reports whether the cache changed. It removes the entries that conflict
@@ -104,4 +110,15 @@ func (c *Cache) DropContradicted(last int32, next, from int64) bool {
 	c.entries = c.entries[:n]
 	c.Assign(last, from)
 	return true
+}
+
+// DropNewer is told that a batch that ends before offset next has the given epoch. If newer epochs claim to start before
+// next, they are left over from before a truncation, and DropNewer removes all newer ones.
+func (c *Cache) DropNewer(epoch int32, next int64) {
+	if c.At(next-1) <= epoch {
+		return
+	}
+	for c.Latest() > epoch && len(c.entries) > 0 {
+		c.entries = c.entries[:len(c.entries)-1]
+	}
 }

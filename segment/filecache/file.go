@@ -59,6 +59,9 @@ func (f *File) Release() {
 	}
 }
 
+// Shared reports whether there are references besides the caller's.
+func (f *File) Shared() bool { return f.refs.Load() > 1 }
+
 // WithFd calls use with the descriptor, unless the file is closed. The caller needs no reference.
 func (f *File) WithFd(use func(fd int)) {
 	if f.TryRetain() {

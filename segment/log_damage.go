@@ -1,0 +1,158 @@
+package segment
+
+import (
+	"math"
+)
+
+// A log is damaged if it may lack records that were once on disk. Such a replica must not be trusted to have everything
+// that it acknowledged, and can be repaired from another one.
+
+const (
+	// damageFile is a checkpoint file with the first damaged offset of each damaged log.
+	damageFile = ".millrace_damaged"
+	notDamaged = math.MaxInt64
+)
+
+// Damaged reports whether the log may lack records that were once on disk. Recovery, a read or the scrubber has found a
+// corrupt range, or the log ended below its recovery point or, with Flush durability, below its checkpointed high
+// watermark. The log stays damaged, across restarts, until Truncate, Restart or retention removes the damaged part, or
+// ClearDamage is called. Damaged takes no lock.
+func (l *Log) Damaged() bool { return l.damagedAt.Load() != notDamaged }
+
+// FirstDamagedOffset returns the offset from which records may be missing, or false if the log is not damaged. The offset
+// is below the log start offset if all files of the log were lost.
+func (l *Log) FirstDamagedOffset() (int64, bool) {
+	offset := l.damagedAt.Load()
+	return offset, offset != notDamaged
+}
+
+// DiscardDamaged removes everything from the first damaged offset on, so that a follower can copy it again. It does
+// nothing if the log is not damaged. Otherwise it is like Truncate or Restart.
+func (l *Log) DiscardDamaged() error {
+	offset, damaged := l.FirstDamagedOffset()
+	if !damaged {
+		return nil
+	}
+	if offset < l.start.Load() {
+		return l.Restart(offset)
+	}
+	return l.Truncate(offset)
+}
+
+// ClearDamage durably accepts the log as it is, for a replica that leads because no better one exists. Corrupt ranges
+// remain unreadable, and make the log damaged again when they are next found. It waits for the disk.
+func (l *Log) ClearDamage() error {
+	l.mu.Lock()
+	if l.lifecycle.closed() {
+		l.mu.Unlock()
+		return ErrClosed
+	}
+	l.setDamage(notDamaged)
+	l.mu.Unlock()
+	return l.dir.space.RetryWithReserve(l.dir.damage.Write)
+}
+
+// endDamageFrom is told that the log was truncated to end. It reports whether that has removed all damage. Log.mu must
+// be held.
+func (l *Log) endDamageFrom(end int64) bool {
+	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {
+		return false
+	}
+	l.setDamage(l.firstCorruptOffset())
+	return !l.Damaged()
+}
+
+// setDamage sets the first damaged offset, in memory. Log.mu must be held, unless the log is being opened.
+func (l *Log) setDamage(offset int64) {
+	switch old := l.damagedAt.Swap(offset); {
+	case old == offset:
+	case offset == notDamaged:
+		l.dir.damage.Remove(l.topic, l.partition)
+	default:
+		l.dir.damage.Set(l.topic, l.partition, offset)
+	}
+}
+
+// noteDamage records that records from offset on may be missing. Log.mu must be held, unless the log is being opened.
+func (l *Log) noteDamage(offset int64) {
+	if offset >= l.damagedAt.Load() || l.lifecycle.closed() {
+		return
+	}
+	l.setDamage(offset)
+	if l.lifecycle == logRecovering {
+		return // OpenLog saves it
+	}
+	l.dir.fileWorker.Submit(func() {
+		l.dir.saveDamage()
+		if l.opts.OnDamaged != nil {
+			l.opts.OnDamaged()
+		}
+	})
+}
+
+// noteCorrupt records a corrupt range of seg as damage, unless its records are deleted. Log.mu must be held, unless the
+// log is being opened.
+func (l *Log) noteCorrupt(seg *segment, b badRange) {
+	if start := l.start.Load(); !seg.dropped && !seg.replaced.Load() && (b.FromOffset >= start || b.ToOffset > start) {
+		l.noteDamage(max(b.FromOffset, start))
+	}
+}
+
+// saveDamage writes the damaged offsets. After a failure, housekeeping tries again.
+func (d *Dir) saveDamage() {
+	if err := d.space.RetryWithReserve(d.damage.Write); err != nil {
+		d.log.Warn("failed to write the list of damaged logs; retrying", "dir", d.opts.Path, "err", err)
+	}
+}
+
+// firstCorruptOffset returns the first offset from the log start offset on that is known or suspected to be corrupt, or
+// notDamaged. Log.mu must be held, unless the log is being opened.
+func (l *Log) firstCorruptOffset() int64 {
+	start := l.start.Load()
+	for _, s := range l.segments {
+		for _, b := range s.badRanges() {
+			if b.ToOffset > start {
+				return max(b.FromOffset, start)
+			}
+		}
+		if s.suspect.Load() && s.nextOffset > start {
+			return max(s.baseOffset, start)
+		}
+	}
+	return notDamaged
+}
+
+// loadDamage restores the damage that an earlier run has recorded.
+func (l *Log) loadDamage() {
+	if offset, ok := l.dir.damage.Get(l.topic, l.partition); ok {
+		l.damagedAt.Store(offset)
+	}
+}
+
+// checkRecoveredEnd looks for damage that only the log as a whole shows, when it has been opened.
+func (l *Log) checkRecoveredEnd() {
+	end := l.end.Load()
+	if stored, _ := l.dir.highWatermarks.Get(l.topic, l.partition); end < stored && l.cfg.Durability == Flush {
+		l.dir.log.Error("log ends below its checkpointed high watermark; committed records are missing",
+			"dir", l.path, "end_offset", end, "high_watermark", stored)
+		l.noteDamage(end)
+	}
+	l.lowerHighWatermark(end)
+	if !l.Damaged() {
+		l.noteDamage(l.firstCorruptOffset())
+	}
+	if l.Damaged() {
+		l.noteDamage(end) // a crash may have interrupted a truncation
+		l.dir.saveDamage()
+	}
+}
+
+// ScrubAt has the scrubber verify the segment that contains offset. Call it when a follower has received a corrupt
+// batch: reads do not check CRCs, so the log would otherwise go on sending it. ScrubAt does not block.
+func (l *Log) ScrubAt(offset int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.segments) > 0 && !l.lifecycle.closed() {
+		l.dir.scrubber.suspect(l, l.segments[l.segmentIndex(offset)])
+	}
+}

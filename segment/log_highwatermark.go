@@ -1,0 +1,96 @@
+package segment
+
+import (
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"millrace/segment/checkpointfile"
+)
+
+const (
+	highWatermarkFile                      = "replication-offset-checkpoint"
+	defaultHighWatermarkCheckpointInterval = 5 * time.Second
+	// noHighWatermark is the high watermark of a log whose owner has set none. It bounds nothing.
+	noHighWatermark = math.MaxInt64
+)
+
+// highWatermarks is the checkpoint of a log dir's high watermarks. An entry never exceeds the durable offset of its log,
+// so a log that ends below its entry has lost records. A log without an entry has 0.
+type highWatermarks struct {
+	*checkpointfile.File
+	changed atomic.Bool // an entry may be out of date
+}
+
+func (h *highWatermarks) markChanged() {
+	if !h.changed.Load() { // all logs share the flag, so do not write it needlessly
+		h.changed.Store(true)
+	}
+}
+
+// SetHighWatermark tells the log that the records below offset are committed. From the first call on, retention and
+// compaction leave the records from offset on alone, and the log dir checkpoints the offset. It takes no lock.
+func (l *Log) SetHighWatermark(offset int64) {
+	l.highWatermark.Store(offset)
+	l.dir.highWatermarks.markChanged()
+}
+
+// CheckpointedHighWatermark returns the high watermark of the last checkpoint, limited to the offsets that the log has.
+// It is a hint: the true high watermark may be higher.
+func (l *Log) CheckpointedHighWatermark() int64 {
+	offset, _ := l.dir.highWatermarks.Get(l.topic, l.partition)
+	return max(min(offset, l.end.Load()), l.start.Load())
+}
+
+// committedAndDurable returns the offset below which records may be deleted or compacted.
+func (l *Log) committedAndDurable() int64 { return min(l.highWatermark.Load(), l.durable.Load()) }
+
+// lowerHighWatermark lowers the high watermark and its checkpoint entry to offset, in memory, if they are higher. Log.mu
+// must be held.
+func (l *Log) lowerHighWatermark(offset int64) {
+	if old := l.highWatermark.Load(); old != noHighWatermark && old > offset {
+		l.highWatermark.CompareAndSwap(old, offset)
+	}
+	if stored, _ := l.dir.highWatermarks.Get(l.topic, l.partition); stored > offset {
+		l.dir.highWatermarks.Set(l.topic, l.partition, offset)
+	}
+}
+
+// noteHighWatermark brings the log's checkpoint entry up to date, in memory.
+func (l *Log) noteHighWatermark() {
+	if l.highWatermark.Load() == noHighWatermark {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lifecycle.closed() { // the entry may belong to a re-created partition
+		return
+	}
+	h := &l.dir.highWatermarks
+	if l.truncating() || l.recovery.needsSync { // the durable offset cannot be relied on
+		h.markChanged()
+		return
+	}
+	if l.durable.Load() < min(l.highWatermark.Load(), l.end.Load()) {
+		h.markChanged()
+	}
+	if stored, _ := h.Get(l.topic, l.partition); stored != l.committedAndDurable() {
+		h.Set(l.topic, l.partition, l.committedAndDurable())
+	}
+}
+
+// saveOffsets writes the checkpoint files that logs change in memory only, if they have changed. The high watermarks are
+// included only if withHighWatermarks is set.
+func (d *Dir) saveOffsets(withHighWatermarks bool) error {
+	// A lower high watermark must not reach the disk before the damage that the old one has revealed.
+	if err := errors.Join(d.damage.Write(), d.startOffsets.Write()); err != nil || !withHighWatermarks {
+		return err
+	}
+	if d.highWatermarks.changed.Swap(false) {
+		for _, l := range d.all() {
+			l.noteHighWatermark()
+		}
+	}
+	return d.highWatermarks.Write()
+}

@@ -1,0 +1,144 @@
+package segment
+
+import (
+	"errors"
+	"math"
+
+	"millrace/segment/batch"
+)
+
+// ReadForReplica appends to dst the ranges that hold whole batches from the one containing offset on, up to the log end
+// offset, whether they are on disk yet or not. next is the offset after the last of them, or offset if there are none
+// because offset is the log end offset. The caller must release each range.
+//
+// The ranges hold at most maxBytes, but at least one batch. They end with their segment or before a corrupt range, so
+// more is available whenever next is below the log end offset. Padding is left out as IsOnlyPadding demands. The errors
+// and the meaning of block are those of Read.
+func (l *Log) ReadForReplica(dst []Range, offset int64, maxBytes int, block bool) (ranges []Range, next int64, err error) {
+	for found := len(dst); ; {
+		truncations, end := l.truncations.Load(), l.end.Load()
+		if offset < l.start.Load() || offset > end {
+			return dst, offset, ErrOffsetOutOfRange
+		}
+		if offset == end {
+			return dst, offset, nil
+		}
+		dst, next, err = l.readWholeBatches(dst, offset, int64(maxBytes), block)
+		if l.truncations.Load() != truncations {
+			err = errReplaced
+		}
+		if err == nil {
+			return dst, next, nil
+		}
+		dst = releaseFrom(dst, found)
+		switch {
+		case !errors.Is(err, errReplaced):
+			return dst, offset, l.outOfRangeIfDeleted(offset, err)
+		case !block:
+			return dst, offset, ErrWouldBlock
+		}
+	}
+}
+
+// readWholeBatches is one attempt of ReadForReplica. It may return ranges together with an error.
+func (l *Log) readWholeBatches(dst []Range, offset, maxBytes int64, block bool) (_ []Range, next int64, err error) {
+	at, err := l.locate(offset, block)
+	for err == nil && at.size == headerSize && at.last+1 < l.end.Load() {
+		var skip bool
+		if skip, err = l.isOnlyPaddingAt(at, block); !skip {
+			break
+		}
+		at, err = l.locate(at.last+1, block)
+	}
+	if err != nil {
+		return dst, 0, err
+	}
+	limit := at.end()
+	if at.seg.suspect.Load() {
+		err = l.verifyBatch(at, block)
+	} else {
+		limit, err = l.lastBoundary(at, at.pos+min(maxBytes, math.MaxInt32), block)
+	}
+	if err != nil {
+		return dst, 0, err
+	}
+	found := len(dst)
+	dst, err = l.collect(dst, at, limit, limit.pos-at.pos, block)
+	if err == nil && bytesIn(dst[found:]) < limit.pos-at.pos {
+		err = errReplaced // the scrubber has just found a corrupt range, which the next attempt will see
+	}
+	return dst, limit.offset, err
+}
+
+// isOnlyPaddingAt is IsOnlyPadding for a batch without records that has not been read yet.
+func (l *Log) isOnlyPaddingAt(at batchLocation, block bool) (bool, error) {
+	var h [headerSize]byte
+	l.mu.Lock()
+	candidate := at.seg.sealed() && at.pos+at.size == at.seg.size
+	l.mu.Unlock()
+	if !candidate {
+		return false, nil
+	}
+	n, err := l.readHeaders(at.seg, h[:], at.pos, at.pos+at.size, block)
+	return err == nil && n == headerSize && l.IsOnlyPadding(batch.Batch(h[:])), err
+}
+
+// lastBoundary returns the end of the last batch from first on that ends at or before position most of their segment,
+// or else the end of first. It stops before a corrupt range and before padding.
+func (l *Log) lastBoundary(first batchLocation, most int64, block bool) (mark, error) {
+	seg, limit := first.seg, first.end()
+	l.mu.Lock()
+	whole, sealed := mark{seg, seg.size, seg.nextOffset}, seg.sealed()
+	l.mu.Unlock()
+	most = min(most, whole.pos)
+	if bad, ok := seg.badAt(first.pos); ok {
+		most = min(most, bad.From)
+	}
+	switch {
+	case most <= limit.pos:
+		return limit, nil
+	case most == whole.pos && !sealed: // the usual case: the reader is near the end of the log
+		return whole, nil
+	}
+	walk := headerWalk{seg: seg, pos: limit.pos, least: limit.offset, checked: true, block: block}
+	accept := func(p batchLocation) (done bool) {
+		if p.pos+p.size > most || sealed && p.size == headerSize && p.pos+p.size == whole.pos {
+			return true
+		}
+		limit = p.end()
+		return limit.pos == most
+	}
+	indexed, err := l.skipAhead(walk, most)
+	if err != nil {
+		return limit, err
+	}
+	_, _, err = l.walkHeaders(indexed, accept)
+	if !indexed.checked && limit.pos <= indexed.pos && (err == nil || errors.Is(err, errBadIndex)) {
+		_, _, err = l.walkHeaders(walk, accept) // the index is wrong; a lookup by offset rebuilds it
+	}
+	if errors.Is(err, ErrCorrupt) {
+		err = nil // the next read reports it
+	}
+	return limit, err
+}
+
+// skipAhead moves a walk forward to an index entry whose batch ends before position most, if there is one.
+func (l *Log) skipAhead(w headerWalk, most int64) (headerWalk, error) {
+	x, err := l.indexesOf(w.seg, w.block)
+	if err != nil || x == nil {
+		return w, err
+	}
+	// The batch of the last entry before most may reach beyond it. That of the entry before cannot.
+	entry := int64(0)
+	for range 2 {
+		offset, pos, ok := x.offsets.TryLookupPosition(uint32(most-1), w.block)
+		if !ok {
+			return w, ErrWouldBlock
+		}
+		if entry, most = offset, int64(pos); most <= w.pos {
+			return w, nil
+		}
+	}
+	w.pos, w.least, w.checked = most, entry, false
+	return w, nil
+}
