@@ -68,7 +68,7 @@ func (b *Broker) table(d *dispatcher) []*api {
 		readOnly(syncAPI(kmsg.DescribeGroups, 0, 6, b.groups.DescribeGroups)),
 		readOnly(syncAPI(kmsg.ListGroups, 0, 5, b.groups.ListGroups)),
 		{key: kmsg.ApiVersions.Int16(), min: 0, max: 5, control: func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
-			reply(d.apiVersions(r, req.(*kmsg.ApiVersionsRequest)))
+			reply(d.apiVersions(r, req.(*kmsg.ApiVersionsRequest), b.admin))
 		}},
 		syncAPI(kmsg.CreateTopics, 2, 7, b.controller.CreateTopics),
 		syncAPI(kmsg.DeleteTopics, 1, 6, b.controller.DeleteTopics),

@@ -3,6 +3,7 @@ package broker
 import (
 	"regexp"
 
+	"millrace/broker/admin"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,8 +13,8 @@ import (
 // validSoftware matches the client software names and versions that KIP-511 allows.
 var validSoftware = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
-// apiVersions handles ApiVersions by advertising the API table.
-func (d *dispatcher) apiVersions(r *server.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+// apiVersions handles ApiVersions by advertising the API table and the features.
+func (d *dispatcher) apiVersions(r *server.Request, req *kmsg.ApiVersionsRequest, features *admin.Admin) *kmsg.ApiVersionsResponse {
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
 	if req.Version >= 3 {
 		if !validSoftware.MatchString(req.ClientSoftwareName) || !validSoftware.MatchString(req.ClientSoftwareVersion) {
@@ -31,6 +32,7 @@ func (d *dispatcher) apiVersions(r *server.Request, req *kmsg.ApiVersionsRequest
 			resp.ApiKeys = append(resp.ApiKeys, a.advertised())
 		}
 	}
+	features.AddFeatures(resp)
 	return resp
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/replication/election"
 )
 
 // Images provides the current state of the cluster.
@@ -51,17 +52,21 @@ func operations(asked bool, all int32) int32 {
 
 // broker is a broker with its address on the listener that the request arrived on.
 type broker struct {
-	id   int32
-	host string
-	port int32
-	rack *string
+	id     int32
+	host   string
+	port   int32
+	rack   *string
+	status election.Status
 }
 
-// brokers returns all brokers that have the listener l.
-func brokers(im *meta.Image, l *server.Listener) []broker {
+// fenced reports whether the broker is presumed dead or has been told to exit.
+func (b broker) fenced() bool { return b.status != election.Active && b.status != election.Stopping }
+
+// registeredBrokers returns all brokers that have the listener l, in the order of their IDs.
+func registeredBrokers(im *meta.Image, l *server.Listener) []broker {
 	var out []broker
 	for _, n := range im.Brokers {
-		b := broker{id: n.ID}
+		b := broker{id: n.ID, status: n.Status}
 		if n.Rack != "" {
 			b.rack = &n.Rack
 		}
@@ -85,6 +90,30 @@ func brokers(im *meta.Image, l *server.Listener) []broker {
 	return out
 }
 
+// liveBrokers returns the unfenced brokers that have the listener l. If there are none, it returns this broker, because
+// a client that adopts an empty list has nobody left to ask.
+func liveBrokers(im *meta.Image, l *server.Listener) []broker {
+	live := slices.DeleteFunc(registeredBrokers(im, l), broker.fenced)
+	if len(live) > 0 || l == nil {
+		return live
+	}
+	self := broker{id: im.NodeID, host: l.AdvertisedHost, port: l.AdvertisedPort, status: election.Fenced}
+	if im.Config.Rack != "" {
+		self.rack = &im.Config.Rack
+	}
+	return []broker{self}
+}
+
+// controllerID returns the broker that clients should send admin requests to, or -1. Clients cannot reach the real
+// controller, and any broker forwards to it. Kafka picks a random broker for each response. The lowest active one is
+// the same in the answers of all brokers, so clients see no change until it stops.
+func controllerID(live []broker) int32 {
+	if len(live) == 0 {
+		return -1
+	}
+	return live[max(slices.IndexFunc(live, func(b broker) bool { return b.status == election.Active }), 0)].id
+}
+
 // state is the cluster as reported to clients: the image, plus the health of this node's log dirs.
 type state struct {
 	*meta.Image
@@ -93,10 +122,14 @@ type state struct {
 
 func (a *Admin) state() state { return state{a.images.Image(), a.dirs.OnlineDirs()} }
 
-// serves reports whether a replica is online: its broker is registered and, on this node, its log dir is online.
+// serves reports whether a replica is online: its broker is unfenced and its log dir has not failed. This node knows of
+// its own log dirs before the metadata does.
 func (s state) serves(p *meta.Partition, broker int32) bool {
+	if s.ReplicaOffline(p, broker) {
+		return false
+	}
 	if broker != s.NodeID {
-		return s.HasBroker(broker)
+		return true
 	}
 	dir := p.Directory(broker)
 	return dir.IsZero() || slices.Contains(s.onlineDirs, dir)

@@ -15,7 +15,8 @@ const (
 	endpointControllers int8 = 2
 )
 
-// DescribeCluster handles the DescribeCluster request (key 60, versions 0-2).
+// DescribeCluster handles the DescribeCluster request (key 60, versions 0-2). Version 2 can ask for fenced
+// brokers too (KIP-1073).
 func (a *Admin) DescribeCluster(c server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	im := a.images.Image()
 	resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
@@ -33,11 +34,16 @@ func (a *Admin) DescribeCluster(c server.Client, req *kmsg.DescribeClusterReques
 		return resp
 	}
 	resp.ClusterID = im.ClusterID
-	resp.ControllerID = im.NodeID
+	brokers := liveBrokers(im, c.Listener)
+	resp.ControllerID = controllerID(brokers)
+	if req.IncludeFencedBrokers {
+		brokers = registeredBrokers(im, c.Listener)
+	}
 	resp.ClusterAuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
-	for _, b := range brokers(im, c.Listener) {
+	for _, b := range brokers {
 		out := kmsg.NewDescribeClusterResponseBroker()
 		out.NodeID, out.Host, out.Port, out.Rack = b.id, b.host, b.port, b.rack
+		out.IsFenced = b.fenced()
 		resp.Brokers = append(resp.Brokers, out)
 	}
 	return resp

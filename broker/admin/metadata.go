@@ -43,13 +43,14 @@ func (a *Admin) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.Metad
 // metadata builds the response from one state. missing lists the requested topics that could be created.
 func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, missing []string) {
 	resp = req.ResponseKind().(*kmsg.MetadataResponse)
-	for _, b := range brokers(im.Image, c.Listener) {
+	live := liveBrokers(im.Image, c.Listener)
+	for _, b := range live {
 		out := kmsg.NewMetadataResponseBroker()
 		out.NodeID, out.Host, out.Port, out.Rack = b.id, b.host, b.port, b.rack
 		resp.Brokers = append(resp.Brokers, out)
 	}
 	resp.ClusterID = &im.ClusterID
-	resp.ControllerID = im.NodeID
+	resp.ControllerID = controllerID(live)
 	resp.AuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
 	switch {
 	case req.Topics == nil || req.Version == 0 && len(req.Topics) == 0:

@@ -125,7 +125,7 @@ func (p *page) partition(i int32, part *meta.Partition) kmsg.DescribeTopicPartit
 	out.Partition, out.LeaderEpoch = i, part.LeaderEpoch
 	out.LeaderID, out.ErrorCode = p.im.leader(part)
 	out.Replicas, out.ISR = part.Replicas, part.ISR
-	out.EligibleLeaderReplicas, out.LastKnownELR = []int32{}, []int32{}
+	out.EligibleLeaderReplicas, out.LastKnownELR = append([]int32{}, part.ELR...), []int32{} // not null
 	out.OfflineReplicas = p.im.offline(part)
 	return out
 }

@@ -1,0 +1,29 @@
+package admin_test
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+)
+
+// A metadata log adopted from Kafka has finalized features that would make clients use protocols that Millrace lacks.
+func TestOnlySupportedFeaturesAreAdvertised(t *testing.T) {
+	b := open(t, nil)
+	b.commit(&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel},
+		&meta.FeatureLevelRecord{Name: "transaction.version", Level: 2}, &meta.FeatureLevelRecord{Name: "group.version", Level: 1})
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version = 4
+	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+	b.AddFeatures(resp)
+	got := check(t, req, resp)
+	const name, level = meta.MetadataVersion, meta.MetadataLevel
+	supported := []kmsg.ApiVersionsResponseSupportedFeature{{Name: name, MinVersion: level, MaxVersion: level}}
+	finalized := []kmsg.ApiVersionsResponseFinalizedFeature{{Name: name, MinVersionLevel: level, MaxVersionLevel: level}}
+	if !reflect.DeepEqual(got.SupportedFeatures, supported) || !reflect.DeepEqual(got.FinalizedFeatures, finalized) ||
+		got.FinalizedFeaturesEpoch != b.store.Image().Version {
+		t.Errorf("response %+v", got)
+	}
+}

@@ -1,0 +1,81 @@
+package admin
+
+import (
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/config"
+	"millrace/broker/meta"
+	"millrace/replication/quorum"
+)
+
+// DescribeQuorum answers the DescribeQuorum request (key 55, versions 0-2) from the quorum's status at the time now.
+// cfg is the configuration of the node that status is from. Only the leader knows how far the members are, so any
+// other node answers NOT_LEADER_OR_FOLLOWER.
+func DescribeQuorum(req *kmsg.DescribeQuorumRequest, status quorum.Status, cfg *config.Broker, now time.Time) *kmsg.DescribeQuorumResponse {
+	resp := req.ResponseKind().(*kmsg.DescribeQuorumResponse)
+	// As in Kafka, the request must name the metadata partition and nothing else.
+	valid := len(req.Topics) == 1 && req.Topics[0].Topic == meta.ClusterMetadata &&
+		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
+	for _, t := range req.Topics {
+		topic := kmsg.NewDescribeQuorumResponseTopic()
+		topic.Topic = t.Topic
+		for _, p := range t.Partitions {
+			out := kmsg.NewDescribeQuorumResponseTopicPartition()
+			out.Partition = p.Partition
+			switch {
+			case !valid:
+				out.ErrorCode, out.ErrorMessage = kerr.UnknownTopicOrPartition.Code, text(kerr.UnknownTopicOrPartition.Description)
+			case int32(status.Leader) != cfg.NodeID:
+				out.ErrorCode, out.ErrorMessage = kerr.NotLeaderForPartition.Code, text(kerr.NotLeaderForPartition.Description)
+				out.LeaderID, out.LeaderEpoch = int32(status.Leader), int32(status.Epoch)
+			default:
+				out.LeaderID, out.LeaderEpoch, out.HighWatermark = cfg.NodeID, int32(status.Epoch), status.HighWatermark
+				out.CurrentVoters, out.Observers = replicaStates(status.Voters, now), replicaStates(status.Learners, now)
+				resp.Nodes = voterNodes(cfg)
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
+func replicaStates(replicas []quorum.Replica, now time.Time) (out []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	timestamp := func(since time.Duration) int64 {
+		if since < 0 {
+			return -1
+		}
+		return now.Add(-since).UnixMilli()
+	}
+	for _, r := range replicas {
+		x := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
+		x.ReplicaID, x.LogEndOffset = int32(r.NodeID), r.LogEndOffset
+		x.LastFetchTimestamp, x.LastCaughtUpTimestamp = timestamp(r.SinceHeard), timestamp(r.SinceCaughtUp)
+		out = append(out, x)
+	}
+	return out
+}
+
+// voterNodes returns the configured voters with their addresses. A single node has no address.
+func voterNodes(cfg *config.Broker) (out []kmsg.DescribeQuorumResponseNode) {
+	names, _, _ := cfg.Value("controller.listener.names")
+	listener, _, _ := strings.Cut(names, ",") // as in Kafka, the first name is that of the voters' addresses
+	for _, v := range cfg.Cluster.Voters {
+		node := kmsg.NewDescribeQuorumResponseNode()
+		node.NodeID = v.ID
+		if host, port, err := net.SplitHostPort(v.Address); err == nil {
+			number, _ := strconv.ParseUint(port, 10, 16) // the configuration was validated
+			node.Listeners = append(node.Listeners, kmsg.DescribeQuorumResponseNodeListener{
+				Name: strings.TrimSpace(listener), Host: host, Port: uint16(number),
+			})
+		}
+		out = append(out, node)
+	}
+	return out
+}
