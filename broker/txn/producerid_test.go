@@ -1,11 +1,14 @@
 package txn
 
 import (
+	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 
 	"millrace/net/server"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -25,4 +28,32 @@ func TestIDsThatLogsKnowAreNotGivenOutAgain(t *testing.T) {
 			t.Errorf("id %d, error %d; want %d", r.ProducerID, r.ErrorCode, want)
 		}
 	}
+}
+
+// unreachable is a controller that fails each request when the test says.
+type unreachable struct{ results chan error }
+
+func (u unreachable) AllocateProducerIDs(int64, int64) (int64, error) { return 0, <-u.results }
+
+func TestProducersShareOneFailedAllocationAndMayRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		controller := unreachable{make(chan error, 1)}
+		p := New(controller, func() int64 { return -1 }, slog.New(slog.DiscardHandler))
+		request := func() int16 { return p.InitProducerID(server.Client{}, kmsg.NewPtrInitProducerIDRequest()).ErrorCode }
+		codes := make(chan int16)
+		for range 3 {
+			go func() { codes <- request() }()
+		}
+		synctest.Wait()
+		controller.results <- errors.New("no controller")
+		for range 3 {
+			if code := <-codes; !kerr.IsRetriable(kerr.ErrorForCode(code)) {
+				t.Errorf("error code %d is not retriable", code)
+			}
+		}
+		controller.results <- nil
+		if code := request(); code != 0 {
+			t.Errorf("error code %d with a controller", code)
+		}
+	})
 }
