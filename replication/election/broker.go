@@ -10,6 +10,7 @@ import (
 // Reasons for the changes that a broker's life cycle causes.
 const (
 	reasonRegistered     = "broker registered"
+	reasonUnregistered   = "broker unregistered"
 	reasonUnfenced       = "broker unfenced"
 	reasonSessionExpired = "broker missed its heartbeats"
 	reasonPortClosed     = "broker's port is closed"
@@ -52,6 +53,9 @@ type Registration struct {
 	// Damaged lists the partitions whose logs may lack records that were once on disk, because they are corrupt,
 	// missing or restored from a backup. The broker must remember them across restarts until Register has succeeded.
 	Damaged []PartitionID
+	// PredecessorExited is set by a controller that knows that the process of the replaced registration has exited. It
+	// is not part of the broker's request.
+	PredecessorExited bool
 }
 
 // Register registers a broker as fenced and returns its new epoch. The broker leaves every ISR, and the ELR of each
@@ -67,7 +71,7 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		return old.Epoch, Decision{}, nil
 	case old.Epoch != r.Replaces:
 		return isr.NoBrokerEpoch, Decision{}, ErrStaleBrokerEpoch
-	case old.Status.running() && len(without(old.LogDirs, r.LogDirs...)) == len(old.LogDirs):
+	case old.Status.running() && !r.PredecessorExited && len(without(old.LogDirs, r.LogDirs...)) == len(old.LogDirs):
 		// A log dir in common would prove that the old process is dead, because the new one holds its lock.
 		return isr.NoBrokerEpoch, Decision{}, ErrDuplicateBrokerRegistration
 	}
@@ -90,6 +94,28 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
 	*d.session(r.ID) = session{lastHeartbeat: now}
 	return b.Epoch, d.finish(), nil
+}
+
+// Unregister removes a broker's registration. The broker leaves every ISR and ELR, because nothing would show whether
+// a later broker with its ID has the same disks. It stays in the lists of replicas.
+func (c *Controller) Unregister(st State, now time.Duration, id isr.BrokerID) (Decision, error) {
+	b, known := st.Broker(id)
+	if !known {
+		return Decision{}, ErrBrokerIDNotRegistered
+	}
+	d := c.draft(st, now)
+	d.brokers = append(d.brokers, Broker{ID: id})
+	for p := range st.Partitions() {
+		if slices.Contains(p.Replicas, id) {
+			e := newEdit(p, reasonUnregistered)
+			e.disqualify(id)
+			d.review(&e)
+		}
+	}
+	d.brokerRecords = append(d.brokerRecords, UnregisterBroker{id, b.Epoch})
+	decision := d.finish()
+	delete(c.sessions, id)
+	return decision, nil
 }
 
 // survivesCrash reports whether the replicas of p count only records that are on disk.
@@ -130,7 +156,7 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 	s.lastHeartbeat, s.refusals = now, 0
 	caughtUp := h.NextMetadataOffset >= s.changedBefore
 	switch {
-	case slices.ContainsFunc(h.FailedLogDirs, func(dir UUID) bool { return slices.Contains(b.LogDirs, dir) }):
+	case h.failsLogDir(b):
 		d.failLogDirs(b, without(b.LogDirs, h.FailedLogDirs...))
 	case h.WantShutdown && b.Status == Active:
 		d.changeBroker(b, Stopping, nil, reasonShutdown)
@@ -142,6 +168,24 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 		d.reviewAll(reasonUnfenced)
 	}
 	return d.broker(h.ID).Status, d.finish(), nil
+}
+
+// ChangesNothing reports whether all that Controller.Heartbeat would do with h is to renew the session of b. The caller
+// may then answer with b.Status while a commit is under way, and call Renew afterwards.
+func (h Heartbeat) ChangesNothing(b Broker) bool {
+	return h.Epoch == b.Epoch && !h.failsLogDir(b) && (b.Status == Active && !h.WantShutdown || b.Status == Stopped)
+}
+
+func (h Heartbeat) failsLogDir(b Broker) bool {
+	return slices.ContainsFunc(h.FailedLogDirs, func(dir UUID) bool { return slices.Contains(b.LogDirs, dir) })
+}
+
+// Renew records that a broker was alive at the given time, which may be before that of earlier events.
+func (c *Controller) Renew(st State, at time.Duration, broker isr.Member) {
+	if b, known := st.Broker(broker.ID); known && b.Epoch == broker.Epoch {
+		s := c.draft(st, at).session(b.ID)
+		s.lastHeartbeat, s.refusals = max(s.lastHeartbeat, at), 0
+	}
 }
 
 // failLogDirs takes the replicas that are not in the remaining log dirs out of their ISR and ELR.

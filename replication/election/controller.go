@@ -12,6 +12,7 @@ import (
 var (
 	ErrStaleBrokerEpoch            = errors.New("stale broker epoch")
 	ErrDuplicateBrokerRegistration = errors.New("a broker with this node.id and other log dirs is still running")
+	ErrBrokerIDNotRegistered       = errors.New("the broker is not registered")
 	ErrUnknownTopicOrPartition     = errors.New("unknown partition")
 	ErrLogDirNotFound              = errors.New("the broker has no such log dir")
 	ErrFencedLeaderEpoch           = errors.New("the broker is not the leader in this epoch")

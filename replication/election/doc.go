@@ -59,7 +59,8 @@
 // A replica that leaves an ISR which stays large enough is not eligible, even if nothing is committed afterwards. So
 // after a power loss on all nodes, the first broker that registers may have to wait for a second one.
 //
-// A registration that lists no log dirs cannot be shown to be dead. Its successor waits for the session timeout.
+// A registration that lists no log dirs cannot be shown to be dead. Its successor waits for the session timeout,
+// unless the caller sets Registration.PredecessorExited.
 //
 // # Goroutines
 //

@@ -61,6 +61,8 @@ func (im *Image) Apply(r Record) {
 		} else {
 			im.brokers = append(im.brokers, r.Broker)
 		}
+	case UnregisterBroker:
+		im.brokers = slices.DeleteFunc(im.brokers, func(b Broker) bool { return b.ID == r.ID })
 	case BrokerChange:
 		b := im.broker(r.ID)
 		invariant.Check(b.Epoch == r.Epoch, "change to epoch %d of broker %d, which has epoch %d", r.Epoch, r.ID, b.Epoch)

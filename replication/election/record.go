@@ -10,11 +10,18 @@ type Decision struct {
 	Queries []LogQuery
 }
 
-// Record is a RegisterBroker, a BrokerChange or a PartitionChange. Each corresponds to one KRaft record.
+// Record is a RegisterBroker, an UnregisterBroker, a BrokerChange or a PartitionChange. Each corresponds to one KRaft
+// record.
 type Record interface{ record() }
 
 // RegisterBroker corresponds to RegisterBrokerRecord. The caller adds the listeners, rack and features.
 type RegisterBroker struct{ Broker }
+
+// UnregisterBroker corresponds to UnregisterBrokerRecord.
+type UnregisterBroker struct {
+	ID    isr.BrokerID
+	Epoch isr.BrokerEpoch
+}
 
 // BrokerChange corresponds to BrokerRegistrationChangeRecord.
 type BrokerChange struct {
@@ -42,9 +49,10 @@ type PartitionChange struct {
 	Unclean bool
 }
 
-func (RegisterBroker) record()  {}
-func (BrokerChange) record()    {}
-func (PartitionChange) record() {}
+func (RegisterBroker) record()   {}
+func (UnregisterBroker) record() {}
+func (BrokerChange) record()     {}
+func (PartitionChange) record()  {}
 
 // LogQuery asks a broker where its replica's log ends.
 type LogQuery struct {
