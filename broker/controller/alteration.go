@@ -29,7 +29,8 @@ type configOp struct {
 // alter validates and commits alterations, and sets the result of each.
 func (c *Controller) alter(alterations []*alteration, validateOnly bool) {
 	rejectDuplicates(alterations)
-	failed := c.commit("alter configs", func(im *meta.Image) []meta.Change {
+	failed := commitError(c.decide("alter configs", func(d *draft) error {
+		im := d.im
 		var changes []meta.Change
 		for _, a := range alterations {
 			if a.err == nil {
@@ -47,12 +48,14 @@ func (c *Controller) alter(alterations []*alteration, validateOnly bool) {
 				continue
 			}
 			changes = append(changes, a.records(im, next)...)
+			changes = append(changes, a.confirmDefault(im)...)
 		}
-		if validateOnly {
+		if validateOnly || len(changes) == 0 {
 			return nil
 		}
-		return changes
-	})
+		d.add(changes...)
+		return d.settleConfigs()
+	}))
 	if failed == nil {
 		return
 	}

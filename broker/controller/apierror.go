@@ -35,22 +35,26 @@ func (r *apiError) result() (int16, *string) {
 	return r.code, r.message
 }
 
-// commit commits the changes that build returns. A rejected change is the client's fault and becomes INVALID_REQUEST. A
-// failure to write the metadata log is logged and becomes the retriable KAFKA_STORAGE_ERROR.
-func (c *Controller) commit(what string, build func(im *meta.Image) []meta.Change) *apiError {
-	var before *meta.Image
-	var changes []meta.Change
-	err := c.store.Commit(func(im *meta.Image) ([]meta.Change, error) {
-		before, changes = im, build(im)
-		return changes, nil
-	})
+// commitError converts the error of a commit. NOT_CONTROLLER promises that nothing was written, so that the request can
+// be sent to another node. A rejected change is the client's fault.
+func commitError(err error) *apiError {
 	switch {
 	case err == nil:
-		c.logChanges(before, changes)
 		return nil
+	case errors.Is(err, meta.ErrUncertain):
+		return errorf(kerr.RequestTimedOut, "The controller could not confirm the change, which may still take effect.")
+	case errors.Is(err, meta.ErrNotController):
+		return errorf(kerr.NotController, "This node is not the active controller.")
 	case errors.Is(err, meta.ErrRejected):
 		return errorf(kerr.InvalidRequest, "%v", err)
 	}
-	c.log.Error("failed to commit a metadata change", "change", what, "err", err)
 	return errorf(kerr.KafkaStorageError, "The metadata log could not be written.")
+}
+
+// commit commits the changes that build returns, for a request that needs no election.
+func (c *Controller) commit(what string, build func(im *meta.Image) []meta.Change) *apiError {
+	return commitError(c.decide(what, func(d *draft) error {
+		d.add(build(d.im)...)
+		return nil
+	}))
 }

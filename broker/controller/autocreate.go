@@ -3,12 +3,37 @@ package controller
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
 )
+
+// creator is the state of auto-creation. The worker goroutine runs only while names are pending.
+type creator struct {
+	mu            sync.Mutex
+	idle          sync.Cond
+	failureLogged time.Time // owned by the worker
+	pending       creationBatch
+	working       bool
+	closed        bool
+}
+
+// close drops the pending names and waits for the worker.
+func (a *creator) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.closed {
+		a.closed = true
+		clear(a.pending.names)
+		close(a.pending.done)
+	}
+	for a.working {
+		a.idle.Wait()
+	}
+}
 
 // creationBatch is a set of topics that the auto-creation worker creates in one commit.
 type creationBatch struct {
@@ -24,38 +49,40 @@ func newCreationBatch() creationBatch {
 // channel is closed when the attempt is over; the current image then shows which topics were created. Names beyond
 // maxPendingAutoCreate are dropped, and the client will ask for them again. Any goroutine may call AutoCreate.
 func (c *Controller) AutoCreate(names []string) <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return c.pending.done // closed by Close
+	a := &c.creator
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return a.pending.done // closed by Close
 	}
 	for _, name := range names {
-		if len(c.pending.names) >= maxPendingAutoCreate {
+		if len(a.pending.names) >= maxPendingAutoCreate {
 			break
 		}
-		c.pending.names[name] = struct{}{}
+		a.pending.names[name] = struct{}{}
 	}
-	if !c.working && len(c.pending.names) > 0 {
-		c.working = true
+	if !a.working && len(a.pending.names) > 0 {
+		a.working = true
 		go c.autoCreate()
 	}
-	return c.pending.done
+	return a.pending.done
 }
 
 // autoCreate is the worker goroutine. It creates one batch after another until no names are pending.
 func (c *Controller) autoCreate() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for len(c.pending.names) > 0 {
-		batch := c.pending
-		c.pending = newCreationBatch()
-		c.mu.Unlock()
+	a := &c.creator
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for len(a.pending.names) > 0 {
+		batch := a.pending
+		a.pending = newCreationBatch()
+		a.mu.Unlock()
 		c.createMissing(slices.Sorted(maps.Keys(batch.names)))
 		close(batch.done)
-		c.mu.Lock()
+		a.mu.Lock()
 	}
-	c.working = false
-	c.idle.Broadcast()
+	a.working = false
+	a.idle.Broadcast()
 }
 
 // createMissing creates the named topics with the broker's defaults. Topics that already exist are left alone.
@@ -80,14 +107,14 @@ func (c *Controller) createMissing(names []string) {
 	var example *newTopic
 	n := 0
 	for _, t := range topics {
-		if t.err != nil && t.err.code != kerr.TopicAlreadyExists.Code {
+		if t.err != nil && t.err.code != kerr.TopicAlreadyExists.Code && t.err.code != kerr.NotController.Code {
 			example = t
 			n++
 		}
 	}
 	// Clients retry several times a second, so log at most once a minute.
-	if n > 0 && time.Since(c.failureLogged) >= time.Minute {
-		c.failureLogged = time.Now()
+	if n > 0 && time.Since(c.creator.failureLogged) >= time.Minute {
+		c.creator.failureLogged = time.Now()
 		c.log.Warn("failed to auto-create topics; further failures are not logged for a minute",
 			"count", n, "example", example.name, "reason", *example.err.message)
 	}

@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/meta"
@@ -18,62 +20,73 @@ const (
 // DefaultMaxPartitions is the default limit on the number of partitions in the cluster.
 const DefaultMaxPartitions = 200_000
 
-// Store is the part of meta.Store that this package uses.
-type Store interface {
-	Image() *meta.Image
-	Commit(build func(im *meta.Image) ([]meta.Change, error)) error
-}
-
 // Options configures a Controller.
 type Options struct {
 	MaxPartitions int // limit for the whole cluster; 0: DefaultMaxPartitions
-	// Capacity returns the total number of partitions that the machine can hold, and a description of the limiting
+	// Capacity returns the total number of replicas that this node's broker can hold, and a description of the limiting
 	// resource. It is called before every change that adds partitions, so it must be cheap. If nil, there is no limit.
-	Capacity func(im *meta.Image) (partitions int, limit string)
-	Placer   Placer       // nil: brokers choose log dirs themselves
+	Capacity func(im *meta.Image) (replicas int, limit string)
 	Logger   *slog.Logger // nil: slog.Default
 }
 
-// Controller serves the requests that change the cluster's state.
+// Controller serves the requests that change the cluster's state, while this node leads the metadata quorum.
 type Controller struct {
-	store         Store
+	store         *meta.Store
 	log           *slog.Logger
 	maxPartitions int
-	capacity      func(im *meta.Image) (partitions int, limit string)
-	placer        Placer
+	capacity      func(im *meta.Image) (replicas int, limit string)
+	placer        atomic.Pointer[Placer]
+	start         time.Time // the origin of the clock that package election is given
 
-	// State of auto-creation. The worker goroutine runs only while names are pending.
-	mu            sync.Mutex
-	idle          sync.Cond
-	failureLogged time.Time // owned by the worker
-	pending       creationBatch
-	working       bool
-	closed        bool
+	ctx     context.Context // ends at Close
+	cancel  context.CancelFunc
+	stopped chan struct{} // closed when run has returned
+
+	// deciding is held from the start of a decision until its commit has ended. It guards the fields of this group.
+	deciding sync.Mutex
+	term     *term // nil: not active, or the next decision must start a term
+	load     clusterLoad
+	failing  bool // the last write failed, and that has been logged
+
+	selfRegistered              atomic.Bool // this Controller has registered the broker of its own node
+	heartbeats                  heartbeats
+	elections, uncleanElections atomic.Int64
+	creator                     creator
 }
 
-// New returns a Controller that commits to store.
-func New(store Store, o Options) *Controller {
-	c := &Controller{store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity, placer: o.Placer, pending: newCreationBatch()}
+// New returns a Controller that commits to store whenever this node is the active leader of the quorum. The caller must
+// close it before the store.
+func New(store *meta.Store, o Options) *Controller {
+	c := &Controller{
+		store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity,
+		start: time.Now(), stopped: make(chan struct{}),
+	}
 	if c.log == nil {
 		c.log = slog.Default()
 	}
 	if c.maxPartitions == 0 {
 		c.maxPartitions = DefaultMaxPartitions
 	}
-	c.idle.L = &c.mu
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.creator.pending, c.creator.idle.L = newCreationBatch(), &c.creator.mu
+	go c.run()
 	return c
 }
 
-// Close stops auto-creation and waits for a commit in progress.
+// SetPlacer lets p choose the log dirs of the new replicas on this node. Until then this node is treated like any other
+// broker.
+func (c *Controller) SetPlacer(p Placer) { c.placer.Store(&p) }
+
+// Close waits for a commit in progress. Later requests fail as on a node that is not the active controller.
 func (c *Controller) Close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.closed {
-		c.closed = true
-		clear(c.pending.names)
-		close(c.pending.done)
-	}
-	for c.working {
-		c.idle.Wait()
-	}
+	c.cancel()
+	c.creator.close()
+	<-c.stopped
+}
+
+func (c *Controller) now() time.Duration { return time.Since(c.start) }
+
+func (c *Controller) active() bool {
+	l, _ := c.store.Leadership()
+	return l.Active && c.ctx.Err() == nil
 }

@@ -21,7 +21,7 @@ func (c *Controller) CreatePartitions(_ server.Client, req *kmsg.CreatePartition
 	results := make(map[string]*apiError)
 	failed := c.commit("create partitions", func(im *meta.Image) []meta.Change {
 		var changes []meta.Change
-		added, dirs, limit := 0, c.planDirs(im), c.effectiveLimit(im)
+		plan := c.planPartitions(im)
 		for i := range req.Topics {
 			t := &req.Topics[i]
 			if _, done := results[t.Topic]; done {
@@ -31,9 +31,8 @@ func (c *Controller) CreatePartitions(_ server.Client, req *kmsg.CreatePartition
 				results[t.Topic] = errorf(kerr.InvalidRequest, "Duplicate topic name.")
 				continue
 			}
-			more, r := addPartitions(im, t, added, dirs, limit)
+			more, r := addPartitions(plan, t)
 			results[t.Topic] = r
-			added += len(more)
 			changes = append(changes, more...)
 		}
 		if req.ValidateOnly {
@@ -54,10 +53,9 @@ func (c *Controller) CreatePartitions(_ server.Client, req *kmsg.CreatePartition
 	return resp
 }
 
-// addPartitions returns the records for a topic's new partitions. added is the number of partitions that the request
-// has already added to other topics.
-func addPartitions(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, added int, dirs dirPlan, limit partitionLimit) ([]meta.Change, *apiError) {
-	topic := im.Topic(t.Topic)
+// addPartitions returns the records for a topic's new partitions.
+func addPartitions(p *partitionPlan, t *kmsg.CreatePartitionsRequestTopic) ([]meta.Change, *apiError) {
+	topic := p.im.Topic(t.Topic)
 	if topic == nil {
 		return nil, codeOnlyError(kerr.UnknownTopicOrPartition)
 	}
@@ -71,29 +69,21 @@ func addPartitions(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, added i
 	case t.Topic == meta.ConsumerOffsets:
 		// Kafka allows this, and most groups then lose their offsets at the next restart.
 		return nil, errorf(kerr.InvalidPartitions, "The partition count of %s cannot be changed, because it determines where each group's offsets are stored.", t.Topic)
-	case added+more > maxPartitionsPerRequest:
+	case p.added+more > maxPartitionsPerRequest:
 		return nil, errorf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
 	}
-	if r := limit.check(im.PartitionCount + added + more); r != nil {
-		return nil, r
-	}
-	replication := len(topic.Partitions[0].Replicas)
-	assignments, r := newAssignments(im, t, have, more, replication)
+	assignments, r := newAssignments(p, t, topic.Partitions, more)
 	if r != nil {
 		return nil, r
 	}
-	placed, r := dirs.place(t.Topic, have, assignments)
-	if r != nil {
-		return nil, r
-	}
-	return partitionRecords(topic.ID, have, assignments, placed), nil
+	return p.create(t.Topic, topic.ID, have, assignments)
 }
 
-// newAssignments returns the replicas of a topic's new partitions: those in the request, or else a round-robin
-// placement.
-func newAssignments(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, have, more, replication int) ([][]int32, *apiError) {
+// newAssignments returns the replicas of a topic's new partitions: those in the request, or else the controller's choice.
+func newAssignments(p *partitionPlan, t *kmsg.CreatePartitionsRequestTopic, existing []meta.Partition, more int) ([][]int32, *apiError) {
+	replication := len(existing[0].Replicas)
 	if t.Assignment == nil {
-		return place(im.Brokers, have, more, replication)
+		return p.brokers.place(existing, more, replication)
 	}
 	if len(t.Assignment) != more {
 		return nil, errorf(kerr.InvalidReplicaAssignment,
@@ -101,10 +91,11 @@ func newAssignments(im *meta.Image, t *kmsg.CreatePartitionsRequestTopic, have, 
 	}
 	var assignments [][]int32
 	for _, a := range t.Assignment {
-		if r := checkAssignment(im, a.Replicas, replication); r != nil {
+		if r := checkAssignment(p.im, a.Replicas, replication); r != nil {
 			return nil, r
 		}
 		assignments = append(assignments, a.Replicas)
 	}
+	p.brokers.count(assignments)
 	return assignments, nil
 }

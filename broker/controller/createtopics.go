@@ -21,11 +21,13 @@ type newTopic struct {
 	replication int16             // -1: the default
 	assignments map[int32][]int32 // by partition; nil: the controller places the replicas
 	overrides   map[string]string
-	err         *apiError
+	// replicationConfig names the broker config that holds the default; "": default.replication.factor.
+	replicationConfig string
+	err               *apiError
 
-	id       meta.ID
-	replicas [][]int32   // by partition
-	dirs     [][]meta.ID // by partition; nil: not chosen
+	id               meta.ID
+	replicas         [][]int32 // by partition
+	partitionRecords []meta.Change
 }
 
 // CreateTopics handles the CreateTopics request (key 19, versions 2-7).
@@ -45,10 +47,7 @@ func (c *Controller) createTopics(topics []*newTopic, validateOnly bool) *meta.I
 	var im *meta.Image
 	failed := c.commit("create topics", func(current *meta.Image) []meta.Change {
 		im = current
-		plan := topicPlan{
-			im: current, unified: make(map[string]string), dirs: c.planDirs(current),
-			internalLimit: partitionLimit{partitions: c.maxPartitions}, limit: c.effectiveLimit(current),
-		}
+		plan := topicPlan{partitionPlan: c.planPartitions(current), unified: make(map[string]string)}
 		if r := tooManyPartitions(topics, im.Config.NumPartitions); r != nil {
 			for _, t := range topics {
 				t.err = r
@@ -151,11 +150,8 @@ func tooManyPartitions(topics []*newTopic, defaultPartitions int32) *apiError {
 
 // topicPlan validates the topics of one request against an image and against each other.
 type topicPlan struct {
-	im                   *meta.Image
-	internalLimit, limit partitionLimit    // limits on all partitions, for internal and for other topics
-	partitions           int               // added so far
-	unified              map[string]string // names added so far, keyed by the name with '.' replaced by '_'
-	dirs                 dirPlan
+	*partitionPlan
+	unified map[string]string // names added so far, keyed by the name with '.' replaced by '_'
 }
 
 func (p *topicPlan) add(t *newTopic) *apiError {
@@ -175,30 +171,24 @@ func (p *topicPlan) add(t *newTopic) *apiError {
 	if err := config.ValidateTopic(p.im.Config, t.overrides); err != nil {
 		return errorf(kerr.InvalidConfig, "%v", err)
 	}
-	if r := t.assign(p.im); r != nil {
+	if r := t.assign(p.partitionPlan); r != nil {
 		return r
 	}
-	limit := p.limit
-	if meta.IsInternal(t.name) {
-		limit = p.internalLimit // groups must keep working on a machine that is at capacity
-	}
-	if r := limit.check(p.im.PartitionCount + p.partitions + len(t.replicas)); r != nil {
-		return r
-	}
-	dirs, r := p.dirs.place(t.name, 0, t.replicas)
+	id := meta.NewID()
+	records, r := p.create(t.name, id, 0, t.replicas)
 	if r != nil {
 		return r
 	}
-	t.id, t.dirs = meta.NewID(), dirs
-	p.partitions += len(t.replicas)
+	t.id, t.partitionRecords = id, records
 	p.unified[unified] = t.name
 	return nil
 }
 
 // assign chooses the replicas of each partition.
-func (t *newTopic) assign(im *meta.Image) (r *apiError) {
+func (t *newTopic) assign(p *partitionPlan) (r *apiError) {
+	im := p.im
 	if t.assignments != nil {
-		return t.assignManually(im)
+		return t.assignManually(p)
 	}
 	if t.replication < -1 || t.replication == 0 {
 		return errorf(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
@@ -211,14 +201,15 @@ func (t *newTopic) assign(im *meta.Image) (r *apiError) {
 		partitions = int(im.Config.NumPartitions)
 	}
 	if replication == -1 {
-		// The config file may come from a larger cluster.
-		replication = min(int(im.Config.DefaultReplicationFactor), len(im.Brokers))
+		if replication, r = defaultReplication(im, cmp.Or(t.replicationConfig, "default.replication.factor")); r != nil {
+			return r
+		}
 	}
-	t.replicas, r = place(im.Brokers, 0, partitions, replication)
+	t.replicas, r = p.brokers.place(nil, partitions, replication)
 	return r
 }
 
-func (t *newTopic) assignManually(im *meta.Image) *apiError {
+func (t *newTopic) assignManually(p *partitionPlan) *apiError {
 	if t.replication != -1 {
 		return errorf(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
 	}
@@ -228,7 +219,7 @@ func (t *newTopic) assignManually(im *meta.Image) *apiError {
 	replication := 0
 	for _, index := range slices.Sorted(maps.Keys(t.assignments)) {
 		replicas := t.assignments[index]
-		if r := checkAssignment(im, replicas, replication); r != nil {
+		if r := checkAssignment(p.im, replicas, replication); r != nil {
 			return r
 		}
 		replication = len(replicas)
@@ -237,6 +228,7 @@ func (t *newTopic) assignManually(im *meta.Image) *apiError {
 		}
 		t.replicas = append(t.replicas, replicas)
 	}
+	p.brokers.count(t.replicas)
 	return nil
 }
 
@@ -247,7 +239,7 @@ func (t *newTopic) records() []meta.Change {
 		value := t.overrides[key]
 		changes = append(changes, &meta.ConfigRecord{Resource: topicResource(t.name), Key: key, Value: &value})
 	}
-	return append(changes, partitionRecords(t.id, 0, t.replicas, t.dirs)...)
+	return append(changes, t.partitionRecords...)
 }
 
 func topicResource(name string) meta.Resource {

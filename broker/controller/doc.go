@@ -1,14 +1,45 @@
-// Package controller changes the cluster's state: topics, partitions and configs. It is the only package that commits
-// to the metadata log on behalf of a client. Brokers and clients see the result in the next meta.Image.
+// Package controller changes the cluster's state: brokers, leaders, ISRs, topics, partitions, configs and features. It
+// is the only package that commits to the metadata log. Brokers and clients see the result in the next meta.Image.
 //
-// Each request is one commit (meta.Store.Commit). The request is validated and turned into records inside that commit,
-// so the state cannot change between the validation and the write. The Store decides how a commit becomes durable.
+// A [Controller] runs on every voter, and acts only while its node is the active leader of the metadata quorum.
+// Otherwise the methods for brokers return meta.ErrNotController, and the Kafka requests NOT_CONTROLLER. Both mean that
+// nothing was written. meta.ErrUncertain and REQUEST_TIMED_OUT mean that the change may still take effect.
 //
-// Each topic or resource of a request succeeds or fails on its own. They all fail together only if the metadata log
-// cannot be written or the request as a whole creates too many partitions.
+// # Decisions
+//
+// Each request is one commit. The request is validated and turned into records inside that commit, so the state cannot
+// change between the validation and the write. Package election makes the decisions about brokers, leaders and ISRs.
+// This package gives it the events, the time and the metadata, and commits and logs its records. There is one
+// election.Controller for each epoch of the quorum, and a new one after a commit of its records has failed.
+//
+// Each topic or resource of a request succeeds or fails on its own. They all fail together only if the commit fails or
+// the request as a whole creates too many partitions.
 //
 // Error codes and messages are Kafka's. Some requests that Kafka accepts but that cannot work are rejected: two topics
 // in one request whose metric names collide, and broker configs that do not exist.
 //
-// The methods are safe for concurrent use. All but AutoCreate can wait for the disk, and must not run on an event loop.
+// # Sessions
+//
+// A heartbeat that changes nothing is answered from the committed image, without waiting for a commit. A session does
+// not expire while its broker's heartbeat waits for one, nor because the controller was paused. The broker of this node
+// is never fenced for silence while it is the only broker.
+//
+// # Defaults
+//
+// With three brokers or three voters, the default replication factor is 3 and min.insync.replicas is 2, unless the
+// operator has configured them. All nodes must agree on min.insync.replicas and log.durability. So as soon as there is a
+// second node, the controller records both as cluster-wide dynamic defaults, which override the config files, and
+// refuses per-broker values. It restores a default that is deleted, and never overwrites one that an operator has set.
+//
+// # Placement
+//
+// The replicas of a partition go to different racks where possible, then to active brokers, then to the brokers with the
+// fewest replicas. Only active brokers are in a new ISR. The controller knows the capacity and the cordoned log dirs of
+// its own node only. Replicas cannot be moved between brokers.
+//
+// # Goroutines
+//
+// The methods are safe for concurrent use. One lock orders the decisions, and is held until each is committed. All
+// methods but AutoCreate, SetPlacer and Stats can wait for it, and must not run on an event loop. One goroutine follows
+// the quorum's leadership and keeps time. A second one runs while topics wait to be auto-created.
 package controller

@@ -1,46 +1,148 @@
 package controller
 
 import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/replication/election"
+	"millrace/replication/isr"
 )
 
-// ElectLeaders handles the ElectLeaders request (key 43, versions 0-2). With one broker every partition already has its
-// preferred leader. A request for all partitions gets each topic with no partitions, which is also Kafka's answer when
-// no election is needed.
+// The election types of an ElectLeaders request.
+const (
+	preferredElection = 0
+	uncleanElection   = 1
+)
+
+// topicPartition names a partition as a client does.
+type topicPartition struct {
+	topic string
+	index int32
+}
+
+// ElectLeaders handles the ElectLeaders request (key 43, versions 0-2). It waits for unclean elections, which compare
+// the replicas' logs, until the request's time-out. As in Kafka, the answer to a request for all partitions lists every
+// topic, but not the partitions that need no election.
 func (c *Controller) ElectLeaders(_ server.Client, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-	im := c.store.Image()
-	if req.Topics == nil {
-		for _, t := range im.Topics() {
-			rt := kmsg.NewElectLeadersResponseTopic()
-			rt.Topic = t.Name
-			resp.Topics = append(resp.Topics, rt)
-		}
-	}
-	for _, t := range req.Topics {
+	topics, results, failed := c.elect(req)
+	resp.ErrorCode, _ = failed.result()
+	for _, t := range topics {
 		rt := kmsg.NewElectLeadersResponseTopic()
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
+			r := results[topicPartition{t.Topic, p}]
+			if r == nil {
+				r = failed
+			}
 			rp := kmsg.NewElectLeadersResponseTopicPartition()
 			rp.Partition = p
-			rp.ErrorCode, rp.ErrorMessage = elect(im, t.Topic, p).result()
-			rt.Partitions = append(rt.Partitions, rp)
+			rp.ErrorCode, rp.ErrorMessage = r.result()
+			if req.Topics != nil || rp.ErrorCode != kerr.ElectionNotNeeded.Code {
+				rt.Partitions = append(rt.Partitions, rp)
+			}
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp
 }
 
-func elect(im *meta.Image, topic string, partition int32) *apiError {
-	switch t := im.Topic(topic); {
-	case t == nil:
-		return errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", topic)
-	case partition < 0 || int(partition) >= len(t.Partitions):
-		return errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", topic, partition)
+// elect returns the partitions that the request stands for, the result of each, and the error of the whole request.
+func (c *Controller) elect(req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersRequestTopic, map[topicPartition]*apiError, *apiError) {
+	topics, results := req.Topics, map[topicPartition]*apiError{}
+	if req.ElectionType != preferredElection && req.ElectionType != uncleanElection {
+		return topics, nil, errorf(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}
-	return errorf(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
+	var started []topicPartition
+	var termCtx context.Context
+	err := c.decide("elect leaders", func(d *draft) error {
+		termCtx = d.ctx
+		if req.Topics == nil {
+			topics = allPartitions(d.im)
+		}
+		for _, t := range topics {
+			for _, index := range t.Partitions {
+				p := topicPartition{t.Topic, index}
+				if _, done := results[p]; done {
+					continue
+				}
+				if results[p] = d.elect(p, req.ElectionType); results[p] == nil && req.ElectionType == uncleanElection {
+					started = append(started, p)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return topics, results, commitError(err)
+	}
+	ctx, cancel := context.WithTimeout(termCtx, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	defer cancel()
+	for _, p := range c.awaitLeaders(ctx, started) {
+		results[p] = errorf(kerr.RequestTimedOut, "The election has not ended yet.")
+	}
+	return topics, results, nil
+}
+
+func allPartitions(im *meta.Image) (topics []kmsg.ElectLeadersRequestTopic) {
+	for _, t := range im.Topics() {
+		indexes := make([]int32, len(t.Partitions))
+		for i := range indexes {
+			indexes[i] = int32(i)
+		}
+		topics = append(topics, kmsg.ElectLeadersRequestTopic{Topic: t.Name, Partitions: indexes})
+	}
+	return topics
+}
+
+// Results with Kafka's messages. A request can have 100,000 of them, so they are shared.
+var (
+	electionNotNeeded           = errorf(kerr.ElectionNotNeeded, "Leader election not needed for topic partition.")
+	preferredLeaderNotAvailable = errorf(kerr.PreferredLeaderNotAvailable, "Preferred leader was not available.")
+	eligibleLeadersNotAvailable = errorf(kerr.EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.")
+)
+
+func (d *draft) elect(p topicPartition, electionType int8) *apiError {
+	t := d.im.Topic(p.topic)
+	if t == nil {
+		return errorf(kerr.UnknownTopicOrPartition, "No such topic as %s", p.topic)
+	}
+	elect := d.election.ElectPreferred
+	if electionType == uncleanElection {
+		elect = d.election.ElectUnclean
+	}
+	decision, err := elect(d.state, d.now, election.PartitionID{Topic: t.ID, Index: p.index})
+	d.apply(decision)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, election.ErrElectionNotNeeded):
+		return electionNotNeeded
+	case errors.Is(err, election.ErrPreferredLeaderNotAvailable):
+		return preferredLeaderNotAvailable
+	case errors.Is(err, election.ErrEligibleLeadersNotAvailable):
+		return eligibleLeadersNotAvailable
+	}
+	return errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", p.topic, p.index)
+}
+
+// awaitLeaders waits until each partition has a leader or is deleted. It returns those that have none when ctx ends.
+func (c *Controller) awaitLeaders(ctx context.Context, partitions []topicPartition) []topicPartition {
+	for {
+		im := c.store.Image()
+		partitions = slices.DeleteFunc(partitions, func(p topicPartition) bool {
+			t := im.Topic(p.topic)
+			return t == nil || int(p.index) >= len(t.Partitions) || t.Partitions[p.index].Leader != isr.NoLeader
+		})
+		if len(partitions) == 0 || c.store.AwaitApplied(ctx, im.Version+1) != nil {
+			return partitions
+		}
+	}
 }

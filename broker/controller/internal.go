@@ -17,8 +17,8 @@ var internalReplication = map[string]string{
 	meta.ShareGroupState:  "share.coordinator.state.topic.replication.factor",
 }
 
-// EnsureInternal creates an internal topic if it is missing. It returns the topic's actual partition count. The
-// replication factor is capped at the number of brokers. EnsureInternal blocks.
+// EnsureInternal creates an internal topic if it is missing. It returns the topic's actual partition count. If the
+// topic is missing and this node is not the active controller, it returns meta.ErrNotController. EnsureInternal blocks.
 func (c *Controller) EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error) {
 	im := c.store.Image()
 	if t := im.Topic(topic); t != nil {
@@ -26,7 +26,7 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 	}
 	n := &newTopic{
 		name: topic, partitions: partitions, overrides: overrides,
-		replication: internalReplicas(topic, im.Config, len(im.Brokers)),
+		replication: -1, replicationConfig: internalReplication[topic],
 	}
 	c.createTopics([]*newTopic{n}, false)
 	if n.err == nil {
@@ -35,11 +35,10 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 	if t := c.store.Image().Topic(topic); t != nil {
 		return int32(len(t.Partitions)), nil // another coordinator has just created it
 	}
+	if n.err.code == kerr.NotController.Code {
+		return 0, meta.ErrNotController
+	}
 	return 0, fmt.Errorf("create internal topic %s: %w: %s", topic, kerr.ErrorForCode(n.err.code), *n.err.message)
-}
-
-func internalReplicas(topic string, cfg *config.Broker, brokers int) int16 {
-	return int16(min(intConfig(cfg, internalReplication[topic], 1), int64(brokers)))
 }
 
 // intConfig returns the value of a numeric broker config, or otherwise if it has none.
@@ -57,7 +56,7 @@ func intConfig(cfg *config.Broker, name string, otherwise int64) int64 {
 
 // internalTopic returns the settings with which an internal topic is auto-created when a client asks for it first.
 func internalTopic(name string, im *meta.Image) *newTopic {
-	t := &newTopic{name: name, replication: internalReplicas(name, im.Config, len(im.Brokers)), overrides: map[string]string{
+	t := &newTopic{name: name, replication: -1, replicationConfig: internalReplication[name], overrides: map[string]string{
 		"cleanup.policy": "compact",
 	}}
 	switch name {

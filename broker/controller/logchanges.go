@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"millrace/broker/config"
 	"millrace/broker/meta"
 )
@@ -9,7 +11,7 @@ import (
 const maxLoggedTopics = 100
 
 // logChanges logs the committed changes that an operator would look for when records are missing. before is the image
-// to which they were applied. Config values are logged for topics only, because broker configs can hold secrets.
+// to which they were applied. Most broker configs are logged without their values, which can be secrets.
 func (c *Controller) logChanges(before *meta.Image, changes []meta.Change) {
 	var created, deleted []string
 	for _, change := range changes {
@@ -18,8 +20,15 @@ func (c *Controller) logChanges(before *meta.Image, changes []meta.Change) {
 			created = append(created, r.Name)
 		case *meta.RemoveTopicRecord:
 			deleted = append(deleted, before.TopicByID(r.ID).Name)
+		case *meta.FeatureLevelRecord:
+			if was, set := before.Features[r.Name]; set || r.Name != meta.MetadataVersion {
+				c.log.Info("feature level changed", "feature", r.Name, "from", was, "to", r.Level)
+			}
 		case *meta.ConfigRecord:
 			switch {
+			case r.Resource == provisionalDefaults:
+			case r.Type == meta.BrokerResource && slices.Contains(sharedConfigs, r.Key) && r.Value != nil:
+				c.log.Info("config changed", "broker", r.Name, "key", r.Key, "value", *r.Value)
 			case r.Type == meta.BrokerResource && r.Value != nil && config.IgnoredAtRunTime(r.Key):
 				c.log.Warn("config is stored but has no effect in the running broker", "broker", r.Name, "key", r.Key)
 			case r.Type != meta.TopicResource:

@@ -1,30 +1,167 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
+	"millrace/replication/election"
 )
 
-// place assigns replicas to n new partitions, numbered from first. Leaders go round-robin over the brokers, and
-// followers go to the brokers after the leader.
-func place(brokers []meta.Node, first, n, replicas int) ([][]int32, *apiError) {
-	if replicas > len(brokers) {
+// load counts the replicas of a set of partitions by broker.
+type load map[loadKey]int
+
+type loadKey struct {
+	role   replicaRole
+	broker int32
+	leader int32 // only for roleSuccessor
+}
+
+type replicaRole int8
+
+const (
+	roleLeader    replicaRole = iota // the first replica
+	roleFollower                     // any other replica
+	roleSuccessor                    // the second replica, which takes over when the leader fails
+)
+
+func (l load) add(replicas []int32, n int) {
+	for i, id := range replicas {
+		if i == 0 {
+			l[loadKey{role: roleLeader, broker: id}] += n
+			continue
+		}
+		l[loadKey{role: roleFollower, broker: id}] += n
+		if i == 1 {
+			l[loadKey{roleSuccessor, id, replicas[0]}] += n
+		}
+	}
+}
+
+func (l load) addTopic(t *meta.Topic, n int) {
+	if t != nil {
+		for i := range t.Partitions {
+			l.add(t.Partitions[i].Replicas, n)
+		}
+	}
+}
+
+func (l load) leaders(id int32) int            { return l[loadKey{role: roleLeader, broker: id}] }
+func (l load) followers(id int32) int          { return l[loadKey{role: roleFollower, broker: id}] }
+func (l load) successors(id, leader int32) int { return l[loadKey{roleSuccessor, id, leader}] }
+
+// clusterLoad caches the load of all partitions, so that creating a topic does not visit every other topic.
+type clusterLoad struct {
+	im   *meta.Image
+	load load
+}
+
+// of returns the load of im. The caller owns the result.
+func (c *clusterLoad) of(im *meta.Image) load {
+	if c.load == nil {
+		c.load = load{}
+	}
+	im.EachChanged(c.im, func(old, now *meta.Topic) {
+		c.load.addTopic(old, -1)
+		c.load.addTopic(now, 1)
+	})
+	c.im = im
+	return maps.Clone(c.load)
+}
+
+// brokerPlan chooses the brokers for the new partitions of one commit.
+type brokerPlan struct {
+	candidates []meta.Node
+	cluster    load // includes the partitions placed so far
+}
+
+// canLead reports whether a broker can be in the ISR of a new partition.
+func canLead(n meta.Node) bool { return n.Status == election.Active && len(n.LogDirs) > 0 }
+
+// count adds partitions that a client has placed.
+func (p brokerPlan) count(assignments [][]int32) {
+	for _, replicas := range assignments {
+		p.cluster.add(replicas, 1)
+	}
+}
+
+// place returns the replicas of n new partitions of a topic that already has the given ones.
+func (p brokerPlan) place(existing []meta.Partition, n, replication int) ([][]int32, *apiError) {
+	switch {
+	case replication > len(p.candidates):
+		return nil, tooFewBrokers(replication, len(p.candidates))
+	case !slices.ContainsFunc(p.candidates, canLead):
 		return nil, errorf(kerr.InvalidReplicationFactor,
-			"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.",
-			replicas, replicas, len(brokers))
+			"Unable to replicate the partition %d time(s): All brokers are currently fenced, or have all their log directories cordoned.", replication)
+	}
+	topic := load{}
+	for i := range existing {
+		topic.add(existing[i].Replicas, 1)
 	}
 	out := make([][]int32, n)
+	chosen := make([]meta.Node, 0, replication)
 	for i := range out {
-		set := make([]int32, replicas)
-		for j := range set {
-			set[j] = brokers[(first+i+j)%len(brokers)].ID
+		out[i], chosen = make([]int32, replication), chosen[:0]
+		for j := range out[i] {
+			chosen = append(chosen, p.next(topic, chosen))
+			out[i][j] = chosen[j].ID
 		}
-		out[i] = set
+		topic.add(out[i], 1)
+		p.cluster.add(out[i], 1)
 	}
 	return out, nil
+}
+
+// next returns the best broker for the replica that follows the chosen ones.
+func (p brokerPlan) next(topic load, chosen []meta.Node) (best meta.Node) {
+	var lowest placementCost
+	found := false
+	for _, n := range p.candidates {
+		if slices.ContainsFunc(chosen, func(c meta.Node) bool { return c.ID == n.ID }) {
+			continue
+		}
+		if cost := p.cost(topic, chosen, n); !found || slices.Compare(cost[:], lowest[:]) < 0 {
+			best, lowest, found = n, cost, true
+		}
+	}
+	return best
+}
+
+// placementCost lists the reasons against a broker, the most important first.
+type placementCost [6]int
+
+// cost ranks racks above liveness, as Kafka does, because a placement outlasts an outage. It ranks the balance of the
+// topic above that of the cluster, because topics differ in traffic. The second replica is spread for each leader, so
+// that the partitions of a failed broker go to all the others.
+func (p brokerPlan) cost(topic load, chosen []meta.Node, n meta.Node) placementCost {
+	sameRack, inactive := 0, 0
+	for _, c := range chosen {
+		if c.Rack == n.Rack {
+			sameRack++
+		}
+	}
+	if !canLead(n) {
+		inactive = 1
+	}
+	switch len(chosen) {
+	case 0:
+		return placementCost{inactive, topic.leaders(n.ID), p.cluster.leaders(n.ID), topic.followers(n.ID), p.cluster.followers(n.ID)}
+	case 1:
+		leader := chosen[0].ID
+		return placementCost{
+			sameRack, inactive, topic.successors(n.ID, leader), p.cluster.successors(n.ID, leader),
+			topic.followers(n.ID), p.cluster.followers(n.ID),
+		}
+	}
+	return placementCost{sameRack, inactive, topic.followers(n.ID), p.cluster.followers(n.ID)}
+}
+
+func tooFewBrokers(replication, brokers int) *apiError {
+	return errorf(kerr.InvalidReplicationFactor,
+		"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.",
+		replication, replication, brokers)
 }
 
 // checkAssignment validates the replicas that a client chose for one partition. want is the required number of
@@ -48,65 +185,4 @@ func checkAssignment(im *meta.Image, replicas []int32, want int) *apiError {
 			len(replicas), want)
 	}
 	return nil
-}
-
-// Placer chooses the log dirs of this broker's new replicas.
-type Placer interface {
-	// Plan starts to place the new partitions of one commit on the given image. The returned function chooses the
-	// directory.id for one partition. ok is false if no log dir can take the partition.
-	Plan(im *meta.Image) func(topic string, partition int32) (dir meta.ID, ok bool)
-}
-
-// dirPlan chooses the log dirs for the new partitions of one commit. The zero dirPlan leaves them unassigned.
-type dirPlan struct {
-	node int32
-	next func(topic string, partition int32) (meta.ID, bool)
-}
-
-func (c *Controller) planDirs(im *meta.Image) dirPlan {
-	if c.placer == nil {
-		return dirPlan{}
-	}
-	return dirPlan{im.NodeID, c.placer.Plan(im)}
-}
-
-// place chooses a log dir for each replica of the partitions numbered from first. Replicas on other brokers get the
-// zero ID, because those brokers choose for themselves.
-func (d dirPlan) place(topic string, first int, assignments [][]int32) ([][]meta.ID, *apiError) {
-	if d.next == nil {
-		return nil, nil
-	}
-	dirs := make([][]meta.ID, len(assignments))
-	for i, replicas := range assignments {
-		dirs[i] = make([]meta.ID, len(replicas))
-		for j, broker := range replicas {
-			if broker != d.node {
-				continue
-			}
-			dir, ok := d.next(topic, int32(first+i))
-			if !ok {
-				return nil, errorf(kerr.InvalidReplicationFactor,
-					"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered or some brokers have all their log directories cordoned.",
-					len(replicas), len(replicas), len(replicas)-1)
-			}
-			dirs[i][j] = dir
-		}
-	}
-	return dirs, nil
-}
-
-// partitionRecords returns the records that create partitions numbered from first. The first replica of each is the
-// leader, and all replicas are in sync. If dirs is nil, the log dirs are unassigned.
-func partitionRecords(topic meta.ID, first int, assignments [][]int32, dirs [][]meta.ID) []meta.Change {
-	out := make([]meta.Change, len(assignments))
-	for i, replicas := range assignments {
-		r := &meta.PartitionRecord{
-			Partition: int32(first + i), TopicID: topic, Replicas: replicas, ISR: replicas, Leader: replicas[0],
-		}
-		if dirs != nil {
-			r.Directories = dirs[i]
-		}
-		out[i] = r
-	}
-	return out
 }

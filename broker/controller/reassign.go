@@ -10,11 +10,15 @@ import (
 	"millrace/net/server"
 )
 
-// AlterPartitionAssignments handles Kafka's AlterPartitionReassignments request (key 45, versions 0-1). With one broker
-// a partition can only be assigned the replicas that it already has, which succeeds at once. Tools send such a request
-// when they move replicas between log dirs.
+// AlterPartitionAssignments handles Kafka's AlterPartitionReassignments request (key 45, versions 0-1). Reassignment
+// is not implemented, so a partition can only be assigned the replicas that it already has, which succeeds at once.
+// Tools send such a request when they move replicas between log dirs.
 func (c *Controller) AlterPartitionAssignments(_ server.Client, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
+	if !c.active() {
+		resp.ErrorCode, resp.ErrorMessage = commitError(meta.ErrNotController).result()
+		return resp
+	}
 	im := c.store.Image()
 	for _, t := range req.Topics {
 		rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()

@@ -40,16 +40,21 @@ func listDefault(o *config.Option) (string, bool) {
 }
 
 // applyBroker alters broker configs. The resource with an empty name is the default for all brokers. Any other name
-// must be this node's ID.
+// must be the ID of a node of the cluster.
 func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) {
 	perBroker := a.resource.Name != ""
+	local := true
 	if perBroker {
 		id, err := strconv.ParseInt(a.resource.Name, 10, 32)
 		if err != nil {
 			return nil, errorf(kerr.InvalidRequest, "Node id must be an integer, but it is: %s", a.resource.Name)
 		}
-		if int32(id) != im.NodeID {
+		switch local = int32(id) == im.NodeID; {
+		case local || isNode(im, int32(id)):
+		case isSingleNode(im):
 			return nil, errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d, but received %s", im.NodeID, a.resource.Name)
+		default:
+			return nil, errorf(kerr.BrokerIDNotRegistered, "No node with id %d found.", id)
 		}
 		a.resource.Name = strconv.Itoa(int(id)) // "+1" and "01" are the same broker
 	}
@@ -67,10 +72,23 @@ func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) 
 			changed[key] = value
 		}
 	}
+	if perBroker && !isSingleNode(im) {
+		for _, key := range sharedConfigs {
+			if _, set := changed[key]; set {
+				return nil, errorf(kerr.InvalidConfig, "Broker-level %s cannot be altered, because all nodes must agree on it. Alter the cluster-wide default instead.", key)
+			}
+		}
+	}
+	if !local {
+		delete(changed, "cordoned.log.dirs") // only that node knows its paths
+	}
 	if err := im.Config.ValidateDynamic(changed, perBroker); err != nil {
 		return nil, errorf(kerr.InvalidRequest, "%v", err)
 	}
 	was := im.DynamicConfigs()
+	if perBroker {
+		was.PerBroker = current // this node's static config stands in for that of another
+	}
 	now := was
 	if perBroker {
 		now.PerBroker = next
@@ -138,7 +156,7 @@ func (a *alteration) alterLogger(im *meta.Image) *apiError {
 	if a.replace {
 		return errorf(kerr.InvalidRequest, "Unknown resource type %d", int8(a.resource.Type))
 	}
-	if a.resource.Name != strconv.Itoa(int(im.NodeID)) {
+	if id, err := strconv.ParseInt(a.resource.Name, 10, 32); err != nil || !isNode(im, int32(id)) {
 		return errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d but received %s", im.NodeID, a.resource.Name)
 	}
 	if len(a.ops) == 0 {

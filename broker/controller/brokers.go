@@ -1,0 +1,169 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"millrace/broker/meta"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// RegisterBroker registers a broker as fenced and returns its epoch. Refusals are those of election.Controller.Register.
+func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInfo) (isr.BrokerEpoch, error) {
+	var epoch isr.BrokerEpoch
+	err := c.decide("register a broker", func(d *draft) error {
+		// The only voter sees every registration. If it has not seen its own broker's, an earlier process made that one.
+		self := r.ID == d.im.NodeID
+		r.PredecessorExited = self && len(d.im.Config.Cluster.Voters) == 1 && !c.selfRegistered.Load()
+		var decision election.Decision
+		var err error
+		if epoch, decision, err = d.election.Register(d.state, d.now, r); err != nil {
+			return err
+		}
+		d.applyWith(decision, &info)
+		if d.im.HasBroker(r.ID) || self && isSingleNode(d.im) {
+			return nil
+		}
+		return d.settleConfigs() // the defaults depend on the number of brokers
+	})
+	if err != nil {
+		return isr.NoBrokerEpoch, err
+	}
+	if r.ID == c.store.Image().NodeID {
+		c.selfRegistered.Store(true)
+	}
+	return epoch, nil
+}
+
+// BrokerHeartbeat renews a broker's session. It returns the broker's status and the queries that the broker must answer
+// with ReportLogs. A heartbeat that changes nothing does not wait for other commits. The leaders in stalledDirs are moved
+// at the next tick.
+func (c *Controller) BrokerHeartbeat(h election.Heartbeat, stalledDirs []meta.ID) (election.Status, []election.LogQuery, error) {
+	if !c.active() {
+		return election.Fenced, nil, meta.ErrNotController
+	}
+	im := c.store.Image()
+	b, known := im.ElectionState().Broker(h.ID)
+	if !known || b.Epoch != h.Epoch {
+		return election.Fenced, nil, election.ErrStaleBrokerEpoch
+	}
+	var stalled []meta.ID
+	for _, dir := range b.LogDirs {
+		if len(im.Brokers) > 1 && slices.Contains(stalledDirs, meta.ID(dir)) {
+			stalled = append(stalled, dir)
+		}
+	}
+	broker := isr.Member{ID: h.ID, Epoch: h.Epoch}
+	c.heartbeats.arrive(broker, c.now(), stalled)
+	if h.ChangesNothing(b) {
+		return b.Status, c.heartbeats.takeQueries(h.ID), nil
+	}
+	c.heartbeats.startWaiting(broker)
+	var status election.Status
+	err := c.decide("change a broker's state", func(d *draft) (err error) {
+		var decision election.Decision
+		status, decision, err = d.election.Heartbeat(d.state, d.now, h)
+		d.apply(decision)
+		return err
+	})
+	c.heartbeats.stopWaiting(broker, c.now())
+	if err != nil {
+		return election.Fenced, nil, err
+	}
+	return status, c.heartbeats.takeQueries(h.ID), nil
+}
+
+// ConnectionRefused reports that a broker's port was closed when it had the given epoch. The second report since the
+// broker's last heartbeat fences it.
+func (c *Controller) ConnectionRefused(id isr.BrokerID, epoch isr.BrokerEpoch) {
+	// The caller keeps dialing until the broker is fenced, so it needs no error.
+	_ = c.decide("fence a broker", func(d *draft) error {
+		d.apply(d.election.ConnectionRefused(d.state, d.now, id, epoch))
+		return nil
+	})
+}
+
+// AlterPartitions decides on the proposed ISRs in one commit. A refusal is not an error: leaders learn every outcome
+// from the metadata log.
+func (c *Controller) AlterPartitions(proposals []election.Proposal) error {
+	return c.decide("alter partitions", func(d *draft) error {
+		changed := make(map[election.PartitionID]bool, len(proposals))
+		for _, p := range proposals {
+			if changed[p.Partition] {
+				continue // the partition epoch has risen, so this proposal is stale
+			}
+			decision, err := d.election.AlterPartition(d.state, d.now, p.Partition, p.AlterPartition)
+			changed[p.Partition] = d.apply(decision)
+			if err != nil {
+				c.log.Debug("ISR change refused", "partition", partitionName(d.im, p.Partition), "leader", p.Leader.ID, "err", err)
+			}
+		}
+		return nil
+	})
+}
+
+// AssignDirectories records the log dirs of a broker's replicas in one commit. The last assignment of a partition
+// counts, and a partition that has been deleted is ignored. If a log dir is not registered or has failed, the other
+// assignments are committed and the result is election.ErrLogDirNotFound.
+func (c *Controller) AssignDirectories(broker isr.Member, assignments []election.Assignment) error {
+	var notFound error
+	err := c.decide("assign log dirs", func(d *draft) error {
+		seen := make(map[election.PartitionID]bool, len(assignments))
+		for _, a := range slices.Backward(assignments) {
+			if seen[a.Partition] {
+				continue
+			}
+			seen[a.Partition] = true
+			decision, err := d.election.AssignDirectory(d.state, d.now, a.Partition, broker, a.Dir)
+			switch {
+			case errors.Is(err, election.ErrStaleBrokerEpoch):
+				return err
+			case errors.Is(err, election.ErrLogDirNotFound):
+				notFound = err
+			}
+			d.apply(decision)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return notFound
+}
+
+// ReportLogs takes the answers to log queries, and commits the elections that they complete.
+func (c *Controller) ReportLogs(reports []election.LogReport) error {
+	return c.decide("elect leaders", func(d *draft) error {
+		changed := make(map[election.PartitionID]bool, len(reports))
+		for _, r := range reports {
+			if !changed[r.Partition] {
+				changed[r.Partition] = d.apply(d.election.LogReported(d.state, d.now, r))
+			}
+		}
+		return nil
+	})
+}
+
+// AllocateProducerIDs reserves n consecutive producer IDs for a broker, all greater than used, and returns the first.
+// They are never handed out again.
+func (c *Controller) AllocateProducerIDs(broker isr.Member, n, used int64) (int64, error) {
+	var first int64
+	err := c.decide("allocate producer IDs", func(d *draft) error {
+		if b, known := d.im.Broker(broker.ID); !known || b.Epoch != broker.Epoch {
+			return election.ErrStaleBrokerEpoch
+		}
+		first = max(d.im.NextProducerID, used+1)
+		if n <= 0 || used == math.MaxInt64 || first > math.MaxInt64-n {
+			return fmt.Errorf("cannot allocate %d producer IDs after %d", n, max(first-1, used))
+		}
+		d.add(&meta.ProducerIDsRecord{BrokerID: broker.ID, BrokerEpoch: int64(broker.Epoch), NextProducerID: first + n})
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return first, nil
+}

@@ -1,0 +1,114 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/net/server"
+)
+
+// The upgrade types of an UpdateFeatures request.
+const (
+	upgrade         = 1
+	safeDowngrade   = 2
+	unsafeDowngrade = 3
+)
+
+// UpdateFeatures handles the UpdateFeatures request (key 57, versions 0-2). As in Kafka 4, either all updates succeed or
+// none does.
+func (c *Controller) UpdateFeatures(_ server.Client, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
+	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
+	var refused *apiError
+	failed := c.commit("update features", func(im *meta.Image) (changes []meta.Change) {
+		if changes, refused = featureChanges(im, req); req.ValidateOnly {
+			return nil
+		}
+		return changes
+	})
+	if failed == nil {
+		failed = refused
+	}
+	if resp.ErrorCode, resp.ErrorMessage = failed.result(); failed != nil {
+		return resp
+	}
+	for _, u := range req.FeatureUpdates {
+		r := kmsg.NewUpdateFeaturesResponseResult()
+		r.Feature = u.Feature
+		resp.Results = append(resp.Results, r)
+	}
+	return resp
+}
+
+func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest) (changes []meta.Change, _ *apiError) {
+	seen := make(map[string]bool)
+	for _, u := range req.FeatureUpdates {
+		if seen[u.Feature] {
+			return nil, errorf(kerr.InvalidRequest, "Feature %.100s must appear at most once.", u.Feature)
+		}
+		seen[u.Feature] = true
+		if req.Version == 0 {
+			if u.UpgradeType = upgrade; u.AllowDowngrade {
+				u.UpgradeType = safeDowngrade
+			}
+		}
+		if reason := reasonAgainst(im, u); reason != "" {
+			return nil, errorf(kerr.InvalidUpdateVersion,
+				"The update failed for all features since the following feature had an error: Invalid update version %d for feature %.100s. %s",
+				u.MaxVersionLevel, u.Feature, reason)
+		}
+		if u.MaxVersionLevel != im.Features[u.Feature] {
+			changes = append(changes, &meta.FeatureLevelRecord{Name: u.Feature, Level: u.MaxVersionLevel})
+		}
+	}
+	return changes, nil
+}
+
+// reasonAgainst returns why an update is not allowed, or "".
+func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate) string {
+	level, current := u.MaxVersionLevel, im.Features[u.Feature]
+	switch {
+	case u.UpgradeType < upgrade || u.UpgradeType > unsafeDowngrade:
+		return "The controller does not support the given upgrade type."
+	case level < 0:
+		return "A feature version cannot be less than 0."
+	}
+	if reason := unsupported(meta.LocalBrokerInfo(im.Config), u.Feature, level); reason != "" {
+		return fmt.Sprintf("Local controller %d %s", im.NodeID, reason)
+	}
+	for _, n := range im.Brokers {
+		info, _ := im.BrokerInfo(n.ID)
+		if reason := unsupported(info, u.Feature, level); reason != "" {
+			return fmt.Sprintf("Broker %d %s", n.ID, reason)
+		}
+	}
+	switch {
+	case level < current && u.UpgradeType == upgrade:
+		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
+	case level > current && u.UpgradeType != upgrade:
+		return "Can't downgrade to a newer version."
+	}
+	return ""
+}
+
+// unsupported returns the end of a sentence about a node that does not support a feature level, or "". A node supports
+// level 0 of a feature that it does not know.
+func unsupported(node meta.BrokerInfo, feature string, level int16) string {
+	var f meta.BrokerFeature
+	if i := slices.IndexFunc(node.Features, func(f meta.BrokerFeature) bool { return f.Name == feature }); i >= 0 {
+		f = node.Features[i]
+	}
+	switch {
+	case f.Min <= level && level <= f.Max:
+		return ""
+	case f.Max == 0:
+		return "does not support this feature."
+	case f.Min == f.Max:
+		return "only supports versions " + strconv.Itoa(int(f.Min))
+	}
+	return fmt.Sprintf("only supports versions %d-%d", f.Min, f.Max)
+}

@@ -1,0 +1,48 @@
+package controller
+
+import (
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// Stats holds the controller's metrics. The gauges are zero unless the controller is active, so that they can be summed
+// over the nodes.
+type Stats struct {
+	Active bool
+	// Elections counts the leaders that this process has elected. It includes UncleanElections.
+	Elections, UncleanElections int64
+
+	ActiveBrokers     int // including those in controlled shutdown
+	FencedBrokers     int
+	OfflinePartitions int
+	// PreferredLeaderImbalance is the number of partitions that their first replica does not lead.
+	PreferredLeaderImbalance int
+}
+
+// Stats returns the current metrics. It visits every partition, but does not wait for a commit.
+func (c *Controller) Stats() Stats {
+	s := Stats{Active: c.active(), Elections: c.elections.Load(), UncleanElections: c.uncleanElections.Load()}
+	if !s.Active {
+		return s
+	}
+	im := c.store.Image()
+	for _, n := range im.Brokers {
+		if n.Status == election.Active || n.Status == election.Stopping {
+			s.ActiveBrokers++
+		} else {
+			s.FencedBrokers++
+		}
+	}
+	for _, t := range im.Topics() {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if p.Leader == isr.NoLeader {
+				s.OfflinePartitions++
+			}
+			if len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
+				s.PreferredLeaderImbalance++
+			}
+		}
+	}
+	return s
+}

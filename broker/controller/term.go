@@ -1,0 +1,207 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"millrace/broker/meta"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+	"millrace/replication/quorum"
+)
+
+const (
+	// maxTickInterval bounds how late an expired session is noticed.
+	maxTickInterval = 100 * time.Millisecond
+	// maxLeadersRestored is Kafka's limit on the preferred leaders that one commit restores.
+	maxLeadersRestored = 1000
+)
+
+// term is the state of the active controller. It ends with the quorum's epoch, or when a commit leaves the
+// election.Controller out of step with the metadata.
+type term struct {
+	epoch    quorum.Epoch
+	election *election.Controller
+	ctx      context.Context // ends with the term
+	cancel   context.CancelFunc
+
+	nextTick, nextRebalance time.Duration
+}
+
+func tickInterval(im *meta.Image) time.Duration {
+	return max(time.Millisecond, min(maxTickInterval, im.Config.Cluster.SessionTimeout/8))
+}
+
+// run starts and ends the terms, and keeps time while there is one.
+func (c *Controller) run() {
+	defer close(c.stopped)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		leadership, changed := c.store.Leadership()
+		closed := c.ctx.Err() != nil
+		c.deciding.Lock()
+		_, _ = c.currentTerm() // a failure has been logged, and the next tick tries again
+		c.deciding.Unlock()
+		if closed {
+			return
+		}
+		var tick <-chan time.Time
+		if leadership.Active {
+			timer.Reset(tickInterval(c.store.Image()))
+			tick = timer.C
+		}
+		select {
+		case <-tick:
+		case <-changed:
+		case <-c.ctx.Done():
+		}
+	}
+}
+
+// decide makes one decision and commits it. If build returns an error, nothing is written.
+func (c *Controller) decide(what string, build func(d *draft) error) error {
+	c.deciding.Lock()
+	defer c.deciding.Unlock()
+	t, err := c.currentTerm()
+	if errors.Is(err, meta.ErrUncertain) {
+		return meta.ErrNotController // the uncertain commit was not the caller's
+	}
+	if err != nil {
+		return err
+	}
+	return c.commitIn(t, what, build)
+}
+
+// currentTerm returns the term, which it starts if necessary, after doing the work that is due. Every request passes
+// here, so a queue of requests cannot delay the fencing of a broker by more than one commit.
+func (c *Controller) currentTerm() (*term, error) {
+	l, _ := c.store.Leadership()
+	active := l.Active && c.ctx.Err() == nil
+	if c.term != nil && (!active || c.term.epoch != l.Epoch) {
+		c.endTerm()
+	}
+	if !active {
+		return nil, meta.ErrNotController
+	}
+	if c.term == nil {
+		if err := c.startTerm(l.Epoch); err != nil {
+			return nil, err
+		}
+	}
+	t := c.term
+	c.renewSessions(t)
+	if c.now() >= t.nextTick {
+		if err := c.tick(t); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+func (c *Controller) startTerm(epoch quorum.Epoch) error {
+	t := &term{epoch: epoch}
+	t.ctx, t.cancel = context.WithCancel(c.ctx)
+	c.term = t
+	err := c.commitIn(t, "activate the controller", func(d *draft) error {
+		cluster := d.im.Config.Cluster
+		t.nextRebalance = d.now + cluster.LeaderImbalanceCheckInterval
+		if d.im.Features[meta.MetadataVersion] == 0 {
+			d.add(&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel})
+		}
+		timeouts := election.DefaultTimeouts()
+		timeouts.Session = cluster.SessionTimeout
+		var resumed election.Decision
+		t.election, resumed = election.New(d.state, d.now, timeouts)
+		d.apply(resumed)
+		return d.settleDefaults()
+	})
+	if err != nil {
+		c.endTerm()
+		return err
+	}
+	im := c.store.Image()
+	c.log.Log(c.ctx, routineLevel(im), "this node is the active controller", "epoch", epoch, "brokers", len(im.Brokers))
+	return nil
+}
+
+func (c *Controller) endTerm() {
+	if c.term != nil {
+		c.term.cancel()
+		c.term = nil
+		c.heartbeats.dropQueries()
+	}
+}
+
+// renewSessions tells the election.Controller about the heartbeats that were answered without it.
+func (c *Controller) renewSessions(t *term) {
+	im, now := c.store.Image(), c.now()
+	state := im.ElectionState()
+	c.heartbeats.eachRenewal(now, func(broker isr.Member, at time.Duration) { t.election.Renew(state, at, broker) })
+}
+
+// tick expires sessions, continues elections, and moves leaders off stalled log dirs and back to preferred replicas.
+func (c *Controller) tick(t *term) error {
+	im := c.store.Image()
+	t.nextTick = c.now() + tickInterval(im)/2 // half, so that a request just before the timer does not double the interval
+	err := c.commitIn(t, "fence brokers", func(d *draft) error {
+		if self, ok := d.im.Broker(d.im.NodeID); ok && len(d.im.Brokers) == 1 && d.im.Config.Cluster.IsBroker {
+			// The only broker runs in this process, and no other could take over.
+			t.election.Renew(d.state, d.now, isr.Member{ID: self.ID, Epoch: self.Epoch})
+		}
+		d.apply(t.election.Tick(d.state, d.now))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, s := range c.heartbeats.takeStalled() {
+		err := c.commitIn(t, "move leaders off a stalled log dir", func(d *draft) error {
+			decision, _ := t.election.LogDirStalled(d.state, d.now, s.broker, s.dir) // fails only for a replaced process
+			d.apply(decision)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if !im.Config.Cluster.AutoLeaderRebalance || len(im.Brokers) < 2 || c.now() < t.nextRebalance {
+		return nil
+	}
+	return c.commitIn(t, "restore preferred leaders", func(d *draft) error {
+		d.apply(t.election.RestorePreferredLeaders(d.state, d.now, maxLeadersRestored))
+		if len(d.changes) < maxLeadersRestored { // otherwise the next tick continues
+			t.nextRebalance = d.now + im.Config.Cluster.LeaderImbalanceCheckInterval
+		}
+		return nil
+	})
+}
+
+// commitIn commits the draft that build fills, and then logs it and queues its queries.
+func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) error {
+	var d *draft
+	var refused error
+	err := c.store.CommitIn(t.epoch, func(im *meta.Image) ([]meta.Change, error) {
+		d = newDraft(t, im, c.now())
+		refused = build(d)
+		return d.changes, refused
+	})
+	if err == nil {
+		c.failing = c.failing && len(d.changes) == 0
+		c.heartbeats.addQueries(d.decision.Queries)
+		c.logChanges(d.base, d.changes)
+		c.recordDecision(d.base, d.decision.Records)
+		return nil
+	}
+	if errors.Is(err, meta.ErrUncertain) || d != nil && len(d.decision.Records) > 0 {
+		c.endTerm()
+	}
+	// A client is told about its own rejected change, but nobody would hear of a rejected election.
+	clientsFault := refused != nil || errors.Is(err, meta.ErrRejected) && d != nil && len(d.decision.Records) == 0
+	if !clientsFault && !errors.Is(err, meta.ErrNotController) && !c.failing {
+		c.failing = true
+		c.log.Error("failed to commit a metadata change; further failures are not logged until a commit succeeds", "change", what, "err", err)
+	}
+	return err
+}
