@@ -211,7 +211,8 @@ func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string) 
 func (b *Broker) serve(o Options) error {
 	image := b.meta.Image()
 	cfg := image.Config
-	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Placer: b.replicas, Capacity: b.partitionCapacity})
+	b.controller = controller.New(b.meta, controller.Options{Logger: b.log, Capacity: b.partitionCapacity})
+	b.controller.SetPlacer(b.replicas)
 	b.admin = admin.New(b.meta, b.controller, logDirs{b})
 	b.groups = group.New(group.Options{
 		Topics:   internalTopics{b},

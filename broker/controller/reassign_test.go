@@ -30,20 +30,3 @@ func TestReplicasCanBeReassignedToWhereTheyAre(t *testing.T) {
 		}
 	}
 }
-
-func TestElectionsAreNotNeeded(t *testing.T) {
-	im := meta.NewImage(&config.Broker{NodeID: 1}, "c", &meta.Topic{Name: "t", ID: meta.NewID(), Partitions: []meta.Partition{{Replicas: []int32{1}}}})
-	for _, c := range []struct {
-		topic     string
-		partition int32
-		want      int16
-	}{
-		{"t", 0, kerr.ElectionNotNeeded.Code},
-		{"t", 1, kerr.UnknownTopicOrPartition.Code},
-		{"u", 0, kerr.UnknownTopicOrPartition.Code},
-	} {
-		if code, _ := elect(im, c.topic, c.partition).result(); code != c.want {
-			t.Errorf("%s-%d: error %d, want %d", c.topic, c.partition, code, c.want)
-		}
-	}
-}

@@ -118,6 +118,8 @@ func DecisionChanges(d election.Decision, info *BrokerInfo) []Change {
 			c.IncarnationID, c.BrokerEpoch, c.LogDirs = r.Incarnation, int64(r.Epoch), convertIDs[ID](r.LogDirs)
 			c.Fenced, c.InControlledShutdown = statusFlags(r.Status)
 			changes = append(changes, c)
+		case election.UnregisterBroker:
+			changes = append(changes, &UnregisterBrokerRecord{BrokerID: r.ID, BrokerEpoch: int64(r.Epoch)})
 		case election.BrokerChange:
 			changes = append(changes, registrationChange(r))
 		case election.PartitionChange:

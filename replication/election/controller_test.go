@@ -60,7 +60,10 @@ func (f *fixture) partition() Partition {
 
 func (f *fixture) registration(broker isr.BrokerID) Registration {
 	f.started++
-	return Registration{broker, UUID{f.started}, []UUID{dirOf(broker)}, f.member(broker).Epoch, isr.NoBrokerEpoch, nil}
+	return Registration{
+		ID: broker, Incarnation: UUID{f.started}, LogDirs: []UUID{dirOf(broker)},
+		Replaces: f.member(broker).Epoch, CleanShutdownEpoch: isr.NoBrokerEpoch,
+	}
 }
 
 func (f *fixture) register(r Registration) error {

@@ -1,0 +1,89 @@
+package controller_test
+
+import (
+	"maps"
+	"testing"
+
+	"millrace/broker/meta"
+)
+
+func (c *cluster) expectDefaults(minISR, durability string) {
+	c.t.Helper()
+	want := map[string]string{"min.insync.replicas": minISR, "log.durability": durability}
+	if got := c.image().Overrides(meta.Resource{Type: meta.BrokerResource}); !maps.Equal(got, want) {
+		c.t.Fatalf("cluster-wide defaults are %v, want %v", got, want)
+	}
+}
+
+func TestDefaultsFollowTheSizeOfTheCluster(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	if names := c.image().Resources(meta.BrokerResource); len(names) > 0 {
+		t.Errorf("a single node has dynamic configs for %q", names)
+	}
+	c.start(2)
+	c.expectDefaults("1", "flush")
+	if r := c.create(topic("two", 1, -1))[0]; r.ReplicationFactor != 1 {
+		t.Errorf("two brokers: replication factor %d", r.ReplicationFactor)
+	}
+	c.start(3)
+	c.expectDefaults("2", "flush")
+	<-c.AutoCreate([]string{"auto", meta.TransactionState})
+	_, err := c.EnsureInternal(meta.ConsumerOffsets, 1, nil)
+	c.must(err)
+	for _, name := range []string{"auto", meta.TransactionState, meta.ConsumerOffsets} {
+		if s := c.image().Topic(name).PartitionState(0); len(s.Replicas) != 3 || s.MinISR != 2 {
+			t.Errorf("%s is %+v", name, s)
+		}
+	}
+	c.alter(meta.BrokerResource, "", "min.insync.replicas", "3", "log.durability", "async")
+	c.start(4)
+	c.expectDefaults("3", "async")
+	c.alter(meta.BrokerResource, "")
+	c.expectDefaults("2", "flush")
+}
+
+func TestConfiguredDefaultsAreKept(t *testing.T) {
+	t.Run("static", func(t *testing.T) {
+		c := openCluster(t, 3, map[string]string{"min.insync.replicas": "1", "log.durability": "replicated", "default.replication.factor": "1"})
+		c.expectDefaults("1", "replicated")
+		if r := c.create(topic("t", 1, -1))[0]; r.ReplicationFactor != 1 {
+			t.Errorf("replication factor %d", r.ReplicationFactor)
+		}
+	})
+	t.Run("dynamic and equal to the controller's choice", func(t *testing.T) {
+		c := openCluster(t, 2, nil)
+		c.incremental(false, meta.BrokerResource, "", op{"min.insync.replicas", set, text("1")})
+		c.start(3)
+		c.expectDefaults("1", "flush")
+	})
+	t.Run("per broker on the first node", func(t *testing.T) {
+		c := openCluster(t, 1, nil)
+		c.alter(meta.BrokerResource, "1", "log.durability", "async")
+		c.start(2)
+		c.expectDefaults("1", "async")
+		if own := c.image().DynamicConfigs().PerBroker; len(own) > 0 {
+			t.Errorf("broker 1 still has %v", own)
+		}
+	})
+}
+
+func TestConfiguredReplicationFactorIsNotLoweredInACluster(t *testing.T) {
+	c := openCluster(t, 2, map[string]string{"default.replication.factor": "3"})
+	r := c.create(topic("t", 1, -1))[0]
+	c.check("create", r.ErrorCode, r.ErrorMessage, 38,
+		"The default replication factor is 3, but only 2 broker(s) are registered. Start more brokers, or lower default.replication.factor on the controllers.")
+}
+
+func TestPerBrokerConfigsInACluster(t *testing.T) {
+	c := openCluster(t, 2, nil)
+	code, message := c.alter(meta.BrokerResource, "2", "log.retention.ms", "5", "cordoned.log.dirs", "/on/broker/2")
+	c.check("another broker", code, message, 0, "")
+	if im := c.image(); len(im.Overrides(meta.Resource{Type: meta.BrokerResource, Name: "2"})) != 2 || im.Config.IsSet("log.retention.ms") {
+		t.Error("the configs did not go to broker 2 alone")
+	}
+	code, message = c.alter(meta.BrokerResource, "2", "min.insync.replicas", "1")
+	c.check("shared config", code, message, 40,
+		"Broker-level min.insync.replicas cannot be altered, because all nodes must agree on it. Alter the cluster-wide default instead.")
+	code, message = c.alter(meta.BrokerResource, "9", "log.retention.ms", "5")
+	c.check("unknown broker", code, message, 102, "No node with id 9 found.")
+}
