@@ -220,23 +220,21 @@ func TestFailedLogIsARetriableErrorForEveryTopic(t *testing.T) {
 	}
 }
 
-func TestLogThatFailedUnderAChangeFailsEveryRequest(t *testing.T) {
+func TestUnknownOutcomeIsATimeOutForEveryRequest(t *testing.T) {
 	b := open(t, nil)
 	b.mustCreate(topic("a", 1, 1))
 	b.log.DurableError = errors.New("input/output error")
-	b.create(topic("b", 1, 1))
-	b.log.DurableError = nil
-	const message = "The metadata log could not be written."
+	const message = "The controller could not confirm the change, which may still take effect."
 	created := b.create(topic("c", 1, 1))[0]
-	b.check("create", created.ErrorCode, created.ErrorMessage, 56, message)
+	b.check("create", created.ErrorCode, created.ErrorMessage, 7, message)
 	deleted := b.delete(6, "a")[0]
-	b.check("delete", deleted.ErrorCode, deleted.ErrorMessage, 56, message)
+	b.check("delete", deleted.ErrorCode, deleted.ErrorMessage, 7, message)
 	grown := b.partitions("a", 3)
-	b.check("partitions", grown.ErrorCode, grown.ErrorMessage, 56, message)
-	code, text := b.incremental(false, meta.TopicResource, "a", op{"retention.ms", remove, nil})
-	b.check("incremental", code, text, 56, message)
-	code, text = b.alter(meta.TopicResource, "a", "retention.ms", "1")
-	b.check("alter", code, text, 56, message)
+	b.check("partitions", grown.ErrorCode, grown.ErrorMessage, 7, message)
+	code, got := b.incremental(false, meta.TopicResource, "a", op{"retention.ms", set, text("1")})
+	b.check("incremental", code, got, 7, message)
+	code, got = b.alter(meta.TopicResource, "a", "retention.ms", "1")
+	b.check("alter", code, got, 7, message)
 	if _, err := b.EnsureInternal(meta.ConsumerOffsets, 1, nil); err == nil {
 		t.Error("an internal topic was created")
 	}

@@ -22,11 +22,11 @@ func checkSpread(t *testing.T, what string, counts map[int32]int, n, tolerance i
 }
 
 func TestPlacementIsBalancedAndRackAware(t *testing.T) {
-	for _, racks := range []string{",,", ",,,,", ",,,,,", "a,b,c", "a,a,b,b", "a,a,b,b,c,c", "a,b,c,a,b,c,a,b,c"} {
+	for _, racks := range []string{"aaa", "aaaaa", "aaaaaa", "abc", "aabb", "aabbcc", "abcabcabc"} {
 		for _, replication := range []int16{2, 3} {
 			for _, perTopic := range []int32{1, 3, 180} {
 				t.Run(fmt.Sprintf("racks=%s/replication=%d/partitions=%d", racks, replication, perTopic), func(t *testing.T) {
-					c := openClusterWith(t, strings.Split(racks, ","), nil, controller.Options{})
+					c := openClusterWith(t, strings.Split(racks, ""), nil, controller.Options{})
 					for i := range 180 / perTopic {
 						c.mustCreate(topic(fmt.Sprint("t", i), perTopic, replication))
 					}
