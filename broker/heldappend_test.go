@@ -45,7 +45,7 @@ func TestALoopGoesOnWhileAPartitionTakesNoAppends(t *testing.T) {
 		opened bool // by the first append
 	}{
 		{"it moves to another log dir", func(t *testing.T, n *brokertest.Node, _ *gate) func() {
-			swap, err := n.Replicas().Partition("held", 0).BeginSwap()
+			swap, err := n.Replicas().Partition("held", 0).BeginSwap(0)
 			if err != nil {
 				t.Fatal(err)
 			}

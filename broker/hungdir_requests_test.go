@@ -105,7 +105,7 @@ func TestAProduceThatWaitsTooLongTimesOutForThatPartitionOnly(t *testing.T) {
 			return n.disk.Resume
 		},
 		"for the log to accept appends": func(t *testing.T, n *twoDirNode) func() {
-			swap, err := n.Replicas().Partition("bad", 0).BeginSwap()
+			swap, err := n.Replicas().Partition("bad", 0).BeginSwap(0)
 			if err != nil {
 				t.Fatal(err)
 			}

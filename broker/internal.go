@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -117,7 +118,7 @@ func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err
 
 func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err error), until time.Time) {
 	a := &internalAppend{done: done}
-	info, err := p.AppendAsLeader(b, a, 0)
+	info, err := p.AppendAsLeader(b, isr.AcksAll, a, 0)
 	left := time.Until(until)
 	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && left > 0 {
 		go func() { // the caller may be an event loop that is handling a member's disconnect

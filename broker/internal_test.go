@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -28,6 +29,12 @@ func TestWhoWritesDoesNotWaitForCoordinators(t *testing.T) {
 	close(goOn)
 }
 
+// oneBroker is a cluster whose only broker is active in broker epoch 1.
+type oneBroker struct{}
+
+func (oneBroker) Broker(int32) (isr.BrokerEpoch, bool) { return 1, true }
+func (oneBroker) ControllerReachable() bool            { return true }
+
 // openLed opens a log dir and a partition in it that this node leads.
 func openLed(t *testing.T, path string) (*segment.Dir, *replication.Partition) {
 	t.Helper()
@@ -35,9 +42,12 @@ func openLed(t *testing.T, path string) (*segment.Dir, *replication.Partition) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := replication.Open(dir, "t", [16]byte{1}, 0, segment.LogConfig{SegmentBytes: 1 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 16})
+	node := replication.NewNode(replication.NodeOptions{ID: 1, Cluster: oneBroker{}})
+	t.Cleanup(node.Close)
+	node.SetBrokerEpoch(1)
+	p, err := node.Open(dir, "t", [16]byte{1}, 0, segment.LogConfig{SegmentBytes: 1 << 20, SegmentMs: 1 << 40, SegmentIndexBytes: 1 << 16})
 	if err == nil {
-		err = p.BecomeLeader(0)
+		p.Update(isr.PartitionState{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}})
 	}
 	if err != nil {
 		dir.Close()
@@ -62,7 +72,7 @@ func TestCoordinatorsAppendWithoutWaiting(t *testing.T) {
 	dir, p := openLed(t, t.TempDir())
 	defer dir.Close()
 	b := oneRecord(t)
-	swap, err := p.BeginSwap()
+	swap, err := p.BeginSwap(0)
 	if err != nil {
 		t.Fatal(err)
 	}

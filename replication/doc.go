@@ -1,27 +1,55 @@
-// Package replication holds the state of one partition on one broker: its role, its leader epoch, its high watermark,
-// and the requests that wait for the high watermark to advance.
+// Package replication runs the replicas of one broker. It connects the protocol of package isr, which has no I/O, to
+// the logs of package segment, to the connections of package stream, to the controller, and to client requests.
 //
-// A Partition owns the segment.Log under it; nothing else appends to that log. The log can be replaced by a copy in
-// another log dir (Swap). Appends wait meanwhile, and reads continue.
+// A [Node] holds what the replicas of a broker share: the clock, the timers, the transport and the workers. A
+// [Partition] is one replica. It owns the segment.Log under it; nothing else appends to that log or truncates it. A
+// partition with a single replica takes the same path as any other, and needs no connection, timer or goroutine.
 //
-// Only the leader role with a single replica is implemented. There are no followers and no ISR, so the high watermark
-// is the offset that the log reports as durable. It never decreases and is not checkpointed. All acks settings wait
-// for it. No transaction can be open, so the last stable offset equals the high watermark.
+// # Events
 //
-// # Invariant
+// Everything that happens to a partition is an event for its isr.Replica:
+//
+//	Update                        the metadata has changed
+//	AppendAsLeader, AppendInEpoch a producer or coordinator appends
+//	the log's OnDurable           records have reached the disk
+//	the log's OnFailed, Stop      the replica ends
+//	the transport                 a message has arrived, or a stream was lost
+//	the node's timers             a time that the replica asked for has come
+//
+// The goroutine that brings the event locks the partition, calls the replica and carries out the actions (event.go).
+// An append, the check of the role before it and the start of its wait are one such step, so no change of the role
+// can come between them. Actions that wait for the disk run without the lock: a follower's append on the transport's
+// goroutine, and a truncation on the node's workers. Their end is another event.
+//
+// # Waiting appends
+//
+// Appends wait in two queues. Those with acks=all wait for the high watermark. All others, and all appends of producers
+// to a topic with durability=async, wait for the leader's own log. Both queues fail when the leadership ends, and the
+// first also fails when the ISR falls below min.insync.replicas. An append that has failed may still be committed.
+//
+// # Moving a log
+//
+// A [Swap] replaces the log of a leader or a follower with a copy in another log dir. The replica keeps its state.
+//
+// # Invariants
 //
 //	LogStartOffset <= LastStableOffset <= HighWatermark <= LogEndOffset
 //
-// The order holds within the result of one call to Offsets, but not across separate calls to the four getters. Builds
-// with the invariants tag assert it in Offsets and whenever the log reports progress.
+// The order holds within the result of one call to Offsets, but not across separate calls to the four getters. The
+// offsets of a leader never decrease. Those of a follower decrease when its log is truncated. No transaction can be
+// open, so the last stable offset equals the high watermark.
 //
-// # Goroutines
+// # Goroutines and locks
 //
-// All methods may be called from any goroutine. AppendAsLeader, and Read and Aborted with block set to false, run on
-// event loops and never wait for the disk; they return segment.ErrWouldBlock instead. Ackers and Watchers are called
-// by whichever goroutine advances the high watermark. That is usually the log dir's writer, and with durability=async
-// it is the appending goroutine, so they must not block.
+// All methods may be called from any goroutine. Open, Delete, DeleteRecords, ReadAll, a Swap, the methods named Await,
+// and Read and Aborted with block set wait for the disk or for other brokers. No other method does, so event loops
+// may call them. They return segment.ErrWouldBlock where they would have to wait.
 //
-// Lock order: Partition.startMu, appendMu, roleMu, then the log's locks. waiters.mu is a leaf. startMu and the write
-// side of appendMu may be held across disk I/O, so event loops never wait for them.
+// Ackers, Watchers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, and one
+// at a time for each partition, except for an Acker that TimeOutAck calls. They run on a goroutine that brought an
+// event, such as the log dir's writer or an event loop, so they must not block. They may call the partition.
+//
+// The lock order is logChanges.startMu, logChanges.endMu, Partition.mu, and then the locks of the log, the transport,
+// the timers, the workers and the clock. The first two are held across disk I/O, so event loops never take them.
+// Node.mu is a leaf.
 package replication

@@ -1,51 +1,59 @@
 package replication
 
-import "millrace/tools/invariant"
+import "context"
 
 // Offsets is a consistent view of a partition's offsets: LogStart <= LastStable <= HighWatermark <= LogEnd.
 type Offsets struct {
 	LogStart, LastStable, HighWatermark, LogEnd int64
 }
 
-// Offsets returns the partition's offsets. It does not wait for the disk.
+// Offsets returns the partition's offsets. It takes no lock.
 func (p *Partition) Offsets() Offsets {
-	// The offsets only increase, so reading them from lowest to highest preserves their order without a lock.
-	log := p.Log()
-	o := Offsets{LogStart: log.LogStartOffset()}
-	if o.LogStart > p.HighWatermark() {
-		// Retention has deleted durable records before the writer reported them as durable.
-		if invariant.Enabled {
-			durable := log.DurableOffset()
-			invariant.Check(o.LogStart <= durable, "%s-%d: log start offset %d passed durable offset %d", p.Topic, p.Index, o.LogStart, durable)
-		}
-		p.advanceHighWatermark(o.LogStart)
-	}
-	o.LastStable = p.LastStableOffset()
-	o.HighWatermark = p.HighWatermark()
-	o.LogEnd = p.LogEndOffset()
-	if invariant.Enabled {
-		invariant.Check(o.LogStart <= o.LastStable && o.LastStable <= o.HighWatermark && o.HighWatermark <= o.LogEnd,
-			"%s-%d: offsets out of order: %+v", p.Topic, p.Index, o)
-	}
-	return o
-}
-
-// onDurable is called when the log's durable offset has advanced.
-func (p *Partition) onDurable(offset int64) {
-	p.advanceHighWatermark(offset)
-	if invariant.Enabled && p.log.Load() != nil {
-		p.Offsets()
-	}
+	// On a leader the offsets only increase, so reading them from lowest to highest preserves their order. On a follower
+	// a truncation or restart may come in between.
+	start, highWatermark, end := p.LogStartOffset(), p.highWatermark.Load(), p.LogEndOffset()
+	start = min(start, end)
+	highWatermark = min(max(highWatermark, start), end)
+	return Offsets{LogStart: start, LastStable: highWatermark, HighWatermark: highWatermark, LogEnd: end}
 }
 
 // LogStartOffset returns the first offset that may be read.
 func (p *Partition) LogStartOffset() int64 { return p.Log().LogStartOffset() }
 
 // LastStableOffset returns the offset after the last record that a read_committed consumer may see.
-func (p *Partition) LastStableOffset() int64 { return p.highWatermark.Load() }
+func (p *Partition) LastStableOffset() int64 { return p.HighWatermark() }
 
 // HighWatermark returns the offset after the last record that a consumer may see.
-func (p *Partition) HighWatermark() int64 { return p.highWatermark.Load() }
+func (p *Partition) HighWatermark() int64 { return max(p.LogStartOffset(), p.highWatermark.Load()) }
 
 // LogEndOffset returns the offset after the last appended record.
 func (p *Partition) LogEndOffset() int64 { return p.Log().LogEndOffset() }
+
+// LatestOffset returns the high watermark for ListOffsets, or an error of CheckLeaderEpoch. It returns
+// isr.ErrOffsetNotAvailable as long as an earlier leader may have announced a higher one (KIP-207).
+func (p *Partition) LatestOffset(known int32) (int64, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, err := p.replica.LatestOffset(p.node.clock.now(), leaderEpoch(known)); err != nil {
+		return -1, p.refusal(err)
+	}
+	return p.HighWatermark(), nil
+}
+
+// LogEndOffsetInEpoch returns the log end offset, or isr.ErrNotLeader unless the replica leads in the given epoch. A
+// coordinator reads the log up to that offset and then calls AwaitHighWatermark. If that succeeds, the records that the
+// coordinator has read are committed.
+func (p *Partition) LogEndOffsetInEpoch(epoch int32) (int64, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.checkLeads(epoch); err != nil {
+		return -1, err
+	}
+	return p.LogEndOffset(), nil
+}
+
+// AwaitHighWatermark waits until the high watermark has reached offset. It returns isr.ErrNotLeader as soon as the
+// replica does not lead in the given epoch, and the context's error if the context ends first.
+func (p *Partition) AwaitHighWatermark(ctx context.Context, epoch int32, offset int64) error {
+	return p.awaitAsLeader(ctx, epoch, func() bool { return p.HighWatermark() >= offset })
+}

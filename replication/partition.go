@@ -1,32 +1,14 @@
 package replication
 
 import (
-	"errors"
-	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
+	"millrace/replication/election"
+	"millrace/replication/isr"
 	"millrace/segment"
-	"millrace/segment/batch"
-)
-
-// Errors about the partition's role.
-var (
-	ErrNotLeader          = errors.New("not the leader of the partition")
-	ErrFencedLeaderEpoch  = errors.New("fenced leader epoch")
-	ErrUnknownLeaderEpoch = errors.New("unknown leader epoch")
-)
-
-// ErrAckTimeout is passed to an Acker by TimeOutAck. The batch stays in the log and may still be committed.
-var ErrAckTimeout = errors.New("timed out waiting for the batch to be committed")
-
-// Isolation is the isolation level of a reader.
-type Isolation int8
-
-// The isolation levels of the protocol.
-const (
-	ReadUncommitted Isolation = 0
-	ReadCommitted   Isolation = 1
+	"millrace/tools/invariant"
 )
 
 // Partition is this broker's replica of one partition.
@@ -35,60 +17,63 @@ type Partition struct {
 	TopicID [16]byte
 	Index   int32
 
-	log     atomic.Pointer[partitionLog] // replaced by a Swap, under appendMu
-	swapErr atomic.Pointer[error]        // set when a Swap has left the partition without a usable log
+	node  *Node
+	timer timer
 
-	// startMu keeps DeleteRecords from changing the start offset of a log that is being replaced.
-	startMu sync.Mutex
-	// appendMu is read-locked for each append, and write-locked while the log is replaced or a new epoch begins. An
-	// append therefore belongs to exactly one log and one leader epoch. Appends only ever try to lock it.
-	appendMu  sync.RWMutex
-	unblocked unblockWait
-
-	// roleMu guards leaderEpoch and isLeader. No other call is made while it is held.
-	roleMu      sync.RWMutex
-	leaderEpoch int32
-	isLeader    bool
-
-	// highWatermark is the offset after the last record that every in-sync replica has. It never decreases. It is
-	// written under waiters.mu and read by any goroutine.
+	// Written under mu; read by any goroutine.
+	log           atomic.Pointer[partitionLog] // replaced by a Swap
+	swapErr       atomic.Pointer[error]        // set when a Swap has left the partition without a usable log
+	status        atomic.Uint64                // see type status
 	highWatermark atomic.Int64
-	waiters       waiters
+	appending     atomic.Bool // the holder of mu is appending, and calls LogAdvanced afterwards
+
+	changes logChanges
+
+	// mu guards the fields below. It is never held across I/O. Whoever passes an event to the replica must release it
+	// with unlock.
+	mu       sync.Mutex
+	replica  *isr.Replica
+	life     lifecycle
+	swapping bool // appends must wait
+	waiters  waiters
+	senders  []sender            // one for each subscribed follower
+	proposal *isr.AlterPartition // the last one that was logged
 }
 
-// Open creates or recovers the log of a partition in dir. The partition accepts no appends until BecomeLeader is
-// called. Open may scan the end of the log.
-func Open(dir *segment.Dir, topic string, id [16]byte, index int32, cfg segment.LogConfig) (*Partition, error) {
-	p := &Partition{Topic: topic, TopicID: id, Index: index}
-	l, err := p.openLog(dir, cfg)
-	if err != nil {
-		return nil, err
-	}
+// lifecycle says whether the replica is stopped, and why.
+type lifecycle uint8
+
+const (
+	running   lifecycle = iota
+	logFailed           // a Swap may still replace the log
+	offline             // a Swap has failed
+	closed              // Stop was called
+)
+
+var lifecycleTransitions = invariant.Transitions[lifecycle]{
+	running:   {logFailed, offline, closed},
+	logFailed: {running, offline, closed},
+	offline:   {closed},
+}
+
+// start gives a new partition its log and its replica.
+func (p *Partition) start(l *partitionLog, subscriptions uint64) {
+	p.mu.Lock()
+	defer p.unlock()
 	p.log.Store(l)
-	p.onDurable(l.DurableOffset())
-	return p, nil
+	p.replica = isr.New(&p.node.config, currentLog{p}, l.CheckpointedHighWatermark())
+	p.replica.NumberSubscriptionsAfter(subscriptions)
+	p.setHighWatermark(p.replica.HighWatermark())
+	p.status.Store(uint64(newStatus(isr.Inactive, isr.NoLeaderEpoch)))
+	p.stopIfLogFailed()
 }
 
-// partitionLog is the partition's log in one log dir.
-type partitionLog struct {
-	*segment.Log
-	retired bool // another log has replaced it; guarded by waiters.mu
-}
+// String returns the partition's name, TOPIC-N.
+func (p *Partition) String() string { return p.Topic + "-" + strconv.Itoa(int(p.Index)) }
 
-// openLog opens the partition's log in dir, but does not make it the current one.
-func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partitionLog, error) {
-	l := &partitionLog{}
-	log, err := dir.OpenLog(p.Topic, p.Index, segment.LogOptions{
-		TopicID:   p.TopicID,
-		Config:    cfg,
-		OnDurable: p.onDurable,
-		OnFailed:  func(err error) { p.failWith(l, err) },
-	})
-	if err != nil {
-		return nil, fmt.Errorf("open partition %s-%d: %w", p.Topic, p.Index, err)
-	}
-	l.Log = log
-	return l, nil
+// ID returns the name by which the controller and other brokers know the partition.
+func (p *Partition) ID() election.PartitionID {
+	return election.PartitionID{Topic: p.TopicID, Index: p.Index}
 }
 
 // Log returns the partition's current log, for queries that do not depend on the role: timestamps, epochs, sizes and
@@ -103,92 +88,51 @@ func (p *Partition) Err() error {
 	return p.Log().Err()
 }
 
-// readBound returns the first offset that a reader with the given isolation level may not see.
-func (p *Partition) readBound(iso Isolation) int64 {
-	if iso == ReadCommitted {
-		return p.LastStableOffset()
+// LogReport answers the controller's question about this replica's log. It reports false if the replica is stopped or
+// the broker is not registered.
+func (p *Partition) LogReport(q election.LogQuery) (election.LogReport, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.life != running || !p.node.registered.Load() {
+		return election.LogReport{}, false
 	}
-	return p.HighWatermark()
+	return election.LogReport{
+		LogQuery:    q,
+		BrokerEpoch: p.node.config.BrokerEpoch,
+		LastEpoch:   isr.LastEpoch(currentLog{p}),
+		EndOffset:   p.LogEndOffset(),
+	}, true
 }
 
-// Read appends to dst the byte ranges of the batches from the one that contains offset onwards, limited by maxBytes and
-// the isolation level. An offset between that limit and the log end offset yields no ranges and no error. If block is
-// false, Read returns segment.ErrWouldBlock instead of waiting for the disk. The caller must release the returned
-// ranges, even after an error.
-func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Isolation, minOne, block bool) ([]segment.Range, error) {
-	bound := p.readBound(iso)
-	for {
-		log := p.Log()
-		if offset < log.LogStartOffset() || offset > log.LogEndOffset() {
-			return dst, segment.ErrOffsetOutOfRange
-		}
-		if offset >= bound {
-			return dst, nil
-		}
-		out, err := log.ReadForConsumer(dst, offset, maxBytes, bound, minOne, block)
-		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // a Swap has replaced the log
-			dst = out
-			continue
-		}
-		return out, err
-	}
-}
-
-// Aborted appends to dst the aborted transactions that a read_committed consumer needs for the Read with the same
-// offset, maxBytes and block.
-func (p *Partition) Aborted(dst []segment.AbortedTxn, offset int64, maxBytes int, block bool) ([]segment.AbortedTxn, error) {
-	if offset >= p.LastStableOffset() {
-		return dst, nil
-	}
-	for {
-		log := p.Log()
-		out, err := log.Aborted(dst, offset, maxBytes, block)
-		if log == p.Log() { // otherwise a Swap has replaced the log, and its files may be gone
-			return out, err
-		}
-	}
-}
-
-// ReadAll calls f with each batch from the log start offset to the high watermark. It waits for the disk.
-func (p *Partition) ReadAll(f func(batch.Batch) error) error {
-	log := p.Log()
-	return log.ReadBatches(log.LogStartOffset(), p.HighWatermark(), f)
-}
-
-// DeleteRecords advances the log start offset to offset, or to the high watermark if offset is -1. It returns the new
-// log start offset once that is durable.
-func (p *Partition) DeleteRecords(offset int64) (int64, error) {
-	p.startMu.Lock()
-	defer p.startMu.Unlock()
-	log, hw := p.Log(), p.HighWatermark()
-	if offset == -1 {
-		offset = hw
-	}
-	if offset < 0 || offset > hw {
-		return -1, segment.ErrOffsetOutOfRange
-	}
-	if err := log.AdvanceStartOffset(offset); err != nil {
-		return -1, fmt.Errorf("delete records of %s-%d before %d: %w", p.Topic, p.Index, offset, err)
-	}
-	return p.Offsets().LogStart, nil
-}
-
-// Delete fails the waiters of the partitions and deletes their logs. It returns one error, or nil, for each partition.
+// Delete stops the partitions, which fails their waiting appends, and deletes their logs. It returns one error, or nil,
+// for each partition.
 func Delete(ps []*Partition) []error {
+	for _, p := range ps {
+		p.Stop()
+	}
 	logs := make([]*segment.Log, len(ps))
 	for i, p := range ps {
-		logs[i] = p.stop()
+		logs[i] = p.settledLog()
 	}
 	return segment.DeleteLogs(logs)
 }
 
-// stop gives up leadership, waits for appends and any Swap to end, and returns the log.
-func (p *Partition) stop() *segment.Log {
-	p.roleMu.Lock()
-	p.isLeader = false
-	p.roleMu.Unlock()
-	p.fail(ErrNotLeader)
-	p.appendMu.Lock()
-	defer p.appendMu.Unlock()
-	return p.Log()
+// Stop ends the replica's role for good and removes the partition from its node. Waiting appends fail with
+// isr.ErrNotLeader. The log stays open. Stop does no I/O, does not block, and may be called more than once.
+func (p *Partition) Stop() {
+	p.mu.Lock()
+	p.stop(closed, isr.ErrNotLeader)
+	subscriptions := p.replica.Subscriptions()
+	p.unlock()
+	p.node.remove(p, subscriptions)
+}
+
+// stop stops the replica, and fails the waiting appends with err. p.mu must be held.
+func (p *Partition) stop(next lifecycle, err error) {
+	if p.life == closed {
+		return
+	}
+	lifecycleTransitions.Move(&p.life, next)
+	e := p.newEvent()
+	p.act(e, p.replica.Stop(e.actions, e.now, err))
 }

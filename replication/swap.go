@@ -1,57 +1,129 @@
 package replication
 
 import (
+	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 
+	"millrace/replication/isr"
 	"millrace/segment"
 )
 
-// A Swap replaces a partition's log with a log in another log dir that has the same records. Appends are blocked from
-// BeginSwap until Finish, Abort or Fail, so a Swap must be short. Reads continue.
-type Swap struct{ p *Partition }
+// ErrLogTruncated means that a copy of a log is useless, because the log has been truncated or restarted.
+var ErrLogTruncated = errors.New("the log was truncated while it was being copied")
 
-// BeginSwap blocks appends. It returns ErrNotLeader if the partition has been deleted. The caller must keep the
-// partition from being deleted concurrently.
-func (p *Partition) BeginSwap() (*Swap, error) {
-	if _, isLeader := p.role(); !isLeader {
-		return nil, ErrNotLeader
-	}
-	p.startMu.Lock()
-	p.appendMu.Lock()
-	return &Swap{p}, nil
+// logChanges coordinates the changes to a partition's log that wait for the disk. Event loops never take its locks.
+type logChanges struct {
+	// startMu is held during DeleteRecords, and endMu while a follower appends. A truncation and a Swap
+	// hold both.
+	startMu, endMu sync.Mutex
+	// truncations is incremented at the end of each truncation or restart, under both locks.
+	truncations atomic.Uint64
+	unblocked   unblockWait
 }
 
-// Abort unblocks appends and keeps the old log.
+func (c *logChanges) lock() {
+	c.startMu.Lock()
+	c.endMu.Lock()
+}
+
+func (c *logChanges) unlock() {
+	c.endMu.Unlock()
+	c.startMu.Unlock()
+}
+
+// settledLog waits for the end of any Swap, truncation or append as a follower, and returns the log.
+func (p *Partition) settledLog() *segment.Log {
+	p.changes.endMu.Lock()
+	defer p.changes.endMu.Unlock()
+	return p.Log()
+}
+
+// Truncations counts the truncations and restarts of the log since the partition was opened. A copy of the log is valid
+// only as long as the count has the value that it had before the copy began.
+func (p *Partition) Truncations() uint64 { return p.changes.truncations.Load() }
+
+// A Swap replaces a partition's log with a log in another log dir that has the same records. The log does not change
+// from BeginSwap until Finish, Abort or Fail, so a Swap must be short: a leader's appends wait, and a follower drops
+// its subscription if records arrive. Reads and changes of the role continue.
+type Swap struct{ p *Partition }
+
+// BeginSwap blocks changes to the log. truncations is the result of Truncations from before the copy began. The errors
+// are ErrLogTruncated, and isr.ErrNotLeader if the partition has been stopped. The caller must keep the partition from
+// being deleted concurrently.
+func (p *Partition) BeginSwap(truncations uint64) (*Swap, error) {
+	p.changes.lock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var err error
+	switch {
+	case p.life == closed || p.life == offline:
+		err = p.refusal(isr.ErrNotLeader)
+	case truncations != p.Truncations():
+		err = ErrLogTruncated
+	default:
+		p.swapping = true
+		return &Swap{p}, nil
+	}
+	p.changes.unlock()
+	return nil, err
+}
+
+// Abort unblocks changes and keeps the old log.
 func (s *Swap) Abort() {
-	s.p.appendMu.Unlock()
-	s.p.startMu.Unlock()
+	s.p.mu.Lock()
+	s.end()
+}
+
+// end ends the swap. p.mu must be held, and is released.
+func (s *Swap) end() {
+	s.p.swapping = false
+	s.p.changes.unlock()
+	s.p.unlock()
 }
 
 // Fail takes the partition offline until it is opened again. Use it when the valid log is unknown or cannot be opened.
 func (s *Swap) Fail(err error) {
+	s.p.mu.Lock()
 	s.p.swapErr.Store(&err)
-	s.Abort()
-	s.p.fail(err)
+	s.p.stop(offline, err)
+	s.end()
 }
 
-// Finish opens the partition's log in dir, makes it the current one and unblocks appends. It returns the old log, which
+// Finish opens the partition's log in dir, makes it the current one and unblocks changes. It returns the old log, which
 // the caller must delete; reads that are still using the old log continue in the new one. If the new log cannot be
 // opened, Finish calls Fail.
 func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log, err error) {
 	p := s.p
-	was := p.log.Load()
+	old = p.Log()
 	next, err := p.openLog(dir, cfg)
-	if err == nil && next.LogEndOffset() != was.LogEndOffset() {
-		err = fmt.Errorf("log of %s-%d in %s ends at offset %d, but the log that it replaces ends at %d",
-			p.Topic, p.Index, dir.Path(), next.LogEndOffset(), was.LogEndOffset())
+	if err == nil && next.LogEndOffset() != old.LogEndOffset() {
+		err = fmt.Errorf("log of %s in %s ends at offset %d, but the log that it replaces ends at %d",
+			p, dir.Path(), next.LogEndOffset(), old.LogEndOffset())
 	}
 	if err != nil {
 		s.Fail(err)
 		return nil, err
 	}
+	p.mu.Lock()
+	defer s.end()
 	p.log.Store(next)
-	p.waiters.retire(was)
-	s.Abort()
-	p.onDurable(next.DurableOffset())
-	return was.Log, nil
+	next.SetHighWatermark(p.highWatermark.Load())
+	if start := old.LogStartOffset(); start > next.LogStartOffset() {
+		p.followLogStart(start) // raised after the copy was sealed
+	}
+	if p.Role() == isr.Leader {
+		// The epoch may have begun after the copy was sealed. If this fails, the next append begins the epoch.
+		_ = p.beginEpoch(p.LeaderEpoch())
+	}
+	e := p.newEvent()
+	if p.life == logFailed {
+		lifecycleTransitions.Move(&p.life, running)
+		p.act(e, p.replica.Resume(e.actions, e.now))
+	} else {
+		p.act(e, p.replica.LogAdvanced(e.actions, e.now))
+	}
+	p.stopIfLogFailed()
+	return old, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"millrace/broker/replica"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 
@@ -35,9 +36,9 @@ var errorCodes = []struct {
 	{segment.ErrDirOffline, kerr.KafkaStorageError},
 	{segment.ErrCorrupt, kerr.CorruptMessage}, // there is no other replica, so a retry cannot help
 	{segment.ErrClosed, kerr.NotLeaderForPartition},
-	{replication.ErrNotLeader, kerr.NotLeaderForPartition},
-	{replication.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
-	{replication.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},
+	{isr.ErrNotLeader, kerr.NotLeaderForPartition},
+	{isr.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
+	{isr.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},
 	{replication.ErrAckTimeout, kerr.RequestTimedOut},
 	{batch.ErrShort, kerr.CorruptMessage},
 	{batch.ErrCorrupt, kerr.CorruptMessage},

@@ -9,6 +9,7 @@ import (
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 
@@ -228,7 +229,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	// A request with acks=0 also stays open until its batches are acknowledged. That applies backpressure to a producer
 	// that is faster than the disk.
 	op.pending.Add(1)
-	info, err := p.AppendAsLeader(b, op, slot)
+	info, err := p.AppendAsLeader(b, isr.Acks(op.req.Acks), op, slot)
 	if mustWait(err) && op.mayBlock {
 		info, err = op.appendWhenPossible(p, cfg, b, slot, err)
 	}

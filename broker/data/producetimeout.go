@@ -9,6 +9,7 @@ import (
 	"millrace/broker/replica"
 	"millrace/net/wire"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 
@@ -74,7 +75,7 @@ func (op *produceOp) appendWhenPossible(
 		if cfg.LogAppendTime {
 			b.SetLogAppendTime(op.s.now().UnixMilli())
 		}
-		info, err = p.AppendAsLeader(b, op, slot)
+		info, err = p.AppendAsLeader(b, isr.Acks(op.req.Acks), op, slot)
 	}
 	return info, err
 }

@@ -30,6 +30,8 @@ type Options struct {
 
 // Manager owns the partitions of one broker.
 type Manager struct {
+	node *replication.Node
+
 	dirs           []*segment.Dir
 	metadata       Metadata
 	log            *slog.Logger

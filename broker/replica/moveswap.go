@@ -40,7 +40,7 @@ func (m *move) swap() (blocked time.Duration, err error) {
 			return nil, err
 		}
 		var err error
-		if swap, err = m.partition.BeginSwap(); err != nil {
+		if swap, err = m.partition.BeginSwap(0); err != nil {
 			return nil, err
 		}
 		m.swapping.Store(true)

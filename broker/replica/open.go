@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 )
 
@@ -116,7 +116,7 @@ func (m *Manager) openAndLead(r *localReplica, cfg segment.LogConfig) error {
 		r.location.future = ""
 	}
 	if r.partition == nil {
-		p, err := replication.Open(dir, t.name, t.id, r.index, cfg)
+		p, err := m.node.Open(dir, t.name, t.id, r.index, cfg)
 		if err != nil {
 			return err
 		}
@@ -125,7 +125,8 @@ func (m *Manager) openAndLead(r *localReplica, cfg segment.LogConfig) error {
 	} else {
 		r.partition.Log().SetConfig(cfg)
 	}
-	return r.partition.BecomeLeader(r.leaderEpoch)
+	r.partition.Update(isr.PartitionState{LeaderEpoch: isr.LeaderEpoch(r.leaderEpoch)})
+	return nil
 }
 
 // scheduleRetry arranges another attempt for replicas that lacked disk space or file descriptors. Until it succeeds,

@@ -21,7 +21,7 @@ type ActionKind uint8
 // The actions. BeginEpoch, Append, Truncate and Restart are log operations: the caller may run them in the background,
 // and must call Replica.LogOperationDone afterwards. At most one is in progress.
 const (
-	// BeginEpoch starts LeaderEpoch at the log end offset, durably.
+	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
 	BeginEpoch ActionKind = iota + 1
 	// Append appends the batches of the Frame that was just passed to Step.
 	Append

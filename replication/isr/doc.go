@@ -11,6 +11,7 @@
 //	a log operation has finished               LogOperationDone
 //	the timer has fired                        Tick
 //	the log has failed, or is being closed     Stop
+//	a copy has replaced the failed log         Resume
 //
 // Client requests use CheckLeader, CheckAppend, HighWatermark and LatestOffset. The caller keeps the queues of waiting
 // appends and their time-outs. The file replica.go in package replicationtest is a complete caller.

@@ -16,7 +16,7 @@ const (
 	BecomingLeader             // elected, but the new epoch is not in the log yet
 	Leader
 	Follower
-	Stopped // final
+	Stopped // until Resume
 )
 
 func (r Role) String() string {
@@ -28,6 +28,7 @@ var roleTransitions = invariant.Transitions[Role]{
 	BecomingLeader: {Inactive, Leader},
 	Leader:         {Inactive},
 	Follower:       {Inactive},
+	Stopped:        {Inactive},
 }
 
 // operation is the log operation in progress.
@@ -69,8 +70,8 @@ type Replica struct {
 	now time.Duration
 }
 
-// New returns an inactive replica. highWatermark is the checkpointed high watermark, or 0. A process must create only
-// one Replica for a partition, because subscriptions are numbered within a broker epoch.
+// New returns an inactive replica. highWatermark is the checkpointed high watermark, or 0. If the process has had a
+// Replica of the same partition before, the caller must call NumberSubscriptionsAfter.
 func New(cfg *Config, log Log, highWatermark int64) *Replica {
 	return &Replica{
 		cfg:           cfg,
@@ -81,11 +82,21 @@ func New(cfg *Config, log Log, highWatermark int64) *Replica {
 	}
 }
 
+// Subscriptions returns the number of the replica's newest subscription.
+func (r *Replica) Subscriptions() uint64 { return r.subscriptions }
+
+// NumberSubscriptionsAfter makes the replica use numbers above n. Subscriptions are numbered within a broker epoch, so
+// n must be at least the Subscriptions of every earlier Replica of the partition in this process.
+func (r *Replica) NumberSubscriptionsAfter(n uint64) { r.subscriptions = max(r.subscriptions, n) }
+
 // Role returns the replica's role.
 func (r *Replica) Role() Role { return r.role }
 
 // State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
 func (r *Replica) State() PartitionState { return r.state }
+
+// LeaderEpoch returns the leader epoch of State.
+func (r *Replica) LeaderEpoch() LeaderEpoch { return r.state.LeaderEpoch }
 
 // HighWatermark returns the bound for consumers, retention and compaction. It may be behind that of an earlier leader;
 // see LatestOffset.
@@ -97,7 +108,11 @@ func (r *Replica) Update(dst []Action, now time.Duration, s PartitionState) []Ac
 	r.begin(dst, now)
 	epoch, _ := r.cfg.Cluster.Broker(r.cfg.Broker)
 	switch {
-	case r.role == Stopped || s.PartitionEpoch < r.state.PartitionEpoch:
+	case s.PartitionEpoch < r.state.PartitionEpoch:
+	case r.role == Stopped:
+		if epoch == r.cfg.BrokerEpoch {
+			r.state = s
+		}
 	case epoch != r.cfg.BrokerEpoch:
 		// The metadata is about another run of this broker. Followers may hold records of the old leader epoch that
 		// this log lost in a crash, so leading on in that epoch would give two records the same epoch and offset.
@@ -179,7 +194,7 @@ func (r *Replica) Tick(dst []Action, now time.Duration) []Action {
 	return r.finish()
 }
 
-// Stop ends the replica for good, because its log has failed or is being closed. Waiting appends fail with err.
+// Stop ends the replica, because its log has failed or is being closed. Waiting appends fail with err.
 func (r *Replica) Stop(dst []Action, now time.Duration, err error) []Action {
 	r.begin(dst, now)
 	if r.role == Follower && r.follow.phase != unsubscribed {
@@ -190,6 +205,15 @@ func (r *Replica) Stop(dst []Action, now time.Duration, err error) []Action {
 		roleTransitions.Move(&r.role, Stopped)
 	}
 	return r.finish()
+}
+
+// Resume undoes Stop, because the failed log has been replaced by a copy that has all of its records.
+func (r *Replica) Resume(dst []Action, now time.Duration) []Action {
+	roleTransitions.Move(&r.role, Inactive)
+	if r.state.Leader == NoLeader {
+		return dst
+	}
+	return r.Update(dst, now, r.state)
 }
 
 func (r *Replica) begin(dst []Action, now time.Duration) { r.out, r.now = dst, now }
@@ -272,8 +296,12 @@ func (r *Replica) reached(t time.Duration) bool {
 
 // storedOffset returns the offset below which this replica has all records, as the durability policy defines it.
 func (r *Replica) storedOffset() int64 {
-	if d := r.state.Durability; d == Flush || d == Replicated && r.role == Leader && len(r.state.ISR) == 1 {
+	switch d := r.state.Durability; {
+	case d == Async:
+		return r.log.AsyncOffset()
+	case d == Flush || r.role == Leader && len(r.state.ISR) == 1:
 		return r.log.DurableOffset()
+	default:
+		return r.log.LogEndOffset()
 	}
-	return r.log.LogEndOffset()
 }

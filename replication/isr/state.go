@@ -58,12 +58,15 @@ func (s *PartitionState) EffectiveMinISR() int { return max(1, min(s.MinISR, len
 // UnderMinISR reports whether the ISR is too small for the high watermark to advance.
 func (s *PartitionState) UnderMinISR() bool { return len(s.ISR) < s.EffectiveMinISR() }
 
-// Log is the read-only view that a Replica has of its log. *segment.Log implements it. No method may block.
+// Log is the read-only view that a Replica has of its log. No method may block.
 type Log interface {
 	LogStartOffset() int64
 	LogEndOffset() int64
 	// DurableOffset returns the offset below which all records are on disk.
 	DurableOffset() int64
+	// AsyncOffset returns the offset below which records count as stored with Async. That is the log end offset, unless
+	// flush.messages requires a flush first.
+	AsyncOffset() int64
 	// LeaderEpoch, EpochForOffset and EndOffsetForEpoch are Latest, At and EndOffsetFor of the log's epoch.Cache.
 	LeaderEpoch() int32
 	EpochForOffset(offset int64) int32

@@ -1,0 +1,115 @@
+package replication
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"millrace/replication/isr"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// AppendAsLeader appends one validated batch in the current leader epoch. The batch is copied, and the copy gets the
+// base offset and leader epoch. Any acks but isr.AcksAll wait for the leader's own log only. ack may be nil. After an
+// error nothing has been appended and ack is not called. A duplicate from an idempotent producer is acknowledged when
+// the original is stored as acks asks for.
+//
+// AppendAsLeader never blocks. After segment.ErrWouldBlock or segment.ErrBusy, a caller that may block calls Await and
+// tries again.
+func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, token int) (segment.AppendInfo, error) {
+	p.mu.Lock()
+	defer p.unlock()
+	if p.replica.Role() == isr.BecomingLeader {
+		return segment.AppendInfo{}, segment.ErrWouldBlock
+	}
+	now := p.node.clock.now()
+	epoch, wait, err := p.replica.CheckAppend(now, acks)
+	if err != nil {
+		return segment.AppendInfo{}, p.refusal(err)
+	}
+	return p.append(b, int32(epoch), now, wait, pendingAck{ack: ack, token: token})
+}
+
+// AppendInEpoch is AppendAsLeader with acks=all for a coordinator, whose state is valid for one leader epoch. It
+// returns isr.ErrNotLeader unless the replica leads in that epoch. The acknowledgement waits for the high watermark,
+// whatever the durability of the topic.
+func (p *Partition) AppendInEpoch(b batch.Batch, epoch int32, ack Acker, token int) (segment.AppendInfo, error) {
+	p.mu.Lock()
+	defer p.unlock()
+	now := p.node.clock.now()
+	err := p.checkLeads(epoch)
+	if err == nil {
+		_, _, err = p.replica.CheckAppend(now, isr.AcksAll)
+	}
+	if err != nil {
+		return segment.AppendInfo{}, p.refusal(err)
+	}
+	return p.append(b, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
+}
+
+// append appends a batch and starts its wait. p.mu must be held since the check of the role.
+func (p *Partition) append(b batch.Batch, epoch int32, now time.Duration, wait isr.Acks, a pendingAck) (segment.AppendInfo, error) {
+	if p.swapping {
+		return segment.AppendInfo{}, segment.ErrWouldBlock
+	}
+	p.appending.Store(true)
+	info, err := p.Log().TryAppend(b, epoch)
+	p.appending.Store(false)
+	if err == nil && a.ack != nil {
+		a.end = info.LastOffset + 1
+		p.waiters.queue(wait).push(a)
+		if info.Duplicate {
+			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
+		}
+	}
+	// Even after an error, because onDurable may have left an earlier record to this call.
+	e := newEventAt(now)
+	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
+	return info, err
+}
+
+// Await waits until an append that failed with err is worth retrying, and reports false if that did not happen within
+// the timeout. After segment.ErrBusy it waits for memory, and may give up early if memory has been exhausted for long.
+// After segment.ErrWouldBlock it waits until the log is no longer being replaced, opened, truncated or repaired.
+func (p *Partition) Await(err error, timeout time.Duration) bool {
+	if errors.Is(err, segment.ErrBusy) {
+		return p.Log().AwaitMemory(timeout)
+	}
+	expired := time.NewTimer(timeout)
+	defer expired.Stop()
+	select {
+	case <-p.changes.unblocked.start(p):
+		return true
+	case <-expired.C:
+		return false
+	}
+}
+
+// unblockWait is the wait of a partition for its log to accept appends. That wait may involve a file system call, which
+// cannot be interrupted. It therefore runs on a goroutine of its own that all callers of Await share: a hung disk costs
+// one goroutine for each partition, however many requests time out.
+type unblockWait struct {
+	mu   sync.Mutex
+	done chan struct{} // nil unless the goroutine is running
+}
+
+// start joins or starts the wait and returns a channel that is closed when it ends.
+func (w *unblockWait) start(p *Partition) <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.done == nil {
+		w.done = make(chan struct{})
+		go w.run(p)
+	}
+	return w.done
+}
+
+func (w *unblockWait) run(p *Partition) {
+	p.awaitRole()
+	p.settledLog().AwaitAppends()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	close(w.done)
+	w.done = nil
+}

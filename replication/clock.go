@@ -1,0 +1,51 @@
+package replication
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// clock makes the broker's isr.Clock safe for concurrent use. Within half a step of the last Advance, the running time
+// differs from the monotonic time by a constant, so nearly all readings need no lock.
+//
+// Nothing advances the clock while no timer is set. Idle time then counts as a pause, which is harmless: a replica
+// that measures an interval always has a timer.
+type clock struct {
+	monotonic func() time.Duration
+
+	paused     atomic.Int64 // monotonic time minus running time
+	validUntil atomic.Int64 // the monotonic time until which paused may be used; stored after paused
+
+	mu    sync.Mutex
+	clock isr.Clock
+}
+
+func newClock(maxStep time.Duration) *clock {
+	origin := time.Now()
+	return &clock{monotonic: func() time.Duration { return time.Since(origin) }, clock: isr.Clock{MaxStep: maxStep}}
+}
+
+// interval returns how often now must be called for the clock to count all time.
+func (c *clock) interval() time.Duration { return c.clock.MaxStep / 2 }
+
+// now returns the running time. It does not decrease.
+func (c *clock) now() time.Duration {
+	// In this order, a value of paused that is newer than validUntil comes with a time at or after validUntil.
+	validUntil, paused := c.validUntil.Load(), c.paused.Load()
+	if t := c.monotonic(); t < time.Duration(validUntil) {
+		return t - time.Duration(paused)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := c.monotonic()
+	if t < time.Duration(c.validUntil.Load()) {
+		return t - time.Duration(c.paused.Load())
+	}
+	running := c.clock.Advance(t)
+	c.paused.Store(int64(t - running))
+	c.validUntil.Store(int64(t + c.interval()/2))
+	return running
+}

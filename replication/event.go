@@ -1,0 +1,142 @@
+package replication
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// event holds the arguments of one call to the replica. Events are pooled, because a buffer of actions in each
+// partition would be most of the memory of an idle one.
+type event struct {
+	actions []isr.Action // empty
+	now     time.Duration
+	cause   isr.MessageKind // of the message that is passed to Step, if any
+}
+
+var eventPool = sync.Pool{New: func() any { return new(event) }}
+
+// newEvent begins an event, which the caller must pass to act. p.mu must be held.
+func (p *Partition) newEvent() *event { return newEventAt(p.node.clock.now()) }
+
+func newEventAt(now time.Duration) *event {
+	e := eventPool.Get().(*event)
+	e.now, e.cause = now, 0
+	return e
+}
+
+// act carries out the actions of an event, or starts them. It reports whether they include Append, which is left to the
+// caller. p.mu must be held.
+func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
+	for i := 0; i < len(actions); i++ {
+		switch a := &actions[i]; a.Kind {
+		case isr.BeginEpoch:
+			actions = p.replica.LogOperationDone(actions, e.now, p.beginEpoch(int32(a.LeaderEpoch)))
+		case isr.AdvanceLogStart:
+			p.followLogStart(a.Offset)
+			actions = p.replica.LogAdvanced(actions, e.now)
+		case isr.Append:
+			mustAppend = true
+		default:
+			p.carryOut(a, e.cause)
+		}
+	}
+	clear(actions)
+	e.actions = actions[:0]
+	eventPool.Put(e)
+	p.publishStatus()
+	p.notifySenders()
+	if p.waiters.awaitingFollowers > 0 {
+		p.waiters.wakeWatchers()
+	}
+	return mustAppend
+}
+
+func (p *Partition) carryOut(a *isr.Action, cause isr.MessageKind) {
+	switch a.Kind {
+	case isr.AcknowledgeLocal:
+		p.waiters.acknowledge(isr.AcksLeader, a.Offset)
+	case isr.SetHighWatermark:
+		p.setHighWatermark(a.Offset)
+	case isr.FailAppends:
+		p.waiters.fail(a.Acks, a.Err)
+	case isr.Truncate, isr.Restart:
+		p.startCut(cut{kind: a.Kind, offset: a.Offset, cause: cause, leader: p.replica.State().Leader, committed: p.highWatermark.Load()})
+	case isr.Send:
+		p.node.transport.Send(p.ID(), a.Message)
+	case isr.StartSending:
+		p.startSending(a.Message)
+	case isr.StopSending:
+		p.stopSending(a.Message.To)
+	case isr.Propose:
+		p.propose(a.Proposal)
+	case isr.SetTimer:
+		p.node.timers.set(p, a.At)
+	}
+}
+
+func (p *Partition) beginEpoch(epoch int32) error {
+	log := p.Log()
+	if epoch <= log.LeaderEpoch() {
+		return nil
+	}
+	err := log.AssignLeaderEpoch(epoch)
+	if err != nil {
+		p.waiters.callLater(func() { p.logFailure(slog.LevelWarn, "failed to begin a leader epoch; retrying", err) })
+	}
+	return err
+}
+
+func (p *Partition) setHighWatermark(offset int64) {
+	p.highWatermark.Store(offset)
+	p.Log().SetHighWatermark(offset)
+	p.waiters.acknowledge(isr.AcksAll, offset)
+	p.waiters.wakeWatchers()
+}
+
+func (p *Partition) propose(request *isr.AlterPartition) {
+	n := p.node
+	p.waiters.callLater(func() { n.opts.Propose(election.Proposal{Partition: p.ID(), AlterPartition: *request}) })
+	if request == p.proposal { // a repetition
+		return
+	}
+	p.proposal = request
+	current := p.replica.State().ISR
+	p.waiters.callLater(func() {
+		proposed := make([]int32, len(request.ISR))
+		for i, m := range request.ISR {
+			proposed[i] = m.ID
+		}
+		n.proposalLog.log(n.opts.Logger, slog.LevelInfo, "proposing an ISR change",
+			"partition", p.String(), "isr", current, "proposed_isr", proposed, "reason", request.Reason)
+	})
+}
+
+// logFailure logs the failure of an operation that is repeated until it succeeds. p.mu must not be held.
+func (p *Partition) logFailure(level slog.Level, msg string, err error) {
+	p.node.failureLog.log(p.node.opts.Logger, level, msg, "partition", p.String(), "err", err)
+}
+
+func (p *Partition) logAdvanced() {
+	p.mu.Lock()
+	defer p.unlock()
+	e := p.newEvent()
+	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
+}
+
+func (p *Partition) logOperationDone(err error) {
+	p.mu.Lock()
+	defer p.unlock()
+	e := p.newEvent()
+	p.act(e, p.replica.LogOperationDone(e.actions, e.now, err))
+}
+
+func (p *Partition) tick() {
+	p.mu.Lock()
+	defer p.unlock()
+	e := p.newEvent()
+	p.act(e, p.replica.Tick(e.actions, e.now))
+}

@@ -1,0 +1,76 @@
+package replication
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"millrace/segment"
+)
+
+// partitionLog is the partition's log in one log dir.
+type partitionLog struct {
+	*segment.Log
+	reported atomic.Int64          // the highest offset passed to OnDurable since the last truncation
+	failure  atomic.Pointer[error] // the argument of OnFailed
+}
+
+// openLog opens the partition's log in dir, but does not make it the current one.
+func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partitionLog, error) {
+	l := &partitionLog{}
+	log, err := dir.OpenLog(p.Topic, p.Index, segment.LogOptions{
+		TopicID:   p.TopicID,
+		Config:    cfg,
+		OnDurable: func(offset int64) { p.onDurable(l, offset) },
+		OnFailed:  func(err error) { p.onFailed(l, err) },
+	})
+	if err != nil {
+		return nil, fmt.Errorf("open partition %s: %w", p, err)
+	}
+	l.Log = log
+	return l, nil
+}
+
+func (p *Partition) onDurable(l *partitionLog, offset int64) {
+	for seen := l.reported.Load(); offset > seen && !l.reported.CompareAndSwap(seen, offset); {
+		seen = l.reported.Load()
+	}
+	// An Async log calls from within the append, which holds p.mu. Whichever goroutine this is, the appender looks at
+	// the log's offsets after it has cleared the flag.
+	if !p.appending.Load() && p.log.Load() == l {
+		p.logAdvanced()
+	}
+}
+
+func (p *Partition) onFailed(l *partitionLog, err error) {
+	l.failure.Store(&err)
+	p.mu.Lock()
+	defer p.unlock()
+	if p.log.Load() == l {
+		p.stopIfLogFailed()
+	}
+}
+
+// stopIfLogFailed stops the replica if the current log has failed. p.mu must be held.
+func (p *Partition) stopIfLogFailed() {
+	if err := p.log.Load().failure.Load(); err != nil && p.life == running {
+		p.stop(logFailed, *err)
+	}
+}
+
+// currentLog is the isr.Log of a partition. It follows a Swap.
+type currentLog struct{ p *Partition }
+
+func (c currentLog) LogStartOffset() int64             { return c.p.Log().LogStartOffset() }
+func (c currentLog) LogEndOffset() int64               { return c.p.Log().LogEndOffset() }
+func (c currentLog) LeaderEpoch() int32                { return c.p.Log().LeaderEpoch() }
+func (c currentLog) EpochForOffset(offset int64) int32 { return c.p.Log().EpochForOffset(offset) }
+func (c currentLog) DurableOffset() int64              { return c.p.Log().DurableOffset() }
+
+func (c currentLog) AsyncOffset() int64 {
+	l := c.p.log.Load()
+	return min(max(l.reported.Load(), l.DurableOffset()), l.LogEndOffset())
+}
+
+func (c currentLog) EndOffsetForEpoch(epoch int32) (int32, int64) {
+	return c.p.Log().EndOffsetForEpoch(epoch)
+}

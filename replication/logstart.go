@@ -1,0 +1,67 @@
+package replication
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"millrace/replication/isr"
+	"millrace/segment"
+)
+
+// DeleteRecords advances the leader's log start offset to offset, or to the high watermark if offset is -1. It returns
+// the new log start offset once that is durable on this broker. See AwaitLowWatermark for the followers.
+func (p *Partition) DeleteRecords(offset int64) (int64, error) {
+	p.changes.startMu.Lock()
+	defer p.changes.startMu.Unlock()
+	if err := p.CheckLeaderEpoch(-1); err != nil {
+		return -1, err
+	}
+	highWatermark := p.HighWatermark()
+	if offset == -1 {
+		offset = highWatermark
+	}
+	if offset < 0 || offset > highWatermark {
+		return -1, segment.ErrOffsetOutOfRange
+	}
+	if err := p.Log().AdvanceStartOffset(offset); err != nil {
+		return -1, fmt.Errorf("delete records of %s before %d: %w", p, offset, err)
+	}
+	p.logAdvanced()
+	return p.LogStartOffset(), nil
+}
+
+// AwaitLowWatermark waits until the low watermark, which is the least log start offset in the ISR, has reached offset,
+// and returns it. It returns isr.ErrNotLeader as soon as the replica does not lead, and the context's error if the
+// context ends first.
+func (p *Partition) AwaitLowWatermark(ctx context.Context, offset int64) (low int64, err error) {
+	p.addAwaitingFollowers(1)
+	defer p.addAwaitingFollowers(-1)
+	var followers []isr.FollowerStatus
+	err = p.awaitAsLeader(ctx, p.LeaderEpoch(), func() bool {
+		low, followers = p.LogStartOffset(), p.replica.Followers(followers[:0], 0)
+		for _, f := range followers {
+			if f.InSync {
+				low = min(low, f.LogStartOffset)
+			}
+		}
+		return low >= offset
+	})
+	if err != nil {
+		return -1, err
+	}
+	return low, nil
+}
+
+func (p *Partition) addAwaitingFollowers(n int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiters.awaitingFollowers += n
+}
+
+// followLogStart raises a follower's log start offset. p.mu must be held.
+func (p *Partition) followLogStart(offset int64) {
+	if err := p.Log().AdvanceStartOffsetAsFollower(offset); err != nil {
+		p.waiters.callLater(func() { p.logFailure(slog.LevelWarn, "failed to adopt the leader's log start offset", err) })
+	}
+}

@@ -1,0 +1,160 @@
+package replication
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"millrace/net/peer"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+	"millrace/replication/stream"
+	"millrace/segment"
+)
+
+// NodeOptions configures a Node. ID and Cluster are required. Propose and Dial are used only for partitions that have
+// more than one replica.
+type NodeOptions struct {
+	ID int32
+	// Cluster is called under the lock of a partition, so it must not take a lock that is held while calling one.
+	Cluster isr.Cluster
+	// Propose sends a request for an ISR change to the controller. It must not block, and may lose the request.
+	Propose func(election.Proposal)
+	// Dial connects to another broker.
+	Dial func(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error)
+	// OnLeadership, if set, is called when a partition has begun or ceased to lead in an epoch. The calls for one
+	// partition come in order. They usually come from within Update, Stop or Close, and must not block.
+	OnLeadership func(p *Partition, epoch int32, leader bool)
+	// Compression is what this broker asks its leaders for; see stream.Options.
+	Compression string
+	// Timeouts defaults to isr.DefaultTimeouts.
+	Timeouts isr.Timeouts
+	Logger   *slog.Logger
+}
+
+// Node is the replication state of one broker: its partitions, and what they share.
+type Node struct {
+	opts NodeOptions
+	// config.BrokerEpoch is written once, before registered is set. No replica reads it earlier.
+	config     isr.Config
+	registered atomic.Bool
+
+	transport *stream.Transport
+	clock     *clock
+	timers    *timers
+	workers   workers
+
+	isrShrinks, isrExpands                 atomic.Int64
+	proposalLog, failureLog, corruptionLog logLimit
+
+	mu         sync.RWMutex
+	partitions map[election.PartitionID]*Partition // nil after Close
+	// subscriptions is the highest subscription number that a removed partition has used.
+	subscriptions uint64
+}
+
+// NewNode returns a node without partitions. The caller must Close it.
+func NewNode(o NodeOptions) *Node {
+	if o.Timeouts == (isr.Timeouts{}) {
+		o.Timeouts = isr.DefaultTimeouts()
+	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
+	}
+	n := &Node{
+		opts:   o,
+		config: isr.Config{Broker: o.ID, BrokerEpoch: isr.NoBrokerEpoch, Cluster: o.Cluster, Timeouts: o.Timeouts},
+		// A pause of the leader must not make a follower look slow, even by the stricter limit of SlowFollower/2.
+		clock:      newClock(o.Timeouts.SlowFollower / 4),
+		workers:    workers{queues: map[*segment.Dir]*workQueue{}},
+		partitions: map[election.PartitionID]*Partition{},
+	}
+	n.timers = startTimers(n.clock)
+	n.transport = stream.New(stream.Options{
+		ID: o.ID, Broker: streamBroker{n}, Dial: o.Dial, Compression: o.Compression, Logger: o.Logger,
+	})
+	return n
+}
+
+// SetBrokerEpoch tells the node the epoch of this process's registration. It must be called once. Partitions ignore
+// Update until then, so the caller must update all of them when the metadata shows the registration.
+func (n *Node) SetBrokerEpoch(epoch isr.BrokerEpoch) {
+	if n.registered.Load() {
+		panic(fmt.Sprintf("broker epoch %d was set after broker epoch %d", epoch, n.config.BrokerEpoch))
+	}
+	n.config.BrokerEpoch = epoch
+	n.registered.Store(true)
+}
+
+// Accept takes over a connection that another broker has opened for replication. It does not block.
+func (n *Node) Accept(c *peer.Conn) { n.transport.Accept(c) }
+
+// Open creates or recovers the log of a partition in dir, which may involve scanning the end of the log. The partition
+// is inactive until Update. If the node has a partition with the same ID, Open stops that one.
+func (n *Node) Open(dir *segment.Dir, topic string, id [16]byte, index int32, cfg segment.LogConfig) (*Partition, error) {
+	p := &Partition{Topic: topic, TopicID: id, Index: index, node: n}
+	l, err := p.openLog(dir, cfg)
+	if err != nil {
+		return nil, err
+	}
+	if earlier := n.lookup(p.ID()); earlier != nil {
+		earlier.Stop()
+	}
+	n.mu.RLock()
+	subscriptions := n.subscriptions
+	n.mu.RUnlock()
+	p.start(l, subscriptions)
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.partitions == nil {
+		return nil, fmt.Errorf("open partition %s: %w", p, segment.ErrClosed)
+	}
+	n.partitions[p.ID()] = p
+	return p, nil
+}
+
+func (n *Node) lookup(id election.PartitionID) *Partition {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	return n.partitions[id]
+}
+
+func (n *Node) allPartitions() []*Partition {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	return slices.AppendSeq(make([]*Partition, 0, len(n.partitions)), maps.Values(n.partitions))
+}
+
+// remove forgets a partition that has stopped, and whose newest subscription had the given number.
+func (n *Node) remove(p *Partition, subscriptions uint64) {
+	n.timers.cancel(p)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.subscriptions = max(n.subscriptions, subscriptions)
+	if n.partitions[p.ID()] == p {
+		delete(n.partitions, p.ID())
+	}
+}
+
+// Close stops all partitions and closes the connections to other brokers. Waiting appends fail with isr.ErrNotLeader.
+// The logs stay open until their log dirs are closed, which also ends any truncation in progress. A second call does
+// nothing.
+func (n *Node) Close() {
+	n.mu.Lock()
+	partitions := n.partitions
+	n.partitions = nil
+	n.mu.Unlock()
+	if partitions == nil {
+		return
+	}
+	for _, p := range partitions {
+		p.Stop()
+	}
+	n.transport.Close()
+	n.timers.close()
+}

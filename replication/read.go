@@ -1,0 +1,69 @@
+package replication
+
+import (
+	"errors"
+
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// Isolation is the isolation level of a reader.
+type Isolation int8
+
+// The isolation levels of the protocol.
+const (
+	ReadUncommitted Isolation = 0
+	ReadCommitted   Isolation = 1
+)
+
+// readBound returns the first offset that a reader with the given isolation level may not see.
+func (p *Partition) readBound(iso Isolation) int64 {
+	if iso == ReadCommitted {
+		return p.LastStableOffset()
+	}
+	return p.HighWatermark()
+}
+
+// Read appends to dst the byte ranges of the batches from the one that contains offset onwards, limited by maxBytes and
+// the isolation level. An offset between that limit and the log end offset yields no ranges and no error. If block is
+// false, Read returns segment.ErrWouldBlock instead of waiting for the disk. The caller must release the returned
+// ranges, even after an error. Read does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
+func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Isolation, minOne, block bool) ([]segment.Range, error) {
+	bound := p.readBound(iso)
+	for {
+		log := p.Log()
+		if offset < log.LogStartOffset() || offset > log.LogEndOffset() {
+			return dst, segment.ErrOffsetOutOfRange
+		}
+		if offset >= bound {
+			return dst, nil
+		}
+		out, err := log.ReadForConsumer(dst, offset, maxBytes, bound, minOne, block)
+		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // a Swap has replaced the log
+			dst = out
+			continue
+		}
+		return out, err
+	}
+}
+
+// Aborted appends to dst the aborted transactions that a read_committed consumer needs for the Read with the same
+// offset, maxBytes and block.
+func (p *Partition) Aborted(dst []segment.AbortedTxn, offset int64, maxBytes int, block bool) ([]segment.AbortedTxn, error) {
+	if offset >= p.LastStableOffset() {
+		return dst, nil
+	}
+	for {
+		log := p.Log()
+		out, err := log.Aborted(dst, offset, maxBytes, block)
+		if log == p.Log() { // otherwise a Swap has replaced the log, and its files may be gone
+			return out, err
+		}
+	}
+}
+
+// ReadAll calls f with each batch from the log start offset to the high watermark. It waits for the disk.
+func (p *Partition) ReadAll(f func(batch.Batch) error) error {
+	log := p.Log()
+	return log.ReadBatches(log.LogStartOffset(), p.HighWatermark(), f)
+}

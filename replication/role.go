@@ -1,0 +1,156 @@
+package replication
+
+import (
+	"slices"
+
+	"millrace/replication/isr"
+)
+
+// status is the replica's role and leader epoch in one word, so that requests can check both without a lock.
+type status uint64
+
+func newStatus(role isr.Role, epoch isr.LeaderEpoch) status {
+	return status(role)<<32 | status(uint32(epoch))
+}
+
+func (s status) role() isr.Role { return isr.Role(s >> 32) }
+func (s status) epoch() int32   { return int32(uint32(s)) }
+
+// checkEpoch compares the leader epoch that a client knows with the current one (KIP-320).
+func (s status) checkEpoch(known int32) error {
+	switch {
+	case known < 0 || known == s.epoch():
+		return nil
+	case known < s.epoch():
+		return isr.ErrFencedLeaderEpoch
+	default:
+		return isr.ErrUnknownLeaderEpoch
+	}
+}
+
+func (p *Partition) loadStatus() status { return status(p.status.Load()) }
+
+// publishStatus makes a change of role or epoch known. p.mu must be held.
+func (p *Partition) publishStatus() {
+	was, is := p.loadStatus(), newStatus(p.replica.Role(), p.replica.LeaderEpoch())
+	if was == is {
+		return
+	}
+	p.status.Store(uint64(is))
+	p.waiters.wakeWatchers()
+	notify := p.node.opts.OnLeadership
+	if notify != nil && was.role() == isr.Leader {
+		p.waiters.callLater(func() { notify(p, was.epoch(), false) })
+	}
+	if notify != nil && is.role() == isr.Leader {
+		p.waiters.callLater(func() { notify(p, is.epoch(), true) })
+	}
+}
+
+// Update tells the partition its committed metadata. Call it when the partition or its topic's config has changed, and
+// when a broker that holds a replica has registered or was unfenced. During the call, NodeOptions.Cluster must answer
+// from the image that s came from.
+//
+// Update does no I/O and does not block. An elected replica leads when Update returns, unless it is still appending or
+// truncating as a follower.
+func (p *Partition) Update(s isr.PartitionState) {
+	if !p.node.registered.Load() {
+		return
+	}
+	p.mu.Lock()
+	defer p.unlock()
+	was, old := p.loadStatus(), p.replica.State()
+	e := p.newEvent()
+	p.act(e, p.replica.Update(e.actions, e.now, s))
+	if was.role() != isr.Leader || was != p.loadStatus() {
+		return
+	}
+	members := p.replica.State().ISR
+	if !containsAll(members, old.ISR) {
+		p.node.isrShrinks.Add(1)
+	}
+	if !containsAll(old.ISR, members) {
+		p.node.isrExpands.Add(1)
+	}
+}
+
+func containsAll(set, members []int32) bool {
+	return !slices.ContainsFunc(members, func(id int32) bool { return !slices.Contains(set, id) })
+}
+
+// Role returns the replica's role.
+func (p *Partition) Role() isr.Role { return p.loadStatus().role() }
+
+// LeaderEpoch returns the leader epoch of the metadata that the replica acts on, or -1.
+func (p *Partition) LeaderEpoch() int32 { return p.loadStatus().epoch() }
+
+// State returns the metadata that the replica acts on. The caller must not modify its slices.
+func (p *Partition) State() isr.PartitionState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.replica.State()
+}
+
+// CheckLeaderEpoch returns nil if the replica may serve a client as the leader. known is the leader epoch that the
+// client knows, or negative if it sent none (KIP-320). The errors are those of isr.Replica.CheckLeader, and that of Err
+// if the log has failed.
+func (p *Partition) CheckLeaderEpoch(known int32) error {
+	// Only a leader that has lost the controller can be isolated, so the common case needs no lock.
+	if s := p.loadStatus(); s.role() == isr.Leader && s.checkEpoch(known) == nil && p.node.opts.Cluster.ControllerReachable() {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refusal(p.replica.CheckLeader(p.node.clock.now(), leaderEpoch(known)))
+}
+
+// CheckFollowerRead is CheckLeaderEpoch for a consumer that may read from a follower too (KIP-392).
+func (p *Partition) CheckFollowerRead(known int32) error {
+	if s := p.loadStatus(); s.role() == isr.Follower {
+		return s.checkEpoch(known)
+	}
+	return p.CheckLeaderEpoch(known)
+}
+
+// leaderEpoch converts an epoch from a request, in which any negative value means none.
+func leaderEpoch(known int32) isr.LeaderEpoch { return max(isr.LeaderEpoch(known), isr.NoLeaderEpoch) }
+
+// refusal returns err, or the storage error that has stopped the replica, which tells a client more. p.mu must be held.
+func (p *Partition) refusal(err error) error {
+	switch p.life {
+	case logFailed:
+		return *p.log.Load().failure.Load()
+	case offline:
+		return *p.swapErr.Load()
+	default:
+		return err
+	}
+}
+
+// checkLeads returns isr.ErrNotLeader unless the replica leads in exactly the given epoch.
+func (p *Partition) checkLeads(epoch int32) error {
+	if p.loadStatus() != newStatus(isr.Leader, isr.LeaderEpoch(epoch)) {
+		return isr.ErrNotLeader
+	}
+	return nil
+}
+
+// Followers appends the status of each follower to dst. It appends nothing unless the replica is the leader.
+func (p *Partition) Followers(dst []isr.FollowerStatus) []isr.FollowerStatus {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.replica.Followers(dst, p.node.clock.now())
+}
+
+// awaitRole waits while the replica is becoming the leader.
+func (p *Partition) awaitRole() {
+	if p.Role() != isr.BecomingLeader {
+		return
+	}
+	changed := make(signal, 1)
+	p.Watch(changed)
+	defer p.Unwatch(changed)
+	for p.Role() == isr.BecomingLeader {
+		<-changed
+	}
+}

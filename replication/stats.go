@@ -1,0 +1,61 @@
+package replication
+
+import (
+	"time"
+
+	"millrace/replication/isr"
+	"millrace/replication/stream"
+)
+
+// Stats describes the replicas of a node. The numbers about the ISR cover the partitions that the node leads.
+type Stats struct {
+	Leaders, Followers int
+	UnderReplicated    int // the ISR lacks a replica
+	UnderMinISR        int // the ISR is smaller than min.insync.replicas
+	AtMinISR           int // the ISR has exactly min.insync.replicas members
+
+	ISRShrinks, ISRExpands int64 // since the start
+
+	// MaxFollowerLag is the longest time for which a member of an ISR has been behind its leader.
+	MaxFollowerLag time.Duration
+	// MaxFollowerLagRecords is the most offsets by which a subscribed follower, in sync or not, is behind its leader.
+	MaxFollowerLagRecords int64
+
+	Stream stream.Stats
+}
+
+// Stats returns the node's statistics. It visits every partition, and does not wait for the disk.
+func (n *Node) Stats() Stats {
+	s := Stats{ISRShrinks: n.isrShrinks.Load(), ISRExpands: n.isrExpands.Load(), Stream: n.transport.Stats()}
+	var followers []isr.FollowerStatus
+	for _, p := range n.allPartitions() {
+		switch p.Role() {
+		case isr.Follower:
+			s.Followers++
+		case isr.Leader:
+			followers = p.Followers(followers[:0])
+			s.addLeader(p.State(), followers, p.LogEndOffset())
+		}
+	}
+	return s
+}
+
+func (s *Stats) addLeader(state isr.PartitionState, followers []isr.FollowerStatus, logEnd int64) {
+	s.Leaders++
+	if len(state.ISR) < len(state.Replicas) {
+		s.UnderReplicated++
+	}
+	if state.UnderMinISR() {
+		s.UnderMinISR++
+	} else if len(state.ISR) == state.EffectiveMinISR() {
+		s.AtMinISR++
+	}
+	for _, f := range followers {
+		if f.InSync {
+			s.MaxFollowerLag = max(s.MaxFollowerLag, f.Lag)
+		}
+		if f.Offset >= 0 {
+			s.MaxFollowerLagRecords = max(s.MaxFollowerLagRecords, logEnd-f.Offset)
+		}
+	}
+}

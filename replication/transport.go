@@ -1,0 +1,126 @@
+package replication
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+
+	"millrace/replication/election"
+	"millrace/replication/isr"
+	"millrace/replication/stream"
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// streamBroker is a Node as the transport sees it.
+type streamBroker struct{ n *Node }
+
+func (b streamBroker) Replica(id election.PartitionID) stream.Replica {
+	if p := b.n.lookup(id); p != nil {
+		return streamReplica{p}
+	}
+	return nil
+}
+
+func (b streamBroker) LeaderLost(leader isr.BrokerID)     { b.lost(leader, isr.Follower) }
+func (b streamBroker) FollowerLost(follower isr.BrokerID) { b.lost(follower, isr.Leader) }
+
+// lost reports the end of a stream to the replicas that have the given role.
+func (b streamBroker) lost(peer isr.BrokerID, role isr.Role) {
+	for _, p := range b.n.allPartitions() {
+		p.mu.Lock()
+		if p.replica.Role() == role {
+			e := p.newEvent()
+			p.act(e, p.replica.StreamLost(e.actions, e.now, peer))
+		}
+		p.unlock()
+	}
+}
+
+// streamReplica is a Partition as the transport sees it.
+type streamReplica struct{ p *Partition }
+
+func (r streamReplica) Step(m isr.Message, batches []byte) {
+	p := r.p
+	p.mu.Lock()
+	e := p.newEvent()
+	e.cause = m.Kind
+	mustAppend := p.act(e, p.replica.Step(e.actions, e.now, m))
+	p.unlock()
+	if mustAppend {
+		p.logOperationDone(p.appendAsFollower(batches))
+	}
+}
+
+func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, block bool) ([]segment.Range, int64, error) {
+	for {
+		log := r.p.Log()
+		out, end, err := log.ReadForReplica(dst, offset, maxBytes, block)
+		if !errors.Is(err, segment.ErrClosed) || log == r.p.Log() { // otherwise a Swap has replaced the log
+			return out, end, err
+		}
+	}
+}
+
+func (r streamReplica) Frame(to isr.BrokerID, s isr.Subscription, offset, end int64) (isr.Message, bool) {
+	r.p.mu.Lock()
+	defer r.p.mu.Unlock()
+	return r.p.replica.Frame(to, s, offset, end)
+}
+
+func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
+
+// appendAsFollower appends the batches of a frame. After an error the replica subscribes again from its log end offset.
+func (p *Partition) appendAsFollower(batches []byte) error {
+	// Waiting for a Swap would hold up all the other partitions that this goroutine serves.
+	if !p.changes.endMu.TryLock() {
+		return segment.ErrWouldBlock
+	}
+	err := p.Log().AppendAsFollower(batches)
+	p.changes.endMu.Unlock()
+	switch {
+	case err == nil || p.Role() == isr.Stopped:
+	case errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrInvalidBatch):
+		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelError, "refused a corrupt batch from the leader",
+			"partition", p.String(), "leader", p.State().Leader, "err", err)
+	default:
+		p.logFailure(slog.LevelWarn, "failed to append the leader's batches; retrying", err)
+	}
+	return err
+}
+
+// sender is the leader's end of one follower's subscription.
+type sender struct {
+	*stream.Sender
+	follower isr.BrokerID
+}
+
+// The following methods require p.mu.
+
+func (p *Partition) startSending(m isr.Message) {
+	p.stopSending(m.To)
+	s := p.node.transport.StartSending(p.ID(), streamReplica{p}, m, p.streamOffsets())
+	p.senders = append(p.senders, sender{s, m.To})
+}
+
+func (p *Partition) stopSending(follower isr.BrokerID) {
+	if i := slices.IndexFunc(p.senders, func(s sender) bool { return s.follower == follower }); i >= 0 {
+		p.senders[i].Stop()
+		p.senders = slices.Delete(p.senders, i, i+1)
+	}
+}
+
+func (p *Partition) notifySenders() {
+	if len(p.senders) == 0 {
+		return
+	}
+	offsets := p.streamOffsets()
+	for _, s := range p.senders {
+		s.Notify(offsets)
+	}
+}
+
+func (p *Partition) streamOffsets() stream.Offsets {
+	log := p.Log()
+	return stream.Offsets{LogStartOffset: log.LogStartOffset(), HighWatermark: p.replica.HighWatermark(), LogEndOffset: log.LogEndOffset()}
+}

@@ -1,0 +1,203 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+
+	"millrace/replication/isr"
+)
+
+// ErrAckTimeout is passed to an Acker by TimeOutAck. The batch stays in the log and may still be committed.
+var ErrAckTimeout = errors.New("timed out waiting for the batch to be committed")
+
+// Acker receives the outcome of an append. Appended is called exactly once for each append: with nil when the batch is
+// stored as the append asked for, and otherwise with the reason why the wait has ended. It may be called on any
+// goroutine, even before the append returns, and must not block.
+type Acker interface {
+	Appended(token int, err error)
+}
+
+// A Watcher is notified when the high watermark, the role or the leader epoch of a partition has changed, and sometimes
+// without a change. Advanced runs on the goroutine that caused the change, and must not block.
+type Watcher interface {
+	Advanced(p *Partition)
+}
+
+// waiters holds everything that waits for a partition. Guarded by Partition.mu. Its methods only collect notifications;
+// Partition.unlock delivers them.
+type waiters struct {
+	local     ackQueue // wait for the leader's own log
+	committed ackQueue // wait for the high watermark
+	watchers  []Watcher
+	// awaitingFollowers counts the watchers that must be notified after every event, because they wait for a report.
+	awaitingFollowers int32
+
+	// delivering is set while a goroutine delivers notifications. That goroutine continues until none is left, which
+	// keeps them in order. Others, including an Acker that appends again, only add to pending.
+	delivering bool
+	pending    *notifications // nil if there are none
+}
+
+// notifications are the calls that are due outside the partition's lock.
+type notifications struct {
+	outcomes []outcome
+	calls    []func()
+	wake     bool      // the watchers must be notified
+	watchers []Watcher // a copy, made just before the delivery
+}
+
+type outcome struct {
+	ack   Acker
+	token int
+	err   error
+}
+
+var notificationsPool = sync.Pool{New: func() any { return new(notifications) }}
+
+func (w *waiters) due() *notifications {
+	if w.pending == nil {
+		w.pending = notificationsPool.Get().(*notifications)
+	}
+	return w.pending
+}
+
+func (w *waiters) queue(acks isr.Acks) *ackQueue {
+	if acks == isr.AcksAll {
+		return &w.committed
+	}
+	return &w.local
+}
+
+// acknowledge ends the wait of the appends with the given acks that end at or below offset.
+func (w *waiters) acknowledge(acks isr.Acks, offset int64) { w.finish(w.queue(acks), offset, nil) }
+
+// fail ends the wait of all appends with the given acks.
+func (w *waiters) fail(acks isr.Acks, err error) { w.finish(w.queue(acks), math.MaxInt64, err) }
+
+func (w *waiters) finish(q *ackQueue, offset int64, err error) {
+	for a, ok := q.pop(offset); ok; a, ok = q.pop(offset) {
+		n := w.due()
+		n.outcomes = append(n.outcomes, outcome{a.ack, a.token, err})
+	}
+}
+
+func (w *waiters) wakeWatchers() {
+	if len(w.watchers) > 0 {
+		w.due().wake = true
+	}
+}
+
+// callLater arranges for f to be called outside the partition's lock.
+func (w *waiters) callLater(f func()) {
+	n := w.due()
+	n.calls = append(n.calls, f)
+}
+
+// unlock releases p.mu and delivers the notifications that are due, unless another call is already doing so.
+func (p *Partition) unlock() {
+	w := &p.waiters
+	for w.pending != nil && !w.delivering {
+		n := w.pending
+		w.pending, w.delivering = nil, true
+		if n.wake {
+			n.watchers = append(n.watchers, w.watchers...)
+		}
+		p.mu.Unlock()
+		n.deliver(p)
+		p.mu.Lock()
+		w.delivering = false
+	}
+	p.mu.Unlock()
+}
+
+// deliver makes the calls and returns n to the pool.
+func (n *notifications) deliver(p *Partition) {
+	for _, o := range n.outcomes {
+		o.ack.Appended(o.token, o.err)
+	}
+	for _, f := range n.calls {
+		f()
+	}
+	for _, x := range n.watchers {
+		x.Advanced(p)
+	}
+	clear(n.outcomes)
+	clear(n.calls)
+	clear(n.watchers)
+	*n = notifications{outcomes: n.outcomes[:0], calls: n.calls[:0], watchers: n.watchers[:0]}
+	notificationsPool.Put(n)
+}
+
+// TimeOutAck ends the wait for the append with the given ack and token: ack receives ErrAckTimeout. It does nothing if
+// the outcome has been, or is being, delivered. The batch stays in the log, so that a retry by an idempotent producer
+// is recognized as a duplicate.
+func (p *Partition) TimeOutAck(ack Acker, token int) {
+	p.mu.Lock()
+	removed := p.waiters.committed.remove(ack, token) || p.waiters.local.remove(ack, token)
+	p.mu.Unlock()
+	if removed {
+		ack.Appended(token, ErrAckTimeout)
+	}
+}
+
+// Watch adds a watcher. To avoid missing a change, the caller must check the partition again afterwards.
+func (p *Partition) Watch(x Watcher) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiters.watchers = append(p.waiters.watchers, x)
+}
+
+// Unwatch removes a watcher. A call to its Advanced method may still be in progress.
+func (p *Partition) Unwatch(x Watcher) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := &p.waiters
+	if i := slices.Index(w.watchers, x); i >= 0 {
+		last := len(w.watchers) - 1
+		w.watchers[i] = w.watchers[last]
+		w.watchers[last] = nil
+		w.watchers = w.watchers[:last]
+	}
+}
+
+// Watched returns the number of watchers, for metrics and tests.
+func (p *Partition) Watched() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.waiters.watchers)
+}
+
+// signal is a Watcher that wakes a goroutine.
+type signal chan struct{}
+
+func (s signal) Advanced(*Partition) {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// awaitAsLeader waits until done, which it calls under p.mu, returns true. It returns isr.ErrNotLeader unless the replica
+// leads in epoch for all that time, and the context's error if the context ends first.
+func (p *Partition) awaitAsLeader(ctx context.Context, epoch int32, done func() bool) error {
+	changed := make(signal, 1)
+	p.Watch(changed)
+	defer p.Unwatch(changed)
+	for {
+		p.mu.Lock()
+		err := p.checkLeads(epoch)
+		finished := err != nil || done()
+		p.mu.Unlock()
+		if finished {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
