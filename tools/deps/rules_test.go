@@ -42,10 +42,12 @@ const rules = `
 	replication < broker/config broker/auth broker/quota broker/purgatory broker/http broker/coordinator;
 	broker/config < broker/meta;
 	broker/meta < broker/replica;
+	broker/meta < broker/cluster/transport;
+	broker/cluster/transport < broker/cluster;
 	broker/replica < broker/data;
 	broker/meta broker/auth broker/quota broker/purgatory < broker/data broker/controller broker/admin;
 	broker/meta broker/coordinator < broker/group broker/txn broker/share broker/streams;
-	segment/compact broker/data broker/controller broker/admin broker/group broker/txn broker/share broker/streams broker/http < broker;
+	segment/compact broker/cluster broker/data broker/controller broker/admin broker/group broker/txn broker/share broker/streams broker/http < broker;
 
 	# Programs and tools.
 	broker < broker/brokertest;

@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"millrace/broker/cluster/transport"
+	"millrace/broker/meta"
+	"millrace/replication/quorum"
+)
+
+// The pause before a request is repeated doubles from minRetry to maxRetry. A new leader ends the pause.
+const (
+	minRetry = time.Millisecond
+	maxRetry = 100 * time.Millisecond
+)
+
+var (
+	errNoLeader      = fmt.Errorf("%w: the metadata quorum has no leader", transport.ErrNotSent)
+	errLeaderChanged = errors.New("the controller has changed")
+)
+
+// call sends a request to the active controller, and repeats it while that is safe. ctx must end with c.ctx.
+func (c *Client) call(ctx context.Context, req request) (reply, error) {
+	for pause := minRetry; ; pause = min(2*pause, maxRetry) {
+		if ctx.Err() != nil {
+			return reply{}, fmt.Errorf("%s: %w", req.operation(), context.Cause(ctx))
+		}
+		leadership, changed := c.opts.Store.Leadership()
+		r, err := c.attempt(ctx, leadership, req)
+		if err == nil || !mayRepeat(req, err) {
+			return r, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-changed:
+			pause = minRetry
+		case <-ctx.Done():
+			return reply{}, fmt.Errorf("%s: %w; the last attempt failed: %v", req.operation(), context.Cause(ctx), err)
+		}
+	}
+}
+
+// mayRepeat reports whether another attempt can succeed, and cannot take effect a second time.
+func mayRepeat(req request, err error) bool {
+	if errors.Is(err, transport.ErrNoReply) || errors.Is(err, meta.ErrUncertain) {
+		forwarded, ok := req.(*forwardRequest)
+		return !ok || readOnly(forwarded.request)
+	}
+	return errors.Is(err, transport.ErrNotSent) || errors.Is(err, meta.ErrNotController)
+}
+
+// callAndAwait is call, and then waits for the controller's version of the metadata.
+func (c *Client) callAndAwait(ctx context.Context, req request, await func(context.Context, int64) error) (reply, error) {
+	r, err := c.call(ctx, req)
+	if err != nil {
+		return reply{}, err
+	}
+	if err := await(ctx, r.Version); err != nil {
+		if ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		return reply{}, fmt.Errorf("%s: wait for metadata version %d: %w", req.operation(), r.Version, err)
+	}
+	return r, nil
+}
+
+// attempt sends a request once, and gives up when the leadership ends.
+func (c *Client) attempt(ctx context.Context, l quorum.Leadership, req request) (reply, error) {
+	if l.Leader == quorum.NoNode {
+		return reply{}, errNoLeader
+	}
+	ctx, cancel := c.during(ctx, l)
+	defer cancel(nil)
+	if int32(l.Leader) == c.opts.NodeID {
+		return c.callLocal(ctx, req)
+	}
+	data, err := c.opts.Transport.Call(ctx, int32(l.Leader), req.operation().lane(), encodeRequest(req))
+	if err != nil {
+		return reply{}, err
+	}
+	return decodeReply(req, data)
+}
+
+// callLocal calls this node's controller. It uses a goroutine because a commit on a hung disk ignores ctx.
+func (c *Client) callLocal(ctx context.Context, req request) (reply, error) {
+	slots := c.localCalls[req.operation().lane()]
+	select {
+	case slots <- struct{}{}:
+	case <-ctx.Done():
+		return reply{}, fmt.Errorf("%w: %w", transport.ErrNotSent, context.Cause(ctx))
+	}
+	var r reply
+	done := make(chan error, 1)
+	go func() {
+		defer func() { <-slots }()
+		done <- c.service.serve(ctx, req, &r)
+	}()
+	select {
+	case err := <-done:
+		if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			break
+		}
+		return r, err
+	case <-ctx.Done():
+	}
+	return reply{}, fmt.Errorf("%w: %w", transport.ErrNoReply, context.Cause(ctx))
+}
+
+// during returns a context that also ends when the leader or the epoch differs from l.
+func (c *Client) during(ctx context.Context, l quorum.Leadership) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for {
+			now, changed := c.opts.Store.Leadership()
+			if now.Leader != l.Leader || now.Epoch != l.Epoch {
+				cancel(errLeaderChanged)
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+// endWith returns a context that ends with either argument, and has the cause of that one.
+func endWith(ctx, other context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	if other.Err() != nil {
+		cancel(context.Cause(other))
+	}
+	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
+	return ctx, func(cause error) { stop(); cancel(cause) }
+}
+
+// signal wakes one goroutine. Signals that are raised while the goroutine is busy count as one.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}

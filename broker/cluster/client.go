@@ -1,0 +1,181 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/cluster/transport"
+	"millrace/broker/config"
+	"millrace/broker/meta"
+	"millrace/net/server"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// Controller is what brokers ask of the active controller. Its methods block until their changes are committed, and
+// return meta.ErrNotController if the controller is not active.
+type Controller interface {
+	RegisterBroker(election.Registration, meta.BrokerInfo) (isr.BrokerEpoch, error)
+	BrokerHeartbeat(h election.Heartbeat, stalledDirs []meta.ID) (election.Status, []election.LogQuery, error)
+	AlterPartitions([]election.Proposal) error
+	AssignDirectories(isr.Member, []election.Assignment) error
+	ReportLogs([]election.LogReport) error
+	ConnectionRefused(id isr.BrokerID, epoch isr.BrokerEpoch)
+	AllocateProducerIDs(broker isr.Member, n, used int64) (int64, error)
+	AutoCreate(names []string) <-chan struct{}
+	EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error)
+}
+
+// Options configures a Client.
+type Options struct {
+	NodeID int32
+	// ClusterID must be on disk, because the other nodes now learn it.
+	ClusterID string
+	Cluster   config.Cluster
+	Store     *meta.Store
+	// Transport is the Store's. NewClient starts it, and the caller closes it.
+	Transport *transport.Transport
+	// Controller is this node's controller, or nil if the node does not have that role.
+	Controller Controller
+	// Handle answers a forwarded Kafka request on the active controller. It may return meta.ErrNotController only if
+	// it has changed nothing. The Listener of a client of another node has only its Name.
+	Handle func(server.Client, kmsg.Request) (kmsg.Response, error)
+	Logger *slog.Logger // nil: slog.Default
+}
+
+var (
+	// ErrClosed means that the Client or the Lifecycle was closed.
+	ErrClosed = errors.New("connection to the controller closed")
+	// ErrQuorumStopped means that this node's metadata log has failed or was closed.
+	ErrQuorumStopped = errors.New("the metadata quorum has stopped on this node")
+)
+
+const (
+	// requestTimeout bounds the calls that take no context. It is the default request.timeout.ms of Kafka's clients.
+	requestTimeout = 30 * time.Second
+	// maxBatchItems bounds the partitions or topics in one request. The Client splits longer lists.
+	maxBatchItems = 10_000
+)
+
+// Client makes this node's requests to the active controller. On that controller it also serves those of other nodes.
+type Client struct {
+	opts    Options
+	log     *slog.Logger
+	service *service
+	// localCalls bounds the direct calls in progress, which go on after their callers have given up.
+	localCalls [transport.CallLanes]chan struct{}
+
+	ctx     context.Context // ends with Close, or when the quorum stops
+	cancel  context.CancelCauseFunc
+	workers sync.WaitGroup
+
+	registered  chan struct{} // closed when brokerEpoch is set
+	brokerEpoch isr.BrokerEpoch
+	// lastHeartbeat is when the controller last accepted a heartbeat, or nil.
+	lastHeartbeat atomic.Pointer[time.Time]
+
+	proposals proposalQueue
+	creations creationQueue
+}
+
+// NewClient starts the Transport and returns a Client. It does not wait for a controller.
+func NewClient(o Options) *Client {
+	c := &Client{
+		opts: o, log: cmp.Or(o.Logger, slog.Default()), registered: make(chan struct{}),
+		service:   &service{store: o.Store, controller: o.Controller, handle: o.Handle},
+		proposals: proposalQueue{ready: newSignal()},
+		creations: creationQueue{ready: newSignal()},
+	}
+	for lane := range c.localCalls {
+		c.localCalls[lane] = make(chan struct{}, transport.MaxCalls)
+	}
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	q := o.Store.Quorum()
+	c.workers.Go(func() {
+		select {
+		case <-q.Done():
+			c.cancel(fmt.Errorf("%w: %w", ErrQuorumStopped, q.Err()))
+		case <-c.ctx.Done():
+		}
+	})
+	c.workers.Go(c.sendProposals)
+	c.workers.Go(c.sendCreations)
+	if o.Controller != nil && !o.Cluster.Standalone() {
+		c.workers.Go(c.watchBrokers)
+	}
+	o.Transport.Start(o.ClusterID, q, c.service.serveRemote)
+	return c
+}
+
+// Close fails all pending calls and stops the Client's goroutines. The controller may still be handling requests.
+func (c *Client) Close() {
+	c.cancel(ErrClosed)
+	c.workers.Wait()
+}
+
+// ControllerReachable reports whether the controller has accepted a heartbeat within the session timeout. It neither
+// blocks nor takes a lock.
+func (c *Client) ControllerReachable() bool {
+	last := c.lastHeartbeat.Load()
+	return last != nil && time.Since(*last) < c.opts.Cluster.SessionTimeout
+}
+
+// member waits until this broker has registered.
+func (c *Client) member(ctx context.Context) (isr.Member, error) {
+	select {
+	case <-c.registered:
+		return isr.Member{ID: c.opts.NodeID, Epoch: c.brokerEpoch}, nil
+	case <-ctx.Done():
+		return isr.Member{}, fmt.Errorf("the broker has not registered: %w", context.Cause(ctx))
+	}
+}
+
+// AssignDirectories records in which log dirs this broker keeps its replicas. When it returns nil, Store.Image has the
+// assignments. It does not wait for the Store's subscribers, so they may call it. It waits for Lifecycle.Register.
+func (c *Client) AssignDirectories(ctx context.Context, assignments []election.Assignment) error {
+	ctx, cancel := endWith(ctx, c.ctx)
+	defer cancel(nil)
+	self, err := c.member(ctx)
+	if err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(assignments, maxBatchItems) {
+		if _, err := c.callAndAwait(ctx, &assignRequest{self, batch}, c.opts.Store.AwaitApplied); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AllocateProducerIDs reserves n consecutive producer IDs, all greater than used, and returns the first. They are never
+// handed out again.
+func (c *Client) AllocateProducerIDs(n, used int64) (first int64, err error) {
+	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
+	defer cancel()
+	self, err := c.member(ctx)
+	if err != nil {
+		return 0, err
+	}
+	r, err := c.callAndAwait(ctx, &producerIDsRequest{self, n, used}, c.opts.Store.AwaitPublished)
+	return r.FirstProducerID, err
+}
+
+// EnsureInternal creates an internal topic if it is missing, and returns the topic's actual partition count.
+func (c *Client) EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error) {
+	if t := c.opts.Store.Image().Topic(topic); t != nil {
+		return int32(len(t.Partitions)), nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
+	defer cancel()
+	r, err := c.callAndAwait(ctx, &internalTopicRequest{topic, partitions, overrides}, c.opts.Store.AwaitPublished)
+	return r.Partitions, err
+}

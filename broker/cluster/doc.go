@@ -1,0 +1,41 @@
+// Package cluster is a node's connection to the active controller. It owns the requests between brokers and the
+// controller, a broker's registration and heartbeats, and the detection of brokers whose port is closed. Package
+// transport carries the bytes.
+//
+// # Start and stop
+//
+//  1. transport.Listen, and Transport.FindClusterID if the log dirs have no ID.
+//  2. Open the log dirs, the meta.Store and, on a voter, the controller.
+//  3. [NewClient], which starts the Transport, and [Client.CatchUp].
+//  4. On a broker: load the replicas, bind the client listeners, and [Lifecycle.Register].
+//  5. Subscribe to the Store, then [Lifecycle.Start] and [Lifecycle.AwaitActive].
+//
+// To stop, call [Lifecycle.ControlledShutdown], and close everything in the reverse order.
+//
+// # Requests
+//
+// A [Client] sends each request to the node that the local Store knows as the leader of the quorum. If that is this
+// node, the request is a direct call. Otherwise it is JSON on the control connection. The Client gives up a pending
+// call when the leadership changes.
+//
+// A request that was not sent, or that met an inactive controller, is sent again. So is a request whose outcome is
+// unknown, except a Kafka request that changes something: its client is told that it has timed out.
+//
+// Every reply has the version of the controller's image. The Client waits until this node has that version, so a
+// change is visible on the broker that reports it.
+//
+// # Invariants
+//
+//   - CatchUp never returns with a stale image. The controller commits a record before it answers, which a deposed
+//     controller cannot do.
+//   - A heartbeat reports only metadata that all subscribers have seen, so a broker is unfenced only when its
+//     replicas know their roles.
+//   - A node can make requests only in its own name.
+//   - Once the metadata quorum has stopped on this node, every call fails at once.
+//
+// # Goroutines
+//
+// A Client has one goroutine for ISR proposals and one for auto-creation. The active controller has one more for each
+// other broker. A Lifecycle has three: for heartbeats, for following the metadata, and for answering log queries. Any
+// goroutine may call either type. Only Propose, AutoCreate, ControllerReachable and HeartbeatNow do not block.
+package cluster

@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/cluster/transport"
+)
+
+// ErrorResponse returns the response to a request for which Forward has returned err. Every topic, partition or
+// resource of the request has the error, which is usually REQUEST_TIMED_OUT: the one code that leaves the outcome open.
+// It returns nil for a request that cannot be forwarded.
+func ErrorResponse(req kmsg.Request, err error) kmsg.Response {
+	code, message := errorCode(err).Code, kmsg.StringPtr(err.Error())
+	if errors.Is(err, ErrQuorumStopped) { // the cause names files, which are not the client's business
+		message = kmsg.StringPtr("The metadata log could not be written.")
+	}
+	response := req.ResponseKind()
+	switch resp := response.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for _, t := range req.(*kmsg.CreateTopicsRequest).Topics {
+			r := kmsg.NewCreateTopicsResponseTopic()
+			r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, code, message
+			resp.Topics = append(resp.Topics, r)
+		}
+	case *kmsg.DeleteTopicsResponse:
+		req := req.(*kmsg.DeleteTopicsRequest)
+		for _, name := range req.TopicNames {
+			resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: &name, ErrorCode: code, ErrorMessage: message})
+		}
+		for _, t := range req.Topics {
+			resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID, ErrorCode: code, ErrorMessage: message})
+		}
+	case *kmsg.CreatePartitionsResponse:
+		for _, t := range req.(*kmsg.CreatePartitionsRequest).Topics {
+			resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{Topic: t.Topic, ErrorCode: code, ErrorMessage: message})
+		}
+	case *kmsg.AlterConfigsResponse:
+		for _, r := range req.(*kmsg.AlterConfigsRequest).Resources {
+			resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
+				ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+	case *kmsg.IncrementalAlterConfigsResponse:
+		for _, r := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources {
+			resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
+				ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+	case *kmsg.ElectLeadersResponse:
+		resp.ErrorCode = code
+		for _, t := range req.(*kmsg.ElectLeadersRequest).Topics {
+			r := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				r.Partitions = append(r.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: p, ErrorCode: code})
+			}
+			resp.Topics = append(resp.Topics, r)
+		}
+	case *kmsg.AlterPartitionAssignmentsResponse:
+		req := req.(*kmsg.AlterPartitionAssignmentsRequest)
+		resp.ErrorCode, resp.ErrorMessage, resp.AllowReplicationFactorChange = code, message, req.AllowReplicationFactorChange
+		for _, t := range req.Topics {
+			r := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				r.Partitions = append(r.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
+			}
+			resp.Topics = append(resp.Topics, r)
+		}
+	case *kmsg.ListPartitionReassignmentsResponse:
+		resp.ErrorCode, resp.ErrorMessage = code, message
+	case *kmsg.UnregisterBrokerResponse:
+		resp.ErrorCode, resp.ErrorMessage = code, message
+	case *kmsg.UpdateFeaturesResponse:
+		resp.ErrorCode, resp.ErrorMessage = code, message
+		for _, u := range req.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {
+			resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature, ErrorCode: code, ErrorMessage: message})
+		}
+	case *kmsg.DescribeQuorumResponse:
+		resp.ErrorCode, resp.ErrorMessage = code, message
+	default:
+		return nil
+	}
+	return response
+}
+
+func errorCode(err error) *kerr.Error {
+	switch {
+	case errors.Is(err, ErrQuorumStopped):
+		return kerr.KafkaStorageError
+	case errors.Is(err, transport.ErrTooLarge):
+		return kerr.InvalidRequest
+	}
+	return kerr.RequestTimedOut
+}

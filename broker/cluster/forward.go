@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/server"
+	"millrace/net/wire"
+)
+
+// Forward has the active controller handle a Kafka request. When it returns a response, the Store's subscribers on this
+// node have seen the request's changes. After an error the request may or may not take effect; answer the client with
+// ErrorResponse. The controller may read req even after Forward has returned.
+func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Request) (kmsg.Response, error) {
+	if !forwardable(req.Key()) {
+		return nil, fmt.Errorf("%s requests cannot be forwarded", kmsg.NameForKey(req.Key()))
+	}
+	ctx, cancel := endWith(ctx, c.ctx)
+	defer cancel(nil)
+	f := &forwardRequest{Key: req.Key(), Version: req.GetVersion(), ClientID: client.ID, Host: client.Host, client: client, request: req}
+	if client.Listener != nil {
+		f.Listener = client.Listener.Name
+	}
+	if readOnly(req) {
+		r, err := c.call(ctx, f)
+		return r.response, err
+	}
+	r, err := c.callAndAwait(ctx, f, c.opts.Store.AwaitPublished)
+	return r.response, err
+}
+
+func forwardable(key int16) bool {
+	switch kmsg.Key(key) {
+	case kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
+		kmsg.ElectLeaders, kmsg.AlterPartitionAssignments, kmsg.ListPartitionReassignments, kmsg.UnregisterBroker,
+		kmsg.UpdateFeatures, kmsg.DescribeQuorum:
+		return true
+	}
+	return false
+}
+
+func readOnly(req kmsg.Request) bool {
+	key := kmsg.Key(req.Key())
+	return key == kmsg.ListPartitionReassignments || key == kmsg.DescribeQuorum
+}
+
+type forwardRequest struct {
+	Key, Version             int16
+	ClientID, Host, Listener string
+
+	client  server.Client
+	request kmsg.Request
+}
+
+func (*forwardRequest) operation() operation   { return opForward }
+func (*forwardRequest) mayComeFrom(int32) bool { return true }
+
+func (q *forwardRequest) serve(_ context.Context, s *service, r *reply) (err error) {
+	if r.response, err = s.handle(q.client, q.request); err == nil {
+		r.response.SetVersion(q.Version)
+	}
+	return err
+}
+
+// decodeBody sets the unexported fields from the exported ones and the Kafka request.
+func (q *forwardRequest) decodeBody(body []byte) error {
+	if !forwardable(q.Key) {
+		return fmt.Errorf("%w: API key %d cannot be forwarded", errMalformed, q.Key)
+	}
+	q.client = server.Client{ID: q.ClientID, Host: q.Host, Listener: &server.Listener{Name: q.Listener}}
+	q.request = kmsg.RequestForKey(q.Key)
+	if q.Version < 0 || q.Version > q.request.MaxVersion() {
+		return fmt.Errorf("%w: version %d of %s is unknown", errMalformed, q.Version, kmsg.NameForKey(q.Key))
+	}
+	q.request.SetVersion(q.Version)
+	if err := wire.Guard(func() error { return q.request.ReadFrom(body) }); err != nil {
+		return fmt.Errorf("%w: %v", errMalformed, err)
+	}
+	return nil
+}

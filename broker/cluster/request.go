@@ -1,0 +1,228 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/cluster/transport"
+	"millrace/broker/meta"
+	"millrace/net/server"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// operation is the kind of a request. It is sent to other nodes, so the values must not change.
+type operation uint8
+
+const (
+	opCatchUp operation = iota
+	opRegister
+	opHeartbeat
+	opAlterPartitions
+	opAssignDirectories
+	opReportLogs
+	opProducerIDs
+	opInternalTopic
+	opAutoCreate
+	opForward
+)
+
+var operations = [...]struct {
+	name  string
+	lane  transport.Lane
+	empty func() request
+}{
+	opCatchUp:           {"catch up with the controller", transport.BrokerLane, func() request { return new(catchUpRequest) }},
+	opRegister:          {"register the broker", transport.BrokerLane, func() request { return new(registerRequest) }},
+	opHeartbeat:         {"send a heartbeat", transport.HeartbeatLane, func() request { return new(heartbeatRequest) }},
+	opAlterPartitions:   {"propose ISR changes", transport.BrokerLane, func() request { return new(alterRequest) }},
+	opAssignDirectories: {"assign replicas to log dirs", transport.BrokerLane, func() request { return new(assignRequest) }},
+	opReportLogs:        {"report logs", transport.BrokerLane, func() request { return new(reportRequest) }},
+	opProducerIDs:       {"allocate producer IDs", transport.BrokerLane, func() request { return new(producerIDsRequest) }},
+	opInternalTopic:     {"create an internal topic", transport.AdminLane, func() request { return new(internalTopicRequest) }},
+	opAutoCreate:        {"auto-create topics", transport.AdminLane, func() request { return new(autoCreateRequest) }},
+	opForward:           {"forward a request to the controller", transport.AdminLane, func() request { return new(forwardRequest) }},
+}
+
+func (op operation) String() string       { return operations[op].name }
+func (op operation) lane() transport.Lane { return operations[op].lane }
+
+// request is a request to the active controller. Its exported fields are sent as JSON.
+type request interface {
+	operation() operation
+	// mayComeFrom reports whether the request speaks for no other node than the given one.
+	mayComeFrom(node int32) bool
+	// serve runs on the active controller and fills in the reply.
+	serve(ctx context.Context, s *service, r *reply) error
+}
+
+// reply is the answer to any request. Each request sets only its own fields.
+type reply struct {
+	// Version is that of the controller's image after the request.
+	Version         int64
+	Error           *remoteError        `json:",omitempty"`
+	BrokerEpoch     isr.BrokerEpoch     `json:",omitempty"`
+	Status          election.Status     `json:",omitempty"`
+	Queries         []election.LogQuery `json:",omitempty"`
+	FirstProducerID int64               `json:",omitempty"`
+	Partitions      int32               `json:",omitempty"`
+
+	response kmsg.Response
+}
+
+// service is the controller's end of the requests.
+type service struct {
+	store      *meta.Store
+	controller Controller // nil: the node does not have the role
+	handle     func(server.Client, kmsg.Request) (kmsg.Response, error)
+}
+
+func (s *service) serve(ctx context.Context, req request, r *reply) error {
+	if l, _ := s.store.Leadership(); !l.Active || s.controller == nil {
+		return meta.ErrNotController
+	}
+	err := req.serve(ctx, s, r)
+	r.Version = s.store.Image().Version
+	return err
+}
+
+// serveRemote is the transport.Handler.
+func (s *service) serveRemote(ctx context.Context, from int32, data []byte) []byte {
+	var r reply
+	req, err := decodeRequest(data)
+	switch {
+	case err != nil:
+	case !req.mayComeFrom(from):
+		err = fmt.Errorf("%w: node %d speaks for another node", errMalformed, from)
+	default:
+		err = s.serve(ctx, req, &r)
+	}
+	return encodeReply(r, err)
+}
+
+type catchUpRequest struct{}
+
+func (*catchUpRequest) operation() operation   { return opCatchUp }
+func (*catchUpRequest) mayComeFrom(int32) bool { return true }
+
+// serve commits a record, because a controller that was cut off or paused may not know yet that it has a successor. The
+// only voter can have none.
+func (*catchUpRequest) serve(_ context.Context, s *service, _ *reply) error {
+	if status := s.store.Quorum().Status(); status.Active && len(status.Voters) == 1 {
+		return nil
+	}
+	return s.store.Commit(func(*meta.Image) ([]meta.Change, error) { return []meta.Change{&meta.NoOpRecord{}}, nil })
+}
+
+type registerRequest struct {
+	Registration election.Registration
+	Info         meta.BrokerInfo
+}
+
+func (*registerRequest) operation() operation          { return opRegister }
+func (q *registerRequest) mayComeFrom(node int32) bool { return q.Registration.ID == node }
+
+func (q *registerRequest) serve(_ context.Context, s *service, r *reply) (err error) {
+	r.BrokerEpoch, err = s.controller.RegisterBroker(q.Registration, q.Info)
+	return err
+}
+
+type heartbeatRequest struct {
+	Heartbeat   election.Heartbeat
+	StalledDirs list[election.UUID] `json:",omitempty"`
+}
+
+func (*heartbeatRequest) operation() operation          { return opHeartbeat }
+func (q *heartbeatRequest) mayComeFrom(node int32) bool { return q.Heartbeat.ID == node }
+
+func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) (err error) {
+	r.Status, r.Queries, err = s.controller.BrokerHeartbeat(q.Heartbeat, convertIDs[meta.ID](q.StalledDirs))
+	return err
+}
+
+func convertIDs[To, From ~[16]byte](ids []From) (converted []To) {
+	for _, id := range ids {
+		converted = append(converted, To(id))
+	}
+	return converted
+}
+
+type alterRequest struct{ Proposals list[election.Proposal] }
+
+func (*alterRequest) operation() operation { return opAlterPartitions }
+
+func (q *alterRequest) mayComeFrom(node int32) bool {
+	return !slices.ContainsFunc(q.Proposals, func(p election.Proposal) bool { return p.Leader.ID != node })
+}
+
+func (q *alterRequest) serve(_ context.Context, s *service, _ *reply) error {
+	return s.controller.AlterPartitions(q.Proposals)
+}
+
+type assignRequest struct {
+	Broker      isr.Member
+	Assignments list[election.Assignment]
+}
+
+func (*assignRequest) operation() operation          { return opAssignDirectories }
+func (q *assignRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
+
+func (q *assignRequest) serve(_ context.Context, s *service, _ *reply) error {
+	return s.controller.AssignDirectories(q.Broker, q.Assignments)
+}
+
+type reportRequest struct{ Reports list[election.LogReport] }
+
+func (*reportRequest) operation() operation { return opReportLogs }
+
+func (q *reportRequest) mayComeFrom(node int32) bool {
+	return !slices.ContainsFunc(q.Reports, func(r election.LogReport) bool { return r.Broker != node })
+}
+
+func (q *reportRequest) serve(_ context.Context, s *service, _ *reply) error {
+	return s.controller.ReportLogs(q.Reports)
+}
+
+type producerIDsRequest struct {
+	Broker      isr.Member
+	Count, Used int64
+}
+
+func (*producerIDsRequest) operation() operation          { return opProducerIDs }
+func (q *producerIDsRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
+
+func (q *producerIDsRequest) serve(_ context.Context, s *service, r *reply) (err error) {
+	r.FirstProducerID, err = s.controller.AllocateProducerIDs(q.Broker, q.Count, q.Used)
+	return err
+}
+
+type internalTopicRequest struct {
+	Topic      string
+	Partitions int32
+	Overrides  map[string]string
+}
+
+func (*internalTopicRequest) operation() operation   { return opInternalTopic }
+func (*internalTopicRequest) mayComeFrom(int32) bool { return true }
+
+func (q *internalTopicRequest) serve(_ context.Context, s *service, r *reply) (err error) {
+	r.Partitions, err = s.controller.EnsureInternal(q.Topic, q.Partitions, q.Overrides)
+	return err
+}
+
+type autoCreateRequest struct{ Names list[string] }
+
+func (*autoCreateRequest) operation() operation   { return opAutoCreate }
+func (*autoCreateRequest) mayComeFrom(int32) bool { return true }
+
+func (q *autoCreateRequest) serve(ctx context.Context, s *service, _ *reply) error {
+	select {
+	case <-s.controller.AutoCreate(q.Names):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,153 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"millrace/net/peer"
+)
+
+const (
+	// maxInbound bounds the accepted connections. It is the largest size of a quorum.
+	maxInbound = 1024
+	// maxHandshakes bounds the accepted connections that have not identified themselves.
+	maxHandshakes = 256
+	// acceptPause follows a failure to accept, such as a lack of file descriptors.
+	acceptPause = 100 * time.Millisecond
+)
+
+// ErrDuplicateNode means that another running process has this node's ID.
+var ErrDuplicateNode = errors.New("another running node has the same node.id; give each node its own, or stop the other one")
+
+// errNotStarted ends a control connection that arrives before Start. The other node dials again.
+var errNotStarted = errors.New("the node is still starting")
+
+func (t *Transport) acceptLoop() {
+	for {
+		nc, err := t.listener.Accept()
+		if err == nil {
+			t.beginHandshake(nc)
+			t.workers.Go(func() { t.serveInbound(nc) })
+			continue
+		}
+		if t.ctx.Err() != nil {
+			return
+		}
+		t.log.warn("failed to accept a connection on the controller listener", unknownNode, "err", err)
+		time.Sleep(acceptPause)
+	}
+}
+
+// beginHandshake makes room by closing the oldest handshake. Refusing the newest would let idle connections keep all
+// nodes out.
+func (t *Transport) beginHandshake(nc net.Conn) {
+	t.mu.Lock()
+	var oldest net.Conn
+	if len(t.handshakes) == maxHandshakes {
+		oldest, t.handshakes = t.handshakes[0], t.handshakes[1:]
+	}
+	t.handshakes = append(t.handshakes, nc)
+	t.mu.Unlock()
+	if oldest != nil {
+		oldest.Close()
+	}
+}
+
+func (t *Transport) endHandshake(nc net.Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.handshakes = slices.DeleteFunc(t.handshakes, func(other net.Conn) bool { return other == nc })
+}
+
+func (t *Transport) serveInbound(nc net.Conn) {
+	defer nc.Close()
+	defer context.AfterFunc(t.ctx, func() { nc.Close() })()
+	c, err := t.handshake(nc)
+	t.endHandshake(nc)
+	switch {
+	case c != nil:
+		t.serve(c)
+		t.forgetInbound(c)
+	case errors.Is(err, peer.ErrOtherCluster):
+		t.log.warn("refused a node of another cluster", unknownNode, "address", nc.RemoteAddr(), "err", err)
+	case errors.Is(err, ErrDuplicateNode):
+		t.log.warn("refused a second process with the same node.id", unknownNode, "address", nc.RemoteAddr(), "err", err)
+	case errors.Is(err, peer.ErrWrongNode), errors.Is(err, peer.ErrNotPeer), errors.Is(err, peer.ErrFrameTooLarge), errors.Is(err, errProtocol):
+		t.log.warn("refused a connection to the controller listener", unknownNode, "address", nc.RemoteAddr(), "err", err)
+	}
+}
+
+// handshake answers a new connection. It returns nil and no error if the other node has only asked for the cluster ID.
+func (t *Transport) handshake(nc net.Conn) (*conn, error) {
+	self := t.identity()
+	pc, err := peer.Accept(nc, self)
+	switch {
+	case errors.Is(err, peer.ErrOtherCluster) && self.ClusterID == "":
+		return nil, errNotStarted
+	case err != nil || pc.Purpose == peer.Identify:
+		return nil, err
+	case pc.Purpose != peer.Control:
+		return nil, fmt.Errorf("%w: node %d took the controller listener for a broker's listener", errProtocol, pc.Remote.NodeID)
+	}
+	var process processID
+	_ = pc.SetDeadline(time.Now().Add(t.silence)) // fails only if pc is closed, and then so does the read
+	if _, err := io.ReadFull(pc, process[:]); err != nil {
+		return nil, err
+	}
+	c := newConn(t.ctx, pc, pc.Remote.NodeID, process, t.silence)
+	// A failed write of the verdict needs no handling, because the connection then ends by itself.
+	switch err = t.admit(c); {
+	case err == nil:
+		_, _ = pc.Write(slices.Concat(t.process[:], []byte{verdictAccepted}))
+		return c, nil
+	case errors.Is(err, ErrDuplicateNode):
+		_, _ = pc.Write(slices.Concat(t.process[:], []byte{verdictDuplicate}))
+	}
+	c.close(err)
+	return nil, err
+}
+
+// The last byte of a verdict.
+const (
+	verdictDuplicate = iota
+	verdictAccepted
+)
+
+// admit makes c the inbound connection of its node, unless another process has a better claim to the node's ID.
+func (t *Transport) admit(c *conn) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old, v := t.inbound[c.node], t.voters[c.node]
+	holder := old
+	if v != nil && v.conn != nil {
+		holder = v.conn
+	}
+	switch {
+	case t.quorum == nil:
+		return errNotStarted
+	case c.node == t.nodeID, holder != nil && holder.process != c.process:
+		return fmt.Errorf("node %d: %w", c.node, ErrDuplicateNode)
+	case old != nil:
+		old.close(errors.New("the node has opened a new connection"))
+	case len(t.inbound) >= maxInbound:
+		return fmt.Errorf("%w: more than %d nodes", errProtocol, maxInbound)
+	}
+	t.inbound[c.node] = c
+	if v != nil {
+		v.dialSoon()
+	}
+	return nil
+}
+
+func (t *Transport) forgetInbound(c *conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.inbound[c.node] == c {
+		delete(t.inbound, c.node)
+	}
+}

@@ -1,0 +1,172 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"millrace/broker/config"
+	"millrace/net/peer"
+	"millrace/replication/quorum"
+)
+
+const defaultSilenceTimeout = 2 * time.Second
+
+// Options configures a Transport.
+type Options struct {
+	NodeID int32
+	// ClusterID is the ID in the node's log dirs, or empty if they have none.
+	ClusterID string
+	Cluster   config.Cluster
+	// Listener, if not nil, is used instead of binding Cluster.ControllerListener. Close closes it.
+	Listener net.Listener
+	// SilenceTimeout is how long a connection may deliver nothing before it is closed. 0 means two seconds.
+	SilenceTimeout time.Duration
+	Logger         *slog.Logger // nil: slog.Default
+}
+
+// Quorum is the part of quorum.Node that receives from a Transport.
+type Quorum interface {
+	Receive(frame []byte) error
+	PeerClosed(node quorum.NodeID)
+}
+
+// Handler answers a call from another node with at most MaxReplyBytes. It may block, and runs on many goroutines at
+// once. ctx ends with the connection.
+type Handler func(ctx context.Context, from int32, request []byte) (reply []byte)
+
+// processID tells two processes with one node ID apart.
+type processID [16]byte
+
+// Transport holds a node's control connections. It implements quorum.Transport.
+type Transport struct {
+	nodeID     int32
+	process    processID
+	voters     map[int32]*voter // the other voters; the map does not change
+	founder    bool             // this node is the voter with the lowest ID
+	voterCount int              // includes this node, if it is a voter
+	silence    time.Duration
+	listener   net.Listener // nil: none
+	log        *throttledLog
+
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	workers sync.WaitGroup
+
+	// mu guards the fields below and the mutable fields of the voters. It is never held across I/O.
+	mu         sync.Mutex
+	clusterID  string
+	quorum     Quorum // nil before Start
+	handler    Handler
+	inbound    map[int32]*conn
+	handshakes []net.Conn // accepted and not yet identified, oldest first
+}
+
+// Listen binds the controller listener, if the node has one, and begins to answer questions for the cluster ID.
+func Listen(o Options) (*Transport, error) {
+	t := &Transport{
+		nodeID: o.NodeID, clusterID: o.ClusterID, listener: o.Listener, silence: cmp.Or(o.SilenceTimeout, defaultSilenceTimeout),
+		voters: map[int32]*voter{}, inbound: map[int32]*conn{}, log: newThrottledLog(cmp.Or(o.Logger, slog.Default())),
+		voterCount: len(o.Cluster.Voters),
+	}
+	rand.Read(t.process[:]) // never fails
+	lowest := o.Cluster.Voters[0].ID
+	for _, v := range o.Cluster.Voters {
+		lowest = min(lowest, v.ID)
+		if v.ID != o.NodeID {
+			t.voters[v.ID] = &voter{Voter: v, redial: make(chan struct{}, 1)}
+		}
+	}
+	t.founder = lowest == o.NodeID
+	if t.listener == nil && o.Cluster.ControllerListener != "" {
+		var err error
+		if t.listener, err = net.Listen("tcp", o.Cluster.ControllerListener); err != nil {
+			return nil, fmt.Errorf("bind the controller listener: %w", err)
+		}
+	}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	if t.listener != nil {
+		t.workers.Go(t.acceptLoop)
+	}
+	return t, nil
+}
+
+// Start begins to make and accept control connections. It must be called once, when clusterID is on disk.
+func (t *Transport) Start(clusterID string, q Quorum, h Handler) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clusterID, t.quorum, t.handler = clusterID, q, h
+	for _, v := range t.voters {
+		t.workers.Go(func() { t.keepConnected(v, q) })
+	}
+}
+
+// Close closes the listener and all connections. It does not wait for handlers, which may be waiting for a commit.
+func (t *Transport) Close() {
+	t.cancel()
+	if t.listener != nil {
+		t.listener.Close()
+	}
+	t.workers.Wait()
+}
+
+// Send queues a quorum frame. It drops the frame if the node is not connected or too much is queued.
+func (t *Transport) Send(to quorum.NodeID, frame []byte) {
+	if c := t.connTo(int32(to)); c != nil {
+		c.sendFrame(frame)
+	}
+}
+
+// Errors of Call.
+var (
+	// ErrNotSent means that the request has not left this node, so any request may be sent again.
+	ErrNotSent = errors.New("request not sent")
+	// ErrNoReply means that the other node may or may not have handled the request.
+	ErrNoReply = errors.New("no reply")
+	// ErrTooLarge means that the request exceeds MaxRequestBytes and was not sent.
+	ErrTooLarge = errors.New("request is too large to be sent to the controller")
+)
+
+// Call sends a request to a node's Handler and waits for the reply. The request must not be modified afterwards.
+func (t *Transport) Call(ctx context.Context, to int32, lane Lane, request []byte) ([]byte, error) {
+	if len(request) > MaxRequestBytes {
+		return nil, fmt.Errorf("%w: %d bytes, but the limit is %d", ErrTooLarge, len(request), MaxRequestBytes)
+	}
+	c := t.connTo(to)
+	if c == nil {
+		return nil, fmt.Errorf("%w: no connection to node %d", ErrNotSent, to)
+	}
+	return c.call(ctx, lane, request)
+}
+
+// connTo returns the connection to use for a node, or nil.
+func (t *Transport) connTo(node int32) *conn {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if v := t.voters[node]; v != nil && v.conn != nil {
+		return v.conn
+	}
+	return t.inbound[node]
+}
+
+func (t *Transport) identity() peer.Identity {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return peer.Identity{ClusterID: t.clusterID, NodeID: t.nodeID}
+}
+
+// serve runs a connection until it ends.
+func (t *Transport) serve(c *conn) {
+	t.mu.Lock()
+	q, h := t.quorum, t.handler
+	t.mu.Unlock()
+	if err := c.run(q, h); errors.Is(err, errProtocol) || errors.Is(err, errSilent) {
+		t.log.warn("closed a control connection", c.node, "err", err)
+	}
+}

@@ -1,0 +1,161 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"millrace/broker/meta"
+	"millrace/net/peer"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// DialBroker connects to the inter-broker listener that a broker has registered. ctx bounds only the dial.
+func (c *Client) DialBroker(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
+	return c.dialBroker(ctx, c.opts.Store.Image(), broker, purpose)
+}
+
+func (c *Client) dialBroker(ctx context.Context, im *meta.Image, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
+	listener := c.opts.Cluster.InterBrokerListener
+	if n, _ := im.Broker(broker); listener == "" && len(n.EndPoints) > 0 {
+		// A node that is only a controller does not know the name. Register lists that listener first.
+		listener = n.EndPoints[0].Name
+	}
+	host, port, ok := im.EndPoint(broker, listener)
+	if !ok {
+		return nil, fmt.Errorf("broker %d has not registered a listener named %q; use the same inter.broker.listener.name on all brokers", broker, listener)
+	}
+	self := peer.Identity{ClusterID: c.opts.ClusterID, NodeID: c.opts.NodeID}
+	return peer.Dial(ctx, net.JoinHostPort(host, strconv.Itoa(int(port))), self, broker, purpose)
+}
+
+// watchBrokers watches the other brokers whenever this node is the active controller.
+func (c *Client) watchBrokers() {
+	for c.ctx.Err() == nil {
+		l, changed := c.opts.Store.Leadership()
+		if l.Active {
+			ctx, cancel := c.during(c.ctx, l)
+			c.watchDuringTerm(ctx)
+			cancel(nil)
+		}
+		select {
+		case <-changed:
+		case <-c.ctx.Done():
+		}
+	}
+}
+
+// watchDuringTerm keeps one brokerWatch for each registration until ctx ends.
+func (c *Client) watchDuringTerm(ctx context.Context) {
+	var running sync.WaitGroup
+	watches := map[isr.Member]context.CancelFunc{}
+	for {
+		im := c.opts.Store.Image()
+		for m, cancel := range watches {
+			if n, ok := im.Broker(m.ID); !ok || n.Epoch != m.Epoch {
+				cancel()
+				delete(watches, m)
+			}
+		}
+		for _, n := range im.Brokers {
+			if m := (isr.Member{ID: n.ID, Epoch: n.Epoch}); n.ID != c.opts.NodeID && watches[m] == nil {
+				ctx, cancel := context.WithCancel(ctx)
+				watches[m] = cancel
+				running.Go(func() { (&brokerWatch{client: c, broker: m}).run(ctx) })
+			}
+		}
+		if c.opts.Store.AwaitApplied(ctx, im.Version+1) != nil {
+			break
+		}
+	}
+	for _, cancel := range watches {
+		cancel()
+	}
+	running.Wait()
+}
+
+// watchState says what a refused connection to a broker means.
+type watchState uint8
+
+const (
+	portOpen        watchState = iota // no refusal since the last connection
+	portClosed                        // refusals are reported, because the process seems to be gone
+	portUnreachable                   // the broker has outlived the refusals, so they are the network's doing
+)
+
+// brokerWatch holds a connection to one run of a broker, and tells the controller when the broker's port is closed.
+type brokerWatch struct {
+	client   *Client
+	broker   isr.Member
+	state    watchState
+	closedAt time.Time // when the state became portClosed
+}
+
+func (w *brokerWatch) run(ctx context.Context) {
+	maxPause := w.client.opts.Cluster.HeartbeatInterval
+	for pause := minRetry; ; pause = min(2*pause, maxPause) {
+		im, wasFenced, err := w.awaitRunning(ctx)
+		if err != nil {
+			return
+		}
+		conn, err := w.client.dialBroker(ctx, im, w.broker.ID, peer.Watch)
+		if err == nil {
+			w.state = portOpen
+			if hold(ctx, conn) > maxPause {
+				pause = minRetry
+			}
+		} else if errors.Is(err, syscall.ECONNREFUSED) {
+			w.refused(wasFenced, err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// awaitRunning returns an image in which the broker is running, and reports whether it had to wait for one.
+func (w *brokerWatch) awaitRunning(ctx context.Context) (im *meta.Image, waited bool, err error) {
+	for store := w.client.opts.Store; ; waited = true {
+		im = store.Image()
+		if n, _ := im.Broker(w.broker.ID); n.Epoch == w.broker.Epoch && (n.Status == election.Active || n.Status == election.Stopping) {
+			return im, waited, nil
+		}
+		if err := store.AwaitApplied(ctx, im.Version+1); err != nil {
+			return nil, waited, err
+		}
+	}
+}
+
+// refused handles a refused connection. A broker that still sends heartbeats behind a firewall, or under a wrong
+// address, would be fenced and unfenced without end if every refusal were reported.
+func (w *brokerWatch) refused(wasFenced bool, err error) {
+	c := w.client
+	switch {
+	case w.state == portOpen:
+		w.state, w.closedAt = portClosed, time.Now()
+	case w.state == portClosed && (wasFenced || time.Since(w.closedAt) > c.opts.Cluster.SessionTimeout):
+		w.state = portUnreachable
+		c.log.Warn("a running broker refuses the controller's connections; check its advertised.listeners and any firewall",
+			"broker", w.broker.ID, "err", err)
+	}
+	if w.state == portClosed {
+		c.opts.Controller.ConnectionRefused(w.broker.ID, w.broker.Epoch)
+	}
+}
+
+// hold closes conn when the other end does or ctx ends, and returns how long that took.
+func hold(ctx context.Context, conn *peer.Conn) time.Duration {
+	start := time.Now()
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	_, _ = conn.Read(make([]byte, 1)) // the broker sends nothing, so any result ends the connection
+	return time.Since(start)
+}
