@@ -23,7 +23,7 @@ DISKFULL_ROUNDS ?= 5
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 .DEFAULT_GOAL := help
-.PHONY: help run build install test test-go test-clients test-crash test-diskfull soak race fuzz bench bench-topics bench-produce bench-consume bench-latency bench-conns bench-partitions bench-compaction conformance lint fmt check clean
+.PHONY: help run cluster build install test test-go test-clients test-crash test-diskfull soak race fuzz bench bench-topics bench-produce bench-consume bench-latency bench-conns bench-partitions bench-compaction conformance lint fmt check clean
 
 ## help: list the targets
 help:
@@ -37,6 +37,10 @@ build:
 ## run: start a broker on 127.0.0.1:9092, data in ./data, metrics on 127.0.0.1:9644 (ARGS="--set key=value" adds flags)
 run: build
 	bin/millrace serve --dev --data-dir $(DATA_DIR) $(ARGS)
+
+## cluster: start three nodes on 127.0.0.1:9092 to 9094, data in ./data-cluster; Ctrl-C stops them
+cluster: build
+	bin/millrace local-cluster $(ARGS)
 
 ## install: install the binary and systemd unit under PREFIX (/usr/local) and the config in /etc/millrace (honors DESTDIR)
 install:

@@ -39,7 +39,7 @@ func rootCommand() *cobra.Command {
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.AddCommand(serveCommand(), dumpCommand(), verifyCommand(), versionCommand())
+	root.AddCommand(serveCommand(), localClusterCommand(), dumpCommand(), verifyCommand(), versionCommand())
 	return root
 }
 
