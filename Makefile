@@ -23,7 +23,7 @@ DISKFULL_ROUNDS ?= 5
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 .DEFAULT_GOAL := help
-.PHONY: help run cluster build install test test-go test-clients test-crash test-diskfull soak race fuzz bench bench-topics bench-produce bench-consume bench-latency bench-conns bench-partitions bench-compaction conformance lint fmt check clean
+.PHONY: help run cluster build install test test-go test-clients test-crash test-diskfull test-cluster soak race fuzz bench bench-topics bench-produce bench-consume bench-latency bench-conns bench-partitions bench-compaction conformance lint fmt check clean
 
 ## help: list the targets
 help:
@@ -54,8 +54,9 @@ install:
 	test -e $(DESTDIR)/etc/millrace/millrace.properties || \
 		install -D -m 0644 tools/systemd/millrace.properties $(DESTDIR)/etc/millrace/millrace.properties
 
-## test: run test-go, test-clients, test-crash and test-diskfull
+## test: run test-go, test-clients, test-crash, test-diskfull and two minutes of test-cluster
 test: test-go test-clients test-crash test-diskfull
+	$(MAKE) --no-print-directory test-cluster ARGS="--limit 100s"
 
 ## test-go: run go vet and the Go tests, with the io_uring and pwritev2 engines
 test-go:
@@ -79,6 +80,11 @@ test-crash: build
 ## test-diskfull: fill and free a 64 MB disk DISKFULL_ROUNDS times, with restarts in between
 test-diskfull: build
 	tools/test/diskfull/run.sh $(DISKFULL_ROUNDS)
+
+## test-cluster: run three nodes under load through 100 kills, pauses, wiped disks and network partitions
+test-cluster: build
+	tools/deps/install
+	go run ./tools/test/cluster $(ARGS)
 
 ## soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
 soak: build

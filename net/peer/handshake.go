@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"time"
 
@@ -145,17 +146,34 @@ func greet(nc net.Conn, h hello) (Identity, error) {
 // Accept reads and answers the hello on a new TCP connection. On error it closes nc.
 func Accept(nc net.Conn, self Identity) (*Conn, error) {
 	_ = nc.SetReadDeadline(time.Now().Add(handshakeTimeout)) // fails only if nc is closed, and then so does the read
-	frame, err := ReadFrame(nc, nil, maxHelloBytes)
+	apiVersion, body, err := readHello(nc)
 	if err != nil {
 		nc.Close()
 		return nil, err
 	}
+	return Answer(nc, self, apiVersion, body)
+}
+
+func readHello(r io.Reader) (apiVersion int16, body []byte, err error) {
+	frame, err := ReadFrame(r, nil, maxHelloBytes)
+	if err != nil {
+		return 0, nil, err
+	}
 	header, body, err := wire.ParseRequestHeader(frame)
 	if err != nil || header.APIKey != APIKey {
-		nc.Close()
-		return nil, ErrNotPeer
+		return 0, nil, ErrNotPeer
 	}
-	return Answer(nc, self, header.APIVersion, body)
+	return header.APIVersion, body, nil
+}
+
+// ReadSender reads a hello and returns its sender without answering. It is meant for proxies.
+func ReadSender(r io.Reader) (Identity, error) {
+	apiVersion, body, err := readHello(r)
+	if err != nil {
+		return Identity{}, err
+	}
+	h, err := parseHello(apiVersion, body)
+	return h.from, err
 }
 
 // Answer is like Accept for a connection whose hello has already been read as a Kafka request.

@@ -51,10 +51,10 @@ const rules = `
 
 	# Programs and tools.
 	broker < broker/brokertest;
-	tools/test/program < tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
+	tools/test/program < tools/test/cluster tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
 	tools/test/rig/history < tools/test/rig;
-	tools/test/rig tools/test/rig/history < tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions;
-	broker < tools/millrace/... tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions tools/test/conformance/... tools/test/clients/... tools/systemd tools/deps bench/...;
+	tools/test/rig tools/test/rig/history < tools/test/cluster tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions;
+	broker < tools/millrace/... tools/test/cluster tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions tools/test/conformance/... tools/test/clients/... tools/systemd tools/deps bench/...;
 `
 
 // testSupport maps each test-only package to the package that it builds on.

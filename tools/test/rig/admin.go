@@ -9,10 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// CreateTopic creates a topic with one replica.
+// CreateTopic creates a topic with the default replication factor.
 func CreateTopic(ctx context.Context, addr, topic string, partitions int, config map[string]*string) error {
 	return WithAdmin(addr, func(adm *kadm.Client) error {
-		res, err := adm.CreateTopic(ctx, int32(partitions), 1, config, topic)
+		res, err := adm.CreateTopic(ctx, int32(partitions), -1, config, topic)
 		if err = errors.Join(err, res.Err); err != nil {
 			return fmt.Errorf("create topic %s: %w", topic, err)
 		}

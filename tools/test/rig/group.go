@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,14 +34,14 @@ type Consumer struct {
 }
 
 // NewConsumer returns a consumer for a topic whose records are tracked in h. It reports violations to found.
-func NewConsumer(addr, topic, group string, h *history.History, found *Findings) (*Consumer, error) {
+func NewConsumer(addr, topic, group string, h *history.History, found *Findings, opts ...kgo.Opt) (*Consumer, error) {
 	commits := history.NewCommits()
 	lose := func(_ context.Context, _ *kgo.Client, lost map[string][]int32) {
 		for _, partition := range lost[topic] {
 			commits.Lose(partition)
 		}
 	}
-	cl, err := kgo.NewClient(append(ClientOptions(addr),
+	cl, err := kgo.NewClient(append(slices.Concat(ClientOptions(addr), opts),
 		kgo.ConsumerGroup(group),
 		kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,9 +25,10 @@ type Pace struct {
 var DefaultPace = Pace{Every: 10 * time.Millisecond, Burst: 40, ValueBytes: 4096}
 
 // ClientOptions returns the options for every client of a run. They make it reconnect within milliseconds of a restart.
+// addr is one address, or several separated by commas.
 func ClientOptions(addr string) []kgo.Opt {
 	return []kgo.Opt{
-		kgo.SeedBrokers(addr),
+		kgo.SeedBrokers(strings.Split(addr, ",")...),
 		kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.DialTimeout(2 * time.Second),
@@ -52,8 +55,8 @@ type Producer struct {
 
 // NewProducer returns an idempotent producer for a topic. id identifies it in h and selects its codec. seed determines
 // its burst sizes, partitions and value sizes.
-func NewProducer(addr, topic string, id int32, seed uint64, h *history.History) (*Producer, error) {
-	cl, err := kgo.NewClient(append(ClientOptions(addr),
+func NewProducer(addr, topic string, id int32, seed uint64, h *history.History, opts ...kgo.Opt) (*Producer, error) {
+	cl, err := kgo.NewClient(append(slices.Concat(ClientOptions(addr), opts),
 		kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(codecs[int(id)%len(codecs)]),

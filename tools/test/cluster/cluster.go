@@ -1,0 +1,242 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/test/rig"
+)
+
+const (
+	nodeCount = 3
+	// patience bounds each wait for the cluster. It is generous, because the test is not about speed.
+	patience = time.Minute
+)
+
+// node is one process, which is both a broker and a controller.
+type node struct {
+	id      int32
+	data    string
+	process *rig.Broker
+	network network
+}
+
+func (n *node) start() error { return errors.Join(n.network.setRunning(n.id, true), n.process.Start()) }
+
+func (n *node) kill() error {
+	return errors.Join(n.checkRunning(), n.process.Kill(), n.network.setRunning(n.id, false))
+}
+
+func (n *node) stop(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return errors.Join(n.process.Stop(ctx), n.network.setRunning(n.id, false))
+}
+
+func (n *node) signal(s syscall.Signal) error { return syscall.Kill(n.process.PID(), s) }
+
+// checkRunning returns an error if the process has exited although the test did not end it.
+func (n *node) checkRunning() error {
+	select {
+	case <-n.process.Ended():
+		if n.process.PID() != 0 {
+			return n.process.Explain(fmt.Errorf("node %d has exited by itself", n.id))
+		}
+	default:
+	}
+	return nil
+}
+
+// others returns the IDs of the other two nodes.
+func (n *node) others() (int32, int32) { return n.id%nodeCount + 1, (n.id+1)%nodeCount + 1 }
+
+type cluster struct {
+	network network
+	nodes   []*node // nodes[i] has the ID i+1
+}
+
+// startCluster starts the nodes with their files in dir, and returns when each knows all three.
+func startCluster(ctx context.Context, binary, dir string) (c *cluster, err error) {
+	c = &cluster{}
+	if inPrivateNamespace() {
+		c.network, err = newNamespaceNetwork()
+	} else {
+		c.network, err = newProxyNetwork()
+	}
+	if err != nil {
+		return nil, err
+	}
+	for id := int32(1); id <= nodeCount; id++ {
+		base := filepath.Join(dir, fmt.Sprint("node", id))
+		command := fmt.Sprintf("%s%s serve --config %s.properties", c.network.commandPrefix(id), binary, base)
+		n := &node{id, base, rig.NewCommand(command, base+".log", c.network.addresses(id).client), c.network}
+		c.nodes = append(c.nodes, n)
+		if err := errors.Join(os.WriteFile(base+".properties", []byte(c.properties(n)), 0o644), n.start()); err != nil {
+			return nil, err
+		}
+	}
+	return c, c.awaitInSync(ctx)
+}
+
+func (c *cluster) properties(n *node) string {
+	var voters []string
+	for id := int32(1); id <= nodeCount; id++ {
+		voters = append(voters, fmt.Sprintf("%d@%s", id, c.network.addresses(id).publicController))
+	}
+	a := c.network.addresses(n.id)
+	lines := []string{
+		fmt.Sprint("node.id=", n.id),
+		"log.dirs=" + n.data,
+		"controller.listener.names=CONTROLLER",
+		"controller.quorum.voters=" + strings.Join(voters, ","),
+		"http.listen=",
+		"group.initial.rebalance.delay.ms=0",
+		"offsets.topic.num.partitions=6",
+		"leader.imbalance.check.interval.seconds=2",
+	}
+	listeners := "listeners=PLAINTEXT://" + a.client + ",CONTROLLER://" + a.controller
+	if a.replication != a.client {
+		listeners += ",REPLICATION://" + a.replication
+		lines = append(lines,
+			"advertised.listeners=PLAINTEXT://"+a.client+",REPLICATION://"+a.publicReplication,
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,REPLICATION:PLAINTEXT",
+			"inter.broker.listener.name=REPLICATION")
+	}
+	return strings.Join(append(lines, listeners), "\n") + "\n"
+}
+
+// bootstrap returns the client addresses, separated by commas.
+func (c *cluster) bootstrap() string {
+	var all []string
+	for _, n := range c.nodes {
+		all = append(all, n.process.Addr)
+	}
+	return strings.Join(all, ",")
+}
+
+// ask sends one request to one node, on a new connection.
+func ask[Response kmsg.Response](ctx context.Context, n *node, req kmsg.Request) (none Response, err error) {
+	cl, err := kgo.NewClient(rig.ClientOptions(n.process.Addr)...)
+	if err != nil {
+		return none, err
+	}
+	defer cl.Close()
+	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
+	if err != nil {
+		return none, fmt.Errorf("node %d: %w", n.id, err)
+	}
+	return resp.(Response), nil
+}
+
+// eventually calls f until it returns nil. It gives up when patience has run out or a node has exited by itself.
+func (c *cluster) eventually(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for last := error(nil); ; time.Sleep(20 * time.Millisecond) {
+		err := f(ctx)
+		if err == nil {
+			return nil
+		}
+		for _, n := range c.nodes {
+			if err := n.checkRunning(); err != nil {
+				return err
+			}
+		}
+		if ctx.Err() != nil {
+			return errors.Join(context.Cause(ctx), last, err)
+		}
+		last = err
+	}
+}
+
+// awaitInSync waits until every node reports three live brokers and a full ISR for every partition.
+func (c *cluster) awaitInSync(ctx context.Context) error {
+	return c.eventually(ctx, func(ctx context.Context) error {
+		for _, n := range c.nodes {
+			m, err := ask[*kmsg.MetadataResponse](ctx, n, kmsg.NewPtrMetadataRequest())
+			if err != nil {
+				return err
+			}
+			if len(m.Brokers) != nodeCount {
+				return fmt.Errorf("node %d knows %d live brokers", n.id, len(m.Brokers))
+			}
+			for _, t := range m.Topics {
+				for _, p := range t.Partitions {
+					if len(p.ISR) != nodeCount {
+						return fmt.Errorf("node %d says that %s-%d has leader %d and ISR %v", n.id, *t.Topic, p.Partition, p.Leader, p.ISR)
+					}
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func (c *cluster) leaderOf(ctx context.Context, partition int32) (leader *node, err error) {
+	err = c.eventually(ctx, func(ctx context.Context) error {
+		m, err := ask[*kmsg.MetadataResponse](ctx, c.nodes[0], kmsg.NewPtrMetadataRequest())
+		if err != nil {
+			return err
+		}
+		for _, t := range m.Topics {
+			for _, p := range t.Partitions {
+				if *t.Topic == topic && p.Partition == partition && p.Leader > 0 {
+					leader = c.nodes[p.Leader-1]
+					return nil
+				}
+			}
+		}
+		return fmt.Errorf("partition %d has no leader", partition)
+	})
+	return leader, err
+}
+
+// controller returns the leader of the metadata quorum.
+func (c *cluster) controller(ctx context.Context) (leader *node, err error) {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	err = c.eventually(ctx, func(ctx context.Context) error {
+		resp, err := ask[*kmsg.DescribeQuorumResponse](ctx, c.nodes[0], req)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			if p := t.Partitions[0]; p.ErrorCode == 0 && p.LeaderID > 0 {
+				leader = c.nodes[p.LeaderID-1]
+				return nil
+			}
+		}
+		return errors.Join(errors.New("the quorum has no leader"), kerr.ErrorForCode(resp.ErrorCode))
+	})
+	return leader, err
+}
+
+// stop shuts all nodes down at the same time.
+func (c *cluster) stop(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	errs := make([]error, nodeCount)
+	var wg sync.WaitGroup
+	for i, n := range c.nodes {
+		wg.Go(func() { errs[i] = n.process.Stop(ctx) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+func (c *cluster) close() {
+	for _, n := range c.nodes {
+		_ = n.kill() // the run's outcome is already known
+	}
+}

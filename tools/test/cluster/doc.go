@@ -1,0 +1,16 @@
+// Command cluster runs three Millrace processes under load, injects one fault after another, and checks that nothing is
+// lost. `make test-cluster` runs it.
+//
+// The topic has three replicas and min.insync.replicas=2. Idempotent producers write to it, and a consumer group reads it
+// and commits. The faults are listed in faults.go. The program checks that:
+//
+//   - every partition accepts records while a single node is dead, paused or cut off;
+//   - all replicas are in sync again after each fault;
+//   - no acknowledged record is lost, duplicated or reordered, and no record that was consumed changes (package history);
+//   - neither a committed offset nor the latest offset of a partition ever decreases;
+//   - the segment files of all replicas hold the same bytes at the end.
+//
+// As root, each node runs in a network namespace of its own, and nftables drops the packets of a cut link. Otherwise the
+// nodes talk through proxies that stop forwarding. Clients can always reach every running node, so they do reach a
+// leader that has been deposed without its knowledge.
+package main

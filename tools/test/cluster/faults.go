@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"syscall"
+	"time"
+)
+
+// A fault breaks something and returns a function that repairs it.
+type fault struct {
+	name   string
+	victim func(*trial, context.Context) (*node, error)
+	inject func(t *trial, ctx context.Context, victim *node) (repair func() error, err error)
+	// outage means that the cluster need not serve until the repair.
+	outage bool
+}
+
+var faults = []fault{
+	{name: "kill -9 a leader", victim: (*trial).leader, inject: (*trial).kill},
+	{name: "kill -9 the controller", victim: (*trial).controller, inject: (*trial).kill},
+	{name: "kill -9 all nodes", victim: (*trial).anyNode, inject: (*trial).killAll, outage: true},
+	{name: "SIGTERM", victim: (*trial).anyNode, inject: (*trial).terminate},
+	{name: "SIGSTOP a leader", victim: (*trial).leader, inject: (*trial).pause},
+	{name: "wipe a disk", victim: (*trial).anyNode, inject: (*trial).wipe},
+	{name: "isolate a leader", victim: (*trial).leader, inject: (*trial).isolate},
+	{name: "one-way partition", victim: (*trial).anyNode, inject: (*trial).cutOneWay},
+	{name: "SIGSTOP the controller", victim: (*trial).controller, inject: (*trial).pause},
+	{name: "isolate the controller", victim: (*trial).controller, inject: (*trial).isolate},
+	{name: "cut one link", victim: (*trial).anyNode, inject: (*trial).cutLink},
+	{name: "kill -9 nodes in quick turn", victim: (*trial).anyNode, inject: (*trial).killInTurn, outage: true},
+}
+
+// trial applies faults to a cluster under load.
+type trial struct {
+	cluster  *cluster
+	workload *workload
+	rng      *rand.Rand
+}
+
+// run injects and repairs one fault, and checks the cluster during and after it.
+func (t *trial) run(ctx context.Context, f fault) error {
+	victim, err := f.victim(t, ctx)
+	if err != nil {
+		return err
+	}
+	if !f.outage {
+		fmt.Printf(", node %d", victim.id)
+	}
+	began := time.Now()
+	repair, err := f.inject(t, ctx, victim)
+	if err != nil {
+		return err
+	}
+	if !f.outage {
+		if err := t.workload.awaitProgress(ctx); err != nil {
+			return fmt.Errorf("during the fault: %w", err)
+		}
+		fmt.Printf("; serving after %v", time.Since(began).Round(time.Millisecond))
+	}
+	t.randomDelay(time.Second)
+	began = time.Now()
+	if err := repair(); err != nil {
+		return err
+	}
+	if err := t.cluster.awaitInSync(ctx); err != nil {
+		return err
+	}
+	fmt.Printf("; in sync %v after the repair", time.Since(began).Round(time.Millisecond))
+	if err := t.workload.awaitProgress(ctx); err != nil {
+		return fmt.Errorf("after the repair: %w", err)
+	}
+	return t.workload.check(ctx)
+}
+
+// randomDelay varies the moment at which the next step meets the cluster.
+func (t *trial) randomDelay(most time.Duration) { time.Sleep(time.Duration(t.rng.Int64N(int64(most)))) }
+
+func (t *trial) anyNode(context.Context) (*node, error) {
+	return t.cluster.nodes[t.rng.IntN(nodeCount)], nil
+}
+
+func (t *trial) leader(ctx context.Context) (*node, error) {
+	return t.cluster.leaderOf(ctx, t.rng.Int32N(partitions))
+}
+
+func (t *trial) controller(ctx context.Context) (*node, error) { return t.cluster.controller(ctx) }
+
+func (t *trial) kill(_ context.Context, n *node) (func() error, error) { return n.start, n.kill() }
+
+func (t *trial) terminate(ctx context.Context, n *node) (func() error, error) {
+	return n.start, n.stop(ctx)
+}
+
+func (t *trial) pause(_ context.Context, n *node) (func() error, error) {
+	return func() error { return n.signal(syscall.SIGCONT) }, n.signal(syscall.SIGSTOP)
+}
+
+func (t *trial) wipe(_ context.Context, n *node) (func() error, error) {
+	return n.start, errors.Join(n.kill(), os.RemoveAll(n.data))
+}
+
+func (t *trial) killAll(context.Context, *node) (func() error, error) {
+	var errs []error
+	for _, n := range t.cluster.nodes {
+		errs = append(errs, n.signal(syscall.SIGSTOP)) // no node may react to the death of another
+	}
+	for _, n := range t.cluster.nodes {
+		errs = append(errs, n.kill())
+	}
+	return func() error {
+		for _, i := range t.rng.Perm(nodeCount) {
+			if err := t.cluster.nodes[i].start(); err != nil {
+				return err
+			}
+			t.randomDelay(300 * time.Millisecond)
+		}
+		return nil
+	}, errors.Join(errs...)
+}
+
+// killInTurn restarts random nodes without waiting for the earlier ones to recover.
+func (t *trial) killInTurn(context.Context, *node) (func() error, error) {
+	for range 8 {
+		n := t.cluster.nodes[t.rng.IntN(nodeCount)]
+		if err := errors.Join(n.kill(), n.start()); err != nil {
+			return nil, err
+		}
+		t.randomDelay(500 * time.Millisecond)
+	}
+	return func() error { return nil }, nil
+}
+
+func (t *trial) isolate(_ context.Context, n *node) (func() error, error) {
+	a, b := n.others()
+	return t.cut(link{n.id, a}, link{a, n.id}, link{n.id, b}, link{b, n.id})
+}
+
+func (t *trial) cutOneWay(_ context.Context, n *node) (func() error, error) {
+	a, b := n.others()
+	if t.rng.IntN(2) == 0 {
+		return t.cut(link{n.id, a}, link{n.id, b})
+	}
+	return t.cut(link{a, n.id}, link{b, n.id})
+}
+
+func (t *trial) cutLink(_ context.Context, n *node) (func() error, error) {
+	a, _ := n.others()
+	return t.cut(link{n.id, a}, link{a, n.id})
+}
+
+func (t *trial) cut(links ...link) (func() error, error) {
+	return func() error { return t.cluster.network.cut(nil) }, t.cluster.network.cut(links)
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/tools/test/program"
+)
+
+type options struct {
+	binary  string
+	faults  int
+	only    string
+	limit   time.Duration
+	seed    uint64
+	network string
+}
+
+func main() { program.Main("cluster", parseOptions, run) }
+
+func parseOptions(args []string) (o options, err error) {
+	f := flag.NewFlagSet("cluster", flag.ContinueOnError)
+	f.StringVar(&o.binary, "bin", "bin/millrace", "the program under test")
+	f.IntVar(&o.faults, "faults", 100, "number of faults")
+	f.StringVar(&o.only, "only", "", "inject only the faults whose names contain this text")
+	f.DurationVar(&o.limit, "limit", time.Hour, "start no further fault after this time, once each kind has run")
+	f.Uint64Var(&o.seed, "seed", rand.Uint64(), "seed of the random choices")
+	f.StringVar(&o.network, "network", "auto", "how links are cut: namespaces, proxy or auto")
+	if err := f.Parse(args); err != nil {
+		return o, err
+	}
+	if !slices.Contains([]string{"auto", "namespaces", "proxy"}, o.network) {
+		return o, errors.New("--network must be namespaces, proxy or auto")
+	}
+	return o, nil
+}
+
+func run(ctx context.Context, o options) error {
+	if !inPrivateNamespace() && (o.network == "namespaces" || o.network == "auto" && namespacesWork()) {
+		return rerunInPrivateNamespace(ctx)
+	}
+	dir, err := os.MkdirTemp("", "millrace-cluster-")
+	if err != nil {
+		return err
+	}
+	if err := runIn(ctx, dir, o); err != nil {
+		return fmt.Errorf("%w\nseed %d; the nodes' data and output are in %s", err, o.seed, dir)
+	}
+	return os.RemoveAll(dir)
+}
+
+func runIn(ctx context.Context, dir string, o options) error {
+	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !strings.Contains(f.name, o.only) })
+	if len(kinds) == 0 {
+		return fmt.Errorf("no fault is named %q", o.only)
+	}
+	c, err := startCluster(ctx, o.binary, dir)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	w, err := startWorkload(ctx, c, o.seed)
+	if err != nil {
+		return err
+	}
+	defer w.close()
+
+	t := &trial{cluster: c, workload: w, rng: rand.New(rand.NewPCG(o.seed, 0))}
+	began, n := time.Now(), 0
+	for ; n < o.faults && (n < len(kinds) || time.Since(began) < o.limit); n++ {
+		f := kinds[n%len(kinds)]
+		fmt.Printf("%s fault %3d: %s", time.Now().Format("15:04:05.000"), n+1, f.name)
+		err := t.run(ctx, f)
+		fmt.Println()
+		if err != nil {
+			return fmt.Errorf("fault %d (%s): %w", n+1, f.name, err)
+		}
+	}
+	if err := w.finish(ctx); err != nil {
+		return err
+	}
+	if err := c.stop(ctx); err != nil {
+		return err
+	}
+	compared, err := c.compareReplicas()
+	if err != nil {
+		return err
+	}
+	_, acknowledged, _ := w.history.Counts()
+	fmt.Printf("ok: %d faults (%s) in %v; %d records acknowledged, none lost; %d MB identical on all replicas\n",
+		n, c.network, time.Since(began).Round(time.Second), acknowledged, compared/1e6)
+	return nil
+}
