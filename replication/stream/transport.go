@@ -1,9 +1,12 @@
-// Package stream carries replication messages and record batches between brokers.
 package stream
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"millrace/net/peer"
 	"millrace/replication/election"
@@ -63,36 +66,137 @@ type Stats struct {
 	StreamsLost                            int64
 }
 
+type counters struct {
+	payloadSent, payloadReceived, wireSent, wireReceived, connections, streamsLost atomic.Int64
+}
+
+// limits are the sizes and times that tests shorten.
+type limits struct {
+	tailWindow, catchUpWindow int64 // bytes of credit for each lane
+	tick                      time.Duration
+}
+
+var defaultLimits = limits{tailWindow: 32 << 20, catchUpWindow: 16 << 20, tick: 250 * time.Millisecond}
+
+var errClosed = errors.New("the broker is shutting down")
+
 // Transport is one broker's end of all its replication streams.
-type Transport struct{ opts Options }
+type Transport struct {
+	opts        Options
+	compression codec
+	limits      limits
+	counters    counters
+
+	ctx    context.Context
+	cancel context.CancelCauseFunc // called under mu, so that no goroutine starts after Close has begun to wait
+	wg     sync.WaitGroup
+
+	mu      sync.RWMutex
+	leaders map[isr.BrokerID]*subscriber // never shrinks
+	// newest holds each follower's latest stream, and serving the one whose messages are being delivered. They differ
+	// while a new stream waits for the end of its predecessor.
+	newest, serving map[isr.BrokerID]*leaderStream
+}
 
 // New returns a Transport. It starts no goroutine until there is a stream.
-func New(opts Options) *Transport { return &Transport{opts} }
+func New(opts Options) *Transport {
+	if opts.Logger == nil {
+		opts.Logger = slog.Default()
+	}
+	t := &Transport{
+		opts:        opts,
+		compression: codecByName(opts.Compression),
+		limits:      defaultLimits,
+		leaders:     make(map[isr.BrokerID]*subscriber),
+		newest:      make(map[isr.BrokerID]*leaderStream),
+		serving:     make(map[isr.BrokerID]*leaderStream),
+	}
+	t.ctx, t.cancel = context.WithCancelCause(context.Background())
+	return t
+}
 
 // Accept takes over a connection from a follower, whose purpose is ReplicaTail or ReplicaCatchUp. It does not block.
-func (t *Transport) Accept(c *peer.Conn) { _ = c.Close() }
+func (t *Transport) Accept(c *peer.Conn) {
+	if !t.spawn(func() { t.admit(c) }) {
+		_ = c.Close()
+	}
+}
 
-// Send carries out the action isr.Send. It does not block, and may be called under the replica's lock.
-func (t *Transport) Send(id election.PartitionID, m isr.Message) {}
+// Send carries out the action isr.Send. It does not block, and may be called under the replica's lock. A message
+// replaces an unsent one for the same partition and broker, which it makes obsolete.
+func (t *Transport) Send(id election.PartitionID, m isr.Message) {
+	if fromFollower(m.Kind) {
+		t.subscriberTo(m.To).send(id, m)
+	} else if s := t.streamTo(m.To); s != nil {
+		s.refuse(id, m)
+	}
+}
 
 // StartSending carries out the action isr.StartSending, whose message is m, and returns the sender of the subscription.
 // Call it during the Replica.Step that delivered the subscription. It does not block.
 func (t *Transport) StartSending(id election.PartitionID, r Replica, m isr.Message, now Offsets) *Sender {
-	return &Sender{}
+	sender := &Sender{partition: id, replica: r, subscription: m.Subscription, offset: m.Offset, notified: now}
+	if s := t.streamTo(m.To); s != nil {
+		s.scheduler.add(sender)
+	}
+	return sender
 }
 
 // Stats returns the current counters.
-func (t *Transport) Stats() Stats { return Stats{} }
+func (t *Transport) Stats() Stats {
+	c := &t.counters
+	return Stats{
+		PayloadBytesSent: c.payloadSent.Load(), PayloadBytesReceived: c.payloadReceived.Load(),
+		WireBytesSent: c.wireSent.Load(), WireBytesReceived: c.wireReceived.Load(),
+		Connections: c.connections.Load(), StreamsLost: c.streamsLost.Load(),
+	}
+}
 
-// Close ends all streams. It does not wait for calls of Replica.Step and Replica.Read that are waiting for a disk.
-func (t *Transport) Close() {}
+// Close ends all streams, and reports them to the Broker as lost. It does not wait for calls of Replica.Step and
+// Replica.Read that may be waiting for a disk.
+func (t *Transport) Close() {
+	t.mu.Lock()
+	t.cancel(errClosed)
+	t.mu.Unlock()
+	t.wg.Wait()
+}
 
-// Sender sends the frames of one subscription. Call its methods under the replica's lock. They do not block.
-type Sender struct{}
+// spawn runs f on a goroutine that Close waits for. It reports false if the Transport is closed.
+func (t *Transport) spawn(f func()) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.ctx.Err() != nil {
+		return false
+	}
+	t.wg.Go(f)
+	return true
+}
 
-// Notify tells the sender the leader's offsets. Call it after every event that may have changed one. It costs three
-// comparisons if none has.
-func (s *Sender) Notify(now Offsets) {}
+func (t *Transport) streamTo(follower isr.BrokerID) *leaderStream {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.serving[follower]
+}
 
-// Stop carries out the action isr.StopSending. It may be called more than once.
-func (s *Sender) Stop() {}
+func (t *Transport) subscriberTo(leader isr.BrokerID) *subscriber {
+	t.mu.RLock()
+	s := t.leaders[leader]
+	t.mu.RUnlock()
+	if s != nil {
+		return s
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.leaders[leader] == nil {
+		t.leaders[leader] = &subscriber{transport: t, leader: leader, wake: newSignal()}
+	}
+	return t.leaders[leader]
+}
+
+// noteLost counts and logs the end of a stream. role is that of the other broker.
+func (t *Transport) noteLost(role string, broker isr.BrokerID, err error) {
+	if !errors.Is(err, errClosed) {
+		t.counters.streamsLost.Add(1)
+		t.opts.Logger.Info("replication stream lost", role, broker, "err", err)
+	}
+}

@@ -1,0 +1,85 @@
+package stream
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// How "auto" recognizes that the link is the bottleneck.
+//
+// A writer that is blocked on its socket proves nothing: the follower may be short of CPU. A writer that is not blocked
+// proves nothing either: socket buffers can hold all the data that the producers have in flight. The evidence is on the
+// follower, which waits in the middle of a frame although the leader has handed the frame to its kernel. The follower
+// reports those waits. The leader subtracts the time for which it may have caused them itself.
+
+// maxStarvedBurst is the most that may arrive after a wait for which the link is blamed. A reader that finds more was
+// probably waiting for a CPU.
+const maxStarvedBurst = 1 << 20
+
+// starvationMeter measures how long a reader waits for the link. A wait counts if it began in the middle of a record
+// and the data that ended it also ended in the middle of a record. A reader that was merely scheduled late finds the
+// whole write of its peer.
+type starvationMeter struct {
+	total atomic.Int64 // not yet reported; the other fields belong to the reader
+
+	began    time.Time     // of the current wait, or zero if it began between records
+	lastWait time.Duration // counts if the next wait also begins in the middle of a record
+	burst    int           // bytes read since that wait
+}
+
+func (m *starvationMeter) drained(now time.Time, midRecord bool) {
+	m.began = time.Time{}
+	if midRecord {
+		m.began = now
+		if m.burst <= maxStarvedBurst {
+			m.total.Add(int64(m.lastWait))
+		}
+	}
+	m.lastWait, m.burst = 0, 0
+}
+
+func (m *starvationMeter) resumed(now time.Time) {
+	if !m.began.IsZero() {
+		m.lastWait = now.Sub(m.began)
+	}
+}
+
+func (m *starvationMeter) received(n int) { m.burst += n }
+
+const (
+	// stepUpPeriods is the number of consecutive periods with a saturated link after which compression gets stronger.
+	stepUpPeriods = 2
+	// stepDownPeriods is the number without one after which it gets weaker. It is large because successful compression
+	// removes the evidence, and only trying less of it shows whether it is still needed.
+	stepDownPeriods = 20
+	// maxCarriedPeriods bounds the waits that are carried over. Reports arrive less often than periods end.
+	maxCarriedPeriods = 4
+)
+
+// codecSelector chooses the codec for "auto": none, then s2, then zstd, for as long as the link stays saturated.
+type codecSelector struct {
+	codec           codec
+	carried         time.Duration
+	saturated, calm int // consecutive periods
+}
+
+// observe takes the measurements of one period, and returns the codec for the next. starved is how long the follower
+// waited for the link, and compressing is how long the leader spent compressing.
+func (s *codecSelector) observe(period, starved, compressing time.Duration) codec {
+	s.carried = min(max(s.carried+starved, -maxCarriedPeriods*period), maxCarriedPeriods*period)
+	share := min(max(s.carried, -period), period)
+	s.carried -= share
+	if share > period*3/5 {
+		s.saturated, s.calm = s.saturated+1, 0
+	} else {
+		s.saturated, s.calm = 0, s.calm+1
+	}
+	switch {
+	// zstd takes several times as long as s2, and must not become the bottleneck itself.
+	case s.saturated >= stepUpPeriods && s.codec < codecZstd && compressing < period/5:
+		s.codec, s.saturated = s.codec+1, 0
+	case s.calm >= stepDownPeriods && s.codec > codecNone:
+		s.codec, s.calm = s.codec-1, 0
+	}
+	return s.codec
+}

@@ -1,0 +1,172 @@
+package stream
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/zstd"
+	"golang.org/x/sys/unix"
+
+	"millrace/segment"
+	"millrace/segment/batch"
+)
+
+// codec is the compression of a frame. The values are part of the wire format, and rise with the codec's strength.
+type codec uint8
+
+const (
+	codecNone codec = iota
+	codecS2
+	codecZstd
+	codecAuto // only in a hello
+)
+
+var codecNames = [...]string{"none", "s2", "zstd", "auto"}
+
+func (c codec) String() string { return codecNames[c] }
+
+func codecByName(name string) codec {
+	for c, n := range codecNames {
+		if n == name {
+			return codec(c)
+		}
+	}
+	return codecAuto
+}
+
+// Frames outside these sizes are not compressed. The upper limit bounds what a follower decompresses.
+const (
+	minCompressBytes = 256
+	maxCompressBytes = 4 << 20
+)
+
+// The options of the zstd encoder and decoder are valid, so their constructors cannot fail. Batches have their own CRCs.
+var (
+	zstdEncoder = sync.OnceValue(func() *zstd.Encoder {
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithWindowSize(frameBytes))
+		return e
+	})
+	zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxCompressBytes), zstd.WithDecodeAllCapLimit(true))
+		return d
+	})
+)
+
+// compressor compresses the frames of one connection. Any goroutine may call compress.
+type compressor struct {
+	setting codec
+	current atomic.Uint32 // the codec in use
+
+	// For codecAuto. The durations are those since the last tick.
+	starved, compressing atomic.Int64
+	selector             codecSelector
+	lastTick             time.Time
+}
+
+func (c *compressor) init(setting codec) {
+	c.setting, c.lastTick = setting, time.Now()
+	if setting != codecAuto {
+		c.current.Store(uint32(setting))
+	}
+}
+
+// tick chooses the codec. writerDelay is the part of the follower's waits that the leader may have caused.
+func (c *compressor) tick(writerDelay time.Duration) {
+	if c.setting != codecAuto {
+		return
+	}
+	now := time.Now()
+	starved := time.Duration(c.starved.Swap(0)) - writerDelay
+	c.current.Store(uint32(c.selector.observe(now.Sub(c.lastTick), starved, time.Duration(c.compressing.Swap(0)))))
+	c.lastTick = now
+}
+
+// compress replaces the batches of the frame r by their compressed form, if that is worthwhile, and updates r. It reads
+// file ranges, and so may wait for the disk.
+func (c *compressor) compress(r *record, batches []segment.Range) []segment.Range {
+	use := codec(c.current.Load())
+	if use == codecNone || r.size < minCompressBytes || r.size > maxCompressBytes {
+		return batches
+	}
+	began := time.Now()
+	defer func() { c.compressing.Add(int64(time.Since(began))) }()
+	plain := batches[0].Mem
+	if len(plain) < r.size {
+		joined := getBuffer(r.size)
+		defer joined.Release()
+		if plain = joined.bytes; !join(plain, batches) {
+			return batches // sendfile will report the error
+		}
+	}
+	if uncompressedBytes(plain) < r.size/2 {
+		return batches
+	}
+	packed := getBuffer(s2.MaxEncodedLen(r.size))
+	if use == codecS2 {
+		packed.bytes = s2.Encode(packed.bytes, plain)
+	} else {
+		packed.bytes = zstdEncoder().EncodeAll(plain, packed.bytes[:0])
+	}
+	if len(packed.bytes) >= r.size {
+		packed.Release()
+		return batches
+	}
+	r.codec, r.wireSize = use, len(packed.bytes)
+	return append(release(batches), segment.Range{Mem: packed.bytes, Len: r.wireSize, Ref: packed})
+}
+
+// join copies the ranges to dst, and reports whether all could be read.
+func join(dst []byte, ranges []segment.Range) bool {
+	for _, r := range ranges {
+		if r.Mem != nil {
+			copy(dst, r.Mem)
+		} else if n, err := unix.Pread(r.Fd, dst[:r.Len], r.Off); err != nil || n < r.Len {
+			return false
+		}
+		dst = dst[r.Len:]
+	}
+	return true
+}
+
+// uncompressedBytes returns the size of the batches that their producer did not compress.
+func uncompressedBytes(batches []byte) (n int) {
+	for len(batches) >= batch.HeaderSize {
+		b := batch.Batch(batches)
+		if b.Size() < batch.HeaderSize || b.Size() > len(batches) {
+			break
+		}
+		if b.Codec() == batch.None {
+			n += b.Size()
+		}
+		batches = batches[b.Size():]
+	}
+	return n
+}
+
+// decompress returns the size bytes that packed holds. size must be between 1 and maxCompressBytes.
+func decompress(c codec, packed []byte, size int) (*buffer, error) {
+	plain := getBuffer(size)
+	var n int
+	var err error
+	if c == codecZstd {
+		var out []byte
+		out, err = zstdDecoder().DecodeAll(packed, plain.bytes[:0])
+		n = len(out)
+		if n == size && &out[0] != &plain.bytes[0] {
+			copy(plain.bytes, out)
+		}
+	} else if n, err = s2.DecodedLen(packed); err == nil && n == size {
+		_, err = s2.Decode(plain.bytes, packed)
+	}
+	if err == nil && n != size {
+		err = fmt.Errorf("%d bytes instead of %d", n, size)
+	}
+	if err != nil {
+		plain.Release()
+		return nil, fmt.Errorf("%w: decompress %v: %w", errProtocol, c, err)
+	}
+	return plain, nil
+}

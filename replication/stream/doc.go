@@ -1,0 +1,48 @@
+// Package stream carries replication messages and record batches between brokers. It is the transport that package isr
+// describes, and knows replicas only through the interfaces [Broker] and [Replica].
+//
+// # Streams
+//
+// A stream joins one follower to one leader, and carries all partitions that the one copies from the other. The two
+// directions between a pair of brokers are separate streams. The follower dials when it has a subscription to send.
+//
+// A stream has two connections, and ends as a whole when either fails:
+//
+//	tail      the follower's messages, the leader's refusals, and frames from memory for partitions that are up to date
+//	catch-up  frames that come from segment files, or for partitions that are far behind
+//
+// The leader chooses the connection for each subscription. A subscription changes connections only after the follower
+// has processed all of its frames, so they arrive in order.
+//
+// # Flow control
+//
+// The follower assigns each subscription to a lane, one lane for each of its log dirs. On each connection every lane has
+// a window of credit in bytes, and a goroutine that appends its frames. The follower returns a frame's credit after the
+// append. It can therefore always read from the socket, and a hung disk stops only its own lane.
+//
+// The leader starts a frame whenever the lane has any credit left, so a batch that is larger than the window gets
+// through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs only while it writes them.
+//
+// # Format
+//
+// A connection carries records. Each is a type byte, a length byte and that many bytes of fields, mostly varints. The
+// batches of a frame follow its record. The file record.go lists the types.
+//
+// # Failure detection
+//
+// An idle connection carries a keep-alive of two bytes every 500 ms. A stream ends after 2 s of silence, or when a
+// write has made no progress for 5 s. Both limits are counted in ticks, so a pause of this process does not count.
+//
+// # Compression
+//
+// A frame is compressed as a whole, unless the producer has compressed most of it. With "auto", the leader compresses
+// while the link is the bottleneck; see autocodec.go.
+//
+// # Goroutines and locks
+//
+// A stream has one goroutine that supervises it, and a reader and a writer for each connection. The leader reads each
+// catch-up frame on a goroutine of its own, and the credit bounds their number.
+//
+// Transport.Send, Transport.StartSending and the methods of Sender may be called on event loops under a replica's lock.
+// The locks that they take are never held during I/O or during a call of a Broker or Replica.
+package stream

@@ -1,0 +1,246 @@
+package stream
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"millrace/net/peer"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// followerLink is the follower's end of one connection.
+type followerLink struct {
+	link
+	subscriber *subscriber
+	ctx        context.Context
+	fail       context.CancelCauseFunc
+	window     int64
+
+	mu    sync.Mutex     // guards lanes and their contents
+	lanes []*receiveLane // those that have had a frame
+
+	// Owned by the writer.
+	out       output
+	messages  []envelope
+	laneOfDir map[any]uint8
+}
+
+// receiveLane is the follower's queue of frames for one log dir. Its counters are running totals of credit.
+// Invariant: returned <= processed <= received.
+type receiveLane struct {
+	id   uint8
+	wake signal
+
+	queue []receivedFrame // the frames from head on are waiting
+	head  int
+
+	received, processed, returned int64
+	requested                     int64 // the leader is waiting for the credit up to here
+}
+
+type receivedFrame struct {
+	record
+	batches *buffer // as on the wire; nil if there are none
+}
+
+func (q *receiveLane) push(f receivedFrame) {
+	if len(q.queue) == cap(q.queue) && q.head >= len(q.queue)/2 {
+		n := copy(q.queue, q.queue[q.head:])
+		clear(q.queue[n:])
+		q.queue, q.head = q.queue[:n], 0
+	}
+	q.queue = append(q.queue, f)
+}
+
+func (q *receiveLane) pop() (f receivedFrame, ok bool) {
+	if q.head == len(q.queue) {
+		return f, false
+	}
+	f, q.queue[q.head] = q.queue[q.head], f
+	q.head++
+	return f, true
+}
+
+func (l *followerLink) read() error {
+	defer l.dropFrames()
+	var r record
+	for {
+		err := l.socket.input.readRecord(&r)
+		switch {
+		case err != nil || r.typ == keepAliveRecord:
+		case r.typ == creditRequestRecord:
+			l.requestCredit(r.lane)
+		case r.typ != messageRecord || fromFollower(r.message.Kind):
+			err = r.unexpected()
+		case r.lane == noLane:
+			l.deliver(&r, nil)
+		default:
+			err = l.receiveFrame(&r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// receiveFrame reads the batches of r, and queues them for their lane.
+func (l *followerLink) receiveFrame(r *record) (err error) {
+	f := receivedFrame{record: *r}
+	if r.wireSize > 0 {
+		if f.batches, err = l.socket.input.readBatches(r.wireSize); err != nil {
+			return err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lane := l.lane(r.lane)
+	if lane.received-lane.returned >= l.window {
+		f.batches.Release()
+		return fmt.Errorf("%w: a frame without credit", errProtocol)
+	}
+	lane.received += r.cost()
+	lane.push(f)
+	lane.wake.raise()
+	return nil
+}
+
+// lane returns a lane, and starts it if it is new. l.mu must be held.
+func (l *followerLink) lane(id uint8) *receiveLane {
+	for _, lane := range l.lanes {
+		if lane.id == id {
+			return lane
+		}
+	}
+	lane := &receiveLane{id: id, wake: newSignal()}
+	l.lanes = append(l.lanes, lane)
+	go l.runLane(lane)
+	return lane
+}
+
+func (l *followerLink) requestCredit(id uint8) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lane := l.lane(id)
+	if lane.requested = lane.received; lane.returned < lane.processed {
+		l.wake.raise()
+	}
+}
+
+// dropFrames frees the waiting frames, which a lane with a hung disk would hold for ever.
+func (l *followerLink) dropFrames() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, lane := range l.lanes {
+		for f, ok := lane.pop(); ok; f, ok = lane.pop() {
+			f.batches.Release()
+		}
+	}
+}
+
+// runLane delivers the frames of a lane, one at a time. One delivery may overlap the end of the stream. That is safe,
+// because a replica drops the frames of a subscription that has ended.
+func (l *followerLink) runLane(lane *receiveLane) {
+	for lane.wake.await(l.ctx) {
+		for f, ok := l.nextFrame(lane, 0); ok; f, ok = l.nextFrame(lane, f.cost()) {
+			if err := l.deliverFrame(&f); err != nil {
+				l.fail(err)
+				return
+			}
+		}
+	}
+}
+
+// nextFrame records that the previous frame, of the given cost, was processed, and returns the next one. Credit usually
+// travels with the next progress report or keep-alive, which saves a message for each frame.
+func (l *followerLink) nextFrame(lane *receiveLane, cost int64) (receivedFrame, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lane.processed += cost
+	if cost > 0 && (lane.processed <= lane.requested || lane.processed-lane.returned >= l.window/4) {
+		l.wake.raise()
+	}
+	return lane.pop()
+}
+
+func (l *followerLink) deliverFrame(f *receivedFrame) error {
+	defer f.batches.Release()
+	var batches []byte
+	if f.codec != codecNone {
+		plain, err := decompress(f.codec, f.batches.bytes, f.size)
+		if err != nil {
+			return err
+		}
+		defer plain.Release()
+		batches = plain.bytes
+	} else if f.batches != nil {
+		batches = f.batches.bytes
+	}
+	l.socket.counters.payloadReceived.Add(int64(len(batches)))
+	l.deliver(&f.record, batches)
+	return nil
+}
+
+func (l *followerLink) deliver(r *record, batches []byte) {
+	opts := &l.subscriber.transport.opts
+	if replica := opts.Broker.Replica(r.partition); replica != nil {
+		r.message.From, r.message.To = l.subscriber.leader, opts.ID
+		replica.Step(r.message, batches)
+	}
+}
+
+func (l *followerLink) write() error {
+	for l.wake.await(l.ctx) {
+		if l.socket.conn.Purpose == peer.ReplicaTail {
+			l.addMessages()
+		}
+		l.addCredit()
+		if l.addKeepAlive(&l.out); l.out.empty() {
+			continue
+		}
+		if starved := time.Duration(l.socket.reader.starvation.total.Swap(0)); starved > 0 {
+			l.out.add(&record{typ: starvedRecord, starved: min(starved, maxStarvedReport)}, nil)
+		}
+		if err := l.socket.flush(&l.out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *followerLink) addMessages() {
+	l.messages = l.subscriber.takeMessages(l.messages)
+	for _, e := range l.messages {
+		r := record{typ: messageRecord, partition: e.partition, message: e.message}
+		if e.message.Kind == isr.Subscribe {
+			r.lane = l.laneOf(e.partition)
+		}
+		l.out.add(&r, nil)
+	}
+}
+
+// laneOf returns the lane of a partition's log dir. Log dirs share lanes only if there are more than 255.
+func (l *followerLink) laneOf(id election.PartitionID) uint8 {
+	var dir any
+	if replica := l.subscriber.transport.opts.Broker.Replica(id); replica != nil {
+		dir = replica.LogDir()
+	}
+	if l.laneOfDir[dir] == noLane {
+		l.laneOfDir[dir] = uint8(len(l.laneOfDir)%math.MaxUint8 + 1)
+	}
+	return l.laneOfDir[dir]
+}
+
+func (l *followerLink) addCredit() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, lane := range l.lanes {
+		if bytes := lane.processed - lane.returned; bytes > 0 {
+			lane.returned = lane.processed
+			l.out.add(&record{typ: creditRecord, lane: lane.id, bytes: bytes}, nil)
+		}
+	}
+}

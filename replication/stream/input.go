@@ -1,0 +1,56 @@
+package stream
+
+import (
+	"bufio"
+	"io"
+	"slices"
+)
+
+// inputBufferBytes is the size of a read for small records. Larger batches are read straight into their buffer.
+const inputBufferBytes = 64 << 10
+
+// input reads records and batches from a connection.
+type input struct {
+	reader *bufio.Reader
+	// midRecord is set while the rest of a record, or its batches, have yet to arrive.
+	midRecord bool
+}
+
+func (in *input) init(r io.Reader) { in.reader = bufio.NewReaderSize(r, inputBufferBytes) }
+
+// readRecord reads the next record into r. The caller must then read its batches, if it has any.
+func (in *input) readRecord(r *record) error {
+	in.midRecord = false
+	typ, err := in.reader.ReadByte()
+	if err != nil {
+		return err
+	}
+	in.midRecord = true
+	length, err := in.reader.ReadByte()
+	if err != nil {
+		return err
+	}
+	body, err := in.reader.Peek(int(length))
+	if err != nil {
+		return err
+	}
+	_, _ = in.reader.Discard(len(body)) // cannot fail after Peek
+	return r.parse(recordType(typ), body)
+}
+
+// readBatches reads n bytes. Above the size of pooled buffers it allocates only as the bytes arrive, so a peer cannot
+// cause a large allocation by claiming a size.
+func (in *input) readBatches(n int) (*buffer, error) {
+	b := getBuffer(min(n, maxPooledBytes))
+	for have := 0; ; {
+		if _, err := io.ReadFull(in.reader, b.bytes[have:]); err != nil {
+			b.Release()
+			return nil, err
+		}
+		if have = len(b.bytes); have == n {
+			return b, nil
+		}
+		more := min(n-have, have)
+		b.bytes = slices.Grow(b.bytes, more)[:have+more]
+	}
+}

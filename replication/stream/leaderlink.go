@@ -1,0 +1,220 @@
+package stream
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"millrace/replication/isr"
+	"millrace/segment"
+)
+
+// A write on the tail connection takes no more frames once it has this many, or this many bytes of batches. The limits
+// bound the slabs that a blocked write holds.
+const (
+	maxWriteFrames = 256
+	maxWriteBytes  = 1 << 20
+)
+
+var errNoBatches = errors.New("no batches below the log end offset")
+
+// segmentFile is the Ref of a file range.
+type segmentFile interface {
+	Load(off int64, n int) error
+	Unreadable()
+}
+
+// leaderLink is the leader's end of one connection.
+type leaderLink struct {
+	link
+	stream     *leaderStream
+	queue      *sendQueue
+	compressor compressor
+
+	// writeMu serializes the writers of the catch-up connection. It is held from the commit of a frame to the end of
+	// its write, so frames are written in the order of their credit.
+	writeMu sync.Mutex
+	coldOut output // guarded by writeMu
+	out     output // of the writer goroutine, as are the fields below
+	ranges  []segment.Range
+}
+
+func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *record) *leaderLink {
+	l := &leaderLink{link: link{socket: sock, wake: newSignal()}, stream: s, queue: queue}
+	queue.wake, queue.window = l.wake, hello.bytes
+	l.compressor.init(hello.codec)
+	return l
+}
+
+func (l *leaderLink) isTail() bool { return l.queue == &l.stream.scheduler.tail }
+
+func (l *leaderLink) tick() error {
+	l.compressor.tick(time.Duration(l.socket.writer.delay.Swap(0)))
+	return l.link.tick()
+}
+
+func (l *leaderLink) read() error {
+	var r record
+	for {
+		if err := l.socket.input.readRecord(&r); err != nil {
+			return err
+		}
+		switch {
+		case r.typ == messageRecord && fromFollower(r.message.Kind) && l.isTail():
+			l.stream.deliver(&r)
+		case r.typ == creditRecord:
+			if err := l.stream.scheduler.returnCredit(l.queue, r.lane, r.bytes); err != nil {
+				return err
+			}
+		case r.typ == starvedRecord:
+			l.compressor.starved.Add(int64(r.starved))
+		case r.typ != keepAliveRecord:
+			return r.unexpected()
+		}
+	}
+}
+
+func (l *leaderLink) write() error {
+	for l.wake.await(l.stream.ctx) {
+		if l.isTail() {
+			l.stream.addRefusals(&l.out)
+			l.addTailFrames()
+		} else {
+			l.startCatchUpFrames()
+		}
+		l.stream.scheduler.addCreditRequests(l.queue, &l.out)
+		if l.addKeepAlive(&l.out); l.out.empty() {
+			continue
+		}
+		l.writeMu.Lock()
+		err := l.socket.flush(&l.out)
+		l.writeMu.Unlock()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addTailFrames adds the frames for one write. Whatever is not in memory is left to the catch-up connection, and so is
+// a new subscription that is more than one frame behind.
+func (l *leaderLink) addTailFrames() {
+	scheduler := &l.stream.scheduler
+	for n := 0; n < maxWriteFrames && l.out.payload < maxWriteBytes; n++ {
+		t, ok := scheduler.next(l.queue)
+		if !ok {
+			return
+		}
+		f := frame{turn: t, batches: l.ranges}
+		f.read(false)
+		if errors.Is(f.err, segment.ErrWouldBlock) || slices.ContainsFunc(f.batches, isFileRange) ||
+			t.first && f.err == nil && f.end < t.logEndOffset {
+			scheduler.divert(t)
+		} else if l.prepare(&f) {
+			l.commit(&f, &l.out)
+		}
+		l.ranges = release(f.batches)
+	}
+	l.wake.raise()
+}
+
+// startCatchUpFrames starts a goroutine for each frame that there is credit for. A read that waits for the disk thus
+// holds up neither other partitions nor keep-alives.
+func (l *leaderLink) startCatchUpFrames() {
+	for t, ok := l.stream.scheduler.next(l.queue); ok; t, ok = l.stream.scheduler.next(l.queue) {
+		go l.sendCatchUpFrame(t)
+	}
+}
+
+func (l *leaderLink) sendCatchUpFrame(t turn) {
+	f := frame{turn: t}
+	defer func() { release(f.batches) }()
+	f.read(true)
+	f.load()
+	if !l.prepare(&f) {
+		return
+	}
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
+	if l.commit(&f, &l.coldOut); !l.coldOut.empty() {
+		if err := l.socket.flush(&l.coldOut); err != nil {
+			l.stream.fail(err)
+		}
+	}
+}
+
+// prepare builds the record of a frame that has been read. It reports false if the subscription has ended. After a
+// failed read the frame is empty, or becomes an OutOfRange message.
+func (l *leaderLink) prepare(f *frame) bool {
+	s := f.sender
+	m, ok := s.replica.Frame(l.stream.follower, s.subscription, f.offset, f.end)
+	if !ok {
+		l.stream.scheduler.stop(s)
+		return false
+	}
+	if m.Kind != isr.Frame {
+		f.batches = release(f.batches)
+	} else if f.err != nil && f.readErrors == 0 {
+		l.stream.transport.opts.Logger.Warn("failed to read the log for a follower; retrying", "follower", l.stream.follower,
+			"topic_id", fmt.Sprintf("%x", s.partition.Topic), "partition", s.partition.Index, "offset", f.offset, "err", f.err)
+	}
+	f.record = record{typ: messageRecord, partition: s.partition, message: m}
+	for _, r := range f.batches {
+		f.record.size += r.Len
+	}
+	f.record.wireSize = f.record.size
+	f.batches = l.compressor.compress(&f.record, f.batches)
+	return true
+}
+
+// commit ends the frame's turn, and moves the frame to out unless it must be dropped.
+func (l *leaderLink) commit(f *frame, out *output) {
+	if l.stream.scheduler.commit(f.turn, &f.record, f.err != nil) {
+		out.add(&f.record, f.batches)
+		clear(f.batches)
+		f.batches = f.batches[:0]
+	}
+}
+
+// frame is a frame in preparation.
+type frame struct {
+	turn
+	batches []segment.Range
+	end     int64
+	err     error // of the read; if set, there are no batches
+	record  record
+}
+
+func (f *frame) read(block bool) {
+	if f.end = f.offset; f.offset >= f.logEndOffset {
+		return
+	}
+	var err error
+	f.batches, f.end, err = f.sender.replica.Read(f.batches, f.offset, frameBytes, block)
+	if err == nil && (len(f.batches) == 0 || f.end <= f.offset) {
+		err = errNoBatches
+	}
+	if err != nil {
+		f.discard(err)
+	}
+}
+
+// load brings the file ranges into the page cache, so that sendfile does not wait for the disk, or fail halfway, while
+// it occupies the connection.
+func (f *frame) load() {
+	for _, r := range f.batches {
+		if file, ok := r.Ref.(segmentFile); ok && isFileRange(r) {
+			if err := file.Load(r.Off, r.Len); err != nil {
+				file.Unreadable()
+				f.discard(err)
+				return
+			}
+		}
+	}
+}
+
+func (f *frame) discard(err error) { f.batches, f.end, f.err = release(f.batches), f.offset, err }
+
+func isFileRange(r segment.Range) bool { return r.Mem == nil }

@@ -1,0 +1,177 @@
+package stream
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// recordType says what a record means, and which of its fields are set.
+type recordType uint8
+
+const (
+	// helloRecord is the follower's first record on a connection: streamID, codec, and the window in bytes.
+	helloRecord recordType = iota + 1
+	// keepAliveRecord has no fields.
+	keepAliveRecord
+	// messageRecord has a lane, partition and message. A Frame also has a codec, size and wireSize.
+	messageRecord
+	// creditRecord returns bytes of credit to a lane.
+	creditRecord
+	// creditRequestRecord asks the follower to return a lane's credit as soon as it has processed the earlier frames.
+	creditRequestRecord
+	// starvedRecord reports for how much longer the follower has waited for the link; see starvationMeter.
+	starvedRecord
+)
+
+const (
+	// noLane is the lane of refusals, which need no credit, and of the follower's messages other than Subscribe.
+	noLane = 0
+	// frameOverhead is the credit that a frame costs in addition to its batches. It bounds the number of queued frames.
+	frameOverhead = 256
+	// maxFrameBytes is the largest value of message.max.bytes.
+	maxFrameBytes = math.MaxInt32
+	// maxCreditBytes bounds a window and a return of credit, so that sums of them cannot overflow.
+	maxCreditBytes = 1 << 40
+	// maxStarvedReport bounds the time in a starvedRecord for the same reason.
+	maxStarvedReport = time.Hour
+)
+
+var errProtocol = errors.New("protocol violation")
+
+// record is the unit of the wire format. The connection implies the From and To of a message.
+type record struct {
+	typ            recordType
+	lane           uint8
+	codec          codec
+	partition      election.PartitionID
+	message        isr.Message
+	size, wireSize int // of the batches, before and after compression
+	streamID       uint64
+	bytes          int64
+	starved        time.Duration
+}
+
+func fromFollower(k isr.MessageKind) bool {
+	return k == isr.Subscribe || k == isr.Progress || k == isr.Unsubscribe
+}
+
+// cost returns the credit that a message from the leader takes.
+func (r *record) cost() int64 { return int64(r.size) + frameOverhead }
+
+func (r *record) unexpected() error {
+	return fmt.Errorf("%w: unexpected record of type %d (%v) in lane %d", errProtocol, r.typ, r.message.Kind, r.lane)
+}
+
+func (r *record) appendTo(b []byte) []byte {
+	b = append(b, byte(r.typ), 0)
+	start := len(b)
+	switch r.typ {
+	case helloRecord:
+		b = appendVarints(b, int64(r.streamID), int64(r.codec), r.bytes)
+	case messageRecord:
+		m, s := &r.message, &r.message.Subscription
+		b = append(b, r.partition.Topic[:]...)
+		b = appendVarints(b, int64(r.partition.Index), int64(r.lane), int64(m.Kind),
+			int64(s.LeaderEpoch), int64(s.BrokerEpoch), int64(s.Number),
+			int64(m.LastEpoch), m.Offset, m.EndOffset, m.HighWatermark, m.LogStartOffset)
+		if m.Kind == isr.Frame {
+			b = appendVarints(b, int64(r.codec), int64(r.size), int64(r.wireSize))
+		}
+	case creditRecord:
+		b = appendVarints(b, int64(r.lane), r.bytes)
+	case creditRequestRecord:
+		b = appendVarints(b, int64(r.lane))
+	case starvedRecord:
+		b = appendVarints(b, int64(r.starved))
+	}
+	b[start-1] = byte(len(b) - start) // at most 16 bytes and 14 varints
+	return b
+}
+
+func appendVarints(b []byte, values ...int64) []byte {
+	for _, v := range values {
+		b = binary.AppendVarint(b, v)
+	}
+	return b
+}
+
+// parse sets r to the record with the given type and fields.
+func (r *record) parse(typ recordType, body []byte) error {
+	*r = record{typ: typ}
+	f := fields{rest: body}
+	switch typ {
+	case helloRecord:
+		r.streamID = uint64(f.int64())
+		r.codec = codec(f.between(0, int64(codecAuto)))
+		r.bytes = f.between(1, maxCreditBytes)
+	case keepAliveRecord:
+	case messageRecord:
+		r.parseMessage(&f)
+	case creditRecord:
+		r.lane, r.bytes = uint8(f.between(1, math.MaxUint8)), f.between(1, maxCreditBytes)
+	case creditRequestRecord:
+		r.lane = uint8(f.between(1, math.MaxUint8))
+	case starvedRecord:
+		r.starved = time.Duration(f.between(0, int64(maxStarvedReport)))
+	default:
+		f.require(false)
+	}
+	if f.invalid || len(f.rest) > 0 {
+		return fmt.Errorf("%w: malformed record of type %d", errProtocol, typ)
+	}
+	return nil
+}
+
+func (r *record) parseMessage(f *fields) {
+	m, s := &r.message, &r.message.Subscription
+	f.rest = f.rest[copy(r.partition.Topic[:], f.rest):] // if it is cut short, the next field is missing
+	r.partition.Index = int32(f.between(0, math.MaxInt32))
+	r.lane = uint8(f.between(0, math.MaxUint8))
+	m.Kind = isr.MessageKind(f.between(int64(isr.Subscribe), int64(isr.OutOfRange)))
+	s.LeaderEpoch, s.BrokerEpoch, s.Number = f.leaderEpoch(), isr.BrokerEpoch(f.int64()), uint64(f.int64())
+	m.LastEpoch = f.leaderEpoch()
+	m.Offset, m.EndOffset = f.between(0, math.MaxInt64), f.between(-1, math.MaxInt64)
+	m.HighWatermark, m.LogStartOffset = f.between(0, math.MaxInt64), f.between(0, math.MaxInt64)
+	f.require(r.lane != noLane || m.Kind != isr.Subscribe && m.Kind != isr.Frame)
+	if m.Kind != isr.Frame {
+		return
+	}
+	r.codec = codec(f.between(0, int64(codecZstd)))
+	r.size, r.wireSize = int(f.between(0, maxFrameBytes)), int(f.between(0, maxFrameBytes))
+	f.require(m.EndOffset >= m.Offset && (m.EndOffset > m.Offset) == (r.size > 0))
+	if r.codec == codecNone {
+		f.require(r.wireSize == r.size)
+	} else {
+		f.require(0 < r.wireSize && r.wireSize < r.size && r.size <= maxCompressBytes)
+	}
+}
+
+// fields reads the fields of a record, and remembers whether any was missing or out of bounds.
+type fields struct {
+	rest    []byte
+	invalid bool
+}
+
+func (f *fields) require(holds bool) { f.invalid = f.invalid || !holds }
+
+func (f *fields) between(least, most int64) int64 {
+	v, n := binary.Varint(f.rest)
+	if n <= 0 || v < least || v > most {
+		f.invalid = true
+		return 0
+	}
+	f.rest = f.rest[n:]
+	return v
+}
+
+func (f *fields) int64() int64 { return f.between(math.MinInt64, math.MaxInt64) }
+
+func (f *fields) leaderEpoch() isr.LeaderEpoch {
+	return isr.LeaderEpoch(f.between(int64(isr.NoLeaderEpoch), math.MaxInt32))
+}

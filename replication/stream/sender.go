@@ -1,0 +1,125 @@
+package stream
+
+import (
+	"millrace/replication/election"
+	"millrace/replication/isr"
+	"millrace/tools/invariant"
+)
+
+// senderState says what a Sender is waiting for.
+type senderState uint8
+
+const (
+	idle       senderState = iota // the follower knows everything
+	delayed                       // only the high watermark or log start offset has changed; in scheduler.delayed
+	ready                         // has a frame to send; in its lane's ready list
+	sending                       // a goroutine is preparing its frame, and its lane has reserved credit for that
+	moving                        // changes connections when its frames are processed; in its lane's moving list
+	backingOff                    // the log could not be read
+	stopped                       // final
+)
+
+var senderTransitions = invariant.Transitions[senderState]{
+	idle:       {delayed, ready, stopped},
+	delayed:    {ready, stopped},
+	ready:      {sending, stopped},
+	sending:    {idle, moving, backingOff, stopped},
+	moving:     {idle, stopped},
+	backingOff: {idle, stopped},
+}
+
+// Sender sends the frames of one subscription. Call its methods under the replica's lock. They do not block.
+type Sender struct {
+	partition    election.PartitionID
+	replica      Replica
+	subscription isr.Subscription
+	scheduler    *scheduler // nil if the stream had already ended
+	notified     Offsets    // guarded by the replica's lock
+
+	// The remaining fields are guarded by scheduler.mu.
+	state      senderState
+	lane       *sendLane // on the connection that the sender uses now
+	list       *senderList
+	prev, next *Sender
+
+	leader     Offsets
+	offset     int64   // of the next frame
+	announced  Offsets // the high watermark and log start offset in the last frame, or -1 before the first
+	position   int64   // lane.sent after the last frame
+	backlog    backlog
+	readErrors int // in a row
+}
+
+// Notify tells the sender the leader's offsets. Call it after every event that may have changed one. It costs three
+// comparisons if none has.
+func (s *Sender) Notify(now Offsets) {
+	if now != s.notified && s.scheduler != nil {
+		s.notified = now
+		s.scheduler.notify(s, now)
+	}
+}
+
+// Stop carries out the action isr.StopSending. It may be called more than once.
+func (s *Sender) Stop() {
+	if s.scheduler != nil {
+		s.scheduler.stop(s)
+	}
+}
+
+// enter changes the state, and moves the sender to the end of list, which may be nil.
+func (s *Sender) enter(state senderState, list *senderList) {
+	if s.state == sending {
+		s.lane.reserved -= frameBytes
+	}
+	if state == sending {
+		s.lane.reserved += frameBytes
+	}
+	senderTransitions.Move(&s.state, state)
+	if s.list != nil {
+		s.list.remove(s)
+	}
+	if list != nil {
+		list.push(s)
+	}
+}
+
+func (s *Sender) hasSentFrame() bool { return s.announced.HighWatermark >= 0 }
+
+// backlog measures how far a sender is behind, as the bytes that it sends on the way to an earlier log end offset.
+type backlog struct {
+	target int64
+	bytes  int
+}
+
+func (b *backlog) sent(bytes int, offset, logEndOffset int64) {
+	if b.bytes += bytes; offset >= b.target {
+		*b = backlog{target: logEndOffset}
+	}
+}
+
+// senderList is a queue that is linked through its elements, so that queueing never allocates.
+type senderList struct{ first, last *Sender }
+
+func (l *senderList) push(s *Sender) {
+	s.list, s.prev = l, l.last
+	if l.last != nil {
+		l.last.next = s
+	} else {
+		l.first = s
+	}
+	l.last = s
+}
+
+func (l *senderList) remove(s *Sender) {
+	if s.prev != nil {
+		s.prev.next = s.next
+	} else {
+		l.first = s.next
+	}
+	if s.next != nil {
+		s.next.prev = s.prev
+	} else {
+		l.last = s.prev
+	}
+	s.list, s.prev, s.next = nil, nil, nil
+}

@@ -1,0 +1,207 @@
+package stream
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/net/peer"
+	"millrace/segment"
+)
+
+// maxIovecs is the kernel's limit for one writev.
+const maxIovecs = 1024
+
+var errShortFile = errors.New("a segment file was truncated while it was being sent")
+
+// socket is one connection of a stream. One goroutine may read while another writes. It makes its own system calls,
+// because it must know when they wait, and because package net cannot send from a shared file descriptor.
+type socket struct {
+	conn     *peer.Conn
+	raw      syscall.RawConn
+	counters *counters
+	input    input
+	reader   socketReader
+	writer   socketWriter
+}
+
+// newSocket takes over c, and closes it on error.
+func newSocket(c *peer.Conn, n *counters) (*socket, error) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	s := &socket{conn: c, raw: raw, counters: n}
+	s.input.init(s)
+	s.reader.input, s.reader.attempt = &s.input, s.reader.try
+	s.writer.attempt = s.writer.try
+	n.connections.Add(1)
+	return s, nil
+}
+
+// interrupt makes all current and future reads and writes fail.
+func (s *socket) interrupt() { _ = s.conn.SetDeadline(time.Unix(1, 0)) }
+
+// close discards unsent data, so that the peer learns of the end at once. It must be called exactly once.
+func (s *socket) close() {
+	_ = s.conn.SetLinger(0)
+	_ = s.conn.Close()
+	s.counters.connections.Add(-1)
+}
+
+// Read implements io.Reader for s.input.
+func (s *socket) Read(p []byte) (int, error) {
+	r := &s.reader
+	r.dst = p
+	err := s.raw.Read(r.attempt)
+	r.dst = nil
+	switch {
+	case err != nil:
+		return 0, err
+	case r.err != nil:
+		return 0, fmt.Errorf("read: %w", r.err)
+	case r.n == 0:
+		return 0, io.EOF
+	}
+	s.counters.wireReceived.Add(int64(r.n))
+	return r.n, nil
+}
+
+// flush writes and resets out. It releases the batches even if it fails.
+func (s *socket) flush(out *output) error {
+	defer out.reset()
+	w := &s.writer
+	w.rest, w.written, w.err = out.finish(), 0, nil
+	began := time.Now()
+	w.backlogged = 0
+	err := s.raw.Write(w.attempt)
+	w.delay.Add(int64(time.Since(began) - w.backlogged))
+	w.active.Store(true)
+	s.counters.wireSent.Add(int64(w.written))
+	if err == nil && w.err != nil {
+		err = fmt.Errorf("write: %w", w.err)
+	}
+	if err == nil {
+		s.counters.payloadSent.Add(int64(out.payload))
+	}
+	return err
+}
+
+// socketReader is the state of a read.
+type socketReader struct {
+	attempt    func(fd uintptr) bool // try, bound once so that a read does not allocate
+	input      *input
+	wait       waitMarker
+	starvation starvationMeter
+
+	dst []byte
+	n   int
+	err error
+}
+
+// try reads once, and reports false if the socket is empty.
+func (r *socketReader) try(fd uintptr) bool {
+	for r.err = unix.EINTR; r.err == unix.EINTR; {
+		r.n, r.err = unix.Read(int(fd), r.dst)
+	}
+	if r.err == unix.EAGAIN {
+		if r.wait.begin() {
+			r.starvation.drained(time.Now(), r.input.midRecord)
+		}
+		return false
+	}
+	if r.wait.end() {
+		r.starvation.resumed(time.Now())
+	}
+	r.starvation.received(r.n)
+	return true
+}
+
+// socketWriter is the state of a write.
+type socketWriter struct {
+	attempt func(fd uintptr) bool // try, bound once so that a write does not allocate
+	wait    waitMarker
+	active  atomic.Bool // set by each write, and cleared by each tick
+	// delay sums the time in writes during which the socket may have had nothing to send. The writer itself, and not
+	// the link, may have kept the peer waiting for that long.
+	delay atomic.Int64
+
+	rest       []segment.Range
+	iovecs     []unix.Iovec
+	written    int
+	err        error
+	waitBegan  time.Time
+	backlogged time.Duration // of this write, spent waiting while the socket had unsent data
+}
+
+// try writes as much as possible, and reports false if the socket is full.
+func (w *socketWriter) try(fd uintptr) bool {
+	if w.wait.end() {
+		if unsent, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQNSD); err == nil && unsent > 0 {
+			w.backlogged += time.Since(w.waitBegan)
+		}
+	}
+	for len(w.rest) > 0 {
+		switch n, err := w.writeSome(fd); err {
+		case nil:
+			w.advance(n)
+		case unix.EINTR:
+		case unix.EAGAIN:
+			w.wait.begin()
+			w.waitBegan = time.Now()
+			return false
+		default:
+			w.err = err
+			return true
+		}
+	}
+	return true
+}
+
+// writeSome makes one system call for the first file range, or for all memory ranges before the next file range.
+func (w *socketWriter) writeSome(fd uintptr) (int, error) {
+	if first := &w.rest[0]; first.Mem == nil {
+		off := first.Off
+		n, err := unix.Sendfile(int(fd), first.Fd, &off, first.Len)
+		if n == 0 && err == nil {
+			err = errShortFile
+		}
+		return n, err
+	}
+	w.iovecs = w.iovecs[:0]
+	for i := 0; i < min(len(w.rest), maxIovecs) && w.rest[i].Mem != nil; i++ {
+		v := unix.Iovec{Base: unsafe.SliceData(w.rest[i].Mem)}
+		v.SetLen(w.rest[i].Len)
+		w.iovecs = append(w.iovecs, v)
+	}
+	// unix.Writev would allocate its iovecs.
+	n, _, errno := unix.Syscall(unix.SYS_WRITEV, fd, uintptr(unsafe.Pointer(&w.iovecs[0])), uintptr(len(w.iovecs)))
+	clear(w.iovecs)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}
+
+// advance removes n written bytes from w.rest.
+func (w *socketWriter) advance(n int) {
+	w.written += n
+	for len(w.rest) > 0 && n >= w.rest[0].Len {
+		n -= w.rest[0].Len
+		w.rest = w.rest[1:]
+	}
+	if n > 0 {
+		r := &w.rest[0]
+		r.Off, r.Len = r.Off+int64(n), r.Len-n
+		if r.Mem != nil {
+			r.Mem = r.Mem[n:]
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package stream
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"millrace/net/peer"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+const (
+	// The pause between two dials doubles within these bounds.
+	minRedialPause = 10 * time.Millisecond
+	maxRedialPause = 250 * time.Millisecond
+	// subscriptionExpiry is how long after the last Subscribe message dialing goes on. Replicas repeat unanswered
+	// subscriptions, so silence means that none follows this leader any more.
+	subscriptionExpiry = 2 * time.Second
+)
+
+// subscriber is the follower's side of the streams to one leader, of which at most one exists at a time.
+type subscriber struct {
+	transport *Transport
+	leader    isr.BrokerID
+	wake      signal // of the writer of the tail connection
+
+	mu          sync.Mutex
+	outbox      outbox
+	running     bool      // run is dialing or serving
+	wantedUntil time.Time // when run stops dialing
+	unreachable bool      // a failed dial was logged; owned by run
+}
+
+func (s *subscriber) send(id election.PartitionID, m isr.Message) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m.Kind == isr.Subscribe {
+		s.wantedUntil = time.Now().Add(subscriptionExpiry)
+		s.running = s.running || s.transport.spawn(s.run)
+	}
+	if s.running {
+		s.outbox.put(id, m)
+		s.wake.raise()
+	}
+}
+
+func (s *subscriber) takeMessages(spare []envelope) []envelope {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.outbox.take(spare)
+}
+
+// run dials and serves streams for as long as there are subscriptions to send.
+func (s *subscriber) run() {
+	t := s.transport
+	for pause := minRedialPause; s.keepRunning(); pause = min(2*pause, maxRedialPause) {
+		tail, catchUp, err := s.dial()
+		switch {
+		case err == nil:
+			s.serve(tail, catchUp)
+			pause, s.unreachable = minRedialPause, false
+		case !s.unreachable && t.ctx.Err() == nil:
+			s.unreachable = true
+			t.opts.Logger.Info("cannot connect to leader for replication; retrying", "leader", s.leader, "err", err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-t.ctx.Done():
+		}
+	}
+}
+
+func (s *subscriber) keepRunning() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running = s.transport.ctx.Err() == nil && time.Now().Before(s.wantedUntil); !s.running {
+		s.outbox = outbox{}
+	}
+	return s.running
+}
+
+func (s *subscriber) dial() (tail, catchUp *socket, err error) {
+	if tail, err = s.dialOne(peer.ReplicaTail); err != nil {
+		return nil, nil, err
+	}
+	if catchUp, err = s.dialOne(peer.ReplicaCatchUp); err != nil {
+		tail.close()
+		return nil, nil, err
+	}
+	return tail, catchUp, nil
+}
+
+func (s *subscriber) dialOne(purpose peer.Purpose) (*socket, error) {
+	t := s.transport
+	ctx, cancel := context.WithTimeout(t.ctx, setupTimeout)
+	defer cancel()
+	c, err := t.opts.Dial(ctx, s.leader, purpose)
+	if err != nil {
+		return nil, err
+	}
+	return newSocket(c, &t.counters)
+}
+
+// serve runs one stream to its end.
+func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
+	t := s.transport
+	ctx, fail := context.WithCancelCause(t.ctx)
+	hello := record{typ: helloRecord, streamID: rand.Uint64(), codec: t.compression}
+	newLink := func(sock *socket, wake signal, window int64) *followerLink {
+		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
+		l.laneOfDir = make(map[any]uint8)
+		hello.bytes = window
+		l.out.add(&hello, nil)
+		wake.raise()
+		return l
+	}
+	tail := newLink(tailSocket, s.wake, t.limits.tailWindow)
+	catchUp := newLink(catchUpSocket, newSignal(), t.limits.catchUpWindow)
+	t.opts.Logger.Info("replication stream established", "leader", s.leader)
+	var writers sync.WaitGroup
+	err := t.supervise(ctx, fail, &writers, tail, catchUp)
+	tailSocket.close()
+	catchUpSocket.close()
+	// The writer of the tail connection must not take the messages or the signal that are meant for the next stream.
+	writers.Wait()
+
+	s.mu.Lock()
+	s.outbox, s.wantedUntil = outbox{}, time.Time{}
+	s.mu.Unlock()
+	t.noteLost("leader", s.leader, err)
+	t.opts.Broker.LeaderLost(s.leader)
+}
