@@ -3,8 +3,6 @@ package replica
 import (
 	"errors"
 	"io/fs"
-	"maps"
-	"slices"
 
 	"millrace/replication"
 	"millrace/segment"
@@ -16,14 +14,20 @@ type deletion struct {
 	hosted []*localReplica
 	// leftovers are the replicas that may have a directory here without an open log.
 	leftovers []*localReplica
-	// moves are the replica moves to or from the dir that may already be committed.
-	moves []*move
+	// swaps are the swaps in progress that move a replica out of the dir or into it.
+	swaps []pendingSwap
 	done  <-chan struct{} // closed when the logs of hosted are deleted
 }
 
-// queueDeletions queues the deletion of replicas and returns the dirs that were given work. Tasks that are queued
-// later find nothing under the names of these replicas. The caller holds m.mu.
-func (m *Manager) queueDeletions(removed []*localReplica) []*segment.Dir {
+// pendingSwap is the last phase of a move, which cannot be canceled.
+type pendingSwap struct {
+	from  *segment.Dir
+	ended <-chan struct{}
+}
+
+// queueDeletions queues the deletion of replicas. Tasks that are queued later find nothing under the names of these
+// replicas. The caller holds m.mu.
+func (m *Manager) queueDeletions(removed []*localReplica) {
 	work := map[*segment.Dir]*deletion{}
 	in := func(d *segment.Dir) *deletion {
 		if work[d] == nil {
@@ -35,13 +39,13 @@ func (m *Manager) queueDeletions(removed []*localReplica) []*segment.Dir {
 		dir, failed := r.location.dir, r.loadState() == offline
 		candidates := []*segment.Dir{dir}
 		if p := r.online(); p != nil {
-			mv := m.mover.cancel(p)
+			mv, swapEnded := m.mover.cancel(p)
 			dir, failed = p.Log().Dir(), p.Err() != nil
 			candidates[0] = dir
-			if mv != nil && mv.swapping.Load() {
+			if swapEnded != nil {
 				dir, candidates = mv.source.Dir(), []*segment.Dir{mv.source.Dir(), mv.to}
 				for _, d := range candidates {
-					in(d).moves = append(in(d).moves, mv)
+					in(d).swaps = append(in(d).swaps, pendingSwap{dir, swapEnded})
 				}
 			}
 		}
@@ -55,24 +59,23 @@ func (m *Manager) queueDeletions(removed []*localReplica) []*segment.Dir {
 			in(d).leftovers = append(in(d).leftovers, r)
 		}
 	}
-	// A task waits only for tasks that were queued before it, so the queues cannot deadlock.
+	// A task waits only for swaps and for tasks that were queued before it, so the queues cannot deadlock.
 	for d, x := range work {
-		x.done = m.queues[d].submit(func() { m.deleteLogs(x.hosted) })
+		x.done = m.queues[d].submit(func() {
+			for _, s := range x.swaps {
+				<-s.ended
+			}
+			m.deleteLogs(x.hosted)
+		})
 	}
 	for d, x := range work {
 		m.queues[d].submit(func() {
-			for _, mv := range x.moves {
-				<-work[mv.source.Dir()].done
-				// A committed move still deletes its source log. A move that did not get that far is not waited for,
-				// because it may itself be waiting for the metadata store.
-				if mv.partition.Log().Dir() == mv.to {
-					<-mv.done
-				}
+			for _, s := range x.swaps {
+				<-work[s.from].done
 			}
 			m.deleteLeftovers(d, x)
 		})
 	}
-	return slices.Collect(maps.Keys(work))
 }
 
 // deleteLogs deletes the open logs of the replicas, all in one step.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -80,16 +81,15 @@ func (q *dirQueue) stalled() bool {
 	}
 }
 
-// wait waits for the tasks submitted so far, and returns false if it gave up because the queue is stalled.
-func (q *dirQueue) wait() bool {
-	for done := q.drained(); ; {
+// wait waits for the tasks submitted so far, but gives up when the queue is stalled or ctx is done.
+func (q *dirQueue) wait(ctx context.Context) {
+	for done := q.drained(); !q.stalled(); {
 		select {
 		case <-done:
-			return true
+			return
+		case <-ctx.Done():
+			return
 		case <-time.After(stallCheckInterval):
-			if q.stalled() {
-				return false
-			}
 		}
 	}
 }

@@ -1,53 +1,69 @@
 package replica
 
 import (
+	"context"
 	"log/slog"
-	"slices"
 	"sync"
 
-	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/replication"
+	"millrace/replication/election"
+	"millrace/replication/isr"
 	"millrace/segment"
 )
 
-// Metadata provides the current cluster image and commits changes to it.
+// Metadata provides the latest cluster image, which may be newer than the one that was last passed to Apply.
 type Metadata interface {
 	Image() *meta.Image
-	Commit(build func(im *meta.Image) ([]meta.Change, error)) error
+}
+
+// Controller is the broker's connection to the active controller.
+type Controller interface {
+	// AssignDirectories records the log dirs of this broker's replicas, and returns when Metadata.Image has them. After
+	// an error the outcome is unknown.
+	AssignDirectories(ctx context.Context, list []election.Assignment) error
+	// ControllerReachable is as in isr.Cluster.
+	ControllerReachable() bool
 }
 
 // Options configure a Manager.
 type Options struct {
-	Dirs     []*segment.Dir
-	LostDirs []string // paths of the log dirs that could not be opened; missing partitions may be in them
-	Metadata Metadata
-	Logger   *slog.Logger
+	Dirs       []*segment.Dir
+	LostDirs   []string // paths of the log dirs that could not be opened; missing partitions may be in them
+	Metadata   Metadata
+	Controller Controller
+	// Node configures the replication.Node that New creates. The Manager sets Cluster and OnLeadership.
+	Node   replication.NodeOptions
+	Logger *slog.Logger
 	// OnLoadProgress, if not nil, is called every few seconds during a long Load as long as partitions are being
 	// opened.
 	OnLoadProgress func()
 }
 
-// Manager owns the partitions of one broker.
+// Manager owns the replicas of one broker.
 type Manager struct {
 	node *replication.Node
 
 	dirs           []*segment.Dir
 	metadata       Metadata
+	node           *replication.Node
 	log            *slog.Logger
 	onLoadProgress func()
 
+	cluster   clusterView
 	topics    topicTable
 	placement *placement
+	assigner  *assigner
 	mover     *mover
 	queues    map[*segment.Dir]*dirQueue // the map never changes
+	listeners listeners
 
 	// mu serializes changes to topics and replica states, and guards the fields below.
-	mu        sync.Mutex
-	listeners []func(LeadershipChange)
-	changed   chan struct{} // closed at the next change; nil if nobody waits for one
-	closed    bool
-	refusal   error // a reason, found while opening a partition, to refuse the start
+	mu      sync.Mutex
+	epoch   isr.BrokerEpoch // of this process's registration; isr.NoBrokerEpoch until Activate
+	changed chan struct{}   // closed at the next change; nil if nobody waits for one
+	closed  bool
+	refusal error // a reason, found while opening a partition, to refuse the start
 	// deletedNames holds the names of topics that were deleted, and have not been created again.
 	deletedNames map[string]bool
 }
@@ -62,28 +78,38 @@ func New(o Options) *Manager {
 		metadata:       o.Metadata,
 		log:            o.Logger,
 		onLoadProgress: o.OnLoadProgress,
+		cluster:        clusterView{controller: o.Controller},
 		placement:      newPlacement(o.Dirs, o.LostDirs, o.Logger),
+		assigner:       newAssigner(o.Metadata, o.Controller, o.Logger),
+		epoch:          isr.NoBrokerEpoch,
 		deletedNames:   map[string]bool{},
 		queues:         map[*segment.Dir]*dirQueue{},
 	}
+	o.Node.Cluster, o.Node.OnLeadership = &m.cluster, m.leadershipChanged
+	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
-	m.mover = newMover(o.Metadata, m.placement, o.Logger)
+	m.mover = newMover(o.Metadata, m.placement, m.assigner, o.Logger)
 	for _, d := range o.Dirs {
 		m.queues[d] = newDirQueue(d)
 	}
 	return m
 }
 
-// Close stops replica moves and retries, and waits for pending opens and deletions. It does not close the logs, which
-// are closed with their log dirs.
+// Node returns the node that replicates the Manager's partitions. The Manager closes it.
+func (m *Manager) Node() *replication.Node { return m.node }
+
+// Close stops replica moves, retries and replication, and waits for pending opens and deletions. It does not close the
+// logs, which are closed with their log dirs.
 func (m *Manager) Close() {
 	m.mu.Lock()
 	m.closed = true
 	m.mu.Unlock()
 	m.mover.close()
+	m.assigner.close()
 	for _, q := range m.queues {
 		<-q.drained()
 	}
+	m.node.Close()
 }
 
 // Topic returns the topic with the given name, or nil. The name is not retained, so it may point into a request frame.
@@ -92,8 +118,8 @@ func (m *Manager) Topic(name []byte) *Topic { return m.topics.byName(name) }
 // TopicByID returns the topic with the given ID, or nil.
 func (m *Manager) TopicByID(id meta.ID) *Topic { return m.topics.byID(id) }
 
-// Lookup returns a partition that this broker can serve. The error is ErrUnknownPartition, ErrOpening, ErrOffline, or
-// the failure that took the partition's log offline.
+// Lookup returns this broker's replica of a partition, in whatever role. The error is ErrUnknownPartition,
+// isr.ErrNotLeader if the broker has no replica, ErrOpening, ErrOffline, or the failure that took the log offline.
 func (m *Manager) Lookup(topic string, partition int32) (*replication.Partition, error) {
 	t := m.topics.byName([]byte(topic))
 	if t == nil {
@@ -128,118 +154,6 @@ func (m *Manager) notifyChanged() {
 		close(m.changed)
 		m.changed = nil
 	}
-}
-
-// LeadershipChange reports that this broker has started or stopped leading a partition.
-type LeadershipChange struct {
-	Partition   *replication.Partition
-	LeaderEpoch int32
-	Leader      bool
-}
-
-// OnLeadershipChange registers f for all later leadership changes. Today a broker starts leading a partition when its
-// log has been opened, and stops when the topic is deleted. Calls to f are serialized and in order, and Lookup already
-// reflects the change. f must not block, and must not call methods of the Manager other than the lookups.
-func (m *Manager) OnLeadershipChange(f func(LeadershipChange)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.listeners = append(m.listeners, f)
-}
-
-// notifyLeadership calls the listeners. The caller holds m.mu.
-func (m *Manager) notifyLeadership(p *replication.Partition, leader bool) {
-	for _, f := range m.listeners {
-		f(LeadershipChange{Partition: p, LeaderEpoch: p.LeaderEpoch(), Leader: leader})
-	}
-}
-
-// Apply brings the local partitions in line with the next image: it deletes the logs of removed topics, opens new
-// partitions and passes on configuration changes. It must be called for each image, in order.
-//
-// Apply normally returns when the new partitions can be used. It does not wait for a stalled log dir: the work there
-// continues in the background, and Lookup returns ErrOpening meanwhile. A partition that fails to open is logged and
-// stays offline.
-func (m *Manager) Apply(prev, next *meta.Image) {
-	for _, q := range m.apply(prev, next) {
-		if !q.wait() {
-			m.log.Warn("log dir is not responding; its partitions will be opened and deleted in the background", "dir", q.dir.Path())
-		}
-	}
-}
-
-// apply updates the topic table and queues the disk work. It returns the queues that were given work.
-func (m *Manager) apply(prev, next *meta.Image) []*dirQueue {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	defer m.notifyChanged()
-	var added, removed []*localReplica
-	next.EachChanged(prev, func(old, now *meta.Topic) {
-		if old != nil && (now == nil || old.ID != now.ID) {
-			removed = append(removed, m.removeTopic(old.ID)...)
-		}
-		if now != nil {
-			added = append(added, m.updateTopic(now, next.Config)...)
-		}
-	})
-	// Deletions are queued first, because a new partition may reuse the directory name of a deleted one.
-	dirs := m.queueDeletions(removed)
-	dirs = append(dirs, m.queueOpens(added, next)...)
-	var queues []*dirQueue
-	for _, d := range m.dirs {
-		if slices.Contains(dirs, d) {
-			queues = append(queues, m.queues[d])
-		}
-	}
-	return queues
-}
-
-// removeTopic takes a topic out of the table and returns its replicas. The caller holds m.mu.
-func (m *Manager) removeTopic(id meta.ID) []*localReplica {
-	t := m.topics.byID(id)
-	if t == nil {
-		return nil
-	}
-	m.topics.remove(t)
-	t.deleted = true
-	if len(m.deletedNames) >= maxDeletedNames {
-		m.deletedNames = map[string]bool{}
-	}
-	m.deletedNames[t.name] = true
-	replicas := *t.replicas.Load()
-	for _, r := range replicas {
-		if p := r.online(); p != nil {
-			m.notifyLeadership(p, false)
-		}
-	}
-	return replicas
-}
-
-// updateTopic creates or updates the table entry of a topic and returns the replicas that are new. The caller holds
-// m.mu.
-func (m *Manager) updateTopic(mt *meta.Topic, b *config.Broker) []*localReplica {
-	t := m.topics.byID(mt.ID)
-	var replicas []*localReplica
-	if t == nil {
-		t = &Topic{name: mt.Name, id: mt.ID, recreated: m.deletedNames[mt.Name]}
-		delete(m.deletedNames, mt.Name)
-		defer m.topics.put(t) // only once it is complete
-	} else {
-		replicas = slices.Clip(*t.replicas.Load())
-	}
-	t.config.Store(mt.Config)
-	t.logConfig = logConfigOf(mt, b)
-	t.logConfig.Recreated = t.recreated
-	for _, r := range replicas {
-		if p := r.online(); p != nil {
-			p.Log().SetConfig(t.logConfig)
-		}
-	}
-	had := len(replicas)
-	for i := had; i < len(mt.Partitions); i++ {
-		replicas = append(replicas, &localReplica{topic: t, index: int32(i), leaderEpoch: mt.Partitions[i].LeaderEpoch})
-	}
-	t.replicas.Store(&replicas)
-	return replicas[had:]
 }
 
 // LargestProducerID returns the largest producer ID that any log knows, or -1 if there is none.

@@ -13,17 +13,17 @@ import (
 	"millrace/segment/batch"
 )
 
-// A move takes a replica to another log dir while the partition is being read and written. The steps are those of
-// Kafka (KIP-858):
+// A move takes a replica to another log dir while the partition is being read and written, in any role:
 //
 //  1. Copy the log to a future log in the target dir, in passes, until a pass is short.
-//  2. Block appends, copy the rest and seal the future log on disk.
-//  3. Commit the new log dir to the metadata log.
+//  2. Have the controller record the target dir (KIP-858). Appends continue, however long that takes.
+//  3. Block appends, copy the rest and seal the future log on disk.
 //  4. Rename the future log, open it in place of the source log and unblock appends.
 //  5. Delete the source log.
 //
-// Step 3 is the commit point. Before it the future log is only a copy; after it the source log is. Startup resumes or
-// completes an interrupted move (Manager.resumeMove, placement.locate).
+// The rename is the commit point, so the outcome never depends on an answer from the controller. As long as the future
+// log has its own name, the source log is the current one, whichever dir the metadata names. Afterwards the metadata
+// tells the two logs apart. Startup resumes or completes an interrupted move (Manager.resumeMove, locator.find).
 type move struct {
 	mover     *mover
 	topic     *Topic
@@ -37,22 +37,22 @@ type move struct {
 
 	// future is replaced when the copy restarts, and when a swap is aborted after the log was sealed.
 	future atomic.Pointer[segment.Log]
-	// swapping is set while the metadata log may name the target dir: from the start of step 2 until the swap is
-	// aborted.
-	swapping atomic.Bool
+	// swapEnded is not nil during steps 3 to 5, and is closed after them. It is guarded by mover.mu.
+	swapEnded chan struct{}
 	copier
 }
 
 // copier is the state of the copy loop.
 type copier struct {
-	config    segment.LogConfig // of the future log
-	unflushed int               // bytes appended since the future log was last fully durable
-	warned    bool              // the warning about a full target disk has been logged
-	progress  chan struct{}     // signalled when the future log's durable offset advances or the log fails
-	failure   atomic.Pointer[error]
+	config      segment.LogConfig // of the future log
+	truncations uint64            // the source's count when the copy began
+	unflushed   int               // bytes appended since the future log was last fully durable
+	warned      bool              // the warning about a full target disk has been logged
+	progress    chan struct{}     // signalled when the future log's durable offset advances or the log fails
+	failure     atomic.Pointer[error]
 }
 
-// passKind distinguishes the passes of step 1 from the final pass of step 2.
+// passKind distinguishes the passes of step 1 from the final pass of step 3.
 type passKind int
 
 const (
@@ -73,7 +73,7 @@ const (
 	moveRetryInterval = time.Second
 )
 
-var errPartitionDeleted = errors.New("the partition was deleted")
+var errReplicaRemoved = errors.New("the metadata no longer lists the replica")
 
 func (m *move) logOptions() segment.LogOptions {
 	signal := func() {
@@ -112,10 +112,10 @@ func (m *move) run() {
 	switch blocked, err := m.copyAndSwap(); {
 	case err == nil:
 		log.Info("moved replica to another log dir", "bytes", m.partition.Log().Size(), "appends_blocked", blocked)
-	case m.swapping.Load(): // the future log may be the valid one
+	case errors.Is(err, errSwapFailed): // the future log may be the valid one
 		log.Error("failed to complete replica move; the partition is offline until the broker restarts", "err", err)
 	case m.mover.closed.Load(): // the next startup resumes the move
-	case errors.Is(err, context.Canceled) || errors.Is(err, errPartitionDeleted):
+	case errors.Is(err, context.Canceled) || errors.Is(err, errReplicaRemoved):
 		log.Info("canceled replica move", "cause", err)
 		m.deleteFuture()
 	default:
@@ -134,7 +134,7 @@ func (m *move) deleteFuture() {
 	}
 }
 
-// stop cancels the move and waits for it to end. If the move was already committed, it completes.
+// stop cancels the move and waits for it to end. A swap that is in progress completes.
 func (m *move) stop() {
 	m.cancel()
 	<-m.done
@@ -145,22 +145,48 @@ func (m *move) copyAndSwap() (blocked time.Duration, err error) {
 	m.to.AwaitName(m.topic.name, m.partition.Index) // otherwise the swap would wait for this with appends blocked
 	for pass := 0; ; pass++ {
 		n, err := m.catchUp()
+		if m.sourceTruncated() || err != nil && m.ctx.Err() == nil && m.truncatedMeanwhile() {
+			if err := m.restart(); err != nil {
+				return 0, err
+			}
+			continue
+		}
 		if err != nil {
 			return 0, err
 		}
 		if n > min(int64(shortPassBytes)<<min(pass/passesPerDoubling, 30), longPassBytes) {
 			continue
 		}
+		if !m.mover.assigner.recorded(m.partition.ID(), m.to) {
+			if err := m.recordTarget(); err != nil {
+				return 0, err
+			}
+			continue // the source has grown meanwhile
+		}
 		if blocked, err := m.swap(); err != errRetrySwap {
 			return blocked, err
 		}
+		// The controller should know where the replica really is, in case that log dir fails.
+		m.mover.assigner.assign(m.partition.ID(), m.source.Dir())
 		if err := m.sleep(moveRetryInterval); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// catchUp runs one background pass up to the high watermark.
+// sourceTruncated reports whether the copy may have records that the source no longer has.
+func (m *move) sourceTruncated() bool { return m.partition.Truncations() != m.truncations }
+
+// truncatedMeanwhile is like sourceTruncated, but waits for a truncation in progress, which can make a read fail before
+// it is counted.
+func (m *move) truncatedMeanwhile() bool {
+	if swap, err := m.partition.BeginSwap(m.truncations); err == nil {
+		swap.Abort()
+	}
+	return m.sourceTruncated()
+}
+
+// catchUp runs one background pass. It goes beyond the high watermark, which may stand still for long.
 func (m *move) catchUp() (bytes int64, err error) {
 	select {
 	case m.mover.copying <- struct{}{}:
@@ -168,7 +194,7 @@ func (m *move) catchUp() (bytes int64, err error) {
 	case <-m.ctx.Done():
 		return 0, m.ctx.Err()
 	}
-	return m.copyUpTo(m.partition.HighWatermark(), backgroundPass)
+	return m.copyUpTo(max(m.partition.HighWatermark(), m.source.DurableOffset()), backgroundPass)
 }
 
 // copyUpTo appends the missing batches below end to the future log and waits until they are durable.
@@ -186,6 +212,9 @@ func (m *move) copyUpTo(end int64, kind passKind) (bytes int64, err error) {
 			return bytes, m.awaitDurable()
 		}
 		err := m.source.ReadBatches(from, end, func(b batch.Batch) error {
+			if m.sourceTruncated() {
+				return replication.ErrLogTruncated
+			}
 			if b.NextOffset() < end && m.source.IsOnlyPadding(b) {
 				return nil
 			}
@@ -204,6 +233,10 @@ func (m *move) copyUpTo(end int64, kind passKind) (bytes int64, err error) {
 
 // restart replaces the future log with an empty one.
 func (m *move) restart() error {
+	if err := m.ctx.Err(); err != nil {
+		return err
+	}
+	m.truncations = m.partition.Truncations()
 	if err := m.future.Load().Delete(); err != nil {
 		return err
 	}

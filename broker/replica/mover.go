@@ -30,6 +30,7 @@ const maxConcurrentCopies = 4
 type mover struct {
 	metadata  Metadata
 	placement *placement
+	assigner  *assigner
 	log       *slog.Logger
 
 	requests sync.Mutex    // serializes starting and stopping moves
@@ -41,17 +42,17 @@ type mover struct {
 	moves map[*replication.Partition]*move
 }
 
-func newMover(metadata Metadata, pl *placement, log *slog.Logger) *mover {
+func newMover(metadata Metadata, pl *placement, a *assigner, log *slog.Logger) *mover {
 	return &mover{
-		metadata: metadata, placement: pl, log: log,
+		metadata: metadata, placement: pl, assigner: a, log: log,
 		copying: make(chan struct{}, maxConcurrentCopies),
 		moves:   map[*replication.Partition]*move{},
 	}
 }
 
 // AlterLogDir starts moving a replica to the log dir at path. If the replica is already there, it cancels any move to
-// another dir. If the partition does not exist, AlterLogDir returns ErrUnknownPartition and remembers the dir for the
-// partition's creation, as Kafka does.
+// another dir. If the broker has no such replica, AlterLogDir returns the error of Lookup and remembers the dir for the
+// replica's creation, as Kafka does.
 func (m *Manager) AlterLogDir(topic string, partition int32, path string) error {
 	m.mover.requests.Lock()
 	defer m.mover.requests.Unlock()
@@ -70,7 +71,9 @@ func (m *Manager) AlterLogDir(topic string, partition int32, path string) error 
 			return ErrLogDirCordoned
 		}
 		m.placement.prefer(topicPartition{topic, partition}, to)
-		return ErrUnknownPartition
+		if t == nil {
+			return ErrUnknownPartition
+		}
 	}
 	p, err := t.Lookup(partition)
 	if err != nil {
@@ -103,6 +106,7 @@ func (mr *mover) start(t *Topic, p *replication.Partition, to *segment.Dir, resu
 		mover: mr, topic: t, partition: p, source: p.Log(), to: to,
 		done: make(chan struct{}), copier: copier{config: mr.futureConfig(t), progress: make(chan struct{}, 1)},
 	}
+	m.truncations = m.partition.Truncations()
 	m.source.PauseCompaction()
 	future, err := m.openOrCreateFuture(resume)
 	if err != nil {
@@ -125,12 +129,12 @@ func (m *move) openOrCreateFuture(resume *segment.Future) (*segment.Log, error) 
 		if err != nil || isPrefix(future, m.source) {
 			return future, err
 		}
-		// The source lost records in a crash that the copy still has.
+		// The copy has records that the source lost in a crash or a truncation.
 		if err := future.Delete(); err != nil {
 			return nil, err
 		}
 	}
-	// Future logs of earlier moves must go, because startup promotes whichever one it finds.
+	// Future logs of earlier moves must go, because startup takes any of them for a move that has not finished.
 	stale, err := m.to.Futures()
 	if err != nil {
 		return nil, err
@@ -166,12 +170,13 @@ func isPrefix(copied, l *segment.Log) bool {
 		return false
 	}
 	type identity struct {
-		base int64
-		crc  uint32
+		base  int64
+		epoch int32
+		crc   uint32
 	}
 	last := func(l *segment.Log) (id identity, err error) {
 		err = l.ReadBatches(end-1, end, func(b batch.Batch) error {
-			id = identity{b.BaseOffset(), b.CRC()}
+			id = identity{b.BaseOffset(), b.LeaderEpoch(), b.CRC()}
 			return nil
 		})
 		return id, err
@@ -205,19 +210,35 @@ func (mr *mover) moveOf(p *replication.Partition) *move {
 	return mr.moves[p]
 }
 
-// cancel asks the move of a partition to stop, without waiting. It returns the move, or nil.
-func (mr *mover) cancel(p *replication.Partition) *move {
-	m := mr.moveOf(p)
-	if m != nil {
-		m.cancel()
+// cancel asks the move of a partition to stop, without waiting. If the move is swapping the logs, cancel returns it and
+// a channel that is closed when the swap has ended. Otherwise the partition stays in its log dir.
+func (mr *mover) cancel(p *replication.Partition) (*move, <-chan struct{}) {
+	mr.mu.Lock()
+	defer mr.mu.Unlock()
+	m := mr.moves[p]
+	if m == nil {
+		return nil, nil
 	}
-	return m
+	m.cancel()
+	return m, m.swapEnded
+}
+
+// recordDir has the controller record the log dir that a partition is in, unless a move is in charge of that.
+func (mr *mover) recordDir(p *replication.Partition) {
+	mr.mu.Lock()
+	defer mr.mu.Unlock()
+	if mr.moves[p] == nil {
+		mr.assigner.assign(p.ID(), p.Log().Dir())
+	}
 }
 
 func (mr *mover) forget(m *move) {
 	mr.mu.Lock()
-	defer mr.mu.Unlock()
 	delete(mr.moves, m.partition)
+	mr.mu.Unlock()
+	if m.partition.Err() == nil { // after a failed swap, the target dir may have the current log
+		mr.recordDir(m.partition)
+	}
 }
 
 func (mr *mover) list() []*move {

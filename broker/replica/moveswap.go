@@ -5,17 +5,20 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/meta"
 	"millrace/replication"
 	"millrace/segment"
 )
 
-// maxSwapTime limits the final pass and the sealing of the future log, during which appends to the partition and all
-// metadata changes are blocked.
+// maxSwapTime limits the final pass and the sealing of the future log, during which appends to the partition are
+// blocked.
 const maxSwapTime = 3 * time.Second
 
-// errRetrySwap means that a swap was aborted for a transient reason and the move can continue.
-var errRetrySwap = errors.New("swap aborted")
+var (
+	// errRetrySwap means that a swap was aborted for a transient reason and the move can continue.
+	errRetrySwap = errors.New("swap aborted")
+	// errSwapFailed means that either log may be the current one. They have the same records, and startup picks one.
+	errSwapFailed = errors.New("replace the log")
+)
 
 // sealResult is the outcome of the final pass.
 type sealResult struct {
@@ -23,53 +26,79 @@ type sealResult struct {
 	err    error
 }
 
-// swap runs steps 2 to 5 of the move and returns how long appends were blocked.
-func (m *move) swap() (blocked time.Duration, err error) {
-	var swap *replication.Swap
-	var began time.Time
-	var seal sealResult
-	var overdue <-chan sealResult // not nil if the final pass is still running
-	// Step 2 runs inside the commit, so that blocked appends never wait for another commit and the topic cannot be
-	// deleted in between.
-	err = m.mover.metadata.Commit(func(im *meta.Image) ([]meta.Change, error) {
-		change := assignment{m.topic.id, m.partition.Index, m.to}.change(im)
-		if change == nil {
-			return nil, errPartitionDeleted
+// recordTarget runs step 2 of the move.
+func (m *move) recordTarget() error {
+	// Once the metadata names the target dir, startup would take a leftover of an earlier move there for the replica.
+	name := topicPartition{m.topic.name, m.partition.Index}.String()
+	if m.to.TopicIDOf(name) == m.topic.id {
+		if err := m.to.Discard(name); err != nil {
+			return err
 		}
-		if err := m.ctx.Err(); err != nil {
-			return nil, err
-		}
-		var err error
-		if swap, err = m.partition.BeginSwap(0); err != nil {
-			return nil, err
-		}
-		m.swapping.Store(true)
-		began = time.Now()
-		result := m.startFinalPass()
-		select {
-		case seal = <-result:
-			err = seal.err
-		case <-time.After(maxSwapTime):
-			overdue, err = result, segment.ErrBusy
-		}
-		if err != nil {
-			m.swapping.Store(false)
-		}
-		return []meta.Change{change}, err
-	})
-	switch {
-	case err == nil:
-		return m.finishSwap(swap, began)
-	case swap == nil:
-	case errors.Is(err, meta.ErrUncertain):
-		swap.Fail(fmt.Errorf("the partition's log dir is unknown until the broker restarts: %w", err))
-		return 0, err
-	default:
-		m.swapping.Store(false)
-		swap.Abort()
 	}
-	if overdue != nil {
-		seal = <-overdue
+	id := m.partition.ID()
+	m.mover.assigner.assign(id, m.to)
+	if err := m.mover.assigner.await(m.ctx, id); err != nil {
+		return err
+	}
+	if im := m.mover.metadata.Image(); listedPartition(im, id) == nil {
+		return errReplicaRemoved
+	}
+	return m.to.Err()
+}
+
+// beginSwap blocks appends. It fails if the move was canceled; otherwise a deletion of the replica waits for endSwap.
+func (m *move) beginSwap() (*replication.Swap, error) {
+	m.mover.mu.Lock()
+	err := m.ctx.Err()
+	if err == nil {
+		m.swapEnded = make(chan struct{})
+	}
+	m.mover.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	swap, err := m.partition.BeginSwap(m.truncations)
+	if err != nil {
+		m.endSwap()
+	}
+	return swap, err
+}
+
+func (m *move) endSwap() {
+	m.mover.mu.Lock()
+	defer m.mover.mu.Unlock()
+	close(m.swapEnded)
+	m.swapEnded = nil
+}
+
+// swap runs steps 3 to 5 of the move and returns how long appends were blocked.
+func (m *move) swap() (blocked time.Duration, err error) {
+	swap, err := m.beginSwap()
+	if errors.Is(err, replication.ErrLogTruncated) {
+		return 0, errRetrySwap
+	}
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	var seal sealResult
+	result := m.startFinalPass()
+	select {
+	case seal = <-result:
+		err, result = seal.err, nil
+	case <-time.After(maxSwapTime):
+		err = segment.ErrBusy
+	}
+	if err == nil {
+		defer m.endSwap()
+		return m.finishSwap(swap, began)
+	}
+	swap.Abort()
+	m.endSwap()
+	if result != nil {
+		// The target dir hangs. The controller must not hold that against a replica that is still in the source dir.
+		m.mover.assigner.assign(m.partition.ID(), m.source.Dir())
+		seal = <-result
 	}
 	if seal.closed {
 		future, reopenErr := m.to.OpenFuture(m.futureName(), m.logOptions())
@@ -78,7 +107,7 @@ func (m *move) swap() (blocked time.Duration, err error) {
 		}
 		m.future.Store(future)
 	}
-	if segment.IsTransient(err) || errors.Is(err, segment.ErrBusy) {
+	if segment.IsTransient(err) || errors.Is(err, segment.ErrBusy) || errors.Is(err, replication.ErrLogTruncated) {
 		return 0, errRetrySwap
 	}
 	return 0, err
@@ -99,16 +128,15 @@ func (m *move) startFinalPass() <-chan sealResult {
 	return result
 }
 
-// finishSwap runs steps 4 and 5. If it fails, the partition is offline until the next startup completes the move. It
-// must not commit or wait for a metadata change, because the deletion of the topic waits for it.
+// finishSwap runs steps 4 and 5. If it fails, the partition is offline until the next startup completes the move.
 func (m *move) finishSwap(swap *replication.Swap, began time.Time) (blocked time.Duration, err error) {
 	if err := m.to.Promote(m.futureName().Name, m.topic.name, m.partition.Index); err != nil {
 		swap.Fail(err)
-		return 0, err
+		return 0, fmt.Errorf("%w: %w", errSwapFailed, err)
 	}
 	old, err := swap.Finish(m.to, m.mover.currentConfig(m.topic))
 	if err != nil {
-		return 0, err
+		return 0, fmt.Errorf("%w: %w", errSwapFailed, err)
 	}
 	blocked = time.Since(began)
 	m.partition.Log().SetConfig(m.mover.currentConfig(m.topic)) // it may have changed while the log was being opened

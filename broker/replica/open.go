@@ -2,13 +2,11 @@ package replica
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/replication/isr"
 	"millrace/segment"
 )
 
@@ -19,13 +17,16 @@ const (
 	openRetryInterval = time.Second
 )
 
-// queueOpens finds the log dir of each new replica and queues its opening there. It returns the dirs that were given
-// work. The caller holds m.mu.
-func (m *Manager) queueOpens(added []*localReplica, im *meta.Image) []*segment.Dir {
+// queueOpens finds the log dir of each new replica and queues its opening there. The caller holds m.mu.
+func (m *Manager) queueOpens(added []*localReplica, im *meta.Image) {
+	if len(added) == 0 {
+		return
+	}
 	byDir := map[*segment.Dir][]*localReplica{}
+	locator := m.placement.newLocator(im)
 	for _, r := range added {
 		var err error
-		if r.location, err = m.placement.locate(im, im.TopicByID(r.topic.id), r.index); err != nil {
+		if r.location, err = locator.locate(r.topic.metadata, r.index); err != nil {
 			m.logOpenFailure(r, err)
 			r.transition(offline)
 			continue
@@ -36,7 +37,6 @@ func (m *Manager) queueOpens(added []*localReplica, im *meta.Image) []*segment.D
 		q := m.queues[d]
 		q.submit(func() { m.openAll(q, replicas) })
 	}
-	return slices.Collect(maps.Keys(byDir))
 }
 
 // openAll opens replicas concurrently. It runs on q.
@@ -74,21 +74,25 @@ func (m *Manager) logOpenFailure(r *localReplica, err error) {
 	m.log.Error("failed to open partition", "topic", r.topic.name, "partition", r.index, "err", err)
 }
 
-// open opens a replica and moves it to the online or offline state. It does nothing if the topic has been deleted.
+// open opens a replica and moves it to the online or offline state. It does nothing if the replica has been removed.
 func (m *Manager) open(r *localReplica) error {
 	m.mu.Lock()
-	cfg, deleted := r.topic.logConfig, r.topic.deleted
+	cfg, removed := r.topic.logConfig, r.removed
 	m.mu.Unlock()
-	if deleted {
+	if removed {
 		return nil
 	}
-	err := m.openAndLead(r, cfg)
+	p, err := m.node.Open(r.location.dir, r.topic.name, r.topic.id, r.index, cfg)
+	if err == nil {
+		m.placement.add(r.location.dir, p)
+		r.partition = p
+	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	defer m.notifyChanged()
 	switch {
-	case r.topic.deleted: // the deletion is already queued behind this task
+	case r.removed: // the deletion is already queued behind this task
 		return nil
 	case err != nil:
 		if errors.Is(err, segment.ErrOldMessageFormat) {
@@ -98,34 +102,12 @@ func (m *Manager) open(r *localReplica) error {
 		return err
 	}
 	if cfg != r.topic.logConfig {
-		r.partition.Log().SetConfig(r.topic.logConfig)
+		p.Log().SetConfig(r.topic.logConfig)
 	}
+	// Lookups wait for the first role, so that a producer's first batch is not refused while its second one is accepted.
+	r.transition(starting)
+	m.update(r)
 	r.transition(online)
-	m.notifyLeadership(r.partition, true)
-	return nil
-}
-
-// openAndLead opens the log and makes this broker its leader. After an error it resumes at the step that failed. In
-// particular, an empty log must never be created in place of a future log that could not be promoted.
-func (m *Manager) openAndLead(r *localReplica, cfg segment.LogConfig) error {
-	t, dir := r.topic, r.location.dir
-	if r.location.future != "" {
-		if err := dir.Promote(r.location.future, t.name, r.index); err != nil {
-			return err
-		}
-		r.location.future = ""
-	}
-	if r.partition == nil {
-		p, err := m.node.Open(dir, t.name, t.id, r.index, cfg)
-		if err != nil {
-			return err
-		}
-		m.placement.add(dir, p)
-		r.partition = p
-	} else {
-		r.partition.Log().SetConfig(cfg)
-	}
-	r.partition.Update(isr.PartitionState{LeaderEpoch: isr.LeaderEpoch(r.leaderEpoch)})
 	return nil
 }
 
@@ -138,7 +120,7 @@ func (m *Manager) scheduleRetry(q *dirQueue, replicas []*localReplica) {
 	time.AfterFunc(openRetryInterval, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		replicas = slices.DeleteFunc(replicas, func(r *localReplica) bool { return r.topic.deleted })
+		replicas = slices.DeleteFunc(replicas, func(r *localReplica) bool { return r.removed })
 		if !m.closed {
 			q.submit(func() { m.retryOpen(q, replicas) })
 		}

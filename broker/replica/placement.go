@@ -1,12 +1,12 @@
 package replica
 
 import (
-	"fmt"
 	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"millrace/broker/meta"
 	"millrace/replication"
@@ -14,14 +14,11 @@ import (
 )
 
 // placement knows which log dir holds each open partition, and chooses the dirs of new partitions.
-//
-// The metadata names the log dir of a partition by its directory.id. If that dir is not available, the partition is
-// offline. It is never recreated empty in another dir, because the disk may come back. Metadata written by older
-// versions names no dir; such a partition is served from where it is found, and that dir is then recorded.
 type placement struct {
 	dirs        []*segment.Dir
 	byID        map[meta.ID]*segment.Dir // by directory.id
-	lost        []string                 // paths of the log dirs that could not be opened
+	ids         map[*segment.Dir]meta.ID
+	lost        []string // paths of the log dirs that could not be opened
 	log         *slog.Logger
 	usableBytes func(*segment.Dir) int64 // replaced in tests
 	stalled     func(*segment.Dir) bool
@@ -34,119 +31,46 @@ type placement struct {
 
 func newPlacement(dirs []*segment.Dir, lost []string, log *slog.Logger) *placement {
 	pl := &placement{
-		dirs:    dirs,
-		byID:    map[meta.ID]*segment.Dir{},
-		lost:    lost,
-		log:     log,
-		stalled: (*segment.Dir).Stalled,
-		usableBytes: func(d *segment.Dir) int64 {
-			_, usable := d.Usage()
-			return usable
-		},
-		partitions: map[*segment.Dir]map[*replication.Partition]struct{}{},
-		preferred:  map[topicPartition]*segment.Dir{},
+		dirs:        dirs,
+		byID:        map[meta.ID]*segment.Dir{},
+		ids:         map[*segment.Dir]meta.ID{},
+		lost:        lost,
+		log:         log,
+		stalled:     (*segment.Dir).Stalled,
+		usableBytes: usableBytes,
+		partitions:  map[*segment.Dir]map[*replication.Partition]struct{}{},
+		preferred:   map[topicPartition]*segment.Dir{},
 	}
 	for _, d := range dirs {
 		pl.partitions[d] = map[*replication.Partition]struct{}{}
-		if id, ok := meta.ParseID(d.ID()); ok {
-			pl.byID[id] = d
+		if id := dirID(d); !id.IsZero() {
+			pl.byID[id], pl.ids[d] = d, id
 		}
 	}
 	return pl
 }
 
-// location is the log dir in which a partition exists or is to be created.
-type location struct {
-	dir *segment.Dir
-	// future, if not empty, names a future log that must be promoted first. The move was committed, but the previous
-	// process ended before it renamed the log.
-	future string
+// dirID returns the directory.id of a log dir, or the zero ID if it has none.
+func dirID(d *segment.Dir) meta.ID {
+	id, _ := meta.ParseID(d.ID())
+	return id
 }
 
-// locate returns the location of a partition. It must be called only once for each partition, because it consumes
-// entries of the startup scan.
-func (pl *placement) locate(im *meta.Image, t *meta.Topic, index int32) (location, error) {
-	tp := topicPartition{t.Name, index}
-	id := t.Partitions[index].Directory(im.NodeID)
-	dir := pl.byID[id]
-	if !id.IsZero() && dir == nil {
-		return location{}, fmt.Errorf("%s is assigned to the log dir with directory.id %s, which is missing: %w", tp, id, segment.ErrDirOffline)
-	}
-	pl.mu.Lock()
-	scan := pl.scan
-	pl.mu.Unlock()
-	if scan != nil {
-		if found, err := pl.locateOnDisk(scan, dir, t.ID, tp); found.dir != nil || err != nil {
-			return found, err
-		}
-	}
-	if dir != nil {
-		return location{dir: dir}, nil // nothing has been written to the partition yet
-	}
-	if scan != nil && len(pl.lost) > 0 {
-		return location{}, fmt.Errorf("%s was not found in any usable log dir: %w", tp, segment.ErrDirOffline)
-	}
-	dir, ok := pl.plan(im)(tp)
-	if !ok {
-		return location{}, fmt.Errorf("cannot place %s, because every log dir is offline or cordoned: %w", tp, segment.ErrDirOffline)
-	}
-	if scan != nil {
-		scan.unrecorded = append(scan.unrecorded, assignment{t.ID, index, dir})
-	}
-	return location{dir: dir}, nil
-}
+// usageTimeout limits the wait for the free space of a disk that hangs but is not known to be stalled yet.
+const usageTimeout = 200 * time.Millisecond
 
-// locateOnDisk looks for a partition in the startup scan, and returns the zero location if it is not there. assigned
-// is the dir that the metadata names, or nil.
-func (pl *placement) locateOnDisk(scan *dirScan, assigned *segment.Dir, id meta.ID, tp topicPartition) (location, error) {
-	// A future log takes precedence: a directory with the partition's name may be left over from an earlier move.
-	if f, ok := scan.takeFuture(assigned, id, tp.partition); ok {
-		return location{assigned, f.Name}, nil
-	}
-	name := tp.String()
-	if scan.directories[assigned][name] {
-		return location{dir: assigned}, nil
-	}
-	in := slices.DeleteFunc(slices.Clone(pl.dirs), func(d *segment.Dir) bool { return !scan.directories[d][name] })
-	switch len(in) {
-	case 0:
-		return location{}, nil
-	case 1: // written by an older version, or moved by hand while the broker was down
-		if assigned != nil {
-			pl.log.Warn("found partition in a different log dir than the metadata names; updating the metadata",
-				"partition", name, "dir", in[0].Path(), "previous_dir", assigned.Path())
-		}
-		scan.unrecorded = append(scan.unrecorded, assignment{id, tp.partition, in[0]})
-		return location{dir: in[0]}, nil
-	}
-	return location{}, fmt.Errorf("%s exists in both %s and %s, and the metadata names neither log dir", tp, in[0].Path(), in[1].Path())
-}
-
-// assignment places a partition in a log dir.
-type assignment struct {
-	topic     meta.ID
-	partition int32
-	dir       *segment.Dir
-}
-
-// change returns the metadata record for the assignment. It returns nil if this broker has no such replica, or if the
-// metadata already names the dir.
-func (a assignment) change(im *meta.Image) meta.Change {
-	t := im.TopicByID(a.topic)
-	id, ok := meta.ParseID(a.dir.ID())
-	if t == nil || !ok || int(a.partition) >= len(t.Partitions) {
-		return nil
-	}
-	p := &t.Partitions[a.partition]
-	at := slices.Index(p.Replicas, im.NodeID)
-	if at < 0 || p.Directory(im.NodeID) == id {
-		return nil
-	}
-	dirs := make([]meta.ID, len(p.Replicas))
-	copy(dirs, p.Directories)
-	dirs[at] = id
-	return &meta.PartitionChangeRecord{
-		Partition: a.partition, TopicID: a.topic, Leader: meta.LeaderUnchanged, LeaderRecoveryState: -1, Directories: dirs,
+// usableBytes returns the free space of a log dir, or 0 if the file system does not answer in time.
+func usableBytes(d *segment.Dir) int64 {
+	result := make(chan int64, 1)
+	go func() {
+		_, usable := d.Usage()
+		result <- usable
+	}()
+	select {
+	case usable := <-result:
+		return usable
+	case <-time.After(usageTimeout):
+		return 0
 	}
 }
 
@@ -182,7 +106,7 @@ func (pl *placement) plan(im *meta.Image) func(topicPartition) (*segment.Dir, bo
 	for _, d := range pl.dirs {
 		switch {
 		case d.Err() != nil || slices.Contains(cordoned, d.Path()):
-		case pl.stalled(d): // counts as full; even asking for its free space could hang
+		case len(pl.dirs) == 1 || pl.stalled(d): // a stalled dir counts as full; asking for its free space could hang
 			all = append(all, candidate{d, 0, pl.count(d)})
 		default:
 			all = append(all, candidate{d, pl.usableBytes(d), pl.count(d)})
@@ -277,6 +201,14 @@ func (m *Manager) PartitionsIn(d *segment.Dir) []*replication.Partition {
 	m.placement.mu.Lock()
 	defer m.placement.mu.Unlock()
 	return slices.Collect(maps.Keys(m.placement.partitions[d]))
+}
+
+// Partitions returns the open partitions of all log dirs, in no particular order.
+func (m *Manager) Partitions() (all []*replication.Partition) {
+	for _, d := range m.dirs {
+		all = append(all, m.PartitionsIn(d)...)
+	}
+	return all
 }
 
 // OnlinePartitions returns the number of open partitions in log dirs that are not offline.

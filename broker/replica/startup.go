@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -10,16 +9,16 @@ import (
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/replication/election"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/vfs"
 )
 
-// dirScan lists what the log dirs contained at startup. It belongs to the goroutine that calls Load and FinishStartup.
+// dirScan lists what the log dirs contained at startup. It never changes.
 type dirScan struct {
 	directories map[*segment.Dir]map[string]bool
 	futures     map[*segment.Dir][]segment.Future
-	// unrecorded are the partitions whose log dir is missing from the metadata or differs from it.
-	unrecorded []assignment
 }
 
 func scanDirs(dirs []*segment.Dir, log *slog.Logger) *dirScan {
@@ -63,15 +62,13 @@ func (s *dirScan) checkDistinct() error {
 	return nil
 }
 
-// takeFuture removes the future log of a partition from the scan of d and returns it. d may be nil.
-func (s *dirScan) takeFuture(d *segment.Dir, id meta.ID, index int32) (segment.Future, bool) {
+// hasFuture reports whether d has a future log of a partition. d may be nil.
+func (s *dirScan) hasFuture(d *segment.Dir, id meta.ID, index int32) (segment.Future, bool) {
 	i := slices.IndexFunc(s.futures[d], func(f segment.Future) bool { return f.TopicID == id && f.Partition == index })
 	if i < 0 {
 		return segment.Future{}, false
 	}
-	f := s.futures[d][i]
-	s.futures[d] = slices.Delete(s.futures[d], i, i+1)
-	return f, true
+	return s.futures[d][i], true
 }
 
 // swapScan replaces the startup scan and returns the previous one.
@@ -85,42 +82,20 @@ func (pl *placement) swapScan(s *dirScan) *dirScan {
 // loadReportInterval is the time between progress reports during Load.
 const loadReportInterval = 10 * time.Second
 
-// Load opens the partitions of the first image. Unlike Apply, it waits however long that takes: after a crash of
-// Apache Kafka, recovery reads up to a whole segment of each partition. deleted has the names of the topics that
-// were deleted before im.
-func (m *Manager) Load(im *meta.Image, deleted map[meta.ID]string) {
+// Load opens the partitions of the first image and makes the recovered logs durable. Unlike Apply, it waits however
+// long that takes: after a crash of Apache Kafka, recovery reads up to a whole segment of each partition. deleted has
+// the names of the topics that were deleted before im. After an error the broker must not start.
+func (m *Manager) Load(im *meta.Image, deleted map[meta.ID]string) error {
 	for _, name := range deleted {
 		m.deletedNames[name] = true
 	}
 	scan := scanDirs(m.dirs, m.log)
-	if m.refusal = scan.checkDistinct(); m.refusal != nil {
-		return // FinishStartup reports it
+	if err := scan.checkDistinct(); err != nil {
+		return err
 	}
 	m.placement.swapScan(scan)
-	report := time.NewTicker(loadReportInterval)
-	defer report.Stop()
-	var before int64
-	for _, q := range m.apply(nil, im) {
-		for done := q.drained(); done != nil; {
-			select {
-			case <-done:
-				done = nil
-			case <-report.C:
-				opened := m.OnlinePartitions()
-				m.log.Info("opening partitions", "opened", opened, "total", im.PartitionCount)
-				if opened > before && m.onLoadProgress != nil {
-					m.onLoadProgress()
-				}
-				before = opened
-			}
-		}
-	}
-}
-
-// FinishStartup makes the recovered logs durable, records the log dir of each partition for which the metadata is
-// missing or wrong, deletes the source logs of completed moves, and resumes interrupted moves. It must be called once,
-// after Load and before the first request.
-func (m *Manager) FinishStartup() error {
+	m.Apply(nil, im)
+	m.awaitLoad(im)
 	m.mu.Lock()
 	refusal := m.refusal
 	m.mu.Unlock()
@@ -132,10 +107,62 @@ func (m *Manager) FinishStartup() error {
 			m.log.Error("failed to sync recovered logs; the log dir cannot be used", "dir", d.Path(), "err", err)
 		}
 	}
-	scan := m.placement.swapScan(nil)
-	if err := m.recordAssignments(scan.unrecorded); err != nil {
-		return err
+	return nil
+}
+
+// awaitLoad waits until the queues are empty, and reports the progress.
+func (m *Manager) awaitLoad(im *meta.Image) {
+	report := time.NewTicker(loadReportInterval)
+	defer report.Stop()
+	var before int64
+	for _, q := range m.queues {
+		for done := q.drained(); done != nil; {
+			select {
+			case <-done:
+				done = nil
+			case <-report.C:
+				opened := m.OnlinePartitions()
+				m.log.Info("opening partitions", "opened", opened, "total_in_cluster", im.PartitionCount)
+				if opened > before && m.onLoadProgress != nil {
+					m.onLoadProgress()
+				}
+				before = opened
+			}
+		}
 	}
+}
+
+// Damaged returns the partitions whose logs may lack records that were once on disk, for the broker's registration. It
+// must be called between Load and Activate. Nothing is repaired before Activate, so a process that fails to register
+// leaves the evidence for the next one.
+func (m *Manager) Damaged() (ids []election.PartitionID) {
+	for r := range m.topics.replicas() {
+		if p := r.online(); p != nil && (r.location.sourceLost || p.Log().Damaged()) {
+			ids = append(ids, p.ID())
+		}
+	}
+	return ids
+}
+
+// Activate lets the partitions take their roles, and starts to report their log dirs to the controller. It must be
+// called once, when the broker has registered. Both take effect with the first image that has the registration.
+func (m *Manager) Activate(epoch isr.BrokerEpoch) {
+	m.node.SetBrokerEpoch(epoch)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.epoch = epoch
+	if applied, _ := m.cluster.Broker(m.cluster.image.Load().NodeID); applied == epoch {
+		for r := range m.topics.replicas() {
+			m.update(r)
+		}
+	}
+}
+
+// FinishStartup deletes the logs that the broker no longer needs, and resumes interrupted moves. It must be called once,
+// after the image with the broker's registration was applied and before the first request.
+func (m *Manager) FinishStartup() {
+	scan := m.placement.swapScan(nil)
+	m.deleteUnlisted(scan)
 	m.mover.requests.Lock()
 	defer m.mover.requests.Unlock()
 	// Stale logs go first, because a resumed move may put its log where the scan found a stale one.
@@ -149,26 +176,44 @@ func (m *Manager) FinishStartup() error {
 			}
 		}
 	}
-	return nil
 }
 
-func (m *Manager) recordAssignments(list []assignment) error {
-	if len(list) == 0 {
-		return nil
+// deleteUnlisted queues the deletion of the replicas that were taken away from this broker while it was down.
+func (m *Manager) deleteUnlisted(scan *dirScan) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	im := m.cluster.image.Load()
+	unlisted := map[*segment.Dir]map[string]meta.ID{}
+	for _, d := range m.dirs {
+		unlisted[d] = map[string]meta.ID{}
 	}
-	err := m.metadata.Commit(func(im *meta.Image) ([]meta.Change, error) {
-		var changes []meta.Change
-		for _, a := range list {
-			if c := a.change(im); c != nil {
-				changes = append(changes, c)
+	for _, t := range im.Topics() {
+		for i := range t.Partitions {
+			if slices.Contains(t.Partitions[i].Replicas, im.NodeID) {
+				continue
+			}
+			name := topicPartition{t.Name, int32(i)}.String()
+			for _, d := range m.dirs {
+				if scan.directories[d][name] {
+					unlisted[d][name] = t.ID
+				}
 			}
 		}
-		return changes, nil
-	})
-	if err != nil && !errors.Is(err, segment.ErrNoSpace) {
-		return fmt.Errorf("record the log dirs of partitions: %w", err)
 	}
-	return nil // if the disk is full, the next startup tries again
+	for d, names := range unlisted {
+		m.queues[d].submit(func() {
+			for name, id := range names {
+				if d.TopicIDOf(name) != id {
+					continue
+				}
+				m.log.Info("deleting a replica that is no longer assigned to this broker", "partition", name, "dir", d.Path())
+				if err := d.Discard(name); err != nil {
+					m.log.Error("failed to delete log", "partition", name, "dir", d.Path(), "err", err)
+				}
+				m.queues[d].progress()
+			}
+		})
+	}
 }
 
 // resumeMove resumes the move that left future log f in d, or deletes f if the move is obsolete.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"iter"
 	"maps"
 	"strconv"
 	"sync/atomic"
@@ -9,6 +10,8 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/replication"
+	"millrace/replication/election"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/tools/invariant"
 )
@@ -25,12 +28,13 @@ type Topic struct {
 	name   string
 	id     meta.ID
 	config atomic.Pointer[config.Topic]
-	// replicas is indexed by partition. When partitions are added, the slice is replaced, not modified.
+	// replicas is indexed by partition, and has nil where this broker is not a replica. The slice is replaced, never
+	// modified.
 	replicas atomic.Pointer[[]*localReplica]
 
 	// Guarded by Manager.mu.
+	metadata  *meta.Topic // from the applied image
 	logConfig segment.LogConfig
-	deleted   bool
 	recreated bool // see segment.LogConfig.Recreated
 }
 
@@ -43,15 +47,19 @@ func (t *Topic) ID() meta.ID { return t.id }
 // Config returns the current configuration of the topic. The caller must not modify it.
 func (t *Topic) Config() *config.Topic { return t.config.Load() }
 
-// Lookup returns the partition if it can be served. As in Kafka, a partition in an offline log dir is not served even
-// if its records could still be read, so that clients notice the failure.
+// Lookup is like Manager.Lookup. As in Kafka, a partition in an offline log dir is not served even if its records could
+// still be read, so that clients notice the failure.
 func (t *Topic) Lookup(partition int32) (*replication.Partition, error) {
-	r := t.replica(partition)
-	if r == nil {
+	all := *t.replicas.Load()
+	if partition < 0 || int(partition) >= len(all) {
 		return nil, ErrUnknownPartition
 	}
+	r := all[partition]
+	if r == nil {
+		return nil, isr.ErrNotLeader
+	}
 	switch r.loadState() {
-	case opening:
+	case opening, starting:
 		return nil, ErrOpening
 	case offline:
 		return nil, ErrOffline
@@ -62,7 +70,7 @@ func (t *Topic) Lookup(partition int32) (*replication.Partition, error) {
 	return r.partition, nil
 }
 
-// replica returns nil if the topic has no such partition.
+// replica returns nil if the topic has no such partition, or this broker has no replica of it.
 func (t *Topic) replica(partition int32) *localReplica {
 	all := *t.replicas.Load()
 	if partition < 0 || int(partition) >= len(all) {
@@ -71,25 +79,27 @@ func (t *Topic) replica(partition int32) *localReplica {
 	return all[partition]
 }
 
+// replicaState is the state of a localReplica. The package comment lists the transitions.
 type replicaState int32
 
 const (
-	opening replicaState = iota
-	offline
-	online
+	opening  replicaState = iota
+	offline               // the log could not be opened
+	starting              // the log is open, and the partition is being given its first role
+	online                // final
 )
 
 // localReplica is this broker's replica of one partition.
 type localReplica struct {
-	topic *Topic
-	index int32
-	state atomic.Int32 // a replicaState; written under Manager.mu
+	topic   *Topic
+	index   int32
+	state   atomic.Int32 // a replicaState; written under Manager.mu, except from starting to online
+	removed bool         // the metadata no longer lists the replica; guarded by Manager.mu
 
 	// The fields below are set by Apply and then belong to the tasks on the queue of location.dir. Any goroutine may
 	// read partition once the state is online.
-	leaderEpoch int32
-	location    location               // where the log is first opened; dir is nil if no log dir can be used
-	partition   *replication.Partition // nil until the log is open
+	location  location               // where the log is first opened; dir is nil if no log dir can be used
+	partition *replication.Partition // nil until the log is open
 }
 
 func (r *localReplica) loadState() replicaState { return replicaState(r.state.Load()) }
@@ -98,10 +108,13 @@ func (r *localReplica) loadState() replicaState { return replicaState(r.state.Lo
 func (r *localReplica) transition(to replicaState) {
 	if invariant.Enabled {
 		from := r.loadState()
-		invariant.Check(from != online && to != opening, "replica %s cannot go from state %d to %d", r.name(), from, to)
+		invariant.Check((from != online || to == online) && to != opening, "replica %s cannot go from state %d to %d", r.name(), from, to)
 	}
 	r.state.Store(int32(to))
 }
+
+// metadata returns the partition as the applied image has it. The caller holds Manager.mu.
+func (r *localReplica) metadata() *meta.Partition { return &r.topic.metadata.Partitions[r.index] }
 
 // online returns the partition, or nil if it is not open. r may be nil.
 func (r *localReplica) online() *replication.Partition {
@@ -153,6 +166,33 @@ func (t *topicTable) byID(id meta.ID) *Topic {
 		return nil
 	}
 	return (*m)[id]
+}
+
+// replicas iterates over the replicas of all topics.
+func (t *topicTable) replicas() iter.Seq[*localReplica] {
+	return func(yield func(*localReplica) bool) {
+		for i := range t.ids {
+			shard := t.ids[i].Load()
+			if shard == nil {
+				continue
+			}
+			for _, topic := range *shard {
+				for _, r := range *topic.replicas.Load() {
+					if r != nil && !yield(r) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// replica returns this broker's replica of a partition, or nil.
+func (t *topicTable) replica(id election.PartitionID) *localReplica {
+	if topic := t.byID(id.Topic); topic != nil {
+		return topic.replica(id.Index)
+	}
+	return nil
 }
 
 func (t *topicTable) put(x *Topic) {

@@ -1,0 +1,144 @@
+package replica
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"millrace/broker/meta"
+	"millrace/replication/election"
+	"millrace/segment"
+)
+
+const (
+	// maxAssignments is the largest number of replicas in one request to the controller.
+	maxAssignments = 4096
+	// The pause after a failed request doubles from minAssignBackoff to maxAssignBackoff.
+	minAssignBackoff = 20 * time.Millisecond
+	maxAssignBackoff = 2 * time.Second
+)
+
+// An assigner has the controller record the log dirs of replicas (KIP-858). It repeats a request until the metadata
+// shows the result, so an unknown outcome needs no special care. One request is under way at a time, which keeps the
+// assignments of a replica in order. It has a goroutine only while there is work.
+type assigner struct {
+	metadata   Metadata
+	controller Controller
+	log        *slog.Logger
+	ctx        context.Context
+	cancel     context.CancelFunc
+	sender     sync.WaitGroup
+
+	mu      sync.Mutex
+	pending map[election.PartitionID]*segment.Dir
+	sending bool          // the goroutine is running
+	settled chan struct{} // closed and replaced when entries may have left pending
+}
+
+func newAssigner(metadata Metadata, controller Controller, log *slog.Logger) *assigner {
+	a := &assigner{
+		metadata: metadata, controller: controller, log: log,
+		pending: map[election.PartitionID]*segment.Dir{}, settled: make(chan struct{}),
+	}
+	a.ctx, a.cancel = context.WithCancel(context.Background())
+	return a
+}
+
+// assign asks for a replica to be recorded in d, in place of any earlier request. It does not block.
+func (a *assigner) assign(id election.PartitionID, d *segment.Dir) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.pending[id] = d
+	if !a.sending && a.ctx.Err() == nil {
+		a.sending = true
+		a.sender.Go(a.send)
+	}
+}
+
+// recorded reports whether the metadata names d as the log dir of a replica, and no request is about to change that.
+func (a *assigner) recorded(id election.PartitionID, d *segment.Dir) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	im := a.metadata.Image()
+	p := listedPartition(im, id)
+	return a.pending[id] == nil && p != nil && p.Directory(im.NodeID) == dirID(d)
+}
+
+// await waits until the assignment of a replica has been recorded, or was dropped because the replica is gone or the
+// log dir has failed.
+func (a *assigner) await(ctx context.Context, id election.PartitionID) error {
+	for {
+		a.mu.Lock()
+		waiting, settled := a.pending[id] != nil, a.settled
+		a.mu.Unlock()
+		if !waiting {
+			return nil
+		}
+		select {
+		case <-settled:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// close ends the goroutine. The next startup finds the assignments that are still missing.
+func (a *assigner) close() {
+	a.mu.Lock()
+	a.cancel()
+	a.mu.Unlock()
+	a.sender.Wait()
+}
+
+func (a *assigner) send() {
+	var backoff time.Duration
+	for batch := a.nextBatch(); len(batch) > 0; batch = a.nextBatch() {
+		err := a.controller.AssignDirectories(a.ctx, batch)
+		if err == nil {
+			backoff = 0
+			continue
+		}
+		if backoff == 0 && a.ctx.Err() == nil {
+			a.log.Warn("failed to record the log dirs of replicas; retrying", "replicas", len(batch), "err", err)
+		}
+		backoff = min(max(2*backoff, minAssignBackoff), maxAssignBackoff)
+		select {
+		case <-time.After(backoff):
+		case <-a.ctx.Done():
+		}
+	}
+}
+
+// nextBatch drops the pending assignments that need no request, and returns some of the others. If it returns none, the
+// goroutine must end.
+func (a *assigner) nextBatch() (batch []election.Assignment) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	im := a.metadata.Image()
+	ids := map[*segment.Dir]meta.ID{}
+	for id, d := range a.pending {
+		if _, known := ids[d]; !known {
+			ids[d] = dirID(d)
+		}
+		if p := listedPartition(im, id); p == nil || d.Err() != nil || p.Directory(im.NodeID) == ids[d] {
+			delete(a.pending, id)
+		} else if len(batch) < maxAssignments && a.ctx.Err() == nil {
+			batch = append(batch, election.Assignment{Partition: id, Dir: ids[d]})
+		}
+	}
+	a.sending = len(batch) > 0
+	close(a.settled)
+	a.settled = make(chan struct{})
+	return batch
+}
+
+// listedPartition returns a partition of which this broker is a replica, or nil.
+func listedPartition(im *meta.Image, id election.PartitionID) *meta.Partition {
+	t := im.TopicByID(id.Topic)
+	if t == nil || int(id.Index) >= len(t.Partitions) || !slices.Contains(t.Partitions[id.Index].Replicas, im.NodeID) {
+		return nil
+	}
+	return &t.Partitions[id.Index]
+}
