@@ -1,37 +1,66 @@
 package data
 
 import (
+	"context"
+	"time"
+
 	"millrace/net/server"
+	"millrace/replication"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteRecords advances the log start offsets of partitions. It waits for the disk.
+// DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync
+// followers have done the same or the request's timeout has passed.
 func (s *Service) DeleteRecords(_ server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
+	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	defer cancel()
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+	// All leaders go first, so that the followers of all partitions work at the same time.
+	advanced := map[*kmsg.DeleteRecordsResponseTopicPartition]*replication.Partition{}
 	for _, t := range req.Topics {
 		rt := kmsg.NewDeleteRecordsResponseTopic()
-		rt.Topic = t.Topic
-		for _, p := range t.Partitions {
-			rp := kmsg.NewDeleteRecordsResponseTopicPartition()
-			rp.Partition, rp.LowWatermark = p.Partition, -1
-			partition, err := s.replicas.Lookup(t.Topic, p.Partition)
+		rt.Topic, rt.Partitions = t.Topic, make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			rp := &rt.Partitions[i]
+			rp.Default()
+			partition, start, err := s.deleteOnLeader(t.Topic, p.Partition, p.Offset)
+			rp.Partition, rp.LowWatermark, rp.ErrorCode = p.Partition, start, ErrorCode(err)
 			if err == nil {
-				err = s.checkDeletable(t.Topic)
+				advanced[rp] = partition
 			}
-			if err == nil && partition.Log().Dir().Stalled() {
-				err = kerr.RequestTimedOut
-			}
-			if err == nil {
-				rp.LowWatermark, err = partition.DeleteRecords(p.Offset)
-			}
-			rp.ErrorCode = ErrorCode(err)
-			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	for rp, partition := range advanced {
+		low, err := partition.AwaitLowWatermark(ctx, rp.LowWatermark)
+		if rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err); err != nil {
+			rp.LowWatermark = -1
+		}
+	}
 	return resp
+}
+
+// deleteOnLeader advances the log start offset of this broker's replica and returns it, or -1 after an error.
+func (s *Service) deleteOnLeader(topic string, index int32, offset int64) (p *replication.Partition, start int64, err error) {
+	p, err = s.replicas.Lookup(topic, index)
+	if err == nil {
+		err = p.CheckLeaderEpoch(-1)
+	}
+	if err == nil {
+		err = s.checkDeletable(topic)
+	}
+	if err == nil && p.Log().Dir().Stalled() {
+		err = kerr.RequestTimedOut
+	}
+	if err == nil {
+		start, err = p.DeleteRecords(offset)
+	}
+	if err != nil {
+		return nil, -1, err
+	}
+	return p, start, nil
 }
 
 // checkDeletable refuses the topics whose records Kafka does not let clients delete: internal topics, and those whose

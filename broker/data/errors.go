@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"context"
 	"errors"
 
 	"millrace/broker/replica"
@@ -34,11 +35,16 @@ var errorCodes = []struct {
 	{segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{segment.ErrNoSpace, kerr.KafkaStorageError},
 	{segment.ErrDirOffline, kerr.KafkaStorageError},
-	{segment.ErrCorrupt, kerr.CorruptMessage}, // there is no other replica, so a retry cannot help
+	{segment.ErrCorrupt, kerr.CorruptMessage}, // a retry on this replica cannot help
 	{segment.ErrClosed, kerr.NotLeaderForPartition},
 	{isr.ErrNotLeader, kerr.NotLeaderForPartition},
 	{isr.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
 	{isr.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},
+	{isr.ErrOffsetNotAvailable, kerr.OffsetNotAvailable},
+	{isr.ErrNotEnoughReplicas, kerr.NotEnoughReplicas},
+	{isr.ErrNotEnoughReplicasAfterAppend, kerr.NotEnoughReplicasAfterAppend},
+	{context.DeadlineExceeded, kerr.RequestTimedOut},
+	{context.Canceled, kerr.NotLeaderForPartition}, // the broker is shutting down
 	{replication.ErrAckTimeout, kerr.RequestTimedOut},
 	{batch.ErrShort, kerr.CorruptMessage},
 	{batch.ErrCorrupt, kerr.CorruptMessage},

@@ -24,41 +24,44 @@ var clientErrors = map[string]struct {
 	err  error
 	code *kerr.Error
 }{
-	"segment.ErrOffsetOutOfRange":      {segment.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
-	"segment.ErrWouldBlock":            {segment.ErrWouldBlock, kerr.RequestTimedOut},
-	"segment.ErrBusy":                  {segment.ErrBusy, kerr.RequestTimedOut},
-	"segment.ErrDirOffline":            {segment.ErrDirOffline, kerr.KafkaStorageError},
-	"segment.ErrNoSpace":               {segment.ErrNoSpace, kerr.KafkaStorageError},
-	"segment.ErrClosed":                {segment.ErrClosed, kerr.NotLeaderForPartition},
-	"segment.ErrCorrupt":               {segment.ErrCorrupt, kerr.CorruptMessage},
-	"segment.ErrBatchTooLarge":         {segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
-	"segment.ErrInvalidBatch":          {segment.ErrInvalidBatch, kerr.CorruptMessage},
-	"segment.ErrOutOfOrderSequence":    {segment.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
-	"segment.ErrInvalidProducerEpoch":  {segment.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
-	"segment.ErrInvalidTxnState":       {segment.ErrInvalidTxnState, kerr.InvalidTxnState},
-	"segment.ErrCoordinatorFenced":     {segment.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
-	"producer.ErrOutOfOrderSequence":   {producer.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
-	"producer.ErrInvalidProducerEpoch": {producer.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
-	"producer.ErrInvalidTxnState":      {producer.ErrInvalidTxnState, kerr.InvalidTxnState},
-	"producer.ErrCoordinatorFenced":    {producer.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
-	"batch.ErrCorrupt":                 {batch.ErrCorrupt, kerr.CorruptMessage},
-	"batch.ErrShort":                   {batch.ErrShort, kerr.CorruptMessage},
-	"batch.ErrInvalidRecord":           {batch.ErrInvalidRecord, kerr.InvalidRecord},
-	"batch.ErrNotOneBatch":             {batch.ErrNotOneBatch, kerr.InvalidRecord},
-	"batch.ErrUnsupportedMagic":        {batch.ErrUnsupportedMagic, kerr.InvalidRecord},
-	"batch.ErrUnsupportedCodec":        {batch.ErrUnsupportedCodec, kerr.UnsupportedCompressionType},
-	"batch.ErrTooLarge":                {batch.ErrTooLarge, kerr.MessageTooLarge},
-	"batch.ErrBomb":                    {batch.ErrBomb, kerr.MessageTooLarge},
-	"batch.ErrInvalidTimestamp":        {batch.ErrInvalidTimestamp, kerr.InvalidTimestamp},
-	"isr.ErrNotLeader":                 {isr.ErrNotLeader, kerr.NotLeaderForPartition},
-	"isr.ErrFencedLeaderEpoch":         {isr.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
-	"isr.ErrUnknownLeaderEpoch":        {isr.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},
-	"replication.ErrAckTimeout":        {replication.ErrAckTimeout, kerr.RequestTimedOut},
-	"replica.ErrUnknownPartition":      {replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
-	"replica.ErrOpening":               {replica.ErrOpening, kerr.NotLeaderForPartition},
-	"replica.ErrOffline":               {replica.ErrOffline, kerr.KafkaStorageError},
-	"replica.ErrLogDirNotFound":        {replica.ErrLogDirNotFound, kerr.LogDirNotFound},
-	"replica.ErrLogDirCordoned":        {replica.ErrLogDirCordoned, kerr.InvalidReplicaAssignment},
+	"segment.ErrOffsetOutOfRange":         {segment.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
+	"segment.ErrWouldBlock":               {segment.ErrWouldBlock, kerr.RequestTimedOut},
+	"segment.ErrBusy":                     {segment.ErrBusy, kerr.RequestTimedOut},
+	"segment.ErrDirOffline":               {segment.ErrDirOffline, kerr.KafkaStorageError},
+	"segment.ErrNoSpace":                  {segment.ErrNoSpace, kerr.KafkaStorageError},
+	"segment.ErrClosed":                   {segment.ErrClosed, kerr.NotLeaderForPartition},
+	"segment.ErrCorrupt":                  {segment.ErrCorrupt, kerr.CorruptMessage},
+	"segment.ErrBatchTooLarge":            {segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
+	"segment.ErrInvalidBatch":             {segment.ErrInvalidBatch, kerr.CorruptMessage},
+	"segment.ErrOutOfOrderSequence":       {segment.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
+	"segment.ErrInvalidProducerEpoch":     {segment.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
+	"segment.ErrInvalidTxnState":          {segment.ErrInvalidTxnState, kerr.InvalidTxnState},
+	"segment.ErrCoordinatorFenced":        {segment.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+	"producer.ErrOutOfOrderSequence":      {producer.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
+	"producer.ErrInvalidProducerEpoch":    {producer.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
+	"producer.ErrInvalidTxnState":         {producer.ErrInvalidTxnState, kerr.InvalidTxnState},
+	"producer.ErrCoordinatorFenced":       {producer.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+	"batch.ErrCorrupt":                    {batch.ErrCorrupt, kerr.CorruptMessage},
+	"batch.ErrShort":                      {batch.ErrShort, kerr.CorruptMessage},
+	"batch.ErrInvalidRecord":              {batch.ErrInvalidRecord, kerr.InvalidRecord},
+	"batch.ErrNotOneBatch":                {batch.ErrNotOneBatch, kerr.InvalidRecord},
+	"batch.ErrUnsupportedMagic":           {batch.ErrUnsupportedMagic, kerr.InvalidRecord},
+	"batch.ErrUnsupportedCodec":           {batch.ErrUnsupportedCodec, kerr.UnsupportedCompressionType},
+	"batch.ErrTooLarge":                   {batch.ErrTooLarge, kerr.MessageTooLarge},
+	"batch.ErrBomb":                       {batch.ErrBomb, kerr.MessageTooLarge},
+	"batch.ErrInvalidTimestamp":           {batch.ErrInvalidTimestamp, kerr.InvalidTimestamp},
+	"isr.ErrNotLeader":                    {isr.ErrNotLeader, kerr.NotLeaderForPartition},
+	"isr.ErrFencedLeaderEpoch":            {isr.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
+	"isr.ErrUnknownLeaderEpoch":           {isr.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},
+	"isr.ErrOffsetNotAvailable":           {isr.ErrOffsetNotAvailable, kerr.OffsetNotAvailable},
+	"isr.ErrNotEnoughReplicas":            {isr.ErrNotEnoughReplicas, kerr.NotEnoughReplicas},
+	"isr.ErrNotEnoughReplicasAfterAppend": {isr.ErrNotEnoughReplicasAfterAppend, kerr.NotEnoughReplicasAfterAppend},
+	"replication.ErrAckTimeout":           {replication.ErrAckTimeout, kerr.RequestTimedOut},
+	"replica.ErrUnknownPartition":         {replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition},
+	"replica.ErrOpening":                  {replica.ErrOpening, kerr.NotLeaderForPartition},
+	"replica.ErrOffline":                  {replica.ErrOffline, kerr.KafkaStorageError},
+	"replica.ErrLogDirNotFound":           {replica.ErrLogDirNotFound, kerr.LogDirNotFound},
+	"replica.ErrLogDirCordoned":           {replica.ErrLogDirCordoned, kerr.InvalidReplicaAssignment},
 }
 
 // internalErrors says why each of the other errors cannot reach a client.
@@ -68,6 +71,7 @@ var internalErrors = map[string]string{
 	"segment.ErrForeignDir":       "only OpenDir returns it",
 	"segment.ErrSegmentGone":      "only compaction sees it",
 	"segment.ErrOldMessageFormat": "it ends the start",
+	"replication.ErrLogTruncated": "only replica moves see it",
 	"producer.ErrCorrupt":         "recovery rebuilds the state from the log",
 }
 
@@ -78,7 +82,7 @@ func TestEveryErrorThatCanReachAClientHasItsOwnRow(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", name, got, c.code.Message)
 		}
 	}
-	for _, dir := range []string{"segment", "segment/producer", "segment/batch", "replication", "broker/replica"} {
+	for _, dir := range []string{"segment", "segment/producer", "segment/batch", "replication", "replication/isr", "broker/replica"} {
 		names := exportedErrors(t, filepath.Join("../..", dir))
 		if len(names) == 0 {
 			t.Errorf("found no errors in %s", dir)

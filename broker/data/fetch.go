@@ -10,6 +10,7 @@ import (
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,17 +39,19 @@ type fetchOp struct {
 	resp    wire.FetchResponse
 	parts   []server.Part
 	collected
+	nearby nearbyReplicas
 
-	wait       *fetchWait   // not nil while the fetch is parked
-	wasCold    bool         // a cold read has already returned the fetch to its event loop
-	skippedDir *segment.Dir // the log dir for which the current cold read got no slot
+	roleChanged bool         // a partition has changed its role since it was first read, so the response is due
+	wait        *fetchWait   // not nil while the fetch is parked
+	wasCold     bool         // a cold read has already returned the fetch to its event loop
+	skippedDir  *segment.Dir // the log dir for which the current cold read got no slot
 }
 
 // collected summarizes one pass over the partitions of a fetch.
 type collected struct {
 	bytes      int  // in ranges
 	files      int  // in ranges
-	failed     bool // a partition has an error, so the response is due
+	failed     bool // a partition has an error or refers the client to another replica, so the response is due
 	limited    bool // a partition has more data that waiting would not add (see cutShort), so the response is due
 	outOfFiles bool // a partition was skipped for lack of file descriptors, or because the fetch has used its share
 }
@@ -57,9 +60,10 @@ type collected struct {
 type fetchEntry struct {
 	key           partitionKey
 	fetch         sessionPartition
-	lastEpoch     int32
 	err           int16
 	partition     *replication.Partition
+	role          replicaRole // of partition, when it was read
+	preferred     int32       // the replica that the client should read from instead, or -1
 	highWatermark int64
 	lastStable    int64
 	logStart      int64
@@ -68,6 +72,19 @@ type fetchEntry struct {
 	first, n      int                 // the entry's data is ranges[first : first+n]
 	bytes         int
 	aborted       []segment.AbortedTxn // only for read_committed
+}
+
+// replicaRole is the role of a replica in one leader epoch.
+type replicaRole struct {
+	role  isr.Role
+	epoch int32
+}
+
+func roleOf(p *replication.Partition) replicaRole { return replicaRole{p.Role(), p.LeaderEpoch()} }
+
+// endsFetch reports whether the entry's result is final, whatever data arrives.
+func (e *fetchEntry) endsFetch() bool {
+	return e.err != 0 || e.diverging.Epoch >= 0 || e.preferred >= 0
 }
 
 var fetchOps = sync.Pool{New: func() any { return new(fetchOp) }}
@@ -136,6 +153,7 @@ func (op *fetchOp) begin(now time.Time) {
 		op.refuse(code)
 		return
 	}
+	op.findNearbyBrokers()
 	op.step()
 }
 
@@ -177,7 +195,8 @@ func (op *fetchOp) step() {
 // satisfied reports whether the response is due: there are enough bytes, there is an error, or waiting would not help
 // (KIP-74).
 func (op *fetchOp) satisfied() bool {
-	return op.failed || op.limited || op.bytes >= op.minBytes() || op.req.MaxWaitMs <= 0 || len(op.entries) == 0 || op.r.Conn.Closed()
+	return op.failed || op.limited || op.roleChanged || op.bytes >= op.minBytes() ||
+		op.req.MaxWaitMs <= 0 || len(op.entries) == 0 || op.r.Conn.Closed()
 }
 
 // minBytes returns the number of bytes to wait for, which never exceeds the size limit of the response.
@@ -193,7 +212,7 @@ func (op *fetchOp) collect(block bool) error {
 		if err := op.read(e, block); err != nil {
 			return err
 		}
-		op.failed = op.failed || e.err != 0 || e.diverging.Epoch >= 0
+		op.failed = op.failed || e.endsFetch()
 		op.bytes += e.bytes
 	}
 	// Waiting for descriptors is pointless if this fetch holds some itself: they are released when the response is
@@ -207,22 +226,25 @@ func (op *fetchOp) read(e *fetchEntry, block bool) error {
 	e.first, e.n, e.bytes, e.err = len(op.ranges), 0, 0, 0
 	e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 	e.diverging = wire.DivergingEpoch{Epoch: -1, EndOffset: -1}
-	e.aborted = nil
-	p, err := op.find(e)
-	if err == nil {
-		err = p.CheckLeaderEpoch(e.fetch.currentLeaderEpoch)
-	}
-	if err != nil {
+	e.aborted, e.preferred = nil, -1
+	if err := op.find(e); err != nil {
 		e.err, e.partition = ErrorCode(err), nil
 		return nil
 	}
-	e.partition = p
 	// The offsets are read before the data, so that park notices if the high watermark advances in between.
-	offsets := p.Offsets()
+	offsets := e.partition.Offsets()
+	if err := e.checkFollowerOffset(offsets); err != nil {
+		e.err = ErrorCode(err)
+		return nil
+	}
 	e.highWatermark, e.lastStable, e.logStart = offsets.HighWatermark, offsets.LastStable, offsets.LogStart
 	if op.diverged(e) {
 		return nil
 	}
+	if e.preferred = op.preferredReplica(e, offsets); e.preferred >= 0 {
+		return nil
+	}
+	var err error
 	limit := min(int(e.fetch.maxBytes), op.maxBytes-op.bytes)
 	first := op.bytes == 0
 	if limit <= 0 && !first {
@@ -281,9 +303,24 @@ func (op *fetchOp) bound(e *fetchEntry) int64 {
 	return e.highWatermark
 }
 
-// find returns the partition of an entry, by topic ID from version 13 on and by name before.
-func (op *fetchOp) find(e *fetchEntry) (*replication.Partition, error) {
-	if op.req.ReplicaID >= 0 { // there are no followers yet
+// find sets the partition of an entry and its role, and checks that the replica may serve the request.
+func (op *fetchOp) find(e *fetchEntry) error {
+	p, err := op.lookup(e)
+	if err != nil {
+		return err
+	}
+	role := roleOf(p) // before the check, so that park notices a change in between
+	op.roleChanged = op.roleChanged || e.partition != nil && role != e.role
+	e.partition, e.role = p, role
+	if op.mayReadFollower() {
+		return p.CheckFollowerRead(e.fetch.currentLeaderEpoch)
+	}
+	return p.CheckLeaderEpoch(e.fetch.currentLeaderEpoch)
+}
+
+// lookup returns the partition of an entry, by topic ID from version 13 on and by name before.
+func (op *fetchOp) lookup(e *fetchEntry) (*replication.Partition, error) {
+	if op.req.ReplicaID >= 0 { // followers do not use Fetch, but package replication/stream
 		return nil, kerr.NotLeaderForPartition
 	}
 	var t *replica.Topic
@@ -300,16 +337,16 @@ func (op *fetchOp) find(e *fetchEntry) (*replication.Partition, error) {
 // diverged reports whether the client's last fetched epoch ended before its fetch offset. The client then has records
 // that this log does not have (KIP-595).
 func (op *fetchOp) diverged(e *fetchEntry) bool {
-	if e.lastEpoch < 0 {
+	if e.fetch.lastFetchedEpoch < 0 {
 		return false
 	}
-	epoch, end := endOfEpoch(e.partition, e.lastEpoch)
+	epoch, end := endOfEpoch(e.partition, e.fetch.lastFetchedEpoch)
 	if epoch < 0 { // the log never had this epoch, so the point of divergence is unknown
 		e.err = kerr.OffsetOutOfRange.Code
 		e.highWatermark, e.lastStable, e.logStart = -1, -1, -1
 		return true
 	}
-	if epoch == e.lastEpoch && end >= e.fetch.fetchOffset {
+	if epoch == e.fetch.lastFetchedEpoch && end >= e.fetch.fetchOffset {
 		return false
 	}
 	e.diverging = wire.DivergingEpoch{Epoch: epoch, EndOffset: end}
@@ -345,6 +382,6 @@ func (op *fetchOp) free() {
 	op.entries, op.ranges, op.parts = op.entries[:0], op.ranges[:0], op.parts[:0]
 	op.s, op.r, op.serving, op.session, op.wait = nil, nil, nil, nil, nil
 	op.resp.B = nil
-	op.full, op.wasCold = false, false
+	op.full, op.wasCold, op.roleChanged = false, false, false
 	fetchOps.Put(op)
 }

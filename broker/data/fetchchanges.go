@@ -65,7 +65,7 @@ func (op *fetchOp) mayComplete(changed []*replication.Partition) bool {
 		}
 		e := &op.entries[i]
 		op.bytes -= e.bytes
-		if err := op.read(e, false); err != nil || e.err != 0 || e.diverging.Epoch >= 0 || op.limited || op.outOfFiles {
+		if err := op.read(e, false); err != nil || e.endsFetch() || op.roleChanged || op.limited || op.outOfFiles {
 			return true
 		}
 		op.bytes += e.bytes

@@ -38,6 +38,7 @@ func (op *fetchOp) finish() {
 	buf := bytebufferpool.Get()
 	op.resp.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID, 0, 0, sessionID)
 	op.resp.BeginTopics(op.countTopics())
+	var hints leaderHints
 	for i := 0; i < len(op.entries); {
 		n, included := op.topicRun(i)
 		if included > 0 {
@@ -45,14 +46,14 @@ func (op *fetchOp) finish() {
 			op.resp.BeginTopic([]byte(k.name), k.id, included)
 			for j := i; j < i+n; j++ {
 				if e := &op.entries[j]; !e.omitted {
-					op.encode(e)
+					op.encode(e, &hints)
 				}
 			}
 			op.resp.EndTopic()
 		}
 		i += n
 	}
-	op.resp.End(nil)
+	op.resp.End(hints.nodes)
 	buf.B = op.resp.B
 	op.interleave(buf)
 	r := op.r
@@ -118,14 +119,14 @@ func (op *fetchOp) countTopics() (topics int) {
 	return topics
 }
 
-func (op *fetchOp) encode(e *fetchEntry) {
+func (op *fetchOp) encode(e *fetchEntry, hints *leaderHints) {
 	p := wire.FetchPartitionResponse{
 		Index:                e.key.index,
 		ErrorCode:            e.err,
 		HighWatermark:        e.highWatermark,
 		LastStableOffset:     e.lastStable,
 		LogStartOffset:       e.logStart,
-		PreferredReadReplica: -1,
+		PreferredReadReplica: e.preferred,
 		RecordsBytes:         e.bytes,
 	}
 	if op.listsAborted(e) {
@@ -139,9 +140,8 @@ func (op *fetchOp) encode(e *fetchEntry) {
 	if e.diverging.Epoch >= 0 {
 		p.DivergingEpoch = &e.diverging
 	}
-	var leader wire.LeaderHint
-	if e.err != 0 && op.leaderHint(e, &leader) {
-		p.CurrentLeader = &leader
+	if e.err == kerr.NotLeaderForPartition.Code || e.err == kerr.FencedLeaderEpoch.Code {
+		p.CurrentLeader = op.leaderHint(hints, e)
 	}
 	op.resp.Partition(&p)
 }
@@ -159,22 +159,17 @@ func (op *fetchOp) listsAborted(e *fetchEntry) bool {
 	return false
 }
 
-// leaderHintSince is the first Fetch version whose responses name the current leader (KIP-951).
-const leaderHintSince = 16
-
-// leaderHint fills in the current leader for an entry that failed because of its leader or leader epoch. It returns
-// false if the response carries no hint.
-func (op *fetchOp) leaderHint(e *fetchEntry, leader *wire.LeaderHint) bool {
-	if op.r.Header.APIVersion < leaderHintSince || e.err != kerr.NotLeaderForPartition.Code && e.err != kerr.FencedLeaderEpoch.Code {
-		return false
+// leaderHint returns the leader of an entry's partition if its epoch is newer than the client's, and otherwise nil.
+func (op *fetchOp) leaderHint(hints *leaderHints, e *fetchEntry) *wire.LeaderHint {
+	if op.r.Header.APIVersion < fetchHintSince {
+		return nil
 	}
-	t := op.s.metadata.Image().TopicByID(e.key.id)
-	if t == nil || e.key.index < 0 || int(e.key.index) >= len(t.Partitions) {
-		return false
+	im := op.s.metadata.Image()
+	p := partitionOf(im.TopicByID(e.key.id), e.key.index)
+	if p == nil || p.LeaderEpoch <= e.fetch.currentLeaderEpoch {
+		return nil
 	}
-	p := &t.Partitions[e.key.index]
-	*leader = wire.LeaderHint{LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch}
-	return true
+	return hints.add(im, p, op.r.Conn.Listener())
 }
 
 // interleave builds the parts of the response: the buffer, cut at each split, with the ranges of the corresponding

@@ -38,7 +38,7 @@ func (op *fetchOp) openSession() int16 {
 			op.entries = slices.Grow(op.entries, n)
 		}
 		op.eachRequested(func(k partitionKey, p *wire.FetchPartition) {
-			op.entries = append(op.entries, fetchEntry{key: k, fetch: newSessionPartition(k, p), lastEpoch: p.LastFetchedEpoch})
+			op.entries = append(op.entries, fetchEntry{key: k, fetch: newSessionPartition(k, p)})
 		})
 		if req.SessionEpoch == initialEpoch && !tooLong { // even without partitions, as in Kafka
 			op.session = op.s.sessions.open(op.byID(), op.s.now())
@@ -82,7 +82,7 @@ func (op *fetchOp) openSession() int16 {
 	op.session = x
 	for e := x.order.Front(); e != nil; e = e.Next() {
 		p := e.Value.(*sessionPartition)
-		op.entries = append(op.entries, fetchEntry{key: partitionKey{p.name, p.id, p.index}, fetch: *p, lastEpoch: -1})
+		op.entries = append(op.entries, fetchEntry{key: partitionKey{p.name, p.id, p.index}, fetch: *p})
 	}
 	return 0
 }
@@ -129,7 +129,7 @@ func newSessionPartition(k partitionKey, p *wire.FetchPartition) sessionPartitio
 	return sessionPartition{
 		name: k.name, id: k.id, index: k.index,
 		fetchOffset: p.FetchOffset, maxBytes: p.MaxBytes, currentLeaderEpoch: p.CurrentLeaderEpoch,
-		sentHighWatermark: -1, sentLogStart: -1,
+		lastFetchedEpoch: p.LastFetchedEpoch, sentHighWatermark: -1, sentLogStart: -1,
 	}
 }
 
@@ -141,7 +141,7 @@ func (x *session) changed(e *fetchEntry) bool {
 		return false
 	}
 	p := el.Value.(*sessionPartition)
-	differs := e.bytes > 0 || e.err != 0 || p.sentError || e.diverging.Epoch >= 0 ||
+	differs := e.bytes > 0 || e.endsFetch() || p.sentError ||
 		p.sentHighWatermark != e.highWatermark || p.sentLogStart != e.logStart
 	p.sentHighWatermark, p.sentLogStart, p.sentError = e.highWatermark, e.logStart, e.err != 0
 	return differs

@@ -63,10 +63,10 @@ func (op *fetchOp) park() bool {
 	op.s.fetched.parked.Add(1)
 	op.s.parked.Park(&w.delay, left, w.wake)
 	w.cancelClose = w.conn.OnClose(w.wake)
-	// A record that was committed between the read and the watch has not woken the fetch.
+	// A record that was committed, or a role that changed, between the read and the watch has not woken the fetch.
 	for i := range op.entries {
 		e := &op.entries[i]
-		if e.partition != nil && e.partition.HighWatermark() != e.highWatermark {
+		if e.partition != nil && (e.partition.HighWatermark() != e.highWatermark || roleOf(e.partition) != e.role) {
 			w.Advanced(e.partition)
 		}
 	}

@@ -1,10 +1,13 @@
 package data
 
 import (
+	"context"
+	"errors"
 	"time"
 
 	"millrace/net/server"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,6 +29,12 @@ var specialTimestampVersions = map[int64]int16{
 	latestTimestamp: 0, earliestTimestamp: 0, maxTimestamp: 7, earliestLocalTimestamp: 8, latestTieredTimestamp: 9, earliestPendingUpload: 11,
 }
 
+// offsetNotAvailableSince is the first ListOffsets version whose clients know OFFSET_NOT_AVAILABLE (KIP-207).
+const offsetNotAvailableSince = 5
+
+// noOffset is the result of a search that has found nothing.
+var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+
 // ListOffsets finds the offsets of records by timestamp. It may wait for the disk.
 func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
@@ -46,6 +55,9 @@ func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *km
 			} else {
 				rp.ErrorCode = ErrorCode(s.listOffset(req, t.Topic, p, &rp))
 			}
+			if rp.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableSince {
+				rp.ErrorCode = kerr.LeaderNotAvailable.Code
+			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -61,84 +73,85 @@ func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.L
 	if since, special := specialTimestampVersions[q.Timestamp]; q.Timestamp < 0 && (!special || req.Version < since) {
 		return kerr.UnsupportedVersion
 	}
-	if err := p.CheckLeaderEpoch(q.CurrentLeaderEpoch); err != nil {
+	epoch := p.LeaderEpoch()
+	bound, settled, err := visibleEnd(p, req, q.CurrentLeaderEpoch)
+	if err != nil {
 		return err
 	}
-	if needsDisk := q.Timestamp >= 0 || q.Timestamp == maxTimestamp; needsDisk && p.Log().Dir().Stalled() {
-		return kerr.RequestTimedOut
-	}
-	bound := boundOf(p, req.IsolationLevel)
-	found := segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+	found := noOffset
 	switch q.Timestamp {
 	case latestTimestamp:
-		found.Offset, found.LeaderEpoch = bound, p.LeaderEpoch()
+		if !settled {
+			return isr.ErrOffsetNotAvailable
+		}
+		found.Offset = bound
 	case earliestTimestamp, earliestLocalTimestamp:
 		found.Offset = p.Offsets().LogStart
 		found.LeaderEpoch = p.Log().EpochForOffset(found.Offset)
 	case latestTieredTimestamp, earliestPendingUpload: // there is no tiered storage
-	case maxTimestamp:
-		if found, err = p.Log().MaxTimestamp(); err == nil && found.Offset >= bound {
-			err = awaitHighWatermark(p, found.Offset+1)
-			bound = boundOf(p, req.IsolationLevel)
-		}
 	default:
-		found, err = p.Log().OffsetForTimestamp(q.Timestamp)
-	}
-	if err != nil {
-		return err
-	}
-	if q.Timestamp >= 0 || q.Timestamp == maxTimestamp {
-		if found.Offset >= bound { // not visible yet
-			found = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+		if found, err = s.searchTimestamp(p, req, q.Timestamp, epoch); err != nil {
+			return err
+		}
+		// A leader that was deposed during the search may have truncated its log.
+		if bound, _, err = visibleEnd(p, req, epoch); err != nil {
+			return isr.ErrNotLeader
+		}
+		if found.Offset >= bound {
+			found = noOffset
+		}
+		if found.Offset < 0 && !settled { // an earlier leader may have shown the record
+			return isr.ErrOffsetNotAvailable
 		}
 	}
 	out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
 	if out.LeaderEpoch < 0 && found.Offset >= 0 {
-		out.LeaderEpoch = p.LeaderEpoch()
+		out.LeaderEpoch = epoch
 	}
 	return nil
 }
 
-// boundOf returns the first offset that a consumer with the given isolation level may not see.
-func boundOf(p *replication.Partition, isolation int8) int64 {
-	if replication.Isolation(isolation) == replication.ReadCommitted {
-		return p.LastStableOffset()
+// visibleEnd checks the replica's role and returns the first offset that the request may not see. settled is false as
+// long as an earlier leader may have announced a higher one. As in Kafka, the debugging replica may ask a follower, and
+// sees the whole log.
+func visibleEnd(p *replication.Partition, req *kmsg.ListOffsetsRequest, knownEpoch int32) (end int64, settled bool, err error) {
+	if req.ReplicaID == debuggingReplica {
+		return p.LogEndOffset(), true, p.CheckFollowerRead(knownEpoch)
 	}
-	return p.HighWatermark()
+	end, err = p.LatestOffset(knownEpoch)
+	settled = err == nil
+	if errors.Is(err, isr.ErrOffsetNotAvailable) {
+		end, err = p.HighWatermark(), nil
+	}
+	if replication.Isolation(req.IsolationLevel) == replication.ReadCommitted {
+		end = min(end, p.LastStableOffset())
+	}
+	return end, settled, err
 }
 
 // maxCommitWait is how long ListOffsets waits for a record that has just been appended to be committed. That normally
 // takes milliseconds.
 const maxCommitWait = 5 * time.Second
 
-// awaitHighWatermark waits until the high watermark reaches offset. The record with the largest timestamp is often
-// still being written. Without the wait, a busy partition would appear to have no such record.
-func awaitHighWatermark(p *replication.Partition, offset int64) error {
-	moved := make(signal, 1)
-	p.Watch(moved)
-	defer p.Unwatch(moved)
-	late := time.NewTimer(maxCommitWait)
-	defer late.Stop()
-	for p.HighWatermark() < offset {
-		if err := p.Err(); err != nil {
-			return err
-		}
-		select {
-		case <-moved:
-		case <-late.C:
-			return kerr.OffsetNotAvailable // clients retry
-		}
+// searchTimestamp finds the first record at or after a timestamp, or the one with the largest timestamp. The record may
+// be above the high watermark.
+func (s *Service) searchTimestamp(p *replication.Partition, req *kmsg.ListOffsetsRequest, timestamp int64, epoch int32) (segment.TimestampOffset, error) {
+	if p.Log().Dir().Stalled() {
+		return noOffset, kerr.RequestTimedOut
 	}
-	return nil
-}
-
-// signal is a Watcher that wakes a goroutine.
-type signal chan struct{}
-
-// Advanced implements replication.Watcher.
-func (s signal) Advanced(*replication.Partition) {
-	select {
-	case s <- struct{}{}:
-	default:
+	if timestamp != maxTimestamp {
+		return p.Log().OffsetForTimestamp(timestamp)
 	}
+	found, err := p.Log().MaxTimestamp()
+	if err != nil || found.Offset < p.HighWatermark() || req.ReplicaID == debuggingReplica {
+		return found, err
+	}
+	// The record with the largest timestamp is often still being written. Without the wait, a busy partition would
+	// appear to have no such record.
+	ctx, cancel := context.WithTimeout(s.serving, maxCommitWait)
+	defer cancel()
+	if err = p.AwaitHighWatermark(ctx, epoch, found.Offset+1); errors.Is(err, context.DeadlineExceeded) {
+		err = isr.ErrOffsetNotAvailable // clients retry
+	}
+	return found, err
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/broker/meta"
 	"millrace/broker/replica"
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -187,30 +188,52 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	return true
 }
 
-// lookup finds a partition, by topic ID from version 13 on and by name before. It returns replica.ErrOpening for every
-// partition that is in the metadata but not open yet. The topic may be non-nil despite an error.
+// lookup finds a partition that this broker leads, by topic ID from version 13 on and by name before. It returns
+// replica.ErrOpening for every partition that the broker is about to open or to lead. The topic may be non-nil despite
+// an error.
 func (op *produceOp) lookup(requested *wire.ProduceTopic, index int32) (t *replica.Topic, p *replication.Partition, err error) {
-	byID := op.r.Header.APIVersion >= 13
-	if byID {
+	if op.r.Header.APIVersion >= 13 {
 		t, err = op.s.replicas.TopicByID(requested.TopicID), kerr.UnknownTopicID
 	} else {
 		t, err = op.s.replicas.Topic(requested.Name), kerr.UnknownTopicOrPartition
 	}
 	if t != nil {
-		if p, err = t.Lookup(index); err != replica.ErrUnknownPartition {
-			return t, p, err
-		}
+		p, err = t.Lookup(index)
 	}
-	// An image is published before the replica manager applies it.
+	if err == nil && p.Role() == isr.Leader {
+		return t, p, nil
+	}
+	// An image is published before the replica manager applies it, so the client may know more than the manager.
 	im := op.s.metadata.Image()
-	m := im.TopicByID(requested.TopicID)
-	if !byID {
-		m = im.TopicBytes(requested.Name)
-	}
-	if m != nil && index >= 0 && int(index) < len(m.Partitions) {
+	listed := op.partitionIn(im, requested, index)
+	switch {
+	case listed == nil:
+	case t == nil || err == replica.ErrUnknownPartition:
+		err = replica.ErrOpening
+	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.replicas.Applied() != im:
 		err = replica.ErrOpening
 	}
-	return t, nil, err
+	if err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID || err == nil && p.Role() == isr.Follower {
+		err = isr.ErrNotLeader // without the cost of waiting, or of validating the batch
+	}
+	return t, p, err
+}
+
+// partitionIn returns the metadata of a requested partition, or nil.
+func (op *produceOp) partitionIn(im *meta.Image, requested *wire.ProduceTopic, index int32) *meta.Partition {
+	if op.r.Header.APIVersion >= 13 {
+		return partitionOf(im.TopicByID(requested.TopicID), index)
+	}
+	return partitionOf(im.TopicBytes(requested.Name), index)
+}
+
+// acks returns the acknowledgement that the request's batches wait for. A request with acks=0 also stays open until the
+// leader has stored its batches. That applies backpressure to a producer that is faster than the disk.
+func (op *produceOp) acks() isr.Acks {
+	if op.req.Acks == int16(isr.AcksAll) {
+		return isr.AcksAll
+	}
+	return isr.AcksLeader
 }
 
 // checkAndAppend validates and appends one batch, or returns false if that has to wait and the op may not block.
@@ -226,10 +249,8 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 			return true
 		}
 	}
-	// A request with acks=0 also stays open until its batches are acknowledged. That applies backpressure to a producer
-	// that is faster than the disk.
 	op.pending.Add(1)
-	info, err := p.AppendAsLeader(b, isr.Acks(op.req.Acks), op, slot)
+	info, err := p.AppendAsLeader(b, op.acks(), op, slot)
 	if mustWait(err) && op.mayBlock {
 		info, err = op.appendWhenPossible(p, cfg, b, slot, err)
 	}

@@ -18,6 +18,7 @@ func (op *produceOp) encode() server.Part {
 	var w wire.ProduceResponse
 	w.Reset(buf.B, op.r.Header.APIVersion, op.r.Header.CorrelationID)
 	w.BeginTopics(len(op.req.Topics))
+	var hints leaderHints
 	k := 0
 	for i := range op.req.Topics {
 		t := &op.req.Topics[i]
@@ -34,13 +35,26 @@ func (op *produceOp) encode() server.Part {
 			if res.err != 0 {
 				res.explain(&p)
 			}
+			if res.err == kerr.NotLeaderForPartition.Code && op.r.Header.APIVersion >= produceHintSince {
+				p.CurrentLeader = op.leaderHint(&hints, t, p.Index)
+			}
 			w.Partition(&p)
 			k++
 		}
 		w.EndTopic()
 	}
-	buf.B = w.End(0, nil)
+	buf.B = w.End(0, hints.nodes)
 	return server.PooledPart(buf, 0)
+}
+
+// leaderHint returns the leader of a partition if that is another broker, and otherwise nil.
+func (op *produceOp) leaderHint(hints *leaderHints, requested *wire.ProduceTopic, index int32) *wire.LeaderHint {
+	im := op.s.metadata.Image()
+	p := op.partitionIn(im, requested, index)
+	if p == nil || p.Leader == im.NodeID {
+		return nil
+	}
+	return hints.add(im, p, op.r.Conn.Listener())
 }
 
 // refuse records that a batch for p was not appended. As in Kafka, the response includes the log start offset only for

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A Produce request can wait for a partition to be opened, for a log to accept appends, for slab memory, and for the
-// high watermark. Each wait ends with REQUEST_TIMED_OUT for that partition when the request's timeout_ms has passed.
+// A Produce request can wait for a partition to be opened, for a log to accept appends, for slab memory, and for its
+// acknowledgement. Each wait ends with REQUEST_TIMED_OUT for that partition when the request's timeout_ms has passed.
 //
 // Waiting requests count against the server's request memory, which all log dirs share. When that memory runs short,
 // requests that wait for a stalled log dir are therefore timed out early (shouldShed).
@@ -75,7 +75,7 @@ func (op *produceOp) appendWhenPossible(
 		if cfg.LogAppendTime {
 			b.SetLogAppendTime(op.s.now().UnixMilli())
 		}
-		info, err = p.AppendAsLeader(b, isr.Acks(op.req.Acks), op, slot)
+		info, err = p.AppendAsLeader(b, op.acks(), op, slot)
 	}
 	return info, err
 }
@@ -109,7 +109,7 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 	}
 }
 
-// ackWaits is the set of Produce requests that wait for a high watermark. One timer scans the set while it is not
+// ackWaits is the set of Produce requests that wait for acknowledgements. One timer scans the set while it is not
 // empty, so a request costs two list operations and no timer or allocation of its own.
 type ackWaits struct {
 	mu       sync.Mutex

@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"context"
 	"runtime"
 	"time"
 
@@ -20,6 +21,9 @@ type Service struct {
 	badRequests BadRequestLog
 	now         func() time.Time
 	logDirs     int
+	// serving is canceled by EndWaits. It ends the waits for other replicas.
+	serving    context.Context
+	endServing context.CancelFunc
 
 	decompressionSlots chan struct{} // semaphore: one slot for each batch that is being decompressed
 	ackWaits           ackWaits
@@ -76,13 +80,18 @@ func New(o Options) *Service {
 	if s.decompressionSlots == nil {
 		s.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 	}
+	s.serving, s.endServing = context.WithCancel(context.Background())
 	s.fetchBudget = semaphore.NewWeighted(s.fetchBudgetBytes)
 	return s
 }
 
-// EndWaits answers all parked fetches with the data available, and stops later fetches from parking. Call it before
-// draining connections: clients may be willing to wait much longer than a shutdown may take.
-func (s *Service) EndWaits() { s.parked.Close() }
+// EndWaits answers all parked fetches with the data available, and stops later fetches from parking. It also ends
+// the waits of DeleteRecords and ListOffsets. Call it before draining connections: clients may be willing to wait much
+// longer than a shutdown may take.
+func (s *Service) EndWaits() {
+	s.parked.Close()
+	s.endServing()
+}
 
 // Close waits for cold reads to end. All requests must have been answered or dropped with their connections.
 func (s *Service) Close() { s.cold.running.Wait() }

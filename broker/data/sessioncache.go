@@ -20,6 +20,7 @@ type sessionPartition struct {
 	fetchOffset        int64
 	maxBytes           int32
 	currentLeaderEpoch int32
+	lastFetchedEpoch   int32
 
 	// The values of the last response. If they are unchanged and there is no data, an incremental response omits the
 	// partition.

@@ -1,0 +1,86 @@
+package data
+
+import (
+	"slices"
+
+	"millrace/broker/meta"
+	"millrace/replication"
+	"millrace/replication/isr"
+	"millrace/segment"
+)
+
+// A consumer may read from the closest replica (KIP-392). It names its rack, the leader answers with a follower in that
+// rack instead of data, and the consumer fetches from there until it gets an error or its metadata expires.
+const (
+	// followerReadSince is the first Fetch version whose clients can be sent to a follower.
+	followerReadSince = 11
+	// debuggingReplica is the replica ID of tools that compare replicas. They may read from followers in any version.
+	debuggingReplica = -2
+)
+
+func (op *fetchOp) mayReadFollower() bool {
+	return op.r.Header.APIVersion >= followerReadSince || op.req.ReplicaID == debuggingReplica
+}
+
+// checkFollowerOffset refuses an offset that a follower does not know to be committed. The leader may know more, so
+// the client must not conclude that the logs have diverged.
+func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {
+	switch {
+	case e.role.role != isr.Follower || e.fetch.fetchOffset <= offsets.HighWatermark:
+		return nil
+	case e.fetch.fetchOffset <= offsets.LogEnd:
+		return isr.ErrOffsetNotAvailable
+	default:
+		return segment.ErrOffsetOutOfRange // clients then ask the leader
+	}
+}
+
+// nearbyReplicas is what a fetch needs to choose a follower. Its slices are reused.
+type nearbyReplicas struct {
+	brokers   []int32 // in the client's rack; empty if the client is to read from the leader
+	followers []isr.FollowerStatus
+}
+
+// findNearbyBrokers sets op.nearby.brokers.
+func (op *fetchOp) findNearbyBrokers() {
+	op.nearby.brokers = op.nearby.brokers[:0]
+	if len(op.req.RackID) > 0 && op.req.ReplicaID != debuggingReplica {
+		op.nearby.brokers = appendNearby(op.nearby.brokers, op.s.metadata.Image(), op.req.RackID, op.r.Conn.Listener().Name)
+	}
+}
+
+// appendNearby appends the brokers in a rack that have the listener, unless this broker is in that rack itself.
+func appendNearby(dst []int32, im *meta.Image, rack []byte, listener string) []int32 {
+	if !im.Config.Cluster.RackAwareReads || im.Config.Rack == string(rack) {
+		return dst
+	}
+	for i := range im.Brokers {
+		if b := &im.Brokers[i]; b.Rack == string(rack) {
+			if _, _, ok := im.EndPoint(b.ID, listener); ok {
+				dst = append(dst, b.ID)
+			}
+		}
+	}
+	return dst
+}
+
+// preferredReplica returns the follower that the client should read an entry from, or -1.
+func (op *fetchOp) preferredReplica(e *fetchEntry, offsets replication.Offsets) int32 {
+	n, offset := &op.nearby, e.fetch.fetchOffset
+	if len(n.brokers) == 0 || offset < offsets.LogStart || offset > offsets.HighWatermark {
+		return -1
+	}
+	n.followers = e.partition.Followers(n.followers[:0])
+	return n.choose(offset)
+}
+
+// choose returns the most advanced of the nearby in-sync followers that have the offset, or -1.
+func (n *nearbyReplicas) choose(offset int64) int32 {
+	best, bestOffset := int32(-1), offset-1
+	for _, f := range n.followers {
+		if f.InSync && f.Offset > bestOffset && f.LogStartOffset <= offset && slices.Contains(n.brokers, f.ID) {
+			best, bestOffset = f.ID, f.Offset
+		}
+	}
+	return best
+}
