@@ -163,14 +163,14 @@ func (b *Broker) openServices(starting func()) (err error) {
 	if err := b.setOrphansAside(image, removed); err != nil {
 		return err
 	}
-	b.replicas.Load(image, removed)
+	if err := b.replicas.Load(image, removed); err != nil {
+		return err
+	}
 	b.meta.Subscribe(image, b.replicas.Apply)
 	for _, d := range b.dirs {
 		d.ForgetGone()
 	}
-	if err := b.replicas.FinishStartup(); err != nil {
-		return err
-	}
+	b.replicas.FinishStartup()
 	b.startCleaner()
 	b.producerIDs = txn.New(b.meta, b.replicas.LargestProducerID, b.log)
 	return nil

@@ -27,7 +27,7 @@ func (b *Broker) startCleaner() {
 			if p == nil || p.Log() != l {
 				return 0 // the log is being opened, moved or deleted
 			}
-			return p.LastStableOffset()
+			return p.LastStableOffset() // in any role: only committed records are safe from truncation
 		},
 		Config: func() compact.Config {
 			c := cleanerConfig(b.meta.Image().Config)

@@ -2,12 +2,22 @@
 // OffsetForLeaderEpoch, DescribeProducers and AlterReplicaLogDirs. The partitions themselves belong to package replica.
 // errors.go is the only place where errors of the lower layers become protocol error codes.
 //
+// # Roles
+//
+// Produce, DeleteRecords, ListOffsets and OffsetForLeaderEpoch need the leader. Fetch from version 11 on may also read
+// the committed records of a follower (fetchfollower.go), and DescribeProducers asks any replica. Tools that compare
+// replicas use the replica ID -2, with which Fetch and ListOffsets accept a follower in every version. A Fetch with the
+// ID of a broker is refused, because followers use package replication/stream.
+//
+// A Produce or Fetch request that fails because the leader has changed is told the new one (leaderhint.go). A parked
+// fetch is answered as soon as one of its partitions changes its role.
+//
 // # Goroutines
 //
 // Produce and Fetch start on the connection's event loop and never block there. A Produce request that has to wait
 // continues on the connection's goroutine, and is answered by whichever goroutine delivers its last acknowledgement. A
 // Fetch that needs the disk continues on a goroutine of its own, and a Fetch that waits for data is parked and resumes
-// on its event loop. All other handlers run on the connection's goroutine and may wait for the disk.
+// on its event loop. All other handlers run on the connection's goroutine and may wait for the disk or for followers.
 //
 // A request in progress is a pooled produceOp or fetchOp, which belongs to that request until the response is sent.
 //

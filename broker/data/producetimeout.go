@@ -9,7 +9,6 @@ import (
 	"millrace/broker/replica"
 	"millrace/net/wire"
 	"millrace/replication"
-	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 

@@ -94,6 +94,7 @@ func (s *session) set(k partitionKey, p sessionPartition) {
 	if e, ok := s.parts[k]; ok {
 		x := e.Value.(*sessionPartition)
 		x.fetchOffset, x.maxBytes, x.currentLeaderEpoch = p.fetchOffset, p.maxBytes, p.currentLeaderEpoch
+		x.lastFetchedEpoch = p.lastFetchedEpoch
 		return
 	}
 	p.sentHighWatermark, p.sentLogStart = -1, -1

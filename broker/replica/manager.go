@@ -42,8 +42,6 @@ type Options struct {
 
 // Manager owns the replicas of one broker.
 type Manager struct {
-	node *replication.Node
-
 	dirs           []*segment.Dir
 	metadata       Metadata
 	node           *replication.Node

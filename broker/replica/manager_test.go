@@ -1,53 +1,157 @@
 package replica
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
-	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/replication/election"
+	"millrace/replication/isr"
 	"millrace/segment"
 )
 
 func TestListenersLearnOfLeadershipChangesInOrder(t *testing.T) {
-	broker, _, err := config.Load(map[string]string{"log.dirs": t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg, err := broker.ResolveTopic(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	log := slog.New(slog.DiscardHandler)
-	dir, err := segment.OpenDir(segment.DirOptions{Path: broker.LogDirs[0], NodeID: 1, ClusterID: "c", RetentionCheckInterval: -1, Logger: log})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dir.Close()
-	m := New(Options{Dirs: []*segment.Dir{dir}, Logger: log})
+	c := newCluster(t, 2, 1)
+	b := c.brokers[1]
 	var got []string
-	m.OnLeadershipChange(func(c LeadershipChange) {
-		_, err := m.Lookup(c.Partition.Topic, c.Partition.Index)
-		got = append(got, fmt.Sprintf("id %d epoch %d leader %v served %v", c.Partition.TopicID[0], c.LeaderEpoch, c.Leader, err == nil))
+	b.OnLeadershipChange(func(c LeadershipChange) {
+		_, err := b.Lookup(c.Partition.Topic, c.Partition.Index)
+		got = append(got, fmt.Sprintf("id %d epoch %d leader %v hosted %v", c.Partition.TopicID[0], c.LeaderEpoch, c.Leader, err == nil))
 	})
-	withTopic := func(id byte, epoch int32) *meta.Image {
-		return meta.NewImage(broker, "c", &meta.Topic{Name: "t", ID: meta.ID{id}, Config: cfg, Partitions: []meta.Partition{{LeaderEpoch: epoch}}})
-	}
-	var prev *meta.Image
-	for _, next := range []*meta.Image{withTopic(1, 3), withTopic(1, 3), withTopic(2, 0), meta.NewImage(broker, "c")} {
-		m.Apply(prev, next)
-		prev = next
-	}
-	m.Close()
+	c.createT(1, 2)
+	c.elect(2, 1, 2)
+	c.elect(1, 1, 2)
+	c.await("the leadership", func() bool { return b.partition().Role() == isr.Leader })
+	c.commit(append([]meta.Change{&meta.RemoveTopicRecord{ID: topicT}}, topicRecords("t", meta.ID{2}, 1)...)...)
+	b.awaitRecorded()
+	c.commit(&meta.RemoveTopicRecord{ID: meta.ID{2}})
+	b.stop()
 	want := []string{
-		"id 1 epoch 3 leader true served true",
-		"id 1 epoch 3 leader false served false",
-		"id 2 epoch 0 leader true served true",
-		"id 2 epoch 0 leader false served false",
+		"id 1 epoch 0 leader true hosted true",
+		"id 1 epoch 0 leader false hosted true",
+		"id 1 epoch 2 leader true hosted true",
+		"id 1 epoch 2 leader false hosted false",
+		"id 2 epoch 0 leader true hosted true",
+		"id 2 epoch 0 leader false hosted false",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)
+	}
+}
+
+func TestOnlyListedReplicasAreHosted(t *testing.T) {
+	c := newCluster(t, 3, 1)
+	c.createT(1, 2, 3)
+	c.brokers[1].produce(isr.AcksAll, "a")
+	c.brokers[3].stop()
+	c.commit(&meta.PartitionChangeRecord{
+		TopicID: topicT, Replicas: []int32{1}, ISR: []int32{1}, Directories: []meta.ID{c.brokers[1].recordedDir()},
+		Leader: 1, LeaderRecoveryState: -1,
+	})
+	c.brokers[3].start()
+	for _, b := range []*testBroker{c.brokers[2], c.brokers[3]} {
+		if _, err := b.Lookup("t", 0); err != isr.ErrNotLeader {
+			t.Errorf("broker %d: %v", b.id, err)
+		}
+		if _, err := b.Lookup("t", 1); err != ErrUnknownPartition {
+			t.Errorf("broker %d, a partition that does not exist: %v", b.id, err)
+		}
+		b.AwaitLogs(t.Context())
+		if _, err := os.Stat(filepath.Join(b.paths[0], "t-0")); !os.IsNotExist(err) {
+			t.Errorf("broker %d has kept the log: %v", b.id, err)
+		}
+	}
+}
+
+// Followers may have records of that epoch which the restarted broker has lost.
+func TestARestartedBrokerHasNoRoleBeforeItHasRegistered(t *testing.T) {
+	c := newCluster(t, 1, 1)
+	b := c.brokers[1]
+	c.createT(1)
+	b.stop()
+	b.load()
+	if role := b.partition().Role(); role != isr.Inactive {
+		t.Errorf("role %v", role)
+	}
+}
+
+// hungDeletion is a disk on which logs cannot be deleted until release is closed.
+type hungDeletion struct {
+	segment.RealDisk
+	reached func()
+	release chan struct{}
+}
+
+func (d hungDeletion) Rename(from, to string) error {
+	if strings.HasSuffix(to, "-delete") {
+		d.reached()
+		<-d.release
+	}
+	return d.RealDisk.Rename(from, to)
+}
+
+func TestAFailoverDoesNotWaitForAHungLogDir(t *testing.T) {
+	c := newCluster(t, 2, 1)
+	b, reached := c.brokers[1], make(chan struct{})
+	disk := hungDeletion{reached: sync.OnceFunc(func() { close(reached) }), release: make(chan struct{})}
+	defer close(disk.release)
+	b.stop()
+	b.disk = disk
+	b.start()
+	c.createT(1)
+	b.produce(isr.AcksAll, "a")
+	c.commit(topicRecords("other", meta.ID{2}, 2, 1)...)
+	b.AwaitLogs(t.Context())
+
+	c.commit(&meta.RemoveTopicRecord{ID: topicT})
+	<-reached
+	c.commit(topicRecords("new", meta.ID{3}, 1)...)
+	c.commit(&meta.PartitionChangeRecord{TopicID: meta.ID{2}, Leader: 1, LeaderRecoveryState: -1})
+	c.await("the leadership", func() bool { return b.Partition("other", 0).Role() == isr.Leader })
+	if _, err := b.Lookup("new", 0); err != ErrOpening {
+		t.Errorf("the partition behind the deletion: %v", err)
+	}
+}
+
+func TestALogDirIsRecordedDespiteFailedRequests(t *testing.T) {
+	c := newCluster(t, 1, 2)
+	var attempts atomic.Int32
+	refuse := func(context.Context) error {
+		if attempts.Add(1) < 3 {
+			return errors.New("no controller")
+		}
+		return nil
+	}
+	c.brokers[1].beforeAssign.Store(&refuse)
+	c.createT(1)
+	if n := attempts.Load(); n != 3 {
+		t.Errorf("%d requests", n)
+	}
+}
+
+func TestLogsAreReportedOnlyForAnElectionThatTheBrokerKnowsOf(t *testing.T) {
+	c := newCluster(t, 1, 1)
+	b := c.brokers[1]
+	c.createT(1)
+	b.produce(isr.AcksAll, "a", "b")
+	queries := []election.LogQuery{
+		{Broker: 1, Partition: election.PartitionID{Topic: topicT}, LeaderEpoch: 1},
+		{Broker: 1, Partition: election.PartitionID{Topic: topicT, Index: 7}},
+	}
+	if got := b.ReportLogs(queries); len(got) != 0 {
+		t.Errorf("while the log can still grow: %+v", got)
+	}
+	c.elect(-1)
+	want := election.LogReport{LogQuery: queries[0], BrokerEpoch: c.epoch, LastEpoch: 0, EndOffset: 2}
+	if got := b.ReportLogs(queries); len(got) != 1 || got[0] != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -1,0 +1,80 @@
+package replica
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"millrace/replication/isr"
+)
+
+// stoppedFollower returns broker 2, which had the records a and b of t-0 when it was stopped.
+func stoppedFollower(t *testing.T) (*testCluster, *testBroker) {
+	c := newCluster(t, 2, 1)
+	c.createT(1, 2)
+	c.brokers[1].produce(isr.AcksAll, "a", "b")
+	c.brokers[2].stop()
+	c.elect(1, 1)
+	return c, c.brokers[2]
+}
+
+func TestAWipedDiskIsRebuiltFromTheLeader(t *testing.T) {
+	_, b := stoppedFollower(t)
+	b.paths[0] = t.TempDir()
+	b.start()
+	b.awaitRecorded()
+	b.awaitValues("a", "b")
+}
+
+func TestAMissingDirectoryIsReportedUntilTheBrokerHasRegistered(t *testing.T) {
+	c, b := stoppedFollower(t)
+	c.check(os.RemoveAll(filepath.Join(b.paths[0], "t-0")))
+	for attempt := range 2 {
+		b.stop()
+		b.load()
+		if got := b.Damaged(); len(got) != 1 || got[0].Topic != topicT {
+			t.Fatalf("start %d reports %v", attempt, got)
+		}
+	}
+	b.register()
+	b.awaitValues("a", "b")
+	b.stop()
+	b.load()
+	if got := b.Damaged(); len(got) != 0 {
+		t.Errorf("after the repair: %v", got)
+	}
+}
+
+// If it were reported, a restart of the whole cluster would leave an empty partition without an eligible leader.
+func TestAReplicaThatNeverHadRecordsIsNotDamaged(t *testing.T) {
+	c := newCluster(t, 2, 1)
+	c.createT(1, 2)
+	b := c.brokers[2]
+	b.stop()
+	b.load()
+	if got := b.Damaged(); len(got) != 0 {
+		t.Errorf("damaged: %v", got)
+	}
+}
+
+func TestAReplicaStaysOfflineWhileItsLogDirCannotBeOpened(t *testing.T) {
+	_, b := stoppedFollower(t)
+	b.lost, b.paths = b.paths, []string{t.TempDir()}
+	b.start()
+	if _, err := b.Lookup("t", 0); err != ErrOffline {
+		t.Errorf("lookup: %v", err)
+	}
+}
+
+func TestTheOnlyReplicaIsNotReplacedByAnEmptyLog(t *testing.T) {
+	c := newCluster(t, 1, 1)
+	b := c.brokers[1]
+	c.createT(1)
+	b.produce(isr.AcksAll, "a")
+	b.stop()
+	b.paths[0] = t.TempDir()
+	b.start()
+	if _, err := b.Lookup("t", 0); err != ErrOffline {
+		t.Errorf("lookup: %v", err)
+	}
+}
