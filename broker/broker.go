@@ -215,7 +215,7 @@ func (b *Broker) serve(o Options) error {
 	b.controller.SetPlacer(b.replicas)
 	b.admin = admin.New(b.meta, b.controller, logDirs{b})
 	b.groups = group.New(group.Options{
-		Topics:   internalTopics{b},
+		Topics:   internalTopics{meta: b.meta, replicas: b.replicas, creator: b.controller, log: b.log},
 		Config:   groupConfig(cfg),
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,
@@ -223,6 +223,7 @@ func (b *Broker) serve(o Options) error {
 		ExpiryMs: b.expiry.nowMs,
 	})
 	b.meta.Subscribe(b.meta.Image(), b.deleteOffsetsOfDeletedTopics)
+	b.watchLeaderships()
 	b.groups.Start()
 
 	d := newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.badRequests)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,59 +11,124 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/group"
+	"millrace/broker/meta"
+	"millrace/broker/replica"
 	"millrace/replication"
 	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// watchLeaderships tells the coordinators from now on when the leadership of one of their partitions changes.
+func (b *Broker) watchLeaderships() {
+	b.replicas.OnLeadershipChange(func(c replica.LeadershipChange) {
+		if c.Partition.Topic == group.OffsetsTopic {
+			b.groups.LeadershipChanged()
+		}
+	})
+}
+
+// internalTopicCreator asks the controller to create an internal topic.
+type internalTopicCreator interface {
+	EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error)
+}
+
 // internalTopics gives coordinators access to the internal topics that store their state.
-type internalTopics struct{ b *Broker }
+type internalTopics struct {
+	meta     *meta.Store
+	replicas *replica.Manager
+	creator  internalTopicCreator
+	log      *slog.Logger
+}
 
 var _ coordinator.Topics = internalTopics{}
 
-// Partition returns a partition that this broker leads, or nil.
+// Partition returns this broker's current leadership of a partition, or nil.
 func (t internalTopics) Partition(topic string, index int32) coordinator.Partition {
-	p := t.b.replicas.Partition(topic, index)
-	if p == nil {
+	p := t.replicas.Partition(topic, index)
+	if id, _ := t.TopicID(topic); p == nil || p.TopicID != id { // the replicas can be behind the image
 		return nil
 	}
-	return internalPartition{p, t.b.log}
+	// The epoch is read first: a replica that leads afterwards either leads in that epoch or reports another change.
+	epoch := p.LeaderEpoch()
+	if p.Role() != isr.Leader {
+		return nil
+	}
+	return internalPartition{p, epoch, t.log}
 }
 
-// EnsureInternal creates the topic if it does not exist and returns its partition count. It may block on disk I/O.
-func (t internalTopics) EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error) {
-	if m := t.b.meta.Image().Topic(topic); m != nil {
-		return int32(len(m.Partitions)), nil
+// partitionOf returns the metadata of a partition, or nil.
+func partitionOf(im *meta.Image, topic string, index int32) *meta.Partition {
+	if m := im.Topic(topic); m != nil && int(index) < len(m.Partitions) {
+		return &m.Partitions[index]
 	}
-	return t.b.controller.EnsureInternal(topic, partitions, overrides)
+	return nil
+}
+
+func (t internalTopics) Leader(topic string, index int32, listener string) (coordinator.Node, bool) {
+	im := t.meta.Image()
+	p := partitionOf(im, topic, index)
+	if p == nil || p.Leader < 0 || im.ReplicaOffline(p, p.Leader) {
+		return coordinator.Node{}, false
+	}
+	host, port, ok := im.EndPoint(p.Leader, listener)
+	return coordinator.Node{ID: p.Leader, Host: host, Port: port}, ok || p.Leader == im.NodeID
+}
+
+func (t internalTopics) IsOnlyReplica(topic string, index int32) bool {
+	im := t.meta.Image()
+	p := partitionOf(im, topic, index)
+	return p != nil && len(p.Replicas) == 1 && p.Replicas[0] == im.NodeID
+}
+
+// EnsureInternal creates the topic if it does not exist and returns its partition count. It may wait for the
+// controller.
+func (t internalTopics) EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error) {
+	if n, ok := t.PartitionCount(topic); ok {
+		return n, nil
+	}
+	return t.creator.EnsureInternal(topic, partitions, overrides)
 }
 
 func (t internalTopics) TopicID(topic string) (id [16]byte, ok bool) {
-	if m := t.b.meta.Image().Topic(topic); m != nil {
+	if m := t.meta.Image().Topic(topic); m != nil {
 		return m.ID, true
 	}
 	return id, false
 }
 
 func (t internalTopics) TopicName(id [16]byte) (name string, ok bool) {
-	if m := t.b.meta.Image().TopicByID(id); m != nil {
+	if m := t.meta.Image().TopicByID(id); m != nil {
 		return m.Name, true
 	}
 	return "", false
 }
 
 func (t internalTopics) PartitionCount(topic string) (int32, bool) {
-	if m := t.b.meta.Image().Topic(topic); m != nil {
+	if m := t.meta.Image().Topic(topic); m != nil {
 		return int32(len(m.Partitions)), true
 	}
 	return 0, false
 }
 
-// internalPartition is one partition of an internal topic.
+// internalPartition is this broker's leadership of one partition of an internal topic in one epoch.
 type internalPartition struct {
 	*replication.Partition
-	log *slog.Logger
+	epoch int32
+	log   *slog.Logger
+}
+
+func (p internalPartition) LeaderEpoch() int32 { return p.epoch }
+
+func (p internalPartition) CheckLeader() error { return p.CheckLeaderEpoch(p.epoch) }
+
+// AwaitCommitted calls done once the high watermark has reached the present log end offset, or the leadership has
+// ended. It has no time limit, because the coordinator cannot do anything else meanwhile.
+func (p internalPartition) AwaitCommitted(done func(error)) {
+	go func() { done(p.AwaitHighWatermark(context.Background(), p.epoch, p.LogEndOffset())) }()
 }
 
 // ReadAll calls f with each batch from the log start offset to the high watermark.
@@ -111,14 +177,20 @@ func (p internalPartition) Sync() error {
 // appendTimeout is how long an append waits for memory or a file descriptor. Producers have the same limit.
 const appendTimeout = 10 * time.Second
 
-// Append appends one batch and calls done, on another goroutine, when the batch is acknowledged or has failed.
+// commitTimeout is how long an appended batch waits for the high watermark. The coordinator then has to load its
+// partition again, which a slow disk should not cause. Offset commits are answered sooner, after
+// offsets.commit.timeout.ms.
+const commitTimeout = 30 * time.Second
+
+// Append appends one batch in the leadership's epoch. It calls done, on another goroutine, when the batch is committed,
+// has failed or has timed out.
 func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err error)) {
 	p.append(b, done, time.Now().Add(appendTimeout))
 }
 
 func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err error), until time.Time) {
 	a := &internalAppend{done: done}
-	info, err := p.AppendAsLeader(b, isr.AcksAll, a, 0)
+	info, err := p.AppendInEpoch(b, p.epoch, a, 0)
 	left := time.Until(until)
 	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && left > 0 {
 		go func() { // the caller may be an event loop that is handling a member's disconnect
@@ -135,25 +207,36 @@ func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err
 		return
 	}
 	a.base = info.BaseOffset
-	if a.inputs.Add(1) == 2 {
-		go done(a.base, a.err)
-	}
+	a.timeout = time.AfterFunc(commitTimeout, func() { p.TimeOutAck(a, 0) })
+	a.inputArrived()
 }
 
-// internalAppend calls done once both of its inputs are known: the base offset, set when AppendAsLeader returns, and
+// internalAppend calls done once both of its inputs are known: the base offset, set when AppendInEpoch returns, and
 // the acknowledgement, which may arrive before or after that.
 type internalAppend struct {
-	done   func(int64, error)
-	base   int64
-	err    error
-	inputs atomic.Int32
+	done    func(int64, error)
+	base    int64
+	err     error
+	timeout *time.Timer
+	inputs  atomic.Int32
 }
 
-// Appended is called on the log dir's writer goroutine. done runs on a new goroutine so that it cannot delay the
-// writer: it takes the coordinator's lock, sends responses and appends the next batch.
+// Appended receives the acknowledgement. The batch is in the log by then, so after any error it may still be committed.
 func (a *internalAppend) Appended(_ int, err error) {
-	a.err = err
+	if errors.Is(err, replication.ErrAckTimeout) {
+		err = kerr.RequestTimedOut
+	}
+	if err != nil {
+		a.err = fmt.Errorf("%w: %w", coordinator.ErrOutcomeUnknown, err)
+	}
+	a.inputArrived()
+}
+
+// inputArrived may be called on the log dir's writer goroutine. done runs on a new goroutine so that it cannot delay the
+// writer: it takes the coordinator's lock, sends responses and appends the next batch.
+func (a *internalAppend) inputArrived() {
 	if a.inputs.Add(1) == 2 {
+		a.timeout.Stop()
 		go a.done(a.base, a.err)
 	}
 }

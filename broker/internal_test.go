@@ -16,7 +16,7 @@ import (
 // The goroutine that writes a log dir tells coordinators of what is written, and does not wait for what they do then.
 func TestWhoWritesDoesNotWaitForCoordinators(t *testing.T) {
 	told, goOn := make(chan struct{}), make(chan struct{})
-	a := &internalAppend{done: func(int64, error) { close(told); <-goOn }}
+	a := &internalAppend{done: func(int64, error) { close(told); <-goOn }, timeout: time.NewTimer(time.Hour)}
 	a.inputs.Add(1)
 	returned := make(chan struct{})
 	go func() { a.Appended(0, nil); close(returned) }()
@@ -78,7 +78,7 @@ func TestCoordinatorsAppendWithoutWaiting(t *testing.T) {
 	}
 	returned, offsets := make(chan struct{}), make(chan int64, 2)
 	go func() {
-		internalPartition{p, slog.Default()}.Append(b, func(offset int64, err error) {
+		internalPartition{p, p.LeaderEpoch(), slog.Default()}.Append(b, func(offset int64, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -128,7 +128,7 @@ func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	p.Log().SetConfig(c)
 	for range 3 {
 		written := make(chan error, 1)
-		internalPartition{p, slog.Default()}.Append(oneRecord(t), func(_ int64, err error) { written <- err })
+		internalPartition{p, p.LeaderEpoch(), slog.Default()}.Append(oneRecord(t), func(_ int64, err error) { written <- err })
 		if err := <-written; err != nil {
 			t.Fatal(err)
 		}
@@ -140,7 +140,7 @@ func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	defer dir.Close()
 	loseFile(t, p.Log(), 1)
 	last := int64(-1)
-	err := internalPartition{p, slog.New(slog.DiscardHandler)}.ReadAll(func(b batch.Batch) error { last = b.LastOffset(); return nil })
+	err := internalPartition{p, p.LeaderEpoch(), slog.New(slog.DiscardHandler)}.ReadAll(func(b batch.Batch) error { last = b.LastOffset(); return nil })
 	if err != nil || last != 2 {
 		t.Errorf("the last record was that at %d, %v", last, err)
 	}

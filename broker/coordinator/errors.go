@@ -3,22 +3,30 @@ package coordinator
 import (
 	"errors"
 
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// ErrOutcomeUnknown is wrapped by the error of a write that may be in the log, wholly or in part, and may still be
+// committed.
+var ErrOutcomeUnknown = errors.New("the records may have been written")
+
 // ErrorCode maps a failed append to the error for the coordinator's client, as Kafka does. Errors that a retry on the
 // same broker may fix become COORDINATOR_NOT_AVAILABLE. If the broker cannot write, the client gets NOT_COORDINATOR and
-// looks for another coordinator. A record that is too large is the broker's own fault: UNKNOWN_SERVER_ERROR. Any error
-// that is not a protocol error counts as a storage failure.
+// looks for another coordinator. A record that is too large is the broker's own fault: UNKNOWN_SERVER_ERROR. Any other
+// error that is not a protocol error counts as a storage failure or the end of the leadership.
 func ErrorCode(err error) *kerr.Error {
 	if err == nil {
 		return nil
 	}
 	if errors.Is(err, segment.ErrBatchTooLarge) || errors.Is(err, batch.ErrTooLarge) {
 		return kerr.UnknownServerError
+	}
+	if errors.Is(err, isr.ErrNotEnoughReplicas) || errors.Is(err, isr.ErrNotEnoughReplicasAfterAppend) {
+		return kerr.CoordinatorNotAvailable
 	}
 	var ke *kerr.Error
 	if !errors.As(err, &ke) {

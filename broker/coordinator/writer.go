@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -42,6 +43,8 @@ type write struct {
 	records []Record // not yet handed to the log
 	err     error    // error of the first batch that failed
 	done    func(error)
+	noOp    *Record // for Confirm: the record to write if the batch has no other
+	partly  bool    // an earlier batch of this write was committed
 }
 
 // NewWriter returns a Writer for part. now supplies the record timestamps.
@@ -56,6 +59,14 @@ func NewWriter(part Partition, now func() time.Time) *Writer {
 func (w *Writer) Append(records []Record, done func(error)) {
 	w.mu.Lock()
 	w.queue = append(w.queue, &write{records: records, done: done})
+	w.mu.Unlock()
+}
+
+// Confirm is like an Append without records, but succeeds only if a batch that is submitted after the call is
+// committed. It shares that batch with other writes if there are any, and otherwise writes noOp.
+func (w *Writer) Confirm(noOp Record, done func(error)) {
+	w.mu.Lock()
+	w.queue = append(w.queue, &write{noOp: &noOp, done: done})
 	w.mu.Unlock()
 }
 
@@ -100,6 +111,11 @@ func (w *Writer) next() {
 		}
 		w.take()
 		w.mu.Unlock()
+		for _, x := range w.taken {
+			if x.noOp != nil && len(w.records) == 0 {
+				w.records = append(w.records, *x.noOp)
+			}
+		}
 		if len(w.records) == 0 { // appends without records only keep their place in the order
 			w.finish(nil)
 			continue
@@ -191,10 +207,17 @@ func fits(records []Record, room int) int {
 
 // finish reports the result of the batch in flight to its appends. An append that continues in the next batch is not
 // reported until then, unless this batch failed.
+//
+// An unknown outcome closes the Writer: later writes were derived from a state that may differ from the log.
 func (w *Writer) finish(err error) {
 	for i, x := range w.taken {
-		if x.err == nil {
-			x.err = err
+		x.err = err
+		if err != nil && x.partly {
+			x.err = fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+		}
+		x.partly = true
+		if errors.Is(x.err, ErrOutcomeUnknown) {
+			w.Close(ErrorCode(x.err))
 		}
 		if len(x.records) == 0 || x.err != nil {
 			x.done(x.err)

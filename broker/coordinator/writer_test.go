@@ -24,6 +24,10 @@ func (l *log) LeaderEpoch() int32 { return 4 }
 
 func (l *log) Sync() error { return nil }
 
+func (l *log) CheckLeader() error { return nil }
+
+func (l *log) AwaitCommitted(done func(error)) { done(nil) }
+
 func (l *log) Append(b batch.Batch, done func(int64, error)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -245,5 +249,23 @@ func BenchmarkWriter(b *testing.B) {
 			l.complete()
 			l.batches = nil
 		}
+	}
+}
+
+// The log has the first half of the write, which the coordinator has not applied.
+func TestWriteThatFailsHalfwayHasAnUnknownOutcomeAndEndsTheWriter(t *testing.T) {
+	l := &log{}
+	w := NewWriter(l, now)
+	var split, next error
+	w.Append(records(2, DefaultMaxBatchBytes*2/3), func(err error) { split = err })
+	w.Flush()
+	l.err = errors.New("refused")
+	l.complete()
+	l.err = nil
+	w.Append(records(1, 1), func(err error) { next = err })
+	w.Flush()
+	l.complete()
+	if !errors.Is(split, ErrOutcomeUnknown) || next == nil || len(l.batches) != 1 {
+		t.Errorf("errors %v and %v, %d batches", split, next, len(l.batches))
 	}
 }

@@ -174,7 +174,7 @@ func TestFindCoordinator(t *testing.T) {
 	if first.ErrorCode != 15 || first.NodeID != -1 || first.Port != -1 {
 		t.Fatalf("before there is an offsets topic: %+v", first)
 	}
-	for s.shards.Load() == nil { // it is created in the background
+	for s.runtime.Machines() == nil { // it is created in the background
 		time.Sleep(time.Millisecond)
 	}
 	want := map[string]string{"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": "104857600"}
@@ -224,6 +224,7 @@ func TestGroupWithoutOffsetsStaysListedUntilItIsDeletedOrExpires(t *testing.T) {
 	b.commit(commitRequest("offset deleted", "", -1, "t1", 0, 5))
 	b.commit(commitRequest("topic deleted", "", -1, "t2", 0, 5))
 	b.deleteOffset("offset deleted", 0)
+	delete(b.disk.topics, "t2")
 	b.s.TopicsDeleted("t2")
 	b.settle()
 	wantListed := func(want ...string) {

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"millrace/broker/coordinator"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -9,15 +11,15 @@ import (
 // same timeout, so one timer is enough.
 type commitQueue struct {
 	waiting []*commit
-	timer   timer
+	timer   coordinator.Timer
 }
 
 func (q *commitQueue) push(sh *shard, c *commit) {
 	timeout := ms(sh.svc.opts.Config.CommitTimeoutMs)
-	c.deadline = sh.svc.monotonicNow() + timeout
+	c.deadline = sh.svc.runtime.Timers().Now() + timeout
 	q.waiting = append(q.waiting, c)
-	if !q.timer.armed {
-		sh.arm(&q.timer, timeout)
+	if !q.timer.Armed() {
+		sh.Arm(&q.timer, timeout)
 	}
 }
 
@@ -38,14 +40,14 @@ func (q *commitQueue) answer(sh *shard, c *commit) {
 // expireCommits answers the commits that have timed out.
 func (sh *shard) expireCommits() {
 	q := &sh.commits
-	now := sh.svc.monotonicNow()
+	now := sh.svc.runtime.Timers().Now()
 	for len(q.waiting) > 0 && q.waiting[0].deadline <= now {
 		q.waiting[0].abort(sh, kerr.CoordinatorNotAvailable)
 		q.waiting[0] = nil
 		q.waiting = q.waiting[1:]
 	}
 	if len(q.waiting) > 0 {
-		sh.arm(&q.timer, q.waiting[0].deadline-now)
+		sh.Arm(&q.timer, q.waiting[0].deadline-now)
 	}
 }
 
@@ -55,7 +57,7 @@ func (q *commitQueue) failAll(sh *shard, err *kerr.Error) {
 		c.abort(sh, err)
 	}
 	q.waiting = nil
-	sh.disarm(&q.timer)
+	sh.Disarm(&q.timer)
 }
 
 // abort answers c with err before the outcome of its write is known.
@@ -69,7 +71,7 @@ func (c *commit) abort(sh *shard, err *kerr.Error) {
 // finish replies to c and then runs the functions that waited for the reply.
 func (c *commit) finish(sh *shard) {
 	c.answered = true
-	sh.afterUnlock(func() {
+	sh.AfterUnlock(func() {
 		c.reply(c.resp)
 		for _, f := range c.afterReply {
 			f()

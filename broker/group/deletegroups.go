@@ -57,7 +57,7 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 		done(err)
 		return
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	switch {
 	case g == nil || g.state == Dead:
 		err = kerr.GroupIDNotFound
@@ -67,10 +67,10 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 		err = kerr.NonEmptyGroup
 	}
 	if err != nil {
-		sh.afterUnlock(func() { done(err) })
+		sh.AfterUnlock(func() { done(err) })
 		return
 	}
-	g.delete(func(err *kerr.Error) { sh.afterUnlock(func() { done(err) }) })
+	g.delete(func(err *kerr.Error) { sh.AfterUnlock(func() { done(err) }) })
 }
 
 // delete writes tombstones for an empty group and all its offsets, and then drops the group. It first waits for commits
@@ -90,7 +90,7 @@ func (g *group) delete(done func(*kerr.Error)) {
 		}
 		// A group without a metadata record needs the tombstone too: replaying its commits would create it again.
 		records = append(records, groupTombstone(g.id))
-		g.sh.append(records, func(err *kerr.Error) {
+		g.sh.Append(records, func(err *kerr.Error) {
 			g.deleting = false
 			if err == nil {
 				g.drop()

@@ -43,7 +43,7 @@ func (s *Service) describe(version int16, name string) kmsg.DescribeGroupsRespon
 		out.ErrorCode = err.Code
 		return out
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	if g == nil {
 		out.State = Dead.String()
 		if version >= 6 {

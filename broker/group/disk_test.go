@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"millrace/broker/coordinator"
+	"millrace/replication/isr"
 	"millrace/segment/batch"
 )
 
@@ -18,6 +19,10 @@ type disk struct {
 	hold       bool              // appends wait for release
 	fail       error             // what appends get
 	opening    map[int32]bool    // partitions that are not open yet
+
+	replicated bool  // the partitions have replicas on other brokers
+	elsewhere  bool  // another broker leads the partitions
+	epoch      int32 // leader epoch of all partitions
 }
 
 type fakeTopic struct {
@@ -36,13 +41,36 @@ func (d *disk) Partition(topic string, p int32) coordinator.Partition {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	t, ok := d.topics[topic]
-	if !ok || p >= t.partitions || d.opening[p] {
+	if !ok || p >= t.partitions || d.opening[p] || d.elsewhere {
 		return nil
 	}
 	if d.partitions[p] == nil {
 		d.partitions[p] = &memPartition{disk: d}
 	}
-	return d.partitions[p]
+	return leadership{d.partitions[p], d.epoch}
+}
+
+func (d *disk) Leader(_ string, p int32, listener string) (coordinator.Node, bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.elsewhere {
+		return coordinator.Node{ID: 8, Host: listener + ".other", Port: 9094}, !d.opening[p]
+	}
+	return coordinator.Node{ID: 7}, true
+}
+
+func (d *disk) IsOnlyReplica(string, int32) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !d.replicated
+}
+
+// elect begins a new leader epoch, on this broker or on another. The appends that wait stay in the log uncommitted.
+func (d *disk) elect(here bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.epoch++
+	d.elsewhere = !here
 }
 
 func (d *disk) EnsureInternal(topic string, n int32, overrides map[string]string) (int32, error) {
@@ -80,13 +108,15 @@ func (d *disk) PartitionCount(name string) (int32, bool) {
 
 // memPartition keeps its batches in memory. Appends complete when the test says.
 type memPartition struct {
-	disk    *disk
-	batches []batch.Batch
-	waiting []memAppend
-	readErr error
-	endless bool // it is read until whoever reads has enough
-	next    int64
-	synced  int // number of batches that Sync has made durable
+	disk     *disk
+	batches  []batch.Batch
+	waiting  []memAppend
+	tail     []batch.Batch // in the log above the high watermark, with nobody waiting for them
+	awaiting []func(error) // callers of AwaitCommitted
+	readErr  error
+	endless  bool // it is read until whoever reads has enough
+	next     int64
+	synced   int // number of batches that Sync has made durable
 }
 
 type memAppend struct {
@@ -94,7 +124,64 @@ type memAppend struct {
 	done func(int64, error)
 }
 
-func (p *memPartition) LeaderEpoch() int32 { return 3 }
+// leadership is a memPartition in one leader epoch.
+type leadership struct {
+	*memPartition
+	epoch int32
+}
+
+func (l leadership) LeaderEpoch() int32 { return l.epoch }
+
+func (l leadership) CheckLeader() error {
+	l.disk.mu.Lock()
+	defer l.disk.mu.Unlock()
+	if l.epoch != l.disk.epoch {
+		return isr.ErrFencedLeaderEpoch
+	}
+	return nil
+}
+
+func (l leadership) Append(b batch.Batch, done func(int64, error)) {
+	if err := l.CheckLeader(); err != nil {
+		done(-1, err)
+		return
+	}
+	l.memPartition.Append(b, done)
+}
+
+func (p *memPartition) AwaitCommitted(done func(error)) {
+	p.disk.mu.Lock()
+	committed := len(p.waiting)+len(p.tail) == 0
+	if !committed {
+		p.awaiting = append(p.awaiting, done)
+	}
+	p.disk.mu.Unlock()
+	if committed {
+		done(nil)
+	}
+}
+
+// abandonWaiting fails the appends that wait, but leaves their batches in the log.
+func (d *disk) abandonWaiting(cause error) {
+	d.mu.Lock()
+	var failed []memAppend
+	for _, p := range d.partitions {
+		for _, a := range p.waiting {
+			p.tail, failed = append(p.tail, a.b), append(failed, a)
+		}
+		p.waiting = nil
+	}
+	d.mu.Unlock()
+	for _, a := range failed {
+		a.done(-1, errors.Join(coordinator.ErrOutcomeUnknown, cause))
+	}
+}
+
+func (p *memPartition) commit(b batch.Batch) {
+	b.SetBaseOffset(p.next)
+	p.next = b.NextOffset()
+	p.batches = append(p.batches, b)
+}
 
 func (p *memPartition) Sync() error {
 	p.disk.mu.Lock()
@@ -135,16 +222,20 @@ func (d *disk) complete() bool {
 	}
 	var dones []func()
 	for _, p := range d.partitions {
+		for _, b := range p.tail {
+			p.commit(b)
+		}
 		for _, a := range p.waiting {
 			base, err := p.next, d.fail
 			if err == nil {
-				a.b.SetBaseOffset(base)
-				p.next = a.b.NextOffset()
-				p.batches = append(p.batches, a.b)
+				p.commit(a.b)
 			}
 			dones = append(dones, func() { a.done(base, err) })
 		}
-		p.waiting = nil
+		for _, done := range p.awaiting {
+			dones = append(dones, func() { done(nil) })
+		}
+		p.waiting, p.tail, p.awaiting = nil, nil, nil
 	}
 	d.mu.Unlock()
 	for _, f := range dones {

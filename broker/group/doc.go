@@ -3,10 +3,11 @@
 //
 // # State
 //
-// The hash of a group's ID selects one partition of __consumer_offsets, by the same rule as in Kafka. A shard holds the
-// groups of one partition under one mutex. Nothing blocks under that mutex: replies are sent after it is released
-// (shard.unlock), and records go to the shard's coordinator.Writer, whose callbacks take the mutex again. The lock
-// order is Service.migrationMu, then one shard, then the writer, timers or parked.
+// The hash of a group's ID selects one partition of __consumer_offsets, by the same rule as in Kafka, and the leader of
+// that partition is the group's coordinator. A shard holds the groups of one partition under one mutex. Package
+// coordinator loads and unloads it as the leadership moves, and writes its records. Nothing blocks under that mutex:
+// replies are sent after it is released, and the callbacks of writes take it again. The lock order is
+// Service.migrationMu, then one shard, then the writer, timers or parked.
 //
 // A group has these state transitions:
 //
@@ -32,7 +33,10 @@
 //
 //   - A generation number is never used twice in the life of a group.
 //   - A commit is answered, and visible to OffsetFetch, only once its record is written. Offsets change in log order.
-//   - An OffsetFetch is answered after the commits that preceded it.
+//   - An OffsetFetch is answered after the commits that preceded it, and never with an offset older than one that
+//     any coordinator had acknowledged when the request arrived. On a partition with other replicas this takes a write
+//     (coordinator.Shard.Confirm), so OffsetFetch is unavailable below min.insync.replicas, unlike in Kafka.
+//   - A failover causes no rebalance: the members of a loaded group get a full session timeout.
 //   - A member ID is sent to a client, or accepted from one, only while the group has it as a member or a pending
 //     member. Pending members are limited in number and last for one session timeout.
 //   - A group is served only from its own partition, and only after its misplaced records have been moved there.
@@ -41,5 +45,5 @@
 // # Goroutines
 //
 // Any goroutine may call the request handlers, which do not block. Handlers that have to wait take a reply function.
-// One goroutine fires all timers (timer.go), one expires offsets, and a few load partitions. Close stops them all.
+// One goroutine expires offsets, and the coordinator.Runtime has its own. Close stops them all.
 package group

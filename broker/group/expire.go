@@ -3,12 +3,13 @@ package group
 import (
 	"time"
 
+	"millrace/broker/coordinator"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // runExpiry is the goroutine that expires offsets every offsets.retention.check.interval.ms.
 func (s *Service) runExpiry() {
-	defer s.running.Done()
 	interval := time.Duration(s.opts.Config.RetentionCheckMs) * time.Millisecond
 	if interval <= 0 {
 		return
@@ -27,14 +28,14 @@ func (s *Service) runExpiry() {
 
 // expireOffsets deletes offsets that are past retention (KIP-211), and groups that have neither members nor offsets.
 func (s *Service) expireOffsets() {
-	for _, sh := range s.allShards() {
-		sh.lock()
-		if sh.state == active {
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		if sh.State() == coordinator.Active {
 			for _, g := range sh.groups {
 				g.expire()
 			}
 		}
-		sh.unlock()
+		sh.Unlock()
 	}
 }
 

@@ -97,8 +97,6 @@ func TestResignationAnswersAnOffsetFetchThatWaits(t *testing.T) {
 	b.disk.hold = true
 	b.commitAsync(commitRequest("g", "", -1, "t1", 0, 1))
 	f := b.fetchAsync(fetchRequest("t1", 0, "g"))
-	for i := range b.s.allShards() {
-		b.s.Resigned(int32(i))
-	}
+	b.elect(false)
 	wantCode(t, "OffsetFetch", f.get().Groups[0].ErrorCode, 16)
 }

@@ -16,8 +16,8 @@ const (
 )
 
 // FindCoordinator handles the FindCoordinator request (key 10, versions 0-6; several keys from version 4). The first
-// request for a group creates the offsets topic. Until the topic exists the answer is COORDINATOR_NOT_AVAILABLE, which
-// clients retry.
+// request for a group creates the offsets topic. The coordinator is the leader of the group's partition. While there is
+// none, the answer is COORDINATOR_NOT_AVAILABLE, which clients retry.
 func (s *Service) FindCoordinator(c server.Client, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if req.Version >= 4 {
@@ -39,42 +39,38 @@ func (s *Service) FindCoordinator(c server.Client, req *kmsg.FindCoordinatorRequ
 func (s *Service) find(c server.Client, keyType int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	out := kmsg.NewFindCoordinatorResponseCoordinator()
 	out.Key = key
-	err, message := s.coordinates(keyType, key)
+	node, err, message := s.coordinatorOf(c.Listener, keyType, key)
 	out.ErrorMessage = &message
 	if err != nil {
 		out.ErrorCode, out.NodeID, out.Port = err.Code, -1, -1
 		return out
 	}
-	out.NodeID = s.opts.NodeID
-	if c.Listener != nil {
-		out.Host, out.Port = c.Listener.AdvertisedHost, c.Listener.AdvertisedPort
-	}
+	out.NodeID, out.Host, out.Port = node.ID, node.Host, node.Port
 	return out
 }
 
-// coordinates returns nil if this broker coordinates the key, and otherwise the error. It also returns the message for
-// the client.
-func (s *Service) coordinates(keyType int8, key string) (*kerr.Error, string) {
+// coordinatorOf returns the coordinator of the key with its address on the listener l, or an error. It also returns the
+// message for the client. l may be nil.
+func (s *Service) coordinatorOf(l *server.Listener, keyType int8, key string) (node coordinator.Node, _ *kerr.Error, message string) {
 	switch keyType {
 	case keyGroup:
 	case keyTxn:
 		// This is the only error that makes every client fail at once instead of retrying.
-		return kerr.TransactionalIDAuthorizationFailed, "This broker does not serve transactions."
+		return node, kerr.TransactionalIDAuthorizationFailed, "This broker does not serve transactions."
 	case keyShare:
-		return kerr.InvalidRequest, "This broker does not serve share groups."
+		return node, kerr.InvalidRequest, "This broker does not serve share groups."
 	default:
-		return kerr.InvalidRequest, "Unknown coordinator type."
+		return node, kerr.InvalidRequest, "Unknown coordinator type."
 	}
-	all := s.allShards()
-	if all == nil {
-		s.ensureTopic()
-		return kerr.CoordinatorNotAvailable, "The coordinator is not available."
+	if l == nil {
+		l = &server.Listener{}
 	}
-	sh := all[coordinator.PartitionFor(key, int32(len(all)))]
-	if !sh.leads() {
-		return kerr.CoordinatorNotAvailable, "The coordinator is not available."
+	node, ok := s.runtime.Find(key, l.Name)
+	if !ok {
+		return node, kerr.CoordinatorNotAvailable, "The coordinator is not available."
 	}
-	// A new group also waits for the partition where it may be misplaced, which may have been opened late too.
-	all[legacyPartitionFor(key, int32(len(all)))].leads()
-	return nil, "NONE"
+	if node.ID == s.opts.NodeID { // the port may have been chosen at bind time
+		node.Host, node.Port = l.AdvertisedHost, l.AdvertisedPort
+	}
+	return node, nil, "NONE"
 }

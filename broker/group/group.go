@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/coordinator"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -35,11 +37,11 @@ type group struct {
 	// newMemberAdded is set when a member joins during the initial delay, which extends the delay.
 	newMemberAdded bool
 	initialLeft    time.Duration // how much further the initial delay can be extended
-	joinTimer      timer
+	joinTimer      coordinator.Timer
 
 	// unsynced holds the members that have not sent SyncGroup in this generation.
 	unsynced  map[string]struct{}
-	syncTimer timer
+	syncTimer coordinator.Timer
 	// generationPending is set until the current generation is on disk. No member may learn of it before then.
 	generationPending bool
 	// writingGeneration is set while any generation is being written, even a superseded one. The next generation waits
@@ -67,7 +69,7 @@ type group struct {
 // pendingMember is a client that was given a member ID and has not yet joined with it.
 type pendingMember struct {
 	id      string
-	session timer
+	session coordinator.Timer
 }
 
 // consumerProtocol is the protocol type of consumers, the only one whose member metadata the coordinator decodes.
@@ -79,8 +81,7 @@ func (sh *shard) newGroup(id string) *group {
 		members: map[string]*member{}, static: map[string]string{}, pending: map[string]*pendingMember{},
 		unsynced: map[string]struct{}{}, supported: map[string]int{}, offsets: offsetTable{},
 	}
-	g.joinTimer = timer{sh: sh}
-	g.syncTimer = timer{sh: sh, fire: g.expireSync}
+	g.syncTimer = coordinator.Timer{Fire: g.expireSync}
 	sh.groups[id] = g
 	return g
 }
@@ -112,7 +113,7 @@ func (g *group) validateMember(memberID string, instance *string) *kerr.Error {
 func (g *group) add(m *member) {
 	m.seq = g.nextSeq
 	g.nextSeq++
-	m.session = timer{sh: g.sh, fire: func() { g.expireSession(m) }}
+	m.session = coordinator.Timer{Fire: func() { g.expireSession(m) }}
 	g.members[m.id] = m
 	g.countProtocols(m, 1)
 	if m.instance != nil {
@@ -127,7 +128,7 @@ func (g *group) add(m *member) {
 func (g *group) remove(m *member) {
 	g.answerJoinError(m, kerr.UnknownMemberID)
 	g.answerSyncError(m, kerr.UnknownMemberID)
-	g.sh.disarm(&m.session)
+	g.sh.Disarm(&m.session)
 	delete(g.members, m.id)
 	g.countProtocols(m, -1)
 	delete(g.unsynced, m.id)
@@ -140,7 +141,7 @@ func (g *group) remove(m *member) {
 }
 
 func (g *group) removePending(p *pendingMember) {
-	g.sh.disarm(&p.session)
+	g.sh.Disarm(&p.session)
 	delete(g.pending, p.id)
 	g.sh.untrackPending(p)
 }

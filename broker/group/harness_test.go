@@ -8,6 +8,7 @@ import (
 
 	"millrace/net/server"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -52,9 +53,17 @@ func newBench(t testing.TB, change ...func(*Config)) *bench {
 func (b *bench) start() {
 	b.s = New(Options{Topics: b.disk, Config: b.cfg, NodeID: 7,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: func() time.Time { return b.clock }})
-	n, _ := b.disk.EnsureInternal(OffsetsTopic, b.cfg.OffsetsTopicPartitions, nil)
-	b.s.open(n)
+	if _, err := b.disk.EnsureInternal(OffsetsTopic, b.cfg.OffsetsTopicPartitions, nil); err != nil {
+		b.t.Fatal(err)
+	}
+	b.s.runtime.Refresh()
 	b.settle()
+}
+
+// elect begins a new leader epoch, on this broker or on another, and tells the Service.
+func (b *bench) elect(here bool) {
+	b.disk.elect(here)
+	b.s.runtime.Refresh()
 }
 
 // restart is a crash: what is not on the disk is lost.
@@ -66,24 +75,15 @@ func (b *bench) restart() {
 	}
 	b.disk.hold = false
 	b.disk.mu.Unlock()
-	for _, sh := range old.allShards() {
-		sh.resign()
-	}
+	old.Close()
 	b.start()
 }
 
 // settle runs loads, timers and appends until nothing is left to do now.
 func (b *bench) settle() {
 	for range 1000 {
-		b.s.fireTimers()
-		busy := b.disk.complete()
-		select {
-		case f := <-b.s.loads:
-			f()
-			busy = true
-		default:
-		}
-		if !busy {
+		b.s.runtime.Timers().Fire()
+		if busy := b.disk.complete(); !b.s.runtime.RunJob() && !busy {
 			return
 		}
 	}
@@ -95,18 +95,11 @@ func (b *bench) advance(d time.Duration) {
 	end := b.clock.Add(d)
 	for {
 		b.settle()
-		_, wait, any := b.s.timers.pop(-1)
-		if !any {
+		wait, any := b.s.runtime.Timers().Fire()
+		if !any || b.clock.Add(wait).After(end) {
 			break
 		}
-		next := b.s.started.Add(wait - 1 + time.Duration(b.s.pausedNs.Load())) // pop(-1): wait is counted from -1
-		if next.After(end) {
-			break
-		}
-		if next.After(b.clock) {
-			b.clock = next
-		}
-		b.s.fireTimers()
+		b.clock = b.clock.Add(wait)
 	}
 	b.clock = end
 	b.settle()
@@ -315,7 +308,7 @@ func (b *bench) committed(group, topic string, partition int32) int64 {
 
 // written is the offset that a reader would get now, whatever is on its way.
 func (b *bench) written(group, topic string, partition int32) int64 {
-	resp := b.s.fetchOffsets(fetchRequest(topic, partition, group))
+	resp := b.s.fetchOffsets(fetchRequest(topic, partition, group), []*kerr.Error{nil})
 	return resp.Groups[0].Topics[0].Partitions[0].Offset
 }
 

@@ -27,7 +27,7 @@ func (s *Service) heartbeat(req *kmsg.HeartbeatRequest) *kerr.Error {
 	if err != nil {
 		return err
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	if g == nil {
 		return kerr.UnknownMemberID
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/coordinator"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,7 +39,7 @@ func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply f
 		j.reject(nil, req.MemberID, err)
 		return
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	if g == nil {
 		if req.MemberID != "" {
 			j.reject(sh, req.MemberID, kerr.UnknownMemberID)
@@ -83,7 +84,7 @@ func (j *joinOp) reject(sh *shard, memberID string, err *kerr.Error) {
 		j.reply(j.resp)
 		return
 	}
-	sh.afterUnlock(func() { j.reply(j.resp) })
+	sh.AfterUnlock(func() { j.reply(j.resp) })
 }
 
 func (j *joinOp) join(g *group) {
@@ -141,11 +142,11 @@ func (j *joinOp) joinNew(g *group) {
 	}
 	// KIP-394: a client that disconnects before it learns its ID must not leave a member behind. It therefore gets the
 	// ID first and then joins with it.
-	p := &pendingMember{id: id, session: timer{sh: g.sh}}
-	p.session.fire = func() { g.expirePending(p) }
+	p := &pendingMember{id: id, session: coordinator.Timer{}}
+	p.session.Fire = func() { g.expirePending(p) }
 	g.pending[id] = p
 	g.sh.trackPending(g, p)
-	g.sh.arm(&p.session, ms(req.SessionTimeoutMillis))
+	g.sh.Arm(&p.session, ms(req.SessionTimeoutMillis))
 	j.reject(g.sh, id, kerr.MemberIDRequired)
 }
 
@@ -174,7 +175,7 @@ func (j *joinOp) joinKnown(g *group) {
 			j.resp.Members = g.joinMembers()
 		}
 		g.resetSession(m)
-		g.sh.afterUnlock(func() { j.reply(j.resp) })
+		g.sh.AfterUnlock(func() { j.reply(j.resp) })
 	case g.state == Empty || g.state == Dead:
 		j.reject(g.sh, req.MemberID, kerr.UnknownMemberID)
 	default:

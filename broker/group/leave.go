@@ -31,9 +31,9 @@ func (s *Service) LeaveGroup(_ server.Client, req *kmsg.LeaveGroupRequest, reply
 		refuse(err)
 		return
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	if g != nil && g.deleting {
-		sh.afterUnlock(func() { refuse(kerr.CoordinatorNotAvailable) })
+		sh.AfterUnlock(func() { refuse(kerr.CoordinatorNotAvailable) })
 		return
 	}
 	results, left := g.leaveAll(members)
@@ -43,10 +43,10 @@ func (s *Service) LeaveGroup(_ server.Client, req *kmsg.LeaveGroupRequest, reply
 		resp.ErrorCode = results[0].ErrorCode
 	}
 	if !left {
-		sh.afterUnlock(func() { reply(resp) })
+		sh.AfterUnlock(func() { reply(resp) })
 		return
 	}
-	sh.append(nil, func(*kerr.Error) { sh.afterUnlock(func() { reply(resp) }) })
+	sh.Append(nil, func(*kerr.Error) { sh.AfterUnlock(func() { reply(resp) }) })
 }
 
 // leaveAll removes members and rebalances the group if it removed any. g may be nil.

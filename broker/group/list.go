@@ -13,20 +13,21 @@ import (
 // groupType is the type (KIP-848) of every group that this coordinator serves.
 const groupType = "classic"
 
-// ListGroups handles the ListGroups request (key 16, versions 0-5). The state filter (version 4) and the type filter
-// (version 5) are case-insensitive, and an unknown value matches nothing. While partitions are being loaded, the
-// response lacks their groups and has the error COORDINATOR_LOAD_IN_PROGRESS.
+// ListGroups handles the ListGroups request (key 16, versions 0-5). It lists the groups of the partitions that this
+// broker leads. The state filter (version 4) and the type filter (version 5) are case-insensitive, and an unknown value
+// matches nothing. While partitions are being loaded, the response lacks their groups and has the error
+// COORDINATOR_LOAD_IN_PROGRESS.
 func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
 	if !matchesFilter(req.TypesFilter, groupType) {
 		return resp
 	}
-	for _, sh := range s.allShards() {
-		sh.lock()
-		if sh.state == loading || sh.state == loaded {
-			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
-		}
-		if sh.state == active {
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		switch err := sh.Ready(); err {
+		case kerr.CoordinatorLoadInProgress:
+			resp.ErrorCode = err.Code
+		case nil:
 			for _, g := range sh.groups {
 				if matchesFilter(req.StatesFilter, g.state.String()) {
 					x := kmsg.NewListGroupsResponseGroup()
@@ -35,7 +36,7 @@ func (s *Service) ListGroups(_ server.Client, req *kmsg.ListGroupsRequest) *kmsg
 				}
 			}
 		}
-		sh.unlock()
+		sh.Unlock()
 	}
 	slices.SortFunc(resp.Groups, func(a, b kmsg.ListGroupsResponseGroup) int { return strings.Compare(a.Group, b.Group) })
 	return resp

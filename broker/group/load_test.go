@@ -58,15 +58,11 @@ func TestCodesWhileLoadingAndWhenNotCoordinator(t *testing.T) {
 			"Heartbeat":      b.s.Heartbeat(b.client(), beat).ErrorCode,
 		}
 	}
-	for _, sh := range b.s.allShards() {
-		sh.resign()
-	}
+	b.elect(false)
 	for api, code := range codes() {
 		wantCode(t, api+" to another broker", code, 16)
 	}
-	for i := range b.s.allShards() {
-		b.s.Elected(int32(i))
-	}
+	b.elect(true)
 	for api, code := range codes() {
 		if api == "Heartbeat" {
 			wantCode(t, api+" while loading", code, 0)
@@ -91,13 +87,16 @@ func TestBrokerWithoutTheOffsetsTopicIsNoCoordinator(t *testing.T) {
 func TestGroupsGoOnWhenTheOffsetsTopicWasDeleted(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
+	delete(b.disk.topics, OffsetsTopic)
+	clear(b.disk.partitions)
 	b.s.TopicsDeleted(OffsetsTopic)
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.Version, r.CoordinatorKey = 3, "g"
 	wantCode(t, "coordinator", b.s.FindCoordinator(b.client(), r).ErrorCode, 15)
-	for b.s.shards.Load() == nil { // it is created in the background
+	for b.s.runtime.Machines() == nil { // it is created in the background
 		time.Sleep(time.Millisecond)
 	}
+	b.s.runtime.Refresh()
 	b.settle()
 	b.commit(commitRequest("g", "", -1, "t1", 0, 6))
 	if got := b.committed("g", "t1", 0); got != 6 {
@@ -265,17 +264,13 @@ func TestResignationAnswersEverythingThatWaits(t *testing.T) {
 	del := kmsg.NewPtrDeleteGroupsRequest()
 	del.Groups = []string{"simple"}
 	b.s.DeleteGroups(b.client(), del, deleted.set)
-	for i := range b.s.allShards() {
-		b.s.Resigned(int32(i))
-	}
+	b.elect(false)
 	wantCode(t, "JoinGroup", join.get().ErrorCode, 16)
 	wantCode(t, "OffsetCommit", other.get().Topics[0].Partitions[0].ErrorCode, 16)
 	wantCode(t, "DeleteGroups", deleted.get().Groups[0].ErrorCode, 16)
 	b.disk.hold = false
 	b.settle()
-	for i := range b.s.allShards() {
-		b.s.Elected(int32(i))
-	}
+	b.elect(true)
 	b.settle()
 	wantCode(t, "Heartbeat", b.heartbeat("g", ids[1], generation), 0)
 }
@@ -284,9 +279,8 @@ func TestResignationAnswersEverythingThatWaits(t *testing.T) {
 func TestFindCoordinatorTakesOverWhatIsLed(t *testing.T) {
 	b := newBench(t)
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
-	for _, sh := range b.s.allShards() {
-		sh.resign()
-	}
+	b.elect(false)
+	b.disk.elect(true)
 	r := kmsg.NewPtrFindCoordinatorRequest()
 	r.CoordinatorKey = "g"
 	wantCode(t, "FindCoordinator", b.s.FindCoordinator(b.client(), r).ErrorCode, 0)
@@ -303,20 +297,17 @@ func TestElectionDuringTheWaitAfterAFailedLoadLoadsOnce(t *testing.T) {
 		p.readErr = errDisk
 	}
 	b.restart()
-	for i, p := range b.disk.partitions {
+	for _, p := range b.disk.partitions {
 		p.readErr = nil
-		b.s.Elected(i)
 	}
+	b.elect(true)
 	b.settle()
-	epochs := make([]int, 0, 3)
-	for _, sh := range b.s.allShards() {
-		epochs = append(epochs, sh.epoch)
+	for _, p := range b.disk.partitions {
+		p.readErr = errDisk // a further load would fail
 	}
 	b.advance(10 * time.Second)
-	for i, sh := range b.s.allShards() {
-		if sh.epoch != epochs[i] || sh.state != active {
-			t.Fatalf("partition %d was loaded again", i)
-		}
+	if n := b.s.Stats().Partitions; n != 3 {
+		t.Fatalf("%d partitions are served, want 3", n)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/broker/coordinator"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,7 +40,7 @@ type member struct {
 
 	join    *parkedJoin // the JoinGroup that waits, nil if none
 	sync    *parkedSync // the SyncGroup that waits, nil if none
-	session timer
+	session coordinator.Timer
 }
 
 // parkedJoin is a JoinGroup that waits for the rebalance.

@@ -14,17 +14,19 @@ package group
 //  4. loads both shards again.
 //
 // After a crash at any point the next load finds what is left, and merging it again gives the same result.
+//
+// A migration needs one broker to lead both partitions. Those early versions ran on one node only, so that node has the
+// only replica of both. A broker therefore never waits for a partition that has replicas elsewhere.
 
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"slices"
 
 	"millrace/broker/coordinator"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // legacyPartitionFor returns the partition in which early versions of Millrace stored a group.
@@ -41,7 +43,11 @@ func legacyPartner(p, n int32) int32 { return int32((1<<31 - int64(p)) % int64(n
 func mayBeMisplaced(all []*shard, group string) bool {
 	n := int32(len(all))
 	legacy := legacyPartitionFor(group, n)
-	return legacy != coordinator.PartitionFor(group, n) && !all[legacy].legacyChecked.Load()
+	return legacy != coordinator.PartitionFor(group, n) && !all[legacy].legacyChecked.Load() && all[legacy].isOnlyReplica()
+}
+
+func (sh *shard) isOnlyReplica() bool {
+	return sh.svc.opts.Topics.IsOnlyReplica(OffsetsTopic, sh.Index)
 }
 
 // history is what the records of one partition say about one group. Unlike a loaded group, it remembers deletions.
@@ -191,47 +197,53 @@ func (m misplacedGroups) add(owner int32, k recordKey, value []byte) error {
 // maxLoggedGroups bounds the number of group IDs in one log message.
 const maxLoggedGroups = 20
 
-// setMisplaced records and logs the misplaced groups that a load has found. The caller must hold the lock.
-func (sh *shard) setMisplaced(m misplacedGroups) {
-	sh.misplaced = m
-	sh.legacyChecked.Store(m[legacyPartner(sh.index, sh.partitions)] == nil)
+// Loaded logs the misplaced groups that the load has found.
+func (sh *shard) Loaded() {
+	m := sh.misplaced
+	sh.legacyChecked.Store(m[legacyPartner(sh.Index, sh.Partitions)] == nil)
 	for owner, hs := range m {
 		names := slices.Sorted(maps.Keys(hs))[:min(len(hs), maxLoggedGroups)]
 		for i := range names {
 			names[i] = truncateForLog(names[i])
 		}
-		sh.svc.log.Warn("found groups in the wrong partition of "+OffsetsTopic+"; they will be moved",
-			"partition", sh.index, "right_partition", owner, "count", len(hs), "groups", names)
+		sh.svc.log.Warn("found groups in the wrong partition of "+OffsetsTopic+"; they will be moved when this broker leads both partitions",
+			"partition", sh.Index, "right_partition", owner, "count", len(hs), "groups", names)
 	}
 }
 
-// loadStatus returns the shard's state and its misplaced groups, which the caller must not modify.
-func (sh *shard) loadStatus() (shardState, misplacedGroups) {
-	sh.lock()
-	defer sh.unlock()
-	return sh.state, sh.misplaced
+// loadStatus returns the shard's state and, if it has been read, its misplaced groups, which the caller must not modify.
+func (sh *shard) loadStatus() (coordinator.State, misplacedGroups) {
+	sh.Lock()
+	defer sh.Unlock()
+	sh.Refresh() // a partition that this broker has just begun to lead counts as loading
+	if state := sh.State(); !isRead(state) {
+		return state, nil
+	}
+	return sh.State(), sh.misplaced
 }
 
-// loadEnded must be called, without a lock, whenever a shard leaves the state loading. It starts the migrations that
-// have become possible and activates the shards that no longer have to wait.
-func (s *Service) loadEnded(sh *shard) {
-	s.migrationMu.Lock()
-	defer s.migrationMu.Unlock()
-	all := s.allShards()
-	if int(sh.index) >= len(all) || all[sh.index] != sh {
+func isRead(s coordinator.State) bool { return s == coordinator.Loaded || s == coordinator.Active }
+
+// LoadEnded starts the migrations that have become possible and activates the shards that no longer have to wait.
+func (sh *shard) LoadEnded() {
+	sh.svc.migrationMu.Lock()
+	defer sh.svc.migrationMu.Unlock()
+	all := sh.svc.runtime.Machines()
+	if int(sh.Index) >= len(all) || all[sh.Index] != sh {
 		return // the offsets topic was deleted
 	}
 	for _, from := range all {
 		_, misplaced := from.loadStatus()
 		for owner, groups := range misplaced {
-			if state, _ := all[owner].loadStatus(); state == loaded || state == active {
-				m := &migration{from: suspend(from), to: suspend(all[owner]), groups: groups}
-				s.queueLoad(m.copyGroups)
+			if state, _ := all[owner].loadStatus(); isRead(state) {
+				m := &migration{from: from.suspend(), to: all[owner].suspend(), groups: groups}
+				m.log = sh.svc.log.With("from", from.Index, "to", owner)
+				m.start()
 				break
 			}
 		}
 	}
-	partner := all[legacyPartner(sh.index, sh.partitions)]
+	partner := all[legacyPartner(sh.Index, sh.Partitions)]
 	activateUnlessWaiting(sh, partner)
 	activateUnlessWaiting(partner, sh)
 }
@@ -239,68 +251,45 @@ func (s *Service) loadEnded(sh *shard) {
 // activateUnlessWaiting activates a loaded shard unless its partner may still have records for it. It does not wait
 // for a partner that is offline; mayBeMisplaced protects the groups that could be affected.
 func activateUnlessWaiting(sh, partner *shard) {
-	if state, misplaced := partner.loadStatus(); state != loading && misplaced[sh.index] == nil {
-		sh.activate()
+	state, misplaced := partner.loadStatus()
+	unread := state.InProgress() && !isRead(state) && partner.isOnlyReplica()
+	if !unread && misplaced[sh.Index] == nil {
+		sh.Activate()
 	}
 }
 
-// suspended is a shard that a migration has taken out of service.
-type suspended struct {
-	*shard
-	since int // the shard's epoch at suspension; a different epoch means that the shard was unloaded meanwhile
-}
-
-// suspend unloads a shard and leaves it in the state loading, so that only the migration writes to its partition.
-func suspend(sh *shard) suspended {
-	sh.lock()
-	defer sh.unlock()
-	if sh.state != loaded && sh.state != active {
-		return suspended{sh, -1}
-	}
-	sh.unload()
-	sh.state = loading
-	return suspended{sh, sh.epoch}
-}
-
-// partition returns the shard's partition, or an error if the shard is no longer this migration's to write.
-func (s suspended) partition() (coordinator.Partition, error) {
-	s.lock()
-	current := s.epoch == s.since
-	s.unlock()
-	part := s.svc.opts.Topics.Partition(OffsetsTopic, s.index)
-	if !current || part == nil {
-		return nil, kerr.NotCoordinator
-	}
-	return part, nil
-}
-
-// resume loads the shard again. If err is not nil, the load is delayed as after a failed load.
-func (s suspended) resume(err error) {
-	s.lock()
-	switch {
-	case s.epoch != s.since || s.svc.stopping():
-	case err != nil:
-		s.failLoad(fmt.Errorf("move misplaced groups: %w", err))
-	default:
-		s.load()
-	}
-	s.unlock()
-	s.svc.loadEnded(s.shard)
+func (sh *shard) suspend() coordinator.Suspension {
+	sh.Lock()
+	defer sh.Unlock()
+	return sh.Suspend()
 }
 
 // migration moves the misplaced groups of one partition to another. Its steps run on the loader goroutines.
 type migration struct {
-	from, to suspended
+	from, to coordinator.Suspension
 	groups   histories // as recorded in the partition from
+	log      *slog.Logger
 }
 
-// copyGroups writes the merged groups to the right partition.
-func (m *migration) copyGroups() {
-	existing, err := m.readDestination()
-	if err != nil {
-		m.finish(nil, err)
-		return
-	}
+// start reads the histories that the moving groups already have in the right partition, and then copies the groups.
+func (m *migration) start() {
+	existing := histories{}
+	m.to.Read(func(key, value []byte) error {
+		if k, err := decodeKey(key); err == nil && k.kind != otherKind && m.groups[k.group] != nil {
+			_ = existing.add(k, value) // loading the shard has already logged any unreadable record
+		}
+		return nil
+	}, func(err error) {
+		if err != nil {
+			m.finish(nil, err)
+			return
+		}
+		m.copyGroups(existing)
+	})
+}
+
+// copyGroups writes the merged groups to the right partition, and then removes them from the wrong one.
+func (m *migration) copyGroups(existing histories) {
 	var records []coordinator.Record
 	for group, wrong := range m.groups {
 		right := existing[group]
@@ -309,36 +298,18 @@ func (m *migration) copyGroups() {
 		}
 		records = append(records, merge(group, wrong, right)...)
 	}
-	m.to.writeDurably([][]coordinator.Record{records}, func(err error) {
+	m.to.WriteDurably([][]coordinator.Record{records}, func(err error) {
 		if err != nil {
 			m.finish(nil, err)
 			return
 		}
-		m.from.writeDurably(m.tombstones(), func(err error) {
+		m.from.WriteDurably(m.tombstones(), func(err error) {
 			if err == nil {
-				m.from.svc.log.Info("moved groups to the right partition of "+OffsetsTopic, "from", m.from.index,
-					"to", m.to.index, "count", len(m.groups), "found_in_both", len(existing), "records", len(records))
+				m.log.Info("moved groups to the right partition of "+OffsetsTopic,
+					"count", len(m.groups), "found_in_both", len(existing), "records", len(records))
 			}
 			m.finish(err, nil)
 		})
-	})
-}
-
-// readDestination returns the histories that the moving groups already have in the right partition.
-func (m *migration) readDestination() (histories, error) {
-	part, err := m.to.partition()
-	if err != nil {
-		return nil, err
-	}
-	existing := histories{}
-	return existing, coordinator.Load(part, func(key, value []byte) error {
-		if m.to.svc.stopping() {
-			return kerr.NotCoordinator
-		}
-		if k, err := decodeKey(key); err == nil && k.kind != otherKind && m.groups[k.group] != nil {
-			_ = existing.add(k, value) // loading the shard has already logged any unreadable record
-		}
-		return nil
 	})
 }
 
@@ -358,37 +329,12 @@ func (m *migration) tombstones() (appends [][]coordinator.Record) {
 
 // finish returns both shards to service. A shard whose partition has failed does not hold up the other.
 func (m *migration) finish(fromErr, toErr error) {
-	m.to.resume(toErr)
-	m.from.resume(fromErr)
-}
-
-// writeDurably appends records to the shard's partition and then calls done on a loader goroutine. Success means that
-// the records are on disk, even if the offsets topic has durability=async. appends must not be empty.
-func (s suspended) writeDurably(appends [][]coordinator.Record, done func(error)) {
-	part, err := s.partition()
-	if err != nil {
-		done(err)
-		return
+	resume := func(s coordinator.Suspension, err error) {
+		if err != nil {
+			err = fmt.Errorf("move misplaced groups: %w", err)
+		}
+		s.Resume(err)
 	}
-	w := coordinator.NewWriter(part, s.svc.now)
-	left := len(appends) // the callbacks of one Writer run one at a time
-	var failure error
-	for _, records := range appends {
-		w.Append(records, func(err error) {
-			if err != nil && failure == nil {
-				failure = err
-				w.Close(err)
-			}
-			if left--; left > 0 {
-				return
-			}
-			s.svc.queueLoad(func() {
-				if failure == nil {
-					failure = part.Sync()
-				}
-				done(failure)
-			})
-		})
-	}
-	w.Flush()
+	resume(m.to, toErr)
+	resume(m.from, fromErr)
 }

@@ -86,7 +86,7 @@ func (b *bench) summary() string {
 // liveKeys returns the number of keys in a partition whose last record is not a tombstone.
 func (b *bench) liveKeys(partition int32) int {
 	live := map[string]bool{}
-	err := coordinator.Load(b.disk.partitions[partition], func(key, value []byte) error {
+	err := coordinator.Load(b.disk.Partition(OffsetsTopic, partition), func(key, value []byte) error {
 		if live[string(key)] = true; value == nil {
 			delete(live, string(key))
 		}
@@ -100,20 +100,14 @@ func (b *bench) liveKeys(partition int32) int {
 
 // reopen starts a new Service on the bench's disk and leaves its loads queued.
 func (b *bench) reopen(log io.Writer) {
-	b.s = New(Options{Topics: b.disk, Config: b.cfg, Logger: slog.New(slog.NewTextHandler(log, nil)),
+	b.s = New(Options{Topics: b.disk, Config: b.cfg, NodeID: 7, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		Now: func() time.Time { return b.clock }})
-	b.s.open(b.cfg.OffsetsTopicPartitions)
+	b.s.runtime.Refresh()
 }
 
 // step runs one queued load or completes the waiting appends. It reports whether there was anything to do.
 func (b *bench) step() bool {
-	select {
-	case f := <-b.s.loads:
-		f()
-		return true
-	default:
-		return b.disk.complete()
-	}
+	return b.s.runtime.RunJob() || b.disk.complete()
 }
 
 func (b *bench) fetchCode(group string) int16 {
@@ -299,9 +293,7 @@ func TestGroupIsServedWhenItsOldPartitionOpensLate(t *testing.T) {
 	b.disk.mu.Lock()
 	b.disk.opening = nil
 	b.disk.mu.Unlock()
-	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.Version, find.CoordinatorKey = 3, movedGroup
-	wantCode(t, "FindCoordinator", b.s.FindCoordinator(b.client(), find).ErrorCode, 0)
+	b.s.runtime.Refresh()
 	b.settle()
 	if got, want := b.summary(), "9 -1 [orders:Empty]"; got != want {
 		t.Errorf("got %s, want %s", got, want)

@@ -27,11 +27,11 @@ func (s *Service) OffsetCommit(_ server.Client, req *kmsg.OffsetCommitRequest, r
 		reply(c.resp)
 		return
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	g := sh.groups[req.Group]
 	if err := checkCommit(g, req); err != nil {
 		c.fail(err)
-		sh.afterUnlock(func() { reply(c.resp) })
+		sh.AfterUnlock(func() { reply(c.resp) })
 		return
 	}
 	if g == nil {
@@ -43,7 +43,7 @@ func (s *Service) OffsetCommit(_ server.Client, req *kmsg.OffsetCommitRequest, r
 	}
 	if len(c.offsets) == 0 {
 		g.removeIfUnused()
-		sh.afterUnlock(func() { reply(c.resp) })
+		sh.AfterUnlock(func() { reply(c.resp) })
 		return
 	}
 	sh.commit(g, c)
@@ -202,7 +202,7 @@ func (sh *shard) commit(g *group, c *commit) {
 	g.committing++
 	g.latestCommit = c
 	sh.commits.push(sh, c)
-	sh.append(records, func(err *kerr.Error) {
+	sh.Append(records, func(err *kerr.Error) {
 		g.committing--
 		switch {
 		case err == nil:

@@ -28,7 +28,7 @@ func (s *Service) OffsetDelete(_ server.Client, req *kmsg.OffsetDeleteRequest, r
 		refuse(err)
 		return
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	switch {
 	case g == nil:
 		err = kerr.GroupIDNotFound
@@ -38,16 +38,16 @@ func (s *Service) OffsetDelete(_ server.Client, req *kmsg.OffsetDeleteRequest, r
 		err = kerr.NonEmptyGroup // the subscriptions of its members are unknown
 	}
 	if err != nil {
-		sh.afterUnlock(func() { refuse(err) })
+		sh.AfterUnlock(func() { refuse(err) })
 		return
 	}
 	gone := g.fillOffsetDelete(resp, req)
 	g.deleteOffsets(gone, func(err *kerr.Error) {
 		if err != nil {
-			sh.afterUnlock(func() { refuse(err) })
+			sh.AfterUnlock(func() { refuse(err) })
 			return
 		}
-		sh.afterUnlock(func() { reply(resp) })
+		sh.AfterUnlock(func() { reply(resp) })
 	})
 }
 
@@ -84,7 +84,7 @@ func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 	for i, tp := range gone {
 		records[i] = offsetTombstone(g.id, tp.topic, tp.partition)
 	}
-	g.sh.append(records, func(err *kerr.Error) {
+	g.sh.Append(records, func(err *kerr.Error) {
 		if err == nil {
 			for _, tp := range gone {
 				g.dropOffset(tp.topic, tp.partition)
@@ -99,55 +99,60 @@ func (g *group) deleteOffsets(gone []topicPartition, done func(*kerr.Error)) {
 func (s *Service) TopicsDeleted(names ...string) {
 	s.deletions.Add(1)
 	if slices.Contains(names, OffsetsTopic) { // all groups are gone; the next FindCoordinator recreates the topic
-		if all := s.shards.Swap(nil); all != nil {
-			for _, sh := range *all {
-				sh.resign()
-			}
-		}
-		return
+		s.runtime.Refresh()
 	}
 	deleted := make(map[string]struct{}, len(names))
 	for _, name := range names {
 		deleted[name] = struct{}{}
 	}
-	for _, sh := range s.allShards() {
-		sh.lock()
-		switch sh.state {
-		case active:
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		switch sh.State() {
+		case coordinator.NotLeader: // the next load finds the offsets
+		case coordinator.Active:
 			for _, g := range sh.groups {
-				g.topicsDeleted(func(topic string) bool {
-					_, ok := deleted[topic]
-					return ok
-				})
+				g.deleteOrphanedOffsets(deleted)
 			}
-		case loading, loaded, failed:
+		default:
 			maps.Copy(sh.deleted, deleted)
 		}
-		sh.unlock()
+		sh.Unlock()
 	}
 }
 
-// deleteOrphanedOffsets deletes a loaded group's offsets for topics that were deleted during the load, or just before
-// the previous process ended. Otherwise a new topic of the same name would be consumed from those offsets.
-func (g *group) deleteOrphanedOffsets() {
-	g.topicsDeleted(func(topic string) bool {
-		_, there := g.sh.svc.opts.Topics.PartitionCount(topic)
-		_, deleted := g.sh.deleted[topic]
-		return deleted || !there
-	})
+// deleteOrphanedOffsets deletes the group's offsets of topics that no longer exist. Otherwise a new topic of the same
+// name could be consumed from those offsets. deleted names the topics that are known to have been deleted lately.
+func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
+	remove := func(gone []topicPartition) {
+		if len(gone) > 0 && !g.deleting && g.state != Dead {
+			g.deleteOffsets(gone, func(*kerr.Error) {})
+		}
+	}
+	missing, replaced := g.orphanedOffsets(deleted)
+	remove(missing)
+	if len(replaced) > 0 {
+		g.whenIdle(func() { // a tombstone would also delete a commit in flight for the new topic
+			_, replaced := g.orphanedOffsets(deleted)
+			remove(replaced)
+		})
+	}
 }
 
-func (g *group) topicsDeleted(deleted func(topic string) bool) {
-	var gone []topicPartition
+// orphanedOffsets returns the offsets whose topic is missing, and those whose topic was replaced by another of the same
+// name. The topic ID decides, because the news of a deletion can arrive after commits for the new topic. An offset
+// without a topic ID counts as replaced if its topic is in deleted.
+func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced []topicPartition) {
 	for topic, partitions := range g.offsets {
-		if !deleted(topic) {
-			continue
-		}
-		for p := range partitions {
-			gone = append(gone, topicPartition{topic, p})
+		id, exists := g.sh.svc.opts.Topics.TopicID(topic)
+		_, wasDeleted := deleted[topic]
+		for p, o := range partitions {
+			switch {
+			case !exists:
+				missing = append(missing, topicPartition{topic, p})
+			case o.topicID != id && (o.topicID != [16]byte{} || wasDeleted):
+				replaced = append(replaced, topicPartition{topic, p})
+			}
 		}
 	}
-	if len(gone) > 0 && !g.deleting {
-		g.deleteOffsets(gone, func(*kerr.Error) {})
-	}
+	return missing, replaced
 }

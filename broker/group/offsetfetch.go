@@ -16,49 +16,50 @@ import (
 //
 // It calls reply once, after the groups' earlier commits have been answered. A client may send a commit and fetch its
 // offsets without waiting for the response. Given the old offset, it would consume records twice.
+//
+// It also confirms that this broker is still the coordinator, because a successor may have acknowledged later commits.
 func (s *Service) OffsetFetch(_ server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
-	var open atomic.Int64 // groups with commits to wait for, plus one for this function
+	refused := make([]*kerr.Error, max(len(req.Groups), 1)) // by position in the request
+	var open atomic.Int64                                   // unfinished waits, plus one for this function
 	open.Store(1)
 	finish := func() {
 		if open.Add(-1) == 0 {
-			reply(s.fetchOffsets(req))
+			reply(s.fetchOffsets(req, refused))
 		}
 	}
-	wait := func(group string) {
+	wait := func(i int, group string) {
+		sh, g, err := s.lockGroup(group)
+		if err != nil {
+			refused[i] = err
+			return
+		}
+		defer sh.Unlock()
+		if g != nil && g.latestCommit != nil && !g.latestCommit.answered { // later commits do not delay the reply
+			open.Add(1)
+			g.latestCommit.afterReply = append(g.latestCommit.afterReply, finish)
+		}
 		open.Add(1)
-		s.afterCommits(group, finish)
+		sh.Confirm(ms(s.opts.Config.CommitTimeoutMs), func(err *kerr.Error) {
+			refused[i] = err
+			sh.AfterUnlock(finish)
+		})
 	}
 	if req.Version < 8 {
-		wait(req.Group)
-	}
-	for _, g := range req.Groups {
-		wait(g.Group)
+		wait(0, req.Group)
+	} else {
+		for i, g := range req.Groups {
+			wait(i, g.Group)
+		}
 	}
 	finish()
 }
 
-// afterCommits runs f, with no lock held, once the group's commits that are now in flight have been answered. Later
-// commits do not delay f.
-func (s *Service) afterCommits(group string, f func()) {
-	sh, g, err := s.lockGroup(group)
-	if err != nil {
-		f() // fetchOffsets will report the error
-		return
-	}
-	defer sh.unlock()
-	if g == nil || g.latestCommit == nil || g.latestCommit.answered {
-		sh.afterUnlock(f)
-		return
-	}
-	g.latestCommit.afterReply = append(g.latestCommit.afterReply, f)
-}
-
-// fetchOffsets builds the response from the offsets written so far.
-func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
+// fetchOffsets builds the response from the offsets written so far. refused has an error or nil for each group.
+func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if req.Version >= 8 {
 		named := make(map[string]bool, len(req.Groups))
-		for _, g := range req.Groups {
+		for i, g := range req.Groups {
 			if named[g.Group] { // each duplicate of a few bytes would add all the group's offsets
 				again := kmsg.NewOffsetFetchResponseGroup()
 				again.Group, again.ErrorCode = g.Group, kerr.InvalidRequest.Code
@@ -66,7 +67,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchRe
 				continue
 			}
 			named[g.Group] = true
-			resp.Groups = append(resp.Groups, s.fetchGroup(req.Version, g))
+			resp.Groups = append(resp.Groups, s.fetchGroup(req.Version, g, refused[i]))
 		}
 		return resp
 	}
@@ -80,7 +81,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchRe
 		x.Topic, x.Partitions = t.Topic, t.Partitions
 		one.Topics = append(one.Topics, x)
 	}
-	flatten(resp, s.fetchGroup(req.Version, one), one.Topics)
+	flatten(resp, s.fetchGroup(req.Version, one, refused[0]), one.Topics)
 	return resp
 }
 
@@ -106,15 +107,19 @@ func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, as
 }
 
 // fetchGroup builds the response for one group. A null topic list means all topics with committed offsets.
-func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
+func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup, refused *kerr.Error) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = req.Group
+	if refused != nil {
+		out.ErrorCode = refused.Code
+		return out
+	}
 	sh, err := s.lockShard(req.Group)
 	if err != nil {
 		out.ErrorCode = err.Code
 		return out
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	g := sh.groups[req.Group]
 	byID := version >= 10
 	if req.Topics == nil {

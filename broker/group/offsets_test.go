@@ -324,6 +324,7 @@ func TestVeryManyTopicsAreForgottenQuickly(t *testing.T) {
 	for i := range 10_000 {
 		names = append(names, fmt.Sprint("without offsets ", i))
 	}
+	delete(b.disk.topics, "t1")
 	start := time.Now()
 	b.s.TopicsDeleted(names...)
 	if took := time.Since(start); took > 10*time.Second { // minutes, if each topic is looked for by itself
@@ -416,11 +417,7 @@ func TestOffsetsServeNoSuccessorOfATopicThatWasDeletedUnnoticed(t *testing.T) {
 			b.restart()
 		},
 		"while loading": func(b *bench) {
-			for _, sh := range b.s.allShards() {
-				sh.lock()
-				sh.load()
-				sh.unlock()
-			}
+			b.elect(true)
 			b.s.TopicsDeleted("t1")
 		},
 	} {

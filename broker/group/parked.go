@@ -61,8 +61,8 @@ func (g *group) parkJoin(m *member, j *parkedJoin) {
 
 // joinDisconnected is called when the connection of a waiting JoinGroup closes.
 func (g *group) joinDisconnected(m *member, j *parkedJoin) {
-	g.sh.lock()
-	defer g.sh.unlock()
+	g.sh.Lock()
+	defer g.sh.Unlock()
 	if m.join != j || g.members[m.id] != m {
 		return
 	}
@@ -70,7 +70,7 @@ func (g *group) joinDisconnected(m *member, j *parkedJoin) {
 	g.awaitingJoin--
 	resp, reply := j.resp, j.reply
 	resp.ErrorCode, resp.MemberID = kerr.RebalanceInProgress.Code, m.id
-	g.sh.afterUnlock(func() { reply(resp) })
+	g.sh.AfterUnlock(func() { reply(resp) })
 	if m.isNew && m.unknownToClient && m.instance == nil {
 		g.removeAndRebalance(m)
 		return
@@ -92,7 +92,7 @@ func (g *group) answerJoin(m *member, fill func(*kmsg.JoinGroupResponse)) {
 	}
 	g.resetSession(m)
 	fill(j.resp)
-	g.sh.afterUnlock(func() { j.reply(j.resp) })
+	g.sh.AfterUnlock(func() { j.reply(j.resp) })
 }
 
 func (g *group) answerJoinError(m *member, err *kerr.Error) {
@@ -116,14 +116,14 @@ func (g *group) parkSync(m *member, y *parkedSync) {
 // syncDisconnected is called when the connection of a waiting SyncGroup closes. The member's session timeout, which did
 // not apply during the wait, starts again.
 func (g *group) syncDisconnected(m *member, y *parkedSync) {
-	g.sh.lock()
-	defer g.sh.unlock()
+	g.sh.Lock()
+	defer g.sh.Unlock()
 	if m.sync != y || g.members[m.id] != m {
 		return
 	}
 	m.sync = nil
 	y.resp.ErrorCode = kerr.RebalanceInProgress.Code
-	g.sh.afterUnlock(func() { y.reply(y.resp) })
+	g.sh.AfterUnlock(func() { y.reply(y.resp) })
 	g.resetSession(m)
 }
 
@@ -139,7 +139,7 @@ func (g *group) answerSync(m *member, fill func(*kmsg.SyncGroupResponse)) {
 	}
 	g.resetSession(m)
 	fill(y.resp)
-	g.sh.afterUnlock(func() { y.reply(y.resp) })
+	g.sh.AfterUnlock(func() { y.reply(y.resp) })
 }
 
 func (g *group) answerSyncError(m *member, err *kerr.Error) {

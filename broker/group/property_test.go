@@ -183,7 +183,7 @@ func (w *world) check(t *rapid.T) {
 			t.Fatalf("partition %d: committed offset %d was never sent", p, got)
 		}
 	}
-	for _, sh := range w.s.allShards() {
+	for _, sh := range w.s.runtime.Machines() {
 		for _, g := range sh.groups {
 			checkGroup(t, g)
 			if g.generation < w.newest {
@@ -207,7 +207,7 @@ func checkGroup(t *rapid.T, g *group) {
 		if m.instance != nil && g.static[*m.instance] != m.id {
 			t.Fatalf("static member %s is not known by its instance", m.id)
 		}
-		if !m.session.armed && (m.isNew || m.join == nil && m.sync == nil) {
+		if !m.session.Armed() && (m.isNew || m.join == nil && m.sync == nil) {
 			t.Fatalf("member %s has no session timer and waits for nothing", m.id)
 		}
 	}
@@ -225,7 +225,7 @@ func checkGroup(t *rapid.T, g *group) {
 		t.Fatalf("%s without members", g.state)
 	case len(g.members) > 0 && g.state == Empty:
 		t.Fatalf("Empty with %d members", len(g.members))
-	case g.state == PreparingRebalance && !g.joinTimer.armed:
+	case g.state == PreparingRebalance && !g.joinTimer.Armed():
 		t.Fatal("PreparingRebalance without a timer")
 	case offsets > g.sh.offsets:
 		t.Fatalf("shard counts %d offsets, a group has %d", g.sh.offsets, offsets)

@@ -27,7 +27,7 @@ func (g *group) prepareRebalance(reason string) {
 			g.answerSyncError(m, kerr.RebalanceInProgress)
 		}
 	}
-	g.sh.disarm(&g.syncTimer)
+	g.sh.Disarm(&g.syncTimer)
 	g.generationPending, g.writingAssignment = false, false
 	clear(g.unsynced)
 	g.sh.svc.log.Info("preparing to rebalance group", "group", truncateForLog(g.id), "state", g.state.String(),
@@ -52,8 +52,8 @@ func (g *group) prepareRebalance(reason string) {
 }
 
 func (g *group) armJoin(d time.Duration, f func()) {
-	g.joinTimer.fire = f
-	g.sh.arm(&g.joinTimer, d)
+	g.joinTimer.Fire = f
+	g.sh.Arm(&g.joinTimer, d)
 }
 
 // expireInitialDelay ends the initial delay, or extends it if members joined meanwhile.
@@ -82,7 +82,7 @@ func (g *group) completeJoinIfAll() {
 // completeJoin ends the join phase. It removes the dynamic members that have not rejoined and starts the next
 // generation.
 func (g *group) completeJoin() {
-	g.sh.disarm(&g.joinTimer)
+	g.sh.Disarm(&g.joinTimer)
 	for _, m := range g.membersInJoinOrder() {
 		if m.join == nil && m.instance == nil {
 			g.remove(m)
@@ -147,7 +147,7 @@ func (g *group) becomeEmpty() {
 // persist writes the group's metadata record.
 func (g *group) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
-	g.sh.append([]coordinator.Record{g.groupRecord(assignments)}, done)
+	g.sh.Append([]coordinator.Record{g.groupRecord(assignments)}, done)
 }
 
 // beginGeneration answers the waiting JoinGroup requests once the write of the generation has completed. If the write
@@ -166,7 +166,7 @@ func (g *group) beginGeneration(err *kerr.Error) {
 	for _, m := range g.members {
 		g.answerJoinGeneration(m)
 	}
-	g.sh.arm(&g.syncTimer, g.rebalanceTimeout())
+	g.sh.Arm(&g.syncTimer, g.rebalanceTimeout())
 }
 
 // answerJoinGeneration answers a waiting JoinGroup with the current generation.
@@ -213,10 +213,10 @@ func (g *group) expireSync() {
 // and gets newMemberJoinTimeout instead.
 func (g *group) resetSession(m *member) {
 	if m.isNew && m.join != nil {
-		g.sh.arm(&m.session, newMemberJoinTimeout)
+		g.sh.Arm(&m.session, newMemberJoinTimeout)
 		return
 	}
-	g.sh.arm(&m.session, ms(m.sessionMs))
+	g.sh.Arm(&m.session, ms(m.sessionMs))
 }
 
 // expireSession removes a member whose session has timed out, unless the member is waiting for the coordinator's

@@ -199,8 +199,8 @@ func TestClockChangesDoNotExpireMembers(t *testing.T) {
 	// time.Now carries a monotonic reading, which Sub uses; a Service must never
 	// compare wall-clock times for a session.
 	s := New(Options{Topics: newDisk(), Config: defaultConfig()})
-	before := s.monotonicNow()
-	if after := s.monotonicNow(); after < before || after-before > time.Minute {
+	before := s.runtime.Timers().Now()
+	if after := s.runtime.Timers().Now(); after < before || after-before > time.Minute {
 		t.Fatalf("clock went from %v to %v", before, after)
 	}
 }
@@ -210,12 +210,12 @@ func TestClockChangesDoNotExpireMembers(t *testing.T) {
 func TestAStandstillExtendsNoSessionThatBeginsAfterIt(t *testing.T) {
 	b := newBench(t)
 	ids, generation := b.stable("g", 2)
-	b.s.timers.due.Store(int64(b.s.monotonicNow() + 10*time.Second)) // they sleep
-	b.clock = b.clock.Add(time.Hour)
-	r := kmsg.NewPtrHeartbeatRequest()
-	r.Version, r.Group, r.MemberID, r.Generation = 4, "g", ids[0], generation
-	wantCode(t, "first heartbeat", b.s.Heartbeat(b.client(), r).ErrorCode, 0)
-	b.s.timers.due.Store(notSleeping)
+	b.s.runtime.Timers().Sleep(10*time.Second, func() {
+		b.clock = b.clock.Add(time.Hour)
+		r := kmsg.NewPtrHeartbeatRequest()
+		r.Version, r.Group, r.MemberID, r.Generation = 4, "g", ids[0], generation
+		wantCode(t, "first heartbeat", b.s.Heartbeat(b.client(), r).ErrorCode, 0)
+	})
 	wantCode(t, "second heartbeat", b.heartbeat("g", ids[1], generation), 0)
 	b.advance(30 * time.Second)
 	if got := b.state("g"); got != "Empty" {

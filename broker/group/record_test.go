@@ -29,7 +29,7 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 	sh, g, _ := b.s.lockGroup("s1")
 	g.members[ids[0]].clientID = "probe"
 	rec := g.groupRecord(nil)
-	sh.unlock()
+	sh.Unlock()
 	if len(rec.Key) != 6 {
 		t.Errorf("group key of %d bytes, Kafka's is 6", len(rec.Key))
 	}
@@ -85,27 +85,26 @@ func FuzzReplay(f *testing.F) {
 	b.staticGroup("g", "i")
 	sh, g, _ := b.s.lockGroup("g")
 	r := g.groupRecord(nil)
-	sh.unlock()
+	sh.Unlock()
 	f.Add(r.Key, r.Value)
 	f.Add([]byte{0, 3}, []byte{0})
 	f.Add([]byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		b := newBench(t, func(c *Config) { c.OffsetsTopicPartitions = 1 })
-		sh := b.s.allShards()[0]
-		replayed := &replay{sh: sh, epoch: sh.epoch, misplaced: misplacedGroups{}}
-		if err := replayed.record(key, value); err != nil {
+		sh := b.s.runtime.Machines()[0]
+		if err := sh.Replay(key, value); err != nil {
 			return
 		}
-		sh.lock()
+		sh.Lock()
 		for _, g := range sh.groups {
 			g.resume()
 			if err := replayedAgain(g); err != nil {
 				t.Errorf("group %q cannot be read back: %v", g.id, err)
 			}
 		}
-		sh.unlock()
+		sh.Unlock()
 		b.advance(1)
-		if err := replayed.record(key, nil); err != nil {
+		if err := sh.Replay(key, nil); err != nil {
 			t.Errorf("tombstone: %v", err)
 		}
 	})

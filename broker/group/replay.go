@@ -2,7 +2,6 @@ package group
 
 import (
 	"bytes"
-	"errors"
 
 	"millrace/broker/coordinator"
 
@@ -10,23 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// replay rebuilds a shard from the records of its partition.
-type replay struct {
-	sh         *shard
-	epoch      int // the shard's epoch when the load began; the load stops if it changes
-	unreadable int // number of records that could not be decoded
-	misplaced  misplacedGroups
-}
-
-// record applies one record. It skips records of other group protocols. It logs and skips a record that cannot be
+// Replay applies one record. It skips records of other group protocols. It logs and skips a record that cannot be
 // decoded, because failing the load would leave all groups of the partition without a coordinator for good.
-func (r *replay) record(key, value []byte) error {
-	err := r.apply(key, value)
-	if err == nil || errors.Is(err, kerr.NotCoordinator) {
-		return err
+func (sh *shard) Replay(key, value []byte) error {
+	err := sh.replay(key, value)
+	if err == nil {
+		return nil
 	}
-	if r.unreadable++; r.unreadable <= maxUnreadableLogged {
-		r.sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", r.sh.index,
+	if sh.unreadable++; sh.unreadable <= maxUnreadableLogged {
+		sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", sh.Index,
 			"key", string(key[:min(len(key), 100)]), "err", err)
 	}
 	return nil
@@ -35,29 +26,24 @@ func (r *replay) record(key, value []byte) error {
 // maxUnreadableLogged bounds how many unreadable records of one partition are logged.
 const maxUnreadableLogged = 10
 
-func (r *replay) apply(key, value []byte) error {
+func (sh *shard) replay(key, value []byte) error {
 	k, err := decodeKey(key)
 	if err != nil {
 		return err
 	}
-	r.sh.lock()
-	defer r.sh.unlock()
-	if r.sh.epoch != r.epoch || r.sh.svc.stopping() { // shutdown does not wait for a large partition
-		return kerr.NotCoordinator
-	}
-	switch owner := coordinator.PartitionFor(k.group, r.sh.partitions); {
+	switch owner := coordinator.PartitionFor(k.group, sh.Partitions); {
 	case k.kind == otherKind:
 		return nil
-	case owner != r.sh.index:
-		return r.misplaced.add(owner, k, value)
+	case owner != sh.Index:
+		return sh.misplaced.add(owner, k, value)
 	case k.kind == groupKind:
-		return r.group(k.group, value)
+		return sh.replayGroup(k.group, value)
 	}
-	return r.offset(k, value)
+	return sh.replayOffset(k, value)
 }
 
-func (r *replay) offset(k recordKey, value []byte) error {
-	g := r.sh.groups[k.group]
+func (sh *shard) replayOffset(k recordKey, value []byte) error {
+	g := sh.groups[k.group]
 	if value == nil {
 		if g != nil {
 			g.dropOffset(k.topic, k.partition)
@@ -70,15 +56,15 @@ func (r *replay) offset(k recordKey, value []byte) error {
 		return err
 	}
 	if g == nil {
-		g = r.sh.newGroup(k.group)
+		g = sh.newGroup(k.group)
 		g.stateSinceMs = -1
 	}
 	g.setOffset(k.topic, k.partition, o)
 	return nil
 }
 
-func (r *replay) group(id string, value []byte) error {
-	g := r.sh.groups[id]
+func (sh *shard) replayGroup(id string, value []byte) error {
+	g := sh.groups[id]
 	if value == nil {
 		if g != nil {
 			g.clearMembers()
@@ -93,7 +79,7 @@ func (r *replay) group(id string, value []byte) error {
 		return err
 	}
 	if g == nil {
-		g = r.sh.newGroup(id)
+		g = sh.newGroup(id)
 	}
 	g.install(v)
 	return nil
@@ -162,13 +148,13 @@ func (g *group) abandon() {
 	for _, m := range g.members {
 		g.answerJoinError(m, kerr.NotCoordinator)
 		g.answerSyncError(m, kerr.NotCoordinator)
-		g.sh.disarm(&m.session)
+		g.sh.Disarm(&m.session)
 	}
 	for _, p := range g.pending {
-		g.sh.disarm(&p.session)
+		g.sh.Disarm(&p.session)
 	}
-	g.sh.disarm(&g.joinTimer)
-	g.sh.disarm(&g.syncTimer)
+	g.sh.Disarm(&g.joinTimer)
+	g.sh.Disarm(&g.syncTimer)
 	g.state = Dead
 	idle := g.idleWaiters
 	g.idleWaiters = nil

@@ -34,7 +34,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 	})
 	cfg := defaultConfig()
 	cfg.InitialRebalanceDelayMs, cfg.RetentionCheckMs = 10, 5
-	s := New(Options{Topics: d, Config: cfg, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
+	s := New(Options{Topics: d, Config: cfg, NodeID: 7, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	s.Start()
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"

@@ -1,5 +1,7 @@
 package group
 
+import "millrace/broker/coordinator"
+
 // Stats is a snapshot of a Service's counts.
 type Stats struct {
 	Groups     map[State]int // by state; every state but Dead has an entry
@@ -13,12 +15,12 @@ type Stats struct {
 // Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
 func (s *Service) Stats() Stats {
 	st := Stats{Groups: map[State]int{Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0}}
-	for _, sh := range s.allShards() {
-		sh.lock()
-		switch sh.state {
-		case loading, loaded:
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		switch state := sh.State(); {
+		case state.InProgress():
 			st.Loading++
-		case active:
+		case state == coordinator.Active:
 			st.Partitions++
 			st.Offsets += sh.offsets
 			for _, g := range sh.groups {
@@ -27,7 +29,7 @@ func (s *Service) Stats() Stats {
 				st.Pending += len(g.pending)
 			}
 		}
-		sh.unlock()
+		sh.Unlock()
 	}
 	return st
 }
@@ -40,9 +42,9 @@ func (s *Service) EachOffset(f func(group, topic string, partition int32, offset
 		committed int64
 	}
 	var rows []row
-	for _, sh := range s.allShards() {
+	for _, sh := range s.runtime.Machines() {
 		rows = rows[:0]
-		sh.lock()
+		sh.Lock()
 		for _, g := range sh.groups {
 			for topic, partitions := range g.offsets {
 				for p, o := range partitions {
@@ -50,7 +52,7 @@ func (s *Service) EachOffset(f func(group, topic string, partition int32, offset
 				}
 			}
 		}
-		sh.unlock()
+		sh.Unlock()
 		for _, r := range rows {
 			f(r.group, r.at.topic, r.at.partition, r.committed)
 		}

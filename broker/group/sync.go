@@ -34,16 +34,16 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 		refuse(err)
 		return
 	}
-	defer sh.unlock()
+	defer sh.Unlock()
 	if err := g.checkSync(req); err != nil {
-		sh.afterUnlock(func() { refuse(err) })
+		sh.AfterUnlock(func() { refuse(err) })
 		return
 	}
 	m := g.members[req.MemberID]
 	if g.state == Stable {
 		g.synced(m)
 		g.fillSync(y.resp, m)
-		sh.afterUnlock(func() { reply(y.resp) })
+		sh.AfterUnlock(func() { reply(y.resp) })
 		return
 	}
 	g.synced(m)
@@ -82,7 +82,7 @@ func (g *group) checkSync(req *kmsg.SyncGroupRequest) *kerr.Error {
 func (g *group) synced(m *member) {
 	delete(g.unsynced, m.id)
 	if len(g.unsynced) == 0 {
-		g.sh.disarm(&g.syncTimer)
+		g.sh.Disarm(&g.syncTimer)
 	}
 }
 
