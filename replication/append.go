@@ -64,7 +64,7 @@ func (p *Partition) append(b batch.Batch, epoch int32, now time.Duration, wait i
 		}
 	}
 	// Even after an error, because onDurable may have left an earlier record to this call.
-	e := newEventAt(now)
+	e := p.newEventAt(now)
 	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 	return info, err
 }

@@ -1,8 +1,11 @@
 package replication
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -209,10 +212,45 @@ func TestACorruptBatchIsLoggedAndNotAppended(t *testing.T) {
 	c := newCluster(t, isr.Flush, nil)
 	follower, b := c.broker(2), record(t, "a")
 	b[len(b)-1] ^= 1
-	wantErr(t, follower.appendAsFollower(b), batch.ErrCorrupt)
+	wantErr(t, follower.appendAsFollower(&isr.Message{EndOffset: 1}, b), batch.ErrCorrupt)
 	follower.log.await(t, `level=ERROR msg="refused a corrupt batch from the leader"`)
 	if end := follower.LogEndOffset(); end != 0 {
 		t.Errorf("log end offset %d", end)
+	}
+}
+
+func TestAFrameWithRecordsOfALaterLeaderIsNotAppended(t *testing.T) {
+	p, w := openAlone(t, ledBy(2, 3, 1, 2)), batch.NewBuilder()
+	w.LeaderEpoch = 4
+	w.Add(1, nil, []byte("v"))
+	b, err := w.Build(nil)
+	must(t, err)
+	wantErr(t, p.appendAsFollower(&isr.Message{Subscription: isr.Subscription{LeaderEpoch: 3}, EndOffset: 1}, b), errStaleFrame)
+	if end := p.LogEndOffset(); end != 0 {
+		t.Errorf("log end offset %d", end)
+	}
+}
+
+func TestADamagedFollowerCopiesItsLogAgain(t *testing.T) {
+	c := newCluster(t, isr.Flush, nil)
+	produce(t, c.leader(), isr.AcksAll, "a", "rotten", "c")
+	c.awaitIdentical()
+	stopped := c.stop(3)
+	dir := stopped.Log().Dir()
+	must(t, dir.Close())
+	path := filepath.Join(dir.Path(), "t-0", "00000000000000000000.log")
+	data, err := os.ReadFile(path)
+	must(t, err)
+	must(t, os.WriteFile(path, bytes.Replace(data, []byte("rotten"), []byte("ROTTEN"), 1), 0o644))
+	must(t, os.Remove(filepath.Join(dir.Path(), ".millrace_stopped")))
+	must(t, os.Remove(filepath.Join(dir.Path(), "recovery-point-offset-checkpoint")))
+
+	restarted := c.start(3, openDir(t, segment.DirOptions{Path: dir.Path()}))
+	restarted.log.await(t, `reason="the log is damaged"`)
+	c.awaitISR(1, 2, 3)
+	c.awaitIdentical()
+	if restarted.Log().Damaged() {
+		t.Error("the log is still damaged")
 	}
 }
 

@@ -27,6 +27,12 @@
 // to a topic with durability=async, wait for the leader's own log. Both queues fail when the leadership ends, and the
 // first also fails when the ISR falls below min.insync.replicas. An append that has failed may still be committed.
 //
+// # Damaged logs
+//
+// A follower whose log is damaged when it is opened discards the damaged part and copies it from the leader again.
+// Damage that is found later is repaired after the broker's next start, because only a registration can take a replica
+// out of the ISR and the ELR for that reason.
+//
 // # Moving a log
 //
 // A [Swap] replaces the log of a leader or a follower with a copy in another log dir. The replica keeps its state.

@@ -12,19 +12,20 @@ import (
 // event holds the arguments of one call to the replica. Events are pooled, because a buffer of actions in each
 // partition would be most of the memory of an idle one.
 type event struct {
-	actions []isr.Action // empty
-	now     time.Duration
-	cause   isr.MessageKind // of the message that is passed to Step, if any
+	actions   []isr.Action // empty
+	now       time.Duration
+	cause     isr.MessageKind // of the message that is passed to Step, if any
+	committed int64           // the high watermark before the event
 }
 
 var eventPool = sync.Pool{New: func() any { return new(event) }}
 
 // newEvent begins an event, which the caller must pass to act. p.mu must be held.
-func (p *Partition) newEvent() *event { return newEventAt(p.node.clock.now()) }
+func (p *Partition) newEvent() *event { return p.newEventAt(p.node.clock.now()) }
 
-func newEventAt(now time.Duration) *event {
+func (p *Partition) newEventAt(now time.Duration) *event {
 	e := eventPool.Get().(*event)
-	e.now, e.cause = now, 0
+	e.now, e.cause, e.committed = now, 0, p.highWatermark.Load()
 	return e
 }
 
@@ -41,7 +42,7 @@ func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 		case isr.Append:
 			mustAppend = true
 		default:
-			p.carryOut(a, e.cause)
+			p.carryOut(a, e)
 		}
 	}
 	clear(actions)
@@ -55,7 +56,7 @@ func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 	return mustAppend
 }
 
-func (p *Partition) carryOut(a *isr.Action, cause isr.MessageKind) {
+func (p *Partition) carryOut(a *isr.Action, e *event) {
 	switch a.Kind {
 	case isr.AcknowledgeLocal:
 		p.waiters.acknowledge(isr.AcksLeader, a.Offset)
@@ -63,8 +64,10 @@ func (p *Partition) carryOut(a *isr.Action, cause isr.MessageKind) {
 		p.setHighWatermark(a.Offset)
 	case isr.FailAppends:
 		p.waiters.fail(a.Acks, a.Err)
-	case isr.Truncate, isr.Restart:
-		p.startCut(cut{kind: a.Kind, offset: a.Offset, cause: cause, leader: p.replica.State().Leader, committed: p.highWatermark.Load()})
+	case isr.AcceptDamage:
+		p.node.workers.submit(p.Log().Dir(), p.acceptDamage)
+	case isr.Truncate, isr.Restart, isr.DiscardDamaged:
+		p.startCut(a, e)
 	case isr.Send:
 		p.node.transport.Send(p.ID(), a.Message)
 	case isr.StartSending:
@@ -115,7 +118,7 @@ func (p *Partition) propose(request *isr.AlterPartition) {
 	})
 }
 
-// logFailure logs the failure of an operation that is repeated until it succeeds. p.mu must not be held.
+// logFailure logs a failure that many partitions may have, and have repeatedly. p.mu must not be held.
 func (p *Partition) logFailure(level slog.Level, msg string, err error) {
 	p.node.failureLog.log(p.node.opts.Logger, level, msg, "partition", p.String(), "err", err)
 }

@@ -10,8 +10,7 @@ import (
 // partitionLog is the partition's log in one log dir.
 type partitionLog struct {
 	*segment.Log
-	reported atomic.Int64          // the highest offset passed to OnDurable since the last truncation
-	failure  atomic.Pointer[error] // the argument of OnFailed
+	reported atomic.Int64 // the highest offset passed to OnDurable; a truncation lowers it
 }
 
 // openLog opens the partition's log in dir, but does not make it the current one.
@@ -21,7 +20,7 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 		TopicID:   p.TopicID,
 		Config:    cfg,
 		OnDurable: func(offset int64) { p.onDurable(l, offset) },
-		OnFailed:  func(err error) { p.onFailed(l, err) },
+		OnFailed:  func(error) { p.onFailed(l) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open partition %s: %w", p, err)
@@ -41,8 +40,7 @@ func (p *Partition) onDurable(l *partitionLog, offset int64) {
 	}
 }
 
-func (p *Partition) onFailed(l *partitionLog, err error) {
-	l.failure.Store(&err)
+func (p *Partition) onFailed(l *partitionLog) {
 	p.mu.Lock()
 	defer p.unlock()
 	if p.log.Load() == l {
@@ -52,8 +50,8 @@ func (p *Partition) onFailed(l *partitionLog, err error) {
 
 // stopIfLogFailed stops the replica if the current log has failed. p.mu must be held.
 func (p *Partition) stopIfLogFailed() {
-	if err := p.log.Load().failure.Load(); err != nil && p.life == running {
-		p.stop(logFailed, *err)
+	if err := p.Log().Err(); err != nil && p.life == running {
+		p.stop(logFailed, err)
 	}
 }
 

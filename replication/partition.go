@@ -63,6 +63,9 @@ func (p *Partition) start(l *partitionLog, subscriptions uint64) {
 	p.log.Store(l)
 	p.replica = isr.New(&p.node.config, currentLog{p}, l.CheckpointedHighWatermark())
 	p.replica.NumberSubscriptionsAfter(subscriptions)
+	if l.Damaged() {
+		p.replica.MarkDamaged()
+	}
 	p.setHighWatermark(p.replica.HighWatermark())
 	p.status.Store(uint64(newStatus(isr.Inactive, isr.NoLeaderEpoch)))
 	p.stopIfLogFailed()

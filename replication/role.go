@@ -117,14 +117,10 @@ func leaderEpoch(known int32) isr.LeaderEpoch { return max(isr.LeaderEpoch(known
 
 // refusal returns err, or the storage error that has stopped the replica, which tells a client more. p.mu must be held.
 func (p *Partition) refusal(err error) error {
-	switch p.life {
-	case logFailed:
-		return *p.log.Load().failure.Load()
-	case offline:
-		return *p.swapErr.Load()
-	default:
-		return err
+	if p.life == logFailed || p.life == offline {
+		return p.Err()
 	}
+	return err
 }
 
 // checkLeads returns isr.ErrNotLeader unless the replica leads in exactly the given epoch.

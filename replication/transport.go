@@ -48,7 +48,7 @@ func (r streamReplica) Step(m isr.Message, batches []byte) {
 	mustAppend := p.act(e, p.replica.Step(e.actions, e.now, m))
 	p.unlock()
 	if mustAppend {
-		p.logOperationDone(p.appendAsFollower(batches))
+		p.logOperationDone(p.appendAsFollower(&m, batches))
 	}
 }
 
@@ -71,7 +71,12 @@ func (r streamReplica) Frame(to isr.BrokerID, s isr.Subscription, offset, end in
 func (r streamReplica) LogDir() any { return r.p.Log().Dir() }
 
 // appendAsFollower appends the batches of a frame. After an error the replica subscribes again from its log end offset.
-func (p *Partition) appendAsFollower(batches []byte) error {
+func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) error {
+	// The leader reads a file while it sends it. If the leader is deposed and truncates meanwhile, the frame can hold
+	// the records of a later leader, which need not continue this log (KAFKA-18723).
+	if hasEpochAbove(batches, int32(frame.Subscription.LeaderEpoch)) {
+		return errStaleFrame
+	}
 	// Waiting for a Swap would hold up all the other partitions that this goroutine serves.
 	if !p.changes.endMu.TryLock() {
 		return segment.ErrWouldBlock
@@ -79,6 +84,8 @@ func (p *Partition) appendAsFollower(batches []byte) error {
 	err := p.Log().AppendAsFollower(batches)
 	p.changes.endMu.Unlock()
 	switch {
+	case err == nil && p.LogEndOffset() != frame.EndOffset:
+		return errStaleFrame
 	case err == nil || p.Role() == isr.Stopped:
 	case errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrInvalidBatch):
 		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelError, "refused a corrupt batch from the leader",
@@ -87,6 +94,20 @@ func (p *Partition) appendAsFollower(batches []byte) error {
 		p.logFailure(slog.LevelWarn, "failed to append the leader's batches; retrying", err)
 	}
 	return err
+}
+
+// errStaleFrame means that the batches of a frame are not those that its header describes.
+var errStaleFrame = errors.New("the leader's log changed while a frame was being sent")
+
+// hasEpochAbove reports whether a batch has a leader epoch above the given one. It stops at a malformed batch, which the
+// log refuses.
+func hasEpochAbove(batches []byte, epoch int32) bool {
+	for b := batch.Batch(batches); len(b) >= batch.HeaderSize && b.Size() >= batch.HeaderSize && b.Size() <= len(b); b = b[b.Size():] {
+		if b.LeaderEpoch() > epoch {
+			return true
+		}
+	}
+	return false
 }
 
 // sender is the leader's end of one follower's subscription.

@@ -9,15 +9,16 @@ import (
 
 // cut is a truncation or a restart of a follower's log.
 type cut struct {
-	kind      isr.ActionKind // Truncate or Restart
+	kind      isr.ActionKind // Truncate, Restart or DiscardDamaged
 	offset    int64
-	cause     isr.MessageKind // the leader's answer, or 0 if only an unused leader epoch is removed
+	cause     isr.MessageKind // the leader's answer that made the cut necessary, if any
 	leader    int32
 	committed int64 // the follower's high watermark before the answer
 }
 
 // startCut queues a truncation or restart. p.mu must be held.
-func (p *Partition) startCut(c cut) {
+func (p *Partition) startCut(a *isr.Action, e *event) {
+	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: p.replica.State().Leader, committed: e.committed}
 	p.node.workers.submit(p.Log().Dir(), func() { p.logOperationDone(p.cutLog(c)) })
 }
 
@@ -29,12 +30,17 @@ func (p *Partition) cutLog(c cut) (err error) {
 	}
 	log := p.log.Load()
 	start, end := log.LogStartOffset(), log.LogEndOffset()
-	if c.kind == isr.Restart {
+	switch c.kind {
+	case isr.Restart:
 		err = log.Restart(c.offset)
-	} else {
+	case isr.DiscardDamaged:
+		err = log.DiscardDamaged()
+	default:
 		err = log.Truncate(c.offset)
 	}
-	log.reported.Store(0)
+	if now := log.LogEndOffset(); log.reported.Load() > now {
+		log.reported.Store(now)
+	}
 	if c.kind == isr.Truncate && c.offset >= end && err == nil {
 		return nil // no record was removed
 	}
@@ -53,16 +59,28 @@ func (p *Partition) logCut(c cut, start, end int64) {
 	if c.kind == isr.Restart {
 		msg = "discarded the log to continue at the leader's log start offset"
 	}
-	if c.cause == isr.OutOfRange {
+	switch {
+	case c.kind == isr.DiscardDamaged:
+		reason = "the log is damaged"
+	case c.cause == isr.OutOfRange:
 		reason = "the log is outside the leader's range of offsets"
 	}
+	offset := p.LogEndOffset()
 	args := []any{
-		"partition", p.String(), "offset", c.offset, "old_log_start_offset", start, "old_log_end_offset", end,
+		"partition", p.String(), "offset", offset, "old_log_start_offset", start, "old_log_end_offset", end,
 		"leader", c.leader, "reason", reason,
 	}
 	// Committed records below the leader's log start offset were deleted on purpose.
-	if lost := c.committed - max(c.offset, start); lost > 0 {
-		level, args = slog.LevelWarn, append(args, "committed_offsets_removed", lost)
+	if removed := c.committed - max(offset, start); removed > 0 {
+		level, args = slog.LevelWarn, append(args, "committed_offsets_removed", removed)
 	}
 	p.node.opts.Logger.Log(context.Background(), level, msg, args...)
+}
+
+// acceptDamage clears the mark of a damaged log that has become the leader's. If that fails, the next start reports the
+// log as damaged again.
+func (p *Partition) acceptDamage() {
+	if err := p.Log().ClearDamage(); err != nil && p.Role() != isr.Stopped {
+		p.logFailure(slog.LevelWarn, "failed to clear the mark of a damaged log", err)
+	}
 }

@@ -18,7 +18,7 @@ var (
 // ActionKind says what the caller must do, and which fields of the Action are set.
 type ActionKind uint8
 
-// The actions. BeginEpoch, Append, Truncate and Restart are log operations: the caller may run them in the background,
+// The actions. The first five are log operations: the caller may run them in the background,
 // and must call Replica.LogOperationDone afterwards. At most one is in progress.
 const (
 	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
@@ -30,7 +30,11 @@ const (
 	// Restart durably discards all records and leader epochs, and makes the log begin at Offset. A crash meanwhile
 	// must not leave a log that ends below both Offset and the old log end offset.
 	Restart
+	// DiscardDamaged durably removes the records from the first damaged one on. See Replica.MarkDamaged.
+	DiscardDamaged
 
+	// AcceptDamage tells the log that it is no longer damaged, because it is the leader's.
+	AcceptDamage
 	// AdvanceLogStart raises the log start offset to Offset. The caller then calls Replica.LogAdvanced.
 	AdvanceLogStart
 	// SetHighWatermark publishes Offset as the high watermark, and acknowledges the waiting appends with AcksAll that

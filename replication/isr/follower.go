@@ -1,5 +1,7 @@
 package isr
 
+import "slices"
+
 // phase is the state of a subscription on the follower.
 type phase uint8
 
@@ -28,6 +30,8 @@ func (r *Replica) advanceFollower() {
 	case r.follow.phase == streaming:
 		r.report()
 	case r.operation != noOperation || !r.reached(r.retry.due):
+	case r.damaged && !slices.Contains(r.state.ISR, r.cfg.Broker):
+		r.startOperation(discardingDamaged, Action{Kind: DiscardDamaged})
 	case r.log.LeaderEpoch() != r.log.EpochForOffset(r.log.LogEndOffset()-1):
 		// A leader that wrote nothing has left its epoch in the log, which would refuse records of older epochs.
 		r.startOperation(truncating, Action{Kind: Truncate, Offset: r.log.LogEndOffset()})
@@ -40,6 +44,7 @@ func (r *Replica) advanceFollower() {
 // learned of its election. A repetition keeps its number, so that a slow answer is still valid.
 func (r *Replica) subscribe() {
 	if r.follow.phase == unsubscribed {
+		r.damaged = false // the leader is about to count on this log, so it is too late to discard any of it
 		r.subscriptions++
 		r.follow = following{
 			phase:          subscribing,

@@ -73,3 +73,40 @@ func TestAStoppedFollowerUnsubscribes(t *testing.T) {
 	f.update()
 	equal(t, f.Role(), Stopped)
 }
+
+func TestADamagedFollowerDiscardsTheDamageOnceBeforeItSubscribes(t *testing.T) {
+	f := newFixture(t, 2, Flush)
+	f.MarkDamaged()
+	f.commitISR(2, 3)
+	f.want(DiscardDamaged)
+	f.wantNo(Send)
+	f.log.durable, f.log.end = 4, 4
+	f.done()
+	equal(t, f.want(Send).Message.Offset, 4)
+}
+
+func TestADamagedReplicaKeepsItsLogIfItLeadsOrIsInTheISR(t *testing.T) {
+	f := newFixture(t, 2, Flush)
+	f.MarkDamaged()
+	f.update()
+	equal(t, f.want(Send).Message.Offset, 10)
+	f.commitISR(2, 3) // the replica may be in the ELR now
+	f.wait(f.cfg.MaxBackoff)
+	f.wantNo(DiscardDamaged)
+
+	f = newFixture(t, 1, Flush)
+	f.MarkDamaged()
+	f.elect()
+	f.want(AcceptDamage)
+}
+
+func TestAResumedFollowerSubscribesWithTheNewestMetadata(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.actions = f.Stop(nil, f.time, ErrNotLeader)
+	f.meta.Leader, f.meta.LeaderEpoch = 3, testLeaderEpoch+1
+	f.update()
+	f.actions = f.Resume(nil, f.time)
+	m := f.want(Send).Message
+	equal(t, m.To, 3)
+	equal(t, m.Subscription, Subscription{testLeaderEpoch + 1, testBrokerEpoch, 2})
+}

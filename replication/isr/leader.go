@@ -31,6 +31,10 @@ func (r *Replica) beginLeadership() {
 	roleTransitions.Move(&r.role, Leader)
 	r.lead = leadership{epochStart: r.log.LogEndOffset()}
 	r.assignFollowers()
+	if r.damaged {
+		r.damaged = false
+		r.emit(Action{Kind: AcceptDamage})
+	}
 }
 
 // updateLeadership applies metadata of the current leader epoch.

@@ -39,6 +39,7 @@ const (
 	beginningEpoch
 	appending
 	truncating // or restarting
+	discardingDamaged
 	superseded // begun in an earlier role or subscription, so its outcome means nothing
 )
 
@@ -56,6 +57,7 @@ type Replica struct {
 	// Invariant: between log operations, highWatermark <= the log end offset.
 	highWatermark int64
 
+	damaged   bool // see MarkDamaged
 	operation operation
 	retry     backoff       // of BeginEpoch or Subscribe
 	timer     time.Duration // when the caller will call Tick, or never
@@ -88,6 +90,11 @@ func (r *Replica) Subscriptions() uint64 { return r.subscriptions }
 // NumberSubscriptionsAfter makes the replica use numbers above n. Subscriptions are numbered within a broker epoch, so
 // n must be at least the Subscriptions of every earlier Replica of the partition in this process.
 func (r *Replica) NumberSubscriptionsAfter(n uint64) { r.subscriptions = max(r.subscriptions, n) }
+
+// MarkDamaged tells a new replica that its log may lack records that it once had. The broker's registration must say
+// the same, which takes the replica out of the ISR and the ELR. As a follower, the replica then discards the damaged
+// part before it subscribes. If it is elected all the same, no better log exists.
+func (r *Replica) MarkDamaged() { r.damaged = true }
 
 // Role returns the replica's role.
 func (r *Replica) Role() Role { return r.role }
@@ -181,6 +188,8 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 		r.retry.postpone(now, &r.cfg.Timeouts)
 	case done == beginningEpoch:
 		r.beginLeadership()
+	case done == discardingDamaged:
+		r.damaged = false
 	case done == appending:
 		r.adoptLeaderOffsets()
 	}
