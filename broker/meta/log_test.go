@@ -26,6 +26,12 @@ func onDisk(t *testing.T, path string) (s *meta.Store, close func(), err error) 
 // openWith completes o and opens a Store in a log dir. The default is node 1 alone.
 func openWith(t *testing.T, path string, o meta.Options) (s *meta.Store, close func(), err error) {
 	t.Helper()
+	return openAfter(t, path, o, func() {})
+}
+
+// openAfter is like openWith, and calls dirOpened before it opens the Store.
+func openAfter(t *testing.T, path string, o meta.Options, dirOpened func()) (s *meta.Store, close func(), err error) {
+	t.Helper()
 	if o.Config == nil {
 		o.Config = metatest.Config(t, map[string]string{"log.dirs": path})
 	}
@@ -37,6 +43,7 @@ func openWith(t *testing.T, path string, o meta.Options) (s *meta.Store, close f
 	if err != nil {
 		t.Fatal(err)
 	}
+	dirOpened()
 	s, err = meta.Open(o)
 	opened := s
 	close = sync.OnceFunc(func() {

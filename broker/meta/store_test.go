@@ -21,6 +21,13 @@ func create(t testing.TB, s *meta.Store, name string, partitions int) *meta.Topi
 	return s.Image().Topic(name)
 }
 
+func commit(t testing.TB, s *meta.Store, changes ...meta.Change) {
+	t.Helper()
+	if err := s.Commit(func(*meta.Image) ([]meta.Change, error) { return changes, nil }); err != nil {
+		t.Fatalf("commit: %v", err)
+	}
+}
+
 func topicChanges(name string, partitions int) []meta.Change {
 	id := meta.NewID()
 	changes := []meta.Change{&meta.TopicRecord{Name: name, ID: id}}
