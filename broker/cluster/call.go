@@ -30,7 +30,7 @@ func (c *Client) call(ctx context.Context, req request) (reply, error) {
 		}
 		leadership, changed := c.opts.Store.Leadership()
 		r, err := c.attempt(ctx, leadership, req)
-		if err == nil || !mayRepeat(req, err) {
+		if err == nil || !c.mayRepeat(req, err) {
 			return r, err
 		}
 		select {
@@ -44,12 +44,19 @@ func (c *Client) call(ctx context.Context, req request) (reply, error) {
 }
 
 // mayRepeat reports whether another attempt can succeed, and cannot take effect a second time.
-func mayRepeat(req request, err error) bool {
-	if errors.Is(err, transport.ErrNoReply) || errors.Is(err, meta.ErrUncertain) {
-		forwarded, ok := req.(*forwardRequest)
-		return !ok || readOnly(forwarded.request)
+func (c *Client) mayRepeat(req request, err error) bool {
+	uncertain := errors.Is(err, meta.ErrUncertain)
+	if !uncertain && !errors.Is(err, transport.ErrNoReply) {
+		return errors.Is(err, transport.ErrNotSent) || errors.Is(err, meta.ErrNotController)
 	}
-	return errors.Is(err, transport.ErrNotSent) || errors.Is(err, meta.ErrNotController)
+	switch req := req.(type) {
+	case *forwardRequest:
+		return readOnly(req.request)
+	case *producerIDsRequest, *internalTopicRequest:
+		// The only voter's disk is full or hangs, and no other voter can take over. A client is waiting for the answer.
+		return !uncertain || len(c.opts.Cluster.Voters) > 1
+	}
+	return true
 }
 
 // callAndAwait is call, and then waits for the controller's version of the metadata.
@@ -61,6 +68,8 @@ func (c *Client) callAndAwait(ctx context.Context, req request, await func(conte
 	if err := await(ctx, r.Version); err != nil {
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
+		} else if c.opts.Store.Quorum().Err() != nil {
+			err = fmt.Errorf("%w: %w", ErrQuorumStopped, err)
 		}
 		return reply{}, fmt.Errorf("%s: wait for metadata version %d: %w", req.operation(), r.Version, err)
 	}
@@ -100,10 +109,9 @@ func (c *Client) callLocal(ctx context.Context, req request) (reply, error) {
 	}()
 	select {
 	case err := <-done:
-		if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-			break
+		if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
+			return r, err
 		}
-		return r, err
 	case <-ctx.Done():
 	}
 	return reply{}, fmt.Errorf("%w: %w", transport.ErrNoReply, context.Cause(ctx))

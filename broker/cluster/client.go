@@ -122,11 +122,11 @@ func (c *Client) Close() {
 	c.workers.Wait()
 }
 
-// ControllerReachable reports whether the controller has accepted a heartbeat within the session timeout. It neither
-// blocks nor takes a lock.
+// ControllerReachable reports whether the controller has accepted a heartbeat within the session timeout. On a single
+// node it is always true. It neither blocks nor takes a lock.
 func (c *Client) ControllerReachable() bool {
 	last := c.lastHeartbeat.Load()
-	return last != nil && time.Since(*last) < c.opts.Cluster.SessionTimeout
+	return c.opts.Cluster.Standalone() || last != nil && time.Since(*last) < c.opts.Cluster.SessionTimeout
 }
 
 // member waits until this broker has registered.

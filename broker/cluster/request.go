@@ -110,8 +110,11 @@ func (*catchUpRequest) mayComeFrom(int32) bool { return true }
 
 // serve commits a record, because a controller that was cut off or paused may not know yet that it has a successor. The
 // only voter can have none.
-func (*catchUpRequest) serve(_ context.Context, s *service, _ *reply) error {
+func (*catchUpRequest) serve(ctx context.Context, s *service, _ *reply) error {
 	if status := s.store.Quorum().Status(); status.Active && len(status.Voters) == 1 {
+		if s.store.AwaitApplied(ctx, status.HighWatermark-1) != nil {
+			return meta.ErrNotController
+		}
 		return nil
 	}
 	return s.store.Commit(func(*meta.Image) ([]meta.Change, error) { return []meta.Change{&meta.NoOpRecord{}}, nil })
@@ -219,6 +222,9 @@ func (*autoCreateRequest) operation() operation   { return opAutoCreate }
 func (*autoCreateRequest) mayComeFrom(int32) bool { return true }
 
 func (q *autoCreateRequest) serve(ctx context.Context, s *service, _ *reply) error {
+	if len(q.Names) == 0 {
+		return nil
+	}
 	select {
 	case <-s.controller.AutoCreate(q.Names):
 		return nil

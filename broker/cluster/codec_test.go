@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/net/server"
+	"millrace/net/wire"
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// sampleRequests returns one request of each kind, from node 1.
+func sampleRequests() []request {
+	self, partition := isr.Member{ID: 1, Epoch: 5}, election.PartitionID{Topic: election.UUID{7}, Index: 3}
+	return []request{
+		&catchUpRequest{},
+		&registerRequest{
+			election.Registration{ID: 1, LogDirs: []election.UUID{{1}}, Damaged: []election.PartitionID{partition}},
+			meta.BrokerInfo{Rack: "a", EndPoints: []meta.BrokerEndPoint{{Name: "PLAINTEXT", Port: 9092}}},
+		},
+		&heartbeatRequest{election.Heartbeat{ID: 1, NextMetadataOffset: 1<<62 + 1}, []election.UUID{{2}}},
+		&alterRequest{[]election.Proposal{{Partition: partition, AlterPartition: isr.AlterPartition{Leader: self, ISR: []isr.Member{self}}}}},
+		&assignRequest{self, []election.Assignment{{Partition: partition, Dir: election.UUID{1}}}},
+		&reportRequest{[]election.LogReport{{LogQuery: election.LogQuery{Broker: 1, Partition: partition, LeaderEpoch: 2}, LastEpoch: 1}}},
+		&producerIDsRequest{self, 1000, -1},
+		&internalTopicRequest{meta.ConsumerOffsets, 50, map[string]string{"cleanup.policy": "compact"}},
+		&autoCreateRequest{[]string{"orders"}},
+		&forwardRequest{
+			Key: int16(kmsg.CreateTopics), Version: 7, ClientID: "admin", Listener: "PLAINTEXT",
+			client: server.Client{ID: "admin", Listener: &server.Listener{Name: "PLAINTEXT"}}, request: createRequest("orders", 1),
+		},
+	}
+}
+
+func TestRequestsSurviveTheirEncoding(t *testing.T) {
+	for op, want := range sampleRequests() {
+		got, err := decodeRequest(encodeRequest(want))
+		if err != nil || want.operation() != operation(op) || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v", operation(op), got, err)
+		}
+	}
+}
+
+func TestNodeSpeaksOnlyForItself(t *testing.T) {
+	for _, op := range []operation{opRegister, opHeartbeat, opAlterPartitions, opAssignDirectories, opReportLogs, opProducerIDs} {
+		req := sampleRequests()[op]
+		_, err := decodeReply(req, new(service).serveRemote(t.Context(), 2, encodeRequest(req)))
+		if !req.mayComeFrom(1) || err == nil || !strings.Contains(err.Error(), "speaks for another node") {
+			t.Errorf("%s: got %v", op, err)
+		}
+	}
+}
+
+func TestInvalidRequestsAreRefused(t *testing.T) {
+	for name, req := range map[string]request{
+		"long list":       &autoCreateRequest{make([]string, maxBatchItems+1)},
+		"produce":         &forwardRequest{Key: int16(kmsg.Produce), request: &kmsg.ProduceRequest{}},
+		"unknown version": &forwardRequest{Key: int16(kmsg.CreateTopics), Version: 99, request: createRequest("orders")},
+	} {
+		if _, err := decodeRequest(encodeRequest(req)); !errors.Is(err, errMalformed) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestErrorsKeepTheirIdentity(t *testing.T) {
+	for _, want := range []error{kerr.PolicyViolation, meta.ErrNotController, meta.ErrUncertain, election.ErrStaleBrokerEpoch} {
+		sent := fmt.Errorf("context: %w", want)
+		_, got := decodeReply(&catchUpRequest{}, encodeReply(reply{}, sent))
+		if !errors.Is(got, want) || errors.Is(got, meta.ErrRejected) || got.Error() != sent.Error() {
+			t.Errorf("sent %v, got %v", sent, got)
+		}
+	}
+}
+
+// addElements gives every list in v one element, at any depth.
+func addElements(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Struct:
+		for _, field := range v.Fields() {
+			addElements(field)
+		}
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		addElements(v.Index(0))
+	}
+}
+
+// errorCodes returns all ErrorCode fields in v.
+func errorCodes(v reflect.Value) (codes []int16) {
+	switch v.Kind() {
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if codes = append(codes, errorCodes(value)...); field.Name == "ErrorCode" {
+				codes = append(codes, int16(value.Int()))
+			}
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			codes = append(codes, errorCodes(v.Index(i))...)
+		}
+	}
+	return codes
+}
+
+func TestEveryForwardableRequestHasAnErrorResponse(t *testing.T) {
+	for key := range int16(wire.MaxAPIKey + 1) {
+		if !forwardable(key) {
+			continue
+		}
+		req := kmsg.RequestForKey(key)
+		req.SetVersion(req.MaxVersion())
+		addElements(reflect.ValueOf(req).Elem())
+		resp := ErrorResponse(req, context.DeadlineExceeded)
+		codes := errorCodes(reflect.ValueOf(resp).Elem())
+		if len(codes) == 0 || resp.GetVersion() != req.GetVersion() {
+			t.Errorf("%s: got %+v", kmsg.NameForKey(key), resp)
+		}
+		for _, code := range codes {
+			if code != kerr.RequestTimedOut.Code {
+				t.Errorf("%s: got error codes %v", kmsg.NameForKey(key), codes)
+			}
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	for _, req := range sampleRequests() {
+		f.Add(encodeRequest(req))
+	}
+	f.Add(encodeReply(reply{Queries: make([]election.LogQuery, 1), response: &kmsg.CreateTopicsResponse{Version: 7}}, nil))
+	f.Add(encodeReply(reply{}, meta.ErrNotController))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if _, err := decodeReply(sampleRequests()[opForward], data); err != nil {
+			_ = errors.Is(err, meta.ErrNotController) // follows the causes that the data names
+		}
+		req, err := decodeRequest(data)
+		if err != nil {
+			return
+		}
+		if _, err := decodeRequest(encodeRequest(req)); err != nil {
+			t.Errorf("%+v cannot be decoded again: %v", req, err)
+		}
+	})
+}
