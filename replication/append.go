@@ -23,7 +23,7 @@ func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, toke
 	if p.replica.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
-	now := p.node.clock.now()
+	now := p.now()
 	epoch, wait, err := p.replica.CheckAppend(now, acks)
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
@@ -37,7 +37,7 @@ func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, toke
 func (p *Partition) AppendInEpoch(b batch.Batch, epoch int32, ack Acker, token int) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
-	now := p.node.clock.now()
+	now := p.now()
 	err := p.checkLeads(epoch)
 	if err == nil {
 		_, _, err = p.replica.CheckAppend(now, isr.AcksAll)
@@ -53,9 +53,9 @@ func (p *Partition) append(b batch.Batch, epoch int32, now time.Duration, wait i
 	if p.swapping {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
-	p.appending.Store(true)
+	p.appending.begin()
 	info, err := p.Log().TryAppend(b, epoch)
-	p.appending.Store(false)
+	reported := p.appending.end()
 	if err == nil && a.ack != nil {
 		a.end = info.LastOffset + 1
 		p.waiters.queue(wait).push(a)
@@ -63,9 +63,10 @@ func (p *Partition) append(b batch.Batch, epoch int32, now time.Duration, wait i
 			p.waiters.acknowledge(wait, p.replica.Acknowledged(wait))
 		}
 	}
-	// Even after an error, because onDurable may have left an earlier record to this call.
-	e := p.newEventAt(now)
-	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
+	if reported || !p.replica.LeadsAlone() {
+		e := p.newEventAt(now)
+		p.act(e, p.replica.LogAdvanced(e.actions, e.now))
+	}
 	return info, err
 }
 

@@ -21,9 +21,19 @@ type event struct {
 var eventPool = sync.Pool{New: func() any { return new(event) }}
 
 // newEvent begins an event, which the caller must pass to act. p.mu must be held.
-func (p *Partition) newEvent() *event { return p.newEventAt(p.node.clock.now()) }
+func (p *Partition) newEvent() *event { return p.newEventAt(p.now()) }
+
+// now returns the time for any event but Update. A single replica does not use it, which saves a reading of the clock
+// for each append. p.mu must be held.
+func (p *Partition) now() time.Duration {
+	if p.replica.LeadsAlone() {
+		return p.lastTime
+	}
+	return p.node.clock.now()
+}
 
 func (p *Partition) newEventAt(now time.Duration) *event {
+	p.lastTime = now
 	e := eventPool.Get().(*event)
 	e.now, e.cause, e.committed = now, 0, p.highWatermark.Load()
 	return e

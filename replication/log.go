@@ -29,13 +29,32 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 	return l, nil
 }
 
+// appendState lets OnDurable leave its work to an append in progress. An Async log calls OnDurable from within the
+// append, which holds the partition's lock. Other logs call it on the writer, which should not wait for that lock.
+type appendState struct{ state atomic.Uint32 }
+
+const (
+	notAppending = iota
+	appending
+	reportDeferred // still appending, and OnDurable has been called
+)
+
+func (s *appendState) begin() { s.state.Store(appending) }
+
+// end reports whether the appender must look at the log's offsets on behalf of OnDurable.
+func (s *appendState) end() bool { return s.state.Swap(notAppending) == reportDeferred }
+
+// deferReport reports whether an appender will look at the log's offsets after this call.
+func (s *appendState) deferReport() bool {
+	state := s.state.Load()
+	return state == reportDeferred || state == appending && s.state.CompareAndSwap(appending, reportDeferred)
+}
+
 func (p *Partition) onDurable(l *partitionLog, offset int64) {
 	for seen := l.reported.Load(); offset > seen && !l.reported.CompareAndSwap(seen, offset); {
 		seen = l.reported.Load()
 	}
-	// An Async log calls from within the append, which holds p.mu. Whichever goroutine this is, the appender looks at
-	// the log's offsets after it has cleared the flag.
-	if !p.appending.Load() && p.log.Load() == l {
+	if !p.appending.deferReport() && p.log.Load() == l {
 		p.logAdvanced()
 	}
 }

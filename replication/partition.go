@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -25,7 +26,8 @@ type Partition struct {
 	swapErr       atomic.Pointer[error]        // set when a Swap has left the partition without a usable log
 	status        atomic.Uint64                // see type status
 	highWatermark atomic.Int64
-	appending     atomic.Bool // the holder of mu is appending, and calls LogAdvanced afterwards
+
+	appending appendState
 
 	changes logChanges
 
@@ -33,6 +35,7 @@ type Partition struct {
 	// with unlock.
 	mu       sync.Mutex
 	replica  *isr.Replica
+	lastTime time.Duration // of the last event
 	life     lifecycle
 	swapping bool // appends must wait
 	waiters  waiters

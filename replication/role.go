@@ -60,7 +60,7 @@ func (p *Partition) Update(s isr.PartitionState) {
 	p.mu.Lock()
 	defer p.unlock()
 	was, old := p.loadStatus(), p.replica.State()
-	e := p.newEvent()
+	e := p.newEventAt(p.node.clock.now())
 	p.act(e, p.replica.Update(e.actions, e.now, s))
 	if was.role() != isr.Leader || was != p.loadStatus() {
 		return

@@ -99,6 +99,10 @@ func (r *Replica) MarkDamaged() { r.damaged = true }
 // Role returns the replica's role.
 func (r *Replica) Role() Role { return r.role }
 
+// LeadsAlone reports whether the replica leads a partition that has no other replica. Such a replica needs LogAdvanced
+// only when its stored offset has risen, and uses the time only in Update.
+func (r *Replica) LeadsAlone() bool { return r.role == Leader && len(r.lead.followers) == 0 }
+
 // State returns the metadata that the replica acts on. It names the leader for error responses (KIP-951).
 func (r *Replica) State() PartitionState { return r.state }
 
