@@ -1,7 +1,9 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"millrace/segment/vfs"
@@ -32,10 +34,11 @@ func (d *Dir) replaceStaleEpochFiles(logs []*Log) {
 	}
 	d.backpressure.CheckpointIOStarted()
 	err := d.flushAll(len(staged), func(i int) error {
-		if err := vfs.SyncFile(d.disk, filepath.Join(staged[i].log.path, stagedEpochFile)); err != nil && !staged[i].log.isClosed() {
-			return err
+		err := vfs.SyncFile(d.disk, filepath.Join(staged[i].log.path, stagedEpochFile))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // the log was deleted
 		}
-		return nil
+		return err
 	})
 	d.backpressure.CheckpointIOEnded()
 	if err != nil && !IsTransient(err) {

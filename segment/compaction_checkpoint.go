@@ -95,7 +95,7 @@ func (c *compactionState) invalidateAfterKafka(d *Dir) error {
 // checkpoints returns all checkpoint files that may have an entry for a log.
 func (d *Dir) checkpoints() []*checkpointfile.File {
 	return []*checkpointfile.File{
-		d.startOffsets, d.recoveryPoints, d.highWatermarks.File, d.damage, d.compaction.firstDirty, d.compaction.horizons,
+		d.damage, d.startOffsets, d.recoveryPoints, d.highWatermarks.File, d.compaction.firstDirty, d.compaction.horizons,
 	}
 }
 

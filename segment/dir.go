@@ -50,17 +50,18 @@ type topicPartition struct {
 // from any goroutine.
 type Dir struct {
 	// Set by OpenDir.
-	opts        DirOptions
-	log         *slog.Logger
-	disk        Disk
-	lock        *os.File        // holds the flock
-	root        *os.File        // the directory itself, to notice its removal
-	linkedDisks vfs.FileSystems // other file systems that hold partition directories, through symbolic links
-	directFlag  int             // O_DIRECT or 0
-	align       int64           // alignment of writes: blockSize, or 1 with buffered I/O
-	engineName  string
-	ioName      string
-	clean       bool // the last process shut down cleanly
+	opts              DirOptions
+	log               *slog.Logger
+	disk              Disk
+	lock              *os.File        // holds the flock
+	root              *os.File        // the directory itself, to notice its removal
+	linkedDisks       vfs.FileSystems // other file systems that hold partition directories, through symbolic links
+	directFlag        int             // O_DIRECT or 0
+	align             int64           // alignment of writes: blockSize, or 1 with buffered I/O
+	engineName        string
+	ioName            string
+	clean             bool // the last process shut down cleanly
+	journalWasCorrupt bool // the replay may have missed acknowledged records
 
 	// From meta.properties.
 	id          string // directory.id

@@ -43,6 +43,7 @@ func (d *Dir) Close() error {
 	d.journalReader.close()
 	d.fileWorker.Drain()
 	if d.Err() == nil {
+		d.saveDamage() // before new recovery points replace those that showed it
 		d.replaceStaleEpochFiles(logs)
 		for _, l := range logs {
 			l.noteHighWatermark()

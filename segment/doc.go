@@ -1,5 +1,5 @@
 // Package segment stores the log of each partition on disk. It appends, reads, rolls, recovers, truncates and applies
-// retention. It knows nothing about clients or other brokers.
+// retention. It knows nothing about clients or other brokers, but has the operations that replication needs.
 //
 // A [Dir] is one log dir, usually one disk. A [Log] is one partition in it, and consists of segments.
 //
@@ -16,6 +16,7 @@
 //	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the others
 //	.millrace_clock        the broker's clock, to detect a jump in time across a restart
 //	.millrace_replayed     how far the journal had acknowledged each log; exists only while recovering a corrupt one
+//	.millrace_damaged      the first damaged offset of each log that may have lost records
 //	.millrace_after_kafka  Kafka has used this log dir, so gaps between compacted segments are not lost files
 //
 // The active segment is preallocated, and its data ends where zeros begin. After a roll the old segment is sealed: it is
@@ -52,19 +53,36 @@
 //
 // The topic config "durability" selects a [Durability]. With Flush, the default, a record counts as written when it is
 // on disk. With Async it counts as written when it has been appended, and is flushed according to flush.messages and
-// flush.ms, and by checkpoints. Replicated is the same as Flush while a partition has only one replica.
+// flush.ms, and by checkpoints. A Replicated log is written like a Flush log; package replication decides whether to
+// acknowledge a record before it is on disk. DurableOffset always means on disk.
+//
+// # Replication
+//
+// A leader reads whole batches with ReadForReplica, and a follower stores them unchanged with AppendAsFollower. Replicas
+// therefore have the same batches, but their own segment boundaries, and each compacts by itself (see log_padding.go).
+//
+// AssignLeaderEpoch changes only memory. leader-epoch-checkpoint is written when a checkpoint or a seal is about to move
+// the recovery point past a record of a new epoch. Until then, recovery finds the epoch in the batches. An epoch without
+// records costs no I/O, and may be lost.
+//
+// Truncate removes the end of a log, and Restart all of it. Both first wait for a checkpoint that empties the journal of
+// the log's data, which concurrent calls share. The empty file OFFSET.restart makes a Restart atomic.
+//
+// The owner of a log sets its high watermark, which bounds retention and compaction. The log dir writes the high
+// watermarks to replication-offset-checkpoint every few seconds, but never above what is on disk.
 //
 // # Recovery
 //
 // OpenDir replays the journal into the segments. OpenLog then checks every batch after the log's recovery point, and
 // truncates an incomplete write at the end. A corrupt range in the middle of a log is never truncated. It is logged,
-// and reads of it return ErrCorrupt.
+// and reads of it return ErrCorrupt. A log that may have lost records is Damaged until they are truncated or deleted.
 //
 // # Goroutines and locks
 //
 // Any goroutine may call Log and Dir. The broker's network event loops each serve many connections, so they may call
-// only methods that do not block: TryAppend, Read with block set to false, and the getters. Those take Log.mu, so no
-// goroutine calls the file system while it holds Log.mu of a log that is in use (see log_fileop.go).
+// only methods that do not block: TryAppend, TryAppendAsFollower, reads with block set to false, AssignLeaderEpoch,
+// SetHighWatermark, AdvanceStartOffsetAsFollower and the getters. Those take Log.mu, so no goroutine calls the file
+// system while it holds Log.mu of a log that is in use (see log_fileop.go).
 //
 // Each Dir runs these goroutines:
 //
@@ -73,7 +91,7 @@
 //	journal preallocator  creates journal files before they are needed
 //	journal readers       copy data that is only in the journal to its segments
 //	file worker           creates, names, extends and seals segment files
-//	housekeeping          starts periodic work: time-based rolls, retention, closing idle logs
+//	housekeeping          starts periodic work: time-based rolls, retention, closing idle logs, offset checkpoints
 //	deleter               removes deleted files gradually
 //	scrubber              rereads sealed segments to find corruption
 //	stall detector        reports a disk that completes no operations
@@ -93,6 +111,7 @@
 //     after compaction, so a gap between two segments means that a file was lost.
 //   - An offset is durable only when its batch and all earlier ones are on disk, in the segment or in the journal.
 //   - A journal file is reused only after all of its data is on disk in the segments.
-//   - Everything below a recovery point is on disk in the segments.
+//   - Everything below a recovery point is on disk in the segments, and its leader epochs in leader-epoch-checkpoint.
+//   - Retention deletes no record at or above the high watermark.
 //   - After a failed write or flush the log dir is offline, and nothing more is acknowledged until a restart.
 package segment

@@ -14,9 +14,9 @@ const (
 )
 
 // Damaged reports whether the log may lack records that were once on disk. Recovery, a read or the scrubber has found a
-// corrupt range, or the log ended below its recovery point or, with Flush durability, below its checkpointed high
-// watermark. The log stays damaged, across restarts, until Truncate, Restart or retention removes the damaged part, or
-// ClearDamage is called. Damaged takes no lock.
+// corrupt range, or the commit journal was corrupt, or the log ended below its recovery point or, with Flush durability,
+// below its checkpointed high watermark. The log stays damaged, across restarts, until Truncate, Restart or retention
+// removes the damaged part, or ClearDamage is called. Damaged takes no lock.
 func (l *Log) Damaged() bool { return l.damagedAt.Load() != notDamaged }
 
 // FirstDamagedOffset returns the offset from which records may be missing, or false if the log is not damaged. The offset
@@ -80,7 +80,7 @@ func (l *Log) noteDamage(offset int64) {
 	}
 	l.setDamage(offset)
 	if l.lifecycle == logRecovering {
-		return // OpenLog saves it
+		return // thousands of logs may be damaged at a start, so housekeeping saves them together
 	}
 	l.dir.fileWorker.Submit(func() {
 		l.dir.saveDamage()
@@ -138,12 +138,14 @@ func (l *Log) checkRecoveredEnd() {
 		l.noteDamage(end)
 	}
 	l.lowerHighWatermark(end)
+	if l.dir.journalWasCorrupt && len(l.segments) > 0 { // nothing tells which logs the lost commits belonged to
+		l.noteDamage(end)
+	}
 	if !l.Damaged() {
 		l.noteDamage(l.firstCorruptOffset())
 	}
 	if l.Damaged() {
 		l.noteDamage(end) // a crash may have interrupted a truncation
-		l.dir.saveDamage()
 	}
 }
 

@@ -80,7 +80,7 @@ func (d *Dir) delete(list []*deletion) {
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
 		err = d.space.RetryWithReserve(func() error {
-			return errors.Join(d.highWatermarks.Write(), d.damage.Write(), d.startOffsets.Write(), d.recoveryPoints.Write())
+			return errors.Join(d.damage.Write(), d.highWatermarks.Write(), d.startOffsets.Write(), d.recoveryPoints.Write())
 		})
 	}
 	// Delete the files even after an error: on a full disk, their space is what was missing.

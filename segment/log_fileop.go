@@ -110,6 +110,9 @@ func (l *Log) prepareAppend(needs appendNeeds) error {
 	if needs.marker {
 		priority = max(priority, space.Marker)
 	}
+	if l.Damaged() { // new records may hide what showed the damage
+		_ = l.withoutLock(func() error { l.dir.saveDamage(); return nil })
+	}
 	switch seg := l.active(); {
 	case seg == nil:
 		return l.createFirstActive(priority, needs.below)

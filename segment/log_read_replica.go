@@ -54,6 +54,9 @@ func (l *Log) readWholeBatches(dst []Range, offset, maxBytes int64, block bool) 
 		return dst, 0, err
 	}
 	limit := at.end()
+	if bad, ok := at.seg.badAt(at.pos); ok && bad.From < limit.pos {
+		return dst, 0, l.corrupt(at.seg, bad)
+	}
 	if at.seg.suspect.Load() {
 		err = l.verifyBatch(at, block)
 	} else {

@@ -51,6 +51,7 @@ func (d *Dir) openJournal() error {
 			"commit_groups", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
 	}
 	if found.Missing > 0 || d.replayed.persisted.Load() {
+		d.journalWasCorrupt = true
 		d.replayed.persist(d)
 	}
 	if err := journal.Discard(d.disk, path); err != nil {
@@ -293,7 +294,7 @@ func (r *replayedOffsets) prune(d *Dir) {
 	if !r.persisted.Load() {
 		return
 	}
-	err := d.recoveryPoints.Write()
+	err := errors.Join(d.damage.Write(), d.recoveryPoints.Write())
 	if err == nil {
 		err = r.Write()
 	}

@@ -205,6 +205,9 @@ func readState(l *segment.Log) (*state, error) {
 	if d := l.DurableOffset(); d != s.end {
 		return s, fmt.Errorf("durable offset %d, log end offset %d", d, s.end)
 	}
+	if offset, damaged := l.FirstDamagedOffset(); damaged {
+		return s, fmt.Errorf("the log counts as damaged from offset %d", offset)
+	}
 	next, txns := s.start, txnModel{open: map[int64]int64{}}
 	err := l.ReadBatches(s.start, s.end, func(b batch.Batch) error {
 		if !b.ValidCRC() {
@@ -253,12 +256,14 @@ func readState(l *segment.Log) (*state, error) {
 
 // check compares a log that was recovered from a crash at position at with the facts.
 func (f *LogFacts) check(s *state, at int) error {
+	for _, c := range f.Starts {
+		if c.Restart && c.Span.From < at && at < c.Span.To && (s.start != c.Value || s.end != c.Value) {
+			at = c.Span.From // the restart has not happened, so nothing of it may show
+		}
+	}
 	least, most := bounds(f.Starts, at, 0, f.RetentionUpTo)
 	if s.start < least || s.start > most {
 		return fmt.Errorf("%s: starts at %d, expected between %d and %d", f.Topic, s.start, least, most)
-	}
-	if least := f.epoch(at, s.end); s.epoch < least && len(s.batches) > 0 {
-		return fmt.Errorf("%s: at leader epoch %d, %d was assigned", f.Topic, s.epoch, least)
 	}
 	for _, g := range s.gaps {
 		if !f.explains(g, at) {

@@ -5,9 +5,10 @@
 // that were not yet flushed. Each image is recovered as a broker would recover it, and must satisfy the following
 // (check.go):
 //
-//   - The log dir and its logs open.
+//   - The log dir and its logs open, and no log counts as damaged.
 //   - Every batch acknowledged before the crash is present. No batch is present that was never appended, or whose
 //     truncation or deletion was acknowledged.
+//   - A Restart has happened completely or not at all.
 //   - Offsets are contiguous, except where compaction removed batches.
 //   - Producer state, leader epochs and aborted transactions agree with the batches.
 //   - Appends succeed, and a second recovery finds the same log.

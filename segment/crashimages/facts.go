@@ -28,10 +28,9 @@ type LogFacts struct {
 	Deleted span // the call of Delete; From is never while the topic exists
 	Batches []*Batch
 	Starts  []change // requested log start offsets
-	Epochs  []change // leader epochs that were assigned
 	// RetentionUpTo is the highest log start offset that retention may have set by itself.
 	RetentionUpTo int64
-	Gaps          []gap // left by compaction before the run began
+	Gaps          []gap // left by compaction before the run began, or in the leader's log
 }
 
 // gap is the offsets in [From, To), which no batch has.
@@ -50,9 +49,9 @@ type Batch struct {
 
 // change is an operation that sets something to Value.
 type change struct {
-	Value int64
-	Span  span
-	Start int64 // for a leader epoch, its start offset
+	Value   int64
+	Span    span
+	Restart bool // the operation is Restart, which may also lower the value
 }
 
 // existsAt reports whether the metadata lists the log at a position.
@@ -88,9 +87,15 @@ func (f *LogFacts) explains(g gap, at int) bool {
 	return true
 }
 
-// bounds returns the range in which a value that only rises must lie at a position.
+// bounds returns the range in which the log start offset must lie at a position.
 func bounds(changes []change, at int, least, most int64) (int64, int64) {
 	for _, c := range changes {
+		if c.Restart && c.Span.From < at {
+			least = min(least, c.Value)
+		}
+		if c.Restart && c.Span.To <= at {
+			most = c.Value
+		}
 		if c.Span.To <= at {
 			least = max(least, c.Value)
 		}
@@ -99,18 +104,6 @@ func bounds(changes []change, at int, least, most int64) (int64, int64) {
 		}
 	}
 	return least, max(least, most)
-}
-
-// epoch returns the lowest valid leader epoch for a log that ends at offset end after a crash at position at. An epoch
-// that starts after the log end offset is lost with the batches before it.
-func (f *LogFacts) epoch(at int, end int64) int64 {
-	least := int64(-1)
-	for _, c := range f.Epochs {
-		if c.Span.To <= at && c.Start <= end {
-			least = max(least, c.Value)
-		}
-	}
-	return least
 }
 
 // clean reports whether the dir was cleanly shut down at a position.
@@ -141,15 +134,9 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 		}
 		n := &LogFacts{Topic: l.Topic, ID: l.ID, Config: l.Config, Created: 0, Deleted: span{never, never}}
 		least, most := bounds(l.Starts, at, 0, l.RetentionUpTo)
-		n.Starts = []change{{least, span{-1, 0}, 0}, {s.start, span{-1, returned}, 0}}
+		n.Starts = []change{{least, span{-1, 0}, false}, {s.start, span{-1, returned}, false}}
 		n.RetentionUpTo = max(most, s.start)
 		n.Gaps = s.gaps
-		n.Epochs = []change{{s.epoch, span{-1, returned}, s.end}}
-		for _, e := range l.Epochs {
-			if e.Span.To <= at && e.Start <= s.end { // the others are lost, even if the log grows again
-				n.Epochs = append(n.Epochs, change{e.Value, span{-1, 0}, e.Start})
-			}
-		}
 		for _, b := range l.Batches {
 			if !b.mayExist(at) {
 				continue

@@ -144,7 +144,7 @@ func (f *Facts) hash(at int) uint64 {
 		for _, b := range l.Batches {
 			flag(b.mustExist(at), b.mayExist(at))
 		}
-		for _, c := range append(l.Starts, l.Epochs...) {
+		for _, c := range l.Starts {
 			flag(c.Span.To <= at, c.Span.From < at)
 		}
 	}

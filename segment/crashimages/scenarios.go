@@ -20,6 +20,7 @@ var scenarios = []struct {
 	{"rests", idleLogs},
 	{"moves", moves},
 	{"transactions", transactions},
+	{"follower", follower},
 }
 
 func config(segmentBytes int32) segment.LogConfig {

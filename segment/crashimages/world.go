@@ -146,6 +146,12 @@ func (f *LogFacts) acknowledge(below int64, at int) {
 
 // append appends a batch of n records. It does not wait.
 func (l *liveLog) append(n, size int) {
+	build := l.randomBatch(n, size)
+	l.appendBuilt(build, build.BaseSequence+int32(n)-1)
+}
+
+// randomBatch returns a builder with n records of the given size.
+func (l *liveLog) randomBatch(n, size int) *batch.Builder {
 	w := l.w
 	build := batch.NewBuilder()
 	if w.rnd.IntN(2) == 0 {
@@ -163,15 +169,15 @@ func (l *liveLog) append(n, size int) {
 		}
 		build.Add(1_700_000_000_000+int64(i), nil, value[:size])
 	}
-	l.appendBuilt(build, build.BaseSequence+int32(n)-1)
+	return build
 }
 
-// appendBuilt appends a batch and records it in the facts. lastSequence is that of its producer afterwards.
-func (l *liveLog) appendBuilt(build *batch.Builder, lastSequence int32) {
+// record builds a batch, and records that it is about to be appended at offset base. lastSequence is that of its
+// producer afterwards.
+func (l *liveLog) record(build *batch.Builder, base int64, lastSequence int32) batch.Batch {
 	w := l.w
 	built, err := build.Build(nil)
 	w.must(err, "build")
-	base := l.LogEndOffset()
 	b := &Batch{
 		Base: base, Last: base + int64(built.LastOffsetDelta()), Sum: sum(built), Producer: build.ProducerID, Sequence: lastSequence,
 		Durable: never, Truncated: span{never, never}, Compacted: span{never, never},
@@ -179,14 +185,22 @@ func (l *liveLog) appendBuilt(build *batch.Builder, lastSequence int32) {
 	w.mu.Lock()
 	l.facts.Batches = append(l.facts.Batches, b)
 	w.mu.Unlock()
+	return built
+}
+
+// appendBuilt appends a batch and records it in the facts.
+func (l *liveLog) appendBuilt(build *batch.Builder, lastSequence int32) {
+	w, base := l.w, l.LogEndOffset()
+	built := l.record(build, base, lastSequence)
+	last := base + int64(built.LastOffsetDelta())
 	info, err := l.Append(built, l.epoch)
 	for errors.Is(err, segment.ErrBusy) { // another log must close its files first
 		time.Sleep(time.Millisecond)
 		info, err = l.Append(built, l.epoch)
 	}
 	w.must(err, "append")
-	if info.BaseOffset != b.Base || info.LastOffset != b.Last {
-		panic(failure{fmt.Errorf("appended at %d to %d, expected %d to %d", info.BaseOffset, info.LastOffset, b.Base, b.Last)})
+	if info.BaseOffset != base || info.LastOffset != last {
+		panic(failure{fmt.Errorf("appended at %d to %d, expected %d to %d", info.BaseOffset, info.LastOffset, base, last)})
 	}
 }
 
@@ -216,6 +230,11 @@ func (l *liveLog) awaitDurable() {
 }
 
 func (l *liveLog) truncate(offset int64) {
+	l.remove(offset, func() { l.w.must(l.Truncate(offset), "truncate") })
+}
+
+// remove calls operation, which removes the batches from offset on, and returns the positions between which it ran.
+func (l *liveLog) remove(offset int64, operation func()) span {
 	w := l.w
 	from := w.rec.Position()
 	w.mu.Lock()
@@ -226,23 +245,15 @@ func (l *liveLog) truncate(offset int64) {
 			cut = append(cut, b)
 		}
 	}
-	end := offset // lowered below if offset is inside a batch
-	if len(cut) > 0 {
-		end = cut[0].Base
-	}
-	for i, e := range l.facts.Epochs {
-		if e.Start >= end {
-			l.facts.Epochs[i].Span.To = never // the truncation removes the epoch
-		}
-	}
 	w.mu.Unlock()
-	w.must(l.Truncate(offset), "truncate")
+	operation()
 	to := w.rec.Position()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, b := range cut {
 		b.Truncated.To = to
 	}
+	return span{from, to}
 }
 
 // advance deletes records below an offset.
@@ -254,13 +265,8 @@ func (l *liveLog) advance(offset int64) {
 }
 
 func (l *liveLog) assignEpoch() {
-	w := l.w
 	l.epoch++
-	l.facts.Epochs = append(l.facts.Epochs, change{int64(l.epoch), span{w.rec.Position(), never}, l.LogEndOffset()})
-	w.must(l.AssignLeaderEpoch(l.epoch), "assign leader epoch")
-	if l.LogEndOffset() > 0 { // the epoch of an empty log is not made durable
-		l.facts.Epochs[len(l.facts.Epochs)-1].Span.To = w.rec.Position()
-	}
+	l.w.must(l.AssignLeaderEpoch(l.epoch), "assign leader epoch")
 }
 
 // noteRetention records how far retention, which also runs in the background, has moved the log start offset.

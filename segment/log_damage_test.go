@@ -1,0 +1,121 @@
+package segment_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"millrace/segment"
+)
+
+// stoppedLog leaves a cleanly closed log with offsets 0 to 6 in three segments, and returns the size of each batch.
+func stoppedLog(t *testing.T, h *harness) (batchBytes int64) {
+	t.Helper()
+	batchBytes = int64(len(h.placed(0, 1, 0)))
+	h.cfg.SegmentBytes = int32(2 * batchBytes)
+	d := h.open()
+	l := h.log(d, "t")
+	for base := range int64(6) {
+		l.appendRange(h.placed(base, 1, 0))
+	}
+	l.SetHighWatermark(6)
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return batchBytes
+}
+
+func (w *watched) wantDamage(want int64) {
+	w.t.Helper()
+	if offset, damaged := w.FirstDamagedOffset(); !damaged || offset != want {
+		w.t.Fatalf("first damaged offset %d (%v), want %d", offset, damaged, want)
+	}
+}
+
+func TestDamageIsRememberedUntilItIsDiscarded(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, c := range map[string]struct {
+		damage func(h *harness, batchBytes int64)
+		find   func(l *watched)
+		offset int64
+	}{
+		"short file":        {offset: 5, damage: func(h *harness, n int64) { must(os.Truncate(h.logFile("t", 4, ".log"), n)) }},
+		"lost last segment": {offset: 4, damage: func(h *harness, _ int64) { remove(t, h.logFile("t", 4, ".log")) }},
+		"lost directory":    {offset: 0, damage: func(h *harness, _ int64) { must(os.RemoveAll(filepath.Join(h.path, "t-0"))) }},
+		"below the high watermark": {offset: 5, damage: func(h *harness, n int64) {
+			must(os.Truncate(h.logFile("t", 4, ".log"), n))
+			remove(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"))
+		}},
+		"found by a read": {
+			offset: 3, damage: func(h *harness, n int64) { corruptAt(t, h.logFile("t", 2, ".log"), n, n+20) },
+			find: func(l *watched) {
+				ranges, next, err := l.ReadForReplica(nil, 2, 1<<20, true)
+				if _, _ = bytesOf(ranges); next != 3 || err != nil {
+					t.Errorf("read up to %d: %v", next, err)
+				}
+				if _, _, err := l.ReadForReplica(nil, 3, 1<<20, true); !errors.Is(err, segment.ErrCorrupt) {
+					t.Errorf("read of the corrupt batch: %v", err)
+				}
+			},
+		},
+		"found by the scrubber": {
+			offset: 3, damage: func(h *harness, n int64) { corruptAt(t, h.logFile("t", 2, ".log"), 2*n-5, 2*n) },
+			find: func(l *watched) { l.ScrubAt(2); waitFor(t, l.Damaged) },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := inMemory(t)
+			c.damage(h, stoppedLog(t, h))
+			d := h.open()
+			if l := h.log(d, "t"); c.find != nil {
+				c.find(l)
+			}
+			must(d.Close())
+			d = h.open()
+			l := h.log(d, "t")
+			l.wantDamage(c.offset)
+			must(l.DiscardDamaged())
+			l.wantOffsets(0, c.offset)
+			must(d.Close())
+			l = h.log(h.open(), "t")
+			if l.wantOffsets(0, c.offset); l.Damaged() {
+				t.Error("the log is still damaged")
+			}
+			l.appendRange(h.placed(c.offset, 1, 0))
+			if n := len(l.contents()); int64(n) != c.offset+1 {
+				t.Errorf("%d batches", n)
+			}
+		})
+	}
+}
+
+func TestDamageEndsWhenItsRecordsAreDeletedOrItIsCleared(t *testing.T) {
+	for name, end := range map[string]func(*watched) error{
+		"deleted": func(l *watched) error { return l.AdvanceStartOffset(6) },
+		"cleared": func(l *watched) error { return l.ClearDamage() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := inMemory(t)
+			if err := os.Truncate(h.logFile("t", 4, ".log"), stoppedLog(t, h)); err != nil {
+				t.Fatal(err)
+			}
+			remove(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"))
+			d := h.open()
+			l := h.log(d, "t")
+			l.appendRange(h.placed(5, 2, 0))
+			l.wantDamage(5)
+			if err := errors.Join(end(l), d.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if h.log(h.open(), "t").Damaged() {
+				t.Error("the log is still damaged")
+			}
+		})
+	}
+}

@@ -1,0 +1,359 @@
+package segment_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"millrace/segment"
+	"millrace/segment/batch"
+	"millrace/segment/segmenttest"
+)
+
+// placed returns a batch of n records at offset base, in a leader epoch.
+func (h *harness) placed(base int64, n int, epoch int32) batch.Batch {
+	b := build(h.t, n, 100, h.nowMs())
+	b.SetBaseOffset(base)
+	b.SetLeaderEpoch(epoch)
+	return b
+}
+
+func (w *watched) appendRange(batches ...batch.Batch) {
+	w.t.Helper()
+	if err := w.AppendAsFollower(slices.Concat(batches...)); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *watched) restart(offset int64) {
+	w.t.Helper()
+	if err := w.Restart(offset); err != nil {
+		w.t.Fatal(err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.durable = offset
+}
+
+func (w *watched) wantOffsets(start, end int64) {
+	w.t.Helper()
+	if s, e := w.LogStartOffset(), w.LogEndOffset(); s != start || e != end {
+		w.t.Fatalf("the log has offsets %d to %d, want %d to %d", s, e, start, end)
+	}
+}
+
+// replicate copies a leader's log to a follower in reads of at most maxBytes.
+func replicate(t *testing.T, leader, follower *watched, maxBytes int) {
+	t.Helper()
+	for follower.LogEndOffset() < leader.LogEndOffset() {
+		ranges, next, err := leader.ReadForReplica(nil, follower.LogEndOffset(), maxBytes, false)
+		if errors.Is(err, segment.ErrWouldBlock) {
+			ranges, next, err = leader.ReadForReplica(nil, follower.LogEndOffset(), maxBytes, true)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := bytesOf(ranges)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(b) > max(maxBytes, batch.Batch(b).Size()) {
+			t.Fatalf("read %d bytes, at most %d were wanted", len(b), maxBytes)
+		}
+		if follower.appendRange(b); follower.LogEndOffset() != next {
+			t.Fatalf("the batches end at %d, the read said %d", follower.LogEndOffset(), next)
+		}
+	}
+}
+
+func TestAFollowerGetsTheSameBatchesWhateverTheSizeOfTheReads(t *testing.T) {
+	for _, commit := range []string{"direct", late} {
+		t.Run(commit, func(t *testing.T) {
+			h := newHarness(t, combination{"auto", "auto", commit}, t.TempDir())
+			h.cfg.SegmentBytes, h.cfg.IndexIntervalBytes = 100_000, 1000
+			d := h.open()
+			leader := h.log(d, "leader")
+			for i := range 200 {
+				if _, err := leader.Append(build(t, 1+i%3, 10+i*i%3000, h.nowMs()), int32(i/70)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for round := range 2 { // from memory, and from files
+				for _, maxBytes := range []int{1, 5000, 1 << 20} {
+					h.cfg.SegmentBytes = 8000 // some batches are larger
+					follower := h.log(d, fmt.Sprint("follower", round, "-", maxBytes))
+					replicate(t, leader, follower, maxBytes)
+					if !bytes.Equal(slices.Concat(follower.contents()...), slices.Concat(leader.contents()...)) {
+						t.Errorf("reads of %d bytes: the logs differ", maxBytes)
+					}
+					if epoch, end := follower.EndOffsetForEpoch(1); epoch != 1 || leader.EpochForOffset(end) != 2 || leader.EpochForOffset(end-1) != 1 {
+						t.Errorf("epoch %d ends at %d", epoch, end)
+					}
+				}
+				if err := d.Close(); err != nil {
+					t.Fatal(err)
+				}
+				d = h.open()
+				leader = h.log(d, "leader")
+			}
+		})
+	}
+}
+
+func TestAFollowerAppendsNothingOfABadRange(t *testing.T) {
+	h := inMemory(t)
+	l := h.log(h.open(), "t")
+	good, corrupt := h.placed(0, 2, 1), h.placed(2, 2, 1)
+	corrupt[len(corrupt)-1]++
+	for name, c := range map[string]struct {
+		second []byte
+		want   error
+	}{
+		"wrong CRC":       {corrupt, batch.ErrCorrupt},
+		"partial batch":   {h.placed(2, 2, 1)[:100], segment.ErrInvalidBatch},
+		"zeros":           {make([]byte, 100), segment.ErrInvalidBatch},
+		"offsets overlap": {h.placed(1, 2, 1), segment.ErrInvalidBatch},
+		"epoch falls":     {h.placed(2, 2, 0), segment.ErrInvalidBatch},
+	} {
+		if err := l.AppendAsFollower(slices.Concat(good, c.second)); !errors.Is(err, c.want) || l.LogEndOffset() != 0 {
+			t.Errorf("%s: %v, and the log ends at %d", name, err, l.LogEndOffset())
+		}
+	}
+}
+
+func TestOnlyAnEmptyLogTakesABatchThatBeginsBelowItsEnd(t *testing.T) {
+	h := inMemory(t)
+	l := h.log(h.open(), "t")
+	l.restart(15)
+	l.appendRange(h.placed(10, 10, 1))
+	l.wantOffsets(15, 20)
+	if err := l.AppendAsFollower(h.placed(18, 10, 1)); !errors.Is(err, segment.ErrOffsetOutOfRange) {
+		t.Errorf("a batch that overlaps records: %v", err)
+	}
+	l.truncate(17)
+	l.wantOffsets(15, 15)
+	l.appendRange(h.placed(5, 12, 0)) // begins below the segment
+	l.appendRange(batch.Filler(nil, 12, 29, 0))
+	l.settle()
+	h.crash()
+	l = h.log(h.open(), "t")
+	l.wantOffsets(15, 30)
+	if got := l.contents(); len(got) != 2 || got[0].BaseOffset() != 5 || l.Damaged() {
+		t.Errorf("%d batches, damaged: %v", len(got), l.Damaged())
+	}
+}
+
+func TestPaddingIsReplicatedOnlyAtTheEndOfTheLog(t *testing.T) {
+	h := inMemory(t)
+	d := h.open()
+	follower := h.log(d, "follower")
+	h.cfg.SegmentBytes = int32(len(h.placed(0, 1, 0)) + batch.HeaderSize)
+	leader := h.log(d, "leader")
+	for base := int64(0); base < 30; base += 10 {
+		leader.appendRange(h.placed(base, 1, 0), batch.Filler(nil, base+1, base+9, 0))
+	}
+	cfg := h.cfg
+	cfg.Compact = true
+	leader.SetConfig(cfg)
+	waitFor(t, func() bool { return len(leader.Cleanable(30).Segments) == 2 }) // sealed
+	replicate(t, leader, follower, 1<<20)
+	var bases []int64
+	err := follower.ReadBatches(0, 30, func(b batch.Batch) error { bases = append(bases, b.BaseOffset()); return nil })
+	if want := []int64{0, 10, 20, 21}; err != nil || !slices.Equal(bases, want) {
+		t.Errorf("batches at %v, want %v: %v", bases, want, err)
+	}
+}
+
+func TestFollowingAllocatesNothing(t *testing.T) {
+	h := inMemory(t)
+	disk := segmenttest.NewDisk()
+	h.opts.Disk = disk
+	l := h.log(h.open(), "t")
+	b := h.placed(0, 1, 0)
+	l.appendRange(b)
+	l.settle()
+	disk.Halt()
+	defer disk.Resume()
+	ranges := make([]segment.Range, 0, 4)
+	allocs := testing.AllocsPerRun(200, func() {
+		end := l.LogEndOffset()
+		b.SetBaseOffset(end)
+		if _, err := l.TryAppendAsFollower(b); err != nil {
+			t.Fatal(err)
+		}
+		got, next, err := l.ReadForReplica(ranges, end, 1<<20, false) // not yet on disk
+		if err != nil || next != end+1 {
+			t.Fatal(next, err)
+		}
+		for _, r := range got {
+			r.Ref.Release()
+		}
+	})
+	if allocs > 0 {
+		t.Errorf("%v allocations per batch", allocs)
+	}
+}
+
+func TestEpochsWithoutRecordsCostNoIO(t *testing.T) {
+	h := inMemory(t)
+	d := h.open()
+	h.log(d, "t").appendRange(h.placed(0, 1, 1))
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(h.path, "t-0", "leader-epoch-checkpoint")
+	before, err := os.Stat(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d = h.open()
+	l := h.log(d, "t")
+	if err := errors.Join(l.AssignLeaderEpoch(5), l.Truncate(1), l.AssignLeaderEpoch(7), d.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if after, err := os.Stat(file); err != nil || !os.SameFile(before, after) || !before.ModTime().Equal(after.ModTime()) {
+		t.Errorf("the file was written: %v", err)
+	}
+	d = h.open()
+	l = h.log(d, "t")
+	l.appendRange(h.placed(1, 1, 3)) // below epoch 7, which has no records
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(file); string(got) != "0\n2\n1 0\n3 1\n" {
+		t.Errorf("the file has %q: %v", got, err)
+	}
+}
+
+func TestConcurrentTruncationsShareCheckpoints(t *testing.T) {
+	h := inMemory(t)
+	h.opts.Commit = "journal"
+	d := h.open()
+	logs := h.settledLogs(d, 100)
+	before := d.Stats().Checkpoints
+	var wg sync.WaitGroup
+	for _, l := range logs {
+		wg.Go(func() {
+			if err := l.Truncate(0); err != nil || l.LogEndOffset() != 0 {
+				t.Errorf("the log ends at %d: %v", l.LogEndOffset(), err)
+			}
+		})
+	}
+	wg.Wait()
+	if n := d.Stats().Checkpoints - before; n > 5 {
+		t.Errorf("%d checkpoints for %d truncations", n, len(logs))
+	}
+}
+
+func TestARangeNeverShowsRecordsThatReplacedItsOwn(t *testing.T) {
+	for _, cut := range []int64{0, 1} {
+		h := inMemory(t)
+		d := h.open()
+		h.log(d, "t").appendRange(h.placed(0, 1, 1), h.placed(1, 1, 1))
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+		l := h.log(h.open(), "t")
+		ranges, _, err := l.ReadForReplica(nil, 1, 1<<20, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.truncate(cut)
+		for l.LogEndOffset() < 2 {
+			l.appendRange(h.placed(l.LogEndOffset(), 1, 2))
+		}
+		l.settle()
+		if b, err := bytesOf(ranges); err == nil && batch.Batch(b).LeaderEpoch() != 1 {
+			t.Errorf("cut at %d: the range has a batch of epoch %d", cut, batch.Batch(b).LeaderEpoch())
+		}
+		if n := len(l.contents()); n != 2 {
+			t.Errorf("cut at %d: %d batches", cut, n)
+		}
+	}
+}
+
+func TestRestartMovesALogInEitherDirection(t *testing.T) {
+	onEach(t, func(t *testing.T, h *harness) {
+		l := h.log(h.open(), "t")
+		for _, offset := range []int64{100, 0, 50, 50} {
+			l.restart(offset)
+			if epoch := l.LeaderEpoch(); epoch != -1 {
+				t.Errorf("epoch %d after a restart", epoch)
+			}
+			l.appendRange(h.placed(offset, 3, 2))
+			l.settle()
+		}
+		l.restart(7)
+		h.crash()
+		l = h.log(h.open(), "t")
+		if l.wantOffsets(7, 7); l.Damaged() {
+			t.Error("the log is damaged")
+		}
+	})
+}
+
+func TestRetentionStopsAtTheHighWatermark(t *testing.T) {
+	h := inMemory(t)
+	h.cfg.SegmentBytes, h.cfg.RetentionBytes = 200, 0
+	l := h.log(h.open(), "t")
+	l.SetHighWatermark(2)
+	l.appendRange(h.placed(0, 1, 0), h.placed(1, 1, 0), h.placed(2, 1, 0), h.placed(3, 1, 0))
+	l.settle()
+	for _, highWatermark := range []int64{2, 4} {
+		l.SetHighWatermark(highWatermark)
+		waitFor(t, func() bool {
+			_, err := l.ApplyRetention()
+			return err == nil && l.LogStartOffset() >= highWatermark
+		})
+		l.wantOffsets(highWatermark, 4)
+	}
+}
+
+func TestHighWatermarksAndStartOffsetsAreCheckpointed(t *testing.T) {
+	h := inMemory(t)
+	h.opts.HighWatermarkCheckpointInterval = 1
+	d := h.open()
+	l := h.log(d, "t")
+	l.appendRange(h.placed(0, 10, 0))
+	l.SetHighWatermark(6)
+	if err := l.AdvanceStartOffsetAsFollower(4); err != nil {
+		t.Fatal(err)
+	}
+	l.wantOffsets(4, 10)
+	has := func(file, line string) bool {
+		b, _ := os.ReadFile(filepath.Join(h.path, file))
+		return strings.Contains(string(b), line)
+	}
+	waitFor(t, func() bool {
+		return has("replication-offset-checkpoint", "t 0 6\n") && has("log-start-offset-checkpoint", "t 0 4\n")
+	})
+	l.SetHighWatermark(8)
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := h.log(h.open(), "t").CheckpointedHighWatermark(); got != 8 {
+		t.Errorf("high watermark %d after a clean stop", got)
+	}
+}
+
+func TestOnDurableReportsTheFlushOfAnAsyncLog(t *testing.T) {
+	h := inMemory(t)
+	h.cfg.Durability = segment.Async
+	l := h.log(h.open(), "t")
+	l.append(build(t, 1, 100, h.nowMs()))
+	l.RequestFlush()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.calls < 2 { // the append, and the flush
+		l.changed.Wait()
+	}
+	if l.DurableOffset() != 1 {
+		t.Errorf("durable offset %d", l.DurableOffset())
+	}
+}
