@@ -18,7 +18,8 @@
 //
 // The follower assigns each subscription to a lane, one lane for each of its log dirs. On each connection every lane has
 // a window of credit in bytes, and a goroutine that appends its frames. The follower returns a frame's credit after the
-// append. It can therefore always read from the socket, and a hung disk stops only its own lane.
+// append. It can therefore always read from the socket, and a hung disk stops only its own lane. A replica that
+// moves to another log dir keeps its lane until it subscribes again.
 //
 // The leader starts a frame whenever the lane has any credit left, so a batch that is larger than the window gets
 // through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs only while it writes them.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -325,10 +327,12 @@ func BenchmarkSixteenFrames(b *testing.B) {
 	}
 }
 
-// The bound is one allocation in two frames, not zero, because sync.Pool drops a quarter of its buffers under the race
-// detector, and each new buffer takes two allocations.
 func TestFramesDoNotAllocate(t *testing.T) {
-	if n := testing.AllocsPerRun(200, newRoundTrip(t, 1000)); n > 10 {
+	allowed := 0.0
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		allowed = 12 // sync.Pool then drops a quarter of its buffers, and each new one takes two allocations
+	}
+	if n := testing.AllocsPerRun(200, newRoundTrip(t, 1000)); n > allowed {
 		t.Fatalf("%v allocations for 16 frames", n)
 	}
 }
