@@ -15,7 +15,8 @@ var groupTable = []Option{
 	{Name: "offsets.topic.num.partitions", Type: Int, Default: "50", Bounds: atLeast(1),
 		Doc: "The number of partitions with which __consumer_offsets is created."},
 	{Name: "offsets.topic.replication.factor", Type: Short, Default: "3", Bounds: atLeast(1),
-		Doc: "The replication factor of __consumer_offsets, limited to the number of brokers."},
+		Doc: "The replication factor of __consumer_offsets. It is 1 on a single node. If it is not set, and there are " +
+			"fewer than three voters, it is limited to the number of brokers."},
 	{Name: "offsets.topic.segment.bytes", Type: Int, Default: "104857600", Bounds: atLeast(1),
 		Doc: "The segment size of __consumer_offsets."},
 	{Name: "offsets.topic.compression.codec", Type: Int, Default: "0", Bounds: between(0, 4), Unused: true,

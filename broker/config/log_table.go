@@ -5,7 +5,8 @@ var logTable = []Option{
 	{Name: "num.partitions", Type: Int, Default: "1", Bounds: atLeast(1),
 		Doc: "The default number of partitions of a new topic."},
 	{Name: "default.replication.factor", Type: Int, Default: "1", Bounds: between(1, 32767),
-		Doc: "The default replication factor of a new topic, limited to the number of brokers."},
+		Doc: "The default replication factor of a new topic. It is 1 on a single node. If it is not set, it is 3 with " +
+			"three or more brokers or voters."},
 	{Name: "auto.create.topics.enable", Type: Boolean, Default: "true",
 		Doc: "Whether a topic is created automatically when a client first uses it."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true",
@@ -15,7 +16,8 @@ var logTable = []Option{
 	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", Bounds: between(1, maxArray), Dynamic: ClusterWide,
 		Doc: "The default of the topic config max.decompressed.message.bytes."},
 	{Name: "min.insync.replicas", Type: Int, Default: "1", Bounds: atLeast(1), Dynamic: ClusterWide,
-		Doc: "The default of the topic config min.insync.replicas."},
+		Doc: "The default of the topic config min.insync.replicas. If it is not set, it is 2 with three or more brokers " +
+			"or voters. A cluster records it once as a cluster-wide dynamic config; change it with kafka-configs."},
 	{Name: "unclean.leader.election.enable", Type: Boolean, Default: "false", Dynamic: ClusterWide,
 		Doc: "The default of the topic config unclean.leader.election.enable."},
 	{Name: "compression.type", Type: String, Default: "producer", Bounds: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), Dynamic: ClusterWide,
@@ -58,7 +60,8 @@ var logTable = []Option{
 	{Name: "log.stall.timeout.ms", Type: Long, Default: "5000", Bounds: between(100, 86400000),
 		Doc: "How long a log dir may complete none of its pending disk operations before it is reported as stalled. Millrace only."},
 	{Name: "log.durability", Type: String, Default: "flush", Bounds: oneOf("flush", "replicated", "async"), Dynamic: ClusterWide,
-		Doc: "The default of the topic config durability. Millrace only."},
+		Doc: "The default of the topic config durability. A cluster records it once as a cluster-wide dynamic config; " +
+			"change it with kafka-configs. Millrace only."},
 	{Name: "log.segment.bytes", Type: Int, Default: "1073741824", Bounds: atLeast(1 << 20), Dynamic: ClusterWide,
 		Doc: "The default of the topic config segment.bytes."},
 	{Name: "log.roll.ms", Type: Long, Null: true, Bounds: atLeast(1), Dynamic: ClusterWide,

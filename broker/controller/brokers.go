@@ -17,7 +17,7 @@ func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInf
 	err := c.decide("register a broker", func(d *draft) error {
 		// The only voter sees every registration. If it has not seen its own broker's, an earlier process made that one.
 		self := r.ID == d.im.NodeID
-		r.PredecessorExited = self && len(d.im.Config.Cluster.Voters) == 1 && !c.selfRegistered.Load()
+		r.PredecessorExited = self && isOnlyVoter(d.im) && !c.ownBrokerSeen.Load()
 		var decision election.Decision
 		var err error
 		if epoch, decision, err = d.election.Register(d.state, d.now, r); err != nil {
@@ -33,7 +33,7 @@ func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInf
 		return isr.NoBrokerEpoch, err
 	}
 	if r.ID == c.store.Image().NodeID {
-		c.selfRegistered.Store(true)
+		c.ownBrokerSeen.Store(true)
 	}
 	return epoch, nil
 }
@@ -49,6 +49,9 @@ func (c *Controller) BrokerHeartbeat(h election.Heartbeat, stalledDirs []meta.ID
 	b, known := im.ElectionState().Broker(h.ID)
 	if !known || b.Epoch != h.Epoch {
 		return election.Fenced, nil, election.ErrStaleBrokerEpoch
+	}
+	if h.ID == im.NodeID {
+		c.ownBrokerSeen.Store(true)
 	}
 	var stalled []meta.ID
 	for _, dir := range b.LogDirs {

@@ -48,7 +48,7 @@ type Controller struct {
 	load     clusterLoad
 	failing  bool // the last write failed, and that has been logged
 
-	selfRegistered              atomic.Bool // this Controller has registered the broker of its own node
+	ownBrokerSeen               atomic.Bool // this node's broker has registered here, or has sent a heartbeat
 	heartbeats                  heartbeats
 	elections, uncleanElections atomic.Int64
 	creator                     creator

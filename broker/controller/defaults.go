@@ -29,9 +29,11 @@ var clusterDefaults = meta.Resource{Type: meta.BrokerResource}
 // no client can read or alter.
 var provisionalDefaults = meta.Resource{Name: "provisional-defaults"}
 
+func isOnlyVoter(im *meta.Image) bool { return len(im.Config.Cluster.Voters) == 1 }
+
 // isSingleNode reports whether this node is the only voter and the only broker.
 func isSingleNode(im *meta.Image) bool {
-	return len(im.Config.Cluster.Voters) <= 1 && im.Config.Cluster.IsBroker &&
+	return isOnlyVoter(im) && im.Config.Cluster.IsBroker &&
 		!slices.ContainsFunc(im.Brokers, func(n meta.Node) bool { return n.ID != im.NodeID })
 }
 

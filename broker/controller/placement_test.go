@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
@@ -27,8 +29,12 @@ func TestPlacementIsBalancedAndRackAware(t *testing.T) {
 			for _, perTopic := range []int32{1, 3, 180} {
 				t.Run(fmt.Sprintf("racks=%s/replication=%d/partitions=%d", racks, replication, perTopic), func(t *testing.T) {
 					c := openClusterWith(t, strings.Split(racks, ""), nil, controller.Options{})
+					var topics []kmsg.CreateTopicsRequestTopic
 					for i := range 180 / perTopic {
-						c.mustCreate(topic(fmt.Sprint("t", i), perTopic, replication))
+						topics = append(topics, topic(fmt.Sprint("t", i), perTopic, replication))
+					}
+					for request := range slices.Chunk(topics, 7) {
+						c.mustCreate(request...)
 					}
 					checkPlacement(t, c.image(), int(replication))
 				})

@@ -65,8 +65,8 @@ func (c *Controller) decide(what string, build func(d *draft) error) error {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
 	t, err := c.currentTerm()
-	if errors.Is(err, meta.ErrUncertain) {
-		return meta.ErrNotController // the uncertain commit was not the caller's
+	if errors.Is(err, meta.ErrUncertain) && !isOnlyVoter(c.store.Image()) {
+		return meta.ErrNotController // the uncertain commit was not the caller's, and another voter will take over
 	}
 	if err != nil {
 		return err
@@ -146,8 +146,10 @@ func (c *Controller) tick(t *term) error {
 	im := c.store.Image()
 	t.nextTick = c.now() + tickInterval(im)/2 // half, so that a request just before the timer does not double the interval
 	err := c.commitIn(t, "fence brokers", func(d *draft) error {
-		if self, ok := d.im.Broker(d.im.NodeID); ok && len(d.im.Brokers) == 1 && d.im.Config.Cluster.IsBroker {
-			// The only broker runs in this process, and no other could take over.
+		// If the only broker runs in this process, no other could take over. A registration that an earlier process left
+		// must still expire, unless RegisterBroker can replace it at once.
+		self, registered := d.im.Broker(d.im.NodeID)
+		if registered && len(d.im.Brokers) == 1 && (c.ownBrokerSeen.Load() || isSingleNode(d.im)) {
 			t.election.Renew(d.state, d.now, isr.Member{ID: self.ID, Epoch: self.Epoch})
 		}
 		d.apply(t.election.Tick(d.state, d.now))

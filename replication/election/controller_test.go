@@ -375,3 +375,28 @@ func TestThePreferredLeaderIsRestoredOnceItIsInSync(t *testing.T) {
 	f.commit(f.RestorePreferredLeaders(f.image, f.now, 1))
 	f.want("leader=1 isr=[1 2 3] elr=[]")
 }
+
+func TestUnregisteredBrokerIsNotEligible(t *testing.T) {
+	f := newFixture(t, isr.Flush, 1, 2)
+	equal(t, f.try(f.Unregister(f.image, f.now, 1)), nil)
+	p := f.partition()
+	equal(t, p.Leader, 2)
+	equal(t, len(p.ISR)+len(p.ELR), 1)
+	equal(t, f.try(f.Unregister(f.image, f.now, 1)), ErrBrokerIDNotRegistered)
+}
+
+func TestRenewStandsForAHeartbeatThatChangesNothing(t *testing.T) {
+	f := newFixture(t, isr.Flush, 1, 2)
+	for range 10 {
+		f.wait(250 * time.Millisecond)
+		f.Renew(f.image, f.now, f.member(2))
+		f.Renew(f.image, f.now, isr.Member{ID: 1, Epoch: f.member(1).Epoch + 1})
+	}
+	equal(t, f.partition().Leader, 2)
+	fenced, _ := f.image.Broker(1)
+	active, _ := f.image.Broker(2)
+	equal(t, Heartbeat{Epoch: fenced.Epoch}.ChangesNothing(fenced), false)
+	equal(t, Heartbeat{Epoch: active.Epoch}.ChangesNothing(active), true)
+	equal(t, Heartbeat{Epoch: active.Epoch, WantShutdown: true}.ChangesNothing(active), false)
+	equal(t, Heartbeat{Epoch: active.Epoch, FailedLogDirs: active.LogDirs}.ChangesNothing(active), false)
+}
