@@ -279,3 +279,51 @@ func TestLostLogStopsTheStart(t *testing.T) {
 		})
 	}
 }
+
+// A log that has lost whole batches at its end is valid in itself. After a snapshot, so is one that has lost its files.
+func TestALostEndOfTheLogStopsEveryStartUntilABackupIsRestored(t *testing.T) {
+	for name, lose := range map[string]func(file string, oldSize int64) error{
+		"cut between batches": os.Truncate,
+		"file emptied":        func(file string, _ int64) error { return os.Truncate(file, 0) },
+		"file removed":        func(file string, _ int64) error { return os.Remove(file) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			path, backup := logWithoutQuorum(t, topicChanges("old", 1)...), t.TempDir()
+			log := filepath.Join(path, "__cluster_metadata-0")
+			file := filepath.Join(log, "00000000000000000000.log")
+			run := func(topics ...string) (n int, err error) {
+				s, close, err := onDisk(t, path)
+				defer close()
+				if err != nil {
+					return 0, err
+				}
+				for _, name := range topics {
+					create(t, s, name, 1)
+				}
+				return len(s.Image().Topics()), nil
+			}
+			_, err := run() // adoption takes a snapshot
+			info, statErr := os.Stat(file)
+			if err := errors.Join(err, statErr, os.CopyFS(backup, os.DirFS(log))); err != nil {
+				t.Fatal(err)
+			}
+			_, err = run("new")
+			if err := errors.Join(err, lose(file, info.Size())); err != nil {
+				t.Fatal(err)
+			}
+			for range 2 {
+				if n, err := run(); !errors.As(err, new(*meta.CorruptionError)) {
+					t.Fatalf("started with %d topics, error %v", n, err)
+				}
+			}
+			// These are the steps in OPERATIONS.md.
+			err = errors.Join(os.RemoveAll(log), os.CopyFS(log, os.DirFS(backup)))
+			for _, name := range []string{"recovery-point-offset-checkpoint", ".millrace_damaged"} {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(path, name)))
+			}
+			if n, runErr := run(); n != 1 || errors.Join(err, runErr) != nil {
+				t.Errorf("after the restore: %d topics, error %v", n, errors.Join(err, runErr))
+			}
+		})
+	}
+}

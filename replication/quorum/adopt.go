@@ -42,6 +42,9 @@ func (s *storage) replay(sm StateMachine) (at position, err error) {
 			return at, err
 		}
 	}
+	if err := s.checkComplete(at.offset); err != nil {
+		return at, err
+	}
 	end := s.log.LogEndOffset()
 	err = s.log.ReadBatches(at.offset, end, func(b batch.Batch) error {
 		if b.BaseOffset() != at.offset {

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -38,6 +39,16 @@ func (e *applyError) Error() string {
 }
 
 func (e *applyError) Unwrap() error { return e.err }
+
+// checkComplete returns a CorruptionError if the log may have lost records at or after offset from. A log that has lost
+// its end is valid in itself; only the log dir's checkpoints show the loss.
+func (s *storage) checkComplete(from int64) error {
+	damagedAt, damaged := s.log.FirstDamagedOffset()
+	if !damaged || damagedAt < from && s.log.LogEndOffset() > from {
+		return nil
+	}
+	return s.corruption(damagedAt, errors.New("records that were on disk are missing or unreadable"))
+}
 
 // corruption returns a CorruptionError with the segment file and position of the batch at offset. Any goroutine may
 // call it.

@@ -6,7 +6,7 @@
 // A broker calls [Open] with a log dir, a [StateMachine] and a [Transport], and passes the frames that arrive to
 // [Node.Receive]. Every node applies the committed batches to its StateMachine. When LeaderChanged reports an active
 // [Leadership], that node may build batches from its state and commit them with [Node.Propose]. A single node is a
-// quorum of one and needs no Transport.
+// quorum of one and needs no Transport. Its clock stops while it has nothing to do.
 //
 // After a restart the StateMachine is given the snapshot and the batches that are known to be committed, and the rest
 // once there is a leader. Its state can therefore be older than before the restart until then.
@@ -29,7 +29,11 @@
 //
 // A log without the state file is adopted: it becomes the first snapshot of a quorum of one, with its last epoch as the
 // term. Open replays it into the StateMachine, which may thus be given Kafka's own snapshot and control batches, and
-// then asks for a snapshot. Whatever that snapshot leaves out is lost.
+// then calls Adopt and asks for a snapshot. Whatever that snapshot leaves out is lost. The log of a quorum of one is
+// adopted again if it ends in an epoch above the stored term, because Apache Kafka has then led it in between.
+//
+// The log and the state file may use the log dir's space reserve. A write that still finds no space is repeated until
+// it succeeds, and [Node.NoSpace] reports it. A node's own snapshot is left out instead, and the log is kept.
 //
 // # Membership
 //

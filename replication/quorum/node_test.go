@@ -250,3 +250,31 @@ func TestAnIdleNodeStopsWhenItsLogDirFails(t *testing.T) {
 	_, _ = other.Append(entryBatch(0, 0), 0) // the failure may come during or after the call
 	r.await("stop", func() bool { return m.node.Load().Err() != nil })
 }
+
+func TestAQuorumOfOneStopsItsClockUntilAWriteIsUnderWay(t *testing.T) {
+	r := newRig(t, 1)
+	r.start(0)
+	m := r.members[r.leader()]
+	n := m.node.Load()
+	r.await("become idle", func() (idle bool) {
+		n.call(func() { idle = n.core.idle() })
+		return idle
+	})
+	var before, after ticks
+	n.call(func() { before = n.core.now })
+	time.Sleep(3 * TickInterval) // no event shows that nothing happens
+	if n.call(func() { after = n.core.now }); after != before {
+		t.Errorf("an idle node ticked %d times", after-before)
+	}
+	m.disk.Hold()
+	defer m.disk.Resume()
+	ctx, cancel := context.WithTimeout(t.Context(), TickInterval)
+	defer cancel()
+	if _, err := r.propose(ctx, 0); err == nil {
+		t.Fatal("a proposal was committed on a held disk")
+	}
+	r.await("tick", func() bool {
+		n.call(func() { after = n.core.now })
+		return after > before
+	})
+}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"millrace/segment"
-	"millrace/segment/batch"
 	"millrace/segment/vfs"
 )
 
@@ -91,22 +90,10 @@ func (s *storage) removeBefore(at position) error {
 }
 
 // continueAfter makes the log ready for the batch that follows a snapshot. If the snapshot came from another node, the
-// log may be shorter, or end in a later epoch that was never committed. A segment.Log cannot be restarted at an offset,
-// so it is then emptied and filled up with batches that have no records.
+// log may be shorter, or end in a later epoch that was never committed. It is then restarted at the snapshot's offset.
 func (s *storage) continueAfter(at position) error {
 	if end := s.log.LogEndOffset(); end > at.offset || end == at.offset && Epoch(s.log.LeaderEpoch()) <= at.term {
 		return nil
 	}
-	if err := s.truncate(s.log.LogStartOffset()); err != nil {
-		return err
-	}
-	for end := s.log.LogEndOffset(); end < at.offset; end = s.log.LogEndOffset() {
-		if err := s.append(batch.Filler(nil, end, min(at.offset, end+1<<30)-1, int32(at.term))); err != nil {
-			return err
-		}
-	}
-	if err := s.awaitDurable(); err != nil {
-		return err
-	}
-	return s.retry(func() error { return s.log.AdvanceStartOffset(at.offset) })
+	return s.retry(func() error { return s.log.Restart(at.offset) })
 }

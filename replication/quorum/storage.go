@@ -147,6 +147,9 @@ func (s *storage) load(st state) (stored Stored, err error) {
 			return Stored{}, withRemedy(&CorruptionError{path, st.snapshot.offset, -1, errors.New("wrong size or checksum")})
 		}
 	}
+	if err := s.checkComplete(st.snapshot.offset); err != nil {
+		return Stored{}, withRemedy(err)
+	}
 	// A crash can leave the leader epoch of a lost batch behind, and the log would refuse the batches of earlier epochs.
 	if err := s.log.Truncate(s.log.LogEndOffset()); err != nil {
 		return Stored{}, err

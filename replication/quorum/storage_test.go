@@ -75,6 +75,7 @@ func everyKindOfWrite() (writes []Write) {
 	truncate(13)
 	add(13, 2)
 	snap(13, 1)
+	writes[len(writes)-1].kind = writeOwnSnapshot
 	add(16, 7)
 	add(19, 7)
 	install(20, 3)

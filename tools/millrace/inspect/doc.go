@@ -7,6 +7,7 @@
 //	.index .timeindex        entries that point into the segment's .log file
 //	.txnindex                aborted transactions
 //	.snapshot                producer state
+//	.checkpoint              a snapshot of the metadata log, as record batches
 //	leader-epoch-checkpoint  leader epochs and their start offsets
 //	*-checkpoint             an offset for each partition of a log dir
 //	meta.properties partition.metadata .kafka_cleanshutdown

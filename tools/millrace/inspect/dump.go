@@ -45,7 +45,7 @@ func dumpDir(w io.Writer, dir string, records bool) error {
 func dumpFile(w io.Writer, path string, records bool) error {
 	fmt.Fprintf(w, "Dumping %s\n", path)
 	switch kindOf(path) {
-	case logFile:
+	case logFile, metadataSnapshotFile:
 		return dumpLog(w, path, records)
 	case offsetIndexFile:
 		return dumpOffsetIndex(w, path)

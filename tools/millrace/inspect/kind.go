@@ -16,6 +16,7 @@ const (
 	timeIndexFile
 	txnIndexFile
 	snapshotFile
+	metadataSnapshotFile
 	epochFile
 	checkpointFile
 	propertiesFile
@@ -58,6 +59,8 @@ func kindOf(path string) kind {
 		return txnIndexFile
 	case ".snapshot":
 		return snapshotFile
+	case ".checkpoint":
+		return metadataSnapshotFile
 	case ".tmp", ".cleaned", ".swap", ".damaged":
 		return ignoredFile
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/broker/meta"
 	"millrace/segment/batch"
 )
 
@@ -23,10 +24,13 @@ func dumpLog(w io.Writer, path string, records bool) error {
 		return err
 	}
 	defer r.close()
-	if base, ok := baseOffset(path); ok {
+	if base, ok := baseOffset(path); ok && kindOf(path) == logFile {
 		fmt.Fprintf(w, "Log starting offset: %d\n", base)
 	}
 	topic, _, _ := partitionDir(absDir(path))
+	if kindOf(path) == metadataSnapshotFile {
+		topic = meta.ClusterMetadata
+	}
 	for {
 		b, pos, err := r.next()
 		if err == io.EOF {

@@ -143,6 +143,8 @@ func verifyAuxiliary(path string, log *segmentLog, r *Report) error {
 		return verifyTxnIndex(path, log, r)
 	case snapshotFile:
 		return verifySnapshot(path, r)
+	case metadataSnapshotFile:
+		return verifyMetadataSnapshot(path, r)
 	case partitionMetadataFile:
 		return verifyPartitionMetadata(path, r)
 	}
@@ -204,6 +206,8 @@ func verifyFile(path string, r *Report) error {
 		return verifyTxnIndex(path, beside(), r)
 	case snapshotFile:
 		return verifySnapshot(path, r)
+	case metadataSnapshotFile:
+		return verifyMetadataSnapshot(path, r)
 	case epochFile:
 		verifyEpochs(path, r)
 		return nil
