@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"errors"
 	"log/slog"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/coordinator"
 	"millrace/replication"
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -143,5 +145,48 @@ func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	err := internalPartition{p, p.LeaderEpoch(), slog.New(slog.DiscardHandler)}.ReadAll(func(b batch.Batch) error { last = b.LastOffset(); return nil })
 	if err != nil || last != 2 {
 		t.Errorf("the last record was that at %d, %v", last, err)
+	}
+}
+
+// appendRecord appends one record and returns the channel that receives the outcome.
+func appendRecord(t *testing.T, p internalPartition) <-chan error {
+	outcome := make(chan error, 1)
+	p.Append(oneRecord(t), func(_ int64, err error) { outcome <- err })
+	return outcome
+}
+
+func TestCoordinatorsAreFencedByTheLeaderEpoch(t *testing.T) {
+	dir, p := openLed(t, t.TempDir())
+	defer dir.Close()
+	lead := func(epoch isr.LeaderEpoch, inSync ...int32) internalPartition {
+		p.Update(isr.PartitionState{
+			Leader: 1, LeaderEpoch: epoch, PartitionEpoch: isr.PartitionEpoch(epoch), Replicas: []int32{1, 2}, ISR: inSync,
+		})
+		return internalPartition{p, int32(epoch), slog.Default()}
+	}
+	awaitCommitted := func(p internalPartition) <-chan error {
+		outcome := make(chan error, 1)
+		p.AwaitCommitted(func(err error) { outcome <- err })
+		return outcome
+	}
+
+	first := lead(1, 1, 2) // broker 2 never responds
+	uncommitted := appendRecord(t, first)
+	for p.LogEndOffset() == 0 { // the append may have to wait for the log to be opened
+		time.Sleep(time.Millisecond)
+	}
+	abandoned := awaitCommitted(first)
+	second := lead(2, 1)
+	if err := <-uncommitted; !errors.Is(err, coordinator.ErrOutcomeUnknown) {
+		t.Errorf("append in flight when the epoch ended: %v", err)
+	}
+	if err := <-abandoned; err == nil || first.CheckLeader() == nil {
+		t.Error("the first leadership has not ended")
+	}
+	if err := <-appendRecord(t, first); !errors.Is(err, isr.ErrNotLeader) || errors.Is(err, coordinator.ErrOutcomeUnknown) {
+		t.Errorf("append in the ended epoch: %v", err)
+	}
+	if err := <-awaitCommitted(second); err != nil || p.HighWatermark() != 1 || p.LogEndOffset() != 1 {
+		t.Errorf("high watermark %d, log end offset %d, %v; want 1, 1, nil", p.HighWatermark(), p.LogEndOffset(), err)
 	}
 }
