@@ -119,6 +119,21 @@ func (l *badRequestLog) transactionalProducer(c server.Client, transactionalID s
 	}
 }
 
+// notForwarded logs a request that the active controller has not answered.
+func (l *badRequestLog) notForwarded(c server.Client, key int16, err error) {
+	name := kmsg.NameForKey(key)
+	if l.admit("not forwarded", c, name) {
+		l.log.Warn("failed to forward a request to the controller", "client", c.ID, "host", c.Host, "api", name, "err", err)
+	}
+}
+
+// refusedPeer logs a node whose connection to the inter-broker listener was not accepted.
+func (l *badRequestLog) refusedPeer(c server.Client, err error) {
+	if l.admit("refused node", c, "") {
+		l.log.Warn("refused a connection from another node", "host", c.Host, "err", err)
+	}
+}
+
 func truncateName(name string) string {
 	if len(name) > maxNameBytes {
 		return name[:maxNameBytes] + "..."

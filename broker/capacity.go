@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -18,6 +19,18 @@ const (
 	// client that writes to all of them would make the broker reopen files constantly.
 	partitionsPerOpenLog = 22
 )
+
+// hostedPartitions returns the number of partitions that have a replica on this node.
+func hostedPartitions(im *meta.Image) (n int) {
+	for _, t := range im.Topics() {
+		for i := range t.Partitions {
+			if slices.Contains(t.Partitions[i].Replicas, im.NodeID) {
+				n++
+			}
+		}
+	}
+	return n
+}
 
 // partitionCapacity returns the total number of partitions that this machine can hold, and describes the limiting
 // resource.
@@ -43,7 +56,7 @@ func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string
 		}
 		inodes, counted = inodes+st.Ffree, true
 	}
-	if n := im.PartitionCount + int(min(inodes/inodesPerPartition, math.MaxInt32)); counted && n < partitions {
+	if n := hostedPartitions(im) + int(min(inodes/inodesPerPartition, math.MaxInt32)); counted && n < partitions {
 		partitions, limit = n, fmt.Sprintf("the log dirs have %d free inodes, and a partition needs up to %d", inodes, inodesPerPartition)
 	}
 	return partitions, limit
@@ -52,12 +65,13 @@ func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string
 // partitionLimits describes the resource limits that are too low for the existing partitions, and how to raise them.
 func (b *Broker) partitionLimits() (out []string) {
 	im := b.meta.Image()
-	if maxOpen := segment.MaxOpenLogs(1); im.PartitionCount > maxOpen {
+	hosted := hostedPartitions(im)
+	if maxOpen := segment.MaxOpenLogs(1); hosted > maxOpen {
 		out = append(out, fmt.Sprintf("open files: only %d of %d partitions can be open for writing at a time; "+
-			"set LimitNOFILE=1048576 in the systemd unit, or raise ulimit -n", maxOpen, im.PartitionCount))
+			"set LimitNOFILE=1048576 in the systemd unit, or raise ulimit -n", maxOpen, hosted))
 	}
-	if most, why := b.partitionCapacity(im); im.PartitionCount > most-most/10 {
-		out = append(out, fmt.Sprintf("%d partitions of at most %d: %s", im.PartitionCount, most, why))
+	if most, why := b.partitionCapacity(im); hosted > most-most/10 {
+		out = append(out, fmt.Sprintf("%d partitions of at most %d: %s", hosted, most, why))
 	}
 	return out
 }

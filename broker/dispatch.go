@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/net/wire"
 
@@ -28,27 +29,39 @@ type dispatcher struct {
 
 	// disconnected is called on the event loop when a connection that has sent a request closes.
 	disconnected func(connID uint64)
+	// acceptPeer is called on the event loop with the first request of another node.
+	acceptPeer func(*server.Request)
+	// opened is closed when the broker has started. Clients' requests wait for that.
+	opened chan struct{}
 }
 
 // newDispatcher returns a dispatcher with an empty API table.
 func newDispatcher(clusterID string, nodeID int32, decode int64, disconnected func(uint64), log *badRequestLog) *dispatcher {
 	return &dispatcher{
 		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, badRequests: log,
-		decoding: semaphore.NewWeighted(decode), decodeBytes: decode,
+		decoding: semaphore.NewWeighted(decode), decodeBytes: decode, opened: make(chan struct{}),
 	}
 }
 
 // serve installs the API table. It must be called before the first request.
-func (d *dispatcher) serve(table []*api) {
+func (d *dispatcher) serve(table []*api, acceptPeer func(*server.Request)) {
+	d.acceptPeer = acceptPeer
 	for _, a := range table {
 		d.apis[a.key] = a
 	}
 }
 
+// open lets the clients' requests run.
+func (d *dispatcher) open() { close(d.opened) }
+
 // Begin starts one request on its connection's event loop. Produce and Fetch start right here; all other requests,
 // called control requests, are decoded and run on the connection's serial queue.
 func (d *dispatcher) Begin(r *server.Request) {
 	h := r.Header
+	if h.APIKey == peer.APIKey {
+		d.acceptPeer(r)
+		return
+	}
 	var a *api
 	if h.APIKey >= 0 && h.APIKey <= maxAPIKey {
 		a = d.apis[h.APIKey]
@@ -63,6 +76,11 @@ func (d *dispatcher) Begin(r *server.Request) {
 		r.Conn.State = c
 		id := r.Conn.ID()
 		r.Conn.OnClose(func() { d.disconnected(id) })
+		select {
+		case <-d.opened:
+		default:
+			c.control.push(func() { <-d.opened })
+		}
 	}
 	if a.hot != nil {
 		// A request must not overtake the connection's queued requests.

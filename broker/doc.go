@@ -1,9 +1,11 @@
 // Package broker assembles a Millrace node from its components and routes requests to them. The semantics of each API
 // are in the subpackages. This package owns:
 //
-//   - startup and shutdown (broker.go, opendirs.go), and the division of memory and file descriptors (memory.go,
-//     capacity.go);
-//   - the table of supported APIs (apis.go) and the dispatch of requests (dispatch.go, serial.go);
+//   - startup and shutdown (broker.go), in three layers: the log dirs (opendirs.go), the metadata quorum and the
+//     controller (controlplane.go), and the broker role (brokerrole.go);
+//   - the division of memory and file descriptors (memory.go, capacity.go);
+//   - the table of supported APIs (apis.go), the dispatch of requests (dispatch.go, serial.go), their forwarding to the
+//     controller (forward.go), and the connections from other nodes (peers.go);
 //   - the metrics and health checks (metrics.go) and the log of refused requests (badrequests.go);
 //   - the clock by which data expires (expiryclock.go).
 //

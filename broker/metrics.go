@@ -49,8 +49,9 @@ func (b *Broker) live() error {
 	return errors.Join(errs...)
 }
 
-// ready is the readiness check. It also fails while a log dir is stalled, and when the metadata log is offline: the broker
-// then serves existing partitions, but cannot create topics or alter configs, and eventually runs out of producer IDs.
+// ready is the readiness check. It also fails while a log dir is stalled, while the broker is fenced or has no controller,
+// and when the metadata log is offline: a standalone broker then serves existing partitions, but cannot create topics or
+// alter configs, and eventually runs out of producer IDs.
 func (b *Broker) ready() error {
 	if err := b.live(); err != nil {
 		return err
@@ -64,7 +65,7 @@ func (b *Broker) ready() error {
 			return fmt.Errorf("log dir %s is stalled: its disk completes no operations", d.Path())
 		}
 	}
-	return nil
+	return b.checkMembership()
 }
 
 // metrics returns every metric of /metrics.
@@ -73,19 +74,25 @@ func (b *Broker) metrics(version string) []http.Metric {
 		Name: "build_info", Help: "Always 1. The version label holds the broker's version.", Kind: http.Gauge, Labels: []string{"version"},
 		Read: func(emit func(float64, ...string)) { emit(1, version) },
 	}}
+	rows = append(rows, b.storageMetrics()...)
+	rows = append(rows, quorumMetrics(b.meta.Quorum().Status)...)
+	if b.controller != nil {
+		rows = append(rows, controllerMetrics(b.controller.Stats)...)
+	}
+	if !b.config.Cluster.IsBroker {
+		return rows
+	}
 	rows = append(rows, networkMetrics(b.server.Stats)...)
 	rows = append(rows, requestMetrics(b.server), http.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
-		http.Gauge, func() int64 { return max(int64(b.meta.Image().PartitionCount)-b.data.Stats().Partitions, 0) }))
+		http.Gauge, func() int64 { return max(int64(hostedPartitions(b.meta.Image()))-b.data.Stats().Partitions, 0) }))
 	rows = append(rows, dataMetrics(b.data.Stats)...)
-	rows = append(rows, b.storageMetrics()...)
+	rows = append(rows, replicationMetrics(b.replicas.Node().Stats)...)
 	rows = append(rows, b.cleanerMetrics()...)
 	return append(rows, groupMetrics(b.groups.Stats)...)
 }
 
 func networkMetrics(read func() server.Stats) []http.Metric {
-	row := func(name, help string, kind http.Kind, f func(server.Stats) int64) http.Metric {
-		return http.Value("net_"+name, help, kind, func() int64 { return f(read()) })
-	}
+	row := statsMetric("net_", read)
 	return []http.Metric{
 		row("connections", "Open connections.", http.Gauge, func(s server.Stats) int64 { return s.Connections }),
 		row("requests_in_flight", "Requests whose response has not been sent yet.", http.Gauge, func(s server.Stats) int64 { return s.InFlight }),
@@ -129,9 +136,7 @@ func requestMetrics(s *server.Server) http.Metric {
 }
 
 func dataMetrics(read func() data.Stats) []http.Metric {
-	row := func(name, help string, kind http.Kind, f func(data.Stats) int64) http.Metric {
-		return http.Value(name, help, kind, func() int64 { return f(read()) })
-	}
+	row := statsMetric("", read)
 	return []http.Metric{
 		row("partitions", "Open partitions.", http.Gauge, func(s data.Stats) int64 { return s.Partitions }),
 		row("produce_requests_total", "Produce requests received.", http.Counter, func(s data.Stats) int64 { return s.ProduceRequests }),

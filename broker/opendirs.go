@@ -1,8 +1,7 @@
 package broker
 
 import (
-	"crypto/rand"
-	"encoding/base64"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,19 +30,16 @@ type lostDir struct {
 // see in DescribeLogDirs. As in Kafka, a dir on a failed disk is skipped: its partitions are offline and the other dirs
 // are served. A dir that belongs to another node or cluster, or is listed twice, is a configuration error and fails the
 // start.
-func (b *Broker) openDirs(o Options) error {
+func (b *Broker) openDirs(ctx context.Context, o Options) error {
 	paths, err := distinctDirs(b.config.LogDirs)
 	if err != nil {
 		return err
 	}
 	newCluster := false
-	if b.clusterID, newCluster, err = clusterID(paths); err != nil {
+	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths); err != nil {
 		return err
 	}
 	ids := map[string]string{}
-	if o.Disk == nil {
-		o.Disk = func(string) segment.Disk { return nil }
-	}
 	for _, path := range paths {
 		d, err := segment.OpenDir(segment.DirOptions{
 			Path:                   path,
@@ -63,11 +59,13 @@ func (b *Broker) openDirs(o Options) error {
 			ScrubInterval:          time.Duration(b.config.ScrubIntervalMs) * time.Millisecond,
 			StallTimeout:           time.Duration(b.config.StallTimeoutMs) * time.Millisecond,
 			RecoveryThreads:        int(b.config.RecoveryThreads),
-			Disk:                   o.Disk(path),
-			Dirs:                   len(paths),
-			OnOffline:              b.logDirOffline,
-			Burst:                  &b.wakeups,
-			DecompressionSlots:     b.decompressionSlots,
+
+			HighWatermarkCheckpointInterval: b.config.Cluster.HighWatermarkCheckpointInterval,
+			Disk:                            o.Disk(path),
+			Dirs:                            len(paths),
+			OnOffline:                       b.logDirOffline,
+			Burst:                           &b.wakeups,
+			DecompressionSlots:              b.decompressionSlots,
 		})
 		if isDiskFailure(err) {
 			b.lost = append(b.lost, lostDir{path, err})
@@ -164,9 +162,8 @@ func distinctDirs(dirs []string) ([]string, error) {
 	return paths, nil
 }
 
-// clusterID returns the cluster ID from the meta.properties files of the log dirs. If none has one, it generates an ID
-// and reports that the cluster is new.
-func clusterID(dirs []string) (id string, isNew bool, err error) {
+// storedClusterID returns the cluster ID from the meta.properties files of the log dirs, if one of them has it.
+func storedClusterID(dirs []string) (id string, stored bool, err error) {
 	for _, dir := range dirs {
 		f, err := os.Open(filepath.Join(dir, "meta.properties"))
 		if err != nil {
@@ -181,21 +178,19 @@ func clusterID(dirs []string) (id string, isNew bool, err error) {
 			return "", false, fmt.Errorf("read cluster id from %s: %w", f.Name(), err)
 		}
 		if id, ok := props["cluster.id"]; ok { // an empty ID is valid, as in Kafka
-			return id, false, nil
+			return id, true, nil
 		}
 		if props["version"] == "1" {
 			return "", false, fmt.Errorf("%s has no cluster.id: add the line cluster.id=ID, with the ID in the other log "+
 				"dirs of this node or, if there is none, with any ID", f.Name())
 		}
 	}
-	var random [16]byte
-	rand.Read(random[:]) // never fails
-	return base64.RawURLEncoding.EncodeToString(random[:]), true, nil
+	return "", false, nil
 }
 
 // metadataDir returns the log dir that holds the metadata log. A new node uses the first dir and keeps it even if
-// log.dirs is reordered. If the log is missing but there is evidence that one existed, metadataDir fails: an empty
-// metadata log would make every topic disappear.
+// log.dirs is reordered. If the log is missing but there is evidence that one existed, metadataDir fails unless other
+// nodes have the log: an empty metadata log would make every topic disappear.
 func (b *Broker) metadataDir() (*segment.Dir, error) {
 	var found *segment.Dir
 	for _, d := range b.dirs {
@@ -212,6 +207,9 @@ func (b *Broker) metadataDir() (*segment.Dir, error) {
 	}
 	if len(b.lost) > 0 {
 		return nil, fmt.Errorf("the metadata log is not in any usable log dir: %w", b.lost[0].err)
+	}
+	if c := b.config.Cluster; !c.IsController || len(c.Voters) > 1 {
+		return b.dirs[0], nil
 	}
 	for _, d := range b.dirs {
 		if path := d.MetadataDir(); path != "" {

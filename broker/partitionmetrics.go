@@ -10,6 +10,9 @@ import (
 // partitionMetrics returns the metrics of /metrics/partitions: a series for each partition and each committed offset.
 // Consumer lag is the difference between the two.
 func (b *Broker) partitionMetrics() []http.Metric {
+	if !b.config.Cluster.IsBroker {
+		return nil
+	}
 	row := func(name, help string, f func(*replication.Partition) int64) http.Metric {
 		return http.Metric{Name: "partition_" + name, Help: help, Kind: http.Gauge, Labels: []string{"topic", "partition"}, Read: func(emit func(float64, ...string)) {
 			for _, d := range b.dirs {

@@ -1,15 +1,18 @@
 package broker
 
 import (
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
 
+	"millrace/net/server"
 	"millrace/segment"
 )
 
 // Report summarizes a broker that has just started, for display to the operator.
 type Report struct {
+	Cluster    string   // the node's roles and the voters; empty for a standalone node
 	Listeners  []string // NAME://host:port as bound, plus the advertised address if it differs
 	HTTP       string   // address of the HTTP server; empty if it is disabled
 	Engine     string   // the I/O engine in use, and why
@@ -25,12 +28,11 @@ func (b *Broker) Report() Report {
 	if t, err := b.meta.Image().Config.ResolveTopic(nil); err == nil {
 		r.Durability = t.Durability
 	}
-	for _, l := range b.server.Listeners() {
-		line := l.Name + "://" + l.Addr.String()
-		if public := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))); public != l.Addr.String() {
-			line += ", advertised as " + public
-		}
-		r.Listeners = append(r.Listeners, line)
+	if b.server != nil {
+		r.Listeners = describeListeners(b.server)
+	}
+	if !b.config.Cluster.Standalone() {
+		r.Cluster = b.describeCluster()
 	}
 	if b.http != nil {
 		r.HTTP = b.http.Addr()
@@ -38,6 +40,29 @@ func (b *Broker) Report() Report {
 	r.Engine = b.describeDirs((*segment.Dir).Engine)
 	r.IO = b.describeDirs((*segment.Dir).IO)
 	return r
+}
+
+func describeListeners(s *server.Server) (lines []string) {
+	for _, l := range s.Listeners() {
+		line := l.Name + "://" + l.Addr.String()
+		if public := net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))); public != l.Addr.String() {
+			line += ", advertised as " + public
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+func (b *Broker) describeCluster() string {
+	var roles []string
+	if b.config.Cluster.IsBroker {
+		roles = append(roles, "broker")
+	}
+	if b.config.Cluster.IsController {
+		roles = append(roles, "controller")
+	}
+	return fmt.Sprintf("%s; this node is a %s; the active controller is node %d",
+		b.clusterID, strings.Join(roles, " and a "), b.meta.Quorum().Status().Leader)
 }
 
 // describeDirs joins the descriptions of the log dirs, omitting those that repeat the first.

@@ -13,7 +13,7 @@ import (
 // durabilities describes what each durability policy guarantees.
 var durabilities = map[string]string{
 	"flush":      "records are on disk before they are acknowledged",
-	"replicated": "on a single node, records are on disk before they are acknowledged",
+	"replicated": "records are in the memory of all in-sync replicas, or on disk if there is only one, before they are acknowledged",
 	"async":      "records are acknowledged BEFORE they are on disk; a crash can lose them",
 }
 
@@ -22,6 +22,9 @@ var durabilities = map[string]string{
 func printBanner(w io.Writer, cfg *config.Broker, r broker.Report) {
 	line := func(name, value string) { fmt.Fprintf(w, "  %-11s %s\n", name, value) }
 	fmt.Fprintf(w, "millrace %s, node %d, ready in %d ms\n", versionString(), cfg.NodeID, r.StartMs)
+	if r.Cluster != "" {
+		line("cluster", r.Cluster)
+	}
 	for i, l := range r.Listeners {
 		line([]string{"listening", ""}[min(i, 1)], l)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -88,10 +89,21 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
+	if !cfg.Cluster.Standalone() {
+		// The start may wait for other nodes without end.
+		go func() {
+			<-stopped
+			cancel()
+		}()
+	}
 	b, err := broker.Start(ctx, broker.Options{
 		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit(),
 		Starting: func() { _ = notify("EXTEND_TIMEOUT_USEC=600000000") }, // equal to the unit's TimeoutStartSec
 	})
+	if errors.Is(err, context.Canceled) {
+		log.Info("stopped before the node had joined its cluster")
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,225 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/admin"
+	"millrace/broker/cluster"
+	"millrace/broker/data"
+	"millrace/broker/group"
+	"millrace/broker/meta"
+	"millrace/broker/replica"
+	"millrace/broker/txn"
+	"millrace/net/peer"
+	"millrace/net/server"
+	"millrace/replication"
+	"millrace/replication/isr"
+	"millrace/segment/compact"
+	"millrace/segment/dirmeta"
+)
+
+// brokerRole holds the components that only a node with the broker role has. They are nil until they are started.
+type brokerRole struct {
+	replicas    *replica.Manager
+	lifecycle   *cluster.Lifecycle
+	data        *data.Service
+	groups      *group.Service
+	admin       *admin.Admin
+	producerIDs *txn.ProducerIDs
+	cleaner     *compact.Cleaner // nil if compaction is disabled
+	server      *server.Server
+	watcher     atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
+}
+
+// startBrokerRole opens the partitions, registers the broker and returns when it serves clients. The metadata must be up
+// to date.
+func (b *Broker) startBrokerRole(ctx context.Context, o Options) error {
+	image := b.meta.Image()
+	if err := b.loadReplicas(image, o.Starting); err != nil {
+		return err
+	}
+	// The listeners are bound first, because the registration states their ports and the controller takes a closed port
+	// for a dead broker. Clients' requests wait until the broker leads its partitions.
+	d, err := b.listen(image, o.Cores)
+	if err != nil {
+		return err
+	}
+	defer d.open()
+	if err := b.register(ctx, image); err != nil {
+		return err
+	}
+	b.startCleaner()
+	b.watchLeaderships()
+	b.groups.Start()
+	return nil
+}
+
+// loadReplicas opens the partitions that image assigns to this broker. starting may be nil.
+func (b *Broker) loadReplicas(image *meta.Image, starting func()) error {
+	timeouts := isr.DefaultTimeouts()
+	timeouts.MaxLag = b.config.Cluster.ReplicaLagTimeMax
+	b.replicas = replica.New(replica.Options{
+		Dirs:       b.dirs,
+		LostDirs:   b.lostPaths(),
+		Metadata:   b.meta,
+		Controller: b.client,
+		Node: replication.NodeOptions{
+			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
+			Compression: b.config.Cluster.ReplicaFetchCompression, Timeouts: timeouts, Logger: b.log,
+		},
+		Logger:         b.log,
+		OnLoadProgress: starting,
+	})
+	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
+	removed := image.Removed()
+	if err := b.setOrphansAside(image, removed); err != nil {
+		return err
+	}
+	if err := b.replicas.Load(image, removed); err != nil {
+		return err
+	}
+	for _, d := range b.dirs {
+		d.ForgetGone()
+	}
+	if b.controller != nil {
+		b.controller.SetPlacer(b.replicas)
+	}
+	return nil
+}
+
+// setOrphansAside renames partition directories that the metadata log does not list. Only the metadata log decides
+// which topics exist, but an unlisted directory is never deleted.
+//
+// A directory that has the name of a live topic and a missing topic ID, a corrupt one, or that of another live topic
+// stays in place, and fails to open until an operator repairs it. Renaming it would silently replace it with an empty
+// log.
+//
+// Directories of topics that the metadata log records as deleted are removed. They are left over from a crash, or from
+// a log dir that was offline during the deletion.
+func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string) error {
+	for _, d := range b.dirs {
+		_, err := d.Orphans(func(topic string, partition int32, id [16]byte) bool {
+			if topic == meta.ClusterMetadata {
+				return true
+			}
+			t := image.Topic(topic)
+			if t == nil || int(partition) >= len(t.Partitions) {
+				return false
+			}
+			return id == [16]byte{} || t.ID == meta.ID(id) || dirmeta.CorruptTopicID(id, t.ID) || image.TopicByID(id) != nil
+		}, func(id [16]byte) bool {
+			_, ok := removed[id]
+			return ok
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listen creates the request handlers and binds the listeners. Requests wait until the dispatcher is opened.
+func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error) {
+	cfg := image.Config
+	b.data = data.New(data.Options{
+		Replicas:           b.replicas,
+		LogDirs:            len(b.dirs),
+		Metadata:           b.meta,
+		SessionSlots:       int(cfg.FetchSessionSlots),
+		FetchBudgetBytes:   b.memory.decode,
+		BadRequests:        b.badRequests,
+		DecompressionSlots: b.decompressionSlots,
+		Now:                time.Now,
+	})
+	b.producerIDs = txn.New(b.client, b.replicas.LargestProducerID, b.log)
+	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b})
+	b.groups = group.New(group.Options{
+		Topics:   internalTopics{meta: b.meta, replicas: b.replicas, creator: topicCreator{b}, log: b.log},
+		Config:   groupConfig(cfg),
+		NodeID:   cfg.NodeID,
+		Logger:   b.log,
+		Now:      time.Now,
+		ExpiryMs: b.expiry.nowMs,
+	})
+	d = newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.badRequests)
+	d.serve(b.table(d), b.acceptPeer)
+	b.server, err = server.Start(b.serverOptions(cfg, cores, d))
+	return d, err
+}
+
+// register registers the broker, lets its components follow the metadata from image on, and waits until the controller
+// has unfenced it.
+func (b *Broker) register(ctx context.Context, image *meta.Image) error {
+	info := meta.LocalBrokerInfo(b.config)
+	for i, l := range b.server.Listeners() {
+		info.EndPoints[i].Port = uint16(l.AdvertisedPort)
+	}
+	b.lifecycle = cluster.NewLifecycle(b.client, cluster.LifecycleOptions{
+		Dirs: b.dirs, FailedDirs: b.replicas.FailedDirs, StalledDirs: b.replicas.StalledDirs, ReportLogs: b.replicas.ReportLogs,
+	})
+	epoch, err := b.lifecycle.Register(ctx, info, b.replicas.Damaged())
+	if err != nil {
+		return fmt.Errorf("register with the controller: %w", err)
+	}
+	registered := b.meta.Image().Version
+	b.replicas.Activate(epoch)
+	b.meta.Subscribe(image, b.replicas.Apply)
+	b.meta.Subscribe(image, b.deleteOffsetsOfDeletedTopics)
+	if err := b.meta.AwaitPublished(ctx, registered); err != nil {
+		return err
+	}
+	b.replicas.FinishStartup()
+	b.lifecycle.Start()
+	if err := b.lifecycle.AwaitActive(ctx); err != nil {
+		return fmt.Errorf("wait for the controller to unfence the broker: %w", err)
+	}
+	return nil
+}
+
+// deleteOffsetsOfDeletedTopics removes the offsets that groups committed for topics deleted between prev and next.
+func (b *Broker) deleteOffsetsOfDeletedTopics(prev, next *meta.Image) {
+	var gone []string
+	next.EachChanged(prev, func(old, now *meta.Topic) {
+		if old != nil && (now == nil || now.ID != old.ID) {
+			gone = append(gone, old.Name)
+		}
+	})
+	if len(gone) > 0 {
+		b.groups.TopicsDeleted(gone...)
+	}
+}
+
+// stopServing answers the requests in flight until ctx is done, and closes the clients' connections.
+func (b *Broker) stopServing(ctx context.Context) {
+	if b.groups != nil {
+		b.groups.Close() // answers waiting JoinGroup and SyncGroup requests, so that connections can drain
+	}
+	if b.data != nil {
+		b.data.EndWaits() // likewise for waiting fetches
+	}
+	if b.server != nil {
+		// A client that does not read its responses does not make the shutdown fail.
+		if err := b.server.Shutdown(ctx); err != nil {
+			b.log.Warn("closed connections with unsent responses at shutdown", "err", err)
+		}
+	}
+}
+
+// close stops the components that were started. Nothing may pass them a new image any more.
+func (r *brokerRole) close() {
+	if r.lifecycle != nil {
+		r.lifecycle.Close()
+	}
+	if r.cleaner != nil {
+		r.cleaner.Close()
+	}
+	if r.replicas != nil {
+		r.replicas.Close()
+	}
+	if r.data != nil {
+		r.data.Close()
+	}
+}

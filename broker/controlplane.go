@@ -1,0 +1,170 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/admin"
+	"millrace/broker/cluster"
+	"millrace/broker/cluster/transport"
+	"millrace/broker/controller"
+	"millrace/broker/meta"
+	"millrace/net/server"
+	"millrace/replication/election"
+)
+
+// controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
+// controller.
+type controlPlane struct {
+	transport  *transport.Transport
+	meta       *meta.Store
+	controller *controller.Controller // nil unless the node has the controller role
+	client     *cluster.Client
+}
+
+// findClusterID opens the controller listener and returns the cluster ID: that of the log dirs, or else the one that the
+// voters agree on. It waits for other nodes until ctx ends.
+func (b *Broker) findClusterID(ctx context.Context, dirs []string) (id string, isNew bool, err error) {
+	id, stored, err := storedClusterID(dirs)
+	if err != nil {
+		return "", false, err
+	}
+	b.transport, err = transport.Listen(transport.Options{NodeID: b.config.NodeID, ClusterID: id, Cluster: b.config.Cluster, Logger: b.log})
+	if err != nil || stored {
+		return id, false, err
+	}
+	return b.transport.FindClusterID(ctx)
+}
+
+// joinQuorum opens the metadata log and starts the controller, if the node has that role. It returns when the image is
+// up to date, and waits for a majority of the voters until ctx ends.
+func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
+	if b.metadata, err = b.metadataDir(); err != nil {
+		return err
+	}
+	b.meta, err = meta.Open(meta.Options{
+		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
+	})
+	if err != nil {
+		return err
+	}
+	link := cluster.Options{
+		NodeID: b.config.NodeID, ClusterID: b.clusterID, Cluster: b.config.Cluster,
+		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Logger: b.log,
+	}
+	if b.config.Cluster.IsController {
+		options := controller.Options{Logger: b.log}
+		if b.config.Cluster.IsBroker {
+			options.Capacity = b.partitionCapacity
+		}
+		b.controller = controller.New(b.meta, options)
+		link.Controller = b.controller
+	}
+	b.client = cluster.NewClient(link)
+	if err := b.client.CatchUp(ctx); err != nil {
+		return fmt.Errorf("read the cluster's metadata: %w", err)
+	}
+	for _, d := range b.dirs {
+		if d == b.metadata {
+			continue
+		}
+		if err := d.SetMetadataDir(b.metadata.Path()); err != nil {
+			b.log.Warn("failed to record the location of the metadata log in a log dir; a missing metadata log may go unnoticed", "dir", d.Path(), "err", err)
+		}
+	}
+	return b.restoreDirIDs(b.meta.Image())
+}
+
+// handleForwarded answers a request that a broker has forwarded to this node as the active controller.
+func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Response, error) {
+	if req, ok := req.(*kmsg.DescribeQuorumRequest); ok {
+		status := b.meta.Quorum().Status()
+		if !status.Active {
+			return nil, meta.ErrNotController
+		}
+		return admin.DescribeQuorum(req, status, b.config, time.Now()), nil
+	}
+	return b.controller.Handle(c, req)
+}
+
+// watchMembership reports a failure when the node can no longer take part in its cluster. A standalone node serves its
+// open partitions even after its metadata log has failed, because nobody else can take them over.
+func (b *Broker) watchMembership() {
+	var quorumStopped <-chan struct{}
+	if !b.config.Cluster.Standalone() {
+		quorumStopped = b.meta.Quorum().Done()
+	}
+	var replaced <-chan error
+	if b.lifecycle != nil {
+		replaced = b.lifecycle.Fatal()
+	}
+	select {
+	case <-b.running.Done():
+	case <-quorumStopped:
+		b.fail(fmt.Errorf("the metadata log has failed: %w", b.meta.Quorum().Err()))
+	case err := <-replaced:
+		b.fail(err)
+	}
+}
+
+// checkMembership returns an error while the node is cut off from its cluster.
+func (b *Broker) checkMembership() error {
+	if b.meta.Quorum().Status().Leader < 0 {
+		return errors.New("the metadata quorum has no leader that this node can reach")
+	}
+	if self, ok := b.meta.Image().Broker(b.config.NodeID); b.config.Cluster.IsBroker && (!ok || self.Status != election.Active) {
+		return errors.New("the broker is fenced or shutting down")
+	}
+	return nil
+}
+
+// resignTimeout bounds the wait for another voter to take over. It is the quorum's longest election timeout.
+const resignTimeout = time.Second
+
+// handOver moves this node's partition leaderships, and then the leadership of the quorum, to other nodes.
+func (b *Broker) handOver(ctx context.Context) {
+	if b.lifecycle != nil && b.config.Cluster.ControlledShutdown && hasOtherActiveBroker(b.meta.Image()) {
+		if err := b.lifecycle.ControlledShutdown(ctx); err != nil && !errors.Is(err, cluster.ErrQuorumStopped) {
+			b.log.Warn("stopping without handing over partition leaderships", "err", err)
+		}
+	}
+	leadership, changed := b.meta.Leadership()
+	if !leadership.Active || len(b.config.Cluster.Voters) == 1 {
+		return
+	}
+	b.meta.Quorum().Resign()
+	select {
+	case <-changed:
+	case <-time.After(resignTimeout):
+	case <-ctx.Done():
+	}
+}
+
+func hasOtherActiveBroker(im *meta.Image) bool {
+	for _, n := range im.Brokers {
+		if n.ID != im.NodeID && n.Status == election.Active {
+			return true
+		}
+	}
+	return false
+}
+
+// close stops the components that were started.
+func (c *controlPlane) close() {
+	if c.client != nil {
+		c.client.Close()
+	}
+	if c.controller != nil {
+		c.controller.Close()
+	}
+	if c.meta != nil {
+		c.meta.Close()
+	}
+	if c.transport != nil {
+		c.transport.Close()
+	}
+}

@@ -1,0 +1,64 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/cluster"
+	"millrace/net/server"
+)
+
+// A forwarded request waits for the controller as long as its own timeout says, within these bounds. The lower bound
+// lets a request with a timeout of 0 succeed.
+const (
+	minForwardTimeout = 15 * time.Second
+	maxForwardTimeout = 5 * time.Minute
+)
+
+// forwardedAPI returns a row for a request that the active controller handles.
+func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16) *api {
+	return syncAPI(key, min, max, b.forward)
+}
+
+// forward returns the controller's response. The request's changes are then visible on this broker, and the new
+// partitions that it hosts are open.
+func (b *Broker) forward(c server.Client, req kmsg.Request) kmsg.Response {
+	timeout := minForwardTimeout
+	if r, ok := req.(kmsg.TimeoutRequest); ok {
+		timeout = min(max(timeout, time.Duration(r.Timeout())*time.Millisecond), maxForwardTimeout)
+	}
+	ctx, cancel := context.WithTimeout(b.running, timeout)
+	defer cancel()
+	resp, err := b.client.Forward(ctx, c, req)
+	if err != nil {
+		b.badRequests.notForwarded(c, req.Key(), err)
+		return cluster.ErrorResponse(req, err)
+	}
+	switch req.(type) {
+	case *kmsg.CreateTopicsRequest, *kmsg.CreatePartitionsRequest, *kmsg.DeleteTopicsRequest:
+		b.replicas.AwaitLogs(ctx)
+	}
+	return resp
+}
+
+// topicCreator creates topics on demand through the controller. Like forward, it waits for the local logs.
+type topicCreator struct{ b *Broker }
+
+// AutoCreate starts to create topics. The returned channel is closed when the attempt is over.
+func (t topicCreator) AutoCreate(names []string) <-chan struct{} {
+	created, opened := t.b.client.AutoCreate(names), make(chan struct{})
+	go func() {
+		defer close(opened)
+		<-created
+		t.b.replicas.AwaitLogs(t.b.running)
+	}()
+	return opened
+}
+
+// EnsureInternal creates an internal topic if it is missing, and returns its partition count.
+func (t topicCreator) EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error) {
+	defer t.b.replicas.AwaitLogs(t.b.running)
+	return t.b.client.EnsureInternal(topic, partitions, overrides)
+}

@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"bytes"
+	"context"
+
+	"millrace/net/peer"
+	"millrace/net/server"
+)
+
+// acceptPeer takes over a connection that another node has opened to the inter-broker listener. r is the hello of
+// package peer. It is called on the event loop.
+func (b *Broker) acceptPeer(r *server.Request) {
+	client, version, hello := r.Client(), r.Header.APIVersion, bytes.Clone(r.Body)
+	if b.config.Cluster.Standalone() || client.Listener.Name != b.config.Cluster.InterBrokerListener {
+		b.badRequests.unsupportedAPI(r)
+		r.Fail("not the inter-broker listener of a cluster")
+		return
+	}
+	nc, err := r.Detach()
+	if err != nil {
+		b.badRequests.refusedPeer(client, err)
+		return
+	}
+	go func() {
+		c, err := peer.Answer(nc, peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}, version, hello)
+		switch {
+		case err != nil:
+			b.badRequests.refusedPeer(client, err)
+		case c.Purpose == peer.ReplicaTail || c.Purpose == peer.ReplicaCatchUp:
+			b.replicas.Node().Accept(c)
+		case c.Purpose == peer.Watch:
+			b.holdOpen(c)
+		default:
+			c.Close()
+		}
+	}()
+}
+
+// holdOpen keeps the controller's connection open until either side stops. Only the newest one is kept, because there
+// is only one active controller.
+func (b *Broker) holdOpen(c *peer.Conn) {
+	defer c.Close()
+	defer context.AfterFunc(b.running, func() { c.Close() })()
+	if old := b.watcher.Swap(c); old != nil {
+		old.Close()
+	}
+	_, _ = c.Read(make([]byte, 1)) // the controller sends nothing, so any outcome means the end
+}
