@@ -102,7 +102,7 @@ func (c *cluster) properties(n *node) string {
 		"controller.quorum.voters=" + strings.Join(voters, ","),
 		"http.listen=",
 		"group.initial.rebalance.delay.ms=0",
-		"offsets.topic.num.partitions=6",
+		fmt.Sprint("offsets.topic.num.partitions=", offsetsPartitions),
 		"leader.imbalance.check.interval.seconds=2",
 	}
 	listeners := "listeners=PLAINTEXT://" + a.client + ",CONTROLLER://" + a.controller

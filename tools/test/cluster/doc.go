@@ -4,7 +4,7 @@
 // The topic has three replicas and min.insync.replicas=2. Idempotent producers write to it, and a consumer group reads it
 // and commits. The faults are listed in faults.go. The program checks that:
 //
-//   - every partition accepts records while a single node is dead, paused or cut off;
+//   - every partition and every group coordinator serves while a single node is dead, paused or cut off;
 //   - all replicas are in sync again after each fault;
 //   - no acknowledged record is lost, duplicated or reordered, and no record that was consumed changes (package history);
 //   - neither a committed offset nor the latest offset of a partition ever decreases;

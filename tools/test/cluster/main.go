@@ -21,6 +21,7 @@ type options struct {
 	limit   time.Duration
 	seed    uint64
 	network string
+	keep    bool
 }
 
 func main() { program.Main("cluster", parseOptions, run) }
@@ -33,6 +34,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.DurationVar(&o.limit, "limit", time.Hour, "start no further fault after this time, once each kind has run")
 	f.Uint64Var(&o.seed, "seed", rand.Uint64(), "seed of the random choices")
 	f.StringVar(&o.network, "network", "auto", "how links are cut: namespaces, proxy or auto")
+	f.BoolVar(&o.keep, "keep", false, "keep the nodes' data and output after a successful run too")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -52,6 +54,10 @@ func run(ctx context.Context, o options) error {
 	}
 	if err := runIn(ctx, dir, o); err != nil {
 		return fmt.Errorf("%w\nseed %d; the nodes' data and output are in %s", err, o.seed, dir)
+	}
+	if o.keep {
+		fmt.Println("the nodes' data and output are in", dir)
+		return nil
 	}
 	return os.RemoveAll(dir)
 }

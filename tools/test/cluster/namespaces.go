@@ -21,7 +21,7 @@ func privateNamespace() *syscall.SysProcAttr {
 
 // namespacesWork reports whether this process has the rights and the programs that namespaceNetwork needs.
 func namespacesWork() bool {
-	probe := exec.Command("sh", "-ec", "ip link add b type bridge; ip link add v type veth; nft add table ip probe")
+	probe := exec.Command("sh", "-ec", "ip link add type bridge; ip link add type veth; nft add table ip probe")
 	probe.SysProcAttr = privateNamespace()
 	return probe.Run() == nil
 }
@@ -38,10 +38,10 @@ type namespaceNetwork struct{}
 
 func newNamespaceNetwork() (namespaceNetwork, error) {
 	script := `mkdir -p /run/netns; mount -t tmpfs tmpfs /run/netns
-		ip link set lo up; ip link add nodes up type bridge; ip address add 10.0.0.254/24 dev nodes`
+		ip link set lo up; ip link add name nodes up type bridge; ip address add 10.0.0.254/24 dev nodes`
 	for id := 1; id <= nodeCount; id++ {
 		script += fmt.Sprintf(`
-			ip netns add node%[1]d; ip link add node%[1]d up master nodes type veth peer name eth0 netns node%[1]d
+			ip netns add node%[1]d; ip link add name node%[1]d up master nodes type veth peer name eth0 netns node%[1]d
 			ip -n node%[1]d address add 10.0.0.%[1]d/24 dev eth0; ip -n node%[1]d link set eth0 up; ip -n node%[1]d link set lo up`, id)
 	}
 	return namespaceNetwork{}, shell(script)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -18,6 +19,8 @@ const (
 	topic         = "orders"
 	partitions    = 6
 	producerCount = 3
+	// offsetsPartitions is the number of partitions of __consumer_offsets.
+	offsetsPartitions = 3
 )
 
 // latestWentBack is the violation of a ListOffsets answer that is lower than an earlier one.
@@ -34,6 +37,8 @@ type workload struct {
 	producers []*rig.Producer
 	consumer  *rig.Consumer
 	admin     *kadm.Client
+	// commitsChecked counts, for each coordinator, the commits that watchCommits has made and read back.
+	commitsChecked [offsetsPartitions]atomic.Int64
 
 	stopProducing, stopReading context.CancelFunc
 	producing, reading         sync.WaitGroup
@@ -45,8 +50,9 @@ func startWorkload(ctx context.Context, c *cluster, seed uint64) (*workload, err
 		return nil, err
 	}
 	w := &workload{cluster: c, history: history.New(), admin: kadm.NewClient(cl)}
-	// The replication factor and min.insync.replicas are the cluster's defaults. awaitInSync requires three replicas.
-	if err := rig.CreateTopic(ctx, c.bootstrap(), topic, partitions, map[string]*string{"segment.bytes": new("4194304")}); err != nil {
+	// The replication factor is the cluster's default. awaitInSync requires three replicas.
+	config := map[string]*string{"min.insync.replicas": new("2"), "segment.bytes": new("4194304")}
+	if err := rig.CreateTopic(ctx, c.bootstrap(), topic, partitions, config); err != nil {
 		return nil, err
 	}
 	produceCtx, stopProducing := context.WithCancel(ctx)
@@ -66,6 +72,9 @@ func startWorkload(ctx context.Context, c *cluster, seed uint64) (*workload, err
 	}
 	w.reading.Go(func() { w.consumer.Run(readCtx) })
 	w.reading.Go(func() { w.watchLatestOffsets(readCtx) })
+	for i := range offsetsPartitions {
+		w.reading.Go(func() { w.watchCommits(readCtx, i) })
+	}
 	return w, errors.Join(w.consumer.AwaitReading(ctx, patience), c.awaitInSync(ctx))
 }
 
@@ -88,18 +97,58 @@ func (w *workload) watchLatestOffsets(ctx context.Context) {
 	}
 }
 
-// awaitProgress waits until every partition has acknowledged more records, twice. The first may have been committed
-// before the call.
+// watchCommits commits offsets for one group and reads them back, until ctx ends. The consumer cannot show a lost
+// commit, because its next commit replaces it. Here the partitions take turns, and a read follows each commit.
+func (w *workload) watchCommits(ctx context.Context, coordinator int) {
+	group := fmt.Sprint("audit-", coordinator) // consecutive names belong to consecutive partitions of __consumer_offsets
+	commits := history.NewCommits()
+	for offset := int64(0); ctx.Err() == nil; offset++ {
+		time.Sleep(50 * time.Millisecond)
+		p := int32(offset % partitions)
+		commits.Ask(p, offset)
+		answer, err := w.admin.CommitOffsets(ctx, group, kadm.Offsets{topic: {p: {Topic: topic, Partition: p, At: offset, LeaderEpoch: -1}}})
+		confirmed := err == nil && answer.Ok()
+		if confirmed {
+			commits.Acknowledge(p, offset)
+		}
+		fetched, err := w.admin.FetchOffsets(ctx, group)
+		if err != nil || !fetched.Ok() {
+			continue // errors are normal during a fault
+		}
+		for p := range int32(partitions) {
+			at := int64(-1)
+			if o, ok := fetched.Lookup(topic, p); ok {
+				at = o.At
+			}
+			w.findings.Add(commits.Observe(p, commits.Acknowledged(p), at)...)
+		}
+		if confirmed {
+			w.commitsChecked[coordinator].Add(1)
+		}
+	}
+}
+
+// progress returns a counter for each thing that must keep happening, under the words for its standstill.
+func (w *workload) progress() map[string]int64 {
+	counters := map[string]int64{"the consumer group receives no records": w.consumer.Records()}
+	for p := range int32(partitions) {
+		counters[fmt.Sprintf("partition %d acknowledges no records", p)] = w.history.AcknowledgedEnd(p)
+	}
+	for i := range offsetsPartitions {
+		counters[fmt.Sprintf("group audit-%d cannot commit", i)] = w.commitsChecked[i].Load()
+	}
+	return counters
+}
+
+// awaitProgress waits until every counter of progress has grown, twice. The first step may have been under way before
+// the call.
 func (w *workload) awaitProgress(ctx context.Context) error {
 	for range 2 {
-		var before [partitions]int64
-		for p := range before {
-			before[p] = w.history.AcknowledgedEnd(int32(p))
-		}
+		before := w.progress()
 		err := w.cluster.eventually(ctx, func(context.Context) error {
-			for p, end := range before {
-				if w.history.AcknowledgedEnd(int32(p)) == end {
-					return fmt.Errorf("partition %d acknowledges no records", p)
+			for standstill, count := range w.progress() {
+				if count == before[standstill] {
+					return errors.New(standstill)
 				}
 			}
 			return nil
