@@ -96,6 +96,14 @@ func TestUnregisterBroker(t *testing.T) {
 	c.expect("t", "leader=3 isr=[3] elr=[]")
 }
 
+func TestTheOnlyNodeCannotBeUnregistered(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	c.createOn("t", []int32{1})
+	r := c.handle(&kmsg.UnregisterBrokerRequest{BrokerID: 1}).(*kmsg.UnregisterBrokerResponse)
+	c.check("only node", r.ErrorCode, r.ErrorMessage, 42, "Broker 1 is the only node of the cluster and cannot be unregistered.")
+	c.expect("t", "leader=1 isr=[1] elr=[]")
+}
+
 func (c *cluster) updateFeature(name string, level int16, upgradeType int8, validateOnly bool, wantReason string) {
 	c.t.Helper()
 	r := c.handle(&kmsg.UpdateFeaturesRequest{Version: 1, ValidateOnly: validateOnly, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
