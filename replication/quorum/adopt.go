@@ -31,7 +31,7 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	if err := s.commitSnapshot(st, data); err != nil {
 		return Stored{}, err
 	}
-	cfg.Logger.Info("adopted the metadata log as the first snapshot of a quorum", "offset", end.offset, "epoch", end.term)
+	cfg.Logger.Info("adopted the metadata log that Apache Kafka or an earlier version has written", "offset", end.offset, "epoch", end.term)
 	return Stored{state: st, data: data}, nil
 }
 

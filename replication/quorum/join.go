@@ -110,7 +110,7 @@ func (c *Core) found() {
 		}
 		voters = append(voters, p.id)
 	}
-	c.cfg.Logger.Info("founding a new metadata quorum", "voters", c.cfg.Voters)
+	c.cfg.logRoutine("founding a new metadata quorum", "voters", c.cfg.Voters)
 	s := firstSnapshot(c.state.id, voters, 0, 0, nil)
 	c.members, c.log = s.members, newMemoryLog(s)
 	c.saveSnapshot(writeSnapshot, s)

@@ -48,7 +48,7 @@ func (c *Core) observeLeadership() {
 		return
 	}
 	if now.Leader != c.leadership.Leader || now.Leader != NoNode {
-		c.cfg.Logger.Info("quorum leadership changed", "leader", now.Leader, "epoch", now.Epoch, "active", now.Active)
+		c.cfg.logRoutine("quorum leadership changed", "leader", now.Leader, "epoch", now.Epoch, "active", now.Active)
 	}
 	c.leadership = now
 	c.queueLeadership(now)

@@ -102,6 +102,15 @@ func (c Config) normalized() (Config, error) {
 // alone reports whether this node is configured as the only voter.
 func (c Config) alone() bool { return len(c.Voters) == 1 && c.Voters[0] == c.NodeID }
 
+// logRoutine logs an event that is news only if there are other voters.
+func (c Config) logRoutine(msg string, args ...any) {
+	if c.alone() {
+		c.Logger.Debug(msg, args...)
+	} else {
+		c.Logger.Info(msg, args...)
+	}
+}
+
 // Leadership is what a node knows about the quorum's leader.
 type Leadership struct {
 	Leader NodeID // NoNode if none is known

@@ -169,6 +169,26 @@ func TestServeKeepsWhatItAcknowledged(t *testing.T) {
 	}
 }
 
+// A standalone node is a quorum of one, and its operator should not have to know that.
+func TestAStandaloneNodeRestartsAfterAKillWithoutClusterMessages(t *testing.T) {
+	args := []string{"--data-dir", t.TempDir(), "--set", "broker.session.timeout.ms=3600000"}
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGTERM} {
+		n := startNode(t, nil, args...) // fails if the start waits for the previous process's session to expire
+		producer := client(t, n.addr, kgo.RecordDeliveryTimeout(time.Minute))
+		if err := producer.ProduceSync(t.Context(), kgo.StringRecord("record")).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		producer.Close()
+		n.end(t, signal)
+		output := strings.Join(n.banner, "\n") + "\n" + n.stderr.String()
+		for _, word := range []string{"quorum", "voter", "controller", "leader", "fenced", "registered"} {
+			if strings.Contains(output, word) {
+				t.Errorf("%q in the output:\n%s", word, output)
+			}
+		}
+	}
+}
+
 // A listener on all addresses cannot be what clients are told: the banner says what they are.
 func TestServeSaysWhatItAdvertises(t *testing.T) {
 	n := startNode(t, nil, "--data-dir", t.TempDir(), "--set", "advertised.listeners=PLAINTEXT://broker.example.org:9092")
