@@ -6,9 +6,17 @@ import (
 	"testing"
 
 	"millrace/broker/brokertest"
+	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// leaderEpoch returns the leader epoch that clients are told for partition 0 of a topic.
+func leaderEpoch(c *brokertest.Conn, topic string) int32 {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Version, req.Topics = 9, []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	return c.Do(req).(*kmsg.MetadataResponse).Topics[0].Partitions[0].LeaderEpoch
+}
 
 // Offsets that somebody has read may be given out a second time after a kill. Consumers learn of it by the leader epoch only.
 func TestAsyncTopicsBeginANewEpochAfterAKill(t *testing.T) {
@@ -16,25 +24,30 @@ func TestAsyncTopicsBeginANewEpochAfterAKill(t *testing.T) {
 	c := n.Dial(t)
 	c.CreateTopic("async", 1, "durability", "async")
 	c.CreateTopic("flushed", 1)
-	for i, want := range []int32{0, 1, 1} {
-		n.Stop(t)
-		if i == 1 { // as it would be after a kill
-			if err := os.Remove(filepath.Join(n.Dir, ".kafka_cleanshutdown")); err != nil {
-				t.Fatal(err)
-			}
-		}
-		n.Restart(t)
-		req := kmsg.NewPtrMetadataRequest()
-		req.Version = 9
-		for _, topic := range []string{"async", "flushed"} {
-			x := kmsg.NewMetadataRequestTopic()
-			x.Topic = kmsg.StringPtr(topic)
-			req.Topics = append(req.Topics, x)
-		}
-		resp := n.Dial(t).Do(req).(*kmsg.MetadataResponse)
-		async, flushed := resp.Topics[0].Partitions[0].LeaderEpoch, resp.Topics[1].Partitions[0].LeaderEpoch
-		if async != want || flushed != 0 {
-			t.Errorf("start %d: leader epochs %d and %d, want %d and 0", i, async, flushed, want)
-		}
+	n.Restart(t)
+	before := leaderEpoch(n.Dial(t), "async")
+	if lines := n.LogLines(); len(lines) > 0 {
+		t.Errorf("warnings after a clean stop: %q", lines)
+	}
+
+	n.Stop(t)
+	if err := os.Remove(filepath.Join(n.Dir, ".kafka_cleanshutdown")); err != nil { // as it would be after a kill
+		t.Fatal(err)
+	}
+	n.Restart(t)
+	c = n.Dial(t)
+	after := leaderEpoch(c, "async")
+	if after <= before {
+		t.Errorf("leader epoch %d after the kill, and %d before", after, before)
+	}
+	if p := produce(c, "async", records(t, 1, nil)); p.ErrorCode != 0 {
+		t.Fatalf("produce: error %d", p.ErrorCode)
+	}
+	if got := batch.Batch(fetchOne(c, "async", 0).RecordBatches).LeaderEpoch(); got != after {
+		t.Errorf("a new batch has leader epoch %d, want %d", got, after)
+	}
+	wantOneLine(t, n, "records may be lost", "partition=async-0")
+	if lines := linesWith(n, "flushed"); len(lines) > 0 {
+		t.Errorf("warnings about a topic that cannot have lost records: %q", lines)
 	}
 }
