@@ -1,8 +1,6 @@
 package broker_test
 
 import (
-	"archive/zip"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -19,15 +17,7 @@ func TestLogDirOfAnEarlyVersionKeepsItsCommittedOffsets(t *testing.T) {
 		inventory logstash notifications orders payments recommendations reporting search-indexer shipping user-events`)
 	for _, durability := range []string{"flush", "async"} {
 		t.Run(durability, func(t *testing.T) {
-			archive, err := zip.OpenReader("testdata/legacy-group-partitions.zip")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer archive.Close()
-			dir := t.TempDir()
-			if err := os.CopyFS(dir, archive); err != nil {
-				t.Fatal(err)
-			}
+			dir := unzip(t, "testdata/legacy-group-partitions.zip")
 			n := brokertest.New(t, []string{dir}, map[string]string{"log.durability": durability})
 			for range 2 { // the second start has nothing left to move
 				n.Restart(t)
