@@ -75,6 +75,9 @@ type Image struct {
 	dirs  []string // parents first
 }
 
+// Durable builds the image in which all pending changes are lost.
+func (c *Crash) Durable() *Image { return c.Image(Choice{Kind: onlyNames, A: len(c.names) - c.first}) }
+
 // Image builds the image of a choice.
 func (c *Crash) Image(ch Choice) *Image {
 	rnd := rand.New(rand.NewPCG(ch.Seed, uint64(c.At)))

@@ -51,6 +51,7 @@ const rules = `
 
 	# Programs and tools.
 	broker < broker/brokertest;
+	broker/brokertest < broker/clustertest;
 	tools/test/program < tools/test/cluster tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
 	tools/test/rig/history < tools/test/rig;
 	tools/test/rig tools/test/rig/history < tools/test/cluster tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions;
@@ -62,6 +63,7 @@ var testSupport = map[string]string{
 	"broker/meta/metatest":         "broker/meta",
 	"replication/replicationtest":  "replication",
 	"broker/brokertest":            "broker",
+	"broker/clustertest":           "broker",
 	"segment/segmenttest":          "segment",
 	"segment/crashimages":          "segment",
 	"broker/coordinator/coordtest": "broker/coordinator",

@@ -1,0 +1,212 @@
+package clustertest
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Timeout bounds every wait. It is far longer than any of them should take, so that a busy machine fails no test.
+const Timeout = time.Minute
+
+// Options describes a cluster of three brokers, with the IDs 1 to 3.
+type Options struct {
+	// Controllers is the number of nodes that are only controllers, with IDs from 4. If it is 0, the brokers are the
+	// controllers.
+	Controllers int
+	Props       map[string]string // for all nodes
+}
+
+// Cluster is a cluster under test.
+type Cluster struct {
+	Nodes       []*Node // in the order of their IDs
+	Brokers     []*Node
+	Controllers []*Node
+
+	t       testing.TB
+	network *network
+}
+
+// The first ports of each kind. A node adds its ID. They are below the range from which the system picks ports.
+const (
+	clientPorts          = 29100
+	controllerPorts      = 29200
+	boundClientPorts     = 29300
+	boundControllerPorts = 29400
+	httpPorts            = 29500
+)
+
+// Start starts a cluster, which ends with the test. If the test fails, the nodes' logs are printed.
+func Start(t testing.TB, o Options) *Cluster {
+	t.Helper()
+	c := New(t, o)
+	c.Start(c.Nodes...)
+	return c
+}
+
+// New is like Start, but leaves the nodes stopped.
+func New(t testing.TB, o Options) *Cluster {
+	c := &Cluster{t: t, network: newNetwork()}
+	root := tempDir(t)
+	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
+	var voters []string
+	for id := int32(1); id <= int32(3+o.Controllers); id++ {
+		addr := func(ports int32) string { return fmt.Sprintf("%s:%d", host, ports+id) }
+		n := &Node{ID: id, Addr: addr(clientPorts), cluster: c, proxies: map[string]string{}}
+		n.Dirs = []string{filepath.Join(root, fmt.Sprint("node", id))}
+		n.Props = map[string]string{
+			"node.id":                          fmt.Sprint(id),
+			"controller.listener.names":        "CONTROLLER",
+			"http.listen":                      addr(httpPorts),
+			"log.slab.bytes":                   "32MiB",
+			"log.journal.file.bytes":           "2MiB",
+			"log.index.size.max.bytes":         "16KiB", // a Disk compares whole index files at every sync
+			"offsets.topic.num.partitions":     "4",
+			"group.initial.rebalance.delay.ms": "0",
+		}
+		var roles, listeners []string
+		if id <= 3 {
+			roles, listeners = append(roles, "broker"), append(listeners, "PLAINTEXT://"+addr(boundClientPorts))
+			n.Props["advertised.listeners"] = "PLAINTEXT://" + n.Addr
+			n.proxies[n.Addr] = addr(boundClientPorts)
+			c.Brokers = append(c.Brokers, n)
+		}
+		if id > 3 || o.Controllers == 0 {
+			roles, listeners = append(roles, "controller"), append(listeners, "CONTROLLER://"+addr(boundControllerPorts))
+			n.proxies[addr(controllerPorts)] = addr(boundControllerPorts)
+			voters = append(voters, fmt.Sprintf("%d@%s", id, addr(controllerPorts)))
+			c.Controllers = append(c.Controllers, n)
+		}
+		n.Props["process.roles"], n.Props["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")
+		c.Nodes = append(c.Nodes, n)
+	}
+	for _, n := range c.Nodes {
+		n.Props["controller.quorum.voters"] = strings.Join(voters, ",")
+		maps.Copy(n.Props, o.Props)
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			c.printLogs()
+		}
+		c.halt(c.Nodes, func() {})
+	})
+	return c
+}
+
+// tempDir is in memory if the machine has such a file system.
+func tempDir(t testing.TB) string {
+	dir, err := os.MkdirTemp("/dev/shm", "clustertest")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
+}
+
+// printLogs prints the last lines of all nodes in the order of their times.
+func (c *Cluster) printLogs() {
+	const maxLines = 300
+	var lines []string
+	for _, n := range c.Nodes {
+		for _, line := range n.LogLines() {
+			when, rest, _ := strings.Cut(line, " ")
+			lines = append(lines, fmt.Sprintf("%s [%d] %s", when, n.ID, rest))
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b string) int {
+		return strings.Compare(a[:strings.IndexByte(a, ']')], b[:strings.IndexByte(b, ']')])
+	})
+	c.t.Log("\n" + strings.Join(lines[max(0, len(lines)-maxLines):], "\n"))
+}
+
+// Node returns the node with an ID.
+func (c *Cluster) Node(id int32) *Node { return c.Nodes[id-1] }
+
+// Start starts stopped nodes together, and waits until all of them serve requests.
+func (c *Cluster) Start(nodes ...*Node) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), Timeout)
+	defer cancel()
+	c.each("start", nodes, func(n *Node) error { return n.TryStart(ctx) })
+}
+
+// Stop shuts nodes down together, as SIGTERM would.
+func (c *Cluster) Stop(nodes ...*Node) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), Timeout)
+	defer cancel()
+	c.each("stop", nodes, func(n *Node) error { return n.shutDown(ctx) })
+}
+
+// Crash ends nodes at the same moment, as a power loss would. They lose every change that was not durable.
+func (c *Cluster) Crash(nodes ...*Node) {
+	c.t.Helper()
+	positions := map[*Disk]int{}
+	c.halt(nodes, func() {
+		for _, n := range nodes {
+			for _, d := range n.Disks {
+				positions[d] = d.Position()
+			}
+		}
+	})
+	c.each("crash", nodes, func(n *Node) error {
+		for i, d := range n.Disks {
+			if err := d.restore(n.Dirs[i], positions[d]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// halt disconnects nodes, calls atDisconnect at that moment, and shuts the nodes down without waiting for other nodes.
+func (c *Cluster) halt(nodes []*Node, atDisconnect func()) {
+	var ids []int32
+	for _, n := range nodes {
+		ids = append(ids, n.ID)
+	}
+	c.network.disconnect(ids, atDisconnect)
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	c.each("halt", nodes, func(n *Node) error {
+		slog.New(slog.NewTextHandler(&n.log, nil)).Info("halted by the test")
+		_ = n.shutDown(ended) // it reports that the context has ended
+		return nil
+	})
+}
+
+func (c *Cluster) each(verb string, nodes []*Node, f func(*Node) error) {
+	c.t.Helper()
+	var g errgroup.Group
+	for _, n := range nodes {
+		g.Go(func() error {
+			if err := f(n); err != nil {
+				return fmt.Errorf("%s node %d: %w", verb, n.ID, err)
+			}
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// Await calls done until it returns true. what describes the condition.
+func (c *Cluster) Await(what string, done func() bool) {
+	c.t.Helper()
+	for deadline := time.Now().Add(Timeout); !done(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			c.t.Fatalf("timed out waiting until %s", what)
+		}
+	}
+}
