@@ -23,7 +23,7 @@ DISKFULL_ROUNDS ?= 5
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 .DEFAULT_GOAL := help
-.PHONY: help run cluster build install test test-go test-clients test-crash test-diskfull test-cluster soak race fuzz bench bench-topics bench-produce bench-consume bench-latency bench-conns bench-partitions bench-compaction conformance lint fmt check clean
+.PHONY: help run cluster build install test test-go test-clients test-crash test-diskfull test-cluster soak race fuzz bench bench-topics bench-produce bench-consume bench-latency bench-cluster bench-conns bench-partitions bench-compaction conformance lint fmt check clean
 
 ## help: list the targets
 help:
@@ -131,6 +131,10 @@ bench-consume: build
 ## bench-latency: compare end-to-end latency at 1,000 and 20,000 records/s with Kafka, NATS and RabbitMQ
 bench-latency: build
 	go run ./bench/run latency $(ARGS)
+
+## bench-cluster: compare three nodes with three Kafka nodes: replicated produce, latency, failover and 10,000 partitions
+bench-cluster: build
+	go run ./bench/run cluster $(ARGS)
 
 ## bench-conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit
 bench-conns: build

@@ -80,7 +80,7 @@ func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 	}
 	stop()
 	<-finished
-	return o.end(w, ph, "e2e", publish, e2e)
+	return s.end(ctx, w, "e2e", e2e)
 }
 
 // newTailConsumers returns clients that start at each partition's current end offset, so they read exactly the records

@@ -45,6 +45,10 @@ type options struct {
 	inflight    int
 	rate        float64
 	payload     string
+	verify      bool
+
+	backoff        time.Duration
+	requestTimeout time.Duration
 
 	raw          bool
 	batchRecords int
@@ -93,7 +97,10 @@ func parseOptions(args []string) (*options, error) {
 	f.IntVar(&o.bufferBytes, "buffer-bytes", 0, "maximum unacknowledged bytes across all producers; 0 applies only --buffer")
 	f.IntVar(&o.inflight, "inflight", 5, "produce requests in flight per broker (an idempotent producer always has 5)")
 	f.Float64Var(&o.rate, "rate", 0, "records per second over all topics; 0 is as fast as possible")
-	f.StringVar(&o.payload, "payload", "text", "text (compresses about 4:1) | random | zero")
+	f.StringVar(&o.payload, "payload", "text", "text (compresses about 4:1) | logs (lines of an access log) | random | zero")
+	f.BoolVar(&o.verify, "verify", false, "after producing to empty topics, check that every acknowledged record can be read at its offset, and report the longest gap between acknowledgements")
+	f.DurationVar(&o.backoff, "backoff", 0, "wait before a retry or a metadata refresh; 0 keeps the client's exponential back-off")
+	f.DurationVar(&o.requestTimeout, "request-timeout", 0, "time after which the client gives up on a produce request; 0 keeps the client's default")
 	f.BoolVar(&o.raw, "raw", false, "use plain sockets: produce pre-encoded batches on --producers connections with --inflight requests each (not idempotent, one partition per topic), and consume without decoding")
 	f.IntVar(&o.batchRecords, "batch-records", 16, "minimum records per --raw batch; batches are larger if there are too few topics to fill a request")
 	f.IntVar(&o.requestBytes, "request-bytes", 1<<20, "bytes of values in a --raw request")
@@ -132,8 +139,8 @@ func (o *options) check() error {
 		return errors.New("--producers, --consumers, --in-a-row and --inflight must be positive, and --keys must not be negative")
 	}
 	if o.raw {
-		if len(o.seeds) != 1 || o.rate > 0 || o.keys > 0 || o.compression != "none" {
-			return errors.New("--raw requires a single broker and cannot be combined with --rate, --keys or --compression")
+		if len(o.seeds) != 1 || o.rate > 0 || o.keys > 0 || o.compression != "none" || o.verify {
+			return errors.New("--raw requires a single broker and cannot be combined with --rate, --keys, --compression or --verify")
 		}
 		if o.partitions != 1 && o.mode != "consume" {
 			return errors.New("--raw can produce only to single-partition topics")
@@ -170,5 +177,13 @@ func (o *options) topicNames() []string {
 
 // clientOptions returns the options that all clients share.
 func (o *options) clientOptions() []kgo.Opt {
-	return []kgo.Opt{kgo.SeedBrokers(o.seeds...), kgo.MetadataMinAge(250 * time.Millisecond)}
+	opts := []kgo.Opt{kgo.SeedBrokers(o.seeds...), kgo.MetadataMinAge(250 * time.Millisecond)}
+	if o.backoff > 0 {
+		opts = append(opts, kgo.MetadataMinAge(o.backoff), kgo.RetryBackoffFn(func(int) time.Duration { return o.backoff }))
+	}
+	if o.requestTimeout > 0 {
+		// The client waits for the sum of the two.
+		opts = append(opts, kgo.ProduceRequestTimeout(o.requestTimeout/2), kgo.RequestTimeoutOverhead(o.requestTimeout/2))
+	}
+	return opts
 }

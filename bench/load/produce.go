@@ -92,7 +92,7 @@ func (o *options) produce(ctx context.Context, w io.Writer) error {
 	publish := new(histogram.Histogram)
 	s := sender{o: o, values: values, keys: makeKeys(o.keys), ph: ph, publish: publish}
 	s.run(sending, ctx, producers)
-	return o.end(w, ph, "produce", publish, nil)
+	return s.end(ctx, w, "produce", nil)
 }
 
 // phaseTime returns the contexts that limit sending and waiting for acknowledgements. The second lasts longer only if

@@ -26,6 +26,8 @@ type sender struct {
 	ph      *measure.Stretch
 	publish *histogram.Histogram
 
+	acknowledged acknowledgements // kept only with --verify
+
 	topics []string
 	pace   pace.Pace
 	next   atomic.Int64
@@ -61,12 +63,15 @@ func (s *sender) produce(sending, ctx context.Context, cl *kgo.Client) {
 			r.Key = s.keys[i*keyStep%n]
 		}
 		s.pending.Add(1)
-		cl.Produce(ctx, r, func(_ *kgo.Record, err error) {
+		cl.Produce(ctx, r, func(r *kgo.Record, err error) {
 			if err != nil {
 				s.ph.Fail(err)
 			} else {
 				s.publish.Add(time.Since(sent))
 				s.ph.Done.Add(1)
+				if s.o.verify {
+					s.acknowledged.add(r)
+				}
 			}
 			s.pending.Done()
 		})

@@ -16,6 +16,9 @@ import (
 // not run into the broker's request timeout.
 const topicsPerRequest = 256
 
+// partitionsPerRequest keeps a create request well below Kafka's limit of 10,000 metadata records.
+const partitionsPerRequest = 1024
+
 // leaderTime is how long new partitions may take to get their leaders.
 const leaderTime = 3 * time.Minute
 
@@ -32,7 +35,7 @@ func (o *options) withAdmin(f func(*kadm.Client) error) error {
 // createTopics creates the missing topics and waits until every partition has an active leader and a full ISR.
 func (o *options) createTopics(ctx context.Context) error {
 	return o.withAdmin(func(adm *kadm.Client) error {
-		for names := range slices.Chunk(o.topicNames(), topicsPerRequest) {
+		for names := range slices.Chunk(o.topicNames(), min(max(partitionsPerRequest/o.partitions, 1), topicsPerRequest)) {
 			res, err := adm.CreateTopics(ctx, int32(o.partitions), int16(o.replication), o.topicConfig, names...)
 			if err != nil {
 				return fmt.Errorf("create topics: %w", err)

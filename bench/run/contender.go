@@ -10,6 +10,7 @@ import (
 const (
 	ours         = "millrace"
 	oursAsync    = "millrace-async"
+	oursPlain    = "millrace-uncompressed"
 	rival        = "kafka"
 	rivalFlushed = "kafka-flushed"
 	floor        = "floor"
@@ -32,6 +33,8 @@ type contender struct {
 	renewed bool
 	// onRequest contenders take part only if --peers names them.
 	onRequest bool
+	// clustered contenders are started by their suite, one at a time.
+	clustered bool
 }
 
 // client is the program that drives a contender.
@@ -55,6 +58,7 @@ var known = []contender{
 	{name: rivalFlushed, program: "kafka", sets: []string{soonDeleted, "log.flush.interval.messages=1"}},
 	{name: ours, sets: []string{soonDeleted}},
 	{name: oursAsync, program: "millrace", sets: []string{soonDeleted, "log.durability=async"}},
+	{name: oursPlain, program: "millrace", sets: []string{soonDeleted, "replica.fetch.compression=none"}},
 	{name: floor},
 	{name: floorAsync, program: "floor", sets: []string{"io=slabs"}},
 	{name: rocketmq, client: rocketClient, renewed: true},

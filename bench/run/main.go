@@ -38,7 +38,8 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 			}
 		}
 	}()
-	machine := describeMachine(o.dir)
+	var machine string
+	machine, rows.diskMBPerS = describeMachine(o.dir)
 	err = b.startAll(ctx)
 	if err == nil {
 		err = o.suite.measure(ctx, b)
@@ -47,6 +48,9 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 	o.suite.print(w, rows)
 	rows.printNotes(w)
 	rows.printDisturbed(w)
+	if _, ok := o.suite.(*clusterSuite); ok {
+		w = io.Discard // its table includes the verdicts
+	}
 	missed := printVerdicts(w, o.suite.judge(rows))
 	if err == nil && missed > 0 && o.strict {
 		err = fmt.Errorf("missed %d targets", missed)
@@ -57,6 +61,9 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 // startAll starts the contenders, which keep running until the benchmark ends.
 func (b *bench) startAll(ctx context.Context) error {
 	for i, c := range b.o.peers {
+		if c.clustered {
+			continue
+		}
 		p, err := b.o.startPeer(ctx, i, c)
 		if p != nil {
 			b.peers = append(b.peers, p)

@@ -159,6 +159,9 @@ func brief(x result.Phase) string {
 	if ms := x.E2EMs; ms != nil && x.Rate > 0 {
 		text = fmt.Sprintf("%s p50 %.2f ms, p99 %.2f, p99.9 %.2f", x.Phase, ms["p50"], ms["p99"], ms["p99.9"])
 	}
+	if x.LongestGapMs > 0 {
+		text += fmt.Sprintf(", longest gap %.0f ms", x.LongestGapMs)
+	}
 	if x.CutShort {
 		text += fmt.Sprintf(", stopped after %.0f s", x.Seconds)
 	}

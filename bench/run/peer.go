@@ -31,6 +31,15 @@ type peer struct {
 // startPeer starts contender i with no data and waits until it responds. A peer that is returned with an error may have
 // running processes, so the caller must still stop it.
 func (o *options) startPeer(ctx context.Context, i int, c contender) (*peer, error) {
+	p, err := o.newPeer(i, c)
+	if err != nil {
+		return nil, err
+	}
+	return p, o.start(ctx, p)
+}
+
+// newPeer gives contender i its directory, port and settings.
+func (o *options) newPeer(i int, c contender) (*peer, error) {
 	if c.program == "" {
 		c.program = c.name
 	}
@@ -41,7 +50,7 @@ func (o *options) startPeer(ctx context.Context, i int, c contender) (*peer, err
 	}
 	p := &peer{contender: c, dir: dir, port: o.basePort + i*portsPerPeer}
 	p.addr = fmt.Sprintf("127.0.0.1:%d", p.port)
-	return p, o.start(ctx, p)
+	return p, nil
 }
 
 func (o *options) start(ctx context.Context, p *peer) error {

@@ -33,6 +33,8 @@ type rows struct {
 	lenient bool
 	// notes describe the measurements that failed.
 	notes []string
+	// diskMBPerS is the speed of large durable writes without a broker, or 0 if it is unknown.
+	diskMBPerS float64
 }
 
 // newRows creates the file of raw rows for a new run.

@@ -28,6 +28,7 @@ var suites = map[string]func() suite{
 	"produce":  func() suite { return new(produceSuite) },
 	"consume":  func() suite { return new(consumeSuite) },
 	"latency":  func() suite { return new(latencySuite) },
+	"cluster":  func() suite { return new(clusterSuite) },
 }
 
 func suiteNames() []string { return slices.Sorted(maps.Keys(suites)) }

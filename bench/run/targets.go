@@ -12,6 +12,13 @@ type verdict struct {
 	met    bool
 }
 
+func (v verdict) word() string {
+	if v.met {
+		return "met"
+	}
+	return "MISSED"
+}
+
 // target compares a contender's median with a multiple of another median, or with a fixed bound. It applies to every
 // case of one phase of a scenario.
 type target struct {
@@ -108,12 +115,10 @@ func (t target) met(have, bound float64) bool {
 // printVerdicts writes a line for each target and returns how many are missed.
 func printVerdicts(w io.Writer, verdicts []verdict) (missed int) {
 	for _, v := range verdicts {
-		word := "met"
 		if !v.met {
-			word = "MISSED"
 			missed++
 		}
-		fmt.Fprintf(w, "target %s: have %s: %s\n", v.target, v.have, word)
+		fmt.Fprintf(w, "target %s: have %s: %s\n", v.target, v.have, v.word())
 	}
 	return missed
 }

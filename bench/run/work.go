@@ -18,6 +18,12 @@ type work struct {
 	consumers  int
 	keys       int
 	acks       string
+	payload    string
+	// replicas is the replication factor. Above 1, min.insync.replicas is 2.
+	replicas int
+	// verify reads the acknowledged records back after the phase.
+	verify                  bool
+	backoff, requestTimeout time.Duration
 	// raw selects the client that uses plain sockets and pre-encoded batches.
 	raw bool
 	// maxTime limits the phase. If cut is set, reaching it yields a partial result instead of an error.
@@ -46,6 +52,11 @@ func (w work) loadArgs(topic string) []string {
 			args = append(args, "--"+flag, strconv.Itoa(n))
 		}
 	}
+	duration := func(flag string, d time.Duration) {
+		if d > 0 {
+			args = append(args, "--"+flag, d.String())
+		}
+	}
 	number("topics", w.topics)
 	number("partitions", w.partitions)
 	number("size", w.size)
@@ -69,9 +80,18 @@ func (w work) loadArgs(topic string) []string {
 		number("batch-records", rawRecords)
 		number("request-bytes", rawBytes)
 	}
-	if w.maxTime > 0 {
-		args = append(args, "--max-time", w.maxTime.String())
+	if w.payload != "" {
+		args = append(args, "--payload", w.payload)
 	}
+	if w.replicas > 1 {
+		args = append(args, "--rf", strconv.Itoa(w.replicas), "--topic-config", "min.insync.replicas=2")
+	}
+	if w.verify {
+		args = append(args, "--verify")
+	}
+	duration("backoff", w.backoff)
+	duration("request-timeout", w.requestTimeout)
+	duration("max-time", w.maxTime)
 	if w.cut {
 		args = append(args, "--cut")
 	}

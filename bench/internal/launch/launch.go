@@ -20,16 +20,37 @@ const Script = "bench/peers/peers"
 // HTTPOffset is the offset of Millrace's HTTP port from its Kafka port.
 const HTTPOffset = 5
 
+// ReplicationOffset is the offset of a Millrace node's replication port from its Kafka port, if --proxy-port is given.
+const ReplicationOffset = 50
+
 // Start starts the named broker with no data and the given KEY=VALUE settings, waits until its port is open, and
-// returns its PIDs. The caller must call Stop even after an error, because processes may have started.
-func Start(ctx context.Context, name, dir string, port int, sets []string) (pids []int, err error) {
-	args := []string{"start", name, "--dir", dir, "--port", strconv.Itoa(port), "--fresh"}
+// returns its PIDs. flags are further arguments for the script. The caller must call Stop even after an error, because
+// processes may have started.
+func Start(ctx context.Context, name, dir string, port int, sets []string, flags ...string) (pids []int, err error) {
+	args := append([]string{"start", name, "--dir", dir, "--port", strconv.Itoa(port), "--fresh"}, flags...)
 	for _, s := range sets {
 		args = append(args, "--set", s)
 	}
 	if err := script(ctx, args...); err != nil {
 		return nil, err
 	}
+	return runningPids(name, dir)
+}
+
+// StartNode starts a node of a cluster again with its data, waits until it is ready, and returns its PID.
+func StartNode(ctx context.Context, name, dir string, node int) (pid int, err error) {
+	if err := script(ctx, "start-node", name, dir, strconv.Itoa(node)); err != nil {
+		return 0, err
+	}
+	pids, err := runningPids(name, dir)
+	if err != nil {
+		return 0, err
+	}
+	return pids[len(pids)-1], nil
+}
+
+// runningPids returns a broker's processes in the order in which they were started.
+func runningPids(name, dir string) (pids []int, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, "pids"))
 	if err != nil {
 		return nil, err

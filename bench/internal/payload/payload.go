@@ -13,6 +13,10 @@ import (
 // finds no repetition inside its window, few enough to stay in the processor's cache.
 const distinctValues = 512
 
+// distinctLogValues replaces distinctValues for log lines. They are used to measure the compression of whole
+// replication frames, so no value may repeat within several megabytes.
+const distinctLogValues = 16384
+
 // StampBytes is the number of bytes reserved for the send time at the start of a value.
 const StampBytes = 16
 
@@ -22,6 +26,10 @@ var words = strings.Fields("order status created shipped customer amount currenc
 func Values(kind string, size int) ([][]byte, error) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	out := make([][]byte, distinctValues)
+	if kind == "logs" {
+		out = make([][]byte, distinctLogValues)
+	}
+	clock := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i := range out {
 		b := make([]byte, 0, size+64)
 		switch kind {
@@ -35,12 +43,25 @@ func Values(kind string, size int) ([][]byte, error) {
 			for len(b) < size {
 				b = fmt.Appendf(b, "%q:%d,%q:\"%x\",", words[rng.IntN(len(words))], rng.IntN(100000), words[rng.IntN(len(words))], rng.Uint32())
 			}
+		case "logs":
+			for len(b) < size {
+				clock = clock.Add(time.Duration(rng.IntN(5000)) * time.Microsecond)
+				b = appendLogLine(b, rng, clock)
+			}
 		default:
 			return nil, fmt.Errorf("unknown payload %q", kind)
 		}
 		out[i] = b[:size]
 	}
 	return out, nil
+}
+
+// appendLogLine appends a line of a web service's access log.
+func appendLogLine(b []byte, rng *rand.Rand, at time.Time) []byte {
+	oneOf := func(choices ...string) string { return choices[rng.IntN(len(choices))] }
+	return fmt.Appendf(b, "%s level=info msg=\"request completed\" host=web-%02d client=10.%d.%d.%d method=%s path=/api/v1/%s/%d status=%s bytes=%d duration_ms=%d request_id=%016x\n",
+		at.Format("2006-01-02T15:04:05.000Z"), rng.IntN(20), rng.IntN(4), rng.IntN(256), rng.IntN(256), oneOf("GET", "GET", "POST", "PUT"),
+		oneOf(words...), rng.IntN(100000), oneOf("200", "200", "200", "201", "304", "404"), rng.IntN(20000), rng.IntN(300), rng.Uint64())
 }
 
 // Stamped returns a copy of value that begins with the time sent.

@@ -27,6 +27,8 @@ type Phase struct {
 	MBPerS      float64            `json:"mb_per_s"`
 	LatencyMs   map[string]float64 `json:"latency_ms,omitempty"`
 	E2EMs       map[string]float64 `json:"e2e_ms,omitempty"`
+	// LongestGapMs is the longest time between two acknowledgements. It is measured only with --verify.
+	LongestGapMs float64 `json:"longest_gap_ms,omitempty"`
 
 	BrokerCPUS    float64 `json:"broker_cpu_s"`
 	BrokerUserS   float64 `json:"broker_user_s"`

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+)
+
+// comparison is one line of the cluster suite's table.
+type comparison struct {
+	name   string
+	cell   cell // without a contender
+	figure func(row) float64
+	places int
+	// Millrace's figure is to be at least, or at most, factor times that of the contender than. A factor of 0 means that
+	// the line has no target.
+	atLeast bool
+	factor  float64
+	than    string
+}
+
+// unreplicatedShare is the part of a third of the RF 1 throughput that is the target if the shared disk is the limit.
+const unreplicatedShare = 0.8
+
+// comparisons returns the lines of the selected scenarios.
+func (s *clusterSuite) comparisons() []comparison {
+	var out []comparison
+	atMost := func(name string, c cell, figure func(row) float64, places int, factor float64) {
+		out = append(out, comparison{name, c, figure, places, false, factor, rival})
+	}
+	for _, n := range producePartitions {
+		c, text := cell{scenario: "produce", phase: "produce", partitions: n}, caseText(n, "")
+		out = append(out, comparison{"produce, " + text + ", MB/s", c, mbPerS, 0, true, 2, rival})
+		atMost("produce, "+text+", CPU s/GB of all brokers", c, cpuPerGB, 2, 1.0/3)
+		c.setting = unreplicated
+		out = append(out, comparison{name: "produce, " + text + ", RF 1, MB/s", cell: c, figure: mbPerS})
+	}
+	atMost("end-to-end p99 at "+rateText(pacedRate)+", ms", cell{scenario: "latency", phase: "e2e", partitions: 1}, endToEndMs("p99"), 2, 0.5)
+	gap := func(name, scenario, role string, factor float64) {
+		c := cell{scenario: scenario, phase: "produce", partitions: 1, setting: role}
+		atMost("longest gap, "+name+", ms", c, func(x row) float64 { return x.LongestGapMs }, 0, factor)
+	}
+	gap("kill -9 of the leader", "kill", leaderOnly, 0.1)
+	gap("kill -9 of the leader and controller", "kill", leaderAndController, 0.1)
+	gap("SIGSTOP of the leader", "pause", leaderOnly, 1.0/3)
+	gap("SIGSTOP of the leader and controller", "pause", leaderAndController, 1.0/3)
+	gap("rolling restart", "rolling", leaderOnly, 1)
+	link := cell{scenario: "link", phase: "produce", partitions: 1}
+	out = append(out, comparison{fmt.Sprintf("log lines over %d Mbit/s, MB/s", linkMbitPerS), link, mbPerS, 1, true, 2, oursPlain})
+	many := func(name, phase string, places int, figure func(row) float64) {
+		atMost(withCommas(s.partitions)+" partitions, "+name, cell{scenario: "partitions", phase: phase, partitions: s.partitions}, figure, places, 0.5)
+	}
+	many("move leaders off a killed node, s", "failover", 2, func(x row) float64 { return x.Seconds })
+	many("idle CPU per node, % of a core", "idle", 2, func(x row) float64 { return 100 * x.BrokerCPUS / x.Seconds / nodeCount })
+	many("RSS per node, MiB", "idle", 0, func(x row) float64 { return x.BrokerRSSMiB / nodeCount })
+	return slices.DeleteFunc(out, func(c comparison) bool {
+		return !slices.ContainsFunc(s.scenarios, func(sc clusterScenario) bool { return sc.name == c.cell.scenario })
+	})
+}
+
+// of returns a contender's figure. ok is false if there is none, or if a round had errors.
+func (c comparison) of(r *rows, peer string) (s spread, ok bool) {
+	if slices.ContainsFunc(r.of(c.cell.with(peer)), func(x row) bool { return x.Errors > 0 }) {
+		return spread{}, false
+	}
+	return r.spread(c.cell.with(peer), c.figure)
+}
+
+// judge returns the verdict, whose field have is the ratio. ok is false if there is no target or a figure is missing.
+func (c comparison) judge(r *rows) (v verdict, ok bool) {
+	v = verdict{target: "-", have: "-"}
+	if c.factor == 0 {
+		return v, false
+	}
+	v.target = fmt.Sprintf("at most %.2f", c.factor)
+	if c.atLeast {
+		v.target = fmt.Sprintf("at least %.2f", c.factor)
+	}
+	own, haveOwn := c.of(r, ours)
+	other, haveOther := c.of(r, c.than)
+	if !haveOwn || !haveOther {
+		return v, false
+	}
+	v.have = fmt.Sprintf("%.2f", own.median/max(other.median, 1e-9))
+	v.met = target{atLeast: c.atLeast}.met(own.median, c.factor*other.median)
+	if c.than != rival {
+		v.target += fmt.Sprintf(" of %s (%s)", c.than, other.format(c.places))
+	}
+	// The disk is the limit if it cannot write three copies at the rate that the target asks for.
+	if c.cell.scenario == "produce" && c.atLeast && r.diskMBPerS > 0 && r.diskMBPerS < nodeCount*c.factor*other.median {
+		c.cell.setting = unreplicated
+		if single, ok := c.of(r, ours); ok {
+			bound := unreplicatedShare * single.median / nodeCount
+			v.target += fmt.Sprintf(", or %.0f MB/s (disk limit)", bound)
+			v.met = v.met || own.median >= bound
+		}
+	}
+	return v, true
+}
+
+func (s *clusterSuite) print(w io.Writer, r *rows) {
+	fmt.Fprint(w, "Three nodes, RF 3, acks=all, min.insync.replicas=2, 1 KiB records. Millrace flushes on every replica, and Kafka does not.\n\n")
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "figure\tmillrace\tkafka\tratio\ttarget\tverdict")
+	for _, c := range s.comparisons() {
+		text := func(peer string) string {
+			if figure, ok := c.of(r, peer); ok {
+				return figure.format(c.places)
+			}
+			return "-"
+		}
+		v, judged := c.judge(r)
+		word := "-"
+		if judged {
+			word = v.word()
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", c.name, text(ours), text(rival), v.have, v.target, word)
+	}
+	t.Flush()
+	fmt.Fprintln(w)
+}
+
+func (s *clusterSuite) judge(r *rows) (out []verdict) {
+	for _, c := range s.comparisons() {
+		if v, ok := c.judge(r); ok {
+			out = append(out, v)
+		}
+	}
+	return out
+}

@@ -1,0 +1,154 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/bench/internal/result"
+)
+
+// Settings of the failover cases: the role of the partition's leader.
+const (
+	leaderOnly          = "leader"
+	leaderAndController = "leader and controller"
+)
+
+const (
+	clientBackoff = 50 * time.Millisecond
+	// pausedTimeout is the client's request time-out when the leader is paused. Nothing else tells the client of it.
+	pausedTimeout = 2 * time.Second
+	// afterFault is how long the producer sends after a fault. It then waits for all acknowledgements, so a longer
+	// outage is still measured in full.
+	afterFault = 2 * time.Second
+	// faultCaseTime is the time after which a failover case begins no further round. A failover that takes longer is
+	// governed by a time-out, and varies little.
+	faultCaseTime = 12 * time.Second
+)
+
+// fault is a disturbance of the leader of a partition.
+type fault struct {
+	scenario       string
+	requestTimeout time.Duration
+	inject         func(ctx context.Context, leader int32) error
+	// repair runs after the records have been read back.
+	repair func(ctx context.Context, leader int32) error
+}
+
+func (n *nodes) signaler(s syscall.Signal) func(context.Context, int32) error {
+	return func(_ context.Context, id int32) error { return n.signal(id, s) }
+}
+
+func (s *clusterSuite) measureKill(ctx context.Context, n *nodes) error {
+	f := fault{scenario: "kill", inject: n.signaler(syscall.SIGKILL), repair: n.startAgain}
+	return s.measureFault(ctx, n, f, leaderOnly, leaderAndController)
+}
+
+func (s *clusterSuite) measurePause(ctx context.Context, n *nodes) error {
+	f := fault{scenario: "pause", requestTimeout: pausedTimeout, inject: n.signaler(syscall.SIGSTOP), repair: n.signaler(syscall.SIGCONT)}
+	return s.measureFault(ctx, n, f, leaderOnly, leaderAndController)
+}
+
+func (s *clusterSuite) measureRollingRestart(ctx context.Context, n *nodes) error {
+	f := fault{scenario: "rolling", inject: n.restartInTurn, repair: func(context.Context, int32) error { return nil }}
+	return s.measureFault(ctx, n, f, leaderOnly)
+}
+
+// restartInTurn stops and starts each node, beginning with id, and waits for its replicas before it stops the next.
+func (n *nodes) restartInTurn(ctx context.Context, id int32) error {
+	for range nodeCount {
+		if err := n.signal(id, syscall.SIGTERM); err != nil {
+			return err
+		}
+		if err := n.startAgain(ctx, id); err != nil {
+			return err
+		}
+		if err := n.awaitInSync(ctx); err != nil {
+			return err
+		}
+		id = nextNode(id)
+	}
+	return nil
+}
+
+func (s *clusterSuite) measureFault(ctx context.Context, n *nodes, f fault, roles ...string) error {
+	for _, role := range roles {
+		began := time.Now()
+		for round := 1; round <= n.b.o.rounds && time.Since(began) < faultCaseTime; round++ {
+			if err := s.faultRound(ctx, n, f, role, round); err != nil {
+				return fmt.Errorf("%s: %w", role, err)
+			}
+		}
+	}
+	return nil
+}
+
+// faultRound injects the fault once while a producer writes to a new partition, and leaves a healthy cluster.
+func (s *clusterSuite) faultRound(ctx context.Context, n *nodes, f fault, role string, round int) error {
+	controller, err := n.controller(ctx)
+	if err != nil {
+		return err
+	}
+	leader := controller
+	if role == leaderOnly {
+		leader = nextNode(controller)
+	}
+	topic := n.b.newTopic()
+	if err := n.createLedBy(ctx, topic, leader); err != nil {
+		return err
+	}
+	w := replicated("produce", 1, int64(pacedRate*scenarioTime.Seconds()))
+	w.rate, w.cut, w.untilTold, w.backoff, w.requestTimeout = pacedRate, true, true, clientBackoff, f.requestTimeout
+	unwatched := *n.peer
+	unwatched.pids = nil // the client cannot measure processes that end
+	loadCtx, abandon := context.WithCancel(ctx)
+	defer abandon()
+	load, err := n.b.o.startLoad(loadCtx, &unwatched, topic, w)
+	if err != nil {
+		return err
+	}
+	if err = n.awaitRoles(ctx, topic, leader, controller); err == nil {
+		defer n.profile(ctx, s.profile, f.scenario, role, fmt.Sprint("round", round))()
+		err = f.inject(ctx, leader)
+	}
+	if err != nil {
+		abandon()
+		_ = load.wait(nil) // reports only that the client was killed
+		return err
+	}
+	time.Sleep(afterFault)
+	_ = load.stop.Close() // wait reports a client that has already exited
+	err = load.wait(func(x result.Phase) error {
+		x.CutShort = false // the phase always ends on request
+		return n.b.keepTogether(trial{scenario: f.scenario, setting: role}, n.peer, round, w.mode, x, true)
+	})
+	if err != nil {
+		return err
+	}
+	if err := f.repair(ctx, leader); err != nil {
+		return err
+	}
+	if err := n.awaitInSync(ctx); err != nil {
+		return err
+	}
+	return n.b.o.remove(ctx, n.peer, w, topic)
+}
+
+// awaitRoles waits until the producer has written for a second, and checks that leader and controller are as planned.
+// topic is the only topic of the cluster.
+func (n *nodes) awaitRoles(ctx context.Context, topic string, leader, controller int32) error {
+	if err := awaitRecords(ctx, n.addrsWithout(0), pacedRate, topic); err != nil {
+		return err
+	}
+	if now, err := n.controller(ctx); err != nil {
+		return err
+	} else if now != controller {
+		return fmt.Errorf("the controller moved from node %d to node %d before the fault", controller, now)
+	}
+	return checkPartitions(ctx, n.addrOf(controller, 0), nodeCount, func(p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader == leader && len(p.ISR) == nodeCount
+	})
+}

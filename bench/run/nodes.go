@@ -1,0 +1,191 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"millrace/bench/internal/launch"
+	"millrace/bench/internal/proc"
+)
+
+const (
+	nodeCount = 3
+	// proxyOffset is the offset of the port of a node's limited link from its Kafka port.
+	proxyOffset = 60
+)
+
+// nodes is a cluster whose nodes are both brokers and controllers. Node i has the process pids[i-1].
+type nodes struct {
+	b *bench
+	// peer is nil while no cluster runs.
+	*peer
+	setup setup
+	links []*limitedLink
+}
+
+// start starts an empty cluster. The caller must call discard even after an error.
+func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
+	if n.peer, err = n.b.o.newPeer(0, c); err != nil {
+		return err
+	}
+	n.setup, n.addr = s, strings.Join(n.addrsWithout(0), ",")
+	flags := []string{"--nodes", strconv.Itoa(nodeCount)}
+	if s == limitedCluster {
+		flags = append(flags, "--proxy-port", strconv.Itoa(n.port+proxyOffset))
+		for id := int32(1); id <= nodeCount; id++ {
+			l, err := newLimitedLink(n.addrOf(id, proxyOffset), n.addrOf(id, launch.ReplicationOffset), linkMbitPerS*1e6/8)
+			if err != nil {
+				return err
+			}
+			n.links = append(n.links, l)
+		}
+	}
+	if n.pids, err = launch.Start(ctx, n.program, n.dir, n.port, n.sets, flags...); err != nil {
+		return err
+	}
+	if len(n.pids) != nodeCount {
+		return fmt.Errorf("only %d nodes are running", len(n.pids))
+	}
+	return n.awaitInSync(ctx)
+}
+
+// discard kills the nodes and deletes their data. A clean shutdown of a whole cluster can take minutes.
+func (n *nodes) discard() {
+	if n.peer == nil {
+		return
+	}
+	for _, pid := range n.pids {
+		if proc.Alive(pid) {
+			_ = syscall.Kill(pid, syscall.SIGKILL) // stop waits for the exit
+		}
+	}
+	if err := errors.Join(n.stop(), os.RemoveAll(n.dir)); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+	}
+	for _, l := range n.links {
+		l.close()
+	}
+	n.peer, n.links = nil, nil
+}
+
+// addrOf returns the address of a node's port with the given offset from its Kafka port.
+func (n *nodes) addrOf(id int32, offset int) string {
+	return fmt.Sprintf("127.0.0.1:%d", n.port+offset+int(id)-1)
+}
+
+// addrsWithout returns the client addresses of all nodes but one. No node has the ID 0.
+func (n *nodes) addrsWithout(omit int32) (addrs []string) {
+	for id := int32(1); id <= nodeCount; id++ {
+		if id != omit {
+			addrs = append(addrs, n.addrOf(id, 0))
+		}
+	}
+	return addrs
+}
+
+// nextNode returns the ID of another node.
+func nextNode(id int32) int32 { return id%nodeCount + 1 }
+
+func (n *nodes) signal(id int32, s syscall.Signal) error {
+	if err := syscall.Kill(n.pids[id-1], s); err != nil {
+		return fmt.Errorf("signal node %d: %w", id, err)
+	}
+	return nil
+}
+
+// startAgain waits until a node that was told to end has exited, and starts it with its data.
+func (n *nodes) startAgain(ctx context.Context, id int32) error {
+	pid := n.pids[id-1]
+	err := eventually(ctx, func(context.Context) error {
+		// The process keeps its ports and locks until its last thread has exited.
+		if threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)); proc.Alive(pid) || len(threads) > 1 {
+			return fmt.Errorf("node %d has not exited", id)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if pid, err = launch.StartNode(ctx, n.program, n.dir, int(id)); err != nil {
+		return err
+	}
+	n.pids[id-1] = pid
+	return nil
+}
+
+func (n *nodes) warmUp(ctx context.Context, w work) error {
+	w.verify = false
+	return n.b.warmUp(ctx, []*peer{n.peer}, phase{work: w})
+}
+
+// resultFile returns the path of a file beside the run's raw rows. words describe its contents.
+func (n *nodes) resultFile(words ...string) string {
+	name := strings.Join(strings.Fields(strings.Join(words, " ")), "-")
+	return strings.TrimSuffix(n.b.rows.file.Name(), ".jsonl") + "-" + n.name + "-" + name
+}
+
+// saveLogs copies the logs of all nodes into one file, and returns its path or the reason for its absence.
+func (n *nodes) saveLogs(scenario string) string {
+	if n.peer == nil {
+		return "none"
+	}
+	logs, _ := filepath.Glob(filepath.Join(n.dir, "node*", "server.log*")) // the pattern is valid
+	var all []byte
+	for _, log := range logs {
+		text, _ := os.ReadFile(log) // the other logs are still useful
+		all = fmt.Appendf(all, "==> %s <==\n%s", log, text)
+	}
+	path := n.resultFile(scenario + ".log")
+	if err := os.WriteFile(path, all, 0o644); err != nil {
+		return err.Error()
+	}
+	return path
+}
+
+// profile begins a CPU profile of each Millrace node, unless length is 0. It returns a function that waits until the
+// profiles are saved. A node that is killed meanwhile leaves no profile.
+func (n *nodes) profile(ctx context.Context, length time.Duration, words ...string) (wait func()) {
+	var saving sync.WaitGroup
+	for id := int32(1); id <= nodeCount && length > 0 && n.program == ours; id++ {
+		url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", n.addrOf(id, launch.HTTPOffset), max(length.Seconds(), 1))
+		path := fmt.Sprintf("%s-node%d.pprof", n.resultFile(words...), id)
+		saving.Go(func() {
+			if err := download(ctx, url, path); err != nil {
+				fmt.Fprintf(os.Stderr, "no profile of node %d: %v\n", id, err)
+				return
+			}
+			fmt.Fprintln(os.Stderr, "saved", path)
+		})
+	}
+	return saving.Wait
+}
+
+func download(ctx context.Context, url, path string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("get %s: %s: %s", url, resp.Status, body)
+	}
+	return os.WriteFile(path, body, 0o644)
+}
