@@ -33,7 +33,8 @@ var topicTable = []Option{
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", Bounds: atLeast(0), Synonyms: from("log.cleaner.delete.retention.ms"),
 		Doc: "How long compaction keeps tombstones. A consumer that starts at the beginning must reach the end within this time to see every deletion."},
 	{Name: "durability", Type: String, Default: "flush", Bounds: oneOf("flush", "replicated", "async"), Synonyms: from("log.durability"),
-		Doc: "When a record is acknowledged: with flush, once it is on disk; with async, once it is in the leader's memory. On a single node, replicated is the same as flush. Millrace only."},
+		Doc: "When a record with acks=all is acknowledged: with flush, once it is on the disk of every in-sync replica; with replicated, " +
+			"once it is in their memory, or on disk if the leader is the only one; with async, once it is in the leader's memory. Millrace only."},
 	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false", Unused: true,
 		Doc: "Whether share groups may use this topic as a dead letter queue."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: "60000", Bounds: atLeast(0), Synonyms: from("log.segment.delete.delay.ms"),

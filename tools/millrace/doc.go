@@ -1,5 +1,5 @@
-// Command millrace is the broker and its offline tools. The subcommand serve runs a node, dump prints the files of a
-// log dir, verify checks them for corruption, and version describes the build.
+// Command millrace is the broker and its offline tools. The subcommand serve runs a node, local-cluster runs three,
+// dump prints the files of a log dir, verify checks them for corruption, and version describes the build.
 //
 // This package handles only what belongs to the process: flags, signals, logging, resource limits and systemd. The
 // broker itself is package broker, which tests start in-process.

@@ -37,13 +37,15 @@ func TestOperationsNamesMetricsThatExist(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	document, err := os.ReadFile("../../OPERATIONS.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range regexp.MustCompile(`millrace_[a-z_]+`).FindAllString(string(document), -1) {
-		if !strings.Contains(served.String(), "# TYPE "+name+" ") {
-			t.Errorf("the broker has no metric %s", name)
+	for _, path := range []string{"OPERATIONS.md", "docs/cluster.md"} {
+		document, err := os.ReadFile("../../" + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range regexp.MustCompile(`millrace_[a-z_]+`).FindAllString(string(document), -1) {
+			if !strings.Contains(served.String(), "# TYPE "+name+" ") {
+				t.Errorf("%s: the broker has no metric %s", path, name)
+			}
 		}
 	}
 }

@@ -27,9 +27,9 @@ func serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a broker",
-		Long: "Run a broker until SIGTERM, SIGINT or SIGHUP. The broker then finishes the requests in progress, flushes its\n" +
-			"logs and exits with status 0. A second signal makes it exit immediately with status 1. Acknowledged records\n" +
-			"survive either way, except that an immediate exit can lose the newest records of topics with durability=async.\n\n" +
+		Long: "Run a broker until SIGTERM, SIGINT or SIGHUP. The broker then hands its leaderships to other nodes, finishes the\n" +
+			"requests in progress, flushes its logs and exits with status 0. A second signal makes it exit immediately with\n" +
+			"status 1, which has the effect of a crash. See docs/durability.md for the records that survive one.\n\n" +
 			"Configuration sources, from lowest to highest precedence:\n" +
 			"  1. --dev\n" +
 			"  2. the file given with --config\n" +
