@@ -25,7 +25,7 @@ type Options struct {
 	Disk     func(dir string) segment.Disk // for tests: the disk of a log dir; nil or a nil result is the real disk
 	Cores    int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
 	Memory   int64                         // memory limit of the process in bytes; 0 means none
-	Starting func()                        // called periodically while a long start makes progress; may be nil
+	Starting func()                        // called periodically while a start makes progress or waits for other nodes; may be nil
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.
@@ -87,18 +87,22 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 const failedStartDrainTimeout = time.Second
 
 func (b *Broker) start(ctx context.Context, o Options) error {
-	if err := b.openDirs(ctx, o); err != nil {
+	if err := b.checkAdvertisedHost(ctx); err != nil {
 		return err
 	}
-	if err := b.checkStartCounts(); err != nil {
+	if err := b.openDirs(ctx, o); err != nil {
 		return err
 	}
 	b.expiry.persistIn(o.Config.LogDirs)
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
 	}
+	start, err := b.countStart()
+	if err != nil {
+		return err
+	}
 	if b.config.Cluster.IsBroker {
-		if err := b.startBrokerRole(ctx, o); err != nil {
+		if err := b.startBrokerRole(ctx, o, start); err != nil {
 			return err
 		}
 	}

@@ -36,7 +36,7 @@ type brokerRole struct {
 
 // startBrokerRole opens the partitions, registers the broker and returns when it serves clients. The metadata must be up
 // to date.
-func (b *Broker) startBrokerRole(ctx context.Context, o Options) error {
+func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart) error {
 	image := b.meta.Image()
 	if err := b.loadReplicas(image, o.Starting); err != nil {
 		return err
@@ -48,7 +48,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options) error {
 		return err
 	}
 	defer d.open()
-	if err := b.register(ctx, image); err != nil {
+	if err := b.register(ctx, image, start); err != nil {
 		return err
 	}
 	b.startCleaner()
@@ -152,7 +152,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 
 // register registers the broker, lets its components follow the metadata from image on, and waits until the controller
 // has unfenced it.
-func (b *Broker) register(ctx context.Context, image *meta.Image) error {
+func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStart) error {
 	info := meta.LocalBrokerInfo(b.config)
 	for i, l := range b.server.Listeners() {
 		info.EndPoints[i].Port = uint16(l.AdvertisedPort)
@@ -160,10 +160,11 @@ func (b *Broker) register(ctx context.Context, image *meta.Image) error {
 	b.lifecycle = cluster.NewLifecycle(b.client, cluster.LifecycleOptions{
 		Dirs: b.dirs, FailedDirs: b.replicas.FailedDirs, StalledDirs: b.replicas.StalledDirs, ReportLogs: b.replicas.ReportLogs,
 	})
-	epoch, err := b.lifecycle.Register(ctx, info, b.replicas.Damaged())
+	epoch, err := b.lifecycle.Register(ctx, start.incarnation(), info, b.replicas.Damaged(start.restored))
 	if err != nil {
 		return fmt.Errorf("register with the controller: %w", err)
 	}
+	b.recordStart(start.restored, start.number, nil)
 	registered := b.meta.Image().Version
 	b.replicas.Activate(epoch)
 	b.meta.Subscribe(image, b.replicas.Apply)
@@ -173,10 +174,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image) error {
 	}
 	b.replicas.FinishStartup()
 	b.lifecycle.Start()
-	if err := b.lifecycle.AwaitActive(ctx); err != nil {
-		return fmt.Errorf("wait for the controller to unfence the broker: %w", err)
-	}
-	return nil
+	return b.lifecycle.AwaitActive(ctx)
 }
 
 // deleteOffsetsOfDeletedTopics removes the offsets that groups committed for topics deleted between prev and next.

@@ -28,12 +28,18 @@ type controlPlane struct {
 
 // findClusterID opens the controller listener and returns the cluster ID: that of the log dirs, or else the one that the
 // voters agree on. It waits for other nodes until ctx ends.
-func (b *Broker) findClusterID(ctx context.Context, dirs []string) (id string, isNew bool, err error) {
+func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func()) (id string, isNew bool, err error) {
 	id, stored, err := storedClusterID(dirs)
 	if err != nil {
 		return "", false, err
 	}
-	b.transport, err = transport.Listen(transport.Options{NodeID: b.config.NodeID, ClusterID: id, Cluster: b.config.Cluster, Logger: b.log})
+	options := transport.Options{NodeID: b.config.NodeID, ClusterID: id, Cluster: b.config.Cluster, Waiting: waiting, Logger: b.log}
+	if !b.config.Cluster.Standalone() {
+		if err := transport.Probe(ctx, options); err != nil {
+			return "", false, err
+		}
+	}
+	b.transport, err = transport.Listen(options)
 	if err != nil || stored {
 		return id, false, err
 	}
@@ -54,7 +60,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	}
 	link := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Cluster: b.config.Cluster,
-		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Logger: b.log,
+		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
 	}
 	if b.config.Cluster.IsController {
 		options := controller.Options{Logger: b.log}
@@ -66,7 +72,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	}
 	b.client = cluster.NewClient(link)
 	if err := b.client.CatchUp(ctx); err != nil {
-		return fmt.Errorf("read the cluster's metadata: %w", err)
+		return fmt.Errorf("join the cluster: %w", err)
 	}
 	for _, d := range b.dirs {
 		if d == b.metadata {

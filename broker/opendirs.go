@@ -36,7 +36,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 		return err
 	}
 	newCluster := false
-	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths); err != nil {
+	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths, o.Starting); err != nil {
 		return err
 	}
 	ids := map[string]string{}

@@ -1,59 +1,133 @@
 package broker
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
+	"millrace/broker/meta"
 	"millrace/segment"
 )
 
-// checkStartCounts rejects a log dir that has been replaced by an older copy of itself, and then records this start in
-// every dir. Such a copy would silently lack the records acknowledged since it was made, and their offsets would be
-// reused. A dir that was merely offline during the last start is accepted, because the other dirs do not list it as
-// present then.
-func (b *Broker) checkStartCounts() error {
-	if len(b.dirs) < 2 {
-		return nil // with a single dir there is nothing to compare against
+// A node counts its starts, to recognize a log dir that has been replaced by an older copy of itself. Such a copy lacks
+// the records acknowledged since it was made, but would pass for an intact replica and could be elected leader.
+//
+// Each start writes its number to every log dir. Only then do the witnesses learn it: the log dirs, which list each
+// other, and the broker's registration, which lists the log dirs. So a crash at any point cannot make a current dir look
+// old. A dir that was offline during the last start is not listed, and a wiped dir has a new ID, so both are accepted.
+//
+// A snapshot of a running node has the current number until the next start, and looks like a crash.
+
+// startWitness is evidence that some log dirs took part in a start.
+type startWitness struct {
+	name  string
+	start int64
+	dirs  []string // directory IDs
+}
+
+// nodeStart is the outcome of countStart.
+type nodeStart struct {
+	number int64 // 0 unless every log dir, apart from those in restored, has it on disk
+	// restored lists the log dirs whose count the operator has removed, so that an older copy is accepted. They get a
+	// count only when the controller knows that their replicas may lack records.
+	restored []*segment.Dir
+}
+
+// countStart rejects a log dir that is an older copy, and records this start. The metadata must be up to date.
+func (b *Broker) countStart() (s nodeStart, err error) {
+	if len(b.dirs) < 2 && b.config.Cluster.Standalone() {
+		return s, nil // a copy of the only dir includes all witnesses
 	}
-	last, witness, present := int64(0), (*segment.Dir)(nil), map[string]bool{}
-	seen := make([]int64, len(b.dirs))
-	for i, d := range b.dirs {
-		n, beside := d.Starts()
-		seen[i] = n
-		if n > last {
-			last, witness = n, d
-			clear(present)
-		}
-		if n == last {
-			for _, id := range beside {
-				present[id] = true
-			}
-		}
+	witnesses := b.startWitnesses()
+	for _, w := range witnesses {
+		s.number = max(s.number, w.start+1)
 	}
-	for i, d := range b.dirs {
-		if n := seen[i]; n > 0 && n < last && present[d.ID()] {
-			return fmt.Errorf("log dir %s is an older copy: it was last used at start %d of this node, but %s records it "+
-				"as present at start %d, so it lacks acknowledged records. Restore all log dirs from the same backup, "+
-				"or remove %s to continue without those records", d.Path(), n, witness.Path(), last, d.StartsFile())
-		}
-	}
-	// Write the count to every dir before the list of dirs, so that a crash in between cannot make a current dir look
-	// like an older copy.
-	var ids []string
+	var current []*segment.Dir
 	for _, d := range b.dirs {
-		if err := d.RecordStart(last+1, nil); err != nil {
-			b.log.Warn("failed to record the start count in a log dir; restoring an older copy of it would go unnoticed", "dir", d.Path(), "err", err)
+		n, _ := d.Starts()
+		i := slices.IndexFunc(witnesses, func(w startWitness) bool { return w.start > n && slices.Contains(w.dirs, d.ID()) })
+		switch {
+		case i < 0:
+			current = append(current, d)
+		case n > 0:
+			return s, b.olderCopyError(d, n, witnesses[i])
+		case b.config.Cluster.Standalone() || !b.config.Cluster.IsBroker: // no other replica can be preferred
+			current = append(current, d)
+		default:
+			b.log.Warn("log dir has no start count and may be an older copy; its replicas must catch up before they can lead", "dir", d.Path())
+			s.restored = append(s.restored, d)
+		}
+	}
+	written := b.recordStart(current, s.number, nil)
+	if len(b.dirs) > 1 {
+		b.recordStart(written, s.number, dirIDs(written))
+	}
+	if len(written) < len(current) {
+		s.number = 0
+	}
+	return s, nil
+}
+
+func (b *Broker) startWitnesses() (witnesses []startWitness) {
+	for _, d := range b.dirs {
+		n, dirs := d.Starts()
+		witnesses = append(witnesses, startWitness{d.Path(), n, dirs})
+	}
+	if self, ok := b.meta.Image().Broker(b.config.NodeID); ok {
+		w := startWitness{name: "the cluster's metadata", start: startOf(self.Incarnation)}
+		for _, id := range self.LogDirs {
+			w.dirs = append(w.dirs, id.String())
+		}
+		witnesses = append(witnesses, w)
+	}
+	return witnesses
+}
+
+func (b *Broker) olderCopyError(d *segment.Dir, start int64, w startWitness) error {
+	remedy := "Empty the log dir, and the node copies its partitions from the other replicas. If this copy has records " +
+		"that no other replica has, remove only " + d.StartsFile() + " instead"
+	if b.config.Cluster.Standalone() {
+		remedy = "Restore all log dirs from the same backup, or remove " + d.StartsFile() + " to continue without those records"
+	}
+	return fmt.Errorf("log dir %s is an older copy: it was last used at start %d of this node, but %s records it as present "+
+		"at start %d, so it may lack acknowledged records. %s", d.Path(), start, w.name, w.start, remedy)
+}
+
+// recordStart writes the number of this start to dirs, and returns those that have it on disk.
+func (b *Broker) recordStart(dirs []*segment.Dir, number int64, present []string) (written []*segment.Dir) {
+	for _, d := range dirs {
+		if err := d.RecordStart(number, present); err != nil {
+			b.log.Warn("failed to record the start count in a log dir; restoring an older copy would go unnoticed", "dir", d.Path(), "err", err)
 			continue
 		}
+		written = append(written, d)
+	}
+	return written
+}
+
+func dirIDs(dirs []*segment.Dir) (ids []string) {
+	for _, d := range dirs {
 		ids = append(ids, d.ID())
 	}
-	for _, d := range b.dirs {
-		if !slices.Contains(ids, d.ID()) {
-			continue
-		}
-		if err := d.RecordStart(last+1, ids); err != nil {
-			b.log.Warn("failed to record the list of log dirs in a log dir", "dir", d.Path(), "err", err)
-		}
+	return ids
+}
+
+// customUUID is the version of a UUID with a layout of its own (RFC 9562). Kafka's incarnation IDs have version 4.
+const customUUID = 8
+
+// incarnation returns a new incarnation ID whose first four bytes are the number of the start. The registration thus
+// carries the number without a field that Kafka would not know.
+func (s nodeStart) incarnation() meta.ID {
+	id := meta.NewID()
+	binary.BigEndian.PutUint32(id[:], uint32(s.number))
+	id[6] = id[6]&0x0f | customUUID<<4
+	return id
+}
+
+// startOf returns the number of the start in an incarnation ID, or 0 if it has none.
+func startOf(incarnation meta.ID) int64 {
+	if incarnation[6]>>4 != customUUID {
+		return 0
 	}
-	return nil
+	return int64(binary.BigEndian.Uint32(incarnation[:]))
 }

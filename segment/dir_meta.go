@@ -40,7 +40,7 @@ func (d *Dir) checkMeta() error {
 		return fmt.Errorf("%w: %s has cluster.id %q, but this cluster is %q", ErrForeignDir, metaFile, id, d.opts.ClusterID)
 	}
 	if id := props["node.id"]; id != strconv.Itoa(int(d.opts.NodeID)) {
-		return fmt.Errorf("%w: %s has node.id %s, but this node is %d", ErrForeignDir, metaFile, id, d.opts.NodeID)
+		return fmt.Errorf("%w: %s has node.id %s, but this node is %d; correct node.id or log.dirs, or use an empty log dir", ErrForeignDir, metaFile, id, d.opts.NodeID)
 	}
 	d.metadataDir = props[metadataDirKey]
 	d.id = props["directory.id"]
@@ -117,7 +117,7 @@ func (l *Log) checkPartitionMeta() error {
 //
 //	7 IDzEhX8TQl2zAWKZ0Xh5Lw Wc0vVh0sQ3yY0nYb1E3h4A
 //
-// An old copy of one log dir, restored next to the others, is recognized by its lower number.
+// An old copy of a log dir is recognized by a number that is lower than the other dirs and the cluster remember.
 const startsFile = ".millrace_starts"
 
 // Starts returns what RecordStart has stored last, or 0 if the file is missing or corrupt.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"millrace/replication/quorum"
@@ -21,7 +22,11 @@ const (
 func (c *Client) CatchUp(ctx context.Context) error {
 	ctx, cancel := c.whileStarting(ctx)
 	defer cancel(nil)
-	return c.catchUp(ctx)
+	err := c.catchUp(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx) // the failure of the last attempt would only distract from a refusal
+	}
+	return err
 }
 
 func (c *Client) catchUp(ctx context.Context) error {
@@ -48,15 +53,21 @@ func (c *Client) whileStarting(ctx context.Context) (context.Context, context.Ca
 				cancel(err)
 			} else if time.Since(logged) >= waitLogInterval && c.logWait(status) {
 				logged = time.Now()
+				if c.opts.Waiting != nil {
+					c.opts.Waiting()
+				}
 			}
 		}
 	}()
 	return ctx, cancel
 }
 
-// refusal returns an error if so many voters refuse this node that no majority can accept it.
+// refusal returns an error if no majority of the voters can accept this node.
 func (c *Client) refusal(status quorum.Status) error {
 	if err := c.opts.Transport.Refused(); err != nil {
+		return err
+	}
+	if err := c.checkStandalone(status); err != nil {
 		return err
 	}
 	if voters := len(c.opts.Cluster.Voters); voters-len(status.Refusals) > voters/2 {
@@ -76,13 +87,40 @@ func (c *Client) logWait(status quorum.Status) bool {
 	case status.StorageStalled:
 		c.log.Warn("waiting for the metadata log to be written; is its disk full?")
 	case len(status.WaitingFor) > 0:
-		c.log.Info("waiting for voters to elect a controller", "nodes", status.WaitingFor)
+		c.log.Info("waiting for voters to elect a controller", "nodes", status.WaitingFor, "addresses", c.voterAddresses(status.WaitingFor))
 	case int32(status.Leader) == c.opts.NodeID || c.opts.Cluster.Standalone():
 		return false
 	case status.Leader == quorum.NoNode:
-		c.log.Info("waiting for the voters to elect a controller and admit this node")
+		c.log.Info("waiting for the voters to elect a controller and admit this node", "voters", voterIDs(status))
 	default:
 		c.log.Info("waiting for the controller", "node", status.Leader, "applied_offset", status.AppliedOffset)
 	}
 	return true
+}
+
+func (c *Client) voterAddresses(nodes []quorum.NodeID) (addresses []string) {
+	for _, v := range c.opts.Cluster.Voters {
+		if slices.Contains(nodes, quorum.NodeID(v.ID)) {
+			addresses = append(addresses, v.Address)
+		}
+	}
+	return addresses
+}
+
+// voterIDs returns the voters according to the metadata log, which overrides the configuration.
+func voterIDs(status quorum.Status) (ids []quorum.NodeID) {
+	for _, v := range status.Voters {
+		ids = append(ids, v.NodeID)
+	}
+	return ids
+}
+
+// checkStandalone rejects the metadata log of a cluster on a node that no voter can reach, which would wait forever.
+func (c *Client) checkStandalone(status quorum.Status) error {
+	voters := voterIDs(status)
+	if !c.opts.Cluster.Standalone() || !slices.ContainsFunc(voters, func(id quorum.NodeID) bool { return int32(id) != c.opts.NodeID }) {
+		return nil
+	}
+	return fmt.Errorf("node %d is configured to run alone, but its log dirs belong to a cluster with the voters %v; set "+
+		"controller.quorum.voters, process.roles and listeners as they were in that cluster, or use empty log dirs", c.opts.NodeID, voters)
 }

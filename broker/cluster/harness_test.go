@@ -197,7 +197,7 @@ func (c *testCluster) register(n *testNode) {
 	c.t.Helper()
 	check(c.t, n.CatchUp(c.ctx))
 	var err error
-	n.epoch, err = n.lifecycle.Register(c.ctx, meta.LocalBrokerInfo(n.cfg), nil)
+	n.epoch, err = n.lifecycle.Register(c.ctx, meta.NewID(), meta.LocalBrokerInfo(n.cfg), nil)
 	check(c.t, err)
 }
 

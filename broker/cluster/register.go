@@ -17,14 +17,14 @@ import (
 const duplicateSessions = 3
 
 // Register registers this process as a fenced broker and returns its epoch. Store.Image then has the registration.
-// Call it once, after Client.CatchUp and before any log is written. damaged lists the partitions whose logs may lack
-// records that were once on disk.
-func (l *Lifecycle) Register(ctx context.Context, info meta.BrokerInfo, damaged []election.PartitionID) (isr.BrokerEpoch, error) {
+// Call it once, after Client.CatchUp and before any log is written. incarnation must be unique to this process.
+// damaged lists the partitions whose logs may lack records that were once on disk.
+func (l *Lifecycle) Register(ctx context.Context, incarnation meta.ID, info meta.BrokerInfo, damaged []election.PartitionID) (isr.BrokerEpoch, error) {
 	c := l.client
 	ctx, cancel := c.whileStarting(ctx)
 	defer cancel(nil)
 	req := registerRequest{
-		Registration: election.Registration{ID: c.opts.NodeID, Incarnation: meta.NewID(), Damaged: damaged},
+		Registration: election.Registration{ID: c.opts.NodeID, Incarnation: incarnation, Damaged: damaged},
 		Info:         withListenerFirst(info, c.opts.Cluster.InterBrokerListener),
 	}
 	for _, d := range l.opts.Dirs {

@@ -26,6 +26,11 @@ func (l *Listener) Address() string { return net.JoinHostPort(l.Host, fmt.Sprint
 // Loopback reports whether only this machine can reach the listener.
 func (l *Listener) Loopback() bool { return isLoopback(l.Host) }
 
+// AdvertisedLocally reports whether the advertised host leads to the listener only from this machine.
+func (l *Listener) AdvertisedLocally() bool {
+	return isUnspecified(l.AdvertisedHost) || isLoopback(l.AdvertisedHost)
+}
+
 // HTTPLoopback reports whether only this machine can reach the HTTP port.
 func (b *Broker) HTTPLoopback() bool {
 	host, _, _ := splitHostPort(b.HTTPAddr)
@@ -158,7 +163,7 @@ func (l *Listener) advertise(advertised []endpoint) (warnings []Warning) {
 		warnings = append(warnings, warn("listener is reachable from other machines WITHOUT AUTHENTICATION OR ENCRYPTION: "+
 			"any client can read, write and delete all data", "listener", l.Name, "address", l.Address()))
 	}
-	if isUnspecified(l.AdvertisedHost) || isLoopback(l.AdvertisedHost) {
+	if l.AdvertisedLocally() {
 		warnings = append(warnings, warn("clients on other machines cannot reach the advertised host: set advertised.listeners",
 			"listener", l.Name, "address", l.Address(), "advertised", l.AdvertisedHost))
 	}

@@ -32,7 +32,7 @@ func TestAMissingDirectoryIsReportedUntilTheBrokerHasRegistered(t *testing.T) {
 	for attempt := range 2 {
 		b.stop()
 		b.load()
-		if got := b.Damaged(); len(got) != 1 || got[0].Topic != topicT {
+		if got := b.Damaged(nil); len(got) != 1 || got[0].Topic != topicT {
 			t.Fatalf("start %d reports %v", attempt, got)
 		}
 	}
@@ -40,7 +40,7 @@ func TestAMissingDirectoryIsReportedUntilTheBrokerHasRegistered(t *testing.T) {
 	b.awaitValues("a", "b")
 	b.stop()
 	b.load()
-	if got := b.Damaged(); len(got) != 0 {
+	if got := b.Damaged(nil); len(got) != 0 {
 		t.Errorf("after the repair: %v", got)
 	}
 }
@@ -52,7 +52,7 @@ func TestAReplicaThatNeverHadRecordsIsNotDamaged(t *testing.T) {
 	b := c.brokers[2]
 	b.stop()
 	b.load()
-	if got := b.Damaged(); len(got) != 0 {
+	if got := b.Damaged(nil); len(got) != 0 {
 		t.Errorf("damaged: %v", got)
 	}
 }

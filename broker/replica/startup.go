@@ -134,10 +134,10 @@ func (m *Manager) awaitLoad(im *meta.Image) {
 
 // Damaged returns the partitions whose logs may lack records that were once on disk, for the broker's registration. It
 // must be called between Load and Activate. Nothing is repaired before Activate, so a process that fails to register
-// leaves the evidence for the next one.
-func (m *Manager) Damaged() (ids []election.PartitionID) {
+// leaves the evidence for the next one. All partitions in the restored dirs count as damaged.
+func (m *Manager) Damaged(restored []*segment.Dir) (ids []election.PartitionID) {
 	for r := range m.topics.replicas() {
-		if p := r.online(); p != nil && (r.location.sourceLost || p.Log().Damaged()) {
+		if p := r.online(); p != nil && (r.location.sourceLost || p.Log().Damaged() || slices.Contains(restored, p.Log().Dir())) {
 			ids = append(ids, p.ID())
 		}
 	}

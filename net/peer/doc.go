@@ -9,8 +9,9 @@
 //	hello   size(4) APIKey(2) version(2) correlation ID(4) null client ID(2) | purpose(1) to(4) from(4) cluster ID
 //	reply   size(4) version(2) node ID(4) cluster ID
 //
-// The reply always states the accepting node's identity, and both sides apply the same checks to the two identities.
-// Each can therefore log why a connection was refused. Nodes are not authenticated.
+// The reply states the accepting node's identity, and both sides apply the same checks to the two identities. Each can
+// therefore log why a connection was refused. A broker's listener sends an empty reply to a hello that is meant for a
+// controller listener. Nodes are not authenticated.
 //
 // # Goroutines
 //

@@ -51,6 +51,10 @@ var (
 	ErrNotPeer      = errors.New("not a Millrace node of a compatible version")
 	ErrOtherCluster = errors.New("the node belongs to another cluster")
 	ErrWrongNode    = errors.New("the address belongs to another node")
+	// ErrBrokerListener means that a hello for a controller listener has reached a broker's listener.
+	ErrBrokerListener = errors.New("the address is a broker's listener, but controller.quorum.voters must list controller listeners")
+	// ErrKafkaRequest means that a Kafka client, or a node of Apache Kafka, has connected. It also matches ErrNotPeer.
+	ErrKafkaRequest = fmt.Errorf("%w: it has sent a Kafka request", ErrNotPeer)
 )
 
 // hello is the first message of a connection.
@@ -62,15 +66,23 @@ type hello struct {
 
 // check returns why the node that h has reached must not talk to the sender.
 func (h hello) check(reached Identity) error {
-	switch {
-	case h.purpose != Identify && h.from.ClusterID != reached.ClusterID:
-		return fmt.Errorf("%w: node %d has cluster.id %q, but node %d has %q; check controller.quorum.voters and log.dirs on both",
-			ErrOtherCluster, h.from.NodeID, h.from.ClusterID, reached.NodeID, reached.ClusterID)
-	case h.to != reached.NodeID:
+	if err := CheckSameCluster(h.from, reached); err != nil && h.purpose != Identify {
+		return err
+	}
+	if h.to != reached.NodeID {
 		return fmt.Errorf("%w: node %d wanted node %d, but reached node %d; check controller.quorum.voters and advertised.listeners",
 			ErrWrongNode, h.from.NodeID, h.to, reached.NodeID)
 	}
 	return nil
+}
+
+// CheckSameCluster returns an error that matches ErrOtherCluster if a and b have different cluster IDs.
+func CheckSameCluster(a, b Identity) error {
+	if a.ClusterID == b.ClusterID {
+		return nil
+	}
+	return fmt.Errorf("%w: node %d has cluster.id %q, but node %d has %q; check controller.quorum.voters and log.dirs on both",
+		ErrOtherCluster, a.NodeID, a.ClusterID, b.NodeID, b.ClusterID)
 }
 
 func (h hello) frame() []byte {
@@ -132,12 +144,20 @@ func greet(nc net.Conn, h hello) (Identity, error) {
 	if _, err := nc.Write(h.frame()); err != nil {
 		return Identity{}, err
 	}
-	reply, err := ReadFrame(nc, nil, maxHelloBytes)
-	if errors.Is(err, ErrFrameTooLarge) || err == nil && (len(reply) < 6 || binary.BigEndian.Uint16(reply) != version) {
-		err = ErrNotPeer
-	}
-	if err != nil {
+	return h.readReply(nc)
+}
+
+func (h hello) readReply(r io.Reader) (Identity, error) {
+	reply, err := ReadFrame(r, nil, maxHelloBytes)
+	switch {
+	case errors.Is(err, ErrFrameTooLarge):
+		return Identity{}, ErrNotPeer
+	case err != nil:
 		return Identity{}, err
+	case len(reply) == 0:
+		return Identity{}, ErrBrokerListener
+	case len(reply) < 6 || binary.BigEndian.Uint16(reply) != version:
+		return Identity{}, ErrNotPeer
 	}
 	remote := parseIdentity(reply[2:])
 	return remote, h.check(remote)
@@ -151,7 +171,7 @@ func Accept(nc net.Conn, self Identity) (*Conn, error) {
 		nc.Close()
 		return nil, err
 	}
-	return Answer(nc, self, apiVersion, body)
+	return answer(nc, self, apiVersion, body)
 }
 
 func readHello(r io.Reader) (apiVersion int16, body []byte, err error) {
@@ -160,7 +180,10 @@ func readHello(r io.Reader) (apiVersion int16, body []byte, err error) {
 		return 0, nil, err
 	}
 	header, body, err := wire.ParseRequestHeader(frame)
-	if err != nil || header.APIKey != APIKey {
+	switch {
+	case err == nil && header.APIKey >= 0 && header.APIKey <= wire.MaxAPIKey:
+		return 0, nil, fmt.Errorf("%w with the client ID %q", ErrKafkaRequest, header.ClientID)
+	case err != nil || header.APIKey != APIKey:
 		return 0, nil, ErrNotPeer
 	}
 	return header.APIVersion, body, nil
@@ -176,8 +199,19 @@ func ReadSender(r io.Reader) (Identity, error) {
 	return h.from, err
 }
 
-// Answer is like Accept for a connection whose hello has already been read as a Kafka request.
-func Answer(nc net.Conn, self Identity, apiVersion int16, body []byte) (c *Conn, err error) {
+// Answer is like Accept for a broker's listener, where the hello has already been read as a Kafka request. It refuses
+// the purposes of a controller listener.
+func Answer(nc net.Conn, self Identity, apiVersion int16, body []byte) (*Conn, error) {
+	if h, err := parseHello(apiVersion, body); err != nil || h.purpose != Identify && h.purpose != Control {
+		return answer(nc, self, apiVersion, body)
+	}
+	defer nc.Close()
+	_ = nc.SetWriteDeadline(time.Now().Add(handshakeTimeout))
+	_, _ = nc.Write(make([]byte, 4)) // the connection is refused whether or not the reason arrives
+	return nil, ErrBrokerListener
+}
+
+func answer(nc net.Conn, self Identity, apiVersion int16, body []byte) (c *Conn, err error) {
 	defer func() {
 		if err != nil {
 			nc.Close()

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"net"
 	"testing"
-
-	"millrace/net/wire"
 )
 
 func TestBothSidesLearnTheOutcomeOfTheHandshake(t *testing.T) {
@@ -65,16 +63,23 @@ func TestReadFrameGrowsItsBuffer(t *testing.T) {
 func FuzzHello(f *testing.F) {
 	f.Add(hello{Control, 1, Identity{"cluster", 2}}.frame())
 	f.Fuzz(func(t *testing.T, input []byte) {
-		frame, err := ReadFrame(bytes.NewReader(input), nil, maxHelloBytes)
+		apiVersion, body, err := readHello(bytes.NewReader(input))
 		if err != nil {
 			return
 		}
-		header, body, err := wire.ParseRequestHeader(frame)
-		if err != nil {
-			return
-		}
-		if h, err := parseHello(header.APIVersion, body); err == nil && !bytes.HasSuffix(h.frame(), body) {
+		if h, err := parseHello(apiVersion, body); err == nil && !bytes.HasSuffix(h.frame(), body) {
 			t.Errorf("%+v does not encode to %x", h, body)
+		}
+	})
+}
+
+func FuzzReply(f *testing.F) {
+	f.Add(finishFrame(Identity{"cluster", 1}.appendTo(make([]byte, 6))))
+	f.Add(make([]byte, 4))
+	f.Fuzz(func(t *testing.T, input []byte) {
+		h := hello{Control, 1, Identity{"cluster", 2}}
+		if remote, err := h.readReply(bytes.NewReader(input)); err == nil && remote != (Identity{"cluster", 1}) {
+			t.Errorf("accepted %+v", remote)
 		}
 	})
 }

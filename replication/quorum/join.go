@@ -41,8 +41,13 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 	case !slices.Equal(h.voters, c.cfg.Voters):
 		p.hello = helloOtherVoters
 		if !c.members.isMember(p.id) { // members may differ while the list is being changed, one node at a time
-			c.refuse(p.id, refusedOtherVoters)
+			c.send(p.id, refusedOtherVoters)
+			c.warn("refused a node that tried to join the metadata quorum", "node", p.id.node(),
+				"reason", refusalReasons[refusedOtherVoters], "its_voters", h.voters, "own_voters", c.cfg.Voters)
+			return
 		}
+		c.warn("a member has other controller.quorum.voters; restart the nodes one at a time with the same list",
+			"node", p.id.node(), "its_voters", h.voters, "own_voters", c.cfg.Voters)
 		return
 	case f.quorum == 0 && f.to == c.state.id:
 		p.hello = helloUnjoined

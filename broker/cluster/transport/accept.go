@@ -22,7 +22,7 @@ const (
 )
 
 // ErrDuplicateNode means that another running process has this node's ID.
-var ErrDuplicateNode = errors.New("another running node has the same node.id; give each node its own, or stop the other one")
+var ErrDuplicateNode = errors.New("another running node has the same node.id; stop the other one, or give this node its own node.id and empty log dirs")
 
 // errNotStarted ends a control connection that arrives before Start. The other node dials again.
 var errNotStarted = errors.New("the node is still starting")
@@ -77,6 +77,9 @@ func (t *Transport) serveInbound(nc net.Conn) {
 		t.log.warn("refused a node of another cluster", unknownNode, "address", nc.RemoteAddr(), "err", err)
 	case errors.Is(err, ErrDuplicateNode):
 		t.log.warn("refused a second process with the same node.id", unknownNode, "address", nc.RemoteAddr(), "err", err)
+	case errors.Is(err, peer.ErrKafkaRequest):
+		t.log.warn("refused a Kafka client on the controller listener; clients must connect to a broker's listener", unknownNode,
+			"address", nc.RemoteAddr(), "err", err)
 	case errors.Is(err, peer.ErrWrongNode), errors.Is(err, peer.ErrNotPeer), errors.Is(err, peer.ErrFrameTooLarge), errors.Is(err, errProtocol):
 		t.log.warn("refused a connection to the controller listener", unknownNode, "address", nc.RemoteAddr(), "err", err)
 	}

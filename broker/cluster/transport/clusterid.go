@@ -31,13 +31,9 @@ func (t *Transport) FindClusterID(ctx context.Context) (id string, generated boo
 			return id, false, nil
 		case t.founder && len(absent) == 0:
 			return meta.NewID().String(), true, nil
-		case time.Since(logged) < logInterval || ctx.Err() != nil:
-		case len(absent) > 0:
+		case time.Since(logged) >= logInterval && ctx.Err() == nil:
 			logged = time.Now()
-			t.log.Info("waiting for voters to learn the cluster ID; a new cluster needs all of them", "nodes", absent)
-		default:
-			logged = time.Now()
-			t.log.Info("waiting for the voter with the lowest node.id to create the cluster")
+			t.reportWait(absent)
 		}
 		select {
 		case <-time.After(identifyInterval):
@@ -45,6 +41,21 @@ func (t *Transport) FindClusterID(ctx context.Context) (id string, generated boo
 			return "", false, fmt.Errorf("ask the voters for the cluster ID: %w", context.Cause(ctx))
 		}
 	}
+}
+
+func (t *Transport) reportWait(absent []int32) {
+	if t.waiting != nil {
+		t.waiting()
+	}
+	if len(absent) == 0 {
+		t.log.Info("waiting for the voter with the lowest node.id to create the cluster")
+		return
+	}
+	var addresses []string
+	for _, id := range absent {
+		addresses = append(addresses, t.voters[id].Address)
+	}
+	t.log.Info("waiting for voters to learn the cluster ID; a new cluster needs all of them", "nodes", absent, "addresses", addresses)
 }
 
 // askVoters asks all other voters at once. It returns the first ID that it hears, or else the voters that have not

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -120,7 +119,7 @@ func (t *Transport) recordDial(v *voter, c *conn, err error) {
 
 // logMisdirected logs a failed dial if something other than the voter has answered at the voter's address.
 func (t *Transport) logMisdirected(v *voter, err error) {
-	if errors.Is(err, peer.ErrWrongNode) || errors.Is(err, peer.ErrNotPeer) {
+	if errors.Is(err, peer.ErrWrongNode) || errors.Is(err, peer.ErrBrokerListener) || errors.Is(err, peer.ErrNotPeer) {
 		t.log.warn("an address in controller.quorum.voters is wrong", v.ID, "address", v.Address, "err", err)
 	}
 }
@@ -139,11 +138,8 @@ func (t *Transport) Refused() error {
 			refusing, reason = append(refusing, id), v.refusal
 		}
 	}
-	switch {
-	case t.voterCount-len(refusing) > t.voterCount/2:
+	if t.voterCount-len(refusing) > t.voterCount/2 {
 		return nil
-	case errors.Is(reason, peer.ErrOtherCluster):
-		return fmt.Errorf("voters %v refuse node %d: %w; to make this node join their cluster, start it with empty log dirs", refusing, t.nodeID, reason)
 	}
-	return fmt.Errorf("voters %v refuse node %d: %w", refusing, t.nodeID, reason)
+	return refusedBy(refusing, t.nodeID, reason)
 }

@@ -3,7 +3,7 @@
 //
 // # Use
 //
-//  1. [Listen] binds the controller listener, before any log dir is opened.
+//  1. [Probe] checks the voters' addresses and [Listen] binds the controller listener, before any log dir is opened.
 //  2. A node without a cluster ID calls [Transport.FindClusterID], and writes the result to its log dirs.
 //  3. The node opens its quorum with the Transport. Frames are dropped for now.
 //  4. [Transport.Start] connects to the voters.

@@ -28,6 +28,7 @@ type Options struct {
 	Listener net.Listener
 	// SilenceTimeout is how long a connection may deliver nothing before it is closed. 0 means two seconds.
 	SilenceTimeout time.Duration
+	Waiting        func()       // if not nil, FindClusterID calls it whenever it logs its wait
 	Logger         *slog.Logger // nil: slog.Default
 }
 
@@ -53,6 +54,7 @@ type Transport struct {
 	voterCount int              // includes this node, if it is a voter
 	silence    time.Duration
 	listener   net.Listener // nil: none
+	waiting    func()       // may be nil
 	log        *throttledLog
 
 	ctx     context.Context // ends with Close
@@ -73,7 +75,7 @@ func Listen(o Options) (*Transport, error) {
 	t := &Transport{
 		nodeID: o.NodeID, clusterID: o.ClusterID, listener: o.Listener, silence: cmp.Or(o.SilenceTimeout, defaultSilenceTimeout),
 		voters: map[int32]*voter{}, inbound: map[int32]*conn{}, log: newThrottledLog(cmp.Or(o.Logger, slog.Default())),
-		voterCount: len(o.Cluster.Voters),
+		voterCount: len(o.Cluster.Voters), waiting: o.Waiting,
 	}
 	rand.Read(t.process[:]) // never fails
 	lowest := o.Cluster.Voters[0].ID
