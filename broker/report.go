@@ -31,6 +31,9 @@ func (b *Broker) Report() Report {
 	if b.server != nil {
 		r.Listeners = describeListeners(b.server)
 	}
+	if address := b.config.Cluster.ControllerListener; address != "" {
+		r.Listeners = append(r.Listeners, b.config.Cluster.ControllerListenerName+"://"+address)
+	}
 	if !b.config.Cluster.Standalone() {
 		r.Cluster = b.describeCluster()
 	}

@@ -13,9 +13,10 @@ import (
 type Cluster struct {
 	IsBroker, IsController bool // process.roles
 	// Voters is controller.quorum.voters. It is never empty: by default it holds this node, without an address.
-	Voters              []Voter
-	ControllerListener  string // the HOST:PORT to bind; empty: none
-	InterBrokerListener string // the name of one of Broker.Listeners; empty on a node that is not a broker
+	Voters                 []Voter
+	ControllerListener     string // the HOST:PORT to bind; empty: none
+	ControllerListenerName string
+	InterBrokerListener    string // the name of one of Broker.Listeners; empty on a node that is not a broker
 
 	HeartbeatInterval               time.Duration
 	SessionTimeout                  time.Duration
@@ -91,7 +92,7 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 	case l.Protocol != "PLAINTEXT" && alone:
 		warnings = append(warnings, warn("not opening the controller listener, because Millrace supports only PLAINTEXT", "listener", l.Name))
 	default:
-		c.ControllerListener = l.Address()
+		c.ControllerListener, c.ControllerListenerName = l.Address(), l.Name
 		if !l.Loopback() {
 			warnings = append(warnings, warn("controller listener is reachable from other machines WITHOUT AUTHENTICATION OR ENCRYPTION: "+
 				"restrict it to the cluster's nodes with a firewall", "listener", l.Name, "address", l.Address()))
