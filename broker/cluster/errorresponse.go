@@ -14,7 +14,7 @@ import (
 // It returns nil for a request that cannot be forwarded.
 func ErrorResponse(req kmsg.Request, err error) kmsg.Response {
 	code, message := errorCode(err).Code, kmsg.StringPtr(err.Error())
-	if errors.Is(err, ErrQuorumStopped) { // the cause names files, which are not the client's business
+	if errors.Is(err, ErrQuorumStopped) { // the cause names files, which clients should not see
 		message = kmsg.StringPtr("The metadata log could not be written.")
 	}
 	response := req.ResponseKind()

@@ -55,7 +55,7 @@ func (d *draft) advance() error {
 	return nil
 }
 
-// settleDefaults is settleConfigs for a draft that changes no configs itself. It spares a single node the cost of
+// settleDefaults is settleConfigs for a draft that changes no configs itself. It saves a single node the cost of
 // applying the draft twice.
 func (d *draft) settleDefaults() error {
 	if len(sharedDefaultChanges(d.im)) == 0 {

@@ -59,7 +59,7 @@ func (sh *Shard) AfterUnlock(f func()) { sh.deferred = append(sh.deferred, f) }
 func (sh *Shard) State() State { return sh.state }
 
 // Ready returns nil if the shard can serve a request, and otherwise the error for the client. It asks the partition,
-// so it does not depend on the news of a leadership change having arrived.
+// so it does not depend on this broker having learned of a leadership change.
 func (sh *Shard) Ready() *kerr.Error {
 	if sh.part == nil || sh.part.CheckLeader() != nil {
 		sh.Refresh()

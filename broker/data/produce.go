@@ -167,7 +167,7 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		err = kerr.InvalidRequiredAcks
 	}
 	if err == replica.ErrOpening {
-		// Waiting spares the producer a retry, in which its next batch could overtake this one.
+		// Waiting saves the producer a retry, in which its next batch could overtake this one.
 		if !op.mayBlock {
 			return false
 		}

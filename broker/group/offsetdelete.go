@@ -139,7 +139,7 @@ func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 }
 
 // orphanedOffsets returns the offsets whose topic is missing, and those whose topic was replaced by another of the same
-// name. The topic ID decides, because the news of a deletion can arrive after commits for the new topic. An offset
+// name. The topic ID decides, because a deletion can be reported after commits for the new topic. An offset
 // without a topic ID counts as replaced if its topic is in deleted.
 func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced []topicPartition) {
 	for topic, partitions := range g.offsets {

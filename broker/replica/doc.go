@@ -3,7 +3,7 @@
 // A Manager follows the metadata image (Apply). It opens the logs of the partitions that list this broker as a replica,
 // passes each partition's state and configuration on to it, and deletes the logs that the metadata no longer lists. It
 // also chooses the log dir of each new replica and moves replicas between log dirs. Request handlers find partitions
-// with Lookup, which takes no lock. The role of a partition is the business of package replication.
+// with Lookup, which takes no lock. Package replication decides the role of a partition.
 //
 // The Manager never writes metadata. Whenever the metadata names no log dir for an open replica, or the wrong one, the
 // Manager asks the controller to record the right one, in the background and until that has succeeded.

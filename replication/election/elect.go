@@ -56,7 +56,7 @@ func (d *draft) elect(e *edit) {
 	}
 }
 
-// electUnclean makes id's log the truth. The former eligible leaders may differ from it, so they are eligible no more.
+// electUnclean makes id's log authoritative. The former eligible leaders may differ from it, so they are eligible no more.
 func (e *edit) electUnclean(id isr.BrokerID, reason string) {
 	e.Leader, e.ISR, e.ELR = id, []isr.BrokerID{id}, nil
 	e.kind, e.reason = unclean, reason

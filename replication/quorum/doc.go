@@ -73,7 +73,7 @@
 //   - A leader whose storage has failed, or has stood still for two seconds, hands over. It cannot win an election
 //     until its writes complete. A full disk counts as standing still.
 //
-// Frames are validated but not authenticated. The Transport must keep strangers out.
+// Frames are validated but not authenticated. The Transport must admit only nodes of the cluster.
 //
 // # Goroutines
 //

@@ -118,7 +118,7 @@ func (c *Core) canHandOver() bool {
 	return c.leader != nil && len(c.members.voters) > 1 && c.now-c.writes.failedAt < 2*electionTicks
 }
 
-// campaignIfAlone spares the only voter the election time-out. It reports whether it has started a campaign.
+// campaignIfAlone lets the only voter skip the election time-out. It reports whether it has started a campaign.
 func (c *Core) campaignIfAlone() bool {
 	if c.phase != phaseRunning || c.leader != nil || !c.members.isOnlyVoter(c.state.id) {
 		return false

@@ -102,7 +102,7 @@ func (c Config) normalized() (Config, error) {
 // alone reports whether this node is configured as the only voter.
 func (c Config) alone() bool { return len(c.Voters) == 1 && c.Voters[0] == c.NodeID }
 
-// logRoutine logs an event that is news only if there are other voters.
+// logRoutine logs an event that is of interest only if there are other voters.
 func (c Config) logRoutine(msg string, args ...any) {
 	if c.alone() {
 		c.Logger.Debug(msg, args...)

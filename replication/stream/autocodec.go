@@ -12,7 +12,7 @@ import (
 // follower, which waits in the middle of a frame although the leader has handed the frame to its kernel. The follower
 // reports those waits. The leader subtracts the time for which it may have caused them itself.
 
-// maxStarvedBurst is the most that may arrive after a wait for which the link is blamed. A reader that finds more was
+// maxStarvedBurst is the most that may arrive after a wait that is attributed to the link. A reader that finds more was
 // probably waiting for a CPU.
 const maxStarvedBurst = 1 << 20
 
@@ -58,9 +58,9 @@ const (
 
 // codecSelector chooses the codec for "auto": none, then s2, then zstd, for as long as the link stays saturated.
 type codecSelector struct {
-	codec           codec
-	carried         time.Duration
-	saturated, calm int // consecutive periods
+	codec                  codec
+	carried                time.Duration
+	saturated, unsaturated int // consecutive periods
 }
 
 // observe takes the measurements of one period, and returns the codec for the next. starved is how long the follower
@@ -70,16 +70,16 @@ func (s *codecSelector) observe(period, starved, compressing time.Duration) code
 	share := min(max(s.carried, -period), period)
 	s.carried -= share
 	if share > period*3/5 {
-		s.saturated, s.calm = s.saturated+1, 0
+		s.saturated, s.unsaturated = s.saturated+1, 0
 	} else {
-		s.saturated, s.calm = 0, s.calm+1
+		s.saturated, s.unsaturated = 0, s.unsaturated+1
 	}
 	switch {
 	// zstd takes several times as long as s2, and must not become the bottleneck itself.
 	case s.saturated >= stepUpPeriods && s.codec < codecZstd && compressing < period/5:
 		s.codec, s.saturated = s.codec+1, 0
-	case s.calm >= stepDownPeriods && s.codec > codecNone:
-		s.codec, s.calm = s.codec-1, 0
+	case s.unsaturated >= stepDownPeriods && s.codec > codecNone:
+		s.codec, s.unsaturated = s.codec-1, 0
 	}
 	return s.codec
 }

@@ -9,7 +9,7 @@ import (
 // logInterval is the least time between two lines about the same lasting condition.
 const logInterval = 5 * time.Second
 
-// unknownNode is the node of a condition that is logged once for all nodes. A stranger can claim any number of IDs.
+// unknownNode is the node of a condition that is logged once for all nodes. An unknown peer can claim any number of IDs.
 const unknownNode = -1
 
 // throttledLog limits the rate of lines about conditions that recur with every dial.
