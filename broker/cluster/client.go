@@ -93,7 +93,7 @@ type Client struct {
 func NewClient(o Options) *Client {
 	c := &Client{
 		opts: o, log: cmp.Or(o.Logger, slog.Default()), registered: make(chan struct{}),
-		service:   &service{store: o.Store, controller: o.Controller, handle: o.Handle},
+		service:   newService(o),
 		proposals: proposalQueue{ready: newSignal()},
 		creations: creationQueue{ready: newSignal()},
 	}

@@ -2,15 +2,18 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -151,4 +154,39 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("%+v cannot be decoded again: %v", req, err)
 		}
 	})
+}
+
+// FuzzServe checks that no request makes a real controller panic or lose its metadata log.
+func FuzzServe(f *testing.F) {
+	for _, req := range sampleRequests() {
+		text := appendJSON(nil, req)
+		f.Add(byte(req.operation()), text[4:], encodeRequest(req)[1+len(text):])
+	}
+	f.Fuzz(func(t *testing.T, op byte, text, kafkaRequest []byte) {
+		data := slices.Concat(binary.BigEndian.AppendUint32([]byte{op}, uint32(len(text))), text, kafkaRequest)
+		if _, err := decodeRequest(data); err != nil {
+			return
+		}
+		c := newTestCluster(t, 0, nil)
+		c.start(1)
+		n := c.nodes[1]
+		n.service.serveRemote(c.ctx, 1, data)
+		check(t, n.store.Commit(func(*meta.Image) ([]meta.Change, error) { return []meta.Change{&meta.NoOpRecord{}}, nil }))
+	})
+}
+
+func TestLargeRequestsWaitForMemoryAndSmallOnesDoNot(t *testing.T) {
+	c := newTestCluster(t, 0, nil)
+	c.start(1)
+	s := c.nodes[1].service
+	check(t, s.decoding[transport.AdminLane].Acquire(c.ctx, transport.MaxRequestBytes))
+	ended, cancel := context.WithCancel(c.ctx)
+	cancel()
+	for size, wantWait := range map[int]bool{10: false, smallRequestBytes: true} {
+		req := &internalTopicRequest{Topic: strings.Repeat("a", size), Partitions: 1}
+		_, err := decodeReply(req, s.serveRemote(ended, 1, encodeRequest(req)))
+		if waited := err != nil && err.Error() == context.Canceled.Error(); waited != wantWait {
+			t.Errorf("a request of about %d bytes: %v", size, err)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
 
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
@@ -78,6 +79,20 @@ type service struct {
 	store      *meta.Store
 	controller Controller // nil: the node does not have the role
 	handle     func(server.Client, kmsg.Request) (kmsg.Response, error)
+	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
+	// decoded request can take many times the memory of its message.
+	decoding [transport.CallLanes]*semaphore.Weighted
+}
+
+// smallRequestBytes is the size up to which a request never waits for others to be decoded.
+const smallRequestBytes = 4 << 10
+
+func newService(o Options) *service {
+	s := &service{store: o.Store, controller: o.Controller, handle: o.Handle}
+	for lane := range s.decoding {
+		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
+	}
+	return s
 }
 
 func (s *service) serve(ctx context.Context, req request, r *reply) error {
@@ -92,6 +107,13 @@ func (s *service) serve(ctx context.Context, req request, r *reply) error {
 // serveRemote is the transport.Handler.
 func (s *service) serveRemote(ctx context.Context, from int32, data []byte) []byte {
 	var r reply
+	if size := int64(len(data)); size > smallRequestBytes && int(data[0]) < len(operations) {
+		budget := s.decoding[operation(data[0]).lane()]
+		if err := budget.Acquire(ctx, size); err != nil {
+			return encodeReply(r, err)
+		}
+		defer budget.Release(size)
+	}
 	req, err := decodeRequest(data)
 	switch {
 	case err != nil:
