@@ -53,3 +53,50 @@ func TestBadClusterSettingsAreExplained(t *testing.T) {
 		}
 	}
 }
+
+// The settings are those of the sample files in Apache Kafka's config directory, with a static quorum.
+func TestKafkasSampleNodesAreAccepted(t *testing.T) {
+	const shared = `
+controller.quorum.voters=1@localhost:9093
+controller.quorum.bootstrap.servers=localhost:9093
+controller.listener.names=CONTROLLER
+num.network.threads=3
+num.io.threads=8
+num.partitions=1
+offsets.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+transaction.state.log.min.isr=1
+`
+	const broker = `
+inter.broker.listener.name=PLAINTEXT
+listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL
+`
+	for _, c := range []struct{ file, own, interBroker, controller string }{
+		{"server.properties", broker + `
+process.roles=broker,controller
+node.id=1
+listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+advertised.listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093`, "PLAINTEXT", ":9093"},
+		{"broker.properties", broker + `
+process.roles=broker
+node.id=2
+listeners=PLAINTEXT://localhost:9092
+advertised.listeners=PLAINTEXT://localhost:9092`, "PLAINTEXT", ""},
+		{"controller.properties", `
+process.roles=controller
+node.id=1
+listeners=CONTROLLER://:9093
+advertised.listeners=CONTROLLER://localhost:9093`, "", ":9093"},
+	} {
+		props, err := ParseProperties(strings.NewReader(shared + c.own))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, _, err := Load(props)
+		if err != nil {
+			t.Errorf("%s: %v", c.file, err)
+		} else if got := b.Cluster; got.InterBrokerListener != c.interBroker || got.ControllerListener != c.controller {
+			t.Errorf("%s: %+v", c.file, got)
+		}
+	}
+}
