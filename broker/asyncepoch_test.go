@@ -24,27 +24,24 @@ func TestAsyncTopicsBeginANewEpochAfterAKill(t *testing.T) {
 	c := n.Dial(t)
 	c.CreateTopic("async", 1, "durability", "async")
 	c.CreateTopic("flushed", 1)
-	n.Restart(t)
-	before := leaderEpoch(n.Dial(t), "async")
-	if lines := n.LogLines(); len(lines) > 0 {
-		t.Errorf("warnings after a clean stop: %q", lines)
-	}
-
-	n.Stop(t)
-	if err := os.Remove(filepath.Join(n.Dir, ".kafka_cleanshutdown")); err != nil { // as it would be after a kill
-		t.Fatal(err)
-	}
-	n.Restart(t)
-	c = n.Dial(t)
-	after := leaderEpoch(c, "async")
-	if after <= before {
-		t.Errorf("leader epoch %d after the kill, and %d before", after, before)
+	for i, want := range []int32{0, 1, 1} {
+		n.Stop(t)
+		if i == 1 { // as it would be after a kill
+			if err := os.Remove(filepath.Join(n.Dir, ".kafka_cleanshutdown")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.Restart(t)
+		c = n.Dial(t)
+		if async, flushed := leaderEpoch(c, "async"), leaderEpoch(c, "flushed"); async != want || flushed != 0 {
+			t.Errorf("start %d: leader epochs %d and %d, want %d and 0", i, async, flushed, want)
+		}
 	}
 	if p := produce(c, "async", records(t, 1, nil)); p.ErrorCode != 0 {
 		t.Fatalf("produce: error %d", p.ErrorCode)
 	}
-	if got := batch.Batch(fetchOne(c, "async", 0).RecordBatches).LeaderEpoch(); got != after {
-		t.Errorf("a new batch has leader epoch %d, want %d", got, after)
+	if got := batch.Batch(fetchOne(c, "async", 0).RecordBatches).LeaderEpoch(); got != 1 {
+		t.Errorf("a new batch has leader epoch %d, want 1", got)
 	}
 	wantOneLine(t, n, "records may be lost", "partition=async-0")
 	if lines := linesWith(n, "flushed"); len(lines) > 0 {

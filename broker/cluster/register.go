@@ -16,7 +16,7 @@ import (
 // gives every broker a full session, so one would not do.
 const duplicateSessions = 3
 
-// Register registers this process as a fenced broker and returns its epoch. Store.Image then has the registration.
+// Register registers this process as a broker and returns its epoch. Store.Image then has the registration.
 // Call it once, after Client.CatchUp and before any log is written. incarnation must be unique to this process.
 // damaged lists the partitions whose logs may lack records that were once on disk.
 func (l *Lifecycle) Register(ctx context.Context, incarnation meta.ID, info meta.BrokerInfo, damaged []election.PartitionID) (isr.BrokerEpoch, error) {

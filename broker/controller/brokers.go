@@ -11,7 +11,7 @@ import (
 	"millrace/replication/isr"
 )
 
-// RegisterBroker registers a broker as fenced and returns its epoch. Refusals are those of election.Controller.Register.
+// RegisterBroker registers a broker and returns its epoch. Refusals are those of election.Controller.Register.
 func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInfo) (isr.BrokerEpoch, error) {
 	var epoch isr.BrokerEpoch
 	err := c.decide("register a broker", func(d *draft) error {

@@ -61,7 +61,7 @@ type Registration struct {
 // Register registers a broker as fenced and returns its new epoch. The broker leaves every ISR, and the ELR of each
 // partition of which it may have lost records. A repeated request returns the same epoch. After ErrStaleBrokerEpoch
 // the broker must catch up with the metadata log and try again. ErrDuplicateBrokerRegistration ends when the other
-// process is fenced.
+// process is fenced. A single node stays active instead; see staysActive.
 func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.BrokerEpoch, Decision, error) {
 	old, known := st.Broker(r.ID)
 	switch {
@@ -77,6 +77,9 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	}
 	d := c.draft(st, now)
 	b := Broker{ID: r.ID, Incarnation: r.Incarnation, Status: Fenced, LogDirs: r.LogDirs}
+	if staysActive(st, old, r) {
+		b.Status = Active
+	}
 	d.brokers = append(d.brokers, b)
 	damaged := make(map[PartitionID]bool, len(r.Damaged))
 	for _, id := range r.Damaged {
@@ -94,6 +97,26 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
 	*d.session(r.ID) = session{lastHeartbeat: now}
 	return b.Epoch, d.finish(), nil
+}
+
+// staysActive reports whether a registration replaces the only broker in the controller's own process, which has all the
+// metadata. No follower can have records that such a broker lost in a crash, so its intact partitions can continue in
+// their leader epochs. Fencing it would cost two records per partition at every start, which a full disk cannot take.
+func staysActive(st State, old Broker, r Registration) bool {
+	if !r.PredecessorExited || old.Status != Active {
+		return false
+	}
+	for b := range st.Brokers() {
+		if b.ID != r.ID {
+			return false
+		}
+	}
+	for p := range st.Partitions() {
+		if len(p.Replicas) > 1 {
+			return false
+		}
+	}
+	return true
 }
 
 // Unregister removes a broker's registration. The broker leaves every ISR and ELR, because nothing would show whether

@@ -376,6 +376,28 @@ func TestThePreferredLeaderIsRestoredOnceItIsInSync(t *testing.T) {
 	f.want("leader=1 isr=[1 2 3] elr=[]")
 }
 
+func TestASingleNodeRestartsWithoutElections(t *testing.T) {
+	replace := func(f *fixture, damaged ...PartitionID) {
+		r := f.registration(1)
+		r.PredecessorExited, r.Damaged = true, damaged
+		equal(t, f.register(r), nil)
+	}
+	f := newFixture(t, isr.Flush, 1)
+	replace(f)
+	equal(t, len(f.last.Records), 1)
+	f.want("leader=1 isr=[1] elr=[]")
+
+	replace(f, id)
+	f.want("leader=1 isr=[1] elr=[]")
+	equal(t, f.partition().LeaderEpoch, 1)
+
+	// The unregistered broker may come back with records of this leader epoch that the leader has lost.
+	f = newFixture(t, isr.Flush, 1, 2)
+	equal(t, f.try(f.Unregister(f.image, f.now, 2)), nil)
+	replace(f)
+	f.want("leader=-1 isr=[] elr=[1]")
+}
+
 func TestUnregisteredBrokerIsNotEligible(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2)
 	equal(t, f.try(f.Unregister(f.image, f.now, 1)), nil)

@@ -14,7 +14,7 @@
 //
 // Each process registers anew and gets a higher broker epoch. Heartbeats make it active. It is fenced when it has been
 // silent for the session timeout, or at once when its port is closed. A wrong guess costs an election, but no data.
-// A broker that is not active is in no ISR.
+// A broker that is not active is in no ISR. A single node that restarts is registered as active at once.
 //
 // # Elections
 //
