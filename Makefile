@@ -27,7 +27,7 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 ## help: list the targets
 help:
-	@sed -n 's/^## \([a-z-]*\): /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "  make %-17s %s\n", $$1, $$2 }'
+	@sed -n 's/^## \([a-z-]*\): /\1\t/p' $(MAKEFILE_LIST) | awk -F'\t' '{ printf "  make %-20s %s\n", $$1, $$2 }'
 
 ## build: build bin/millrace, which contains the broker and its tools
 build:
@@ -72,6 +72,12 @@ test-go:
 test-clients: build
 	tools/test/clients/install.sh
 	tools/test/clients/run.sh
+
+## test-clients-cluster: run test-clients against three nodes, and Apache Kafka's admin tools through each of them
+.PHONY: test-clients-cluster
+test-clients-cluster: build
+	tools/test/clients/install.sh
+	tools/test/clients/run.sh --nodes 3 $(ARGS)
 
 ## test-crash: kill -9 the broker under load CRASH_ROUNDS times; check for lost, duplicate or reordered records
 test-crash: build
@@ -151,6 +157,11 @@ bench-compaction: build
 ## conformance: run the franz-go test suite and compare responses with Apache Kafka's
 conformance: build
 	go run ./tools/test/conformance $(ARGS)
+
+## conformance-cluster: run the franz-go test suite against three nodes with replication factor 3
+.PHONY: conformance-cluster
+conformance-cluster: build
+	go run ./tools/test/conformance --nodes 3 $(ARGS) kgo
 
 ## lint: run gofmt, go vet, staticcheck, and golangci-lint if it is installed
 lint:

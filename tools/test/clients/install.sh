@@ -70,10 +70,10 @@ if [ ! -d "$lib" ]; then
 	say "Apache Kafka"
 	"$root/bench/peers/peers" install kafka >&2 9>&-
 fi
-if ! fresh java "$here/java/Client.java" || [ ! -f "$cache/java/Client.class" ]; then
+if ! fresh java "$here"/java/*.java || [ ! -f "$cache/java/Client.class" ]; then
 	mkdir -p "$cache/java"
-	javac -cp "$lib/*" -d "$cache/java" "$here/java/Client.java" 9>&-
-	installed java "$here/java/Client.java"
+	javac -cp "$lib/*" -d "$cache/java" "$here"/java/*.java 9>&-
+	installed java "$here"/java/*.java
 fi
 ln -sfn "$lib" "$cache/kafka-lib"
 

@@ -1,20 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
-	"syscall"
-	"time"
-)
 
-// startTimeout bounds the wait for a broker to listen. It allows for Kafka's first start on a slow disk.
-const startTimeout = 90 * time.Second
+	"millrace/tools/test/rig"
+)
 
 // runningBroker is a broker that this command started.
 type runningBroker struct {
@@ -41,68 +37,24 @@ func startKafka(ctx context.Context, launcher, dir string) (*runningBroker, erro
 // launcherSettings are the settings that the launcher writes to Kafka's server.properties. Millrace gets them too,
 // because DescribeConfigs reports a different source for an explicit setting than for an equal default.
 var launcherSettings = []string{
-	"node.id=1", "group.initial.rebalance.delay.ms=0", "num.partitions=1", "default.replication.factor=1",
+	"group.initial.rebalance.delay.ms=0", "num.partitions=1", "default.replication.factor=1",
 	"min.insync.replicas=1", "log.retention.hours=168", "log.segment.bytes=1073741824", "socket.request.max.bytes=104857600",
 }
 
-// startMillrace starts the program under test on an empty directory, with the
-// settings of Kafka's launcher.
-func startMillrace(ctx context.Context, program, dir string) (*runningBroker, error) {
-	port, err := freePort(1)
+// startMillrace starts the program under test on empty directories. A single node gets the settings of Kafka's launcher.
+func startMillrace(ctx context.Context, program, dir string, nodes int) (*rig.Cluster, error) {
+	settings := launcherSettings
+	if nodes > 1 {
+		settings = []string{"group.initial.rebalance.delay.ms=0"}
+	}
+	cluster, err := rig.NewCluster(program, dir, nodes, settings)
 	if err != nil {
 		return nil, err
 	}
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
+	if err := cluster.Start(ctx); err != nil {
+		return nil, errors.Join(err, cluster.Kill())
 	}
-	var log bytes.Buffer
-	args := []string{"serve", "--data-dir", filepath.Join(dir, "data"), "--listen", addr,
-		"--http", net.JoinHostPort("127.0.0.1", strconv.Itoa(port+1))}
-	for _, setting := range launcherSettings {
-		args = append(args, "--set", setting)
-	}
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Stdout, cmd.Stderr = &log, &log
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = 20 * time.Second
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", program, err)
-	}
-	ended := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(ended) }()
-	stop := func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		select {
-		case <-ended:
-		case <-time.After(20 * time.Second):
-			_ = cmd.Process.Kill()
-			<-ended
-		}
-	}
-	if err := listening(addr, ended); err != nil {
-		stop()
-		return nil, fmt.Errorf("%s: %w\n%s", program, err, log.String())
-	}
-	return &runningBroker{addr, stop}, nil
-}
-
-// listening waits until addr takes connections or the process has ended.
-func listening(addr string, ended <-chan struct{}) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(startTimeout); ; {
-		if c, err := net.Dial("tcp", addr); err == nil {
-			return c.Close()
-		}
-		select {
-		case <-ended:
-			return fmt.Errorf("exited before listening on %s", addr)
-		case <-deadline:
-			return fmt.Errorf("not listening on %s after %v", addr, startTimeout)
-		case <-tick.C:
-		}
-	}
+	return cluster, nil
 }
 
 // freePort returns a loopback port p such that p and p+gap are both free.

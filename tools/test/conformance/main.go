@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"millrace/tools/test/conformance/kgosuite"
 	"millrace/tools/test/conformance/oracle"
+	"millrace/tools/test/rig"
 )
 
 // options are the flags.
@@ -25,6 +27,7 @@ type options struct {
 	run             string // probes or tests by name
 	parallel        int    // probes at a time
 	records         int    // per topic in the kgo suite
+	nodes           int    // of Millrace
 	verbose         bool
 }
 
@@ -38,6 +41,7 @@ func main() {
 	flag.StringVar(&o.run, "run", "", "run only probes or tests whose name matches this regular expression")
 	flag.IntVar(&o.parallel, "parallel", 6, "number of probes to run concurrently")
 	flag.IntVar(&o.records, "records", 20000, "records per test of the kgo suite (its own default of 500000 makes it a load test)")
+	flag.IntVar(&o.nodes, "nodes", 1, "number of Millrace nodes, which is also the replication factor of the kgo suite")
 	flag.BoolVar(&o.verbose, "v", false, "print every field of Kafka's answers, and the output of failed tests")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -55,18 +59,22 @@ func main() {
 // conform runs the parts named in args, or both, and reports whether all passed.
 func conform(ctx context.Context, o options, args []string) (ok bool, err error) {
 	wants := func(part string) bool { return len(args) == 0 || slices.Contains(args, part) }
+	if o.nodes > 1 && wants("oracle") {
+		return false, errors.New("the oracle comparison needs a single node: with --nodes, run only kgo")
+	}
 	scratch, err := os.MkdirTemp("", "conformance-")
 	if err != nil {
 		return false, err
 	}
 	defer os.RemoveAll(scratch)
 	if o.millrace == "" {
-		b, err := startMillrace(ctx, o.program, filepath.Join(scratch, "millrace"))
-		if err != nil {
+		var cluster *rig.Cluster
+		if cluster, err = startMillrace(ctx, o.program, filepath.Join(scratch, "millrace"), o.nodes); err != nil {
 			return false, err
 		}
-		defer b.stop()
-		o.millrace = b.addr
+		// A node that has crashed fails the run, even if the clients did not notice.
+		defer func() { err = errors.Join(err, cluster.Stop(context.WithoutCancel(ctx))) }()
+		o.millrace = cluster.Bootstrap()
 	}
 	ok = true
 	if wants("oracle") {
@@ -129,7 +137,9 @@ func runSuite(ctx context.Context, o options, scratch string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	results, err := kgosuite.Run(ctx, program, kgosuite.Options{Seeds: o.millrace, Records: o.records, Only: o.run, Hanging: allowed.Hanging()})
+	results, err := kgosuite.Run(ctx, program, kgosuite.Options{
+		Seeds: o.millrace, ReplicationFactor: o.nodes, Records: o.records, Only: o.run, Hanging: allowed.Hanging(),
+	})
 	if err != nil {
 		return false, err
 	}

@@ -30,11 +30,6 @@ const (
 // compaction lets every client write realistic records with every codec to compacted topics, and read all of those
 // topics before and after the broker compacts them.
 func (m *matrix) compaction(ctx context.Context) error {
-	if m.broker != nil && m.broker.cmd == nil {
-		if err := m.broker.start(ctx); err != nil {
-			return err
-		}
-	}
 	cl, err := m.connect(kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(2<<20))
 	if err != nil {
 		return err
@@ -71,7 +66,7 @@ func (m *matrix) writeCompacted(ctx context.Context, cl *kgo.Client) (compactedT
 			names = append(names, topicName(compactedPrefix, c, codec))
 		}
 	}
-	created, err := kadm.NewClient(cl).CreateTopics(ctx, 1, 1, map[string]*string{
+	created, err := kadm.NewClient(cl).CreateTopics(ctx, 1, int16(m.nodes), map[string]*string{
 		"cleanup.policy": new("compact"), "segment.bytes": new("1048576"), "segment.ms": new("1800000"),
 		"min.cleanable.dirty.ratio": new("0"), compactionLag: new("86400000"),
 	}, names...)

@@ -51,13 +51,13 @@ func (m *matrix) groups(ctx context.Context) error {
 	}
 	for i, round := range rounds {
 		if round.restart {
-			if m.broker == nil {
+			if m.cluster == nil {
 				continue
 			}
-			err := m.broker.stop()
+			err := m.cluster.Stop(ctx)
 			m.report.cell("restart", "SIGTERM, exit 0", err)
 			if err == nil {
-				err = m.broker.start(ctx)
+				err = m.cluster.Start(ctx)
 			}
 			if err != nil {
 				return err

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"millrace/tools/test/rig"
 )
 
 // options are the flags.
@@ -22,18 +24,25 @@ type options struct {
 	phases  string
 	keep    bool
 	workers int
+	nodes   int
+}
+
+// settings are the configs of every node.
+var settings = []string{
+	"group.initial.rebalance.delay.ms=500", "auto.create.topics.enable=false", "log.cleaner.backoff.ms=200",
+	"auto.leader.rebalance.enable=false", // the admin phase elects the preferred leaders
 }
 
 // matrix is one run.
 type matrix struct {
 	options
 	report  report
-	broker  *broker // nil with --brokers
+	cluster *rig.Cluster // nil with --brokers
 	clients []client
 	// writers are the clients whose topics were written completely.
 	writers []client
 	records []record
-	// dir holds records files, the data of the broker and its copy.
+	// dir holds records files, the data of the nodes and its copy.
 	dir    string
 	topics map[string]*topic
 }
@@ -47,6 +56,7 @@ func main() {
 	flag.StringVar(&o.phases, "phases", "", "comma-separated phases to run (default: all); most need the write phase")
 	flag.BoolVar(&o.keep, "keep", false, "keep data and output")
 	flag.IntVar(&o.workers, "workers", 3, "number of client programs to run concurrently")
+	flag.IntVar(&o.nodes, "nodes", 1, "number of nodes, 1 or 3; every topic has a replica on each")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -69,11 +79,11 @@ func run(ctx context.Context, o options) (failed int, err error) {
 		return 0, err
 	}
 	if o.brokers == "" {
-		if m.broker, err = startBroker(ctx, o.bin, filepath.Join(dir, "broker")); err != nil {
+		if m.cluster, err = rig.NewCluster(o.bin, dir, o.nodes, settings); err != nil {
 			return 0, err
 		}
-		m.brokers = m.broker.addr
-		defer m.broker.kill()
+		m.brokers = m.cluster.Bootstrap()
+		defer m.cluster.Kill()
 	}
 	defer func() {
 		failed = m.report.failures()
@@ -89,11 +99,17 @@ func run(ctx context.Context, o options) (failed int, err error) {
 		name string
 		run  func(context.Context) error
 	}{
-		{"write", m.write}, {"read", m.read}, {"kill", m.kill}, {"groups", m.groups}, {"tools", m.javaTools}, {"segments", m.segments},
+		{"write", m.write}, {"read", m.read}, {"kill", m.kill}, {"groups", m.groups}, {"tools", m.javaTools},
+		{"admin", m.adminTools}, {"segments", m.segments},
 		{"compaction", m.compaction}, // last, because kafka-dump-log complains about gaps between offsets
 	} {
 		if o.phases != "" && !slices.Contains(strings.Split(o.phases, ","), phase.name) {
 			continue
+		}
+		if m.cluster != nil { // no node is running before the first phase, or after the segments phase
+			if err := m.cluster.Start(ctx); err != nil {
+				return 0, fmt.Errorf("%s: %w", phase.name, err)
+			}
 		}
 		if err := phase.run(ctx); err != nil {
 			return 0, fmt.Errorf("%s: %w", phase.name, err)

@@ -13,24 +13,29 @@ import (
 	"strings"
 )
 
-// kill ends the broker with SIGKILL, lets kafka-dump-log read what is on the disk, and starts the broker again.
+// kill ends all nodes with SIGKILL, lets kafka-dump-log read what is on the disk, and starts the nodes again.
 func (m *matrix) kill(ctx context.Context) error {
-	if m.broker == nil {
+	if m.cluster == nil {
 		return nil
 	}
-	m.broker.kill()
-	killed := filepath.Join(m.dir, "killed")
-	if err := os.CopyFS(killed, os.DirFS(m.broker.data())); err != nil {
-		return fmt.Errorf("copy data after kill -9: %w", err)
-	}
-	logs, err := cutPreallocated(killed)
-	if err == nil {
-		err = m.dumpLogs(ctx, killed)
-	}
-	m.report.cell("dump after kill -9: logs", fmt.Sprintf("%d files, --deep-iteration", logs), err)
-	if err := m.broker.start(ctx); err != nil {
+	if err := m.cluster.Kill(); err != nil {
 		return err
 	}
+	for i := range m.nodes {
+		killed := m.cluster.Data(i) + "-killed"
+		if err := os.CopyFS(killed, os.DirFS(m.cluster.Data(i))); err != nil {
+			return fmt.Errorf("copy data after kill -9: %w", err)
+		}
+		logs, err := cutPreallocated(killed)
+		if err == nil {
+			err = m.dumpLogs(ctx, killed)
+		}
+		m.report.cell("dump after kill -9: logs", fmt.Sprintf("node %d, %d files, --deep-iteration", i+1, logs), err)
+	}
+	if err := m.cluster.Start(ctx); err != nil {
+		return err
+	}
+	var err error
 	for _, c := range m.writers {
 		if err = m.checkEnds(ctx, c); err != nil {
 			break
@@ -40,19 +45,22 @@ func (m *matrix) kill(ctx context.Context) error {
 	return nil
 }
 
-// segments ends the broker and lets kafka-dump-log read every log file and index.
+// segments stops all nodes and lets kafka-dump-log read every log file and index.
 func (m *matrix) segments(ctx context.Context) error {
-	if m.broker == nil {
+	if m.cluster == nil {
 		return nil
 	}
-	err := m.broker.stop()
+	err := m.cluster.Stop(ctx)
 	m.report.cell("stop", "SIGTERM, exit 0", err)
 	if err != nil {
 		return err
 	}
-	m.report.cell("dump after a clean shutdown: logs", "--deep-iteration", m.dumpLogs(ctx, m.broker.data()))
-	for _, check := range []string{"--index-sanity-check", "--verify-index-only"} {
-		m.report.cell("dump after a clean shutdown: indexes", check, m.dumpIndexes(ctx, check))
+	for i := range m.nodes {
+		data, node := m.cluster.Data(i), fmt.Sprintf("node %d, ", i+1)
+		m.report.cell("dump after a clean shutdown: logs", node+"--deep-iteration", m.dumpLogs(ctx, data))
+		for _, check := range []string{"--index-sanity-check", "--verify-index-only"} {
+			m.report.cell("dump after a clean shutdown: indexes", node+check, m.dumpIndexes(ctx, data, check))
+		}
 	}
 	return nil
 }
@@ -130,17 +138,17 @@ func (m *matrix) dumpLogs(ctx context.Context, data string) error {
 	return nil
 }
 
-func (m *matrix) dumpIndexes(ctx context.Context, check string) error {
+func (m *matrix) dumpIndexes(ctx context.Context, data, check string) error {
 	var files []string
 	for _, kind := range []string{"*.index", "*.timeindex", "*.txnindex"} {
-		found, err := partitionFiles(m.broker.data(), kind)
+		found, err := partitionFiles(data, kind)
 		if err != nil {
 			return err
 		}
 		files = append(files, found...)
 	}
 	if len(files) == 0 {
-		return fmt.Errorf("no indexes in %s", m.broker.data())
+		return fmt.Errorf("no indexes in %s", data)
 	}
 	out, err := runCommand(ctx, m.kafkaTool("kafka-dump-log", check, "--files", strings.Join(files, ",")), nil)
 	if err != nil {

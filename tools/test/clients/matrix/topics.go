@@ -38,7 +38,7 @@ func (t *topic) count() (n int) {
 
 // connect returns a franz-go client for setup and verification.
 func (m *matrix) connect(opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(opts, kgo.SeedBrokers(m.brokers))...)
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(m.brokers, ",")...))...)
 }
 
 // createTopics creates topics with room for the largest records in one batch.
@@ -49,7 +49,7 @@ func (m *matrix) createTopics(ctx context.Context, partitions int32, names ...st
 	}
 	defer cl.Close()
 	maxBytes := "4194304"
-	created, err := kadm.NewClient(cl).CreateTopics(ctx, partitions, 1, map[string]*string{"max.message.bytes": &maxBytes}, names...)
+	created, err := kadm.NewClient(cl).CreateTopics(ctx, partitions, int16(m.nodes), map[string]*string{"max.message.bytes": &maxBytes}, names...)
 	if err == nil {
 		err = created.Error()
 	}

@@ -16,9 +16,10 @@ import (
 
 // Options points the suite at a broker.
 type Options struct {
-	Seeds   string // HOST:PORT
-	Records int    // produced by each of the large tests
-	Only    string // expression on test names; empty for all
+	Seeds             string // HOST:PORT, separated by commas
+	ReplicationFactor int    // of the tests' topics
+	Records           int    // produced by each of the large tests
+	Only              string // expression on test names; empty for all
 	// Hanging lists tests that would wait forever for an unsupported feature. They run separately with a short timeout.
 	Hanging []string
 }
@@ -71,7 +72,7 @@ func Run(ctx context.Context, program string, o Options) ([]Result, error) {
 func run(ctx context.Context, program string, o Options, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = filepath.Join(filepath.Dir(program), "src", "pkg", "kgo") // the tests read files of their package
-	cmd.Env = append(os.Environ(), "KGO_SEEDS="+o.Seeds, "KGO_TEST_RF=1",
+	cmd.Env = append(os.Environ(), "KGO_SEEDS="+o.Seeds, fmt.Sprintf("KGO_TEST_RF=%d", o.ReplicationFactor),
 		fmt.Sprintf("KGO_TEST_RECORDS=%d", o.Records), "KGO_LOG_LEVEL=none")
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError

@@ -21,6 +21,7 @@ func All() []Probe {
 		groupProbes(),
 		commitProbes(),
 		adminProbes(),
+		quorumProbes(),
 	)
 	slices.SortFunc(probes, func(a, b Probe) int { return strings.Compare(a.Name, b.Name) })
 	return probes

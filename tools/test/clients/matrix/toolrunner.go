@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// toolClasses are the main classes of Apache Kafka's admin tools, below org.apache.kafka.tools.
+var toolClasses = map[string]string{
+	"kafka-configs":         "ConfigCommand",
+	"kafka-consumer-groups": "consumer.group.ConsumerGroupCommand",
+	"kafka-features":        "FeatureCommand",
+	"kafka-leader-election": "LeaderElectionCommand",
+	"kafka-log-dirs":        "LogDirsCommand",
+	"kafka-metadata-quorum": "MetadataQuorumCommand",
+	"kafka-topics":          "TopicCommand",
+}
+
+// toolRunner runs Apache Kafka's admin tools in one JVM (../java/Tools.java). It is not safe for concurrent use.
+type toolRunner struct {
+	commands *json.Encoder
+	results  *json.Decoder
+	stop     func()
+}
+
+func startToolRunner(ctx context.Context, programs string) (*toolRunner, error) {
+	cache, err := installDir()
+	if err != nil {
+		return nil, err
+	}
+	cmd, _ := startable(ctx, javaCommand(programs, cache, "Tools"))
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start the JVM of the admin tools: %w", err)
+	}
+	stop := func() { _, _ = cmd.Process.Kill(), cmd.Wait() } // the results have been read
+	return &toolRunner{json.NewEncoder(stdin), json.NewDecoder(stdout), stop}, nil
+}
+
+// toolStep is one run of a tool and its expected result.
+type toolStep struct {
+	args   string // separated by spaces
+	output string // a regular expression; each run of white space in the output counts as one space
+	status int
+	// eventually repeats the step until it passes. A tool may read from any broker, and only the broker that took a
+	// change is certain to show it at once.
+	eventually bool
+}
+
+// check runs the steps of one tool through the broker at addr, up to the first that fails.
+func (r *toolRunner) check(tool, addr string, steps []toolStep) error {
+	for _, step := range steps {
+		err := r.run(tool, addr, step)
+		for deadline := time.Now().Add(10 * time.Second); err != nil && step.eventually && time.Now().Before(deadline); {
+			time.Sleep(100 * time.Millisecond)
+			err = r.run(tool, addr, step)
+		}
+		if err != nil {
+			return fmt.Errorf("%s %s: %w", tool, step.args, err)
+		}
+	}
+	return nil
+}
+
+func (r *toolRunner) run(tool, addr string, step toolStep) error {
+	command := append([]string{"org.apache.kafka.tools." + toolClasses[tool], "--bootstrap-server", addr}, strings.Fields(step.args)...)
+	if err := r.commands.Encode(command); err != nil {
+		return fmt.Errorf("send the command to the JVM: %w", err)
+	}
+	var result struct {
+		Status int
+		Output string
+	}
+	if err := r.results.Decode(&result); err != nil {
+		return fmt.Errorf("read the result from the JVM: %w", err)
+	}
+	if result.Status != step.status || !regexp.MustCompile(step.output).MatchString(strings.Join(strings.Fields(result.Output), " ")) {
+		return fmt.Errorf("want exit status %d and output `%s`, got %d and\n%s", step.status, step.output, result.Status, result.Output)
+	}
+	return nil
+}
