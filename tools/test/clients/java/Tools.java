@@ -2,6 +2,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
+import java.io.OutputStream;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -19,20 +20,26 @@ public class Tools {
         ObjectMapper json = new ObjectMapper();
         PrintStream results = System.out;
         ByteArrayOutputStream output = new ByteArrayOutputStream();
-        System.setOut(new PrintStream(output, true));
-        System.setErr(System.out);
         BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = commands.readLine()) != null; output.reset()) {
+            redirect(output);
             int status = run(json.readValue(line, String[].class));
             results.println(json.writeValueAsString(Map.of("status", status, "output", output.toString())));
         }
+    }
+
+    static void redirect(OutputStream to) {
+        System.setOut(new PrintStream(to, true));
+        System.setErr(System.out);
     }
 
     /** Returns the status with which the tool's own process would have exited. */
     static int run(String[] command) throws ReflectiveOperationException {
         AtomicReference<Integer> status = new AtomicReference<>();
         Exit.setExitProcedure((code, message) -> {
-            status.compareAndSet(null, code); // a tool may catch the error below and exit again
+            // A tool may catch the error below, print it and exit again.
+            status.compareAndSet(null, code);
+            redirect(OutputStream.nullOutputStream());
             throw new Error("exit");
         });
         Method main = Class.forName(command[0]).getMethod("main", String[].class);

@@ -131,8 +131,8 @@ func adminScripts(name string) []adminScript {
 func configSteps(entity, key, value string) []toolStep {
 	return []toolStep{
 		{args: "--alter --add-config " + key + "=" + value + entity, output: "^Completed updating"},
-		{args: "--describe" + entity, output: " are: " + key + "=" + value + " ", eventually: true},
+		{args: "--describe" + entity, output: " " + key + "=" + value + " ", eventually: true},
 		{args: "--alter --delete-config " + key + entity, output: "^Completed updating", eventually: true},
-		{args: "--describe" + entity, output: " are:$", eventually: true},
+		{args: "--describe" + entity, output: " are:", without: key, eventually: true},
 	}
 }

@@ -50,9 +50,10 @@ func startToolRunner(ctx context.Context, programs string) (*toolRunner, error) 
 
 // toolStep is one run of a tool and its expected result.
 type toolStep struct {
-	args   string // separated by spaces
-	output string // a regular expression; each run of white space in the output counts as one space
-	status int
+	args    string // separated by spaces
+	output  string // a regular expression; each run of white space in the output counts as one space
+	without string // text that the output must not contain
+	status  int
 	// eventually repeats the step until it passes. A tool may read from any broker, and only the broker that took a
 	// change is certain to show it at once.
 	eventually bool
@@ -87,6 +88,9 @@ func (r *toolRunner) run(tool, addr string, step toolStep) error {
 	}
 	if result.Status != step.status || !regexp.MustCompile(step.output).MatchString(strings.Join(strings.Fields(result.Output), " ")) {
 		return fmt.Errorf("want exit status %d and output `%s`, got %d and\n%s", step.status, step.output, result.Status, result.Output)
+	}
+	if step.without != "" && strings.Contains(result.Output, step.without) {
+		return fmt.Errorf("want no %s in the output, got\n%s", step.without, result.Output)
 	}
 	return nil
 }
