@@ -33,6 +33,19 @@ type Future struct {
 	Partition int32
 }
 
+// Subdirectories returns the names of the directories in the log dir, including symbolic links to directories. After an
+// error it returns the names read so far.
+func (d *Dir) Subdirectories() (map[string]bool, error) {
+	entries, err := os.ReadDir(d.opts.Path)
+	names := map[string]bool{}
+	for _, e := range entries {
+		if vfs.IsDir(d.opts.Path, e) {
+			names[e.Name()] = true
+		}
+	}
+	return names, err
+}
+
 // Futures lists the future logs of the log dir that are not open. TopicID is zero if partition.metadata is missing or
 // corrupt.
 func (d *Dir) Futures() ([]Future, error) {

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/purgatory"
 	"millrace/net/server"
 	"millrace/replication"
 )
@@ -19,7 +18,7 @@ type fetchWait struct {
 	op          *fetchOp // used only on the event loop; nil when the wait is over
 	watched     []*replication.Partition
 	posted      atomic.Bool
-	delay       purgatory.Delay
+	delay       delay
 	cancelClose func()
 	changed     *changedPartitions // nil if every wake-up reads all partitions
 }

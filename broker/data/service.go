@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/broker/purgatory"
 	"millrace/broker/replica"
 	"millrace/segment"
 
@@ -34,7 +33,7 @@ type Service struct {
 	// filesPerFetch is the number of open files after which a fetch reads no further partitions.
 	filesPerFetch int
 	sessions      *sessionCache
-	parked        purgatory.Purgatory
+	parked        purgatory
 	cold          coldReads
 	fetched       fetchCounters
 }

@@ -55,7 +55,7 @@ func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
 	x := newSessionCache(1).open(false, time.Now())
 	k := partitionKey{name: "t", index: 3}
 	x.set(k, sessionPartition{name: "t", index: 3, fetchOffset: 5, maxBytes: 100})
-	e := &fetchEntry{key: k, highWatermark: 5, logStart: 0}
+	e := &fetchEntry{key: k, highWatermark: 5, logStart: 0, preferred: -1}
 	e.diverging.Epoch = -1
 	for _, step := range []struct {
 		what   string

@@ -12,7 +12,6 @@ import (
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
-	"millrace/segment/vfs"
 )
 
 // dirScan lists what the log dirs contained at startup. It never changes.
@@ -24,15 +23,9 @@ type dirScan struct {
 func scanDirs(dirs []*segment.Dir, log *slog.Logger) *dirScan {
 	s := &dirScan{directories: map[*segment.Dir]map[string]bool{}, futures: map[*segment.Dir][]segment.Future{}}
 	for _, d := range dirs {
-		entries, err := os.ReadDir(d.Path())
-		if err != nil {
+		var err error
+		if s.directories[d], err = d.Subdirectories(); err != nil {
 			log.Error("failed to list log dir", "dir", d.Path(), "err", err)
-		}
-		s.directories[d] = map[string]bool{}
-		for _, e := range entries {
-			if vfs.IsDir(d.Path(), e) {
-				s.directories[d][e.Name()] = true
-			}
 		}
 		if s.futures[d], err = d.Futures(); err != nil {
 			log.Error("failed to list log dir", "dir", d.Path(), "err", err)

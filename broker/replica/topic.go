@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"iter"
 	"maps"
 	"strconv"
@@ -13,7 +14,6 @@ import (
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
-	"millrace/tools/invariant"
 )
 
 // Errors returned by lookups.
@@ -106,9 +106,8 @@ func (r *localReplica) loadState() replicaState { return replicaState(r.state.Lo
 
 // transition changes the state. The caller holds Manager.mu.
 func (r *localReplica) transition(to replicaState) {
-	if invariant.Enabled {
-		from := r.loadState()
-		invariant.Check((from != online || to == online) && to != opening, "replica %s cannot go from state %d to %d", r.name(), from, to)
+	if from := r.loadState(); from == online && to != online || to == opening {
+		panic(fmt.Sprintf("replica %s cannot go from state %d to %d", r.name(), from, to))
 	}
 	r.state.Store(int32(to))
 }

@@ -39,13 +39,13 @@ const rules = `
 	net/server replication/stream < replication;
 
 	# Kafka protocol semantics.
-	replication < broker/config broker/auth broker/quota broker/purgatory broker/http broker/coordinator;
+	replication < broker/config broker/auth broker/quota broker/http broker/coordinator;
 	broker/config < broker/meta;
 	broker/meta < broker/replica;
 	broker/meta < broker/cluster/transport;
-	broker/cluster/transport < broker/cluster;
+	broker/cluster/transport broker/controller < broker/cluster;
 	broker/replica < broker/data;
-	broker/meta broker/auth broker/quota broker/purgatory < broker/data broker/controller broker/admin;
+	broker/meta broker/auth broker/quota < broker/data broker/controller broker/admin;
 	broker/meta broker/coordinator < broker/group broker/txn broker/share broker/streams;
 	segment/compact broker/cluster broker/data broker/controller broker/admin broker/group broker/txn broker/share broker/streams broker/http < broker;
 

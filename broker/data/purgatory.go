@@ -1,8 +1,4 @@
-// Package purgatory holds requests that cannot be answered yet, such as fetches that wait for data until they time out.
-//
-// A Delay belongs to one request at a time and can be reused. Only the goroutine that owns the request, its event loop,
-// may park a Delay or call its methods. The timer fires on another goroutine and only calls wake.
-package purgatory
+package data
 
 import (
 	"sync"
@@ -10,23 +6,23 @@ import (
 	"time"
 )
 
-// Purgatory tracks the parked requests.
-type Purgatory struct {
+// purgatory holds requests that cannot be answered yet, such as fetches that wait for data until they time out.
+type purgatory struct {
 	parked atomic.Int64
 	closed atomic.Bool // set under mu
 
 	mu    sync.Mutex
-	first *Delay // head of the unordered list of parked delays; guarded by mu
+	first *delay // head of the unordered list of parked delays; guarded by mu
 }
 
 // Parked returns the number of parked requests.
-func (p *Purgatory) Parked() int64 { return p.parked.Load() }
+func (p *purgatory) Parked() int64 { return p.parked.Load() }
 
 // Closed reports whether Close was called. A woken request must then answer with the data it has instead of waiting.
-func (p *Purgatory) Closed() bool { return p.closed.Load() }
+func (p *purgatory) Closed() bool { return p.closed.Load() }
 
 // Close wakes all parked requests. Requests that park later are woken at once.
-func (p *Purgatory) Close() {
+func (p *purgatory) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed.Store(true)
@@ -35,18 +31,19 @@ func (p *Purgatory) Close() {
 	}
 }
 
-// Delay is the deadline of one parked request.
-type Delay struct {
-	in    *Purgatory
+// delay is the deadline of one parked request, and can be reused. Only the goroutine that owns the request, its event
+// loop, may park a delay or call its methods. The timer fires on another goroutine and only calls wake.
+type delay struct {
+	in    *purgatory
 	timer *time.Timer
-	// Links of the purgatory's list, guarded by Purgatory.mu.
-	prev, next *Delay
+	// Links of the purgatory's list, guarded by purgatory.mu.
+	prev, next *delay
 }
 
 // Park starts a wait. wake is called on another goroutine after d, unless Leave is called first. A wake from an earlier
-// wait can still arrive, so the owner must check its own deadline. The Delay keeps the first wake function for all
+// wait can still arrive, so the owner must check its own deadline. The delay keeps the first wake function for all
 // later waits.
-func (p *Purgatory) Park(x *Delay, d time.Duration, wake func()) {
+func (p *purgatory) Park(x *delay, d time.Duration, wake func()) {
 	x.in = p
 	p.parked.Add(1)
 	p.mu.Lock()
@@ -67,7 +64,7 @@ func (p *Purgatory) Park(x *Delay, d time.Duration, wake func()) {
 
 // Leave ends the wait, and does nothing if x is not parked. It reports whether the timer was stopped in time. If not,
 // wake has been called or is being called.
-func (x *Delay) Leave() (stopped bool) {
+func (x *delay) Leave() (stopped bool) {
 	p := x.in
 	if p == nil {
 		return true
