@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,6 +29,11 @@ func (b *Broker) serveHTTP(version string) error {
 		Ready:      b.ready, // the port is only opened once the broker serves requests
 		Logger:     b.log,
 	})
+	if errors.Is(err, syscall.EADDRINUSE) && !b.config.Cluster.Standalone() && !b.config.IsSet("http.listen") {
+		// Kafka's properties have no such port, so those of two nodes on one machine would otherwise not work together.
+		b.log.Warn("running without metrics and health checks, because the default port is in use; set http.listen", "address", b.config.HTTPAddr)
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -90,8 +90,10 @@ func (c *Client) logWait(status quorum.Status) bool {
 		c.log.Info("waiting for voters to elect a controller", "nodes", status.WaitingFor, "addresses", c.voterAddresses(status.WaitingFor))
 	case int32(status.Leader) == c.opts.NodeID || c.opts.Cluster.Standalone():
 		return false
+	case len(status.Voters) == 0:
+		c.log.Info("waiting for the voters to elect a controller and admit this node")
 	case status.Leader == quorum.NoNode:
-		c.log.Info("waiting for the voters to elect a controller and admit this node", "voters", voterIDs(status))
+		c.log.Info("waiting for the voters to elect a controller", "voters", voterIDs(status))
 	default:
 		c.log.Info("waiting for the controller", "node", status.Leader, "applied_offset", status.AppliedOffset)
 	}

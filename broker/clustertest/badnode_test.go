@@ -275,3 +275,19 @@ func TestControllerOnlyNodeReportsItsState(t *testing.T) {
 		t.Errorf("report %+v", r)
 	}
 }
+
+func TestNodeOfAClusterStartsWithoutTheDefaultHTTPPort(t *testing.T) {
+	const defaultAddress = "127.0.0.1:9644"
+	if taken, err := net.Listen("tcp", defaultAddress); err == nil { // otherwise another process has taken it
+		defer taken.Close()
+	}
+	c := clustertest.New(t, clustertest.Options{Controllers: 1})
+	n := c.Node(4)
+	n.Props["http.listen"] = defaultAddress
+	wantRefusal(t, "with the port configured", n.TryStart(t.Context()), "address already in use")
+	delete(n.Props, "http.listen")
+	c.Start(n)
+	if !n.Logged("the default port is in use") {
+		t.Error("no warning")
+	}
+}
