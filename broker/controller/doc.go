@@ -22,7 +22,8 @@
 //
 // A heartbeat that changes nothing is answered from the committed image, without waiting for a commit. A session does
 // not expire while its broker's heartbeat waits for one, nor because the controller was paused. The broker of this node
-// is never fenced for silence while it is the only broker.
+// is never fenced for silence while it is the only broker. A new controller counts the silence that the quorum has
+// observed of a voter before the election.
 //
 // # Defaults
 //

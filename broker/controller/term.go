@@ -104,6 +104,7 @@ func (c *Controller) startTerm(epoch quorum.Epoch) error {
 	t := &term{epoch: epoch}
 	t.ctx, t.cancel = context.WithCancel(c.ctx)
 	c.term = t
+	voters := c.store.Quorum().Status().Voters
 	err := c.commitIn(t, "activate the controller", func(d *draft) error {
 		cluster := d.im.Config.Cluster
 		t.nextRebalance = d.now + cluster.LeaderImbalanceCheckInterval
@@ -114,6 +115,9 @@ func (c *Controller) startTerm(epoch quorum.Epoch) error {
 		timeouts.Session = cluster.SessionTimeout
 		var resumed election.Decision
 		t.election, resumed = election.New(d.state, d.now, timeouts)
+		for _, v := range voters {
+			t.election.Backdate(isr.BrokerID(v.NodeID), d.now, max(v.SinceHeard, 0)) // negative if it is unknown
+		}
 		d.apply(resumed)
 		return d.settleDefaults()
 	})

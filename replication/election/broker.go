@@ -211,6 +211,15 @@ func (c *Controller) Renew(st State, at time.Duration, broker isr.Member) {
 	}
 }
 
+// Backdate records, at the start of a term, that a broker's node has already been silent for the given time. That is
+// usually the previous controller, whose partitions would otherwise wait for the quorum's election and then for a whole
+// session timeout. The broker keeps a third of the timeout, in which it can find the new controller.
+func (c *Controller) Backdate(broker isr.BrokerID, now, silent time.Duration) {
+	if s := c.sessions[broker]; s != nil {
+		s.lastHeartbeat = now - min(silent, c.timeouts.Session*2/3)
+	}
+}
+
 // failLogDirs takes the replicas that are not in the remaining log dirs out of their ISR and ELR.
 func (d *draft) failLogDirs(b Broker, remaining []UUID) {
 	d.changeBroker(b, b.Status, remaining, reasonLogDirFailed)

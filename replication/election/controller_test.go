@@ -330,6 +330,21 @@ func TestAnElectionSurvivesAFailoverAndDoesNotWaitForEver(t *testing.T) {
 	f.want("leader=2 isr=[2] elr=[3]")
 }
 
+func TestANewControllerCountsTheSilenceBeforeItsTerm(t *testing.T) {
+	for silent, remaining := range map[time.Duration]time.Duration{
+		0: 1500 * time.Millisecond, 750 * time.Millisecond: 750 * time.Millisecond, time.Hour: 500 * time.Millisecond,
+	} {
+		f := newFixture(t, isr.Flush, 1, 2, 3)
+		f.Controller, _ = New(f.image, f.now, DefaultTimeouts())
+		f.Backdate(1, f.now, silent)
+		f.Backdate(2, f.now, silent)
+		f.wait(remaining-250*time.Millisecond, 2, 3)
+		equal(t, f.partition().Leader, 1)
+		f.wait(250*time.Millisecond, 2, 3)
+		f.want("leader=2 isr=[2 3] elr=[]")
+	}
+}
+
 func TestAnUncleanElectionNeedsARequestOrTheConfig(t *testing.T) {
 	for _, byRequest := range []bool{true, false} {
 		f := newFixture(t, isr.Flush, 1, 2, 3)
