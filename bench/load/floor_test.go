@@ -105,6 +105,21 @@ func TestEveryModeAgainstAServer(t *testing.T) {
 			}
 		})
 	}
+	t.Run("verify", func(t *testing.T) {
+		args := []string{"--mode", "produce", "--topic", "verified", "--records", "100", "--rate", "1000", "--verify"}
+		if got := run(args...); len(got) != 1 || got[0].LongestGapMs <= 0 {
+			t.Errorf("lines are %+v", got)
+		}
+		// The topic now begins with records that the next run has not produced.
+		o, err := parseOptions(append(args, "--brokers", addr))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out bytes.Buffer
+		if err := o.run(ctx, &out); err != nil || !bytes.Contains(out.Bytes(), []byte("read back")) {
+			t.Errorf("output is %s, error %v", &out, err)
+		}
+	})
 	t.Run("cut short", func(t *testing.T) {
 		for _, kind := range [][]string{{"--mode", "produce", "--raw"}, {"--mode", "produce", "--rate", "1000"}, {"--mode", "e2e", "--rate", "1000"}} {
 			got := run(append(kind, "--topic", "cut", "--records", "1000000000", "--max-time", "200ms", "--cut", "--delete")...)

@@ -94,16 +94,11 @@ func (s *clusterSuite) check(o *options, quick bool) error {
 		}
 	}
 	s.scenarios = slices.DeleteFunc(slices.Clone(clusterScenarios), func(sc clusterScenario) bool { return !slices.Contains(names, sc.name) })
-	// The link scenario compares Millrace with itself, so --peers millrace selects both.
-	if selected := namesOf(o.peers, false); slices.Contains(selected, ours) && !slices.Contains(selected, oursPlain) {
-		o.peers = append(o.peers, clustered(the(oursPlain))...)
-	}
 	return nil
 }
 
-func (s *clusterSuite) contenders() []contender { return clustered(the(ours, oursPlain, rival)) }
-
-func clustered(cs []contender) []contender {
+func (s *clusterSuite) contenders() []contender {
+	cs := the(ours, rival)
 	for i := range cs {
 		cs[i].clustered = true
 	}
@@ -114,6 +109,11 @@ func clustered(cs []contender) []contender {
 func (s *clusterSuite) measure(ctx context.Context, b *bench) error {
 	for _, c := range b.o.peers {
 		s.measureContender(ctx, b, c)
+		if c.name == ours { // the link scenario compares Millrace with itself
+			plain := the(oursPlain)[0]
+			plain.sets = slices.Concat(b.o.sets[ours], plain.sets)
+			s.measureContender(ctx, b, plain)
+		}
 	}
 	if n := len(b.rows.notes); n > 0 {
 		return fmt.Errorf("failed scenarios: %d", n)
