@@ -1,0 +1,115 @@
+package clustertest
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sys/unix"
+)
+
+// segmentWith returns the path of a segment of partition 0 that contains value, or "".
+func (n *Node) segmentWith(topic, value string) string {
+	paths, err := filepath.Glob(filepath.Join(n.Dirs[0], topic+"-0", "*.log"))
+	must(n.cluster.t, err)
+	for _, path := range paths {
+		data, err := os.ReadFile(path)
+		must(n.cluster.t, err)
+		if bytes.Contains(data, []byte(value)) {
+			return path
+		}
+	}
+	return ""
+}
+
+// flipBit changes one bit of a value in the segments of a stopped node.
+func (n *Node) flipBit(topic, value string) {
+	path := n.segmentWith(topic, value)
+	data, err := os.ReadFile(path)
+	must(n.cluster.t, err)
+	data[bytes.Index(data, []byte(value))] ^= 1
+	must(n.cluster.t, os.WriteFile(path, data, 0o644))
+}
+
+func TestACorruptReplicaIsRepairedAfterACrash(t *testing.T) {
+	t.Parallel()
+	for name, id := range map[string]int32{"leader": 1, "follower": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
+			c.CreateTopic("t", onAll, "min.insync.replicas", "1")
+			values := []string{"first", "the damaged record", "last"}
+			c.Node(1).produce("t", values...)
+			damaged := c.Node(id)
+			c.Crash(damaged)
+			damaged.flipBit("t", values[1])
+			c.Start(damaged)
+			c.wantValues("t", 0, values...)
+
+			for _, n := range c.Brokers {
+				if n != damaged {
+					c.Stop(n)
+				}
+			}
+			c.wantValues("t", 0, values...)
+		})
+	}
+}
+
+// A clean start reads no records, so the damaged replica rejoins the ISR and even leads. A follower finds the damage.
+func TestALeadersCorruptRecordDoesNotSpread(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll)
+	values := []string{"first", "the damaged record", "last"}
+	damaged, wiped := c.Node(1), c.Node(3)
+	damaged.produce("t", values...)
+	c.Stop(damaged)
+	damaged.flipBit("t", values[1])
+	c.Start(damaged)
+	c.AwaitISR("t", 0, 1, 2, 3)
+	wantCode(t, "preferred election", damaged.elect(kadm.ElectPreferredReplica, "t"), nil)
+
+	c.Stop(wiped)
+	must(t, os.RemoveAll(wiped.Dirs[0]))
+	c.Start(wiped)
+	c.Await("the leader has found the damage", func() bool { return damaged.Logged("corrupt") })
+
+	c.wantValues("t", 0, values...)
+}
+
+func TestAFailedOrStalledLogDirGivesUpItsLeaderships(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []string{"failed", "stalled"} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			c := New(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "1s"}})
+			sick := c.Node(1)
+			sick.Props["metadata.log.dir"] = sick.Dirs[0]
+			sick.Dirs = append(sick.Dirs, sick.Dirs[0]+"-second")
+			sick.Props["cordoned.log.dirs"] = sick.Dirs[0]
+			c.Start(c.Nodes...)
+			c.CreateTopic("t", onAll)
+			load := c.startLoad("t", 1)
+			load.awaitProgress(5)
+
+			if fault == "failed" {
+				sick.Disks[1].Faults.FailNext(unix.EIO)
+			} else {
+				sick.Disks[1].Faults.Hold()
+			}
+			c.AwaitISR("t", 0, 2, 3)
+			load.awaitProgress(5)
+
+			if fault == "failed" {
+				c.Crash(sick)
+				c.Start(sick)
+			} else {
+				sick.Disks[1].Faults.Resume()
+			}
+			load.verify()
+		})
+	}
+}

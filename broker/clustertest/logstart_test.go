@@ -1,0 +1,146 @@
+package clustertest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// largeValues returns n values, of which a segment of the smallest size holds two. keys has their first bytes, in turn.
+func largeValues(n int, keys string) (values []string) {
+	for i := range n {
+		values = append(values, fmt.Sprint(string(keys[i%len(keys)]), i, strings.Repeat(".", 400<<10)))
+	}
+	return values
+}
+
+const smallestSegmentBytes = "1048576"
+
+// logStart returns the log start offset of the broker's replica, or -1 if the replica does not serve the given offset.
+func (n *Node) logStart(topic string, offset int64) int64 {
+	n.cluster.t.Helper()
+	if p := n.fetch(fetchRequest(topic, offset)); p.ErrorCode == 0 {
+		return p.LogStartOffset
+	}
+	return -1
+}
+
+func TestAFollowerBehindTheLogStartBeginsThereAndCanLead(t *testing.T) {
+	t.Parallel()
+	for _, start := range []int64{3, 4} {
+		t.Run(fmt.Sprint(4-start, " records left"), func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{})
+			behind, values := c.Node(1), []string{"a", "b", "c", "d"}
+			c.CreateTopic("t", onAll)
+			behind.produce("t", values[0])
+			c.Stop(behind)
+			leader := c.AwaitISR("t", 0, 2, 3)
+			leader.produce("t", values[1:]...)
+			deleted := leader.deleteRecords("t", start)
+			wantCode(t, "DeleteRecords", deleted.ErrorCode, nil)
+			if deleted.LowWatermark != start {
+				t.Errorf("low watermark %d, want %d", deleted.LowWatermark, start)
+			}
+
+			c.Start(behind)
+			c.AwaitISR("t", 0, 1, 2, 3)
+			wantCode(t, "preferred election", behind.elect(kadm.ElectPreferredReplica, "t"), nil)
+			c.Await("the new leader knows the latest offset", func() bool { return behind.listOffset("t", latest).ErrorCode == 0 })
+			if first, end := behind.listOffset("t", earliest).Offset, behind.listOffset("t", latest).Offset; first != start || end != 4 {
+				t.Errorf("the new leader has offsets %d to %d, want %d to 4", first, end, start)
+			}
+			behind.produce("t", "e")
+			c.wantValues("t", start, append(values[start:], "e")...)
+		})
+	}
+}
+
+func TestDeletedRecordsStayDeletedAfterAFailover(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	c.CreateTopic("t", onAll)
+	c.Node(1).produce("t", "a", "b", "c")
+	wantCode(t, "DeleteRecords", c.Node(1).deleteRecords("t", 2).ErrorCode, nil)
+	c.Crash(c.Node(1))
+	leader := c.AwaitISR("t", 0, 2, 3)
+	c.wantValues("t", 2, "c")
+	if start := leader.listOffset("t", earliest).Offset; start != 2 {
+		t.Errorf("the log starts at %d, want 2", start)
+	}
+}
+
+// KAFKA-5634.
+func TestTheLogStartNeverPassesTheHighWatermark(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.retention.check.interval.ms": "50"}})
+	leader, values := c.Node(1), largeValues(10, "k")
+	c.CreateTopic("t", onAll, "segment.bytes", smallestSegmentBytes, "retention.bytes", "1", "min.insync.replicas", "3")
+	const highWatermark = 4
+	leader.produce("t", values[:highWatermark]...)
+	c.Stop(c.Node(3))
+	for _, v := range values[highWatermark:] {
+		wantCode(t, "acks=1", leader.tryProduce("t", 1, Timeout, v), nil)
+	}
+	c.Await("retention has deleted the committed records", func() bool { return leader.listOffset("t", earliest).Offset >= highWatermark })
+
+	wantCode(t, "DeleteRecords above the high watermark", leader.deleteRecords("t", highWatermark+1).ErrorCode, kerr.OffsetOutOfRange)
+	for _, offset := range []int64{highWatermark - 1, int64(len(values)) + 1} {
+		p := leader.fetch(fetchRequest("t", offset))
+		wantCode(t, fmt.Sprint("fetch at ", offset), p.ErrorCode, kerr.OffsetOutOfRange)
+		if p.LogStartOffset != -1 || p.HighWatermark != -1 {
+			t.Errorf("fetch at %d: log start %d and high watermark %d, want -1 as from Kafka", offset, p.LogStartOffset, p.HighWatermark)
+		}
+	}
+	if p := leader.fetch(fetchRequest("t", highWatermark)); p.LogStartOffset != highWatermark || p.HighWatermark != highWatermark {
+		t.Fatalf("log start %d and high watermark %d, want both at %d", p.LogStartOffset, p.HighWatermark, highWatermark)
+	}
+
+	c.Start(c.Node(3))
+	c.AwaitISR("t", 0, 1, 2, 3)
+	c.Await("retention has continued on every replica", func() bool {
+		return !slices.ContainsFunc(c.Brokers, func(n *Node) bool { return n.logStart("t", int64(len(values))) < 8 })
+	})
+}
+
+func TestEveryReplicaIsCompactedAndAFollowerCopiesACompactedLog(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Props: map[string]string{"log.cleaner.backoff.ms": "50", "log.cleaner.dedupe.buffer.size": "2MiB"}})
+	c.CreateTopic("t", onAll, "segment.bytes", smallestSegmentBytes, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0")
+	leader, values := c.Node(1), slices.Concat([]string{"x"}, largeValues(8, "ab"), largeValues(2, "cd"))
+	leader.produce("t", values[:2]...)
+	c.Stop(c.Node(3))
+	leader.produce("t", values[2:]...)
+	want := slices.Concat(values[:1], values[7:])
+	compacted := func() bool {
+		return !slices.ContainsFunc(c.Running(), func(n *Node) bool {
+			r, err := n.read("t", 0, 0)
+			return err != nil || !slices.Equal(r.values(), want)
+		})
+	}
+	c.Await("two replicas are compacted", compacted)
+
+	c.Start(c.Node(3))
+	c.AwaitISR("t", 0, 1, 2, 3)
+	// The third replica has other segment boundaries, and compaction leaves its active segment alone.
+	more := largeValues(3, "efg")
+	leader.produce("t", more...)
+	want = append(want, more...)
+	c.Await("all replicas are compacted", compacted)
+}
+
+// Kafka's followers used to get stuck at a batch above replica.fetch.max.bytes.
+func TestABatchAboveEveryFetchLimitIsReplicatedAndConsumed(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Props: map[string]string{"replica.fetch.max.bytes": "1MiB", "replica.fetch.response.max.bytes": "1MiB"}})
+	c.CreateTopic("t", onAll, "max.message.bytes", "10485760")
+	values := []string{"before", strings.Repeat("x", 10_000_000), "after"}
+	c.Stop(c.Node(3))
+	c.Node(1).produce("t", values...)
+	c.Start(c.Node(3))
+	c.wantValues("t", 0, values...)
+}

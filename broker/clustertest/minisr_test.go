@@ -1,0 +1,68 @@
+package clustertest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestMinISRDecidesWhetherTheLastReplicaAcceptsWrites(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 3})
+	survivor := c.Node(3)
+	c.CreateTopic("one", onAll, "min.insync.replicas", "1")
+	c.CreateTopic("two", onAll, "min.insync.replicas", "2")
+	c.Node(1).produce("one", "before")
+	c.Node(1).produce("two", "before")
+
+	c.Crash(c.Node(1))
+	c.AwaitISR("two", 0, 2, 3).produce("two", "with two")
+	c.wantValues("two", 0, "before", "with two")
+	c.Crash(c.Node(2))
+	c.AwaitISR("one", 0, 3)
+	c.AwaitISR("two", 0, 3)
+
+	survivor.produce("one", "alone")
+	c.wantValues("one", 0, "before", "alone")
+	c.Await("the survivor is below the minimum", func() bool { return survivor.Metric("replication_under_min_isr_partitions") == 1 })
+	wantCode(t, "acks=all", survivor.tryProduce("two", acksAll, Timeout, "refused"), kerr.NotEnoughReplicas)
+	c.wantValues("two", 0, "before", "with two")
+
+	c.Start(c.Node(1), c.Node(2))
+	c.AwaitISR("two", 0, 1, 2, 3).produce("two", "after")
+	c.wantValues("one", 0, "before", "alone")
+	c.wantValues("two", 0, "before", "with two", "after")
+}
+
+func TestDefaultsAreThreeReplicasAndTwoInSyncButOneReplicaStaysWritable(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	admin := kadm.NewClient(c.Client())
+	created, err := admin.CreateTopic(t.Context(), -1, -1, nil, "default")
+	must(t, err)
+	if minISR := created.Configs["min.insync.replicas"]; created.ReplicationFactor != 3 || minISR.MaybeValue() != "2" {
+		t.Errorf("replication factor %d and min.insync.replicas %s, want 3 and 2", created.ReplicationFactor, minISR.MaybeValue())
+	}
+	c.CreateTopic("single", [][]int32{{2}})
+	c.Node(2).produce("single", "a")
+}
+
+func TestAProduceTimesOutWhileTheISRCannotConfirmIt(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	leader := c.Node(1)
+	c.CreateTopic("t", onAll)
+	leader.produce("t", "committed")
+
+	c.Cut(leader, c.Brokers...)
+	wantCode(t, "acks=all", leader.tryProduce("t", acksAll, 100*time.Millisecond, "timed out"), kerr.RequestTimedOut)
+	wantCode(t, "acks=1", leader.tryProduce("t", 1, Timeout, "leader only"), nil)
+	if r, err := leader.read("t", 0, 0); err != nil || len(r.records) != 1 {
+		t.Fatalf("consumers see %q (%v), want only the committed record", r.values(), err)
+	}
+	c.Heal()
+	c.AwaitISR("t", 0, 1, 2, 3).produce("t", "healed")
+	c.wantValues("t", 0, "committed", "timed out", "leader only", "healed")
+}

@@ -1,0 +1,147 @@
+package clustertest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestPowerLossOnAllNodesLosesNoAcknowledgedRecord(t *testing.T) {
+	t.Parallel()
+	for _, commit := range []string{"direct", "journal"} {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{Props: map[string]string{"log.commit": commit}})
+			c.CreateTopic("t", spread)
+			load := c.startLoad("t", len(spread))
+			const rounds = 4
+			for round := range rounds {
+				load.awaitProgress(10)
+				c.CreateTopic(fmt.Sprint("round", round), onAll) // the newest entry of the metadata log
+				// Some disks stand still first, so that the replicas differ and each has writes to lose.
+				for _, n := range c.Nodes[round:] {
+					n.Disks[0].Faults.Hold()
+				}
+				time.Sleep(50 * time.Millisecond)
+				c.Crash(c.Nodes...)
+				c.Start(c.Nodes...)
+			}
+			load.awaitProgress(1)
+			load.verify()
+			for round := range rounds {
+				c.AwaitISR(fmt.Sprint("round", round), 0, 1, 2, 3)
+			}
+		})
+	}
+}
+
+func TestPowerLossWhileAcknowledgedRecordsAreOnlyInTheJournal(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Props: map[string]string{"log.commit": "journal"}})
+	c.CreateTopic("t", onAll)
+	var values []string
+	// The journal is written back in the background, so a round may come too late.
+	for onlyInJournal := false; !onlyInJournal; {
+		if len(values) == 5 {
+			t.Fatal("the segments had the last record at every power loss")
+		}
+		last := fmt.Sprint("acknowledged record ", len(values))
+		values = append(values, last)
+		c.AwaitISR("t", 0, 1, 2, 3).produce("t", last)
+		c.Crash(c.Nodes...)
+		onlyInJournal = !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.segmentWith("t", last) != "" })
+		c.Start(c.Nodes...)
+		c.wantValues("t", 0, values...)
+	}
+}
+
+func TestCommittedOffsetsSurviveAPowerLossOnAllNodes(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	c.CreateTopic("t", onAll)
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, 42, -1)
+	must(t, kadm.NewClient(c.Client()).CommitAllOffsets(t.Context(), "g", offsets))
+	c.Crash(c.Nodes...)
+	c.Start(c.Nodes...)
+	admin := kadm.NewClient(c.Client())
+	c.Await("the coordinator answers", func() bool {
+		fetched, err := admin.FetchOffsets(t.Context(), "g")
+		if got, _ := fetched.Lookup("t", 0); err == nil && got.At != 42 {
+			t.Fatalf("committed offset %d (%v), want 42", got.At, got.Err)
+		}
+		return err == nil
+	})
+}
+
+// The next node crashes as soon as the previous one serves again, before its replicas have caught up.
+func TestTopicsAndRecordsSurviveCrashesInQuickSuccession(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	c.CreateTopic("t", spread)
+	load := c.startLoad("t", len(spread))
+	load.awaitProgress(1)
+	for round := range 50 {
+		victims := []*Node{c.Nodes[rand.IntN(3)]}
+		if other := c.Nodes[rand.IntN(3)]; round%5 == 0 && other != victims[0] {
+			victims = append(victims, other)
+		}
+		for _, n := range victims {
+			c.Crash(n)
+		}
+		c.Start(victims...)
+		if round%10 == 0 {
+			load.awaitProgress(1)
+		}
+	}
+	load.awaitProgress(1)
+	load.verify()
+}
+
+func TestEachDurabilityWaitsForWhatItPromises(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "10m"}})
+	leader := c.Node(1)
+	for _, durability := range []string{"flush", "replicated", "async"} {
+		c.CreateTopic(durability, onAll, "durability", durability, "min.insync.replicas", "3")
+		leader.produce(durability, "first")
+		c.wantValues(durability, 0, "first")
+	}
+	const short = 200 * time.Millisecond
+
+	for _, n := range c.Brokers {
+		n.Disks[0].Faults.Hold()
+	}
+	wantCode(t, "flush without disks", leader.tryProduce("flush", acksAll, short, "x"), kerr.RequestTimedOut)
+	leader.produce("replicated", "without disks")
+	leader.produce("async", "without disks")
+	leader.Disks[0].Faults.Resume()
+	c.Node(2).Disks[0].Faults.Resume()
+	wantCode(t, "flush without one follower's disk", leader.tryProduce("flush", acksAll, short, "x"), kerr.RequestTimedOut)
+	c.Node(3).Disks[0].Faults.Resume()
+
+	c.Cut(leader, c.Brokers...)
+	leader.produce("async", "without followers")
+	wantCode(t, "replicated without followers", leader.tryProduce("replicated", acksAll, short, "x"), kerr.RequestTimedOut)
+}
+
+// Without flushes no replica can prove that it has every acknowledged record, so an operator has to accept the loss.
+func TestAfterAPowerLossAnUnflushedTopicWaitsForAnUncleanElection(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	c.CreateTopic("t", onAll, "durability", "replicated")
+	c.CreateTopic("flushed", onAll)
+	c.Node(1).produce("t", "a")
+	c.Crash(c.Nodes...)
+	c.Start(c.Nodes...)
+	c.AwaitISR("flushed", 0, 1, 2, 3)
+	c.awaitLeader("t", -1)
+	wantCode(t, "unclean election", c.Node(2).elect(kadm.ElectLiveReplica, "t"), nil)
+	c.AwaitISR("t", 0, 1, 2, 3).produce("t", "b")
+	c.awaitIdentical("t", 0, 0)
+}

@@ -1,0 +1,51 @@
+package clustertest
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestReplicasSpanRacksAndConsumersReadInTheirOwn(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{})
+	for i, rack := range []string{"a", "a", "b"} {
+		c.Brokers[i].Props["broker.rack"] = rack
+	}
+	c.Start(c.Nodes...)
+	_, err := kadm.NewClient(c.Client()).CreateTopic(t.Context(), 6, 2, nil, "placed")
+	must(t, err)
+	c.CreateTopic("t", onAll)
+	for p := range int32(6) {
+		if replicas := c.Node(1).Partition("placed", p).Replicas; len(replicas) != 2 || !slices.Contains(replicas, 3) {
+			t.Errorf("partition %d is on %v, want one replica in each rack", p, replicas)
+		}
+	}
+
+	c.Node(1).produce("t", "a")
+	req := fetchRequest("t", 0)
+	req.Rack = "b"
+	c.Await("the leader refers to broker 3", func() bool { return c.Node(1).fetch(req).PreferredReadReplica == 3 })
+	consumer := c.Client(kgo.ConsumeTopics("t"), kgo.Rack("b"))
+	poll := func(want string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+		defer cancel()
+		if records := consumer.PollFetches(ctx).Records(); len(records) != 1 || string(records[0].Value) != want {
+			t.Fatalf("polled %d records, want %q", len(records), want)
+		}
+	}
+	poll("a")
+	c.Node(1).produce("t", "b")
+	poll("b")
+	if leader, near := c.Node(1).Metric("fetched_bytes_total"), c.Node(3).Metric("fetched_bytes_total"); leader != 0 || near == 0 {
+		t.Errorf("the consumer read %v bytes from the leader and %v from its own rack", leader, near)
+	}
+
+	c.Stop(c.Node(3))
+	c.Node(1).produce("t", "c")
+	poll("c")
+}
