@@ -178,6 +178,7 @@ func (c *Core) Tick() {
 		if c.leader != nil || !c.stalled() {
 			c.raft.Tick()
 			c.tickFailover()
+			c.forgetSilentLeader()
 		}
 		if c.now%helloTicks == 0 {
 			c.peers.forgetAbsent(c.now, c.members)

@@ -156,6 +156,14 @@ func (c *Core) PeerClosed(node NodeID) {
 	c.advance()
 }
 
+// forgetSilentLeader makes a node that is cut off report that it has no leader. Raft does that only for a voter, when
+// it campaigns.
+func (c *Core) forgetSilentLeader() {
+	if leader := c.leadership.Leader; leader != NoNode && !c.members.isVoter(c.state.id) && c.leader == nil && !c.peers.latestOn(leader).present(c.now) {
+		must(c.raft.ForgetLeader())
+	}
+}
+
 // tickFailover campaigns when it is this voter's turn. One attempt is not enough, because the other voters ignore it
 // until they have found the port closed too.
 func (c *Core) tickFailover() {
