@@ -76,6 +76,8 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 		p.waiters.fail(a.Acks, a.Err)
 	case isr.AcceptDamage:
 		p.node.workers.submit(p.Log().Dir(), p.acceptDamage)
+	case isr.Scrub:
+		p.Log().ScrubAt(a.Offset)
 	case isr.Truncate, isr.Restart, isr.DiscardDamaged:
 		p.startCut(a, e)
 	case isr.Send:

@@ -90,6 +90,7 @@ func (p *Partition) appendAsFollower(frame *isr.Message, batches []byte) error {
 	case errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrInvalidBatch):
 		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelError, "refused a corrupt batch from the leader",
 			"partition", p.String(), "leader", p.State().Leader, "err", err)
+		return errors.Join(isr.ErrCorruptFrame, err)
 	default:
 		p.logFailure(slog.LevelWarn, "failed to append the leader's batches; retrying", err)
 	}

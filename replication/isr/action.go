@@ -15,6 +15,9 @@ var (
 	ErrNotEnoughReplicasAfterAppend = errors.New("fewer in-sync replicas than min.insync.replicas after the append")
 )
 
+// ErrCorruptFrame is the result of an Append whose batches are corrupt.
+var ErrCorruptFrame = errors.New("the leader has sent a corrupt batch")
+
 // ActionKind says what the caller must do, and which fields of the Action are set.
 type ActionKind uint8
 
@@ -35,6 +38,8 @@ const (
 
 	// AcceptDamage tells the log that it is no longer damaged, because it is the leader's.
 	AcceptDamage
+	// Scrub has the log check its batches from Offset on in the background, and become damaged if one is corrupt.
+	Scrub
 	// AdvanceLogStart raises the log start offset to Offset. The caller then calls Replica.LogAdvanced.
 	AdvanceLogStart
 	// SetHighWatermark publishes Offset as the high watermark, and acknowledges the waiting appends with AcksAll that

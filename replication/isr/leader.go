@@ -93,6 +93,8 @@ func (r *Replica) stepLeader(m *Message) {
 		f.offset, f.logStart = max(f.offset, m.Offset), max(f.logStart, m.LogStartOffset)
 	case m.Kind == Unsubscribe && current:
 		r.closeStream(f, streamLost)
+	case m.Kind == Corrupt && current:
+		r.emit(Action{Kind: Scrub, Offset: m.Offset})
 	}
 }
 

@@ -15,6 +15,9 @@ const (
 	Progress
 	// Unsubscribe ends the subscription, because the follower has stopped.
 	Unsubscribe
+	// Corrupt reports that the batches of the frame that begins at Offset were corrupt. A leader sends batches without
+	// checking them, so it would not notice otherwise.
+	Corrupt
 
 	// Frame accompanies the batches from Offset to EndOffset, and carries the leader's HighWatermark and
 	// LogStartOffset. It may be empty. The first frame of a subscription tells the follower that it was accepted.
@@ -26,7 +29,7 @@ const (
 	OutOfRange
 )
 
-var messageNames = [...]string{"", "Subscribe", "Progress", "Unsubscribe", "Frame", "Diverged", "OutOfRange"}
+var messageNames = [...]string{"", "Subscribe", "Progress", "Unsubscribe", "Corrupt", "Frame", "Diverged", "OutOfRange"}
 
 func (k MessageKind) String() string {
 	if k == 0 || int(k) >= len(messageNames) {

@@ -1,6 +1,7 @@
 package isr
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -187,6 +188,9 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	switch {
 	case done == superseded:
 	case err != nil && r.role == Follower:
+		if errors.Is(err, ErrCorruptFrame) {
+			r.sendToLeader(Message{Kind: Corrupt, Offset: r.log.LogEndOffset()})
+		}
 		r.dropSubscription()
 	case err != nil:
 		r.retry.postpone(now, &r.cfg.Timeouts)

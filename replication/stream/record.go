@@ -58,7 +58,7 @@ type record struct {
 }
 
 func fromFollower(k isr.MessageKind) bool {
-	return k == isr.Subscribe || k == isr.Progress || k == isr.Unsubscribe
+	return k == isr.Subscribe || k == isr.Progress || k == isr.Unsubscribe || k == isr.Corrupt
 }
 
 // cost returns the credit that a message from the leader takes.
