@@ -2,10 +2,14 @@ package clustertest
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/segmenttest"
 )
 
 func TestAChangeIsVisibleOnTheBrokerThatAnswers(t *testing.T) {
@@ -64,6 +68,25 @@ func TestAnUnregisteredBrokerIsForgottenAndMayRegisterAgain(t *testing.T) {
 	c.AwaitISR("t", 0, 2, 3).produce("t", "b")
 	c.Start(c.Node(1))
 	c.wantValues("t", 0, "a", "b")
+}
+
+func TestAControllerWhoseDiskStallsOrFailsIsReplaced(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 3})
+	for topic, fault := range map[string]func(*segmenttest.Disk){
+		"stalled": (*segmenttest.Disk).Hold,
+		"failed":  func(d *segmenttest.Disk) { d.FailNext(unix.EIO) },
+	} {
+		sick := c.activeController()
+		fault(sick.Disks[0].Faults)
+		c.CreateTopic(topic, onAll)
+		c.Await("another controller is active", func() bool {
+			return slices.ContainsFunc(c.Controllers, func(n *Node) bool { return n != sick && n.Metric("controller_active") == 1 })
+		})
+		c.Node(1).produce(topic, "a")
+		c.Crash(sick)
+		c.Start(sick)
+	}
 }
 
 func TestTheNextControllerKnowsEveryTopicAndProducerID(t *testing.T) {

@@ -59,7 +59,16 @@ func (c *Cluster) CreateTopic(name string, replicas [][]int32, configs ...string
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: pair[0], Value: &pair[1]})
 	}
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(Timeout.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{topic}}
-	if err := kerr.ErrorForCode(c.Running()[0].Do(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode); err != nil {
+	var err error
+	c.Await("topic "+name+" is created", func() bool { // a change of the controller leaves the outcome unknown
+		retried := err != nil
+		err = kerr.ErrorForCode(c.Running()[0].Do(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+		if retried && err == kerr.TopicAlreadyExists {
+			err = nil
+		}
+		return !kerr.IsRetriable(err)
+	})
+	if err != nil {
 		c.t.Fatalf("create topic %s: %v", name, err)
 	}
 	for i, r := range replicas {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -58,7 +59,8 @@ func TestACorruptReplicaIsRepairedAfterACrash(t *testing.T) {
 	}
 }
 
-// A clean start reads no records, so the damaged replica rejoins the ISR and even leads. A follower finds the damage.
+// A clean start reads no records, so the damaged replica rejoins the ISR and even leads. A follower finds the damage,
+// and the next start repairs it.
 func TestALeadersCorruptRecordDoesNotSpread(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Controllers: 1})
@@ -75,8 +77,13 @@ func TestALeadersCorruptRecordDoesNotSpread(t *testing.T) {
 	c.Stop(wiped)
 	must(t, os.RemoveAll(wiped.Dirs[0]))
 	c.Start(wiped)
-	c.Await("the leader has found the damage", func() bool { return damaged.Logged("corrupt") })
+	c.Await("the leader has found the damage", func() bool { return damaged.Metric("log_corrupt_ranges_total") > 0 })
+	if isr := damaged.Partition("t", 0).ISR; slices.Contains(isr, wiped.ID) || !wiped.Logged("level=ERROR", "corrupt batch") {
+		t.Fatalf("the ISR is %v, and the follower must have refused the batch", isr)
+	}
 
+	c.Stop(damaged)
+	c.Start(damaged)
 	c.wantValues("t", 0, values...)
 }
 

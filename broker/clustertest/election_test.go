@@ -24,10 +24,12 @@ func TestRequestsWithAnotherLeaderEpochAreRefusedAndNameTheLeader(t *testing.T) 
 	leader := c.AwaitISR("t", 0, 1, 2, 3)
 	c.wantValues("t", 0, "a")
 	epoch := leader.Partition("t", 0).LeaderEpoch
+	metadata := leader.Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
 
 	for _, n := range c.Brokers {
 		for asked, want := range map[int32]error{epoch - 1: kerr.FencedLeaderEpoch, epoch: nil, epoch + 1: kerr.UnknownLeaderEpoch} {
 			req := fetchRequest("t", 0)
+			req.Version, req.Topics[0].TopicID = 16, metadata.Topics[0].TopicID
 			req.Topics[0].Partitions[0].CurrentLeaderEpoch = asked
 			p := n.fetch(req)
 			wantCode(t, fmt.Sprintf("fetch from node %d with epoch %d in epoch %d", n.ID, asked, epoch), p.ErrorCode, want)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -29,7 +30,8 @@ func TestReplicasSpanRacksAndConsumersReadInTheirOwn(t *testing.T) {
 	req := fetchRequest("t", 0)
 	req.Rack = "b"
 	c.Await("the leader refers to broker 3", func() bool { return c.Node(1).fetch(req).PreferredReadReplica == 3 })
-	consumer := c.Client(kgo.ConsumeTopics("t"), kgo.Rack("b"))
+	// The client leaves a follower that has stopped only when it asks the leader again.
+	consumer := c.Client(kgo.ConsumeTopics("t"), kgo.Rack("b"), kgo.RecheckPreferredReplicaInterval(time.Second))
 	poll := func(want string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), Timeout)
