@@ -189,8 +189,10 @@ func (c *Core) applyChange(e *pb.Entry) {
 	}
 	if c.members, ok = c.members.with(ch); ok {
 		c.raft.ApplyConfChange(ch.confChange())
-		c.cfg.Logger.Info("quorum membership changed", "change", ch.kind.String(), "member", ch.id.String(),
-			"voters", len(c.members.voters), "learners", len(c.members.learners))
+		if e.GetIndex() > c.loadedCommit {
+			c.cfg.Logger.Info("quorum membership changed", "change", ch.kind.String(), "member", ch.id.String(),
+				"voters", len(c.members.voters), "learners", len(c.members.learners))
+		}
 	}
 }
 

@@ -40,6 +40,8 @@ type Core struct {
 	log     *memoryLog
 	writes  writeQueue
 	tasks   taskQueue
+	// loadedCommit is the commit index that storage had at the start. The entries up to it are replayed, and not logged again.
+	loadedCommit uint64
 
 	run      run
 	peers    peerTable
@@ -111,6 +113,7 @@ func (c *Core) load(from Stored) error {
 		return fmt.Errorf("the metadata log ends at offset %d and lacks %d committed batches",
 			c.log.endOffset(c.log.last()), c.state.commit-c.log.last())
 	}
+	c.loadedCommit = c.state.commit
 	return c.log.Append(entries)
 }
 

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -216,5 +217,25 @@ func TestTheLeadersStatusShowsWhoLags(t *testing.T) {
 	}
 	if l := s.Learners[0]; l.NodeID != 3 || l.LogEndOffset != before || min(l.SinceHeard, l.SinceCaughtUp) < 100*TickInterval {
 		t.Errorf("learner is %+v, and stopped at offset %d", l, before)
+	}
+}
+
+func TestEachChangeOfTheLeaderIsLoggedOnceWithItsReason(t *testing.T) {
+	for reason, portClosed := range map[string]bool{"leader's port is closed": true, "leader missed its heartbeats": false} {
+		c := runningCluster(t, 3, 0)
+		old := c.leader()
+		c.logs.Reset()
+		c.crash(old)
+		if portClosed {
+			for _, n := range c.except(old) {
+				n.core.PeerClosed(old.cfg.NodeID)
+			}
+		}
+		c.commit(1)
+		c.run(20)
+		logs := c.logs.String()
+		if strings.Count(logs, "quorum leader elected") != 2 || strings.Count(logs, "quorum leader lost") != 2 || !strings.Contains(logs, reason) {
+			t.Errorf("want two lines from each voter, and the reason %q", reason)
+		}
 	}
 }

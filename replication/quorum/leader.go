@@ -47,11 +47,30 @@ func (c *Core) observeLeadership() {
 	if now == c.leadership {
 		return
 	}
-	if now.Leader != c.leadership.Leader || now.Leader != NoNode {
-		c.cfg.logRoutine("quorum leadership changed", "leader", now.Leader, "epoch", now.Epoch, "active", now.Active)
+	switch was := c.leadership; {
+	case now.Leader == NoNode && was.Leader != NoNode:
+		c.cfg.logRoutine("quorum leader lost", "old_leader", was.Leader, "epoch", was.Epoch, "reason", c.whyLeaderLost(status))
+	case now.Leader != NoNode && (now.Leader != was.Leader || now.Epoch != was.Epoch):
+		c.cfg.logRoutine("quorum leader elected", "leader", now.Leader, "epoch", now.Epoch)
 	}
 	c.leadership = now
 	c.queueLeadership(now)
+}
+
+// whyLeaderLost explains why this node no longer knows c.leadership.Leader as the leader.
+func (c *Core) whyLeaderLost(status raft.BasicStatus) string {
+	switch {
+	case c.phase != phaseRunning:
+		return "this node is joining the quorum again"
+	case c.state.term != c.leadership.Epoch:
+		return "an election has begun"
+	case c.leadership.Leader == c.cfg.NodeID:
+		return "no majority of the voters follows this node"
+	case status.RaftState == raft.StateFollower || c.now < c.failover.until:
+		return "leader's port is closed"
+	default:
+		return "leader missed its heartbeats"
+	}
 }
 
 // progress returns raft's knowledge of each member's log.
