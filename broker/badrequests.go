@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -106,7 +107,11 @@ func (l *badRequestLog) BatchRejected(r *server.Request, topic string, partition
 	if reason == "" {
 		reason = err.Description
 	}
-	l.log.Warn("rejected a produced batch", "client", c.ID, "host", c.Host,
+	level := slog.LevelWarn
+	if err == kerr.NotLeaderForPartition { // this is how producers learn of a new leader
+		level = slog.LevelInfo
+	}
+	l.log.Log(context.Background(), level, "rejected a produced batch", "client", c.ID, "host", c.Host,
 		"topic", topic, "partition", partition, "code", err.Message, "reason", reason)
 }
 

@@ -112,22 +112,9 @@ func (p *Partition) setHighWatermark(offset int64) {
 	p.waiters.wakeWatchers()
 }
 
+// propose logs nothing, because the controller logs the change with the request's reason.
 func (p *Partition) propose(request *isr.AlterPartition) {
-	n := p.node
-	p.waiters.callLater(func() { n.opts.Propose(election.Proposal{Partition: p.ID(), AlterPartition: *request}) })
-	if request == p.proposal { // a repetition
-		return
-	}
-	p.proposal = request
-	current := p.replica.State().ISR
-	p.waiters.callLater(func() {
-		proposed := make([]int32, len(request.ISR))
-		for i, m := range request.ISR {
-			proposed[i] = m.ID
-		}
-		n.proposalLog.log(n.opts.Logger, slog.LevelInfo, "proposing an ISR change",
-			"partition", p.String(), "isr", current, "proposed_isr", proposed, "reason", request.Reason)
-	})
+	p.waiters.callLater(func() { p.node.opts.Propose(election.Proposal{Partition: p.ID(), AlterPartition: *request}) })
 }
 
 // logFailure logs a failure that many partitions may have, and have repeatedly. p.mu must not be held.

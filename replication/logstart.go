@@ -24,8 +24,12 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if offset < 0 || offset > highWatermark {
 		return -1, segment.ErrOffsetOutOfRange
 	}
+	oldStart := p.LogStartOffset()
 	if err := p.Log().AdvanceStartOffset(offset); err != nil {
 		return -1, fmt.Errorf("delete records of %s before %d: %w", p, offset, err)
+	}
+	if offset > oldStart {
+		p.node.opts.Logger.Info("records deleted on request", "partition", p.String(), "below", offset)
 	}
 	p.logAdvanced()
 	return p.LogStartOffset(), nil

@@ -48,8 +48,8 @@ type Node struct {
 	timers    *timers
 	workers   workers
 
-	isrShrinks, isrExpands                 atomic.Int64
-	proposalLog, failureLog, corruptionLog logLimit
+	isrShrinks, isrExpands    atomic.Int64
+	failureLog, corruptionLog logLimit
 
 	mu         sync.RWMutex
 	partitions map[election.PartitionID]*Partition // nil after Close

@@ -39,8 +39,7 @@ type Partition struct {
 	life     lifecycle
 	swapping bool // appends must wait
 	waiters  waiters
-	senders  []sender            // one for each subscribed follower
-	proposal *isr.AlterPartition // the last one that was logged
+	senders  []sender // one for each subscribed follower
 }
 
 // lifecycle says whether the replica is stopped, and why.

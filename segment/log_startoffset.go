@@ -45,7 +45,6 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	// Publish the offset only now that it is durable. If retention deleted all segments and a crash lost the offset,
 	// the log would begin again at offset 0.
 	l.trim.deletedTo = max(l.trim.deletedTo, offset)
-	l.dir.log.Info("records deleted on request", "topic", l.topic, "partition", l.partition, "below", offset)
 	l.startAdvanced(l.start.Swap(max(l.start.Load(), offset)))
 	l.dropEpochsBelow(offset)
 	l.dir.fileWorker.Submit(l.retentionJob)

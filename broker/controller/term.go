@@ -205,7 +205,8 @@ func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) 
 	}
 	// A client is told about its own rejected change, but nobody would hear of a rejected election.
 	clientsFault := refused != nil || errors.Is(err, meta.ErrRejected) && d != nil && len(d.decision.Records) == 0
-	if !clientsFault && !errors.Is(err, meta.ErrNotController) && !c.failing {
+	deposed := errors.Is(err, meta.ErrNotController) || errors.Is(err, quorum.ErrUnknownOutcome) && c.store.Quorum().Err() == nil
+	if !clientsFault && !deposed && !c.failing {
 		c.failing = true
 		c.log.Error("failed to commit a metadata change; further failures are not logged until a commit succeeds", "change", what, "err", err)
 	}

@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -233,7 +235,11 @@ func (sh *Shard) written(done func(*kerr.Error)) func(error) {
 			return
 		}
 		if err != nil && !sh.failing { // log once per run of failures
-			sh.env.opts.Logger.Error("failed to append to "+sh.env.opts.Topic, "partition", sh.Index, "err", err)
+			level := slog.LevelError
+			if ErrorCode(err) == kerr.CoordinatorNotAvailable { // other brokers are down, and clients try again
+				level = slog.LevelWarn
+			}
+			sh.env.opts.Logger.Log(context.Background(), level, "failed to append to "+sh.env.opts.Topic, "partition", sh.Index, "err", err)
 		}
 		sh.failing = err != nil
 		done(ErrorCode(err))
