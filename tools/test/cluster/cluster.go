@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -153,8 +155,8 @@ func (c *cluster) eventually(ctx context.Context, f func(context.Context) error)
 				return err
 			}
 		}
-		if ctx.Err() != nil {
-			return errors.Join(context.Cause(ctx), last, err)
+		if ctx.Err() != nil { // err may only say so
+			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(last, err))
 		}
 		last = err
 	}
@@ -180,6 +182,18 @@ func (c *cluster) awaitInSync(ctx context.Context) error {
 			}
 		}
 		return nil
+	})
+}
+
+// awaitFenced waits until the other nodes no longer list the victim as a live broker.
+func (c *cluster) awaitFenced(ctx context.Context, victim *node) error {
+	a, _ := victim.others()
+	return c.eventually(ctx, func(ctx context.Context) error {
+		m, err := ask[*kmsg.MetadataResponse](ctx, c.nodes[a-1], kmsg.NewPtrMetadataRequest())
+		if err == nil && slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == victim.id }) {
+			err = fmt.Errorf("node %d still lists node %d as live", a, victim.id)
+		}
+		return err
 	})
 }
 

@@ -5,6 +5,7 @@
 // and commits. The faults are listed in faults.go. The program checks that:
 //
 //   - every partition and every group coordinator serves while a single node is dead, paused or cut off;
+//   - a node that is dead, paused or isolated is fenced;
 //   - all replicas are in sync again after each fault;
 //   - no acknowledged record is lost, duplicated or reordered, and no record that was consumed changes (package history);
 //   - neither a committed offset nor the latest offset of a partition ever decreases;

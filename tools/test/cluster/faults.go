@@ -15,23 +15,36 @@ type fault struct {
 	name   string
 	victim func(*trial, context.Context) (*node, error)
 	inject func(t *trial, ctx context.Context, victim *node) (repair func() error, err error)
-	// outage means that the cluster need not serve until the repair.
-	outage bool
+	effect effect
 }
+
+// effect is what the cluster must do between a fault and its repair.
+type effect uint8
+
+const (
+	// failover fences the victim and serves without it. To serve is not enough: a leader that acknowledged records on its
+	// own would do that, and be repaired before the records were lost.
+	failover effect = iota
+	// degraded serves, with or without the victim.
+	degraded
+	// outage need not serve.
+	outage
+)
 
 var faults = []fault{
 	{name: "kill -9 a leader", victim: (*trial).leader, inject: (*trial).kill},
 	{name: "kill -9 the controller", victim: (*trial).controller, inject: (*trial).kill},
-	{name: "kill -9 all nodes", victim: (*trial).anyNode, inject: (*trial).killAll, outage: true},
+	{name: "kill -9 all nodes", victim: (*trial).anyNode, inject: (*trial).killAll, effect: outage},
 	{name: "SIGTERM", victim: (*trial).anyNode, inject: (*trial).terminate},
 	{name: "SIGSTOP a leader", victim: (*trial).leader, inject: (*trial).pause},
 	{name: "wipe a disk", victim: (*trial).anyNode, inject: (*trial).wipe},
 	{name: "isolate a leader", victim: (*trial).leader, inject: (*trial).isolate},
-	{name: "one-way partition", victim: (*trial).anyNode, inject: (*trial).cutOneWay},
+	{name: "one-way partition", victim: (*trial).anyNode, inject: (*trial).cutOneWay, effect: degraded},
 	{name: "SIGSTOP the controller", victim: (*trial).controller, inject: (*trial).pause},
 	{name: "isolate the controller", victim: (*trial).controller, inject: (*trial).isolate},
-	{name: "cut one link", victim: (*trial).anyNode, inject: (*trial).cutLink},
-	{name: "kill -9 nodes in quick turn", victim: (*trial).anyNode, inject: (*trial).killInTurn, outage: true},
+	{name: "cut one link", victim: (*trial).anyNode, inject: (*trial).cutLink, effect: degraded},
+	{name: "kill -9 nodes in quick turn", victim: (*trial).anyNode, inject: (*trial).killInTurn, effect: outage},
+	{name: "overlapping faults", victim: (*trial).anyNode, inject: (*trial).overlap, effect: outage},
 }
 
 // trial applies faults to a cluster under load.
@@ -47,7 +60,7 @@ func (t *trial) run(ctx context.Context, f fault) error {
 	if err != nil {
 		return err
 	}
-	if !f.outage {
+	if f.effect != outage {
 		fmt.Printf(", node %d", victim.id)
 	}
 	began := time.Now()
@@ -55,7 +68,12 @@ func (t *trial) run(ctx context.Context, f fault) error {
 	if err != nil {
 		return err
 	}
-	if !f.outage {
+	if f.effect == failover {
+		if err := t.cluster.awaitFenced(ctx, victim); err != nil {
+			return err
+		}
+	}
+	if f.effect != outage {
 		if err := t.workload.awaitProgress(ctx); err != nil {
 			return fmt.Errorf("during the fault: %w", err)
 		}
@@ -134,6 +152,36 @@ func (t *trial) killInTurn(context.Context, *node) (func() error, error) {
 	return func() error { return nil }, nil
 }
 
+// overlap cuts random links, and meanwhile pauses or kills a node, several times over. The steps last about as long as
+// the cluster's time-outs, so some end just before the cluster reacts and some just after.
+func (t *trial) overlap(ctx context.Context, _ *node) (func() error, error) {
+	for range 4 {
+		var links []link
+		for _, n := range t.cluster.nodes {
+			a, b := n.others()
+			links = append(links, link{n.id, a}, link{n.id, b})
+		}
+		t.rng.Shuffle(len(links), func(i, j int) { links[i], links[j] = links[j], links[i] })
+		if err := t.cluster.network.cut(links[:t.rng.IntN(3)]); err != nil {
+			return nil, err
+		}
+		t.randomDelay(time.Second)
+		inject := t.pause
+		if t.rng.IntN(2) == 0 {
+			inject = t.kill
+		}
+		repair, err := inject(ctx, t.cluster.nodes[t.rng.IntN(nodeCount)])
+		if err != nil {
+			return nil, err
+		}
+		t.randomDelay(2500 * time.Millisecond)
+		if err := repair(); err != nil {
+			return nil, err
+		}
+	}
+	return t.heal, nil
+}
+
 func (t *trial) isolate(_ context.Context, n *node) (func() error, error) {
 	a, b := n.others()
 	return t.cut(link{n.id, a}, link{a, n.id}, link{n.id, b}, link{b, n.id})
@@ -153,5 +201,7 @@ func (t *trial) cutLink(_ context.Context, n *node) (func() error, error) {
 }
 
 func (t *trial) cut(links ...link) (func() error, error) {
-	return func() error { return t.cluster.network.cut(nil) }, t.cluster.network.cut(links)
+	return t.heal, t.cluster.network.cut(links)
 }
+
+func (t *trial) heal() error { return t.cluster.network.cut(nil) }

@@ -26,8 +26,11 @@ const (
 // latestWentBack is the violation of a ListOffsets answer that is lower than an earlier one.
 const latestWentBack history.Kind = "latest offset decreased"
 
-// shortTimeouts make a client give up on a paused or isolated node after about two seconds.
-var shortTimeouts = []kgo.Opt{kgo.RequestTimeoutOverhead(time.Second), kgo.ProduceRequestTimeout(time.Second)}
+// shortTimeouts make a client give up on a paused or isolated node after about two seconds. franz-go keeps a silent
+// coordinator until the metadata no longer lists that broker.
+var shortTimeouts = []kgo.Opt{
+	kgo.RequestTimeoutOverhead(time.Second), kgo.ProduceRequestTimeout(time.Second), kgo.MetadataMaxAge(time.Second),
+}
 
 // workload is the clients of a run, and the record of what they were told.
 type workload struct {
@@ -45,11 +48,11 @@ type workload struct {
 }
 
 func startWorkload(ctx context.Context, c *cluster, seed uint64) (*workload, error) {
-	cl, err := kgo.NewClient(append(rig.ClientOptions(c.bootstrap()), shortTimeouts...)...)
+	admin, err := newAdmin(c)
 	if err != nil {
 		return nil, err
 	}
-	w := &workload{cluster: c, history: history.New(), admin: kadm.NewClient(cl)}
+	w := &workload{cluster: c, history: history.New(), admin: admin}
 	// The replication factor is the cluster's default. awaitInSync requires three replicas.
 	config := map[string]*string{"min.insync.replicas": new("2"), "segment.bytes": new("4194304")}
 	if err := rig.CreateTopic(ctx, c.bootstrap(), topic, partitions, config); err != nil {
@@ -73,9 +76,20 @@ func startWorkload(ctx context.Context, c *cluster, seed uint64) (*workload, err
 	w.reading.Go(func() { w.consumer.Run(readCtx) })
 	w.reading.Go(func() { w.watchLatestOffsets(readCtx) })
 	for i := range offsetsPartitions {
-		w.reading.Go(func() { w.watchCommits(readCtx, i) })
+		admin, err := newAdmin(c) // the requests of a shared client would queue behind each other for a paused node
+		if err != nil {
+			return nil, err
+		}
+		w.reading.Go(func() {
+			defer admin.Close()
+			w.watchCommits(readCtx, admin, i)
+		})
 	}
 	return w, errors.Join(w.consumer.AwaitReading(ctx, patience), c.awaitInSync(ctx))
+}
+
+func newAdmin(c *cluster) (*kadm.Client, error) {
+	return kadm.NewOptClient(append(rig.ClientOptions(c.bootstrap()), shortTimeouts...)...)
 }
 
 // watchLatestOffsets asks for the latest offsets until ctx ends, and reports answers that go back (KIP-207). It ignores
@@ -99,19 +113,19 @@ func (w *workload) watchLatestOffsets(ctx context.Context) {
 
 // watchCommits commits offsets for one group and reads them back, until ctx ends. The consumer cannot show a lost
 // commit, because its next commit replaces it. Here the partitions take turns, and a read follows each commit.
-func (w *workload) watchCommits(ctx context.Context, coordinator int) {
+func (w *workload) watchCommits(ctx context.Context, admin *kadm.Client, coordinator int) {
 	group := fmt.Sprint("audit-", coordinator) // consecutive names belong to consecutive partitions of __consumer_offsets
 	commits := history.NewCommits()
 	for offset := int64(0); ctx.Err() == nil; offset++ {
 		time.Sleep(50 * time.Millisecond)
 		p := int32(offset % partitions)
 		commits.Ask(p, offset)
-		answer, err := w.admin.CommitOffsets(ctx, group, kadm.Offsets{topic: {p: {Topic: topic, Partition: p, At: offset, LeaderEpoch: -1}}})
+		answer, err := admin.CommitOffsets(ctx, group, kadm.Offsets{topic: {p: {Topic: topic, Partition: p, At: offset, LeaderEpoch: -1}}})
 		confirmed := err == nil && answer.Ok()
 		if confirmed {
 			commits.Acknowledge(p, offset)
 		}
-		fetched, err := w.admin.FetchOffsets(ctx, group)
+		fetched, err := admin.FetchOffsets(ctx, group)
 		if err != nil || !fetched.Ok() {
 			continue // errors are normal during a fault
 		}
@@ -141,20 +155,20 @@ func (w *workload) progress() map[string]int64 {
 }
 
 // awaitProgress waits until every counter of progress has grown, twice. The first step may have been under way before
-// the call.
+// the call. It returns early if a check has failed.
 func (w *workload) awaitProgress(ctx context.Context) error {
 	for range 2 {
 		before := w.progress()
 		err := w.cluster.eventually(ctx, func(context.Context) error {
 			for standstill, count := range w.progress() {
-				if count == before[standstill] {
+				if count == before[standstill] && w.failures() == nil {
 					return errors.New(standstill)
 				}
 			}
 			return nil
 		})
-		if err != nil {
-			return errors.Join(err, w.failures())
+		if err = errors.Join(err, w.failures()); err != nil {
+			return err
 		}
 	}
 	return nil
