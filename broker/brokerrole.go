@@ -157,8 +157,12 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 	for i, l := range b.server.Listeners() {
 		info.EndPoints[i].Port = uint16(l.AdvertisedPort)
 	}
+	var dirs []cluster.LogDir
+	for _, d := range b.dirs {
+		dirs = append(dirs, d)
+	}
 	b.lifecycle = cluster.NewLifecycle(b.client, cluster.LifecycleOptions{
-		Dirs: b.dirs, FailedDirs: b.replicas.FailedDirs, StalledDirs: b.replicas.StalledDirs, ReportLogs: b.replicas.ReportLogs,
+		Dirs: dirs, FailedDirs: b.replicas.FailedDirs, StalledDirs: b.replicas.StalledDirs, ReportLogs: b.replicas.ReportLogs,
 	})
 	epoch, err := b.lifecycle.Register(ctx, start.incarnation(), info, b.replicas.Damaged(start.restored))
 	if err != nil {

@@ -59,7 +59,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	link := cluster.Options{
-		NodeID: b.config.NodeID, ClusterID: b.clusterID, Cluster: b.config.Cluster,
+		NodeID: b.config.NodeID, ClusterID: b.clusterID,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
 	}
 	if b.config.Cluster.IsController {

@@ -54,7 +54,7 @@ func (c *Client) mayRepeat(req request, err error) bool {
 		return readOnly(req.request)
 	case *producerIDsRequest, *internalTopicRequest:
 		// The only voter's disk is full or hangs, and no other voter can take over. A client is waiting for the answer.
-		return !uncertain || len(c.opts.Cluster.Voters) > 1
+		return !uncertain || len(c.opts.Transport.Config().Voters) > 1
 	}
 	return true
 }

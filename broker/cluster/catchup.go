@@ -70,7 +70,7 @@ func (c *Client) refusal(status quorum.Status) error {
 	if err := c.checkStandalone(status); err != nil {
 		return err
 	}
-	if voters := len(c.opts.Cluster.Voters); voters-len(status.Refusals) > voters/2 {
+	if voters := len(c.opts.Transport.Config().Voters); voters-len(status.Refusals) > voters/2 {
 		return nil
 	}
 	var refusing []quorum.NodeID
@@ -88,7 +88,7 @@ func (c *Client) logWait(status quorum.Status) bool {
 		c.log.Warn("waiting for the metadata log to be written; is its disk full?")
 	case len(status.WaitingFor) > 0:
 		c.log.Info("waiting for voters to elect a controller", "nodes", status.WaitingFor, "addresses", c.voterAddresses(status.WaitingFor))
-	case int32(status.Leader) == c.opts.NodeID || c.opts.Cluster.Standalone():
+	case int32(status.Leader) == c.opts.NodeID || c.opts.Transport.Config().Standalone():
 		return false
 	case len(status.Voters) == 0:
 		c.log.Info("waiting for the voters to elect a controller and admit this node")
@@ -101,7 +101,7 @@ func (c *Client) logWait(status quorum.Status) bool {
 }
 
 func (c *Client) voterAddresses(nodes []quorum.NodeID) (addresses []string) {
-	for _, v := range c.opts.Cluster.Voters {
+	for _, v := range c.opts.Transport.Config().Voters {
 		if slices.Contains(nodes, quorum.NodeID(v.ID)) {
 			addresses = append(addresses, v.Address)
 		}
@@ -120,7 +120,7 @@ func voterIDs(status quorum.Status) (ids []quorum.NodeID) {
 // checkStandalone rejects the metadata log of a cluster on a node that no voter can reach, which would wait forever.
 func (c *Client) checkStandalone(status quorum.Status) error {
 	voters := voterIDs(status)
-	if !c.opts.Cluster.Standalone() || !slices.ContainsFunc(voters, func(id quorum.NodeID) bool { return int32(id) != c.opts.NodeID }) {
+	if !c.opts.Transport.Config().Standalone() || !slices.ContainsFunc(voters, func(id quorum.NodeID) bool { return int32(id) != c.opts.NodeID }) {
 		return nil
 	}
 	return fmt.Errorf("node %d is configured to run alone, but its log dirs belong to a cluster with the voters %v; set "+

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/cluster/transport"
-	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication/election"
@@ -40,7 +39,6 @@ type Options struct {
 	NodeID int32
 	// ClusterID must be on disk, because the other nodes now learn it.
 	ClusterID string
-	Cluster   config.Cluster
 	Store     *meta.Store
 	// Transport is the Store's. NewClient starts it, and the caller closes it.
 	Transport *transport.Transport
@@ -111,7 +109,7 @@ func NewClient(o Options) *Client {
 	})
 	c.workers.Go(c.sendProposals)
 	c.workers.Go(c.sendCreations)
-	if o.Controller != nil && !o.Cluster.Standalone() {
+	if o.Controller != nil && !o.Transport.Config().Standalone() {
 		c.workers.Go(c.watchBrokers)
 	}
 	o.Transport.Start(o.ClusterID, q, c.service.serveRemote)
@@ -128,7 +126,7 @@ func (c *Client) Close() {
 // node it is always true. It neither blocks nor takes a lock.
 func (c *Client) ControllerReachable() bool {
 	last := c.lastHeartbeat.Load()
-	return c.opts.Cluster.Standalone() || last != nil && time.Since(*last) < c.opts.Cluster.SessionTimeout
+	return c.opts.Transport.Config().Standalone() || last != nil && time.Since(*last) < c.opts.Transport.Config().SessionTimeout
 }
 
 // member waits until this broker has registered.

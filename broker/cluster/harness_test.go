@@ -152,7 +152,7 @@ func (c *testCluster) open(n *testNode) *testNode {
 	check(c.t, err)
 	n.store, err = meta.Open(meta.Options{Dir: n.dir, Disk: disk, Config: n.cfg, ClusterID: n.clusterID, Transport: n.transport, Logger: n.logger()})
 	check(c.t, err)
-	o := Options{NodeID: n.id, ClusterID: n.clusterID, Cluster: n.cfg.Cluster, Store: n.store, Transport: n.transport, Logger: n.logger()}
+	o := Options{NodeID: n.id, ClusterID: n.clusterID, Store: n.store, Transport: n.transport, Logger: n.logger()}
 	if n.cfg.Cluster.IsController {
 		n.spy = &spyController{Controller: controller.New(n.store, controller.Options{Logger: n.logger()})}
 		o.Controller = n.spy
@@ -166,7 +166,7 @@ func (c *testCluster) open(n *testNode) *testNode {
 	n.Client = NewClient(o)
 	n.failed.Store(new([]meta.ID))
 	n.lifecycle = NewLifecycle(n.Client, LifecycleOptions{
-		Dirs: []*segment.Dir{n.dir}, FailedDirs: func() []meta.ID { return *n.failed.Load() },
+		Dirs: []LogDir{n.dir}, FailedDirs: func() []meta.ID { return *n.failed.Load() },
 		StalledDirs: func() []meta.ID { return nil }, ReportLogs: n.reportLogs,
 	})
 	go n.acceptWatches()

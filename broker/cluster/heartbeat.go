@@ -14,7 +14,7 @@ import (
 // sendHeartbeats sends one heartbeat at a time, for as long as the broker has a session.
 func (l *Lifecycle) sendHeartbeats() {
 	c := l.client
-	interval := time.NewTicker(c.opts.Cluster.HeartbeatInterval)
+	interval := time.NewTicker(c.opts.Transport.Config().HeartbeatInterval)
 	defer interval.Stop()
 	var failureLogged time.Time
 	for {
@@ -41,7 +41,7 @@ func (l *Lifecycle) sendHeartbeats() {
 
 func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	c := l.client
-	ctx, cancel := context.WithTimeout(l.ctx, c.opts.Cluster.SessionTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, c.opts.Transport.Config().SessionTimeout)
 	defer cancel()
 	h.FailedLogDirs = convertIDs[election.UUID](l.opts.FailedDirs())
 	r, err := c.call(ctx, &heartbeatRequest{h, convertIDs[election.UUID](l.opts.StalledDirs())})
@@ -95,7 +95,7 @@ func (c *Client) whileLeaderExists(ctx context.Context) (context.Context, contex
 			if l.Leader != quorum.NoNode {
 				expired = nil
 			} else if expired == nil {
-				expired = time.After(c.opts.Cluster.SessionTimeout)
+				expired = time.After(c.opts.Transport.Config().SessionTimeout)
 			}
 			select {
 			case <-changed:

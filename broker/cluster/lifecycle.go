@@ -9,18 +9,25 @@ import (
 	"millrace/broker/meta"
 	"millrace/replication/election"
 	"millrace/replication/isr"
-	"millrace/segment"
 )
 
 // ErrReplaced means that the cluster no longer accepts this process as the broker with its node.id.
 var ErrReplaced = errors.New("this broker was unregistered, or another process has taken over its node.id; " +
 	"make sure that each node has its own node.id, and start the broker again if it is still wanted")
 
+// LogDir is what a registration needs of a log dir. It is implemented by segment.Dir.
+type LogDir interface {
+	Path() string
+	ID() string
+	CleanShutdownEpoch() int64
+	SetBrokerEpoch(epoch int64)
+}
+
 // LifecycleOptions configures a Lifecycle.
 type LifecycleOptions struct {
 	// Dirs are the log dirs that the broker has opened. After Register, a clean Close of a dir records the broker's
 	// epoch, as proof for the next registration that no record was lost.
-	Dirs []*segment.Dir
+	Dirs []LogDir
 	// FailedDirs returns all log dirs that have failed in this process, and StalledDirs those that complete no I/O now.
 	// Both are called for each heartbeat, and must not block.
 	FailedDirs, StalledDirs func() []meta.ID

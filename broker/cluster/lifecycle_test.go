@@ -94,8 +94,7 @@ func TestKilledControllerIsFencedByItsSuccessor(t *testing.T) {
 
 func TestRunningBrokerWithAClosedPortIsNotFencedAgainAndAgain(t *testing.T) {
 	spy := &refusalCounter{}
-	w := brokerWatch{client: &Client{opts: Options{Controller: spy}, log: (&testNode{t: t}).logger()}}
-	w.client.opts.Cluster.SessionTimeout = time.Hour
+	w := brokerWatch{client: &Client{opts: Options{Controller: spy}, log: (&testNode{t: t}).logger()}, session: time.Hour}
 	for _, wasFenced := range []bool{true, false, true, false, false} {
 		w.refused(wasFenced, nil)
 	}

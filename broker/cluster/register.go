@@ -25,7 +25,7 @@ func (l *Lifecycle) Register(ctx context.Context, incarnation meta.ID, info meta
 	defer cancel(nil)
 	req := registerRequest{
 		Registration: election.Registration{ID: c.opts.NodeID, Incarnation: incarnation, Damaged: damaged},
-		Info:         withListenerFirst(info, c.opts.Cluster.InterBrokerListener),
+		Info:         withListenerFirst(info, c.opts.Transport.Config().InterBrokerListener),
 	}
 	for _, d := range l.opts.Dirs {
 		id, ok := meta.ParseID(d.ID())
@@ -68,11 +68,11 @@ func (l *Lifecycle) register(ctx context.Context, template registerRequest) (isr
 		case duplicateSince.IsZero():
 			duplicateSince = time.Now()
 			c.log.Info("waiting for the session of the previous broker with this node.id to expire")
-		case time.Since(duplicateSince) > duplicateSessions*c.opts.Cluster.SessionTimeout:
+		case time.Since(duplicateSince) > duplicateSessions*c.opts.Transport.Config().SessionTimeout:
 			return isr.NoBrokerEpoch, fmt.Errorf("register broker %d: %w; give each node its own node.id, or stop the other one", c.opts.NodeID, err)
 		}
 		select {
-		case <-time.After(c.opts.Cluster.HeartbeatInterval):
+		case <-time.After(c.opts.Transport.Config().HeartbeatInterval):
 		case <-ctx.Done():
 		}
 	}

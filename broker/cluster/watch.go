@@ -22,7 +22,7 @@ func (c *Client) DialBroker(ctx context.Context, broker int32, purpose peer.Purp
 }
 
 func (c *Client) dialBroker(ctx context.Context, im *meta.Image, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
-	listener := c.opts.Cluster.InterBrokerListener
+	listener := c.opts.Transport.Config().InterBrokerListener
 	if n, _ := im.Broker(broker); listener == "" && len(n.EndPoints) > 0 {
 		// A node that is only a controller does not know the name. Register lists that listener first.
 		listener = n.EndPoints[0].Name
@@ -67,7 +67,9 @@ func (c *Client) watchDuringTerm(ctx context.Context) {
 			if m := (isr.Member{ID: n.ID, Epoch: n.Epoch}); n.ID != c.opts.NodeID && watches[m] == nil {
 				ctx, cancel := context.WithCancel(ctx)
 				watches[m] = cancel
-				running.Go(func() { (&brokerWatch{client: c, broker: m}).run(ctx) })
+				running.Go(func() {
+					(&brokerWatch{client: c, broker: m, session: c.opts.Transport.Config().SessionTimeout}).run(ctx)
+				})
 			}
 		}
 		if c.opts.Store.AwaitApplied(ctx, im.Version+1) != nil {
@@ -93,12 +95,13 @@ const (
 type brokerWatch struct {
 	client   *Client
 	broker   isr.Member
+	session  time.Duration // the broker's session timeout
 	state    watchState
 	closedAt time.Time // when the state became portClosed
 }
 
 func (w *brokerWatch) run(ctx context.Context) {
-	maxPause := w.client.opts.Cluster.HeartbeatInterval
+	maxPause := w.client.opts.Transport.Config().HeartbeatInterval
 	for pause := minRetry; ; pause = min(2*pause, maxPause) {
 		im, wasFenced, err := w.awaitRunning(ctx)
 		if err != nil {
@@ -141,7 +144,7 @@ func (w *brokerWatch) refused(wasFenced bool, err error) {
 	switch {
 	case w.state == portOpen:
 		w.state, w.closedAt = portClosed, time.Now()
-	case w.state == portClosed && (wasFenced || time.Since(w.closedAt) > c.opts.Cluster.SessionTimeout):
+	case w.state == portClosed && (wasFenced || time.Since(w.closedAt) > w.session):
 		w.state = portUnreachable
 		c.log.Warn("a running broker refuses the controller's connections; check its advertised.listeners and any firewall",
 			"broker", w.broker.ID, "err", err)

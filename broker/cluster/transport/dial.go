@@ -138,7 +138,7 @@ func (t *Transport) Refused() error {
 			refusing, reason = append(refusing, id), v.refusal
 		}
 	}
-	if t.voterCount-len(refusing) > t.voterCount/2 {
+	if len(t.config.Voters)-len(refusing) > len(t.config.Voters)/2 {
 		return nil
 	}
 	return refusedBy(refusing, t.nodeID, reason)

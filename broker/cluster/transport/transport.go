@@ -47,15 +47,15 @@ type processID [16]byte
 
 // Transport holds a node's control connections. It implements quorum.Transport.
 type Transport struct {
-	nodeID     int32
-	process    processID
-	voters     map[int32]*voter // the other voters; the map does not change
-	founder    bool             // this node is the voter with the lowest ID
-	voterCount int              // includes this node, if it is a voter
-	silence    time.Duration
-	listener   net.Listener // nil: none
-	waiting    func()       // may be nil
-	log        *throttledLog
+	nodeID   int32
+	process  processID
+	voters   map[int32]*voter // the other voters; the map does not change
+	founder  bool             // this node is the voter with the lowest ID
+	config   config.Cluster
+	silence  time.Duration
+	listener net.Listener // nil: none
+	waiting  func()       // may be nil
+	log      *throttledLog
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -75,7 +75,7 @@ func Listen(o Options) (*Transport, error) {
 	t := &Transport{
 		nodeID: o.NodeID, clusterID: o.ClusterID, listener: o.Listener, silence: cmp.Or(o.SilenceTimeout, defaultSilenceTimeout),
 		voters: map[int32]*voter{}, inbound: map[int32]*conn{}, log: newThrottledLog(cmp.Or(o.Logger, slog.Default())),
-		voterCount: len(o.Cluster.Voters), waiting: o.Waiting,
+		config: o.Cluster, waiting: o.Waiting,
 	}
 	rand.Read(t.process[:]) // never fails
 	lowest := o.Cluster.Voters[0].ID
@@ -172,3 +172,6 @@ func (t *Transport) serve(c *conn) {
 		t.log.warn("closed a control connection", c.node, "err", err)
 	}
 }
+
+// Config returns the settings that were passed to Listen. The caller must not modify them.
+func (t *Transport) Config() *config.Cluster { return &t.config }
