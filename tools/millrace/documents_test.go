@@ -42,8 +42,8 @@ func TestOperationsNamesMetricsThatExist(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range regexp.MustCompile(`millrace_[a-z_]+`).FindAllString(string(document), -1) {
-			if !strings.Contains(served.String(), "# TYPE "+name+" ") {
+		for _, name := range regexp.MustCompile(`\.?millrace_[a-z_]+`).FindAllString(string(document), -1) {
+			if isFile := name[0] == '.'; !isFile && !strings.Contains(served.String(), "# TYPE "+name+" ") {
 				t.Errorf("%s: the broker has no metric %s", path, name)
 			}
 		}
