@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -158,7 +159,15 @@ func FuzzDecode(f *testing.F) {
 
 // FuzzServe checks that no request makes a real controller panic or lose its metadata log.
 func FuzzServe(f *testing.F) {
-	for _, req := range sampleRequests() {
+	for _, req := range append(sampleRequests(),
+		&registerRequest{Registration: election.Registration{ID: 1, Damaged: []election.PartitionID{{Index: -1}}}},
+		&alterRequest{[]election.Proposal{{Partition: election.PartitionID{Index: -1}, AlterPartition: isr.AlterPartition{Leader: isr.Member{ID: 1}}}}},
+		&reportRequest{[]election.LogReport{{LogQuery: election.LogQuery{Broker: 1, Partition: election.PartitionID{Index: math.MaxInt32}}}}},
+		&internalTopicRequest{Topic: meta.ConsumerOffsets, Partitions: math.MaxInt32},
+		&internalTopicRequest{Topic: meta.ConsumerOffsets, Partitions: math.MinInt32},
+		&internalTopicRequest{Topic: "../outside", Partitions: 1, Overrides: map[string]string{"": ""}},
+		&autoCreateRequest{[]string{"", meta.ClusterMetadata, "../outside"}},
+	) {
 		text := appendJSON(nil, req)
 		f.Add(byte(req.operation()), text[4:], encodeRequest(req)[1+len(text):])
 	}
