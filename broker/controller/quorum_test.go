@@ -12,6 +12,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
 	"millrace/net/server"
+	"millrace/replication/election"
 	"millrace/replication/quorum"
 	"millrace/segment"
 	"millrace/segment/segmenttest"
@@ -123,6 +124,28 @@ func TestNextControllerContinuesAnElection(t *testing.T) {
 	next.report(next.heartbeat(1), 5)
 	next.report(next.heartbeat(2), 6)
 	next.expect("t", "leader=2 isr=[2] elr=[1]")
+}
+
+func TestADeposedControllerLogsTheChangeThatMayStillTakeEffect(t *testing.T) {
+	for { // until the proposal comes before the controller misses the other voters
+		nodes := openQuorum(t)
+		c := awaitController(nodes)
+		c.start(1, 2, 3)
+		c.createOn("t", []int32{1, 2, 3})
+		for _, other := range nodes {
+			if other != c {
+				other.Close()
+				other.store.Close()
+			}
+		}
+		err := c.AlterPartitions([]election.Proposal{c.proposal("t", 0, 1, 2)})
+		if errors.Is(err, meta.ErrUncertain) {
+			c.expectLogged(`level=INFO msg="controller was deposed during a metadata change`, "partitions=1")
+			return
+		} else if !errors.Is(err, meta.ErrNotController) {
+			t.Fatalf("without a majority, AlterPartitions returned %v", err)
+		}
+	}
 }
 
 func TestUnregisteringAStoppedLearnerRemovesItFromTheQuorum(t *testing.T) {

@@ -205,8 +205,13 @@ func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) 
 	}
 	// A client is told about its own rejected change, but nobody would hear of a rejected election.
 	clientsFault := refused != nil || errors.Is(err, meta.ErrRejected) && d != nil && len(d.decision.Records) == 0
-	deposed := errors.Is(err, meta.ErrNotController) || errors.Is(err, quorum.ErrUnknownOutcome) && c.store.Quorum().Err() == nil
-	if !clientsFault && !deposed && !c.failing {
+	switch {
+	case errors.Is(err, quorum.ErrUnknownOutcome) && c.store.Quorum().Err() == nil && d != nil:
+		// If the next controller commits the change, this is its only log line. The records do not hold the reasons.
+		s := summarize(d.decision.Records)
+		c.log.Info("controller was deposed during a metadata change, which may still take effect",
+			"change", what, "partitions", s.changed, "reasons", s.reasons)
+	case !clientsFault && !errors.Is(err, meta.ErrNotController) && !c.failing:
 		c.failing = true
 		c.log.Error("failed to commit a metadata change; further failures are not logged until a commit succeeds", "change", what, "err", err)
 	}
