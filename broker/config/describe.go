@@ -70,13 +70,25 @@ func TopicEntries(b *Broker, overrides map[string]string) []Entry {
 			e.Synonyms = append(e.Synonyms, SynonymEntry{o.Name, e.Value, DynamicTopic})
 		}
 		e.Synonyms = append(e.Synonyms, b.topicSynonyms(o)...)
-		// durability can be altered but is reported as read-only. Otherwise MirrorMaker would copy it to Kafka, which
-		// would reject the topic.
-		e.ReadOnly = o.Name == "durability"
+		e.ReadOnly = false
 		e.finish()
+		if o.Name == "durability" {
+			e.hideFromCopying(o)
+		}
 		out = append(out, e)
 	}
 	return out
+}
+
+// hideFromCopying keeps tools from copying a topic config that only Millrace has to Kafka, which would reject the topic.
+// MirrorMaker skips read-only configs, although this one can be altered. Other tools skip only defaults, so the value that
+// a cluster records for itself counts as a default unless it differs from the built-in one.
+func (e *Entry) hideFromCopying(o *Option) {
+	e.ReadOnly = true
+	if e.Source == DynamicDefaultBroker && e.Value != nil && *e.Value == o.Default {
+		e.Synonyms = e.Synonyms[len(e.Synonyms)-1:]
+		e.finish()
+	}
 }
 
 // topicSynonyms returns the sources of the broker config that gives a topic config its default. Like Kafka, it lists

@@ -171,6 +171,28 @@ func TestDynamicBrokerConfigsReachTopics(t *testing.T) {
 	}
 }
 
+func TestTheDurabilityThatAClusterRecordsIsNotShownAsATopicsSetting(t *testing.T) {
+	for _, c := range []struct {
+		recorded  string
+		overrides map[string]string
+		want      Source
+	}{
+		{"flush", nil, Default},
+		{"replicated", nil, DynamicDefaultBroker},
+		{"replicated", map[string]string{"durability": "flush"}, DynamicTopic},
+	} {
+		b, err := mustLoad(t, nil).WithDynamic(nil, map[string]string{"log.durability": c.recorded})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range TopicEntries(b, c.overrides) {
+			if e.Name == "durability" && (e.Source != c.want || !e.ReadOnly) {
+				t.Errorf("recorded %s, overrides %v: got %s, want read-only from source %d", c.recorded, c.overrides, line(e), c.want)
+			}
+		}
+	}
+}
+
 func TestAStoredValueOutsideTodaysBoundsIsShown(t *testing.T) {
 	for _, e := range TopicEntries(mustLoad(t, nil), map[string]string{"segment.bytes": "14"}) {
 		if e.Name == "segment.bytes" && (e.Value == nil || *e.Value != "14") {
