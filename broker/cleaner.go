@@ -29,6 +29,14 @@ func (b *Broker) startCleaner() {
 			}
 			return p.LastStableOffset() // in any role: only committed records are safe from truncation
 		},
+		KeepsTombstones: func(l *segment.Log) bool {
+			p := b.replicas.Partition(l.Topic(), l.Partition())
+			if p == nil {
+				return true
+			}
+			s := p.State()
+			return len(s.ISR) < len(s.Replicas)
+		},
 		Config: func() compact.Config {
 			c := cleanerConfig(b.meta.Image().Config)
 			c.DedupeBufferBytes = min(c.DedupeBufferBytes, b.memory.dedupe)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // largeValues returns n values, of which a segment of the smallest size holds two. keys has their first bytes, in turn.
@@ -143,4 +144,36 @@ func TestABatchAboveEveryFetchLimitIsReplicatedAndConsumed(t *testing.T) {
 	c.Node(1).produce("t", values...)
 	c.Start(c.Node(3))
 	c.wantValues("t", 0, values...)
+}
+
+// A replica that never gets the tombstone keeps the deleted record, and serves it again when it becomes the leader.
+func TestATombstoneIsKeptUntilEveryReplicaHasIt(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Props: map[string]string{"log.cleaner.backoff.ms": "50", "log.cleaner.dedupe.buffer.size": "2MiB"}})
+	configs := []string{"segment.bytes", smallestSegmentBytes, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0", "delete.retention.ms", "0"}
+	c.CreateTopic("t", onAll, configs...)
+	c.CreateTopic("in-sync", [][]int32{{1, 2}}, configs...)
+	leader := c.Node(1)
+	leader.produce("t", "x")
+	leader.produce("in-sync", "x")
+	c.Stop(c.Node(3))
+	client := c.Client()
+	for _, topic := range []string{"t", "in-sync"} {
+		must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte("x")}).FirstErr())
+		leader.produce(topic, largeValues(3, "abc")...)
+	}
+	awaitKeyGone := func(topic string, nodes ...*Node) {
+		t.Helper()
+		c.Await("no replica of "+topic+" has the deleted key", func() bool {
+			return !slices.ContainsFunc(nodes, func(n *Node) bool {
+				r, err := n.read(topic, 0, 0)
+				return err != nil || len(r.records) == 0 || string(r.records[0].Key) == "x"
+			})
+		})
+	}
+	awaitKeyGone("in-sync", c.Running()...) // so the cleaner has had the time to do the same to t
+
+	c.Start(c.Node(3))
+	c.AwaitISR("t", 0, 1, 2, 3).produce("t", largeValues(3, "def")...)
+	awaitKeyGone("t", c.Brokers...)
 }

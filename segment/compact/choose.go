@@ -14,6 +14,8 @@ type candidate struct {
 	ratio  float64           // dirty bytes divided by all cleanable bytes
 	due    bool
 	urgent bool // due at any ratio: max.compaction.lag.ms has passed, or the last pass was incomplete
+
+	expiryMs int64 // delete horizons up to this time have expired
 }
 
 // choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. It also
@@ -73,6 +75,9 @@ func (c *Cleaner) evaluationFailed(l *segment.Log, err error) {
 // maxOverdueMs is how long expired tombstones and markers wait for their log to become dirty enough: one week.
 const maxOverdueMs = 7 * 24 * 60 * 60 * 1000
 
+// beforeAllHorizons is a time at which no delete horizon has expired.
+const beforeAllHorizons = -1
+
 // evaluate computes the dirty ratio of l and whether a pass is due.
 func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 	x = candidate{log: l, state: l.Cleanable(c.opts.Bound(l))}
@@ -105,7 +110,10 @@ func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 	x.urgent = dirty > 0 && (late || more)
 	// Expired tombstones are removed at once from a log with no dirty segments. Otherwise they wait for the dirty
 	// ratio, up to maxOverdueMs, so that the whole log is not rewritten each time a delete horizon passes.
-	expired := dirty == 0 && x.state.HorizonMs <= nowMs || x.state.HorizonMs <= nowMs-maxOverdueMs
+	if x.expiryMs = nowMs; c.opts.KeepsTombstones != nil && c.opts.KeepsTombstones(l) {
+		x.expiryMs = beforeAllHorizons
+	}
+	expired := dirty == 0 && x.state.HorizonMs <= x.expiryMs || x.state.HorizonMs <= x.expiryMs-maxOverdueMs
 	x.due = x.urgent || x.ratio > x.state.Config.MinDirtyRatio || expired
 	return x, nil
 }

@@ -27,7 +27,11 @@ type Options struct {
 	Logs func() []*segment.Log
 	// Bound returns the offset below which a log may be compacted: its last stable offset. The default is the durable
 	// offset.
-	Bound  func(*segment.Log) int64
+	Bound func(*segment.Log) int64
+	// KeepsTombstones reports whether another replica may still lack records below Bound. No delete horizon of the log
+	// expires then. It is called after Bound. The default is false.
+	KeepsTombstones func(*segment.Log) bool
+
 	Config func() Config
 	Now    func() time.Time
 	// ExpiryMs returns the time, in ms, against which delete horizons and compaction lags are checked. The default is
@@ -130,7 +134,7 @@ func (c *Cleaner) hasFreeThread(cfg Config) bool {
 // clean runs one pass over a log that choose has marked as running.
 func (c *Cleaner) clean(j candidate, cfg Config) {
 	began := c.opts.Now()
-	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: c.opts.ExpiryMs()}
+	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: j.expiryMs}
 	more, err := p.run()
 	c.mu.Lock()
 	delete(c.running, j.log)

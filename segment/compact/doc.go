@@ -24,7 +24,8 @@
 //   - the newest record of each key before the end. Records without a key and records of aborted transactions are
 //     removed.
 //   - a tombstone until the delete horizon of its batch. The first pass that keeps the tombstone sets the horizon to
-//     delete.retention.ms later (KIP-534).
+//     delete.retention.ms later (KIP-534). Unlike in Kafka, no horizon expires while a replica is out of sync: that
+//     replica would miss the tombstone and keep the deleted record.
 //   - a transaction marker while any batch of the transaction remains, and then until a delete horizon of its own.
 //   - at least the header of each active producer's last batch, so that its sequence number can be recovered from the
 //     log.
