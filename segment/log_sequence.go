@@ -15,8 +15,8 @@ func (l *Log) checkProducer(b batch.Batch) (dup *producer.Entry, err error) {
 	return l.producers.Check(b)
 }
 
-// ExpectRetry records that the caller has given up on b after ErrWouldBlock. If the log does not know the producer, it
-// then refuses the producer's later batches until b has been retried.
+// ExpectRetry records that the caller has refused b for a transient reason, such as ErrWouldBlock. If the log does not
+// know the producer, it then refuses the producer's later batches until b has been retried. Only b's header is read.
 func (l *Log) ExpectRetry(b batch.Batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,6 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/segment/batch"
 )
 
 func TestMinISRDecidesWhetherTheLastReplicaAcceptsWrites(t *testing.T) {
@@ -65,4 +68,40 @@ func TestAProduceTimesOutWhileTheISRCannotConfirmIt(t *testing.T) {
 	c.Heal()
 	c.AwaitISR("t", 0, 1, 2, 3).produce("t", "healed")
 	c.wantValues("t", 0, "committed", "timed out", "leader only", "healed")
+}
+
+// A partition accepts any sequence from a producer that it does not know. If it took the second batch, the retry of the
+// first would be out of order for good.
+func TestANewProducersSecondBatchCannotOvertakeARefusedFirstOne(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	n := c.Node(2)
+	send := func(topic string, sequence int32) int16 {
+		builder := batch.NewBuilder()
+		builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence = 7, 0, sequence
+		builder.Add(time.Now().UnixMilli(), nil, []byte("value"))
+		records, err := builder.Build(nil)
+		must(t, err)
+		req := produceRequest(topic, acksAll, Timeout, "replaced")
+		req.Topics[0].Partitions[0].Records = records
+		return n.Do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode
+	}
+	c.CreateTopic("followed", onAll)
+	c.CreateTopic("led", [][]int32{{2, 1}})
+	c.Node(1).produce("followed", "before")
+	n.produce("led", "before")
+
+	wantCode(t, "first batch to a follower", send("followed", 0), kerr.NotLeaderForPartition)
+	c.Stop(c.Node(1))
+	c.Await("the leader is below the minimum", func() bool { return n.Metric("replication_under_min_isr_partitions") == 1 })
+	wantCode(t, "first batch below the minimum", send("led", 0), kerr.NotEnoughReplicas)
+	c.Start(c.Node(1))
+	c.Await("the leader has enough replicas", func() bool { return n.Metric("replication_under_min_isr_partitions") == 0 })
+
+	for _, topic := range []string{"followed", "led"} {
+		n.produce(topic, "after")
+		wantCode(t, "second batch to "+topic, send(topic, 1), kerr.OutOfOrderSequenceNumber)
+		wantCode(t, "retry of the first", send(topic, 0), nil)
+		wantCode(t, "retry of the second", send(topic, 1), nil)
+	}
 }

@@ -185,7 +185,18 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 		op.s.produced.rejected.Add(1)
 		op.logRejected(t, requested, in.Index, res)
 	}
+	if p != nil && (res.err == kerr.NotLeaderForPartition.Code || res.err == kerr.NotEnoughReplicas.Code) {
+		expectFirstBatch(p, in.Records)
+	}
 	return true
+}
+
+// expectFirstBatch keeps a new producer's later batches from overtaking its refused first one, should the replica begin
+// to accept appends between them. A higher sequence proves nothing: the batch before it may have gone to another broker.
+func expectFirstBatch(p *replication.Partition, b batch.Batch) {
+	if len(b) >= batch.HeaderSize && b.Magic() == 2 && b.BaseSequence() == 0 {
+		p.Log().ExpectRetry(b)
+	}
 }
 
 // lookup finds a partition that this broker leads, by topic ID from version 13 on and by name before. It returns
