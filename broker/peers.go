@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"context"
+	"fmt"
 
 	"millrace/net/peer"
 	"millrace/net/server"
@@ -27,12 +28,14 @@ func (b *Broker) acceptPeer(r *server.Request) {
 		switch {
 		case err != nil:
 			b.badRequests.refusedPeer(client, err)
-		case c.Purpose == peer.ReplicaTail || c.Purpose == peer.ReplicaCatchUp:
-			b.replicas.Node().Accept(c)
 		case c.Purpose == peer.Watch:
 			b.holdOpen(c)
-		default:
+		case !b.meta.Image().HasBroker(c.Remote.NodeID):
+			// Each node ID can hold a stream, outside max.connections. A broker that has just registered dials again.
+			b.badRequests.refusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
 			c.Close()
+		default:
+			b.replicas.Node().Accept(c)
 		}
 	}()
 }
