@@ -72,6 +72,7 @@ var internalErrors = map[string]string{
 	"segment.ErrOldMessageFormat": "it ends the start",
 	"replication.ErrLogTruncated": "only replica moves see it",
 	"producer.ErrCorrupt":         "recovery rebuilds the state from the log",
+	"isr.ErrCorruptFrame":         "only the append of a follower returns it",
 }
 
 // An error without a row in errorCodes becomes KAFKA_STORAGE_ERROR, which clients retry however permanent the cause is.
