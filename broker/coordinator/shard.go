@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/replication/isr"
 )
 
 // Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock and
@@ -236,7 +238,7 @@ func (sh *Shard) written(done func(*kerr.Error)) func(error) {
 		}
 		if err != nil && !sh.failing { // log once per run of failures
 			level := slog.LevelError
-			if ErrorCode(err) == kerr.CoordinatorNotAvailable { // other brokers are down, and clients try again
+			if ErrorCode(err) == kerr.CoordinatorNotAvailable || errors.Is(err, isr.ErrNotLeader) { // other brokers are out of reach
 				level = slog.LevelWarn
 			}
 			sh.env.opts.Logger.Log(context.Background(), level, "failed to append to "+sh.env.opts.Topic, "partition", sh.Index, "err", err)
