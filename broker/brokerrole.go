@@ -162,7 +162,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 		dirs = append(dirs, d)
 	}
 	b.lifecycle = cluster.NewLifecycle(b.client, cluster.LifecycleOptions{
-		Dirs: dirs, FailedDirs: b.replicas.FailedDirs, StalledDirs: b.replicas.StalledDirs, ReportLogs: b.replicas.ReportLogs,
+		Dirs: dirs, FailedDirs: b.replicas.FailedDirs, UnwritableDirs: b.replicas.UnwritableDirs, ReportLogs: b.replicas.ReportLogs,
 	})
 	epoch, err := b.lifecycle.Register(ctx, start.incarnation(), info, b.replicas.Damaged(start.restored))
 	if err != nil {

@@ -282,6 +282,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 		return l.open()
 	})
 	if vfs.IsNoSpace(err) {
+		d.noteFull()
 		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	<-d.openSlots

@@ -156,6 +156,21 @@ const defaultStallTimeout = 5 * time.Second
 // Stalled reports whether the log dir has operations in progress and has completed none for DirOptions.StallTimeout.
 func (d *Dir) Stalled() bool { return d.stalls.stalled.Load() }
 
+// fullPeriod is how long a log dir counts as full after it has refused to grow a log. Only another attempt could show
+// that there is space again, and a replica that is no longer the leader may not make one.
+const fullPeriod = time.Minute
+
+// Full reports whether a log could not be created or grown for lack of space within the last fullPeriod. It does not block.
+func (d *Dir) Full() bool {
+	at := d.stats.lastNoSpace.Load()
+	return at != nil && time.Since(*at) < fullPeriod
+}
+
+func (d *Dir) noteFull() {
+	now := time.Now()
+	d.stats.lastNoSpace.Store(&now)
+}
+
 // stallDetector counts the file operations and file worker jobs of a log dir, and watches them and the writer for
 // progress. It has a goroutine of its own because every other goroutine of the log dir may be stuck in a system call.
 type stallDetector struct {

@@ -33,6 +33,7 @@ type dirStats struct {
 	writes, writtenBytes, flushes            atomic.Int64
 	inFlight                                 atomic.Int64
 	segmentsCreated, rolls, idleCloses       atomic.Int64
+	lastNoSpace                              atomic.Pointer[time.Time] // see Dir.Full
 	segmentsDeleted, noSpace                 atomic.Int64
 	slabReadBytes, fileReadBytes             atomic.Int64
 	corruptReads, corruptRanges              atomic.Int64

@@ -124,6 +124,7 @@ func (l *Log) extend(seg *segment, need int64, priority space.Priority) error {
 func (l *Log) allocationFailed(path string, at int64, err error) error {
 	if vfs.IsNoSpace(err) {
 		l.dir.stats.noSpace.Add(1)
+		l.dir.noteFull()
 		l.dir.space.NoteFull()
 		return fmt.Errorf("%w: allocate %s at %d", ErrNoSpace, path, at)
 	}

@@ -24,7 +24,7 @@ import (
 // return meta.ErrNotController if the controller is not active.
 type Controller interface {
 	RegisterBroker(election.Registration, meta.BrokerInfo) (isr.BrokerEpoch, error)
-	BrokerHeartbeat(h election.Heartbeat, stalledDirs []meta.ID) (election.Status, []election.LogQuery, error)
+	BrokerHeartbeat(h election.Heartbeat, unwritableDirs []meta.ID) (election.Status, []election.LogQuery, error)
 	AlterPartitions([]election.Proposal) error
 	AssignDirectories(isr.Member, []election.Assignment) error
 	ReportLogs([]election.LogReport) error

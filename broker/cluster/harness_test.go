@@ -167,7 +167,7 @@ func (c *testCluster) open(n *testNode) *testNode {
 	n.failed.Store(new([]meta.ID))
 	n.lifecycle = NewLifecycle(n.Client, LifecycleOptions{
 		Dirs: []LogDir{n.dir}, FailedDirs: func() []meta.ID { return *n.failed.Load() },
-		StalledDirs: func() []meta.ID { return nil }, ReportLogs: n.reportLogs,
+		UnwritableDirs: func() []meta.ID { return nil }, ReportLogs: n.reportLogs,
 	})
 	go n.acceptWatches()
 	return n

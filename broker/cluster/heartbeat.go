@@ -44,7 +44,7 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	ctx, cancel := context.WithTimeout(l.ctx, c.opts.Transport.Config().SessionTimeout)
 	defer cancel()
 	h.FailedLogDirs = convertIDs[election.UUID](l.opts.FailedDirs())
-	r, err := c.call(ctx, &heartbeatRequest{h, convertIDs[election.UUID](l.opts.StalledDirs())})
+	r, err := c.call(ctx, &heartbeatRequest{h, convertIDs[election.UUID](l.opts.UnwritableDirs())})
 	if err != nil {
 		// A process whose place was taken while it was paused is refused by the voters, and hears of nothing else.
 		if errors.Is(err, election.ErrStaleBrokerEpoch) || errors.Is(c.opts.Transport.Refused(), transport.ErrDuplicateNode) {

@@ -28,9 +28,9 @@ type LifecycleOptions struct {
 	// Dirs are the log dirs that the broker has opened. After Register, a clean Close of a dir records the broker's
 	// epoch, as proof for the next registration that no record was lost.
 	Dirs []LogDir
-	// FailedDirs returns all log dirs that have failed in this process, and StalledDirs those that complete no I/O now.
+	// FailedDirs returns all log dirs that have failed in this process, and UnwritableDirs those that are stalled or full.
 	// Both are called for each heartbeat, and must not block.
-	FailedDirs, StalledDirs func() []meta.ID
+	FailedDirs, UnwritableDirs func() []meta.ID
 	// ReportLogs says where the replicas' logs end. It may block, and may leave queries unanswered. The Store's
 	// subscribers have seen the metadata that the queries are based on.
 	ReportLogs func([]election.LogQuery) []election.LogReport

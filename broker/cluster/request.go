@@ -156,15 +156,15 @@ func (q *registerRequest) serve(_ context.Context, s *service, r *reply) (err er
 }
 
 type heartbeatRequest struct {
-	Heartbeat   election.Heartbeat
-	StalledDirs list[election.UUID] `json:",omitempty"`
+	Heartbeat      election.Heartbeat
+	UnwritableDirs list[election.UUID] `json:",omitempty"`
 }
 
 func (*heartbeatRequest) operation() operation          { return opHeartbeat }
 func (q *heartbeatRequest) mayComeFrom(node int32) bool { return q.Heartbeat.ID == node }
 
 func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	r.Status, r.Queries, err = s.controller.BrokerHeartbeat(q.Heartbeat, convertIDs[meta.ID](q.StalledDirs))
+	r.Status, r.Queries, err = s.controller.BrokerHeartbeat(q.Heartbeat, convertIDs[meta.ID](q.UnwritableDirs))
 	return err
 }
 

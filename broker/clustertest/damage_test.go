@@ -2,12 +2,14 @@ package clustertest
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 )
 
@@ -85,6 +87,30 @@ func TestALeadersCorruptRecordDoesNotSpread(t *testing.T) {
 	c.Stop(damaged)
 	c.Start(damaged)
 	c.wantValues("t", 0, values...)
+}
+
+func TestALeaderWhoseDiskIsFullHandsOver(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll)
+	load := c.startLoad("t", 1)
+	load.awaitProgress(5)
+
+	c.CreateTopic("large", onAll)
+	disk := c.Node(1).Disks[0]
+	disk.Full.Store(true)
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	defer cancel()
+	client := c.Client()
+	for range 4 { // more than a new segment has preallocated
+		must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "large", Value: make([]byte, 900<<10)}).FirstErr())
+	}
+	c.AwaitISR("large", 0, 2, 3)
+	load.awaitProgress(5)
+
+	disk.Full.Store(false)
+	c.AwaitISR("large", 0, 1, 2, 3)
+	load.verify()
 }
 
 func TestAFailedOrStalledLogDirGivesUpItsLeaderships(t *testing.T) {

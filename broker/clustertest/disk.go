@@ -2,6 +2,9 @@ package clustertest
 
 import (
 	"os"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
 
 	"millrace/segment"
 	"millrace/segment/segmenttest"
@@ -11,6 +14,7 @@ import (
 type Disk struct {
 	*segmenttest.Recorder
 	Faults *segmenttest.Disk // fails or delays writes to segments and the journal
+	Full   atomic.Bool       // refuses allocations
 }
 
 func newDisk(dir string) (*Disk, error) {
@@ -34,4 +38,12 @@ func (d *Disk) restore(dir string, position int) error {
 		return err
 	}
 	return image.WriteTo(dir)
+}
+
+// Fallocate implements segment.Disk.
+func (d *Disk) Fallocate(fd int, off, size int64) error {
+	if d.Full.Load() {
+		return unix.ENOSPC
+	}
+	return d.Recorder.Fallocate(fd, off, size)
 }

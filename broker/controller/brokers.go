@@ -39,9 +39,9 @@ func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInf
 }
 
 // BrokerHeartbeat renews a broker's session. It returns the broker's status and the queries that the broker must answer
-// with ReportLogs. A heartbeat that changes nothing does not wait for other commits. The leaders in stalledDirs are moved
+// with ReportLogs. A heartbeat that changes nothing does not wait for other commits. The leaders in unwritableDirs are moved
 // at the next tick.
-func (c *Controller) BrokerHeartbeat(h election.Heartbeat, stalledDirs []meta.ID) (election.Status, []election.LogQuery, error) {
+func (c *Controller) BrokerHeartbeat(h election.Heartbeat, unwritableDirs []meta.ID) (election.Status, []election.LogQuery, error) {
 	if !c.active() {
 		return election.Fenced, nil, meta.ErrNotController
 	}
@@ -53,14 +53,14 @@ func (c *Controller) BrokerHeartbeat(h election.Heartbeat, stalledDirs []meta.ID
 	if h.ID == im.NodeID {
 		c.ownBrokerSeen.Store(true)
 	}
-	var stalled []meta.ID
+	var unwritable []election.UUID
 	for _, dir := range b.LogDirs {
-		if len(im.Brokers) > 1 && slices.Contains(stalledDirs, meta.ID(dir)) {
-			stalled = append(stalled, dir)
+		if len(im.Brokers) > 1 && slices.Contains(unwritableDirs, meta.ID(dir)) {
+			unwritable = append(unwritable, dir)
 		}
 	}
 	broker := isr.Member{ID: h.ID, Epoch: h.Epoch}
-	c.heartbeats.arrive(broker, c.now(), stalled)
+	c.heartbeats.arrive(broker, c.now(), unwritable)
 	if h.ChangesNothing(b) {
 		return b.Status, c.heartbeats.takeQueries(h.ID), nil
 	}

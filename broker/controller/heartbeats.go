@@ -1,10 +1,10 @@
 package controller
 
 import (
+	"maps"
 	"sync"
 	"time"
 
-	"millrace/broker/meta"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 )
@@ -12,30 +12,24 @@ import (
 // heartbeats holds what passes between the brokers' heartbeats and the term, so that a heartbeat does not have to wait
 // for a commit. Its lock is never held across I/O. The zero value is empty.
 type heartbeats struct {
-	mu      sync.Mutex
-	arrived map[isr.Member]time.Duration // the latest heartbeat that the term has not been told about
-	waiting map[isr.Member]int           // heartbeats that wait for a commit; their senders cannot send another
-	stalled map[isr.Member][]meta.ID     // from the latest heartbeat, until the next tick
-	queries map[isr.BrokerID]map[election.PartitionID]election.LogQuery
+	mu         sync.Mutex
+	arrived    map[isr.Member]time.Duration   // the latest heartbeat that the term has not been told about
+	waiting    map[isr.Member]int             // heartbeats that wait for a commit; their senders cannot send another
+	unwritable map[isr.Member][]election.UUID // from the latest heartbeat; the slices are never changed
+	queries    map[isr.BrokerID]map[election.PartitionID]election.LogQuery
 }
 
-// stalledDir is a log dir that completes no I/O.
-type stalledDir struct {
-	broker isr.Member
-	dir    meta.ID
-}
-
-func (h *heartbeats) arrive(broker isr.Member, now time.Duration, stalled []meta.ID) {
+func (h *heartbeats) arrive(broker isr.Member, now time.Duration, unwritable []election.UUID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.arrived == nil {
-		h.arrived, h.waiting, h.stalled = map[isr.Member]time.Duration{}, map[isr.Member]int{}, map[isr.Member][]meta.ID{}
+		h.arrived, h.waiting, h.unwritable = map[isr.Member]time.Duration{}, map[isr.Member]int{}, map[isr.Member][]election.UUID{}
 	}
 	h.arrived[broker] = now
-	if len(stalled) > 0 {
-		h.stalled[broker] = stalled
+	if len(unwritable) > 0 {
+		h.unwritable[broker] = unwritable
 	} else {
-		delete(h.stalled, broker)
+		delete(h.unwritable, broker)
 	}
 }
 
@@ -68,16 +62,11 @@ func (h *heartbeats) eachRenewal(now time.Duration, renew func(broker isr.Member
 	}
 }
 
-func (h *heartbeats) takeStalled() (all []stalledDir) {
+// unwritableDirs returns the log dirs that were stalled or full in each broker's latest heartbeat.
+func (h *heartbeats) unwritableDirs() map[isr.Member][]election.UUID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for broker, dirs := range h.stalled {
-		for _, dir := range dirs {
-			all = append(all, stalledDir{broker, dir})
-		}
-	}
-	clear(h.stalled)
-	return all
+	return maps.Clone(h.unwritable)
 }
 
 // addQueries keeps the latest query for each replica until its broker's next heartbeat.
@@ -105,8 +94,10 @@ func (h *heartbeats) takeQueries(broker isr.BrokerID) (queries []election.LogQue
 	return queries
 }
 
-func (h *heartbeats) dropQueries() {
+// forgetTerm drops what would be out of date in this node's next term.
+func (h *heartbeats) forgetTerm() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.queries = nil
+	clear(h.unwritable)
 }

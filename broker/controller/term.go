@@ -134,7 +134,7 @@ func (c *Controller) endTerm() {
 	if c.term != nil {
 		c.term.cancel()
 		c.term = nil
-		c.heartbeats.dropQueries()
+		c.heartbeats.forgetTerm()
 	}
 }
 
@@ -145,7 +145,7 @@ func (c *Controller) renewSessions(t *term) {
 	c.heartbeats.eachRenewal(now, func(broker isr.Member, at time.Duration) { t.election.Renew(state, at, broker) })
 }
 
-// tick expires sessions, continues elections, and moves leaders off stalled log dirs and back to preferred replicas.
+// tick expires sessions, continues elections, and moves leaders off unwritable log dirs and back to preferred replicas.
 func (c *Controller) tick(t *term) error {
 	im := c.store.Image()
 	t.nextTick = c.now() + tickInterval(im)/2 // half, so that a request just before the timer does not double the interval
@@ -162,10 +162,9 @@ func (c *Controller) tick(t *term) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range c.heartbeats.takeStalled() {
-		err := c.commitIn(t, "move leaders off a stalled log dir", func(d *draft) error {
-			decision, _ := t.election.LogDirStalled(d.state, d.now, s.broker, s.dir) // fails only for a replaced process
-			d.apply(decision)
+	if dirs := c.heartbeats.unwritableDirs(); len(dirs) > 0 {
+		err := c.commitIn(t, "move leaders off stalled or full log dirs", func(d *draft) error {
+			d.apply(t.election.LogDirsUnwritable(d.state, d.now, dirs))
 			return nil
 		})
 		if err != nil {

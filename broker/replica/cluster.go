@@ -78,10 +78,10 @@ func (m *Manager) FailedDirs() (ids []meta.ID) {
 	return ids
 }
 
-// StalledDirs returns the IDs of the log dirs that have not failed, but complete no I/O. It does not block.
-func (m *Manager) StalledDirs() (ids []meta.ID) {
+// UnwritableDirs returns the IDs of the log dirs that have not failed, but are stalled or full. It does not block.
+func (m *Manager) UnwritableDirs() (ids []meta.ID) {
 	for _, d := range m.dirs {
-		if d.Err() == nil && d.Stalled() {
+		if d.Err() == nil && (d.Stalled() || d.Full()) {
 			ids = append(ids, m.placement.ids[d])
 		}
 	}

@@ -29,7 +29,7 @@
 // # Goroutines
 //
 // Lookup, Partition, Topic, TopicByID, Applied and the methods of Topic never block and may be called on event loops.
-// Apply, ReportLogs, FailedDirs and StalledDirs never wait for a hung disk. All other methods may.
+// Apply, ReportLogs, FailedDirs and UnwritableDirs never wait for a hung disk. All other methods may.
 //
 // The logs of a log dir are opened and deleted by tasks on that dir's queue, in the order of the metadata changes.
 // Apply does not wait for those tasks, so neither a hung disk nor the creation of many partitions delays a failover.

@@ -16,7 +16,7 @@ const (
 	reasonPortClosed     = "broker's port is closed"
 	reasonShutdown       = "controlled shutdown"
 	reasonLogDirFailed   = "log dir failed"
-	reasonLogDirStalled  = "log dir stalled"
+	reasonUnwritable     = "log dir stalled or full"
 )
 
 // refusalsToFence is the number of refused connections in a row after which a broker is fenced.
@@ -232,23 +232,44 @@ func (d *draft) failLogDirs(b Broker, remaining []UUID) {
 	}
 }
 
-// LogDirStalled moves the leadership of the partitions in a log dir that completes no I/O to other members of their
-// ISRs. A stalled follower needs no such call, because its leader removes it. The replicas have lost nothing, so they
-// stay eligible, and a leader without a successor stays the leader.
-func (c *Controller) LogDirStalled(st State, now time.Duration, broker isr.Member, dir UUID) (Decision, error) {
-	b, known := st.Broker(broker.ID)
-	if !known || b.Epoch != broker.Epoch {
-		return Decision{}, ErrStaleBrokerEpoch
-	}
-	d, others := c.draft(st, now), without(b.LogDirs, dir)
-	for p := range st.Partitions() {
-		if p.Leader == b.ID && len(p.ISR) > 1 && !onLogDirs(&p, &b, others) {
-			e := newEdit(p, reasonLogDirStalled)
-			e.setISR(without(p.ISR, b.ID))
-			d.review(&e)
+// LogDirsUnwritable takes all log dirs that are stalled or full, by broker, and moves the leadership of their partitions
+// to other members of the ISRs. Followers need no such call, because their leaders remove them. The replicas have lost
+// nothing, so they stay eligible. A leader stays unless a successor's log dir is writable; otherwise leaderships would go
+// round in a circle when all disks are full.
+func (c *Controller) LogDirsUnwritable(st State, now time.Duration, dirs map[isr.Member][]UUID) Decision {
+	writableDirs := map[isr.BrokerID][]UUID{} // only of the brokers that have an unwritable one
+	for m, unwritable := range dirs {
+		if b, _ := st.Broker(m.ID); b.Epoch == m.Epoch && b.Status.running() {
+			writableDirs[m.ID] = without(b.LogDirs, unwritable...)
 		}
 	}
-	return d.finish(), nil
+	if len(writableDirs) == 0 {
+		return Decision{}
+	}
+	d := c.draft(st, now)
+	writable := func(p *Partition, id isr.BrokerID) bool {
+		dirs, affected := writableDirs[id]
+		if !affected {
+			return true
+		}
+		b := d.broker(id)
+		return onLogDirs(p, &b, dirs)
+	}
+	for p := range st.Partitions() {
+		if writable(&p, p.Leader) {
+			continue
+		}
+		for _, id := range p.Replicas {
+			if slices.Contains(p.ISR, id) && d.available(&p, id) && writable(&p, id) {
+				e := newEdit(p, reasonUnwritable)
+				e.setISR(without(p.ISR, p.Leader))
+				e.Leader = id
+				d.review(&e)
+				break
+			}
+		}
+	}
+	return d.finish()
 }
 
 // ConnectionRefused reports that a connection to a broker was refused; epoch is the broker's epoch when the dial began.

@@ -259,12 +259,23 @@ func TestAReplicaOnAFailedLogDirReturnsOnlyOnAnother(t *testing.T) {
 	equal(t, f.alter(f.request(1, 2)), nil)
 }
 
-func TestAStalledLeaderHandsOverIfItCan(t *testing.T) {
-	f := newFixture(t, isr.Flush, 1, 2)
-	for _, b := range []isr.BrokerID{1, 2} {
-		equal(t, f.try(f.LogDirStalled(f.image, f.now, f.member(b), dirOf(b))), nil)
-		f.want("leader=2 isr=[2] elr=[1]")
+func TestALeaderThatCannotWriteHandsOverToAReplicaThatCan(t *testing.T) {
+	f := newFixture(t, isr.Flush, 1, 2, 3)
+	report := func(brokers ...isr.BrokerID) {
+		dirs := map[isr.Member][]UUID{}
+		for _, b := range brokers {
+			dirs[f.member(b)] = []UUID{dirOf(b)}
+		}
+		equal(t, f.try(f.LogDirsUnwritable(f.image, f.now, dirs), nil), nil)
 	}
+	report(1, 2, 3)
+	f.want("leader=1 isr=[1 2 3] elr=[]")
+	report(1, 2)
+	f.want("leader=3 isr=[2 3] elr=[]")
+	report(3)
+	f.want("leader=2 isr=[2] elr=[3]")
+	report(2)
+	f.want("leader=2 isr=[2] elr=[3]")
 }
 
 func TestAlterPartitionIsACompareAndSet(t *testing.T) {

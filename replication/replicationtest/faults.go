@@ -147,8 +147,7 @@ func (n *node) stallDisk() {
 	if p, c := n.process, &n.controller; p != nil && p.config != nil && n.chance(0.3) {
 		self, dir := isr.Member{ID: n.id, Epoch: p.config.BrokerEpoch}, n.disk.id
 		c.request(n.id, func() election.Decision {
-			d, _ := c.active.LogDirStalled(&c.image, n.now, self, dir) // the process may have ended meanwhile
-			return d
+			return c.active.LogDirsUnwritable(&c.image, n.now, map[isr.Member][]election.UUID{self: {dir}})
 		})
 	}
 }
