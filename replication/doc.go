@@ -30,8 +30,8 @@
 // # Damaged logs
 //
 // A follower whose log is damaged when it is opened discards the damaged part and copies it from the leader again.
-// Damage that is found later is repaired after the broker's next start, because only a registration can take a replica
-// out of the ISR and the ELR for that reason. A follower refuses a corrupt batch and tells the leader, which then
+// Damage that is found later is repaired after the broker's next start, because the broker reports damage to the
+// controller only when it opens a log. A follower refuses a corrupt batch and tells the leader, which then
 // scrubs that segment and so finds its damage.
 //
 // # Moving a log

@@ -28,6 +28,7 @@ type Controller interface {
 	AlterPartitions([]election.Proposal) error
 	AssignDirectories(isr.Member, []election.Assignment) error
 	ReportLogs([]election.LogReport) error
+	ReportFaults(isr.Member, []election.ReplicaFault) error
 	ConnectionRefused(id isr.BrokerID, epoch isr.BrokerEpoch)
 	AllocateProducerIDs(broker isr.Member, n, used int64) (int64, error)
 	AutoCreate(names []string) <-chan struct{}
@@ -150,6 +151,23 @@ func (c *Client) AssignDirectories(ctx context.Context, assignments []election.A
 	}
 	for batch := range slices.Chunk(assignments, maxBatchItems) {
 		if _, err := c.callAndAwait(ctx, &assignRequest{self, batch}, c.opts.Store.AwaitApplied); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReportFaults reports replicas of this broker that cannot serve. When it returns nil, the Store's subscribers have seen
+// the controller's decision.
+func (c *Client) ReportFaults(ctx context.Context, faults []election.ReplicaFault) error {
+	ctx, cancel := endWith(ctx, c.ctx)
+	defer cancel(nil)
+	self, err := c.member(ctx)
+	if err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(faults, maxBatchItems) {
+		if _, err := c.callAndAwait(ctx, &faultsRequest{self, batch}, c.opts.Store.AwaitPublished); err != nil {
 			return err
 		}
 	}

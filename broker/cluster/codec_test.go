@@ -42,6 +42,7 @@ func sampleRequests() []request {
 			Key: int16(kmsg.CreateTopics), Version: 7, ClientID: "admin", Listener: "PLAINTEXT",
 			client: server.Client{ID: "admin", Listener: &server.Listener{Name: "PLAINTEXT"}}, request: createRequest("orders", 1),
 		},
+		&faultsRequest{self, []election.ReplicaFault{{Partition: partition, Damaged: true}}},
 	}
 }
 
@@ -55,7 +56,7 @@ func TestRequestsSurviveTheirEncoding(t *testing.T) {
 }
 
 func TestNodeSpeaksOnlyForItself(t *testing.T) {
-	for _, op := range []operation{opRegister, opHeartbeat, opAlterPartitions, opAssignDirectories, opReportLogs, opProducerIDs} {
+	for _, op := range []operation{opRegister, opHeartbeat, opAlterPartitions, opAssignDirectories, opReportLogs, opReportFaults, opProducerIDs} {
 		req := sampleRequests()[op]
 		_, err := decodeReply(req, new(service).serveRemote(t.Context(), 2, encodeRequest(req)))
 		if !req.mayComeFrom(1) || err == nil || !strings.Contains(err.Error(), "speaks for another node") {

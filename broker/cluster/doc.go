@@ -37,5 +37,5 @@
 //
 // A Client has one goroutine for ISR proposals and one for auto-creation. The active controller has one more for each
 // other broker. A Lifecycle has three: for heartbeats, for following the metadata, and for answering log queries. Any
-// goroutine may call either type. Only Propose, AutoCreate, ControllerReachable and HeartbeatNow do not block.
+// goroutine may call either type. Only Propose, AutoCreate and ControllerReachable do not block.
 package cluster

@@ -94,7 +94,7 @@ func (l *Lifecycle) AwaitActive(ctx context.Context) error {
 // as happens to the last nodes of a cluster that is being stopped.
 func (l *Lifecycle) ControlledShutdown(ctx context.Context) error {
 	l.step((*brokerState).shutDown)
-	l.HeartbeatNow()
+	l.heartbeatNow.raise()
 	ctx, cancel := l.client.whileLeaderExists(ctx)
 	defer cancel(nil)
 	if _, err := l.await(ctx, func(p phase) bool { return p == phaseStopped }); err != nil {
@@ -102,9 +102,6 @@ func (l *Lifecycle) ControlledShutdown(ctx context.Context) error {
 	}
 	return nil
 }
-
-// HeartbeatNow sends the next heartbeat at once. Call it when a log dir has failed or stalled. It does not block.
-func (l *Lifecycle) HeartbeatNow() { l.heartbeatNow.raise() }
 
 // ControllerReachable is Client.ControllerReachable.
 func (l *Lifecycle) ControllerReachable() bool { return l.client.ControllerReachable() }
@@ -168,7 +165,7 @@ func (l *Lifecycle) followMetadata() {
 		}
 		l.step(func(s *brokerState) {
 			if s.published(im.Version, im.Brokers) {
-				l.HeartbeatNow()
+				l.heartbeatNow.raise()
 			}
 		})
 		if store.AwaitApplied(l.ctx, im.Version+1) != nil {

@@ -132,7 +132,7 @@ func TestFailedLogDirIsReportedAtOnce(t *testing.T) {
 	dir, _ := meta.ParseID(n.dir.ID())
 	c.create(n, "orders", 2, 1)
 	n.failed.Store(&[]meta.ID{dir})
-	n.lifecycle.HeartbeatNow()
+	n.lifecycle.heartbeatNow.raise()
 	c.awaitImage(n, "the leader changes", func(im *meta.Image) bool { return leaderOf(im, "orders") == 1 })
 }
 
@@ -141,7 +141,7 @@ func TestUnregisteredBrokerIsTold(t *testing.T) {
 	c.start(1, 2)
 	_, err := c.nodes[1].Forward(c.ctx, server.Client{}, &kmsg.UnregisterBrokerRequest{BrokerID: 2})
 	check(t, err)
-	c.nodes[2].lifecycle.HeartbeatNow()
+	c.nodes[2].lifecycle.heartbeatNow.raise()
 	select {
 	case err := <-c.nodes[2].lifecycle.Fatal():
 		if !errors.Is(err, ErrReplaced) {

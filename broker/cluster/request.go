@@ -29,6 +29,7 @@ const (
 	opInternalTopic
 	opAutoCreate
 	opForward
+	opReportFaults
 )
 
 var operations = [...]struct {
@@ -46,6 +47,7 @@ var operations = [...]struct {
 	opInternalTopic:     {"create an internal topic", transport.AdminLane, func() request { return new(internalTopicRequest) }},
 	opAutoCreate:        {"auto-create topics", transport.AdminLane, func() request { return new(autoCreateRequest) }},
 	opForward:           {"forward a request to the controller", transport.AdminLane, func() request { return new(forwardRequest) }},
+	opReportFaults:      {"report unusable replicas", transport.BrokerLane, func() request { return new(faultsRequest) }},
 }
 
 func (op operation) String() string       { return operations[op].name }
@@ -209,6 +211,18 @@ func (q *reportRequest) mayComeFrom(node int32) bool {
 
 func (q *reportRequest) serve(_ context.Context, s *service, _ *reply) error {
 	return s.controller.ReportLogs(q.Reports)
+}
+
+type faultsRequest struct {
+	Broker isr.Member
+	Faults list[election.ReplicaFault]
+}
+
+func (*faultsRequest) operation() operation          { return opReportFaults }
+func (q *faultsRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
+
+func (q *faultsRequest) serve(_ context.Context, s *service, _ *reply) error {
+	return s.controller.ReportFaults(q.Broker, q.Faults)
 }
 
 type producerIDsRequest struct {

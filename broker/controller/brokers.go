@@ -150,6 +150,25 @@ func (c *Controller) ReportLogs(reports []election.LogReport) error {
 	})
 }
 
+// ReportFaults takes a broker's replicas that cannot serve out of their partitions' ISRs, in one commit. See
+// election.Controller.ReplicaFaulted. Only the first fault that changes a partition counts.
+func (c *Controller) ReportFaults(broker isr.Member, faults []election.ReplicaFault) error {
+	return c.decide("take replicas out of service", func(d *draft) error {
+		changed := make(map[election.PartitionID]bool, len(faults))
+		for _, f := range faults {
+			if changed[f.Partition] {
+				continue
+			}
+			decision, err := d.election.ReplicaFaulted(d.state, d.now, broker, f)
+			if err != nil {
+				return err
+			}
+			changed[f.Partition] = d.apply(decision)
+		}
+		return nil
+	})
+}
+
 // AllocateProducerIDs reserves n consecutive producer IDs for a broker, all greater than used, and returns the first.
 // They are never handed out again.
 func (c *Controller) AllocateProducerIDs(broker isr.Member, n, used int64) (int64, error) {

@@ -135,3 +135,5 @@ func (f *fixture) elect(t *testing.T, leader int32, members ...int32) (apply fun
 	t.Helper()
 	return f.commit(t, &meta.PartitionChangeRecord{TopicID: topicID, Leader: leader, ISR: members, LeaderRecoveryState: -1})
 }
+
+func (*fixture) ReportFaults(context.Context, []election.ReplicaFault) error { return nil }

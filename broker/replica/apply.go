@@ -20,7 +20,7 @@ type imageChanges struct {
 //
 // When Apply returns, the open partitions have been told their new roles. Logs are opened and deleted in the
 // background, so that a failover never waits for a disk. Lookup returns ErrOpening meanwhile; see AwaitLogs. A
-// partition that fails to open is logged and stays offline.
+// partition that fails to open is logged, reported to the controller, and stays offline.
 func (m *Manager) Apply(prev, next *meta.Image) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -140,8 +140,12 @@ func (m *Manager) updateReplicasOf(brokers []int32) {
 }
 
 // update passes the applied metadata to a replica whose log is open, and corrects the log dir that the metadata names.
-// It does nothing until the image has this process's registration. The caller holds m.mu.
+// It does neither until the image has this process's registration. A replica that the metadata relies on although it
+// cannot serve is reported. The caller holds m.mu.
 func (m *Manager) update(r *localReplica) {
+	if m.needsReport(r) {
+		m.faults.wake()
+	}
 	im, state := m.cluster.image.Load(), r.loadState()
 	epoch, _ := brokerState(im, im.NodeID)
 	if state == opening || state == offline || m.epoch == isr.NoBrokerEpoch || epoch != isr.NoBrokerEpoch && epoch < m.epoch {

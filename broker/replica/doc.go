@@ -12,8 +12,9 @@
 //
 //	opening  -> starting   the log is open
 //	starting -> online     the partition knows its metadata; it may be the leader, a follower or inactive
-//	opening  -> offline    the log could not be opened
+//	opening  -> offline    the log could not be opened, or has damage that the registration did not list
 //	offline  -> starting   a retry succeeded; only a full disk or a lack of file descriptors is retried
+//	offline  -> starting   the controller has been told of the damage
 //
 // # Startup
 //

@@ -40,6 +40,7 @@ type testBroker struct {
 	disk     segment.Disk
 	dirs     []*segment.Dir
 	listener net.Listener
+	reports  chan faultReport
 	image    atomic.Pointer[meta.Image]
 	running  atomic.Pointer[Manager] // nil unless the broker has registered
 	// beforeAssign and afterAssign, if set, can delay or fail a request before or after it has taken effect.
@@ -52,7 +53,7 @@ var quiet = slog.New(slog.DiscardHandler)
 func newCluster(t *testing.T, n int32, dirs int) *testCluster {
 	c := &testCluster{t: t, brokers: map[int32]*testBroker{}}
 	for id := int32(1); id <= n; id++ {
-		b := &testBroker{cluster: c, id: id}
+		b := &testBroker{cluster: c, id: id, reports: make(chan faultReport)}
 		for range dirs {
 			b.paths = append(b.paths, t.TempDir())
 		}
@@ -161,6 +162,26 @@ func (b *testBroker) AssignDirectories(ctx context.Context, list []election.Assi
 		return (*f)(ctx)
 	}
 	return nil
+}
+
+// ReportFaults passes the report to the test, and waits for its answer.
+func (b *testBroker) ReportFaults(ctx context.Context, list []election.ReplicaFault) error {
+	report := faultReport{list, make(chan error)}
+	select {
+	case b.reports <- report:
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-report.answer:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+type faultReport struct {
+	faults []election.ReplicaFault
+	answer chan error
 }
 
 func (b *testBroker) accept() {

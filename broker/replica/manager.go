@@ -22,6 +22,9 @@ type Controller interface {
 	// AssignDirectories records the log dirs of this broker's replicas, and returns when Metadata.Image has them. After
 	// an error the outcome is unknown.
 	AssignDirectories(ctx context.Context, list []election.Assignment) error
+	// ReportFaults reports replicas that cannot serve, and returns when Apply has seen the controller's decision. After
+	// an error the outcome is unknown.
+	ReportFaults(ctx context.Context, list []election.ReplicaFault) error
 	// ControllerReachable is as in isr.Cluster.
 	ControllerReachable() bool
 }
@@ -53,6 +56,7 @@ type Manager struct {
 	placement *placement
 	assigner  *assigner
 	mover     *mover
+	faults    *faultReporter
 	queues    map[*segment.Dir]*dirQueue // the map never changes
 	listeners listeners
 
@@ -62,6 +66,8 @@ type Manager struct {
 	changed chan struct{}   // closed at the next change; nil if nobody waits for one
 	closed  bool
 	refusal error // a reason, found while opening a partition, to refuse the start
+	// damageListed is set by Damaged. The registration does not cover the logs that are opened afterwards.
+	damageListed bool
 	// deletedNames holds the names of topics that were deleted, and have not been created again.
 	deletedNames map[string]bool
 }
@@ -79,6 +85,7 @@ func New(o Options) *Manager {
 		cluster:        clusterView{controller: o.Controller},
 		placement:      newPlacement(o.Dirs, o.LostDirs, o.Logger),
 		assigner:       newAssigner(o.Metadata, o.Controller, o.Logger),
+		faults:         newFaultReporter(),
 		epoch:          isr.NoBrokerEpoch,
 		deletedNames:   map[string]bool{},
 		queues:         map[*segment.Dir]*dirQueue{},
@@ -87,6 +94,7 @@ func New(o Options) *Manager {
 	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
 	m.mover = newMover(o.Metadata, m.placement, m.assigner, o.Logger)
+	m.mover.onSwapFailed = m.faults.wake
 	for _, d := range o.Dirs {
 		m.queues[d] = newDirQueue(d)
 	}
@@ -104,6 +112,7 @@ func (m *Manager) Close() {
 	m.mu.Unlock()
 	m.mover.close()
 	m.assigner.close()
+	m.faults.close()
 	for _, q := range m.queues {
 		<-q.drained()
 	}

@@ -113,7 +113,8 @@ func (m *move) run() {
 	case err == nil:
 		log.Info("moved replica to another log dir", "bytes", m.partition.Log().Size(), "appends_blocked", blocked)
 	case errors.Is(err, errSwapFailed): // the future log may be the valid one
-		log.Error("failed to complete replica move; the partition is offline until the broker restarts", "err", err)
+		log.Error("failed to complete replica move; the replica is offline until the broker restarts", "err", err)
+		m.mover.onSwapFailed()
 	case m.mover.closed.Load(): // the next startup resumes the move
 	case errors.Is(err, context.Canceled) || errors.Is(err, errReplicaRemoved):
 		log.Info("canceled replica move", "cause", err)

@@ -28,6 +28,8 @@ const maxConcurrentCopies = 4
 
 // mover tracks the replicas that are being moved between log dirs.
 type mover struct {
+	onSwapFailed func() // called when a move has taken its replica offline
+
 	metadata  Metadata
 	placement *placement
 	assigner  *assigner

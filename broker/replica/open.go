@@ -28,7 +28,7 @@ func (m *Manager) queueOpens(added []*localReplica, im *meta.Image) {
 		var err error
 		if r.location, err = locator.locate(r.topic.metadata, r.index); err != nil {
 			m.logOpenFailure(r, err)
-			r.transition(offline)
+			m.takeOffline(r)
 			continue
 		}
 		byDir[r.location.dir] = append(byDir[r.location.dir], r)
@@ -98,17 +98,34 @@ func (m *Manager) open(r *localReplica) error {
 		if errors.Is(err, segment.ErrOldMessageFormat) {
 			m.refusal = err
 		}
-		r.transition(offline)
+		m.takeOffline(r)
 		return err
+	case m.damageListed && p.Log().Damaged() && len(r.metadata().Replicas) > 1:
+		r.damageUnreported = true
+		m.takeOffline(r)
+		return nil
 	}
 	if cfg != r.topic.logConfig {
 		p.Log().SetConfig(r.topic.logConfig)
 	}
+	m.bringOnline(r)
+	return nil
+}
+
+// takeOffline marks a replica that cannot take a role, and has it reported. The caller holds m.mu.
+func (m *Manager) takeOffline(r *localReplica) {
+	r.transition(offline)
+	if m.needsReport(r) {
+		m.faults.wake()
+	}
+}
+
+// bringOnline gives a replica whose log is open its first role. The caller holds m.mu.
+func (m *Manager) bringOnline(r *localReplica) {
 	// Lookups wait for the first role, so that a producer's first batch is not refused while its second one is accepted.
 	r.transition(starting)
 	m.update(r)
 	r.transition(online)
-	return nil
 }
 
 // scheduleRetry arranges another attempt for replicas that lacked disk space or file descriptors. Until it succeeds,
@@ -138,7 +155,7 @@ func (m *Manager) retryOpen(q *dirQueue, replicas []*localReplica) {
 			return
 		case err != nil:
 			m.logOpenFailure(r, err)
-		case r.online() != nil:
+		case r.partition != nil:
 			m.log.Info("opened partition after retrying", "topic", r.topic.name, "partition", r.index)
 		}
 	}

@@ -127,11 +127,14 @@ func (m *Manager) awaitLoad(im *meta.Image) {
 
 // Damaged returns the partitions whose logs may lack records that were once on disk, for the broker's registration. It
 // must be called between Load and Activate. Nothing is repaired before Activate, so a process that fails to register
-// leaves the evidence for the next one. All partitions in the restored dirs count as damaged.
+// leaves the evidence for the next one. All partitions in the restored dirs count as damaged, open or not.
 func (m *Manager) Damaged(restored []*segment.Dir) (ids []election.PartitionID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.damageListed = true
 	for r := range m.topics.replicas() {
-		if p := r.online(); p != nil && (r.location.sourceLost || p.Log().Damaged() || slices.Contains(restored, p.Log().Dir())) {
-			ids = append(ids, p.ID())
+		if p := r.online(); r.location.sourceLost || slices.Contains(restored, r.location.dir) || p != nil && p.Log().Damaged() {
+			ids = append(ids, r.id())
 		}
 	}
 	return ids
@@ -151,9 +154,11 @@ func (m *Manager) Activate(epoch isr.BrokerEpoch) {
 	}
 }
 
-// FinishStartup deletes the logs that the broker no longer needs, and resumes interrupted moves. It must be called once,
-// after the image with the broker's registration was applied and before the first request.
+// FinishStartup deletes the logs that the broker no longer needs, resumes interrupted moves and starts to report faults.
+// It must be called once, after the image with the broker's registration was applied and before the first
+// request.
 func (m *Manager) FinishStartup() {
+	m.faults.sender.Go(m.reportFaults)
 	scan := m.placement.swapScan(nil)
 	m.deleteUnlisted(scan)
 	m.mover.requests.Lock()

@@ -84,7 +84,7 @@ type replicaState int32
 
 const (
 	opening  replicaState = iota
-	offline               // the log could not be opened
+	offline               // the log could not be opened, or see damageUnreported
 	starting              // the log is open, and the partition is being given its first role
 	online                // final
 )
@@ -95,6 +95,9 @@ type localReplica struct {
 	index   int32
 	state   atomic.Int32 // a replicaState; written under Manager.mu, except from starting to online
 	removed bool         // the metadata no longer lists the replica; guarded by Manager.mu
+	// damageUnreported keeps a replica offline whose log is open, until the controller knows that it is damaged. A role
+	// would let it lead with records missing, or repair the log and so remove the evidence. Guarded by Manager.mu.
+	damageUnreported bool
 
 	// The fields below are set by Apply and then belong to the tasks on the queue of location.dir. Any goroutine may
 	// read partition once the state is online.
@@ -121,6 +124,10 @@ func (r *localReplica) online() *replication.Partition {
 		return nil
 	}
 	return r.partition
+}
+
+func (r *localReplica) id() election.PartitionID {
+	return election.PartitionID{Topic: r.topic.id, Index: r.index}
 }
 
 func (r *localReplica) name() topicPartition { return topicPartition{r.topic.name, r.index} }

@@ -32,6 +32,7 @@
 // A replica leaves the ELR when it may have lost records: its log dir has failed or was replaced, its log is damaged,
 // or its broker crashed and the durability is not flush. With flush, a cluster that loses power everywhere therefore
 // recovers by itself. With the other policies, a partition whose ISR and ELR all crash needs an unclean election.
+// A running broker reports a single replica that is unusable or damaged with a [ReplicaFault].
 //
 // # Invariants
 //

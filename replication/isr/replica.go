@@ -92,8 +92,8 @@ func (r *Replica) Subscriptions() uint64 { return r.subscriptions }
 // n must be at least the Subscriptions of every earlier Replica of the partition in this process.
 func (r *Replica) NumberSubscriptionsAfter(n uint64) { r.subscriptions = max(r.subscriptions, n) }
 
-// MarkDamaged tells a new replica that its log may lack records that it once had. The broker's registration must say
-// the same, which takes the replica out of the ISR and the ELR. As a follower, the replica then discards the damaged
+// MarkDamaged tells a new replica that its log may lack records that it once had. The controller must be told
+// first, which takes the replica out of the ISR and the ELR. As a follower, the replica then discards the damaged
 // part before it subscribes. If it is elected all the same, no better log exists.
 func (r *Replica) MarkDamaged() { r.damaged = true }
 

@@ -1,0 +1,45 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// Reasons for the changes that a ReplicaFault causes.
+const (
+	reasonUnusable = "replica cannot be used"
+	reasonDamaged  = "replica is damaged"
+)
+
+// ReplicaFault is a running broker's report that one of its replicas cannot serve, although its log dir works.
+type ReplicaFault struct {
+	Partition PartitionID
+	// Damaged says that the log may lack records that were once on disk. Otherwise it is only closed or has failed, and
+	// the broker reports any damage that it finds before it uses the log again.
+	Damaged bool
+}
+
+// ReplicaFaulted takes a replica out of the ISR, and a damaged one also out of the ELR. The last member of the two stays,
+// because no other replica is known to have the committed records. A repeated or delayed report loses nothing.
+//
+// A replica that is not damaged may stay eligible, since its successors may turn out to be worse. It answers no
+// LogQuery while it cannot serve, so it is not elected as long as there is another candidate.
+func (c *Controller) ReplicaFaulted(st State, now time.Duration, broker isr.Member, f ReplicaFault) (Decision, error) {
+	if b, known := st.Broker(broker.ID); !known || b.Epoch != broker.Epoch {
+		return Decision{}, ErrStaleBrokerEpoch
+	}
+	p, _ := st.Partition(f.Partition)
+	if !slices.Contains(p.Replicas, broker.ID) || len(without(slices.Concat(p.ISR, p.ELR), broker.ID)) == 0 {
+		return Decision{}, nil
+	}
+	e := newEdit(p, reasonUnusable)
+	if f.Damaged {
+		e.reason, e.kind = reasonDamaged, always // a proposal to add the replica may be under way
+		e.disqualify(broker.ID)
+	} else {
+		e.setISR(without(p.ISR, broker.ID))
+	}
+	return c.reviewOne(st, now, e), nil
+}
