@@ -22,6 +22,10 @@ const partitionsPerRequest = 1024
 // leaderTime is how long new partitions may take to get their leaders.
 const leaderTime = 3 * time.Minute
 
+// followerStartTime is how long Kafka's followers may take to begin fetching a new partition, which no request reveals.
+// A follower that asks before the leader is ready waits for replica.fetch.backoff.ms (1 s), and so does acks=all.
+const followerStartTime = 1500 * time.Millisecond
+
 // withAdmin runs f with an admin client of its own.
 func (o *options) withAdmin(f func(*kadm.Client) error) error {
 	cl, err := kgo.NewClient(o.clientOptions()...)
@@ -46,7 +50,11 @@ func (o *options) createTopics(ctx context.Context) error {
 				}
 			}
 		}
-		return poll(ctx, leaderTime, "a leader for every partition", func() bool { return o.allHaveLeaders(ctx, adm) && o.allLead(ctx, adm) })
+		err := poll(ctx, leaderTime, "a leader for every partition", func() bool { return o.allHaveLeaders(ctx, adm) && o.allLead(ctx, adm) })
+		if err == nil && o.replication > 1 {
+			time.Sleep(followerStartTime)
+		}
+		return err
 	})
 }
 
