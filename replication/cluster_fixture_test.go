@@ -24,6 +24,7 @@ type cluster struct {
 	brokers    [4]atomic.Pointer[broker] // by ID; nil while the broker is down
 	view       atomic.Pointer[[]election.Broker]
 	committed  signal
+	proposals  logBuffer // one line for each proposed ISR
 
 	mu         sync.Mutex
 	controller *election.Controller
@@ -95,6 +96,7 @@ func (c *cluster) decide(f func() election.Decision) {
 }
 
 func (c *cluster) propose(p election.Proposal) {
+	c.proposals.logger().Info("proposal", "members", len(p.ISR), "reason", p.Reason)
 	go c.decide(func() election.Decision {
 		d, _ := c.controller.AlterPartition(&c.image, 0, p.Partition, p.AlterPartition)
 		return d

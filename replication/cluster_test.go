@@ -76,7 +76,7 @@ func TestAFollowerLeavesTheISRAndRejoins(t *testing.T) {
 	stopped := c.stop(3)
 	produce(t, c.leader(), isr.AcksAll, "b", "c")
 	c.awaitISR(1, 2)
-	c.broker(1).log.await(t, `isr="[1 2 3]" proposed_isr="[1 2]" reason="follower's stream was lost"`)
+	c.proposals.await(t, `members=2 reason="follower's stream was lost"`)
 	c.restart(stopped)
 	c.awaitISR(1, 2, 3)
 	c.awaitIdentical()
