@@ -509,19 +509,21 @@ func TestNoWriteIsAcknowledgedWhileAFlushOfItsFileMayFail(t *testing.T) {
 func TestDurabilityChangesDuringAppends(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {
 		h.cfg.FlushMessages, h.cfg.FlushMs = 3, 1
+		flush := h.cfg
+		h.cfg.Durability = segment.Async // tells the harness that calls of OnDurable may overtake each other
 		d := h.open()
 		l := h.log(d, "t")
 		for i := range 200 {
 			l.append(build(t, 1, 500, h.nowMs()))
 			if i%7 == 0 {
-				cfg := h.cfg
+				cfg := flush
 				if i%2 == 0 {
 					cfg.Durability = segment.Async
 				}
 				l.SetConfig(cfg)
 			}
 		}
-		l.SetConfig(h.cfg)
+		l.SetConfig(flush)
 		l.append(build(t, 1, 500, h.nowMs()))
 		l.settle()
 		waitFor(t, func() bool { return l.DurableOffset() == l.LogEndOffset() })
