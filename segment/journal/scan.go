@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -245,7 +246,8 @@ func (f *scannedFile) parse() {
 	}
 }
 
-// Discard durably removes all journal files in dir.
+// Discard durably removes all journal files in dir. It goes from the oldest to the newest, because after a crash Scan
+// would take a gap between the remaining files for corruption.
 func Discard(disk Files, dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
@@ -254,10 +256,35 @@ func Discard(disk Files, dir string) error {
 	if err != nil {
 		return err
 	}
+	byGeneration := map[uint64][]string{}
 	for _, e := range entries {
-		if err := disk.Remove(filepath.Join(dir, e.Name())); err != nil {
+		path := filepath.Join(dir, e.Name())
+		generation := generationOf(path)
+		byGeneration[generation] = append(byGeneration[generation], path)
+	}
+	for _, generation := range slices.Sorted(maps.Keys(byGeneration)) {
+		for _, path := range byGeneration[generation] {
+			if err := disk.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		if err := syncDir(disk, dir); err != nil {
 			return err
 		}
 	}
-	return syncDir(disk, dir)
+	return nil
+}
+
+// generationOf returns the generation in a file's first header, or 0 if the file is unused or unreadable. An unused file
+// counts as the oldest: if the flush failed when it was recycled, the disk still has its groups.
+func generationOf(path string) uint64 {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	var head [groupHeader]byte
+	n, _ := f.ReadAt(head[:], 0)
+	u, _ := incarnationOf(head[:n])
+	return u.generation
 }
