@@ -70,7 +70,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	now := l.dir.nowMs()
 	base := l.end.Load()
 	last := base + int64(b.LastOffsetDelta())
-	seg, err := l.segmentFor(b, last, now)
+	seg, err := l.segmentFor(b, last, leaderEpoch, now)
 	if err == nil {
 		err = l.reserveMemory(seg, b)
 	}
@@ -149,7 +149,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 		l.dir.fileWorker.SubmitUrgent(func() { l.growIndexes(seg) })
 	}
 	seg.size += int64(len(b))
-	seg.nextOffset = last + 1
+	seg.nextOffset, seg.lastEpoch = last+1, leaderEpoch
 	if leaderEpoch > l.epochs.Latest() {
 		l.epochs.Assign(leaderEpoch, max(base, l.start.Load()))
 	}
@@ -204,13 +204,15 @@ func (l *Log) submit() {
 
 // segmentFor returns the segment that takes b, after a roll if one is due. The segment has preallocated space for b.
 // If that needs a system call, segmentFor leaves the work to AwaitAppends and returns ErrWouldBlock.
-func (l *Log) segmentFor(b batch.Batch, last, now int64) (*segment, error) {
+func (l *Log) segmentFor(b batch.Batch, last int64, leaderEpoch int32, now int64) (*segment, error) {
 	size := int64(len(b))
 	seg, needs := l.active(), appendNeeds{batchBytes: size, marker: b.IsControl()}
 	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
 		return nil, l.fileOp.request(needs)
 	}
-	if l.mustRoll(seg, size, last, b.MaxTimestamp(), now) {
+	// A log whose records are all deleted accepts any epoch, but recovery takes one that falls within a segment for a
+	// torn write.
+	if l.mustRoll(seg, size, last, b.MaxTimestamp(), now) || seg.size > 0 && leaderEpoch < seg.lastEpoch {
 		if l.rollover.prepared == nil {
 			needs.roll = true
 			return nil, l.fileOp.request(needs)

@@ -71,6 +71,9 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	if len(last.aborts.txns) > 0 {
 		return nil // the active segment needs them in memory, and only recovery loads them
 	}
+	if last.size > 0 && last.lastEpoch > l.epochs.Latest() {
+		return nil // only its deleted batches tell that epoch
+	}
 	s.NextOffset, s.BaseEpoch = last.nextOffset, last.baseEpoch
 	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt = last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt
 	if l.producers.Len() > 0 {
@@ -136,6 +139,7 @@ func (l *Log) openFromManifest(s *manifest.Entry) bool {
 	last.timesKnown, last.createdMs, last.baseEpoch = true, l.dir.nowMs(), s.BaseEpoch
 	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt
 	l.segments, l.epochs = segments, epoch.NewCache(s.Epochs)
+	last.lastEpoch = l.epochs.Latest()
 	l.epochs.TruncateFromEnd(end + 1) // the file may differ in epochs without records, so the first append rewrites it
 	l.start.Store(start)
 	l.end.Store(end)

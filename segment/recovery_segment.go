@@ -59,7 +59,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	r.read = pos - begin
 	seg := r.seg
-	seg.size, seg.nextOffset = pos, least
+	seg.size, seg.nextOffset, seg.lastEpoch = pos, least, r.epoch
 	seg.timesKnown = true
 	seg.createdMs = r.log.dir.nowMs()
 	if err := r.loadAborts(); err != nil {

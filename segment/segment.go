@@ -27,6 +27,7 @@ type segment struct {
 	baseOffset int64  // immutable
 	path       string // directory and base name, without a suffix; immutable
 	baseEpoch  int32  // leader epoch of the first batch, or -1 if unknown
+	lastEpoch  int32  // no batch has a higher leader epoch; known only for the last segment
 	createdMs  int64
 
 	state segmentState
