@@ -77,6 +77,6 @@ func (l *liveLog) advanceAsFollower(offset int64) {
 
 func (l *liveLog) restart(offset int64) {
 	w := l.w
-	l.facts.Starts = append(l.facts.Starts, change{Value: offset, Restart: true})
+	l.facts.Starts = append(l.facts.Starts, change{Value: offset, Span: span{w.rec.Position(), never}, Restart: true})
 	l.facts.Starts[len(l.facts.Starts)-1].Span = l.remove(0, func() { w.must(l.Restart(offset), "restart") })
 }
