@@ -65,7 +65,12 @@ test-go:
 	go test -count=1 -timeout 20m ./...
 	cd bench/mqload && GOFLAGS= go vet ./... && GOFLAGS= go test ./...
 	GOFLAGS= go vet ./segment/... ./tools/millrace/...
-	@# The crash image tests use the same engine in both builds, so they run only once.
+	GOFLAGS= go test -count=1 ./segment/uring ./segment/vfs ./tools/millrace
+
+## test-pwritev2: run the storage and broker tests in a build without io_uring
+.PHONY: test-pwritev2
+test-pwritev2:
+	@# The crash image tests use the same engine in both builds.
 	GOFLAGS= go test $$(GOFLAGS= go list ./segment/... | grep -v /crashimages) ./broker
 
 ## test-clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
