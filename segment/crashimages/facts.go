@@ -2,6 +2,7 @@ package crashimages
 
 import (
 	"math"
+	"slices"
 
 	"millrace/segment"
 )
@@ -136,7 +137,7 @@ func (f *Facts) after(at int, found map[*LogFacts]*state, returned int) *Facts {
 		least, most := bounds(l.Starts, at, 0, l.RetentionUpTo)
 		n.Starts = []change{{least, span{-1, 0}, false}, {s.start, span{-1, returned}, false}}
 		n.RetentionUpTo = max(most, s.start)
-		n.Gaps = s.gaps
+		n.Gaps = slices.Concat(l.Gaps, s.gaps) // a batch that recovery discards may follow a gap too
 		for _, b := range l.Batches {
 			if !b.mayExist(at) {
 				continue

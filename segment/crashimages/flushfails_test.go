@@ -71,7 +71,7 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 			dir := tempDir(t)
 			total := 0
 			for n := 1; ; n++ {
-				c := &checker{scenario: s.name, seed: uint64(i + n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, syncsRecovered: true}
+				c := &checker{scenario: s.name, seed: *seed - 1 + uint64(i+n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, syncsRecovered: true}
 				disk, err := c.runWithFailure(n)
 				if v := (*Violation)(nil); errors.As(err, &v) {
 					file := filepath.Join(os.TempDir(), "crash-image.gob")
