@@ -346,12 +346,14 @@ func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offse
 		}
 		offset := b.BaseOffset()
 		far := at-pos > maxWrite+blockSize
-		if !far && !r.async && least >= r.requiredEnd() {
+		// The batch with the log start offset may begin below the recovery point and yet have been written after it.
+		wasOnDisk := r.endsEarly(least) || least < r.requiredEnd() && offset <= r.log.start.Load()
+		if !far && !r.async && !wasOnDisk {
 			if _, far, _, err = r.scan.Next(pos+maxWrite+blockSize, offset, r.epoch); err != nil {
 				return 0, 0, false, err
 			}
 		}
-		if least < r.requiredEnd() || far && !r.async {
+		if wasOnDisk || far && !r.async {
 			return at, offset, true, nil
 		}
 		r.log.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)

@@ -357,3 +357,18 @@ func TestOnDurableReportsTheFlushOfAnAsyncLog(t *testing.T) {
 		t.Errorf("durable offset %d", l.DurableOffset())
 	}
 }
+
+// Such a batch begins below the recovery point, although it was never on disk.
+func TestATornBatchAroundTheStartOffsetIsNoDamage(t *testing.T) {
+	h := newHarness(t, combination{"auto", "auto", "direct"}, t.TempDir())
+	l := h.log(h.open(), "t")
+	l.restart(51)
+	l.appendRange(h.placed(50, 3, 1), h.placed(53, 2, 1))
+	l.settle()
+	h.crash()
+	corruptAt(t, h.logFile("t", 50, ".log"), 100, 200)
+	l = h.log(h.open(), "t")
+	if l.wantOffsets(51, 51); l.Damaged() {
+		t.Error("the log counts as damaged")
+	}
+}
