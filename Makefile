@@ -67,9 +67,9 @@ test-go:
 	GOFLAGS= go vet ./segment/... ./tools/millrace/...
 	GOFLAGS= go test -count=1 ./segment/uring ./segment/vfs ./tools/millrace
 
-## test-pwritev2: run the storage and broker tests in a build without io_uring
-.PHONY: test-pwritev2
-test-pwritev2:
+## test-no-uring: run the storage and broker tests in a build without io_uring
+.PHONY: test-no-uring
+test-no-uring:
 	@# The crash image tests use the same engine in both builds.
 	GOFLAGS= go test $$(GOFLAGS= go list ./segment/... | grep -v /crashimages) ./broker
 
