@@ -256,12 +256,14 @@ func readState(l *segment.Log) (*state, error) {
 
 // check compares a log that was recovered from a crash at position at with the facts.
 func (f *LogFacts) check(s *state, at int) error {
-	for _, c := range f.Starts {
+	least, most := bounds(f.Starts, at, 0, f.RetentionUpTo)
+	for i, c := range f.Starts {
 		if c.Restart && c.Span.From < at && at < c.Span.To && (s.start != c.Value || s.end != c.Value) {
-			at = c.Span.From // the restart has not happened, so nothing of it may show
+			// The restart has not happened, so nothing of it may show. An earlier start offset may have been saved since.
+			least, most = bounds(f.Starts[:i], at, 0, f.RetentionUpTo)
+			at = c.Span.From
 		}
 	}
-	least, most := bounds(f.Starts, at, 0, f.RetentionUpTo)
 	if s.start < least || s.start > most {
 		return fmt.Errorf("%s: starts at %d, expected between %d and %d", f.Topic, s.start, least, most)
 	}
