@@ -36,6 +36,8 @@ type liveLog struct {
 	w     *world
 	facts *LogFacts
 	epoch int32
+
+	wasCut bool // by Truncate or Restart; guarded by world.mu
 }
 
 // failure is the panic value with which a step ends its scenario.
@@ -115,7 +117,7 @@ func (w *world) openLog(l *liveLog) {
 	l.Log, err = w.dir.OpenLog(l.facts.Topic, 0, segment.LogOptions{
 		TopicID: l.facts.ID, Config: l.facts.Config, OnDurable: func(o int64) {
 			if l.facts.Config.Durability != segment.Async {
-				w.durable(l.facts, o)
+				l.durable(o)
 			}
 		},
 		OnFailed: func(error) {
@@ -128,11 +130,14 @@ func (w *world) openLog(l *liveLog) {
 }
 
 // durable records an acknowledgement.
-func (w *world) durable(f *LogFacts, offset int64) {
-	at := w.rec.Position()
+func (l *liveLog) durable(offset int64) {
+	w := l.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	f.acknowledge(offset, at)
+	if l.wasCut { // OnDurable may still be reporting the removed records
+		offset = min(offset, l.DurableOffset())
+	}
+	l.facts.acknowledge(offset, w.rec.Position())
 	w.durableChanged.Broadcast()
 }
 
@@ -218,7 +223,7 @@ func (f *LogFacts) nextSequence(producer int64) int32 {
 func (l *liveLog) awaitDurable() {
 	w := l.w
 	if l.facts.Config.Durability == segment.Async {
-		w.durable(l.facts, l.DurableOffset())
+		l.durable(l.DurableOffset())
 		return
 	}
 	w.mu.Lock()
@@ -238,6 +243,7 @@ func (l *liveLog) remove(offset int64, operation func()) span {
 	w := l.w
 	from := w.rec.Position()
 	w.mu.Lock()
+	l.wasCut = true
 	var cut []*Batch
 	for _, b := range l.facts.Batches {
 		if b.Last >= offset && b.Truncated.From == never {
