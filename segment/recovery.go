@@ -74,7 +74,7 @@ func (l *Log) recover() error {
 			l.noteCorrupt(s, b)
 		}
 	}
-	if err := l.recoverProducers(end); err != nil {
+	if err := l.recoverProducers(l.segmentsEndOffset()); err != nil {
 		return err
 	}
 	if l.segmentsEndOffset() < end {

@@ -14,7 +14,7 @@ import (
 )
 
 // recoverProducers loads the newest usable producer snapshot, replays the batches after it, and removes the snapshots
-// that are of no use. end is the log end offset.
+// that are of no use. A snapshot above offset end is one of those.
 func (l *Log) recoverProducers(end int64) error {
 	snapshots, err := l.snapshotOffsets()
 	if err != nil {

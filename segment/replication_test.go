@@ -372,3 +372,21 @@ func TestATornBatchAroundTheStartOffsetIsNoDamage(t *testing.T) {
 		t.Error("the log counts as damaged")
 	}
 }
+
+// A follower's start offset and a producer snapshot may reach the disk before the batches below them.
+func TestProducersThatRecoveryForgetsStayForgotten(t *testing.T) {
+	h := inMemory(t)
+	d := h.open()
+	l := h.log(d, "t")
+	l.append(build(t, 3, 100, h.nowMs(), func(b *batch.Builder) { b.ProducerID, b.ProducerEpoch, b.BaseSequence = 7, 0, 0 }))
+	l.settle()
+	if err := errors.Join(l.AdvanceStartOffset(3), d.Close(), os.Truncate(h.logFile("t", 0, ".log"), 0)); err != nil {
+		t.Fatal(err)
+	}
+	for start := range 2 {
+		if producers := h.log(h.open(), "t").Producers(); len(producers) > 0 {
+			t.Errorf("start %d: producers %v", start, producers)
+		}
+		h.crash()
+	}
+}
