@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"iter"
+	"strings"
+)
 
 // maxTypos is the largest edit distance at which a config name is still suggested.
 const maxTypos = 3
@@ -13,18 +16,29 @@ func didYouMean(name string, rows []*Option) string {
 	return ""
 }
 
-// nearestName returns the name in rows that is nearest to name, or "" if none is near. Case is ignored, and an
+func nearestName(name string, rows []*Option) string {
+	return Nearest(name, func(yield func(string) bool) {
+		for _, o := range rows {
+			if !yield(o.Name) {
+				return
+			}
+		}
+	})
+}
+
+// Nearest returns the first of the candidates that are nearest to name, or "" if none is near. Case is ignored, and an
 // underscore counts as a dot.
-func nearestName(name string, rows []*Option) (nearest string) {
-	name = strings.ReplaceAll(strings.ToLower(name), "_", ".")
+func Nearest(name string, candidates iter.Seq[string]) (nearest string) {
+	normalize := func(s string) string { return strings.ReplaceAll(strings.ToLower(s), "_", ".") }
+	name = normalize(name)
 	limit := min(maxTypos, len(name)/3)
-	for _, o := range rows {
+	for c := range candidates {
 		// The length check also bounds the work that a client can cause with a long name.
-		if max(len(name)-len(o.Name), len(o.Name)-len(name)) > limit {
+		if max(len(name)-len(c), len(c)-len(name)) > limit {
 			continue
 		}
-		if d := editDistance(name, o.Name); d <= limit {
-			nearest, limit = o.Name, d-1
+		if d := editDistance(name, normalize(c)); d <= limit {
+			nearest, limit = c, d-1
 		}
 	}
 	return nearest

@@ -7,7 +7,9 @@ import (
 	"math/big"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 )
 
 // unit is a suffix of a size or a duration, with its value in bytes or milliseconds.
@@ -59,24 +61,86 @@ func (o *Option) measure() (m measure, ok bool) {
 // configs take no units: they are stored in the metadata log, which Kafka must still be able to read.
 func convertUnits(static map[string]string) error {
 	for _, o := range rowsFor(static) {
-		match := numberWithUnit.FindStringSubmatch(strings.TrimSpace(static[o.Name]))
-		m, ok := o.measure()
-		if match == nil || !ok {
+		text, set := static[o.Name]
+		if !set {
 			continue
 		}
-		plain, err := m.convert(match[1], match[2], o.Type)
+		plain, err := o.WithoutUnit(text)
 		if err != nil {
-			return &InvalidError{o.Name, match[0], err.Error()}
-		}
-		if _, err := o.Parse(plain); err != nil {
-			if invalid, ok := errors.AsType[*InvalidError](err); ok {
-				invalid.Value = match[0] // as the operator wrote it
-			}
 			return err
 		}
 		static[o.Name] = plain
 	}
 	return nil
+}
+
+// WithoutUnit converts a value such as 256MiB or 7d to a plain number. It returns any other value unchanged.
+func (o *Option) WithoutUnit(text string) (string, error) {
+	match := numberWithUnit.FindStringSubmatch(strings.TrimSpace(text))
+	m, ok := o.measure()
+	if match == nil || !ok {
+		return text, nil
+	}
+	plain, err := m.convert(match[1], match[2], o.Type)
+	if err != nil {
+		return "", &InvalidError{o.Name, match[0], err.Error()}
+	}
+	if _, err := o.Parse(plain); err != nil {
+		if invalid, ok := errors.AsType[*InvalidError](err); ok {
+			invalid.Value = match[0] // as the operator wrote it
+		}
+		return "", err
+	}
+	return plain, nil
+}
+
+// WithUnit is the inverse of WithoutUnit. It uses the largest unit that divides the value.
+func (o *Option) WithUnit(plain string) string {
+	m, ok := o.measure()
+	n, err := strconv.ParseInt(plain, 10, 64)
+	if !ok || err != nil || n <= 0 || n >= math.MaxInt64/m.value {
+		return plain
+	}
+	n *= m.value
+	best := m.units[0]
+	for _, u := range m.units {
+		if n%u.value == 0 && u.value > best.value {
+			best = u
+		}
+	}
+	return fmt.Sprint(n/best.value, best.suffix)
+}
+
+// ParseSize returns the bytes of a size such as 1GiB, 1.5MB or 4096.
+func ParseSize(text string) (int64, error) {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+		return n, nil
+	}
+	return measure{"bytes", 1, sizeUnits}.parse(text, "a size, such as 512KiB or 1GiB")
+}
+
+// ParseDuration parses a duration such as 7d, 1.5h or 1h30m.
+func ParseDuration(text string) (time.Duration, error) {
+	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
+		return d, nil
+	}
+	ms, err := measure{"milliseconds", 1, durationUnits}.parse(text, "a duration, such as 30s, 10m or 7d")
+	if ms > math.MaxInt64/int64(time.Millisecond) {
+		return 0, errors.New("the duration is too long")
+	}
+	return time.Duration(ms) * time.Millisecond, err
+}
+
+func (m measure) parse(text, expected string) (int64, error) {
+	match := numberWithUnit.FindStringSubmatch(strings.TrimSpace(text))
+	if match == nil {
+		return 0, errors.New("must be " + expected)
+	}
+	plain, err := m.convert(match[1], match[2], Long)
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(plain, 10, 64)
 }
 
 // convert returns number, which has the given suffix, as a whole number of m's own unit that fits typ.

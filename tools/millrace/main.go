@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 
+	"millrace/tools/millrace/cli"
+
 	"github.com/spf13/cobra"
 )
 
@@ -40,10 +42,8 @@ func rootCommand() *cobra.Command {
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(serveCommand(), localClusterCommand(), dumpCommand(), verifyCommand(), versionCommand())
+	root.AddCommand(cli.Commands()...)
 	return root
 }
 
-// exitStatus is an error that ends the program with the given status and prints no message.
-type exitStatus int
-
-func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
+type exitStatus = cli.ExitStatus

@@ -1,0 +1,9 @@
+package cli
+
+import "github.com/spf13/cobra"
+
+func clusterCommand() *cobra.Command {
+	return parent("cluster", "Check, grow and shrink the cluster",
+		"  millrace cluster status",
+	)
+}

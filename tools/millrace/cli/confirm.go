@@ -1,0 +1,47 @@
+package cli
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// addYesFlag adds the flag that answers session.confirm.
+func addYesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
+}
+
+// addDryRunFlag adds the flag with which a verb prints its plan and changes nothing.
+func addDryRunFlag(cmd *cobra.Command, dryRun *bool) {
+	cmd.Flags().BoolVar(dryRun, "dry-run", false, "show what would be done, and change nothing")
+}
+
+// confirm returns nil if the user agrees to an action, such as "delete topic orders". Without a terminal, only --yes
+// agrees: a script's standard input is not meant as an answer.
+func (s *session) confirm(action string) error {
+	if s.yes {
+		return nil
+	}
+	if !isTerminal(s.in) {
+		return fmt.Errorf("this would %s; add --yes to confirm", action)
+	}
+	fmt.Fprintf(s.errOut, "%s%s? [y/N] ", strings.ToUpper(action[:1]), action[1:])
+	answers := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(s.in).ReadString('\n')
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-s.ctx.Done():
+		s.notef("")
+		return s.ctx.Err()
+	case answer := <-answers:
+		if answer != "y" && answer != "yes" {
+			return errors.New("not confirmed; nothing was changed")
+		}
+		return nil
+	}
+}

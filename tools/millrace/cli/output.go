@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"golang.org/x/sys/unix"
+)
+
+// show prints a verb's result: value if --json is given, and otherwise whatever text prints.
+func (s *session) show(value any, text func()) error {
+	if !s.json {
+		text()
+		return nil
+	}
+	e := json.NewEncoder(s.out)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	return e.Encode(value)
+}
+
+// printf prints a line of the result.
+func (s *session) printf(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
+
+// notef prints a line that is not part of the result.
+func (s *session) notef(format string, args ...any) { fmt.Fprintf(s.errOut, format+"\n", args...) }
+
+// table aligns rows in columns. Nothing is printed before flush.
+type table struct{ w *tabwriter.Writer }
+
+// table starts a table. Headings are in capitals and have no spaces, so that awk can split every line.
+func (s *session) table(headings ...any) table {
+	t := table{tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)}
+	if len(headings) > 0 {
+		t.row(headings...)
+	}
+	return t
+}
+
+// row adds a row. A list of IDs is printed with commas, and an empty cell as a dash.
+func (t table) row(cells ...any) {
+	texts := make([]string, len(cells))
+	for i, cell := range cells {
+		if ids, ok := cell.([]int32); ok {
+			cell = joinIDs(ids)
+		}
+		if texts[i] = fmt.Sprint(cell); texts[i] == "" {
+			texts[i] = "-"
+		}
+	}
+	io.WriteString(t.w, strings.Join(texts, "\t")+"\n")
+}
+
+func (t table) flush() { t.w.Flush() }
+
+func joinIDs(ids []int32) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
+}
+
+// plural returns "1 topic" or "2 topics".
+func plural[N int | int16 | int32 | int64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// terminalWidth returns the columns of a terminal, or 0 if stream is not one.
+func terminalWidth(stream any) int {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return 0
+	}
+	window, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	switch {
+	case err != nil:
+		return 0
+	case window.Col == 0:
+		return 80
+	}
+	return int(window.Col)
+}
+
+func isTerminal(stream any) bool { return terminalWidth(stream) > 0 }
