@@ -81,7 +81,7 @@ func addPartitions(p *partitionPlan, t *kmsg.CreatePartitionsRequestTopic) ([]me
 
 // newAssignments returns the replicas of a topic's new partitions: those in the request, or else the controller's choice.
 func newAssignments(p *partitionPlan, t *kmsg.CreatePartitionsRequestTopic, existing []meta.Partition, more int) ([][]int32, *apiError) {
-	replication := len(existing[0].Replicas)
+	replication := len(existing[0].Target())
 	if t.Assignment == nil {
 		return p.brokers.place(existing, more, replication)
 	}

@@ -54,7 +54,8 @@ func (c *Controller) dispatch(client server.Client, req kmsg.Request) (kmsg.Resp
 		resp := c.AlterPartitionAssignments(client, req)
 		return resp, []int16{resp.ErrorCode}
 	case *kmsg.ListPartitionReassignmentsRequest:
-		return c.ListPartitionReassignments(client, req), nil
+		resp := c.ListPartitionReassignments(client, req)
+		return resp, []int16{resp.ErrorCode}
 	case *kmsg.UnregisterBrokerRequest:
 		resp := c.UnregisterBroker(client, req)
 		return resp, []int16{resp.ErrorCode}

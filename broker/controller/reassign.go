@@ -1,32 +1,45 @@
 package controller
 
 import (
-	"slices"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/replication/election"
 )
 
-// AlterPartitionAssignments handles Kafka's AlterPartitionReassignments request (key 45, versions 0-1). Reassignment
-// is not implemented, so a partition can only be assigned the replicas that it already has, which succeeds at once.
-// Tools send such a request when they move replicas between log dirs.
+// AlterPartitionAssignments handles Kafka's AlterPartitionReassignments request (key 45, versions 0-1). It answers when
+// the reassignments have started.
 func (c *Controller) AlterPartitionAssignments(_ server.Client, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
-	if !c.active() {
-		resp.ErrorCode, resp.ErrorMessage = commitError(meta.ErrNotController).result()
+	mayResize := req.Version == 0 || req.AllowReplicationFactorChange
+	resp.AllowReplicationFactorChange = mayResize
+	results := map[topicPartition]*apiError{}
+	err := c.decide("reassign partitions", func(d *draft) error {
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				id := topicPartition{t.Topic, p.Partition}
+				if _, done := results[id]; !done {
+					results[id] = d.alterAssignment(id, p.Replicas, mayResize)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = commitError(err).result()
 		return resp
 	}
-	im := c.store.Image()
 	for _, t := range req.Topics {
 		rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
 			rp := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			rp.Partition = p.Partition
-			rp.ErrorCode, rp.ErrorMessage = reassign(im, t.Topic, p.Partition, p.Replicas).result()
+			rp.ErrorCode, rp.ErrorMessage = results[topicPartition{t.Topic, p.Partition}].result()
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -34,26 +47,81 @@ func (c *Controller) AlterPartitionAssignments(_ server.Client, req *kmsg.AlterP
 	return resp
 }
 
-// reassign validates the assignment of replicas to a partition. Nil replicas cancel a reassignment.
-func reassign(im *meta.Image, topic string, partition int32, replicas []int32) *apiError {
-	t := im.Topic(topic)
-	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
+func (d *draft) alterAssignment(p topicPartition, target []int32, mayResize bool) *apiError {
+	t := d.im.Topic(p.topic)
+	switch {
+	case t == nil:
+		return errorf(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", p.topic)
+	case p.index < 0 || int(p.index) >= len(t.Partitions):
+		return errorf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", p.topic, p.index)
+	}
+	if size := len(t.Partitions[p.index].Target()); !mayResize && len(target) > 0 && len(target) != size {
+		return errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", size, len(target))
+	}
+	return d.reassign(t, p.index, target)
+}
+
+// reassign starts to move an existing partition to the target replicas, in place of any reassignment in progress. A nil
+// target cancels the reassignment. A second change to the same partition in one draft must call advance first.
+func (d *draft) reassign(t *meta.Topic, index int32, target []int32) *apiError {
+	id := election.PartitionID{Topic: t.ID, Index: index}
+	var decision election.Decision
+	var err error
+	if target == nil {
+		decision, err = d.election.CancelReassignment(d.state, d.now, id)
+	} else if r := checkAssignment(d.im, target, 0); r != nil {
+		return r
+	} else {
+		decision, err = d.election.Reassign(d.state, d.now, id, target)
+	}
+	switch {
+	case errors.Is(err, election.ErrNoReassignmentInProgress):
+		return standardError(kerr.NoReassignmentInProgress)
+	case errors.Is(err, election.ErrOriginalReplicasBehind):
+		return errorf(kerr.InvalidReplicaAssignment,
+			"Unable to revert partition assignment for %s:%d because too few of its original replicas are in sync.", t.Name, index)
+	case err != nil:
 		return standardError(kerr.UnknownTopicOrPartition)
 	}
-	if replicas == nil {
-		return standardError(kerr.NoReassignmentInProgress)
-	}
-	if r := checkAssignment(im, replicas, 0); r != nil {
-		return r
-	}
-	if !slices.Equal(slices.Sorted(slices.Values(replicas)), slices.Sorted(slices.Values(t.Partitions[partition].Replicas))) {
-		return errorf(kerr.InvalidReplicaAssignment, "Replicas cannot be moved between brokers by this version of Millrace.")
-	}
+	d.apply(decision)
 	return nil
 }
 
-// ListPartitionReassignments handles the ListPartitionReassignments request (key 46, version 0). No reassignment is
-// ever in progress.
+// ListPartitionReassignments handles the ListPartitionReassignments request (key 46, version 0). As in Kafka, unknown
+// partitions are left out.
 func (c *Controller) ListPartitionReassignments(_ server.Client, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
-	return req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+	resp := req.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+	if !c.active() {
+		resp.ErrorCode, resp.ErrorMessage = commitError(meta.ErrNotController).result()
+		return resp
+	}
+	im := c.store.Image()
+	list := func(name string, indexes []int32) {
+		if rt := listReassignments(im.Topic(name), indexes); len(rt.Partitions) > 0 {
+			resp.Topics = append(resp.Topics, rt)
+		}
+	}
+	if req.Topics == nil {
+		for _, t := range allPartitions(im) {
+			list(t.Topic, t.Partitions)
+		}
+	}
+	for _, t := range req.Topics {
+		list(t.Topic, t.Partitions)
+	}
+	return resp
+}
+
+func listReassignments(t *meta.Topic, indexes []int32) kmsg.ListPartitionReassignmentsResponseTopic {
+	rt := kmsg.NewListPartitionReassignmentsResponseTopic()
+	for _, i := range indexes {
+		if t == nil || i < 0 || int(i) >= len(t.Partitions) || !t.Partitions[i].Reassigning() {
+			continue
+		}
+		p := &t.Partitions[i]
+		rp := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
+		rp.Partition, rp.Replicas, rp.AddingReplicas, rp.RemovingReplicas = i, p.Replicas, p.Adding, p.Removing
+		rt.Topic, rt.Partitions = t.Name, append(rt.Partitions, rp)
+	}
+	return rt
 }

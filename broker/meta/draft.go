@@ -137,6 +137,8 @@ func (r *PartitionRecord) apply(d *draft) error {
 		Replicas:       d.replicas.share(r.Replicas),
 		ISR:            d.replicas.share(r.ISR),
 		ELR:            d.replicas.share(r.EligibleLeaders),
+		Adding:         d.replicas.share(r.AddingReplicas),
+		Removing:       d.replicas.share(r.RemovingReplicas),
 		Directories:    d.directories.share(r.Directories),
 	}
 	parts := dt.partitions()
@@ -169,6 +171,12 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 	}
 	if r.Replicas != nil {
 		p.Replicas = d.replicas.share(r.Replicas)
+	}
+	if r.AddingReplicas != nil {
+		p.Adding = d.replicas.share(r.AddingReplicas)
+	}
+	if r.RemovingReplicas != nil {
+		p.Removing = d.replicas.share(r.RemovingReplicas)
 	}
 	if r.Directories != nil {
 		p.Directories = d.directories.share(r.Directories)

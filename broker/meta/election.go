@@ -15,6 +15,7 @@ func (t *Topic) PartitionState(i int32) isr.PartitionState {
 		LeaderEpoch:    isr.LeaderEpoch(p.LeaderEpoch),
 		PartitionEpoch: isr.PartitionEpoch(p.PartitionEpoch),
 		Replicas:       p.Replicas,
+		Adding:         p.Adding,
 		ISR:            p.ISR,
 		MinISR:         1,
 	}
@@ -90,6 +91,7 @@ func (t *Topic) electionPartition(i int32, dirs []election.UUID) election.Partit
 	return election.Partition{
 		ID:              election.PartitionID{Topic: t.ID, Index: i},
 		PartitionState:  t.PartitionState(i),
+		Removing:        t.Partitions[i].Removing,
 		ELR:             t.Partitions[i].ELR,
 		Directories:     dirs,
 		UncleanElection: t.Config != nil && t.Config.UncleanLeaderElection,
@@ -125,6 +127,7 @@ func DecisionChanges(d election.Decision, info *BrokerInfo) []Change {
 		case election.PartitionChange:
 			changes = append(changes, &PartitionChangeRecord{
 				Partition: r.ID.Index, TopicID: r.ID.Topic, Leader: r.Leader, ISR: r.ISR, EligibleLeaders: r.ELR,
+				Replicas: r.Replicas, AddingReplicas: r.Adding, RemovingReplicas: r.Removing,
 				Directories: convertIDs[ID](r.Directories), LeaderRecoveryState: -1,
 			})
 		}

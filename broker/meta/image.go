@@ -80,9 +80,24 @@ type Partition struct {
 	Replicas       []int32
 	ISR            []int32
 	ELR            []int32 // eligible leader replicas (KIP-966)
+	// Adding and Removing are the replicas that a reassignment in progress has added, and will remove (KIP-455). Both are
+	// among Replicas. A replica is in both lists if the reassignment that added it has been replaced.
+	Adding, Removing []int32
 	// Directories holds the directory.id of each replica's log dir, and is shared like Replicas. A nil slice or a zero
 	// ID means unknown.
 	Directories []ID
+}
+
+// Reassigning reports whether a reassignment is in progress.
+func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
+
+// Target returns the replicas that the partition will have once a reassignment in progress has completed. The caller
+// must not modify the slice.
+func (p *Partition) Target() []int32 {
+	if len(p.Removing) == 0 {
+		return p.Replicas
+	}
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
 }
 
 // Directory returns the ID of the log dir that holds the replica on broker, or the zero ID if it is unknown.

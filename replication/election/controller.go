@@ -22,6 +22,8 @@ var (
 	ErrElectionNotNeeded           = errors.New("election not needed")
 	ErrPreferredLeaderNotAvailable = errors.New("the preferred leader is not in the ISR")
 	ErrEligibleLeadersNotAvailable = errors.New("no replica is available")
+	ErrNoReassignmentInProgress    = errors.New("no reassignment is in progress")
+	ErrOriginalReplicasBehind      = errors.New("too few of the original replicas are in sync") // INVALID_REPLICA_ASSIGNMENT
 )
 
 // Timeouts are the controller's time limits. All must be positive.

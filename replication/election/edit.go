@@ -71,7 +71,7 @@ func (d *draft) reviewAll(reason string) {
 }
 
 // review completes an edit and adds its record. It removes unavailable replicas from the ISR, clears an ELR that is no
-// longer valid, and elects a leader if there is none.
+// longer valid, elects a leader if there is none, and completes a reassignment whose target is in sync.
 func (d *draft) review(e *edit) {
 	unavailable := func(id isr.BrokerID) bool { return !d.available(&e.Partition, id) }
 	if slices.ContainsFunc(e.ISR, unavailable) || len(e.ELR) > 0 && !e.UnderMinISR() {
@@ -79,6 +79,9 @@ func (d *draft) review(e *edit) {
 	}
 	if e.Leader == isr.NoLeader {
 		d.elect(e)
+	}
+	if e.Reassigning() && e.targetInSync() {
+		d.completeReassignment(e)
 	}
 	if e.Leader != isr.NoLeader {
 		delete(d.pending, e.ID)
@@ -93,13 +96,21 @@ func (d *draft) review(e *edit) {
 		ISR:         changed(e.old.ISR, e.ISR),
 		ELR:         changed(e.old.ELR, e.ELR),
 		Directories: changed(e.old.Directories, e.Directories),
+		Replicas:    changed(e.old.Replicas, e.Replicas),
+		Adding:      changed(e.old.Adding, e.Adding),
+		Removing:    changed(e.old.Removing, e.Removing),
 		Reason:      e.reason,
 		Unclean:     e.kind == unclean,
 	}
-	if e.Leader != e.old.Leader || c.Unclean {
+	if c.Replicas != nil {
+		c.Directories = e.Directories
+	}
+	if e.Leader != e.old.Leader || c.Unclean || c.Replicas != nil && e.removesReplica() {
 		c.Leader = e.Leader
 	}
-	if e.kind == always || c.Leader != LeaderUnchanged || c.ISR != nil || c.ELR != nil || c.Directories != nil {
+	reassigns := c.Replicas != nil || c.Adding != nil || c.Removing != nil
+	c.Reassigned = reassigns && !e.Reassigning()
+	if e.kind == always || reassigns || c.Leader != LeaderUnchanged || c.ISR != nil || c.ELR != nil || c.Directories != nil {
 		d.decision.Records = append(d.decision.Records, c)
 	}
 }

@@ -44,9 +44,12 @@ func (d *draft) elect(e *edit) {
 			e.setISR([]isr.BrokerID{id})
 			e.Leader, e.reason = id, reasonEligible
 		}
-	case len(e.Replicas) == 1 && available(e.Replicas[0]):
-		// No other copy exists, so waiting cannot bring back what this one lost.
-		e.electUnclean(e.Replicas[0], reasonSole)
+	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.original()[0]):
+		// No other complete copy exists, so waiting cannot bring back what this one lost. A replica that is being added
+		// may still have more of it.
+		if id := d.longestLog(e, e.Replicas); id != isr.NoLeader {
+			e.electUnclean(id, reasonSole)
+		}
 	case (e.UncleanElection || pending != nil && pending.uncleanRequested) && slices.ContainsFunc(e.Replicas, available):
 		if id := d.longestLog(e, e.Replicas); id != isr.NoLeader {
 			e.electUnclean(id, reasonUnclean)
@@ -64,7 +67,7 @@ func (e *edit) electUnclean(id isr.BrokerID, reason string) {
 
 // leaderlessEpoch returns the leader epoch that the partition will have if this edit leaves it without a leader.
 func (e *edit) leaderlessEpoch() isr.LeaderEpoch {
-	if e.old.Leader != isr.NoLeader {
+	if e.old.Leader != isr.NoLeader || e.removesReplica() {
 		return e.old.LeaderEpoch + 1
 	}
 	return e.old.LeaderEpoch

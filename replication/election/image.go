@@ -75,6 +75,9 @@ func (im *Image) Apply(r Record) {
 			p.Leader = r.Leader
 			p.LeaderEpoch++
 		}
+		replace(&p.Replicas, r.Replicas)
+		replace(&p.Adding, r.Adding)
+		replace(&p.Removing, r.Removing)
 		replace(&p.ISR, r.ISR)
 		replace(&p.ELR, r.ELR)
 		replace(&p.Directories, r.Directories)

@@ -42,11 +42,16 @@ type PartitionChange struct {
 	Leader      isr.BrokerID // a broker, isr.NoLeader or LeaderUnchanged
 	ISR         []isr.BrokerID
 	ELR         []isr.BrokerID
-	Directories []UUID
+	Directories []UUID // never nil if Replicas is set
+	Replicas    []isr.BrokerID
+	Adding      []isr.BrokerID
+	Removing    []isr.BrokerID
 
 	Reason string // for the log
 	// Unclean says that the new leader may lack committed records. It must be logged as a warning.
 	Unclean bool
+	// Reassigned says that a reassignment ends with this change, whether it is completed or cancelled.
+	Reassigned bool
 }
 
 func (RegisterBroker) record()   {}

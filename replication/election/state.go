@@ -47,6 +47,8 @@ type Broker struct {
 type Partition struct {
 	ID PartitionID
 	isr.PartitionState
+	// Removing lists the replicas that go when the reassignment in progress completes.
+	Removing []isr.BrokerID
 	// ELR lists the eligible leader replicas: not in the ISR, but known to have every committed record (KIP-966).
 	ELR []isr.BrokerID
 	// Directories holds the log dir of each replica. A nil slice or a zero UUID means unassigned.

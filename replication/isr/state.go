@@ -47,13 +47,18 @@ type PartitionState struct {
 	LeaderEpoch    LeaderEpoch
 	PartitionEpoch PartitionEpoch
 	Replicas       []BrokerID // the first is the preferred leader
+	Adding         []BrokerID // the replicas that a reassignment in progress has added
 	ISR            []BrokerID
 	MinISR         int // min.insync.replicas
 	Durability     Durability
 }
 
-// EffectiveMinISR returns MinISR limited to the number of replicas, so that a topic with one replica stays writable.
-func (s *PartitionState) EffectiveMinISR() int { return max(1, min(s.MinISR, len(s.Replicas))) }
+// ReplicationFactor returns the number of replicas. Those that a reassignment adds count once it has completed.
+func (s *PartitionState) ReplicationFactor() int { return len(s.Replicas) - len(s.Adding) }
+
+// EffectiveMinISR returns MinISR limited to the replication factor, so that a partition with one replica stays writable,
+// also while further replicas are being copied.
+func (s *PartitionState) EffectiveMinISR() int { return max(1, min(s.MinISR, s.ReplicationFactor())) }
 
 // UnderMinISR reports whether the ISR is too small for the high watermark to advance.
 func (s *PartitionState) UnderMinISR() bool { return len(s.ISR) < s.EffectiveMinISR() }

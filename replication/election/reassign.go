@@ -1,0 +1,116 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// Reasons for the changes of a reassignment.
+const (
+	reasonReassigned = "reassignment requested"
+	reasonCancelled  = "reassignment cancelled"
+	reasonCompleted  = "reassignment completed"
+)
+
+// Reassigning reports whether a reassignment is in progress.
+func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
+
+// Reassign starts to move a partition to the target replicas, in place of any reassignment in progress (KIP-455). The
+// caller must check that target is not empty and consists of distinct brokers. The reassignment completes in the first
+// Decision that finds the target in sync, which may be this one.
+func (c *Controller) Reassign(st State, now time.Duration, id PartitionID, target []isr.BrokerID) (Decision, error) {
+	p, ok := st.Partition(id)
+	if !ok {
+		return Decision{}, ErrUnknownTopicOrPartition
+	}
+	d := c.draft(st, now)
+	e := newEdit(p, reasonReassigned)
+	d.setTarget(&e, target)
+	d.review(&e)
+	return d.finish(), nil
+}
+
+// CancelReassignment returns a partition to its original replicas at once. It fails with ErrOriginalReplicasBehind if
+// the partition depends on an added replica.
+func (c *Controller) CancelReassignment(st State, now time.Duration, id PartitionID) (Decision, error) {
+	p, ok := st.Partition(id)
+	switch {
+	case !ok:
+		return Decision{}, ErrUnknownTopicOrPartition
+	case !p.Reassigning():
+		return Decision{}, ErrNoReassignmentInProgress
+	}
+	d := c.draft(st, now)
+	e := newEdit(p, reasonCancelled)
+	d.setTarget(&e, p.original())
+	if e.Reassigning() && !e.targetInSync() {
+		return Decision{}, ErrOriginalReplicasBehind
+	}
+	d.review(&e)
+	return d.finish(), nil
+}
+
+// original returns the replicas from before the reassignment. Replacing a reassignment does not change them.
+func (p *Partition) original() []isr.BrokerID { return without(p.Replicas, p.Adding...) }
+
+// setTarget lists the target replicas first, followed by those to be removed. A replica that a replaced reassignment has
+// added goes at once, unless it is in the ISR or ELR. Then the partition may depend on it, so it stays as both adding
+// and removing.
+func (d *draft) setTarget(e *edit, target []isr.BrokerID) {
+	original := e.original()
+	removing := slices.DeleteFunc(without(e.Replicas, target...), func(id isr.BrokerID) bool {
+		return !slices.Contains(original, id) && !slices.Contains(e.ISR, id) && !slices.Contains(e.ELR, id)
+	})
+	slices.Sort(removing)
+	d.setReplicas(e, slices.Concat(target, removing))
+	e.Adding, e.Removing = without(e.Replicas, original...), removing
+	slices.Sort(e.Adding)
+}
+
+// setReplicas replaces the replicas and keeps their log dirs. A broker with several log dirs chooses one itself.
+func (d *draft) setReplicas(e *edit, replicas []isr.BrokerID) {
+	if slices.Equal(replicas, e.Replicas) {
+		return
+	}
+	dirs := make([]UUID, len(replicas))
+	for i, id := range replicas {
+		if slices.Contains(e.Replicas, id) {
+			dirs[i] = e.directory(id)
+		} else if b := d.broker(id); len(b.LogDirs) == 1 {
+			dirs[i] = b.LogDirs[0]
+		}
+	}
+	e.Replicas, e.Directories = replicas, dirs
+}
+
+// targetInSync reports whether the reassignment can complete. Every new replica must be in the ISR. The remaining ISR
+// must reach the minimum, and must be no smaller than it would be without the reassignment, unless it is the whole target.
+func (e *edit) targetInSync() bool {
+	target, remaining := len(e.Replicas)-len(e.Removing), without(e.ISR, e.Removing...)
+	return len(without(without(e.Adding, e.Removing...), remaining...)) == 0 &&
+		len(remaining) >= min(target, max(1, e.MinISR, len(without(e.ISR, e.Adding...))))
+}
+
+// completeReassignment drops the removing replicas. If the leader is among them, the first target replica in the ISR
+// succeeds it in the same record.
+func (d *draft) completeReassignment(e *edit) {
+	removing := e.Removing
+	d.setReplicas(e, without(e.Replicas, removing...))
+	e.Adding, e.Removing = nil, nil
+	e.setISR(without(e.ISR, removing...))
+	if e.Leader == isr.NoLeader {
+		d.elect(e)
+	}
+	if e.reason != reasonCancelled {
+		e.reason = reasonCompleted
+	}
+}
+
+// removesReplica reports whether the edit takes a replica away. That starts a new leader epoch, even with the same
+// leader. Otherwise a leader that sees the replica removed and added again in one step would count on the progress of a
+// log that has been deleted.
+func (e *edit) removesReplica() bool {
+	return slices.ContainsFunc(e.old.Replicas, func(id isr.BrokerID) bool { return !slices.Contains(e.Replicas, id) })
+}
