@@ -39,7 +39,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.CompletionOptions.HiddenDefaultCmd = true
+	cli.ExplainMistakes(root)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(serveCommand(), localClusterCommand(), dumpCommand(), verifyCommand(), versionCommand())
 	root.AddCommand(cli.Commands()...)

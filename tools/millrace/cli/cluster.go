@@ -5,5 +5,6 @@ import "github.com/spf13/cobra"
 func clusterCommand() *cobra.Command {
 	return parent("cluster", "Check, grow and shrink the cluster",
 		"  millrace cluster status",
+		clusterStatusCommand(),
 	)
 }

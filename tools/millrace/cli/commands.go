@@ -5,36 +5,55 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // Commands returns the top-level verbs.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
 		topicCommand(),
+		produceCommand(),
+		consumeCommand(),
+		groupCommand(),
+		configCommand(),
 		clusterCommand(),
 	}
 }
 
-// parent returns a command that only groups verbs. Unlike cobra's default, a mistyped verb is an error.
+// parent returns a command that only groups verbs.
 func parent(name, short, example string, verbs ...*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:                name,
-		Short:              short,
-		Example:            example,
-		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true}, // they belong to the mistyped verb
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return cmd.Help()
-			}
-			var names []string
-			for _, verb := range cmd.Commands() {
-				names = append(names, verb.Name())
-			}
-			return unknown("command", args[0], names, "use one of "+strings.Join(names, ", "))
-		},
-	}
+	cmd := &cobra.Command{Use: name, Short: short, Example: example}
 	cmd.AddCommand(verbs...)
+	ExplainMistakes(cmd)
 	return cmd
+}
+
+// ExplainMistakes makes a mistyped verb or flag below cmd an error of one line that suggests the nearest name. By
+// default, cobra prints the help for a mistyped subcommand and succeeds.
+func ExplainMistakes(cmd *cobra.Command) {
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.Flags().SetInterspersed(false) // the flags after a mistyped verb belong to that verb
+	cmd.SetFlagErrorFunc(explainFlagError)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return cmd.Help()
+		}
+		var names []string
+		for _, verb := range cmd.Commands() {
+			names = append(names, verb.Name())
+		}
+		return unknown("command", args[0], names, "use one of "+strings.Join(names, ", "))
+	}
+}
+
+func explainFlagError(cmd *cobra.Command, err error) error {
+	help := "see `" + cmd.CommandPath() + " --help`"
+	if name, ok := strings.CutPrefix(err.Error(), "unknown flag: "); ok {
+		var names []string
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+		return unknown("flag", name, names, help)
+	}
+	return fmt.Errorf("%w; %s", err, help)
 }
 
 // unlimited is the upper bound of a verb that takes any number of arguments.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 
@@ -61,6 +63,40 @@ func joinIDs(ids []int32) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
 }
 
+// sortedIDs returns a sorted copy that is never null in JSON.
+func sortedIDs(ids []int32) []int32 {
+	sorted := append([]int32{}, ids...)
+	slices.Sort(sorted)
+	return sorted
+}
+
+// optional is an offset, a count or an ID that may be unknown. Any negative value is a dash in text and null in JSON.
+type optional int64
+
+const none optional = -1
+
+func (o optional) String() string {
+	if o < 0 {
+		return "-"
+	}
+	return strconv.FormatInt(int64(o), 10)
+}
+
+func (o optional) MarshalJSON() ([]byte, error) {
+	if o < 0 {
+		return []byte("null"), nil
+	}
+	return []byte(o.String()), nil
+}
+
+// tense returns "Deleted", or "Would delete" in a dry run.
+func tense(dryRun bool, past, infinitive string) string {
+	if dryRun {
+		return "Would " + infinitive
+	}
+	return past
+}
+
 // plural returns "1 topic" or "2 topics".
 func plural[N int | int16 | int32 | int64](n N, noun string) string {
 	if n == 1 {
@@ -86,3 +122,12 @@ func terminalWidth(stream any) int {
 }
 
 func isTerminal(stream any) bool { return terminalWidth(stream) > 0 }
+
+func isPipe(stream any) bool {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeNamedPipe != 0
+}

@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// listedPartitions is the number of partitions in the text output. JSON has all of them.
+const listedPartitions = 20
+
+func clusterStatusCommand() *cobra.Command {
+	return online(&cobra.Command{
+		Use:   "status",
+		Short: "Show brokers, quorum, disks and the partitions that need attention",
+		Long: "Show the brokers, the controller quorum, the disks, and the partitions that need attention.\n\n" +
+			"The exit status is 1 if the cluster is unhealthy: a broker or voter is down, there is no controller, a log dir\n" +
+			"is offline or nearly full, or a partition has no leader or has replicas that are out of sync.",
+		Example: "  millrace cluster status\n  millrace cluster status --json | jq .problems",
+		Args:    arguments(0, 0),
+	}, func(s *session, _ []string) error {
+		h, err := checkHealth(s)
+		if err != nil {
+			return err
+		}
+		if err := s.show(h, func() { h.print(s) }); err != nil || h.Healthy {
+			return err
+		}
+		return ExitStatus(1)
+	})
+}
+
+func (h *health) print(s *session) {
+	s.printf("Cluster %s has %s, %s and %s.\n", h.ClusterID, plural(len(h.Brokers), "broker"), plural(h.Topics, "topic"), plural(h.Partitions, "partition"))
+	t := s.table("BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS")
+	for _, b := range h.Brokers {
+		t.row(b.ID, b.Address, b.Rack, b.State, b.Leaders, b.Replicas)
+	}
+	t.flush()
+	if len(h.Voters) > 0 {
+		s.printf("")
+		t = s.table("VOTER", "STATE", "LAG")
+		for _, v := range h.Voters {
+			t.row(v.ID, v.State, v.Lag)
+		}
+		t.flush()
+	}
+	s.printf("")
+	t = s.table("BROKER", "STATE", "DATA", "FREE", "TOTAL", "LOG-DIR")
+	for _, d := range h.Disks {
+		t.row(d.Broker, d.State, d.Data, d.Free, d.Total, d.Path)
+	}
+	t.flush()
+	if len(h.Attention) > 0 {
+		s.printf("")
+		t = s.table("PARTITION", "LEADER", "REPLICAS", "IN-SYNC", "STATE")
+		for _, p := range h.Attention[:min(len(h.Attention), listedPartitions)] {
+			t.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Leader, p.Replicas, p.InSync, p.State)
+		}
+		t.flush()
+		if more := len(h.Attention) - listedPartitions; more > 0 {
+			s.printf("and %d more, which --json lists", more)
+		}
+	}
+	if h.Healthy {
+		s.printf("\nThe cluster is healthy.")
+	} else {
+		s.printf("\nThe cluster is unhealthy:\n  %s", strings.Join(h.Problems, "\n  "))
+	}
+}

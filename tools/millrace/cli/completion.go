@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// completionTimeout keeps the shell responsive when no broker answers.
+const completionTimeout = 2 * time.Second
+
+// complete returns a shell completion of the first most arguments. It asks the broker for the names.
+func complete(most int, names func(*session) []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if most != unlimited && len(args) >= most {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
+		defer cancel()
+		s := newSession(ctx, cmd)
+		if s.connect() != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		defer s.client.Close()
+		return slices.Sorted(slices.Values(names(s))), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// completeFlag completes a flag's value with names from the broker.
+func completeFlag(cmd *cobra.Command, flag string, names func(*session) []string) {
+	_ = cmd.RegisterFlagCompletionFunc(flag, complete(unlimited, names)) // it fails only if there is no such flag
+}
+
+// offerValues completes a flag's value with fixed words.
+func offerValues(cmd *cobra.Command, flag string, values ...string) {
+	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)) // as above
+}

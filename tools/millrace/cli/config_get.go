@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+)
+
+type configGet struct {
+	scope configScope
+	all   bool
+}
+
+func configGetCommand() *cobra.Command {
+	var v configGet
+	cmd := &cobra.Command{
+		Use:   "get [KEY...]",
+		Short: "Show configs and where their values come from",
+		Long: "Show the named configs, or all that differ from the built-in defaults. Without --topic or --node, they are\n" +
+			"those of the live broker with the lowest ID.\n\n" +
+			"SOURCE is the first of these that has a value: topic, node, cluster (all three are set with `millrace config\n" +
+			"set`), static (the broker's file, flags or environment) and default.",
+		Example:           "  millrace config get\n  millrace config get retention.ms --topic orders\n  millrace config get --all --node 2",
+		ValidArgsFunction: v.scope.completeNames(),
+	}
+	v.scope.addFlags(cmd)
+	cmd.Flags().BoolVarP(&v.all, "all", "a", false, "include the configs that have their default value")
+	return online(cmd, v.run)
+}
+
+func (v *configGet) run(s *session, names []string) error {
+	values, err := s.configs(v.scope)
+	if err != nil {
+		return err
+	}
+	var shown []configValue
+	for _, name := range names {
+		value, err := v.scope.find(values, name)
+		if err != nil {
+			return err
+		}
+		shown = append(shown, value)
+	}
+	if len(names) == 0 {
+		shown = slices.DeleteFunc(values, func(c configValue) bool { return !v.all && c.Source == sourceDefault })
+	}
+	return s.show(shown, func() { printConfigs(s, shown) })
+}

@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+type consume struct {
+	from, until position
+	partitions  []int32
+	follow      bool
+	count       uint64
+	group       string
+	format      string
+}
+
+func consumeCommand() *cobra.Command {
+	var v consume
+	cmd := &cobra.Command{
+		Use:   "consume TOPIC",
+		Short: "Print the records of a topic",
+		Long: "Print the records that a topic has now, from the oldest on, and exit. --follow waits for more.\n\n" +
+			positionHelp + "\n\n" +
+			"--format is value (each value and a newline), json, or a template with these fields:\n" +
+			"  %k key  %v value  %t topic  %p partition  %o offset  %d timestamp in ms  %h{%k=%v } headers\n\n" +
+			"With --group, reading continues at the group's offsets, and --from applies only to partitions without one.\n" +
+			"An offset is committed after its record has been written to the output.",
+		Example: "  millrace consume orders\n" +
+			"  millrace consume orders --from \"10m ago\" --follow\n" +
+			"  millrace consume orders --group billing --count 100 --json\n" +
+			"  millrace consume orders --from -5 --format '%p:%o %k=%v\\n'",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).topicNames),
+	}
+	f := cmd.Flags()
+	f.Var(&v.from, "from", "the first record to print (default start); end implies --follow")
+	f.Var(&v.until, "until", "stop before this record (default end)")
+	f.BoolVarP(&v.follow, "follow", "f", false, "wait for new records until Ctrl-C")
+	f.Uint64VarP(&v.count, "count", "n", 0, "stop after `N` records")
+	f.StringVarP(&v.group, "group", "g", "", "read as a member of this consumer `GROUP`")
+	f.StringVar(&v.format, "format", "value", "the output's `FORMAT`: value, json or a template")
+	addPartitionFlag(cmd, &v.partitions)
+	online(cmd, v.run)
+	cmd.MarkFlagsMutuallyExclusive("group", "partition")
+	cmd.MarkFlagsMutuallyExclusive("follow", "until")
+	cmd.MarkFlagsMutuallyExclusive("format", "json")
+	completeFlag(cmd, "group", (*session).groupNames)
+	offerValues(cmd, "format", "value", "json")
+	offerValues(cmd, "from", "start", "end")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if !f.Changed("count") {
+			v.count = math.MaxUint64
+		}
+		v.follow = v.follow || v.from.kind == atEnd && v.until.kind == noPosition
+		return nil
+	}
+	return cmd
+}
+
+func (v *consume) run(s *session, args []string) error {
+	if s.json {
+		v.format = "json"
+	}
+	format, err := recordFormat(v.format)
+	if err != nil {
+		return err
+	}
+	c := &consumer{s: s, group: v.group, left: v.count, format: format, allPartitions: len(v.partitions) == 0}
+	if err := v.plan(s, args[0], c); err != nil {
+		return err
+	}
+	// A closed pipe would otherwise kill the process before it has committed and left the group.
+	closedPipe := make(chan os.Signal, 1)
+	signal.Notify(closedPipe, syscall.SIGPIPE)
+	defer signal.Stop(closedPipe)
+	err = c.run()
+	if errors.Is(err, syscall.EPIPE) || v.follow && err == s.ctx.Err() {
+		return nil
+	}
+	return err
+}
+
+// plan gives c its topic, and the offsets at which it starts and stops.
+func (v *consume) plan(s *session, topic string, c *consumer) error {
+	t, err := s.topic(topic)
+	if err != nil {
+		return err
+	}
+	partitions, err := selectPartitions(t, v.partitions)
+	if err != nil {
+		return err
+	}
+	r, err := s.logRange(offsetQuery{topic: topic, partitions: partitions, readCommitted: true})
+	if err != nil {
+		return err
+	}
+	from := v.from
+	if from.kind == noPosition {
+		from.kind = atStart
+	}
+	c.topic = topic
+	if c.next, err = s.resolve(from, r); err != nil {
+		return err
+	}
+	if !v.follow {
+		if c.ends, err = s.resolve(v.until, r); err != nil {
+			return err
+		}
+	}
+	if v.group == "" {
+		return nil
+	}
+	committed, err := s.committedOffsets(v.group, topic)
+	if len(committed) > 0 && v.from.kind != noPosition {
+		s.notef("Group %s continues at its committed offsets. To move them, use `millrace group seek`.", v.group)
+	}
+	for p, offset := range committed {
+		if c.next[p] = offset; offset > r.ends[p] && !v.follow {
+			s.notef("Group %s has offset %d in %s-%d, which ends at %d. To correct it, use `millrace group seek`.", v.group, offset, topic, p, r.ends[p])
+		}
+	}
+	return err
+}
+
+// recordFormat returns a function that appends a record's text.
+func recordFormat(format string) (func([]byte, *kgo.Record) []byte, error) {
+	switch {
+	case format == "value":
+		return func(b []byte, r *kgo.Record) []byte { return append(append(b, r.Value...), '\n') }, nil
+	case format == "json":
+		return appendJSONRecord, nil
+	case !strings.Contains(format, "%"):
+		return nil, unknown("format", format, []string{"value", "json"}, `use value, json or a template such as '%k=%v\n'`)
+	}
+	template, err := kgo.NewRecordFormatter(format)
+	if err != nil {
+		return nil, fmt.Errorf("invalid --format: %w; see `millrace consume --help`", err)
+	}
+	return template.AppendRecord, nil
+}

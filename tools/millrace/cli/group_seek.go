@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+type groupSeek struct {
+	to         position
+	topics     []string
+	partitions []int32
+	dryRun     bool
+}
+
+type movedGroup struct {
+	Group     string        `json:"group"`
+	Offsets   []movedOffset `json:"offsets"`
+	Committed bool          `json:"committed"`
+}
+
+type movedOffset struct {
+	Topic     string   `json:"topic"`
+	Partition int32    `json:"partition"`
+	Old       optional `json:"old_offset"`
+	New       int64    `json:"new_offset"`
+	Lag       int64    `json:"lag"`
+}
+
+func groupSeekCommand() *cobra.Command {
+	var v groupSeek
+	cmd := &cobra.Command{
+		Use:   "seek GROUP --to POSITION",
+		Short: "Move a group's offsets",
+		Long: "Move a group's offsets, so that it reads records again or skips them. The group must have no members. With\n" +
+			"--topic, a group that does not exist is created.\n\n" + positionHelp,
+		Example:           "  millrace group seek billing --to \"1h ago\" --dry-run\n  millrace group seek billing --to 1500 --topic orders --partition 2",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).groupNames),
+	}
+	cmd.Flags().Var(&v.to, "to", "the next record to read")
+	cmd.Flags().StringSliceVarP(&v.topics, "topic", "t", nil, "only these comma-separated `TOPICS` (default: all that the group has offsets for)")
+	addPartitionFlag(cmd, &v.partitions)
+	addDryRunFlag(cmd, &v.dryRun)
+	completeFlag(cmd, "topic", (*session).topicNames)
+	return online(cmd, v.run)
+}
+
+func (v *groupSeek) run(s *session, args []string) error {
+	if v.to.kind == noPosition {
+		return errors.New(`--to is missing; for example, --to start or --to "1h ago"`)
+	}
+	name := args[0]
+	g, exists, err := s.findGroup(name)
+	if err != nil {
+		return err
+	}
+	if err := requireNoMembers(g); err != nil {
+		return err
+	}
+	if len(v.topics) == 0 {
+		if !exists {
+			return unknown("group", name, s.groupNames(), "list the groups with `millrace group list`, or add --topic to create it")
+		}
+		if v.topics = slices.Sorted(maps.Keys(g.Lag)); len(v.topics) == 0 {
+			return fmt.Errorf("group %s has no offsets; name a topic with --topic", name)
+		}
+	}
+	result := movedGroup{Group: name, Committed: !v.dryRun}
+	if result.Offsets, err = v.plan(s, g); err != nil {
+		return err
+	}
+	if !v.dryRun {
+		var commits kadm.Offsets
+		for _, o := range result.Offsets {
+			commits.AddOffset(o.Topic, o.Partition, o.New, -1)
+		}
+		if err := s.admin.CommitAllOffsets(s.ctx, name, commits); err != nil {
+			return fmt.Errorf("commit the offsets of group %s: %w", name, err)
+		}
+	}
+	return s.show(result, func() {
+		t := s.table("TOPIC", "PARTITION", "OLD", "NEW", "LAG")
+		for _, o := range result.Offsets {
+			t.row(o.Topic, o.Partition, o.Old, o.New, o.Lag)
+		}
+		t.flush()
+		if exists {
+			s.printf("\n%s %s of group %s.", tense(v.dryRun, "Moved", "move"), plural(len(result.Offsets), "offset"), name)
+		} else {
+			s.printf("\n%s group %s.", tense(v.dryRun, "Created", "create"), name)
+		}
+	})
+}
+
+func (v *groupSeek) plan(s *session, g kadm.DescribedGroupLag) (moves []movedOffset, err error) {
+	for _, topic := range v.topics {
+		r, err := s.logRangeOf(topic, v.partitions)
+		if err != nil {
+			return nil, err
+		}
+		targets, err := s.resolve(v.to, r)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range r.partitions {
+			move := movedOffset{topic, p, none, targets[p], r.ends[p] - targets[p]}
+			if old, ok := g.Lag.Lookup(topic, p); ok {
+				move.Old = optional(old.Commit.At)
+			}
+			moves = append(moves, move)
+		}
+	}
+	return moves, nil
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// retryInterval is the pause before a verb repeats a request.
+const retryInterval = 50 * time.Millisecond
+
+// topic returns the metadata of an existing topic.
+func (s *session) topic(name string) (kadm.TopicDetail, error) {
+	topics, err := s.admin.ListTopicsWithInternal(s.ctx, name)
+	if err != nil {
+		return kadm.TopicDetail{}, fmt.Errorf("look up topic %s: %w", name, err)
+	}
+	t := topics[name]
+	if errors.Is(t.Err, kerr.UnknownTopicOrPartition) || errors.Is(t.Err, kerr.InvalidTopicException) {
+		return t, unknown("topic", name, s.topicNames(), "list the topics with `millrace topic list`, or create it with `millrace topic create "+name+"`")
+	}
+	if t.Err != nil {
+		return t, fmt.Errorf("look up topic %s: %w", name, t.Err)
+	}
+	return t, nil
+}
+
+// topicNames is for suggestions, so it returns nothing after an error.
+func (s *session) topicNames() []string {
+	topics, _ := s.admin.ListTopicsWithInternal(s.ctx)
+	return topics.Names()
+}
+
+// groupNames is for suggestions, so it returns nothing after an error.
+func (s *session) groupNames() []string {
+	groups, _ := s.admin.ListGroups(s.ctx)
+	return groups.Groups()
+}
+
+func addPartitionFlag(cmd *cobra.Command, partitions *[]int32) {
+	cmd.Flags().Int32SliceVarP(partitions, "partition", "p", nil, "only these comma-separated `PARTITIONS`")
+}
+
+// selectPartitions returns the wanted partitions of a topic in ascending order, or all if none is wanted.
+func selectPartitions(t kadm.TopicDetail, wanted []int32) ([]int32, error) {
+	if len(wanted) == 0 {
+		return slices.Sorted(slices.Values(t.Partitions.Numbers())), nil
+	}
+	for _, p := range wanted {
+		if _, ok := t.Partitions[p]; !ok {
+			return nil, fmt.Errorf("topic %s has no partition %d; use 0 to %d", t.Topic, p, len(t.Partitions)-1)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(wanted))), nil
+}

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// hasRecords reports whether a partition has a record at or after offset and before end.
+func hasRecords(s *session, t kadm.TopicDetail, partition int32, offset, end int64) (bool, error) {
+	for offset < end {
+		fetched, err := fetchOnce(s, t, partition, offset)
+		if err != nil {
+			return false, fmt.Errorf("read %s-%d: %w", t.Topic, partition, err)
+		}
+		p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+			Topic: t.Topic, Partition: partition, Offset: offset, IsolationLevel: kgo.ReadCommitted(),
+		}, fetched, kgo.DefaultDecompressor(), nil)
+		switch {
+		case errors.Is(p.Err, kerr.OffsetOutOfRange):
+			starts, err := s.listOffsets(offsetQuery{topic: t.Topic, partitions: []int32{partition}}, earliestOffset)
+			if next = starts[partition]; err != nil || next <= offset {
+				return false, cmp.Or(err, p.Err)
+			}
+			noteDeleted(s, t.Topic, partition, offset, next)
+		case p.Err != nil:
+			return false, fmt.Errorf("read %s-%d: %w", t.Topic, partition, p.Err)
+		case len(p.Records) > 0:
+			return p.Records[0].Offset < end, nil
+		case next <= offset:
+			return p.HighWatermark < end, nil // a new leader's high watermark has yet to catch up
+		}
+		offset = next
+	}
+	return false, nil
+}
+
+// fetchOnce returns the batch at an offset, from the partition's leader.
+func fetchOnce(s *session, t kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+	leader := t.Partitions[partition].Leader
+	if leader < 0 {
+		return nil, kerr.LeaderNotAvailable
+	}
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1
+	req := kmsg.NewPtrFetchRequest()
+	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 1, 1, int32(idleInterval.Milliseconds())
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	resp, err := req.RequestWith(s.ctx, s.client.Broker(int(leader)))
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the response lacks the partition"))
+	}
+	return &resp.Topics[0].Partitions[0], nil
+}
+
+func noteDeleted(s *session, topic string, partition int32, from, before int64) {
+	s.notef("Offsets %d to %d of %s-%d were deleted before they were read.", from, before-1, topic, partition)
+}

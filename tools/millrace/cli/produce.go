@@ -1,0 +1,306 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+type produce struct {
+	file         string
+	format       string
+	delimiter    escaped
+	key          escaped
+	keySeparator escaped
+	headerTexts  []string
+	partition    int32
+	compression  string
+	acks         string
+
+	headers []kgo.RecordHeader
+}
+
+type produced struct {
+	Topic   string `json:"topic"`
+	Records int64  `json:"records"`
+	Bytes   size   `json:"bytes"`
+}
+
+var (
+	inputFormats = []string{"lines", "json", "whole"}
+	codecs       = map[string]kgo.CompressionCodec{
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}
+)
+
+const (
+	// linger is Kafka's default.
+	linger = 5 * time.Millisecond
+	// stickyBytes of records without a key go to one partition before the next is chosen.
+	stickyBytes = 512 << 10
+	// maxBatchBytes keeps a request below the brokers' default socket.request.max.bytes.
+	maxBatchBytes = 96 << 20
+	// batchOverhead and headerOverhead bound the bytes that encoding adds to a batch of one record, and to a header.
+	batchOverhead  = 96
+	headerOverhead = 10
+)
+
+func produceCommand() *cobra.Command {
+	v := produce{delimiter: escaped("\n")}
+	cmd := &cobra.Command{
+		Use:   "produce TOPIC",
+		Short: "Write records from standard input or a file",
+		Long: "Write records from standard input or a file. The exit status is 0 only if all were acknowledged.\n\n" +
+			"--format is one of:\n" +
+			"  lines  each line is a record, even an empty one; any bytes are allowed\n" +
+			"  json   each line is an object as `millrace consume --json` prints it: value, and optionally key, headers and timestamp\n" +
+			"  whole  the whole input is one record\n\n" +
+			"A key selects the same partition as in Kafka's Java client.",
+		Example: "  echo hello | millrace produce orders\n" +
+			"  millrace produce orders --file orders.tsv --key-separator '\\t' --header source=import\n" +
+			"  echo '{\"key\": \"alice\", \"value\": {\"total\": 12}}' | millrace produce orders --format json",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).topicNames),
+	}
+	f := cmd.Flags()
+	f.StringVar(&v.file, "file", "", "read this `FILE` instead of standard input")
+	f.StringVar(&v.format, "format", "lines", "the input's `FORMAT`: lines, json or whole")
+	f.VarP(&v.delimiter, "delimiter", "d", `what ends a line, such as \x00`)
+	f.VarP(&v.key, "key", "k", "the key of every record")
+	f.VarP(&v.keySeparator, "key-separator", "K", `split each line into key and value at the first occurrence of this, such as : or \t`)
+	f.StringArrayVarP(&v.headerTexts, "header", "H", nil, "add the header `KEY=VALUE` to every record; may be repeated")
+	f.Int32VarP(&v.partition, "partition", "p", -1, "write to this `PARTITION`; -1 chooses by key")
+	f.StringVarP(&v.compression, "compression", "z", "none", "`CODEC`: none, gzip, snappy, lz4 or zstd")
+	f.StringVar(&v.acks, "acks", "all", "wait for `all` in-sync replicas, or for 1, which can lose or repeat records in a failover")
+	cmd.MarkFlagsMutuallyExclusive("key", "key-separator")
+	offerValues(cmd, "format", inputFormats...)
+	offerValues(cmd, "compression", slices.Sorted(maps.Keys(codecs))...)
+	cmd.PreRunE = func(*cobra.Command, []string) error { return v.checkFlags() }
+	return online(cmd, v.run)
+}
+
+func (v *produce) checkFlags() error {
+	if !slices.Contains(inputFormats, v.format) {
+		return unknown("format", v.format, inputFormats, "use lines, json or whole")
+	}
+	if _, ok := codecs[v.compression]; !ok {
+		return unknown("compression", v.compression, slices.Sorted(maps.Keys(codecs)), "use none, gzip, snappy, lz4 or zstd")
+	}
+	if v.acks != "all" && v.acks != "1" {
+		return fmt.Errorf("invalid --acks %q; use all or 1", v.acks)
+	}
+	if len(v.delimiter) == 0 {
+		return errors.New("--delimiter is empty; to send the input as one record, use --format whole")
+	}
+	if v.keySeparator != nil && v.format == "json" {
+		return errors.New(`--key-separator does not apply to JSON; give each object a "key"`)
+	}
+	for _, text := range v.headerTexts {
+		key, value, ok := strings.Cut(text, "=")
+		if !ok {
+			return fmt.Errorf("header %q has no value; write %s=VALUE", text, text)
+		}
+		v.headers = append(v.headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
+	}
+	return nil
+}
+
+func (v *produce) run(s *session, args []string) error {
+	topic, in := args[0], s.in
+	var inputBytes int64
+	if v.file != "" && v.file != "-" {
+		f, err := os.Open(v.file)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		in = f
+	}
+	if f, ok := in.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			inputBytes = info.Size()
+		}
+	}
+	limit, err := v.batchLimit(s, topic)
+	if err != nil {
+		return err
+	}
+	client, err := s.newClient(v.options(topic, limit)...)
+	if err != nil {
+		return err
+	}
+	bar := s.progress("Producing")
+	interactive := isTerminal(in)
+	if interactive {
+		s.notef("Type one record on each line. Ctrl-D ends the input.")
+		bar = &progress{}
+	}
+	out := newSender(client, s.timeout)
+	readErr := v.copy(s.ctx, in, out, topic, limit, func(read int64) { bar.update(read, inputBytes, size(read).String()) })
+	sent, sendErr := out.close()
+	bar.clear()
+	switch {
+	case sendErr != nil:
+		return fmt.Errorf("produce to topic %s: %w; records from number %d on may be missing", topic, sendErr, sent.firstFailed)
+	case readErr != nil && s.ctx.Err() == nil:
+		return fmt.Errorf("stopped after %s: %w", plural(sent.records, "record"), readErr)
+	}
+	err = s.show(produced{topic, sent.records, sent.bytes}, func() {
+		s.notef("Produced %s (%s) to topic %s.", plural(sent.records, "record"), sent.bytes, topic)
+	})
+	if err == nil && readErr != nil && !interactive {
+		return interrupted
+	}
+	return err
+}
+
+// batchLimit checks the topic and the partition, and returns the size of the largest batch that the topic accepts.
+func (v *produce) batchLimit(s *session, topic string) (int, error) {
+	t, err := s.topic(topic)
+	if err != nil {
+		return 0, err
+	}
+	if v.partition != -1 {
+		if _, err := selectPartitions(t, []int32{v.partition}); err != nil {
+			return 0, err
+		}
+	}
+	scope := configScope{topic: topic}
+	values, err := s.configs(scope)
+	if err != nil {
+		return 0, err
+	}
+	c, err := scope.find(values, "max.message.bytes")
+	if err != nil || c.Value == nil {
+		return maxBatchBytes, err
+	}
+	limit, err := strconv.Atoi(*c.Value)
+	return min(limit, maxBatchBytes), err
+}
+
+func (v *produce) options(topic string, limit int) []kgo.Opt {
+	const smallestBatchLimit = 512                                           // that franz-go accepts
+	partitioner := kgo.UniformBytesPartitioner(stickyBytes, true, true, nil) // hashes keys with murmur2, as Java does
+	if v.partition != -1 {
+		partitioner = kgo.ManualPartitioner()
+	}
+	opts := []kgo.Opt{
+		kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(partitioner),
+		kgo.ProducerBatchCompression(codecs[v.compression]),
+		kgo.ProducerBatchMaxBytes(int32(max(limit, smallestBatchLimit))),
+		kgo.ProducerLinger(linger),
+		kgo.MaxBufferedRecords(blockCount * blockRecords),
+		kgo.MaxBufferedBytes(blockCount*blockBytes + 2*limit),
+		kgo.StopProducerOnDataLossDetected(),
+	}
+	if v.acks == "1" {
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	}
+	return opts
+}
+
+// copy sends the input's records until it ends, a record is invalid, sending fails or ctx ends. It calls onRead with the
+// number of bytes so far.
+func (v *produce) copy(ctx context.Context, in io.Reader, out *sender, topic string, limit int, onRead func(int64)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(out.ctx, cancel)()
+	delimiter := v.delimiter
+	if v.format == "whole" {
+		delimiter = nil
+	}
+	lines := newLineReader(ctx, in, delimiter, onRead)
+	for n := 1; ; n++ {
+		line, err := lines.next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("read record %d: %w", n, err)
+		}
+		r := kgo.Record{Key: v.key, Value: line, Headers: v.headers, Timestamp: lines.readAt, Partition: v.partition}
+		if err := v.parse(&r); err != nil {
+			return fmt.Errorf("record %d: %w", n, err)
+		}
+		if need := encodedSize(&r); need > limit {
+			return tooLarge(n, need, limit, topic)
+		}
+		if err := out.send(&r); err != nil {
+			return err
+		}
+	}
+}
+
+// parse replaces the line in r.Value with its parts.
+func (v *produce) parse(r *kgo.Record) error {
+	switch {
+	case v.format == "json":
+		return parseJSONRecord(r)
+	case v.keySeparator != nil:
+		var ok bool
+		if r.Key, r.Value, ok = bytes.Cut(r.Value, v.keySeparator); !ok {
+			return fmt.Errorf("the key separator %q is missing; correct the line, or leave out --key-separator", []byte(v.keySeparator))
+		}
+	}
+	return nil
+}
+
+func encodedSize(r *kgo.Record) int {
+	n := batchOverhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func tooLarge(record, need, limit int, topic string) error {
+	if need > maxBatchBytes {
+		return fmt.Errorf("record %d has %s, and the limit is %s; split it", record, size(need), size(maxBatchBytes))
+	}
+	return fmt.Errorf("record %d has %s, and the topic's limit is %s; raise it with `millrace topic alter %s --set max.message.bytes=%dMiB`",
+		record, size(need), size(limit), topic, need>>20+1)
+}
+
+// escaped is a flag in which \t, \n, \x00 and Go's other escapes stand for bytes. It is nil until it is set.
+type escaped []byte
+
+func (e *escaped) Type() string { return "TEXT" }
+
+func (e *escaped) String() string {
+	quoted := strconv.Quote(string(*e))
+	return quoted[1 : len(quoted)-1]
+}
+
+func (e *escaped) Set(text string) error {
+	*e = escaped{}
+	for text != "" {
+		if text[0] != '\\' {
+			*e, text = append(*e, text[0]), text[1:]
+			continue
+		}
+		value, multibyte, rest, err := strconv.UnquoteChar(text, 0)
+		switch {
+		case err != nil:
+			return errors.New(`a backslash must begin an escape such as \t, \x00 or \\`)
+		case multibyte:
+			*e = append(*e, string(value)...)
+		default:
+			*e = append(*e, byte(value))
+		}
+		text = rest
+	}
+	return nil
+}

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// reportTimeout bounds each part of a report. Reports are needed most while a broker is down, so they show what they
+// have instead of waiting.
+const reportTimeout = 5 * time.Second
+
+// briefly returns a session that ends after reportTimeout.
+func (s *session) briefly() (brief *session, cancel func()) {
+	brief = new(*s)
+	brief.ctx, cancel = context.WithTimeout(s.ctx, min(reportTimeout, s.timeout))
+	return brief, cancel
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// partitionSizes returns the size of the largest replica of each given partition. A nil set means all partitions.
+func (s *session) partitionSizes(partitions kadm.TopicsSet) map[topicPartition]size {
+	s, cancel := s.briefly()
+	defer cancel()
+	dirs, err := s.admin.DescribeAllLogDirs(s.ctx, partitions)
+	if err != nil {
+		s.notef("Sizes may be too low: %v", err)
+	}
+	sizes := map[topicPartition]size{}
+	dirs.Each(func(d kadm.DescribedLogDir) {
+		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+			key := topicPartition{p.Topic, p.Partition}
+			sizes[key] = max(sizes[key], size(p.Size))
+		})
+	})
+	return sizes
+}

@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+)
+
+type addedPartitions struct {
+	Topic  string `json:"topic"`
+	Before int    `json:"partitions_before"`
+	After  int    `json:"partitions_after"`
+	Added  bool   `json:"added"`
+}
+
+func topicAddPartitionsCommand() *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "add-partitions TOPIC COUNT",
+		Short: "Add partitions to a topic",
+		Long: "Add COUNT partitions to a topic. Existing records stay where they are, so later records with the same key may\n" +
+			"go to another partition. Partitions cannot be removed.",
+		Example:           "  millrace topic add-partitions orders 3",
+		Args:              arguments(2, 2),
+		ValidArgsFunction: complete(1, (*session).topicNames),
+	}
+	addDryRunFlag(cmd, &dryRun)
+	return online(cmd, func(s *session, args []string) error { return addPartitions(s, args[0], args[1], dryRun) })
+}
+
+func addPartitions(s *session, name, countText string, dryRun bool) error {
+	count, err := strconv.ParseUint(countText, 10, 30)
+	if err != nil || count == 0 {
+		return fmt.Errorf("invalid count %q; give the number of partitions to add, such as 3", countText)
+	}
+	t, err := s.topic(name)
+	if err != nil {
+		return err
+	}
+	result := addedPartitions{name, len(t.Partitions), len(t.Partitions) + int(count), !dryRun}
+	update := s.admin.UpdatePartitions
+	if dryRun {
+		update = s.admin.ValidateUpdatePartitions
+	}
+	responses, err := update(s.ctx, result.After, name)
+	if err == nil {
+		err = withMessage(responses[name].Err, responses[name].ErrMessage)
+	}
+	if err != nil {
+		return fmt.Errorf("add partitions to topic %s: %w", name, err)
+	}
+	if !dryRun {
+		s.awaitPartitionCount(name, result.After)
+	}
+	return s.show(result, func() {
+		s.printf("%s %s to topic %s, for a total of %d.", tense(dryRun, "Added", "add"), plural(int(count), "partition"), name, result.After)
+	})
+}

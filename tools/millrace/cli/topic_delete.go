@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// deletion is the result of a verb that deletes topics or groups.
+type deletion struct {
+	Names   []string `json:"names"`
+	Deleted bool     `json:"deleted"`
+}
+
+func topicDeleteCommand() *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:               "delete TOPIC...",
+		Aliases:           []string{"rm"},
+		Short:             "Delete topics and their records",
+		Example:           "  millrace topic delete orders\n  millrace topic delete test-1 test-2 --yes",
+		Args:              arguments(1, unlimited),
+		ValidArgsFunction: complete(unlimited, (*session).topicNames),
+	}
+	addYesFlag(cmd)
+	addDryRunFlag(cmd, &dryRun)
+	return online(cmd, func(s *session, args []string) error { return deleteTopics(s, args, dryRun) })
+}
+
+func deleteTopics(s *session, names []string, dryRun bool) error {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	for _, name := range names {
+		t, err := s.topic(name)
+		if err != nil {
+			return err
+		}
+		if t.IsInternal {
+			return fmt.Errorf("topic %s is internal, and the brokers need it; to remove a group's offsets, use `millrace group delete`", name)
+		}
+	}
+	what := named("topic", names)
+	if !dryRun {
+		if err := s.confirm("delete " + what + " with all records"); err != nil {
+			return err
+		}
+		responses, err := s.admin.DeleteTopics(s.ctx, names...)
+		if err != nil {
+			return fmt.Errorf("delete %s: %w", what, err)
+		}
+		for _, r := range responses.Sorted() {
+			if r.Err != nil {
+				return fmt.Errorf("delete topic %s: %w", r.Topic, withMessage(r.Err, r.ErrMessage))
+			}
+		}
+		s.awaitPartitionCount(names[len(names)-1], 0)
+	}
+	return s.show(deletion{names, !dryRun}, func() { s.printf("%s %s.", tense(dryRun, "Deleted", "delete"), what) })
+}
+
+// named returns "topic a" or "topics a, b".
+func named(kind string, names []string) string {
+	if len(names) > 1 {
+		kind += "s"
+	}
+	return kind + " " + strings.Join(names, ", ")
+}

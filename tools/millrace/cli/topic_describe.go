@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+type describedTopic struct {
+	Topic      string               `json:"topic"`
+	Replicas   int                  `json:"replicas"`
+	Size       size                 `json:"size_bytes"`
+	Partitions []describedPartition `json:"partitions"`
+	Configs    []configValue        `json:"configs"`
+}
+
+type describedPartition struct {
+	Partition int32    `json:"partition"`
+	Leader    optional `json:"leader"`
+	Replicas  []int32  `json:"replicas"`
+	InSync    []int32  `json:"in_sync"`
+	Start     optional `json:"start_offset"`
+	End       optional `json:"end_offset"`
+	Size      size     `json:"size_bytes"`
+}
+
+func topicDescribeCommand() *cobra.Command {
+	return online(&cobra.Command{
+		Use:               "describe TOPIC",
+		Short:             "Show a topic's partitions, offsets and configs",
+		Long:              "Show a topic's partitions, and the configs that are set on it. `millrace config get --topic TOPIC --all` shows the others.",
+		Example:           "  millrace topic describe orders",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).topicNames),
+	}, describeTopic)
+}
+
+func describeTopic(s *session, args []string) error {
+	t, err := s.topic(args[0])
+	if err != nil {
+		return err
+	}
+	configs, err := s.configs(configScope{topic: t.Topic})
+	if err != nil {
+		return err
+	}
+	d := describedTopic{Topic: t.Topic, Replicas: t.Partitions.NumReplicas(), Partitions: describePartitions(s, t)}
+	d.Configs = slices.DeleteFunc(configs, func(c configValue) bool { return c.Source != sourceTopic })
+	for _, p := range d.Partitions {
+		d.Size += p.Size
+	}
+	return s.show(d, func() {
+		s.printf("Topic %s has %s, %s and %s.\n", d.Topic, plural(len(d.Partitions), "partition"), plural(d.Replicas, "replica"), d.Size)
+		table := s.table("PARTITION", "LEADER", "REPLICAS", "IN-SYNC", "START", "END", "SIZE")
+		for _, p := range d.Partitions {
+			table.row(p.Partition, p.Leader, p.Replicas, p.InSync, p.Start, p.End, p.Size)
+		}
+		table.flush()
+		if len(d.Configs) > 0 {
+			s.printf("")
+			printConfigs(s, d.Configs)
+		}
+	})
+}
+
+func describePartitions(s *session, t kadm.TopicDetail) (described []describedPartition) {
+	q := offsetQuery{topic: t.Topic}
+	for _, p := range t.Partitions {
+		if p.Leader >= 0 {
+			q.partitions = append(q.partitions, p.Partition)
+		}
+	}
+	list := func(timestamp int64) offsets {
+		brief, cancel := s.briefly()
+		defer cancel()
+		found, _ := brief.listOffsets(q, timestamp) // a missing offset is shown as unknown
+		return found
+	}
+	starts := list(earliestOffset)
+	q.partitions = starts.partitions()
+	ends, sizes := list(latestOffset), s.partitionSizes(kadm.TopicDetails{t.Topic: t}.TopicsSet())
+	for _, p := range t.Partitions.Sorted() {
+		described = append(described, describedPartition{
+			Partition: p.Partition, Leader: optional(p.Leader), Replicas: p.Replicas, InSync: sortedIDs(p.ISR),
+			Start: starts.of(p.Partition), End: ends.of(p.Partition), Size: sizes[topicPartition{t.Topic, p.Partition}],
+		})
+	}
+	return described
+}

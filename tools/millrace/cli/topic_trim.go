@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+type topicTrim struct {
+	before     position
+	partitions []int32
+	dryRun     bool
+}
+
+type trimmedTopic struct {
+	Topic      string             `json:"topic"`
+	Partitions []trimmedPartition `json:"partitions"`
+	Deleted    bool               `json:"deleted"`
+}
+
+type trimmedPartition struct {
+	Partition int32 `json:"partition"`
+	OldStart  int64 `json:"old_start_offset"`
+	NewStart  int64 `json:"new_start_offset"`
+	End       int64 `json:"end_offset"`
+}
+
+func topicTrimCommand() *cobra.Command {
+	var v topicTrim
+	cmd := &cobra.Command{
+		Use:               "trim TOPIC --before POSITION",
+		Short:             "Delete the oldest records of a topic",
+		Long:              "Delete the records before a position.\n\n" + positionHelp,
+		Example:           "  millrace topic trim orders --before \"7d ago\" --dry-run\n  millrace topic trim orders --before 1500 --partition 0\n  millrace topic trim orders --before end --yes",
+		Args:              arguments(1, 1),
+		ValidArgsFunction: complete(1, (*session).topicNames),
+	}
+	cmd.Flags().Var(&v.before, "before", "the first record to keep")
+	addPartitionFlag(cmd, &v.partitions)
+	addYesFlag(cmd)
+	addDryRunFlag(cmd, &v.dryRun)
+	return online(cmd, v.run)
+}
+
+func (v *topicTrim) run(s *session, args []string) error {
+	if v.before.kind == noPosition {
+		return errors.New(`--before is missing; for example, --before "7d ago" keeps a week, and --before end keeps nothing`)
+	}
+	r, err := s.logRangeOf(args[0], v.partitions)
+	if err != nil {
+		return err
+	}
+	starts, err := s.resolve(v.before, r)
+	if err != nil {
+		return err
+	}
+	result := trimmedTopic{Topic: r.topic}
+	var request kadm.Offsets
+	var records int64
+	for _, p := range r.partitions {
+		result.Partitions = append(result.Partitions, trimmedPartition{p, r.starts[p], starts[p], r.ends[p]})
+		if starts[p] > r.starts[p] {
+			request.AddOffset(r.topic, p, starts[p], -1)
+			records += starts[p] - r.starts[p]
+		}
+	}
+	what := plural(records, "record") + " of topic " + r.topic
+	if result.Deleted = !v.dryRun && records > 0; result.Deleted {
+		if err := s.confirm("delete " + what); err != nil {
+			return err
+		}
+		if err := deleteRecords(s, request); err != nil {
+			return err
+		}
+	}
+	return s.show(result, func() {
+		t := s.table("PARTITION", "OLD-START", "NEW-START", "END")
+		for _, p := range result.Partitions {
+			t.row(p.Partition, p.OldStart, p.NewStart, p.End)
+		}
+		t.flush()
+		s.printf("\n%s %s.", tense(v.dryRun, "Deleted", "delete"), what)
+	})
+}
+
+func deleteRecords(s *session, before kadm.Offsets) error {
+	responses, err := s.admin.DeleteRecords(s.ctx, before)
+	if err != nil {
+		return fmt.Errorf("delete records: %w", err)
+	}
+	for _, r := range responses.Sorted() {
+		if errors.Is(r.Err, kerr.PolicyViolation) {
+			return fmt.Errorf("topic %s is only compacted; allow trimming with `millrace topic alter %[1]s --set cleanup.policy=compact,delete`, which also applies its retention", r.Topic)
+		}
+		if r.Err != nil {
+			return fmt.Errorf("delete records of %s-%d: %w", r.Topic, r.Partition, r.Err)
+		}
+	}
+	return nil
+}
