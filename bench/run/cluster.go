@@ -18,6 +18,7 @@ type clusterSuite struct {
 	producers  int
 	latency    time.Duration
 	linkGB     float64
+	cliGB      float64
 	partitions int
 	idle       time.Duration
 	profile    time.Duration
@@ -44,6 +45,7 @@ const (
 var clusterScenarios = []clusterScenario{
 	{"produce", warmCluster, []string{ours, rival}, (*clusterSuite).measureProduce},
 	{"latency", warmCluster, []string{ours, rival}, (*clusterSuite).measureLatency},
+	{"cli", warmCluster, []string{ours}, (*clusterSuite).measureCLI},
 	{"pause", warmCluster, []string{ours, rival}, (*clusterSuite).measurePause},
 	{"rolling", warmCluster, []string{ours, rival}, (*clusterSuite).measureRollingRestart},
 	{"kill", warmCluster, []string{ours, rival}, (*clusterSuite).measureKill},
@@ -74,6 +76,7 @@ func (s *clusterSuite) flags(f *flag.FlagSet, o *options) {
 	f.IntVar(&s.producers, "producers", 1, "producers in the produce scenario")
 	f.DurationVar(&s.latency, "latency", 8*time.Second, "length of one latency round")
 	f.Float64Var(&s.linkGB, "link-gb", 0.4, "GB of log lines to replicate over the limited links")
+	f.Float64Var(&s.cliGB, "cli-gb", 1, "GB of lines that the millrace command and kcat produce and consume")
 	f.IntVar(&s.partitions, "partitions", 10_000, "partitions in the partitions scenario, a multiple of 100")
 	f.DurationVar(&s.idle, "idle", 10*time.Second, "how long the nodes of the partitions scenario settle, and how long they are then observed")
 	f.DurationVar(&s.profile, "profile", 0, "save a CPU profile of this length of each Millrace node, from the start of each case, in --results")
@@ -82,7 +85,7 @@ func (s *clusterSuite) flags(f *flag.FlagSet, o *options) {
 func (s *clusterSuite) check(o *options, quick bool) error {
 	if quick {
 		s.produceGB, s.latency, s.linkGB, s.partitions, s.idle = 0.02, time.Second, 0.02, 200, time.Second
-		o.warmGB = 0.005
+		o.warmGB, s.cliGB = 0.005, 0.02
 	}
 	if s.partitions < partitionsPerTopic || s.partitions%partitionsPerTopic != 0 {
 		return fmt.Errorf("--partitions must be a multiple of %d", partitionsPerTopic)

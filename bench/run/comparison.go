@@ -37,6 +37,10 @@ func (s *clusterSuite) comparisons() []comparison {
 		out = append(out, comparison{name: "produce, " + text + ", RF 1, MB/s", cell: c, figure: mbPerS})
 	}
 	atMost("end-to-end p99 at "+rateText(pacedRate)+", ms", cell{scenario: "latency", phase: "e2e", partitions: 1}, endToEndMs("p99"), 2, 0.5)
+	for _, verb := range []string{"produce", "consume"} {
+		c := cell{scenario: "cli", phase: verb, partitions: 1}
+		out = append(out, comparison{fmt.Sprintf("millrace %s, %d-byte lines, MB/s", verb, cliLineBytes), c, mbPerS, 0, true, 1, kcat})
+	}
 	gap := func(name, scenario, role string, factor float64) {
 		c := cell{scenario: scenario, phase: "produce", partitions: 1, setting: role}
 		atMost("longest gap, "+name+", ms", c, func(x row) float64 { return x.LongestGapMs }, 0, factor)
