@@ -50,3 +50,23 @@ func TestWrongUnitsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestWithUnitIsExactAndReversible(t *testing.T) {
+	for _, tc := range []struct{ name, plain, want string }{
+		{"log.retention.ms", "604800000", "7d"},
+		{"log.retention.ms", "1500", "1500ms"},
+		{"log.retention.ms", "-1", "-1"},
+		{"log.retention.ms", "9223372036854775807", "9223372036854775807"},
+		{"log.retention.hours", "36", "36h"},
+		{"log.segment.bytes", "1073741824", "1GiB"},
+		{"message.max.bytes", "2000000", "2MB"},
+		{"message.max.bytes", "1048588", "1048588B"},
+		{"num.partitions", "1024", "1024"},
+	} {
+		o := BrokerOption(tc.name)
+		got := o.WithUnit(tc.plain)
+		if back, err := o.WithoutUnit(got); got != tc.want || back != tc.plain || err != nil {
+			t.Errorf("%s=%s is shown as %s and read as %s, %v", tc.name, tc.plain, got, back, err)
+		}
+	}
+}

@@ -33,7 +33,8 @@ func localClusterCommand() *cobra.Command {
 		Short: "Run a cluster of three nodes on this machine, for development",
 		Long: "Run three nodes on 127.0.0.1, each a broker and a controller in a process of its own, until Ctrl-C.\n" +
 			"You can kill a node to watch a failover, and start it again with the command that is printed.",
-		Args: cobra.NoArgs,
+		Example: "  millrace local-cluster",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 			defer stop()

@@ -72,7 +72,9 @@ func (s *settings) properties(environ []string) (map[string]string, error) {
 			return nil, fmt.Errorf("--set: %w", err)
 		}
 	}
-	props := config.Merge(dev, file, config.FromEnvironment(environ), flags, set)
+	env := config.FromEnvironment(environ)
+	delete(env, "brokers") // MILLRACE_BROKERS is for the client commands
+	props := config.Merge(dev, file, env, flags, set)
 	if props["log.dirs"] == "" && props["log.dir"] == "" {
 		return nil, errors.New("no log dir is configured: use --data-dir DIR, --config FILE with log.dirs, or --dev for ./data")
 	}

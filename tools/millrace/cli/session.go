@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -89,6 +90,9 @@ func (s *session) connect() error {
 	type answer struct {
 		broker string
 		err    error
+	}
+	if len(s.brokers) == 0 {
+		return errors.New("the list of brokers is empty; give --brokers HOST:PORT")
 	}
 	answers := make(chan answer, len(s.brokers))
 	for _, broker := range s.brokers {

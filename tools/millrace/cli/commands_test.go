@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+func TestMistakes(t *testing.T) {
+	tr := newTranscript(t, "127.0.0.1:1")
+	tr.run("topics list")
+	tr.run("topic craete orders --partitions 3")
+	tr.run("group reset billing")
+	tr.run("topic create")
+	tr.run("topic create orders 3")
+	tr.run("topic create orders --partition 3")
+	tr.run("topic list --timeout soon")
+	tr.run("topic list")
+	tr.run("topic list --brokers ,")
+
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	tr.run("topic list --timeout 100ms --brokers " + silent.Addr().String())
+}
+
+func TestCompletion(t *testing.T) {
+	tr := singleNode(t, "topic create events").withOrders()
+	tr.must("", "group seek billing --to start --topic orders")
+	for line, want := range map[string]string{
+		"consume ''":                   "events\norders\n",
+		"consume orders --group ''":    "billing\n",
+		"config get --topic orders ''": "\nretention.ms\n",
+		"config set ''":                "\nlog.retention.ms\n",
+	} {
+		if got := tr.must("", "__complete "+line); !strings.Contains(got, want) {
+			t.Errorf("%s: got\n%s", line, got)
+		}
+	}
+}
+
+func TestEveryCommandHasAnExample(t *testing.T) {
+	var check func([]*cobra.Command)
+	check = func(commands []*cobra.Command) {
+		for _, cmd := range commands {
+			if !strings.Contains(cmd.Example, "millrace "+cmd.CommandPath()) {
+				t.Errorf("%s has no example", cmd.CommandPath())
+			}
+			check(cmd.Commands())
+		}
+	}
+	check(Commands())
+}
+
+func TestProgressLine(t *testing.T) {
+	const want = "Producing [======                  ]  25%  1GiB  30s left"
+	if got := progressLine("Producing", 1, 4, size(1<<30).String(), 10*time.Second); got != want {
+		t.Errorf("got %q", got)
+	}
+}

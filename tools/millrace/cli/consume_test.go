@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"io"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/brokertest"
+)
+
+func TestConsume(t *testing.T) {
+	tr := singleNode(t, "topic create empty").withOrders()
+	tr.run("consume orders")
+	tr.run("consume empty")
+	tr.run("consume orders --from 1 --count 2 --json")
+	tr.run(`consume orders --from -3 --until 3 --format '%t %p:%o %d %k=%v{hex} %h{[%k=%v]}\n'`)
+	tr.run("consume orders --from 2020-05-04T00:00:00Z")
+	tr.run("consume orders --from '10m ago'")
+	tr.run("consume orders --partition 1")
+	tr.run("consume orders --group billing --from 1 --count 1")
+	tr.run("consume orders --group billing --from start --count 1")
+	tr.run("consume orders --group billing")
+	tr.run("consume orders --group billing")
+	tr.must("", "group seek billing --to start")
+	tr.must("", "topic trim orders --before 3 --yes")
+	tr.run("consume orders --group billing")
+	tr.run("consume orders --from yesterday")
+	tr.run("consume orders --format jsn")
+	tr.run("consume Orders")
+}
+
+func TestFollowPrintsNewRecordsAndFindsNewPartitions(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t).withOrders()
+	next, stop := tr.follow("consume orders --from -1 --follow")
+	got := next()
+	tr.must("fifth", "produce orders --partition 1")
+	got += " " + next()
+	tr.must("", "topic add-partitions orders 1")
+	tr.must("sixth", "produce orders --partition 2")
+	got += " " + next()
+	if status := stop(); got != "fourth fifth sixth" || status != 0 {
+		t.Errorf("got %q and exit status %d", got, status)
+	}
+}
+
+// fullDisk accepts one write.
+type fullDisk struct{ written string }
+
+func (d *fullDisk) Write(b []byte) (int, error) {
+	if d.written != "" {
+		return 0, syscall.ENOSPC
+	}
+	d.written = string(b)
+	return len(b), nil
+}
+
+func TestAGroupContinuesAfterTheLastRecordThatWasWrittenOut(t *testing.T) {
+	tr := singleNode(t, "topic create numbers")
+	input := numberedLines(writeBytes / 2)
+	tr.must(input, "produce numbers")
+	var disk fullDisk
+	if status := tr.execute(t.Context(), nil, &disk, io.Discard, "consume numbers --group readers"); status != 1 {
+		t.Errorf("exit status %d", status)
+	}
+	if rest := tr.must("", "consume numbers --group readers"); disk.written+rest != input {
+		t.Errorf("got %d and %d of %d bytes", len(disk.written), len(rest), len(input))
+	}
+}
+
+func TestConsumeEndsAlthoughCompactionRemovedTheLastRecord(t *testing.T) {
+	t.Parallel()
+	tr := newTranscript(t, brokertest.Start(t, map[string]string{"log.cleaner.backoff.ms": "20", "log.retention.check.interval.ms": "20"}).Addr)
+	tr.must("", "topic create latest --set cleanup.policy=compact --set delete.retention.ms=0 --set max.compaction.lag.ms=1 --set segment.ms=1")
+	tr.must(`{"key": "a", "value": "kept"}`+"\n"+`{"key": "b", "value": null}`, "produce latest --format json")
+	for deadline := time.Now().Add(time.Minute); tr.must("", "consume latest") != "kept\n"; time.Sleep(retryInterval) {
+		if time.Now().After(deadline) {
+			t.Fatal("the tombstone is never removed")
+		}
+	}
+}
+
+func TestFormattingARecordAllocatesNothing(t *testing.T) {
+	r := &kgo.Record{Topic: "orders", Key: []byte{0xff}, Value: []byte("a \"value\""), Headers: []kgo.RecordHeader{{Key: "k"}}}
+	buf := make([]byte, 0, 1024)
+	for _, name := range []string{"value", "json", `%p:%o %k=%v\n`} {
+		format, err := recordFormat(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := testing.AllocsPerRun(10, func() { format(buf, r) }); n > 0 {
+			t.Errorf("%s: %v allocations", name, n)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"strings"
+	"testing"
+	"time"
+)
+
+// follow runs a command in the background. next returns its next line, and stop interrupts it and returns its status.
+func (tr *transcript) follow(line string) (next func() string, stop func() int) {
+	ctx, cancel := context.WithTimeout(tr.t.Context(), time.Minute)
+	tr.t.Cleanup(cancel)
+	r, w := io.Pipe()
+	status := make(chan int, 1)
+	go func() {
+		status <- tr.execute(ctx, strings.NewReader(""), w, w, line)
+		w.Close()
+	}()
+	lines := bufio.NewScanner(r)
+	next = func() string {
+		lines.Scan()
+		return lines.Text()
+	}
+	return next, func() int {
+		cancel()
+		io.Copy(io.Discard, r)
+		return <-status
+	}
+}
+
+// withMember gives the group billing one member, which has read the topic orders before it joined.
+func (tr *transcript) withMember() (stop func() int) {
+	tr.must("", "consume orders --group billing")
+	_, stop = tr.follow("consume orders --group billing --follow")
+	tr.await("group describe billing", "Stable")
+	return stop
+}
+
+// await repeats a command until its output contains want.
+func (tr *transcript) await(line, want string) {
+	tr.t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(retryInterval) {
+		output, _ := tr.try("", line)
+		if strings.Contains(output, want) {
+			return
+		}
+		if time.Now().After(deadline) {
+			tr.t.Fatalf("millrace %s does not print %q:\n%s", line, want, output)
+		}
+	}
+}
+
+func TestGroupList(t *testing.T) {
+	tr := singleNode(t).withOrders()
+	tr.run("group list --json")
+	tr.must("", "consume orders --group audit --count 1")
+	defer tr.withMember()()
+	tr.run("group list")
+	tr.run("group list --json")
+}
+
+func TestGroupDescribe(t *testing.T) {
+	tr := singleNode(t).withOrders()
+	tr.mask(`millrace-[\w-]+`, "MEMBER-ID")
+	tr.must("", "consume orders --group billing --count 1")
+	tr.run("group describe billing")
+	tr.run("group describe billing --json")
+	defer tr.withMember()()
+	tr.run("group describe billing")
+	tr.run("group describe biling")
+}
+
+func TestGroupSeek(t *testing.T) {
+	tr := singleNode(t).withOrders()
+	stop := tr.withMember()
+	tr.run("group seek billing --to start")
+	stop()
+	tr.run("group seek billing --to start --dry-run")
+	tr.run("group seek billing --to 2020-05-03T00:00:00Z")
+	tr.run("consume orders --group billing")
+	tr.run("group seek audit --to start")
+	tr.run("group seek audit --to -1 --topic orders --partition 0 --json")
+	tr.run("consume orders --group audit")
+}
+
+func TestGroupDelete(t *testing.T) {
+	tr := singleNode(t).withOrders()
+	stop := tr.withMember()
+	tr.run("group delete billing --yes")
+	stop()
+	tr.run("group delete billing")
+	tr.run("group delete billing --dry-run")
+	tr.run("group delete billing --yes")
+	tr.run("group delete billing --yes")
+}
