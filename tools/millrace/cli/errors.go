@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/config"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -65,6 +66,7 @@ func (s *session) explain(err error) error {
 	if s.ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return interrupted
 	}
+	err = concise(err)
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return fmt.Errorf("%w; check that this broker is running, and that its advertised.listeners is reachable from here", err)
 	}
@@ -72,6 +74,18 @@ func (s *session) explain(err error) error {
 		return fmt.Errorf("%w; check `millrace cluster status` and try again", err)
 	}
 	return err
+}
+
+// concise removes what franz-go's messages say about the splitting of a request, and their final period.
+func concise(err error) error {
+	text := err.Error()
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		text = strings.Replace(text, shards.Error(), shards.Errs[0].Err.Error(), 1)
+	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		text = strings.Replace(text, code.Error(), strings.TrimSuffix(code.Error(), "."), 1)
+	}
+	return &brokerError{err, text}
 }
 
 // networkCause describes a failed connection in a few words.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -21,10 +22,11 @@ func groupCommand() *cobra.Command {
 
 // findGroup returns a group with its lag. exists is false if the coordinator does not know the group.
 func (s *session) findGroup(name string) (g kadm.DescribedGroupLag, exists bool, err error) {
-	groups, err := s.admin.Lag(s.ctx, name)
-	if g = groups[name]; err == nil {
-		err = g.Error()
-	}
+	err = s.retry(func() error {
+		groups, err := s.admin.Lag(s.ctx, name)
+		g = groups[name]
+		return cmp.Or(err, g.Error())
+	})
 	// Older brokers describe an unknown group as dead.
 	if errors.Is(err, kerr.GroupIDNotFound) || err == nil && g.State == "Dead" {
 		return g, false, nil
@@ -67,10 +69,11 @@ func totalLag(g kadm.DescribedGroupLag) (total optional) {
 
 // committedOffsets returns a group's offsets of one topic.
 func (s *session) committedOffsets(group, topic string) (offsets, error) {
-	fetched, err := s.admin.FetchOffsets(s.ctx, group)
-	if err == nil {
-		err = fetched.Error()
-	}
+	var fetched kadm.OffsetResponses
+	err := s.retry(func() (err error) {
+		fetched, err = s.admin.FetchOffsets(s.ctx, group)
+		return cmp.Or(err, fetched.Error())
+	})
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("read the offsets of group %s: %w", group, err)
 	}

@@ -29,7 +29,11 @@ func groupListCommand() *cobra.Command {
 }
 
 func listGroups(s *session, _ []string) error {
-	groups, err := s.admin.ListGroups(s.ctx)
+	var groups kadm.ListedGroups
+	err := s.retry(func() (err error) {
+		groups, err = s.admin.ListGroups(s.ctx)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("list groups: %w", err)
 	}

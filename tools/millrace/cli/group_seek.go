@@ -79,7 +79,7 @@ func (v *groupSeek) run(s *session, args []string) error {
 		for _, o := range result.Offsets {
 			commits.AddOffset(o.Topic, o.Partition, o.New, -1)
 		}
-		if err := s.admin.CommitAllOffsets(s.ctx, name, commits); err != nil {
+		if err := s.retry(func() error { return s.admin.CommitAllOffsets(s.ctx, name, commits) }); err != nil {
 			return fmt.Errorf("commit the offsets of group %s: %w", name, err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,15 +29,8 @@ type offsetQuery struct {
 // listOffsets returns the first offset at or after a timestamp, or -1 if there is none. It retries during leader
 // elections. With an error, it returns the partitions that did answer.
 func (s *session) listOffsets(q offsetQuery, timestamp int64) (offsets, error) {
-	found, deadline := offsets{}, time.Now().Add(s.timeout)
-	err := s.poll(retryInterval, func() (bool, error) {
-		err := s.listMissingOffsets(q, timestamp, found)
-		if kerr.IsRetriable(err) && time.Now().Before(deadline) {
-			return false, nil
-		}
-		return true, err
-	})
-	return found, err
+	found := offsets{}
+	return found, s.retry(func() error { return s.listMissingOffsets(q, timestamp, found) })
 }
 
 func (s *session) listMissingOffsets(q offsetQuery, timestamp int64, found offsets) (err error) {

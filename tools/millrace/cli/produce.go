@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -152,6 +153,8 @@ func (v *produce) run(s *session, args []string) error {
 	sent, sendErr := out.close()
 	bar.clear()
 	switch {
+	case errors.Is(sendErr, kerr.InvalidRecord):
+		return fmt.Errorf("topic %s refused a record as invalid, and records from number %d on may be missing; if the topic is compacted, give every record a key", topic, sent.firstFailed)
 	case sendErr != nil:
 		return fmt.Errorf("produce to topic %s: %w; records from number %d on may be missing", topic, sendErr, sent.firstFailed)
 	case readErr != nil && s.ctx.Err() == nil:

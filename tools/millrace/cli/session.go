@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -124,7 +125,10 @@ func ping(ctx context.Context, broker string) error {
 		return err
 	}
 	defer client.Close()
-	return client.Ping(ctx)
+	if err := client.Ping(ctx); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return nil
 }
 
 // newClient returns another client of the session's cluster. The caller closes it.
@@ -151,4 +155,15 @@ func (s *session) poll(interval time.Duration, done func() (bool, error)) error 
 		case <-time.After(interval):
 		}
 	}
+}
+
+// retry repeats a request while the broker's error is temporary, as it is during an election or a coordinator's start.
+func (s *session) retry(request func() error) error {
+	deadline := time.Now().Add(s.timeout)
+	return s.poll(retryInterval, func() (bool, error) {
+		if err := request(); !kerr.IsRetriable(err) || time.Now().After(deadline) {
+			return true, err
+		}
+		return false, nil
+	})
 }

@@ -29,7 +29,7 @@ func (s *session) partitionSizes(partitions kadm.TopicsSet) map[topicPartition]s
 	defer cancel()
 	dirs, err := s.admin.DescribeAllLogDirs(s.ctx, partitions)
 	if err != nil {
-		s.notef("Sizes may be too low: %v", err)
+		s.notef("Sizes may be too low: %v", concise(err))
 	}
 	sizes := map[topicPartition]size{}
 	dirs.Each(func(d kadm.DescribedLogDir) {

@@ -79,7 +79,11 @@ func describePartitions(s *session, t kadm.TopicDetail) (described []describedPa
 	}
 	starts := list(earliestOffset)
 	q.partitions = starts.partitions()
-	ends, sizes := list(latestOffset), s.partitionSizes(kadm.TopicDetails{t.Topic: t}.TopicsSet())
+	var sizes map[topicPartition]size
+	if len(q.partitions) > 0 {
+		sizes = s.partitionSizes(kadm.TopicsList{{Topic: t.Topic, Partitions: q.partitions}}.IntoSet())
+	}
+	ends := list(latestOffset)
 	for _, p := range t.Partitions.Sorted() {
 		described = append(described, describedPartition{
 			Partition: p.Partition, Leader: optional(p.Leader), Replicas: p.Replicas, InSync: sortedIDs(p.ISR),

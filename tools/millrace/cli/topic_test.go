@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"millrace/broker/brokertest"
@@ -29,10 +30,13 @@ func (tr *transcript) must(input, line string) string {
 func (tr *transcript) withOrders() *transcript {
 	tr.t.Helper()
 	tr.must("", "topic create orders --partitions 2 --set retention.ms=-1")
-	tr.must(`{"key": "alice", "value": "first", "timestamp": 1588334400000}
+	// One batch for each record makes the partition's size the same in every run.
+	for line := range strings.Lines(`{"key": "alice", "value": "first", "timestamp": 1588334400000}
 		{"key": "bob", "value": "second", "timestamp": 1588420800000, "headers": [{"key": "source", "value": "shop"}]}
 		{"value": "third", "timestamp": 1588507200000}
-		{"key": "alice", "value": "fourth", "timestamp": 1588593600000}`, "produce orders --format json --partition 0")
+		{"key": "alice", "value": "fourth", "timestamp": 1588593600000}`) {
+		tr.must(line, "produce orders --format json --partition 0")
+	}
 	return tr
 }
 
