@@ -34,6 +34,16 @@
 // recovers by itself. With the other policies, a partition whose ISR and ELR all crash needs an unclean election.
 // A running broker reports a single replica that is unusable or damaged with a [ReplicaFault].
 //
+// # Reassignment
+//
+// A reassignment grows, catches up, then shrinks (KIP-455). One record adds the new replicas and marks those to be
+// removed. The record that takes the last new replica into the ISR also drops the marked ones, and names a new leader if
+// the old one is among them. Until then the replication factor, which limits min.insync.replicas, is the original one.
+//
+// The reassignment waits if the remaining ISR would be below the minimum, or if a target replica is out of sync and the
+// ISR would be smaller than it is without the new replicas. Cancelling is a reassignment to the original replicas that
+// is refused unless it can complete at once.
+//
 // # Invariants
 //
 //   - The leader is in the ISR, and the ISR and ELR are disjoint.
@@ -45,6 +55,9 @@
 // A change of min.insync.replicas clears the ELR only if the ISR is then large enough. In all other cases the high
 // watermark still stands still, and clearing the ELR could leave an offline partition without any candidate.
 //
+// Kafka cancels a reassignment even if that takes the ISR below the minimum, and loses track of the original replicas when
+// one is replaced.
+//
 // LastKnownELR is not used. All ELR members are compared, whether they crashed or not, so no crash has to be remembered.
 //
 // A partition with one replica is always led by it when it is available, because there is no other copy to wait for.
@@ -54,8 +67,8 @@
 //
 // # Limits
 //
-// Reassignment is not implemented. A crash just after a topic's durability has changed to flush is taken to be harmless,
-// although the records from before the change may not have been flushed yet.
+// A crash just after a topic's durability has changed to flush is taken to be harmless, although
+// the records from before the change may not have been flushed yet.
 //
 // A replica that leaves an ISR which stays large enough is not eligible, even if nothing is committed afterwards. So
 // after a power loss on all nodes, the first broker that registers may have to wait for a second one.

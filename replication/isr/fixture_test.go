@@ -45,7 +45,7 @@ func (f *fixture) ControllerReachable() bool              { return !f.controller
 func newFixture(t testing.TB, leader BrokerID, d Durability) *fixture {
 	f := &fixture{t: t, log: &fakeLog{durable: 10, end: 10}}
 	f.log.epochs.Assign(1, 0)
-	f.meta = PartitionState{leader, testLeaderEpoch, 20, []BrokerID{1, 2, 3}, []BrokerID{1, 2, 3}, 2, d}
+	f.meta = PartitionState{leader, testLeaderEpoch, 20, []BrokerID{1, 2, 3}, nil, []BrokerID{1, 2, 3}, 2, d}
 	f.Replica = New(&Config{1, testBrokerEpoch, f, DefaultTimeouts()}, f.log, 0)
 	return f
 }

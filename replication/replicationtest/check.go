@@ -10,14 +10,15 @@ import (
 
 // The kinds of violation. The error of Run wraps one of them.
 var (
-	ErrAcknowledgedLost = errors.New("an acknowledged record is lost")
-	ErrReadVanished     = errors.New("a record that a consumer has seen is gone")
-	ErrOffsetWentBack   = errors.New("the latest offset went back")
-	ErrUnsafeCandidate  = errors.New("a replica in the ISR or ELR lacks a committed record")
-	ErrDiverged         = errors.New("replicas differ")
-	ErrNoProgress       = errors.New("no progress after healing")
-	ErrNotIdle          = errors.New("an idle partition causes work")
-	ErrProtocol         = errors.New("a state machine broke its contract")
+	ErrAcknowledgedLost   = errors.New("an acknowledged record is lost")
+	ErrReadVanished       = errors.New("a record that a consumer has seen is gone")
+	ErrOffsetWentBack     = errors.New("the latest offset went back")
+	ErrUnsafeCandidate    = errors.New("a replica in the ISR or ELR lacks a committed record")
+	ErrUnsafeReassignment = errors.New("a reassignment has harmed its partition")
+	ErrDiverged           = errors.New("replicas differ")
+	ErrNoProgress         = errors.New("no progress after healing")
+	ErrNotIdle            = errors.New("an idle partition causes work")
+	ErrProtocol           = errors.New("a state machine broke its contract")
 )
 
 // history is what the clients of one partition have been told.
@@ -166,7 +167,7 @@ func (w *world) leader(index int) *replica {
 // unsettled says why a partition is not fully replicated and committed, or returns "".
 func (w *world) unsettled(index int) string {
 	p, leader := w.partition(index), w.leader(index)
-	if leader == nil || len(p.ISR) < len(p.Replicas) {
+	if leader == nil || len(p.ISR) < len(p.Replicas) || p.Reassigning() {
 		return describePartition(p)
 	}
 	if len(leader.waiting) > 0 {
@@ -190,6 +191,11 @@ func (w *world) unsettled(index int) string {
 func (w *world) checkIdentical(index int) {
 	leader := w.leader(index)
 	leader.checkNewLeader()
+	for _, n := range w.nodes {
+		if !slices.Contains(w.partition(index).Replicas, n.id) && n.disk.logs[index].LogEndOffset() > 0 {
+			w.violate(ErrDiverged, "broker %d has kept its removed replica of p%d", n.id, index)
+		}
+	}
 	for _, id := range w.partition(index).Replicas {
 		log := w.node(id).disk.logs[index]
 		// A follower's log may start later: a leader may have died before it had told all followers of a deletion.

@@ -120,6 +120,12 @@ func (c *controller) observe(r election.Record) {
 		w.tracef("controller: broker %d is %v (%s)", r.ID, r.Status, r.Reason)
 	case election.PartitionChange:
 		p := w.partition(int(r.ID.Index))
+		w.checkAssignment(p, r)
+		if r.Reassigned && strings.Contains(r.Reason, "cancelled") {
+			w.stats.CancelledReassignments++
+		} else if r.Reassigned {
+			w.stats.Reassignments++
+		}
 		switch {
 		case r.Unclean:
 			w.stats.UncleanElections++
@@ -142,5 +148,9 @@ func describePartition(p election.Partition) string {
 	if p.Leader != isr.NoLeader {
 		leader = fmt.Sprint(p.Leader)
 	}
-	return fmt.Sprintf("p%d leader=%s epoch=%d isr=%v elr=%v", p.ID.Index, leader, p.LeaderEpoch, p.ISR, p.ELR)
+	text := fmt.Sprintf("p%d leader=%s epoch=%d isr=%v elr=%v", p.ID.Index, leader, p.LeaderEpoch, p.ISR, p.ELR)
+	if p.Reassigning() {
+		text += fmt.Sprintf(" replicas=%v adding=%v removing=%v", p.Replicas, p.Adding, p.Removing)
+	}
+	return text
 }

@@ -29,6 +29,9 @@ var faults = []func(*node){
 	(*node).restorePreferredLeaders,
 	(*node).changeMinISR,
 	(*node).applyRetention,
+	(*node).reassign,
+	(*node).reassignRepeatedly,
+	(*node).cancelReassignment,
 }
 
 // faultDuration is as often shorter as longer than the time limits of the protocol.

@@ -2,7 +2,6 @@ package replicationtest
 
 import (
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"millrace/replication/election"
@@ -130,8 +129,9 @@ type process struct {
 	image   election.Image
 	applied int // entries of the metadata log
 
-	replicas    []*replica // by partition; nil where the broker has none
-	connections [maxBrokers + 1]*connection
+	replicas      []*replica // by partition; nil where the broker has none
+	subscriptions uint64     // the highest number that a removed replica has used
+	connections   [maxBrokers + 1]*connection
 
 	paused  bool
 	backlog []func() // the events of the pause
@@ -245,11 +245,7 @@ func (p *process) registered(epoch isr.BrokerEpoch) {
 	}
 	p.config = &isr.Config{Broker: p.id, BrokerEpoch: epoch, Cluster: p, Timeouts: replicaTimeouts}
 	p.disk.damaged, p.lastReply = nil, p.now
-	for i := range p.replicas {
-		if slices.Contains(p.placement(i), p.id) {
-			p.replicas[i] = newReplica(p, i)
-		}
-	}
+	p.assignReplicas()
 	p.eachReplica((*replica).update)
 }
 
@@ -265,6 +261,7 @@ func (p *process) applyMetadata(n int) {
 	for p.applied < n {
 		p.controller.log[p.applied].applyTo(&p.image)
 		if p.applied++; p.applied == n || p.chance(0.5) {
+			p.assignReplicas()
 			p.eachReplica((*replica).update)
 		}
 	}

@@ -70,8 +70,8 @@ func (r *replica) logAdvanced()   { r.act(r.machine.LogAdvanced(nil, r.runningTi
 
 // assignDirectory tells the controller if the replica is on another disk than the metadata says.
 func (r *replica) assignDirectory() {
-	p, ok := r.image.Partition(partitionID(r.index))
-	if !ok || p.Directories[slices.Index(p.Replicas, r.id)] == r.disk.id {
+	p, _ := r.image.Partition(partitionID(r.index))
+	if i := slices.Index(p.Replicas, r.id); i < 0 || p.Directories[i] == r.disk.id {
 		return
 	}
 	c, self, dir := &r.controller, isr.Member{ID: r.id, Epoch: r.config.BrokerEpoch}, r.disk.id

@@ -19,10 +19,11 @@ const (
 
 // Stats counts what has happened in runs, to show that they reach the interesting states.
 type Stats struct {
-	Actions, Acknowledged                     int
-	Elections, ELRElections, UncleanElections int
-	RefusedProposals, Truncations, Restarts   int
-	PowerLosses, WipedDisks, CleanShutdowns   int
+	Actions, Acknowledged                                  int
+	Elections, ELRElections, UncleanElections              int
+	RefusedProposals, Truncations, Restarts                int
+	PowerLosses, WipedDisks, CleanShutdowns                int
+	Reassignments, CancelledReassignments, RemovedReplicas int
 }
 
 // Run simulates a cluster with the shape and faults that seed selects. It returns the first violation, in an error that
@@ -52,6 +53,7 @@ func run(seed uint64, stats *Stats, trace io.Writer, h hooks) (err error) {
 func randomScenario(random *rand.Rand) scenario {
 	shapes := []struct{ brokers, replicas, minISR int }{
 		{3, 3, 2}, {3, 3, 2}, {3, 3, 2}, {4, 3, 2}, {3, 3, 1}, {3, 3, 3}, {2, 2, 1}, {3, 2, 2}, {5, 5, 3}, {2, 1, 2},
+		{5, 3, 2}, {3, 1, 2},
 	}
 	shape := shapes[random.IntN(len(shapes))]
 	return scenario{
