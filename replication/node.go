@@ -29,6 +29,9 @@ type NodeOptions struct {
 	// OnLeadership, if set, is called when a partition has begun or ceased to lead in an epoch. The calls for one
 	// partition come in order. They usually come from within Update, Stop or Close, and must not block.
 	OnLeadership func(p *Partition, epoch int32, leader bool)
+	// Throttle, if set, returns the limits for a follower that is neither in the ISR nor about to join it, or false if
+	// there are none. It is called for each frame that such a follower gets on the catch-up connection.
+	Throttle func(id election.PartitionID, follower int32) (Throttle, bool)
 	// Compression is what this broker asks its leaders for; see stream.Options.
 	Compression string
 	// Timeouts defaults to isr.DefaultTimeouts.

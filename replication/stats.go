@@ -10,7 +10,7 @@ import (
 // Stats describes the replicas of a node. The numbers about the ISR cover the partitions that the node leads.
 type Stats struct {
 	Leaders, Followers int
-	UnderReplicated    int // the ISR lacks a replica
+	UnderReplicated    int // the ISR is smaller than the replication factor, to which adding replicas do not count
 	UnderMinISR        int // the ISR is smaller than min.insync.replicas
 	AtMinISR           int // the ISR has exactly min.insync.replicas members
 
@@ -42,7 +42,7 @@ func (n *Node) Stats() Stats {
 
 func (s *Stats) addLeader(state isr.PartitionState, followers []isr.FollowerStatus, logEnd int64) {
 	s.Leaders++
-	if len(state.ISR) < len(state.Replicas) {
+	if len(state.ISR) < state.ReplicationFactor() {
 		s.UnderReplicated++
 	}
 	if state.UnderMinISR() {

@@ -12,6 +12,12 @@ import (
 	"millrace/segment/batch"
 )
 
+// Throttle limits how fast a follower catches up.
+type Throttle = stream.Throttle
+
+// Unlimited is the rate of a Throttle that sets no limit.
+const Unlimited = stream.Unlimited
+
 // streamBroker is a Node as the transport sees it.
 type streamBroker struct{ n *Node }
 
@@ -66,6 +72,16 @@ func (r streamReplica) Frame(to isr.BrokerID, s isr.Subscription, offset, end in
 	r.p.mu.Lock()
 	defer r.p.mu.Unlock()
 	return r.p.replica.Frame(to, s, offset, end)
+}
+
+func (r streamReplica) Throttle(follower isr.BrokerID) (Throttle, bool) {
+	r.p.mu.Lock()
+	inSync := r.p.replica.WaitsFor(follower)
+	r.p.mu.Unlock()
+	if throttle := r.p.node.opts.Throttle; throttle != nil && !inSync {
+		return throttle(r.p.ID(), follower)
+	}
+	return Throttle{}, false
 }
 
 func (r streamReplica) LogDir() any { return r.p.Log().Dir() }

@@ -161,6 +161,12 @@ func (r *Replica) sendProposal() {
 	r.reached(r.lead.resendAt)
 }
 
+// WaitsFor reports whether the replica leads, and its high watermark waits for a follower.
+func (r *Replica) WaitsFor(follower BrokerID) bool {
+	f := r.lead.follower(follower)
+	return f != nil && f.membership != outOfSync
+}
+
 // FollowerStatus is the leader's view of a follower, for metrics, DeleteRecords and the choice of a replica to read from.
 type FollowerStatus struct {
 	ID             BrokerID

@@ -24,6 +24,11 @@
 // The leader starts a frame whenever the lane has any credit left, so a batch that is larger than the window gets
 // through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs only while it writes them.
 //
+// # Throttles
+//
+// Before each catch-up frame the leader asks the replica for a [Throttle]. A subscription that must wait leaves the
+// queue and holds no credit, so it delays no other one. Frames on the tail connection are never throttled.
+//
 // # Format
 //
 // A connection carries records. Each is a type byte, a length byte and that many bytes of fields, mostly varints. The

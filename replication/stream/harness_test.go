@@ -167,6 +167,7 @@ type testLeader struct {
 	transport *Transport
 	id        election.PartitionID
 	held      atomic.Int64 // ranges that were not released
+	throttle  atomic.Pointer[Throttle]
 	// beforeRead, if set, may delay or fail a read.
 	beforeRead func(offset int64, block bool) error
 	file       *os.File // holds the batches below fileEnd
@@ -270,6 +271,13 @@ func (l *testLeader) Read(dst []segment.Range, offset int64, maxBytes int, block
 func (l *testLeader) Release()    { l.held.Add(-1) }
 func (l *testLeader) LogDir() any { return nil }
 
+func (l *testLeader) Throttle(isr.BrokerID) (Throttle, bool) {
+	if t := l.throttle.Load(); t != nil {
+		return *t, true
+	}
+	return Throttle{}, false
+}
+
 func (l *testLeader) Frame(to isr.BrokerID, s isr.Subscription, offset, end int64) (isr.Message, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -299,6 +307,8 @@ type testFollower struct {
 }
 
 func (f *testFollower) LogDir() any { return f.dir }
+
+func (f *testFollower) Throttle(isr.BrokerID) (Throttle, bool) { return Throttle{}, false }
 
 func (f *testFollower) send(kind isr.MessageKind) {
 	f.transport.Send(f.id, isr.Message{Kind: kind, To: leaderID, Subscription: f.subscription, Offset: f.end})

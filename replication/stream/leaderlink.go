@@ -131,7 +131,9 @@ func (l *leaderLink) startCatchUpFrames() {
 func (l *leaderLink) sendCatchUpFrame(t turn) {
 	f := frame{turn: t}
 	defer func() { release(f.batches) }()
-	f.read(true)
+	if !l.readThrottled(&f) {
+		return
+	}
 	f.load()
 	if !l.prepare(&f) {
 		return
@@ -160,10 +162,7 @@ func (l *leaderLink) prepare(f *frame) bool {
 		l.stream.transport.opts.Logger.Warn("failed to read the log for a follower; retrying", "follower", l.stream.follower,
 			"topic_id", fmt.Sprintf("%x", s.partition.Topic), "partition", s.partition.Index, "offset", f.offset, "err", f.err)
 	}
-	f.record = record{typ: messageRecord, partition: s.partition, message: m}
-	for _, r := range f.batches {
-		f.record.size += r.Len
-	}
+	f.record = record{typ: messageRecord, partition: s.partition, message: m, size: f.size()}
 	f.record.wireSize = f.record.size
 	f.batches = l.compressor.compress(&f.record, f.batches)
 	return true
@@ -199,6 +198,13 @@ func (f *frame) read(block bool) {
 	if err != nil {
 		f.discard(err)
 	}
+}
+
+func (f *frame) size() (bytes int) {
+	for _, r := range f.batches {
+		bytes += r.Len
+	}
+	return bytes
 }
 
 // load brings the file ranges into the page cache, so that sendfile does not wait for the disk, or fail halfway, while

@@ -54,7 +54,7 @@ type scheduler struct {
 	subscribeLane uint8       // of the Subscribe message that is being delivered
 }
 
-// turn is a sender's permission to prepare one frame. It must end with commit, divert or stop.
+// turn is a sender's permission to prepare one frame. It must end with commit, divert, postpone or stop.
 type turn struct {
 	sender       *Sender
 	offset       int64
@@ -173,7 +173,8 @@ func (c *scheduler) commit(t turn, r *record, readFailed bool) bool {
 	s.announced = Offsets{LogStartOffset: m.LogStartOffset, HighWatermark: m.HighWatermark}
 	s.backlog.sent(r.size, s.offset, s.leader.LogEndOffset)
 	if readFailed {
-		c.backOff(s)
+		s.readErrors++
+		c.backOff(s, readRetryDelay)
 		return true
 	}
 	s.readErrors = 0
@@ -194,15 +195,24 @@ func (c *scheduler) divert(t turn) {
 	}
 }
 
+// postpone ends a turn without a frame, and queues the sender again after a pause.
+func (c *scheduler) postpone(t turn, pause time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := t.sender; s.state != stopped {
+		s.lane.queue.wake.raise() // others can use its credit
+		c.backOff(s, pause)
+	}
+}
+
 func (c *scheduler) resume(s *Sender) {
 	s.enter(idle, nil)
 	c.schedule(s)
 }
 
-func (c *scheduler) backOff(s *Sender) {
-	s.readErrors++
+func (c *scheduler) backOff(s *Sender, pause time.Duration) {
 	s.enter(backingOff, nil)
-	time.AfterFunc(readRetryDelay, func() {
+	time.AfterFunc(pause, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if s.state == backingOff {

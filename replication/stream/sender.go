@@ -15,7 +15,7 @@ const (
 	ready                         // has a frame to send; in its lane's ready list
 	sending                       // a goroutine is preparing its frame, and its lane has reserved credit for that
 	moving                        // changes connections when its frames are processed; in its lane's moving list
-	backingOff                    // the log could not be read
+	backingOff                    // the log could not be read, or a throttle applies
 	stopped                       // final
 )
 
@@ -35,6 +35,7 @@ type Sender struct {
 	subscription isr.Subscription
 	scheduler    *scheduler // nil if the stream had already ended
 	notified     Offsets    // guarded by the replica's lock
+	exemption    exemption  // belongs to the goroutine that has the sender's turn
 
 	// The remaining fields are guarded by scheduler.mu.
 	state      senderState

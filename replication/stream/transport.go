@@ -37,6 +37,8 @@ type Replica interface {
 	Read(dst []segment.Range, offset int64, maxBytes int, block bool) (_ []segment.Range, end int64, _ error)
 	// Frame calls isr.Replica.Frame.
 	Frame(to isr.BrokerID, s isr.Subscription, offset, end int64) (isr.Message, bool)
+	// Throttle returns the limits on a follower's next catch-up frame, or false if there are none.
+	Throttle(follower isr.BrokerID) (Throttle, bool)
 	// LogDir returns a comparable value that identifies the replica's log dir. It must not wait for I/O.
 	LogDir() any
 }
@@ -86,6 +88,7 @@ type Transport struct {
 	compression codec
 	limits      limits
 	counters    counters
+	budgets     budgets
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc // called under mu, so that no goroutine starts after Close has begun to wait
@@ -107,6 +110,7 @@ func New(opts Options) *Transport {
 		opts:        opts,
 		compression: codecByName(opts.Compression),
 		limits:      defaultLimits,
+		budgets:     budgets{byKey: map[budgetKey]*budget{}},
 		leaders:     make(map[isr.BrokerID]*subscriber),
 		newest:      make(map[isr.BrokerID]*leaderStream),
 		serving:     make(map[isr.BrokerID]*leaderStream),
@@ -136,6 +140,7 @@ func (t *Transport) Send(id election.PartitionID, m isr.Message) {
 // Call it during the Replica.Step that delivered the subscription. It does not block.
 func (t *Transport) StartSending(id election.PartitionID, r Replica, m isr.Message, now Offsets) *Sender {
 	sender := &Sender{partition: id, replica: r, subscription: m.Subscription, offset: m.Offset, notified: now}
+	sender.exemption.usedUpTo = now.LogEndOffset
 	if s := t.streamTo(m.To); s != nil {
 		s.scheduler.add(sender)
 	}

@@ -1,0 +1,136 @@
+package stream
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+const (
+	// throttleRecheck is the longest time for which a throttled sender acts on an old Throttle.
+	throttleRecheck = 100 * time.Millisecond
+	// throttleBurst is how far senders may run ahead of a rate. Shorter pauses are not worth their overhead.
+	throttleBurst = 5 * time.Millisecond
+)
+
+// Unlimited is the rate of a Throttle that sets no limit.
+const Unlimited = math.MaxInt64
+
+// Throttle limits the catch-up frames of a subscription. Rates are bytes of batches per second, before compression.
+type Throttle struct {
+	// LeaderRate is shared by all throttled subscriptions of this broker, and FollowerRate by those of one follower.
+	LeaderRate, FollowerRate int64
+	// BacklogOnly exempts as many records as are appended during the subscription, so that the follower catches up
+	// however fast the partition is written. Such subscriptions share their rates only with each other.
+	BacklogOnly bool
+}
+
+// budget is the account of one rate.
+type budget struct {
+	debt float64 // bytes that were sent ahead of the rate
+	at   time.Time
+	// awaitedUntil is when a sender will be back to use the budget. Other senders need not hurry.
+	awaitedUntil time.Time
+}
+
+type budgetKey struct {
+	follower    isr.BrokerID // anyFollower for the leader's rate
+	backlogOnly bool
+}
+
+const anyFollower isr.BrokerID = -1
+
+// wait returns how long a sender must pause before it asks again, or 0 if it may send. A new rate also applies to the
+// debt, so that a rate that was set too low by mistake has no effect once it is corrected.
+func (b *budget) wait(now time.Time, rate float64) time.Duration {
+	b.debt, b.at = max(0, b.debt-rate*now.Sub(b.at).Seconds()), now
+	switch {
+	case rate > 0 && b.debt <= rate*throttleBurst.Seconds():
+		return 0
+	case b.debt >= rate*throttleRecheck.Seconds() || now.Before(b.awaitedUntil):
+		return throttleRecheck
+	}
+	wait := time.Duration(b.debt / rate * float64(time.Second))
+	b.awaitedUntil = now.Add(wait - throttleBurst)
+	return wait
+}
+
+// budgets holds the accounts of a Transport.
+type budgets struct {
+	mu    sync.Mutex
+	byKey map[budgetKey]*budget
+}
+
+// charge names the budgets that have paid for a frame. Either may be nil.
+type charge [2]*budget
+
+// take charges a full frame to the budgets of a throttle, or returns how long to wait.
+func (all *budgets) take(now time.Time, follower isr.BrokerID, t Throttle) (c charge, wait time.Duration) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	keys := [...]budgetKey{{follower, t.BacklogOnly}, {anyFollower, t.BacklogOnly}}
+	for i, rate := range [...]int64{t.FollowerRate, t.LeaderRate} {
+		if rate == Unlimited {
+			continue
+		}
+		if c[i] = all.byKey[keys[i]]; c[i] == nil {
+			c[i] = &budget{}
+			all.byKey[keys[i]] = c[i]
+		}
+		if wait := c[i].wait(now, float64(rate)); wait > 0 {
+			return charge{}, wait
+		}
+	}
+	c.add(frameBytes)
+	return c, 0
+}
+
+// settle corrects a charge to the size of its frame.
+func (all *budgets) settle(c charge, bytes int) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	c.add(bytes - frameBytes)
+}
+
+func (c charge) add(bytes int) {
+	for _, b := range c {
+		if b != nil {
+			b.debt += float64(bytes)
+		}
+	}
+}
+
+// exemption counts the offsets that a subscription may send in spite of a Throttle with BacklogOnly.
+type exemption struct {
+	usedUpTo     int64 // the appends below this offset have been made up for
+	frameOffsets int64 // of the last catch-up frame
+}
+
+// coversFrame reports whether about a frame's worth of appends has not been made up for.
+func (e *exemption) coversFrame(logEndOffset int64) bool {
+	return e.frameOffsets > 0 && logEndOffset-e.usedUpTo >= e.frameOffsets
+}
+
+// readThrottled reads a catch-up frame if the throttle allows it. Otherwise it ends the turn and reports false. A sender
+// that waits holds no credit, so it delays no other subscription.
+func (l *leaderLink) readThrottled(f *frame) bool {
+	s, budgets := f.sender, &l.stream.transport.budgets
+	throttle, throttled := s.replica.Throttle(l.stream.follower)
+	exempt := throttle.BacklogOnly && s.exemption.coversFrame(f.logEndOffset)
+	var paid charge
+	if throttled && !exempt {
+		var wait time.Duration
+		if paid, wait = budgets.take(time.Now(), l.stream.follower, throttle); wait > 0 {
+			l.stream.scheduler.postpone(f.turn, wait)
+			return false
+		}
+	}
+	f.read(true)
+	budgets.settle(paid, f.size())
+	if s.exemption.frameOffsets = f.end - f.offset; exempt {
+		s.exemption.usedUpTo += s.exemption.frameOffsets
+	}
+	return true
+}
