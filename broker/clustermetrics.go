@@ -42,6 +42,7 @@ func controllerMetrics(read func() controller.Stats) []http.Metric {
 		row("active_brokers", "Brokers that are not fenced.", http.Gauge, func(s s) int64 { return int64(s.ActiveBrokers) }),
 		row("fenced_brokers", "Registered brokers that are stopped or unreachable.", http.Gauge, func(s s) int64 { return int64(s.FencedBrokers) }),
 		row("offline_partitions", "Partitions without a leader.", http.Gauge, func(s s) int64 { return int64(s.OfflinePartitions) }),
+		row("reassigning_partitions", "Partitions whose replicas are being reassigned.", http.Gauge, func(s s) int64 { return int64(s.Reassignments) }),
 		row("preferred_leader_imbalance", "Partitions that are not led by their first replica.", http.Gauge, func(s s) int64 { return int64(s.PreferredLeaderImbalance) }),
 		row("elections_total", "Partition leaders that this controller has elected.", http.Counter, func(s s) int64 { return s.Elections }),
 		row("unclean_elections_total", "Elections of a leader that may lack acknowledged records.", http.Counter, func(s s) int64 { return s.UncleanElections }),
@@ -54,7 +55,7 @@ func replicationMetrics(read func() replication.Stats) []http.Metric {
 	return []http.Metric{
 		row("leaders", "Partitions that this broker leads.", http.Gauge, func(s s) int64 { return int64(s.Leaders) }),
 		row("followers", "Partitions that this broker follows.", http.Gauge, func(s s) int64 { return int64(s.Followers) }),
-		row("under_replicated_partitions", "Partitions led here whose ISR lacks a replica.", http.Gauge, func(s s) int64 { return int64(s.UnderReplicated) }),
+		row("under_replicated_partitions", "Partitions led here whose ISR is smaller than the replication factor.", http.Gauge, func(s s) int64 { return int64(s.UnderReplicated) }),
 		row("at_min_isr_partitions", "Partitions led here whose ISR has exactly min.insync.replicas members.", http.Gauge, func(s s) int64 { return int64(s.AtMinISR) }),
 		row("under_min_isr_partitions", "Partitions led here that refuse acks=all because their ISR is too small.", http.Gauge, func(s s) int64 { return int64(s.UnderMinISR) }),
 		row("isr_shrinks_total", "Times that the ISR of a partition led here has lost a member.", http.Counter, func(s s) int64 { return s.ISRShrinks }),

@@ -46,6 +46,8 @@ type Broker struct {
 	RecoveryThreads             int32
 	ProducerIDExpirationMs      int64
 	AlterLogDirsBytesPerSecond  int64 // replica.alter.log.dirs.io.max.bytes.per.second
+	LeaderThrottledRate         int64 // leader.replication.throttled.rate, or NoRate
+	ReassignmentRate            int64 // reassignment.throttled.rate, or NoRate
 
 	CleanerEnable         bool // log.cleaner.*
 	CleanerThreads        int32
@@ -127,6 +129,8 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.RecoveryThreads = int32(b.num("num.recovery.threads.per.data.dir"))
 	b.ProducerIDExpirationMs = b.num("producer.id.expiration.ms")
 	b.AlterLogDirsBytesPerSecond = b.num("replica.alter.log.dirs.io.max.bytes.per.second")
+	b.LeaderThrottledRate = b.throttledRate(LeaderThrottledRate)
+	b.ReassignmentRate = b.num("reassignment.throttled.rate")
 
 	b.CleanerEnable = b.boolean("log.cleaner.enable")
 	b.CleanerThreads = int32(b.num("log.cleaner.threads"))

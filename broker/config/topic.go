@@ -37,6 +37,8 @@ type Topic struct {
 	TimestampBeforeMaxMs   int64
 	TimestampAfterMaxMs    int64
 	Durability             string // flush | replicated | async (Millrace only)
+	LeaderThrottled        *ReplicaSet
+	FollowerThrottled      *ReplicaSet
 }
 
 // ValidateTopic checks a topic's overrides. The error names the key and says what is allowed.
@@ -89,6 +91,8 @@ func (b *Broker) ResolveTopic(overrides map[string]string) (*Topic, error) {
 		TimestampBeforeMaxMs:   v["message.timestamp.before.max.ms"].(int64),
 		TimestampAfterMaxMs:    v["message.timestamp.after.max.ms"].(int64),
 		Durability:             v["durability"].(string),
+		LeaderThrottled:        newReplicaSet(v[LeaderThrottledReplicas].([]string)),
+		FollowerThrottled:      newReplicaSet(v[FollowerThrottledReplicas].([]string)),
 	}
 	if t.MinCompactionLagMs > t.MaxCompactionLagMs {
 		return nil, Refusal(fmt.Sprintf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)",

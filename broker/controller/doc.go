@@ -36,7 +36,12 @@
 //
 // The replicas of a partition go to different racks where possible, then to active brokers, then to the brokers with the
 // fewest replicas. Only active brokers are in a new ISR. The controller knows the capacity and the cordoned log dirs of
-// its own node only. Replicas cannot be moved between brokers.
+// its own node only.
+//
+// # Reassignment
+//
+// Package election starts and completes reassignments. The commit that ends one also removes the partition from its
+// topic's lists of throttled replicas.
 //
 // # Goroutines
 //

@@ -21,6 +21,8 @@ type draft struct {
 
 	changes  []meta.Change
 	decision election.Decision // the sum of the decisions among the changes
+	// alreadyAssigned lists the partitions that were reassigned to the replicas that they have, which takes no record.
+	alreadyAssigned []election.PartitionID
 }
 
 func newDraft(t *term, im *meta.Image, now time.Duration) *draft {

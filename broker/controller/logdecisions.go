@@ -93,6 +93,34 @@ func (c *Controller) recordDecision(before *meta.Image, records []election.Recor
 		c.log.Warn("unclean leader elections; committed records may be lost", "count", s.unclean, "logged", maxLoggedPartitions)
 	}
 	c.logPartitions(before, records, level)
+	c.logReassignments(before, records)
+}
+
+// logReassignments logs the reassignments that start or end. Those of a large commit are summed up.
+func (c *Controller) logReassignments(before *meta.Image, records []election.Record) {
+	var changes []election.PartitionChange
+	reasons := map[string]int{}
+	for _, record := range records {
+		if r, ok := record.(election.PartitionChange); ok && (r.Replicas != nil || r.Adding != nil || r.Removing != nil) {
+			changes = append(changes, r)
+			reasons[r.Reason]++
+		}
+	}
+	level := slog.LevelInfo
+	if len(changes) > maxLoggedPartitions {
+		c.log.Info("reassignments changed", "count", len(changes), "reasons", reasons)
+		level = slog.LevelDebug
+	}
+	for _, r := range changes {
+		message, old := "reassignment started", before.TopicByID(r.ID.Topic).Partitions[r.ID.Index].Replicas
+		if r.Reassigned {
+			message = "reassignment ended"
+		}
+		if r.Replicas == nil {
+			r.Replicas = old
+		}
+		c.log.Log(c.ctx, level, message, "partition", partitionName(before, r.ID), "replicas", r.Replicas, "old_replicas", old, "reason", r.Reason)
+	}
 }
 
 func (c *Controller) logPartitions(before *meta.Image, records []election.Record, level slog.Level) {

@@ -55,7 +55,7 @@ func (d *draft) alterAssignment(p topicPartition, target []int32, mayResize bool
 	case p.index < 0 || int(p.index) >= len(t.Partitions):
 		return errorf(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", p.topic, p.index)
 	}
-	if size := len(t.Partitions[p.index].Target()); !mayResize && len(target) > 0 && len(target) != size {
+	if size := len(t.Partitions[p.index].Target()); !mayResize && len(target) != size && checkAssignment(d.im, target, 0) == nil {
 		return errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", size, len(target))
 	}
 	return d.reassign(t, p.index, target)
@@ -83,7 +83,9 @@ func (d *draft) reassign(t *meta.Topic, index int32, target []int32) *apiError {
 	case err != nil:
 		return standardError(kerr.UnknownTopicOrPartition)
 	}
-	d.apply(decision)
+	if !d.apply(decision) && !t.Partitions[index].Reassigning() {
+		d.alreadyAssigned = append(d.alreadyAssigned, id)
+	}
 	return nil
 }
 

@@ -15,6 +15,7 @@ type Stats struct {
 	ActiveBrokers     int // including those in controlled shutdown
 	FencedBrokers     int
 	OfflinePartitions int
+	Reassignments     int // in progress
 	// PreferredLeaderImbalance is the number of partitions that their first replica does not lead.
 	PreferredLeaderImbalance int
 }
@@ -38,6 +39,9 @@ func (c *Controller) Stats() Stats {
 			p := &t.Partitions[i]
 			if p.Leader == isr.NoLeader {
 				s.OfflinePartitions++
+			}
+			if p.Reassigning() {
+				s.Reassignments++
 			}
 			if len(p.Replicas) > 0 && p.Leader != p.Replicas[0] {
 				s.PreferredLeaderImbalance++

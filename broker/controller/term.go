@@ -190,6 +190,7 @@ func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) 
 	err := c.store.CommitIn(t.epoch, func(im *meta.Image) ([]meta.Change, error) {
 		d = newDraft(t, im, c.now())
 		refused = build(d)
+		d.clearThrottles()
 		return d.changes, refused
 	})
 	if err == nil {

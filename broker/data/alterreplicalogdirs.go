@@ -3,6 +3,7 @@ package data
 import (
 	"millrace/net/server"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -35,6 +36,10 @@ func (s *Service) AlterReplicaLogDirs(_ server.Client, req *kmsg.AlterReplicaLog
 		rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 		rp.Partition = tp.partition
 		rp.ErrorCode = ErrorCode(s.replicas.AlterLogDir(tp.topic, tp.partition, wanted[tp]))
+		if rp.ErrorCode == kerr.NotLeaderForPartition.Code {
+			// The replica may be about to be reassigned to this broker. Tools retry after this code only.
+			rp.ErrorCode = kerr.ReplicaNotAvailable.Code
+		}
 		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, rp)
 	}
 	return resp

@@ -70,6 +70,7 @@ func plausibleChange(t *rapid.T, im *Image) Change {
 		return &PartitionRecord{
 			Partition: int32(len(topic.Partitions)), TopicID: topic.ID, Replicas: replicas, ISR: brokers("isr"),
 			Leader: small("leader"), Directories: anyIDs(t, len(replicas)),
+			AddingReplicas: brokers("adding"), RemovingReplicas: brokers("removing"),
 		}
 	case 4, 5:
 		return &PartitionChangeRecord{TopicID: topic.ID, Leader: small("leader") - 2, ISR: anyInt32s(t, "isr"), EligibleLeaders: anyInt32s(t, "elr")}

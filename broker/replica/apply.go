@@ -102,6 +102,7 @@ func (m *Manager) updateTopic(c *imageChanges, now *meta.Topic, self int32, b *c
 		case r == nil:
 		case !listed:
 			replicas[i] = nil
+			t.noteRemoval(r)
 			c.removed = append(c.removed, r)
 		default:
 			if p := r.online(); p != nil && t.logConfig != oldLogConfig {
@@ -151,6 +152,13 @@ func (m *Manager) update(r *localReplica) {
 	if state == opening || state == offline || m.epoch == isr.NoBrokerEpoch || epoch != isr.NoBrokerEpoch && epoch < m.epoch {
 		return
 	}
+	if !r.updated && epoch == m.epoch && r.mayLackTombstones(im.NodeID) {
+		if !r.removed && !m.closed {
+			m.startOver(r, im)
+		}
+		return
+	}
+	r.updated = r.updated || epoch == m.epoch
 	p := r.partition
 	if epoch == m.epoch && p.Err() == nil && r.metadata().Directory(im.NodeID) != m.placement.ids[p.Log().Dir()] {
 		m.mover.recordDir(p)

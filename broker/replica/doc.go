@@ -8,6 +8,9 @@
 // The Manager never writes metadata. Whenever the metadata names no log dir for an open replica, or the wrong one, the
 // Manager asks the controller to record the right one, in the background and until that has succeeded.
 //
+// A reassignment adds and removes replicas like any other change to the metadata. The Manager also derives the
+// replication throttles from the configs; see throttle.go.
+//
 // # Replica states
 //
 //	opening  -> starting   the log is open

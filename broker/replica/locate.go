@@ -46,7 +46,7 @@ func (pl *placement) newLocator(im *meta.Image) *locator {
 // locate returns the location of this broker's replica of a partition.
 func (l *locator) locate(t *meta.Topic, index int32) (location, error) {
 	tp, p := topicPartition{t.Name, index}, &t.Partitions[index]
-	id, alone := p.Directory(l.image.NodeID), len(p.Replicas) == 1
+	id, alone := p.Directory(l.image.NodeID), isOnlyCopy(p, l.image.NodeID)
 	at := location{dir: l.byID[id]}
 	if !id.IsZero() && at.dir == nil && (alone || len(l.lost) > 0) {
 		return location{}, fmt.Errorf("%s is assigned to the log dir with directory.id %s, which is missing: %w", tp, id, segment.ErrDirOffline)
@@ -78,6 +78,13 @@ func (l *locator) locate(t *meta.Topic, index int32) (location, error) {
 		return location{}, fmt.Errorf("cannot place %s, because every log dir is offline or cordoned: %w", tp, segment.ErrDirOffline)
 	}
 	return at, nil
+}
+
+// isOnlyCopy reports whether a broker has the only replica of a partition, apart from new ones that are not in sync yet.
+func isOnlyCopy(p *meta.Partition, broker int32) bool {
+	return !slices.ContainsFunc(p.Replicas, func(id int32) bool {
+		return id != broker && (!slices.Contains(p.Adding, id) || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id))
+	})
 }
 
 // find returns the dir in which the startup scan found the current log of a partition, or nil. assigned is the dir

@@ -35,7 +35,7 @@ type Options struct {
 	LostDirs   []string // paths of the log dirs that could not be opened; missing partitions may be in them
 	Metadata   Metadata
 	Controller Controller
-	// Node configures the replication.Node that New creates. The Manager sets Cluster and OnLeadership.
+	// Node configures the replication.Node that New creates. The Manager sets Cluster, OnLeadership and Throttle.
 	Node   replication.NodeOptions
 	Logger *slog.Logger
 	// OnLoadProgress, if not nil, is called every few seconds during a long Load as long as partitions are being
@@ -91,6 +91,7 @@ func New(o Options) *Manager {
 		queues:         map[*segment.Dir]*dirQueue{},
 	}
 	o.Node.Cluster, o.Node.OnLeadership = &m.cluster, m.leadershipChanged
+	o.Node.Throttle = (&throttles{cluster: &m.cluster}).of
 	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
 	m.mover = newMover(o.Metadata, m.placement, m.assigner, o.Logger)

@@ -31,6 +31,10 @@ func (m *Manager) queueOpens(added []*localReplica, im *meta.Image) {
 			m.takeOffline(r)
 			continue
 		}
+		if d := r.topic.abandoned[r.index]; d != nil && d.Err() == nil {
+			r.location.dir = d
+		}
+		delete(r.topic.abandoned, r.index)
 		byDir[r.location.dir] = append(byDir[r.location.dir], r)
 	}
 	for d, replicas := range byDir {

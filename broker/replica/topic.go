@@ -36,6 +36,9 @@ type Topic struct {
 	metadata  *meta.Topic // from the applied image
 	logConfig segment.LogConfig
 	recreated bool // see segment.LogConfig.Recreated
+	// abandoned has the log dirs of the replicas that were removed while they were being opened. If such a replica is added
+	// again it goes to the same dir, whose queue keeps the earlier open from displacing the later one.
+	abandoned map[int32]*segment.Dir
 }
 
 // Name returns the name of the topic.
@@ -79,6 +82,17 @@ func (t *Topic) replica(partition int32) *localReplica {
 	return all[partition]
 }
 
+// noteRemoval maintains t.abandoned. The caller holds Manager.mu.
+func (t *Topic) noteRemoval(r *localReplica) {
+	if r.loadState() != opening {
+		return
+	}
+	if t.abandoned == nil {
+		t.abandoned = map[int32]*segment.Dir{}
+	}
+	t.abandoned[r.index] = r.location.dir
+}
+
 // replicaState is the state of a localReplica. The package comment lists the transitions.
 type replicaState int32
 
@@ -98,6 +112,7 @@ type localReplica struct {
 	// damageUnreported keeps a replica offline whose log is open, until the controller knows that it is damaged. A role
 	// would let it lead with records missing, or repair the log and so remove the evidence. Guarded by Manager.mu.
 	damageUnreported bool
+	updated          bool // the partition has been given metadata; guarded by Manager.mu
 
 	// The fields below are set by Apply and then belong to the tasks on the queue of location.dir. Any goroutine may
 	// read partition once the state is online.
