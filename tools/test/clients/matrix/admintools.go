@@ -45,6 +45,8 @@ func (m *matrix) adminTools(ctx context.Context) error {
 		for _, s := range adminScripts(fmt.Sprint("admin", i+1)) {
 			m.report.cell(fmt.Sprintf("%s through broker %d", s.tool, i+1), s.summary, tools.check(s.tool, node.Addr, s.steps))
 		}
+		m.report.cell(fmt.Sprintf("kafka-reassign-partitions through broker %d", i+1), "generate, execute, throttle, list, cancel, verify",
+			m.reassignPartitions(ctx, tools, node.Addr, fmt.Sprint("moved", i+1)))
 	}
 	return nil
 }

@@ -11,13 +11,14 @@ import (
 
 // toolClasses are the main classes of Apache Kafka's admin tools, below org.apache.kafka.tools.
 var toolClasses = map[string]string{
-	"kafka-configs":         "ConfigCommand",
-	"kafka-consumer-groups": "consumer.group.ConsumerGroupCommand",
-	"kafka-features":        "FeatureCommand",
-	"kafka-leader-election": "LeaderElectionCommand",
-	"kafka-log-dirs":        "LogDirsCommand",
-	"kafka-metadata-quorum": "MetadataQuorumCommand",
-	"kafka-topics":          "TopicCommand",
+	"kafka-configs":             "ConfigCommand",
+	"kafka-consumer-groups":     "consumer.group.ConsumerGroupCommand",
+	"kafka-features":            "FeatureCommand",
+	"kafka-leader-election":     "LeaderElectionCommand",
+	"kafka-log-dirs":            "LogDirsCommand",
+	"kafka-metadata-quorum":     "MetadataQuorumCommand",
+	"kafka-reassign-partitions": "reassign.ReassignPartitionsCommand",
+	"kafka-topics":              "TopicCommand",
 }
 
 // toolRunner runs Apache Kafka's admin tools in one JVM (../java/Tools.java). It is not safe for concurrent use.

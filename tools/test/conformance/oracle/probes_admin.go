@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeLogDirs, elections, and ACLs without an authorizer.
+// DescribeLogDirs, reassignments, elections, and ACLs without an authorizer.
 
 func adminProbes() []Probe {
 	rules := []Rule{Keyed("*.Topics", "Topic"), Keyed("*.Partitions", "Partition"), Masked("*.Dir"), Drawn("*.TotalBytes"), Drawn("*.UsableBytes")}
@@ -61,6 +61,29 @@ func adminProbes() []Probe {
 				old.Filters = []kmsg.DeleteACLsRequestFilter{filter}
 				r.askAny(fmt.Sprint("delete v", v), v, old)
 			}
+		}},
+		{Name: "reassign", Play: func(r *Run) {
+			topic, _ := r.topic("t", 1)
+			alter := func(label, topic string, partition int32, replicas []int32) {
+				req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+				req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
+					{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: replicas}}},
+				}
+				r.askAny(label+" v0", 0, req)
+				req.AllowReplicationFactorChange = false
+				r.askAny(label+" v1", 1, req)
+			}
+			alter("unchanged", topic, 0, []int32{1})
+			alter("cancel", topic, 0, nil)
+			alter("empty", topic, 0, []int32{})
+			alter("twice", topic, 0, []int32{1, 1})
+			alter("unknown broker", topic, 0, []int32{9})
+			alter("unknown partition", topic, 7, []int32{1})
+			alter("unknown topic", r.Name("none"), 0, []int32{1})
+			list := kmsg.NewPtrListPartitionReassignmentsRequest()
+			r.askAny("list all", 0, list)
+			list.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{{Topic: topic, Partitions: []int32{0, 7}}, {Topic: r.Name("none"), Partitions: []int32{0}}}
+			r.askAny("list some", 0, list)
 		}},
 		{Name: "elect-leaders", Rules: []Rule{Keyed("*.Topics", "Topic"), Keyed("*.Partitions", "Partition")}, Play: func(r *Run) {
 			topic, _ := r.topic("t", 2)
