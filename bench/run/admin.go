@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -102,15 +103,18 @@ func (n *nodes) controller(ctx context.Context) (id int32, err error) {
 	return id, err
 }
 
-// createLedBy creates a topic with one partition on all nodes, led by the given one.
-func (n *nodes) createLedBy(ctx context.Context, topic string, leader int32) error {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{
+// createOn creates a topic whose partitions all have the given replicas. The first one leads.
+func (n *nodes) createOn(ctx context.Context, topic string, partitions int32, replicas ...int32) error {
+	t := kmsg.CreateTopicsRequestTopic{
 		Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader, nextNode(leader), nextNode(nextNode(leader))}}},
-		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: kmsg.StringPtr("2")}},
-	}}
-	resp, err := ask[*kmsg.CreateTopicsResponse](ctx, n.addrOf(leader, 0), req)
+		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new(strconv.Itoa(min(2, len(replicas))))}},
+	}
+	for p := range partitions {
+		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: replicas})
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = []kmsg.CreateTopicsRequestTopic{t}
+	resp, err := ask[*kmsg.CreateTopicsResponse](ctx, n.addrOf(replicas[0], 0), req)
 	if err != nil {
 		return err
 	}

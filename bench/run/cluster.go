@@ -17,6 +17,7 @@ type clusterSuite struct {
 	produceGB  float64
 	producers  int
 	latency    time.Duration
+	moveGB     float64
 	linkGB     float64
 	cliGB      float64
 	partitions int
@@ -46,6 +47,7 @@ var clusterScenarios = []clusterScenario{
 	{"produce", warmCluster, []string{ours, rival}, (*clusterSuite).measureProduce},
 	{"latency", warmCluster, []string{ours, rival}, (*clusterSuite).measureLatency},
 	{"cli", warmCluster, []string{ours}, (*clusterSuite).measureCLI},
+	{"move", warmCluster, []string{ours, rival}, (*clusterSuite).measureMove},
 	{"pause", warmCluster, []string{ours, rival}, (*clusterSuite).measurePause},
 	{"rolling", warmCluster, []string{ours, rival}, (*clusterSuite).measureRollingRestart},
 	{"kill", warmCluster, []string{ours, rival}, (*clusterSuite).measureKill},
@@ -75,6 +77,7 @@ func (s *clusterSuite) flags(f *flag.FlagSet, o *options) {
 	f.Float64Var(&s.produceGB, "produce-gb", 1, "GB of record values in one produce round")
 	f.IntVar(&s.producers, "producers", 1, "producers in the produce scenario")
 	f.DurationVar(&s.latency, "latency", 8*time.Second, "length of one latency round")
+	f.Float64Var(&s.moveGB, "move-gb", 2, "GB of record values to move between nodes")
 	f.Float64Var(&s.linkGB, "link-gb", 0.4, "GB of log lines to replicate over the limited links")
 	f.Float64Var(&s.cliGB, "cli-gb", 1, "GB of lines that the millrace command and kcat produce and consume")
 	f.IntVar(&s.partitions, "partitions", 10_000, "partitions in the partitions scenario, a multiple of 100")
@@ -86,6 +89,7 @@ func (s *clusterSuite) check(o *options, quick bool) error {
 	if quick {
 		s.produceGB, s.latency, s.linkGB, s.partitions, s.idle = 0.02, time.Second, 0.02, 200, time.Second
 		o.warmGB, s.cliGB = 0.005, 0.02
+		s.moveGB = 0.05
 	}
 	if s.partitions < partitionsPerTopic || s.partitions%partitionsPerTopic != 0 {
 		return fmt.Errorf("--partitions must be a multiple of %d", partitionsPerTopic)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -18,6 +19,8 @@ type comparison struct {
 	atLeast bool
 	factor  float64
 	than    string
+	// against is the setting of the case to compare with, if that is not the line's own.
+	against string
 }
 
 // unreplicatedShare is the part of a third of the RF 1 throughput that is the target if the shared disk is the limit.
@@ -27,11 +30,11 @@ const unreplicatedShare = 0.8
 func (s *clusterSuite) comparisons() []comparison {
 	var out []comparison
 	atMost := func(name string, c cell, figure func(row) float64, places int, factor float64) {
-		out = append(out, comparison{name, c, figure, places, false, factor, rival})
+		out = append(out, comparison{name, c, figure, places, false, factor, rival, ""})
 	}
 	for _, n := range producePartitions {
 		c, text := cell{scenario: "produce", phase: "produce", partitions: n}, caseText(n, "")
-		out = append(out, comparison{"produce, " + text + ", MB/s", c, mbPerS, 0, true, 2, rival})
+		out = append(out, comparison{"produce, " + text + ", MB/s", c, mbPerS, 0, true, 2, rival, ""})
 		atMost("produce, "+text+", CPU s/GB of all brokers", c, cpuPerGB, 2, 1.0/3)
 		c.setting = unreplicated
 		out = append(out, comparison{name: "produce, " + text + ", RF 1, MB/s", cell: c, figure: mbPerS})
@@ -39,8 +42,12 @@ func (s *clusterSuite) comparisons() []comparison {
 	atMost("end-to-end p99 at "+rateText(pacedRate)+", ms", cell{scenario: "latency", phase: "e2e", partitions: 1}, endToEndMs("p99"), 2, 0.5)
 	for _, verb := range []string{"produce", "consume"} {
 		c := cell{scenario: "cli", phase: verb, partitions: 1}
-		out = append(out, comparison{fmt.Sprintf("millrace %s, %d-byte lines, MB/s", verb, cliLineBytes), c, mbPerS, 0, true, 1, kcat})
+		out = append(out, comparison{fmt.Sprintf("millrace %s, %d-byte lines, MB/s", verb, cliLineBytes), c, mbPerS, 0, true, 1, kcat, ""})
 	}
+	moved, during := cell{scenario: "move", phase: "move", partitions: movedPartitions}, cell{scenario: "move", phase: "produce", partitions: 1, setting: duringMove}
+	out = append(out,
+		comparison{fmt.Sprintf("moving %g GB, unthrottled, MB/s", s.moveGB), moved, mbPerS, 0, true, 2, rival, ""},
+		comparison{"produce p99 during a move at the default throttle, ms", during, publishMs("p99"), 2, false, 3, ours, beforeMove})
 	gap := func(name, scenario, role string, factor float64) {
 		c := cell{scenario: scenario, phase: "produce", partitions: 1, setting: role}
 		atMost("longest gap, "+name+", ms", c, func(x row) float64 { return x.LongestGapMs }, 0, factor)
@@ -51,7 +58,7 @@ func (s *clusterSuite) comparisons() []comparison {
 	gap("SIGSTOP of the leader and controller", "pause", leaderAndController, 1.0/3)
 	gap("rolling restart", "rolling", leaderOnly, 1)
 	link := cell{scenario: "link", phase: "produce", partitions: 1}
-	out = append(out, comparison{fmt.Sprintf("log lines over %d Mbit/s, MB/s", linkMbitPerS), link, mbPerS, 1, true, 2, oursPlain})
+	out = append(out, comparison{fmt.Sprintf("log lines over %d Mbit/s, MB/s", linkMbitPerS), link, mbPerS, 1, true, 2, oursPlain, ""})
 	many := func(name, phase string, places int, figure func(row) float64) {
 		atMost(withCommas(s.partitions)+" partitions, "+name, cell{scenario: "partitions", phase: phase, partitions: s.partitions}, figure, places, 0.5)
 	}
@@ -82,14 +89,20 @@ func (c comparison) judge(r *rows) (v verdict, ok bool) {
 		v.target = fmt.Sprintf("at least %.2f", c.factor)
 	}
 	own, haveOwn := c.of(r, ours)
-	other, haveOther := c.of(r, c.than)
+	reference := c
+	reference.cell.setting = cmp.Or(c.against, c.cell.setting)
+	other, haveOther := reference.of(r, c.than)
 	if !haveOwn || !haveOther {
 		return v, false
 	}
 	v.have = fmt.Sprintf("%.2f", own.median/max(other.median, 1e-9))
 	v.met = target{atLeast: c.atLeast}.met(own.median, c.factor*other.median)
 	if c.than != rival {
-		v.target += fmt.Sprintf(" of %s (%s)", c.than, other.format(c.places))
+		v.target += fmt.Sprintf(" of %s (%s)", cmp.Or(c.against, c.than), other.format(c.places))
+	}
+	if bound := diskShare * r.diskMBPerS; c.cell.phase == "move" && bound > 0 {
+		v.target += fmt.Sprintf(", or %.0f MB/s (disk limit)", bound)
+		v.met = v.met || own.median >= bound
 	}
 	// The disk is the limit if it cannot write three copies at the rate that the target asks for.
 	if c.cell.scenario == "produce" && c.atLeast && r.diskMBPerS > 0 && r.diskMBPerS < nodeCount*c.factor*other.median {

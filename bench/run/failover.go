@@ -97,7 +97,7 @@ func (s *clusterSuite) faultRound(ctx context.Context, n *nodes, f fault, role s
 		leader = nextNode(controller)
 	}
 	topic := n.b.newTopic()
-	if err := n.createLedBy(ctx, topic, leader); err != nil {
+	if err := n.createOn(ctx, topic, 1, leader, nextNode(leader), nextNode(nextNode(leader))); err != nil {
 		return err
 	}
 	w := replicated("produce", 1, int64(pacedRate*scenarioTime.Seconds()))
