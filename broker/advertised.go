@@ -27,6 +27,13 @@ func (b *Broker) checkAdvertisedHost(ctx context.Context) error {
 					l.Name, l.AdvertisedHost, v.ID, v.Address)
 			}
 		}
+		for _, address := range b.config.Cluster.Join {
+			if onOtherMachine(ctx, address) {
+				return fmt.Errorf("listener %s is advertised as %s, which the node at %s cannot reach from its machine; set --listen, "+
+					"or listeners and advertised.listeners, to an address of this machine that the other nodes can reach",
+					l.Name, l.AdvertisedHost, address)
+			}
+		}
 	}
 	return nil
 }

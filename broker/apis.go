@@ -96,5 +96,8 @@ func (b *Broker) table(d *dispatcher) []*api {
 		b.forwardedAPI(kmsg.UnregisterBroker, 0, 0),
 		readOnly(syncAPI(kmsg.ListConfigResources, 0, 1, b.admin.ListConfigResources)),
 		readOnly(syncAPI(kmsg.DescribeTopicPartitions, 0, 0, b.admin.DescribeTopicPartitions)),
+		b.forwardedAPI(kmsg.AddRaftVoter, 0, 1),
+		b.forwardedAPI(kmsg.RemoveRaftVoter, 0, 0),
+		b.forwardedAPI(kmsg.UnregisterController, 0, 0),
 	}
 }

@@ -26,6 +26,8 @@ type Options struct {
 	Cores    int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
 	Memory   int64                         // memory limit of the process in bytes; 0 means none
 	Starting func()                        // called periodically while a start makes progress or waits for other nodes; may be nil
+	// InCluster, if not nil, is called during the start as soon as it is known that the start may wait for other nodes.
+	InCluster func()
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.
@@ -62,6 +64,9 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if o.Disk == nil {
 		o.Disk = func(string) segment.Disk { return nil }
 	}
+	if o.InCluster == nil {
+		o.InCluster = func() {}
+	}
 	b := &Broker{config: o.Config, log: o.Logger, failed: make(chan error, 1)}
 	b.running, b.stop = context.WithCancel(context.Background())
 	b.badRequests = newBadRequestLog(o.Logger, time.Now)
@@ -87,7 +92,14 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 const failedStartDrainTimeout = time.Second
 
 func (b *Broker) start(ctx context.Context, o Options) error {
+	if !b.config.Cluster.Standalone() {
+		o.InCluster()
+	}
 	if err := b.checkAdvertisedHost(ctx); err != nil {
+		return err
+	}
+	var err error
+	if b.clusterID, err = b.resolveMembership(ctx, o); err != nil {
 		return err
 	}
 	if err := b.openDirs(ctx, o); err != nil {
@@ -108,6 +120,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	}
 	return b.serveHTTP(o.Version)
 }
+
+// Config returns the node's static configuration, with the ID that it was given if it has joined a cluster.
+func (b *Broker) Config() *config.Broker { return b.config }
 
 // logDirOffline is called when a log dir fails, and stops the node if that was the last one. watchMembership handles
 // the failure of the dir with the metadata log.
@@ -146,7 +161,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 // close stops the components from the top down. Components that were never started are nil.
 func (b *Broker) close(ctx context.Context) error {
 	b.expiry.stop()
-	if !b.config.Cluster.Standalone() {
+	if b.meta == nil || !b.meta.Alone() {
 		b.stop() // a forwarded request might wait for a controller that has stopped too
 	}
 	b.stopServing(ctx)

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -146,8 +147,20 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	})
 	d = newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.badRequests)
 	d.serve(b.table(d), b.acceptPeer)
-	b.server, err = server.Start(b.serverOptions(cfg, cores, d))
-	return d, err
+	options := b.serverOptions(cfg, cores, d)
+	shared := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool { return l.Name == cfg.Cluster.InterBrokerListener })
+	early := b.early.take()
+	options.Listeners[shared].Bound = early
+	if b.server, err = server.Start(options); err != nil {
+		if early != nil {
+			early.Close()
+		}
+		return nil, err
+	}
+	if l := b.server.Listeners()[shared]; cfg.Cluster.SharesListener() {
+		b.announce(l.AdvertisedHost, l.AdvertisedPort)
+	}
+	return d, nil
 }
 
 // register registers the broker, lets its components follow the metadata from image on, and waits until the controller

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +16,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication/election"
+	"millrace/replication/quorum"
 )
 
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
@@ -24,17 +26,21 @@ type controlPlane struct {
 	meta       *meta.Store
 	controller *controller.Controller // nil unless the node has the controller role
 	client     *cluster.Client
+	early      earlyListener
 }
 
-// findClusterID opens the controller listener and returns the cluster ID: that of the log dirs, or else the one that the
-// voters agree on. It waits for other nodes until ctx ends.
+// findClusterID opens the controller listener and returns the cluster ID: that of the log dirs or of the cluster that
+// the node has joined, or else the one that the voters agree on. It waits for other nodes until ctx ends.
 func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func()) (id string, isNew bool, err error) {
 	id, stored, err := storedClusterID(dirs)
 	if err != nil {
 		return "", false, err
 	}
+	if b.clusterID != "" {
+		id, stored = b.clusterID, true
+	}
 	options := transport.Options{NodeID: b.config.NodeID, ClusterID: id, Cluster: b.config.Cluster, Waiting: waiting, Logger: b.log}
-	if !b.config.Cluster.Standalone() {
+	if c := b.config.Cluster; !c.Standalone() && len(c.Voters) > 0 {
 		if err := transport.Probe(ctx, options); err != nil {
 			return "", false, err
 		}
@@ -58,6 +64,12 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+	if !b.meta.Alone() {
+		o.InCluster()
+	}
+	if err := b.listenEarly(); err != nil {
+		return err
+	}
 	link := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
@@ -73,6 +85,10 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	b.client = cluster.NewClient(link)
 	if err := b.client.CatchUp(ctx); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
+	}
+	isSelf := func(v quorum.Voter) bool { return int32(v.ID) == b.config.NodeID }
+	if !b.config.Cluster.IsController && slices.ContainsFunc(b.meta.Members().Voters, isSelf) {
+		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)
 	}
 	for _, d := range b.dirs {
 		if d == b.metadata {
@@ -100,20 +116,24 @@ func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Respon
 // watchMembership reports a failure when the node can no longer take part in its cluster. A standalone node serves its
 // open partitions even after its metadata log has failed, because nobody else can take them over.
 func (b *Broker) watchMembership() {
-	var quorumStopped <-chan struct{}
-	if !b.config.Cluster.Standalone() {
-		quorumStopped = b.meta.Quorum().Done()
-	}
+	quorumStopped := b.meta.Quorum().Done()
 	var replaced <-chan error
 	if b.lifecycle != nil {
 		replaced = b.lifecycle.Fatal()
 	}
-	select {
-	case <-b.running.Done():
-	case <-quorumStopped:
-		b.fail(fmt.Errorf("the metadata log has failed: %w", b.meta.Quorum().Err()))
-	case err := <-replaced:
-		b.fail(err)
+	for {
+		select {
+		case <-b.running.Done():
+		case <-quorumStopped:
+			if b.running.Err() != nil || b.meta.Alone() {
+				quorumStopped = nil
+				continue
+			}
+			b.fail(fmt.Errorf("the metadata log has failed: %w", b.meta.Quorum().Err()))
+		case err := <-replaced:
+			b.fail(err)
+		}
+		return
 	}
 }
 
@@ -139,7 +159,7 @@ func (b *Broker) handOver(ctx context.Context) {
 		}
 	}
 	leadership, changed := b.meta.Leadership()
-	if !leadership.Active || len(b.config.Cluster.Voters) == 1 {
+	if !leadership.Active || len(b.meta.Members().Voters) == 1 {
 		return
 	}
 	b.meta.Quorum().Resign()
@@ -161,6 +181,9 @@ func hasOtherActiveBroker(im *meta.Image) bool {
 
 // close stops the components that were started.
 func (c *controlPlane) close() {
+	if l := c.early.take(); l != nil {
+		l.Close()
+	}
 	if c.client != nil {
 		c.client.Close()
 	}

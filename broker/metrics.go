@@ -29,7 +29,7 @@ func (b *Broker) serveHTTP(version string) error {
 		Ready:      b.ready, // the port is only opened once the broker serves requests
 		Logger:     b.log,
 	})
-	if errors.Is(err, syscall.EADDRINUSE) && !b.config.Cluster.Standalone() && !b.config.IsSet("http.listen") {
+	if errors.Is(err, syscall.EADDRINUSE) && !b.meta.Alone() && !b.config.IsSet("http.listen") {
 		// Kafka's properties have no such port, so those of two nodes on one machine would otherwise not work together.
 		b.log.Warn("running without metrics and health checks, because the default port is in use; set http.listen", "address", b.config.HTTPAddr)
 		return nil

@@ -208,7 +208,7 @@ func (b *Broker) metadataDir() (*segment.Dir, error) {
 	if len(b.lost) > 0 {
 		return nil, fmt.Errorf("the metadata log is not in any usable log dir: %w", b.lost[0].err)
 	}
-	if c := b.config.Cluster; !c.IsController || len(c.Voters) > 1 {
+	if c := b.config.Cluster; !c.IsController || len(c.Voters) != 1 {
 		return b.dirs[0], nil
 	}
 	for _, d := range b.dirs {

@@ -9,13 +9,13 @@ import (
 	"millrace/net/server"
 )
 
-// acceptPeer takes over a connection that another node has opened to the inter-broker listener. r is the hello of
-// package peer. It is called on the event loop.
+// acceptPeer takes over a connection that another node has opened to the inter-broker listener, or to any
+// listener for an inquiry. r is the hello of package peer. It is called on the event loop.
 func (b *Broker) acceptPeer(r *server.Request) {
 	client, version, hello := r.Client(), r.Header.APIVersion, bytes.Clone(r.Body)
-	if b.config.Cluster.Standalone() || client.Listener.Name != b.config.Cluster.InterBrokerListener {
+	if client.Listener.Name != b.config.Cluster.InterBrokerListener && peer.PurposeOf(version, hello) != peer.Inquiry {
 		b.badRequests.unsupportedAPI(r)
-		r.Fail("not the inter-broker listener of a cluster")
+		r.Fail("not the inter-broker listener")
 		return
 	}
 	nc, err := r.Detach()
@@ -23,11 +23,17 @@ func (b *Broker) acceptPeer(r *server.Request) {
 		b.badRequests.refusedPeer(client, err)
 		return
 	}
+	answer := peer.Answer
+	if b.config.Cluster.SharesListener() {
+		answer = peer.AnswerAny
+	}
 	go func() {
-		c, err := peer.Answer(nc, peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}, version, hello)
+		c, err := answer(nc, peer.Identity{ClusterID: b.clusterID, NodeID: b.config.NodeID}, version, hello)
 		switch {
 		case err != nil:
 			b.badRequests.refusedPeer(client, err)
+		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry:
+			b.transport.Accept(c)
 		case c.Purpose == peer.Watch:
 			b.holdOpen(c)
 		case !b.meta.Image().HasBroker(c.Remote.NodeID):

@@ -3,10 +3,12 @@ package broker
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
 	"millrace/net/server"
+	"millrace/replication/quorum"
 	"millrace/segment"
 )
 
@@ -34,7 +36,7 @@ func (b *Broker) Report() Report {
 	if address := b.config.Cluster.ControllerListener; address != "" {
 		r.Listeners = append(r.Listeners, b.config.Cluster.ControllerListenerName+"://"+address)
 	}
-	if !b.config.Cluster.Standalone() {
+	if !b.meta.Alone() {
 		r.Cluster = b.describeCluster()
 	}
 	if b.http != nil {
@@ -61,8 +63,11 @@ func (b *Broker) describeCluster() string {
 	if b.config.Cluster.IsBroker {
 		roles = append(roles, "broker")
 	}
-	if b.config.Cluster.IsController {
+	if slices.ContainsFunc(b.meta.Members().Voters, func(v quorum.Voter) bool { return int32(v.ID) == b.config.NodeID }) {
 		roles = append(roles, "controller")
+	}
+	if len(roles) == 0 {
+		roles = append(roles, "controller that is not a voter")
 	}
 	return fmt.Sprintf("%s; this node is a %s; the active controller is node %d",
 		b.clusterID, strings.Join(roles, " and a "), b.meta.Quorum().Status().Leader)

@@ -35,7 +35,7 @@ type nodeStart struct {
 
 // countStart rejects a log dir that is an older copy, and records this start. The metadata must be up to date.
 func (b *Broker) countStart() (s nodeStart, err error) {
-	if len(b.dirs) < 2 && b.config.Cluster.Standalone() {
+	if len(b.dirs) < 2 && b.meta.Alone() {
 		return s, nil // a copy of the only dir includes all witnesses
 	}
 	witnesses := b.startWitnesses()
@@ -51,7 +51,7 @@ func (b *Broker) countStart() (s nodeStart, err error) {
 			current = append(current, d)
 		case n > 0:
 			return s, b.olderCopyError(d, n, witnesses[i])
-		case b.config.Cluster.Standalone() || !b.config.Cluster.IsBroker: // no other replica can be preferred
+		case b.meta.Alone() || !b.config.Cluster.IsBroker: // no other replica can be preferred
 			current = append(current, d)
 		default:
 			b.log.Warn("log dir has no start count and may be an older copy; its replicas must catch up before they can lead", "dir", d.Path())
@@ -86,7 +86,7 @@ func (b *Broker) startWitnesses() (witnesses []startWitness) {
 func (b *Broker) olderCopyError(d *segment.Dir, start int64, w startWitness) error {
 	remedy := "Empty the log dir, and the node copies its partitions from the other replicas. If this copy has records " +
 		"that no other replica has, remove only " + d.StartsFile() + " instead"
-	if b.config.Cluster.Standalone() {
+	if b.meta.Alone() {
 		remedy = "Restore all log dirs from the same backup, or remove " + d.StartsFile() + " to continue without those records"
 	}
 	return fmt.Errorf("log dir %s is an older copy: it was last used at start %d of this node, but %s records it as present "+

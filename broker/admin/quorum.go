@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"net"
 	"strconv"
 	"strings"
@@ -37,7 +38,7 @@ func DescribeQuorum(req *kmsg.DescribeQuorumRequest, status quorum.Status, cfg *
 			default:
 				out.LeaderID, out.LeaderEpoch, out.HighWatermark = cfg.NodeID, int32(status.Epoch), status.HighWatermark
 				out.CurrentVoters, out.Observers = replicaStates(status.Voters, now), replicaStates(status.Learners, now)
-				resp.Nodes = voterNodes(cfg)
+				resp.Nodes = voterNodes(status.Listed, cfg)
 			}
 			topic.Partitions = append(topic.Partitions, out)
 		}
@@ -55,24 +56,24 @@ func replicaStates(replicas []quorum.Replica, now time.Time) (out []kmsg.Describ
 	}
 	for _, r := range replicas {
 		x := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-		x.ReplicaID, x.LogEndOffset = int32(r.NodeID), r.LogEndOffset
+		x.ReplicaID, x.ReplicaDirectoryID, x.LogEndOffset = int32(r.NodeID), r.Directory, r.LogEndOffset
 		x.LastFetchTimestamp, x.LastCaughtUpTimestamp = timestamp(r.SinceHeard), timestamp(r.SinceCaughtUp)
 		out = append(out, x)
 	}
 	return out
 }
 
-// voterNodes returns the configured voters with their addresses. A single node has no address.
-func voterNodes(cfg *config.Broker) (out []kmsg.DescribeQuorumResponseNode) {
+// voterNodes returns the voters with their addresses.
+func voterNodes(voters []quorum.Voter, cfg *config.Broker) (out []kmsg.DescribeQuorumResponseNode) {
 	names, _, _ := cfg.Value("controller.listener.names")
 	listener, _, _ := strings.Cut(names, ",") // as in Kafka, the first name is that of the voters' addresses
-	for _, v := range cfg.Cluster.Voters {
+	for _, v := range voters {
 		node := kmsg.NewDescribeQuorumResponseNode()
-		node.NodeID = v.ID
+		node.NodeID = int32(v.ID)
 		if host, port, err := net.SplitHostPort(v.Address); err == nil {
-			number, _ := strconv.ParseUint(port, 10, 16) // the configuration was validated
+			number, _ := strconv.ParseUint(port, 10, 16) // it comes from a validated configuration
 			node.Listeners = append(node.Listeners, kmsg.DescribeQuorumResponseNodeListener{
-				Name: strings.TrimSpace(listener), Host: host, Port: uint16(number),
+				Name: cmp.Or(strings.TrimSpace(listener), cfg.Cluster.InterBrokerListener), Host: host, Port: uint16(number),
 			})
 		}
 		out = append(out, node)

@@ -27,6 +27,7 @@ func TestDescribeQuorum(t *testing.T) {
 			{NodeID: 3, LogEndOffset: -1, SinceHeard: -1, SinceCaughtUp: -1},
 		},
 		Learners: []quorum.Replica{{NodeID: 7, LogEndOffset: 80}},
+		Listed:   []quorum.Voter{{ID: 1, Address: "127.0.0.1:9093"}, {ID: 2, Address: "b:9094"}, {ID: 3, Address: "c:9095"}},
 	}
 	describe := func(version int16, topic string) string {
 		req := kmsg.NewPtrDescribeQuorumRequest()

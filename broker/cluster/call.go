@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
 	"millrace/replication/quorum"
@@ -51,10 +53,11 @@ func (c *Client) mayRepeat(req request, err error) bool {
 	}
 	switch req := req.(type) {
 	case *forwardRequest:
-		return readOnly(req.request)
+		// The removal of the controller itself begins with a change of the controller, which may overtake its answer.
+		return readOnly(req.request) || kmsg.Key(req.Key) == kmsg.RemoveRaftVoter
 	case *producerIDsRequest, *internalTopicRequest:
 		// The only voter's disk is full or hangs, and no other voter can take over. A client is waiting for the answer.
-		return !uncertain || len(c.opts.Transport.Config().Voters) > 1
+		return !uncertain || len(c.opts.Store.Members().Voters) > 1
 	}
 	return true
 }

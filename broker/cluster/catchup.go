@@ -70,7 +70,7 @@ func (c *Client) refusal(status quorum.Status) error {
 	if err := c.checkStandalone(status); err != nil {
 		return err
 	}
-	if voters := len(c.opts.Transport.Config().Voters); voters-len(status.Refusals) > voters/2 {
+	if voters := len(c.opts.Store.Members().Contacts); len(status.Refusals) == 0 || voters-len(status.Refusals) > voters/2 {
 		return nil
 	}
 	var refusing []quorum.NodeID
@@ -88,8 +88,10 @@ func (c *Client) logWait(status quorum.Status) bool {
 		c.log.Warn("waiting for the metadata log to be written; is its disk full?")
 	case len(status.WaitingFor) > 0:
 		c.log.Info("waiting for voters to elect a controller", "nodes", status.WaitingFor, "addresses", c.voterAddresses(status.WaitingFor))
-	case int32(status.Leader) == c.opts.NodeID || c.opts.Transport.Config().Standalone():
+	case int32(status.Leader) == c.opts.NodeID || c.opts.Store.Alone():
 		return false
+	case len(c.opts.Store.Members().Contacts) == 0:
+		c.log.Info("waiting for a member of the cluster to name the voters", "addresses", c.opts.Transport.Config().Join)
 	case len(status.Voters) == 0:
 		c.log.Info("waiting for the voters to elect a controller and admit this node")
 	case status.Leader == quorum.NoNode:
@@ -101,8 +103,8 @@ func (c *Client) logWait(status quorum.Status) bool {
 }
 
 func (c *Client) voterAddresses(nodes []quorum.NodeID) (addresses []string) {
-	for _, v := range c.opts.Transport.Config().Voters {
-		if slices.Contains(nodes, quorum.NodeID(v.ID)) {
+	for _, v := range c.opts.Store.Members().Contacts {
+		if slices.Contains(nodes, v.ID) {
 			addresses = append(addresses, v.Address)
 		}
 	}
@@ -117,10 +119,11 @@ func voterIDs(status quorum.Status) (ids []quorum.NodeID) {
 	return ids
 }
 
-// checkStandalone rejects the metadata log of a cluster on a node that no voter can reach, which would wait forever.
+// checkStandalone rejects the metadata log of a cluster on a node that knows no voter's address, and would wait forever.
 func (c *Client) checkStandalone(status quorum.Status) error {
 	voters := voterIDs(status)
-	if !c.opts.Transport.Config().Standalone() || !slices.ContainsFunc(voters, func(id quorum.NodeID) bool { return int32(id) != c.opts.NodeID }) {
+	if !c.opts.Transport.Config().Standalone() || c.opts.Store.Members().Recorded ||
+		!slices.ContainsFunc(voters, func(id quorum.NodeID) bool { return int32(id) != c.opts.NodeID }) {
 		return nil
 	}
 	return fmt.Errorf("node %d is configured to run alone, but its log dirs belong to a cluster with the voters %v; set "+

@@ -33,6 +33,7 @@ type Controller interface {
 	AllocateProducerIDs(broker isr.Member, n, used int64) (int64, error)
 	AutoCreate(names []string) <-chan struct{}
 	EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error)
+	AdmitNode(wanted int32) (int32, error)
 }
 
 // Options configures a Client.
@@ -110,10 +111,13 @@ func NewClient(o Options) *Client {
 	})
 	c.workers.Go(c.sendProposals)
 	c.workers.Go(c.sendCreations)
-	if o.Controller != nil && !o.Transport.Config().Standalone() {
+	if o.Controller != nil {
 		c.workers.Go(c.watchBrokers)
 	}
-	o.Transport.Start(o.ClusterID, q, c.service.serveRemote)
+	o.Transport.SetVoters(o.Store.Members().Contacts)
+	o.Transport.Start(o.ClusterID, q, c.serveRemote)
+	c.workers.Go(c.followMembers)
+	c.workers.Go(c.searchQuorum)
 	return c
 }
 
@@ -127,7 +131,7 @@ func (c *Client) Close() {
 // node it is always true. It neither blocks nor takes a lock.
 func (c *Client) ControllerReachable() bool {
 	last := c.lastHeartbeat.Load()
-	return c.opts.Transport.Config().Standalone() || last != nil && time.Since(*last) < c.opts.Transport.Config().SessionTimeout
+	return c.opts.Store.Alone() || last != nil && time.Since(*last) < c.opts.Transport.Config().SessionTimeout
 }
 
 // member waits until this broker has registered.

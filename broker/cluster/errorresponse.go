@@ -72,6 +72,12 @@ func ErrorResponse(req kmsg.Request, err error) kmsg.Response {
 		resp.ErrorCode, resp.ErrorMessage = code, message
 	case *kmsg.UnregisterBrokerResponse:
 		resp.ErrorCode, resp.ErrorMessage = code, message
+	case *kmsg.AddRaftVoterResponse:
+		resp.ErrorCode, resp.ErrorMessage = code, message
+	case *kmsg.RemoveRaftVoterResponse:
+		resp.ErrorCode, resp.ErrorMessage = code, message
+	case *kmsg.UnregisterControllerResponse:
+		resp.ErrorCode, resp.ErrorMessage = code, message
 	case *kmsg.UpdateFeaturesResponse:
 		resp.ErrorCode, resp.ErrorMessage = code, message
 		for _, u := range req.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {

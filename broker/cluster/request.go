@@ -30,6 +30,7 @@ const (
 	opAutoCreate
 	opForward
 	opReportFaults
+	opAdmitNode
 )
 
 var operations = [...]struct {
@@ -48,6 +49,7 @@ var operations = [...]struct {
 	opAutoCreate:        {"auto-create topics", transport.AdminLane, func() request { return new(autoCreateRequest) }},
 	opForward:           {"forward a request to the controller", transport.AdminLane, func() request { return new(forwardRequest) }},
 	opReportFaults:      {"report unusable replicas", transport.BrokerLane, func() request { return new(faultsRequest) }},
+	opAdmitNode:         {"admit a node", transport.AdminLane, func() request { return new(admitRequest) }},
 }
 
 func (op operation) String() string       { return operations[op].name }
@@ -72,6 +74,7 @@ type reply struct {
 	Queries         []election.LogQuery `json:",omitempty"`
 	FirstProducerID int64               `json:",omitempty"`
 	Partitions      int32               `json:",omitempty"`
+	NodeID          int32               `json:",omitempty"`
 
 	response kmsg.Response
 }

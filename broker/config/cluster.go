@@ -12,8 +12,12 @@ import (
 // Cluster holds the settings that place a node in its cluster. None of them is dynamic.
 type Cluster struct {
 	IsBroker, IsController bool // process.roles
-	// Voters is controller.quorum.voters. It is never empty: by default it holds this node, without an address.
-	Voters                 []Voter
+	// Voters is controller.quorum.voters. By default it holds this node, without an address. It is empty if only Join
+	// is set. The voters of a running cluster are a fact of the metadata quorum, and may differ.
+	Voters []Voter
+	Join   []string // addresses of members of the cluster; see JoinKey
+	// ControllerAddress is the HOST:PORT at which other nodes reach ControllerListener.
+	ControllerAddress      string
 	ControllerListener     string // the HOST:PORT to bind; empty: none
 	ControllerListenerName string
 	InterBrokerListener    string // the name of one of Broker.Listeners; empty on a node that is not a broker
@@ -35,8 +39,11 @@ type Voter struct {
 	Address string // HOST:PORT of the voter's controller listener
 }
 
-// Standalone reports whether no other node can ever join this one.
-func (c *Cluster) Standalone() bool { return c.IsController && c.ControllerListener == "" }
+// Standalone reports whether the configuration mentions no cluster. Other nodes may still have joined this one.
+func (c *Cluster) Standalone() bool { return c.SharesListener() && len(c.Voters) > 0 }
+
+// SharesListener reports whether the node accepts control connections on its inter-broker listener.
+func (c *Cluster) SharesListener() bool { return c.IsController && c.ControllerListener == "" }
 
 // The values of replica.selector.class that Kafka ships.
 const (
@@ -75,6 +82,9 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 	if !c.IsBroker && !c.IsController {
 		return nil, b.invalid("process.roles", "must be broker, controller or broker,controller")
 	}
+	if c.Join, err = b.joinAddresses(controllerListener); err != nil {
+		return nil, err
+	}
 	if c.Voters, err = b.voters(); err != nil {
 		return nil, err
 	}
@@ -84,15 +94,19 @@ func (b *Broker) fillCluster(controllerListener *Listener) (warnings []Warning, 
 	alone := c.IsBroker && c.IsController && len(c.Voters) == 1
 	switch l := controllerListener; {
 	case !c.IsController:
-	case l == nil && alone:
+	case l == nil && c.IsBroker && len(c.Voters) <= 1:
 	case l == nil:
 		return nil, b.invalid("listeners", "a controller needs a listener that is named in controller.listener.names")
-	case c.Voters[0].Address == "":
+	case len(c.Voters) > 0 && c.Voters[0].Address == "":
 		warnings = append(warnings, warn("not opening the controller listener, because controller.quorum.voters is not set", "listener", l.Name))
 	case l.Protocol != "PLAINTEXT" && alone:
 		warnings = append(warnings, warn("not opening the controller listener, because Millrace supports only PLAINTEXT", "listener", l.Name))
 	default:
 		c.ControllerListener, c.ControllerListenerName = l.Address(), l.Name
+		c.ControllerAddress = net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort)))
+		if i := slices.IndexFunc(c.Voters, func(v Voter) bool { return v.ID == b.NodeID }); i >= 0 {
+			c.ControllerAddress = c.Voters[i].Address
+		}
 		if !l.Loopback() {
 			warnings = append(warnings, warn("controller listener is reachable from other machines WITHOUT AUTHENTICATION OR ENCRYPTION: "+
 				"restrict it to the cluster's nodes with a firewall", "listener", l.Name, "address", l.Address()))
@@ -147,10 +161,11 @@ func (b *Broker) voters() ([]Voter, error) {
 		voters = append(voters, Voter{int32(id), net.JoinHostPort(host, strconv.Itoa(int(port)))})
 	}
 	switch c := &b.Cluster; {
-	case len(voters) == 0 && c.IsBroker && c.IsController && len(b.list("controller.quorum.bootstrap.servers")) <= 1:
+	case len(voters) == 0 && len(c.Join) > 0:
+	case len(voters) == 0 && c.IsBroker && c.IsController:
 		return []Voter{{ID: b.NodeID}}, nil
 	case len(voters) == 0:
-		return nil, b.invalid(name, "must list the controllers of the cluster as ID@HOST:PORT; controller.quorum.bootstrap.servers is not used")
+		return nil, b.invalid(name, "must list the controllers of the cluster as ID@HOST:PORT, unless --join or "+JoinKey+" names another node")
 	case c.IsController && !has(b.NodeID):
 		return nil, b.invalid(name, fmt.Sprintf("must include this node (node.id=%d), because process.roles includes controller", b.NodeID))
 	case !c.IsController && has(b.NodeID):

@@ -93,6 +93,7 @@ func (b *Broker) listeners() (found []Listener, controller *Listener, warnings [
 		if isController(e.name) {
 			if controller == nil {
 				controller = &Listener{Name: e.name, Protocol: cmp.Or(protocols[e.name], "PLAINTEXT"), Host: e.host, Port: e.port}
+				controller.advertise(advertised, b.defaultHost) // fillCluster has its own warning
 			}
 			continue
 		}
@@ -103,7 +104,7 @@ func (b *Broker) listeners() (found []Listener, controller *Listener, warnings [
 		if l.Protocol != "PLAINTEXT" {
 			return nil, nil, nil, b.invalid("listeners", fmt.Sprintf("listener %s has the security protocol %s; Millrace supports only PLAINTEXT", e.name, l.Protocol))
 		}
-		warnings = append(warnings, l.advertise(advertised)...)
+		warnings = append(warnings, l.advertise(advertised, b.defaultHost)...)
 		found = append(found, l)
 	}
 	switch isBroker := b.hasRole("broker"); {
@@ -143,7 +144,7 @@ func (b *Broker) endpoints(config string) ([]endpoint, error) {
 
 // advertise sets the address that is advertised to clients. It returns warnings about an unprotected listener and about
 // an address that clients cannot reach.
-func (l *Listener) advertise(advertised []endpoint) (warnings []Warning) {
+func (l *Listener) advertise(advertised []endpoint, defaultHost string) (warnings []Warning) {
 	l.AdvertisedHost, l.AdvertisedPort = l.Host, l.Port
 	i := slices.IndexFunc(advertised, func(e endpoint) bool { return e.name == l.Name })
 	if i >= 0 {
@@ -154,7 +155,7 @@ func (l *Listener) advertise(advertised []endpoint) (warnings []Warning) {
 		if err != nil {
 			name = "localhost"
 		}
-		l.AdvertisedHost = name
+		l.AdvertisedHost = cmp.Or(defaultHost, name)
 	}
 	if l.Loopback() {
 		return nil

@@ -67,7 +67,7 @@ retention.ms=5
 	for _, want := range []string{
 		"ignoring unknown config [key my.plugin]",
 		"ignoring topic config in the broker configuration [key retention.ms did_you_mean log.retention.ms]",
-		"have no effect in Millrace [keys controller.quorum.bootstrap.servers,",
+		"have no effect in Millrace [keys ",
 		"ssl.keystore.location",
 		"controller.quorum.voters is not set [listener CONTROLLER]",
 		"set advertised.listeners [listener PLAINTEXT address :9092 advertised localhost]",

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/replication/quorum"
 )
 
 // The defaults of a cluster that has, or is going to have, at least replicatedFactor brokers.
@@ -29,7 +30,11 @@ var clusterDefaults = meta.Resource{Type: meta.BrokerResource}
 // no client can read or alter.
 var provisionalDefaults = meta.Resource{Name: "provisional-defaults"}
 
-func isOnlyVoter(im *meta.Image) bool { return len(im.Config.Cluster.Voters) == 1 }
+func isOnlyVoter(im *meta.Image) bool { return len(im.Voters()) == 1 }
+
+func isVoter(im *meta.Image, id int32) bool {
+	return slices.ContainsFunc(im.Voters(), func(v quorum.Voter) bool { return int32(v.ID) == id })
+}
 
 // isSingleNode reports whether this node is the only voter and the only broker.
 func isSingleNode(im *meta.Image) bool {
@@ -39,13 +44,13 @@ func isSingleNode(im *meta.Image) bool {
 
 // isNode reports whether id is a broker or a voter.
 func isNode(im *meta.Image, id int32) bool {
-	return id == im.NodeID || im.HasBroker(id) || slices.ContainsFunc(im.Config.Cluster.Voters, func(v config.Voter) bool { return v.ID == id })
+	return id == im.NodeID || im.HasBroker(id) || isVoter(im, id)
 }
 
 // replicatesByDefault counts voters too, so that a topic created in the first moments of a cluster does not end up with
 // one replica.
 func replicatesByDefault(im *meta.Image) bool {
-	return len(im.Brokers) >= replicatedFactor || len(im.Config.Cluster.Voters) >= replicatedFactor
+	return len(im.Brokers) >= replicatedFactor || len(im.Voters()) >= replicatedFactor
 }
 
 // defaultReplication returns the replication factor of a topic that has none of its own. key is the broker config that

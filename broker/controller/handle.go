@@ -59,6 +59,15 @@ func (c *Controller) dispatch(client server.Client, req kmsg.Request) (kmsg.Resp
 	case *kmsg.UnregisterBrokerRequest:
 		resp := c.UnregisterBroker(client, req)
 		return resp, []int16{resp.ErrorCode}
+	case *kmsg.AddRaftVoterRequest:
+		resp := c.AddRaftVoter(client, req)
+		return resp, []int16{resp.ErrorCode}
+	case *kmsg.RemoveRaftVoterRequest:
+		resp := c.RemoveRaftVoter(client, req)
+		return resp, []int16{resp.ErrorCode}
+	case *kmsg.UnregisterControllerRequest:
+		resp := c.UnregisterController(client, req)
+		return resp, []int16{resp.ErrorCode}
 	case *kmsg.UpdateFeaturesRequest:
 		resp := c.UpdateFeatures(client, req)
 		return resp, []int16{resp.ErrorCode}

@@ -45,7 +45,6 @@ type committer struct {
 	quorum  *quorum.Node
 	current *current
 	options Options
-	alone   bool         // no other node can take over
 	queue   chan *commit // unbuffered: a commit that was received gets a result
 	done    chan struct{}
 }
@@ -62,10 +61,12 @@ func (c *committer) commit(epoch quorum.Epoch, build func(*Image) ([]Change, err
 
 // notLeading returns the error for a commit that was not proposed.
 func (c *committer) notLeading() error {
+	members, _ := c.quorum.Members()
+	onlyVoter := len(members.Voters) == 1 && int32(members.Voters[0].ID) == c.options.Config.NodeID
 	switch err := c.quorum.Err(); {
 	case err == nil:
 		return ErrNotController
-	case c.alone && !errors.Is(err, quorum.ErrClosed):
+	case onlyVoter && !errors.Is(err, quorum.ErrClosed):
 		return fmt.Errorf("%w: %w", ErrUncertain, err) // it is of no use to look for another controller
 	default:
 		return fmt.Errorf("%w: %w", ErrNotController, err)

@@ -5,8 +5,10 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"millrace/broker/config"
+	"millrace/replication/quorum"
 )
 
 // Image is the cluster's state at one offset of the metadata log. It is immutable once published.
@@ -40,6 +42,20 @@ type Image struct {
 	static  *config.Broker
 	removed *removedTopic
 	opaque  []*opaqueRecord
+	quorum  *atomic.Pointer[quorum.Node] // nil in an image that no Store has built
+}
+
+// Voters returns the voters of the metadata quorum. They are not part of the image, so the result is the latest that
+// this node knows, whatever the image's Version. The caller must not modify it.
+func (im *Image) Voters() (voters []quorum.Voter) {
+	if im.quorum != nil && im.quorum.Load() != nil {
+		members, _ := im.quorum.Load().Members()
+		return members.Voters
+	}
+	for _, v := range im.Config.Cluster.Voters {
+		voters = append(voters, quorum.Voter{ID: quorum.NodeID(v.ID), Address: v.Address})
+	}
+	return voters
 }
 
 // With returns the image that would follow im if changes were committed. Its Version counts one offset for each change.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/config"
@@ -62,14 +63,16 @@ func Open(o Options) (*Store, error) {
 		Config: quorum.Config{NodeID: quorum.NodeID(cfg.NodeID), SnapshotBytes: o.SnapshotBytes, Logger: o.Logger},
 		Dir:    o.Dir, Disk: o.Disk, Transport: o.Transport,
 	}
+	qo.Addresses = map[quorum.NodeID]string{qo.NodeID: cfg.Cluster.ControllerAddress}
+	qo.Directory, _ = ParseID(o.Dir.ID()) // zero if it is not valid
 	for _, v := range cfg.Cluster.Voters {
-		qo.Voters = append(qo.Voters, quorum.NodeID(v.ID))
+		qo.Voters, qo.Addresses[quorum.NodeID(v.ID)] = append(qo.Voters, quorum.NodeID(v.ID)), v.Address
 	}
 	alone := len(qo.Voters) == 1 && qo.Voters[0] == qo.NodeID
 	if alone { // any other node gets a lost log back from the voters
 		qo.CheckEmpty = func() error { return CheckNoPartitions(o.Dir.Path()) }
 	}
-	empty := &Image{Version: -1, ClusterID: o.ClusterID, NodeID: cfg.NodeID, Config: cfg, static: cfg}
+	empty := &Image{Version: -1, ClusterID: o.ClusterID, NodeID: cfg.NodeID, Config: cfg, static: cfg, quorum: new(atomic.Pointer[quorum.Node])}
 	s := &Store{current: &current{leadership: quorum.Leadership{Leader: quorum.NoNode}}}
 	s.current.setImage(empty, false)
 	qo.StateMachine = newMachine(empty, s.current, o.Logger)
@@ -77,9 +80,10 @@ func Open(o Options) (*Store, error) {
 	if s.quorum, err = quorum.Open(qo); err != nil {
 		return nil, err
 	}
+	empty.quorum.Store(s.quorum)
 	s.publisher = startPublisher(s.current)
 	s.committer = &committer{
-		quorum: s.quorum, current: s.current, options: o, alone: alone, queue: make(chan *commit), done: make(chan struct{}),
+		quorum: s.quorum, current: s.current, options: o, queue: make(chan *commit), done: make(chan struct{}),
 	}
 	go s.committer.run()
 	if alone {
@@ -129,6 +133,16 @@ func (s *Store) StopPublishing() { s.publisher.stop() }
 
 // Quorum returns this node's member of the quorum. Only the Store may propose batches to it or close it.
 func (s *Store) Quorum() *quorum.Node { return s.quorum }
+
+// Members returns who belongs to the quorum. It does not block.
+func (s *Store) Members() *quorum.Members {
+	m, _ := s.quorum.Members()
+	return m
+}
+
+// Alone reports whether this node is standalone: it is configured for no cluster, and no other node has joined it. It
+// does not block.
+func (s *Store) Alone() bool { return s.Image().Config.Cluster.Standalone() && s.Members().Alone }
 
 // Image returns the latest committed image that this node has, which is never nil.
 func (s *Store) Image() *Image { return s.current.image.Load() }

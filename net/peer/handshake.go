@@ -31,7 +31,14 @@ const (
 	Watch                             // carries nothing; the controller holds it to notice when a broker's process ends
 	ReplicaTail                       // replication of the partitions that are up to date
 	ReplicaCatchUp                    // replication of the partitions that are behind
+	Inquiry                           // one question about the cluster, from a node that need not belong to it
 )
+
+// AnyNode, as the node to be dialed, accepts whichever node answers. It is only for Identify and Inquiry.
+const AnyNode = -1
+
+// anonymous reports whether the dialing node may be without a cluster ID.
+func (p Purpose) anonymous() bool { return p == Identify || p == Inquiry }
 
 // Identity names a node.
 type Identity struct {
@@ -66,10 +73,10 @@ type hello struct {
 
 // check returns why the node that h has reached must not talk to the sender.
 func (h hello) check(reached Identity) error {
-	if err := CheckSameCluster(h.from, reached); err != nil && h.purpose != Identify {
+	if err := CheckSameCluster(h.from, reached); err != nil && !h.purpose.anonymous() {
 		return err
 	}
-	if h.to != reached.NodeID {
+	if h.to != reached.NodeID && (h.to != AnyNode || !h.purpose.anonymous()) {
 		return fmt.Errorf("%w: node %d wanted node %d, but reached node %d; check controller.quorum.voters and advertised.listeners",
 			ErrWrongNode, h.from.NodeID, h.to, reached.NodeID)
 	}
@@ -98,7 +105,7 @@ func parseHello(apiVersion int16, body []byte) (hello, error) {
 		return hello{}, ErrNotPeer
 	}
 	h := hello{purpose: Purpose(body[0]), to: int32(binary.BigEndian.Uint32(body[1:])), from: parseIdentity(body[5:])}
-	if h.purpose < Identify || h.purpose > ReplicaCatchUp || h.from.NodeID < 0 {
+	if h.purpose < Identify || h.purpose > Inquiry || h.from.NodeID < 0 {
 		return hello{}, ErrNotPeer
 	}
 	return h, nil
@@ -197,6 +204,17 @@ func ReadSender(r io.Reader) (Identity, error) {
 	}
 	h, err := parseHello(apiVersion, body)
 	return h.from, err
+}
+
+// PurposeOf returns the purpose of a hello that has been read as a Kafka request, or 0 if it is not valid.
+func PurposeOf(apiVersion int16, body []byte) Purpose {
+	h, _ := parseHello(apiVersion, body)
+	return h.purpose
+}
+
+// AnswerAny is like Answer for a broker's listener that also serves as the controller listener.
+func AnswerAny(nc net.Conn, self Identity, apiVersion int16, body []byte) (*Conn, error) {
+	return answer(nc, self, apiVersion, body)
 }
 
 // Answer is like Accept for a broker's listener, where the hello has already been read as a Kafka request. It refuses

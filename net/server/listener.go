@@ -29,8 +29,11 @@ type Listener struct {
 func listen(c ListenerConfig) (*Listener, error) {
 	host := strings.TrimSuffix(strings.TrimPrefix(c.Host, "["), "]")
 	addr := net.JoinHostPort(host, strconv.Itoa(c.Port))
-	var lc net.ListenConfig
-	ln, err := lc.Listen(context.Background(), "tcp", addr)
+	ln := c.Bound
+	var err error
+	if ln == nil {
+		ln, err = new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", c.Name, addr, err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"runtime"
 	"time"
@@ -16,6 +17,8 @@ type ListenerConfig struct {
 	Port           int    // 0 lets the system choose
 	AdvertisedHost string // "" means Host, or the host name if Host is all addresses
 	AdvertisedPort int32  // 0 means the bound port
+	// Bound, if not nil, is a TCP listener that is used instead of binding Host and Port. The server closes it.
+	Bound net.Listener
 }
 
 // Options configures Start. Zero values select the defaults.

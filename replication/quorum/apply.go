@@ -129,7 +129,7 @@ func (c *Core) queueApply(m *pb.Message) {
 }
 
 func (c *Core) queueRestore(s snapshot) {
-	c.tasks.bytesSinceSnapshot = 0
+	c.tasks.bytesSinceSnapshot, c.out.MembersChanged = 0, true
 	t := Task{kind: taskRestore, end: s.position, data: s.data}
 	c.tasks.tasks = append(c.tasks.tasks, queuedTask{Task: t, afterWrites: c.writes.issued})
 }
@@ -177,6 +177,7 @@ func (c *Core) Applied(r TaskResult) {
 	case t.kind == taskSnapshot:
 		c.snapshotTaken(r.snapshot)
 	}
+	c.dropOldSuggestion()
 	c.completeProposals()
 	c.advance()
 }
@@ -188,6 +189,7 @@ func (c *Core) applyChange(e *pb.Entry) {
 		return
 	}
 	if c.members, ok = c.members.with(ch); ok {
+		c.out.MembersChanged = true
 		c.raft.ApplyConfChange(ch.confChange())
 		if e.GetIndex() > c.loadedCommit {
 			c.cfg.Logger.Info("quorum membership changed", "change", ch.kind.String(), "member", ch.id.String(),

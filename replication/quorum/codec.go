@@ -20,12 +20,51 @@ func appendIDs(b []byte, ids []raftID) []byte {
 	return b
 }
 
+func appendEndpoint(b []byte, address string, directory [16]byte) []byte {
+	return append(kbin.AppendString(b, address), directory[:]...)
+}
+
+func appendVoters(b []byte, voters []Voter) []byte {
+	b = kbin.AppendUint16(b, uint16(len(voters)))
+	for _, v := range voters {
+		b = appendEndpoint(kbin.AppendInt32(b, int32(v.ID)), v.Address, v.Directory)
+	}
+	return b
+}
+
+func (c change) appendTo(b []byte) []byte {
+	b = appendUint64(append(b, byte(c.kind)), c.id)
+	if c.listed != nil {
+		b = appendVoters(b, c.listed)
+	}
+	return b
+}
+
+func decodeChange(b []byte) (change, error) {
+	d := decoder{Reader: kbin.Reader{Src: b}}
+	c := change{kind: changeKind(d.Int8()), id: d.id()}
+	d.require(c.kind >= addLearner && c.kind <= listVoters, "kind of change")
+	if len(d.Src) > 0 {
+		c.listed = d.voters()
+	}
+	return c, d.finish()
+}
+
+// appendMembership marks a recorded list of voters with an empty list of IDs before it. Without one, the encoding is
+// that of the versions that had no such list.
+func appendMembership(b []byte, m membership) []byte {
+	if m.recorded() {
+		b = appendVoters(appendIDs(b, nil), m.listed)
+	}
+	return appendIDs(appendIDs(appendIDs(b, m.voters), m.learners), m.retired)
+}
+
 func appendSnapshotMeta(b []byte, s snapshotMeta) []byte {
 	b = appendUint64(b, s.index)
 	b = kbin.AppendInt32(b, int32(s.term))
 	b = kbin.AppendInt64(b, s.offset)
 	b = appendUint64(b, s.quorum)
-	b = appendIDs(appendIDs(appendIDs(b, s.members.voters), s.members.learners), s.members.retired)
+	b = appendMembership(b, s.members)
 	b = kbin.AppendInt32(b, int32(s.size))
 	return kbin.AppendUint32(b, s.crc)
 }
@@ -83,6 +122,32 @@ func (d *decoder) ids() (ids []raftID) {
 	return ids
 }
 
+func (d *decoder) endpoint() (address string, directory [16]byte) {
+	address = d.String()
+	d.require(len(address) <= maxAddressBytes, "address")
+	return address, d.Uuid()
+}
+
+func (d *decoder) voters() (voters []Voter) {
+	last := NoNode
+	for range d.count() {
+		v := Voter{ID: NodeID(d.Int32())}
+		v.Address, v.Directory = d.endpoint()
+		d.require(v.ID > last, "order of voters")
+		voters, last = append(voters, v), v.ID
+	}
+	d.require(len(voters) > 0, "list of voters")
+	return voters
+}
+
+func (d *decoder) membership() (m membership) {
+	if m.voters = d.ids(); len(m.voters) == 0 {
+		m.listed, m.voters = d.voters(), d.ids()
+	}
+	m.learners, m.retired = d.ids(), d.ids()
+	return m
+}
+
 func (d *decoder) epoch() Epoch {
 	e := Epoch(d.Int32())
 	d.require(e >= 0, "epoch")
@@ -106,7 +171,7 @@ func (d *decoder) snapshotMeta() snapshotMeta {
 	s := snapshotMeta{
 		position: position{d.index(), d.epoch(), int64(d.index())},
 		quorum:   quorumID(d.id()),
-		members:  membership{d.ids(), d.ids(), d.ids()},
+		members:  d.membership(),
 		size:     d.size(),
 		crc:      d.Uint32(),
 	}

@@ -43,6 +43,9 @@ type Core struct {
 	// loadedCommit is the commit index that storage had at the start. The entries up to it are replayed, and not logged again.
 	loadedCommit uint64
 
+	address   string // see SetAddress
+	suggested suggestion
+
 	run      run
 	peers    peerTable
 	incoming snapshot // the snapshot that is being received
@@ -61,6 +64,8 @@ type Output struct {
 	Writes  []Write  // to make durable in order, and to report with Stored or StorageFailed
 	Tasks   []Task   // to run in order, and to report with Applied
 	Results []Result // of proposals
+	// MembersChanged is set if Core.Members may have a new result.
+	MembersChanged bool
 }
 
 // NewCore returns a Core that starts from the given storage content, with a StateMachine that is empty.
@@ -71,7 +76,7 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	}
 	s := snapshot{from.state.snapshot, from.data}
 	c := &Core{
-		cfg: cfg, state: from.state, members: s.members, log: newMemoryLog(s),
+		cfg: cfg, address: cfg.Addresses[cfg.NodeID], state: from.state, members: s.members, log: newMemoryLog(s),
 		warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{}, leadership: Leadership{Leader: NoNode},
 	}
 	switch {
@@ -246,6 +251,15 @@ func (c *Core) handleReady(rd raft.Ready) {
 
 // step hands m to raft. The only possible error says that m is a response from a node that is no longer a member.
 func (c *Core) step(m *pb.Message) { _ = c.raft.Step(m) }
+
+// logRoutine logs an event that is of interest only if there are other voters.
+func (c *Core) logRoutine(msg string, args ...any) {
+	if c.cfg.alone() && !c.members.recorded() {
+		c.cfg.Logger.Debug(msg, args...)
+	} else {
+		c.cfg.Logger.Info(msg, args...)
+	}
+}
 
 // warn logs a condition that persists, at most once in warningTicks.
 func (c *Core) warn(msg string, args ...any) {

@@ -65,7 +65,7 @@ func TestBatchesThatFollowersCouldNotStoreAreRejected(t *testing.T) {
 		"two batches":       append(entryBatch(0, 0), entryBatch(0, 0)...),
 		"too large":         ownBatch(make([]byte, MaxBatchBytes)),
 		"producer":          withProducer,
-		"membership change": changeBatch(change{addLearner, newRaftID(4)}),
+		"membership change": changeBatch(change{kind: addLearner, id: newRaftID(4)}),
 	} {
 		if _, err := n.core.Propose(n.core.Status().Epoch, b); !errors.Is(err, ErrRejected) {
 			t.Errorf("%s: Propose returned %v", name, err)

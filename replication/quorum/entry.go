@@ -19,14 +19,14 @@ import (
 var (
 	// noOpValue has no tagged field. It stands for the empty entry of a new leader.
 	noOpValue = []byte{1, 20, 0, 0}
-	// changePrefix begins one field with tag 10000 and changeBytes bytes: the changeKind and the raftID.
-	changePrefix = []byte{1, 20, 0, 1, 0x90, 0x4e, changeBytes}
+	// changePrefix begins one field with tag 10000. Its size and an encoded change follow.
+	changePrefix = []byte{1, 20, 0, 1, 0x90, 0x4e}
 
-	noOpBatch       = ownBatch(noOpValue)
-	changeBatchSize = len(changeBatch(change{}))
+	noOpBatch = ownBatch(noOpValue)
 )
 
-const changeBytes = 9
+// maxValueStart bounds the position of the value in a record without a key.
+const maxValueStart = 16
 
 // ownBatch builds a batch without a timestamp, so that all nodes store the same bytes. Any other fixed timestamp would
 // make a segment that begins with the batch look old, and roll at the next append.
@@ -39,18 +39,24 @@ func ownBatch(value []byte) batch.Batch {
 }
 
 func changeBatch(c change) batch.Batch {
-	return ownBatch(binary.BigEndian.AppendUint64(append(slices.Clone(changePrefix), byte(c.kind)), uint64(c.id)))
+	field := c.appendTo(nil)
+	return ownBatch(append(binary.AppendUvarint(slices.Clone(changePrefix), uint64(len(field))), field...))
 }
 
 // changeInBatch returns the membership change that b stands for, if it has exactly the form that changeBatch builds.
-func changeInBatch(b batch.Batch) (c change, ok bool) {
-	if len(b) != changeBatchSize {
+func changeInBatch(b batch.Batch) (change, bool) {
+	record := b.Records()
+	at := bytes.Index(record[:min(len(record), maxValueStart+len(changePrefix))], changePrefix)
+	if at < 0 || b.Count() != 1 {
 		return change{}, false
 	}
-	field := b[len(b)-1-changeBytes:] // the last byte is the record's header count
-	c = change{changeKind(field[0]), raftID(binary.BigEndian.Uint64(field[1:]))}
-	ok = c.kind >= addLearner && c.kind <= removeMember && c.id.valid() && bytes.Equal(b.Records(), changeBatch(c).Records())
-	return c, ok && b.Count() == 1
+	rest := record[at+len(changePrefix):]
+	size, n := binary.Uvarint(rest)
+	if n <= 0 || size > uint64(len(rest)-n) {
+		return change{}, false
+	}
+	c, err := decodeChange(rest[n : n+int(size)])
+	return c, err == nil && bytes.Equal(record, changeBatch(c).Records())
 }
 
 // changeInEntry returns the membership change in e, if there is one.
@@ -61,7 +67,9 @@ func changeInEntry(e *pb.Entry) (change, bool) {
 	var cc pb.ConfChange
 	err := proto.Unmarshal(e.GetData(), &cc)
 	invariant.Check(err == nil, "decode the membership change at index %d: %v", e.GetIndex(), err)
-	return change{changeKind(slices.Index(confChangeTypes, cc.GetType()) + 1), raftID(cc.GetNodeId())}, true
+	c, err := decodeChange(cc.GetContext())
+	invariant.Check(err == nil, "decode the membership change at index %d: %v", e.GetIndex(), err)
+	return c, true
 }
 
 // appendEntry appends e to dst as a batch at baseOffset.

@@ -49,7 +49,10 @@ type raftBody struct{ *pb.Message }
 
 // helloBody announces a node to a voter.
 type helloBody struct {
-	voters []NodeID // the sender's Config.Voters
+	voters []NodeID // the sender's Config.Voters; empty if it has none, or if they no longer count
+	// The sender's address and directory are left out if both are zero.
+	address   string
+	directory [16]byte
 }
 
 // refusalBody tells a node why its frames are ignored. It is never answered.
@@ -108,6 +111,9 @@ func (h helloBody) appendTo(b []byte) []byte {
 	b = kbin.AppendUint16(append(b, kindHello), uint16(len(h.voters)))
 	for _, node := range h.voters {
 		b = kbin.AppendInt32(b, int32(node))
+	}
+	if h.address != "" || h.directory != [16]byte{} {
+		b = appendEndpoint(b, h.address, h.directory)
 	}
 	return b
 }
@@ -174,6 +180,10 @@ func (d *decoder) mark() runMark {
 func (d *decoder) hello() (h helloBody) {
 	for range d.count() {
 		h.voters = append(h.voters, NodeID(d.Int32()))
+	}
+	if len(d.Src) > 0 {
+		h.address, h.directory = d.endpoint()
+		d.require(h.address != "" || h.directory != [16]byte{}, "endpoint")
 	}
 	return h
 }

@@ -14,13 +14,13 @@ import (
 
 func validFrames() [][]byte {
 	from, to := raftID(1<<32|1), raftID(2<<32|1)
-	first := newSnapshot(position{40, 3, 90}, quorumID(from), membership{[]raftID{from}, []raftID{to}, nil}, []byte("snapshot"))
-	entries := []*pb.Entry{{Term: new(uint64(2))}, entryOf(entryBatch(0, 1), 0), entryOf(changeBatch(change{addLearner, 7<<32 | 1}), 0)}
+	first := newSnapshot(position{40, 3, 90}, quorumID(from), membership{[]raftID{from}, []raftID{to}, nil, []Voter{{from.node(), "a:1", [16]byte{1}}}}, []byte("snapshot"))
+	entries := []*pb.Entry{{Term: new(uint64(2))}, entryOf(entryBatch(0, 1), 0), entryOf(changeBatch(change{promoteLearner, 7<<32 | 1, []Voter{{ID: 7, Address: "b:2"}}}), 0)}
 	entries[1].Term, entries[2].Term = new(uint64(2)), new(uint64(3))
 	bodies := []body{
 		raftBody{&pb.Message{Type: pb.MsgApp.Enum(), Term: new(uint64(3)), Index: new(uint64(5)), LogTerm: new(uint64(2)), Entries: entries}},
 		raftBody{&pb.Message{Type: pb.MsgVote.Enum(), Term: new(uint64(3)), Context: []byte(transferContext)}},
-		helloBody{firstNodes(3)}, refusedRetired, chunkBody{3, first.snapshotMeta, 0, first.data}, chunkAckBody{40, 3},
+		helloBody{voters: firstNodes(3)}, helloBody{address: "a:1"}, refusedRetired, chunkBody{3, first.snapshotMeta, 0, first.data}, chunkAckBody{40, 3},
 	}
 	for _, t := range []pb.MessageType{pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgTimeoutNow, pb.MsgPreVote, pb.MsgVoteResp} {
 		bodies = append(bodies, raftBody{&pb.Message{Type: t.Enum(), Term: new(uint64(2)), Index: new(uint64(99)), Commit: new(uint64(99))}})

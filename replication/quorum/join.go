@@ -8,15 +8,15 @@ import (
 
 // sayHello announces this node to the voters. Hello frames found a quorum, ask to join one, and spread marks.
 func (c *Core) sayHello() {
-	for _, node := range c.cfg.Voters {
-		if node == c.cfg.NodeID {
+	for _, v := range c.contacts() {
+		if v.ID == c.cfg.NodeID {
 			continue
 		}
 		var to raftID
-		if p := c.peers.latestOn(node); p != nil {
+		if p := c.peers.latestOn(v.ID); p != nil {
 			to = p.id
 		}
-		c.sendTo(node, to, helloBody{c.cfg.Voters})
+		c.sendTo(v.ID, to, c.hello())
 	}
 	if c.leadership.Leader == NoNode && c.now >= 2*silenceTicks {
 		if absent := c.absentVoters(); len(absent) > 0 {
@@ -25,11 +25,19 @@ func (c *Core) sayHello() {
 	}
 }
 
-// absentVoters returns the other configured voters from which nothing has come lately.
+func (c *Core) hello() helloBody {
+	h := helloBody{address: c.address, directory: c.cfg.Directory}
+	if !c.members.recorded() {
+		h.voters = c.cfg.Voters
+	}
+	return h
+}
+
+// absentVoters returns the other voters from which nothing has come lately.
 func (c *Core) absentVoters() (absent []NodeID) {
-	for _, node := range c.cfg.Voters {
-		if node != c.cfg.NodeID && !c.peers.latestOn(node).present(c.now) {
-			absent = append(absent, node)
+	for _, v := range c.contacts() {
+		if v.ID != c.cfg.NodeID && !c.peers.latestOn(v.ID).present(c.now) {
+			absent = append(absent, v.ID)
 		}
 	}
 	return absent
@@ -37,7 +45,12 @@ func (c *Core) absentVoters() (absent []NodeID) {
 
 func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 	first := p.hello == helloNone
+	p.address, p.directory = h.address, h.directory
 	switch {
+	case c.members.recorded() || len(c.cfg.Voters) == 0:
+		p.hello = helloAgreed
+	case len(h.voters) == 0:
+		p.hello = helloNeedsList
 	case !slices.Equal(h.voters, c.cfg.Voters):
 		p.hello = helloOtherVoters
 		if !c.members.isMember(p.id) { // members may differ while the list is being changed, one node at a time
@@ -58,13 +71,14 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 		c.refuse(p.id, refusedDuplicate)
 	}
 	if first && c.peers.find(p.id) != nil {
-		c.send(p.id, helloBody{c.cfg.Voters})
+		c.send(p.id, c.hello())
 	}
 	c.found()
 }
 
 var refusalReasons = [...]string{
-	refusedOtherQuorum: "the nodes belong to different clusters; correct controller.quorum.voters, or give the refused node empty log dirs",
+	refusedOtherQuorum: "the nodes belong to different clusters; correct controller.quorum.voters, or give the refused node empty log dirs; " +
+		"after recover-quorum on another node, remove only its " + logName,
 	refusedOtherVoters: "the nodes have different controller.quorum.voters; use the same list on all nodes",
 	refusedDuplicate:   "another running node has the same node.id; give each node its own",
 }
@@ -82,9 +96,9 @@ type receivedRefusal struct {
 
 // recentRefusals returns the refusals that voters have sent lately. A voter refuses each hello anew.
 func (c *Core) recentRefusals() (recent []Refusal) {
-	for _, node := range c.cfg.Voters {
-		if r, ok := c.refusals[node]; ok && c.now-r.at < silenceTicks {
-			recent = append(recent, Refusal{node, refusalReasons[r.why]})
+	for _, v := range c.contacts() {
+		if r, ok := c.refusals[v.ID]; ok && c.now-r.at < silenceTicks {
+			recent = append(recent, Refusal{v.ID, refusalReasons[r.why]})
 		}
 	}
 	return recent
@@ -95,7 +109,7 @@ func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 		c.renewID("the quorum has removed this member", from)
 		return
 	}
-	if slices.Contains(c.cfg.Voters, from.node()) {
+	if hasVoter(c.contacts(), from.node()) {
 		c.refusals[from.node()] = receivedRefusal{why, c.now}
 	}
 	c.warn("a voter refused to let this node join the metadata quorum", "node", from.node(), "reason", refusalReasons[why])
@@ -104,7 +118,7 @@ func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 // found begins a new quorum if this node is the voter with the lowest node ID, and no voter has a quorum. A majority
 // would not do: two wiped voters out of three would found a second cluster.
 func (c *Core) found() {
-	if c.state.snapshot.quorum != 0 || c.cfg.NodeID != c.cfg.Voters[0] {
+	if c.state.snapshot.quorum != 0 || len(c.cfg.Voters) == 0 || c.cfg.NodeID != c.cfg.Voters[0] {
 		return
 	}
 	voters := []raftID{c.state.id}
@@ -115,7 +129,7 @@ func (c *Core) found() {
 		}
 		voters = append(voters, p.id)
 	}
-	c.cfg.logRoutine("founding a new metadata quorum", "voters", c.cfg.Voters)
+	c.logRoutine("founding a new metadata quorum", "voters", c.cfg.Voters)
 	s := firstSnapshot(c.state.id, voters, 0, 0, nil)
 	c.members, c.log = s.members, newMemoryLog(s)
 	c.saveSnapshot(writeSnapshot, s)
@@ -125,23 +139,27 @@ func (c *Core) found() {
 
 // nextChange returns the membership change that the leader should make for the nodes that have said hello.
 func (c *Core) nextChange(progress map[raftID]tracker.Progress) (change, bool) {
+	if listed := c.nextList(); listed != nil {
+		return change{listVoters, c.state.id, listed}, true
+	}
+	listed := c.listedVoters()
 	for _, p := range c.peers {
 		if !p.present(c.now) || !p.agrees() || c.members.isVoter(p.id) || c.members.isRetired(p.id) {
 			continue
 		}
 		if c.members.isLearner(p.id) {
-			if slices.Contains(c.cfg.Voters, p.id.node()) && progress[p.id].Match >= c.leader.recentCommit {
-				return change{promoteLearner, p.id}, true
+			if hasVoter(listed, p.id.node()) && progress[p.id].Match >= c.leader.recentCommit {
+				return change{kind: promoteLearner, id: p.id}, true
 			}
 			continue
 		}
 		old := c.members.memberOn(p.id.node())
 		if old == 0 {
-			return change{addLearner, p.id}, true
+			return change{kind: addLearner, id: p.id}, true
 		}
 		// The node has a new raft ID, or two processes have one node ID. Only silence of the old ID tells them apart.
 		if !c.peers.find(old).present(c.now) && c.now-c.leader.since >= silenceTicks {
-			return change{removeMember, old}, true
+			return change{kind: removeMember, id: old}, true
 		}
 	}
 	return change{}, false

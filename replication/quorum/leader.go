@@ -49,9 +49,9 @@ func (c *Core) observeLeadership() {
 	}
 	switch was := c.leadership; {
 	case now.Leader == NoNode && was.Leader != NoNode:
-		c.cfg.logRoutine("quorum leader lost", "old_leader", was.Leader, "epoch", was.Epoch, "reason", c.whyLeaderLost(status))
+		c.logRoutine("quorum leader lost", "old_leader", was.Leader, "epoch", was.Epoch, "reason", c.whyLeaderLost(status))
 	case now.Leader != NoNode && (now.Leader != was.Leader || now.Epoch != was.Epoch):
-		c.cfg.logRoutine("quorum leader elected", "leader", now.Leader, "epoch", now.Epoch)
+		c.logRoutine("quorum leader elected", "leader", now.Leader, "epoch", now.Epoch)
 	}
 	c.leadership = now
 	c.queueLeadership(now)

@@ -36,7 +36,12 @@ type membership struct {
 	voters   []raftID // sorted
 	learners []raftID // sorted
 	retired  []raftID // removed members, oldest first; they are never added again
+	// listed has the nodes that should vote, sorted by ID. It includes the nodes of voters. It is nil until the first
+	// list is recorded, and Config.Voters counts instead.
+	listed []Voter
 }
+
+func (m membership) recorded() bool { return m.listed != nil }
 
 // changeKind is stored in the log, so the values must not change.
 type changeKind uint8
@@ -45,26 +50,34 @@ const (
 	addLearner changeKind = iota + 1
 	promoteLearner
 	removeMember
+	demoteVoter
+	listVoters // changes only the list; the ID is the leader's
 )
 
 func (k changeKind) String() string {
-	return [...]string{addLearner: "add learner", promoteLearner: "promote learner", removeMember: "remove member"}[k]
+	return [...]string{
+		addLearner: "add learner", promoteLearner: "promote learner", removeMember: "remove member",
+		demoteVoter: "demote voter", listVoters: "list voters",
+	}[k]
 }
 
 // change is one membership change.
 type change struct {
-	kind changeKind
-	id   raftID
+	kind   changeKind
+	id     raftID
+	listed []Voter // replaces the list of voters, unless it is nil
 }
 
 var confChangeTypes = []pb.ConfChangeType{
 	addLearner - 1:     pb.ConfChangeAddLearnerNode,
 	promoteLearner - 1: pb.ConfChangeAddNode,
 	removeMember - 1:   pb.ConfChangeRemoveNode,
+	demoteVoter - 1:    pb.ConfChangeAddLearnerNode,
+	listVoters - 1:     pb.ConfChangeUpdateNode,
 }
 
 func (c change) confChange() *pb.ConfChange {
-	return &pb.ConfChange{Type: confChangeTypes[c.kind-1].Enum(), NodeId: new(uint64(c.id))}
+	return &pb.ConfChange{Type: confChangeTypes[c.kind-1].Enum(), NodeId: new(uint64(c.id)), Context: c.appendTo(nil)}
 }
 
 func (m membership) all() []raftID            { return slices.Concat(m.voters, m.learners) }
@@ -91,16 +104,24 @@ func (m membership) with(c change) (next membership, ok bool) {
 	remove := func(ids []raftID) []raftID {
 		return slices.DeleteFunc(slices.Clone(ids), func(id raftID) bool { return id == c.id })
 	}
+	next = m
+	if c.listed != nil {
+		next.listed = c.listed
+	}
 	switch {
 	case c.kind == addLearner && m.memberOn(c.id.node()) == 0 && !m.isRetired(c.id) && len(m.all()) < maxMembers:
-		return membership{m.voters, add(m.learners), m.retired}, true
+		next.learners = add(m.learners)
 	case c.kind == promoteLearner && m.isLearner(c.id):
-		return membership{add(m.voters), remove(m.learners), m.retired}, true
+		next.voters, next.learners = add(m.voters), remove(m.learners)
+	case c.kind == demoteVoter && m.isVoter(c.id) && !m.isOnlyVoter(c.id):
+		next.voters, next.learners = remove(m.voters), add(m.learners)
 	case c.kind == removeMember && m.isMember(c.id) && !m.isOnlyVoter(c.id):
 		retired := append(slices.Clone(m.retired), c.id)
-		return membership{remove(m.voters), remove(m.learners), retired[max(0, len(retired)-maxMembers):]}, true
+		next.voters, next.learners, next.retired = remove(m.voters), remove(m.learners), retired[max(0, len(retired)-maxMembers):]
+	case c.kind != listVoters:
+		return m, false
 	}
-	return m, false
+	return next, true
 }
 
 // valid reports whether m has a voter and no node twice.

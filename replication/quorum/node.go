@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/segment"
@@ -45,10 +46,17 @@ type Node struct {
 	closeOnce sync.Once
 	done      chan struct{} // closed when the loop has ended
 	workers   sync.WaitGroup
+	members   atomic.Pointer[membersView] // written by the loop
 
 	// The loop owns these. After done is closed they no longer change, and any goroutine may read them.
 	core    *Core
 	waiters map[ProposalID]chan<- Result
+}
+
+// membersView is a result of Core.Members.
+type membersView struct {
+	Members
+	replaced chan struct{}
 }
 
 // Open opens or creates the metadata log and starts the node. It blocks on the disk, but does not wait for a leader or
@@ -76,6 +84,7 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open metadata log %s: %w", filepath.Join(o.Dir.Path(), logName), err)
 	}
+	n.publishMembers()
 	writes, tasks := make(chan []Write), make(chan []Task)
 	n.workers.Go(func() { n.runWrites(disk, writes) })
 	n.workers.Go(func() { n.runTasks(o.StateMachine, tasks) })
@@ -129,7 +138,16 @@ func unlessEmpty[T any](ch chan<- []T, work []T) chan<- []T {
 	return ch
 }
 
+func (n *Node) publishMembers() {
+	if old := n.members.Swap(&membersView{n.core.Members(), make(chan struct{})}); old != nil {
+		close(old.replaced)
+	}
+}
+
 func (n *Node) deliver(out Output) {
+	if out.MembersChanged {
+		n.publishMembers()
+	}
 	if n.transport != nil {
 		for _, f := range out.Frames {
 			n.transport.Send(f.To, f.Data)
@@ -219,6 +237,38 @@ func (n *Node) Propose(ctx context.Context, epoch Epoch, b batch.Batch) (baseOff
 func (n *Node) RemoveMember(ctx context.Context, node NodeID) error {
 	_, err := n.await(ctx, func() (ProposalID, error) { return n.core.RemoveMember(node) })
 	return err
+}
+
+// AddVoter makes a learner a voter and waits until the change is applied. See Core.AddVoter.
+func (n *Node) AddVoter(ctx context.Context, node NodeID) error {
+	_, err := n.await(ctx, func() (ProposalID, error) { return n.core.AddVoter(node) })
+	return err
+}
+
+// RemoveVoter makes a voter a learner and waits until the change is applied. See Core.RemoveVoter.
+func (n *Node) RemoveVoter(ctx context.Context, node NodeID) error {
+	_, err := n.await(ctx, func() (ProposalID, error) { return n.core.RemoveVoter(node) })
+	return err
+}
+
+// SetAddress states where this node accepts control connections. Members shows the address when it returns.
+func (n *Node) SetAddress(address string) {
+	n.call(func() {
+		n.core.SetAddress(address)
+		n.publishMembers()
+	})
+}
+
+// Suggest names the voters that another node knows. See Core.Suggest.
+func (n *Node) Suggest(voters []Voter, offset int64) {
+	n.call(func() { n.core.Suggest(voters, offset) })
+}
+
+// Members returns who belongs to the quorum, and a channel that is closed when that may have changed. It neither blocks
+// nor takes a lock. After a restart the result can be old until there is a leader.
+func (n *Node) Members() (m *Members, changed <-chan struct{}) {
+	v := n.members.Load()
+	return &v.Members, v.replaced
 }
 
 func (n *Node) await(ctx context.Context, propose func() (ProposalID, error)) (baseOffset int64, err error) {

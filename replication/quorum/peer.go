@@ -13,6 +13,9 @@ type peer struct {
 	// evidence against it before it is told.
 	marks [2]runMark
 	hello helloState
+	// address and directory are those of the last hello.
+	address   string
+	directory [16]byte
 }
 
 // helloState is what a peer's last hello has said.
@@ -23,9 +26,10 @@ const (
 	helloOtherVoters            // the peer is configured with other voters than this node
 	helloAgreed                 // the peer is configured with the same voters
 	helloUnjoined               // as helloAgreed; the peer also has no quorum, and said so after it had heard from this node
+	helloNeedsList              // the peer is configured with no voters, and relies on the recorded list
 )
 
-func (p *peer) agrees() bool           { return p.hello == helloAgreed || p.hello == helloUnjoined }
+func (p *peer) agrees() bool           { return p.hello != helloNone && p.hello != helloOtherVoters }
 func (p *peer) present(now ticks) bool { return p != nil && now-p.heardAt < silenceTicks }
 
 func (p *peer) witness(m runMark) {

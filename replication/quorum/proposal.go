@@ -65,10 +65,7 @@ func (c *Core) RemoveMember(node NodeID) (ProposalID, error) {
 	case !c.hasMajorityWithout(id):
 		return 0, fmt.Errorf("%w: without node %d, too few of the voters are reachable", ErrRejected, node)
 	}
-	if err := c.proposeChange(change{removeMember, id}); err != nil {
-		return 0, err
-	}
-	return c.track(), nil
+	return c.changeMembers(change{kind: removeMember, id: id})
 }
 
 // hasMajorityWithout reports whether the quorum could still commit after the removal of a member.

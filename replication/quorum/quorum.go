@@ -72,7 +72,13 @@ var (
 type Config struct {
 	NodeID NodeID
 	// Voters are the nodes of controller.quorum.voters, in any order. A node that is not among them is a learner.
+	// They count only until a list of voters is recorded in the log. A node without any joins an existing quorum; see
+	// Core.Suggest.
 	Voters []NodeID
+	// Addresses has the addresses of Voters, where they are known.
+	Addresses map[NodeID]string
+	// Directory is the directory.id of the log dir with the metadata log. It is only passed on.
+	Directory [16]byte
 	// SnapshotBytes is how many bytes of batches are applied between two snapshots. 0 means 20 MiB, the default of
 	// Kafka's metadata.log.max.record.bytes.between.snapshots.
 	SnapshotBytes int64
@@ -85,10 +91,15 @@ func (c Config) normalized() (Config, error) {
 	switch {
 	case c.NodeID < 0:
 		return c, fmt.Errorf("node ID %d is negative", c.NodeID)
-	case len(c.Voters) == 0 || len(c.Voters) > maxMembers:
-		return c, fmt.Errorf("the quorum needs between 1 and %d voters, not %d", maxMembers, len(c.Voters))
-	case c.Voters[0] < 0 || len(slices.Compact(slices.Clone(c.Voters))) != len(c.Voters):
+	case len(c.Voters) > maxMembers:
+		return c, fmt.Errorf("the quorum can have at most %d voters, not %d", maxMembers, len(c.Voters))
+	case len(c.Voters) > 0 && c.Voters[0] < 0 || len(slices.Compact(slices.Clone(c.Voters))) != len(c.Voters):
 		return c, fmt.Errorf("voters %v contain a negative or repeated node ID", c.Voters)
+	}
+	for node, address := range c.Addresses {
+		if len(address) > maxAddressBytes {
+			return c, fmt.Errorf("the address of voter %d is longer than %d bytes", node, maxAddressBytes)
+		}
 	}
 	if c.SnapshotBytes <= 0 {
 		c.SnapshotBytes = 20 << 20
@@ -101,15 +112,6 @@ func (c Config) normalized() (Config, error) {
 
 // alone reports whether this node is configured as the only voter.
 func (c Config) alone() bool { return len(c.Voters) == 1 && c.Voters[0] == c.NodeID }
-
-// logRoutine logs an event that is of interest only if there are other voters.
-func (c Config) logRoutine(msg string, args ...any) {
-	if c.alone() {
-		c.Logger.Debug(msg, args...)
-	} else {
-		c.Logger.Info(msg, args...)
-	}
-}
 
 // Leadership is what a node knows about the quorum's leader.
 type Leadership struct {

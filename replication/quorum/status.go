@@ -12,9 +12,11 @@ type Status struct {
 	// Voters and Learners are sorted by node ID. Learners are DescribeQuorum's observers. Both are empty until this
 	// node has joined a quorum.
 	Voters, Learners []Replica
-	// WaitingFor lists the configured voters from which nothing has come lately, while no leader is known.
+	// Listed are the voters with their addresses, as in Members.
+	Listed []Voter
+	// WaitingFor lists the voters from which nothing has come lately, while no leader is known.
 	WaitingFor []NodeID
-	// Refusals lists the configured voters that refuse to let this node join.
+	// Refusals lists the voters that refuse to let this node join.
 	Refusals []Refusal
 	// StorageStalled is set while writes to the metadata log make no progress.
 	StorageStalled bool
@@ -32,6 +34,7 @@ type Replica struct {
 	LogEndOffset  int64         // how far the member's durable log is known to match the leader's
 	SinceHeard    time.Duration // for LastFetchTimestamp
 	SinceCaughtUp time.Duration // for LastCaughtUpTimestamp
+	Directory     [16]byte      // zero if it is unknown
 }
 
 // Status returns the current status. The caller owns the result.
@@ -43,6 +46,7 @@ func (c *Core) Status() Status {
 		AppliedOffset:  c.tasks.applied.offset,
 		Voters:         c.replicas(c.members.voters),
 		Learners:       c.replicas(c.members.learners),
+		Listed:         c.listedVoters(),
 		Refusals:       c.recentRefusals(),
 		StorageStalled: c.stalled(),
 	}
@@ -58,14 +62,14 @@ func (c *Core) Status() Status {
 func (c *Core) replicas(ids []raftID) (replicas []Replica) {
 	if c.leader == nil {
 		for _, id := range ids {
-			replicas = append(replicas, Replica{id.node(), -1, -1, -1})
+			replicas = append(replicas, Replica{id.node(), -1, -1, -1, c.directoryOf(id.node())})
 		}
 		return replicas
 	}
 	progress := c.progress()
 	since := func(at ticks) time.Duration { return time.Duration(c.now-at) * TickInterval }
 	for _, id := range ids {
-		r := Replica{id.node(), c.log.endOffset(progress[id].Match), -1, -1}
+		r := Replica{id.node(), c.log.endOffset(progress[id].Match), -1, -1, c.directoryOf(id.node())}
 		if p := c.peers.find(id); p != nil {
 			r.SinceHeard = since(p.heardAt)
 		}
@@ -78,4 +82,12 @@ func (c *Core) replicas(ids []raftID) (replicas []Replica) {
 		replicas = append(replicas, r)
 	}
 	return replicas
+}
+
+func (c *Core) directoryOf(node NodeID) [16]byte {
+	announced := c.describe(node).Directory
+	if i, ok := findVoter(c.members.listed, node); ok && announced == [16]byte{} {
+		return c.members.listed[i].Directory
+	}
+	return announced
 }

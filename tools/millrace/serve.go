@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"time"
 
@@ -34,10 +35,10 @@ func serveCommand() *cobra.Command {
 			"  1. --dev\n" +
 			"  2. the file given with --config\n" +
 			"  3. environment variables (MILLRACE_LOG_RETENTION_MS sets log.retention.ms)\n" +
-			"  4. --data-dir, --listen and --http\n" +
+			"  4. --data-dir, --listen, --http and --join\n" +
 			"  5. --set\n" +
 			"  6. dynamic configs set at run time, for example with kafka-configs",
-		Example: "  millrace serve --dev\n  millrace serve --config /etc/millrace/millrace.properties --set log.retention.hours=24",
+		Example: "  millrace serve --dev\n  millrace serve --join 10.0.0.1:9092\n  millrace serve --config /etc/millrace/millrace.properties --set log.retention.hours=24",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			lines := newLogQueue(os.Stderr, logJSON)
@@ -89,16 +90,17 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
-	if !cfg.Cluster.Standalone() {
-		// The start may wait for other nodes without end.
+	// A start that waits for other nodes may never end, so a signal cancels it.
+	cancelOnSignal := sync.OnceFunc(func() {
 		go func() {
 			<-stopped
 			cancel()
 		}()
-	}
+	})
 	b, err := broker.Start(ctx, broker.Options{
 		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit(),
-		Starting: func() { _ = notify("EXTEND_TIMEOUT_USEC=600000000") }, // equal to the unit's TimeoutStartSec
+		Starting:  func() { _ = notify("EXTEND_TIMEOUT_USEC=600000000") }, // equal to the unit's TimeoutStartSec
+		InCluster: cancelOnSignal,
 	})
 	if errors.Is(err, context.Canceled) {
 		log.Info("stopped before the node had joined its cluster")
@@ -107,7 +109,7 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 	if err != nil {
 		return err
 	}
-	printBanner(cmd.OutOrStdout(), cfg, b.Report())
+	printBanner(cmd.OutOrStdout(), b.Config(), b.Report())
 	if err := notify("READY=1"); err != nil {
 		log.Warn("failed to notify systemd of startup", "err", err)
 	}

@@ -18,6 +18,7 @@ type settings struct {
 	dataDir string
 	listen  string
 	http    string
+	join    string
 	set     []string
 }
 
@@ -27,6 +28,7 @@ func (s *settings) register(f *pflag.FlagSet) {
 	f.StringVar(&s.dataDir, "data-dir", "", "store data in `DIR`; for several log dirs use --set log.dirs=A,B")
 	f.StringVar(&s.listen, "listen", "", "listen for clients on `HOST:PORT` (sets listeners)")
 	f.StringVar(&s.http, "http", "", "serve metrics, health checks and profiles on `HOST:PORT`, or off (sets http.listen)")
+	f.StringVar(&s.join, "join", "", "join the cluster of the node at `HOST:PORT`, with data in ./data by default (sets "+config.JoinKey+")")
 	f.StringArrayVar(&s.set, "set", nil, "set a config, as `KEY=VALUE`; may be repeated")
 }
 
@@ -76,7 +78,10 @@ func (s *settings) properties(environ []string) (map[string]string, error) {
 	delete(env, "brokers") // MILLRACE_BROKERS is for the client commands
 	props := config.Merge(dev, file, env, flags, set)
 	if props["log.dirs"] == "" && props["log.dir"] == "" {
-		return nil, errors.New("no log dir is configured: use --data-dir DIR, --config FILE with log.dirs, or --dev for ./data")
+		if s.join == "" {
+			return nil, errors.New("no log dir is configured: use --data-dir DIR, --config FILE with log.dirs, or --dev for ./data")
+		}
+		props["log.dirs"] = devProperties["log.dirs"]
 	}
 	return props, nil
 }
@@ -94,6 +99,14 @@ func (s *settings) flags() (map[string]string, error) {
 			return nil, fmt.Errorf("--listen must be HOST:PORT, with an IPv6 address in brackets: %w", err)
 		}
 		props["listeners"] = plaintext + address
+	}
+	if s.join != "" {
+		for address := range strings.SplitSeq(s.join, ",") {
+			if _, _, err := net.SplitHostPort(address); err != nil {
+				return nil, fmt.Errorf("--join must be HOST:PORT, the client address of a running node: %w", err)
+			}
+		}
+		props[config.JoinKey] = s.join
 	}
 	switch s.http {
 	case "":

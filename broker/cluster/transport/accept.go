@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"millrace/net/peer"
@@ -27,15 +28,35 @@ var ErrDuplicateNode = errors.New("another running node has the same node.id; st
 // errNotStarted ends a control connection that arrives before Start. The other node dials again.
 var errNotStarted = errors.New("the node is still starting")
 
-func (t *Transport) acceptLoop() {
+// Borrow accepts connections on a broker's listener until release is called, which leaves the listener open. Clients that
+// connect meanwhile are disconnected.
+func (t *Transport) Borrow(l *net.TCPListener) (release func()) {
+	ctx, cancel := context.WithCancel(t.ctx)
+	var loop sync.WaitGroup
+	loop.Go(func() { t.acceptLoop(ctx, l) })
+	return func() {
+		cancel()
+		_ = l.SetDeadline(time.Now()) // fails only if l is closed
+		loop.Wait()
+		_ = l.SetDeadline(time.Time{})
+	}
+}
+
+// Accept serves a connection that a broker's listener has accepted, until it ends.
+func (t *Transport) Accept(pc *peer.Conn) {
+	t.beginHandshake(pc)
+	t.serveInbound(pc, func() (*conn, error) { return t.identified(pc) })
+}
+
+func (t *Transport) acceptLoop(ctx context.Context, l net.Listener) {
 	for {
-		nc, err := t.listener.Accept()
+		nc, err := l.Accept()
 		if err == nil {
 			t.beginHandshake(nc)
-			t.workers.Go(func() { t.serveInbound(nc) })
+			t.workers.Go(func() { t.serveInbound(nc, func() (*conn, error) { return t.handshake(nc, l != t.listener) }) })
 			continue
 		}
-		if t.ctx.Err() != nil {
+		if ctx.Err() != nil {
 			return
 		}
 		t.log.warn("failed to accept a connection on the controller listener", unknownNode, "err", err)
@@ -64,10 +85,10 @@ func (t *Transport) endHandshake(nc net.Conn) {
 	t.handshakes = slices.DeleteFunc(t.handshakes, func(other net.Conn) bool { return other == nc })
 }
 
-func (t *Transport) serveInbound(nc net.Conn) {
+func (t *Transport) serveInbound(nc net.Conn, handshake func() (*conn, error)) {
 	defer nc.Close()
 	defer context.AfterFunc(t.ctx, func() { nc.Close() })()
-	c, err := t.handshake(nc)
+	c, err := handshake()
 	t.endHandshake(nc)
 	switch {
 	case c != nil:
@@ -85,15 +106,28 @@ func (t *Transport) serveInbound(nc net.Conn) {
 	}
 }
 
-// handshake answers a new connection. It returns nil and no error if the other node has only asked for the cluster ID.
-func (t *Transport) handshake(nc net.Conn) (*conn, error) {
+// handshake answers a new connection. It returns nil and no error if the other node has only asked a question.
+func (t *Transport) handshake(nc net.Conn, borrowed bool) (*conn, error) {
 	self := t.identity()
 	pc, err := peer.Accept(nc, self)
 	switch {
-	case errors.Is(err, peer.ErrOtherCluster) && self.ClusterID == "":
+	case errors.Is(err, peer.ErrOtherCluster) && self.ClusterID == "", borrowed && errors.Is(err, peer.ErrKafkaRequest):
 		return nil, errNotStarted
-	case err != nil || pc.Purpose == peer.Identify:
+	case err != nil:
 		return nil, err
+	case borrowed && pc.Purpose != peer.Control && pc.Purpose != peer.Inquiry:
+		return nil, errNotStarted
+	}
+	return t.identified(pc)
+}
+
+// identified is the part of handshake that follows the hello.
+func (t *Transport) identified(pc *peer.Conn) (*conn, error) {
+	switch {
+	case pc.Purpose == peer.Identify:
+		return nil, nil
+	case pc.Purpose == peer.Inquiry:
+		return nil, t.answerInquiry(pc)
 	case pc.Purpose != peer.Control:
 		return nil, fmt.Errorf("%w: node %d took the controller listener for a broker's listener", errProtocol, pc.Remote.NodeID)
 	}
@@ -104,7 +138,8 @@ func (t *Transport) handshake(nc net.Conn) (*conn, error) {
 	}
 	c := newConn(t.ctx, pc, pc.Remote.NodeID, process, t.silence)
 	// A failed write of the verdict needs no handling, because the connection then ends by itself.
-	switch err = t.admit(c); {
+	err := t.admit(c)
+	switch {
 	case err == nil:
 		_, _ = pc.Write(slices.Concat(t.process[:], []byte{verdictAccepted}))
 		return c, nil

@@ -24,7 +24,9 @@ const (
 // voter is another voter, as seen by the goroutine that dials it.
 type voter struct {
 	config.Voter
-	redial chan struct{} // ends the pause before the next dial
+	redial chan struct{}   // ends the pause before the next dial
+	ctx    context.Context // ends when the node is no longer a voter at this address
+	forget context.CancelFunc
 
 	// Transport.mu guards these.
 	conn         *conn // nil: not connected
@@ -39,9 +41,9 @@ func (v *voter) dialSoon() {
 	}
 }
 
-// keepConnected holds a connection to a voter until the Transport is closed.
+// keepConnected holds a connection to a voter until the voter is forgotten or the Transport is closed.
 func (t *Transport) keepConnected(v *voter, q Quorum) {
-	for pause := minRedial; t.ctx.Err() == nil; pause = min(2*pause, maxRedial) {
+	for pause := minRedial; v.ctx.Err() == nil; pause = min(2*pause, maxRedial) {
 		c, err := t.dial(v)
 		t.recordDial(v, c, err)
 		if err == nil {
@@ -57,13 +59,13 @@ func (t *Transport) keepConnected(v *voter, q Quorum) {
 		select {
 		case <-time.After(pause):
 		case <-v.redial:
-		case <-t.ctx.Done():
+		case <-v.ctx.Done():
 		}
 	}
 }
 
 func (t *Transport) dial(v *voter) (*conn, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, t.silence)
+	ctx, cancel := context.WithTimeout(v.ctx, t.silence)
 	defer cancel()
 	self := t.identity()
 	pc, err := peer.Dial(ctx, v.Address, self, v.ID, peer.Control)
@@ -83,7 +85,7 @@ func (t *Transport) dial(v *voter) (*conn, error) {
 		pc.Close()
 		return nil, err
 	}
-	return newConn(t.ctx, pc, v.ID, process, t.silence), nil
+	return newConn(v.ctx, pc, v.ID, process, t.silence), nil
 }
 
 // greet sends this process's ID and returns the voter's.
@@ -138,7 +140,7 @@ func (t *Transport) Refused() error {
 			refusing, reason = append(refusing, id), v.refusal
 		}
 	}
-	if len(t.config.Voters)-len(refusing) > len(t.config.Voters)/2 {
+	if len(refusing) == 0 || t.voterCount-len(refusing) > t.voterCount/2 {
 		return nil
 	}
 	return refusedBy(refusing, t.nodeID, reason)

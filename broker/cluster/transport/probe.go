@@ -55,6 +55,8 @@ func Probe(ctx context.Context, o Options) error {
 func probeVoter(ctx context.Context, self peer.Identity, v config.Voter) error {
 	pc, err := peer.Dial(ctx, v.Address, self, v.ID, peer.Identify)
 	switch {
+	case errors.Is(err, peer.ErrWrongNode) && reachesOwnCluster(ctx, self, v.Address):
+		return nil // the voter may have been replaced by another node at its address
 	case errors.Is(err, peer.ErrWrongNode), errors.Is(err, peer.ErrBrokerListener):
 		return err
 	case err != nil:
@@ -68,6 +70,15 @@ func probeVoter(ctx context.Context, self peer.Identity, v config.Voter) error {
 		return peer.CheckSameCluster(self, pc.Remote)
 	}
 	return nil
+}
+
+func reachesOwnCluster(ctx context.Context, self peer.Identity, address string) bool {
+	pc, err := peer.Dial(ctx, address, self, peer.AnyNode, peer.Identify)
+	if err != nil {
+		return false
+	}
+	pc.Close()
+	return self.ClusterID != "" && pc.Remote.ClusterID == self.ClusterID
 }
 
 // refusedBy returns the error of a node that no majority of the voters can accept.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -49,8 +50,7 @@ type processID [16]byte
 type Transport struct {
 	nodeID   int32
 	process  processID
-	voters   map[int32]*voter // the other voters; the map does not change
-	founder  bool             // this node is the voter with the lowest ID
+	founder  bool // this node is the voter with the lowest ID
 	config   config.Cluster
 	silence  time.Duration
 	listener net.Listener // nil: none
@@ -63,6 +63,8 @@ type Transport struct {
 
 	// mu guards the fields below and the mutable fields of the voters. It is never held across I/O.
 	mu         sync.Mutex
+	voters     map[int32]*voter // the other voters; the configured ones until Start
+	voterCount int              // includes this node, if it is a voter
 	clusterID  string
 	quorum     Quorum // nil before Start
 	handler    Handler
@@ -78,23 +80,22 @@ func Listen(o Options) (*Transport, error) {
 		config: o.Cluster, waiting: o.Waiting,
 	}
 	rand.Read(t.process[:]) // never fails
-	lowest := o.Cluster.Voters[0].ID
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	var voters []quorum.Voter
 	for _, v := range o.Cluster.Voters {
-		lowest = min(lowest, v.ID)
-		if v.ID != o.NodeID {
-			t.voters[v.ID] = &voter{Voter: v, redial: make(chan struct{}, 1)}
-		}
+		voters = append(voters, quorum.Voter{ID: quorum.NodeID(v.ID), Address: v.Address})
 	}
-	t.founder = lowest == o.NodeID
+	t.SetVoters(voters)
+	t.founder = len(voters) > 0 && int32(slices.MinFunc(voters, func(a, b quorum.Voter) int { return cmp.Compare(a.ID, b.ID) }).ID) == o.NodeID
 	if t.listener == nil && o.Cluster.ControllerListener != "" {
 		var err error
 		if t.listener, err = net.Listen("tcp", o.Cluster.ControllerListener); err != nil {
+			t.cancel()
 			return nil, fmt.Errorf("bind the controller listener: %w", err)
 		}
 	}
-	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if t.listener != nil {
-		t.workers.Go(t.acceptLoop)
+		t.workers.Go(func() { t.acceptLoop(t.ctx, t.listener) })
 	}
 	return t, nil
 }
@@ -106,6 +107,31 @@ func (t *Transport) Start(clusterID string, q Quorum, h Handler) {
 	t.clusterID, t.quorum, t.handler = clusterID, q, h
 	for _, v := range t.voters {
 		t.workers.Go(func() { t.keepConnected(v, q) })
+	}
+}
+
+// SetVoters replaces the voters to which this node connects. It must not be called during FindClusterID or after Close.
+func (t *Transport) SetVoters(voters []quorum.Voter) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old := t.voters
+	t.voters, t.voterCount = map[int32]*voter{}, len(voters)
+	for _, listed := range voters {
+		id := int32(listed.ID)
+		if v := old[id]; v != nil && v.Address == listed.Address {
+			t.voters[id] = v
+			delete(old, id)
+		} else if id != t.nodeID && listed.Address != "" {
+			v := &voter{Voter: config.Voter{ID: id, Address: listed.Address}, redial: make(chan struct{}, 1)}
+			v.ctx, v.forget = context.WithCancel(t.ctx)
+			t.voters[id] = v
+			if q := t.quorum; q != nil {
+				t.workers.Go(func() { t.keepConnected(v, q) })
+			}
+		}
+	}
+	for _, v := range old {
+		v.forget()
 	}
 }
 

@@ -1,0 +1,51 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"millrace/broker/config"
+)
+
+// earlyListener is the inter-broker listener before the server takes it over. A voter without a controller listener must
+// accept control connections there while it starts, or the voters of a stopped cluster would all wait for each other.
+type earlyListener struct {
+	*net.TCPListener        // nil: none, or the server has it
+	release          func() // ends the Transport's use of it
+}
+
+// listenEarly binds the inter-broker listener for the Transport, if the node needs that.
+func (b *Broker) listenEarly() error {
+	cfg := b.config
+	if !cfg.Cluster.SharesListener() || b.meta.Alone() {
+		return nil
+	}
+	l := cfg.Listeners[slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return l.Name == cfg.Cluster.InterBrokerListener })]
+	ln, err := net.Listen("tcp", l.Address())
+	if err != nil {
+		return fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", l.Name, l.Address(), err)
+	}
+	tcp := ln.(*net.TCPListener)
+	b.early = earlyListener{tcp, b.transport.Borrow(tcp)}
+	b.announce(l.AdvertisedHost, cmp.Or(l.AdvertisedPort, int32(ln.Addr().(*net.TCPAddr).Port)))
+	return nil
+}
+
+// announce tells the quorum where this node accepts control connections.
+func (b *Broker) announce(host string, port int32) {
+	b.meta.Quorum().SetAddress(net.JoinHostPort(host, strconv.Itoa(int(port))))
+}
+
+// take returns the listener, or nil. The caller then owns it.
+func (e *earlyListener) take() net.Listener {
+	if e.TCPListener == nil {
+		return nil
+	}
+	e.release()
+	ln := e.TCPListener
+	*e = earlyListener{}
+	return ln
+}

@@ -1,0 +1,201 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Voter describes a node that votes, or that is promoted as soon as it has caught up.
+type Voter struct {
+	ID        NodeID
+	Address   string   // HOST:PORT for control connections; empty: unknown
+	Directory [16]byte // directory.id of the log dir with the metadata log; zero: unknown
+}
+
+// maxAddressBytes bounds a Voter's address. It has room for the longest DNS name.
+const maxAddressBytes = 300
+
+// Members is one node's view of who belongs to the quorum. It is never modified.
+type Members struct {
+	// Voters are sorted by ID. They are empty on a joining node until it has received the membership.
+	Voters []Voter
+	// Recorded is set if Voters comes from the metadata log, and Config.Voters no longer counts.
+	Recorded bool
+	// Contacts are the nodes to which the Transport must connect: Voters, and those given to Suggest.
+	Contacts []Voter
+	// Alone is set if no other node is a member or a contact.
+	Alone bool
+}
+
+// suggestion is the list of voters that another node has at an offset of the log.
+type suggestion struct {
+	voters []Voter
+	offset int64
+}
+
+func findVoter(voters []Voter, node NodeID) (int, bool) {
+	return slices.BinarySearchFunc(voters, node, func(v Voter, node NodeID) int { return cmp.Compare(v.ID, node) })
+}
+
+func hasVoter(voters []Voter, node NodeID) bool {
+	_, ok := findVoter(voters, node)
+	return ok
+}
+
+// withVoter returns a copy of the sorted list in which v is added or replaced.
+func withVoter(voters []Voter, v Voter) []Voter {
+	voters = withoutVoter(voters, v.ID)
+	i, _ := findVoter(voters, v.ID)
+	return slices.Insert(voters, i, v)
+}
+
+func withoutVoter(voters []Voter, node NodeID) []Voter {
+	return slices.DeleteFunc(slices.Clone(voters), func(v Voter) bool { return v.ID == node })
+}
+
+// Members returns the current view.
+func (c *Core) Members() Members {
+	m := Members{Voters: c.listedVoters(), Recorded: c.members.recorded(), Contacts: c.contacts()}
+	m.Alone = len(m.Contacts) == 1 && m.Contacts[0].ID == c.cfg.NodeID && len(c.members.learners) == 0
+	return m
+}
+
+// listedVoters returns the recorded list of voters, or else the one that would be recorded.
+func (c *Core) listedVoters() (voters []Voter) {
+	if c.members.recorded() {
+		return c.members.listed
+	}
+	for _, id := range c.members.voters {
+		voters = append(voters, c.describe(id.node()))
+	}
+	for _, node := range c.cfg.Voters {
+		v := c.describe(node)
+		v.Address = cmp.Or(c.cfg.Addresses[node], v.Address)
+		voters = withVoter(voters, v)
+	}
+	return voters
+}
+
+// describe returns what the member on a node has announced about itself.
+func (c *Core) describe(node NodeID) Voter {
+	if node == c.cfg.NodeID {
+		return Voter{node, c.address, c.cfg.Directory}
+	}
+	if p := c.peers.find(c.members.memberOn(node)); p != nil {
+		return Voter{node, p.address, p.directory}
+	}
+	return Voter{ID: node}
+}
+
+func (c *Core) contacts() []Voter {
+	voters := c.listedVoters()
+	for _, v := range c.suggested.voters {
+		voters = withVoter(voters, v)
+	}
+	return voters
+}
+
+// SetAddress states where this node accepts control connections. A node without an address cannot be made a voter.
+func (c *Core) SetAddress(address string) {
+	if len(address) <= maxAddressBytes {
+		c.address = address
+		c.out.MembersChanged = true
+	}
+}
+
+// Suggest names the voters that another node knows after it has applied the log up to offset. This node says hello to
+// them until it has come as far. That is how a new node, or one that has missed the changes of all voters, finds the
+// quorum. Votes are still counted by the membership alone.
+func (c *Core) Suggest(voters []Voter, offset int64) {
+	if offset < c.suggested.offset || len(voters) > maxMembers {
+		return
+	}
+	c.suggested, c.out.MembersChanged = suggestion{slices.Clone(voters), offset}, true
+	c.dropOldSuggestion()
+}
+
+func (c *Core) dropOldSuggestion() {
+	knowsVoters := c.members.recorded() || len(c.cfg.Voters) > 0
+	if c.suggested.voters != nil && knowsVoters && c.tasks.applied.offset >= c.suggested.offset {
+		c.suggested, c.out.MembersChanged = suggestion{}, true
+	}
+}
+
+// Reasons for which a change of the voters is rejected. They all match ErrRejected.
+var (
+	ErrAlreadyVoter = fmt.Errorf("%w: the node is already a voter", ErrRejected)
+	ErrNotVoter     = fmt.Errorf("%w: the node is not a voter", ErrRejected)
+	ErrNotMember    = fmt.Errorf("%w: the node has not joined the quorum", ErrRejected)
+	ErrNoAddress    = fmt.Errorf("%w: the node accepts no control connections", ErrRejected)
+	ErrBehind       = fmt.Errorf("%w: the node is down or has not caught up", ErrRejected)
+	ErrLastVoter    = fmt.Errorf("%w: the node is the only voter", ErrRejected)
+	ErrNoMajority   = fmt.Errorf("%w: too few of the voters would be reachable", ErrRejected)
+)
+
+// AddVoter makes a running learner that has caught up a voter, if this node is the active leader. Errors and results are
+// as for Propose.
+func (c *Core) AddVoter(node NodeID) (ProposalID, error) {
+	id, listed, v := c.members.memberOn(node), c.listedVoters(), c.describe(node)
+	switch {
+	case !c.acceptsProposals():
+		return 0, ErrNotLeader
+	case c.members.isVoter(id):
+		return 0, ErrAlreadyVoter
+	case id == 0:
+		return 0, ErrNotMember
+	case !c.peers.find(id).present(c.now) || c.peers.find(id).hello == helloNone || c.progress()[id].Match < c.leader.recentCommit:
+		return 0, ErrBehind
+	case v.Address == "":
+		return 0, ErrNoAddress
+	}
+	return c.changeMembers(change{promoteLearner, id, withVoter(listed, v)})
+}
+
+// RemoveVoter makes a voter a learner, if this node is the active leader. The node may be down. If it is the leader, it
+// starts to hand over and returns ErrNotLeader, so that the caller asks its successor. Errors and results are as for
+// Propose.
+func (c *Core) RemoveVoter(node NodeID) (ProposalID, error) {
+	id, listed := c.members.memberOn(node), c.listedVoters()
+	switch {
+	case !c.acceptsProposals():
+		return 0, ErrNotLeader
+	case !hasVoter(listed, node):
+		return 0, ErrNotVoter
+	case !c.members.isVoter(id): // it has not been promoted yet
+		return c.changeMembers(change{listVoters, c.state.id, withoutVoter(listed, node)})
+	case c.members.isOnlyVoter(id):
+		return 0, ErrLastVoter
+	case !c.hasMajorityWithout(id):
+		return 0, ErrNoMajority
+	case id == c.state.id:
+		c.handOver("it is being removed from the voters")
+		c.advance()
+		return 0, ErrNotLeader
+	}
+	return c.changeMembers(change{demoteVoter, id, withoutVoter(listed, node)})
+}
+
+func (c *Core) changeMembers(ch change) (ProposalID, error) {
+	if err := c.proposeChange(ch); err != nil {
+		return 0, err
+	}
+	return c.track(), nil
+}
+
+// nextList returns the list of voters that the leader should record, or nil. The first list is recorded for a node that
+// has no configured voters, and later ones when a voter announces another address or directory.
+func (c *Core) nextList() []Voter {
+	if !c.members.recorded() {
+		if len(c.cfg.Voters) == 0 || slices.ContainsFunc(c.peers, func(p *peer) bool { return p.hello == helloNeedsList && p.present(c.now) }) {
+			return c.listedVoters()
+		}
+		return nil
+	}
+	for _, v := range c.members.listed {
+		if now := c.describe(v.ID); now.Address != "" && now != v {
+			return withVoter(c.members.listed, now)
+		}
+	}
+	return nil
+}
