@@ -61,6 +61,20 @@ type Broker struct {
 // requests, and waits for other nodes until ctx ends. On error it closes everything that it opened.
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	started := time.Now()
+	b := newBroker(&o)
+	if err := b.start(ctx, o); err != nil {
+		b.stop()
+		cleanup, cancel := context.WithTimeout(context.Background(), failedStartDrainTimeout)
+		defer cancel()
+		return nil, errors.Join(err, b.close(cleanup))
+	}
+	b.startDuration = time.Since(started)
+	go b.watchMembership()
+	return b, nil
+}
+
+// newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
+func newBroker(o *Options) *Broker {
 	if o.Disk == nil {
 		o.Disk = func(string) segment.Disk { return nil }
 	}
@@ -77,15 +91,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if o.Memory > 0 {
 		b.memory.limitHeap(o.Memory, len(o.Config.LogDirs))
 	}
-	if err := b.start(ctx, o); err != nil {
-		b.stop()
-		cleanup, cancel := context.WithTimeout(context.Background(), failedStartDrainTimeout)
-		defer cancel()
-		return nil, errors.Join(err, b.close(cleanup))
-	}
-	b.startDuration = time.Since(started)
-	go b.watchMembership()
-	return b, nil
+	return b
 }
 
 // failedStartDrainTimeout bounds the wait for the requests that arrived during a start that has failed.

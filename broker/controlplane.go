@@ -58,10 +58,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if b.metadata, err = b.metadataDir(); err != nil {
 		return err
 	}
-	b.meta, err = meta.Open(meta.Options{
-		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
-	})
-	if err != nil {
+	if b.meta, err = meta.Open(b.metaOptions(o)); err != nil {
 		return err
 	}
 	if !b.meta.Alone() {
@@ -99,6 +96,12 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		}
 	}
 	return b.restoreDirIDs(b.meta.Image())
+}
+
+func (b *Broker) metaOptions(o Options) meta.Options {
+	return meta.Options{
+		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
+	}
 }
 
 // handleForwarded answers a request that a broker has forwarded to this node as the active controller.

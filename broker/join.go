@@ -33,7 +33,7 @@ const (
 type admission struct {
 	nodeID    int32
 	clusterID string
-	voters    []string // their addresses at the time; the metadata log has the current ones
+	members   []string // addresses at the time, those of the voters first; the metadata log has the current ones
 }
 
 // resolveMembership completes b.config for a node that joins a cluster now or has joined one before. It returns that
@@ -72,12 +72,12 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 	return a.clusterID, a.write(b.config.LogDirs, o)
 }
 
-// complete returns cfg with the node's ID and the voters' addresses.
+// complete returns cfg with the node's ID and the members' addresses.
 func (a admission) complete(cfg *config.Broker) (*config.Broker, error) {
 	if cfg.HasNodeID() && cfg.NodeID != a.nodeID {
 		return nil, fmt.Errorf("the log dirs have joined their cluster as node %d, but this is node %d; correct node.id or log.dirs", a.nodeID, cfg.NodeID)
 	}
-	return cfg.AsMember(a.nodeID, a.voters, ownHostTowards(a.voters))
+	return cfg.AsMember(a.nodeID, a.members, ownHostTowards(a.members))
 }
 
 // ownHostTowards returns the IP address from which this machine reaches the first of the addresses that has a route. The
@@ -111,7 +111,7 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 			d, err := cluster.Join(ctx, address, wanted)
 			if err == nil {
 				b.log.Info("joining the cluster", "cluster.id", d.ClusterID, "node.id", d.NodeID, "through", address)
-				return newAdmission(d), nil
+				return newAdmission(d, address), nil
 			}
 			if errors.Is(err, peer.ErrNotPeer) {
 				return admission{}, fmt.Errorf("join the cluster: %w; name the client address of a running Millrace node", err)
@@ -133,13 +133,14 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 	}
 }
 
-func newAdmission(d cluster.Description) admission {
+func newAdmission(d cluster.Description, member string) admission {
 	a := admission{nodeID: d.NodeID, clusterID: d.ClusterID}
 	for _, v := range d.Voters {
 		if v.Address != "" {
-			a.voters = append(a.voters, v.Address)
+			a.members = append(a.members, v.Address)
 		}
 	}
+	a.members = append(a.members, member)
 	return a
 }
 
@@ -171,10 +172,10 @@ func readAdmission(dirs []string) (a admission, found bool, err error) {
 		}
 		props, err := config.ParseProperties(strings.NewReader(string(content)))
 		id, idErr := strconv.ParseInt(props["node.id"], 10, 32)
-		if err != nil || idErr != nil || id < 0 || props["voters"] == "" {
+		if err != nil || idErr != nil || id < 0 || props["members"] == "" {
 			return a, false, fmt.Errorf("%s is corrupt; remove it, and start the node with --join and its node.id", path)
 		}
-		return admission{int32(id), props["cluster.id"], strings.Split(props["voters"], ",")}, true, nil
+		return admission{int32(id), props["cluster.id"], strings.Split(props["members"], ",")}, true, nil
 	}
 	return a, false, nil
 }
@@ -182,7 +183,7 @@ func readAdmission(dirs []string) (a admission, found bool, err error) {
 // write stores a in the log dirs that lack it. It fails only if no log dir has it afterwards, because a node starts
 // without its failed log dirs.
 func (a admission) write(dirs []string, o Options) error {
-	content := fmt.Sprintf("node.id=%d\ncluster.id=%s\nvoters=%s\n", a.nodeID, a.clusterID, strings.Join(a.voters, ","))
+	content := fmt.Sprintf("node.id=%d\ncluster.id=%s\nmembers=%s\n", a.nodeID, a.clusterID, strings.Join(a.members, ","))
 	var failures []error
 	for _, dir := range dirs {
 		if err := writeIfMissing(o, dir, []byte(content)); err != nil {

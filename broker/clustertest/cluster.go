@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"millrace/broker/config"
 )
 
 // Timeout bounds every wait. It is far longer than any of them should take, so that a busy machine fails no test.
@@ -24,7 +26,9 @@ type Options struct {
 	// Controllers is the number of nodes that are only controllers, with IDs from 4. If it is 0, the brokers are the
 	// controllers.
 	Controllers int
-	Props       map[string]string // for all nodes
+	// Single makes node 1 the only node, with no settings for a cluster.
+	Single bool
+	Props  map[string]string // for all nodes
 }
 
 // Cluster is a cluster under test.
@@ -33,8 +37,10 @@ type Cluster struct {
 	Brokers     []*Node
 	Controllers []*Node
 
-	t       testing.TB
-	network *network
+	t          testing.TB
+	network    *network
+	host, root string // of all nodes' addresses and log dirs
+	props      map[string]string
 }
 
 // The first ports of each kind. A node adds its ID. They are below the range from which the system picks ports.
@@ -56,42 +62,14 @@ func Start(t testing.TB, o Options) *Cluster {
 
 // New is like Start, but leaves the nodes stopped.
 func New(t testing.TB, o Options) *Cluster {
-	c := &Cluster{t: t, network: newNetwork()}
-	root := tempDir(t)
-	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
-	var voters []string
-	for id := int32(1); id <= int32(3+o.Controllers); id++ {
-		addr := func(ports int32) string { return fmt.Sprintf("%s:%d", host, ports+id) }
-		n := &Node{ID: id, Addr: addr(clientPorts), cluster: c, proxies: map[string]string{}}
-		n.Dirs = []string{filepath.Join(root, fmt.Sprint("node", id))}
-		n.Props = map[string]string{
-			"node.id":                          fmt.Sprint(id),
-			"controller.listener.names":        "CONTROLLER",
-			"http.listen":                      addr(httpPorts),
-			"log.slab.bytes":                   "32MiB",
-			"log.journal.file.bytes":           "2MiB",
-			"log.index.size.max.bytes":         "16KiB", // a Disk compares whole index files at every sync
-			"offsets.topic.num.partitions":     "4",
-			"group.initial.rebalance.delay.ms": "0",
-		}
-		var roles, listeners []string
-		if id <= 3 {
-			roles, listeners = append(roles, "broker"), append(listeners, "PLAINTEXT://"+addr(boundClientPorts))
-			n.Props["advertised.listeners"] = "PLAINTEXT://" + n.Addr
-			n.proxies[n.Addr] = addr(boundClientPorts)
-			c.Brokers = append(c.Brokers, n)
-		}
-		if id > 3 || o.Controllers == 0 {
-			roles, listeners = append(roles, "controller"), append(listeners, "CONTROLLER://"+addr(boundControllerPorts))
-			n.proxies[addr(controllerPorts)] = addr(boundControllerPorts)
-			voters = append(voters, fmt.Sprintf("%d@%s", id, addr(controllerPorts)))
-			c.Controllers = append(c.Controllers, n)
-		}
-		n.Props["process.roles"], n.Props["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")
-		c.Nodes = append(c.Nodes, n)
+	c := &Cluster{t: t, network: newNetwork(), root: tempDir(t), props: o.Props}
+	c.host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
+	if o.Single {
+		c.Controllers = append(c.Controllers, c.addBroker())
+	} else {
+		c.addStaticNodes(o.Controllers)
 	}
 	for _, n := range c.Nodes {
-		n.Props["controller.quorum.voters"] = strings.Join(voters, ",")
 		maps.Copy(n.Props, o.Props)
 	}
 	t.Cleanup(func() {
@@ -101,6 +79,66 @@ func New(t testing.TB, o Options) *Cluster {
 		c.halt(c.Nodes, func() {})
 	})
 	return c
+}
+
+// Join adds a stopped broker that is configured only to join member. Its ID is the next one, which the cluster gives it
+// if the nodes join one after the other.
+func (c *Cluster) Join(member *Node) *Node {
+	n := c.addBroker()
+	maps.Copy(n.Props, c.props)
+	n.Props[config.JoinKey] = member.Addr
+	return n
+}
+
+func (c *Cluster) addr(n *Node, ports int32) string { return fmt.Sprintf("%s:%d", c.host, ports+n.ID) }
+
+func (c *Cluster) addNode() *Node {
+	n := &Node{ID: int32(len(c.Nodes) + 1), cluster: c, proxies: map[string]string{}}
+	n.Addr, n.Dirs = c.addr(n, clientPorts), []string{filepath.Join(c.root, fmt.Sprint("node", n.ID))}
+	n.Props = map[string]string{
+		"http.listen":                      c.addr(n, httpPorts),
+		"log.slab.bytes":                   "32MiB",
+		"log.journal.file.bytes":           "2MiB",
+		"log.index.size.max.bytes":         "16KiB", // a Disk compares whole index files at every sync
+		"offsets.topic.num.partitions":     "4",
+		"group.initial.rebalance.delay.ms": "0",
+	}
+	c.Nodes = append(c.Nodes, n)
+	return n
+}
+
+func (c *Cluster) addBroker() *Node {
+	n := c.addNode()
+	n.Props["listeners"], n.Props["advertised.listeners"] = "PLAINTEXT://"+c.addr(n, boundClientPorts), "PLAINTEXT://"+n.Addr
+	n.proxies[n.Addr] = c.addr(n, boundClientPorts)
+	c.Brokers = append(c.Brokers, n)
+	return n
+}
+
+// addStaticNodes adds the three brokers and the controllers, which all list the voters.
+func (c *Cluster) addStaticNodes(controllers int) {
+	var voters []string
+	for id := 1; id <= 3+controllers; id++ {
+		var n *Node
+		var roles, listeners []string
+		if id <= 3 {
+			n = c.addBroker()
+			roles, listeners = append(roles, "broker"), append(listeners, n.Props["listeners"])
+		} else {
+			n = c.addNode()
+		}
+		if id > 3 || controllers == 0 {
+			roles, listeners = append(roles, "controller"), append(listeners, "CONTROLLER://"+c.addr(n, boundControllerPorts))
+			n.proxies[c.addr(n, controllerPorts)] = c.addr(n, boundControllerPorts)
+			voters = append(voters, fmt.Sprintf("%d@%s", id, c.addr(n, controllerPorts)))
+			c.Controllers = append(c.Controllers, n)
+		}
+		n.Props["node.id"], n.Props["controller.listener.names"] = fmt.Sprint(id), "CONTROLLER"
+		n.Props["process.roles"], n.Props["listeners"] = strings.Join(roles, ","), strings.Join(listeners, ",")
+	}
+	for _, n := range c.Nodes {
+		n.Props["controller.quorum.voters"] = strings.Join(voters, ",")
+	}
 }
 
 // tempDir is in memory if the machine has such a file system.

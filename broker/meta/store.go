@@ -53,11 +53,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Open opens or creates the metadata log, and starts this node's member of the quorum. It blocks on the disk, but does
-// not wait for other nodes, so the image may be empty or old at first. The only voter of a quorum is normally active
-// when Open returns, and has applied its whole log.
-func Open(o Options) (*Store, error) {
-	o = o.withDefaults()
+// quorumOptions returns the options of the quorum, apart from its StateMachine, and the image of an empty log.
+func (o Options) quorumOptions() (quorum.Options, *Image) {
 	cfg := o.Config
 	qo := quorum.Options{
 		Config: quorum.Config{NodeID: quorum.NodeID(cfg.NodeID), SnapshotBytes: o.SnapshotBytes, Logger: o.Logger},
@@ -68,11 +65,19 @@ func Open(o Options) (*Store, error) {
 	for _, v := range cfg.Cluster.Voters {
 		qo.Voters, qo.Addresses[quorum.NodeID(v.ID)] = append(qo.Voters, quorum.NodeID(v.ID)), v.Address
 	}
+	return qo, &Image{Version: -1, ClusterID: o.ClusterID, NodeID: cfg.NodeID, Config: cfg, static: cfg, quorum: new(atomic.Pointer[quorum.Node])}
+}
+
+// Open opens or creates the metadata log, and starts this node's member of the quorum. It blocks on the disk, but does
+// not wait for other nodes, so the image may be empty or old at first. The only voter of a quorum is normally active
+// when Open returns, and has applied its whole log.
+func Open(o Options) (*Store, error) {
+	o = o.withDefaults()
+	qo, empty := o.quorumOptions()
 	alone := len(qo.Voters) == 1 && qo.Voters[0] == qo.NodeID
 	if alone { // any other node gets a lost log back from the voters
 		qo.CheckEmpty = func() error { return CheckNoPartitions(o.Dir.Path()) }
 	}
-	empty := &Image{Version: -1, ClusterID: o.ClusterID, NodeID: cfg.NodeID, Config: cfg, static: cfg, quorum: new(atomic.Pointer[quorum.Node])}
 	s := &Store{current: &current{leadership: quorum.Leadership{Leader: quorum.NoNode}}}
 	s.current.setImage(empty, false)
 	qo.StateMachine = newMachine(empty, s.current, o.Logger)

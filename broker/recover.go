@@ -1,0 +1,96 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"millrace/broker/cluster"
+	"millrace/broker/meta"
+	"millrace/replication/quorum"
+)
+
+// Survivor describes the metadata log of a stopped node.
+type Survivor struct {
+	NodeID     int32
+	End        quorum.LogEnd
+	Partitions int
+	Replicated int // the partitions that need an unclean election after a recovery
+}
+
+// errInspected ends a recovery before anything is written.
+var errInspected = errors.New("the metadata log was only inspected")
+
+// RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.
+// Unless commit is set, it only describes the node's log. It fails if a node of the cluster is running. See meta.Recover.
+func RecoverQuorum(ctx context.Context, o Options, commit bool) (s Survivor, err error) {
+	if !o.Config.Cluster.IsController {
+		return s, errors.New("the node cannot be a voter, because process.roles lacks controller; add that role")
+	}
+	if !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
+		return s, errors.New("the log dirs hold no metadata log; use the same configuration as for millrace serve")
+	}
+	b := newBroker(&o)
+	defer func() { err = errors.Join(err, b.close(ctx)) }()
+	if b.clusterID, err = b.resolveMembership(ctx, o); err != nil {
+		return s, err
+	}
+	if err := b.openDirs(ctx, o); err != nil {
+		return s, err
+	}
+	if b.metadata, err = b.metadataDir(); err != nil {
+		return s, err
+	}
+	err = meta.Recover(b.metaOptions(o), func(end quorum.LogEnd, im *meta.Image) error {
+		s = Survivor{NodeID: im.NodeID, End: end, Partitions: im.PartitionCount, Replicated: replicatedPartitions(im)}
+		if !commit {
+			return errInspected
+		}
+		return checkAllStopped(ctx, im)
+	})
+	if errors.Is(err, errInspected) {
+		return s, nil
+	}
+	return s, err
+}
+
+func replicatedPartitions(im *meta.Image) (n int) {
+	for _, t := range im.Topics() {
+		for i := range t.Partitions {
+			if len(t.Partitions[i].Replicas) > 1 {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// checkAllStopped fails if a node of the cluster answers. It might have a quorum, or still lead partitions.
+func checkAllStopped(ctx context.Context, im *meta.Image) error {
+	addresses := slices.Clone(im.Config.Cluster.Join)
+	for _, v := range im.Config.Cluster.Voters {
+		addresses = append(addresses, v.Address)
+	}
+	for _, n := range im.Brokers {
+		for _, e := range n.EndPoints {
+			addresses = append(addresses, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	var asked errgroup.Group
+	for _, address := range addresses {
+		asked.Go(func() error {
+			if d, err := cluster.Describe(ctx, address); err == nil && d.ClusterID == im.ClusterID {
+				return fmt.Errorf("a node of the cluster is running at %s; stop all nodes first", address)
+			}
+			return nil
+		})
+	}
+	return asked.Wait()
+}

@@ -1,0 +1,71 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+
+	"millrace/segment/vfs"
+)
+
+// LogEnd says how recent a node's metadata log is. Of two logs, the one with the higher epoch is more recent, or else
+// the one with the higher offset.
+type LogEnd struct {
+	Epoch  Epoch
+	Offset int64
+}
+
+// Recover makes a stopped node the only voter of a new quorum, whose first snapshot holds the node's whole log. The
+// entries that are not known to be committed are included, because they may be. Committed entries that the node lacks
+// are lost, and nodes with a log of the old quorum are refused from then on.
+//
+// Recover replays the log into o.StateMachine and then calls amend, which may change the state. If amend fails, nothing
+// is written. After a crash the node is in either the old quorum or the new one.
+func Recover(o Options, amend func(LogEnd) error) error {
+	o.Voters = nil // nothing is adopted
+	cfg, err := o.normalized()
+	if err != nil {
+		return err
+	}
+	if o.Disk == nil {
+		o.Disk = vfs.OS{}
+	}
+	s, stored, err := openStorage(o.Dir, o.Disk, cfg, o.StateMachine, nil)
+	if err != nil {
+		return err
+	}
+	s.opening = true // a full disk is an error
+	end, err := stored.replay(o.StateMachine)
+	if err != nil {
+		return err
+	}
+	if err := amend(end); err != nil {
+		return err
+	}
+	data, err := takeSnapshot(o.StateMachine)
+	if err != nil {
+		return err
+	}
+	// The higher term gives the snapshot a file name of its own, so the old state stays valid until it is replaced.
+	id, term := newRaftID(cfg.NodeID), stored.state.term+1
+	first := firstSnapshot(id, []raftID{id}, term, end.Offset, data)
+	first.members.listed = []Voter{{cfg.NodeID, cfg.Addresses[cfg.NodeID], cfg.Directory}}
+	return s.commitSnapshot(state{id: id, term: term, commit: first.index, snapshot: first.snapshotMeta}, data)
+}
+
+// replay gives sm the snapshot and all batches.
+func (s Stored) replay(sm StateMachine) (LogEnd, error) {
+	end := LogEnd{s.state.snapshot.term, s.state.snapshot.offset}
+	if err := (Task{kind: taskRestore, end: s.state.snapshot.position, data: s.data}).Run(sm).err; err != nil {
+		return end, err
+	}
+	if err := (Task{kind: taskApply, batches: s.batches}).Run(sm).err; err != nil {
+		return end, fmt.Errorf("replay the metadata log: %w", err)
+	}
+	if n := len(s.batches); n > 0 {
+		end = LogEnd{Epoch(s.batches[n-1].LeaderEpoch()), s.batches[n-1].NextOffset()}
+	}
+	if end.Offset == 0 {
+		return end, errors.New("the metadata log is empty")
+	}
+	return end, nil
+}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+
+	"millrace/broker"
+	"millrace/broker/config"
+
+	"github.com/spf13/cobra"
+)
+
+func recoverQuorumCommand() *cobra.Command {
+	var (
+		s   settings
+		yes bool
+	)
+	cmd := &cobra.Command{
+		Use:   "recover-quorum",
+		Short: "Make a stopped node the only voter, after most voters are lost for good",
+		Long: "Make a stopped node the only voter of its cluster, after a majority of the voters has lost its disks. Changes of\n" +
+			"the metadata that this node lacks are lost, and replicated partitions stay offline until an unclean election.\n\n" +
+			"Stop all nodes, and give the same configuration as to serve. Without --yes, the command only shows how recent the\n" +
+			"node's metadata is. Follow the steps in docs/growing.md.",
+		Example: "  millrace recover-quorum --data-dir data\n  millrace recover-quorum --config /etc/millrace/millrace.properties --yes",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			props, err := s.properties(os.Environ())
+			if err != nil {
+				return err
+			}
+			cfg, _, err := config.Load(props)
+			if err != nil {
+				return err
+			}
+			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+			node, err := broker.RecoverQuorum(cmd.Context(), broker.Options{Config: cfg, Logger: log, Memory: memoryLimit()}, yes)
+			if err != nil {
+				return err
+			}
+			out := cmd.OutOrStdout()
+			fmt.Fprintf(out, "The metadata log of node %d ends in epoch %d at offset %d.\n", node.NodeID, node.End.Epoch, node.End.Offset)
+			if !yes {
+				fmt.Fprintln(out, "Nothing was changed. Add --yes on the node with the highest epoch and, among equals, the highest offset.")
+				return nil
+			}
+			fmt.Fprintf(out, "Node %d is now the only voter. %d of %d partitions need an unclean election.\n"+
+				"Start this node. On each other node, remove __cluster_metadata-0 and start it with --join.\n",
+				node.NodeID, node.Replicated, node.Partitions)
+			return nil
+		},
+	}
+	s.register(cmd.Flags())
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "recover the quorum, and accept the risk of losing metadata and records")
+	return cmd
+}
