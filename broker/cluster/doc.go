@@ -5,7 +5,7 @@
 // # Start and stop
 //
 //  1. transport.Listen, and Transport.FindClusterID if the log dirs have no ID.
-//  2. Open the log dirs, the meta.Store and, on a voter, the controller.
+//  2. Open the log dirs, the meta.Store and, on a node with that role, the controller.
 //  3. [NewClient], which starts the Transport, and [Client.CatchUp].
 //  4. On a broker: load the replicas, bind the client listeners, and [Lifecycle.Register].
 //  5. Subscribe to the Store, then [Lifecycle.Start] and [Lifecycle.AwaitActive].
@@ -24,6 +24,11 @@
 // Every reply has the version of the controller's image. The Client waits until this node has that version, so a
 // change is visible on the broker that reports it.
 //
+// # Finding the quorum
+//
+// Any node answers [Describe] with the voters that it knows, and [Join] also with a node ID that the controller has
+// reserved. A Client that has no leader asks the nodes that it knows every second, and suggests the answers to its quorum.
+//
 // # Invariants
 //
 //   - CatchUp never returns with a stale image. The controller commits a record before it answers, which a deposed
@@ -35,7 +40,7 @@
 //
 // # Goroutines
 //
-// A Client has one goroutine for ISR proposals and one for auto-creation. The active controller has one more for each
-// other broker. A Lifecycle has three: for heartbeats, for following the metadata, and for answering log queries. Any
+// A Client has one goroutine each for ISR proposals, auto-creation, following the voters and searching for them. The
+// active controller has one more for each other broker. A Lifecycle has three: for heartbeats, for following the metadata, and for answering log queries. Any
 // goroutine may call either type. Only Propose, AutoCreate and ControllerReachable do not block.
 package cluster

@@ -100,3 +100,19 @@ advertised.listeners=CONTROLLER://localhost:9093`, "", ":9093"},
 		}
 	}
 }
+
+func TestBootstrapServersNameTheClusterToJoin(t *testing.T) {
+	for servers, want := range map[string]int{"localhost:9093": 0, "localhost:9193": 1, "other:9093": 1, "localhost:9093,other:9093": 2} {
+		b, _, err := Load(map[string]string{JoinKey: servers, "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093", "controller.listener.names": "CONTROLLER"})
+		if err != nil || len(b.Cluster.Join) != want || b.Cluster.Standalone() != (want == 0) {
+			t.Fatalf("%s: %+v, %v", servers, b, err)
+		}
+		if want == 0 {
+			continue
+		}
+		b, err = b.AsMember(7, nil, "10.0.0.7")
+		if err != nil || b.NodeID != 7 || b.Listeners[0].AdvertisedHost != "10.0.0.7" || b.Cluster.ControllerAddress != "10.0.0.7:9093" {
+			t.Errorf("%s as a member: %+v, %v", servers, b, err)
+		}
+	}
+}

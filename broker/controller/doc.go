@@ -1,7 +1,7 @@
 // Package controller changes the cluster's state: brokers, leaders, ISRs, topics, partitions, configs and features. It
 // is the only package that commits to the metadata log. Brokers and clients see the result in the next meta.Image.
 //
-// A [Controller] runs on every voter, and acts only while its node is the active leader of the metadata quorum.
+// A [Controller] runs on every node that may vote, and acts only while its node is the active leader of the metadata quorum.
 // Otherwise the methods for brokers return meta.ErrNotController, and the Kafka requests NOT_CONTROLLER. Both mean that
 // nothing was written. meta.ErrUncertain and REQUEST_TIMED_OUT mean that the change may still take effect.
 //

@@ -11,7 +11,7 @@
 //
 // The reply states the accepting node's identity, and both sides apply the same checks to the two identities. Each can
 // therefore log why a connection was refused. A broker's listener sends an empty reply to a hello that is meant for a
-// controller listener. Nodes are not authenticated.
+// controller listener, unless it serves as both. Nodes are not authenticated.
 //
 // # Goroutines
 //

@@ -37,15 +37,20 @@
 //
 // # Membership
 //
-// Every node sends a hello frame to the configured voters five times a second. A new quorum is founded by the voter
-// with the lowest node ID, once all voters have told it that they have none. The first start therefore needs every
-// voter; later a majority is enough. The leader adds each node that says hello as a learner, and promotes a learner
-// that is a configured voter once it has caught up. It makes one change at a time. To grow a quorum, restart its
-// members with the longer list of voters, and start the new ones. Nodes of another quorum, and new nodes with another
-// list of voters or a node ID that is in use, are refused, and both sides log the reason.
+// Every node sends a hello frame to the voters five times a second. A new quorum is founded by the configured voter with
+// the lowest node ID, once all voters have told it that they have none. The first start therefore needs every voter;
+// later a majority is enough. The leader adds each node that says hello as a learner, and promotes a learner that is
+// listed as a voter once it has caught up. It makes one change at a time. Nodes of another quorum, and new nodes with a
+// node ID that is in use, are refused, and both sides log the reason.
 //
-// The stored membership overrides the configured voters. A node with empty storage that is configured as the only
-// voter founds a quorum at once, so keep the list up to date on a node that began alone.
+// At first the list of voters is Config.Voters, and a new node with another list is refused. The leader records the list
+// in the log when a node without configured voters joins, and with each [Node.AddVoter] or [Node.RemoveVoter]. From then
+// on the configuration is ignored. The recorded list has the address and directory that each voter announces in its
+// hello, and [Node.Members] tells the Transport where to connect. The list and Raft's voters change in one entry. They
+// differ only while a listed node waits for its promotion, as after a wipe.
+//
+// A node that knows no current voter is told of them with [Node.Suggest]. A node with empty storage that is configured as
+// the only voter founds a quorum at once. [Recover] makes a new quorum from the log of one stopped node.
 //
 // # Wiped and restored nodes
 //
@@ -79,5 +84,5 @@
 //
 // A Node has three: the loop, which owns the Core and calls the Transport; one that writes to storage; and one that
 // calls the StateMachine. Any goroutine may call a Node, except that Transport.Send must not call it at all, and the
-// StateMachine must not call Propose, RemoveMember or Close.
+// StateMachine must not call Close or a method that waits for a commit.
 package quorum

@@ -50,3 +50,30 @@ func TestAWaitingNodeSaysForWhomExtendsItsStartAndStopsCleanly(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeJoinsAndBecomesTheOnlyVoterByRecovery(t *testing.T) {
+	first, dir := startNode(t, nil, "--data-dir", t.TempDir()), t.TempDir()
+	second := startNode(t, nil, "--data-dir", dir, "--join", first.addr)
+	if second.stop(t) != 0 || !strings.Contains(second.stderr.String(), "node.id=2") {
+		t.Errorf("the second node logged:\n%s", second.stderr)
+	}
+	recoverQuorum := func(args ...string) string {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], append([]string{"recover-quorum", "--data-dir", dir}, args...)...)
+		cmd.Env = append(os.Environ(), "MILLRACE_TEST_PROGRAM=1")
+		output, _ := cmd.CombinedOutput()
+		return string(output)
+	}
+	if got := recoverQuorum("--yes"); !strings.Contains(got, "stop all nodes first") {
+		t.Errorf("beside a running node: %s", got)
+	}
+	first.end(t, syscall.SIGKILL)
+	if got := recoverQuorum(); !strings.Contains(got, "The metadata log of node 2 ends") || !strings.Contains(got, "Nothing was changed") {
+		t.Errorf("without --yes: %s", got)
+	}
+	if got := recoverQuorum("--yes"); !strings.Contains(got, "Node 2 is now the only voter") {
+		t.Errorf("with --yes: %s", got)
+	}
+	if status := startNode(t, nil, "--data-dir", dir).stop(t); status != 0 {
+		t.Errorf("exit status %d", status)
+	}
+}

@@ -6,9 +6,13 @@
 //  1. [Probe] checks the voters' addresses and [Listen] binds the controller listener, before any log dir is opened.
 //  2. A node without a cluster ID calls [Transport.FindClusterID], and writes the result to its log dirs.
 //  3. The node opens its quorum with the Transport. Frames are dropped for now.
-//  4. [Transport.Start] connects to the voters.
+//  4. [Transport.Start] connects to the voters, and [Transport.SetVoters] follows their changes.
 //
-// A node that is the only voter and has no controller listener opens no socket and starts no goroutine.
+// A node that is the only voter and has no controller listener opens no socket and starts no goroutine. A node
+// without a controller listener is reached through its inter-broker listener: see [Transport.Borrow] for the time before
+// the broker serves that listener, and [Transport.Accept] for the time after.
+//
+// [Inquire] asks one question on a connection of its own, and needs neither a node ID nor the cluster ID.
 //
 // # Connections
 //

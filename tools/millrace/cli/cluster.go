@@ -6,5 +6,6 @@ func clusterCommand() *cobra.Command {
 	return parent("cluster", "Check, grow and shrink the cluster",
 		"  millrace cluster status",
 		clusterStatusCommand(),
+		clusterVoterCommand(),
 	)
 }

@@ -59,7 +59,7 @@ type quorumMember struct {
 func (s *session) quorumMembers() (members []quorumMember, err error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-	resp, err := req.RequestWith(s.ctx, s.client)
+	resp, err := req.RequestWith(s.ctx, s.client.SeedBrokers()[0])
 	if err == nil {
 		err = responseError(resp.ErrorCode, resp.ErrorMessage)
 	}
@@ -159,7 +159,7 @@ func (s *session) addVoter(m quorumMember) error {
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = m.Node, m.directory
 	req.TimeoutMillis = int32(min(s.timeout, time.Hour).Milliseconds())
-	resp, err := req.RequestWith(s.ctx, s.client)
+	resp, err := req.RequestWith(s.ctx, s.client.SeedBrokers()[0])
 	if err != nil {
 		return err
 	}
@@ -170,14 +170,14 @@ func (s *session) addVoter(m quorumMember) error {
 func (s *session) removeVoter(m quorumMember) error {
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = m.Node, m.directory
-	resp, err := req.RequestWith(s.ctx, s.client)
+	resp, err := req.RequestWith(s.ctx, s.client.SeedBrokers()[0])
 	if err == nil {
 		err = responseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil || m.Up || m.Role == "" {
 		return err
 	}
-	unregistered, err := (&kmsg.UnregisterControllerRequest{ControllerID: m.Node}).RequestWith(s.ctx, s.client)
+	unregistered, err := (&kmsg.UnregisterControllerRequest{ControllerID: m.Node}).RequestWith(s.ctx, s.client.SeedBrokers()[0])
 	if err == nil {
 		err = responseError(unregistered.ErrorCode, unregistered.ErrorMessage)
 	}
