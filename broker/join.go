@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"millrace/broker/cluster"
+	"millrace/broker/cluster/transport"
 	"millrace/broker/config"
 	"millrace/net/peer"
 	"millrace/segment/vfs"
@@ -110,6 +111,9 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 		for _, address := range b.config.Cluster.Join {
 			d, err := cluster.Join(ctx, address, wanted)
 			if err == nil {
+				if err := checkNotRunning(ctx, d); err != nil {
+					return admission{}, err
+				}
 				b.log.Info("joining the cluster", "cluster.id", d.ClusterID, "node.id", d.NodeID, "through", address)
 				return newAdmission(d, address), nil
 			}
@@ -131,6 +135,23 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 			return admission{}, fmt.Errorf("join the cluster at %s: %w", strings.Join(b.config.Cluster.Join, ","), context.Cause(ctx))
 		}
 	}
+}
+
+// checkNotRunning fails if the node was admitted with the ID of a running voter. If that is the only voter, there would be
+// nobody else to refuse the node.
+func checkNotRunning(ctx context.Context, d cluster.Description) error {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
+	for _, v := range d.Voters {
+		if int32(v.ID) != d.NodeID {
+			continue
+		}
+		if pc, err := peer.Dial(ctx, v.Address, peer.Identity{}, d.NodeID, peer.Identify); err == nil {
+			pc.Close()
+			return fmt.Errorf("node %d is already running at %s: %w", v.ID, v.Address, transport.ErrDuplicateNode)
+		}
+	}
+	return nil
 }
 
 func newAdmission(d cluster.Description, member string) admission {
