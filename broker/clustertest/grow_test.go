@@ -3,7 +3,9 @@ package clustertest_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -111,7 +113,19 @@ func TestJoinsThatCannotWorkAreRefused(t *testing.T) {
 	writeValue(t, c, 0, "before")
 	member := c.Node(1).Addr
 	wantRefusal(t, "data of its own", startAndStop(t, standaloneDir(t, 1), map[string]string{config.JoinKey: member}), "start it with empty log dirs")
-	wantRefusal(t, "HTTP port", startAndStop(t, t.TempDir(), map[string]string{config.JoinKey: c.Node(1).Props["http.listen"]}), "client address")
+	ssh, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ssh.Close()
+	go func() {
+		if conn, err := ssh.Accept(); err == nil {
+			defer conn.Close()
+			fmt.Fprintln(conn, "SSH-2.0")
+			_, _ = io.Copy(io.Discard, conn)
+		}
+	}()
+	wantRefusal(t, "another service", startAndStop(t, t.TempDir(), map[string]string{config.JoinKey: ssh.Addr().String()}), "client address")
 	wantRefusal(t, "localhost", startAndStop(t, t.TempDir(), map[string]string{config.JoinKey: "192.0.2.77:9092"}), "--listen")
 	wantRefusal(t, "duplicate", startAndStop(t, t.TempDir(), map[string]string{config.JoinKey: member, "node.id": "2"}), "its own node.id")
 	wantUnharmed(t, c)

@@ -70,12 +70,12 @@ func TestAllVotersAreReplacedAndTheirConfigurationNoLongerCounts(t *testing.T) {
 	c.mustAsk((*Core).AddVoter, 3, 4, 5)
 	c.mustAsk((*Core).RemoveVoter, 0, 1, 2)
 	c.wantVoters(3, 4, 5)
+	voters, offset := c.leader().core.Members().Voters, c.leader().core.Status().AppliedOffset
 	c.crash(c.nodes...)
 	c.nodes[0].disk = Stored{}
 	c.start(c.nodes...)
-	c.nodes[0].core.Suggest(c.nodes[3].core.Members().Voters, 1<<40)
+	c.nodes[0].core.Suggest(voters, offset)
 	c.run(300)
-	c.nodes[0].core.Suggest(nil, 1<<40)
 	c.wantVoters(3, 4, 5)
 }
 
