@@ -42,6 +42,8 @@ const rules = `
 	replication < broker/config broker/auth broker/quota broker/http broker/coordinator;
 	broker/config < broker/meta;
 	broker/meta < broker/replica;
+	broker/balance < broker/controller broker/balance/balancetest;
+	broker/balance/balancetest < bench/...;
 	broker/meta < broker/cluster/transport;
 	broker/cluster/transport broker/controller < broker/cluster;
 	broker/replica < broker/data;
