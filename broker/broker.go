@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"millrace/broker/cluster"
 	"millrace/broker/config"
 	"millrace/broker/http"
 	"millrace/net/server"
@@ -148,6 +149,9 @@ func (b *Broker) fail(err error) {
 	default:
 	}
 }
+
+// ErrDrained is the one error from Done that is not a failure: the node has left its cluster as the operator asked.
+var ErrDrained = cluster.ErrDrained
 
 // Done returns a channel that receives an error when the node cannot continue: every log dir is offline, or the node
 // can no longer take part in its cluster. The caller should then call Shutdown.

@@ -44,6 +44,11 @@ func controllerMetrics(read func() controller.Stats) []http.Metric {
 		row("offline_partitions", "Partitions without a leader.", http.Gauge, func(s s) int64 { return int64(s.OfflinePartitions) }),
 		row("reassigning_partitions", "Partitions whose replicas are being reassigned.", http.Gauge, func(s s) int64 { return int64(s.Reassignments) }),
 		row("preferred_leader_imbalance", "Partitions that are not led by their first replica.", http.Gauge, func(s s) int64 { return int64(s.PreferredLeaderImbalance) }),
+		row("draining_brokers", "Brokers that are being drained.", http.Gauge, func(s s) int64 { return int64(s.DrainingBrokers) }),
+		row("drain_blocked", "1 if a replica of a draining broker has nowhere to go. The controller's log says why.", http.Gauge, func(s s) int64 { return oneIf(s.DrainBlocked) }),
+		row("maintenance_brokers", "Brokers in maintenance.", http.Gauge, func(s s) int64 { return int64(s.MaintenanceBrokers) }),
+		row("queued_moves", "Moves of a balance or drain that are planned but not started.", http.Gauge, func(s s) int64 { return s.QueuedMoves }),
+		row("started_moves_total", "Moves of balances and drains that this controller has started.", http.Counter, func(s s) int64 { return s.StartedMoves }),
 		row("elections_total", "Partition leaders that this controller has elected.", http.Counter, func(s s) int64 { return s.Elections }),
 		row("unclean_elections_total", "Elections of a leader that may lack acknowledged records.", http.Counter, func(s s) int64 { return s.UncleanElections }),
 	}

@@ -80,6 +80,9 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		link.Controller = b.controller
 	}
 	b.client = cluster.NewClient(link)
+	if b.controller != nil {
+		b.controller.StartBalancer(b.client.AskBroker)
+	}
 	if err := b.client.CatchUp(ctx); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
@@ -157,7 +160,7 @@ const resignTimeout = time.Second
 // handOver moves this node's partition leaderships, and then the leadership of the quorum, to other nodes.
 func (b *Broker) handOver(ctx context.Context) {
 	if b.lifecycle != nil && b.config.Cluster.ControlledShutdown && hasOtherActiveBroker(b.meta.Image()) {
-		if err := b.lifecycle.ControlledShutdown(ctx); err != nil && !errors.Is(err, cluster.ErrQuorumStopped) {
+		if err := b.lifecycle.ControlledShutdown(ctx); err != nil && !errors.Is(err, cluster.ErrQuorumStopped) && !errors.Is(err, cluster.ErrReplaced) {
 			b.log.Warn("stopping without handing over partition leaderships", "err", err)
 		}
 	}

@@ -48,6 +48,7 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	if err != nil {
 		// A process whose place was taken while it was paused is refused by the voters, and hears of nothing else.
 		if errors.Is(err, election.ErrStaleBrokerEpoch) || errors.Is(c.opts.Transport.Refused(), transport.ErrDuplicateNode) {
+			_ = c.opts.Store.AwaitApplied(ctx, r.Version) // the metadata says why, if it still arrives
 			l.step((*brokerState).replaced)
 		}
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"millrace/broker/meta"
@@ -14,6 +15,9 @@ import (
 // ErrReplaced means that the cluster no longer accepts this process as the broker with its node.id.
 var ErrReplaced = errors.New("this broker was unregistered, or another process has taken over its node.id; " +
 	"make sure that each node has its own node.id, and start the broker again if it is still wanted")
+
+// ErrDrained means that the broker was unregistered because a drain has emptied it.
+var ErrDrained = errors.New("this broker was drained and has left the cluster")
 
 // LogDir is what a registration needs of a log dir. It is implemented by segment.Dir.
 type LogDir interface {
@@ -106,8 +110,8 @@ func (l *Lifecycle) ControlledShutdown(ctx context.Context) error {
 // ControllerReachable is Client.ControllerReachable.
 func (l *Lifecycle) ControllerReachable() bool { return l.client.ControllerReachable() }
 
-// Fatal returns a channel that delivers ErrReplaced, once, if the broker loses its registration. The process should
-// then stop.
+// Fatal returns a channel that delivers ErrReplaced or ErrDrained, once, if the broker loses its registration. The
+// process should then stop.
 func (l *Lifecycle) Fatal() <-chan error { return l.fatal }
 
 // Close stops the heartbeats, and waits for a call of ReportLogs that is in progress.
@@ -129,10 +133,18 @@ func (l *Lifecycle) step(event func(*brokerState)) {
 	l.mu.Unlock()
 	switch {
 	case after == phaseReplaced && before != phaseReplaced:
-		l.fatal <- ErrReplaced
+		l.fatal <- l.whyReplaced()
 	case after == phaseFenced && before == phaseActive:
 		l.client.log.Warn("the controller has fenced this broker; it will join the in-sync replica sets again")
 	}
+}
+
+func (l *Lifecycle) whyReplaced() error {
+	im := l.client.opts.Store.Image()
+	if !im.HasBroker(im.NodeID) && slices.Contains(im.Config.Balance.Draining, im.NodeID) {
+		return ErrDrained
+	}
+	return ErrReplaced
 }
 
 // await returns the first phase that is reached.

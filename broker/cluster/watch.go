@@ -22,6 +22,14 @@ func (c *Client) DialBroker(ctx context.Context, broker int32, purpose peer.Purp
 }
 
 func (c *Client) dialBroker(ctx context.Context, im *meta.Image, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
+	address, err := c.brokerAddress(im, broker)
+	if err != nil {
+		return nil, err
+	}
+	return peer.Dial(ctx, address, peer.Identity{ClusterID: c.opts.ClusterID, NodeID: c.opts.NodeID}, broker, purpose)
+}
+
+func (c *Client) brokerAddress(im *meta.Image, broker int32) (string, error) {
 	listener := c.opts.Transport.Config().InterBrokerListener
 	if n, _ := im.Broker(broker); listener == "" && len(n.EndPoints) > 0 {
 		// A node that is only a controller does not know the name. Register lists that listener first.
@@ -29,10 +37,9 @@ func (c *Client) dialBroker(ctx context.Context, im *meta.Image, broker int32, p
 	}
 	host, port, ok := im.EndPoint(broker, listener)
 	if !ok {
-		return nil, fmt.Errorf("broker %d has not registered a listener named %q; use the same inter.broker.listener.name on all brokers", broker, listener)
+		return "", fmt.Errorf("broker %d has not registered a listener named %q; use the same inter.broker.listener.name on all brokers", broker, listener)
 	}
-	self := peer.Identity{ClusterID: c.opts.ClusterID, NodeID: c.opts.NodeID}
-	return peer.Dial(ctx, net.JoinHostPort(host, strconv.Itoa(int(port))), self, broker, purpose)
+	return net.JoinHostPort(host, strconv.Itoa(int(port))), nil
 }
 
 // watchBrokers watches the other brokers whenever this node is the active controller.

@@ -58,6 +58,7 @@ type Broker struct {
 	CleanerBackoffMs      int64
 
 	// Configs that only Millrace has.
+	Balance   Balance
 	LogIO     string // log.io: auto | direct | buffered
 	LogCommit string // log.commit: auto | direct | journal
 	// JournalBytes is log.journal.file.bytes; 0 means that the size depends on the file system.
@@ -98,6 +99,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 		return nil, err
 	}
 	warnings = append(warnings, more...)
+	b.fillBalance()
 
 	b.SocketRequestMaxBytes = int32(b.num("socket.request.max.bytes"))
 	b.MaxConnections = int32(b.num("max.connections"))

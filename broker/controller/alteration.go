@@ -43,6 +43,9 @@ func (c *Controller) alter(alterations []*alteration, validateOnly bool) {
 			if r == nil {
 				r = checkLengths(a.resource.Name, next)
 			}
+			if r == nil {
+				r = c.checkGoals(im, a.resource, next)
+			}
 			if r != nil {
 				a.err = r
 				continue

@@ -40,7 +40,7 @@ type Controller struct {
 
 	ctx     context.Context // ends at Close
 	cancel  context.CancelFunc
-	stopped chan struct{} // closed when run has returned
+	workers sync.WaitGroup
 
 	// deciding is held from the start of a decision until its commit has ended. It guards the fields of this group.
 	deciding sync.Mutex
@@ -52,6 +52,7 @@ type Controller struct {
 	heartbeats                  heartbeats
 	elections, uncleanElections atomic.Int64
 	creator                     creator
+	balancing                   balancerStats
 }
 
 // New returns a Controller that commits to store whenever this node is the active leader of the quorum. The caller must
@@ -59,7 +60,7 @@ type Controller struct {
 func New(store *meta.Store, o Options) *Controller {
 	c := &Controller{
 		store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity,
-		start: time.Now(), stopped: make(chan struct{}),
+		start: time.Now(),
 	}
 	if c.log == nil {
 		c.log = slog.Default()
@@ -69,7 +70,7 @@ func New(store *meta.Store, o Options) *Controller {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.creator.pending, c.creator.idle.L = newCreationBatch(), &c.creator.mu
-	go c.run()
+	c.workers.Go(c.run)
 	return c
 }
 
@@ -81,7 +82,7 @@ func (c *Controller) SetPlacer(p Placer) { c.placer.Store(&p) }
 func (c *Controller) Close() {
 	c.cancel()
 	c.creator.close()
-	<-c.stopped
+	c.workers.Wait()
 }
 
 func (c *Controller) now() time.Duration { return time.Since(c.start) }

@@ -36,16 +36,23 @@
 //
 // The replicas of a partition go to different racks where possible, then to active brokers, then to the brokers with the
 // fewest replicas. Only active brokers are in a new ISR. The controller knows the capacity and the cordoned log dirs of
-// its own node only.
+// its own node only. A draining broker gets no new replicas.
 //
 // # Reassignment
 //
 // Package election starts and completes reassignments. The commit that ends one also removes the partition from its
 // topic's lists of throttled replicas.
 //
+// # Balance, drain and maintenance
+//
+// The operator's goals are cluster-wide dynamic configs, so they need no API of their own and outlast a failover. While
+// there is one to pursue, the balancer asks the brokers for their log dirs, passes those and the metadata to a
+// balance.Executor, and carries out its actions. Leaderships leave brokers in maintenance without it, at the next tick.
+//
 // # Goroutines
 //
 // The methods are safe for concurrent use. One lock orders the decisions, and is held until each is committed. All
 // methods but AutoCreate, SetPlacer and Stats can wait for it, and must not run on an event loop. One goroutine follows
-// the quorum's leadership and keeps time. A second one runs while topics wait to be auto-created.
+// the quorum's leadership and keeps time. A second one runs while topics wait to be auto-created. The balancer
+// has its own, and plans without the lock.
 package controller

@@ -27,7 +27,7 @@ func (c *Controller) logChanges(before *meta.Image, changes []meta.Change) {
 		case *meta.ConfigRecord:
 			switch {
 			case r.Resource == provisionalDefaults:
-			case r.Type == meta.BrokerResource && slices.Contains(sharedConfigs, r.Key) && r.Value != nil:
+			case r.Type == meta.BrokerResource && (slices.Contains(sharedConfigs, r.Key) || slices.Contains(goalConfigs, r.Key)) && r.Value != nil:
 				c.log.Info("config changed", "broker", r.Name, "key", r.Key, "value", *r.Value)
 			case r.Type == meta.BrokerResource && r.Value != nil && config.IgnoredAtRunTime(r.Key):
 				c.log.Warn("config is stored but has no effect in the running broker", "broker", r.Name, "key", r.Key)

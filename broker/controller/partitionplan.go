@@ -30,7 +30,7 @@ type partitionPlan struct {
 // planPartitions must be called with c.deciding held.
 func (c *Controller) planPartitions(im *meta.Image) *partitionPlan {
 	p := &partitionPlan{
-		im: im, brokers: brokerPlan{im.Brokers, load{}},
+		im: im, brokers: brokerPlan{cluster: load{}},
 		maxPartitions: c.maxPartitions, localReplicas: im.PartitionCount, capacity: -1,
 	}
 	if len(im.Brokers) > 1 {
@@ -40,12 +40,14 @@ func (c *Controller) planPartitions(im *meta.Image) *partitionPlan {
 	if c.capacity != nil {
 		p.capacity, p.capacityReason = c.capacity(im)
 	}
+	full := false
 	if placer := c.placer.Load(); placer != nil {
 		p.localDir = (*placer).Plan(im)
-		if len(im.Brokers) > 1 && !hasRoom(*placer, im) {
-			p.brokers.candidates = slices.DeleteFunc(slices.Clone(im.Brokers), func(n meta.Node) bool { return n.ID == im.NodeID })
-		}
+		full = len(im.Brokers) > 1 && !hasRoom(*placer, im)
 	}
+	p.brokers.candidates = slices.DeleteFunc(slices.Clone(im.Brokers), func(n meta.Node) bool {
+		return full && n.ID == im.NodeID || isDraining(im, n.ID)
+	})
 	return p
 }
 
@@ -99,6 +101,9 @@ func (p *partitionPlan) checkLimits(topic string, partitions, local int) *apiErr
 // complete sets the log dirs, the ISR and the leader of a new partition. A broker with several log dirs chooses one
 // itself, unless it is on this node.
 func (p *partitionPlan) complete(topic string, record *meta.PartitionRecord) *apiError {
+	if r := checkNotDraining(p.im, record.Replicas, nil); r != nil {
+		return r
+	}
 	record.Directories = make([]meta.ID, len(record.Replicas))
 	for i, id := range record.Replicas {
 		n, _ := p.im.Broker(id)
@@ -120,6 +125,7 @@ func (p *partitionPlan) complete(topic string, record *meta.PartitionRecord) *ap
 		return errorf(kerr.InvalidReplicaAssignment,
 			"All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", record.Partition)
 	}
-	record.Leader = record.ISR[0]
+	willing := slices.IndexFunc(record.ISR, func(id int32) bool { return !p.im.Config.Balance.AvoidsLeadership(id) })
+	record.Leader = record.ISR[max(willing, 0)]
 	return nil
 }

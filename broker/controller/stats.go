@@ -18,15 +18,23 @@ type Stats struct {
 	Reassignments     int // in progress
 	// PreferredLeaderImbalance is the number of partitions that their first replica does not lead.
 	PreferredLeaderImbalance int
+
+	DrainingBrokers, MaintenanceBrokers int
+	DrainBlocked                        bool // some replica of a draining broker has nowhere to go
+	// QueuedMoves counts the planned moves of a balance or drain that wait, and StartedMoves all that this process has started.
+	QueuedMoves, StartedMoves int64
 }
 
 // Stats returns the current metrics. It visits every partition, but does not wait for a commit.
 func (c *Controller) Stats() Stats {
 	s := Stats{Active: c.active(), Elections: c.elections.Load(), UncleanElections: c.uncleanElections.Load()}
+	s.StartedMoves = c.balancing.started.Load()
 	if !s.Active {
 		return s
 	}
 	im := c.store.Image()
+	s.DrainingBrokers, s.MaintenanceBrokers = len(im.Config.Balance.Draining), len(im.Config.Balance.Maintenance)
+	s.QueuedMoves, s.DrainBlocked = c.balancing.queued.Load(), c.balancing.blocked.Load()
 	for _, n := range im.Brokers {
 		if n.Status == election.Active || n.Status == election.Stopping {
 			s.ActiveBrokers++

@@ -27,6 +27,7 @@ type term struct {
 	cancel   context.CancelFunc
 
 	nextTick, nextRebalance time.Duration
+	handedOverAt            int64 // the version of the metadata in which no leadership was left to hand over
 }
 
 func tickInterval(im *meta.Image) time.Duration {
@@ -35,7 +36,6 @@ func tickInterval(im *meta.Image) time.Duration {
 
 // run starts and ends the terms, and keeps time while there is one.
 func (c *Controller) run() {
-	defer close(c.stopped)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -145,7 +145,8 @@ func (c *Controller) renewSessions(t *term) {
 	c.heartbeats.eachRenewal(now, func(broker isr.Member, at time.Duration) { t.election.Renew(state, at, broker) })
 }
 
-// tick expires sessions, continues elections, and moves leaders off unwritable log dirs and back to preferred replicas.
+// tick expires sessions, continues elections, and moves leaders: off unwritable log dirs, off brokers that avoid
+// leadership, and back to preferred replicas.
 func (c *Controller) tick(t *term) error {
 	im := c.store.Image()
 	t.nextTick = c.now() + tickInterval(im)/2 // half, so that a request just before the timer does not double the interval
@@ -171,6 +172,9 @@ func (c *Controller) tick(t *term) error {
 			return err
 		}
 	}
+	if err := c.handOver(t); err != nil {
+		return err
+	}
 	if !im.Config.Cluster.AutoLeaderRebalance || len(im.Brokers) < 2 || c.now() < t.nextRebalance {
 		return nil
 	}
@@ -179,6 +183,22 @@ func (c *Controller) tick(t *term) error {
 		if len(d.changes) < maxLeadersRestored { // otherwise the next tick continues
 			t.nextRebalance = d.now + im.Config.Cluster.LeaderImbalanceCheckInterval
 		}
+		return nil
+	})
+}
+
+// handOver moves leaderships off the brokers that are in maintenance or draining.
+func (c *Controller) handOver(t *term) error {
+	im := c.store.Image()
+	if b := &im.Config.Balance; len(b.Maintenance)+len(b.Draining) == 0 || im.Version == t.handedOverAt {
+		return nil
+	}
+	unwritable := c.heartbeats.unwritableDirs()
+	if len(unwritable) == 0 { // a log dir can recover without a change to the metadata
+		t.handedOverAt = im.Version
+	}
+	return c.commitIn(t, "hand over leaderships", func(d *draft) error {
+		d.apply(t.election.HandOver(d.state, d.now, unwritable, maxLeadersRestored))
 		return nil
 	})
 }

@@ -42,13 +42,13 @@ func (s electionState) NextOffset() int64 { return s.im.Version + 1 }
 
 func (s electionState) Broker(id isr.BrokerID) (election.Broker, bool) {
 	n, ok := s.im.Broker(id)
-	return n.electionBroker(), ok
+	return s.broker(&n), ok
 }
 
 func (s electionState) Brokers() iter.Seq[election.Broker] {
 	return func(yield func(election.Broker) bool) {
 		for _, n := range s.im.Brokers {
-			if !yield(n.electionBroker()) {
+			if !yield(s.broker(&n)) {
 				return
 			}
 		}
@@ -83,8 +83,11 @@ func (s electionState) Partitions() iter.Seq[election.Partition] {
 	}
 }
 
-func (n *Node) electionBroker() election.Broker {
-	return election.Broker{ID: n.ID, Epoch: n.Epoch, Incarnation: n.Incarnation, Status: n.Status, LogDirs: n.logDirs}
+func (s electionState) broker(n *Node) election.Broker {
+	return election.Broker{
+		ID: n.ID, Epoch: n.Epoch, Incarnation: n.Incarnation, Status: n.Status, LogDirs: n.logDirs,
+		AvoidsLeadership: n.Status != 0 && s.im.Config != nil && s.im.Config.Balance.AvoidsLeadership(n.ID),
+	}
 }
 
 func (t *Topic) electionPartition(i int32, dirs []election.UUID) election.Partition {

@@ -21,7 +21,7 @@
 // While the ISR is below min.insync.replicas the high watermark stands still, so a replica that leaves then keeps every
 // committed record. Such replicas are the eligible leader replicas (ELR, KIP-966). A partition without a leader gets:
 //
-//  1. the first replica that is in the ISR;
+//  1. the first replica that is in the ISR, passing over brokers that avoid leadership if there is another;
 //  2. else the member of the ELR with the highest last epoch and end offset. The controller asks the members for those,
 //     and waits up to Timeouts.CandidateWait for the ones that are down;
 //  3. else, on request or with unclean.leader.election.enable, the best log among all replicas, chosen the same way.

@@ -31,10 +31,12 @@ type pendingElection struct {
 // elect chooses a leader from the ISR, or else from the ELR, or else, if that is allowed, from all replicas. It leaves
 // the partition without a leader if there is no candidate, or if it has to wait for reports.
 func (d *draft) elect(e *edit) {
-	for _, id := range e.Replicas {
-		if slices.Contains(e.ISR, id) {
-			e.Leader = id
-			return
+	for _, lastResort := range []bool{false, true} {
+		for _, id := range e.Replicas {
+			if slices.Contains(e.ISR, id) && (lastResort || !d.broker(id).AvoidsLeadership) {
+				e.Leader = id
+				return
+			}
 		}
 	}
 	available := func(id isr.BrokerID) bool { return d.available(&e.Partition, id) }
@@ -217,7 +219,7 @@ func (d *draft) electPreferred(p Partition) error {
 	switch {
 	case p.Leader == preferred:
 		return ErrElectionNotNeeded
-	case !slices.Contains(p.ISR, preferred) || !d.available(&p, preferred):
+	case !slices.Contains(p.ISR, preferred) || !d.available(&p, preferred) || d.broker(preferred).AvoidsLeadership:
 		return ErrPreferredLeaderNotAvailable
 	}
 	e := newEdit(p, reasonPreferred)

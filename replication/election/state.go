@@ -41,6 +41,9 @@ type Broker struct {
 	Incarnation UUID
 	Status      Status
 	LogDirs     []UUID // the log dirs that have not failed
+	// AvoidsLeadership says that the broker should lead only the partitions that no other member of the ISR can. It
+	// comes from a config, not from the registration.
+	AvoidsLeadership bool
 }
 
 // Partition is the metadata of a partition, with the configs of its topic that elections depend on.

@@ -118,7 +118,12 @@ func serve(cmd *cobra.Command, props map[string]string, log *slog.Logger, flush 
 	select {
 	case <-stopped:
 	case failure = <-b.Done():
-		log.Error("broker failed; shutting down", "err", failure)
+		if errors.Is(failure, broker.ErrDrained) {
+			log.Info("broker was drained and has left the cluster; shutting down")
+			failure = nil // a service manager would restart the process, which would join again
+		} else {
+			log.Error("broker failed; shutting down", "err", failure)
+		}
 	}
 	// If this fails, systemd still notices when the process exits.
 	_ = notify("STOPPING=1")

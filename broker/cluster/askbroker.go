@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire"
+)
+
+// maxAnswerBytes is far above the description of the log dirs of a broker with the most partitions allowed.
+const maxAnswerBytes = 256 << 20
+
+// AskBroker sends one Kafka request to a broker's inter-broker listener, on a connection of its own. The request must
+// have a flexible version that the broker supports.
+func (c *Client) AskBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+	address, err := c.brokerAddress(c.opts.Store.Image(), broker)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := exchange(ctx, address, req)
+	if err != nil {
+		return nil, fmt.Errorf("send %s to broker %d: %w", kmsg.NameForKey(req.Key()), broker, err)
+	}
+	return resp, nil
+}
+
+func exchange(ctx context.Context, address string, req kmsg.Request) (kmsg.Response, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("millrace-controller"))
+	if _, err := conn.Write(formatter.AppendRequest(nil, req, 0)); err != nil {
+		return nil, err
+	}
+	var header [9]byte // size(4) correlation ID(4) no tagged fields(1)
+	if _, err := io.ReadFull(conn, header[:]); err != nil {
+		return nil, err
+	}
+	size := int64(binary.BigEndian.Uint32(header[:])) - int64(len(header)-4)
+	if size < 0 || size > maxAnswerBytes {
+		return nil, fmt.Errorf("the response has the invalid size %d", size)
+	}
+	body := make([]byte, size)
+	if _, err := io.ReadFull(conn, body); err != nil {
+		return nil, err
+	}
+	resp := req.ResponseKind()
+	return resp, wire.Guard(func() error { return resp.ReadFrom(body) })
+}
