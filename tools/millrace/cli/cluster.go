@@ -7,5 +7,8 @@ func clusterCommand() *cobra.Command {
 		"  millrace cluster status",
 		clusterStatusCommand(),
 		clusterVoterCommand(),
+		clusterBalanceCommand(),
+		clusterDrainCommand(),
+		clusterMaintenanceCommand(),
 	)
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/balance"
 )
 
 const (
@@ -89,6 +91,7 @@ type observation struct {
 	minISR   map[string]int                             // of the topics with replicas out of sync
 	dirs     [][]kmsg.DescribeLogDirsResponseDir        // in the order of cluster.Brokers
 	dirErrs  []error
+	goals    *placement // has only the brokers that are draining or in maintenance
 }
 
 func checkHealth(s *session) (*health, error) {
@@ -109,6 +112,10 @@ func observe(session *session) (o observation, err error) {
 	s, cancel := session.briefly()
 	defer cancel()
 	seed := s.client.SeedBrokers()[0]
+	o.goals = &placement{Cluster: &balance.Cluster{}}
+	if resp, err := goalsRequest().RequestWith(s.ctx, seed); err == nil { // the next request reports any error
+		o.goals.setGoals(resp.Resources)
+	}
 	describe := kmsg.NewPtrDescribeClusterRequest()
 	describe.IncludeFencedBrokers = true
 	if o.cluster, err = describe.RequestWith(s.ctx, seed); err == nil {
@@ -229,6 +236,9 @@ func (h *health) addBrokers(o observation) {
 		case o.dirErrs[i] != nil:
 			broker.State = "unreachable"
 			h.problemf("broker %d does not answer at %s (%s); check the process and its advertised.listeners", b.NodeID, broker.Address, networkCause(o.dirErrs[i]))
+		}
+		if goal := o.goals.Broker(b.NodeID); goal != nil && broker.State == "up" {
+			broker.State = modeNames[goal.Mode]
 		}
 		h.Brokers = append(h.Brokers, broker)
 		for _, d := range o.dirs[i] {

@@ -8,27 +8,46 @@ import (
 
 type topicAlter struct {
 	set, unset []string
-	dryRun     bool
+	replicas   int
+	all        bool
+	moveFlags
 }
 
 func topicAlterCommand() *cobra.Command {
 	var v topicAlter
 	cmd := &cobra.Command{
-		Use:               "alter TOPIC",
-		Short:             "Change a topic",
-		Example:           "  millrace topic alter orders --set retention.ms=30d --set retention.bytes=10GiB\n  millrace topic alter orders --unset retention.bytes",
-		Args:              arguments(1, 1),
+		Use:   "alter TOPIC",
+		Short: "Change a topic",
+		Example: "  millrace topic alter orders --set retention.ms=30d --set retention.bytes=10GiB\n  millrace topic alter orders --unset retention.bytes\n" +
+			"  millrace topic alter orders --replicas 3\n  millrace topic alter --all --replicas 3",
+		Args:              arguments(0, 1),
 		ValidArgsFunction: complete(1, (*session).topicNames),
 	}
 	cmd.Flags().StringArrayVar(&v.set, "set", nil, "set a topic config as `KEY=VALUE`; may be repeated")
 	cmd.Flags().StringArrayVar(&v.unset, "unset", nil, "return the config `KEY` to its default; may be repeated")
-	addDryRunFlag(cmd, &v.dryRun)
+	cmd.Flags().IntVarP(&v.replicas, "replicas", "r", 0, "change the replication factor")
+	cmd.Flags().BoolVar(&v.all, "all", false, "with --replicas: change every topic, including the internal ones")
+	v.moveFlags.add(cmd)
+	addYesFlag(cmd)
 	return online(cmd, v.run)
 }
 
 func (v *topicAlter) run(s *session, args []string) error {
-	if len(v.set)+len(v.unset) == 0 {
+	configs := len(v.set)+len(v.unset) > 0
+	switch {
+	case v.all == (len(args) == 1) || v.all && configs:
+		return errors.New("name one topic, or use --all with only --replicas")
+	case configs && v.replicas != 0:
+		return errors.New("change the configs and the replication factor in separate commands")
+	case configs:
+		return alterConfigs(s, configScope{topic: args[0]}, v.set, v.unset, v.dryRun)
+	case v.replicas <= 0:
 		return errors.New("nothing to change; see `millrace topic alter --help`")
+	case v.all:
+		return s.setReplicas("", v.replicas, v.moveFlags)
 	}
-	return alterConfigs(s, configScope{topic: args[0]}, v.set, v.unset, v.dryRun)
+	if _, err := s.topic(args[0]); err != nil {
+		return err
+	}
+	return s.setReplicas(args[0], v.replicas, v.moveFlags)
 }

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"math"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/broker/balance"
+	"millrace/broker/config"
+)
+
+func clusterBalanceCommand() *cobra.Command {
+	var flags moveFlags
+	var cancel bool
+	cmd := &cobra.Command{
+		Use:   "balance",
+		Short: "Even out bytes, replicas and leaders across brokers and disks",
+		Long: "Even out bytes, replicas and leaders across brokers and disks, with as few moves as possible.\n" +
+			"The controller carries out the moves, so they continue if this command is interrupted.",
+		Example: "  millrace cluster balance --dry-run\n  millrace cluster balance\n  millrace cluster balance --cancel",
+		Args:    arguments(0, 0),
+	}
+	flags.add(cmd)
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "start no further moves of a balance in progress")
+	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run")
+	return online(cmd, func(s *session, _ []string) error {
+		p, err := s.placement()
+		switch {
+		case err != nil:
+			return err
+		case cancel:
+			return s.cancelBalance(p)
+		}
+		return s.balance(p, flags)
+	})
+}
+
+func (s *session) cancelBalance(p *placement) error {
+	if !p.hasBalancer {
+		return errKafkaCancel
+	}
+	if !p.balancing {
+		return s.finish(newPlanReport(p, nil), "finished", "No balance is in progress.")
+	}
+	if err := s.alterGoal(kadm.DeleteConfig, config.BalanceRequested, ""); err != nil {
+		return err
+	}
+	return s.finish(newPlanReport(p, nil), "cancelled", "Cancelled the balance. The moves that have started will finish.")
+}
+
+func (s *session) balance(p *placement, flags moveFlags) error {
+	plan := balance.Balance(p.Cluster, balance.Requested)
+	report := newPlanReport(p, plan)
+	s.printPlan(report, flags.dryRun)
+	for _, b := range p.Brokers {
+		if !b.TakesReplicas() {
+			s.notef("Broker %d is left out, because its state is %s.", b.ID, stateOf(&b))
+		}
+	}
+	if flags.dryRun {
+		return s.finish(report, "planned", dryRunResult)
+	}
+	if !p.hasBalancer {
+		return s.balanceKafka(p, plan, report, flags)
+	}
+	// Even without moves the request has an effect: it returns the leaderships to the preferred leaders.
+	if err := s.alterGoal(kadm.SetConfig, config.BalanceRequested, "true"); err != nil {
+		return err
+	}
+	if flags.noWait {
+		return s.finish(report, "started", noWaitResult)
+	}
+	_, err := s.awaitMoves("balancing", func(p *placement) (balance.Plan, bool) {
+		return balance.Balance(p.Cluster, balance.Requested), !p.balancing
+	})
+	if err != nil {
+		return err
+	}
+	return s.finishBalance(report)
+}
+
+func (s *session) balanceKafka(p *placement, plan balance.Plan, report *planReport, flags moveFlags) error {
+	if len(plan) > 0 {
+		s.notef(kafkaNote)
+	}
+	if err := s.reassign(p, plan); err != nil {
+		return err
+	}
+	if flags.noWait {
+		return s.finish(report, "started", noWaitResult)
+	}
+	if err := s.awaitReassignments("balancing", anyPartition); err != nil {
+		return err
+	}
+	return s.finishBalance(report)
+}
+
+// finishBalance checks the result, because the controller also ends a balance that was cancelled or makes no headway.
+func (s *session) finishBalance(report *planReport) error {
+	p, err := s.awaitPlacement(func(*placement) bool { return true })
+	if err != nil {
+		return err
+	}
+	if rest := balance.Balance(p.Cluster, balance.Requested); len(rest) > 0 {
+		return s.finish(report, "finished", "The balance has ended, but another one would change %s. It was cancelled, or the cluster has changed meanwhile.",
+			plural(len(rest), "partition"))
+	}
+	if percent := sizeSpreadPercent(p); percent > 10 {
+		return s.finish(report, "finished", "The cluster is as balanced as its partitions, racks and disks allow. One broker's size is %.0f %% from the mean.", percent)
+	}
+	return s.finish(report, "finished", "The cluster is balanced.")
+}
+
+// sizeSpreadPercent returns the largest distance of a broker's bytes from the mean.
+func sizeSpreadPercent(p *placement) (percent float64) {
+	var sizes []float64
+	var sum float64
+	loads := p.Loads()
+	for _, b := range p.Brokers {
+		if b.TakesReplicas() {
+			sizes, sum = append(sizes, float64(loads[b.ID].Bytes)), sum+float64(loads[b.ID].Bytes)
+		}
+	}
+	for _, bytes := range sizes {
+		if sum > 0 {
+			percent = max(percent, 100*math.Abs(bytes*float64(len(sizes))/sum-1))
+		}
+	}
+	return percent
+}

@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"millrace/broker/clustertest"
+)
+
+// threeBrokers starts a cluster whose brokers are not voters, with a topic that has 1 KiB in each partition.
+func threeBrokers(t *testing.T, orders [][]int32) (*transcript, *clustertest.Cluster) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	tr := newTranscript(t, c.Node(1).Addr)
+	c.CreateTopic("orders", orders)
+	for p := range orders {
+		tr.must(strings.Repeat("x", 954), fmt.Sprint("produce orders --partition ", p))
+	}
+	return tr, c
+}
+
+func TestClusterBalance(t *testing.T) {
+	tr, _ := threeBrokers(t, slices.Repeat([][]int32{{1, 2}}, 6))
+	tr.run("cluster balance --dry-run")
+	tr.run("cluster balance")
+	tr.run("cluster balance --json")
+	tr.run("cluster balance --cancel")
+}
+
+func TestClusterDrain(t *testing.T) {
+	tr, c := threeBrokers(t, [][]int32{{1, 3}, {3, 2}})
+	tr.run("cluster drain 7")
+	tr.run("cluster drain 3 --dry-run")
+	tr.run("cluster drain 3")
+	tr.run("cluster drain 3 --cancel")
+
+	c.Node(2).Disks[0].Faults.Hold()
+	tr.run("cluster drain 3 --yes --no-wait")
+	tr.await("cluster status", "draining")
+	tr.run("cluster drain 3 --cancel")
+	c.Node(2).Disks[0].Faults.Resume()
+
+	go func() { // as millrace serve does
+		<-c.Node(3).Done()
+		c.Node(3).Shutdown(t.Context())
+	}()
+	if output := tr.must("", "cluster drain 3 --yes"); !strings.HasSuffix(output, "Broker 3 is empty and has left the cluster.\n") {
+		t.Error(output)
+	}
+	tr.run("cluster drain 2 --yes")
+}
+
+func TestClusterDrainOfAVoter(t *testing.T) {
+	singleNode(t).run("cluster drain 1 --yes")
+}
+
+func TestClusterMaintenance(t *testing.T) {
+	tr, c := threeBrokers(t, [][]int32{{2, 1}, {2, 3}})
+	tr.run("cluster maintenance 2 true")
+	tr.run("cluster maintenance 2 on")
+	tr.await("cluster status", "maintenance")
+	c.CreateTopic("single", [][]int32{{2}})
+	tr.run("cluster maintenance 2 on")
+	tr.run("cluster maintenance 2 on --json")
+	tr.run("cluster maintenance 2 off")
+	c.Await("broker 2 leads again", func() bool { return c.Node(1).Partition("orders", 1).Leader == 2 })
+}
+
+func TestTopicAlterReplicas(t *testing.T) {
+	tr, c := threeBrokers(t, slices.Repeat([][]int32{{1}}, 3))
+	c.CreateTopic("__consumer_offsets", [][]int32{{1}})
+	tr.run("topic alter --replicas 3")
+	tr.run("topic alter order --replicas 3")
+	tr.run("topic alter orders --replicas 4")
+	tr.run("topic alter orders --replicas 2 --dry-run")
+	tr.run("topic alter --all --replicas 3")
+	c.AwaitISR("__consumer_offsets", 0, 1, 2, 3)
+	tr.run("topic alter orders --replicas 2")
+	tr.run("topic alter orders --replicas 2 --yes")
+}
