@@ -13,12 +13,14 @@ import (
 type clusterSuite struct {
 	scenarioText string
 	scenarios    []clusterScenario
+	limits       []limit // measured so far
 
 	produceGB  float64
 	producers  int
 	latency    time.Duration
 	moveGB     float64
 	linkGB     float64
+	balanceGB  float64
 	cliGB      float64
 	partitions int
 	idle       time.Duration
@@ -40,6 +42,7 @@ const (
 	warmCluster    setup = iota // has carried load, so that the JVM has compiled its hot code
 	limitedCluster              // replicates through limited links
 	emptyCluster                // has done nothing, so that its memory use does not depend on earlier scenarios
+	noCluster
 )
 
 // clusterScenarios are ordered so that those that restart nodes come after those that need warm ones.
@@ -48,11 +51,13 @@ var clusterScenarios = []clusterScenario{
 	{"latency", warmCluster, []string{ours, rival}, (*clusterSuite).measureLatency},
 	{"cli", warmCluster, []string{ours}, (*clusterSuite).measureCLI},
 	{"move", warmCluster, []string{ours, rival}, (*clusterSuite).measureMove},
+	{"balance", warmCluster, []string{ours}, (*clusterSuite).measureBalance},
 	{"pause", warmCluster, []string{ours, rival}, (*clusterSuite).measurePause},
 	{"rolling", warmCluster, []string{ours, rival}, (*clusterSuite).measureRollingRestart},
 	{"kill", warmCluster, []string{ours, rival}, (*clusterSuite).measureKill},
 	{"link", limitedCluster, []string{ours, oursPlain}, (*clusterSuite).measureLink},
 	{"partitions", emptyCluster, []string{ours, rival}, (*clusterSuite).measurePartitions},
+	{"planner", noCluster, []string{ours}, (*clusterSuite).measurePlanner},
 }
 
 const (
@@ -80,6 +85,7 @@ func (s *clusterSuite) flags(f *flag.FlagSet, o *options) {
 	f.Float64Var(&s.moveGB, "move-gb", 2, "GB of record values to move between nodes")
 	f.Float64Var(&s.linkGB, "link-gb", 0.4, "GB of log lines to replicate over the limited links")
 	f.Float64Var(&s.cliGB, "cli-gb", 1, "GB of lines that the millrace command and kcat produce and consume")
+	f.Float64Var(&s.balanceGB, "balance-gb", 0.5, "GB of record values in the balance scenario")
 	f.IntVar(&s.partitions, "partitions", 10_000, "partitions in the partitions scenario, a multiple of 100")
 	f.DurationVar(&s.idle, "idle", 10*time.Second, "how long the nodes of the partitions scenario settle, and how long they are then observed")
 	f.DurationVar(&s.profile, "profile", 0, "save a CPU profile of this length of each Millrace node, from the start of each case, in --results")
@@ -89,7 +95,7 @@ func (s *clusterSuite) check(o *options, quick bool) error {
 	if quick {
 		s.produceGB, s.latency, s.linkGB, s.partitions, s.idle = 0.02, time.Second, 0.02, 200, time.Second
 		o.warmGB, s.cliGB = 0.005, 0.02
-		s.moveGB = 0.05
+		s.moveGB, s.balanceGB = 0.05, 0.02
 	}
 	if s.partitions < partitionsPerTopic || s.partitions%partitionsPerTopic != 0 {
 		return fmt.Errorf("--partitions must be a multiple of %d", partitionsPerTopic)
@@ -146,7 +152,9 @@ func (s *clusterSuite) measureContender(ctx context.Context, b *bench, c contend
 func (s *clusterSuite) runScenario(ctx context.Context, n *nodes, c contender, sc clusterScenario) error {
 	ctx, cancel := context.WithTimeout(ctx, scenarioTime)
 	defer cancel()
-	if n.peer == nil || n.setup != sc.setup {
+	if sc.setup == noCluster {
+		n.discard()
+	} else if n.peer == nil || n.setup != sc.setup {
 		n.discard()
 		if err := n.start(ctx, c, sc.setup); err != nil {
 			return err

@@ -134,6 +134,10 @@ func (s *clusterSuite) print(w io.Writer, r *rows) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", c.name, text(ours), text(rival), v.have, v.target, word)
 	}
+	for _, l := range s.limits {
+		v := l.verdict()
+		fmt.Fprintf(t, "%s\t%s\t-\t-\t%s\t%s\n", l.name, v.have, v.target, v.word())
+	}
 	t.Flush()
 	fmt.Fprintln(w)
 }
@@ -143,6 +147,9 @@ func (s *clusterSuite) judge(r *rows) (out []verdict) {
 		if v, ok := c.judge(r); ok {
 			out = append(out, v)
 		}
+	}
+	for _, l := range s.limits {
+		out = append(out, l.verdict())
 	}
 	return out
 }
