@@ -22,10 +22,6 @@ func isDraining(im *meta.Image, broker int32) bool {
 	return slices.Contains(im.Config.Balance.Draining, broker)
 }
 
-func (c *Controller) isVoter(node int32) bool {
-	return slices.ContainsFunc(c.store.Quorum().Status().Voters, func(r quorum.Replica) bool { return int32(r.NodeID) == node })
-}
-
 // hasReplicas must be called with c.deciding held.
 func (c *Controller) hasReplicas(im *meta.Image, broker int32) bool {
 	load := c.load.of(im)
@@ -51,7 +47,7 @@ func (c *Controller) checkGoals(im *meta.Image, r meta.Resource, next map[string
 	}
 	added := slices.DeleteFunc(slices.Clone(draining), func(id int32) bool { return isDraining(im, id) })
 	for _, id := range added {
-		if c.isVoter(id) {
+		if isVoter(im, id) {
 			return errorf(kerr.InvalidRequest, "%v", errVoter(id))
 		} else if !im.HasBroker(id) && !c.hasReplicas(im, id) {
 			return errorf(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", id)
@@ -86,10 +82,10 @@ var errDrainChanged = errors.New("the drain has changed")
 //  2. Once the node is silent, remove it from the learners of the quorum. A running node would join again.
 //  3. Remove its ID from the lists of brokers.
 func (c *Controller) removeDrained(id int32) error {
-	if c.isVoter(id) {
+	im := c.store.Image()
+	if isVoter(im, id) {
 		return errVoter(id)
 	}
-	im := c.store.Image()
 	learners := c.store.Quorum().Status().Learners
 	if i := slices.IndexFunc(learners, func(r quorum.Replica) bool { return int32(r.NodeID) == id }); i >= 0 && !im.HasBroker(id) {
 		if silent := learners[i].SinceHeard; silent < 0 || silent >= im.Config.Cluster.SessionTimeout {
