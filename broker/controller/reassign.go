@@ -78,7 +78,7 @@ func (d *draft) reassign(t *meta.Topic, index int32, target []int32) *apiError {
 	}
 	switch {
 	case errors.Is(err, election.ErrNoReassignmentInProgress):
-		return standardError(kerr.NoReassignmentInProgress)
+		return codeOnlyError(kerr.NoReassignmentInProgress)
 	case errors.Is(err, election.ErrOriginalReplicasBehind):
 		return errorf(kerr.InvalidReplicaAssignment,
 			"Unable to revert partition assignment for %s:%d because too few of its original replicas are in sync.", t.Name, index)
