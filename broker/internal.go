@@ -133,9 +133,9 @@ func (p internalPartition) AwaitCommitted(done func(error)) {
 
 // ReadAll calls f with each batch from the log start offset to the high watermark.
 //
-// If it meets corrupt data or an unreadable sector, it starts over and calls f with every intact batch. Losing some
-// commits rewinds a few consumers, whereas failing would leave all groups of the partition without a coordinator. If
-// nothing at all is readable the disk has failed, and ReadAll returns the error instead of an empty state.
+// If the only in-sync replica meets corrupt data or an unreadable sector, it starts over and calls f with every intact
+// batch. Losing some commits rewinds a few consumers, whereas failing would leave all groups of the partition without a
+// coordinator. If nothing at all is readable the disk has failed, and ReadAll returns the error instead of an empty state.
 func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	log, end := p.Partition.Log(), p.HighWatermark()
 	start := log.LogStartOffset()
@@ -143,6 +143,9 @@ func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	unreadable := errors.Is(err, unix.EIO)
 	if !unreadable && !errors.Is(err, segment.ErrCorrupt) {
 		return err
+	}
+	if len(p.State().ISR) > 1 {
+		return err // the leadership is about to move to an intact replica
 	}
 	some := false
 	if again := log.ReadGood(start, end, func(b batch.Batch) error { some = true; return f(b) }); again != nil {

@@ -27,12 +27,18 @@
 // to a topic with durability=async, wait for the leader's own log. Both queues fail when the leadership ends, and the
 // first also fails when the ISR falls below min.insync.replicas. An append that has failed may still be committed.
 //
-// # Damaged logs
+// # Repair
 //
-// A follower whose log is damaged when it is opened discards the damaged part and copies it from the leader again.
-// Damage that is found later is repaired after the broker's next start, because the broker reports damage to the
-// controller only when it opens a log. A follower refuses a corrupt batch and tells the leader, which then
-// scrubs that segment and so finds its damage.
+// A log becomes corrupt when a read or the scrubber finds a bad range. A follower that refuses a corrupt batch makes its
+// leader scrub. The broker reports the replica, and the controller takes it out of the ISR and the ELR unless it is the
+// last one in sync. A goroutine (repair.go) then reads the range from any other replica (copies.go) and overwrites the
+// bad bytes. That works in any role and discards nothing, so replicas that are corrupt at different offsets repair each
+// other, and a crash at any point is harmless.
+//
+// A follower discards the end of its log instead, and copies it from the leader again, in two cases: recovery has found
+// the log damaged, or the leader's batches do not fit the range. It does so only after the leader has read and verified
+// its own copy of those offsets (discard.go). If that fails, the leader has found its own corruption, and repairs it
+// first, possibly from this follower.
 //
 // # Moving a log
 //

@@ -78,8 +78,10 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 		p.node.workers.submit(p.Log().Dir(), p.acceptDamage)
 	case isr.Scrub:
 		p.Log().ScrubAt(a.Offset)
-	case isr.Truncate, isr.Restart, isr.DiscardDamaged:
+	case isr.Truncate, isr.Restart:
 		p.startCut(a, e)
+	case isr.DiscardDamaged, isr.DiscardCorrupt:
+		p.startDiscard(a.Kind)
 	case isr.Send:
 		p.node.transport.Send(p.ID(), a.Message)
 	case isr.StartSending:

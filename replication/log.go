@@ -21,6 +21,7 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 		Config:    cfg,
 		OnDurable: func(offset int64) { p.onDurable(l, offset) },
 		OnFailed:  func(error) { p.onFailed(l) },
+		OnCorrupt: func() { p.onCorrupt(l) },
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open partition %s: %w", p, err)

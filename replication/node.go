@@ -16,15 +16,15 @@ import (
 	"millrace/segment"
 )
 
-// NodeOptions configures a Node. ID and Cluster are required. Propose and Dial are used only for partitions that have
-// more than one replica.
+// NodeOptions configures a Node. ID and Cluster are required. Propose, Dial and ReportFaults are used only for
+// partitions that have more than one replica.
 type NodeOptions struct {
 	ID int32
 	// Cluster is called under the lock of a partition, so it must not take a lock that is held while calling one.
 	Cluster isr.Cluster
 	// Propose sends a request for an ISR change to the controller. It must not block, and may lose the request.
 	Propose func(election.Proposal)
-	// Dial connects to another broker.
+	// Dial connects to another broker. The error matches errors.ErrUnsupported if that is too old for the purpose.
 	Dial func(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error)
 	// OnLeadership, if set, is called when a partition has begun or ceased to lead in an epoch. The calls for one
 	// partition come in order. They usually come from within Update, Stop or Close, and must not block.
@@ -32,6 +32,10 @@ type NodeOptions struct {
 	// Throttle, if set, returns the limits for a follower that is neither in the ISR nor about to join it, or false if
 	// there are none. It is called for each frame that such a follower gets on the catch-up connection.
 	Throttle func(id election.PartitionID, follower int32) (Throttle, bool)
+	// OnCorrupt, if set, is called when Partition.Corrupt has become true. It must not block.
+	OnCorrupt func()
+	// ReportFaults reports replicas to the controller, and returns when Update has been called with its decision.
+	ReportFaults func(context.Context, []election.ReplicaFault) error
 	// Compression is what this broker asks its leaders for; see stream.Options.
 	Compression string
 	// Timeouts defaults to isr.DefaultTimeouts.
@@ -50,6 +54,7 @@ type Node struct {
 	clock     *clock
 	timers    *timers
 	workers   workers
+	repairs   *repairs
 
 	isrShrinks, isrExpands    atomic.Int64
 	failureLog, corruptionLog logLimit
@@ -74,6 +79,7 @@ func NewNode(o NodeOptions) *Node {
 		// A pause of the leader must not make a follower look slow, even by the stricter limit of SlowFollower/2.
 		clock:      newClock(o.Timeouts.SlowFollower / 4),
 		workers:    workers{queues: map[*segment.Dir]*workQueue{}},
+		repairs:    newRepairs(),
 		partitions: map[election.PartitionID]*Partition{},
 	}
 	n.timers = startTimers(n.clock)
@@ -94,7 +100,13 @@ func (n *Node) SetBrokerEpoch(epoch isr.BrokerEpoch) {
 }
 
 // Accept takes over a connection that another broker has opened for replication. It does not block.
-func (n *Node) Accept(c *peer.Conn) { n.transport.Accept(c) }
+func (n *Node) Accept(c *peer.Conn) {
+	if c.Purpose == peer.Repair {
+		go n.serveCopies(c)
+	} else {
+		n.transport.Accept(c)
+	}
+}
 
 // Open creates or recovers the log of a partition in dir, which may involve scanning the end of the log. The partition
 // is inactive until Update. If the node has a partition with the same ID, Open stops that one.
@@ -158,6 +170,7 @@ func (n *Node) Close() {
 	for _, p := range partitions {
 		p.Stop()
 	}
+	n.repairs.cancel()
 	n.transport.Close()
 	n.timers.close()
 }

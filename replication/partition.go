@@ -26,6 +26,7 @@ type Partition struct {
 	swapErr       atomic.Pointer[error]        // set when a Swap has left the partition without a usable log
 	status        atomic.Uint64                // see type status
 	highWatermark atomic.Int64
+	corrupt       atomic.Bool // the goroutine of repair.go is running
 
 	appending appendState
 
@@ -71,6 +72,7 @@ func (p *Partition) start(l *partitionLog, subscriptions uint64) {
 	p.setHighWatermark(p.replica.HighWatermark())
 	p.status.Store(uint64(newStatus(isr.Inactive, isr.NoLeaderEpoch)))
 	p.stopIfLogFailed()
+	p.startRepair()
 }
 
 // String returns the partition's name, TOPIC-N.

@@ -7,6 +7,9 @@ import (
 	"millrace/segment/batch"
 )
 
+// ErrRepairing means that the records are corrupt on this replica. Another replica, or a later attempt, can serve them.
+var ErrRepairing = errors.New("the replica is corrupt and is being repaired")
+
 // Isolation is the isolation level of a reader.
 type Isolation int8
 
@@ -42,6 +45,9 @@ func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Is
 		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // a Swap has replaced the log
 			dst = out
 			continue
+		}
+		if errors.Is(err, segment.ErrCorrupt) && len(p.State().Replicas) > 1 {
+			err = ErrRepairing
 		}
 		return out, err
 	}

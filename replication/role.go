@@ -60,6 +60,7 @@ func (p *Partition) Update(s isr.PartitionState) {
 	p.mu.Lock()
 	defer p.unlock()
 	was, old := p.loadStatus(), p.replica.State()
+	p.Log().SetReplicated(len(s.Replicas) > 1) // before the role lets anybody read
 	e := p.newEventAt(p.node.clock.now())
 	p.act(e, p.replica.Update(e.actions, e.now, s))
 	if was.role() != isr.Leader || was != p.loadStatus() {

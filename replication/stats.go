@@ -16,6 +16,9 @@ type Stats struct {
 
 	ISRShrinks, ISRExpands int64 // since the start
 
+	Corrupt                      int   // replicas that are not repaired yet
+	PatchedRanges, DiscardedLogs int64 // repairs since the start
+
 	// MaxFollowerLag is the longest time for which a member of an ISR has been behind its leader.
 	MaxFollowerLag time.Duration
 	// MaxFollowerLagRecords is the most offsets by which a subscribed follower, in sync or not, is behind its leader.
@@ -27,8 +30,12 @@ type Stats struct {
 // Stats returns the node's statistics. It visits every partition, and does not wait for the disk.
 func (n *Node) Stats() Stats {
 	s := Stats{ISRShrinks: n.isrShrinks.Load(), ISRExpands: n.isrExpands.Load(), Stream: n.transport.Stats()}
+	s.PatchedRanges, s.DiscardedLogs = n.repairs.patched.Load(), n.repairs.discarded.Load()
 	var followers []isr.FollowerStatus
 	for _, p := range n.allPartitions() {
+		if p.Corrupt() {
+			s.Corrupt++
+		}
 		switch p.Role() {
 		case isr.Follower:
 			s.Followers++

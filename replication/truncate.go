@@ -34,6 +34,7 @@ func (p *Partition) cutLog(c cut) (err error) {
 	case isr.Restart:
 		err = log.Restart(c.offset)
 	case isr.DiscardDamaged:
+		log.MarkDamaged(c.offset)
 		err = log.DiscardDamaged()
 	default:
 		err = log.Truncate(c.offset)

@@ -48,7 +48,8 @@
 // # The read path
 //
 // Read returns references instead of copies. Recent data is returned as slab memory. Older data is returned as ranges
-// of segment files, which the caller sends with sendfile.
+// of segment files, which the caller sends with sendfile. A log that has other replicas verifies those first
+// (log_verify.go).
 //
 // # Durability
 //
@@ -77,6 +78,8 @@
 // OpenDir replays the journal into the segments. OpenLog then checks every batch after the log's recovery point, and
 // truncates an incomplete write at the end. A corrupt range in the middle of a log is never truncated. It is logged,
 // and reads of it return ErrCorrupt. A log that may have lost records is Damaged until they are truncated or deleted.
+// Ranges that a read or the scrubber finds later make it Corrupt, until Patch overwrites them with another replica's
+// batches.
 //
 // # Goroutines and locks
 //

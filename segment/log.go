@@ -30,6 +30,9 @@ type Log struct {
 	// may have mixed old positions with new files, and starts over. Written under mu.
 	truncations atomic.Int64
 	failed      atomic.Bool // OnFailed was called
+	replicated  atomic.Bool // see SetReplicated
+	// mayBeCorrupt is set whenever Corrupt would return true. Written under mu.
+	mayBeCorrupt atomic.Bool
 
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex

@@ -13,10 +13,10 @@ const (
 	notDamaged = math.MaxInt64
 )
 
-// Damaged reports whether the log may lack records that were once on disk. Recovery, a read or the scrubber has found a
-// corrupt range, or the commit journal was corrupt, or the log ended below its recovery point or, with Flush durability,
-// below its checkpointed high watermark. The log stays damaged, across restarts, until Truncate, Restart or retention
-// removes the damaged part, or ClearDamage is called. Damaged takes no lock.
+// Damaged reports whether the log may lack records that were once on disk. Recovery has found a corrupt range, or the
+// commit journal was corrupt, or the log ended below its recovery point or, with Flush durability, below its
+// checkpointed high watermark. The log stays damaged, across restarts, until Truncate, Restart or retention removes the
+// damaged part, or ClearDamage is called. Damaged takes no lock. For what reads and the scrubber find, see Corrupt.
 func (l *Log) Damaged() bool { return l.damagedAt.Load() != notDamaged }
 
 // FirstDamagedOffset returns the offset from which records may be missing, or false if the log is not damaged. The offset
@@ -40,7 +40,7 @@ func (l *Log) DiscardDamaged() error {
 }
 
 // ClearDamage durably accepts the log as it is, for a replica that leads because no better one exists. Corrupt ranges
-// remain unreadable, and make the log damaged again when they are next found. It waits for the disk.
+// remain unreadable. It waits for the disk.
 func (l *Log) ClearDamage() error {
 	l.mu.Lock()
 	if l.lifecycle.closed() {
@@ -58,7 +58,7 @@ func (l *Log) endDamageFrom(end int64) bool {
 	if offset, damaged := l.FirstDamagedOffset(); !damaged || offset < end || l.lifecycle.closed() {
 		return false
 	}
-	l.setDamage(l.firstCorruptOffset())
+	l.setDamage(l.firstUnrecoveredOffset())
 	return !l.Damaged()
 }
 
@@ -82,18 +82,13 @@ func (l *Log) noteDamage(offset int64) {
 	if l.lifecycle == logRecovering {
 		return // thousands of logs may be damaged at a start, so housekeeping saves them together
 	}
-	l.dir.fileWorker.Submit(func() {
-		l.dir.saveDamage()
-		if l.opts.OnDamaged != nil {
-			l.opts.OnDamaged()
-		}
-	})
+	l.dir.fileWorker.Submit(l.dir.saveDamage)
 }
 
-// noteCorrupt records a corrupt range of seg as damage, unless its records are deleted. Log.mu must be held, unless the
-// log is being opened.
-func (l *Log) noteCorrupt(seg *segment, b badRange) {
-	if start := l.start.Load(); !seg.dropped && !seg.replaced.Load() && (b.FromOffset >= start || b.ToOffset > start) {
+// noteUnrecovered records a corrupt range that recovery has found as damage, unless its records are deleted. Recovery
+// derives the epochs and the producers from the batches, so those may be wrong from there on.
+func (l *Log) noteUnrecovered(b badRange) {
+	if start := l.start.Load(); b.FromOffset >= start || b.ToOffset > start {
 		l.noteDamage(max(b.FromOffset, start))
 	}
 }
@@ -105,18 +100,15 @@ func (d *Dir) saveDamage() {
 	}
 }
 
-// firstCorruptOffset returns the first offset from the log start offset on that is known or suspected to be corrupt, or
-// notDamaged. Log.mu must be held, unless the log is being opened.
-func (l *Log) firstCorruptOffset() int64 {
+// firstUnrecoveredOffset returns the first offset from the log start offset on that recovery has found to be corrupt, or
+// notDamaged. Log.mu must be held.
+func (l *Log) firstUnrecoveredOffset() int64 {
 	start := l.start.Load()
 	for _, s := range l.segments {
-		for _, b := range s.badRanges() {
+		for _, b := range s.bad {
 			if b.ToOffset > start {
 				return max(b.FromOffset, start)
 			}
-		}
-		if s.suspect.Load() && s.nextOffset > start {
-			return max(s.baseOffset, start)
 		}
 	}
 	return notDamaged
@@ -141,16 +133,14 @@ func (l *Log) checkRecoveredEnd() {
 	if l.dir.journalWasCorrupt && len(l.segments) > 0 { // nothing tells which logs the lost commits belonged to
 		l.noteDamage(end)
 	}
-	if !l.Damaged() {
-		l.noteDamage(l.firstCorruptOffset())
-	}
+	l.mayBeCorrupt.Store(l.firstCorruptOffset() != notDamaged)
 	if l.Damaged() {
 		l.noteDamage(end) // a crash may have interrupted a truncation
 	}
 }
 
 // ScrubAt has the scrubber verify the segment that contains offset. Call it when a follower has received a corrupt
-// batch: reads do not check CRCs, so the log would otherwise go on sending it. ScrubAt does not block.
+// batch: ReadForReplica does not check CRCs, so the log would otherwise go on sending it. ScrubAt does not block.
 func (l *Log) ScrubAt(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

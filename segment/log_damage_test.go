@@ -5,8 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-
-	"millrace/segment"
 )
 
 // stoppedLog leaves a cleanly closed log with offsets 0 to 6 in three segments, and returns the size of each batch.
@@ -42,7 +40,6 @@ func TestDamageIsRememberedUntilItIsDiscarded(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		damage func(h *harness, batchBytes int64)
-		find   func(l *watched)
 		offset int64
 	}{
 		"short file":        {offset: 5, damage: func(h *harness, n int64) { must(os.Truncate(h.logFile("t", 4, ".log"), n)) }},
@@ -52,30 +49,12 @@ func TestDamageIsRememberedUntilItIsDiscarded(t *testing.T) {
 			must(os.Truncate(h.logFile("t", 4, ".log"), n))
 			remove(t, filepath.Join(h.path, "recovery-point-offset-checkpoint"))
 		}},
-		"found by a read": {
-			offset: 3, damage: func(h *harness, n int64) { corruptAt(t, h.logFile("t", 2, ".log"), n, n+20) },
-			find: func(l *watched) {
-				ranges, next, err := l.ReadForReplica(nil, 2, 1<<20, true)
-				if _, _ = bytesOf(ranges); next != 3 || err != nil {
-					t.Errorf("read up to %d: %v", next, err)
-				}
-				if _, _, err := l.ReadForReplica(nil, 3, 1<<20, true); !errors.Is(err, segment.ErrCorrupt) {
-					t.Errorf("read of the corrupt batch: %v", err)
-				}
-			},
-		},
-		"found by the scrubber": {
-			offset: 3, damage: func(h *harness, n int64) { corruptAt(t, h.logFile("t", 2, ".log"), 2*n-5, 2*n) },
-			find: func(l *watched) { l.ScrubAt(2); waitFor(t, l.Damaged) },
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := inMemory(t)
 			c.damage(h, stoppedLog(t, h))
 			d := h.open()
-			if l := h.log(d, "t"); c.find != nil {
-				c.find(l)
-			}
+			h.log(d, "t")
 			must(d.Close())
 			d = h.open()
 			l := h.log(d, "t")

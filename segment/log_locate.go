@@ -256,7 +256,7 @@ func (l *Log) readableFromFile(seg *segment, pos int64) int64 {
 func (l *Log) corrupt(seg *segment, b badRange) error {
 	l.mu.Lock()
 	dropped := seg.dropped
-	l.noteCorrupt(seg, b)
+	l.noteFailedRead(seg, b)
 	l.mu.Unlock()
 	if dropped { // a truncation may have shortened the file
 		return l.explainOpenError(seg, ErrOffsetOutOfRange)

@@ -89,7 +89,10 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	found := len(dst)
 	dst, err = l.collect(dst, at, limit, budget, block)
 	if outOfFiles(err) && bytesIn(dst[found:]) >= at.size {
-		return dst, nil // return what was found so far
+		err = nil // return what was found so far
+	}
+	if err == nil && padding == hidePadding { // other callers check the CRCs themselves
+		err = l.verifyRanges(dst[found:], offset, at, verifyCRCs, block)
 	}
 	if err != nil {
 		return releaseFrom(dst, found), l.outOfRangeIfDeleted(offset, err)
@@ -178,7 +181,9 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 		}
 		n := min(budget, end-pos)
 		i, until, ok := 0, seg.written, false
-		if pos >= seg.written || !l.tail.pool.HeldByReaders() {
+		if pos < seg.reopenedAt && l.replicated.Load() {
+			until = seg.reopenedAt // only file ranges are verified
+		} else if pos >= seg.written || !l.tail.pool.HeldByReaders() {
 			i, until, ok = l.tail.find(seg, pos)
 		}
 		if ok {
@@ -320,6 +325,9 @@ func (l *Log) ReadBatches(offset, upTo int64, f func(batch.Batch) error) error {
 			return err
 		}
 		next, err := eachBatch(buf, offset, f)
+		if errors.Is(err, ErrCorrupt) && l.replicated.Load() {
+			l.ScrubAt(next)
+		}
 		if err != nil {
 			return err
 		}

@@ -70,6 +70,9 @@ func (l *Log) readWholeBatches(dst []Range, offset, maxBytes int64, block bool) 
 	if err == nil && bytesIn(dst[found:]) < limit.pos-at.pos {
 		err = errReplaced // the scrubber has just found a corrupt range, which the next attempt will see
 	}
+	if err == nil {
+		err = l.verifyRanges(dst[found:], offset, at, verifyHeaders, block)
+	}
 	return dst, limit.offset, err
 }
 

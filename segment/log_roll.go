@@ -405,7 +405,7 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	old := seg.indexes.Load()
 	seg.takeIndexes(x, bytes)
 	old.release()
-	seg.out, l.tail.partial = out, partial
+	seg.out, seg.reopenedAt, l.tail.partial = out, size, partial
 	seg.setState(segmentActive)
 	l.markOpen()
 	return nil

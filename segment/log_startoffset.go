@@ -86,6 +86,6 @@ func (l *Log) storeStartOffset(offset int64) {
 func (l *Log) startAdvanced(before int64) {
 	l.checkOffsets()
 	if start := l.start.Load(); start > before && l.damagedAt.Load() < start && !l.lifecycle.closed() {
-		l.setDamage(l.firstCorruptOffset())
+		l.setDamage(l.firstUnrecoveredOffset())
 	}
 }

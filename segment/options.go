@@ -148,9 +148,8 @@ type LogOptions struct {
 	OnDurable func(offset int64)
 	// OnFailed is called once, from any goroutine, when the log can no longer be written.
 	OnFailed func(error)
-	// OnDamaged is called on a background goroutine when the open log becomes damaged, or is found to be damaged from an
-	// earlier offset. It must not block. See Log.Damaged.
-	OnDamaged func()
+	// OnCorrupt is called on a background goroutine when the open log becomes corrupt. It must not block. See Log.Corrupt.
+	OnCorrupt func()
 }
 
 // AppendInfo is the result of an append.

@@ -71,7 +71,7 @@ func (l *Log) recover() error {
 	l.epochFile.newest = l.epochs.Last() // saveRecoveredEpochs makes it so
 	for _, s := range l.segments {
 		for _, b := range s.bad {
-			l.noteCorrupt(s, b)
+			l.noteUnrecovered(b)
 		}
 	}
 	if err := l.recoverProducers(l.segmentsEndOffset()); err != nil {
@@ -255,7 +255,7 @@ func (l *Log) dropEmptySegment(i int, rp int64) error {
 	seg := l.segments[i]
 	if l.segments[i+1].baseOffset > l.compaction.gapsBelow {
 		l.dir.log.Error("removing an empty segment in the middle of the log; reads of its offsets will fail", "file", seg.path+logSuffix)
-		l.noteCorrupt(seg, badRange{FromOffset: seg.baseOffset, ToOffset: l.segments[i+1].baseOffset})
+		l.noteUnrecovered(badRange{FromOffset: seg.baseOffset, ToOffset: l.segments[i+1].baseOffset})
 	}
 	if err := removeSegmentFiles(l.dir.disk, seg.path); err != nil {
 		return err

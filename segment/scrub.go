@@ -204,6 +204,9 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if len(pass.Found) > 0 {
 		l.writeCorruptMarker(seg)
 	}
+	if seg.suspect.Load() { // the corruption may be in the page cache only, which a direct read bypasses
+		_ = unix.Fadvise(pass.file.Fd, 0, 0, unix.FADV_DONTNEED)
+	}
 	published := l.publishCorruptRanges(seg, pass.Size, pass.Found)
 	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
 		l.removeCorruptMarker(seg)

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -55,9 +54,11 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 		f.Release()
 		return nil, err
 	}
-	return &segmentScrub{file: f, Verifier: &scan.Verifier{
-		Scanner: sc, Size: size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait,
-	}}, nil
+	v := &scan.Verifier{Scanner: sc, Size: size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait}
+	if l.replicated.Load() { // the only copy of a batch is better than none, even with a wrong epoch
+		v.Accept = l.hasOwnEpoch
+	}
+	return &segmentScrub{file: f, Verifier: v}, nil
 }
 
 func (p *segmentScrub) close() {
@@ -102,12 +103,10 @@ func (l *Log) publishCorruptRanges(seg *segment, size int64, found []badRange) b
 	if !l.stillSealedLocked(seg, size) {
 		return false
 	}
-	all := append(slices.Clone(seg.badRanges()), found...)
-	slices.SortFunc(all, func(a, b badRange) int { return cmp.Compare(a.From, b.From) })
-	seg.scrubbed.Store(&all)
+	seg.addBadRanges(found...)
+	l.noteCorruption()
 	l.dir.stats.corruptRanges.Add(int64(len(found)))
 	for _, b := range found {
-		l.noteCorrupt(seg, b)
 		l.dir.log.Error("found a corrupt range in a segment; reads of its offsets will fail", "file", seg.path+logSuffix,
 			"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}

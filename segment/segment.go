@@ -1,8 +1,10 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -43,6 +45,7 @@ type segment struct {
 	// Positions in bytes; see writer_commit.go. flushed <= written <= durablePos <= size <= allocated.
 	flushed, written, durablePos, size int64
 	allocated                          int64 // valid while out is open
+	reopenedAt                         int64 // bytes below it that are in a slab were read from the file
 	nextOffset                         int64 // one past the last offset; baseOffset if the segment is empty
 	durableOffset                      int64 // one past the last offset below durablePos
 	writtenOffset                      int64 // a batch boundary at or below written
@@ -79,7 +82,7 @@ type segment struct {
 	// slice is replaced under Log.mu, never modified, and read without the lock.
 	bad      []badRange
 	scrubbed atomic.Pointer[[]badRange]
-	// suspect is set if the segment was corrupt before this start. The ranges are unknown until it has been scrubbed.
+	// suspect is set if the segment was corrupt before this start, or a read has failed. A scrub finds the ranges.
 	suspect, scrubRequested atomic.Bool
 	corruptionLogged        atomic.Bool
 	// endUnverified is set if the segment was opened without being read. If files were lost, there may be a gap
@@ -156,6 +159,13 @@ func (s *segment) badRanges() []badRange {
 		return *p
 	}
 	return s.bad
+}
+
+// addBadRanges makes more corrupt ranges known. Log.mu must be held.
+func (s *segment) addBadRanges(found ...badRange) {
+	all := slices.Concat(s.badRanges(), found)
+	slices.SortFunc(all, func(a, b badRange) int { return cmp.Compare(a.From, b.From) })
+	s.scrubbed.Store(&all)
 }
 
 // badAt returns the first corrupt range that ends after pos.

@@ -5,10 +5,8 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 )
@@ -18,22 +16,23 @@ func (n *Node) segmentWith(topic, value string) string {
 	paths, err := filepath.Glob(filepath.Join(n.Dirs[0], topic+"-0", "*.log"))
 	must(n.cluster.t, err)
 	for _, path := range paths {
-		data, err := os.ReadFile(path)
-		must(n.cluster.t, err)
-		if bytes.Contains(data, []byte(value)) {
+		if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(value)) { // a running node may remove the file
 			return path
 		}
 	}
 	return ""
 }
 
-// flipBit changes one bit of a value in the segments of a stopped node.
+// flipBit changes one bit of a value in the node's segments.
 func (n *Node) flipBit(topic, value string) {
 	path := n.segmentWith(topic, value)
 	data, err := os.ReadFile(path)
 	must(n.cluster.t, err)
-	data[bytes.Index(data, []byte(value))] ^= 1
-	must(n.cluster.t, os.WriteFile(path, data, 0o644))
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	must(n.cluster.t, err)
+	defer f.Close()
+	_, err = f.WriteAt([]byte{value[0] ^ 1}, int64(bytes.Index(data, []byte(value))))
+	must(n.cluster.t, err)
 }
 
 func TestACorruptReplicaIsRepairedAfterACrash(t *testing.T) {
@@ -59,34 +58,6 @@ func TestACorruptReplicaIsRepairedAfterACrash(t *testing.T) {
 			c.wantValues("t", 0, values...)
 		})
 	}
-}
-
-// A clean start reads no records, so the damaged replica rejoins the ISR and even leads. A follower finds the damage,
-// and the next start repairs it.
-func TestALeadersCorruptRecordDoesNotSpread(t *testing.T) {
-	t.Parallel()
-	c := Start(t, Options{Controllers: 1})
-	c.CreateTopic("t", onAll)
-	values := []string{"first", "the damaged record", "last"}
-	damaged, wiped := c.Node(1), c.Node(3)
-	damaged.produce("t", values...)
-	c.Stop(damaged)
-	damaged.flipBit("t", values[1])
-	c.Start(damaged)
-	c.AwaitISR("t", 0, 1, 2, 3)
-	wantCode(t, "preferred election", damaged.elect(kadm.ElectPreferredReplica, "t"), nil)
-
-	c.Stop(wiped)
-	must(t, os.RemoveAll(wiped.Dirs[0]))
-	c.Start(wiped)
-	c.Await("the leader has found the damage", func() bool { return damaged.Metric("log_corrupt_ranges_total") > 0 })
-	if isr := damaged.Partition("t", 0).ISR; slices.Contains(isr, wiped.ID) || !wiped.Logged("level=ERROR", "corrupt batch") {
-		t.Fatalf("the ISR is %v, and the follower must have refused the batch", isr)
-	}
-
-	c.Stop(damaged)
-	c.Start(damaged)
-	c.wantValues("t", 0, values...)
 }
 
 func TestALeaderWhoseDiskIsFullHandsOver(t *testing.T) {

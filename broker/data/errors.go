@@ -35,7 +35,8 @@ var errorCodes = []struct {
 	{segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{segment.ErrNoSpace, kerr.KafkaStorageError},
 	{segment.ErrDirOffline, kerr.KafkaStorageError},
-	{segment.ErrCorrupt, kerr.CorruptMessage}, // a retry on this replica cannot help
+	{segment.ErrCorrupt, kerr.CorruptMessage}, // the partition has no other replica
+	{replication.ErrRepairing, kerr.KafkaStorageError},
 	{segment.ErrClosed, kerr.NotLeaderForPartition},
 	{isr.ErrNotLeader, kerr.NotLeaderForPartition},
 	{isr.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},

@@ -42,7 +42,7 @@ func (f *faultReporter) close() {
 
 // needsReport reports whether the controller must hear that r cannot serve. The caller holds m.mu.
 func (m *Manager) needsReport(r *localReplica) bool {
-	if r.damageUnreported {
+	if r.damageUnreported || m.corruptAndEligible(r) {
 		return true
 	}
 	// Heartbeats report a log dir that has failed as a whole.
@@ -50,6 +50,19 @@ func (m *Manager) needsReport(r *localReplica) bool {
 	unusable := r.loadState() == offline || p != nil && p.Err() != nil && p.Log().Dir().Err() == nil
 	listed := r.metadata()
 	return unusable && len(listed.Replicas) > 1 && slices.Contains(listed.ISR, m.cluster.image.Load().NodeID)
+}
+
+// corruptAndEligible reports whether r is being repaired, and could be elected although another replica is in sync. The
+// caller holds m.mu.
+func (m *Manager) corruptAndEligible(r *localReplica) bool {
+	if r.loadState() < starting || !r.partition.Corrupt() {
+		return false
+	}
+	listed, self := r.metadata(), m.cluster.image.Load().NodeID
+	if slices.Contains(listed.ISR, self) {
+		return len(listed.ISR) > 1
+	}
+	return slices.Contains(listed.ELR, self) && len(listed.ISR) > 0
 }
 
 // reportFaults runs from FinishStartup until Close.
@@ -80,7 +93,9 @@ func (m *Manager) sendFaults() error {
 	var damaged []*localReplica
 	m.mu.Lock()
 	for r := range m.topics.replicas() {
-		if m.needsReport(r) {
+		if m.corruptAndEligible(r) {
+			faults = append(faults, election.ReplicaFault{Partition: r.id(), Damaged: true, Repairable: true})
+		} else if m.needsReport(r) {
 			faults = append(faults, election.ReplicaFault{Partition: r.id(), Damaged: r.damageUnreported})
 		}
 		if r.damageUnreported {

@@ -19,6 +19,8 @@ type ReplicaFault struct {
 	// Damaged says that the log may lack records that were once on disk. Otherwise it is only closed or has failed, and
 	// the broker reports any damage that it finds before it uses the log again.
 	Damaged bool
+	// Repairable qualifies Damaged. The log knows which records it cannot read, so it can lead without losing any.
+	Repairable bool
 }
 
 // ReplicaFaulted takes a replica out of the ISR, and a damaged one also out of the ELR. The last member of the two stays,
@@ -33,6 +35,9 @@ func (c *Controller) ReplicaFaulted(st State, now time.Duration, broker isr.Memb
 	p, _ := st.Partition(f.Partition)
 	if !slices.Contains(p.Replicas, broker.ID) || len(without(slices.Concat(p.ISR, p.ELR), broker.ID)) == 0 {
 		return Decision{}, nil
+	}
+	if f.Repairable && len(without(p.ISR, broker.ID)) == 0 {
+		return Decision{}, nil // an eligible leader may be down, and lacks the records that are not committed yet
 	}
 	e := newEdit(p, reasonUnusable)
 	if f.Damaged {

@@ -7,7 +7,7 @@ import (
 )
 
 func (f *fixture) fault(broker isr.Member, damaged bool) error {
-	return f.try(f.ReplicaFaulted(f.image, f.now, broker, ReplicaFault{f.partition().ID, damaged}))
+	return f.try(f.ReplicaFaulted(f.image, f.now, broker, ReplicaFault{Partition: f.partition().ID, Damaged: damaged}))
 }
 
 func TestADamagedReplicaIsDisqualifiedUnlessItIsTheLast(t *testing.T) {
@@ -32,4 +32,16 @@ func TestAnUnusableLeaderGivesWayToAnEligibleReplica(t *testing.T) {
 	f.report(2, 0, 10)
 	f.wait(DefaultTimeouts().CandidateWait, 1, 2)
 	f.want("leader=2 isr=[2] elr=[1]")
+}
+
+func TestARepairableLeaderStaysUnlessAnotherReplicaIsInSync(t *testing.T) {
+	f := newFixture(t, isr.Flush, 1, 2, 3)
+	corrupt := func(id isr.BrokerID) {
+		equal(t, f.try(f.ReplicaFaulted(f.image, f.now, f.member(id), ReplicaFault{f.partition().ID, true, true})), nil)
+	}
+	corrupt(1)
+	f.want("leader=2 isr=[2 3] elr=[]")
+	equal(t, f.fault(f.member(3), false), nil)
+	corrupt(2)
+	f.want("leader=2 isr=[2] elr=[3]")
 }

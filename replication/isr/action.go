@@ -21,7 +21,7 @@ var ErrCorruptFrame = errors.New("the leader has sent a corrupt batch")
 // ActionKind says what the caller must do, and which fields of the Action are set.
 type ActionKind uint8
 
-// The actions. The first five are log operations: the caller may run them in the background,
+// The actions. The first six are log operations: the caller may run them in the background,
 // and must call Replica.LogOperationDone afterwards. At most one is in progress.
 const (
 	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
@@ -33,12 +33,16 @@ const (
 	// Restart durably discards all records and leader epochs, and makes the log begin at Offset. A crash meanwhile
 	// must not leave a log that ends below both Offset and the old log end offset.
 	Restart
-	// DiscardDamaged durably removes the records from the first damaged one on. See Replica.MarkDamaged.
+	// DiscardDamaged durably removes the records from the first damaged one on. See Replica.MarkDamaged. It fails unless
+	// the leader can read its own copy of them, which may have become corrupt unnoticed.
 	DiscardDamaged
+	// DiscardCorrupt reports the replica to the controller as damaged, and waits until the metadata has the decision. If
+	// the replica then still follows in the same leader epoch, it goes on as DiscardDamaged, from the first corrupt record.
+	DiscardCorrupt
 
 	// AcceptDamage tells the log that it is no longer damaged, because it is the leader's.
 	AcceptDamage
-	// Scrub has the log check its batches from Offset on in the background, and become damaged if one is corrupt.
+	// Scrub has the log check its batches from Offset on in the background, and become corrupt if one is.
 	Scrub
 	// AdvanceLogStart raises the log start offset to Offset. The caller then calls Replica.LogAdvanced.
 	AdvanceLogStart

@@ -9,6 +9,7 @@
 //	a message has arrived                      Step
 //	a connection has ended                     StreamLost
 //	a log operation has finished               LogOperationDone
+//	corruption was found, or is repaired       SetCorruption
 //	the timer has fired                        Tick
 //	the log has failed, or is being closed     Stop
 //	a copy has replaced the failed log         Resume

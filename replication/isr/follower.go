@@ -27,6 +27,8 @@ type following struct {
 // advanceFollower subscribes or reports, whichever is due.
 func (r *Replica) advanceFollower() {
 	switch {
+	case r.follow.phase == streaming && r.corruption != Intact:
+		r.advanceRepair()
 	case r.follow.phase == streaming:
 		r.report()
 	case r.operation != noOperation || !r.reached(r.retry.due):

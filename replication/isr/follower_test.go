@@ -110,3 +110,24 @@ func TestAResumedFollowerSubscribesWithTheNewestMetadata(t *testing.T) {
 	equal(t, m.To, 3)
 	equal(t, m.Subscription, Subscription{testLeaderEpoch + 1, testBrokerEpoch, 2})
 }
+
+func TestACorruptFollowerDiscardsOnlyOnceTheLeaderHasForgottenItsProgress(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.actions = f.SetCorruption(nil, f.time, Unpatchable)
+	f.wantNo(DiscardCorrupt)
+	f.wait(f.cfg.MaxBackoff)
+	equal(t, f.want(Send).Message.Subscription, subscription(2))
+	f.step(frame(2, 10, 10))
+	f.want(DiscardCorrupt)
+	equal(t, f.want(Send).Message.Kind, Unsubscribe)
+}
+
+func TestACorruptFollowerReportsProgressOnceItIsRepaired(t *testing.T) {
+	f := newStreamingFollower(t)
+	f.actions = f.SetCorruption(nil, f.time, Patching)
+	f.wait(f.cfg.MaxBackoff)
+	f.step(frame(2, 10, 10))
+	f.wantNo(Send)
+	f.actions = f.SetCorruption(nil, f.time, Intact)
+	equal(t, f.want(Send).Message.Kind, Progress)
+}

@@ -41,6 +41,7 @@ const (
 	appending
 	truncating // or restarting
 	discardingDamaged
+	discardingCorrupt
 	superseded // begun in an earlier role or subscription, so its outcome means nothing
 )
 
@@ -58,10 +59,11 @@ type Replica struct {
 	// Invariant: between log operations, highWatermark <= the log end offset.
 	highWatermark int64
 
-	damaged   bool // see MarkDamaged
-	operation operation
-	retry     backoff       // of BeginEpoch or Subscribe
-	timer     time.Duration // when the caller will call Tick, or never
+	damaged    bool // see MarkDamaged
+	corruption Corruption
+	operation  operation
+	retry      backoff       // of BeginEpoch or Subscribe
+	timer      time.Duration // when the caller will call Tick, or never
 
 	lead   leadership // valid in role Leader
 	follow following  // valid in role Follower
@@ -185,6 +187,9 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	invariant.Check(done != noOperation, "no log operation is in progress")
 	r.operation = noOperation
 	r.setHighWatermark(min(max(r.highWatermark, r.log.LogStartOffset()), r.log.LogEndOffset()))
+	if done == discardingCorrupt {
+		r.corruption = min(r.corruption, Patching) // the caller decides again
+	}
 	switch {
 	case done == superseded:
 	case err != nil && r.role == Follower:

@@ -179,6 +179,9 @@ func (w *world) unsettled(index int) string {
 		if process == nil || process.replicas[index] == nil {
 			return fmt.Sprintf("broker %d is down", id)
 		}
+		if len(process.replicas[index].log.corrupt) > 0 {
+			return fmt.Sprintf("p%d is corrupt on broker %d", index, id)
+		}
 		if r := process.replicas[index]; r.machine.HighWatermark() != end || r.log.LogEndOffset() != end {
 			return fmt.Sprintf("p%d ends at %d, but at %d with high watermark %d on broker %d",
 				index, end, r.log.LogEndOffset(), r.machine.HighWatermark(), id)

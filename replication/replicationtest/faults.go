@@ -17,6 +17,7 @@ var faults = []func(*node){
 	(*node).pause,
 	(*node).wipeAndRestart,
 	(*node).damageAndRestart,
+	(*node).corruptRecords,
 	(*node).failDiskAndRestart,
 	(*node).stallDisk,
 	(*node).stallMetadata,
@@ -56,7 +57,7 @@ func (n *node) mayLoseRecords() bool {
 			count++
 		}
 	}
-	return n.unclean || count < min(n.minISR, n.replicas)
+	return n.unclean || !n.anyCorrupt() && count < min(n.minISR, n.replicas)
 }
 
 func (n *node) inEveryISR() bool {

@@ -22,6 +22,8 @@ type memoryLog struct {
 	cuts    int // counts truncations, which void a flush in progress
 
 	highWatermark int64 // the checkpoint
+
+	corrupt []corruptRecord // in any order
 }
 
 func (l *memoryLog) LogStartOffset() int64             { return l.start }
@@ -59,6 +61,7 @@ func (l *memoryLog) append(r record) bool {
 func (l *memoryLog) loseFrom(offset int64) {
 	l.records = l.records[:offset-l.start]
 	l.durable = offset
+	l.corrupt = slices.DeleteFunc(l.corrupt, func(c corruptRecord) bool { return c.offset >= offset })
 	l.cuts++
 }
 
@@ -77,5 +80,6 @@ func (l *memoryLog) advanceStart(offset int64) {
 	if offset > l.start {
 		l.records, l.start, l.durable = l.records[offset-l.start:], offset, max(l.durable, offset)
 		l.epochs.TruncateFromStart(offset)
+		l.corrupt = slices.DeleteFunc(l.corrupt, func(c corruptRecord) bool { return c.offset < offset })
 	}
 }

@@ -202,6 +202,7 @@ func (p *process) heartbeat() {
 	})
 	p.eachReplica(func(r *replica) {
 		r.assignDirectory()
+		r.repair()
 		if p.chance(0.2) {
 			r.log.highWatermark = r.machine.HighWatermark()
 		}

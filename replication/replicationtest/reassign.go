@@ -11,6 +11,9 @@ import (
 // reassign moves a partition to random brokers, in place of any reassignment in progress. The replication factor never
 // goes below the one on which the fault budget rests.
 func (n *node) reassign() {
+	if n.anyCorrupt() {
+		return // it could remove the only intact copy before anybody knows that
+	}
 	least := min(n.minISR, n.replicas)
 	var target []isr.BrokerID
 	for _, i := range n.random.Perm(n.brokers)[:least+n.random.IntN(n.brokers-least+1)] {

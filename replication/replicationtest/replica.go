@@ -17,14 +17,15 @@ type replica struct {
 	machine *isr.Replica
 	log     *memoryLog
 
-	waiting   []waitingAppend
-	senders   [maxBrokers + 1]*sender // by follower
-	inbox     []packet                // messages that wait for an append
-	frame     []record                // the records of the message in Step
-	appending bool
-	flushing  bool
-	timers    int   // numbers the timers; only the newest fires
-	readTo    int64 // the consumer of this replica has read the records below this offset
+	waiting    []waitingAppend
+	senders    [maxBrokers + 1]*sender // by follower
+	inbox      []packet                // messages that wait for an append
+	frame      []record                // the records of the message in Step
+	appending  bool
+	flushing   bool
+	timers     int            // numbers the timers; only the newest fires
+	corruption isr.Corruption // as last told to the machine
+	readTo     int64          // the consumer of this replica has read the records below this offset
 }
 
 type waitingAppend struct {
@@ -163,6 +164,8 @@ func (r *replica) carryOut(a isr.Action) {
 	switch a.Kind {
 	case isr.BeginEpoch, isr.Append, isr.Truncate, isr.Restart:
 		r.startOperation(a)
+	case isr.DiscardCorrupt:
+		r.discardCorrupt()
 	case isr.AdvanceLogStart:
 		r.log.advanceStart(a.Offset)
 		r.after(0, r.logAdvanced)
@@ -277,9 +280,13 @@ func (r *replica) scheduleFrame(to isr.BrokerID, s *sender) {
 	if upToDate || s.scheduled || s.last.Kind == isr.OutOfRange {
 		return
 	}
-	s.scheduled = true
 	offset := s.last.EndOffset
 	records := r.log.read(offset, 8+r.upTo(24))
+	records = records[:r.log.readableTo(offset, offset+int64(len(records)))-offset]
+	if len(records) == 0 && offset >= r.log.start && offset < r.log.LogEndOffset() {
+		return // until the record is repaired
+	}
+	s.scheduled = true
 	r.after(r.between(ms, 3*ms), func() {
 		m, ok := r.machine.Frame(to, s.subscription, offset, offset+int64(len(records)))
 		if ok && r.senders[to] == s {

@@ -24,6 +24,7 @@ type Stats struct {
 	RefusedProposals, Truncations, Restarts                int
 	PowerLosses, WipedDisks, CleanShutdowns                int
 	Reassignments, CancelledReassignments, RemovedReplicas int
+	Patches, Discards                                      int
 }
 
 // Run simulates a cluster with the shape and faults that seed selects. It returns the first violation, in an error that

@@ -18,6 +18,12 @@ func (b Batch) computeCRC(crc32c func([]byte) uint32) uint32 {
 	return crc32.Checksum(covered, castagnoli)
 }
 
+// CRCStart is the position in a batch of the first byte that its CRC covers.
+const CRCStart = posAttributes
+
+// UpdateCRC continues a CRC, which begins as 0, with the next bytes of a batch.
+func UpdateCRC(crc uint32, next []byte) uint32 { return crc32.Update(crc, castagnoli, next) }
+
 // ValidCRC reports whether the crc field matches the contents.
 func (b Batch) ValidCRC() bool { return b.CRC() == b.ComputeCRC() }
 

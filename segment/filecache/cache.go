@@ -56,6 +56,8 @@ type Cache struct {
 	mu   sync.Mutex
 	ring []*Slot
 	hand int // index in ring
+
+	prefetches atomic.Int32 // in progress
 }
 
 // New returns a Cache that keeps up to softLimit unused files open, and refuses readers when hardLimit are in use.

@@ -15,6 +15,11 @@ import (
 // ErrNotCached is returned by a read that may not wait, if the data is not in the page cache.
 var ErrNotCached = errors.New("data is not in the page cache")
 
+const (
+	prefetchBytes = 4 << 20
+	maxPrefetches = 8 // at a time in one log dir
+)
+
 // File is an open file with a reference count.
 type File struct {
 	Fd int // valid while the caller holds a reference; never 0
@@ -91,6 +96,23 @@ func (f *File) MarkStable(n int64) {
 
 // Load brings n bytes at off into the page cache. It returns only I/O errors.
 func (f *File) Load(off int64, n int) error { return f.cache.loader.Load(f, off, n, f.stable.Load()) }
+
+// Prefetch starts to load the bytes from off on in the background, unless they are cached or the disk is busy with other
+// prefetches. It does not block.
+func (f *File) Prefetch(off int64) {
+	end := min(off+prefetchBytes, f.stable.Load())
+	if end <= off || pagecache.Resident(f.Fd, off, end) {
+		return
+	}
+	if f.cache.prefetches.Add(1) > maxPrefetches {
+		f.cache.prefetches.Add(-1)
+		return
+	}
+	go func() {
+		defer f.cache.prefetches.Add(-1)
+		_ = f.Load(off, int(end-off)) // the read that needs the bytes reports any error
+	}()
+}
 
 // ReadAtLeast reads up to len(b) bytes at pos, and at least least unless the file ends. If block is false and that many
 // bytes are not in the page cache, it returns ErrNotCached.

@@ -37,6 +37,7 @@ type Verifier struct {
 	Scanner                      *Scanner
 	Size, BaseOffset, NextOffset int64                          // of the segment
 	Known                        []CorruptRange                 // ranges to skip
+	Accept                       func(b batch.Batch) bool       // a further condition for a valid batch; may be nil
 	OnBatch                      func(b batch.Batch, pos int64) // called with each valid batch; may be nil
 	Pace                         func(n int64) bool             // called after n bytes; false stops Run; may be nil
 
@@ -100,7 +101,7 @@ func (v *Verifier) Run() error {
 // validBatch returns the valid batch at pos, or nil if there is none.
 func (v *Verifier) validBatch(pos, least int64) (batch.Batch, error) {
 	b, err := v.Scanner.BatchAt(pos, least, math.MinInt32, true)
-	if err != nil || b == nil || b.NextOffset() > v.NextOffset {
+	if err != nil || b == nil || b.NextOffset() > v.NextOffset || v.Accept != nil && !v.Accept(b) {
 		return nil, err
 	}
 	return b, nil

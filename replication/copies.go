@@ -1,0 +1,112 @@
+package replication
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"time"
+
+	"millrace/net/peer"
+	"millrace/replication/election"
+)
+
+// A connection with the purpose peer.Repair reads another broker's copy of a partition, whatever the role of that
+// replica. It carries one copyRequest at a time. Each is answered with a copyReply, and then a size(4) and that many
+// bytes: batches, or the text of an error.
+
+const (
+	// copyChunkBytes is roughly how much of a log one request reads.
+	copyChunkBytes = 1 << 20
+	// copyTimeout bounds one request, and the pause between two.
+	copyTimeout = 10 * time.Second
+)
+
+// copyRequest asks a replica to read and verify its batches from Offset to End, as far as it has them.
+type copyRequest struct {
+	Partition   election.PartitionID
+	Offset, End int64
+	WantBatches bool
+}
+
+type copyReply struct {
+	Failed bool
+	// Next is the offset at which to go on. It is not above the request's Offset if the log ends there.
+	Next int64
+}
+
+// serveCopies answers requests until the connection ends.
+func (n *Node) serveCopies(c *peer.Conn) {
+	defer c.Close()
+	defer context.AfterFunc(n.repairs.ctx, func() { c.Close() })()
+	for {
+		var q copyRequest
+		if c.SetDeadline(time.Now().Add(2*copyTimeout)) != nil || binary.Read(c, binary.BigEndian, &q) != nil {
+			return
+		}
+		body, next, err := n.readCopy(q)
+		if err != nil {
+			body = []byte(err.Error())
+		} else if !q.WantBatches {
+			body = nil
+		}
+		head, _ := binary.Append(nil, binary.BigEndian, copyReply{err != nil, next}) // the type has a fixed size
+		reply := net.Buffers{binary.BigEndian.AppendUint32(head, uint32(len(body))), body}
+		if _, err := reply.WriteTo(c); err != nil {
+			return
+		}
+	}
+}
+
+func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
+	p := n.lookup(q.Partition)
+	if p == nil {
+		return nil, 0, errors.New("the broker has no such replica")
+	}
+	log := p.Log()
+	offset, end := max(q.Offset, log.LogStartOffset()), min(q.End, log.LogEndOffset())
+	if offset >= end {
+		return nil, end, nil
+	}
+	return log.ReadVerified(offset, end, copyChunkBytes)
+}
+
+// readReplica has another broker verify its batches from offset to end, without those that it has deleted. It passes
+// them to each, unless that is nil. It returns the offset that it has reached, which is below end if that log is shorter.
+func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end int64, each func([]byte) error) (int64, error) {
+	c, err := p.node.opts.Dial(ctx, broker, peer.Repair)
+	if err != nil {
+		return offset, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	for offset < end {
+		batches, next, err := requestCopy(c, copyRequest{p.ID(), offset, end, each != nil})
+		if err == nil && each != nil {
+			err = each(batches)
+		}
+		if err != nil || next <= offset {
+			return offset, err
+		}
+		offset = next
+	}
+	return offset, nil
+}
+
+func requestCopy(c *peer.Conn, q copyRequest) (batches []byte, next int64, err error) {
+	_ = c.SetDeadline(time.Now().Add(copyTimeout)) // fails only if c is closed, and then so does the write
+	if err := binary.Write(c, binary.BigEndian, q); err != nil {
+		return nil, 0, err
+	}
+	var reply copyReply
+	if err := binary.Read(c, binary.BigEndian, &reply); err != nil {
+		return nil, 0, err
+	}
+	body, err := peer.ReadFrame(c, nil, math.MaxInt32)
+	if err == nil && reply.Failed {
+		err = fmt.Errorf("read at offset %d: %.500s", q.Offset, body)
+	}
+	return body, reply.Next, err
+}

@@ -1,0 +1,86 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"millrace/replication/election"
+	"millrace/replication/isr"
+)
+
+// startDiscard starts DiscardDamaged or DiscardCorrupt. They wait for other brokers, so they do not occupy a worker
+// until they truncate. p.mu must be held.
+func (p *Partition) startDiscard(kind isr.ActionKind) {
+	s := p.replica.State()
+	c := cut{kind: isr.DiscardDamaged, leader: s.Leader, committed: p.replica.HighWatermark()}
+	following := newStatus(isr.Follower, s.LeaderEpoch)
+	go func() {
+		ctx, cancel := p.whileStatus(following)
+		defer cancel()
+		var err error
+		if c.offset, err = p.prepareDiscard(ctx, kind, s.Leader); err == nil && p.loadStatus() != following {
+			err = isr.ErrFencedLeaderEpoch
+		}
+		if err != nil {
+			if ctx.Err() == nil {
+				p.logFailure(slog.LevelWarn, "keeping a damaged log until the leader has verified its own; retrying", err)
+			}
+			p.logOperationDone(err)
+			return
+		}
+		p.node.workers.submit(p.Log().Dir(), func() {
+			err := p.cutLog(c)
+			if err == nil {
+				p.node.repairs.discarded.Add(1)
+			}
+			p.logOperationDone(err)
+		})
+	}()
+}
+
+// prepareDiscard returns the offset from which to discard the log, once that is safe.
+func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, leader int32) (int64, error) {
+	log := p.Log()
+	offset, _ := log.FirstDamagedOffset()
+	if kind == isr.DiscardCorrupt {
+		ranges := log.CorruptRanges()
+		if len(ranges) == 0 {
+			return 0, errors.New("the log has no corrupt range any more")
+		}
+		if offset = ranges[0].FromOffset; log.Config().Compact {
+			// The leader may have dropped a tombstone that is corrupt here, and the older record would stay for ever.
+			offset = log.LogStartOffset()
+		}
+		fault := election.ReplicaFault{Partition: p.ID(), Damaged: true, Repairable: true}
+		if err := p.node.opts.ReportFaults(ctx, []election.ReplicaFault{fault}); err != nil {
+			return 0, err
+		}
+	}
+	if end := log.LogEndOffset(); offset < end {
+		// What lies beyond the leader's log was never committed. An old leader cannot be asked.
+		if _, err := p.readReplica(ctx, leader, offset, end, nil); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			return 0, fmt.Errorf("broker %d: %w", leader, err)
+		}
+	}
+	return offset, nil
+}
+
+// whileStatus returns a context that ends when the replica's role or leader epoch differs from s.
+func (p *Partition) whileStatus(s status) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(p.node.repairs.ctx)
+	changed := make(signal, 1)
+	p.Watch(changed)
+	go func() {
+		defer cancel()
+		defer p.Unwatch(changed)
+		for ctx.Err() == nil && p.loadStatus() == s {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, cancel
+}

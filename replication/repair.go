@@ -1,0 +1,177 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"millrace/replication/isr"
+	"millrace/segment"
+)
+
+const (
+	// The pause between two attempts to repair a log grows from the first limit to the second.
+	minRepairPause = 50 * time.Millisecond
+	maxRepairPause = 2 * time.Second
+	// maxPatchBytes and maxPatches bound the memory of a node's patches. A larger range is discarded and copied again.
+	maxPatchBytes = 32 << 20
+	maxPatches    = 2
+)
+
+// repairs is what the repairs of a node share.
+type repairs struct {
+	ctx    context.Context // ends when the node is closed
+	cancel context.CancelFunc
+	slots  *semaphore.Weighted // for patches
+
+	patched, discarded atomic.Int64
+}
+
+func newRepairs() *repairs {
+	r := &repairs{slots: semaphore.NewWeighted(maxPatches)}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	return r
+}
+
+// Corrupt reports whether the log has records that it cannot read, and is not repaired yet. It takes no lock.
+func (p *Partition) Corrupt() bool { return p.corrupt.Load() }
+
+func (p *Partition) onCorrupt(l *partitionLog) {
+	p.mu.Lock()
+	defer p.unlock()
+	if p.log.Load() == l {
+		p.startRepair()
+	}
+}
+
+// startRepair starts the repair of a corrupt log, unless that is under way. p.mu must be held.
+func (p *Partition) startRepair() {
+	if p.Corrupt() || !p.Log().Corrupt() {
+		return
+	}
+	p.setCorruption(isr.Patching)
+	if notify := p.node.opts.OnCorrupt; notify != nil {
+		p.waiters.callLater(notify)
+	}
+	go p.repair()
+}
+
+// setCorruption requires p.mu.
+func (p *Partition) setCorruption(c isr.Corruption) {
+	p.corrupt.Store(c != isr.Intact)
+	e := p.newEvent()
+	p.act(e, p.replica.SetCorruption(e.actions, e.now, c))
+}
+
+// repair runs until the log is intact, or the replica is closed. It polls, because many things can end the corruption
+// or make a patch possible: a scrub, a truncation, retention, or a broker that returns.
+func (p *Partition) repair() {
+	logged := ""
+	for pause := minRepairPause; ; pause = min(2*pause, maxRepairPause) {
+		state, err := p.patchAll()
+		if err != nil && state == isr.Patching && pause == maxRepairPause && err.Error() != logged {
+			logged = err.Error()
+			p.logFailure(slog.LevelError, "failed to repair a corrupt replica; retrying", err)
+		}
+		if p.endAttempt(state) {
+			return
+		}
+		select {
+		case <-time.After(pause):
+		case <-p.node.repairs.ctx.Done():
+			return
+		}
+	}
+}
+
+// endAttempt tells the replica the outcome of an attempt, and reports whether the repair is over.
+func (p *Partition) endAttempt(state isr.Corruption) (over bool) {
+	p.mu.Lock()
+	defer p.unlock()
+	if !p.Log().Corrupt() {
+		state = isr.Intact
+	}
+	p.setCorruption(state)
+	return state == isr.Intact || p.life == closed
+}
+
+// patchAll tries to patch each corrupt range. It returns the first error, and the state in case the log is still corrupt.
+func (p *Partition) patchAll() (state isr.Corruption, first error) {
+	state = isr.Patching
+	s, log := p.State(), p.Log()
+	if len(s.Replicas) < 2 {
+		return state, nil
+	}
+	// Replicas that are in sync are the most likely to answer.
+	var sources []int32
+	for _, id := range slices.Concat([]int32{s.Leader}, s.ISR, s.Replicas) {
+		if id != isr.NoLeader && id != p.node.opts.ID && !slices.Contains(sources, id) {
+			sources = append(sources, id)
+		}
+	}
+	for _, r := range log.CorruptRanges() {
+		var failures []error
+		unpatchable := false
+		for _, source := range sources {
+			err := p.patch(log, r, source)
+			if err == nil {
+				failures, unpatchable = nil, false
+				break
+			}
+			failures = append(failures, fmt.Errorf("offsets %d to %d from broker %d: %w", r.FromOffset, r.ToOffset-1, source, err))
+			unpatchable = unpatchable || source == s.Leader && cannotPatch(err)
+		}
+		if unpatchable {
+			state = isr.Unpatchable
+		}
+		if first == nil {
+			first = errors.Join(failures...)
+		}
+	}
+	return state, first
+}
+
+// cannotPatch reports whether another attempt with the same source would fail too. A disk that refuses the write may
+// still take the records elsewhere.
+func cannotPatch(err error) bool {
+	return errors.Is(err, segment.ErrPatchMismatch) || errors.Is(err, syscall.EIO)
+}
+
+// patch overwrites one corrupt range with the batches of another broker.
+func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32) error {
+	repairs, size := p.node.repairs, r.To-r.From
+	if size > maxPatchBytes {
+		return fmt.Errorf("%w: the range has %d bytes", segment.ErrPatchMismatch, size)
+	}
+	if err := repairs.slots.Acquire(repairs.ctx, 1); err != nil {
+		return err
+	}
+	defer repairs.slots.Release(1)
+	var batches []byte
+	reached, err := p.readReplica(repairs.ctx, source, r.FromOffset, r.ToOffset, func(more []byte) error {
+		if batches = append(batches, more...); int64(len(batches)) > size {
+			return fmt.Errorf("%w: more than %d bytes", segment.ErrPatchMismatch, size)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if reached < r.ToOffset {
+		return fmt.Errorf("its log ends at offset %d", reached)
+	}
+	if err := log.Patch(r, batches); err != nil {
+		return err
+	}
+	repairs.patched.Add(1)
+	p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelInfo, "repaired a corrupt range from another replica",
+		"partition", p.String(), "from_offset", r.FromOffset, "to_offset", r.ToOffset, "bytes", size, "source", source)
+	return nil
+}

@@ -1,0 +1,196 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/batch"
+	"millrace/segment/scan"
+)
+
+// A log is corrupt if some of its offsets cannot be read. Unlike a damaged log (log_damage.go), it still knows where it
+// ends, and its epochs and producers. The same batches from another replica can therefore replace the corrupt bytes.
+
+// CorruptRange is a part of a segment file that holds no valid batch.
+type CorruptRange = scan.CorruptRange
+
+// ErrPatchMismatch means that the batches given to Patch are not those that the corrupt range once held.
+var ErrPatchMismatch = errors.New("the batches differ from those that were lost")
+
+// Corrupt reports whether a segment has a corrupt range, or is suspected of one until it has been scrubbed. It does not
+// block, and takes no lock unless the log is or was corrupt.
+func (l *Log) Corrupt() bool {
+	if !l.mayBeCorrupt.Load() {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	corrupt := l.firstCorruptOffset() != notDamaged
+	l.mayBeCorrupt.Store(corrupt)
+	return corrupt
+}
+
+// CorruptRanges returns the ranges that are known so far, in order, and has the suspect segments scrubbed. It does not
+// block.
+func (l *Log) CorruptRanges() (ranges []CorruptRange) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, seg := range l.segments {
+		if seg.suspect.Load() && !seg.scrubRequested.Swap(true) {
+			l.dir.scrubber.suspect(l, seg)
+		}
+		for _, b := range seg.badRanges() {
+			if b.ToOffset > l.start.Load() {
+				ranges = append(ranges, b)
+			}
+		}
+	}
+	return ranges
+}
+
+// firstCorruptOffset returns the first offset from the log start offset on that is known or suspected to be corrupt, or
+// notDamaged. Log.mu must be held, unless the log is being opened.
+func (l *Log) firstCorruptOffset() int64 {
+	start := l.start.Load()
+	for _, s := range l.segments {
+		if s.suspect.Load() && s.nextOffset > start {
+			return max(s.baseOffset, start)
+		}
+		for _, b := range s.badRanges() {
+			if b.ToOffset > start {
+				return max(b.FromOffset, start)
+			}
+		}
+	}
+	return notDamaged
+}
+
+// noteFailedRead makes the corruption that a read has met known, if the log can be repaired. b is exact only if it is
+// empty, which stands for a lost file. Otherwise the segment is suspect until a scrub. Log.mu must be held.
+func (l *Log) noteFailedRead(seg *segment, b badRange) {
+	known := slices.ContainsFunc(seg.badRanges(), func(k badRange) bool { return k.From == b.From })
+	if known || seg.dropped || !l.replicated.Load() {
+		return
+	}
+	if b.From == b.To {
+		seg.addBadRanges(b)
+	} else if !seg.suspect.Swap(true) {
+		seg.scrubRequested.Store(true)
+		seg.corruptionLogged.Store(false) // so that the caller requests the scrub
+	}
+	l.noteCorruption()
+}
+
+// noteCorruption tells the owner that the log is corrupt. Log.mu must be held.
+func (l *Log) noteCorruption() {
+	if !l.mayBeCorrupt.Swap(true) && l.opts.OnCorrupt != nil && !l.lifecycle.closed() {
+		l.dir.fileWorker.Submit(l.opts.OnCorrupt)
+	}
+}
+
+// Patch durably overwrites a range from CorruptRanges with the batches that another replica has at its offsets. They
+// must have this log's leader epochs, which shows that they are the same records, and fill the range exactly, which
+// they do not if compaction has made the replicas differ. Otherwise the error is ErrPatchMismatch.
+//
+// Only corrupt bytes change, so a crash meanwhile loses nothing. Patch waits for the disk.
+func (l *Log) Patch(r CorruptRange, batches []byte) error {
+	if err := l.checkPatch(r, batches); err != nil {
+		return err
+	}
+	seg, err := l.beginPatch(r)
+	if err != nil {
+		return err
+	}
+	defer l.endSwap()
+	if err := l.overwrite(seg, r.From, batches); err != nil {
+		return fmt.Errorf("patch %s at %d: %w", seg.path+logSuffix, r.From, err)
+	}
+	l.mu.Lock()
+	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
+	seg.scrubbed.Store(&rest)
+	l.mu.Unlock()
+	if len(rest) == 0 && !seg.suspect.Load() {
+		l.removeCorruptMarker(seg)
+	}
+	return nil
+}
+
+func (l *Log) checkPatch(r CorruptRange, batches []byte) error {
+	if int64(len(batches)) != r.To-r.From || len(batches) == 0 {
+		return fmt.Errorf("%w: %d bytes instead of %d", ErrPatchMismatch, len(batches), r.To-r.From)
+	}
+	if err := l.checkBatches(batches); err != nil {
+		return err
+	}
+	for b := batch.Batch(batches); len(b) > 0; b = b[b.Size():] {
+		if b.BaseOffset() < r.FromOffset || b.NextOffset() > r.ToOffset || b.LeaderEpoch() != l.EpochForOffset(b.LastOffset()) {
+			return fmt.Errorf("%w: offsets %d to %d in leader epoch %d", ErrPatchMismatch, b.BaseOffset(), b.LastOffset(), b.LeaderEpoch())
+		}
+	}
+	return nil
+}
+
+// beginPatch returns the segment that has the range. Like beginSwap, it keeps truncation, retention and compaction away
+// until endSwap.
+func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.compaction.swapping {
+		l.changed.Wait()
+	}
+	if len(l.segments) == 0 || !l.canMaintain() {
+		return nil, ErrSegmentGone
+	}
+	seg := l.segments[l.segmentIndex(r.FromOffset)]
+	if !slices.Contains(seg.badRanges(), r) {
+		return nil, ErrSegmentGone
+	}
+	if !seg.sealed() { // the writer may rewrite its last block
+		l.dir.scrubber.suspect(l, seg)
+		return nil, fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
+	}
+	l.compaction.swapping = true
+	return seg, nil
+}
+
+func (l *Log) overwrite(seg *segment, pos int64, b []byte) error {
+	seg.openMu.Lock() // the path may belong to a re-created partition by now
+	fd, err := -1, seg.checkPathValid()
+	if err == nil {
+		fd, err = l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR)
+	}
+	seg.openMu.Unlock()
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	if err := l.dir.disk.WriteAt(fd, b, pos); err != nil {
+		return err
+	}
+	return l.dir.disk.Fsync(fd)
+}
+
+// MarkDamaged makes the log damaged from offset on, so that DiscardDamaged removes a corrupt range that cannot be patched.
+func (l *Log) MarkDamaged(offset int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.noteDamage(max(offset, l.start.Load()))
+}
+
+// ReadVerified returns a copy of the whole batches from the one containing offset up to upTo, for the repair of another
+// replica. It stops after about maxBytes, and waits for the disk. next is the offset at which to go on.
+func (l *Log) ReadVerified(offset, upTo int64, maxBytes int) (batches []byte, next int64, err error) {
+	ranges, err := l.ReadForConsumer(nil, offset, maxBytes, upTo, true, true)
+	if err != nil || len(ranges) == 0 {
+		return nil, upTo, err
+	}
+	if batches, err = copyRanges(nil, ranges); err != nil {
+		return nil, offset, err
+	}
+	whole := 0
+	next, err = eachBatch(batches, offset, func(b batch.Batch) error { whole += len(b); return nil })
+	return batches[:whole], next, err
+}

@@ -1,0 +1,178 @@
+package segment
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/batch"
+	"millrace/segment/filecache"
+)
+
+// File ranges are sent with sendfile, so only the client would see that they are corrupt, and many clients do not look.
+// A log that has other replicas therefore checks them first: its readers can be sent elsewhere. Ranges in memory were
+// checked when they were appended, so reads at the end of a log cost nothing more.
+//
+// No result is remembered, because the kernel may evict a page and read it again at any time.
+
+// verification says what a read checks in the file ranges that it returns.
+type verification uint8
+
+const (
+	// verifyHeaders checks the base offsets and leader epochs, which no CRC covers. A follower checks the CRCs itself.
+	verifyHeaders verification = iota
+	verifyCRCs                 // the headers too
+)
+
+// SetReplicated tells the log whether it has other replicas. If so, ReadForConsumer and ReadForReplica verify what they
+// read from files, which they do only with block set. SetReplicated takes no lock.
+func (l *Log) SetReplicated(replicated bool) { l.replicated.Store(replicated) }
+
+// verifyRanges checks the result of a read at offset, which begins with the batch at.
+func (l *Log) verifyRanges(ranges []Range, offset int64, at batchLocation, v verification, block bool) error {
+	if !l.replicated.Load() || !slices.ContainsFunc(ranges, func(r Range) bool { return r.Mem == nil }) {
+		return nil
+	}
+	if !block {
+		return ErrWouldBlock
+	}
+	seg, pos, least := at.seg, at.pos, min(offset, at.base)
+	for left := bytesIn(ranges); ; {
+		l.mu.Lock()
+		c := segmentCheck{log: l, seg: seg, size: seg.size, nextOffset: seg.nextOffset, verification: v}
+		written, next := seg.written, l.nextSegment(seg)
+		l.mu.Unlock()
+		if err := c.run(pos, min(pos+left, c.size), written, least); err != nil {
+			return err
+		}
+		if left -= c.size - pos; left <= 0 {
+			return nil
+		}
+		if next == nil {
+			return errReplaced
+		}
+		seg, pos, least = next, 0, next.baseOffset
+	}
+}
+
+// hasOwnEpoch reports whether the leader epoch in a batch's header is the one that the log has for its offsets. An empty
+// batch may stand for those of several epochs.
+func (l *Log) hasOwnEpoch(b batch.Batch) bool {
+	own := l.EpochForOffset(b.LastOffset())
+	return own == b.LeaderEpoch() || own < 0 || b.LeaderEpoch() == -1 || b.Count() == 0
+}
+
+// segmentCheck verifies a part of one segment file.
+type segmentCheck struct {
+	log              *Log
+	seg              *segment
+	size, nextOffset int64 // of seg
+	verification     verification
+	window           fileWindow
+}
+
+// run verifies the batches from pos to end, as far as they lie below written. Their offsets must be at least least.
+func (c *segmentCheck) run(pos, end, written, least int64) error {
+	if bad, ok := c.seg.badAt(pos); ok {
+		written = min(written, bad.From)
+	}
+	if pos >= written {
+		return nil
+	}
+	f, err := c.log.openToRead(c.seg, true)
+	if err != nil {
+		return err
+	}
+	defer f.Release()
+	f.MarkStable(written)
+	buf := verifyBuffers.Get().(*[verifyBufferBytes]byte)
+	defer verifyBuffers.Put(buf)
+	c.window = fileWindow{file: f, buf: buf[:], limit: min(written, end+headerSize), reach: len(buf)}
+	if end-pos >= verifyBufferBytes { // a reader that is catching up
+		f.Prefetch(end)
+	}
+	pos, least, err = c.walk(pos, end, least)
+	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, unix.EIO) {
+		return c.log.corrupt(c.seg, badRange{From: pos, To: c.size, FromOffset: least, ToOffset: c.nextOffset})
+	}
+	return err
+}
+
+// walk returns the position and the offset that it has reached.
+func (c *segmentCheck) walk(pos, end, least int64) (int64, int64, error) {
+	// After a gap, only the next header can tell compaction from a corrupt base offset.
+	afterGap, checkedEpoch := false, int32(-1)
+	for (pos < end || pos == end && afterGap) && pos+headerSize <= c.window.limit {
+		h, err := c.window.at(pos, headerSize)
+		if err != nil {
+			return pos, least, err
+		}
+		b := batch.Batch(h)
+		p, ok := c.seg.parseHeader(h, pos, least, c.size)
+		if !ok || p.last >= c.nextOffset || b.LeaderEpoch() != checkedEpoch && !c.log.hasOwnEpoch(b) {
+			return pos, least, batch.ErrCorrupt
+		}
+		checkedEpoch, afterGap = b.LeaderEpoch(), p.base > least
+		switch {
+		case c.verification == verifyHeaders && p.size >= int64(len(headerWindow{}.b)):
+			c.window.reach = headerSize
+		case c.verification == verifyHeaders:
+			c.window.reach = len(c.window.buf)
+		case pos+p.size <= min(end, c.window.limit): // clients drop a partial batch
+			if err := c.checkCRC(p, b.CRC()); err != nil {
+				return pos, least, err
+			}
+		}
+		pos, least = pos+p.size, p.last+1
+	}
+	return pos, least, nil
+}
+
+func (c *segmentCheck) checkCRC(p batchLocation, want uint32) error {
+	var sum uint32
+	for pos, end := p.pos+batch.CRCStart, p.pos+p.size; pos < end; {
+		piece, err := c.window.at(pos, 1)
+		if err != nil {
+			return err
+		}
+		piece = piece[:min(int64(len(piece)), end-pos)]
+		sum, pos = batch.UpdateCRC(sum, piece), pos+int64(len(piece))
+	}
+	if sum != want {
+		return batch.ErrCorrupt
+	}
+	return nil
+}
+
+// verifyBufferBytes is small enough for the bytes to stay in the CPU's cache between their copy and their check.
+const verifyBufferBytes = 128 << 10
+
+var verifyBuffers = sync.Pool{New: func() any { return new([verifyBufferBytes]byte) }}
+
+// fileWindow reads a file from front to back through the page cache.
+type fileWindow struct {
+	file  *filecache.File
+	buf   []byte
+	limit int64 // nothing is read from this position on
+	reach int   // the size of the next read
+
+	from int64 // the position of buf[0]
+	have int
+}
+
+// at returns at least n bytes from pos on. It returns batch.ErrCorrupt if the file is too short.
+func (w *fileWindow) at(pos int64, n int) (_ []byte, err error) {
+	if pos+int64(n) > w.from+int64(w.have) {
+		b := w.buf[:min(int64(w.reach), w.limit-pos)]
+		w.from = pos
+		if w.have, err = w.file.ReadAtLeast(b, pos, n, true); err != nil {
+			return nil, err
+		}
+		if w.have < n {
+			return nil, batch.ErrCorrupt
+		}
+	}
+	return w.buf[pos-w.from : w.have], nil
+}
