@@ -3,22 +3,29 @@ package main
 import (
 	"fmt"
 
+	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/inspect"
 
 	"github.com/spf13/cobra"
 )
 
 func verifyCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "verify PATH...",
-		Short: "Check the files of a log dir for corruption",
+	return cli.WithClusterFlag(&cobra.Command{
+		Use:   "verify {PATH... | --cluster [TOPIC...]}",
+		Short: "Check the files of a log dir for corruption, or compare a cluster's replicas",
 		Long: "Check a file, a partition directory or a whole log dir: batch CRCs and records, offset order within and across\n" +
 			"segments, indexes, leader epochs, producer snapshots and checkpoints. Each problem is printed on its own line,\n" +
 			"and the exit status is 1 if there is any. No file is modified.\n\n" +
 			"Stop the broker first. After a crash, the last segment may end in a partial batch. That is reported here, and the\n" +
-			"next start truncates it.",
-		Args: requirePaths,
+			"next start truncates it.\n\n" +
+			"With --cluster, read every replica of a running cluster and compare the batches by checksum. The exit status is 1\n" +
+			"if replicas differ where their offsets overlap, or if one cannot be read. Records that compaction has removed from\n" +
+			"only some replicas are no difference.",
+		Example: "  millrace verify ./data\n  millrace verify --cluster orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := requirePaths(cmd, args); err != nil {
+				return err
+			}
 			unclean := false
 			r := inspect.Report{Found: func(d inspect.Problem) { fmt.Fprintln(cmd.OutOrStdout(), d) }}
 			for _, path := range args {
@@ -43,5 +50,5 @@ func verifyCommand() *cobra.Command {
 			fmt.Fprintln(cmd.OutOrStdout())
 			return nil
 		},
-	}
+	})
 }

@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sync/errgroup"
+)
+
+// partitionsVerifiedAtOnce keeps the load on the brokers like that of a few consumers.
+const partitionsVerifiedAtOnce = 4
+
+// WithClusterFlag adds --cluster to the command that verifies files. With that flag the arguments are topics.
+func WithClusterFlag(verify *cobra.Command) *cobra.Command {
+	AddConnectionFlags(verify)
+	cluster := verify.Flags().Bool("cluster", false, "compare the replicas of a running cluster, of all topics or of the given ones")
+	verifyFiles := verify.RunE
+	verify.RunE = func(cmd *cobra.Command, args []string) error {
+		if *cluster {
+			return runOnline(cmd, args, verifyCluster)
+		}
+		for _, name := range []string{"brokers", "timeout", "json"} {
+			if cmd.Flags().Changed(name) {
+				return fmt.Errorf("--%s needs --cluster", name)
+			}
+		}
+		return verifyFiles(cmd, args)
+	}
+	return verify
+}
+
+// verification is the result of verifyCluster.
+type verification struct {
+	Partitions  int          `json:"partitions"`
+	Replicas    int          `json:"replicas"`
+	Bytes       int64        `json:"bytes"`
+	Differences []difference `json:"differences"`
+}
+
+func verifyCluster(s *session, topics []string) error {
+	partitions, err := s.partitionsToVerify(topics)
+	if err != nil {
+		return err
+	}
+	result := verification{Differences: []difference{}}
+	bar := s.progress("Comparing replicas")
+	var mu sync.Mutex
+	var group errgroup.Group
+	group.SetLimit(partitionsVerifiedAtOnce)
+	for _, p := range partitions {
+		group.Go(func() error {
+			replicas := s.openReplicas(p)
+			found := compareReplicas(p, replicas)
+			mu.Lock()
+			defer mu.Unlock()
+			result.Partitions++
+			result.Replicas += len(replicas)
+			result.Differences = append(result.Differences, found...)
+			for _, r := range replicas {
+				result.Bytes += r.bytes
+			}
+			bar.update(int64(result.Partitions), int64(len(partitions)), p.String())
+			return s.ctx.Err()
+		})
+	}
+	err = group.Wait()
+	if bar.clear(); err != nil {
+		return err
+	}
+	slices.SortFunc(result.Differences, func(a, b difference) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition),
+			cmp.Compare(a.FirstOffset, b.FirstOffset), cmp.Compare(a.Broker, b.Broker))
+	})
+	if err := s.show(result, func() { s.printVerification(result) }); err != nil || len(result.Differences) == 0 {
+		return err
+	}
+	return ExitStatus(1)
+}
+
+func (s *session) printVerification(v verification) {
+	outcome := "no differences"
+	if len(v.Differences) > 0 {
+		outcome = plural(len(v.Differences), "difference")
+		t := s.table("TOPIC", "PARTITION", "BROKER", "OFFSETS", "PROBLEM")
+		for _, d := range v.Differences {
+			t.row(d.Topic, d.Partition, d.Broker, fmt.Sprintf("%d-%d", d.FirstOffset, d.LastOffset), d.Problem)
+		}
+		t.flush()
+	}
+	s.printf("Compared %s of %s: %s.", plural(v.Replicas, "replica"), plural(v.Partitions, "partition"), outcome)
+}
+
+// verifiedPartition is a partition whose replicas are compared.
+type verifiedPartition struct {
+	kadm.PartitionDetail
+	topicID   kadm.TopicID
+	compacted bool
+	end       int64 // the high watermark when the comparison began, or -1 if there is no leader
+}
+
+func (p verifiedPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+func (s *session) partitionsToVerify(names []string) (partitions []verifiedPartition, err error) {
+	topics, err := s.admin.ListTopicsWithInternal(s.ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if !topics.Has(name) {
+			return nil, unknown("topic", name, topics.Names(), "list the topics with `millrace topic list`")
+		}
+	}
+	if len(names) == 0 {
+		names = topics.Names()
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	configs, err := s.admin.DescribeTopicConfigs(s.ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	ends, _ := s.admin.ListEndOffsets(s.ctx, names...) // a partition without an answer is reported by itself
+	for _, c := range configs {
+		compacted := slices.ContainsFunc(c.Configs, func(c kadm.Config) bool {
+			return c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact")
+		})
+		for _, detail := range topics[c.Name].Partitions.Sorted() {
+			p := verifiedPartition{detail, topics[c.Name].ID, compacted, -1}
+			if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil {
+				p.end = end.Offset
+			}
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions, nil
+}

@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/segment/batch"
+)
+
+const (
+	// debuggingReplica is the replica ID with which a client may read from any replica.
+	debuggingReplica  = -2
+	replicaFetchBytes = 1 << 20
+)
+
+// replicaReader yields the batches of one replica.
+type replicaReader struct {
+	broker int32
+	// fetch returns batches from r.offset on. It may raise r.start and r.offset, and lower r.end.
+	fetch func(r *replicaReader) ([]byte, error)
+
+	start, end int64 // the offsets that the replica is expected to have
+	offset     int64 // of the next batch
+	rest       []byte
+	bytes      int64
+	err        error // why the offsets from offset on were not read
+}
+
+// peek returns the next batch that has records, or nil. Empty batches differ between replicas, with their segments.
+func (r *replicaReader) peek() batch.Batch {
+	for fetched := false; r.err == nil && r.offset < r.end; {
+		switch b, _, err := batch.Next(r.rest); {
+		case errors.Is(err, batch.ErrCorrupt):
+			r.err = err
+		case err != nil && fetched && len(r.rest) > 0:
+			r.err = errors.New("the response has no whole batch")
+		case err != nil:
+			r.rest, r.err = r.fetch(r)
+			fetched = true
+		case b.BaseOffset() >= r.end:
+			r.offset = r.end
+		case b.Count() > 0:
+			return b
+		default:
+			r.skip(b)
+			fetched = false
+		}
+	}
+	return nil
+}
+
+// skip moves past the batch that peek has returned.
+func (r *replicaReader) skip(b batch.Batch) {
+	r.rest, r.offset, r.bytes = r.rest[len(b):], max(b.NextOffset(), r.offset+1), r.bytes+int64(len(b))
+}
+
+// openReplicas returns a reader for each replica, the leader's first.
+func (s *session) openReplicas(p verifiedPartition) (readers []*replicaReader) {
+	for _, id := range p.Replicas {
+		r := &replicaReader{broker: id, end: max(p.end, 1), fetch: func(r *replicaReader) ([]byte, error) { return s.fetchReplica(p, r) }}
+		switch {
+		case slices.Contains(p.OfflineReplicas, id):
+			r.err = errors.New("the replica is offline")
+		case p.end < 0:
+			r.err = errors.New("the partition has no leader")
+		case p.end == 0:
+			r.end = 0
+		}
+		if id == p.Leader {
+			readers = slices.Insert(readers, 0, r)
+		} else {
+			readers = append(readers, r)
+		}
+	}
+	return readers
+}
+
+var errBehind = errors.New("the replica ends here")
+
+// fetchReplica retries until the time-out, which gives a corrupt replica time for its repair.
+func (s *session) fetchReplica(p verifiedPartition, r *replicaReader) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
+	defer cancel()
+	for last := error(nil); ; {
+		batches, err := s.fetchOnce(ctx, p, r)
+		if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.OffsetNotAvailable) {
+			if err = s.findLogStart(ctx, p, r); err == nil {
+				return nil, nil
+			}
+		}
+		switch {
+		case errors.Is(err, errBehind) && !slices.Contains(p.ISR, r.broker):
+			r.end = r.offset // it is catching up
+			return nil, nil
+		case err == nil || errors.Is(err, kerr.CorruptMessage):
+			return batches, err
+		case ctx.Err() != nil && last != nil:
+			return nil, last
+		}
+		last = err
+		select {
+		case <-time.After(retryInterval):
+		case <-ctx.Done():
+			return nil, last
+		}
+	}
+}
+
+func (s *session) fetchOnce(ctx context.Context, p verifiedPartition, r *replicaReader) ([]byte, error) {
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, r.offset, replicaFetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.ReplicaState.ID = debuggingReplica, debuggingReplica
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: p.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	resp, err := req.RequestWith(ctx, s.client.Broker(int(r.broker)))
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, fmt.Errorf("the response lacks the partition (error code %d)", resp.ErrorCode)
+	}
+	answer := resp.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+		return nil, err
+	}
+	if answer.HighWatermark <= r.offset || len(answer.RecordBatches) == 0 {
+		return nil, errBehind
+	}
+	if !slices.Contains(p.ISR, r.broker) {
+		r.end = min(r.end, answer.HighWatermark)
+	}
+	return answer.RecordBatches, nil
+}
+
+// findLogStart moves r forward to its log start offset. It returns errBehind if r is already there.
+func (s *session) findLogStart(ctx context.Context, p verifiedPartition, r *replicaReader) error {
+	const earliest = -2
+	partition := kmsg.NewListOffsetsRequestTopicPartition()
+	partition.Partition, partition.Timestamp = p.Partition, earliest
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = debuggingReplica
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
+	resp, err := req.RequestWith(ctx, s.client.Broker(int(r.broker)))
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, answer := range t.Partitions {
+			if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
+				return err
+			}
+			if answer.Offset > r.offset {
+				r.start, r.offset = answer.Offset, answer.Offset
+				return nil
+			}
+		}
+	}
+	return errBehind
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/clustertest"
+	"millrace/segment/batch"
+)
+
+// replaceValue changes a record in the first segment of orders-0 on a stopped node. With fixCRC the broker cannot notice.
+func replaceValue(t *testing.T, n *clustertest.Node, old, replacement string, fixCRC bool) {
+	path := filepath.Join(n.Dirs[0], "orders-0", "00000000000000000000.log")
+	data, err := os.ReadFile(path)
+	for b := range batch.All(data) {
+		if i := bytes.Index(b, []byte(old)); i >= 0 {
+			if copy(b[i:], replacement); fixCRC {
+				b.FixCRC()
+			}
+		}
+	}
+	if err != nil || os.WriteFile(path, data, 0o644) != nil {
+		t.Fatalf("failed to rewrite %s: %v", path, err)
+	}
+}
+
+func TestVerifyCluster(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	c.CreateTopic("orders", [][]int32{{1, 2, 3}, {2, 3, 1}})
+	client := c.Client()
+	for i := range 8 {
+		if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: fmt.Append(nil, "order ", i)}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := kadm.NewClient(client).DeleteRecords(t.Context(), kadm.Offsets{"orders": {0: {Topic: "orders", At: 2}}}); err != nil {
+		t.Fatal(err)
+	}
+	tr := newTranscript(t, c.Node(1).Addr)
+	tr.run("verify --cluster")
+	tr.run("verify --cluster order")
+
+	third := c.Node(3)
+	c.Stop(third)
+	c.AwaitISR("orders", 0, 1, 2)
+	c.Await("the node is listed as offline", func() bool { return len(c.Node(1).Partition("orders", 0).OfflineReplicas) == 1 })
+	tr.run("verify --cluster orders")
+
+	replaceValue(t, third, "order 3", "ORDER 3", true)
+	replaceValue(t, third, "order 4", "ORDER 4", true)
+	replaceValue(t, third, "order 6", "ORDER 6", false) // the broker repairs this one when it is read
+	c.Start(third)
+	c.AwaitISR("orders", 0, 1, 2, 3)
+	c.AwaitISR("orders", 1, 1, 2, 3)
+	tr.run("verify --cluster orders")
+	tr.mask(`"bytes": \d+`, `"bytes": N`)
+	tr.run("verify --cluster --json")
+}
+
+// readerOf returns a replica whose batches are given as "BASE:VALUES", with one record for each letter. A dash stands for
+// a record that compaction has removed.
+func readerOf(t *testing.T, broker int32, start int64, batches string) *replicaReader {
+	var log []byte
+	for text := range strings.FieldsSeq(batches) {
+		w := batch.NewBuilder()
+		for _, value := range text[2:] {
+			w.Add(1, []byte("k"), []byte{byte(value)})
+		}
+		b, err := w.Build(nil)
+		if err == nil {
+			keep := func(r *batch.Record) bool { return r.Value[0] != '-' }
+			b, _, err = batch.Retain(nil, b, batch.RetainOptions{Keep: keep, Limit: batch.MaxDecompressedBytes})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.SetBaseOffset(int64(text[0] - '0'))
+		log = append(log, b...)
+	}
+	return &replicaReader{broker: broker, start: start, offset: start, end: 6, rest: log}
+}
+
+func TestReplicasAreComparedWhereTheyOverlap(t *testing.T) {
+	for name, c := range map[string]struct {
+		compacted bool
+		start     int64
+		second    string
+		want      []string
+	}{
+		"later log start":         {start: 3, second: "2:cd 4:ef"},
+		"hole":                    {second: "0:ab 4:ef", want: []string{"2-3 missing, but present on broker 1"}},
+		"compacted further":       {compacted: true, second: "2:-d 4:ef"},
+		"compacted and different": {compacted: true, second: "2:-X 4:ef", want: []string{"2-3 differs from broker 1"}},
+	} {
+		readers := []*replicaReader{readerOf(t, 1, 0, "0:ab 2:cd 4:ef"), readerOf(t, 2, c.start, c.second)}
+		var got []string
+		for _, d := range compareReplicas(verifiedPartition{compacted: c.compacted}, readers) {
+			got = append(got, fmt.Sprintf("%d-%d %s", d.FirstOffset, d.LastOffset, d.Problem))
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
