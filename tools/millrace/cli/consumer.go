@@ -71,6 +71,7 @@ func (c *consumer) options() []kgo.Opt {
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // a partition may end with one
 		kgo.FetchMaxWait(idleInterval / 2),
+		kgo.WithPools(&recordPool{}),
 		kgo.FetchMaxBytes(fetchBytes),
 		kgo.FetchMaxPartitionBytes(fetchBytes),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
@@ -114,6 +115,7 @@ func (c *consumer) pollUntilFinished() error {
 		fetches := c.client.PollFetches(ctx)
 		cancel()
 		err := c.print(fetches)
+		fetches.EachRecord((*kgo.Record).Recycle)
 		c.client.AllowRebalance()
 		switch {
 		case err != nil:
@@ -280,3 +282,16 @@ func (c *consumer) finishExhausted() (err error) {
 	}
 	return nil
 }
+
+// recordPool reuses the records of a batch. A decoded record is larger than a typical line, so allocating them would be
+// most of a consumer's work.
+type recordPool struct{ free sync.Pool }
+
+func (p *recordPool) GetRecords(n int) []kgo.Record {
+	if records, ok := p.free.Get().(*[]kgo.Record); ok && cap(*records) >= n {
+		return *records
+	}
+	return make([]kgo.Record, n)
+}
+
+func (p *recordPool) PutRecords(records []kgo.Record) { p.free.Put(&records) }
