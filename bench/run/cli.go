@@ -41,11 +41,13 @@ func (s *clusterSuite) measureCLI(ctx context.Context, n *nodes) error {
 		return fmt.Errorf("%w; install it, for example with apt install kcat", err)
 	}
 	millrace := cmp.Or(os.Getenv("MILLRACE_BIN"), "bin/millrace")
+	lines := recordsOf(s.cliGB, cliLineBytes)
+	// kcat is given the count, because it notices the end of a topic only after an empty fetch has timed out.
 	clients := []commandLineClient{
 		{ours, []string{millrace, "produce", "-b", n.addr}, []string{millrace, "consume", "-b", n.addr}},
-		{kcat, []string{kcat, "-P", "-b", n.addr, "-t"}, []string{kcat, "-C", "-q", "-e", "-o", "beginning", "-b", n.addr, "-t"}},
+		{kcat, []string{kcat, "-P", "-b", n.addr, "-t"}, []string{kcat, "-C", "-q", "-c", fmt.Sprint(lines), "-o", "beginning", "-b", n.addr, "-t"}},
 	}
-	input, err := writeLines(filepath.Join(n.dir, "lines"), recordsOf(s.cliGB, cliLineBytes))
+	input, err := writeLines(filepath.Join(n.dir, "lines"), lines)
 	defer os.Remove(input.path)
 	if err != nil {
 		return err
