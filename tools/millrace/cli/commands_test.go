@@ -16,6 +16,8 @@ func TestMistakes(t *testing.T) {
 	tr.run("group reset billing")
 	tr.run("topic create")
 	tr.run("topic create orders 3")
+	tr.run("topic alter '' --set min.insync.replicas=1")
+	tr.run("config set min.insync.replicas=1 --topic ''")
 	tr.run("topic create orders --partition 3")
 	tr.run("topic list --timeout soon")
 	tr.run("topic list")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -32,6 +33,13 @@ func (c *configScope) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&c.node, "node", "", "the configs of the broker with this `ID`")
 	cmd.MarkFlagsMutuallyExclusive("topic", "node")
 	completeFlag(cmd, "topic", (*session).topicNames)
+	// An unset shell variable must not widen a change to all brokers.
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if *c == (configScope{}) && (cmd.Flags().Changed("topic") || cmd.Flags().Changed("node")) {
+			return errors.New("--topic or --node is empty; give a value, or leave it out to mean all brokers")
+		}
+		return nil
+	}
 }
 
 func (c configScope) String() string {
@@ -76,7 +84,16 @@ var sourceNames = map[kmsg.ConfigSource]string{
 
 // configs returns all configs of a scope, sorted by name. For all brokers, they are those of the first live broker.
 func (s *session) configs(scope configScope) ([]configValue, error) {
-	described, err := kadm.FirstE(s.describeConfigs(scope))
+	if scope.topic != "" {
+		if _, err := s.topic(scope.topic); err != nil {
+			return nil, err
+		}
+	}
+	var described kadm.ResourceConfig
+	err := s.retry(func() (err error) {
+		described, err = kadm.FirstE(s.describeConfigs(scope))
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -97,9 +114,6 @@ func (s *session) configs(scope configScope) ([]configValue, error) {
 
 func (s *session) describeConfigs(scope configScope) (kadm.ResourceConfigs, error) {
 	if scope.topic != "" {
-		if _, err := s.topic(scope.topic); err != nil {
-			return nil, err
-		}
 		return s.admin.DescribeTopicConfigs(s.ctx, scope.topic)
 	}
 	brokers, err := s.admin.ListBrokers(s.ctx)

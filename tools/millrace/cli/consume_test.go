@@ -2,6 +2,8 @@ package cli
 
 import (
 	"io"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -44,6 +46,26 @@ func TestFollowPrintsNewRecordsAndFindsNewPartitions(t *testing.T) {
 	got += " " + next()
 	if status := stop(); got != "fourth fifth sixth" || status != 0 {
 		t.Errorf("got %q and exit status %d", got, status)
+	}
+}
+
+func TestTwoMembersOfAGroupPrintEachRecordOnce(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "topic create numbers --partitions 4")
+	const records = 20_000
+	tr.must(strings.ReplaceAll(numberedLines(records), "\n", ":\n"), "produce numbers --key-separator :")
+	outputs := make(chan string)
+	for range 2 {
+		go func() {
+			output, _ := tr.try("", `consume numbers --group readers --format '%k\n'`)
+			outputs <- output
+		}()
+	}
+	got, want := strings.Fields(<-outputs+<-outputs), strings.Fields(numberedLines(records))
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		t.Errorf("got %d records, want each of %d once", len(got), records)
 	}
 }
 

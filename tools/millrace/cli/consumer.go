@@ -78,7 +78,8 @@ func (c *consumer) options() []kgo.Opt {
 	}
 	if c.group != "" {
 		return append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topic), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
-			kgo.SessionTimeout(groupSessionTimeout), kgo.MetadataMaxAge(discoveryInterval), kgo.AdjustFetchOffsetsFn(c.assign))
+			kgo.SessionTimeout(groupSessionTimeout), kgo.HeartbeatInterval(groupSessionTimeout/10),
+			kgo.MetadataMaxAge(discoveryInterval), kgo.AdjustFetchOffsetsFn(c.assign))
 	}
 	starts := map[int32]kgo.Offset{}
 	for p, offset := range c.next {
@@ -129,7 +130,7 @@ func (c *consumer) pollUntilFinished() error {
 			}
 		case fetches.NumRecords() > 0:
 			answered = time.Now()
-			bar.update(total-c.remaining(), total, "")
+			bar.update(total-c.remaining(), total, plural(total-c.remaining(), "record"))
 		default:
 			if err := c.finishExhausted(); err == nil {
 				answered = time.Now()

@@ -16,7 +16,11 @@ const retryInterval = 50 * time.Millisecond
 
 // topic returns the metadata of an existing topic.
 func (s *session) topic(name string) (kadm.TopicDetail, error) {
-	topics, err := s.admin.ListTopicsWithInternal(s.ctx, name)
+	var topics kadm.TopicDetails
+	err := s.retry(func() (err error) {
+		topics, err = s.admin.ListTopicsWithInternal(s.ctx, name)
+		return err
+	})
 	if err != nil {
 		return kadm.TopicDetail{}, fmt.Errorf("look up topic %s: %w", name, err)
 	}
@@ -44,6 +48,7 @@ func (s *session) groupNames() []string {
 
 func addPartitionFlag(cmd *cobra.Command, partitions *[]int32) {
 	cmd.Flags().Int32SliceVarP(partitions, "partition", "p", nil, "only these comma-separated `PARTITIONS`")
+	cmd.Flags().Lookup("partition").DefValue = "all"
 }
 
 // selectPartitions returns the wanted partitions of a topic in ascending order, or all if none is wanted.

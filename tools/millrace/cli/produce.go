@@ -84,7 +84,7 @@ func produceCommand() *cobra.Command {
 	f.StringArrayVarP(&v.headerTexts, "header", "H", nil, "add the header `KEY=VALUE` to every record; may be repeated")
 	f.Int32VarP(&v.partition, "partition", "p", -1, "write to this `PARTITION`; -1 chooses by key")
 	f.StringVarP(&v.compression, "compression", "z", "none", "`CODEC`: none, gzip, snappy, lz4 or zstd")
-	f.StringVar(&v.acks, "acks", "all", "wait for `all` in-sync replicas, or for 1, which can lose or repeat records in a failover")
+	f.StringVar(&v.acks, "acks", "all", "the `REPLICAS` to wait for: all that are in sync, or 1, which can lose or repeat records in a failover")
 	cmd.MarkFlagsMutuallyExclusive("key", "key-separator")
 	offerValues(cmd, "format", inputFormats...)
 	offerValues(cmd, "compression", slices.Sorted(maps.Keys(codecs))...)

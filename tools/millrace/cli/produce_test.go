@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 
 	"millrace/broker/brokertest"
+	"millrace/broker/clustertest"
 )
 
 func TestProduce(t *testing.T) {
@@ -106,6 +107,34 @@ func TestProduceReportsTheRecordsThatAStoppedBrokerDidNotAcknowledge(t *testing.
 	io.WriteString(w, "three\n")
 	if s := <-status; s != 1 || !strings.Contains(out.String(), "from number 3 on may be missing") {
 		t.Errorf("exit status %d: %s", s, &out)
+	}
+}
+
+func TestProduceAndConsumeContinueThroughAFailover(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	tr := newTranscript(t, c.Node(1).Addr+","+c.Node(2).Addr+","+c.Node(3).Addr)
+	tr.must("", "topic create events")
+	r, w := io.Pipe()
+	var out strings.Builder
+	status := make(chan int)
+	go func() { status <- tr.execute(t.Context(), r, &out, &out, "produce events") }()
+	half := numberedLines(20_000)
+	io.WriteString(w, half)
+	c.Crash(c.AwaitISR("events", 0, 1, 2, 3))
+	go func() {
+		io.WriteString(w, half)
+		w.Close()
+	}()
+	if got := tr.must("", "consume events"); !strings.HasPrefix(half+half, got) {
+		t.Errorf("during the failover, consume printed %d bytes that are not a prefix of the input", len(got))
+	}
+	if s := <-status; s != 0 {
+		t.Fatalf("exit status %d: %s", s, &out)
+	}
+	tr.must("last", "produce events")
+	if got := tr.must("", "consume events --group readers"); got != half+half+"last\n" {
+		t.Errorf("got %d bytes that differ from the input", len(got))
 	}
 }
 

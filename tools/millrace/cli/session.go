@@ -8,13 +8,13 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -84,7 +84,8 @@ func newSession(ctx context.Context, cmd *cobra.Command) *session {
 	return s
 }
 
-// connect asks all given brokers at once, so that a dead one causes no delay. The session uses the first that answers.
+// connect asks all given brokers at once, so that a dead one causes no delay. The first that answers
+// becomes the first of s.brokers.
 func (s *session) connect() error {
 	ctx, cancel := context.WithTimeout(s.ctx, min(connectTimeout, s.timeout))
 	defer cancel()
@@ -109,7 +110,8 @@ func (s *session) connect() error {
 		return fmt.Errorf("cannot reach a broker at %s (%s); start one, or name another with --brokers or MILLRACE_BROKERS",
 			strings.Join(s.brokers, ","), networkCause(last.err))
 	}
-	s.brokers = []string{last.broker}
+	i := slices.Index(s.brokers, last.broker)
+	s.brokers[0], s.brokers[i] = s.brokers[i], s.brokers[0]
 	var err error
 	if s.client, err = s.newClient(); err != nil {
 		return err
@@ -139,6 +141,7 @@ func (s *session) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.DisableClientMetrics(),
 		kgo.DialTimeout(min(connectTimeout, s.timeout)),
 		kgo.RetryTimeout(s.timeout),
+		kgo.AlwaysRetryEOF(), // connect has succeeded, so a closed connection means a crash, not missing TLS
 		kgo.MetadataMinAge(100 * time.Millisecond), // also the age up to which kadm uses cached metadata
 	}, opts...)...)
 }
@@ -157,11 +160,11 @@ func (s *session) poll(interval time.Duration, done func() (bool, error)) error 
 	}
 }
 
-// retry repeats a request while the broker's error is temporary, as it is during an election or a coordinator's start.
+// retry repeats a request while its error is temporary, as it is during an election or a coordinator's start.
 func (s *session) retry(request func() error) error {
 	deadline := time.Now().Add(s.timeout)
 	return s.poll(retryInterval, func() (bool, error) {
-		if err := request(); !kerr.IsRetriable(err) || time.Now().After(deadline) {
+		if err := request(); !isTemporary(err) || time.Now().After(deadline) {
 			return true, err
 		}
 		return false, nil
