@@ -141,7 +141,7 @@ func (s *session) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.DisableClientMetrics(),
 		kgo.DialTimeout(min(connectTimeout, s.timeout)),
 		kgo.RetryTimeout(s.timeout),
-		kgo.AlwaysRetryEOF(), // connect has succeeded, so a closed connection means a crash, not missing TLS
+		kgo.AlwaysRetryEOF(),                       // connect has succeeded, so a closed connection means a crash, not missing TLS
 		kgo.MetadataMinAge(100 * time.Millisecond), // also the age up to which kadm uses cached metadata
 	}, opts...)...)
 }
