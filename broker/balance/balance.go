@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"iter"
 	"slices"
 	"sort"
 )
@@ -106,6 +107,8 @@ func (l *layout) firstAtLeast(ranks []int32, weight int64) int {
 }
 
 // moveBytes moves replicas to narrow the gap in bytes. It prefers the size at which the gap in counts closes as well.
+// Near that size it prefers partitions that the plan has not changed yet. Otherwise all new brokers would get the same
+// partitions, and could not take replicas from each other in a drain.
 func (s binSet) moveBytes(from, to *bin, b band) (moved bool) {
 	ideal := b.shortfall(from.load(), to.load())
 	if room := min(from.load()-b.low, b.high-to.load()); room > 0 {
@@ -115,21 +118,43 @@ func (s binSet) moveBytes(from, to *bin, b band) (moved bool) {
 	if surplus := from.count() - to.count(); surplus > 0 {
 		ideal = min(ideal, (from.load()-to.load())/surplus)
 	}
-	ranks := slices.Clone(from.ranks[s.firstAtLeast(from.ranks, 1):s.firstAtLeast(from.ranks, max(1, maxShift(from, to)+1))])
-	above := s.firstAtLeast(ranks, ideal)
-	for below := above - 1; to.load() < goal && (below >= 0 || above < len(ranks)); {
-		var p *partition
-		if below < 0 || above < len(ranks) && s.bySize[ranks[above]].weight-ideal <= ideal-s.bySize[ranks[below]].weight {
-			p, above = s.bySize[ranks[above]], above+1
-		} else {
-			p, below = s.bySize[ranks[below]], below-1
+	candidates := slices.Clone(from.ranks[s.firstAtLeast(from.ranks, 1):s.firstAtLeast(from.ranks, max(1, maxShift(from, to)+1))])
+	for _, again := range []bool{false, true} {
+		for p := range s.nearest(candidates, ideal) {
+			if to.load() >= goal {
+				return true
+			}
+			if !again && max(p.weight-ideal, ideal-p.weight) > ideal/4 {
+				break
+			}
+			if p.weight <= maxShift(from, to) && p.canMove(from, to) && (again || !p.changed()) {
+				p.move(from, to)
+				moved = true
+			}
 		}
-		if p.weight <= maxShift(from, to) && p.canMove(from, to) {
-			p.move(from, to)
-			moved = true
+		if moved {
+			break
 		}
 	}
 	return moved
+}
+
+// nearest iterates over partitions in the order of their distance from a weight.
+func (l *layout) nearest(ranks []int32, weight int64) iter.Seq[*partition] {
+	return func(yield func(*partition) bool) {
+		above := l.firstAtLeast(ranks, weight)
+		for below := above - 1; below >= 0 || above < len(ranks); {
+			next := below
+			if below < 0 || above < len(ranks) && l.bySize[ranks[above]].weight-weight <= weight-l.bySize[ranks[below]].weight {
+				next, above = above, above+1
+			} else {
+				below--
+			}
+			if !yield(l.bySize[ranks[next]]) {
+				return
+			}
+		}
+	}
 }
 
 // exchange swaps the smallest pair of replicas that narrows the gap in bytes substantially.
@@ -163,14 +188,16 @@ func (s binSet) exchange(from, to *bin, b band) bool {
 // moveSmallest moves replicas to narrow the gap in counts, as long as the bytes stay in their band.
 func (s binSet) moveSmallest(from, to *bin, counts, bytes band) (moved bool) {
 	n := min(counts.shortfall(from.count(), to.count()), (from.count()-to.count())/2, 1+counts.mean/transfersPerMean)
-	for _, rank := range slices.Clone(from.ranks) {
-		p := s.bySize[rank]
-		if n == 0 || p.weight > max(0, min(from.load()-bytes.low, bytes.high-to.load())) {
-			break
-		}
-		if p.canMove(from, to) {
-			p.move(from, to)
-			n, moved = n-1, true
+	for _, again := range []bool{false, true} { // as in moveBytes, but only where the preference costs nothing
+		for _, rank := range slices.Clone(from.ranks) {
+			p := s.bySize[rank]
+			if n == 0 || p.weight > 0 && (!again || p.weight > min(from.load()-bytes.low, bytes.high-to.load())) {
+				break
+			}
+			if p.canMove(from, to) && (again || !p.changed()) {
+				p.move(from, to)
+				n, moved = n-1, true
+			}
 		}
 	}
 	return moved

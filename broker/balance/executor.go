@@ -176,12 +176,12 @@ func (e *Executor) observeMoves(now time.Duration, c *Cluster, g Goals) movesInP
 	return m
 }
 
-// copyingBrokers returns the brokers that read or write for the moves of p. A move to a broker that is down takes no
-// turn from the others.
+// copyingBrokers returns the brokers that read or write for the moves of p. A move that only waits for a broker that
+// is down takes no turn from the others.
 func copyingBrokers(c *Cluster, p *Partition) []int32 {
 	ids := slices.Clone(p.ChangingDir)
 	for _, id := range p.Adding {
-		if b := c.Broker(id); b != nil && b.Status == Up && p.Leader >= 0 {
+		if b := c.Broker(id); b != nil && b.Status == Up && p.Leader >= 0 && !slices.Contains(p.ISR, id) {
 			ids = append(ids, id, p.Leader)
 		}
 	}

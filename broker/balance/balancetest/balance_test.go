@@ -226,6 +226,16 @@ func TestDrainLeavesTheOtherBrokersEven(t *testing.T) {
 	}
 }
 
+func TestNewBrokersGetDifferentPartitions(t *testing.T) {
+	c := Shape{Brokers: 5, Empty: 2, Partitions: 100, Replicas: 3}.New(random(1))
+	c = c.After(Balance(c, Requested))
+	c.SetMode(Draining, 5)
+	plan, err := Drain(c)
+	if s := SpreadOf(c.After(plan)); err != nil || s.Bytes > Goal {
+		t.Errorf("a drain of one of them leaves %+v, %v", s, err)
+	}
+}
+
 func TestImpossibleDrainsAreRefused(t *testing.T) {
 	with := func(c *Cluster, change func(*Cluster)) *Cluster { change(c); return c }
 	for name, tc := range map[string]struct {

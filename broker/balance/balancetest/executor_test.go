@@ -56,8 +56,16 @@ func (s *simulation) step() {
 	s.now += time.Second
 	incoming := map[int32]int{}
 	for i := range s.Partitions {
-		if p := &s.Partitions[i]; p.Moving() && !slices.ContainsFunc(p.Adding, s.isDown) && (i+int(s.now.Seconds()))%3 == 0 {
-			s.copied += p.Bytes * int64(len(p.Adding))
+		p := &s.Partitions[i]
+		if !p.Moving() || (i+int(s.now.Seconds()))%3 != 0 {
+			continue
+		}
+		for _, id := range p.Adding {
+			if !s.isDown(id) && !slices.Contains(p.ISR, id) {
+				s.copied, p.ISR = s.copied+p.Bytes, append(p.ISR, id)
+			}
+		}
+		if !slices.ContainsFunc(p.Adding, func(id int32) bool { return !slices.Contains(p.ISR, id) }) {
 			s.endMove(p, p.Replicas)
 		}
 	}
@@ -84,6 +92,9 @@ func (s *simulation) step() {
 	}
 	for _, p := range s.Partitions {
 		for _, id := range p.Adding {
+			if slices.Contains(p.ISR, id) {
+				continue
+			}
 			if incoming[id]++; incoming[id] > s.goals.MaxMoves {
 				s.t.Fatalf("broker %d receives more than %d replicas at once", id, s.goals.MaxMoves)
 			}
