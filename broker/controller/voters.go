@@ -26,6 +26,9 @@ const (
 func (c *Controller) AddRaftVoter(_ server.Client, req *kmsg.AddRaftVoterRequest) *kmsg.AddRaftVoterResponse {
 	resp := req.ResponseKind().(*kmsg.AddRaftVoterResponse)
 	r := c.checkVoterKey(req.ClusterID, req.VoterID, req.VoterDirectoryID, kerr.InvalidRequest)
+	if r == nil && isDraining(c.store.Image(), req.VoterID) {
+		r = errorf(kerr.InvalidRequest, "Node %d is being drained. Cancel the drain first.", req.VoterID)
+	}
 	if r == nil {
 		timeout := min(max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second), voterChangeTimeout)
 		r = c.changeQuorum("added a voter", req.VoterID, timeout, c.store.Quorum().AddVoter)

@@ -77,3 +77,14 @@ func TestNodeJoinsAndBecomesTheOnlyVoterByRecovery(t *testing.T) {
 		t.Errorf("exit status %d", status)
 	}
 }
+
+// A service manager would restart a node that fails, and the node would join again.
+func TestADrainedNodeExitsWithStatusZero(t *testing.T) {
+	first := startNode(t, nil, "--data-dir", t.TempDir())
+	defer first.stop(t)
+	second := startNode(t, nil, "--data-dir", t.TempDir(), "--join", first.addr)
+	newShell(t).run("export MILLRACE_BROKERS=" + first.addr + "; millrace topic create orders --partitions 2 --replicas 1; millrace cluster drain 2 --yes")
+	if err := <-second.exited; err != nil || strings.Contains(second.stderr.String(), "level=ERROR") {
+		t.Errorf("%v:\n%s", err, second.stderr)
+	}
+}

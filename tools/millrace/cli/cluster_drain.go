@@ -64,7 +64,7 @@ func (s *session) drain(p *placement, b *balance.Broker, flags moveFlags) error 
 	if err == nil && p.hasBalancer {
 		err = s.checkNotVoter(b.ID)
 	}
-	if err != nil {
+	if err != nil && !inProgress { // otherwise awaitDrain reports what the drain waits for
 		return fmt.Errorf("cannot drain broker %d: %w", b.ID, err)
 	}
 	report := newPlanReport(p, plan)
@@ -106,13 +106,16 @@ func (s *session) checkNotVoter(id int32) error {
 }
 
 func (s *session) awaitDrain(id int32, report *planReport) error {
-	obstacle := ""
+	// A partition whose move has just started or ended can seem to have too many replicas, so an obstacle must persist.
+	var previous, noted string
 	_, err := s.awaitMoves("draining", func(p *placement) (balance.Plan, bool) {
 		rest, err := balance.Drain(p.Cluster)
-		if err != nil && err.Error() != obstacle {
-			obstacle = err.Error()
-			s.notef("\nThe drain is waiting: %v", err)
+		obstacle := fmt.Sprint(err)
+		if err != nil && obstacle == previous && obstacle != noted {
+			noted = obstacle
+			s.notef("\nThe drain is waiting: %s", obstacle)
 		}
+		previous = obstacle
 		b := p.Broker(id)
 		return rest, b == nil || b.Mode != balance.Draining
 	})
