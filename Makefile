@@ -97,6 +97,17 @@ test-cluster: build
 	tools/deps/install
 	go run ./tools/test/cluster $(ARGS)
 
+## test-upgrade: upgrade three nodes under load from an older build, and roll back (FROM=COMMIT, or OLD_BIN=PATH)
+.PHONY: test-upgrade
+# The default is the last commit before the work on feature level 2.
+FROM ?= $(shell git log --format=%H --grep='^Refs .29$$' | tail -1)^
+test-upgrade: build
+ifndef OLD_BIN
+	set -o pipefail; source=$$(mktemp -d) && trap 'rm -rf $$source' EXIT && git archive $(FROM) | tar -x -C $$source && \
+		go build -C $$source -trimpath -buildvcs=false -o $(CURDIR)/bin/millrace-old ./tools/millrace
+endif
+	go run ./tools/test/cluster --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
+
 ## soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
 soak: build
 	go run ./tools/test/soak $(ARGS)

@@ -29,6 +29,8 @@ type Options struct {
 	Starting func()                        // called periodically while a start makes progress or waits for other nodes; may be nil
 	// InCluster, if not nil, is called during the start as soon as it is known that the start may wait for other nodes.
 	InCluster func()
+	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
+	FeatureLevel int16
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.

@@ -72,7 +72,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
 	}
 	if b.config.Cluster.IsController {
-		options := controller.Options{Logger: b.log}
+		options := controller.Options{FeatureLevel: o.FeatureLevel, Logger: b.log}
 		if b.config.Cluster.IsBroker {
 			options.Capacity = b.partitionCapacity
 		}
@@ -80,6 +80,9 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		link.Controller = b.controller
 	}
 	b.client = cluster.NewClient(link)
+	if b.controller != nil {
+		b.controller.SetAskLevel(b.client.AskLevel)
+	}
 	if b.controller != nil {
 		b.controller.StartBalancer(b.client.AskBroker)
 	}

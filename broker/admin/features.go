@@ -17,7 +17,11 @@ func (a *Admin) AddFeatures(resp *kmsg.ApiVersionsResponse) {
 	for _, f := range meta.LocalBrokerInfo(im.Config).Features {
 		resp.SupportedFeatures = append(resp.SupportedFeatures,
 			kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
-		if level := im.Features[f.Name]; level > 0 {
+		level := im.Features[f.Name]
+		if f.Name == meta.LevelFeature {
+			level = im.Level()
+		}
+		if level > 0 {
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures,
 				kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
 		}

@@ -20,8 +20,13 @@ func TestOnlySupportedFeaturesAreAdvertised(t *testing.T) {
 	b.AddFeatures(resp)
 	got := check(t, req, resp)
 	const name, level = meta.MetadataVersion, meta.MetadataLevel
-	supported := []kmsg.ApiVersionsResponseSupportedFeature{{Name: name, MinVersion: level, MaxVersion: level}}
-	finalized := []kmsg.ApiVersionsResponseFinalizedFeature{{Name: name, MinVersionLevel: level, MaxVersionLevel: level}}
+	supported := []kmsg.ApiVersionsResponseSupportedFeature{
+		{Name: name, MinVersion: level, MaxVersion: level}, {Name: meta.LevelFeature, MinVersion: 1, MaxVersion: meta.HighestLevel},
+	}
+	finalized := []kmsg.ApiVersionsResponseFinalizedFeature{
+		{Name: name, MinVersionLevel: level, MaxVersionLevel: level},
+		{Name: meta.LevelFeature, MinVersionLevel: meta.HighestLevel, MaxVersionLevel: meta.HighestLevel},
+	}
 	if !reflect.DeepEqual(got.SupportedFeatures, supported) || !reflect.DeepEqual(got.FinalizedFeatures, finalized) ||
 		got.FinalizedFeaturesEpoch != b.store.Image().Version {
 		t.Errorf("response %+v", got)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/meta"
 	"millrace/replication/quorum"
 )
 
@@ -30,7 +31,7 @@ func (c *Client) CatchUp(ctx context.Context) error {
 }
 
 func (c *Client) catchUp(ctx context.Context) error {
-	_, err := c.callAndAwait(ctx, &catchUpRequest{}, c.opts.Store.AwaitApplied)
+	_, err := c.callAndAwait(ctx, &catchUpRequest{meta.HighestLevel}, c.opts.Store.AwaitApplied)
 	return err
 }
 

@@ -31,6 +31,7 @@ const (
 	opForward
 	opReportFaults
 	opAdmitNode
+	opLevel
 )
 
 var operations = [...]struct {
@@ -50,6 +51,7 @@ var operations = [...]struct {
 	opForward:           {"forward a request to the controller", transport.AdminLane, func() request { return new(forwardRequest) }},
 	opReportFaults:      {"report unusable replicas", transport.BrokerLane, func() request { return new(faultsRequest) }},
 	opAdmitNode:         {"admit a node", transport.AdminLane, func() request { return new(admitRequest) }},
+	opLevel:             {"ask for the supported feature level", transport.BrokerLane, func() request { return new(levelRequest) }},
 }
 
 func (op operation) String() string       { return operations[op].name }
@@ -75,6 +77,7 @@ type reply struct {
 	FirstProducerID int64               `json:",omitempty"`
 	Partitions      int32               `json:",omitempty"`
 	NodeID          int32               `json:",omitempty"`
+	HighestLevel    int16               `json:",omitempty"`
 
 	response kmsg.Response
 }
@@ -101,7 +104,7 @@ func newService(o Options) *service {
 }
 
 func (s *service) serve(ctx context.Context, req request, r *reply) error {
-	if l, _ := s.store.Leadership(); !l.Active || s.controller == nil {
+	if l, _ := s.store.Leadership(); (!l.Active || s.controller == nil) && req.operation() != opLevel {
 		return meta.ErrNotController
 	}
 	err := req.serve(ctx, s, r)
@@ -130,14 +133,20 @@ func (s *service) serveRemote(ctx context.Context, from int32, data []byte) []by
 	return encodeReply(r, err)
 }
 
-type catchUpRequest struct{}
+// catchUpRequest is the first request of every node, with or without the broker role.
+type catchUpRequest struct {
+	HighestLevel int16 // 0 from the versions that know no feature levels
+}
 
 func (*catchUpRequest) operation() operation   { return opCatchUp }
 func (*catchUpRequest) mayComeFrom(int32) bool { return true }
 
 // serve commits a record, because a controller that was cut off or paused may not know yet that it has a successor. The
 // only voter can have none.
-func (*catchUpRequest) serve(ctx context.Context, s *service, _ *reply) error {
+func (q *catchUpRequest) serve(ctx context.Context, s *service, _ *reply) error {
+	if err := meta.CheckLevel(max(q.HighestLevel, meta.LevelReplication), s.store.Image().Features[meta.LevelFeature]); err != nil {
+		return err
+	}
 	if status := s.store.Quorum().Status(); status.Active && len(status.Voters) == 1 {
 		if s.store.AwaitApplied(ctx, status.HighWatermark-1) != nil {
 			return meta.ErrNotController

@@ -18,7 +18,11 @@ import (
 
 // DialBroker connects to the inter-broker listener that a broker has registered. ctx bounds only the dial.
 func (c *Client) DialBroker(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
-	return c.dialBroker(ctx, c.opts.Store.Image(), broker, purpose)
+	im := c.opts.Store.Image()
+	if info, ok := im.BrokerInfo(broker); ok && purpose == peer.Repair && info.HighestLevel() < meta.LevelGrowth {
+		return nil, fmt.Errorf("its version is too old: %w", errors.ErrUnsupported)
+	}
+	return c.dialBroker(ctx, im, broker, purpose)
 }
 
 func (c *Client) dialBroker(ctx context.Context, im *meta.Image, broker int32, purpose peer.Purpose) (*peer.Conn, error) {

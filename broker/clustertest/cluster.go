@@ -27,8 +27,9 @@ type Options struct {
 	// controllers.
 	Controllers int
 	// Single makes node 1 the only node, with no settings for a cluster.
-	Single bool
-	Props  map[string]string // for all nodes
+	Single       bool
+	Props        map[string]string // for all nodes
+	FeatureLevel int16             // 0: the highest
 }
 
 // Cluster is a cluster under test.
@@ -37,10 +38,11 @@ type Cluster struct {
 	Brokers     []*Node
 	Controllers []*Node
 
-	t          testing.TB
-	network    *network
-	host, root string // of all nodes' addresses and log dirs
-	props      map[string]string
+	t            testing.TB
+	network      *network
+	featureLevel int16
+	host, root   string // of all nodes' addresses and log dirs
+	props        map[string]string
 }
 
 // The first ports of each kind. A node adds its ID. They are below the range from which the system picks ports.
@@ -62,7 +64,7 @@ func Start(t testing.TB, o Options) *Cluster {
 
 // New is like Start, but leaves the nodes stopped.
 func New(t testing.TB, o Options) *Cluster {
-	c := &Cluster{t: t, network: newNetwork(), root: tempDir(t), props: o.Props}
+	c := &Cluster{t: t, featureLevel: o.FeatureLevel, network: newNetwork(), root: tempDir(t), props: o.Props}
 	c.host = fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	if o.Single {
 		c.Controllers = append(c.Controllers, c.addBroker())

@@ -49,7 +49,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 		}
 	}
 	n.Broker, err = broker.Start(ctx, broker.Options{
-		Config: cfg, Version: "test", Cores: 1, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
+		Config: cfg, Version: "test", FeatureLevel: n.cluster.featureLevel, Cores: 1, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 		Disk: func(dir string) segment.Disk { return n.Disks[slices.Index(n.Dirs, dir)] },
 	})
 	if err != nil {

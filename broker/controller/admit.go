@@ -22,6 +22,10 @@ func (c *Controller) AdmitNode(wanted int32) (int32, error) {
 		if cfg := d.im.Config.Cluster; 2*cfg.HeartbeatInterval > cfg.SessionTimeout { // allowed only on a single node
 			return errors.New("broker.heartbeat.interval.ms on the controller must be at most half of broker.session.timeout.ms")
 		}
+		if r := requireLevel(d.im, meta.LevelGrowth, "Joining"); r != nil {
+			return errors.New(*r.message)
+		}
+		d.recordLevel()
 		highest := highestNodeID(d.im)
 		for _, r := range slices.Concat(status.Voters, status.Learners) {
 			highest = max(highest, int32(r.NodeID))

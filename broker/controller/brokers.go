@@ -15,6 +15,9 @@ import (
 func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInfo) (isr.BrokerEpoch, error) {
 	var epoch isr.BrokerEpoch
 	err := c.decide("register a broker", func(d *draft) error {
+		if err := d.admitLevel(r.ID, info); err != nil {
+			return err
+		}
 		// The only voter sees every registration. If it has not seen its own broker's, an earlier process made that one.
 		self := r.ID == d.im.NodeID
 		r.PredecessorExited = self && isOnlyVoter(d.im) && !c.ownBrokerSeen.Load()
@@ -24,7 +27,7 @@ func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInf
 			return err
 		}
 		d.applyWith(decision, &info)
-		if d.im.HasBroker(r.ID) || self && isSingleNode(d.im) {
+		if d.im.HasBroker(r.ID) || self && d.im.IsSingleNode() {
 			return nil
 		}
 		return d.settleConfigs() // the defaults depend on the number of brokers

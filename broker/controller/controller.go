@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -22,7 +23,8 @@ const DefaultMaxPartitions = 200_000
 
 // Options configures a Controller.
 type Options struct {
-	MaxPartitions int // limit for the whole cluster; 0: DefaultMaxPartitions
+	MaxPartitions int   // limit for the whole cluster; 0: DefaultMaxPartitions
+	FeatureLevel  int16 // of a cluster that this controller founds; 0: meta.HighestLevel
 	// Capacity returns the total number of replicas that this node's broker can hold, and a description of the limiting
 	// resource. It is called before every change that adds partitions, so it must be cheap. If nil, there is no limit.
 	Capacity func(im *meta.Image) (replicas int, limit string)
@@ -36,6 +38,8 @@ type Controller struct {
 	maxPartitions int
 	capacity      func(im *meta.Image) (replicas int, limit string)
 	placer        atomic.Pointer[Placer]
+	askLevel      atomic.Pointer[AskLevel]
+	foundingLevel int16
 	start         time.Time // the origin of the clock that package election is given
 
 	ctx     context.Context // ends at Close
@@ -60,7 +64,8 @@ type Controller struct {
 func New(store *meta.Store, o Options) *Controller {
 	c := &Controller{
 		store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity,
-		start: time.Now(),
+		foundingLevel: cmp.Or(o.FeatureLevel, meta.HighestLevel),
+		start:         time.Now(),
 	}
 	if c.log == nil {
 		c.log = slog.Default()

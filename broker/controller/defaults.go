@@ -36,12 +36,6 @@ func isVoter(im *meta.Image, id int32) bool {
 	return slices.ContainsFunc(im.Voters(), func(v quorum.Voter) bool { return int32(v.ID) == id })
 }
 
-// isSingleNode reports whether this node is the only voter and the only broker.
-func isSingleNode(im *meta.Image) bool {
-	return isOnlyVoter(im) && im.Config.Cluster.IsBroker &&
-		!slices.ContainsFunc(im.Brokers, func(n meta.Node) bool { return n.ID != im.NodeID })
-}
-
 // isNode reports whether id is a broker or a voter.
 func isNode(im *meta.Image, id int32) bool {
 	return id == im.NodeID || im.HasBroker(id) || isVoter(im, id)
@@ -60,7 +54,7 @@ func defaultReplication(im *meta.Image, key string) (int, *apiError) {
 	switch set := im.Config.IsSet(key); {
 	case !set && replicatesByDefault(im):
 		n = replicatedFactor
-	case !set || isSingleNode(im): // a single node's config file may come from a larger cluster
+	case !set || im.IsSingleNode(): // a single node's config file may come from a larger cluster
 		n = max(1, min(n, len(im.Brokers)))
 	}
 	if n > len(im.Brokers) {
@@ -74,7 +68,7 @@ func defaultReplication(im *meta.Image, key string) (int, *apiError) {
 // sharedDefaultChanges returns the changes that give each of sharedConfigs one value on all nodes, whatever their
 // config files say: a cluster-wide dynamic default, and no per-broker override. A single node needs none.
 func sharedDefaultChanges(im *meta.Image) (changes []meta.Change) {
-	if isSingleNode(im) {
+	if im.IsSingleNode() {
 		return nil
 	}
 	_, wasProvisional := im.Overrides(provisionalDefaults)[minISRConfig]

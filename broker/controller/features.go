@@ -24,8 +24,9 @@ const (
 func (c *Controller) UpdateFeatures(_ server.Client, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	var refused *apiError
+	byVoters := c.checkVoterLevels(req)
 	failed := c.commit("update features", func(im *meta.Image) (changes []meta.Change) {
-		if changes, refused = featureChanges(im, req); req.ValidateOnly {
+		if changes, refused = featureChanges(im, req, byVoters); req.ValidateOnly {
 			return nil
 		}
 		return changes
@@ -44,7 +45,7 @@ func (c *Controller) UpdateFeatures(_ server.Client, req *kmsg.UpdateFeaturesReq
 	return resp
 }
 
-func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest) (changes []meta.Change, _ *apiError) {
+func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest, byVoters string) (changes []meta.Change, _ *apiError) {
 	seen := make(map[string]bool)
 	for _, u := range req.FeatureUpdates {
 		if seen[u.Feature] {
@@ -56,26 +57,37 @@ func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest) (changes []
 				u.UpgradeType = safeDowngrade
 			}
 		}
-		if reason := reasonAgainst(im, u); reason != "" {
+		if reason := reasonAgainst(im, u, byVoters); reason != "" {
 			return nil, errorf(kerr.InvalidUpdateVersion,
 				"The update failed for all features since the following feature had an error: Invalid update version %d for feature %.100s. %s",
 				u.MaxVersionLevel, u.Feature, reason)
 		}
-		if u.MaxVersionLevel != im.Features[u.Feature] {
+		if u.MaxVersionLevel != finalized(im, u.Feature) {
 			changes = append(changes, &meta.FeatureLevelRecord{Name: u.Feature, Level: u.MaxVersionLevel})
 		}
 	}
 	return changes, nil
 }
 
+func finalized(im *meta.Image, feature string) int16 {
+	if feature == meta.LevelFeature {
+		return im.Level()
+	}
+	return im.Features[feature]
+}
+
 // reasonAgainst returns why an update is not allowed, or "".
-func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate) string {
-	level, current := u.MaxVersionLevel, im.Features[u.Feature]
+func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate, byVoters string) string {
+	level, current := u.MaxVersionLevel, finalized(im, u.Feature)
 	switch {
 	case u.UpgradeType < upgrade || u.UpgradeType > unsafeDowngrade:
 		return "The controller does not support the given upgrade type."
 	case level < 0:
 		return "A feature version cannot be less than 0."
+	case u.Feature == meta.LevelFeature:
+		if reason := reasonAgainstLevel(im, level, byVoters); reason != "" || level == current {
+			return reason
+		}
 	}
 	if reason := unsupported(meta.LocalBrokerInfo(im.Config), u.Feature, level); reason != "" {
 		return fmt.Sprintf("Local controller %d %s", im.NodeID, reason)

@@ -15,7 +15,7 @@ const maxLoggedPartitions = 20
 // routineLevel is the log level for the life cycle of brokers and leaders. A single node goes through that at every
 // start and stop, where it is of no interest.
 func routineLevel(im *meta.Image) slog.Level {
-	if isSingleNode(im) {
+	if im.IsSingleNode() {
 		return slog.LevelDebug
 	}
 	return slog.LevelInfo

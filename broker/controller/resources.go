@@ -51,7 +51,7 @@ func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) 
 		}
 		switch local = int32(id) == im.NodeID; {
 		case local || isNode(im, int32(id)):
-		case isSingleNode(im):
+		case im.IsSingleNode():
 			return nil, errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d, but received %s", im.NodeID, a.resource.Name)
 		default:
 			return nil, errorf(kerr.BrokerIDNotRegistered, "No node with id %d found.", id)
@@ -72,7 +72,7 @@ func (a *alteration) applyBroker(im *meta.Image) (map[string]string, *apiError) 
 			changed[key] = value
 		}
 	}
-	if perBroker && !isSingleNode(im) {
+	if perBroker && !im.IsSingleNode() {
 		for _, key := range sharedConfigs {
 			if _, set := changed[key]; set {
 				return nil, errorf(kerr.InvalidConfig, "Broker-level %s cannot be altered, because all nodes must agree on it. Alter the cluster-wide default instead.", key)

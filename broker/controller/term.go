@@ -110,6 +110,9 @@ func (c *Controller) startTerm(epoch quorum.Epoch) error {
 		t.nextRebalance = d.now + cluster.LeaderImbalanceCheckInterval
 		if d.im.Features[meta.MetadataVersion] == 0 {
 			d.add(&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel})
+			if !d.im.IsSingleNode() {
+				d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: c.foundingLevel})
+			}
 		}
 		timeouts := election.DefaultTimeouts()
 		timeouts.Session = cluster.SessionTimeout
@@ -154,7 +157,7 @@ func (c *Controller) tick(t *term) error {
 		// If the only broker runs in this process, no other could take over. A registration that an earlier process left
 		// must still expire, unless RegisterBroker can replace it at once.
 		self, registered := d.im.Broker(d.im.NodeID)
-		if registered && len(d.im.Brokers) == 1 && (c.ownBrokerSeen.Load() || isSingleNode(d.im)) {
+		if registered && len(d.im.Brokers) == 1 && (c.ownBrokerSeen.Load() || d.im.IsSingleNode()) {
 			t.election.Renew(d.state, d.now, isr.Member{ID: self.ID, Epoch: self.Epoch})
 		}
 		d.apply(t.election.Tick(d.state, d.now))

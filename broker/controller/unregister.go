@@ -26,7 +26,7 @@ func (c *Controller) UnregisterBroker(_ server.Client, req *kmsg.UnregisterBroke
 	resp := req.ResponseKind().(*kmsg.UnregisterBrokerResponse)
 	running := false
 	err := c.decide("unregister a broker", func(d *draft) error {
-		if req.BrokerID == d.im.NodeID && isSingleNode(d.im) {
+		if req.BrokerID == d.im.NodeID && d.im.IsSingleNode() {
 			return errOnlyNode
 		}
 		b, _ := d.im.Broker(req.BrokerID)

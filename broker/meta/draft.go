@@ -251,6 +251,11 @@ func (r *ProducerIDsRecord) apply(d *draft) error {
 }
 
 func (r *FeatureLevelRecord) apply(d *draft) error {
+	if r.Name == LevelFeature { // the records of a level follow this one, in the log and in a snapshot
+		if err := CheckLevel(HighestLevel, r.Level); err != nil {
+			return err
+		}
+	}
 	if d.features == nil {
 		if d.features = maps.Clone(d.base.Features); d.features == nil {
 			d.features = make(map[string]int16)

@@ -127,7 +127,9 @@ var securityProtocols = map[string]int16{"PLAINTEXT": 0, "SSL": 1, "SASL_PLAINTE
 // LocalBrokerInfo describes the node that cfg configures. EndPoints is in the order of cfg.Listeners. A port that is
 // chosen at bind time is 0, and the caller must fill it in.
 func LocalBrokerInfo(cfg *config.Broker) BrokerInfo {
-	info := BrokerInfo{Rack: cfg.Rack, Features: []BrokerFeature{{MetadataVersion, MetadataLevel, MetadataLevel}}}
+	info := BrokerInfo{Rack: cfg.Rack, Features: []BrokerFeature{
+		{MetadataVersion, MetadataLevel, MetadataLevel}, {LevelFeature, LevelReplication, HighestLevel},
+	}}
 	for _, l := range cfg.Listeners {
 		info.EndPoints = append(info.EndPoints, BrokerEndPoint{
 			Name: l.Name, Host: l.AdvertisedHost, Port: uint16(l.AdvertisedPort), SecurityProtocol: securityProtocols[l.Protocol],

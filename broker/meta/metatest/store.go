@@ -44,6 +44,9 @@ func OpenCluster(t testing.TB, n int, props map[string]string) (*meta.Store, *Lo
 	t.Helper()
 	s, l := OpenEmpty(t, props)
 	changes := []meta.Change{&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel}}
+	if n > 1 {
+		changes = append(changes, &meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: meta.HighestLevel})
+	}
 	for id := int32(1); int(id) <= n; id++ {
 		info := meta.LocalBrokerInfo(s.Image().Config)
 		for i := range info.EndPoints {

@@ -10,5 +10,6 @@ func clusterCommand() *cobra.Command {
 		clusterBalanceCommand(),
 		clusterDrainCommand(),
 		clusterMaintenanceCommand(),
+		clusterUpgradeCommand(),
 	)
 }

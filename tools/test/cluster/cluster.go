@@ -36,6 +36,16 @@ type node struct {
 
 func (n *node) start() error { return errors.Join(n.network.setRunning(n.id, true), n.process.Start()) }
 
+// install makes the node run a program from its next start on.
+func (n *node) install(program string) error {
+	path, err := filepath.Abs(program)
+	if err != nil {
+		return err
+	}
+	_ = os.Remove(n.data + ".bin") // there is none at first
+	return os.Symlink(path, n.data+".bin")
+}
+
 func (n *node) kill() error {
 	return errors.Join(n.checkRunning(), n.process.Kill(), n.network.setRunning(n.id, false))
 }
@@ -81,10 +91,10 @@ func startCluster(ctx context.Context, binary, dir string) (c *cluster, err erro
 	}
 	for id := int32(1); id <= nodeCount; id++ {
 		base := filepath.Join(dir, fmt.Sprint("node", id))
-		command := fmt.Sprintf("%s%s serve --config %s.properties", c.network.commandPrefix(id), binary, base)
+		command := fmt.Sprintf("%s%s.bin serve --config %s.properties", c.network.commandPrefix(id), base, base)
 		n := &node{id, base, rig.NewCommand(command, base+".log", c.network.addresses(id).client), c.network}
 		c.nodes = append(c.nodes, n)
-		if err := errors.Join(os.WriteFile(base+".properties", []byte(c.properties(n)), 0o644), n.start()); err != nil {
+		if err := errors.Join(os.WriteFile(base+".properties", []byte(c.properties(n)), 0o644), n.install(binary), n.start()); err != nil {
 			return nil, err
 		}
 	}

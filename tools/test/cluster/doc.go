@@ -11,6 +11,9 @@
 //   - neither a committed offset nor the latest offset of a partition ever decreases;
 //   - the segment files of all replicas hold the same bytes at the end.
 //
+// With --upgrade-from, the nodes start with an older program, and the same checks run during a rolling upgrade, a
+// roll-back and the raising of the feature level (upgrade.go). `make test-upgrade` does that.
+//
 // As root, each node runs in a network namespace of its own, and nftables drops the packets of a cut link. Otherwise the
 // nodes talk through proxies that stop forwarding. Clients can always reach every running node, so they do reach a
 // leader that has been deposed without its knowledge.

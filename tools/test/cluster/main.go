@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -15,13 +16,14 @@ import (
 )
 
 type options struct {
-	binary  string
-	faults  int
-	only    string
-	limit   time.Duration
-	seed    uint64
-	network string
-	keep    bool
+	binary    string
+	oldBinary string
+	faults    int
+	only      string
+	limit     time.Duration
+	seed      uint64
+	network   string
+	keep      bool
 }
 
 func main() { program.Main("cluster", parseOptions, run) }
@@ -29,6 +31,7 @@ func main() { program.Main("cluster", parseOptions, run) }
 func parseOptions(args []string) (o options, err error) {
 	f := flag.NewFlagSet("cluster", flag.ContinueOnError)
 	f.StringVar(&o.binary, "bin", "bin/millrace", "the program under test")
+	f.StringVar(&o.oldBinary, "upgrade-from", "", "instead of injecting faults, test a rolling upgrade from this program")
 	f.IntVar(&o.faults, "faults", 100, "number of faults")
 	f.StringVar(&o.only, "only", "", "inject only the faults whose names contain this text")
 	f.DurationVar(&o.limit, "limit", time.Hour, "start no further fault after this time, once each kind has run")
@@ -63,11 +66,7 @@ func run(ctx context.Context, o options) error {
 }
 
 func runIn(ctx context.Context, dir string, o options) error {
-	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !strings.Contains(f.name, o.only) })
-	if len(kinds) == 0 {
-		return fmt.Errorf("no fault is named %q", o.only)
-	}
-	c, err := startCluster(ctx, o.binary, dir)
+	c, err := startCluster(ctx, cmp.Or(o.oldBinary, o.binary), dir)
 	if err != nil {
 		return err
 	}
@@ -78,16 +77,14 @@ func runIn(ctx context.Context, dir string, o options) error {
 	}
 	defer w.close()
 
-	t := &trial{cluster: c, workload: w, rng: rand.New(rand.NewPCG(o.seed, 0))}
-	began, n := time.Now(), 0
-	for ; n < o.faults && (n < len(kinds) || time.Since(began) < o.limit); n++ {
-		f := kinds[n%len(kinds)]
-		fmt.Printf("%s fault %3d: %s", time.Now().Format("15:04:05.000"), n+1, f.name)
-		err := t.run(ctx, f)
-		fmt.Println()
-		if err != nil {
-			return fmt.Errorf("fault %d (%s): %w", n+1, f.name, err)
-		}
+	began, what := time.Now(), "rolling upgrade"
+	if o.oldBinary != "" {
+		err = (&upgrade{c, w, o.oldBinary, o.binary}).run(ctx)
+	} else {
+		what, err = injectFaults(ctx, c, w, o)
+	}
+	if err != nil {
+		return err
 	}
 	if err := w.finish(ctx); err != nil {
 		return err
@@ -100,7 +97,27 @@ func runIn(ctx context.Context, dir string, o options) error {
 		return err
 	}
 	_, acknowledged, _ := w.history.Counts()
-	fmt.Printf("ok: %d faults (%s) in %v; %d records acknowledged, none lost; %d MB identical on all replicas\n",
-		n, c.network, time.Since(began).Round(time.Second), acknowledged, compared/1e6)
+	fmt.Printf("ok: %s (%s) in %v; %d records acknowledged, none lost; %d MB identical on all replicas\n",
+		what, c.network, time.Since(began).Round(time.Second), acknowledged, compared/1e6)
 	return nil
+}
+
+// injectFaults returns a summary of what it has done.
+func injectFaults(ctx context.Context, c *cluster, w *workload, o options) (string, error) {
+	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !strings.Contains(f.name, o.only) })
+	if len(kinds) == 0 {
+		return "", fmt.Errorf("no fault is named %q", o.only)
+	}
+	t := &trial{cluster: c, workload: w, rng: rand.New(rand.NewPCG(o.seed, 0))}
+	began, n := time.Now(), 0
+	for ; n < o.faults && (n < len(kinds) || time.Since(began) < o.limit); n++ {
+		f := kinds[n%len(kinds)]
+		fmt.Printf("%s fault %3d: %s", time.Now().Format("15:04:05.000"), n+1, f.name)
+		err := t.run(ctx, f)
+		fmt.Println()
+		if err != nil {
+			return "", fmt.Errorf("fault %d (%s): %w", n+1, f.name, err)
+		}
+	}
+	return fmt.Sprint(n, " faults"), nil
 }

@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+
+	"millrace/broker/meta"
+)
+
+// levelRequest asks for the highest feature level that a node supports. Unlike the other requests, any voter answers it.
+type levelRequest struct{}
+
+func (*levelRequest) operation() operation   { return opLevel }
+func (*levelRequest) mayComeFrom(int32) bool { return true }
+
+func (*levelRequest) serve(_ context.Context, _ *service, r *reply) error {
+	r.HighestLevel = meta.HighestLevel
+	return nil
+}
+
+// AskLevel returns the highest feature level that another voter supports.
+func (c *Client) AskLevel(ctx context.Context, voter int32) (int16, error) {
+	req := &levelRequest{}
+	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
+	if err != nil {
+		return 0, err
+	}
+	r, err := decodeReply(req, data)
+	if _, refused := errors.AsType[*remoteError](err); refused { // it does not know the request
+		return meta.LevelReplication, nil
+	}
+	return r.HighestLevel, err
+}

@@ -1,0 +1,94 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+)
+
+// askLevelTimeout bounds the question to one voter.
+const askLevelTimeout = 2 * time.Second
+
+// AskLevel returns the highest feature level that another voter supports.
+type AskLevel func(ctx context.Context, voter int32) (int16, error)
+
+// SetAskLevel tells the controller how to ask the voters, which have no registration to state their levels in.
+func (c *Controller) SetAskLevel(ask AskLevel) { c.askLevel.Store(&ask) }
+
+// requireLevel refuses an action, such as "Reassigning partitions", that some node of the cluster may not understand.
+func requireLevel(im *meta.Image, level int16, action string) *apiError {
+	if im.Level() >= level {
+		return nil
+	}
+	return errorf(kerr.PolicyViolation, "%s needs feature level %d, but the cluster is at level %d. "+
+		"Upgrade all nodes, and then run millrace cluster upgrade.", action, level, im.Level())
+}
+
+// recordLevel writes down the level of a single node that another node is about to join.
+func (d *draft) recordLevel() {
+	if _, recorded := d.im.Features[meta.LevelFeature]; !recorded && d.im.IsSingleNode() {
+		d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: meta.HighestLevel})
+	}
+}
+
+// admitLevel refuses a broker that is too old. A single node goes back to the first level for an old second broker,
+// since it has used nothing beyond that.
+func (d *draft) admitLevel(broker int32, info meta.BrokerInfo) error {
+	if broker != d.im.NodeID && info.HighestLevel() >= meta.HighestLevel {
+		d.recordLevel()
+	}
+	return meta.CheckLevel(info.HighestLevel(), d.im.Features[meta.LevelFeature])
+}
+
+// checkVoterLevels returns why the voters keep req from raising the feature level, or "". It waits for the network.
+func (c *Controller) checkVoterLevels(req *kmsg.UpdateFeaturesRequest) string {
+	im, ask := c.store.Image(), c.askLevel.Load()
+	for _, u := range req.FeatureUpdates {
+		if u.Feature != meta.LevelFeature || u.MaxVersionLevel <= im.Level() {
+			continue
+		}
+		for _, v := range im.Voters() {
+			if int32(v.ID) == im.NodeID {
+				continue
+			}
+			if ask == nil {
+				return "The controller is still starting."
+			}
+			ctx, cancel := context.WithTimeout(c.ctx, askLevelTimeout)
+			highest, err := (*ask)(ctx, int32(v.ID))
+			cancel()
+			if err != nil {
+				return fmt.Sprintf("Controller %d did not say which versions it supports. Start it and try again.", v.ID)
+			}
+			if highest < u.MaxVersionLevel {
+				return fmt.Sprintf("Controller %d %s", v.ID, unsupportedLevel(highest))
+			}
+		}
+	}
+	return ""
+}
+
+// reasonAgainstLevel is reasonAgainst for meta.LevelFeature. byVoters is the result of checkVoterLevels.
+func reasonAgainstLevel(im *meta.Image, level int16, byVoters string) string {
+	switch {
+	case level < im.Level():
+		return "The level cannot be lowered, because the metadata log may hold records that older versions cannot read."
+	case level > meta.HighestLevel:
+		return fmt.Sprintf("Local controller %d %s", im.NodeID, unsupportedLevel(meta.HighestLevel))
+	}
+	for _, n := range im.Brokers {
+		if info, _ := im.BrokerInfo(n.ID); info.HighestLevel() < level {
+			return fmt.Sprintf("Broker %d %s", n.ID, unsupportedLevel(info.HighestLevel()))
+		}
+	}
+	return byVoters
+}
+
+func unsupportedLevel(highest int16) string {
+	return fmt.Sprintf("only supports versions up to %d. Install a newer Millrace on it, and start it.", highest)
+}

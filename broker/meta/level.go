@@ -1,0 +1,60 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+
+	"millrace/replication/quorum"
+)
+
+// LevelFeature is the feature (KIP-584) whose level says what nodes may write to the metadata log and send to each other.
+// Nodes of different versions can form a cluster as long as each supports its level.
+const LevelFeature = "millrace.version"
+
+// The feature levels. A change that an older node would misread, or ignore with harm, needs a new one.
+const (
+	// LevelReplication is that of the first versions with clusters, which do not know the feature.
+	LevelReplication int16 = 1
+	// LevelGrowth adds reassignments, joining nodes, changes of the voters and the goals of the balancer.
+	LevelGrowth int16 = 2
+
+	HighestLevel = LevelGrowth
+)
+
+// Level returns the cluster's feature level. A single node has the highest one without a record, because Apache Kafka
+// refuses a metadata log with a feature that it does not know.
+func (im *Image) Level() int16 {
+	if level, ok := im.Features[LevelFeature]; ok {
+		return level
+	}
+	if im.IsSingleNode() {
+		return HighestLevel
+	}
+	return LevelReplication
+}
+
+// IsSingleNode reports whether this node is the only voter and the only broker.
+func (im *Image) IsSingleNode() bool {
+	voters := im.Voters()
+	return len(voters) == 1 && voters[0].ID == quorum.NodeID(im.NodeID) && im.Config.Cluster.IsBroker &&
+		!slices.ContainsFunc(im.Brokers, func(n Node) bool { return n.ID != im.NodeID })
+}
+
+// HighestLevel returns the highest feature level that the broker supports.
+func (info BrokerInfo) HighestLevel() int16 {
+	for _, f := range info.Features {
+		if f.Name == LevelFeature {
+			return f.Max
+		}
+	}
+	return LevelReplication
+}
+
+// CheckLevel returns an error if a node that supports the levels up to highest is too old for a cluster.
+func CheckLevel(highest, cluster int16) error {
+	if cluster <= highest {
+		return nil
+	}
+	return fmt.Errorf("the cluster is at feature level %d, but this node's version of Millrace supports only the levels up to %d; "+
+		"install a newer version", cluster, highest)
+}

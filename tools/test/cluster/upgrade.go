@@ -1,0 +1,165 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+)
+
+// upgrade takes a cluster under load from an old program to a new one.
+type upgrade struct {
+	cluster  *cluster
+	workload *workload
+	old, new string // the programs
+}
+
+func (u *upgrade) run(ctx context.Context) error {
+	for _, step := range []struct {
+		name string
+		run  func(context.Context) error
+	}{
+		{"upgrade two nodes", func(ctx context.Context) error { return u.replace(ctx, u.new, 1, 2) }},
+		{"the level is not raised while a node is old", u.wantUpgradeRefused},
+		{"each version takes over from the other", u.killControllers},
+		{"upgrade the last node", func(ctx context.Context) error { return u.replace(ctx, u.new, 3) }},
+		{"new features wait for the level", u.wantFeaturesRefused},
+		{"roll all nodes back", func(ctx context.Context) error { return u.replace(ctx, u.old, 3, 2, 1) }},
+		{"upgrade all nodes", func(ctx context.Context) error { return u.replace(ctx, u.new, 1, 2, 3) }},
+		{"raise the level", func(ctx context.Context) error { return u.cli(ctx, true, "Raised", "cluster upgrade --yes") }},
+		{"the old version is refused", u.wantOldVersionRefused},
+		{"new features work", u.useFeatures},
+		{"the replicas agree", func(ctx context.Context) error { return u.cli(ctx, true, "no differences", "verify --cluster") }},
+	} {
+		fmt.Println(time.Now().Format("15:04:05.000"), step.name)
+		if err := step.run(ctx); err != nil {
+			return fmt.Errorf("%s: %w", step.name, err)
+		}
+		if err := u.workload.check(ctx); err != nil {
+			return fmt.Errorf("after the step %q: %w", step.name, err)
+		}
+	}
+	return nil
+}
+
+// replace restarts nodes one by one with another program.
+func (u *upgrade) replace(ctx context.Context, program string, ids ...int32) error {
+	for _, id := range ids {
+		n := u.cluster.nodes[id-1]
+		if err := n.stop(ctx); err != nil {
+			return err
+		}
+		if err := u.restart(ctx, n, program); err != nil {
+			return fmt.Errorf("node %d: %w", id, err)
+		}
+	}
+	return nil
+}
+
+// restart starts a node that is down. The cluster must serve before and after.
+func (u *upgrade) restart(ctx context.Context, n *node, program string) error {
+	if err := u.workload.awaitProgress(ctx); err != nil {
+		return err
+	}
+	if err := n.install(program); err != nil {
+		return err
+	}
+	if err := n.start(); err != nil {
+		return err
+	}
+	if err := u.cluster.awaitInSync(ctx); err != nil {
+		return err
+	}
+	return u.workload.awaitProgress(ctx)
+}
+
+// killControllers kills the controller until the old node 3 has had that role, and once more.
+func (u *upgrade) killControllers(ctx context.Context) error {
+	const maxKills = 30
+	for range maxKills {
+		n, err := u.cluster.controller(ctx)
+		if err != nil {
+			return err
+		}
+		program := u.new
+		if n.id == 3 {
+			program = u.old
+			if err := u.wantUpgradeRefused(ctx); err != nil {
+				return err
+			}
+		}
+		if err := n.kill(); err != nil {
+			return err
+		}
+		if err := u.restart(ctx, n, program); err != nil || n.id == 3 {
+			return err
+		}
+	}
+	return fmt.Errorf("node 3 was not elected in %d elections", maxKills)
+}
+
+func (u *upgrade) wantUpgradeRefused(ctx context.Context) error {
+	return u.cli(ctx, false, " 3 ", "cluster upgrade --yes")
+}
+
+func (u *upgrade) wantFeaturesRefused(ctx context.Context) error {
+	for _, line := range []string{"topic alter " + topic + " --replicas 2 --yes", "cluster voter remove 3", "cluster maintenance 3 on"} {
+		if err := u.cli(ctx, false, "needs feature level 2", line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *upgrade) useFeatures(ctx context.Context) error {
+	for _, line := range []string{
+		"topic create small --partitions 3 --replicas 2", "topic alter small --replicas 3 --yes",
+		"cluster voter remove 3", "cluster voter add 3",
+	} {
+		if err := u.cli(ctx, true, "", line); err != nil {
+			return err
+		}
+	}
+	return u.cluster.awaitInSync(ctx)
+}
+
+func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
+	n := u.cluster.nodes[2]
+	if err := n.stop(ctx); err != nil {
+		return err
+	}
+	if err := u.workload.awaitProgress(ctx); err != nil {
+		return err
+	}
+	if err := n.install(u.old); err != nil {
+		return err
+	}
+	if err := n.start(); err != nil {
+		return err
+	}
+	select {
+	case <-n.process.Ended():
+	case <-time.After(patience):
+		return n.process.Explain(fmt.Errorf("node %d is still running", n.id))
+	}
+	if output, _ := os.ReadFile(n.process.Log); !strings.Contains(string(output), "the cluster is at feature level 2") {
+		return n.process.Explain(fmt.Errorf("node %d has exited without naming the feature level", n.id))
+	}
+	_ = n.kill() // it only reports the exit
+	return u.restart(ctx, n, u.new)
+}
+
+// cli runs a verb of the new program, and checks its outcome and that its output contains want.
+func (u *upgrade) cli(ctx context.Context, succeeds bool, want, line string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	args := slices.Concat(strings.Fields(line), []string{"--brokers", u.cluster.bootstrap()})
+	output, err := exec.CommandContext(ctx, u.new, args...).CombinedOutput()
+	if (err == nil) != succeeds || !strings.Contains(string(output), want) {
+		return fmt.Errorf("millrace %s: got %q and %v; want %q, and success: %v", line, output, err, want, succeeds)
+	}
+	return nil
+}
