@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,20 +10,13 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/test/rig"
 )
 
-const (
-	nodeCount = 3
-	// patience bounds each wait for the cluster. It is generous, because the test is not about speed.
-	patience = time.Minute
-)
+const nodeCount = 3
 
 // node is one process, which is both a broker and a controller.
 type node struct {
@@ -51,7 +43,7 @@ func (n *node) kill() error {
 }
 
 func (n *node) stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
 	return errors.Join(n.process.Stop(ctx), n.network.setRunning(n.id, false))
 }
@@ -114,7 +106,7 @@ func (c *cluster) properties(n *node) string {
 		"controller.quorum.voters=" + strings.Join(voters, ","),
 		"http.listen=",
 		"group.initial.rebalance.delay.ms=0",
-		fmt.Sprint("offsets.topic.num.partitions=", offsetsPartitions),
+		fmt.Sprint("offsets.topic.num.partitions=", rig.AuditGroups),
 		"leader.imbalance.check.interval.seconds=2",
 	}
 	listeners := "listeners=PLAINTEXT://" + a.client + ",CONTROLLER://" + a.controller
@@ -137,46 +129,25 @@ func (c *cluster) bootstrap() string {
 	return strings.Join(all, ",")
 }
 
-// ask sends one request to one node, on a new connection.
-func ask[Response kmsg.Response](ctx context.Context, n *node, req kmsg.Request) (none Response, err error) {
-	cl, err := kgo.NewClient(rig.ClientOptions(n.process.Addr)...)
-	if err != nil {
-		return none, err
+// CheckRunning implements rig.Nodes.
+func (c *cluster) CheckRunning() error {
+	for _, n := range c.nodes {
+		if err := n.checkRunning(); err != nil {
+			return err
+		}
 	}
-	defer cl.Close()
-	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
-	if err != nil {
-		return none, fmt.Errorf("node %d: %w", n.id, err)
-	}
-	return resp.(Response), nil
+	return nil
 }
 
-// eventually calls f until it returns nil. It gives up when patience has run out or a node has exited by itself.
 func (c *cluster) eventually(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for last := error(nil); ; time.Sleep(20 * time.Millisecond) {
-		err := f(ctx)
-		if err == nil {
-			return nil
-		}
-		for _, n := range c.nodes {
-			if err := n.checkRunning(); err != nil {
-				return err
-			}
-		}
-		if ctx.Err() != nil { // err may only say so
-			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(last, err))
-		}
-		last = err
-	}
+	return rig.Eventually(ctx, c, f)
 }
 
 // awaitInSync waits until every node reports three live brokers and a full ISR for every partition.
 func (c *cluster) awaitInSync(ctx context.Context) error {
 	return c.eventually(ctx, func(ctx context.Context) error {
 		for _, n := range c.nodes {
-			m, err := ask[*kmsg.MetadataResponse](ctx, n, kmsg.NewPtrMetadataRequest())
+			m, err := rig.Ask[*kmsg.MetadataResponse](ctx, n.process.Addr, kmsg.NewPtrMetadataRequest())
 			if err != nil {
 				return err
 			}
@@ -199,7 +170,7 @@ func (c *cluster) awaitInSync(ctx context.Context) error {
 func (c *cluster) awaitFenced(ctx context.Context, victim *node) error {
 	a, _ := victim.others()
 	return c.eventually(ctx, func(ctx context.Context) error {
-		m, err := ask[*kmsg.MetadataResponse](ctx, c.nodes[a-1], kmsg.NewPtrMetadataRequest())
+		m, err := rig.Ask[*kmsg.MetadataResponse](ctx, c.nodes[a-1].process.Addr, kmsg.NewPtrMetadataRequest())
 		if err == nil && slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == victim.id }) {
 			err = fmt.Errorf("node %d still lists node %d as live", a, victim.id)
 		}
@@ -209,13 +180,13 @@ func (c *cluster) awaitFenced(ctx context.Context, victim *node) error {
 
 func (c *cluster) leaderOf(ctx context.Context, partition int32) (leader *node, err error) {
 	err = c.eventually(ctx, func(ctx context.Context) error {
-		m, err := ask[*kmsg.MetadataResponse](ctx, c.nodes[0], kmsg.NewPtrMetadataRequest())
+		m, err := rig.Ask[*kmsg.MetadataResponse](ctx, c.nodes[0].process.Addr, kmsg.NewPtrMetadataRequest())
 		if err != nil {
 			return err
 		}
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
-				if *t.Topic == topic && p.Partition == partition && p.Leader > 0 {
+				if *t.Topic == rig.WorkloadTopic && p.Partition == partition && p.Leader > 0 {
 					leader = c.nodes[p.Leader-1]
 					return nil
 				}
@@ -228,27 +199,27 @@ func (c *cluster) leaderOf(ctx context.Context, partition int32) (leader *node, 
 
 // controller returns the leader of the metadata quorum.
 func (c *cluster) controller(ctx context.Context) (leader *node, err error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
 	err = c.eventually(ctx, func(ctx context.Context) error {
-		resp, err := ask[*kmsg.DescribeQuorumResponse](ctx, c.nodes[0], req)
-		if err != nil {
-			return err
+		id, _, err := rig.Quorum(ctx, c.nodes[0].process.Addr)
+		if err == nil {
+			leader = c.nodes[id-1]
 		}
-		for _, t := range resp.Topics {
-			if p := t.Partitions[0]; p.ErrorCode == 0 && p.LeaderID > 0 {
-				leader = c.nodes[p.LeaderID-1]
-				return nil
-			}
-		}
-		return errors.Join(errors.New("the quorum has no leader"), kerr.ErrorForCode(resp.ErrorCode))
+		return err
 	})
 	return leader, err
 }
 
+func (c *cluster) compareReplicas() (total int64, err error) {
+	var logDirs []string
+	for _, n := range c.nodes {
+		logDirs = append(logDirs, n.data)
+	}
+	return rig.CompareReplicas(logDirs)
+}
+
 // stop shuts all nodes down at the same time.
 func (c *cluster) stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
 	errs := make([]error, nodeCount)
 	var wg sync.WaitGroup

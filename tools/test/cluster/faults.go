@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"millrace/tools/test/rig"
 )
 
 // A fault breaks something and returns a function that repairs it.
@@ -50,7 +52,7 @@ var faults = []fault{
 // trial applies faults to a cluster under load.
 type trial struct {
 	cluster  *cluster
-	workload *workload
+	workload *rig.Workload
 	rng      *rand.Rand
 }
 
@@ -74,7 +76,7 @@ func (t *trial) run(ctx context.Context, f fault) error {
 		}
 	}
 	if f.effect != outage {
-		if err := t.workload.awaitProgress(ctx); err != nil {
+		if err := t.workload.AwaitProgress(ctx); err != nil {
 			return fmt.Errorf("during the fault: %w", err)
 		}
 		fmt.Printf("; serving after %v", time.Since(began).Round(time.Millisecond))
@@ -88,10 +90,10 @@ func (t *trial) run(ctx context.Context, f fault) error {
 		return err
 	}
 	fmt.Printf("; in sync %v after the repair", time.Since(began).Round(time.Millisecond))
-	if err := t.workload.awaitProgress(ctx); err != nil {
+	if err := t.workload.AwaitProgress(ctx); err != nil {
 		return fmt.Errorf("after the repair: %w", err)
 	}
-	return t.workload.check(ctx)
+	return t.workload.Check(ctx)
 }
 
 // randomDelay varies the moment at which the next step meets the cluster.
@@ -102,7 +104,7 @@ func (t *trial) anyNode(context.Context) (*node, error) {
 }
 
 func (t *trial) leader(ctx context.Context) (*node, error) {
-	return t.cluster.leaderOf(ctx, t.rng.Int32N(partitions))
+	return t.cluster.leaderOf(ctx, t.rng.Int32N(rig.WorkloadPartitions))
 }
 
 func (t *trial) controller(ctx context.Context) (*node, error) { return t.cluster.controller(ctx) }

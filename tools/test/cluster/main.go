@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"millrace/tools/test/program"
+	"millrace/tools/test/rig"
 )
 
 type options struct {
@@ -71,11 +72,14 @@ func runIn(ctx context.Context, dir string, o options) error {
 		return err
 	}
 	defer c.close()
-	w, err := startWorkload(ctx, c, o.seed)
+	w, err := rig.StartWorkload(ctx, c.bootstrap(), c, o.seed)
 	if err != nil {
 		return err
 	}
-	defer w.close()
+	defer w.Close()
+	if err := c.awaitInSync(ctx); err != nil {
+		return err
+	}
 
 	began, what := time.Now(), "rolling upgrade"
 	if o.oldBinary != "" {
@@ -86,7 +90,10 @@ func runIn(ctx context.Context, dir string, o options) error {
 	if err != nil {
 		return err
 	}
-	if err := w.finish(ctx); err != nil {
+	if err := w.Finish(ctx); err != nil {
+		return err
+	}
+	if err := c.awaitInSync(ctx); err != nil {
 		return err
 	}
 	if err := c.stop(ctx); err != nil {
@@ -96,14 +103,13 @@ func runIn(ctx context.Context, dir string, o options) error {
 	if err != nil {
 		return err
 	}
-	_, acknowledged, _ := w.history.Counts()
 	fmt.Printf("ok: %s (%s) in %v; %d records acknowledged, none lost; %d MB identical on all replicas\n",
-		what, c.network, time.Since(began).Round(time.Second), acknowledged, compared/1e6)
+		what, c.network, time.Since(began).Round(time.Second), w.Acknowledged(), compared/1e6)
 	return nil
 }
 
 // injectFaults returns a summary of what it has done.
-func injectFaults(ctx context.Context, c *cluster, w *workload, o options) (string, error) {
+func injectFaults(ctx context.Context, c *cluster, w *rig.Workload, o options) (string, error) {
 	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !strings.Contains(f.name, o.only) })
 	if len(kinds) == 0 {
 		return "", fmt.Errorf("no fault is named %q", o.only)

@@ -8,12 +8,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"millrace/tools/test/rig"
 )
 
 // upgrade takes a cluster under load from an old program to a new one.
 type upgrade struct {
 	cluster  *cluster
-	workload *workload
+	workload *rig.Workload
 	old, new string // the programs
 }
 
@@ -38,7 +40,7 @@ func (u *upgrade) run(ctx context.Context) error {
 		if err := step.run(ctx); err != nil {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
-		if err := u.workload.check(ctx); err != nil {
+		if err := u.workload.Check(ctx); err != nil {
 			return fmt.Errorf("after the step %q: %w", step.name, err)
 		}
 	}
@@ -61,7 +63,7 @@ func (u *upgrade) replace(ctx context.Context, program string, ids ...int32) err
 
 // restart starts a node that is down. The cluster must serve before and after.
 func (u *upgrade) restart(ctx context.Context, n *node, program string) error {
-	if err := u.workload.awaitProgress(ctx); err != nil {
+	if err := u.workload.AwaitProgress(ctx); err != nil {
 		return err
 	}
 	if err := n.install(program); err != nil {
@@ -73,7 +75,7 @@ func (u *upgrade) restart(ctx context.Context, n *node, program string) error {
 	if err := u.cluster.awaitInSync(ctx); err != nil {
 		return err
 	}
-	return u.workload.awaitProgress(ctx)
+	return u.workload.AwaitProgress(ctx)
 }
 
 // killControllers kills the controller until the old node 3 has had that role, and once more.
@@ -106,7 +108,7 @@ func (u *upgrade) wantUpgradeRefused(ctx context.Context) error {
 }
 
 func (u *upgrade) wantFeaturesRefused(ctx context.Context) error {
-	for _, line := range []string{"topic alter " + topic + " --replicas 2 --yes", "cluster voter remove 3", "cluster maintenance 3 on"} {
+	for _, line := range []string{"topic alter " + rig.WorkloadTopic + " --replicas 2 --yes", "cluster voter remove 3", "cluster maintenance 3 on"} {
 		if err := u.cli(ctx, false, "needs feature level 2", line); err != nil {
 			return err
 		}
@@ -131,7 +133,7 @@ func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
 	if err := n.stop(ctx); err != nil {
 		return err
 	}
-	if err := u.workload.awaitProgress(ctx); err != nil {
+	if err := u.workload.AwaitProgress(ctx); err != nil {
 		return err
 	}
 	if err := n.install(u.old); err != nil {
@@ -142,7 +144,7 @@ func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
 	}
 	select {
 	case <-n.process.Ended():
-	case <-time.After(patience):
+	case <-time.After(rig.Patience):
 		return n.process.Explain(fmt.Errorf("node %d is still running", n.id))
 	}
 	if output, _ := os.ReadFile(n.process.Log); !strings.Contains(string(output), "the cluster is at feature level 2") {
@@ -154,7 +156,7 @@ func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
 
 // cli runs a verb of the new program, and checks its outcome and that its output contains want.
 func (u *upgrade) cli(ctx context.Context, succeeds bool, want, line string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
 	args := slices.Concat(strings.Fields(line), []string{"--brokers", u.cluster.bootstrap()})
 	output, err := exec.CommandContext(ctx, u.new, args...).CombinedOutput()

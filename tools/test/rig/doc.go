@@ -1,6 +1,6 @@
 // Package rig is the harness shared by the programs that test a real broker under load and faults. It provides the
-// broker processes (Broker, Cluster), clients (Producer, Consumer) and a reader for whole partitions (ReadBack). Package
-// history checks the results.
+// broker processes (Broker, Cluster), clients (Producer, Consumer) and a reader for whole partitions (ReadBack). Workload
+// combines the clients for the tests of a cluster. Package history checks the results.
 //
 // Producer and Consumer record only outcomes that the broker confirmed; any other outcome stays unknown. They reconnect
 // within milliseconds of a restart and retry indefinitely.

@@ -1,4 +1,4 @@
-package main
+package rig
 
 import (
 	"crypto/sha256"
@@ -8,25 +8,25 @@ import (
 	"path/filepath"
 )
 
-// compareReplicas checks that all nodes, which must be stopped, hold the same bytes for each partition. Replicas may
-// divide those bytes into segments differently. It returns the size of one copy.
-func (c *cluster) compareReplicas() (total int64, err error) {
-	data, _ := filepath.Glob(filepath.Join(c.nodes[0].data, topic+"-*"))
-	offsets, _ := filepath.Glob(filepath.Join(c.nodes[0].data, "__consumer_offsets-*"))
-	if len(data) != partitions || len(offsets) == 0 {
-		return 0, fmt.Errorf("node 1 has %d partitions of %s and %d of __consumer_offsets", len(data), topic, len(offsets))
+// CompareReplicas checks that the log dirs of stopped nodes hold the same bytes for each partition of a Workload.
+// Replicas may divide those bytes into segments differently. It returns the size of one copy.
+func CompareReplicas(logDirs []string) (total int64, err error) {
+	data, _ := filepath.Glob(filepath.Join(logDirs[0], WorkloadTopic+"-*"))
+	offsets, _ := filepath.Glob(filepath.Join(logDirs[0], "__consumer_offsets-*"))
+	if len(data) != WorkloadPartitions || len(offsets) == 0 {
+		return 0, fmt.Errorf("%s has %d partitions of %s and %d of __consumer_offsets", logDirs[0], len(data), WorkloadTopic, len(offsets))
 	}
 	for _, dir := range append(data, offsets...) {
 		want, err := digestOf(dir)
 		if err != nil {
 			return 0, err
 		}
-		for _, n := range c.nodes[1:] {
+		for _, other := range logDirs[1:] {
 			name := filepath.Base(dir)
-			if got, err := digestOf(filepath.Join(n.data, name)); err != nil {
+			if got, err := digestOf(filepath.Join(other, name)); err != nil {
 				return 0, err
 			} else if got != want {
-				return 0, fmt.Errorf("replicas of %s differ: %d bytes on node 1, %d bytes on node %d", name, want.size, got.size, n.id)
+				return 0, fmt.Errorf("replicas of %s differ: %d bytes in %s, %d bytes in %s", name, want.size, logDirs[0], got.size, other)
 			}
 		}
 		total += want.size

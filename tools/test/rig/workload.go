@@ -1,4 +1,4 @@
-package main
+package rig
 
 import (
 	"context"
@@ -11,16 +11,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )
 
 const (
-	topic         = "orders"
-	partitions    = 6
+	// WorkloadTopic is the topic of a Workload, and WorkloadPartitions its number of partitions.
+	WorkloadTopic      = "orders"
+	WorkloadPartitions = 6
+	// AuditGroups is the number of groups whose commits a Workload reads back. Each has a partition of
+	// __consumer_offsets to itself.
+	AuditGroups   = 3
 	producerCount = 3
-	// offsetsPartitions is the number of partitions of __consumer_offsets.
-	offsetsPartitions = 3
+	// Patience bounds each wait for a cluster. It is generous, because the tests are not about speed.
+	Patience = time.Minute
 )
 
 // latestWentBack is the violation of a ListOffsets answer that is lower than an earlier one.
@@ -32,51 +35,53 @@ var shortTimeouts = []kgo.Opt{
 	kgo.RequestTimeoutOverhead(time.Second), kgo.ProduceRequestTimeout(time.Second), kgo.MetadataMaxAge(time.Second),
 }
 
-// workload is the clients of a run, and the record of what they were told.
-type workload struct {
-	cluster   *cluster
+// Workload is the clients of a run, and the record of what they were told.
+type Workload struct {
+	bootstrap string
+	nodes     Nodes
 	history   *history.History
-	findings  rig.Findings
-	producers []*rig.Producer
-	consumer  *rig.Consumer
+	findings  Findings
+	producers []*Producer
+	consumer  *Consumer
 	admin     *kadm.Client
 	// commitsChecked counts, for each coordinator, the commits that watchCommits has made and read back.
-	commitsChecked [offsetsPartitions]atomic.Int64
+	commitsChecked [AuditGroups]atomic.Int64
 
 	stopProducing, stopReading context.CancelFunc
 	producing, reading         sync.WaitGroup
 }
 
-func startWorkload(ctx context.Context, c *cluster, seed uint64) (*workload, error) {
-	admin, err := newAdmin(c)
+// StartWorkload creates WorkloadTopic and starts the clients. It returns when the consumer group has read a record.
+func StartWorkload(ctx context.Context, bootstrap string, nodes Nodes, seed uint64) (*Workload, error) {
+	admin, err := newAdmin(bootstrap)
 	if err != nil {
 		return nil, err
 	}
-	w := &workload{cluster: c, history: history.New(), admin: admin}
-	// The replication factor is the cluster's default. awaitInSync requires three replicas.
+	w := &Workload{bootstrap: bootstrap, nodes: nodes, history: history.New(), admin: admin}
+	// The replication factor is the cluster's default.
 	config := map[string]*string{"min.insync.replicas": new("2"), "segment.bytes": new("4194304")}
-	if err := rig.CreateTopic(ctx, c.bootstrap(), topic, partitions, config); err != nil {
+	if err := CreateTopic(ctx, bootstrap, WorkloadTopic, WorkloadPartitions, config); err != nil {
 		return nil, err
 	}
 	produceCtx, stopProducing := context.WithCancel(ctx)
 	readCtx, stopReading := context.WithCancel(ctx)
 	w.stopProducing, w.stopReading = stopProducing, stopReading
 	for id := range int32(producerCount) {
-		p, err := rig.NewProducer(c.bootstrap(), topic, id, seed, w.history, shortTimeouts...)
+		p, err := NewProducer(bootstrap, WorkloadTopic, id, seed, w.history, shortTimeouts...)
 		if err != nil {
 			return nil, err
 		}
 		p.Pace.Burst = 10
 		w.producers = append(w.producers, p)
-		w.producing.Go(func() { p.Run(produceCtx, partitions) })
+		w.producing.Go(func() { p.Run(produceCtx, WorkloadPartitions) })
 	}
-	if w.consumer, err = rig.NewConsumer(c.bootstrap(), topic, "billing", w.history, &w.findings, shortTimeouts...); err != nil {
+	if w.consumer, err = NewConsumer(bootstrap, WorkloadTopic, "billing", w.history, &w.findings, shortTimeouts...); err != nil {
 		return nil, err
 	}
 	w.reading.Go(func() { w.consumer.Run(readCtx) })
 	w.reading.Go(func() { w.watchLatestOffsets(readCtx) })
-	for i := range offsetsPartitions {
-		admin, err := newAdmin(c) // the requests of a shared client would queue behind each other for a paused node
+	for i := range AuditGroups {
+		admin, err := newAdmin(bootstrap) // the requests of a shared client would queue behind each other for a paused node
 		if err != nil {
 			return nil, err
 		}
@@ -85,19 +90,19 @@ func startWorkload(ctx context.Context, c *cluster, seed uint64) (*workload, err
 			w.watchCommits(readCtx, admin, i)
 		})
 	}
-	return w, errors.Join(w.consumer.AwaitReading(ctx, patience), c.awaitInSync(ctx))
+	return w, w.consumer.AwaitReading(ctx, Patience)
 }
 
-func newAdmin(c *cluster) (*kadm.Client, error) {
-	return kadm.NewOptClient(append(rig.ClientOptions(c.bootstrap()), shortTimeouts...)...)
+func newAdmin(bootstrap string) (*kadm.Client, error) {
+	return kadm.NewOptClient(append(ClientOptions(bootstrap), shortTimeouts...)...)
 }
 
 // watchLatestOffsets asks for the latest offsets until ctx ends, and reports answers that go back (KIP-207). It ignores
 // an answer from an older leader epoch, as a client does.
-func (w *workload) watchLatestOffsets(ctx context.Context) {
-	var highest [partitions]kadm.ListedOffset
+func (w *Workload) watchLatestOffsets(ctx context.Context) {
+	var highest [WorkloadPartitions]kadm.ListedOffset
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-		listed, _ := w.admin.ListEndOffsets(ctx, topic) // errors are normal during a fault
+		listed, _ := w.admin.ListEndOffsets(ctx, WorkloadTopic) // errors are normal during a fault
 		listed.Each(func(l kadm.ListedOffset) {
 			if l.Err != nil || l.LeaderEpoch < highest[l.Partition].LeaderEpoch {
 				return
@@ -113,14 +118,14 @@ func (w *workload) watchLatestOffsets(ctx context.Context) {
 
 // watchCommits commits offsets for one group and reads them back, until ctx ends. The consumer cannot show a lost
 // commit, because its next commit replaces it. Here the partitions take turns, and a read follows each commit.
-func (w *workload) watchCommits(ctx context.Context, admin *kadm.Client, coordinator int) {
+func (w *Workload) watchCommits(ctx context.Context, admin *kadm.Client, coordinator int) {
 	group := fmt.Sprint("audit-", coordinator) // consecutive names belong to consecutive partitions of __consumer_offsets
 	commits := history.NewCommits()
 	for offset := int64(0); ctx.Err() == nil; offset++ {
 		time.Sleep(50 * time.Millisecond)
-		p := int32(offset % partitions)
+		p := int32(offset % WorkloadPartitions)
 		commits.Ask(p, offset)
-		answer, err := admin.CommitOffsets(ctx, group, kadm.Offsets{topic: {p: {Topic: topic, Partition: p, At: offset, LeaderEpoch: -1}}})
+		answer, err := admin.CommitOffsets(ctx, group, kadm.Offsets{WorkloadTopic: {p: {Topic: WorkloadTopic, Partition: p, At: offset, LeaderEpoch: -1}}})
 		confirmed := err == nil && answer.Ok()
 		if confirmed {
 			commits.Acknowledge(p, offset)
@@ -129,9 +134,9 @@ func (w *workload) watchCommits(ctx context.Context, admin *kadm.Client, coordin
 		if err != nil || !fetched.Ok() {
 			continue // errors are normal during a fault
 		}
-		for p := range int32(partitions) {
+		for p := range int32(WorkloadPartitions) {
 			at := int64(-1)
-			if o, ok := fetched.Lookup(topic, p); ok {
+			if o, ok := fetched.Lookup(WorkloadTopic, p); ok {
 				at = o.At
 			}
 			w.findings.Add(commits.Observe(p, commits.Acknowledged(p), at)...)
@@ -143,23 +148,23 @@ func (w *workload) watchCommits(ctx context.Context, admin *kadm.Client, coordin
 }
 
 // progress returns a counter for each thing that must keep happening, under the words for its standstill.
-func (w *workload) progress() map[string]int64 {
+func (w *Workload) progress() map[string]int64 {
 	counters := map[string]int64{"the consumer group receives no records": w.consumer.Records()}
-	for p := range int32(partitions) {
+	for p := range int32(WorkloadPartitions) {
 		counters[fmt.Sprintf("partition %d acknowledges no records", p)] = w.history.AcknowledgedEnd(p)
 	}
-	for i := range offsetsPartitions {
+	for i := range AuditGroups {
 		counters[fmt.Sprintf("group audit-%d cannot commit", i)] = w.commitsChecked[i].Load()
 	}
 	return counters
 }
 
-// awaitProgress waits until every counter of progress has grown, twice. The first step may have been under way before
+// AwaitProgress waits until every counter of progress has grown, twice. The first step may have been under way before
 // the call. It returns early if a check has failed.
-func (w *workload) awaitProgress(ctx context.Context) error {
+func (w *Workload) AwaitProgress(ctx context.Context) error {
 	for range 2 {
 		before := w.progress()
-		err := w.cluster.eventually(ctx, func(context.Context) error {
+		err := Eventually(ctx, w.nodes, func(context.Context) error {
 			for standstill, count := range w.progress() {
 				if count == before[standstill] && w.failures() == nil {
 					return errors.New(standstill)
@@ -174,16 +179,16 @@ func (w *workload) awaitProgress(ctx context.Context) error {
 	return nil
 }
 
-// check checks the committed offsets, and returns everything that has gone wrong so far.
-func (w *workload) check(ctx context.Context) error {
-	err := w.cluster.eventually(ctx, func(ctx context.Context) error {
-		_, err := w.consumer.Observe(ctx, w.admin, partitions)
+// Check checks the committed offsets, and returns everything that has gone wrong so far.
+func (w *Workload) Check(ctx context.Context) error {
+	err := Eventually(ctx, w.nodes, func(ctx context.Context) error {
+		_, err := w.consumer.Observe(ctx, w.admin, WorkloadPartitions)
 		return err
 	})
 	return errors.Join(err, w.failures())
 }
 
-func (w *workload) failures() error {
+func (w *Workload) failures() error {
 	var errs []error
 	for _, p := range w.producers {
 		errs = append(errs, p.Failure())
@@ -195,9 +200,9 @@ func (w *workload) failures() error {
 	return errors.Join(errs...)
 }
 
-// finish stops the clients and compares the whole topic with the history.
-func (w *workload) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*patience)
+// Finish stops the clients and compares the whole topic with the history.
+func (w *Workload) Finish(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*Patience)
 	defer cancel()
 	w.stopProducing()
 	w.producing.Wait()
@@ -207,8 +212,8 @@ func (w *workload) finish(ctx context.Context) error {
 		}
 	}
 	var ends map[int32]int64
-	err := w.cluster.eventually(ctx, func(ctx context.Context) (err error) {
-		if ends, err = rig.EndOffsets(ctx, w.admin, topic); err != nil {
+	err := Eventually(ctx, w.nodes, func(ctx context.Context) (err error) {
+		if ends, err = EndOffsets(ctx, w.admin, WorkloadTopic); err != nil {
 			return err
 		}
 		return w.consumer.CatchUp(ctx, w.admin, ends)
@@ -221,15 +226,22 @@ func (w *workload) finish(ctx context.Context) error {
 	w.consumer.Close()
 	for p, end := range ends {
 		var failed error
-		w.findings.Add(w.history.Check(p, 0, rig.ReadBack(ctx, w.cluster.bootstrap(), topic, p, 0, end, &failed))...)
+		w.findings.Add(w.history.Check(p, 0, ReadBack(ctx, w.bootstrap, WorkloadTopic, p, 0, end, &failed))...)
 		if failed != nil {
 			return failed
 		}
 	}
-	return errors.Join(w.failures(), w.cluster.awaitInSync(ctx))
+	return w.failures()
 }
 
-func (w *workload) close() {
+// Acknowledged returns the number of records that the cluster has acknowledged.
+func (w *Workload) Acknowledged() int64 {
+	_, acknowledged, _ := w.history.Counts()
+	return acknowledged
+}
+
+// Close stops the clients without any check.
+func (w *Workload) Close() {
 	w.stopProducing()
 	w.stopReading()
 	for _, p := range w.producers {

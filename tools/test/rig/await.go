@@ -1,0 +1,71 @@
+package rig
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Nodes are the processes of a cluster under test.
+type Nodes interface {
+	// CheckRunning returns an error if a process has exited although the test did not expect that.
+	CheckRunning() error
+}
+
+// Eventually calls f until it returns nil. It gives up when Patience has run out or a node has exited by itself.
+func Eventually(ctx context.Context, nodes Nodes, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	for last := error(nil); ; time.Sleep(20 * time.Millisecond) {
+		err := f(ctx)
+		if err == nil {
+			return nil
+		}
+		if err := nodes.CheckRunning(); err != nil {
+			return err
+		}
+		if ctx.Err() != nil { // err may only say so
+			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(last, err))
+		}
+		last = err
+	}
+}
+
+// Ask sends one request to one node, on a new connection.
+func Ask[Response kmsg.Response](ctx context.Context, addr string, req kmsg.Request) (none Response, err error) {
+	cl, err := kgo.NewClient(ClientOptions(addr)...)
+	if err != nil {
+		return none, err
+	}
+	defer cl.Close()
+	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
+	if err != nil {
+		return none, fmt.Errorf("node at %s: %w", addr, err)
+	}
+	return resp.(Response), nil
+}
+
+// Quorum returns the leader and the voters of the metadata quorum. It fails if the node at addr knows no leader.
+func Quorum(ctx context.Context, addr string) (leader int32, voters []int32, err error) {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	resp, err := Ask[*kmsg.DescribeQuorumResponse](ctx, addr, req)
+	if err != nil {
+		return 0, nil, err
+	}
+	for _, t := range resp.Topics {
+		if p := t.Partitions[0]; p.ErrorCode == 0 && p.LeaderID > 0 {
+			for _, v := range p.CurrentVoters {
+				voters = append(voters, v.ReplicaID)
+			}
+			return p.LeaderID, voters, nil
+		}
+	}
+	return 0, nil, errors.Join(errors.New("the quorum has no leader"), kerr.ErrorForCode(resp.ErrorCode))
+}
