@@ -108,6 +108,11 @@ ifndef OLD_BIN
 endif
 	go run ./tools/test/cluster --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
 
+## test-grow: grow and shrink a cluster under load with the README's commands; then again with kills during the moves
+.PHONY: test-grow
+test-grow: build
+	go run ./tools/test/grow $(ARGS)
+
 ## soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
 soak: build
 	go run ./tools/test/soak $(ARGS)

@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/test/rig"
+)
+
+// The kills must land during the moves on a machine of any speed. So each partition first gets a backlog, and the moves
+// are throttled to a rate at which that takes many minutes to copy. New records are copied on top of that rate.
+const (
+	backlogBytes = 3 << 20
+	slowMoves    = "bin/millrace config set reassignment.throttled.rate=1024"
+	normalMoves  = "bin/millrace config set reassignment.throttled.rate=67108864"
+)
+
+// copying is a new replica of the workload's topic that is not in sync yet.
+type copying struct {
+	partition partitionID
+	target    int32
+}
+
+// roles choose the victims. A role that no node has gives -1.
+var roles = []struct {
+	name   string
+	choose func(*cluster, state, copying) int32
+}{
+	{"the controller", func(_ *cluster, s state, _ copying) int32 { return s.controller }},
+	{"the source", func(_ *cluster, s state, c copying) int32 { return s.partitions[c.partition].Leader }},
+	{"the target", func(_ *cluster, _ state, c copying) int32 { return c.target }},
+	{"the draining broker", func(c *cluster, _ state, _ copying) int32 {
+		if i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.draining }); i >= 0 {
+			return c.nodes[i].id
+		}
+		return -1
+	}},
+}
+
+// awaitBacklog waits until the first node has backlogBytes of every partition.
+func (t *trial) awaitBacklog(ctx context.Context) error {
+	for index := range int32(rig.WorkloadPartitions) {
+		id := partitionID{rig.WorkloadTopic, index}
+		err := rig.Eventually(ctx, t.cluster, func(ctx context.Context) error {
+			size, err := t.cluster.nodes[0].sizeOf(ctx, id)
+			if err == nil && size < backlogBytes {
+				err = fmt.Errorf("%v has only %d bytes", id, size)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveWithKills runs a command that moves replicas, and meanwhile kills and restarts a node of each role in turn.
+func (t *trial) moveWithKills(ctx context.Context, command string) error {
+	if err := t.runClient(ctx, slowMoves); err != nil {
+		return err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- t.runClient(ctx, command) }()
+	for _, role := range roles {
+		s, c, err := t.awaitCopying(ctx)
+		if err != nil {
+			return err
+		}
+		victim := t.cluster.node(role.choose(t.cluster, s, c))
+		if victim == nil {
+			continue
+		}
+		logf("kill -9 %s, node %d, while %v is copied from node %d to node %d", role.name, victim.id, c.partition, s.partitions[c.partition].Leader, c.target)
+		if err := t.killAndRestart(ctx, victim, s, c); err != nil {
+			return fmt.Errorf("kill %s: %w", role.name, err)
+		}
+		select {
+		case err := <-ended:
+			return errors.Join(errors.New("the command has ended before its moves"), err)
+		default:
+		}
+	}
+	if err := t.runClient(ctx, normalMoves); err != nil {
+		return err
+	}
+	return <-ended
+}
+
+// awaitCopying waits for a new replica that has received some records, but lacks at least half of the backlog.
+func (t *trial) awaitCopying(ctx context.Context) (s state, c copying, err error) {
+	err = rig.Eventually(ctx, t.cluster, func(ctx context.Context) (err error) {
+		if s, err = t.cluster.observe(ctx); err != nil {
+			return err
+		}
+		for id, move := range s.moves {
+			source := t.cluster.node(s.partitions[id].Leader)
+			if id.topic != rig.WorkloadTopic || source == nil {
+				continue
+			}
+			for _, target := range move.AddingReplicas {
+				copied, err := t.cluster.node(target).sizeOf(ctx, id)
+				total, sourceErr := source.sizeOf(ctx, id)
+				if err == nil && sourceErr == nil && copied > 0 && total-copied > backlogBytes/2 {
+					c = copying{id, target}
+					return nil
+				}
+			}
+		}
+		return fmt.Errorf("none of the %d moves is copying %s", len(s.moves), rig.WorkloadTopic)
+	})
+	return s, c, err
+}
+
+func (t *trial) killAndRestart(ctx context.Context, victim *node, before state, c copying) error {
+	var led, unavailable []partitionID
+	for id, p := range before.partitions {
+		if p.Leader == victim.id {
+			led = append(led, id)
+			if len(p.ISR) == 1 {
+				unavailable = append(unavailable, id)
+			}
+		}
+	}
+	t.leaders.excuse(led)
+	if err := errors.Join(t.cluster.CheckRunning(), victim.Kill()); err != nil {
+		return err
+	}
+	t.kills++
+	failedOver := func(id partitionID, p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader >= 0 && p.Leader != victim.id || slices.Contains(unavailable, id)
+	}
+	if err := rig.Eventually(ctx, t.cluster, func(ctx context.Context) error { return t.cluster.checkViews(ctx, failedOver) }); err != nil {
+		return fmt.Errorf("failover: %w", err)
+	}
+	t.leaders.excuse(unavailable)
+	after, err := t.cluster.observe(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(after.moves[c.partition].AddingReplicas, c.target) || slices.Contains(after.partitions[c.partition].ISR, c.target) {
+		return fmt.Errorf("the copy of %v to node %d did not outlast the kill", c.partition, c.target)
+	}
+	if len(unavailable) == 0 {
+		if err := t.workload.AwaitProgress(ctx); err != nil {
+			return err
+		}
+	}
+
+	if err := victim.Start(); err != nil {
+		return err
+	}
+	if err := t.cluster.awaitInSync(ctx); err != nil {
+		return fmt.Errorf("restart: %w", err)
+	}
+	t.leaders.excuse(nil)
+	return errors.Join(t.workload.AwaitProgress(ctx), t.workload.Check(ctx), t.leaders.failure())
+}
