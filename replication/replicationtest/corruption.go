@@ -35,6 +35,14 @@ func (w *world) anyCorrupt() bool {
 	})
 }
 
+// repairing reports whether corruption uses up the fault budget. Like any loss, it does until the replica is back in the ISR.
+func (w *world) repairing() bool {
+	if w.now > w.reportedUntil && !slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.inEveryISR() }) {
+		w.reportedUntil = 0
+	}
+	return w.reportedUntil != 0 || w.anyCorrupt()
+}
+
 // corruptRecords corrupts a committed record on this node, and maybe other records on the other replicas. One of them
 // may be unpatchable. Every record keeps an intact copy, so no other fault may destroy records until all are repaired.
 func (n *node) corruptRecords() {
@@ -120,6 +128,7 @@ func (r *replica) patch(c corruptRecord) isr.Corruption {
 func (r *replica) reportCorruption(applied func()) {
 	c, self := &r.controller, isr.Member{ID: r.id, Epoch: r.config.BrokerEpoch}
 	fault := election.ReplicaFault{Partition: partitionID(r.index), Damaged: true, Repairable: true}
+	r.reportedUntil = r.now + longestReplay
 	c.request(r.id, func() election.Decision {
 		d, err := c.active.ReplicaFaulted(&c.image, r.now, self, fault)
 		if c.carryOut(d); err == nil {

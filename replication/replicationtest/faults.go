@@ -57,7 +57,7 @@ func (n *node) mayLoseRecords() bool {
 			count++
 		}
 	}
-	return n.unclean || !n.anyCorrupt() && count < min(n.minISR, n.replicas)
+	return n.unclean || !n.repairing() && count < min(n.minISR, n.replicas)
 }
 
 func (n *node) inEveryISR() bool {

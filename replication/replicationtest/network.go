@@ -49,7 +49,7 @@ func (n *network) datagram(from, to isr.BrokerID, deliver func()) {
 	}
 	n.after(n.latency(), deliver)
 	if n.chance(n.replayRate) {
-		n.after(n.between(ms, 2000*ms), deliver)
+		n.after(n.between(ms, longestReplay), deliver)
 	}
 }
 
@@ -129,3 +129,6 @@ func (n *network) disconnectAll(id isr.BrokerID, noticeWithin time.Duration) {
 }
 
 func (n *network) unblockAll() { clear(n.blocked[:]) }
+
+// longestReplay is how much later a datagram may arrive a second time.
+const longestReplay = 2000 * ms

@@ -58,9 +58,11 @@ type world struct {
 	network    network
 	controller controller
 	histories  []history // by partition
-	stats      Stats
-	trace      io.Writer // nil: no trace
-	violation  error     // the first one
+	// reportedUntil is when the last report of corruption can no longer arrive, or 0 once the ISRs have been full after that.
+	reportedUntil time.Duration
+	stats         Stats
+	trace         io.Writer // nil: no trace
+	violation     error     // the first one
 }
 
 // newWorld returns a running cluster with empty partitions. Without a source of randomness, every delay is the
