@@ -109,6 +109,35 @@ func BenchmarkReadTail(b *testing.B) {
 	benchRead(b, func(d *segment.Dir, h *harness) *segment.Log { return readable1KiB(b, h, d) }, h, d)
 }
 
+// BenchmarkVerifiedRead shows what a replicated log adds to a consumer's read of a cached file.
+func BenchmarkVerifiedRead(b *testing.B) {
+	h := newHarness(b, combination{"auto", "auto", "auto"}, b.TempDir())
+	h.opts.SlabBytes = 64 << 20
+	d := h.open()
+	readable1KiB(b, h, d)
+	if err := d.Close(); err != nil {
+		b.Fatal(err)
+	}
+	l, err := h.open().OpenLog("t", 0, segment.LogOptions{Config: h.cfg})
+	if err != nil {
+		b.Fatal(err)
+	}
+	l.SetReplicated(true)
+	var ranges []segment.Range
+	b.SetBytes(1 << 20)
+	b.ReportAllocs()
+	began := processCPU()
+	for i := int64(0); b.Loop(); i++ {
+		if ranges, err = l.ReadForConsumer(ranges[:0], i%8*1000, 1<<20, l.LogEndOffset(), true, true); err != nil {
+			b.Fatal(err)
+		}
+		for _, r := range ranges {
+			r.Ref.Release()
+		}
+	}
+	b.ReportMetric(float64(processCPU()-began)/float64(b.N), "cpu-ns/op")
+}
+
 func BenchmarkReadFile(b *testing.B) {
 	h := newHarness(b, combination{"auto", "auto", "auto"}, b.TempDir())
 	h.opts.SlabBytes = 64 << 20
