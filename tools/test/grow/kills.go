@@ -11,12 +11,14 @@ import (
 	"millrace/tools/test/rig"
 )
 
-// The kills must land during the moves on a machine of any speed. So each partition first gets a backlog, and the moves
-// are throttled to a rate at which that takes many minutes to copy. New records are copied on top of that rate.
+// The kills must land during the moves on a machine of any speed. So each partition first gets a backlog. Before each kill,
+// the moves run slowly until a copy is seen to grow. Then the throttle lets them copy only as much as is produced, so
+// that they cannot finish. The rates are in bytes per second.
 const (
 	backlogBytes = 3 << 20
-	slowMoves    = "bin/millrace config set reassignment.throttled.rate=1024"
-	normalMoves  = "bin/millrace config set reassignment.throttled.rate=67108864"
+	slowRate     = 256 << 10
+	holdRate     = 0
+	normalRate   = 64 << 20
 )
 
 // copying is a new replica of the workload's topic that is not in sync yet.
@@ -61,13 +63,17 @@ func (t *trial) awaitBacklog(ctx context.Context) error {
 
 // moveWithKills runs a command that moves replicas, and meanwhile kills and restarts a node of each role in turn.
 func (t *trial) moveWithKills(ctx context.Context, command string) error {
-	if err := t.runClient(ctx, slowMoves); err != nil {
+	if err := t.throttle(ctx, holdRate); err != nil {
 		return err
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- t.runClient(ctx, command) }()
 	for _, role := range roles {
-		s, c, err := t.awaitCopying(ctx)
+		c, err := t.awaitCopying(ctx)
+		if err != nil {
+			return err
+		}
+		s, err := t.cluster.observe(ctx)
 		if err != nil {
 			return err
 		}
@@ -85,16 +91,30 @@ func (t *trial) moveWithKills(ctx context.Context, command string) error {
 		default:
 		}
 	}
-	if err := t.runClient(ctx, normalMoves); err != nil {
+	if err := t.throttle(ctx, normalRate); err != nil {
 		return err
 	}
 	return <-ended
 }
 
-// awaitCopying waits for a new replica that has received some records, but lacks at least half of the backlog.
-func (t *trial) awaitCopying(ctx context.Context) (s state, c copying, err error) {
-	err = rig.Eventually(ctx, t.cluster, func(ctx context.Context) (err error) {
-		if s, err = t.cluster.observe(ctx); err != nil {
+func (t *trial) throttle(ctx context.Context, rate int) error {
+	cmd := t.client(ctx, fmt.Sprint("bin/millrace config set reassignment.throttled.rate=", rate))
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("set the throttle: %w: %s", err, output)
+	}
+	return nil
+}
+
+// awaitCopying returns a new replica that is growing, but lacks at least half of the backlog. The moves are held again
+// when it returns.
+func (t *trial) awaitCopying(ctx context.Context) (c copying, err error) {
+	if err := t.throttle(ctx, slowRate); err != nil {
+		return c, err
+	}
+	sizes := map[copying]int64{}
+	err = rig.Eventually(ctx, t.cluster, func(ctx context.Context) error {
+		s, err := t.cluster.observe(ctx)
+		if err != nil {
 			return err
 		}
 		for id, move := range s.moves {
@@ -103,17 +123,21 @@ func (t *trial) awaitCopying(ctx context.Context) (s state, c copying, err error
 				continue
 			}
 			for _, target := range move.AddingReplicas {
-				copied, err := t.cluster.node(target).sizeOf(ctx, id)
+				c = copying{id, target}
+				copied, targetErr := t.cluster.node(target).sizeOf(ctx, id)
 				total, sourceErr := source.sizeOf(ctx, id)
-				if err == nil && sourceErr == nil && copied > 0 && total-copied > backlogBytes/2 {
-					c = copying{id, target}
+				if err := errors.Join(targetErr, sourceErr); err != nil {
+					return err
+				}
+				if earlier, ok := sizes[c]; ok && copied > earlier && total-copied > backlogBytes/2 {
 					return nil
 				}
+				sizes[c] = copied
 			}
 		}
 		return fmt.Errorf("none of the %d moves is copying %s", len(s.moves), rig.WorkloadTopic)
 	})
-	return s, c, err
+	return c, errors.Join(err, t.throttle(ctx, holdRate))
 }
 
 func (t *trial) killAndRestart(ctx context.Context, victim *node, before state, c copying) error {

@@ -92,11 +92,17 @@ func (t *trial) execute(ctx context.Context, command string) error {
 	return t.runClient(ctx, command)
 }
 
-// runClient runs a client command and prints its output.
-func (t *trial) runClient(ctx context.Context, command string) error {
+func (t *trial) client(ctx context.Context, command string) *exec.Cmd {
 	words := strings.Fields(command)
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = t.env, os.Stdout, os.Stdout
+	cmd.Env = t.env
+	return cmd
+}
+
+// runClient runs a client command and prints its output.
+func (t *trial) runClient(ctx context.Context, command string) error {
+	cmd := t.client(ctx, command)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stdout
 	return cmd.Run()
 }
 
