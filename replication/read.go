@@ -32,7 +32,18 @@ func (p *Partition) readBound(iso Isolation) int64 {
 // false, Read returns segment.ErrWouldBlock instead of waiting for the disk. The caller must release the returned
 // ranges, even after an error. Read does not check the role: see CheckLeaderEpoch and CheckFollowerRead.
 func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Isolation, minOne, block bool) ([]segment.Range, error) {
-	bound := p.readBound(iso)
+	return p.read((*segment.Log).ReadForConsumer, dst, offset, maxBytes, p.readBound(iso), minOne, block)
+}
+
+// ReadForVerifier is like Read, but prefers the segment files to memory.
+func (p *Partition) ReadForVerifier(dst []segment.Range, offset int64, maxBytes int, iso Isolation, minOne, block bool) ([]segment.Range, error) {
+	return p.read((*segment.Log).ReadForVerifier, dst, offset, maxBytes, p.readBound(iso), minOne, block)
+}
+
+// logReader is one of the read methods of segment.Log.
+type logReader func(l *segment.Log, dst []segment.Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]segment.Range, error)
+
+func (p *Partition) read(readLog logReader, dst []segment.Range, offset int64, maxBytes int, bound int64, minOne, block bool) ([]segment.Range, error) {
 	for {
 		log := p.Log()
 		if offset < log.LogStartOffset() || offset > log.LogEndOffset() {
@@ -41,7 +52,7 @@ func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Is
 		if offset >= bound {
 			return dst, nil
 		}
-		out, err := log.ReadForConsumer(dst, offset, maxBytes, bound, minOne, block)
+		out, err := readLog(log, dst, offset, maxBytes, bound, minOne, block)
 		if errors.Is(err, segment.ErrClosed) && log != p.Log() { // a Swap has replaced the log
 			dst = out
 			continue

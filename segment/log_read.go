@@ -8,6 +8,15 @@ import (
 	"millrace/segment/filecache"
 )
 
+// readMode says who a read is for.
+type readMode uint8
+
+const (
+	forBroker   readMode = iota // gets padding, and checks the CRCs itself
+	forConsumer                 // gets no padding
+	forVerifier                 // a consumer that gets from memory only what no segment file has yet
+)
+
 // Read appends to dst the ranges that hold the batches from the one containing offset up to the batch boundary upTo.
 // upTo may exceed DurableOffset. The caller must release each range.
 //
@@ -17,10 +26,10 @@ import (
 // If block is false, Read returns ErrWouldBlock instead of waiting for the disk. If too many files are open for
 // reading, it returns a transient error (see IsTransient) and does not wait, because the caller may be holding them.
 func (l *Log) Read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
-	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, keepPadding)
+	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, forBroker)
 }
 
-func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, padding paddingMode) ([]Range, error) {
+func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, mode readMode) ([]Range, error) {
 	truncations, end := l.truncations.Load(), l.end.Load()
 	if offset < l.start.Load() || offset > end {
 		return dst, ErrOffsetOutOfRange
@@ -31,7 +40,7 @@ func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, mi
 	}
 	found := len(dst)
 	for {
-		dst, err := l.read(dst, offset, maxBytes, upTo, minOne, block, padding)
+		dst, err := l.read(dst, offset, maxBytes, upTo, minOne, block, mode)
 		truncated := l.truncations.Load() != truncations
 		if !truncated && !errors.Is(err, errReplaced) {
 			return dst, err
@@ -41,7 +50,7 @@ func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, mi
 			return dst, ErrWouldBlock // the new segment's files are not open
 		}
 		if truncated {
-			return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, padding)
+			return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, mode)
 		}
 	}
 }
@@ -54,9 +63,9 @@ func releaseFrom(ranges []Range, n int) []Range {
 	return ranges[:n]
 }
 
-func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, padding paddingMode) ([]Range, error) {
+func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, mode readMode) ([]Range, error) {
 	at, err := l.locate(offset, block)
-	if err == nil && padding == hidePadding {
+	if err == nil && mode != forBroker {
 		at, err = l.skipPadding(at, upTo, block)
 	}
 	if err != nil {
@@ -81,17 +90,17 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 			return dst, l.outOfRangeIfDeleted(offset, err)
 		}
 	}
-	if padding == hidePadding {
+	if mode != forBroker {
 		if limit, err = l.limitBeforePadding(at, limit, budget, block); err != nil {
 			return dst, err
 		}
 	}
 	found := len(dst)
-	dst, err = l.collect(dst, at, limit, budget, block)
+	dst, err = l.collect(dst, at, limit, budget, block, mode)
 	if outOfFiles(err) && bytesIn(dst[found:]) >= at.size {
 		err = nil // return what was found so far
 	}
-	if err == nil && padding == hidePadding { // other callers check the CRCs themselves
+	if err == nil && mode != forBroker { // other callers check the CRCs themselves
 		err = l.verifyRanges(dst[found:], offset, at, verifyCRCs, block)
 	}
 	if err != nil {
@@ -144,7 +153,7 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 }
 
 // collect appends the ranges between at and limit, up to budget bytes. It takes them from the tail slabs where it can.
-func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, block bool) ([]Range, error) {
+func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, block bool, mode readMode) ([]Range, error) {
 	seg, pos := at.seg, at.pos
 	for budget > 0 {
 		l.mu.Lock()
@@ -183,7 +192,7 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 		i, until, ok := 0, seg.written, false
 		if pos < seg.reopenedAt && l.replicated.Load() {
 			until = seg.reopenedAt // only file ranges are verified
-		} else if pos >= seg.written || !l.tail.pool.HeldByReaders() {
+		} else if pos >= seg.written || mode != forVerifier && !l.tail.pool.HeldByReaders() {
 			i, until, ok = l.tail.find(seg, pos)
 		}
 		if ok {

@@ -66,7 +66,7 @@ func (l *Log) readWholeBatches(dst []Range, offset, maxBytes int64, block bool) 
 		return dst, 0, err
 	}
 	found := len(dst)
-	dst, err = l.collect(dst, at, limit, limit.pos-at.pos, block)
+	dst, err = l.collect(dst, at, limit, limit.pos-at.pos, block, forBroker)
 	if err == nil && bytesIn(dst[found:]) < limit.pos-at.pos {
 		err = errReplaced // the scrubber has just found a corrupt range, which the next attempt will see
 	}

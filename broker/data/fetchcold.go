@@ -103,7 +103,11 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 			return err
 		}
 	}
-	op.ranges, err = e.partition.Read(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
+	if op.req.ReplicaID == debuggingReplica {
+		op.ranges, err = e.partition.ReadForVerifier(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
+	} else {
+		op.ranges, err = e.partition.Read(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
+	}
 	return err
 }
 

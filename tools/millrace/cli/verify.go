@@ -63,6 +63,10 @@ func verifyCluster(s *session, topics []string) error {
 			result.Differences = append(result.Differences, found...)
 			for _, r := range replicas {
 				result.Bytes += r.bytes
+				if r.repaired {
+					bar.clear()
+					s.notef("Broker %d could not read %s until it had repaired it; check its log and its disk.", r.broker, p)
+				}
 			}
 			bar.update(int64(result.Partitions), int64(len(partitions)), p.String())
 			return s.ctx.Err()

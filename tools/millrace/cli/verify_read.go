@@ -30,6 +30,7 @@ type replicaReader struct {
 	rest       []byte
 	bytes      int64
 	err        error // why the offsets from offset on were not read
+	repaired   bool  // a read failed with a storage error, and succeeded later
 }
 
 // peek returns the next batch that has records, or nil. Empty batches differ between replicas, with their segments.
@@ -87,7 +88,7 @@ var errBehind = errors.New("the replica ends here")
 func (s *session) fetchReplica(p verifiedPartition, r *replicaReader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.timeout)
 	defer cancel()
-	for last := error(nil); ; {
+	for last, storageFailed := error(nil), false; ; {
 		batches, err := s.fetchOnce(ctx, p, r)
 		if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.OffsetNotAvailable) {
 			if err = s.findLogStart(ctx, p, r); err == nil {
@@ -99,11 +100,12 @@ func (s *session) fetchReplica(p verifiedPartition, r *replicaReader) ([]byte, e
 			r.end = r.offset // it is catching up
 			return nil, nil
 		case err == nil || errors.Is(err, kerr.CorruptMessage):
+			r.repaired = r.repaired || storageFailed && err == nil
 			return batches, err
 		case ctx.Err() != nil && last != nil:
 			return nil, last
 		}
-		last = err
+		last, storageFailed = err, storageFailed || errors.Is(err, kerr.KafkaStorageError)
 		select {
 		case <-time.After(retryInterval):
 		case <-ctx.Done():

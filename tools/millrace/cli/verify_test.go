@@ -66,6 +66,37 @@ func TestVerifyCluster(t *testing.T) {
 	tr.run("verify --cluster --json")
 }
 
+func TestVerifyClusterFindsACorruptFileWhoseRecordsAreStillInMemory(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	c.CreateTopic("orders", [][]int32{{1, 2, 3}})
+	tr := newTranscript(t, c.Node(1).Addr)
+	path := filepath.Join(c.Node(3).Dirs[0], "orders-0", "00000000000000000000.log")
+	position := func() int {
+		data, _ := os.ReadFile(path) // the file may not exist yet
+		return bytes.Index(data, []byte("first order"))
+	}
+	tr.must("first order", "produce orders")
+	// A small write may stay in the journal, and a write may repeat the last block of the previous one.
+	c.Await("the record is in the segment file", func() bool {
+		written := position() >= 0
+		tr.must(strings.Repeat("x", 128<<10), "produce orders")
+		return written
+	})
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteAt([]byte("F"), int64(position())); err != nil {
+		t.Fatal(err)
+	}
+	output, status := tr.try("", "verify --cluster")
+	if status != 0 || !strings.Contains(output, "Broker 3 could not read orders-0") || position() < 0 {
+		t.Errorf("exit status %d, the record is at %d:\n%s", status, position(), output)
+	}
+}
+
 // readerOf returns a replica whose batches are given as "BASE:VALUES", with one record for each letter. A dash stands for
 // a record that compaction has removed.
 func readerOf(t *testing.T, broker int32, start int64, batches string) *replicaReader {
