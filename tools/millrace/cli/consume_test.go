@@ -69,6 +69,25 @@ func TestTwoMembersOfAGroupPrintEachRecordOnce(t *testing.T) {
 	}
 }
 
+func TestConsumeJoinsAGroupOfOtherClients(t *testing.T) {
+	t.Parallel()
+	addr := brokertest.Start(t, nil).Addr
+	tr := newTranscript(t, addr)
+	tr.must("", "topic create numbers --partitions 2")
+	tr.must("1", "produce numbers --partition 0")
+	tr.must("1", "produce numbers --partition 1")
+	other, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumerGroup("readers"), kgo.ConsumeTopics("numbers"),
+		kgo.Balancers(kgo.RangeBalancer()), kgo.DisableAutoCommit(), kgo.HeartbeatInterval(retryInterval))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	other.PollFetches(t.Context())
+	if got := tr.must("", "consume numbers --group readers --count 1"); got != "1\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
 // fullDisk accepts one write.
 type fullDisk struct{ written string }
 

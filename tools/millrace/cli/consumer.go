@@ -78,6 +78,8 @@ func (c *consumer) options() []kgo.Opt {
 	}
 	if c.group != "" {
 		return append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topic), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
+			// The members must have an assignor in common, and librdkafka and kafka-python offer only the last two by default.
+			kgo.Balancers(kgo.CooperativeStickyBalancer(), kgo.RangeBalancer(), kgo.RoundRobinBalancer()),
 			kgo.SessionTimeout(groupSessionTimeout), kgo.HeartbeatInterval(groupSessionTimeout/10),
 			kgo.MetadataMaxAge(discoveryInterval), kgo.AdjustFetchOffsetsFn(c.assign))
 	}
