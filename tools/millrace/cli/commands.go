@@ -47,11 +47,25 @@ func ExplainMistakes(cmd *cobra.Command) {
 	}
 }
 
+// foreignFlags translates the flags of Kafka's tools and of rpk.
+var foreignFlags = map[string]string{
+	"--bootstrap-server":   "--brokers",
+	"--config":             "--set",
+	"--from-beginning":     "--from start",
+	"--max-messages":       "--count",
+	"--offset":             "--from",
+	"--replication-factor": "--replicas",
+	"--topic-config":       "--set",
+}
+
 func explainFlagError(cmd *cobra.Command, err error) error {
 	help := "see `" + cmd.CommandPath() + " --help`"
 	if name, ok := strings.CutPrefix(err.Error(), "unknown flag: "); ok {
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
+		if own := foreignFlags[name]; own != "" && slices.Contains(names, strings.Fields(own)[0]) {
+			return fmt.Errorf("unknown flag %q; use %s", name, own)
+		}
 		return unknown("flag", name, names, help)
 	}
 	return fmt.Errorf("%w; %s", err, help)

@@ -19,6 +19,8 @@ func TestMistakes(t *testing.T) {
 	tr.run("topic alter '' --set min.insync.replicas=1")
 	tr.run("config set min.insync.replicas=1 --topic ''")
 	tr.run("topic create orders --partition 3")
+	tr.run("topic list --bootstrap-server localhost:9092")
+	tr.run("topic list --from-beginning")
 	tr.run("topic list --timeout soon")
 	tr.run("topic list")
 	tr.run("topic list --brokers ,")
@@ -29,6 +31,18 @@ func TestMistakes(t *testing.T) {
 	}
 	defer silent.Close()
 	tr.run("topic list --timeout 100ms --brokers " + silent.Addr().String())
+
+	starting, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer starting.Close()
+	go func() {
+		for conn, err := starting.Accept(); err == nil; conn, err = starting.Accept() {
+			conn.Close()
+		}
+	}()
+	tr.run("cluster status --brokers " + starting.Addr().String())
 }
 
 func TestCompletion(t *testing.T) {

@@ -106,6 +106,10 @@ func (s *session) connect() error {
 			break
 		}
 	}
+	if errors.Is(last.err, io.EOF) || errors.Is(last.err, syscall.ECONNRESET) {
+		return fmt.Errorf("the server at %s closed the connection; a broker does that until it is ready, which needs a majority "+
+			"of the voters, so check its log", last.broker)
+	}
 	if last.err != nil {
 		return fmt.Errorf("cannot reach a broker at %s (%s); start one, or name another with --brokers or MILLRACE_BROKERS",
 			strings.Join(s.brokers, ","), networkCause(last.err))
