@@ -51,7 +51,7 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 	switch cfg := b.config.Cluster; {
 	case joined:
 		err = b.checkJoinedCluster(ctx, a.clusterID)
-	case len(cfg.Voters) > 0:
+	case len(cfg.Voters) > 0 && (hasID || cfg.JoinsOnlyVoters()):
 		return "", nil
 	case hasID:
 		return "", b.checkJoinedCluster(ctx, stored)
@@ -101,6 +101,7 @@ func ownHostTowards(addresses []string) string {
 
 // join asks the configured members in turn until one has this node admitted.
 func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
+	o.InCluster()
 	wanted := int32(cluster.NewNodeID)
 	if b.config.HasNodeID() {
 		wanted = b.config.NodeID

@@ -131,6 +131,23 @@ func TestJoinsThatCannotWorkAreRefused(t *testing.T) {
 	wantUnharmed(t, c)
 }
 
+func TestAnEmptyNodeJoinsAlthoughItsConfigListsItAsTheOnlyVoter(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Single: true})
+	c.CreateTopic("t", [][]int32{{1}})
+	n := c.Join(c.Node(1))
+	n.Props["node.id"], n.Props["controller.quorum.voters"] = "2", "2@"+n.Addr
+	c.Start(n)
+	if got := describeQuorum(n).Topics[0].Partitions[0].LeaderID; got != 1 {
+		t.Fatalf("node %d leads the quorum of node 2", got)
+	}
+	c.Stop(n)
+	delete(n.Props, config.JoinKey)
+	c.Start(n)
+	c.CreateTopic("both", [][]int32{{1, 2}})
+	awaitVoters(c, 1)
+}
+
 func TestAllStaticVotersAreReplaced(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})

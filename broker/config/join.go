@@ -36,6 +36,14 @@ func (l *Listener) isAt(host string, port int32) bool {
 		port == l.Port && (host == l.Host || local && (isUnspecified(l.Host) || l.Loopback()))
 }
 
+// JoinsOnlyVoters reports whether JoinKey names no node beyond the configured voters. Otherwise an empty node must ask the
+// named one, because those voters might found a second cluster.
+func (c *Cluster) JoinsOnlyVoters() bool {
+	return !slices.ContainsFunc(c.Join, func(address string) bool {
+		return !slices.ContainsFunc(c.Voters, func(v Voter) bool { return v.Address == address })
+	})
+}
+
 // HasNodeID reports whether the operator has chosen the node's ID.
 func (b *Broker) HasNodeID() bool { return b.IsSet("node.id") }
 
@@ -43,6 +51,7 @@ func (b *Broker) HasNodeID() bool { return b.IsSet("node.id") }
 // members. If host is not empty, it is advertised for the listeners that would otherwise advertise the machine's name.
 func (b *Broker) AsMember(nodeID int32, addresses []string, host string) (*Broker, error) {
 	static := maps.Clone(b.static)
+	delete(static, "controller.quorum.voters") // the metadata log has them
 	static["node.id"] = strconv.Itoa(int(nodeID))
 	static["broker.id"] = static["node.id"]
 	all := slices.Concat(b.Cluster.Join, addresses)
