@@ -71,6 +71,17 @@ func explainFlagError(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%w; %s", err, help)
 }
 
+// refuseEmptyFlags keeps an unset shell variable from widening a change to all topics, or sending it to another cluster.
+func refuseEmptyFlags(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		list, isList := f.Value.(pflag.SliceValue)
+		if isList && len(list.GetSlice()) == 0 || f.Value.Type() == "string" && f.Value.String() == "" {
+			err = fmt.Errorf("--%s is empty; give a value, or leave it out", f.Name)
+		}
+	})
+	return err
+}
+
 // unlimited is the upper bound of a verb that takes any number of arguments.
 const unlimited = -1
 

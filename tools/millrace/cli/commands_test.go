@@ -18,6 +18,8 @@ func TestMistakes(t *testing.T) {
 	tr.run("topic create orders 3")
 	tr.run("topic alter '' --set min.insync.replicas=1")
 	tr.run("config set min.insync.replicas=1 --topic ''")
+	tr.run("group seek billing --to end --topic ''")
+	tr.run("topic delete orders --yes --brokers ''")
 	tr.run("topic create orders --partition 3")
 	tr.run("topic list --bootstrap-server localhost:9092")
 	tr.run("topic list --from-beginning")

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -33,13 +32,6 @@ func (c *configScope) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&c.node, "node", "", "the configs of the broker with this `ID`")
 	cmd.MarkFlagsMutuallyExclusive("topic", "node")
 	completeFlag(cmd, "topic", (*session).topicNames)
-	// An unset shell variable must not widen a change to all brokers.
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if *c == (configScope{}) && (cmd.Flags().Changed("topic") || cmd.Flags().Changed("node")) {
-			return errors.New("--topic or --node is empty; give a value, or leave it out to mean all brokers")
-		}
-		return nil
-	}
 }
 
 func (c configScope) String() string {

@@ -124,6 +124,30 @@ func TestConsumeEndsAlthoughCompactionRemovedTheLastRecord(t *testing.T) {
 	}
 }
 
+func TestAGroupEndsWhileAFinishedPartitionIsWritten(t *testing.T) {
+	t.Parallel()
+	tr := singleNode(t, "topic create events --partitions 2")
+	tr.must("deleted", "produce events --partition 1")
+	tr.must("", "group seek readers --to start --topic events")
+	tr.must("", "topic trim events --before end --yes")
+	done := make(chan int)
+	go func() {
+		_, status := tr.try("", "consume events --group readers --until 2020-01-01")
+		done <- status
+	}()
+	for {
+		select {
+		case status := <-done:
+			if status != 0 {
+				t.Errorf("exit status %d", status)
+			}
+			return
+		case <-time.After(retryInterval):
+			tr.must("later", "produce events --partition 0")
+		}
+	}
+}
+
 func TestFormattingARecordAllocatesNothing(t *testing.T) {
 	r := &kgo.Record{Topic: "orders", Key: []byte{0xff}, Value: []byte("a \"value\""), Headers: []kgo.RecordHeader{{Key: "k"}}}
 	buf := make([]byte, 0, 1024)

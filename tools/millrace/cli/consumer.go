@@ -175,7 +175,11 @@ func (c *consumer) print(fetches kgo.Fetches) (err error) {
 
 func (c *consumer) printPartition(p kgo.FetchPartition) error {
 	end, unfinished := c.ends[p.Partition]
-	if len(p.Records) == 0 || c.ends != nil && !unfinished {
+	if len(p.Records) == 0 {
+		return nil
+	}
+	if c.ends != nil && !unfinished { // its new records would keep finishExhausted from running
+		c.pause(p.Partition)
 		return nil
 	}
 	if next := c.next[p.Partition]; next < p.LogStartOffset && next < p.Records[0].Offset {
@@ -200,9 +204,13 @@ func (c *consumer) printPartition(p kgo.FetchPartition) error {
 	c.advance(last)
 	if unfinished && p.Records[len(p.Records)-1].Offset+1 >= end {
 		delete(c.ends, p.Partition)
-		c.client.PauseFetchPartitions(map[string][]int32{c.topic: {p.Partition}})
+		c.pause(p.Partition)
 	}
 	return nil
+}
+
+func (c *consumer) pause(partition int32) {
+	c.client.PauseFetchPartitions(map[string][]int32{c.topic: {partition}})
 }
 
 // advance records that buf has a partition's records up to last, which may be nil.

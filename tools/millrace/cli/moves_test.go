@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/clustertest"
 )
 
@@ -79,4 +81,24 @@ func TestTopicAlterReplicas(t *testing.T) {
 	c.AwaitISR("__consumer_offsets", 0, 1, 2, 3)
 	tr.run("topic alter orders --replicas 2")
 	tr.run("topic alter orders --replicas 2 --yes")
+}
+
+func TestTopicAlterReplicasFailsIfItsMoveIsCancelled(t *testing.T) {
+	tr, c := threeBrokers(t, [][]int32{{1}})
+	c.Node(2).Disks[0].Faults.Hold()
+	defer c.Node(2).Disks[0].Faults.Resume()
+	outputs := make(chan string, 1)
+	go func() {
+		output, status := tr.try("", "topic alter orders --replicas 3")
+		outputs <- fmt.Sprint(output, "exit status ", status)
+	}()
+	c.Await("the move is cancelled", func() bool {
+		topics := c.Node(1).Do(&kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 15_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
+			{Topic: "orders", Partitions: make([]kmsg.AlterPartitionAssignmentsRequestTopicPartition, 1)},
+		}}).(*kmsg.AlterPartitionAssignmentsResponse).Topics
+		return len(topics) > 0 && topics[0].Partitions[0].ErrorCode == 0
+	})
+	if output := <-outputs; !strings.Contains(output, "orders-0 has 1 replica") || !strings.HasSuffix(output, "exit status 1") {
+		t.Error(output)
+	}
 }

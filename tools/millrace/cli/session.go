@@ -62,6 +62,9 @@ func AddConnectionFlags(cmd *cobra.Command) {
 
 // runOnline calls verb with a connected session. cmd must have the connection flags.
 func runOnline(cmd *cobra.Command, args []string, verb func(s *session, args []string) error) error {
+	if err := refuseEmptyFlags(cmd); err != nil {
+		return err
+	}
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
