@@ -138,21 +138,26 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 	}
 }
 
-// checkNotRunning fails if the node was admitted with the ID of a running voter. If that is the only voter, there would be
-// nobody else to refuse the node.
+// checkNotRunning fails if the node was admitted with the ID of a running node. The voters would refuse it too, but only
+// after the log dirs have taken the ID, and not if it is that of the only voter.
 func checkNotRunning(ctx context.Context, d cluster.Description) error {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
+	address := d.Registered
 	for _, v := range d.Voters {
-		if int32(v.ID) != d.NodeID {
-			continue
-		}
-		if pc, err := peer.Dial(ctx, v.Address, peer.Identity{}, d.NodeID, peer.Identify); err == nil {
-			pc.Close()
-			return fmt.Errorf("node %d is already running at %s: %w", v.ID, v.Address, transport.ErrDuplicateNode)
+		if int32(v.ID) == d.NodeID && v.Address != "" {
+			address = v.Address
 		}
 	}
-	return nil
+	if address == "" {
+		return nil
+	}
+	pc, err := peer.Dial(ctx, address, peer.Identity{}, d.NodeID, peer.Inquiry)
+	if err != nil {
+		return nil
+	}
+	pc.Close()
+	return fmt.Errorf("node %d is already running at %s: %w", d.NodeID, address, transport.ErrDuplicateNode)
 }
 
 func newAdmission(d cluster.Description, member string) admission {

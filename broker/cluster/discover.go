@@ -32,6 +32,8 @@ type Description struct {
 	Recorded  bool  // see quorum.Members
 	Offset    int64 // Voters is at least as recent as the metadata log up to here
 	NodeID    int32 // set by Join
+	// Registered is set by Join to the address of a broker that is registered with NodeID.
+	Registered string `json:",omitempty"`
 }
 
 // inquiry is a request that any node answers, also to a node that is not a member.
@@ -95,6 +97,7 @@ func (c *Client) answerInquiry(ctx context.Context, data []byte) (d Description,
 			return d, err
 		}
 		d.NodeID = r.NodeID
+		d.Registered, _ = c.brokerAddress(c.opts.Store.Image(), d.NodeID) // there is usually none
 	}
 	status := c.opts.Store.Quorum().Status()
 	d.Voters, d.Offset, d.Recorded = status.Listed, status.AppliedOffset, c.opts.Store.Members().Recorded

@@ -148,6 +148,19 @@ func TestAnEmptyNodeJoinsAlthoughItsConfigListsItAsTheOnlyVoter(t *testing.T) {
 	awaitVoters(c, 1)
 }
 
+func TestAJoinWithTheIDOfARunningBrokerLeavesTheLogDirFree(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	n := c.Join(c.Node(1))
+	n.Props["node.id"] = "2"
+	wantRefusal(t, "duplicate", n.TryStart(t.Context()), "its own node.id")
+	delete(n.Props, "node.id")
+	c.Start(n)
+	if id := n.Config().NodeID; id != 5 {
+		t.Errorf("the node has the ID %d", id)
+	}
+}
+
 func TestAllStaticVotersAreReplaced(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
