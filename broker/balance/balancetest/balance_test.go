@@ -155,15 +155,15 @@ func TestAutomaticBalanceIsQuietWhileSizesFluctuate(t *testing.T) {
 func describedCluster(racks string, partitions ...string) *Cluster {
 	c := &Cluster{}
 	for i, rack := range racks {
-		c.Brokers = append(c.Brokers, Broker{ID: int32(i + 1), Rack: string(rack), Disks: []Disk{{"/d", 1000 << 30, 1000 << 30}}})
+		c.Brokers = append(c.Brokers, Broker{ID: int32(i + 1), Rack: string(rack), Disks: []Disk{{Dir: "/d", TotalBytes: 1000 << 30, FreeBytes: 1000 << 30}}})
 	}
 	for i, text := range partitions {
-		p := Partition{PartitionID: PartitionID{"t", int32(i)}}
+		p := Partition{PartitionID: PartitionID{Topic: "t", Index: int32(i)}}
 		gib, replicas, _ := strings.Cut(text, ":")
 		fmt.Sscan(gib, &p.Bytes)
 		p.Bytes <<= 30
 		for _, digit := range strings.ReplaceAll(replicas, ",", "") {
-			p.Replicas, p.ISR = append(p.Replicas, Replica{digit - '0', "/d"}), append(p.ISR, digit-'0')
+			p.Replicas, p.ISR = append(p.Replicas, Replica{Broker: digit - '0', Dir: "/d"}), append(p.ISR, digit-'0')
 		}
 		p.Leader = p.ISR[0]
 		c.Partitions = append(c.Partitions, p)
@@ -196,7 +196,7 @@ func TestBalanceOfSmallClusters(t *testing.T) {
 
 func TestDisksAreFilledInProportionToTheirSizes(t *testing.T) {
 	c := describedCluster("a", slices.Repeat([]string{"1:1"}, 400)...)
-	c.Brokers[0].Disks = append(c.Brokers[0].Disks, Disk{"/large", 3000 << 30, 3000 << 30})
+	c.Brokers[0].Disks = append(c.Brokers[0].Disks, Disk{Dir: "/large", TotalBytes: 3000 << 30, FreeBytes: 3000 << 30})
 	if moved := len(Balance(c, Requested)); moved < 280 || moved > 300 {
 		t.Errorf("%d of 400 replicas move to a disk with three quarters of the space", moved)
 	}

@@ -230,13 +230,13 @@ func TestLogDirsGiveSizesAndReserveSpaceForCopies(t *testing.T) {
 	}
 	c := &Cluster{
 		Brokers:    []Broker{{ID: 1}, {ID: 2}, {ID: 3}},
-		Partitions: []Partition{NewPartition(PartitionID{"t", 0}, 1, []int32{1, 2, 3}, []int32{1}, []int32{2}, []int32{3})},
+		Partitions: []Partition{NewPartition(PartitionID{Topic: "t", Index: 0}, 1, []int32{1, 2, 3}, []int32{1}, []int32{2}, []int32{3})},
 	}
 	c.SetLogDirs(map[int32]*kmsg.DescribeLogDirsResponse{
 		1: {Dirs: []kmsg.DescribeLogDirsResponseDir{dir("/new", 30, true), dir("/old", 100, false)}},
 		2: {Dirs: []kmsg.DescribeLogDirsResponseDir{dir("/d", 10, false)}},
 	})
-	if p := c.Partitions[0]; p.Bytes != 100 || p.BytesToCopy != 160 || !slices.Equal(p.Replicas, []Replica{{1, "/new"}, {2, "/d"}}) {
+	if p := c.Partitions[0]; p.Bytes != 100 || p.BytesToCopy != 160 || !slices.Equal(p.Replicas, []Replica{{Broker: 1, Dir: "/new"}, {Broker: 2, Dir: "/d"}}) {
 		t.Errorf("got %#v", p)
 	}
 	if b := c.Brokers; b[0].Disks[0].FreeBytes != 430 || b[1].Disks[0].FreeBytes != 410 || b[2].Status != Down {
