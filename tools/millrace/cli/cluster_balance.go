@@ -96,7 +96,7 @@ func (s *session) balanceKafka(p *placement, plan balance.Plan, report *planRepo
 	return s.finishBalance(report)
 }
 
-// finishBalance checks the result, because the controller also ends a balance that was cancelled or makes no headway.
+// finishBalance checks the result, because the controller also ends a balance that was cancelled or makes no progress.
 func (s *session) finishBalance(report *planReport) error {
 	p, err := s.awaitPlacement(func(*placement) bool { return true })
 	if err != nil {

@@ -49,8 +49,8 @@ type block struct {
 	promise func(*kgo.Record, error)
 }
 
-// newSender takes over client. Sending fails if records wait for patience and none of them is acknowledged.
-func newSender(client *kgo.Client, patience time.Duration) *sender {
+// newSender takes over client. Sending fails if records wait for that timeout and none is acknowledged.
+func newSender(client *kgo.Client, timeout time.Duration) *sender {
 	s := &sender{client: client, free: make(chan *block, blockCount)}
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	for range blockCount {
@@ -58,7 +58,7 @@ func newSender(client *kgo.Client, patience time.Duration) *sender {
 		b.promise = func(r *kgo.Record, err error) { s.acknowledge(b, r, err) }
 		s.free <- b
 	}
-	go s.failIfStalled(patience)
+	go s.failIfStalled(timeout)
 	return s
 }
 
@@ -137,9 +137,9 @@ func (s *sender) acknowledge(b *block, r *kgo.Record, err error) {
 
 // failIfStalled replaces franz-go's delivery time-out, which counts from a record's timestamp and never gives up on a
 // request that was sent.
-func (s *sender) failIfStalled(patience time.Duration) {
+func (s *sender) failIfStalled(timeout time.Duration) {
 	acknowledged, since := int64(0), time.Now()
-	for tick := time.Tick(retryInterval); time.Since(since) < patience; {
+	for tick := time.Tick(retryInterval); time.Since(since) < timeout; {
 		select {
 		case <-s.ctx.Done():
 			return
@@ -149,7 +149,7 @@ func (s *sender) failIfStalled(patience time.Duration) {
 			acknowledged, since = n, time.Now()
 		}
 	}
-	s.fail(fmt.Errorf("no acknowledgement for %s (check `millrace cluster status`)", patience))
+	s.fail(fmt.Errorf("no acknowledgement for %s (check `millrace cluster status`)", timeout))
 }
 
 // close waits until every record is acknowledged or has failed, and closes the client.
