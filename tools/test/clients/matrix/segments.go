@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -170,9 +171,11 @@ func complaints(out []byte) error {
 	return nil
 }
 
-// partitionFiles returns the paths of the files that match pattern in all partitions of the log dir data.
+// partitionFiles returns the paths of the files that match pattern in all partitions of the log dir data. It leaves
+// out directories that await deletion: their segments are not sealed, and no broker reads them again.
 func partitionFiles(data, pattern string) ([]string, error) {
 	files, err := fs.Glob(os.DirFS(data), "*/"+pattern)
+	files = slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(filepath.Dir(name), "-delete") })
 	for i, name := range files {
 		files[i] = filepath.Join(data, name)
 	}
