@@ -24,15 +24,15 @@ import (
 
 // brokerRole holds the components that only a node with the broker role has. They are nil until they are started.
 type brokerRole struct {
-	replicas    *replica.Manager
-	lifecycle   *cluster.Lifecycle
-	data        *data.Service
-	groups      *group.Service
-	admin       *admin.Admin
-	producerIDs *txn.ProducerIDs
-	cleaner     *compact.Cleaner // nil if compaction is disabled
-	server      *server.Server
-	watcher     atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
+	replicas        *replica.Manager
+	lifecycle       *cluster.Lifecycle
+	data            *data.Service
+	groups          *group.Service
+	admin           *admin.Admin
+	producerIDs     *txn.ProducerIDs
+	cleaner         *compact.Cleaner // nil if compaction is disabled
+	server          *server.Server
+	controllerWatch atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
 }
 
 // startBrokerRole opens the partitions, registers the broker and returns when it serves clients. The metadata must be up

@@ -17,13 +17,13 @@ const (
 	maxForwardTimeout = 5 * time.Minute
 )
 
-// forwardedAPI returns a row for a request that the active controller handles.
+// forwardedAPI returns the API table entry for a request that this broker forwards to the active controller.
 func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16) *api {
 	return syncAPI(key, min, max, b.forward)
 }
 
-// forward returns the controller's response. The request's changes are then visible on this broker, and the new
-// partitions that it hosts are open.
+// forward sends req to the active controller and returns the response. It first waits, up to the timeout, until this
+// broker's metadata shows the request's changes and this broker has opened its replicas of any new partitions.
 func (b *Broker) forward(c server.Client, req kmsg.Request) kmsg.Response {
 	timeout := minForwardTimeout
 	if r, ok := req.(kmsg.TimeoutRequest); ok {
@@ -43,7 +43,8 @@ func (b *Broker) forward(c server.Client, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// topicCreator creates topics on demand through the controller. Like forward, it waits for the local logs.
+// topicCreator asks the controller to create auto-created and internal topics, and waits until this broker has opened
+// its replicas of them.
 type topicCreator struct{ b *Broker }
 
 // AutoCreate starts to create topics. The returned channel is closed when the attempt is over.

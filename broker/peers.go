@@ -9,8 +9,11 @@ import (
 	"millrace/net/server"
 )
 
-// acceptPeer takes over a connection that another node has opened to the inter-broker listener, or to any
-// listener for an inquiry. r is the hello of package peer. It is called on the event loop.
+// acceptPeer takes a connection from another node off the event loop, completes the handshake, and passes the connection
+// to the component that serves its purpose. r is the handshake request of package peer. Nodes must use the inter-broker
+// listener, except that a joining node may send its first request (peer.Inquiry) to any listener.
+//
+// acceptPeer is called on the event loop.
 func (b *Broker) acceptPeer(r *server.Request) {
 	client, version, hello := r.Client(), r.Header.APIVersion, bytes.Clone(r.Body)
 	if client.Listener.Name != b.config.Cluster.InterBrokerListener && peer.PurposeOf(version, hello) != peer.Inquiry {
@@ -35,9 +38,10 @@ func (b *Broker) acceptPeer(r *server.Request) {
 		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry:
 			b.transport.Accept(c)
 		case c.Purpose == peer.Watch:
-			b.holdOpen(c)
+			b.serveControllerWatch(c)
 		case !b.meta.Image().HasBroker(c.Remote.NodeID):
-			// Each node ID can hold a stream, outside max.connections. A broker that has just registered dials again.
+			// Replication streams do not count towards max.connections, so invented node IDs could open any number of
+			// them. A new broker whose registration has not reached this node yet will reconnect.
 			b.badRequests.refusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
 			c.Close()
 		default:
@@ -46,13 +50,13 @@ func (b *Broker) acceptPeer(r *server.Request) {
 	}()
 }
 
-// holdOpen keeps the controller's connection open until either side stops. Only the newest one is kept, because there
-// is only one active controller.
-func (b *Broker) holdOpen(c *peer.Conn) {
+// serveControllerWatch keeps open the idle connection by which the active controller notices at once that this process
+// has exited. A new connection replaces the previous one, because there is only one active controller.
+func (b *Broker) serveControllerWatch(c *peer.Conn) {
 	defer c.Close()
 	defer context.AfterFunc(b.running, func() { c.Close() })()
-	if old := b.watcher.Swap(c); old != nil {
+	if old := b.controllerWatch.Swap(c); old != nil {
 		old.Close()
 	}
-	_, _ = c.Read(make([]byte, 1)) // the controller sends nothing, so any outcome means the end
+	_, _ = c.Read(make([]byte, 1)) // the controller sends nothing, so Read returns only when the connection ends
 }
