@@ -19,7 +19,7 @@ func example(t testing.TB) *log {
 	}
 	l.append(data(t, 12, 0, 0, 1, transactional))
 	l.append(data(t, 13, 0, 0, 1, transactional))
-	l.append(endTxn(t, 13, 1, controlAbort, 7))
+	l.append(endTxn(13, 1, abort, 7))
 	return l
 }
 

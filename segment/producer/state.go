@@ -161,9 +161,9 @@ func (p *producer) checkMarker(b batch.Batch) error {
 		return fmt.Errorf("%w: producer %d: marker of epoch %d, current is %d",
 			ErrInvalidProducerEpoch, p.id, b.ProducerEpoch(), p.epoch)
 	}
-	if m, ok := parseMarker(b); ok && m.coordinatorEpoch < p.coordinatorEpoch {
+	if m, ok := b.Marker(); ok && m.CoordinatorEpoch < p.coordinatorEpoch {
 		return fmt.Errorf("%w: producer %d: coordinator epoch %d, current is %d",
-			ErrCoordinatorFenced, p.id, m.coordinatorEpoch, p.coordinatorEpoch)
+			ErrCoordinatorFenced, p.id, m.CoordinatorEpoch, p.coordinatorEpoch)
 	}
 	return nil
 }
@@ -190,17 +190,17 @@ func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTx
 }
 
 func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done CompletedTxn, ok bool) {
-	m, isMarker := parseMarker(b)
+	m, isMarker := b.Marker()
 	if !isMarker {
 		return CompletedTxn{}, false
 	}
 	p := s.touch(b.ProducerID(), b.ProducerEpoch(), nowMs)
-	p.coordinatorEpoch = m.coordinatorEpoch
+	p.coordinatorEpoch = m.CoordinatorEpoch
 	p.lastTimestamp = b.MaxTimestamp()
 	if p.txnFirstOffset < 0 {
 		return CompletedTxn{}, false
 	}
-	done = CompletedTxn{p.id, p.txnFirstOffset, baseOffset, m.aborted}
+	done = CompletedTxn{p.id, p.txnFirstOffset, baseOffset, !m.Commit}
 	s.closeTxn(p)
 	return done, true
 }

@@ -30,17 +30,11 @@ func data(t testing.TB, id int64, epoch int16, seq int32, n int, change ...func(
 
 func transactional(w *batch.Builder) { w.Transactional = true }
 
+const abort, commit = false, true
+
 // endTxn is the marker that ends a transaction.
-func endTxn(t testing.TB, id int64, epoch int16, kind byte, coordinatorEpoch byte) batch.Batch {
-	t.Helper()
-	w := batch.NewBuilder()
-	w.ProducerID, w.ProducerEpoch, w.Transactional, w.Control = id, epoch, true, true
-	w.Add(1, []byte{0, 0, 0, kind}, []byte{0, 0, 0, 0, 0, coordinatorEpoch})
-	b, err := w.Build(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
+func endTxn(id int64, epoch int16, commit bool, coordinatorEpoch int32) batch.Batch {
+	return batch.Marker{ProducerID: id, ProducerEpoch: epoch, CoordinatorEpoch: coordinatorEpoch, Commit: commit}.Batch(1)
 }
 
 // log is a state with the offsets of its log.
@@ -191,24 +185,24 @@ func TestTransactions(t *testing.T) {
 	if _, err := l.Check(data(t, 1, 0, 3, 1)); !errors.Is(err, ErrInvalidTxnState) {
 		t.Errorf("plain batch in a transaction: %v", err)
 	}
-	done, ok := l.Update(endTxn(t, 1, 0, controlAbort, 3), l.end, 0)
+	done, ok := l.Update(endTxn(1, 0, abort, 3), l.end, 0)
 	if want := (CompletedTxn{1, 4, 8, true}); !ok || done != want {
 		t.Errorf("completed %+v, %v; want %+v", done, ok, want)
 	}
 	l.end++
 	unstable(6)
-	if _, err := l.Check(endTxn(t, 1, 0, controlAbort, 2)); !errors.Is(err, ErrCoordinatorFenced) {
+	if _, err := l.Check(endTxn(1, 0, abort, 2)); !errors.Is(err, ErrCoordinatorFenced) {
 		t.Errorf("marker of an old coordinator: %v", err)
 	}
 	if _, err := l.Check(data(t, 1, 0, 3, 1)); err != nil {
 		t.Errorf("plain batch after the transaction: %v", err)
 	}
-	done, ok = l.Update(endTxn(t, 2, 1, controlCommit, 3), l.end, 0) // with a new epoch, as KIP-890 does
+	done, ok = l.Update(endTxn(2, 1, commit, 3), l.end, 0) // with a new epoch, as KIP-890 does
 	if want := (CompletedTxn{2, 6, 9, false}); !ok || done != want {
 		t.Errorf("completed %+v, %v; want %+v", done, ok, want)
 	}
 	unstable(-1)
-	if _, err := l.Check(endTxn(t, 2, 0, controlCommit, 3)); !errors.Is(err, ErrInvalidProducerEpoch) {
+	if _, err := l.Check(endTxn(2, 0, commit, 3)); !errors.Is(err, ErrInvalidProducerEpoch) {
 		t.Errorf("marker of an old epoch: %v", err)
 	}
 	if _, err := l.Check(data(t, 2, 1, 1, 1, transactional)); !errors.Is(err, ErrOutOfOrderSequence) {
@@ -222,11 +216,11 @@ func TestTransactions(t *testing.T) {
 }
 
 func TestCorruptMarkerIsNotTreatedAsAMarker(t *testing.T) {
-	good := endTxn(t, 1, 0, controlCommit, 0)
+	good := endTxn(1, 0, commit, 0)
 	for cut := batch.HeaderSize; cut < len(good)-1; cut++ {
 		b := append(batch.Batch(nil), good[:cut]...)
 		b[8], b[9], b[10], b[11] = 0, 0, 0, byte(cut-batch.LogOverhead)
-		if _, ok := parseMarker(b); ok {
+		if _, ok := b.Marker(); ok {
 			t.Errorf("marker out of %d of %d bytes", cut, len(good))
 		}
 	}

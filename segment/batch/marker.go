@@ -1,0 +1,86 @@
+package batch
+
+import "encoding/binary"
+
+// Marker is a transaction marker: the single record of a control batch that ends a producer's transaction in one
+// partition.
+type Marker struct {
+	ProducerID       int64
+	ProducerEpoch    int16
+	CoordinatorEpoch int32
+	Commit           bool // false: abort
+}
+
+// Types of control records.
+const (
+	controlAbort  = 0
+	controlCommit = 1
+)
+
+// Batch returns the control batch that holds the marker.
+func (m Marker) Batch(timestampMs int64) Batch {
+	var key [4]byte   // version int16 (0), type int16
+	var value [6]byte // version int16 (0), coordinator epoch int32
+	if m.Commit {
+		key[3] = controlCommit
+	}
+	binary.BigEndian.PutUint32(value[2:], uint32(m.CoordinatorEpoch))
+	w := NewBuilder()
+	w.ProducerID, w.ProducerEpoch = m.ProducerID, m.ProducerEpoch
+	w.Transactional, w.Control = true, true
+	w.Add(timestampMs, key[:], value[:])
+	b, _ := w.Build(make([]byte, 0, w.Size())) // cannot fail for one small, uncompressed record
+	return b
+}
+
+// Marker returns the marker of a whole batch. It returns false if b is not a control batch, holds another kind of
+// control record, was emptied by compaction, or is corrupt. The record's layout is
+//
+//	length | attributes int8 | timestamp delta | offset delta |
+//	key length | key: version int16, type int16 |
+//	value length | value: version int16, coordinator epoch int32 ...
+//
+// with zigzag varints where no type is given.
+func (b Batch) Marker() (Marker, bool) {
+	if !b.IsControl() || b.Codec() != None {
+		return Marker{}, false
+	}
+	r := fieldReader{b.Records()}
+	r.varint() // length
+	r.take(1)  // attributes
+	r.varint() // timestamp delta
+	r.varint() // offset delta
+	key := r.take(int(r.varint()))
+	value := r.take(int(r.varint()))
+	if len(key) < 4 || len(value) < 6 {
+		return Marker{}, false
+	}
+	kind := int16(binary.BigEndian.Uint16(key[2:]))
+	if kind != controlAbort && kind != controlCommit {
+		return Marker{}, false
+	}
+	return Marker{b.ProducerID(), b.ProducerEpoch(), int32(binary.BigEndian.Uint32(value[2:])), kind == controlCommit}, true
+}
+
+// fieldReader reads fields from the front of b. After a missing field it returns only zero values.
+type fieldReader struct{ b []byte }
+
+func (r *fieldReader) varint() int64 {
+	v, n := binary.Varint(r.b)
+	if n <= 0 {
+		r.b = nil
+		return 0
+	}
+	r.b = r.b[n:]
+	return v
+}
+
+func (r *fieldReader) take(n int) []byte {
+	if n < 0 || n > len(r.b) {
+		r.b = nil
+		return nil
+	}
+	field := r.b[:n]
+	r.b = r.b[n:]
+	return field
+}
