@@ -1,0 +1,117 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+)
+
+// Process is a program that a test starts, kills and starts again. Call its methods from one goroutine.
+type Process struct {
+	Log string // file that receives the process's output
+
+	name    string // for error messages
+	command []string
+	cmd     *exec.Cmd
+	// ended is closed when the process has exited; result then holds the error from Wait.
+	ended  chan struct{}
+	result error
+}
+
+// NewProcess prepares a process. Errors refer to it by name.
+func NewProcess(name, log string, command ...string) *Process {
+	return &Process{Log: log, name: name, command: command}
+}
+
+// Start starts the process without waiting for it to serve requests.
+func (p *Process) Start() error {
+	out, err := os.OpenFile(p.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	p.cmd = exec.Command(p.command[0], p.command[1:]...)
+	p.cmd.Stdout, p.cmd.Stderr = out, out
+	// The process must not outlive a tester that is itself killed.
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := p.cmd.Start(); err != nil {
+		return fmt.Errorf("start %s: %w", p.name, err)
+	}
+	ended := make(chan struct{})
+	p.ended = ended
+	go func(cmd *exec.Cmd) {
+		p.result = cmd.Wait()
+		close(ended)
+	}(p.cmd)
+	return nil
+}
+
+// StayAlive waits for d and fails if the process exits in that time.
+func (p *Process) StayAlive(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	case <-p.ended:
+		return p.Explain(fmt.Errorf("%s exited unexpectedly: %v", p.name, p.result))
+	}
+}
+
+// Kill sends SIGKILL and waits for the process to exit.
+func (p *Process) Kill() error {
+	if p.cmd == nil {
+		return nil
+	}
+	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return fmt.Errorf("kill %s: %w", p.name, err)
+	}
+	<-p.ended
+	p.cmd = nil
+	return nil
+}
+
+// Stop sends SIGTERM and waits for the process to exit. It returns an error unless the shutdown was clean.
+func (p *Process) Stop(ctx context.Context) error {
+	if p.cmd == nil {
+		return nil
+	}
+	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
+		return fmt.Errorf("stop %s: %w", p.name, err)
+	}
+	select {
+	case <-p.ended:
+		p.cmd = nil
+		if p.result != nil {
+			return p.Explain(fmt.Errorf("clean shutdown: %w", p.result))
+		}
+		return nil
+	case <-ctx.Done():
+		return errors.Join(p.Explain(fmt.Errorf("clean shutdown: %w", context.Cause(ctx))), p.Kill())
+	}
+}
+
+// Ended returns a channel that is closed when the current process has exited.
+func (p *Process) Ended() <-chan struct{} { return p.ended }
+
+// PID returns the process ID, or 0 if no process is running.
+func (p *Process) PID() int {
+	if p.cmd == nil {
+		return 0
+	}
+	return p.cmd.Process.Pid
+}
+
+// Explain adds the end of the process's output to an error.
+func (p *Process) Explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	out, _ := os.ReadFile(p.Log)
+	const tail = 4000
+	return fmt.Errorf("%w\nlast output of the %s (%s):\n%s", err, p.name, p.Log, out[max(len(out)-tail, 0):])
+}
