@@ -113,6 +113,11 @@ endif
 test-grow: build
 	go run ./tools/test/grow $(ARGS)
 
+## test-ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
+.PHONY: test-ecosystem
+test-ecosystem: build
+	go run ./tools/test/ecosystem $(ARGS)
+
 ## soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
 soak: build
 	go run ./tools/test/soak $(ARGS)

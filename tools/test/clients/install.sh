@@ -7,12 +7,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../../.." && pwd)
-cache=${MILLRACE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/millrace}/clients
-mkdir -p "$cache"
-exec 9>"$cache/install.lock"
-flock 9
-
-say() { echo "tools/test/clients/install.sh: $*" >&2; }
+. "$root/tools/test/cache.sh" clients
 
 # ---- Debian packages -----------------------------------------------------------------------
 debian=()
@@ -21,31 +16,10 @@ command -v javac >/dev/null || debian+=(default-jdk-headless)
 command -v mvn >/dev/null || debian+=(maven)
 command -v npm >/dev/null || debian+=(npm)
 python3 -c 'import ensurepip, venv' 2>/dev/null || debian+=(python3 python3-venv)
-if [ ${#debian[@]} -gt 0 ]; then
-	sudo=""
-	if [ "$(id -u)" -ne 0 ]; then sudo=sudo; fi
-	if ! command -v apt-get >/dev/null || { [ -n "$sudo" ] && ! command -v sudo >/dev/null; }; then
-		say "please install: ${debian[*]}"
-		exit 1
-	fi
-	say "apt-get install ${debian[*]}"
-	$sudo apt-get update -qq 9>&-
-	$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${debian[@]}" </dev/null >&2 9>&-
-fi
-
-# fresh NAME FILES...: true if NAME was installed from exactly these files. installed NAME FILES... records that.
-stamp() { cat "$@" | sha256sum | cut -d' ' -f1; }
-fresh() { [ "$(cat "$cache/$1.stamp" 2>/dev/null)" = "$(stamp "${@:2}")" ]; }
-installed() { stamp "${@:2}" >"$cache/$1.stamp"; }
+apt_install "${debian[@]}"
 
 # ---- Python --------------------------------------------------------------------------------
-if ! fresh python "$here/python/requirements.txt" || ! "$cache/python/bin/python" -c '' 2>/dev/null; then
-	say "Python clients"
-	rm -rf "$cache/python"
-	python3 -m venv "$cache/python"
-	"$cache/python/bin/pip" install -q --disable-pip-version-check --only-binary :all: -r "$here/python/requirements.txt" >&2 9>&-
-	installed python "$here/python/requirements.txt"
-fi
+python_packages python "$here/python/requirements.txt" --only-binary :all:
 
 # ---- JavaScript ----------------------------------------------------------------------------
 # No install scripts: everything that is used works without a compiler. Node itself is one of the packages, since

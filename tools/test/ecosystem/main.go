@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/tools/test/program"
+)
+
+// An application is one test. install.sh knows it by the same name.
+type application struct {
+	name string
+	run  func(context.Context, *environment) error
+}
+
+var applications = []application{}
+
+type options struct {
+	binary   string
+	source   string // the directory of this program's source
+	selected []application
+	keep     bool
+}
+
+func main() { program.Main("ecosystem", parseOptions, run) }
+
+func parseOptions(args []string) (o options, err error) {
+	var names []string
+	for _, a := range applications {
+		names = append(names, a.name)
+	}
+	f := flag.NewFlagSet("ecosystem", flag.ContinueOnError)
+	f.StringVar(&o.binary, "bin", "bin/millrace", "the program under test")
+	only := f.String("only", strings.Join(names, ","), "the applications to run, separated by commas")
+	f.BoolVar(&o.keep, "keep", false, "keep the data and logs after a successful run too")
+	if err := f.Parse(args); err != nil {
+		return o, err
+	}
+	for name := range strings.SplitSeq(*only, ",") {
+		i := slices.Index(names, name)
+		if i < 0 {
+			return o, fmt.Errorf("unknown application %q; choose from %s", name, strings.Join(names, ", "))
+		}
+		o.selected = append(o.selected, applications[i])
+	}
+	if o.binary, err = filepath.Abs(o.binary); err != nil {
+		return o, err
+	}
+	o.source, err = filepath.Abs("tools/test/ecosystem")
+	return o, err
+}
+
+func run(ctx context.Context, o options) error {
+	var failed []string
+	for _, a := range o.selected {
+		fmt.Println("===", a.name)
+		begin := time.Now()
+		if err := a.test(ctx, o); err != nil {
+			fmt.Printf("FAIL %s: %v\n", a.name, err)
+			failed = append(failed, a.name)
+		} else {
+			fmt.Printf("ok   %s (%v)\n", a.name, time.Since(begin).Round(time.Second))
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	if len(failed) > 0 {
+		return fmt.Errorf("failed: %s", strings.Join(failed, ", "))
+	}
+	return nil
+}
+
+// test installs the application and runs it in a new environment.
+func (a application) test(ctx context.Context, o options) error {
+	install := exec.CommandContext(ctx, filepath.Join(o.source, "install.sh"), a.name)
+	install.Stderr = os.Stderr
+	installed, err := install.Output()
+	if err != nil {
+		return fmt.Errorf("install: %w", err)
+	}
+	dir, err := os.MkdirTemp("", "millrace-"+a.name+"-")
+	if err != nil {
+		return err
+	}
+	e := &environment{binary: o.binary, source: o.source, installed: strings.TrimSpace(string(installed)), dir: dir, begin: time.Now()}
+	if e.cluster, err = e.startCluster(ctx, "cluster", 3); err == nil {
+		err = a.run(ctx, e)
+	}
+	if err = errors.Join(err, e.close()); err != nil {
+		return fmt.Errorf("%w\nthe data and logs are in %s", err, dir)
+	}
+	if o.keep {
+		e.logf("the data and logs are in %s", dir)
+		return nil
+	}
+	return os.RemoveAll(dir)
+}
