@@ -49,5 +49,22 @@ install_debezium() {
 	ln -sfn "$(printf '%s\n' /usr/lib/postgresql/*/bin/postgres | sort -V | tail -1 | xargs dirname)" "$cache/postgresql"
 }
 
+install_flink() {
+	jars flink
+	classes flink
+}
+
+install_quix() { venv quix; }
+
+install_spring() {
+	jars spring
+	classes spring
+}
+
+install_spark() {
+	jars spark
+	venv spark
+}
+
 "install_$app"
 echo "$cache"

@@ -21,7 +21,12 @@ type application struct {
 	run  func(context.Context, *environment) error
 }
 
-var applications = []application{}
+var applications = []application{
+	{"flink", testFlink},
+	{"quix", testQuix},
+	{"spring", testSpring},
+	{"spark", testSpark},
+}
 
 type options struct {
 	binary   string
