@@ -22,6 +22,12 @@ type api struct {
 	// later from any goroutine.
 	control func(r *server.Request, req kmsg.Request, reply func(kmsg.Response))
 
+	// async is the handler of a row that asyncAPI has made. Unlike control, it needs no client connection.
+	async func(server.Client, kmsg.Request, func(kmsg.Response))
+
+	// betweenBrokers means that brokers may also call async, through package call.
+	betweenBrokers bool
+
 	// readOnly means that the request has no side effects, so it is skipped if its connection has closed.
 	readOnly bool
 }
@@ -41,9 +47,18 @@ func readOnly(a *api) *api {
 
 // asyncAPI returns a row for a handler that delivers its response through a callback.
 func asyncAPI[Req kmsg.Request, Resp kmsg.Response](key kmsg.Key, min, max int16, f func(server.Client, Req, func(Resp))) *api {
-	return &api{key: key.Int16(), min: min, max: max, control: func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
-		f(r.Client(), req.(Req), func(resp Resp) { reply(resp) })
+	async := func(c server.Client, req kmsg.Request, reply func(kmsg.Response)) {
+		f(c, req.(Req), func(resp Resp) { reply(resp) })
+	}
+	return &api{key: key.Int16(), min: min, max: max, async: async, control: func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
+		async(r.Client(), req, reply)
 	}}
+}
+
+// betweenBrokers lets brokers call a row that asyncAPI has made. Its handler then gets a Client without a listener.
+func betweenBrokers(a *api) *api {
+	a.betweenBrokers = true
+	return a
 }
 
 // hotAPI returns a row for a handler that starts on the event loop.

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/replica"
 	"millrace/broker/txn"
+	"millrace/net/call"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/replication"
@@ -30,6 +31,9 @@ type brokerRole struct {
 	groups          *group.Service
 	admin           *admin.Admin
 	producerIDs     *txn.ProducerIDs
+	calls           *call.Client
+	callServer      *call.Server
+	router          *txn.Router
 	cleaner         *compact.Cleaner // nil if compaction is disabled
 	server          *server.Server
 	controllerWatch atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
@@ -125,6 +129,9 @@ func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string) 
 // listen creates the request handlers and binds the listeners. Requests wait until the dispatcher is opened.
 func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error) {
 	cfg := image.Config
+	d = newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, func(conn uint64) { b.groups.Disconnected(conn) }, b.badRequests)
+	b.prepareCalls(d)
+	b.router = txn.NewRouter(b.meta, b.calls)
 	b.data = data.New(data.Options{
 		Replicas:           b.replicas,
 		LogDirs:            len(b.dirs),
@@ -145,7 +152,6 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Now:      time.Now,
 		ExpiryMs: b.expiry.nowMs,
 	})
-	d = newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, b.groups.Disconnected, b.badRequests)
 	d.serve(b.table(d), b.acceptPeer)
 	options := b.serverOptions(cfg, cores, d)
 	shared := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool { return l.Name == cfg.Cluster.InterBrokerListener })
@@ -186,6 +192,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 	b.replicas.Activate(epoch)
 	b.meta.Subscribe(image, b.replicas.Apply)
 	b.meta.Subscribe(image, b.deleteOffsetsOfDeletedTopics)
+	b.meta.Subscribe(image, b.disconnectFenced)
 	if err := b.meta.AwaitPublished(ctx, registered); err != nil {
 		return err
 	}
@@ -225,6 +232,9 @@ func (b *Broker) stopServing(ctx context.Context) {
 
 // close stops the components that were started. Nothing may pass them a new image any more.
 func (r *brokerRole) close() {
+	if r.calls != nil {
+		r.calls.Close()
+	}
 	if r.lifecycle != nil {
 		r.lifecycle.Close()
 	}

@@ -51,6 +51,14 @@ func (d *dispatcher) serve(table []*api, acceptPeer func(*server.Request)) {
 	}
 }
 
+// api returns the row of an API key, or nil.
+func (d *dispatcher) api(key int16) *api {
+	if key < 0 || key > maxAPIKey {
+		return nil
+	}
+	return d.apis[key]
+}
+
 // open lets the clients' requests run.
 func (d *dispatcher) open() { close(d.opened) }
 
@@ -62,10 +70,7 @@ func (d *dispatcher) Begin(r *server.Request) {
 		d.acceptPeer(r)
 		return
 	}
-	var a *api
-	if h.APIKey >= 0 && h.APIKey <= maxAPIKey {
-		a = d.apis[h.APIKey]
-	}
+	a := d.api(h.APIKey)
 	if a == nil || h.APIVersion < a.min || h.APIVersion > a.max {
 		d.unsupported(r, a)
 		return

@@ -40,10 +40,12 @@ func (b *Broker) acceptPeer(r *server.Request) {
 		case c.Purpose == peer.Watch:
 			b.serveControllerWatch(c)
 		case !b.meta.Image().HasBroker(c.Remote.NodeID):
-			// Replication streams do not count towards max.connections, so invented node IDs could open any number of
+			// These connections do not count towards max.connections, so invented node IDs could open any number of
 			// them. A new broker whose registration has not reached this node yet will reconnect.
 			b.badRequests.refusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
 			c.Close()
+		case c.Purpose == peer.Call:
+			b.callServer.Serve(b.running, c.Remote.NodeID, c)
 		default:
 			b.replicas.Node().Accept(c)
 		}

@@ -13,7 +13,7 @@ import (
 func TestOnlySupportedFeaturesAreAdvertised(t *testing.T) {
 	b := open(t, nil)
 	b.commit(&meta.FeatureLevelRecord{Name: meta.MetadataVersion, Level: meta.MetadataLevel},
-		&meta.FeatureLevelRecord{Name: "transaction.version", Level: 2}, &meta.FeatureLevelRecord{Name: "group.version", Level: 1})
+		&meta.FeatureLevelRecord{Name: "transaction.version", Level: 1}, &meta.FeatureLevelRecord{Name: "group.version", Level: 1})
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 4
 	resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
@@ -22,10 +22,12 @@ func TestOnlySupportedFeaturesAreAdvertised(t *testing.T) {
 	const name, level = meta.MetadataVersion, meta.MetadataLevel
 	supported := []kmsg.ApiVersionsResponseSupportedFeature{
 		{Name: name, MinVersion: level, MaxVersion: level}, {Name: meta.LevelFeature, MinVersion: 1, MaxVersion: meta.HighestLevel},
+		{Name: "transaction.version", MaxVersion: 2},
 	}
 	finalized := []kmsg.ApiVersionsResponseFinalizedFeature{
 		{Name: name, MinVersionLevel: level, MaxVersionLevel: level},
 		{Name: meta.LevelFeature, MinVersionLevel: meta.HighestLevel, MaxVersionLevel: meta.HighestLevel},
+		{Name: "transaction.version", MinVersionLevel: 1, MaxVersionLevel: 1},
 	}
 	if !reflect.DeepEqual(got.SupportedFeatures, supported) || !reflect.DeepEqual(got.FinalizedFeatures, finalized) ||
 		got.FinalizedFeaturesEpoch != b.store.Image().Version {

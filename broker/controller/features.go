@@ -62,23 +62,16 @@ func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest, byVoters st
 				"The update failed for all features since the following feature had an error: Invalid update version %d for feature %.100s. %s",
 				u.MaxVersionLevel, u.Feature, reason)
 		}
-		if u.MaxVersionLevel != finalized(im, u.Feature) {
+		if u.MaxVersionLevel != im.Finalized(u.Feature) {
 			changes = append(changes, &meta.FeatureLevelRecord{Name: u.Feature, Level: u.MaxVersionLevel})
 		}
 	}
 	return changes, nil
 }
 
-func finalized(im *meta.Image, feature string) int16 {
-	if feature == meta.LevelFeature {
-		return im.Level()
-	}
-	return im.Features[feature]
-}
-
 // reasonAgainst returns why an update is not allowed, or "".
 func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate, byVoters string) string {
-	level, current := u.MaxVersionLevel, finalized(im, u.Feature)
+	level, current := u.MaxVersionLevel, im.Finalized(u.Feature)
 	switch {
 	case u.UpgradeType < upgrade || u.UpgradeType > unsafeDowngrade:
 		return "The controller does not support the given upgrade type."
@@ -87,6 +80,10 @@ func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate, by
 	case u.Feature == meta.LevelFeature:
 		if reason := reasonAgainstLevel(im, level, byVoters); reason != "" || level == current {
 			return reason
+		}
+	case u.Feature == meta.TransactionFeature && level > 0:
+		if r := requireLevel(im, meta.LevelTransactions, "This feature"); r != nil {
+			return *r.message
 		}
 	}
 	if reason := unsupported(meta.LocalBrokerInfo(im.Config), u.Feature, level); reason != "" {

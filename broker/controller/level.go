@@ -36,13 +36,22 @@ func (d *draft) recordLevel() {
 	}
 }
 
-// admitLevel refuses a broker that is too old. A single node goes back to the first level for an old second broker,
-// since it has used nothing beyond that.
+// admitLevel refuses a broker that is too old. A single node goes back to the level of an old second broker, unless it
+// has used transactions. It cannot have used anything else beyond the first level.
 func (d *draft) admitLevel(broker int32, info meta.BrokerInfo) error {
-	if broker != d.im.NodeID && info.HighestLevel() >= meta.HighestLevel {
-		d.recordLevel()
+	level, recorded := d.im.Features[meta.LevelFeature]
+	if recorded || broker == d.im.NodeID || !d.im.IsSingleNode() {
+		return meta.CheckLevel(info.HighestLevel(), level)
 	}
-	return meta.CheckLevel(info.HighestLevel(), d.im.Features[meta.LevelFeature])
+	if d.im.Topic(meta.TransactionState) != nil {
+		if err := meta.CheckLevel(info.HighestLevel(), meta.LevelTransactions); err != nil {
+			return err
+		}
+	}
+	if level = min(info.HighestLevel(), meta.HighestLevel); level > meta.LevelReplication {
+		d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: level})
+	}
+	return nil
 }
 
 // checkVoterLevels returns why the voters keep req from raising the feature level, or "". It waits for the network.

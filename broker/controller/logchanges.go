@@ -21,8 +21,8 @@ func (c *Controller) logChanges(before *meta.Image, changes []meta.Change) {
 		case *meta.RemoveTopicRecord:
 			deleted = append(deleted, before.TopicByID(r.ID).Name)
 		case *meta.FeatureLevelRecord:
-			if was, set := before.Features[r.Name]; set || r.Name != meta.MetadataVersion && r.Name != meta.LevelFeature {
-				c.log.Info("feature level changed", "feature", r.Name, "from", was, "to", r.Level)
+			if _, set := before.Features[r.Name]; set || r.Name != meta.MetadataVersion && r.Name != meta.LevelFeature {
+				c.log.Info("feature level changed", "feature", r.Name, "from", before.Finalized(r.Name), "to", r.Level)
 			} else if r.Name == meta.LevelFeature {
 				c.log.Info("feature level set", "feature", r.Name, "level", r.Level)
 			}

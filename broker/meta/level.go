@@ -17,9 +17,41 @@ const (
 	LevelReplication int16 = 1
 	// LevelGrowth adds reassignments, joining nodes, changes of the voters and the goals of the balancer.
 	LevelGrowth int16 = 2
+	// LevelTransactions adds transactions, and the calls between brokers that they need.
+	LevelTransactions int16 = 3
 
-	HighestLevel = LevelGrowth
+	HighestLevel = LevelTransactions
 )
+
+// TransactionFeature is Kafka's feature that selects the transaction protocol. Level 1 has flexible records in
+// __transaction_state, and with level 2 clients get a new epoch for each transaction (KIP-890).
+const (
+	TransactionFeature              = "transaction.version"
+	HighestTransactionVersion int16 = 2
+)
+
+// TransactionVersion returns the finalized level of TransactionFeature. It is the highest unless a record says
+// otherwise, so a cluster gets it together with LevelTransactions, and a single node with a new program.
+func (im *Image) TransactionVersion() int16 {
+	if im.Level() < LevelTransactions {
+		return 0
+	}
+	if level, ok := im.Features[TransactionFeature]; ok {
+		return level
+	}
+	return HighestTransactionVersion
+}
+
+// Finalized returns the level of any feature that is in effect.
+func (im *Image) Finalized(feature string) int16 {
+	switch feature {
+	case LevelFeature:
+		return im.Level()
+	case TransactionFeature:
+		return im.TransactionVersion()
+	}
+	return im.Features[feature]
+}
 
 // Level returns the cluster's feature level. A single node has the highest one without a record, because Apache Kafka
 // refuses a metadata log with a feature that it does not know.

@@ -129,6 +129,7 @@ var securityProtocols = map[string]int16{"PLAINTEXT": 0, "SSL": 1, "SASL_PLAINTE
 func LocalBrokerInfo(cfg *config.Broker) BrokerInfo {
 	info := BrokerInfo{Rack: cfg.Rack, Features: []BrokerFeature{
 		{MetadataVersion, MetadataLevel, MetadataLevel}, {LevelFeature, LevelReplication, HighestLevel},
+		{TransactionFeature, 0, HighestTransactionVersion},
 	}}
 	for _, l := range cfg.Listeners {
 		info.EndPoints = append(info.EndPoints, BrokerEndPoint{

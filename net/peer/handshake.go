@@ -33,6 +33,7 @@ const (
 	ReplicaCatchUp                    // replication of the partitions that are behind
 	Inquiry                           // one question about the cluster, from a node that need not belong to it
 	Repair                            // reads of another replica, to repair a corrupt one
+	Call                              // Kafka requests that are answered out of order; see package call
 )
 
 // AnyNode, as the node to be dialed, accepts whichever node answers. It is only for Identify and Inquiry.
@@ -106,7 +107,7 @@ func parseHello(apiVersion int16, body []byte) (hello, error) {
 		return hello{}, ErrNotPeer
 	}
 	h := hello{purpose: Purpose(body[0]), to: int32(binary.BigEndian.Uint32(body[1:])), from: parseIdentity(body[5:])}
-	if h.purpose < Identify || h.purpose > Repair || h.from.NodeID < 0 {
+	if h.purpose < Identify || h.purpose > Call || h.from.NodeID < 0 {
 		return hello{}, ErrNotPeer
 	}
 	return h, nil

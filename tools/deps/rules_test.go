@@ -35,6 +35,8 @@ const rules = `
 	# Networking. These packages know frames, not topics.
 	tools/invariant < net/wire;
 	net/wire < net/server net/peer;
+	net/peer < net/call;
+	net/call < broker;
 	net/peer segment replication/election < replication/stream;
 	net/server replication/stream < replication;
 

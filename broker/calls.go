@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/net/call"
+	"millrace/net/peer"
+	"millrace/net/server"
+	"millrace/replication/election"
+)
+
+// callTimeout bounds a call to another broker. It leaves a producer whose batch waits for the call enough of its
+// request.timeout.ms to be told to retry.
+const callTimeout = 10 * time.Second
+
+var errFenced = errors.New("the controller has fenced the broker")
+
+// prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked betweenBrokers.
+func (b *Broker) prepareCalls(d *dispatcher) {
+	b.callServer = call.NewServer(d.callHandler, b.log)
+	b.calls = call.NewClient(call.ClientOptions{
+		NodeID: b.config.NodeID, Dial: b.dialForCalls, Local: d.callHandler, Timeout: callTimeout, Logger: b.log,
+	})
+}
+
+func (b *Broker) dialForCalls(ctx context.Context, broker int32) (net.Conn, error) {
+	c, err := b.client.DialBroker(ctx, broker, peer.Call)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// disconnectFenced fails the calls to brokers that were fenced between prev and next. Their partitions have new
+// leaders, so the callers should not wait for the time limit.
+func (b *Broker) disconnectFenced(prev, next *meta.Image) {
+	for _, was := range prev.Brokers {
+		if now, ok := next.Broker(was.ID); was.Status != election.Fenced && (!ok || now.Status == election.Fenced) {
+			b.calls.Disconnect(was.ID, errFenced)
+		}
+	}
+}
+
+// callHandler implements call.Handlers with the API table.
+func (d *dispatcher) callHandler(key, version int16) call.Handler {
+	a := d.api(key)
+	if a == nil || !a.betweenBrokers || version < a.min || version > a.max {
+		return nil
+	}
+	return func(_ int32, req kmsg.Request, reply func(kmsg.Response)) {
+		<-d.opened
+		a.async(server.Client{ID: "millrace-broker"}, req, reply)
+	}
+}
