@@ -4,13 +4,14 @@ Usage: upper_case.py BOOTSTRAP INPUT OUTPUT DIR JARS, where JARS is the director
 """
 
 import sys
+from glob import glob
 
 from pyspark.sql import SparkSession
 
 bootstrap, source, sink, directory, jars = sys.argv[1:]
 spark = (
     SparkSession.builder.master("local[2]")
-    .config("spark.jars", jars + "/*.jar")
+    .config("spark.jars", ",".join(glob(jars + "/*.jar")))
     .config("spark.driver.host", "127.0.0.1")
     .config("spark.local.dir", directory)
     .config("spark.ui.enabled", "false")
