@@ -145,7 +145,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	b.producerIDs = txn.New(b.client, b.replicas.LargestProducerID, b.log)
 	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b})
 	b.groups = group.New(group.Options{
-		Topics:   internalTopics{meta: b.meta, replicas: b.replicas, creator: topicCreator{b}, log: b.log},
+		Topics:   b.internalTopics(),
 		Config:   groupConfig(cfg),
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,

@@ -42,9 +42,12 @@ type internalTopics struct {
 	replicas *replica.Manager
 	creator  internalTopicCreator
 	log      *slog.Logger
+	backlog  *appendBacklog
 }
 
-var _ coordinator.Topics = internalTopics{}
+func (b *Broker) internalTopics() coordinator.Topics {
+	return internalTopics{meta: b.meta, replicas: b.replicas, creator: topicCreator{b}, log: b.log, backlog: &appendBacklog{}}
+}
 
 // Partition returns this broker's current leadership of a partition, or nil.
 func (t internalTopics) Partition(topic string, index int32) coordinator.Partition {
@@ -57,7 +60,7 @@ func (t internalTopics) Partition(topic string, index int32) coordinator.Partiti
 	if p.Role() != isr.Leader {
 		return nil
 	}
-	return internalPartition{p, epoch, t.log}
+	return internalPartition{p, epoch, t.log, t.backlog}
 }
 
 // partitionOf returns the metadata of a partition, or nil.
@@ -117,8 +120,9 @@ func (t internalTopics) PartitionCount(topic string) (int32, bool) {
 // internalPartition is this broker's leadership of one partition of an internal topic in one epoch.
 type internalPartition struct {
 	*replication.Partition
-	epoch int32
-	log   *slog.Logger
+	epoch   int32
+	log     *slog.Logger
+	backlog *appendBacklog
 }
 
 func (p internalPartition) LeaderEpoch() int32 { return p.epoch }
@@ -185,33 +189,45 @@ const appendTimeout = 10 * time.Second
 // offsets.commit.timeout.ms.
 const commitTimeout = 30 * time.Second
 
-// Append appends one batch in the leadership's epoch. It calls done, on another goroutine, when the batch is committed,
-// has failed or has timed out.
+// Append appends one batch in the leadership's epoch, after the batches of earlier calls. It calls done, on another
+// goroutine, when the batch is committed, has failed or has timed out.
 func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err error)) {
-	p.append(b, done, time.Now().Add(appendTimeout))
-}
-
-func (p internalPartition) append(b batch.Batch, done func(baseOffset int64, err error), until time.Time) {
+	until := time.Now().Add(appendTimeout)
 	a := &internalAppend{done: done}
-	info, err := p.AppendInEpoch(b, p.epoch, a, 0)
-	left := time.Until(until)
-	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && left > 0 {
-		go func() { // the caller may be an event loop that is handling a member's disconnect
-			if !p.Await(err, max(left, time.Second)) { // after ErrWouldBlock, left may be negative
+	var blocked error
+	if !p.backlog.has(p.Partition) {
+		if blocked = p.tryAppend(b, a, until); blocked == nil {
+			return
+		}
+	}
+	p.backlog.run(p.Partition, func() { // the caller may be an event loop that is handling a member's disconnect
+		for {
+			left := time.Until(until)
+			if blocked != nil && !p.Await(blocked, max(left, time.Second)) { // after ErrWouldBlock, left may be negative
 				time.Sleep(min(left, 100*time.Millisecond)) // Await can give up early, so back off and retry
 			}
-			p.append(b, done, until)
-		}()
-		return
+			if blocked = p.tryAppend(b, a, until); blocked == nil {
+				return
+			}
+		}
+	})
+}
+
+// tryAppend returns an error only if the caller has to wait for the log and try again. a gets any other result.
+func (p internalPartition) tryAppend(b batch.Batch, a *internalAppend, until time.Time) (blocked error) {
+	info, err := p.AppendInEpoch(b, p.epoch, a, 0)
+	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && time.Now().Before(until) {
+		return err
 	}
 	if err != nil {
 		err = fmt.Errorf("append to %s-%d: %w", p.Topic, p.Index, err)
-		go done(-1, err) // the caller may hold a lock that done takes
-		return
+		go a.done(-1, err) // the caller may hold a lock that done takes
+		return nil
 	}
 	a.base = info.BaseOffset
 	a.timeout = time.AfterFunc(commitTimeout, func() { p.TimeOutAck(a, 0) })
 	a.inputArrived()
+	return nil
 }
 
 // internalAppend calls done once both of its inputs are known: the base offset, set when AppendInEpoch returns, and

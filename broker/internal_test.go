@@ -80,7 +80,7 @@ func TestCoordinatorsAppendWithoutWaiting(t *testing.T) {
 	}
 	returned, offsets := make(chan struct{}), make(chan int64, 2)
 	go func() {
-		internalPartition{p, p.LeaderEpoch(), slog.Default()}.Append(b, func(offset int64, err error) {
+		internalPartition{p, p.LeaderEpoch(), slog.Default(), &appendBacklog{}}.Append(b, func(offset int64, err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -130,7 +130,7 @@ func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	p.Log().SetConfig(c)
 	for range 3 {
 		written := make(chan error, 1)
-		internalPartition{p, p.LeaderEpoch(), slog.Default()}.Append(oneRecord(t), func(_ int64, err error) { written <- err })
+		internalPartition{p, p.LeaderEpoch(), slog.Default(), &appendBacklog{}}.Append(oneRecord(t), func(_ int64, err error) { written <- err })
 		if err := <-written; err != nil {
 			t.Fatal(err)
 		}
@@ -142,7 +142,7 @@ func TestCoordinatorsAreLoadedThoughASectorIsLost(t *testing.T) {
 	defer dir.Close()
 	loseFile(t, p.Log(), 1)
 	last := int64(-1)
-	err := internalPartition{p, p.LeaderEpoch(), slog.New(slog.DiscardHandler)}.ReadAll(func(b batch.Batch) error { last = b.LastOffset(); return nil })
+	err := internalPartition{p, p.LeaderEpoch(), slog.New(slog.DiscardHandler), &appendBacklog{}}.ReadAll(func(b batch.Batch) error { last = b.LastOffset(); return nil })
 	if err != nil || last != 2 {
 		t.Errorf("the last record was that at %d, %v", last, err)
 	}
@@ -162,7 +162,7 @@ func TestCoordinatorsAreFencedByTheLeaderEpoch(t *testing.T) {
 		p.Update(isr.PartitionState{
 			Leader: 1, LeaderEpoch: epoch, PartitionEpoch: isr.PartitionEpoch(epoch), Replicas: []int32{1, 2}, ISR: inSync,
 		})
-		return internalPartition{p, int32(epoch), slog.Default()}
+		return internalPartition{p, int32(epoch), slog.Default(), &appendBacklog{}}
 	}
 	awaitCommitted := func(p internalPartition) <-chan error {
 		outcome := make(chan error, 1)

@@ -34,10 +34,11 @@
 //     more is written and the partition is loaded again.
 //   - A leader that was replaced without knowing it can commit nothing. A read that must not be stale waits for
 //     Shard.Confirm, which is a write.
-//   - One Writer appends to a partition, with one batch in flight at a time. Records that arrive meanwhile form the
-//     next batch (group commit). Callbacks run in log order.
+//   - One Writer appends to a partition, with one round of batches in flight at a time. Records and markers that
+//     arrive meanwhile form the next round (group commit). Callbacks run in log order.
 //   - Load delivers committed records in the order in which they took effect. Transactional records take effect at
-//     their commit marker, and aborted records are never delivered.
+//     their commit marker, and aborted records are never delivered. A [TransactionalMachine] also gets the records of
+//     the transactions that are still open.
 //
 // Records are written in uncompressed v2 batches. They are small, and a batch's size is then known exactly, so a batch
 // never turns out to be too large for the log.

@@ -6,6 +6,7 @@ import (
 	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/producer"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -28,6 +29,9 @@ func ErrorCode(err error) *kerr.Error {
 	if errors.Is(err, isr.ErrNotEnoughReplicas) || errors.Is(err, isr.ErrNotEnoughReplicasAfterAppend) {
 		return kerr.CoordinatorNotAvailable
 	}
+	if code := fencingCode(err); code != nil {
+		return code
+	}
 	var ke *kerr.Error
 	if !errors.As(err, &ke) {
 		return kerr.NotCoordinator
@@ -41,4 +45,16 @@ func ErrorCode(err error) *kerr.Error {
 		return kerr.UnknownServerError
 	}
 	return ke
+}
+
+// fencingCode returns the error for a transactional batch or a marker that the log refused because its sender has been
+// replaced. It returns nil for any other error.
+func fencingCode(err error) *kerr.Error {
+	switch {
+	case errors.Is(err, producer.ErrInvalidProducerEpoch):
+		return kerr.InvalidProducerEpoch
+	case errors.Is(err, producer.ErrCoordinatorFenced):
+		return kerr.TransactionCoordinatorFenced
+	}
+	return nil
 }

@@ -2,61 +2,76 @@ package coordinator
 
 import (
 	"bytes"
-	"encoding/binary"
+	"cmp"
 	"fmt"
+	"slices"
 
 	"millrace/segment/batch"
 )
 
 // Load calls apply with the records of part in the order in which they took effect. A plain record takes effect at its
 // offset. The records of a transaction take effect at its commit marker, except those whose key has received a newer
-// value by then. key and value are valid only until apply returns.
+// value or a tombstone by then. Compaction, which keeps the last record of a key, therefore does not change the result.
+// key and value are valid only until apply returns.
 //
 // Load blocks. If the log is corrupt, Load may start over, and apply then sees records a second time. It holds one
 // batch in memory at a time, plus the records of open transactions.
 func Load(part Partition, apply func(key, value []byte) error) error {
-	l := loader{apply: apply, open: map[int64][]pending{}, values: map[string]int64{}}
-	return part.ReadAll(l.batch)
+	_, err := load(part, apply)
+	return err
+}
+
+// OpenRecord is a record of a transaction that has no marker yet. Records that a tombstone has deleted are left out.
+type OpenRecord struct {
+	Record
+	ProducerID int64
+	// Superseded is set if a later record of the key is already in effect. A commit then does not apply this record.
+	Superseded bool
+
+	offset int64
+}
+
+// load is Load, and also returns the records of the transactions that are still open, in log order.
+func load(part Partition, apply func(key, value []byte) error) ([]OpenRecord, error) {
+	l := loader{apply: apply, byProducer: map[int64][]*OpenRecord{}, byKey: map[string][]*OpenRecord{}}
+	if err := part.ReadAll(l.batch); err != nil {
+		return nil, err
+	}
+	var open []OpenRecord
+	for _, records := range l.byKey {
+		for _, r := range records {
+			open = append(open, *r)
+		}
+	}
+	slices.SortFunc(open, func(a, b OpenRecord) int { return cmp.Compare(a.offset, b.offset) })
+	return open, nil
 }
 
 type loader struct {
 	apply func(key, value []byte) error
-	open  map[int64][]pending // records of open transactions, by producer ID
-	// values holds the offset of the current value of each key that was written while a transaction was open.
-	values map[string]int64
-	next   int64 // offset that follows the last batch
-}
-
-// pending is a record of an open transaction.
-type pending struct {
-	Record
-	offset int64
-}
-
-// take applies a record.
-func (l *loader) take(key, value []byte, offset int64) error {
-	if len(l.open) > 0 && value != nil {
-		l.values[string(key)] = offset
-	} else if len(l.values) > 0 {
-		delete(l.values, string(key))
-	}
-	return l.apply(key, value)
+	// byProducer and byKey hold the records of open transactions in log order. byKey lacks the deleted ones.
+	byProducer map[int64][]*OpenRecord
+	byKey      map[string][]*OpenRecord
+	next       int64 // offset that follows the last batch
 }
 
 func (l *loader) batch(b batch.Batch) error {
 	if b.BaseOffset() < l.next {
-		clear(l.open) // the read has started over because of corruption
-		clear(l.values)
+		clear(l.byProducer) // the read has started over because of corruption
+		clear(l.byKey)
 	}
 	l.next = b.NextOffset()
 	var err error
 	switch {
 	case b.IsControl():
-		err = l.marker(b)
+		if m, ok := b.Marker(); ok {
+			err = l.endTransaction(m)
+		}
 	case b.IsTransactional():
-		id := b.ProducerID()
 		err = forEach(b, func(key, value []byte, offset int64) error {
-			l.open[id] = append(l.open[id], pending{Record{Key: bytes.Clone(key), Value: bytes.Clone(value)}, offset})
+			r := &OpenRecord{Record: Record{bytes.Clone(key), bytes.Clone(value)}, ProducerID: b.ProducerID(), offset: offset}
+			l.byProducer[r.ProducerID] = append(l.byProducer[r.ProducerID], r)
+			l.byKey[string(key)] = append(l.byKey[string(key)], r)
 			return nil
 		})
 	default:
@@ -68,31 +83,39 @@ func (l *loader) batch(b batch.Batch) error {
 	return nil
 }
 
-// marker ends a producer's transaction. The key of a marker is an int16 version and an int16 type: 0 for abort, 1 for
-// commit.
-func (l *loader) marker(b batch.Batch) error {
-	const commit = 1
-	return forEach(b, func(key, _ []byte, _ int64) error {
-		if len(key) < 4 {
-			return fmt.Errorf("%w: transaction marker has a key of only %d bytes", batch.ErrInvalidRecord, len(key))
+// take applies a record, which overrides the earlier records of its key in open transactions.
+func (l *loader) take(key, value []byte, offset int64) error {
+	for _, r := range l.byKey[string(key)] {
+		r.Superseded = r.Superseded || r.offset < offset
+	}
+	if value == nil {
+		l.forget(key, func(r *OpenRecord) bool { return r.offset < offset })
+	}
+	return l.apply(key, value)
+}
+
+// forget removes the matching records of a key from byKey.
+func (l *loader) forget(key []byte, match func(*OpenRecord) bool) {
+	if left := slices.DeleteFunc(l.byKey[string(key)], match); len(left) > 0 {
+		l.byKey[string(key)] = left
+	} else {
+		delete(l.byKey, string(key))
+	}
+}
+
+func (l *loader) endTransaction(m batch.Marker) error {
+	records := l.byProducer[m.ProducerID]
+	delete(l.byProducer, m.ProducerID)
+	for _, r := range records {
+		l.forget(r.Key, func(other *OpenRecord) bool { return other.ProducerID == m.ProducerID })
+		if !m.Commit || r.Superseded {
+			continue
 		}
-		records := l.open[b.ProducerID()]
-		delete(l.open, b.ProducerID())
-		if binary.BigEndian.Uint16(key[2:]) == commit {
-			for _, r := range records {
-				if at, ok := l.values[string(r.Key)]; ok && at > r.offset {
-					continue
-				}
-				if err := l.take(r.Key, r.Value, r.offset); err != nil {
-					return err
-				}
-			}
+		if err := l.take(r.Key, r.Value, r.offset); err != nil {
+			return err
 		}
-		if len(l.open) == 0 {
-			clear(l.values)
-		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // maxDecompressedBytes bounds the decompressed size of one batch. Millrace writes no compressed batches here, but Kafka

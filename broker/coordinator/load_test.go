@@ -40,7 +40,8 @@ func marker(id int64) func(*batch.Builder) {
 	return func(w *batch.Builder) { w.ProducerID, w.ProducerEpoch, w.Transactional, w.Control = id, 0, true, true }
 }
 
-const commit, abort = "\x00\x00\x00\x01", "\x00\x00\x00\x00"
+// The keys and the value of markers.
+const commit, abort, epoch = "\x00\x00\x00\x01", "\x00\x00\x00\x00", "\x00\x00\x00\x00\x00\x00"
 
 func TestLoadGivesWhatIsInEffectInOrder(t *testing.T) {
 	l := &log{}
@@ -48,10 +49,10 @@ func TestLoadGivesWhatIsInEffectInOrder(t *testing.T) {
 	l.add(t, transaction(7), "a", "7")
 	l.add(t, transaction(8), "b", "8")
 	l.add(t, plain, "a", "2", "b", "-")
-	l.add(t, marker(7), commit, "x")
-	l.add(t, marker(8), abort, "x")
+	l.add(t, marker(7), commit, epoch)
+	l.add(t, marker(8), abort, epoch)
 	l.add(t, transaction(8), "d", "8")
-	l.add(t, marker(8), commit, "x")
+	l.add(t, marker(8), commit, epoch)
 	l.add(t, transaction(9), "a", "9")
 	l.add(t, func(w *batch.Builder) { w.Codec = batch.Zstd }, "c", "z")
 	var got []string
@@ -74,7 +75,7 @@ func TestLoadGivesWhatIsInEffectInOrder(t *testing.T) {
 func TestATransactionLeftOpenByAnEarlierReadingIsForgotten(t *testing.T) {
 	l := &log{}
 	l.add(t, transaction(7), "a", "1")
-	l.add(t, marker(7), commit, "x")
+	l.add(t, marker(7), commit, epoch)
 	l.add(t, transaction(7), "a", "2") // and its marker is damaged
 	l.batches = append(l.batches, l.batches...)
 	var got []string
@@ -93,7 +94,7 @@ func FuzzLoad(f *testing.F) {
 	l := &log{}
 	var t testing.T
 	l.add(&t, plain, "a", "1", "b", "-")
-	l.add(&t, marker(7), commit, "x")
+	l.add(&t, marker(7), commit, epoch)
 	for _, b := range l.batches {
 		f.Add([]byte(b))
 	}

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/replication/isr"
+	"millrace/segment/batch"
 )
 
 // Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock and
@@ -162,8 +164,9 @@ func (sh *Shard) read(incarnation int, part Partition, err error) {
 	if err == nil {
 		err = sh.ifCurrent(incarnation, func() error { sh.state = Loading; return nil })
 	}
+	var open []OpenRecord
 	if err == nil {
-		err = Load(part, func(key, value []byte) error {
+		open, err = load(part, func(key, value []byte) error {
 			return sh.ifCurrent(incarnation, func() error { return sh.machine.Replay(key, value) })
 		})
 	}
@@ -175,6 +178,9 @@ func (sh *Shard) read(incarnation int, part Partition, err error) {
 		sh.failLoad(err)
 	default:
 		sh.state = Loaded
+		if m, ok := sh.machine.(TransactionalMachine); ok {
+			m.ReplayOpen(open)
+		}
 		sh.machine.Loaded()
 		sh.env.opts.Logger.Debug("loaded a partition of "+sh.env.opts.Topic, "partition", sh.Index,
 			"leader_epoch", part.LeaderEpoch(), "took", sh.env.timers.Now()-start)
@@ -211,6 +217,23 @@ func (sh *Shard) Activate() {
 //
 // If the records may be in the log although the write failed, the shard is loaded again after done has run.
 func (sh *Shard) Append(records []Record, done func(*kerr.Error)) {
+	sh.write(&write{records: records}, done)
+}
+
+// AppendTransactional is like Append for records that take effect only if the producer's transaction commits. The
+// machine must be a TransactionalMachine. A fenced producer gets INVALID_PRODUCER_EPOCH.
+func (sh *Shard) AppendTransactional(p Producer, records []Record, done func(*kerr.Error)) {
+	sh.write(&write{records: records, producer: &p}, done)
+}
+
+// AppendMarker is like Append for the marker that ends a transaction. An outdated marker gets INVALID_PRODUCER_EPOCH or
+// TRANSACTION_COORDINATOR_FENCED.
+func (sh *Shard) AppendMarker(m *kmsg.WriteTxnMarkersRequestMarker, done func(*kerr.Error)) {
+	marker := batch.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed}
+	sh.write(&write{marker: &marker}, done)
+}
+
+func (sh *Shard) write(x *write, done func(*kerr.Error)) {
 	if sh.state != Active {
 		sh.AfterUnlock(func() {
 			sh.Lock()
@@ -219,7 +242,8 @@ func (sh *Shard) Append(records []Record, done func(*kerr.Error)) {
 		})
 		return
 	}
-	sh.writer.Append(records, sh.written(done))
+	x.done = sh.written(done)
+	sh.writer.push(x)
 	sh.AfterUnlock(sh.writer.Flush)
 }
 
@@ -236,14 +260,15 @@ func (sh *Shard) written(done func(*kerr.Error)) func(error) {
 			done(kerr.NotCoordinator)
 			return
 		}
-		if err != nil && !sh.failing { // log once per run of failures
+		failed := err != nil && fencingCode(err) == nil
+		if failed && !sh.failing { // log once per run of failures
 			level := slog.LevelError
 			if ErrorCode(err) == kerr.CoordinatorNotAvailable || errors.Is(err, isr.ErrNotLeader) { // other brokers are out of reach
 				level = slog.LevelWarn
 			}
 			sh.env.opts.Logger.Log(context.Background(), level, "failed to append to "+sh.env.opts.Topic, "partition", sh.Index, "err", err)
 		}
-		sh.failing = err != nil
+		sh.failing = failed
 		done(ErrorCode(err))
 		if errors.Is(err, ErrOutcomeUnknown) {
 			sh.load(ErrorCode(err))

@@ -38,3 +38,11 @@ type StateMachine interface {
 	// cause is the error for requests that wait for a write.
 	Unload(cause *kerr.Error)
 }
+
+// TransactionalMachine is a StateMachine that uses Shard.AppendTransactional.
+type TransactionalMachine interface {
+	StateMachine
+	// ReplayOpen is called between the last Replay and Loaded with the records of the transactions that are still open,
+	// in log order.
+	ReplayOpen(records []OpenRecord)
+}

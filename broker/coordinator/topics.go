@@ -9,7 +9,8 @@ import "millrace/segment/batch"
 type Partition interface {
 	// Append appends one batch without blocking, and retains b until it calls done. It calls done on another goroutine
 	// when the batch is below the high watermark, has failed or has timed out. done must not block. If the batch may
-	// be in the log, the error wraps ErrOutcomeUnknown.
+	// be in the log, the error wraps ErrOutcomeUnknown. Batches reach the log in the order of the calls, which must
+	// not overlap. Their callbacks may run in any order.
 	Append(b batch.Batch, done func(baseOffset int64, err error))
 	// AwaitCommitted calls done once the high watermark has reached the present log end offset, or with an error when
 	// the leadership has ended. It does not block, and may call done before it returns.

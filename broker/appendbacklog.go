@@ -1,0 +1,45 @@
+package broker
+
+import (
+	"sync"
+
+	"millrace/replication"
+)
+
+// appendBacklog keeps the coordinators' appends in order while a log cannot accept them. Otherwise a marker could
+// overtake the records of its transaction. The zero value is empty.
+type appendBacklog struct {
+	mu sync.Mutex
+	// last holds, for each partition with waiting appends, a channel that is closed when the latest one has ended.
+	last map[*replication.Partition]chan struct{}
+}
+
+// has reports whether appends to p are waiting.
+func (q *appendBacklog) has(p *replication.Partition) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.last[p] != nil
+}
+
+// run calls f on a new goroutine, after the earlier functions for p have returned.
+func (q *appendBacklog) run(p *replication.Partition, f func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.last == nil {
+		q.last = map[*replication.Partition]chan struct{}{}
+	}
+	previous, ended := q.last[p], make(chan struct{})
+	q.last[p] = ended
+	go func() {
+		if previous != nil {
+			<-previous
+		}
+		f()
+		close(ended)
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if q.last[p] == ended {
+			delete(q.last, p)
+		}
+	}()
+}
