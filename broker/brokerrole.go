@@ -151,6 +151,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Logger:   b.log,
 		Now:      time.Now,
 		ExpiryMs: b.expiry.nowMs,
+
+		AddToTransaction: b.router.AddToTransaction,
 	})
 	d.serve(b.table(d), b.acceptPeer)
 	options := b.serverOptions(cfg, cores, d)

@@ -259,5 +259,6 @@ func groupMetrics(read func() group.Stats) []http.Metric {
 		}},
 		http.Value("group_members", "Members of all groups.", http.Gauge, func() int64 { return int64(read().Members) }),
 		http.Value("committed_offsets", "Committed offsets stored, over all groups and partitions.", http.Gauge, func() int64 { return int64(read().Offsets) }),
+		http.Value("group_open_transactions", "Open transactions that have committed offsets.", http.Gauge, func() int64 { return int64(read().Transactions) }),
 	}
 }

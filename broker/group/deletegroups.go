@@ -73,8 +73,8 @@ func (s *Service) deleteGroup(name string, done func(*kerr.Error)) {
 	g.delete(func(err *kerr.Error) { sh.AfterUnlock(func() { done(err) }) })
 }
 
-// delete writes tombstones for an empty group and all its offsets, and then drops the group. It first waits for commits
-// in flight, so that their offsets are deleted too. done runs under the lock.
+// delete writes tombstones for an empty group and its committed and pending offsets, and then drops the group. It first
+// waits for commits in flight, so that their offsets are deleted too. done runs under the lock.
 func (g *group) delete(done func(*kerr.Error)) {
 	g.deleting = true
 	g.whenIdle(func() {
@@ -83,10 +83,8 @@ func (g *group) delete(done func(*kerr.Error)) {
 			return
 		}
 		var records []coordinator.Record
-		for topic, partitions := range g.offsets {
-			for p := range partitions {
-				records = append(records, offsetTombstone(g.id, topic, p))
-			}
+		for tp := range g.storedPartitions() {
+			records = append(records, offsetTombstone(g.id, tp.topic, tp.partition))
 		}
 		// A group without a metadata record needs the tombstone too: replaying its commits would create it again.
 		records = append(records, groupTombstone(g.id))
@@ -108,7 +106,7 @@ func (g *group) drop() {
 	for _, partitions := range g.offsets {
 		g.sh.offsets -= len(partitions)
 	}
-	g.offsets = offsetTable{}
+	g.offsets, g.pendingOffsets = offsetTable{}, nil
 	g.transitionTo(Dead)
 	delete(g.sh.groups, g.id)
 }

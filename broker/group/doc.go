@@ -29,8 +29,18 @@
 //
 // Early versions of Millrace stored some groups in the wrong partition. Loading finds and moves them (migration.go).
 //
+// # Transactions
+//
+// TxnOffsetCommit first has the transaction coordinator confirm that the group's partition is part of the transaction
+// (verification.go), and then writes the offsets in a transactional batch. They are pending (pendingoffsets.go) until
+// WriteMarker has written the transaction's marker. A tombstone deletes the pending offsets of its key too, so deleting
+// an offset, a group or a topic needs no marker.
+//
 // # Invariants
 //
+//   - A transactional batch is written only if no marker that can end its transaction was queued since the verification
+//     began. Every pending offset therefore gets a marker.
+//   - Of two commits for one partition, the later record in the log wins, whether or not they are transactional.
 //   - A generation number is never used twice in the life of a group.
 //   - A commit is answered, and visible to OffsetFetch, only once its record is written. Offsets change in log order.
 //   - An OffsetFetch is answered after the commits that preceded it, and never with an offset older than one that

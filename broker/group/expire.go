@@ -65,6 +65,8 @@ func (g *group) expire() {
 // subscribes to. For an empty group, retention counts from when it became empty or from a later commit. Kafka ignores
 // the later commit, and so deletes offsets that an operator has just reset. For a group that never had members,
 // retention counts from each commit. An offset committed with its own retention time expires at that time.
+//
+// A partition with a pending offset does not expire, because the tombstone would delete the pending offset too.
 func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	retention := int64(g.sh.svc.opts.Config.OffsetsRetentionMinutes) * 60_000
 	var since func(o offset) int64
@@ -78,7 +80,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 	default:
 		return nil, false
 	}
-	all = true
+	all = len(g.pendingOffsets) == 0
 	for topic, partitions := range g.offsets {
 		if len(g.members) > 0 && g.subscribes(topic) {
 			all = false
@@ -89,7 +91,7 @@ func (g *group) expired(nowMs int64) (gone []topicPartition, all bool) {
 			if o.expireMs >= 0 {
 				old = nowMs >= o.expireMs
 			}
-			if old {
+			if old && !g.pendingOffsets.has(topicPartition{topic, p}) {
 				gone = append(gone, topicPartition{topic, p})
 			} else {
 				all = false

@@ -53,7 +53,8 @@ type group struct {
 	// subscribed holds the topics that any member subscribes to. It is nil if the subscriptions cannot be decoded.
 	subscribed map[string]struct{}
 
-	offsets offsetTable
+	offsets        offsetTable
+	pendingOffsets pendingOffsets
 	// committing is the number of offset commits that are being written.
 	committing   int
 	latestCommit *commit  // the latest of those commits, or nil

@@ -15,6 +15,9 @@ package group
 //
 // After a crash at any point the next load finds what is left, and merging it again gives the same result.
 //
+// Only offsets that are in effect are moved. Those of a transaction that is open meanwhile may be lost, which the load
+// logs. This happens only if partitions are added to __consumer_offsets, whereupon Kafka loses all moved groups.
+//
 // A migration needs one broker to lead both partitions. Those early versions ran on one node only, so that node has the
 // only replica of both. A broker therefore never waits for a partition that has replicas elsewhere.
 

@@ -14,46 +14,66 @@ import (
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
 func (s *Service) OffsetCommit(_ server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	c := &commit{req: req, resp: req.ResponseKind().(*kmsg.OffsetCommitResponse), reply: reply}
+	c := &commit{req: req, reply: reply}
+	if sh := s.beginCommit(c); sh != nil {
+		defer sh.Unlock()
+		sh.commit(c)
+	}
+}
+
+// beginCommit resolves the topics of c, starts its timeout and returns its shard, locked. It returns nil if it has
+// answered c instead.
+func (s *Service) beginCommit(c *commit) *shard {
+	c.resp = c.req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	c.deletions = s.deletions.Load()
 	c.resolve(s.opts.Topics)
-	if len(c.offsets) == 0 {
-		reply(c.resp) // nothing to commit, so do not create the group
-		return
+	if c.producer != nil && c.req.Group == "" {
+		c.fail(kerr.InvalidGroupID)
+		c.offsets = nil
 	}
-	sh, err := s.lockShard(req.Group)
+	if len(c.offsets) == 0 {
+		c.reply(c.resp) // nothing to commit, so do not create the group
+		return nil
+	}
+	sh, err := s.lockShard(c.req.Group)
 	if err != nil {
 		c.fail(err)
-		reply(c.resp)
-		return
+		c.reply(c.resp)
+		return nil
 	}
-	defer sh.Unlock()
-	g := sh.groups[req.Group]
-	if err := checkCommit(g, req); err != nil {
+	sh.commits.push(sh, c)
+	return sh
+}
+
+// commit checks c against the state of its group, and writes the offsets that pass.
+func (sh *shard) commit(c *commit) {
+	g := sh.groups[c.req.Group]
+	if err := checkCommit(g, c.req, c.producer != nil); err != nil {
 		c.fail(err)
-		sh.AfterUnlock(func() { reply(c.resp) })
+		sh.commits.answer(sh, c)
 		return
 	}
 	if g == nil {
-		g = sh.newGroup(req.Group) // a consumer without membership, or an administrator
+		g = sh.newGroup(c.req.Group) // a consumer without membership, or an administrator
 	}
-	c.prepare(s)
-	if m := g.members[req.MemberID]; m != nil && (g.state == Stable || g.state == PreparingRebalance) {
+	c.prepare(sh.svc)
+	if m := g.members[c.req.MemberID]; m != nil && c.producer == nil && (g.state == Stable || g.state == PreparingRebalance) {
 		g.resetSession(m)
 	}
 	if len(c.offsets) == 0 {
 		g.removeIfUnused()
-		sh.AfterUnlock(func() { reply(c.resp) })
+		sh.commits.answer(sh, c)
 		return
 	}
-	sh.commit(g, c)
+	sh.writeCommit(g, c)
 }
 
-// commit is an OffsetCommit request in progress.
+// commit is an OffsetCommit or TxnOffsetCommit request in progress.
 type commit struct {
 	req        *kmsg.OffsetCommitRequest
 	resp       *kmsg.OffsetCommitResponse
 	reply      func(*kmsg.OffsetCommitResponse)
+	producer   *coordinator.Producer // nil outside a transaction
 	offsets    []commitOffset
 	deadline   time.Duration
 	answered   bool
@@ -133,7 +153,7 @@ func (c *commit) fail(err *kerr.Error) {
 }
 
 // checkCommit returns the error that rejects the whole commit, or nil. g may be nil.
-func checkCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
+func checkCommit(g *group, req *kmsg.OffsetCommitRequest, transactional bool) *kerr.Error {
 	if g == nil {
 		switch {
 		case req.Generation < 0:
@@ -150,6 +170,9 @@ func checkCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
 		return nil // a non-member may commit when no member's progress can be overwritten
 	}
 	if req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil {
+		if transactional {
+			return nil // TxnOffsetCommit names no member before version 3
+		}
 		return kerr.UnknownMemberID
 	}
 	if err := g.validateMember(req.MemberID, req.InstanceID); err != nil {
@@ -158,7 +181,7 @@ func checkCommit(g *group, req *kmsg.OffsetCommitRequest) *kerr.Error {
 	if req.Generation != g.generation {
 		return kerr.IllegalGeneration
 	}
-	if g.state == CompletingRebalance {
+	if g.state == CompletingRebalance && !transactional {
 		return kerr.RebalanceInProgress // the member may already have lost the partition
 	}
 	return nil
@@ -193,16 +216,15 @@ func utf16Len(s string) int {
 	return n
 }
 
-// commit writes the offsets of c. Once they are written, it makes them visible and replies.
-func (sh *shard) commit(g *group, c *commit) {
+// writeCommit writes the offsets of c. Once they are written, it applies them and replies.
+func (sh *shard) writeCommit(g *group, c *commit) {
 	records := make([]coordinator.Record, len(c.offsets))
 	for i, o := range c.offsets {
 		records[i] = offsetRecord(g.id, o.topicPartition.topic, o.partition, o.offset)
 	}
 	g.committing++
 	g.latestCommit = c
-	sh.commits.push(sh, c)
-	sh.Append(records, func(err *kerr.Error) {
+	written := func(err *kerr.Error) {
 		g.committing--
 		switch {
 		case err == nil:
@@ -220,33 +242,28 @@ func (sh *shard) commit(g *group, c *commit) {
 			}
 			g.removeIfUnused()
 		}
-	})
+	}
+	if c.producer != nil {
+		sh.AppendTransactional(*c.producer, records, written)
+	} else {
+		sh.Append(records, written)
+	}
 }
 
-// applyCommit makes written offsets visible. If their topic was deleted during the write, it deletes them again.
-// Offsets committed meanwhile for a new topic of the same name are kept.
+// applyCommit makes written offsets visible, or pending if they belong to a transaction. If their topic was deleted
+// during the write, it deletes them again.
 func (sh *shard) applyCommit(g *group, c *commit) {
 	for _, o := range c.offsets {
+		if c.producer != nil {
+			g.addPendingOffset(o.topicPartition, pendingOffset{offset: o.offset, producerID: c.producer.ID})
+			continue
+		}
 		g.setOffset(o.topicPartition.topic, o.partition, o.offset)
+		g.pendingOffsets.supersede(o.topicPartition)
 	}
-	if sh.svc.deletions.Load() == c.deletions {
-		return
+	if sh.svc.deletions.Load() != c.deletions {
+		g.whenIdle(func() { g.deleteOrphanedOffsets(nil) })
 	}
-	g.whenIdle(func() {
-		if g.state == Dead {
-			return // the shard was unloaded
-		}
-		var gone []topicPartition
-		for _, o := range c.offsets {
-			id, exists := sh.svc.opts.Topics.TopicID(o.topicPartition.topic)
-			if now, ok := g.offsets[o.topicPartition.topic][o.partition]; ok && (!exists || id != now.topicID) {
-				gone = append(gone, o.topicPartition)
-			}
-		}
-		if len(gone) > 0 && !g.deleting {
-			g.deleteOffsets(gone, func(*kerr.Error) {})
-		}
-	})
 }
 
 // whenIdle runs f, under the lock, as soon as the group has no commit in flight.

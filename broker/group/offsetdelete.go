@@ -67,7 +67,7 @@ func (g *group) fillOffsetDelete(resp *kmsg.OffsetDeleteResponse, req *kmsg.Offs
 				rp.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case g.subscribes(t.Topic):
 				rp.ErrorCode = kerr.GroupSubscribedToTopic.Code
-			case committed || g.committing > 0:
+			case committed || g.pendingOffsets.has(topicPartition{t.Topic, p.Partition}) || g.committing > 0:
 				gone = append(gone, topicPartition{t.Topic, p.Partition})
 			}
 			rt.Partitions = append(rt.Partitions, rp)
@@ -141,17 +141,22 @@ func (g *group) deleteOrphanedOffsets(deleted map[string]struct{}) {
 // orphanedOffsets returns the offsets whose topic is missing, and those whose topic was replaced by another of the same
 // name. The topic ID decides, because a deletion can be reported after commits for the new topic. An offset
 // without a topic ID counts as replaced if its topic is in deleted.
+//
+// A tombstone deletes the committed and the pending offsets of a partition, so all of them must be for a replaced topic.
 func (g *group) orphanedOffsets(deleted map[string]struct{}) (missing, replaced []topicPartition) {
-	for topic, partitions := range g.offsets {
-		id, exists := g.sh.svc.opts.Topics.TopicID(topic)
-		_, wasDeleted := deleted[topic]
-		for p, o := range partitions {
-			switch {
-			case !exists:
-				missing = append(missing, topicPartition{topic, p})
-			case o.topicID != id && (o.topicID != [16]byte{} || wasDeleted):
-				replaced = append(replaced, topicPartition{topic, p})
-			}
+	for tp := range g.storedPartitions() {
+		id, exists := g.sh.svc.opts.Topics.TopicID(tp.topic)
+		if !exists {
+			missing = append(missing, tp)
+			continue
+		}
+		_, wasDeleted := deleted[tp.topic]
+		current := func(o offset) bool { return o.topicID == id || o.topicID == [16]byte{} && !wasDeleted }
+		if o, ok := g.offsets[tp.topic][tp.partition]; ok && current(o) {
+			continue
+		}
+		if !slices.ContainsFunc(g.pendingOffsets[tp], func(p pendingOffset) bool { return current(p.offset) }) {
+			replaced = append(replaced, tp)
 		}
 	}
 	return missing, replaced

@@ -12,7 +12,8 @@ import (
 )
 
 // OffsetFetch handles the OffsetFetch request (key 9, versions 1-10; several groups from version 8, topic IDs from
-// version 10). An unknown group or partition is not an error and has offset -1.
+// version 10). An unknown group or partition is not an error and has offset -1. With RequireStable, a partition for
+// which an open transaction has committed an offset gets UNSTABLE_OFFSET_COMMIT.
 //
 // It calls reply once, after the groups' earlier commits have been answered. A client may send a commit and fetch its
 // offsets without waiting for the response. Given the old offset, it would consume records twice.
@@ -67,7 +68,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 				continue
 			}
 			named[g.Group] = true
-			resp.Groups = append(resp.Groups, s.fetchGroup(req.Version, g, refused[i]))
+			resp.Groups = append(resp.Groups, s.fetchGroup(req, g, refused[i]))
 		}
 		return resp
 	}
@@ -81,7 +82,7 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		x.Topic, x.Partitions = t.Topic, t.Partitions
 		one.Topics = append(one.Topics, x)
 	}
-	flatten(resp, s.fetchGroup(req.Version, one, refused[0]), one.Topics)
+	flatten(resp, s.fetchGroup(req, one, refused[0]), one.Topics)
 	return resp
 }
 
@@ -107,7 +108,7 @@ func flatten(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup, as
 }
 
 // fetchGroup builds the response for one group. A null topic list means all topics with committed offsets.
-func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup, refused *kerr.Error) kmsg.OffsetFetchResponseGroup {
+func (s *Service) fetchGroup(whole *kmsg.OffsetFetchRequest, req kmsg.OffsetFetchRequestGroup, refused *kerr.Error) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = req.Group
 	if refused != nil {
@@ -121,9 +122,13 @@ func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup, re
 	}
 	defer sh.Unlock()
 	g := sh.groups[req.Group]
-	byID := version >= 10
+	byID := whole.Version >= 10
+	var unstable pendingOffsets
+	if g != nil && whole.RequireStable {
+		unstable = g.pendingOffsets
+	}
 	if req.Topics == nil {
-		out.Topics = g.allOffsets(byID)
+		out.Topics = g.allOffsets(byID, unstable)
 		return out
 	}
 	left := g.offsetCount() + maxRepeats
@@ -146,12 +151,14 @@ func (s *Service) fetchGroup(version int16, req kmsg.OffsetFetchRequestGroup, re
 			if ok {
 				left--
 			}
-			if left < 0 { // too many duplicates, each of which would add the commit's metadata
-				x.Partitions = append(x.Partitions, fetched(p, offset{}, false))
-				x.Partitions[len(x.Partitions)-1].ErrorCode = kerr.InvalidRequest.Code
-				continue
+			switch {
+			case left < 0: // too many duplicates, each of which would add the commit's metadata
+				x.Partitions = append(x.Partitions, notFetched(p, kerr.InvalidRequest.Code))
+			case unstable.has(topicPartition{name, p}):
+				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
+			default:
+				x.Partitions = append(x.Partitions, fetched(p, o, ok))
 			}
-			x.Partitions = append(x.Partitions, fetched(p, o, ok))
 		}
 		out.Topics = append(out.Topics, x)
 	}
@@ -182,20 +189,24 @@ func fetched(partition int32, o offset, ok bool) kmsg.OffsetFetchResponseGroupTo
 	return p
 }
 
+func notFetched(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
+	p := fetched(partition, offset{}, false)
+	p.ErrorCode = code
+	return p
+}
+
 func missingOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
 	x := kmsg.NewOffsetFetchResponseGroupTopic()
 	x.Topic, x.TopicID = t.Topic, t.TopicID
 	for _, p := range t.Partitions {
-		y := fetched(p, offset{}, false)
-		y.ErrorCode = code
-		x.Partitions = append(x.Partitions, y)
+		x.Partitions = append(x.Partitions, notFetched(p, code))
 	}
 	return x
 }
 
 // allOffsets returns every committed offset, sorted. With byID it leaves out deleted topics, which no longer have an
-// ID. g may be nil.
-func (g *group) allOffsets(byID bool) []kmsg.OffsetFetchResponseGroupTopic {
+// ID. As in Kafka, it also leaves out partitions that have only a pending offset. g may be nil.
+func (g *group) allOffsets(byID bool, unstable pendingOffsets) []kmsg.OffsetFetchResponseGroupTopic {
 	if g == nil {
 		return nil
 	}
@@ -212,7 +223,9 @@ func (g *group) allOffsets(byID bool) []kmsg.OffsetFetchResponseGroupTopic {
 			x.Topic = topic
 		}
 		for _, p := range slices.Sorted(maps.Keys(g.offsets[topic])) {
-			if o, ok := g.committed(topic, id, p); ok {
+			if unstable.has(topicPartition{topic, p}) {
+				x.Partitions = append(x.Partitions, notFetched(p, kerr.UnstableOffsetCommit.Code))
+			} else if o, ok := g.committed(topic, id, p); ok {
 				x.Partitions = append(x.Partitions, fetched(p, o, true))
 			}
 		}

@@ -1,5 +1,7 @@
 package group
 
+import "iter"
+
 // offset is one committed offset.
 type offset struct {
 	offset      int64
@@ -26,13 +28,41 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 	g.sh.offsets += len(t) - before
 }
 
+// addPendingOffset applies a transactional commit that is in the log.
+func (g *group) addPendingOffset(tp topicPartition, o pendingOffset) {
+	g.persisted = true
+	if g.pendingOffsets.add(tp, o) {
+		g.sh.transactions[o.producerID] = append(g.sh.transactions[o.producerID], groupPartition{g.id, tp})
+	}
+}
+
+// dropOffset applies a tombstone, which also deletes the partition's pending offsets.
 func (g *group) dropOffset(topic string, partition int32) {
+	delete(g.pendingOffsets, topicPartition{topic, partition})
 	t := g.offsets[topic]
 	before := len(t)
 	delete(t, partition)
 	g.sh.offsets -= before - len(t)
 	if len(t) == 0 {
 		delete(g.offsets, topic)
+	}
+}
+
+// storedPartitions yields once each partition that has a committed or a pending offset.
+func (g *group) storedPartitions() iter.Seq[topicPartition] {
+	return func(yield func(topicPartition) bool) {
+		for topic, partitions := range g.offsets {
+			for p := range partitions {
+				if !yield(topicPartition{topic, p}) {
+					return
+				}
+			}
+		}
+		for tp := range g.pendingOffsets {
+			if _, committed := g.offsets[tp.topic][tp.partition]; !committed && !yield(tp) {
+				return
+			}
+		}
 	}
 }
 
@@ -51,4 +81,10 @@ func (g *group) offsetCount() (n int) {
 type topicPartition struct {
 	topic     string
 	partition int32
+}
+
+// groupPartition is the key of an offset.
+type groupPartition struct {
+	group string
+	topicPartition
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // OffsetsTopic is the internal topic that stores groups and their committed offsets.
@@ -27,10 +29,13 @@ type Config struct {
 // Options configures a Service.
 type Options struct {
 	Topics coordinator.Topics
-	Config Config
-	NodeID int32
-	Logger *slog.Logger     // nil: slog.Default()
-	Now    func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
+	// AddToTransaction asks a transaction's coordinator to add or to verify partitions. It must not block, and calls done
+	// once.
+	AddToTransaction func(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
+	Config           Config
+	NodeID           int32
+	Logger           *slog.Logger     // nil: slog.Default()
+	Now              func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
 	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets. If nil, Now is used.
 	ExpiryMs func() int64
 }

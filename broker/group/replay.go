@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"fmt"
 
 	"millrace/broker/coordinator"
 
@@ -12,15 +13,26 @@ import (
 // Replay applies one record. It skips records of other group protocols. It logs and skips a record that cannot be
 // decoded, because failing the load would leave all groups of the partition without a coordinator for good.
 func (sh *shard) Replay(key, value []byte) error {
-	err := sh.replay(key, value)
-	if err == nil {
-		return nil
+	if err := sh.replay(key, value); err != nil {
+		sh.skipUnreadable(key, err)
 	}
+	return nil
+}
+
+// ReplayOpen restores the pending offsets.
+func (sh *shard) ReplayOpen(records []coordinator.OpenRecord) {
+	for _, r := range records {
+		if err := sh.replayPending(r); err != nil {
+			sh.skipUnreadable(r.Key, err)
+		}
+	}
+}
+
+func (sh *shard) skipUnreadable(key []byte, err error) {
 	if sh.unreadable++; sh.unreadable <= maxUnreadableLogged {
 		sh.svc.log.Error("skipping unreadable record in "+OffsetsTopic, "partition", sh.Index,
 			"key", string(key[:min(len(key), 100)]), "err", err)
 	}
-	return nil
 }
 
 // maxUnreadableLogged bounds how many unreadable records of one partition are logged.
@@ -43,9 +55,8 @@ func (sh *shard) replay(key, value []byte) error {
 }
 
 func (sh *shard) replayOffset(k recordKey, value []byte) error {
-	g := sh.groups[k.group]
 	if value == nil {
-		if g != nil {
+		if g := sh.groups[k.group]; g != nil {
 			g.dropOffset(k.topic, k.partition)
 			g.removeIfUnused()
 		}
@@ -55,12 +66,34 @@ func (sh *shard) replayOffset(k recordKey, value []byte) error {
 	if err != nil {
 		return err
 	}
+	sh.groupOfOffset(k).setOffset(k.topic, k.partition, o)
+	return nil
+}
+
+func (sh *shard) replayPending(r coordinator.OpenRecord) error {
+	k, err := decodeKey(r.Key)
+	if err != nil || k.kind != offsetKind {
+		return err
+	}
+	if owner := coordinator.PartitionFor(k.group, sh.Partitions); owner != sh.Index {
+		return fmt.Errorf("offset of an open transaction belongs in partition %d and cannot be moved", owner)
+	}
+	o, err := decodeOffset(r.Value)
+	if err != nil {
+		return err
+	}
+	sh.groupOfOffset(k).addPendingOffset(k.topicPartition, pendingOffset{o, r.ProducerID, r.Superseded})
+	return nil
+}
+
+// groupOfOffset returns the group of a replayed offset. A group that only commits offsets has no record of its own.
+func (sh *shard) groupOfOffset(k recordKey) *group {
+	g := sh.groups[k.group]
 	if g == nil {
 		g = sh.newGroup(k.group)
 		g.stateSinceMs = -1
 	}
-	g.setOffset(k.topic, k.partition, o)
-	return nil
+	return g
 }
 
 func (sh *shard) replayGroup(id string, value []byte) error {

@@ -31,6 +31,12 @@ type shard struct {
 
 	commits commitQueue // offset commits that have not been answered
 
+	// transactions holds, by producer ID, the keys of the pending offsets. A key stays until the marker arrives, even if
+	// a tombstone has deleted its offset.
+	transactions map[int64][]groupPartition
+	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
+	verifying map[int64][]*verification
+
 	// deleted holds the topics that were deleted while the shard was waiting to become active.
 	deleted map[string]struct{}
 }
@@ -50,6 +56,7 @@ func (s *Service) newShard(base *coordinator.Shard) *shard {
 func (sh *shard) reset() {
 	sh.groups = map[string]*group{}
 	sh.offsets, sh.unreadable = 0, 0
+	sh.transactions, sh.verifying = map[int64][]groupPartition{}, map[int64][]*verification{}
 	sh.misplaced = misplacedGroups{}
 	sh.pendingByAge = list.New()
 	sh.pendingElem = map[*pendingMember]*list.Element{}

@@ -4,12 +4,13 @@ import "millrace/broker/coordinator"
 
 // Stats is a snapshot of a Service's counts.
 type Stats struct {
-	Groups     map[State]int // by state; every state but Dead has an entry
-	Members    int           // members of all groups
-	Pending    int           // member IDs that were handed out and not yet used to join
-	Offsets    int           // committed offsets
-	Partitions int           // partitions of the offsets topic that are being served
-	Loading    int           // partitions of the offsets topic that are being loaded
+	Groups       map[State]int // by state; every state but Dead has an entry
+	Members      int           // members of all groups
+	Pending      int           // member IDs that were handed out and not yet used to join
+	Offsets      int           // committed offsets
+	Transactions int           // open transactions with pending offsets, counted once for each partition of the offsets topic
+	Partitions   int           // partitions of the offsets topic that are being served
+	Loading      int           // partitions of the offsets topic that are being loaded
 }
 
 // Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
@@ -23,6 +24,7 @@ func (s *Service) Stats() Stats {
 		case state == coordinator.Active:
 			st.Partitions++
 			st.Offsets += sh.offsets
+			st.Transactions += len(sh.transactions)
 			for _, g := range sh.groups {
 				st.Groups[g.state]++
 				st.Members += len(g.members)

@@ -1,0 +1,56 @@
+package group
+
+import "slices"
+
+// pendingOffsets holds the offsets that open transactions have committed for one group. Each partition has at most one
+// entry for each producer, and the entries are in log order.
+//
+// Of two commits for a partition, the one whose record is later in the log wins, whenever their transactions end. That
+// is the record which compaction keeps. coordinator.Load applies the same rule.
+type pendingOffsets map[topicPartition][]pendingOffset
+
+type pendingOffset struct {
+	offset
+	producerID int64
+	// superseded is set once a later record has taken effect. The partition is still unstable until the marker arrives.
+	superseded bool
+}
+
+// add appends an entry, and reports whether it is the producer's first for the partition.
+func (ps *pendingOffsets) add(tp topicPartition, o pendingOffset) (first bool) {
+	if *ps == nil {
+		*ps = pendingOffsets{}
+	}
+	entries := (*ps)[tp]
+	others := slices.DeleteFunc(entries, func(e pendingOffset) bool { return e.producerID == o.producerID })
+	(*ps)[tp] = append(others, o)
+	return len(others) == len(entries)
+}
+
+func (ps pendingOffsets) has(tp topicPartition) bool { return len(ps[tp]) > 0 }
+
+// supersede records that a commit outside any transaction has taken effect for the partition.
+func (ps pendingOffsets) supersede(tp topicPartition) { markSuperseded(ps[tp]) }
+
+// end removes the producer's entry for the partition, and returns its offset if that takes effect.
+func (ps pendingOffsets) end(tp topicPartition, producerID int64, commit bool) (o offset, takesEffect bool) {
+	entries := ps[tp]
+	i := slices.IndexFunc(entries, func(e pendingOffset) bool { return e.producerID == producerID })
+	if i < 0 {
+		return offset{}, false // deleted by a tombstone
+	}
+	o, takesEffect = entries[i].offset, commit && !entries[i].superseded
+	if takesEffect {
+		markSuperseded(entries[:i])
+	}
+	if ps[tp] = slices.Delete(entries, i, i+1); len(entries) == 1 {
+		delete(ps, tp)
+	}
+	return o, takesEffect
+}
+
+func markSuperseded(entries []pendingOffset) {
+	for i := range entries {
+		entries[i].superseded = true
+	}
+}

@@ -1,0 +1,58 @@
+package group
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// WriteMarker handles the part of a WriteTxnMarkers request that concerns one partition of __consumer_offsets. It calls
+// done once, when the marker is written and the transaction's pending offsets are visible or discarded, or when the
+// write has failed.
+func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16)) {
+	all := s.runtime.Machines()
+	if topic != OffsetsTopic || partition < 0 || int(partition) >= len(all) {
+		done(kerr.UnknownTopicOrPartition.Code)
+		return
+	}
+	sh := all[partition]
+	sh.Lock()
+	defer sh.Unlock()
+	producerID, commit := m.ProducerID, m.Committed
+	finish := func(err *kerr.Error) {
+		if err == nil {
+			sh.endTransaction(producerID, commit)
+		}
+		sh.AfterUnlock(func() { done(markerCode(err)) })
+	}
+	if err := sh.Ready(); err != nil {
+		finish(err)
+		return
+	}
+	sh.verifyAgain(m)
+	sh.AppendMarker(m, finish)
+}
+
+// markerCode converts an error of the group coordinator to one that the transaction coordinator expects of a partition.
+func markerCode(err *kerr.Error) int16 {
+	switch err {
+	case nil:
+		return 0
+	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress:
+		return kerr.NotLeaderForPartition.Code
+	}
+	return err.Code
+}
+
+// endTransaction applies a marker that is in the log.
+func (sh *shard) endTransaction(producerID int64, commit bool) {
+	for _, k := range sh.transactions[producerID] {
+		g := sh.groups[k.group]
+		if g == nil {
+			continue // deleted during the transaction
+		}
+		if o, takesEffect := g.pendingOffsets.end(k.topicPartition, producerID, commit); takesEffect {
+			g.setOffset(k.topic, k.partition, o)
+		}
+	}
+	delete(sh.transactions, producerID)
+}
