@@ -22,6 +22,11 @@ type application struct {
 }
 
 var applications = []application{
+	{"streams", testStreams},
+	{"connect", testConnect},
+	{"mirrormaker", testMirrorMaker},
+	{"debezium", testDebezium},
+
 	{"flink", testFlink},
 	{"quix", testQuix},
 	{"spring", testSpring},
