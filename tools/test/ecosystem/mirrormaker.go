@@ -49,7 +49,7 @@ func testMirrorMaker(ctx context.Context, e *environment) error {
 	if err := produceAndCommit(); err != nil {
 		return err
 	}
-	_, err = e.startWithProperties("mirrormaker", "org.apache.kafka.connect.mirror.MirrorMaker", []string{
+	settings := []string{
 		"clusters=source,target",
 		"source.bootstrap.servers=" + source.Bootstrap(),
 		"target.bootstrap.servers=" + target.Bootstrap(),
@@ -59,9 +59,12 @@ func testMirrorMaker(ctx context.Context, e *environment) error {
 		"emit.checkpoints.interval.seconds=1",
 		"sync.group.offsets.enabled=true",
 		"sync.group.offsets.interval.seconds=1",
-		"offset.flush.interval.ms=1000",
-	})
-	if err != nil {
+		"target.offset.flush.interval.ms=1000",
+	}
+	for _, s := range workerSettings {
+		settings = append(settings, "source."+s, "target."+s)
+	}
+	if _, err := e.startWithProperties("mirrormaker", "org.apache.kafka.connect.mirror.MirrorMaker", settings); err != nil {
 		return err
 	}
 	if err := out.awaitRecords(ctx, len(want)); err != nil {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"millrace/tools/test/rig"
@@ -35,21 +36,21 @@ func (e *environment) startWorker(settings ...string) (w *worker, err error) {
 	if err := rig.FindPorts(&w.rest); err != nil {
 		return nil, err
 	}
-	w.Process, err = e.startWithProperties("connect", "org.apache.kafka.connect.cli.ConnectDistributed", append(settings,
-		"bootstrap.servers="+e.cluster.Bootstrap(),
-		"listeners=http://"+w.rest,
+	w.Process, err = e.startWithProperties("connect", "org.apache.kafka.connect.cli.ConnectDistributed", slices.Concat(settings, workerSettings, []string{
+		"bootstrap.servers=" + e.cluster.Bootstrap(),
+		"listeners=http://" + w.rest,
 		"group.id=connect",
 		"config.storage.topic=connect-configs",
 		"offset.storage.topic=connect-offsets",
 		"status.storage.topic=connect-status",
-	))
+	}))
 	return w, err
 }
 
-// startWithProperties starts a main class whose argument is a file with the settings and workerSettings.
+// startWithProperties starts a main class whose argument is a file with the settings.
 func (e *environment) startWithProperties(name, class string, settings []string) (*rig.Process, error) {
 	file := e.path(name + ".properties")
-	if err := os.WriteFile(file, []byte(strings.Join(append(settings, workerSettings...), "\n")+"\n"), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(strings.Join(settings, "\n")+"\n"), 0o644); err != nil {
 		return nil, err
 	}
 	return e.start(name, e.java(class, file)...)
