@@ -22,6 +22,11 @@ func All() []Probe {
 		commitProbes(),
 		adminProbes(),
 		quorumProbes(),
+		txnStateProbes(),
+		txnCoordinatorProbes(),
+		txnLogProbes(),
+		txnOffsetProbes(),
+		txnRecordProbes(),
 	)
 	slices.SortFunc(probes, func(a, b Probe) int { return strings.Compare(a.Name, b.Name) })
 	return probes

@@ -181,5 +181,8 @@ func oneBatch(dst []Field, path string, b []byte) []Field {
 	num("ProducerEpoch", int64(rb.ProducerEpoch))
 	num("FirstSequence", int64(rb.FirstSequence))
 	num("NumRecords", int64(rb.NumRecords))
+	if rb.Attributes&controlBit != 0 {
+		return append(dst, Field{path + ".Records", fmt.Sprintf("%x", rb.Records)})
+	}
 	return append(dst, Field{path + ".Records", fmt.Sprintf("%08x", crc32.ChecksumIEEE(rb.Records))})
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -28,6 +30,8 @@ type Run struct {
 	conns  []*Conn
 	seen   []Field
 	labels map[string]int // how often each label was used
+
+	producers []int64 // the producer IDs that the broker handed out, in that order
 }
 
 // play runs p against the broker at addr and returns the observed fields. run makes names unique, so that a broker can
@@ -50,6 +54,7 @@ func play(p Probe, addr, run string) (seen []Field, err error) {
 	for i := range r.seen {
 		r.seen[i].Path = strings.ReplaceAll(r.seen[i].Path, r.prefix, "~")
 		r.seen[i].Value = strings.ReplaceAll(r.seen[i].Value, r.prefix, "~")
+		r.seen[i].Value = r.producerName(r.seen[i])
 		r.seen[i].Value = apply(p.Rules, r.seen[i])
 	}
 	return r.seen, err
@@ -77,6 +82,22 @@ func (r *Run) Dial() *Conn {
 
 // Name returns a topic, group or instance name that is unique to this probe.
 func (r *Run) Name(suffix string) string { return r.prefix + "-" + suffix }
+
+// nameProducer makes the fields show a producer ID from the broker as "producer N", which is the same for both brokers.
+func (r *Run) nameProducer(id int64) {
+	if id >= 0 && !slices.Contains(r.producers, id) {
+		r.producers = append(r.producers, id)
+	}
+}
+
+// producerName returns the value of f, or its name if it is a named producer ID.
+func (r *Run) producerName(f Field) string {
+	id, err := strconv.ParseInt(f.Value, 10, 64)
+	if i := slices.Index(r.producers, id); err == nil && i >= 0 && strings.HasSuffix(f.Path, ".ProducerID") {
+		return fmt.Sprint("producer ", i+1)
+	}
+	return f.Value
+}
 
 // Note records a value under label.
 func (r *Run) Note(label string, value any) {
@@ -148,6 +169,13 @@ func (r *Run) askAny(label string, version int16, req kmsg.Request) {
 // askAnyOn is askAny on a connection of choice.
 func (r *Run) askAnyOn(c *Conn, label string, version int16, req kmsg.Request) {
 	askOn[kmsg.Response](r, c, label, version, req)
+}
+
+// askVersions sends req at each version from first to last.
+func (r *Run) askVersions(label string, first, last int16, req kmsg.Request) {
+	for v := first; v <= last; v++ {
+		r.askAny(fmt.Sprintf("%s v%d", label, v), v, req)
+	}
 }
 
 // quiet is how long a probe waits to conclude that no response is coming.

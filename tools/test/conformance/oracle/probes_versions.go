@@ -15,8 +15,9 @@ var served = []struct {
 }{
 	{0, 3, 13}, {1, 4, 18}, {2, 1, 11}, {3, 0, 13}, {8, 2, 10}, {9, 1, 10}, {10, 0, 6}, {11, 0, 9}, {12, 0, 4},
 	{13, 0, 5}, {14, 0, 5}, {15, 0, 6}, {16, 4, 5}, {19, 2, 7}, {20, 1, 6}, {21, 0, 2}, {22, 0, 5},
-	{23, 2, 4}, {32, 1, 4}, {33, 0, 2}, {35, 1, 5}, {37, 0, 3}, {42, 0, 3}, {44, 0, 1}, {47, 0, 0}, {60, 0, 2},
-	{61, 0, 0}, {74, 0, 1}, {75, 0, 0},
+	{23, 2, 4}, {24, 0, 5}, {25, 0, 4}, {26, 0, 5}, {27, 1, 2}, {28, 0, 6},
+	{32, 1, 4}, {33, 0, 2}, {35, 1, 5}, {37, 0, 3}, {42, 0, 3}, {44, 0, 1}, {47, 0, 0}, {60, 0, 2},
+	{61, 0, 0}, {65, 0, 0}, {66, 0, 2}, {74, 0, 1}, {75, 0, 0},
 }
 
 // listGroupsKey is asked from version 4 on here, the first with a filter: without
@@ -73,6 +74,7 @@ func outside(name string, key, version int16) Probe {
 // exist or take no effect.
 func simple(r *Run, key, version int16) kmsg.Request {
 	none := r.Name("none")
+	nobody := txnProducer{txnID: none, topic: none}
 	switch req := kmsg.RequestForKey(key).(type) {
 	case *kmsg.ProduceRequest:
 		return produceTo(none, 0, plain(1))
@@ -123,6 +125,16 @@ func simple(r *Run, key, version int16) kmsg.Request {
 		return req
 	case *kmsg.OffsetForLeaderEpochRequest:
 		return epochEnd(none, 0, -1, 0)
+	case *kmsg.AddPartitionsToTxnRequest:
+		return nobody.addRequest(0)
+	case *kmsg.WriteTxnMarkersRequest:
+		return nobody.markerRequest(false, 0)
+	case *kmsg.TxnOffsetCommitRequest:
+		return nobody.offsetRequest(none, 1)
+	case *kmsg.ListTransactionsRequest:
+		r.findTxnCoordinator(none)
+		req.StateFilters = []string{"Dead"}
+		return req
 	case *kmsg.DescribeConfigsRequest:
 		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: none}}
 		return req

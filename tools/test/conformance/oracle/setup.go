@@ -24,6 +24,13 @@ func (r *Run) until(label string, done func() bool) {
 	}
 }
 
+// must ends the run if a setup step failed.
+func (r *Run) must(label string, errorCode int16) {
+	if errorCode != 0 {
+		r.fail(label, fmt.Errorf("error %s", errorName(errorCode)))
+	}
+}
+
 func ptr[T any](v T) *T { return &v }
 
 // newTopic is a CreateTopics entry with RF 1; configs are names and values.
@@ -55,6 +62,10 @@ func (r *Run) topic(suffix string, partitions int32, configs ...string) (string,
 	}
 	r.until("setup.leader", func() bool { return r.leads(name, partitions) })
 	return name, resp.Topics[0].TopicID
+}
+
+func (r *Run) topicID(name string) [16]byte {
+	return send[*kmsg.MetadataResponse](r, r.Conn(), "setup.topic id", 12, metadataOf(name)).Topics[0].TopicID
 }
 
 func (r *Run) leads(name string, partitions int32) bool {
@@ -95,9 +106,7 @@ func produceTo(topic string, partition int32, records []byte) *kmsg.ProduceReque
 func (r *Run) put(topic string, sets ...[]byte) {
 	for _, set := range sets {
 		resp := send[*kmsg.ProduceResponse](r, r.Conn(), "setup.produce", 9, produceTo(topic, 0, set))
-		if code := resp.Topics[0].Partitions[0].ErrorCode; code != 0 {
-			r.fail("setup.produce", fmt.Errorf("error %s", errorName(code)))
-		}
+		r.must("setup.produce", resp.Topics[0].Partitions[0].ErrorCode)
 	}
 }
 
