@@ -88,7 +88,7 @@ func (b *Broker) table(d *dispatcher) []*api {
 		b.forwardedAPI(kmsg.CreateTopics, 2, 7),
 		b.forwardedAPI(kmsg.DeleteTopics, 1, 6),
 		syncAPI(kmsg.DeleteRecords, 0, 2, b.data.DeleteRecords),
-		syncAPI(kmsg.InitProducerID, 0, 5, b.initProducerID),
+		syncAPI(kmsg.InitProducerID, 0, 5, b.producerIDs.InitProducerID),
 		readOnly(syncAPI(kmsg.OffsetForLeaderEpoch, 2, 4, b.data.OffsetForLeaderEpoch)),
 		readOnly(syncAPI(kmsg.DescribeACLs, 1, 3, b.admin.DescribeACLs)),
 		syncAPI(kmsg.CreateACLs, 1, 3, b.admin.CreateACLs),

@@ -115,12 +115,12 @@ func (l *badRequestLog) BatchRejected(r *server.Request, topic string, partition
 		"topic", topic, "partition", partition, "code", err.Message, "reason", reason)
 }
 
-// transactionalProducer logs a producer that tried to start using transactions.
-func (l *badRequestLog) transactionalProducer(c server.Client, transactionalID string) {
+// transactionalProducer logs a producer that was not told its transaction coordinator.
+func (l *badRequestLog) transactionalProducer(c server.Client, transactionalID, reason string) {
 	transactionalID = truncateName(transactionalID)
 	if l.admit("transactional producer", c, transactionalID) {
-		l.log.Warn("refused a transactional producer: transactions are not supported", "client", c.ID, "host", c.Host,
-			"transactional_id", transactionalID)
+		l.log.Warn("refused a transactional producer", "client", c.ID, "host", c.Host,
+			"transactional_id", transactionalID, "reason", reason)
 	}
 }
 

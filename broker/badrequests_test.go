@@ -71,19 +71,6 @@ func TestRejectedBatchesAreLoggedOnceWithClientTopicAndReason(t *testing.T) {
 	wantOneLine(t, n, "client=test", "topic=missing", "code=UNKNOWN_TOPIC_OR_PARTITION")
 }
 
-func TestEachTransactionalProducerIsLogged(t *testing.T) {
-	n := brokertest.Start(t, nil)
-	c := n.Dial(t)
-	for _, id := range []string{"billing-1", "billing-2", "billing-1"} {
-		c.Do(&kmsg.FindCoordinatorRequest{Version: 4, CoordinatorType: 1, CoordinatorKeys: []string{id}})
-	}
-	c.Do(&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorType: 1, CoordinatorKey: "billing-3"})
-	c.Do(&kmsg.InitProducerIDRequest{Version: 1, TransactionalID: kmsg.StringPtr("billing-4")})
-	for i := 1; i <= 4; i++ {
-		wantOneLine(t, n, "transactions are not supported", "client=test", fmt.Sprint("transactional_id=billing-", i))
-	}
-}
-
 func TestAFloodOfBadRequestsNeitherFillsTheLogNorHidesOtherKinds(t *testing.T) {
 	n := brokertest.Start(t, nil)
 	c := n.Dial(t)

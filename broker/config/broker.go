@@ -45,6 +45,7 @@ type Broker struct {
 	LogRetentionCheckIntervalMs int64
 	RecoveryThreads             int32
 	ProducerIDExpirationMs      int64
+	VerifyTransactions          bool
 	AlterLogDirsBytesPerSecond  int64 // replica.alter.log.dirs.io.max.bytes.per.second
 	LeaderThrottledRate         int64 // leader.replication.throttled.rate, or NoRate
 	ReassignmentRate            int64 // reassignment.throttled.rate, or NoRate
@@ -131,6 +132,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.LogRetentionCheckIntervalMs = b.num("log.retention.check.interval.ms")
 	b.RecoveryThreads = int32(b.num("num.recovery.threads.per.data.dir"))
 	b.ProducerIDExpirationMs = b.num("producer.id.expiration.ms")
+	b.VerifyTransactions = b.boolean("transaction.partition.verification.enable")
 	b.AlterLogDirsBytesPerSecond = b.num("replica.alter.log.dirs.io.max.bytes.per.second")
 	b.LeaderThrottledRate = b.throttledRate(LeaderThrottledRate)
 	b.ReassignmentRate = b.num("reassignment.throttled.rate")

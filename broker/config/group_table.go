@@ -89,7 +89,7 @@ var groupTable = []Option{
 		Doc: "The maximum transaction timeout that a producer may request."},
 	{Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", Bounds: atLeast(1), Unused: true,
 		Doc: "How long an idle transactional ID is kept."},
-	{Name: "transaction.partition.verification.enable", Type: Boolean, Default: "true", Dynamic: ClusterWide, Unused: true,
+	{Name: "transaction.partition.verification.enable", Type: Boolean, Default: "true", Dynamic: ClusterWide,
 		Doc: "Whether a transactional batch is verified with the coordinator before it is appended."},
 	{Name: "transaction.two.phase.commit.enable", Type: Boolean, Default: "false", Unused: true,
 		Doc: "Whether producers may take part in an external two-phase commit."},

@@ -82,8 +82,8 @@ func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate, by
 			return reason
 		}
 	case u.Feature == meta.TransactionFeature && level > 0:
-		if r := requireLevel(im, meta.LevelTransactions, "This feature"); r != nil {
-			return *r.message
+		if reason := im.LevelRefusal(meta.LevelTransactions, "This feature"); reason != "" {
+			return reason
 		}
 	}
 	if reason := unsupported(meta.LocalBrokerInfo(im.Config), u.Feature, level); reason != "" {

@@ -22,11 +22,10 @@ func (c *Controller) SetAskLevel(ask AskLevel) { c.askLevel.Store(&ask) }
 
 // requireLevel refuses an action, such as "Reassigning partitions", that some node of the cluster may not understand.
 func requireLevel(im *meta.Image, level int16, action string) *apiError {
-	if im.Level() >= level {
-		return nil
+	if reason := im.LevelRefusal(level, action); reason != "" {
+		return errorf(kerr.PolicyViolation, "%s", reason)
 	}
-	return errorf(kerr.PolicyViolation, "%s needs feature level %d, but the cluster is at level %d. "+
-		"Upgrade all nodes, and then run millrace cluster upgrade.", action, level, im.Level())
+	return nil
 }
 
 // recordLevel writes down the level of a single node that another node is about to join.

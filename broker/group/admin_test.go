@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/server"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -156,23 +154,11 @@ func TestDeleteGroupThatFailsLeavesItAsItWas(t *testing.T) {
 	wantCode(t, "commit", b.commit(commitRequest("g", "", -1, "t1", 0, 2)), 0)
 }
 
-func TestFindCoordinator(t *testing.T) {
+func TestTheFirstFindCreatesTheOffsetsTopic(t *testing.T) {
 	d := newDisk()
 	s := New(Options{Topics: d, Config: defaultConfig(), NodeID: 7})
-	client := server.Client{Listener: &server.Listener{AdvertisedHost: "broker.example", AdvertisedPort: 9093}}
-	find := func(version int16, keyType int8, keys ...string) *kmsg.FindCoordinatorResponse {
-		r := kmsg.NewPtrFindCoordinatorRequest()
-		r.Version, r.CoordinatorType = version, keyType
-		if version >= 4 {
-			r.CoordinatorKeys = keys
-		} else {
-			r.CoordinatorKey = keys[0]
-		}
-		return s.FindCoordinator(client, r)
-	}
-	first := find(3, 0, "g")
-	if first.ErrorCode != 15 || first.NodeID != -1 || first.Port != -1 {
-		t.Fatalf("before there is an offsets topic: %+v", first)
+	if node, ok := s.Find("g", ""); ok {
+		t.Fatalf("before there is an offsets topic: %+v", node)
 	}
 	for s.runtime.Machines() == nil { // it is created in the background
 		time.Sleep(time.Millisecond)
@@ -185,18 +171,8 @@ func TestFindCoordinator(t *testing.T) {
 		}
 	}
 	d.mu.Unlock()
-	if got := find(2, 0, ""); got.ErrorCode != 0 || got.NodeID != 7 || got.Host != "broker.example" || got.Port != 9093 {
-		t.Fatalf("version 2: %+v", got)
-	}
-	got := find(4, 0, "a", "", "a").Coordinators
-	if len(got) != 3 || got[0].NodeID != 7 || got[2].Key != "a" || got[1].ErrorCode != 0 {
-		t.Fatalf("version 4: %+v", got)
-	}
-	wantCode(t, "transactions", find(6, 1, "t").Coordinators[0].ErrorCode, 53)
-	wantCode(t, "share groups", find(6, 2, "g").Coordinators[0].ErrorCode, 42)
-	wantCode(t, "unknown type", find(6, 9, "g").Coordinators[0].ErrorCode, 42)
-	if n := len(find(6, 0).Coordinators); n != 0 {
-		t.Fatalf("%d coordinators for no key", n)
+	if node, ok := s.Find("", ""); !ok || node.ID != 7 {
+		t.Fatalf("coordinator %+v, found: %v", node, ok)
 	}
 	s.Close()
 	s.Close()

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"millrace/net/server"
 	"millrace/replication/isr"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -174,14 +173,13 @@ func TestUnloadAnswersParkedRequestsAndStopsTimers(t *testing.T) {
 func TestFindCoordinatorNamesTheLeader(t *testing.T) {
 	b := newReplicatedBench(t)
 	b.elect(false)
-	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorKey = 3, "g"
-	client := server.Client{Listener: &server.Listener{Name: "EXTERNAL", AdvertisedHost: "this", AdvertisedPort: 1}}
-	if got := b.s.FindCoordinator(client, r); got.ErrorCode != 0 || got.NodeID != 8 || got.Host != "EXTERNAL.other" || got.Port != 9094 {
-		t.Errorf("response %+v", got)
+	if got, ok := b.s.Find("g", "EXTERNAL"); !ok || got.ID != 8 || got.Host != "EXTERNAL.other" || got.Port != 9094 {
+		t.Errorf("coordinator %+v, found: %v", got, ok)
 	}
 	b.disk.opening = map[int32]bool{0: true}
-	wantCode(t, "without a leader", b.s.FindCoordinator(client, r).ErrorCode, 15)
+	if got, ok := b.s.Find("g", "EXTERNAL"); ok {
+		t.Errorf("without a leader: %+v", got)
+	}
 }
 
 func TestOffsetsOfTopicsDeletedWithoutACoordinatorAreRemoved(t *testing.T) {

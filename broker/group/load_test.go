@@ -90,9 +90,9 @@ func TestGroupsGoOnWhenTheOffsetsTopicWasDeleted(t *testing.T) {
 	delete(b.disk.topics, OffsetsTopic)
 	clear(b.disk.partitions)
 	b.s.TopicsDeleted(OffsetsTopic)
-	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.Version, r.CoordinatorKey = 3, "g"
-	wantCode(t, "coordinator", b.s.FindCoordinator(b.client(), r).ErrorCode, 15)
+	if node, ok := b.s.Find("g", ""); ok {
+		t.Fatalf("found %+v without an offsets topic", node)
+	}
 	for b.s.runtime.Machines() == nil { // it is created in the background
 		time.Sleep(time.Millisecond)
 	}
@@ -281,9 +281,9 @@ func TestFindCoordinatorTakesOverWhatIsLed(t *testing.T) {
 	b.commit(commitRequest("g", "", -1, "t1", 0, 5))
 	b.elect(false)
 	b.disk.elect(true)
-	r := kmsg.NewPtrFindCoordinatorRequest()
-	r.CoordinatorKey = "g"
-	wantCode(t, "FindCoordinator", b.s.FindCoordinator(b.client(), r).ErrorCode, 0)
+	if _, ok := b.s.Find("g", ""); !ok {
+		t.Fatal("no coordinator")
+	}
 	b.settle()
 	if got := b.committed("g", "t1", 0); got != 5 {
 		t.Fatalf("offset %d", got)

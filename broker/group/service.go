@@ -75,6 +75,11 @@ func (s *Service) Close() {
 // topic. It takes no lock and does not block, and may be called before Start.
 func (s *Service) LeadershipChanged() { s.runtime.LeadershipChanged() }
 
+// Find returns the coordinator of a group as coordinator.Runtime.Find does.
+func (s *Service) Find(group, listener string) (coordinator.Node, bool) {
+	return s.runtime.Find(group, listener)
+}
+
 // lockShard locks and returns the shard of a group. If the group cannot be served, lockShard takes no lock and returns
 // the error for the client.
 func (s *Service) lockShard(group string) (*shard, *kerr.Error) {

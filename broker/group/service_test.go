@@ -36,9 +36,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 	cfg.InitialRebalanceDelayMs, cfg.RetentionCheckMs = 10, 5
 	s := New(Options{Topics: d, Config: cfg, NodeID: 7, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 	s.Start()
-	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.CoordinatorKey = "g"
-	for s.FindCoordinator(server.Client{}, find).ErrorCode != 0 {
+	for _, ok := s.Find("g", ""); !ok; _, ok = s.Find("g", "") {
 		time.Sleep(time.Millisecond)
 	}
 	var requests atomic.Int64

@@ -65,6 +65,16 @@ func (im *Image) Level() int16 {
 	return LevelReplication
 }
 
+// LevelRefusal returns the message that refuses an action, such as "Reassigning partitions", which needs a higher level
+// than the cluster has. It returns "" if the level is high enough.
+func (im *Image) LevelRefusal(level int16, action string) string {
+	if im.Level() >= level {
+		return ""
+	}
+	return fmt.Sprintf("%s needs feature level %d, but the cluster is at level %d. "+
+		"Upgrade all nodes, and then run millrace cluster upgrade.", action, level, im.Level())
+}
+
 // IsSingleNode reports whether this node is the only voter and the only broker.
 func (im *Image) IsSingleNode() bool {
 	voters := im.Voters()

@@ -28,11 +28,16 @@ func NewRouter(images Images, caller Caller) *Router { return &Router{images, ca
 // AddToTransaction asks the coordinator to add the partitions of t to its transaction, or with VerifyOnly whether they
 // are in it. It takes no lock of a coordinator, does not block, and calls done on another goroutine. Each partition gets
 // the coordinator's error code, COORDINATOR_NOT_AVAILABLE if there is no coordinator, or NETWORK_EXCEPTION if the
-// coordinator has not answered.
+// coordinator has not answered. With transaction.partition.verification.enable=false, every verification succeeds.
 func (r *Router) AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction)) {
-	node, ok := r.coordinatorOf(t.TransactionalID)
+	im := r.images.Image()
+	if t.VerifyOnly && !im.Config.VerifyTransactions {
+		go done(withCode(t, 0))
+		return
+	}
+	node, ok := coordinatorOf(im, t.TransactionalID)
 	if !ok {
-		go done(failPartitions(t, kerr.CoordinatorNotAvailable.Code))
+		go done(withCode(t, kerr.CoordinatorNotAvailable.Code))
 		return
 	}
 	req := &kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{t}}
@@ -40,17 +45,17 @@ func (r *Router) AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, d
 		resp, _ := response.(*kmsg.AddPartitionsToTxnResponse)
 		switch {
 		case err == nil && resp.ErrorCode != 0:
-			done(failPartitions(t, resp.ErrorCode))
+			done(withCode(t, resp.ErrorCode))
 		case err != nil || len(resp.Transactions) != 1:
-			done(failPartitions(t, kerr.NetworkException.Code))
+			done(withCode(t, kerr.NetworkException.Code))
 		default:
 			done(resp.Transactions[0])
 		}
 	})
 }
 
-func (r *Router) coordinatorOf(transactionalID string) (node int32, ok bool) {
-	topic := r.images.Image().Topic(meta.TransactionState)
+func coordinatorOf(im *meta.Image, transactionalID string) (node int32, ok bool) {
+	topic := im.Topic(meta.TransactionState)
 	if topic == nil {
 		return -1, false
 	}
@@ -58,8 +63,8 @@ func (r *Router) coordinatorOf(transactionalID string) (node int32, ok bool) {
 	return node, node >= 0
 }
 
-// failPartitions returns a result in which every partition of t has the same code.
-func failPartitions(t kmsg.AddPartitionsToTxnRequestTransaction, code int16) kmsg.AddPartitionsToTxnResponseTransaction {
+// withCode returns a result in which every partition of t has the same code.
+func withCode(t kmsg.AddPartitionsToTxnRequestTransaction, code int16) kmsg.AddPartitionsToTxnResponseTransaction {
 	result := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
 	for _, topic := range t.Topics {
 		out := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
