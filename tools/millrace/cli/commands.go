@@ -16,6 +16,7 @@ func Commands() []*cobra.Command {
 		produceCommand(),
 		consumeCommand(),
 		groupCommand(),
+		txnCommand(),
 		configCommand(),
 		clusterCommand(),
 	}
@@ -52,6 +53,7 @@ var foreignFlags = map[string]string{
 	"--bootstrap-server":   "--brokers",
 	"--config":             "--set",
 	"--from-beginning":     "--from start",
+	"--isolation-level":    "--uncommitted",
 	"--max-messages":       "--count",
 	"--offset":             "--from",
 	"--replication-factor": "--replicas",

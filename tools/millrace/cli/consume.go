@@ -20,6 +20,7 @@ type consume struct {
 	count       uint64
 	group       string
 	format      string
+	uncommitted bool
 }
 
 func consumeCommand() *cobra.Command {
@@ -47,6 +48,7 @@ func consumeCommand() *cobra.Command {
 	f.Uint64VarP(&v.count, "count", "n", 0, "stop after `N` records")
 	f.StringVarP(&v.group, "group", "g", "", "read as a member of this consumer `GROUP`")
 	f.StringVar(&v.format, "format", "value", "the output's `FORMAT`: value, json or a template")
+	f.BoolVar(&v.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
 	addPartitionFlag(cmd, &v.partitions)
 	online(cmd, v.run)
 	cmd.MarkFlagsMutuallyExclusive("group", "partition")
@@ -73,7 +75,7 @@ func (v *consume) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	c := &consumer{s: s, group: v.group, left: v.count, format: format, allPartitions: len(v.partitions) == 0}
+	c := &consumer{s: s, group: v.group, left: v.count, format: format, uncommitted: v.uncommitted, allPartitions: len(v.partitions) == 0}
 	if err := v.plan(s, args[0], c); err != nil {
 		return err
 	}
@@ -98,7 +100,7 @@ func (v *consume) plan(s *session, topic string, c *consumer) error {
 	if err != nil {
 		return err
 	}
-	r, err := s.logRange(offsetQuery{topic: topic, partitions: partitions, readCommitted: true})
+	r, err := s.logRange(offsetQuery{topic: topic, partitions: partitions, readCommitted: !v.uncommitted})
 	if err != nil {
 		return err
 	}

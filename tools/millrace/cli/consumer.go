@@ -30,6 +30,7 @@ type consumer struct {
 	topic         string
 	group         string
 	allPartitions bool
+	uncommitted   bool
 	format        func([]byte, *kgo.Record) []byte
 	left          uint64 // records to print
 	// ends has the offset at which to stop for each partition that is not finished. It is nil with --follow.
@@ -68,13 +69,15 @@ func (c *consumer) finished() bool { return c.left == 0 || c.ends != nil && len(
 
 func (c *consumer) options() []kgo.Opt {
 	opts := []kgo.Opt{
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // a partition may end with one
 		kgo.FetchMaxWait(idleInterval / 2),
 		kgo.WithPools(&recordPool{}),
 		kgo.FetchMaxBytes(fetchBytes),
 		kgo.FetchMaxPartitionBytes(fetchBytes),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	}
+	if !c.uncommitted {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	if c.group != "" {
 		return append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topic), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),

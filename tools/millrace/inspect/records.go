@@ -16,6 +16,8 @@ func decoderOf(topic string) func(key, value []byte) string {
 	switch topic {
 	case "__consumer_offsets":
 		return offsetsRecord
+	case "__transaction_state":
+		return transactionRecord
 	case "__cluster_metadata":
 		return metadataRecord
 	}
@@ -24,21 +26,30 @@ func decoderOf(topic string) func(key, value []byte) string {
 
 // offsetsRecord formats a group coordinator record: a committed offset or a classic group's state.
 func offsetsRecord(key, value []byte) string {
-	raw := fmt.Sprintf("key: %s payload: %s", text(key), text(value))
-	if len(key) < 2 {
-		return raw
+	if len(key) >= 2 {
+		switch version := binary.BigEndian.Uint16(key); version {
+		case 0, 1:
+			return decodedRecord(key, value, &kmsg.OffsetCommitKey{}, &kmsg.OffsetCommitValue{})
+		case 2:
+			return decodedRecord(key, value, &kmsg.GroupMetadataKey{}, &kmsg.GroupMetadataValue{})
+		}
 	}
-	var k, v interface{ ReadFrom([]byte) error }
-	switch version := binary.BigEndian.Uint16(key); version {
-	case 0, 1:
-		k, v = &kmsg.OffsetCommitKey{}, &kmsg.OffsetCommitValue{}
-	case 2:
-		k, v = &kmsg.GroupMetadataKey{}, &kmsg.GroupMetadataValue{}
-	default:
-		return raw
-	}
+	return rawRecord(key, value)
+}
+
+// transactionRecord formats a transaction coordinator record: the state of a transactional ID.
+func transactionRecord(key, value []byte) string {
+	return decodedRecord(key, value, &kmsg.TxnMetadataKey{}, &kmsg.TxnMetadataValue{})
+}
+
+func rawRecord(key, value []byte) string {
+	return fmt.Sprintf("key: %s payload: %s", text(key), text(value))
+}
+
+// decodedRecord formats a record by reading it into k and v, as far as that succeeds.
+func decodedRecord(key, value []byte, k, v interface{ ReadFrom([]byte) error }) string {
 	if k.ReadFrom(key) != nil {
-		return raw
+		return rawRecord(key, value)
 	}
 	if value == nil {
 		return fmt.Sprintf("key: %s payload: null", asJSON(k))

@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+func txnListCommand() *cobra.Command {
+	var all bool
+	var hanging hangingFlags
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the open transactions",
+		Long:    "List the open transactions that the coordinators know.\n\n" + hangingHelp,
+		Example: "  millrace txn list\n  millrace txn list --hanging --topic orders",
+		Args:    arguments(0, 0),
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "also list the transactional IDs without an open transaction")
+	hanging.addTo(cmd, "list the hanging transactions instead")
+	cmd.MarkFlagsMutuallyExclusive("all", "hanging")
+	return online(cmd, func(s *session, _ []string) error {
+		if !hanging.set {
+			return listTransactions(s, all)
+		}
+		found, err := hanging.find(s)
+		if err != nil {
+			return err
+		}
+		return s.show(found, func() { printHanging(s, found) })
+	})
+}
+
+func listTransactions(s *session, all bool) error {
+	states := openStates
+	if all {
+		states = nil
+	}
+	found, err := s.transactions(nil, states)
+	if err != nil {
+		return err
+	}
+	listed := []listedTxn{}
+	for _, d := range found {
+		listed = append(listed, newListedTxn(d))
+	}
+	return s.show(listed, func() { printTransactions(s, listed...) })
+}
+
+func printTransactions(s *session, listed ...listedTxn) {
+	t := s.table("ID", "STATE", "COORDINATOR", "PRODUCER", "EPOCH", "AGE", "TIMEOUT", "TOPICS")
+	for _, l := range listed {
+		t.row(l.ID, l.State, l.Coordinator, l.ProducerID, l.Epoch, inSeconds(l.AgeMs), inSeconds(l.TimeoutMs), strings.Join(l.Topics, ","))
+	}
+	t.flush()
+}
