@@ -59,7 +59,7 @@ func TestReadersOfCommittedRecordsLearnOfAbortedTransactions(t *testing.T) {
 			t.Errorf("from offset %d, isolation level %d: %q, want %q", x.offset, x.isolation, got, x.want)
 		}
 	}
-	if _, err := n.Replicas().Partition("t", 0).Log().Aborted(nil, 9, 1, false); err != nil {
+	if _, err := n.Replicas().Partition("t", 0).Log().Aborted(nil, 9, 10, false); err != nil {
 		t.Errorf("a reader behind all of them has to wait for files: %v", err)
 	}
 }

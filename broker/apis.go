@@ -93,6 +93,7 @@ func (b *Broker) table(d *dispatcher) []*api {
 		readOnly(syncAPI(kmsg.DescribeACLs, 1, 3, b.admin.DescribeACLs)),
 		syncAPI(kmsg.CreateACLs, 1, 3, b.admin.CreateACLs),
 		syncAPI(kmsg.DeleteACLs, 1, 3, b.admin.DeleteACLs),
+		betweenBrokers(asyncAPI(kmsg.WriteTxnMarkers, 1, 2, b.writeTxnMarkers)),
 		asyncAPI(kmsg.TxnOffsetCommit, 0, 6, b.groups.TxnOffsetCommit),
 		readOnly(syncAPI(kmsg.DescribeConfigs, 1, 4, b.admin.DescribeConfigs)),
 		b.forwardedAPI(kmsg.AlterConfigs, 0, 2),

@@ -134,6 +134,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	b.router = txn.NewRouter(b.meta, b.calls)
 	b.data = data.New(data.Options{
 		Replicas:           b.replicas,
+		Transactions:       b.router,
 		LogDirs:            len(b.dirs),
 		Metadata:           b.meta,
 		SessionSlots:       int(cfg.FetchSessionSlots),

@@ -18,6 +18,12 @@ import (
 // AppendAsLeader never blocks. After segment.ErrWouldBlock or segment.ErrBusy, a caller that may block calls Await and
 // tries again.
 func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, token int) (segment.AppendInfo, error) {
+	return p.AppendInTxn(b, segment.TxnRules{}, acks, ack, token)
+}
+
+// AppendInTxn is AppendAsLeader with additional rules for a transactional batch or a marker. The acknowledgement of a
+// marker waits for the high watermark, whatever the durability of the topic.
+func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
 	if p.replica.Role() == isr.BecomingLeader {
@@ -28,7 +34,10 @@ func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, toke
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
 	}
-	return p.append(b, int32(epoch), now, wait, pendingAck{ack: ack, token: token})
+	if b.IsControl() {
+		wait = isr.AcksAll
+	}
+	return p.append(b, rules, int32(epoch), now, wait, pendingAck{ack: ack, token: token})
 }
 
 // AppendInEpoch is AppendAsLeader with acks=all for a coordinator, whose state is valid for one leader epoch. It
@@ -45,16 +54,18 @@ func (p *Partition) AppendInEpoch(b batch.Batch, epoch int32, ack Acker, token i
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
 	}
-	return p.append(b, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
+	return p.append(b, segment.TxnRules{}, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
 }
 
 // append appends a batch and starts its wait. p.mu must be held since the check of the role.
-func (p *Partition) append(b batch.Batch, epoch int32, now time.Duration, wait isr.Acks, a pendingAck) (segment.AppendInfo, error) {
+func (p *Partition) append(
+	b batch.Batch, rules segment.TxnRules, epoch int32, now time.Duration, wait isr.Acks, a pendingAck,
+) (segment.AppendInfo, error) {
 	if p.swapping {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
 	p.appending.begin()
-	info, err := p.Log().TryAppend(b, epoch)
+	info, err := p.Log().TryAppendInTxn(b, epoch, rules)
 	reported := p.appending.end()
 	if err == nil && a.ack != nil {
 		a.end = info.LastOffset + 1

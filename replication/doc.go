@@ -49,13 +49,14 @@
 //	LogStartOffset <= LastStableOffset <= HighWatermark <= LogEndOffset
 //
 // The order holds within the result of one call to Offsets, but not across separate calls to the four getters. The
-// offsets of a leader never decrease. Those of a follower decrease when its log is truncated. No transaction can be
-// open, so the last stable offset equals the high watermark.
+// offsets of a leader never decrease. Those of a follower decrease when its log is truncated. The last stable offset
+// is the first offset of the earliest transaction without a marker below the high watermark, in either role. It advances
+// only with the high watermark or the log start offset.
 //
 // # Goroutines and locks
 //
 // All methods may be called from any goroutine. Open, Delete, DeleteRecords, ReadAll, a Swap, the methods named Await,
-// and Read and Aborted with block set wait for the disk or for other brokers. No other method does, so event loops
+// and Read and ReadCommitted with block set wait for the disk or for other brokers. No other method does, so event loops
 // may call them. They return segment.ErrWouldBlock where they would have to wait.
 //
 // Ackers, Watchers, NodeOptions.OnLeadership and NodeOptions.Propose are called without the partition's lock, and one

@@ -108,8 +108,8 @@ func (p *Partition) beginEpoch(epoch int32) error {
 }
 
 func (p *Partition) setHighWatermark(offset int64) {
+	p.Log().SetHighWatermark(offset) // first: a fetch that has seen the new high watermark is not woken again
 	p.highWatermark.Store(offset)
-	p.Log().SetHighWatermark(offset)
 	p.waiters.acknowledge(isr.AcksAll, offset)
 	p.waiters.wakeWatchers()
 }

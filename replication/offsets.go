@@ -14,14 +14,15 @@ func (p *Partition) Offsets() Offsets {
 	start, highWatermark, end := p.LogStartOffset(), p.highWatermark.Load(), p.LogEndOffset()
 	start = min(start, end)
 	highWatermark = min(max(highWatermark, start), end)
-	return Offsets{LogStart: start, LastStable: highWatermark, HighWatermark: highWatermark, LogEnd: end}
+	lastStable := max(min(highWatermark, p.Log().FirstUnstableOffset()), start)
+	return Offsets{LogStart: start, LastStable: lastStable, HighWatermark: highWatermark, LogEnd: end}
 }
 
 // LogStartOffset returns the first offset that may be read.
 func (p *Partition) LogStartOffset() int64 { return p.Log().LogStartOffset() }
 
 // LastStableOffset returns the offset after the last record that a read_committed consumer may see.
-func (p *Partition) LastStableOffset() int64 { return p.HighWatermark() }
+func (p *Partition) LastStableOffset() int64 { return p.Offsets().LastStable }
 
 // HighWatermark returns the offset after the last record that a consumer may see.
 func (p *Partition) HighWatermark() int64 { return max(p.LogStartOffset(), p.highWatermark.Load()) }

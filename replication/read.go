@@ -40,6 +40,17 @@ func (p *Partition) ReadForVerifier(dst []segment.Range, offset int64, maxBytes 
 	return p.read((*segment.Log).ReadForVerifier, dst, offset, maxBytes, p.readBound(iso), minOne, block)
 }
 
+// ReadCommitted is Read for a read_committed consumer. It also returns the aborted transactions that overlap the ranges.
+func (p *Partition) ReadCommitted(dst []segment.Range, offset int64, maxBytes int, minOne, block bool) ([]segment.Range, []segment.AbortedTxn, error) {
+	var aborted []segment.AbortedTxn
+	readLog := func(l *segment.Log, dst []segment.Range, offset int64, maxBytes int, upTo int64, minOne, block bool) (_ []segment.Range, err error) {
+		dst, aborted, err = l.ReadCommitted(dst, nil, offset, maxBytes, upTo, minOne, block)
+		return dst, err
+	}
+	dst, err := p.read(readLog, dst, offset, maxBytes, p.LastStableOffset(), minOne, block)
+	return dst, aborted, err
+}
+
 // logReader is one of the read methods of segment.Log.
 type logReader func(l *segment.Log, dst []segment.Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]segment.Range, error)
 
@@ -61,21 +72,6 @@ func (p *Partition) read(readLog logReader, dst []segment.Range, offset int64, m
 			err = ErrRepairing
 		}
 		return out, err
-	}
-}
-
-// Aborted appends to dst the aborted transactions that a read_committed consumer needs for the Read with the same
-// offset, maxBytes and block.
-func (p *Partition) Aborted(dst []segment.AbortedTxn, offset int64, maxBytes int, block bool) ([]segment.AbortedTxn, error) {
-	if offset >= p.LastStableOffset() {
-		return dst, nil
-	}
-	for {
-		log := p.Log()
-		out, err := log.Aborted(dst, offset, maxBytes, block)
-		if log == p.Log() { // otherwise a Swap has replaced the log, and its files may be gone
-			return out, err
-		}
 	}
 }
 

@@ -108,9 +108,9 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	}
 	p.mu.Lock()
 	defer s.end()
+	next.SetHighWatermark(p.highWatermark.Load()) // first, so that the last stable offset does not go back
 	p.log.Store(next)
 	next.SetReplicated(len(p.replica.State().Replicas) > 1)
-	next.SetHighWatermark(p.highWatermark.Load())
 	if start := old.LogStartOffset(); start > next.LogStartOffset() {
 		p.followLogStart(start) // raised after the copy was sealed
 	}

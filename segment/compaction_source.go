@@ -68,10 +68,7 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 	if ms, ok := l.dir.compaction.horizons.Get(l.topic, l.partition); ok {
 		c.HorizonMs = ms
 	}
-	bound = min(bound, l.committedAndDurable(), l.checkpoint.recoveryPoint)
-	if unstable, ok := l.producers.FirstUnstableOffset(); ok {
-		bound = min(bound, unstable)
-	}
+	bound = min(bound, l.committedAndDurable(), l.checkpoint.recoveryPoint, l.FirstUnstableOffset())
 	for _, s := range l.segments {
 		if !s.sealed() || s.nextOffset > bound {
 			break
@@ -185,11 +182,7 @@ func (s Sealed) scan(from int64, f func(batch.Batch) error) error {
 
 // Aborted appends the aborted transactions that may have records in the segment.
 func (s Sealed) Aborted(dst []AbortedTxn) ([]AbortedTxn, error) {
-	l := s.log
-	l.mu.Lock()
-	sources := l.abortSources(l.segmentIndex(s.BaseOffset))
-	l.mu.Unlock()
-	dst, err := collectAborted(dst, sources, s.BaseOffset, s.NextOffset, true)
+	dst, err := s.log.Aborted(dst, s.BaseOffset, s.NextOffset, true)
 	return dst, s.wrapIfGone(err)
 }
 

@@ -173,6 +173,7 @@ func (c *Cleaned) install(ctx context.Context) error {
 	segments := append([]*segment(nil), l.segments[:i]...)
 	segments = append(segments, seg)
 	l.segments = append(segments, l.segments[i+len(c.group):]...)
+	l.aborts.replacements.Add(1)
 	for _, s := range c.group {
 		s.seg.replaced.Store(true)
 		s.seg.dropped = true

@@ -157,6 +157,7 @@ func (l *Log) maintain(expire, diskFull bool) (hasNewData bool) {
 			l.dir.log.Warn("failed to roll a segment", "topic", l.topic, "partition", l.partition, "err", err)
 		}
 	}
+	l.evictUnusedAborts(now)
 	if expire {
 		l.producers.Expire(l.dir.opts.ExpiryMs())
 	}

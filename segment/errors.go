@@ -37,6 +37,7 @@ var (
 	ErrOutOfOrderSequence   = producer.ErrOutOfOrderSequence
 	ErrInvalidProducerEpoch = producer.ErrInvalidProducerEpoch
 	ErrInvalidTxnState      = producer.ErrInvalidTxnState
+	ErrUnverified           = producer.ErrUnverified
 	ErrCoordinatorFenced    = producer.ErrCoordinatorFenced
 )
 

@@ -25,6 +25,7 @@ type Log struct {
 	end     atomic.Int64 // one past the last appended offset
 
 	highWatermark atomic.Int64 // set by the owner, without mu; noHighWatermark until then
+	unstable      unstableTxn
 	damagedAt     atomic.Int64 // first damaged offset, or notDamaged; written under mu
 	// truncations counts the calls of Truncate and Restart that began to remove records. A reader that sees it change
 	// may have mixed old positions with new files, and starts over. Written under mu.
@@ -128,13 +129,6 @@ func (l *Log) Producers() []ProducerInfo {
 	return out
 }
 
-// FirstUnstableOffset returns the first offset of the earliest open transaction, or false if none is open.
-func (l *Log) FirstUnstableOffset() (int64, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.FirstUnstableOffset()
-}
-
 // name returns the name of the partition directory.
 func (l *Log) name() string { return filepath.Base(l.path) }
 
@@ -145,6 +139,7 @@ func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
 	l.tail = tail{pool: d.pool, align: d.align, class: slab.Small, urgent: o.Config.SpacePriority.UsesReserve()}
 	l.producers = producer.New(o.Config.ProducerExpirationMs)
 	l.highWatermark.Store(noHighWatermark)
+	l.publishUnstable(0)
 	l.damagedAt.Store(notDamaged)
 	l.epochFile.newest = epoch.None
 	l.compaction.validBelow = math.MaxInt64

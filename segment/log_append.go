@@ -28,11 +28,16 @@ func (l *Log) Append(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
 // TryAppend is Append for event loops. It makes no file system call. Where Append would wait, it returns ErrWouldBlock;
 // call AwaitAppends on another goroutine, and then try again.
 func (l *Log) TryAppend(b batch.Batch, leaderEpoch int32) (AppendInfo, error) {
+	return l.TryAppendInTxn(b, leaderEpoch, TxnRules{})
+}
+
+// TryAppendInTxn is TryAppend with additional rules for a transactional batch or a marker.
+func (l *Log) TryAppendInTxn(b batch.Batch, leaderEpoch int32, rules TxnRules) (AppendInfo, error) {
 	if len(b) < batch.HeaderSize || b.Size() != len(b) || b.LastOffsetDelta() < 0 {
 		return AppendInfo{}, ErrInvalidBatch
 	}
 	l.mu.Lock()
-	info, next, err := l.append(b, leaderEpoch)
+	info, next, err := l.append(b, leaderEpoch, rules)
 	l.mu.Unlock()
 	if next.wakeWriter {
 		l.dir.writer.wake()
@@ -50,7 +55,7 @@ type afterAppend struct {
 	durable    bool // the batch may be acknowledged already
 }
 
-func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next afterAppend, err error) {
+func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info AppendInfo, next afterAppend, err error) {
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
@@ -63,6 +68,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 			BaseOffset: dup.BaseOffset, LastOffset: dup.LastOffset, LogStartOffset: l.start.Load(),
 			AppendTimeMs: dup.TimestampMs, Duplicate: true,
 		}, next, nil
+	}
+	if err := l.producers.CheckTxn(b, rules); err != nil {
+		return info, next, err
 	}
 	if len(b) > int(l.cfg.SegmentBytes) {
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
@@ -83,6 +91,9 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	}
 	l.copyIn(seg, b, base, leaderEpoch)
 	l.recordAppend(seg, b, base, last, leaderEpoch, now)
+	if b.IsControl() {
+		l.producers.Revoke(b, rules.BumpsEpoch)
+	}
 	next = l.scheduleWrite(seg)
 	info = AppendInfo{BaseOffset: base, LastOffset: last, LogStartOffset: l.start.Load(), AppendTimeMs: -1}
 	if b.IsLogAppendTime() {
@@ -91,9 +102,10 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32) (info AppendInfo, next af
 	return info, next, nil
 }
 
-// reserveMemory reserves slab memory for a batch. ErrBusy is temporary.
+// reserveMemory reserves slab memory for a batch. ErrBusy is temporary. A marker may exceed the memory budget, because
+// consumers and producers wait for it.
 func (l *Log) reserveMemory(seg *segment, b batch.Batch) error {
-	if l.tail.reserve(seg, len(b)) {
+	if l.tail.reserve(seg, len(b), b.IsControl()) {
 		return nil
 	}
 	if all := l.dir.pool.Stats().Budget; int64(len(b)) > all {
@@ -156,6 +168,9 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.epochFile.require(l.epochs.Last())
 	if done, ok := l.producers.Update(b, base, now); ok && done.Aborted {
 		l.recordAbort(seg, done)
+	}
+	if b.IsTransactional() || b.IsControl() {
+		l.publishUnstable(l.highWatermark.Load())
 	}
 	l.write.marks.add(mark{seg, seg.size, last + 1})
 	l.end.Store(last + 1)

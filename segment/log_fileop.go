@@ -23,7 +23,8 @@ type fileOpState struct {
 	// wanted is what the last append that returned ErrWouldBlock lacked. AwaitAppends provides it.
 	wanted appendNeeds
 	// err is why AwaitAppends failed to do so. The next append that lacks something returns it.
-	err error
+	err       error
+	errMarker bool // err was for a marker, so it holds despite the reserve
 }
 
 // appendNeeds describes a batch that cannot be appended without a file operation. The zero value needs nothing.
@@ -34,13 +35,16 @@ type appendNeeds struct {
 	below      int64 // how far below the log end offset the first segment must begin; see AppendAsFollower
 }
 
-// request records what an append lacks, and returns the error for that append.
+// request records what an append lacks, and returns the error for that append. Other batches take nothing away
+// from a marker, since producers keep failing on a full disk.
 func (s *fileOpState) request(needs appendNeeds) error {
-	if err := s.err; err != nil {
-		s.err = nil
+	err := s.err
+	if s.err = nil; err != nil && (s.errMarker || !needs.marker) {
 		return err
 	}
-	s.wanted = needs
+	if needs.marker || !s.wanted.marker {
+		s.wanted = needs
+	}
 	return ErrWouldBlock
 }
 
@@ -101,6 +105,7 @@ func (l *Log) AwaitAppends() {
 	l.fileOp.wanted = appendNeeds{}
 	if needs.batchBytes > 0 && l.canMaintain() {
 		l.fileOp.err = l.runFileOp(func() error { return l.prepareAppend(needs) })
+		l.fileOp.errMarker = needs.marker
 	}
 }
 

@@ -168,6 +168,9 @@ func (l *Log) appendAt(b batch.Batch) (next afterAppend, err error) {
 	}
 	l.tail.write(seg, seg.size, b)
 	l.recordAppend(seg, b, base, last, epoch, now)
+	if b.IsControl() {
+		l.producers.Revoke(b, false) // the batch does not tell its transaction version
+	}
 	return l.scheduleWrite(seg), nil
 }
 

@@ -30,10 +30,16 @@ func (h *highWatermarks) markChanged() {
 }
 
 // SetHighWatermark tells the log that the records below offset are committed. From the first call on, retention and
-// compaction leave the records from offset on alone, and the log dir checkpoints the offset. It takes no lock.
+// compaction leave the records from offset on alone, and the log dir checkpoints the offset. It takes Log.mu only when
+// the offset passes a transaction marker.
 func (l *Log) SetHighWatermark(offset int64) {
 	l.highWatermark.Store(offset)
 	l.dir.highWatermarks.markChanged()
+	if offset > l.unstable.markerOffset.Load() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.publishUnstable(l.highWatermark.Load())
+	}
 }
 
 // CheckpointedHighWatermark returns the high watermark of the last checkpoint, limited to the offsets that the log has.

@@ -74,10 +74,11 @@ func (l *Log) restart(offset int64) error {
 	l.beginAt(offset)
 	l.setDamage(notDamaged)
 	if l.highWatermark.Load() != noHighWatermark {
-		l.SetHighWatermark(offset)
+		l.highWatermark.Store(offset)
+		d.highWatermarks.markChanged()
 	}
 	l.epochFile.removed()
-	l.producers = producer.New(l.cfg.ProducerExpirationMs)
+	l.setProducers(producer.New(l.cfg.ProducerExpirationMs))
 	l.aborts.end.Store(abortsUnknown)
 	l.async.beginFlush(offset, false)
 	l.checkpoint, l.recovery = checkpointState{recoveryPoint: offset}, recoveryState{}

@@ -58,8 +58,8 @@ func (t *tail) room() int {
 const fastFill = time.Second
 
 // reserve allocates the slabs for n more bytes of seg, so that write cannot fail. It returns false if the memory budget
-// is used up.
-func (t *tail) reserve(seg *segment, n int) bool {
+// is used up. Urgent bytes may exceed the budget.
+func (t *tail) reserve(seg *segment, n int, urgent bool) bool {
 	need := n
 	if t.current && t.slabs[len(t.slabs)-1].seg == seg {
 		need -= t.room()
@@ -83,7 +83,7 @@ func (t *tail) reserve(seg *segment, n int) bool {
 		class++
 	}
 	for need > 0 {
-		s := t.get(class)
+		s := t.get(class, urgent)
 		if s == nil {
 			t.releaseSpare()
 			return false
@@ -114,8 +114,8 @@ func (t *tail) releaseSpare() {
 	t.spare = t.spare[:0]
 }
 
-func (t *tail) get(c slab.Class) *slab.Slab {
-	if t.urgent {
+func (t *tail) get(c slab.Class, urgent bool) *slab.Slab {
+	if urgent || t.urgent {
 		return t.pool.GetUrgent(c)
 	}
 	return t.pool.Get(c)

@@ -403,7 +403,7 @@ func (t *truncation) install(recovered *Log) {
 	l.checkOffsets()
 	l.async.flushTarget = min(l.async.flushTarget, end)
 	l.epochs.TruncateFromEnd(end)
-	l.producers = recovered.producers
+	l.setProducers(recovered.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
 	l.checkpoint.snapshotPath = recovered.checkpoint.snapshotPath
 	l.checkpoint.bytesSinceSnapshot = recovered.checkpoint.bytesSinceSnapshot

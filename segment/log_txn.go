@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -24,6 +23,9 @@ import (
 type abortState struct {
 	end     atomic.Int64 // an offset after the last abort marker, or abortsUnknown
 	writeMu sync.Mutex   // serializes writes of transaction indexes; taken before Log.mu
+	// replacements counts the segments that compaction has replaced. Written under Log.mu.
+	replacements atomic.Int64
+	cached       bool // a rolled segment may have entries in memory for readers; guarded by Log.mu
 }
 
 // abortsUnknown is abortState.end until a reader has looked: there may be aborted transactions anywhere.
@@ -31,15 +33,17 @@ const abortsUnknown = math.MaxInt64
 
 // segmentAborts is the aborted transactions of one segment. Guarded by Log.mu.
 type segmentAborts struct {
-	// txns is complete while the segment takes appends or dirty is set. Otherwise only the file counts. Entries never
-	// change, so a copy of the slice may be read without the lock.
-	txns  index.Txns
-	dirty bool // the file on disk may differ from txns
+	// txns is complete while the segment takes appends, or dirty or cached is set. Otherwise only the file counts.
+	// Entries never change, so a copy of the slice may be read without the lock.
+	txns   index.Txns
+	dirty  bool  // the file on disk may differ from txns
+	cached bool  // txns was read from the file of the rolled segment
+	usedMs int64 // when a reader last needed the cached entries
 }
 
 // add records an aborted transaction. producers is the state just after its marker.
 func (a *segmentAborts) add(t producer.CompletedTxn, producers *producer.State) {
-	stable, open := producers.FirstUnstableOffset()
+	stable, open := producers.FirstOpenOffset()
 	if !open {
 		stable = t.LastOffset + 1
 	}
@@ -96,7 +100,7 @@ func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
 	return vfs.SyncDir(disk, filepath.Dir(path))
 }
 
-func (s *segment) abortsInMemory() bool { return !s.rolled() || s.aborts.dirty }
+func (s *segment) abortsInMemory() bool { return !s.rolled() || s.aborts.dirty || s.aborts.cached }
 
 func (s *segment) evictAborts() {
 	if !s.abortsInMemory() {
@@ -104,105 +108,113 @@ func (s *segment) evictAborts() {
 	}
 }
 
-// Aborted appends to dst the aborted transactions that a read of maxBytes from offset may meet, and perhaps some later
-// ones. Call it before that read, because a segment that is compacted or deleted in between takes its transactions
-// along. If block is false and a file would have to be read, it returns ErrWouldBlock.
-func (l *Log) Aborted(dst []AbortedTxn, offset int64, maxBytes int, block bool) ([]AbortedTxn, error) {
-	end := l.aborts.end.Load()
-	if offset >= end {
-		return dst, nil
+// abortsIdleMs is how long the entries of a rolled segment stay in memory after a reader has last needed them.
+const abortsIdleMs = 30_000
+
+// evictUnusedAborts frees the cached entries that are no longer being read. Log.mu must be held.
+func (l *Log) evictUnusedAborts(nowMs int64) {
+	if !l.aborts.cached {
+		return
 	}
-	if end == abortsUnknown {
-		if !block {
-			return dst, ErrWouldBlock
-		}
-		if err := l.findEndOfAborts(); err != nil {
-			return dst, err
+	l.aborts.cached = false
+	for _, s := range l.segments {
+		switch a := &s.aborts; {
+		case !a.cached || len(a.txns) == 0: // that a segment has none is worth remembering
+		case elapsedMs(&a.usedMs, nowMs) > abortsIdleMs:
+			a.cached = false
+			s.evictAborts()
+		default:
+			l.aborts.cached = true
 		}
 	}
-	l.mu.Lock()
-	if err := l.readable(block); err != nil {
-		l.mu.Unlock()
+}
+
+// Aborted appends to dst the aborted transactions that overlap the offsets in [from, upTo). If block is false and a file
+// would have to be read, it returns ErrWouldBlock. After an error it returns dst unchanged.
+func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]AbortedTxn, error) {
+	if found, err := l.hasAbortsFrom(from, block); !found {
 		return dst, err
 	}
-	first, upTo := l.segmentIndex(offset), l.end.Load()
-	for i, rest := first+1, int64(max(maxBytes, 1)); i < len(l.segments); i++ {
-		if rest <= 0 {
-			upTo = l.segments[i].baseOffset
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	found, now := dst, l.dir.nowMs()
+	for complete := false; !complete; {
+		if err := l.readable(block); err != nil {
+			return dst, err
+		}
+		if len(l.segments) == 0 || from >= min(l.aborts.end.Load(), l.segmentsEndOffset()) {
 			break
 		}
-		if size := l.segments[i].size; size > headerSize { // a read skips a segment that holds only padding
-			rest -= size
+		i := l.segmentIndex(from)
+		seg := l.segments[i]
+		if !seg.abortsInMemory() {
+			if err := l.cacheAborts(seg, block); err != nil {
+				return dst, err
+			}
+			continue
+		}
+		seg.aborts.usedMs = now
+		if found, complete = seg.aborts.txns.Collect(found, from, upTo); i == len(l.segments)-1 {
+			break
+		}
+		from = l.segments[i+1].baseOffset
+	}
+	return found, nil
+}
+
+// cacheAborts reads the transaction index of a rolled segment into memory, unless the segment leaves the log. Log.mu
+// must be held, and is released meanwhile.
+func (l *Log) cacheAborts(seg *segment, block bool) error {
+	if !block {
+		return ErrWouldBlock
+	}
+	l.mu.Unlock()
+	var txns index.Txns
+	seg.openMu.Lock() // a missing file means no entries, so compaction must not be renaming it
+	err := seg.checkPathValid()
+	if err == nil {
+		txns, err = index.ReadTxns(seg.path+txnSuffix, seg.baseOffset)
+	}
+	seg.openMu.Unlock()
+	l.mu.Lock()
+	if seg.dropped || seg.abortsInMemory() {
+		return nil
+	}
+	if err == nil {
+		seg.aborts = segmentAborts{txns: txns, cached: true, usedMs: l.dir.nowMs()}
+		l.aborts.cached = true
+	}
+	return err
+}
+
+// hasAbortsFrom reports whether the log may have an abort marker at or after offset.
+func (l *Log) hasAbortsFrom(offset int64, block bool) (bool, error) {
+	if l.aborts.end.Load() == abortsUnknown {
+		if err := l.findEndOfAborts(block); err != nil {
+			return false, err
 		}
 	}
-	sources := l.abortSources(first)
-	l.mu.Unlock()
-	return collectAborted(dst, sources, offset, upTo, block)
+	return offset < l.aborts.end.Load(), nil
 }
 
 // findEndOfAborts sets abortState.end, unless an append has done so meanwhile.
-func (l *Log) findEndOfAborts() error {
+func (l *Log) findEndOfAborts(block bool) error {
 	l.mu.Lock()
-	sources := l.abortSources(0)
-	l.mu.Unlock()
+	defer l.mu.Unlock()
 	var end int64
-	for _, s := range slices.Backward(sources) {
-		txns, err := s.load(true)
-		if err != nil {
+	for below := int64(math.MaxInt64); end == 0; {
+		if err := l.readable(block); err != nil {
 			return err
 		}
-		if end = txns.EndOffset(); end > 0 {
+		if len(l.segments) == 0 || below <= l.segments[0].baseOffset {
 			break
+		}
+		if seg := l.segments[l.segmentIndex(below-1)]; seg.abortsInMemory() {
+			end, below = seg.aborts.txns.EndOffset(), seg.baseOffset
+		} else if err := l.cacheAborts(seg, block); err != nil {
+			return err
 		}
 	}
 	l.aborts.end.CompareAndSwap(abortsUnknown, end)
 	return nil
-}
-
-// abortSource says where to find the aborted transactions of a segment once Log.mu is released.
-type abortSource struct {
-	txns       index.Txns // if path is empty
-	path       string     // of the segment's files, without suffix
-	baseOffset int64
-}
-
-// abortSources returns the sources of segment first and all later ones. Log.mu must be held.
-func (l *Log) abortSources(first int) []abortSource {
-	segments := l.segments[min(first, len(l.segments)):]
-	sources := make([]abortSource, len(segments))
-	for i, s := range segments {
-		if s.abortsInMemory() {
-			sources[i] = abortSource{txns: s.aborts.txns}
-		} else {
-			sources[i] = abortSource{path: s.path, baseOffset: s.baseOffset}
-		}
-	}
-	return sources
-}
-
-func (s abortSource) load(block bool) (index.Txns, error) {
-	switch {
-	case s.path == "":
-		return s.txns, nil
-	case !block:
-		return nil, ErrWouldBlock
-	}
-	return index.ReadTxns(s.path+txnSuffix, s.baseOffset)
-}
-
-// collectAborted appends the aborted transactions that have records in [offset, upTo). The first source is that of the
-// segment that holds offset. After an error it returns dst unchanged.
-func collectAborted(dst []AbortedTxn, sources []abortSource, offset, upTo int64, block bool) ([]AbortedTxn, error) {
-	found := dst
-	for _, s := range sources {
-		txns, err := s.load(block)
-		if err != nil {
-			return dst, err
-		}
-		var complete bool
-		if found, complete = txns.Collect(found, offset, upTo); complete {
-			break
-		}
-	}
-	return found, nil
 }

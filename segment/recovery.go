@@ -80,7 +80,7 @@ func (l *Log) recover() error {
 	if l.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.
-		l.producers = producer.New(l.cfg.ProducerExpirationMs)
+		l.setProducers(producer.New(l.cfg.ProducerExpirationMs))
 	}
 	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsyncedRecoveredFiles()) > 0, rp
 	// The recovery point may advance only once the state derived from the batches is durable (see syncDerivedState).

@@ -134,6 +134,7 @@ func (l *Log) openFromManifest(s *manifest.Entry) bool {
 	if len(s.Producers) > 0 && l.producers.DecodeSnapshot(s.Producers) != nil {
 		return false
 	}
+	l.publishUnstable(l.knownHighWatermark())
 	last := segments[len(segments)-1]
 	last.setState(segmentIdle)
 	last.timesKnown, last.createdMs, last.baseEpoch = true, l.dir.nowMs(), s.BaseEpoch

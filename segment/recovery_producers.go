@@ -57,12 +57,16 @@ func (l *Log) recoverProducers(end int64) error {
 			return err
 		}
 	}
-	now := l.dir.nowMs()
+	now, highWatermark := l.dir.nowMs(), l.knownHighWatermark()
+	l.publishUnstable(highWatermark)
 	l.checkpoint.bytesSinceSnapshot = 0
 	return l.eachHeader(from, func(b batch.Batch) error {
 		l.checkpoint.bytesSinceSnapshot += int64(b.Size())
 		if b.HasProducer() {
 			l.producers.Update(b, b.BaseOffset(), now)
+		}
+		if b.IsTransactional() {
+			l.publishUnstable(highWatermark)
 		}
 		return nil
 	})

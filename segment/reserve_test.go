@@ -220,7 +220,7 @@ func TestATransactionCanEndOnAFullDisk(t *testing.T) {
 			}
 			l.endTxn(7, commitMarker)
 			l.settle()
-			if offset, open := l.FirstUnstableOffset(); open {
+			if offset := l.FirstUnstableOffset(); offset < l.LogEndOffset() {
 				t.Errorf("the transaction at offset %d is still open", offset)
 			}
 		})

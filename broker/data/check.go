@@ -20,11 +20,6 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 	if in.Null {
 		return nil, fmt.Errorf("%w: no records", batch.ErrInvalidRecord)
 	}
-	if op.req.TransactionalID == nil {
-		if first, _, err := batch.Next(in.Records); err == nil && first.IsTransactional() {
-			return nil, kerr.TransactionalIDAuthorizationFailed
-		}
-	}
 	maxBytes := max(int(cfg.MaxMessageBytes), 1) // 0 admits nothing in Kafka, but means no limit in batch.Limits
 	err := batch.Validate(in.Records, batch.Limits{MaxBytes: maxBytes, CRC32C: op.r.CRC32C})
 	if err != nil && !errors.Is(err, batch.ErrUnsupportedCodec) {
@@ -36,10 +31,6 @@ func (op *produceOp) check(cfg *config.Topic, in *wire.ProducePartition, res *pr
 	}
 	if err != nil {
 		return nil, err
-	}
-	if b.IsTransactional() || op.req.TransactionalID != nil {
-		res.message = "transactions are not supported by this version of Millrace"
-		return nil, kerr.InvalidTxnState
 	}
 	if needsCodec(cfg, b) {
 		// The slots bound the memory that decompressed batches take. A slot is held for one batch only, so that a

@@ -1,6 +1,6 @@
 // Package data handles the requests that read and write partitions: Produce, Fetch, ListOffsets, DeleteRecords,
-// OffsetForLeaderEpoch, DescribeProducers and AlterReplicaLogDirs. The partitions themselves belong to package replica.
-// errors.go is the only place where errors of the lower layers become protocol error codes.
+// OffsetForLeaderEpoch, DescribeProducers, AlterReplicaLogDirs and WriteTxnMarkers. The partitions themselves belong to
+// package replica. errors.go is the only place where errors of the lower layers become protocol error codes.
 //
 // # Roles
 //

@@ -28,6 +28,7 @@ var errorCodes = []struct {
 	{segment.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{segment.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
 	{segment.ErrInvalidTxnState, kerr.InvalidTxnState},
+	{segment.ErrUnverified, kerr.InvalidTxnState},
 	{segment.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
 	{segment.ErrBusy, kerr.RequestTimedOut}, // clients retry without refreshing their metadata
 	{segment.ErrWouldBlock, kerr.RequestTimedOut},

@@ -97,15 +97,12 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 }
 
 func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err error) {
-	isolation := replication.Isolation(op.req.Isolation)
-	if isolation == replication.ReadCommitted {
-		if e.aborted, err = e.partition.Aborted(nil, e.fetch.fetchOffset, limit, block); err != nil {
-			return err
-		}
-	}
-	if op.req.ReplicaID == debuggingReplica {
+	switch isolation := replication.Isolation(op.req.Isolation); {
+	case isolation == replication.ReadCommitted:
+		op.ranges, e.aborted, err = e.partition.ReadCommitted(op.ranges, e.fetch.fetchOffset, limit, minOne, block)
+	case op.req.ReplicaID == debuggingReplica:
 		op.ranges, err = e.partition.ReadForVerifier(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
-	} else {
+	default:
 		op.ranges, err = e.partition.Read(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
 	}
 	return err

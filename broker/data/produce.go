@@ -19,7 +19,7 @@ import (
 
 // produceCounters are totals since startup.
 type produceCounters struct {
-	requests, batches, records, bytes, rejected atomic.Int64
+	requests, batches, records, bytes, rejected, verifications atomic.Int64
 }
 
 // produceOp is one Produce request in progress. It is pooled, and belongs to the request until finish has encoded the
@@ -33,6 +33,9 @@ type produceOp struct {
 	explained int             // the number of per-record errors in results
 	checked   checkedBatch
 	names     []byte // backs the topic names after the frame has been freed
+
+	refusal       error          // why no batch of the request is appended, or nil
+	verifications []verification // indexed like results; nil until the transaction coordinator is asked
 
 	mayBlock    bool         // the op is running off the event loop
 	timedOutDir *segment.Dir // the log dir in which an append of this request last timed out
@@ -77,8 +80,8 @@ var produceOps = sync.Pool{New: func() any { return new(produceOp) }}
 // when every batch has been acknowledged or has timed out.
 //
 // With wait set to false, BeginProduce runs on the connection's event loop. It returns false when it reaches a batch
-// that must be decompressed or recompressed, or that has to wait for memory or for its log. The caller must then call
-// it again on another goroutine with wait set to true, and it continues with that batch.
+// that must be decompressed or recompressed, or that has to wait for memory, its log or the transaction coordinator.
+// The caller must then call it again on another goroutine with wait set to true, and it continues with that batch.
 func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 	op, begun := r.State.(*produceOp)
 	if !begun {
@@ -118,6 +121,9 @@ func (op *produceOp) begin() {
 	}
 	op.results, op.appended, op.explained = op.results[:n], 0, 0
 	op.pending.Store(1)
+	if op.refusal = op.checkTransactional(); op.refusal == nil && (op.req.Acks < -1 || op.req.Acks > 1) {
+		op.refusal = kerr.InvalidRequiredAcks
+	}
 }
 
 // keepNames copies the topic names, which the response repeats, and drops all other references to the frame.
@@ -163,8 +169,8 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	res := &op.results[slot]
 	*res = produceResult{baseOffset: -1, appendTimeMs: -1, logStart: -1}
 	t, p, err := op.lookup(requested, in.Index)
-	if op.req.Acks < -1 || op.req.Acks > 1 {
-		err = kerr.InvalidRequiredAcks
+	if op.refusal != nil {
+		err = op.refusal
 	}
 	if err == replica.ErrOpening {
 		// Waiting saves the producer a retry, in which its next batch could overtake this one.
@@ -261,7 +267,7 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 		}
 	}
 	op.pending.Add(1)
-	info, err := p.AppendAsLeader(b, op.acks(), op, slot)
+	info, err := op.append(p, b, slot)
 	if mustWait(err) && op.mayBlock {
 		info, err = op.appendWhenPossible(p, cfg, b, slot, err)
 	}
@@ -286,6 +292,14 @@ func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, 
 	op.s.produced.records.Add(int64(b.Count()))
 	op.s.produced.bytes.Add(int64(len(b)))
 	return true
+}
+
+// append makes one attempt to append a validated batch.
+func (op *produceOp) append(p *replication.Partition, b batch.Batch, slot int) (segment.AppendInfo, error) {
+	if b.IsTransactional() {
+		return op.appendInTxn(p, b, slot)
+	}
+	return p.AppendAsLeader(b, op.acks(), op, slot)
 }
 
 // mustWait reports whether an append failed only because it would have had to wait.
@@ -351,5 +365,6 @@ func (op *produceOp) free() {
 	clear(op.results)
 	op.results = op.results[:0]
 	op.s, op.r, op.checked, op.timedOutDir = nil, nil, checkedBatch{}, nil
+	op.refusal, op.verifications = nil, nil
 	produceOps.Put(op)
 }

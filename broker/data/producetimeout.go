@@ -74,7 +74,7 @@ func (op *produceOp) appendWhenPossible(
 		if cfg.LogAppendTime {
 			b.SetLogAppendTime(op.s.now().UnixMilli())
 		}
-		info, err = p.AppendAsLeader(b, op.acks(), op, slot)
+		info, err = op.append(p, b, slot)
 	}
 	return info, err
 }

@@ -15,11 +15,12 @@ import (
 
 // Service handles the data-plane requests of one broker.
 type Service struct {
-	replicas    *replica.Manager
-	metadata    Metadata
-	badRequests BadRequestLog
-	now         func() time.Time
-	logDirs     int
+	replicas     *replica.Manager
+	metadata     Metadata
+	transactions Transactions
+	badRequests  BadRequestLog
+	now          func() time.Time
+	logDirs      int
 	// serving is canceled by EndWaits. It ends the waits for other replicas.
 	serving    context.Context
 	endServing context.CancelFunc
@@ -52,6 +53,7 @@ type Metadata interface {
 type Options struct {
 	Replicas     *replica.Manager
 	Metadata     Metadata
+	Transactions Transactions
 	LogDirs      int // number of log dirs, which share the process's file descriptors
 	SessionSlots int // maximum number of fetch sessions
 	// DecompressionSlots is a semaphore that limits concurrent decompression. If nil, there is one slot for each
@@ -68,6 +70,7 @@ func New(o Options) *Service {
 	s := &Service{
 		replicas:           o.Replicas,
 		metadata:           o.Metadata,
+		transactions:       o.Transactions,
 		badRequests:        o.BadRequests,
 		logDirs:            o.LogDirs,
 		now:                o.Now,
@@ -85,8 +88,8 @@ func New(o Options) *Service {
 }
 
 // EndWaits answers all parked fetches with the data available, and stops later fetches from parking. It also ends
-// the waits of DeleteRecords and ListOffsets. Call it before draining connections: clients may be willing to wait much
-// longer than a shutdown may take.
+// the waits of DeleteRecords, ListOffsets and verifications. Call it before draining connections: clients may be willing
+// to wait much longer than a shutdown may take.
 func (s *Service) EndWaits() {
 	s.parked.Close()
 	s.endServing()

@@ -156,7 +156,7 @@ func (m *move) openOrCreateFuture(resume *segment.Future) (*segment.Log, error) 
 // whose tombstones have since been removed. An Async log may have lost its end in a crash and been rewritten. And a
 // copy's index of aborted transactions may be incomplete after a crash.
 func appendOnly(l *segment.Log) bool {
-	if aborted, err := l.Aborted(nil, l.LogStartOffset(), math.MaxInt, true); err != nil || len(aborted) > 0 {
+	if aborted, err := l.Aborted(nil, l.LogStartOffset(), math.MaxInt64, true); err != nil || len(aborted) > 0 {
 		return false
 	}
 	return !l.WasCompacted() && l.Config().Durability != segment.Async

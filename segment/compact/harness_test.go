@@ -120,7 +120,7 @@ func (h *harness) roll(b batch.Batch) segment.AppendInfo {
 	info := h.append(b)
 	h.log.SetConfig(h.cfg)
 	h.settle()
-	if _, open := h.log.FirstUnstableOffset(); open || info.BaseOffset == 0 {
+	if _, open := h.log.IdleTxnSinceMs(); open || info.BaseOffset == 0 {
 		return info
 	}
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {

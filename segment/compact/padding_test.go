@@ -82,7 +82,7 @@ func TestAbortedTransactionsBehindPaddingAreReported(t *testing.T) {
 		h.advance(2 * day)
 		h.compactEachSegment()
 		h.want("[0-0] [1-1] [3-3] [4-4] 5:x=1 6:abort")
-		aborted, err := h.log.Aborted(nil, 0, 1, true)
+		aborted, err := h.log.Aborted(nil, 0, 6, true)
 		reported := slices.ContainsFunc(aborted, func(a segment.AbortedTxn) bool { return a.FirstOffset == 5 })
 		if got := h.consume(0, 1, 7); err != nil || !reported || !slices.Equal(got, []int64{5}) {
 			t.Errorf("batches %v with aborted transactions %v: %v", got, aborted, err)

@@ -262,7 +262,7 @@ func (m *modelTest) kill(rt *rapid.T) {
 	if n := len(m.h.log.Producers()); n != len(m.sequences) {
 		rt.Fatalf("%d producers, %d have written", n, len(m.sequences))
 	}
-	if _, open := m.h.log.FirstUnstableOffset(); open != (len(m.open) > 0) {
+	if _, open := m.h.log.IdleTxnSinceMs(); open != (len(m.open) > 0) {
 		rt.Fatalf("a transaction is open: %v, want %d", open, len(m.open))
 	}
 }

@@ -81,7 +81,7 @@ func isAbort(b batch.Batch) bool { return b[len(b)-(1+6+1)-1] == 0 }
 
 // check compares the model with what the log tells a read_committed consumer.
 func (m *txnModel) check(l *segment.Log) error {
-	got, err := l.Aborted(nil, l.LogStartOffset(), math.MaxInt, true)
+	got, err := l.Aborted(nil, l.LogStartOffset(), math.MaxInt64, true)
 	if err != nil {
 		return fmt.Errorf("read aborted transactions: %w", err)
 	}

@@ -15,6 +15,8 @@
 //     reason must be retried first (Expect).
 //   - A higher epoch must start at sequence 0. A lower epoch is refused.
 //
+// verification.go has the additional rules for transactions.
+//
 // # Snapshot
 //
 // A snapshot is Kafka's version 1 file, big-endian, followed by a Millrace section that Kafka ignores. The CRC-32C
@@ -27,6 +29,8 @@
 //	"MRPS" | version int16 (1) | for each producer, in the same order
 //	    lastAppendMs int64 | older int8 (0 to 4) | older x, oldest first
 //	        lastSequence int32 | lastOffset int64 | offsetDelta int32 | timestamp int64
+//	up to the end of the file, the transactions whose marker was not below the high watermark
+//	    firstOffset int64 | markerOffset int64
 //
 // Kafka keeps only the newest batch of each producer across a restart, and then refuses the retry of an older batch
 // with OUT_OF_ORDER_SEQUENCE_NUMBER. The Millrace section keeps all five. It also stores the broker's time of the last

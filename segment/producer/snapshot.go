@@ -27,9 +27,10 @@ const (
 	sectionHeader    = 4 + 2
 	sectionProducer  = 9
 	sectionBatch     = 24
+	sectionEnded     = 16
 
 	maxSnapshotBytes = snapshotHeader + sectionHeader +
-		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch)
+		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch) + maxEnded*sectionEnded
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -76,6 +77,10 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 			dst = be.AppendUint32(dst, uint32(e.offsetDelta()))
 			dst = be.AppendUint64(dst, uint64(e.TimestampMs))
 		}
+	}
+	for _, t := range s.ended {
+		dst = be.AppendUint64(dst, uint64(t.firstOffset))
+		dst = be.AppendUint64(dst, uint64(t.markerOffset))
 	}
 	crc := crc32.Checksum(dst[start+snapshotCountPos:], castagnoli)
 	be.PutUint32(dst[start+snapshotCRCPos:], crc)
@@ -171,10 +176,14 @@ func (s *State) DecodeSnapshot(b []byte) error {
 		}
 		list[i], seen[p.id] = p, p
 	}
-	if err := decodeSection(rest[count*snapshotProducer:], list); err != nil {
+	rest, err := decodeSection(rest[count*snapshotProducer:], list)
+	if err != nil {
 		return err
 	}
 	s.replace(list, seen)
+	for ; len(rest) >= sectionEnded && len(s.ended) < maxEnded; rest = rest[sectionEnded:] {
+		s.ended = append(s.ended, endedTxn{int64(be.Uint64(rest)), int64(be.Uint64(rest[8:]))})
+	}
 	return nil
 }
 
@@ -210,24 +219,24 @@ func decodeBatch(lastSequence uint32, lastOffset uint64, offsetDelta uint32, tim
 	return newEntry(seq, offset, delta, timestampMs), nil
 }
 
-// decodeSection adds the contents of the Millrace section to list. A missing section, or one of a later version, is
-// ignored.
-func decodeSection(b []byte, list []*producer) error {
+// decodeSection adds the contents of the Millrace section to list, and returns the rest of the section. A missing
+// section, or one of a later version, is ignored.
+func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 	be := binary.BigEndian
 	if len(b) < sectionHeader || string(b[:len(sectionMagic)]) != sectionMagic ||
 		int16(be.Uint16(b[len(sectionMagic):])) != sectionVersion {
-		return nil
+		return nil, nil
 	}
 	b = b[sectionHeader:]
 	for _, p := range list {
 		if len(b) < sectionProducer {
-			return fmt.Errorf("%w: section ends before producer %d", ErrCorrupt, p.id)
+			return nil, fmt.Errorf("%w: section ends before producer %d", ErrCorrupt, p.id)
 		}
 		p.lastAppendMs = int64(be.Uint64(b))
 		older := int(b[8])
 		b = b[sectionProducer:]
 		if older >= Window || older > 0 && p.n == 0 || len(b) < older*sectionBatch {
-			return fmt.Errorf("%w: producer %d: %d older batches in %d bytes", ErrCorrupt, p.id, older, len(b))
+			return nil, fmt.Errorf("%w: producer %d: %d older batches in %d bytes", ErrCorrupt, p.id, older, len(b))
 		}
 		newest := p.batches[0]
 		if older > 0 {
@@ -235,20 +244,20 @@ func decodeSection(b []byte, list []*producer) error {
 			for ; older > 0; older, b = older-1, b[sectionBatch:] {
 				e, err := decodeBatch(be.Uint32(b), be.Uint64(b[4:]), be.Uint32(b[12:]), int64(be.Uint64(b[16:])))
 				if err != nil {
-					return fmt.Errorf("producer %d: %w", p.id, err)
+					return nil, fmt.Errorf("producer %d: %w", p.id, err)
 				}
 				p.add(e)
 			}
 			p.add(newest)
 		}
 	}
-	return nil
+	return b, nil
 }
 
 // replace makes list the state, ordered by the time of the last append.
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
-	s.producers, s.oldest, s.newest, s.open = byID, nil, nil, nil
+	s.producers, s.oldest, s.newest, s.open, s.ended, s.guards = byID, nil, nil, nil, nil, nil
 	for _, p := range list {
 		s.pushNewest(p)
 		if p.txnFirstOffset >= 0 {

@@ -42,7 +42,7 @@ func TestAllFiveBatchesSurviveARestart(t *testing.T) {
 			t.Errorf("batch %d after the restart: %+v, %v", i, dup, err)
 		}
 	}
-	if o, ok := s.FirstUnstableOffset(); !ok || o != 14 {
+	if o, ok := s.FirstOpenOffset(); !ok || o != 14 {
 		t.Errorf("first unstable offset %d, %v", o, ok)
 	}
 	s.Expire(5999)

@@ -33,6 +33,10 @@ type State struct {
 	oldest, newest *producer
 	// open holds the open transactions in order of their first offset.
 	open []openTxn
+	// ended holds the transactions that were the earliest open one when they ended, in order. See FirstUnstable.
+	ended []endedTxn
+	// guards holds the valid guards by producer ID.
+	guards map[int64]*Guard
 	// expected holds the first sequence that is required from unknown producers. See Expect.
 	expected map[int64]expected
 }
@@ -46,8 +50,6 @@ type expected struct {
 // maxExpected limits the size of State.expected. When the limit is reached, all entries are dropped.
 const maxExpected = 10_000
 
-type openTxn struct{ firstOffset, producerID int64 }
-
 // Info describes one producer, for DescribeProducers.
 type Info struct {
 	ProducerID            int64
@@ -56,14 +58,6 @@ type Info struct {
 	LastTimestamp         int64
 	CoordinatorEpoch      int32 // -1: none
 	CurrentTxnStartOffset int64 // -1: none
-}
-
-// CompletedTxn is a transaction that a marker has ended.
-type CompletedTxn struct {
-	ProducerID  int64
-	FirstOffset int64 // of its first record
-	LastOffset  int64 // of the marker
-	Aborted     bool
 }
 
 // New returns an empty State. Expire removes producers that have been idle for expirationMs milliseconds and have no
@@ -144,7 +138,7 @@ func (s *State) Expect(b batch.Batch, nowMs int64) {
 func (p *producer) checkSequence(epoch int16, seq int32) error {
 	switch {
 	case epoch < p.epoch:
-		return fmt.Errorf("%w: producer %d: epoch %d, current is %d", ErrInvalidProducerEpoch, p.id, epoch, p.epoch)
+		return p.fenced(epoch)
 	case epoch > p.epoch:
 		if seq != 0 {
 			return fmt.Errorf("%w: producer %d: sequence %d in new epoch %d (current is %d), expected 0",
@@ -157,6 +151,11 @@ func (p *producer) checkSequence(epoch int16, seq int32) error {
 		return nil
 	}
 	return fmt.Errorf("%w: producer %d: sequence %d follows %d", ErrOutOfOrderSequence, p.id, seq, last)
+}
+
+// fenced returns the error for a batch of an earlier epoch.
+func (p *producer) fenced(epoch int16) error {
+	return fmt.Errorf("%w: producer %d: epoch %d, current is %d", ErrInvalidProducerEpoch, p.id, epoch, p.epoch)
 }
 
 func (p *producer) checkMarker(b batch.Batch) error {
@@ -188,6 +187,7 @@ func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTx
 	if b.IsTransactional() && p.txnFirstOffset < 0 {
 		p.txnFirstOffset = baseOffset
 		s.open = append(s.open, openTxn{baseOffset, id})
+		delete(s.guards, id)
 	}
 	return CompletedTxn{}, false
 }
@@ -204,18 +204,8 @@ func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done Compl
 		return CompletedTxn{}, false
 	}
 	done = CompletedTxn{p.id, p.txnFirstOffset, baseOffset, !m.Commit}
-	s.closeTxn(p)
+	s.closeTxn(p, baseOffset)
 	return done, true
-}
-
-func (s *State) closeTxn(p *producer) {
-	for i, t := range s.open {
-		if t.producerID == p.id {
-			s.open = append(s.open[:i], s.open[i+1:]...)
-			break
-		}
-	}
-	p.txnFirstOffset = -1
 }
 
 // touch returns the producer, creating it if necessary, and marks it as the most recently active.
@@ -315,14 +305,6 @@ func (s *State) LargestID() int64 {
 		}
 	}
 	return largest
-}
-
-// FirstUnstableOffset returns the first offset of the earliest open transaction, or false if none is open.
-func (s *State) FirstUnstableOffset() (int64, bool) {
-	if len(s.open) == 0 {
-		return 0, false
-	}
-	return s.open[0].firstOffset, true
 }
 
 // LastRecord locates the last record that a producer has in the log.

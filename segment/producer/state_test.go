@@ -172,7 +172,7 @@ func TestTransactions(t *testing.T) {
 	l := newLog()
 	unstable := func(want int64) {
 		t.Helper()
-		if o, ok := l.FirstUnstableOffset(); ok != (want >= 0) || ok && o != want {
+		if o, ok := l.FirstOpenOffset(); ok != (want >= 0) || ok && o != want {
 			t.Errorf("first unstable offset %d, %v; want %d", o, ok, want)
 		}
 	}
@@ -264,7 +264,7 @@ func TestNumberOfProducersIsBounded(t *testing.T) {
 	if s.Len() != maxProducers {
 		t.Errorf("%d producers", s.Len())
 	}
-	if o, ok := s.FirstUnstableOffset(); !ok || o != 0 {
+	if o, ok := s.FirstOpenOffset(); !ok || o != 0 {
 		t.Error("the open transaction was forgotten")
 	}
 }

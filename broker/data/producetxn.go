@@ -1,0 +1,188 @@
+package data
+
+import (
+	"fmt"
+
+	"millrace/net/wire"
+	"millrace/replication"
+	"millrace/segment"
+	"millrace/segment/batch"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A batch that opens a transaction in its partition is appended only after the coordinator has confirmed that the
+// partition belongs to the transaction (KIP-890). The request waits for that on the connection's goroutine, so later
+// requests of the connection cannot overtake it.
+const (
+	// abortableSince is the first version of Produce whose clients know TRANSACTION_ABORTABLE.
+	abortableSince = 11
+	// implicitAddSince is the first version of Produce that adds its partitions to the transaction. Its clients use
+	// transaction version 2.
+	implicitAddSince = 12
+	// maxVerifications limits how often a batch is verified because its guard was revoked.
+	maxVerifications = 3
+)
+
+// Transactions reaches the transaction coordinators.
+type Transactions interface {
+	// AddToTransaction adds partitions to a transaction, or verifies that they were added. It does not block, and calls
+	// done within a time limit, with a code for each partition.
+	AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction))
+}
+
+// verification is the coordinator's answer for one batch. The zero value means that it has not been asked.
+type verification struct {
+	guard *segment.Guard
+	code  int16
+}
+
+// transactionalHeader returns the first batch of the records if it is transactional. It has not been validated.
+func transactionalHeader(records []byte) (batch.Batch, bool) {
+	b, _, err := batch.Next(records)
+	return b, err == nil && b.IsTransactional()
+}
+
+// eachPartition calls f with each partition of the request and its index in results.
+func (op *produceOp) eachPartition(f func(slot int, requested *wire.ProduceTopic, in *wire.ProducePartition)) {
+	slot := 0
+	for i := range op.req.Topics {
+		requested := &op.req.Topics[i]
+		for j := range requested.Partitions {
+			f(slot, requested, &requested.Partitions[j])
+			slot++
+		}
+	}
+}
+
+// checkTransactional checks that the transactional batches of the request, if any, belong to one transaction.
+func (op *produceOp) checkTransactional() (err error) {
+	var first batch.Batch
+	op.eachPartition(func(_ int, _ *wire.ProduceTopic, in *wire.ProducePartition) {
+		switch b, ok := transactionalHeader(in.Records); {
+		case !ok:
+		case op.req.TransactionalID == nil:
+			err = kerr.TransactionalIDAuthorizationFailed
+		case first == nil:
+			first = b
+		case b.ProducerID() != first.ProducerID() || b.ProducerEpoch() != first.ProducerEpoch():
+			err = kerr.InvalidProducerIDMapping
+		}
+	})
+	return err
+}
+
+// appendInTxn appends a transactional batch, after its verification if it needs one. It returns segment.ErrWouldBlock
+// instead of asking the coordinator if the op may not block.
+func (op *produceOp) appendInTxn(p *replication.Partition, b batch.Batch, slot int) (info segment.AppendInfo, err error) {
+	rules := segment.TxnRules{BumpsEpoch: op.r.Header.APIVersion >= implicitAddSince}
+	// A guard is also lost when the log moves, so only the coordinator can tell whether the transaction has ended.
+	for range maxVerifications {
+		if rules.Guard, err = op.guardFor(p, b, slot); err != nil {
+			return info, err
+		}
+		if info, err = p.AppendInTxn(b, rules, op.acks(), op, slot); err != segment.ErrUnverified {
+			return info, err
+		}
+		if op.verifications != nil {
+			op.verifications[slot] = verification{}
+		}
+	}
+	return info, err
+}
+
+// guardFor returns the guard with which a batch may be appended.
+func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int) (*segment.Guard, error) {
+	if op.verifications == nil || op.verifications[slot].guard == nil {
+		guard, needed, err := p.Log().BeginVerification(b.ProducerID(), b.ProducerEpoch())
+		switch {
+		case !needed:
+			return guard, err
+		case !op.mayBlock:
+			return nil, segment.ErrWouldBlock
+		}
+		op.verify(p, guard, b, slot)
+	}
+	v := op.verifications[slot]
+	err := op.verificationError(v.code, &op.results[slot])
+	if kerr.IsRetriable(err) || err == kerr.ConcurrentTransactions {
+		p.Log().ExpectRetry(b)
+	}
+	return v.guard, err
+}
+
+// verify asks the coordinator about batch b, which has the given slot, and about all later batches that need it.
+func (op *produceOp) verify(p *replication.Partition, guard *segment.Guard, b batch.Batch, first int) {
+	if op.verifications == nil {
+		op.verifications = make([]verification, len(op.results))
+	}
+	t := kmsg.AddPartitionsToTxnRequestTransaction{
+		TransactionalID: string(op.req.TransactionalID), ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(),
+		VerifyOnly: op.r.Header.APIVersion < implicitAddSince,
+	}
+	slots := map[topicPartition][]int{}
+	add := func(p *replication.Partition, guard *segment.Guard, slot int) {
+		op.verifications[slot] = verification{guard, kerr.CoordinatorNotAvailable.Code}
+		tp := topicPartition{p.Topic, p.Index}
+		if slots[tp] = append(slots[tp], slot); len(slots[tp]) > 1 {
+			return
+		}
+		if n := len(t.Topics); n == 0 || t.Topics[n-1].Topic != p.Topic {
+			t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: p.Topic})
+		}
+		last := &t.Topics[len(t.Topics)-1]
+		last.Partitions = append(last.Partitions, p.Index)
+	}
+	add(p, guard, first)
+	op.eachPartition(func(slot int, requested *wire.ProduceTopic, in *wire.ProducePartition) {
+		if _, ok := transactionalHeader(in.Records); !ok || slot <= first || op.verifications[slot].guard != nil {
+			return
+		}
+		if topic, p, err := op.lookup(requested, in.Index); err == nil && op.checkWritable(topic) == nil {
+			if guard, needed, _ := p.Log().BeginVerification(t.ProducerID, t.ProducerEpoch); needed {
+				add(p, guard, slot)
+			}
+		}
+	})
+	for _, rt := range op.s.addToTransaction(t).Topics {
+		for _, rp := range rt.Partitions {
+			for _, slot := range slots[topicPartition{rt.Topic, rp.Partition}] {
+				op.verifications[slot].code = rp.ErrorCode
+			}
+		}
+	}
+}
+
+// addToTransaction waits for the coordinator's response. It returns an empty one if the broker shuts down first.
+func (s *Service) addToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction) (resp kmsg.AddPartitionsToTxnResponseTransaction) {
+	s.produced.verifications.Add(1)
+	answered := make(chan kmsg.AddPartitionsToTxnResponseTransaction, 1)
+	s.transactions.AddToTransaction(t, func(resp kmsg.AddPartitionsToTxnResponseTransaction) { answered <- resp })
+	select {
+	case resp = <-answered:
+	case <-s.serving.Done():
+	}
+	return resp
+}
+
+// verificationError translates the coordinator's code into an error that the producer's version of Produce handles
+// correctly, and sets the message of the result.
+func (op *produceOp) verificationError(code int16, res *produceResult) error {
+	err, version := kerr.ErrorForCode(code), op.r.Header.APIVersion
+	switch {
+	case err == kerr.ProducerFenced:
+		return kerr.InvalidProducerEpoch
+	case err == kerr.InvalidTxnState, err == kerr.TransactionAbortable && version < abortableSince:
+		res.message = "Partition was not added to the transaction"
+		return kerr.InvalidTxnState
+	case err == kerr.ConcurrentTransactions && version < implicitAddSince, err == kerr.OperationNotAttempted,
+		err == kerr.NetworkException, err == kerr.CoordinatorLoadInProgress, err == kerr.CoordinatorNotAvailable,
+		err == kerr.NotCoordinator:
+		// Every client retries this error, and none refreshes its metadata first.
+		res.message = fmt.Sprintf("Unable to verify the partition has been added to the transaction. Underlying error: %s",
+			kerr.TypedErrorForCode(code).Message)
+		return kerr.NotEnoughReplicas
+	}
+	return err
+}

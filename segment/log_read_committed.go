@@ -1,0 +1,83 @@
+package segment
+
+import (
+	"errors"
+	"math"
+)
+
+// ReadCommitted is ReadForConsumer for a read_committed consumer, with upTo at most the last stable offset. It also
+// appends to aborted the aborted transactions that overlap the returned batches.
+func (l *Log) ReadCommitted(
+	dst []Range, aborted []AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
+) ([]Range, []AbortedTxn, error) {
+	for found := len(dst); ; {
+		replacements, truncations := l.aborts.replacements.Load(), l.truncations.Load()
+		var err error
+		if dst, err = l.ReadForConsumer(dst, offset, maxBytes, upTo, minOne, block); err != nil || len(dst) == found {
+			return dst, aborted, err
+		}
+		all, err := l.abortedInRead(aborted, offset, bytesIn(dst[found:]), upTo, block)
+		// Segments that have left the log since the read have taken their aborted transactions along.
+		changed := l.aborts.replacements.Load() != replacements || l.truncations.Load() != truncations
+		if err = l.outOfRangeIfDeleted(offset, err); err == nil && !changed {
+			return dst, all, nil
+		}
+		if dst = releaseFrom(dst, found); !changed {
+			return dst, aborted, err
+		}
+	}
+}
+
+// abortedInRead appends the aborted transactions that overlap the first n bytes that a consumer gets from offset on.
+func (l *Log) abortedInRead(dst []AbortedTxn, offset, n, upTo int64, block bool) ([]AbortedTxn, error) {
+	if found, err := l.hasAbortsFrom(offset, block); !found {
+		return dst, err
+	}
+	at, err := l.locate(offset, block)
+	if err == nil {
+		at, err = l.skipPadding(at, upTo, block)
+	}
+	if err != nil {
+		return dst, err
+	}
+	end, err := l.offsetAfter(at.seg, at.pos+n, block)
+	if err != nil {
+		return dst, err
+	}
+	return l.Aborted(dst, offset, min(end, upTo), block)
+}
+
+// offsetAfter returns an offset above those of all batches that begin before position pos of seg. The position may be
+// in a later segment. The offset is the lowest such one, unless the index or the segment is corrupt.
+func (l *Log) offsetAfter(seg *segment, pos int64, block bool) (int64, error) {
+	l.mu.Lock()
+	for seg != nil && pos > seg.size {
+		seg, pos = l.nextSegment(seg), pos-seg.size
+	}
+	if seg == nil { // segments have been removed
+		l.mu.Unlock()
+		return math.MaxInt64, nil
+	}
+	size, end := seg.size, seg.nextOffset
+	l.mu.Unlock()
+	if pos == size {
+		return end, nil
+	}
+	x, err := l.indexesOf(seg, block)
+	if x == nil {
+		return end, err
+	}
+	entry, at, ok := x.offsets.TryLookupPosition(uint32(pos-1), block)
+	if !ok {
+		return end, ErrWouldBlock
+	}
+	walk := headerWalk{seg: seg, pos: int64(at), least: entry, wanted: end, checked: at == 0, block: block}
+	last, found, err := l.walkHeaders(walk, func(p batchLocation) bool { return p.pos+p.size >= pos })
+	switch {
+	case found:
+		return last.last + 1, nil
+	case errors.Is(err, errBadIndex), errors.Is(err, ErrCorrupt):
+		return end, nil
+	}
+	return end, err
+}

@@ -1,0 +1,90 @@
+package producer
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"millrace/segment/batch"
+)
+
+// A leader must not open a transaction that the coordinator does not know, because no marker would ever end it. It
+// therefore asks the coordinator before it appends the first batch (KIP-890). The answer can be out of date when it
+// arrives: the transaction may have been aborted in between. A Guard detects that.
+
+// ErrUnverified means that a batch would open a transaction, but its Guard is not valid.
+var ErrUnverified = errors.New("record was not part of an ongoing transaction")
+
+// Guard stands for the verifications of one producer epoch that are in progress. It is valid until a marker may have
+// ended the verified transaction, and only for the State that has issued it.
+type Guard struct{ epoch int16 }
+
+// whileOpen is the Guard of a transaction that is already open. It is never valid, so it cannot open another.
+var whileOpen = new(Guard)
+
+// maxGuards limits the size of State.guards. When the limit is reached, all guards are revoked.
+const maxGuards = 10_000
+
+// TxnRules are the additional rules for a transactional batch or a marker that a leader appends.
+type TxnRules struct {
+	// Guard, if not nil, is the result of BeginVerification for the batch.
+	Guard *Guard
+	// BumpsEpoch is set under transaction version 2, in which each transaction has a producer epoch of its own, and
+	// its markers have the next one.
+	BumpsEpoch bool
+}
+
+// BeginVerification returns the Guard for a transactional batch. needed is false if the producer's transaction is open
+// in that epoch, so that the coordinator need not be asked.
+func (s *State) BeginVerification(id int64, epoch int16) (g *Guard, needed bool, err error) {
+	switch p := s.producers[id]; {
+	case p != nil && epoch < p.epoch:
+		return nil, false, p.fenced(epoch)
+	case p.inTxn(epoch):
+		return whileOpen, false, nil
+	}
+	if g = s.guards[id]; g == nil || g.epoch != epoch {
+		if s.guards == nil || len(s.guards) >= maxGuards {
+			s.guards = map[int64]*Guard{}
+		}
+		g = &Guard{epoch}
+		s.guards[id] = g
+	}
+	return g, true, nil
+}
+
+// inTxn reports whether p, which may be nil, has an open transaction in the given epoch.
+func (p *producer) inTxn(epoch int16) bool {
+	return p != nil && p.txnFirstOffset >= 0 && p.epoch == epoch
+}
+
+// Revoke revokes the guard of a transaction that an appended marker may have ended. A marker that bumps the epoch ends
+// only transactions of earlier epochs. It usually arrives while the producer's next transaction is being verified.
+func (s *State) Revoke(marker batch.Batch, bumpsEpoch bool) {
+	if g := s.guards[marker.ProducerID()]; g != nil && (!bumpsEpoch || g.epoch < marker.ProducerEpoch()) {
+		delete(s.guards, marker.ProducerID())
+	}
+}
+
+// CheckTxn is an additional check for a batch that has passed Check and is not a duplicate.
+func (s *State) CheckTxn(b batch.Batch, r TxnRules) error {
+	if r == (TxnRules{}) {
+		return nil
+	}
+	id, epoch := b.ProducerID(), b.ProducerEpoch()
+	switch p := s.producers[id]; {
+	case b.IsControl():
+		// A late copy of the previous transaction's marker must not end the open one (KIP-1228). The last epoch cannot
+		// be bumped.
+		if r.BumpsEpoch && p.inTxn(epoch) && epoch < math.MaxInt16 {
+			return fmt.Errorf("%w: producer %d: marker of epoch %d for an open transaction of the same epoch",
+				ErrInvalidProducerEpoch, id, epoch)
+		}
+	case r.Guard != nil && !p.inTxn(epoch) && s.guards[id] != r.Guard:
+		return ErrUnverified
+	case r.BumpsEpoch && p == nil && b.BaseSequence() > 0:
+		return fmt.Errorf("%w: producer %d: a transaction begins with sequence %d, expected 0",
+			ErrOutOfOrderSequence, id, b.BaseSequence())
+	}
+	return nil
+}
