@@ -30,7 +30,7 @@ type brokerRole struct {
 	data            *data.Service
 	groups          *group.Service
 	admin           *admin.Admin
-	producerIDs     *txn.ProducerIDs
+	transactions    *txn.Service
 	calls           *call.Client
 	callServer      *call.Server
 	router          *txn.Router
@@ -59,6 +59,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart
 	b.startCleaner()
 	b.watchLeaderships()
 	b.groups.Start()
+	b.transactions.Start()
 	return nil
 }
 
@@ -143,7 +144,19 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		DecompressionSlots: b.decompressionSlots,
 		Now:                time.Now,
 	})
-	b.producerIDs = txn.New(b.client, b.replicas.LargestProducerID, b.log)
+	b.transactions = txn.New(txn.Options{
+		Config:            cfg.Transactions,
+		OffsetsPartitions: cfg.OffsetsTopicPartitions,
+		NodeID:            cfg.NodeID,
+		Listener:          cfg.Cluster.InterBrokerListener,
+		Topics:            b.internalTopics(),
+		Caller:            b.calls,
+		ProducerIDs:       txn.NewProducerIDs(b.client, b.replicas.LargestProducerID, b.log),
+		Version:           func() int16 { return b.meta.Image().TransactionVersion() },
+		Logger:            b.log,
+		Now:               time.Now,
+		ExpiryMs:          b.expiry.nowMs,
+	})
 	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b})
 	b.groups = group.New(group.Options{
 		Topics:   b.internalTopics(),
@@ -221,6 +234,9 @@ func (b *Broker) deleteOffsetsOfDeletedTopics(prev, next *meta.Image) {
 func (b *Broker) stopServing(ctx context.Context) {
 	if b.groups != nil {
 		b.groups.Close() // answers waiting JoinGroup and SyncGroup requests, so that connections can drain
+	}
+	if b.transactions != nil {
+		b.transactions.Close()
 	}
 	if b.data != nil {
 		b.data.EndWaits() // likewise for waiting fetches

@@ -63,6 +63,7 @@ func (b *Broker) coordinatorOf(c server.Client, keyType int8, key string) (node 
 			// This is the only error that makes every client fail at once instead of retrying.
 			return node, kerr.TransactionalIDAuthorizationFailed, reason
 		}
+		node, found = b.transactions.Find(key, c.Listener.Name)
 	case keyShare:
 		return node, kerr.InvalidRequest, "This broker does not serve share groups."
 	default:

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/group"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
 	"millrace/replication"
@@ -25,8 +24,11 @@ import (
 // watchLeaderships tells the coordinators from now on when the leadership of one of their partitions changes.
 func (b *Broker) watchLeaderships() {
 	b.replicas.OnLeadershipChange(func(c replica.LeadershipChange) {
-		if c.Partition.Topic == group.OffsetsTopic {
+		switch c.Partition.Topic {
+		case meta.ConsumerOffsets:
 			b.groups.LeadershipChanged()
+		case meta.TransactionState:
+			b.transactions.LeadershipChanged()
 		}
 	})
 }
@@ -161,7 +163,7 @@ func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	if unreadable && log.ReadBatches(start, end, func(batch.Batch) error { return nil }) == nil {
 		return log.ReadBatches(start, end, f) // the I/O error was transient: replay the skipped batches too
 	}
-	p.log.Error("internal topic is corrupt; the group state and committed offsets in the corrupt range are lost", "partition", fmt.Sprintf("%s-%d", p.Topic, p.Index), "err", err)
+	p.log.Error("internal topic is corrupt; the groups, committed offsets or transactions in the corrupt range are lost", "partition", fmt.Sprintf("%s-%d", p.Topic, p.Index), "err", err)
 	return nil
 }
 

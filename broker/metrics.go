@@ -94,6 +94,7 @@ func (b *Broker) metrics(version string) []http.Metric {
 	rows = append(rows, dataMetrics(b.data.Stats)...)
 	rows = append(rows, replicationMetrics(b.replicas.Node().Stats)...)
 	rows = append(rows, b.cleanerMetrics()...)
+	rows = append(rows, transactionMetrics(b.transactions.Stats)...)
 	return append(rows, groupMetrics(b.groups.Stats)...)
 }
 

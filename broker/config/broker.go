@@ -42,6 +42,8 @@ type Broker struct {
 	OffsetMetadataMaxBytes       int32
 	OffsetsCommitTimeoutMs       int32
 
+	Transactions Transactions
+
 	LogRetentionCheckIntervalMs int64
 	RecoveryThreads             int32
 	ProducerIDExpirationMs      int64
@@ -101,6 +103,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	}
 	warnings = append(warnings, more...)
 	b.fillBalance()
+	b.fillTransactions()
 
 	b.SocketRequestMaxBytes = int32(b.num("socket.request.max.bytes"))
 	b.MaxConnections = int32(b.num("max.connections"))

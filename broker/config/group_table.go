@@ -1,6 +1,6 @@
 package config
 
-// groupTable holds the configs for consumer, share and streams groups, producer IDs and transactions.
+// groupTable holds the configs for consumer, share and streams groups, and for producer IDs.
 var groupTable = []Option{
 	{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic", Bounds: listOf("consumer", "classic", "share", "streams"), Unused: true,
 		Doc: "The enabled group protocols. Millrace supports only classic."},
@@ -79,18 +79,4 @@ var groupTable = []Option{
 
 	{Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", Bounds: atLeast(1), Dynamic: ClusterWide,
 		Doc: "How long the sequence numbers of an idle idempotent producer are kept."},
-	{Name: "transaction.state.log.num.partitions", Type: Int, Default: "50", Bounds: atLeast(1), Unused: true,
-		Doc: "The number of partitions with which __transaction_state is created."},
-	{Name: "transaction.state.log.replication.factor", Type: Short, Default: "3", Bounds: atLeast(1), Unused: true,
-		Doc: "The replication factor of __transaction_state."},
-	{Name: "transaction.state.log.min.isr", Type: Int, Default: "2", Bounds: atLeast(1), Unused: true,
-		Doc: "The min.insync.replicas of the __transaction_state topic."},
-	{Name: "transaction.max.timeout.ms", Type: Int, Default: "900000", Bounds: atLeast(1), Unused: true,
-		Doc: "The maximum transaction timeout that a producer may request."},
-	{Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", Bounds: atLeast(1), Unused: true,
-		Doc: "How long an idle transactional ID is kept."},
-	{Name: "transaction.partition.verification.enable", Type: Boolean, Default: "true", Dynamic: ClusterWide,
-		Doc: "Whether a transactional batch is verified with the coordinator before it is appended."},
-	{Name: "transaction.two.phase.commit.enable", Type: Boolean, Default: "false", Unused: true,
-		Doc: "Whether producers may take part in an external two-phase commit."},
 }

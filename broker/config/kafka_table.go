@@ -94,9 +94,7 @@ var kafkaTable = slices.Concat(
 		share.coordinator.load.buffer.size share.coordinator.snapshot.update.records.per.snapshot
 		share.coordinator.state.topic.compression.codec share.coordinator.state.topic.segment.bytes
 		share.coordinator.threads share.coordinator.write.timeout.ms share.fetch.purgatory.purge.interval.requests
-		transaction.abort.timed.out.transaction.cleanup.interval.ms
-		transaction.remove.expired.transaction.cleanup.interval.ms transaction.state.log.load.buffer.size
-		transaction.state.log.segment.bytes`),
+		transaction.abort.timed.out.transaction.cleanup.interval.ms transaction.state.log.load.buffer.size`),
 	unusedRows(ReadOnly, Long, `
 		delegation.token.expiry.check.interval.ms delegation.token.expiry.time.ms
 		metadata.log.max.record.bytes.between.snapshots metadata.log.max.snapshot.interval.ms metadata.log.segment.ms

@@ -90,7 +90,7 @@ func IgnoredAtRunTime(name string) bool {
 
 var (
 	topicRows    = rows(topicTable)
-	brokerRows   = rows(networkTable, logTable, balanceTable, groupTable, kafkaTable)
+	brokerRows   = rows(networkTable, logTable, balanceTable, groupTable, transactionTable, kafkaTable)
 	topicByName  = byName(topicRows)
 	brokerByName = byName(brokerRows)
 )

@@ -65,8 +65,7 @@ func internalTopic(name string, im *meta.Image) *newTopic {
 		t.overrides["compression.type"] = "producer"
 		t.overrides["segment.bytes"] = strconv.Itoa(int(im.Config.OffsetsTopicSegmentBytes))
 	case meta.TransactionState:
-		t.partitions = int32(intConfig(im.Config, "transaction.state.log.num.partitions", 50))
-		t.overrides["compression.type"] = "uncompressed"
+		t.partitions, t.overrides = im.Config.Transactions.TopicPartitions, im.Config.Transactions.TopicOverrides()
 	case meta.ShareGroupState:
 		t.partitions = int32(intConfig(im.Config, "share.coordinator.state.topic.num.partitions", 50))
 		t.overrides["cleanup.policy"] = "delete"

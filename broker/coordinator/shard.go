@@ -64,6 +64,9 @@ func (sh *Shard) AfterUnlock(f func()) { sh.deferred = append(sh.deferred, f) }
 // State returns the shard's state.
 func (sh *Shard) State() State { return sh.state }
 
+// LeaderEpoch returns the epoch in which this broker leads the partition. The state must not be NotLeader.
+func (sh *Shard) LeaderEpoch() int32 { return sh.part.LeaderEpoch() }
+
 // Ready returns nil if the shard can serve a request, and otherwise the error for the client. It asks the partition,
 // so it does not depend on this broker having learned of a leadership change.
 func (sh *Shard) Ready() *kerr.Error {

@@ -174,7 +174,7 @@ func (ts *Timers) Now() time.Duration {
 			return now
 		}
 		if ts.pausedNs.CompareAndSwap(stood, stood+int64(late+pauseGrace)) {
-			ts.log.Warn("the process was paused; extending the session timeouts of group members", "paused", late)
+			ts.log.Warn("the process was paused; extending the timeouts of group members and transactions", "paused", late)
 		}
 	}
 }

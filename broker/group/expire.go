@@ -49,7 +49,7 @@ func (g *group) expire() {
 	if all && g.state == Empty && len(g.pending) == 0 {
 		g.delete(func(err *kerr.Error) {
 			if err == nil {
-				g.sh.svc.log.Info("deleted expired group", "group", truncateForLog(g.id))
+				g.sh.svc.log.Info("deleted expired group", "group", coordinator.TruncateForLog(g.id))
 			}
 		})
 		return

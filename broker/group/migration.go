@@ -207,7 +207,7 @@ func (sh *shard) Loaded() {
 	for owner, hs := range m {
 		names := slices.Sorted(maps.Keys(hs))[:min(len(hs), maxLoggedGroups)]
 		for i := range names {
-			names[i] = truncateForLog(names[i])
+			names[i] = coordinator.TruncateForLog(names[i])
 		}
 		sh.svc.log.Warn("found groups in the wrong partition of "+OffsetsTopic+"; they will be moved when this broker leads both partitions",
 			"partition", sh.Index, "right_partition", owner, "count", len(hs), "groups", names)

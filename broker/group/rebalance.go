@@ -30,8 +30,8 @@ func (g *group) prepareRebalance(reason string) {
 	g.sh.Disarm(&g.syncTimer)
 	g.generationPending, g.writingAssignment = false, false
 	clear(g.unsynced)
-	g.sh.svc.log.Info("preparing to rebalance group", "group", truncateForLog(g.id), "state", g.state.String(),
-		"generation", g.generation, "members", len(g.members), "reason", truncateForLog(reason))
+	g.sh.svc.log.Info("preparing to rebalance group", "group", coordinator.TruncateForLog(g.id), "state", g.state.String(),
+		"generation", g.generation, "members", len(g.members), "reason", coordinator.TruncateForLog(reason))
 
 	g.inInitialDelay = g.state == Empty
 	g.transitionTo(PreparingRebalance)
@@ -161,8 +161,8 @@ func (g *group) beginGeneration(err *kerr.Error) {
 		g.prepareRebalance("failed to write the generation")
 		return
 	}
-	g.sh.svc.log.Info("stabilized group", "group", truncateForLog(g.id), "generation", g.generation,
-		"members", len(g.members), "protocol", truncateForLog(g.protocol))
+	g.sh.svc.log.Info("stabilized group", "group", coordinator.TruncateForLog(g.id), "generation", g.generation,
+		"members", len(g.members), "protocol", coordinator.TruncateForLog(g.protocol))
 	for _, m := range g.members {
 		g.answerJoinGeneration(m)
 	}
@@ -228,7 +228,7 @@ func (g *group) expireSession(m *member) {
 	if !m.isNew && (m.join != nil || m.sync != nil) {
 		return // the timer is armed again when the response is sent
 	}
-	g.sh.svc.log.Info("removing group member whose session timed out", "group", truncateForLog(g.id), "member", truncateForLog(m.id))
+	g.sh.svc.log.Info("removing group member whose session timed out", "group", coordinator.TruncateForLog(g.id), "member", coordinator.TruncateForLog(m.id))
 	g.removeAndRebalance(m)
 }
 

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"millrace/broker/coordinator"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -9,8 +11,8 @@ import (
 // restarted process does. The client replaces the member under a new ID, and the old ID is fenced. A stable group whose
 // protocol stays the same does not rebalance: the new ID is written and the client gets the current generation.
 func (j *joinOp) replaceStatic(g *group, old *member, id string) {
-	g.sh.svc.log.Info("replaced static group member", "group", truncateForLog(g.id), "instance", truncateForLog(*old.instance),
-		"old", truncateForLog(old.id), "new", truncateForLog(id), "state", g.state.String())
+	g.sh.svc.log.Info("replaced static group member", "group", coordinator.TruncateForLog(g.id), "instance", coordinator.TruncateForLog(*old.instance),
+		"old", coordinator.TruncateForLog(old.id), "new", coordinator.TruncateForLog(id), "state", g.state.String())
 	oldLeader := g.leader
 	m := g.swapStatic(old, id)
 	j.updateMember(g, m)

@@ -3,11 +3,6 @@ package txn
 import (
 	"log/slog"
 	"sync"
-
-	"millrace/net/server"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // blockSize is the number of producer IDs reserved in the metadata log at a time. Kafka reserves 1,000. With a larger
@@ -32,9 +27,10 @@ type ProducerIDs struct {
 	failing    bool        // the last allocation failed, and that was logged
 }
 
-// New returns a ProducerIDs. used must return the largest producer ID in any log. A metadata log restored from an old
-// backup would otherwise hand out IDs again, and the first batches of new producers would be dropped as duplicates.
-func New(from Allocator, used func() int64, log *slog.Logger) *ProducerIDs {
+// NewProducerIDs returns a ProducerIDs. used must return the largest producer ID in any log. A metadata log restored from
+// an old backup would otherwise hand out IDs again, and the first batches of new producers would be dropped as
+// duplicates.
+func NewProducerIDs(from Allocator, used func() int64, log *slog.Logger) *ProducerIDs {
 	return &ProducerIDs{allocator: from, used: used, log: log}
 }
 
@@ -50,12 +46,7 @@ func (p *ProducerIDs) take() (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.next == p.end {
-		a := p.allocating
-		if a == nil {
-			a = &allocation{done: make(chan struct{})}
-			p.allocating = a
-			go p.allocate(a)
-		}
+		a := p.requestBlock()
 		p.mu.Unlock()
 		<-a.done
 		p.mu.Lock()
@@ -68,6 +59,33 @@ func (p *ProducerIDs) take() (int64, error) {
 	return id, nil
 }
 
+// tryTake is like take, but does not block. If it has no ID, it requests a block, and calls available on another
+// goroutine if that succeeds.
+func (p *ProducerIDs) tryTake(available func()) (int64, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.next < p.end {
+		p.next++
+		return p.next - 1, true
+	}
+	a := p.requestBlock()
+	go func() {
+		if <-a.done; a.err == nil {
+			available()
+		}
+	}()
+	return -1, false
+}
+
+// requestBlock returns the allocation in progress, after starting one if there is none. The caller must hold mu.
+func (p *ProducerIDs) requestBlock() *allocation {
+	if p.allocating == nil {
+		p.allocating = &allocation{done: make(chan struct{})}
+		go p.allocate(p.allocating)
+	}
+	return p.allocating
+}
+
 func (p *ProducerIDs) allocate(a *allocation) {
 	defer close(a.done)
 	first, err := p.allocator.AllocateProducerIDs(blockSize, p.used())
@@ -76,30 +94,7 @@ func (p *ProducerIDs) allocate(a *allocation) {
 	if err == nil {
 		p.next, p.end = first, first+blockSize
 	} else if !p.failing {
-		p.log.Error("failed to allocate producer IDs; new idempotent producers cannot write", "err", err)
+		p.log.Error("failed to allocate producer IDs; new producers cannot write", "err", err)
 	}
 	a.err, p.allocating, p.failing = err, nil, err != nil
-}
-
-// InitProducerID handles the InitProducerId request. It gives an idempotent producer a new ID with epoch 0, whatever ID
-// the producer had before (KIP-360). It waits for the controller once in blockSize calls.
-func (p *ProducerIDs) InitProducerID(_ server.Client, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
-	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if req.TransactionalID != nil {
-		// With a retriable error, the producer would wait for a coordinator forever.
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return resp
-	}
-	if (req.ProducerID == -1) != (req.ProducerEpoch == -1) { // both must be set, or neither
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return resp
-	}
-	id, err := p.take()
-	if err != nil {
-		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code // retried by every client
-		return resp
-	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
-	return resp
 }

@@ -5,12 +5,19 @@ import (
 	"log/slog"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+func initIdempotent(p *ProducerIDs) (resp *kmsg.InitProducerIDResponse) {
+	s := New(Options{ProducerIDs: p, Now: time.Now})
+	s.InitProducerID(server.Client{}, kmsg.NewPtrInitProducerIDRequest(), func(r *kmsg.InitProducerIDResponse) { resp = r })
+	return resp
+}
 
 // restored gives out ids from an old backup's counter on.
 type restored struct{ next int64 }
@@ -22,9 +29,9 @@ func (r *restored) AllocateProducerIDs(n, used int64) (int64, error) {
 }
 
 func TestIDsThatLogsKnowAreNotGivenOutAgain(t *testing.T) {
-	p := New(&restored{next: 5}, func() int64 { return 7000 }, slog.New(slog.DiscardHandler))
+	p := NewProducerIDs(&restored{next: 5}, func() int64 { return 7000 }, slog.New(slog.DiscardHandler))
 	for want := int64(7001); want < 7004; want++ {
-		if r := p.InitProducerID(server.Client{}, kmsg.NewPtrInitProducerIDRequest()); r.ProducerID != want {
+		if r := initIdempotent(p); r.ProducerID != want {
 			t.Errorf("id %d, error %d; want %d", r.ProducerID, r.ErrorCode, want)
 		}
 	}
@@ -38,8 +45,8 @@ func (u unreachable) AllocateProducerIDs(int64, int64) (int64, error) { return 0
 func TestProducersShareOneFailedAllocationAndMayRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		controller := unreachable{make(chan error, 1)}
-		p := New(controller, func() int64 { return -1 }, slog.New(slog.DiscardHandler))
-		request := func() int16 { return p.InitProducerID(server.Client{}, kmsg.NewPtrInitProducerIDRequest()).ErrorCode }
+		p := NewProducerIDs(controller, func() int64 { return -1 }, slog.New(slog.DiscardHandler))
+		request := func() int16 { return initIdempotent(p).ErrorCode }
 		codes := make(chan int16)
 		for range 3 {
 			go func() { codes <- request() }()

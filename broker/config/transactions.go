@@ -1,0 +1,75 @@
+package config
+
+import (
+	"strconv"
+	"time"
+)
+
+// TransactionalIDsMaxBytes is the config that bounds the number and size of transactional IDs.
+const TransactionalIDsMaxBytes = "transactional.ids.max.bytes"
+
+var transactionTable = []Option{
+	{Name: "transaction.state.log.num.partitions", Type: Int, Default: "50", Bounds: atLeast(1),
+		Doc: "The number of partitions with which __transaction_state is created."},
+	{Name: "transaction.state.log.replication.factor", Type: Short, Default: "3", Bounds: atLeast(1),
+		Doc: "The replication factor of __transaction_state. It is 1 on a single node. If it is not set, and there are " +
+			"fewer than three voters, it is limited to the number of brokers."},
+	{Name: "transaction.state.log.min.isr", Type: Int, Default: "2", Bounds: atLeast(1),
+		Doc: "The min.insync.replicas with which __transaction_state is created. If it is not set, the topic follows the " +
+			"cluster's min.insync.replicas."},
+	{Name: "transaction.state.log.segment.bytes", Type: Int, Default: "104857600", Bounds: atLeast(1),
+		Doc: "The segment size of __transaction_state."},
+	{Name: "transaction.max.timeout.ms", Type: Int, Default: "900000", Bounds: atLeast(1),
+		Doc: "The maximum transaction timeout that a producer may request."},
+	{Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", Bounds: atLeast(1),
+		Doc: "How long an idle transactional ID is kept."},
+	{Name: "transaction.remove.expired.transaction.cleanup.interval.ms", Type: Int, Default: "3600000", Bounds: atLeast(1),
+		Doc: "The interval between checks for expired transactional IDs."},
+	{Name: TransactionalIDsMaxBytes, Type: Long, Default: "268435456", Bounds: atLeast(0),
+		Doc: "The memory for the transactional IDs that one broker coordinates. Each takes its length plus 128 bytes. " +
+			"Beyond it, a new ID gets POLICY_VIOLATION. Millrace only."},
+	{Name: "transaction.partition.verification.enable", Type: Boolean, Default: "true", Dynamic: ClusterWide,
+		Doc: "Whether a transactional batch is verified with the coordinator before it is appended."},
+	{Name: "transaction.two.phase.commit.enable", Type: Boolean, Default: "false", Unused: true,
+		Doc: "Whether producers may take part in an external two-phase commit."},
+}
+
+// Transactions holds the configs of the transaction coordinator.
+type Transactions struct {
+	TopicPartitions   int32
+	TopicSegmentBytes int32
+	TopicMinISR       int32 // 0 if it is not set
+
+	MaxTimeoutMs            int32
+	IDExpirationMs          int64
+	ExpirationCheckInterval time.Duration
+	MaxIDBytes              int64
+}
+
+// TopicOverrides returns the topic configs with which __transaction_state is created.
+func (t *Transactions) TopicOverrides() map[string]string {
+	overrides := map[string]string{
+		"cleanup.policy":                 "compact",
+		"compression.type":               "uncompressed",
+		"segment.bytes":                  strconv.Itoa(int(t.TopicSegmentBytes)),
+		"unclean.leader.election.enable": "false",
+	}
+	if t.TopicMinISR > 0 {
+		overrides["min.insync.replicas"] = strconv.Itoa(int(t.TopicMinISR))
+	}
+	return overrides
+}
+
+func (b *Broker) fillTransactions() {
+	b.Transactions = Transactions{
+		TopicPartitions:         int32(b.num("transaction.state.log.num.partitions")),
+		TopicSegmentBytes:       int32(b.num("transaction.state.log.segment.bytes")),
+		MaxTimeoutMs:            int32(b.num("transaction.max.timeout.ms")),
+		IDExpirationMs:          b.num("transactional.id.expiration.ms"),
+		ExpirationCheckInterval: time.Duration(b.num("transaction.remove.expired.transaction.cleanup.interval.ms")) * time.Millisecond,
+		MaxIDBytes:              b.num(TransactionalIDsMaxBytes),
+	}
+	if b.IsSet("transaction.state.log.min.isr") {
+		b.Transactions.TopicMinISR = int32(b.num("transaction.state.log.min.isr"))
+	}
+}

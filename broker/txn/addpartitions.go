@@ -1,0 +1,112 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+
+	"millrace/broker/meta"
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// firstBrokerVersion is the first version of AddPartitionsToTxn that brokers send instead of producers.
+const firstBrokerVersion = 4
+
+// AddPartitionsToTxn handles the AddPartitionsToTxn request (key 24, versions 0-5). Producers send the versions up to 3.
+// The leaders of partitions send the later ones, which hold several transactions and may only ask for verification. It
+// does not block.
+func (s *Service) AddPartitionsToTxn(_ server.Client, req *kmsg.AddPartitionsToTxnRequest, reply func(*kmsg.AddPartitionsToTxnResponse)) {
+	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
+	if req.Version < firstBrokerVersion {
+		s.addForProducer(req, resp, reply)
+		return
+	}
+	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
+	var unanswered atomic.Int64
+	unanswered.Store(int64(len(req.Transactions)) + 1)
+	answered := func() {
+		if unanswered.Add(-1) == 0 {
+			reply(resp)
+		}
+	}
+	for i, t := range req.Transactions {
+		s.addOrVerify(t, req.Version, func(result partitionErrors) {
+			out := &resp.Transactions[i]
+			out.TransactionalID = t.TransactionalID
+			for _, topic := range t.Topics {
+				rt := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
+				for _, p := range topic.Partitions {
+					rt.Partitions = append(rt.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{
+						Partition: p, ErrorCode: errorCode(result(topicPartition{topic.Topic, p}), true),
+					})
+				}
+				out.Topics = append(out.Topics, rt)
+			}
+			answered()
+		})
+	}
+	answered()
+}
+
+// addForProducer handles the versions that hold one transaction.
+func (s *Service) addForProducer(req *kmsg.AddPartitionsToTxnRequest, resp *kmsg.AddPartitionsToTxnResponse, reply func(*kmsg.AddPartitionsToTxnResponse)) {
+	t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
+	for _, topic := range req.Topics {
+		t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(topic))
+	}
+	s.addOrVerify(t, req.Version, func(result partitionErrors) {
+		for _, topic := range req.Topics {
+			rt := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
+			for _, p := range topic.Partitions {
+				rt.Partitions = append(rt.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition{
+					Partition: p, ErrorCode: errorCode(result(topicPartition{topic.Topic, p}), req.Version >= 2),
+				})
+			}
+			resp.Topics = append(resp.Topics, rt)
+		}
+		reply(resp)
+	})
+}
+
+// partitionErrors returns the outcome of a request for one of its partitions.
+type partitionErrors func(topicPartition) *kerr.Error
+
+// addOrVerify handles one transaction of a request. If one partition is invalid, none is added.
+func (s *Service) addOrVerify(t kmsg.AddPartitionsToTxnRequestTransaction, requestVersion int16, done func(partitionErrors)) {
+	var partitions []topicPartition
+	for _, topic := range t.Topics {
+		partitions = appendPartitions(partitions, topic.Topic, topic.Partitions)
+	}
+	fromBroker := requestVersion >= firstBrokerVersion
+	invalid := func(p topicPartition) *kerr.Error {
+		switch {
+		case !fromBroker && meta.IsInternal(p.topic):
+			return kerr.TopicAuthorizationFailed
+		case !exists(s.opts.Topics, p):
+			return kerr.UnknownTopicOrPartition
+		}
+		return nil
+	}
+	p := producer{t.ProducerID, t.ProducerEpoch}
+	switch {
+	case slices.ContainsFunc(partitions, func(tp topicPartition) bool { return invalid(tp) != nil }):
+		done(func(tp topicPartition) *kerr.Error { return cmp.Or(invalid(tp), kerr.OperationNotAttempted) })
+	case t.VerifyOnly:
+		m, err := s.lookup(t.TransactionalID)
+		done(func(tp topicPartition) *kerr.Error { return cmp.Or(err, m.verify(p, tp)) })
+	default:
+		s.add(t.TransactionalID, p, newPartitionSet(partitions), clientVersion(fromBroker), func(err *kerr.Error) {
+			done(func(topicPartition) *kerr.Error { return err })
+		})
+	}
+}
+
+func (s *Service) add(id string, p producer, partitions partitionSet, version int8, done func(*kerr.Error)) {
+	s.submit(id, &request{
+		decide: func(m metadata, in inputs) decision { return m.add(p, partitions, version, in) },
+		answer: func(_ producer, err *kerr.Error) { done(err) },
+	})
+}

@@ -1,0 +1,39 @@
+package txn
+
+import (
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// DescribeTransactions handles the DescribeTransactions request (key 65, version 0).
+func (s *Service) DescribeTransactions(_ server.Client, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
+	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+	described := map[string]bool{}
+	for _, id := range req.TransactionalIDs {
+		out := kmsg.NewDescribeTransactionsResponseTransactionState()
+		out.TransactionalID = id
+		switch m, err := s.lookup(id); {
+		case err != nil:
+			out.ErrorCode = err.Code
+		case m.state == dead:
+			out.ErrorCode = kerr.TransactionalIDNotFound.Code
+		case described[id] && len(m.partitions) > maxRepeatedPartitions:
+			continue
+		default:
+			described[id] = true
+			out.State, out.TimeoutMillis, out.StartTimestamp = m.state.String(), m.timeoutMs, m.startMs
+			out.ProducerID, out.ProducerEpoch = m.producerID, m.epoch
+			for topic, partitions := range m.partitions.byTopic() {
+				out.Topics = append(out.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: topic, Partitions: partitions})
+			}
+		}
+		resp.TransactionStates = append(resp.TransactionStates, out)
+	}
+	return resp
+}
+
+// maxRepeatedPartitions is the size of the largest transaction that is described again if a request repeats its ID.
+// Kafka repeats any, so a small request can ask for a response of any size.
+const maxRepeatedPartitions = 4

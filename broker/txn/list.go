@@ -1,0 +1,74 @@
+package txn
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"millrace/net/server"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+type listedTransaction = kmsg.ListTransactionsResponseTransactionState
+
+// ListTransactions handles the ListTransactions request (key 66, versions 0-2). It lists the IDs that this broker
+// coordinates and that pass all filters. While a partition is being loaded, it lists nothing.
+func (s *Service) ListTransactions(_ server.Client, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
+	matchesID, err := compileIDPattern(req.TransactionalIDPattern)
+	if err != nil {
+		resp.ErrorCode = kerr.InvalidRegularExpression.Code
+		return resp
+	}
+	states, producers := setOf(req.StateFilters), setOf(req.ProducerIDFilters)
+	nowMs := s.opts.Now().UnixMilli()
+	var listed []listedTransaction
+	for _, sh := range s.runtime.Machines() {
+		sh.Lock()
+		if sh.Ready() == kerr.CoordinatorLoadInProgress {
+			sh.Unlock()
+			resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+			return resp
+		}
+		for id, m := range sh.ids {
+			if (len(states) == 0 || states[m.state.String()]) && (len(producers) == 0 || producers[m.producerID]) &&
+				(req.DurationFilterMillis < 0 || nowMs-m.startMs > req.DurationFilterMillis) {
+				listed = append(listed, listedTransaction{TransactionalID: id, ProducerID: m.producerID, TransactionState: m.state.String()})
+			}
+		}
+		sh.Unlock()
+	}
+	// The pattern may be slow, so it runs without a lock.
+	resp.TransactionStates = slices.DeleteFunc(listed, func(t listedTransaction) bool { return !matchesID(t.TransactionalID) })
+	slices.SortFunc(resp.TransactionStates, func(a, b listedTransaction) int { return strings.Compare(a.TransactionalID, b.TransactionalID) })
+	for _, name := range kmsg.TransactionStateStrings() {
+		delete(states, name)
+	}
+	resp.UnknownStateFilters = slices.Sorted(maps.Keys(states))
+	return resp
+}
+
+func setOf[T comparable](values []T) map[T]bool {
+	set := map[T]bool{}
+	for _, v := range values {
+		set[v] = true
+	}
+	return set
+}
+
+// compileIDPattern returns a function that reports whether a whole ID matches an RE2 pattern. Every ID matches an empty
+// or missing pattern.
+func compileIDPattern(pattern *string) (func(id string) bool, error) {
+	if pattern == nil || *pattern == "" {
+		return func(string) bool { return true }, nil
+	}
+	re, err := regexp.Compile(*pattern)
+	if err != nil {
+		return nil, err
+	}
+	re.Longest()
+	return func(id string) bool { return len(re.FindString(id)) == len(id) }, nil
+}

@@ -1,0 +1,81 @@
+package txn
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"strings"
+
+	"millrace/broker/coordinator"
+)
+
+// maxPartitionBytes bounds the partitions of one transaction, so that its record always fits in a batch. That is room
+// for about 250,000 partitions, or 3,900 topics with names of the maximum length.
+const maxPartitionBytes = coordinator.DefaultMaxBatchBytes - maxIDBytes - 1024
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+func (a topicPartition) compare(b topicPartition) int {
+	return cmp.Or(strings.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+}
+
+// partitionSet is a sorted list of distinct partitions. It is immutable, so states can share it.
+type partitionSet []topicPartition
+
+// newPartitionSet takes ownership of partitions.
+func newPartitionSet(partitions []topicPartition) partitionSet {
+	slices.SortFunc(partitions, topicPartition.compare)
+	return slices.Compact(partitions)
+}
+
+func appendPartitions(to []topicPartition, topic string, partitions []int32) []topicPartition {
+	for _, p := range partitions {
+		to = append(to, topicPartition{topic, p})
+	}
+	return to
+}
+
+func (s partitionSet) contains(p topicPartition) bool {
+	_, found := slices.BinarySearchFunc(s, p, topicPartition.compare)
+	return found
+}
+
+func (s partitionSet) containsAll(other partitionSet) bool {
+	return !slices.ContainsFunc(other, func(p topicPartition) bool { return !s.contains(p) })
+}
+
+func (s partitionSet) union(other partitionSet) partitionSet {
+	return newPartitionSet(slices.Concat(s, other))
+}
+
+// byTopic yields each topic with a new slice of its partitions.
+func (s partitionSet) byTopic() iter.Seq2[string, []int32] {
+	return func(yield func(string, []int32) bool) {
+		var partitions []int32
+		for i, p := range s {
+			partitions = append(partitions, p.partition)
+			if i+1 < len(s) && s[i+1].topic == p.topic {
+				continue
+			}
+			if !yield(p.topic, partitions) {
+				return
+			}
+			partitions = nil
+		}
+	}
+}
+
+// encodedBytes returns an upper bound on the bytes that s takes in a record.
+func (s partitionSet) encodedBytes() int {
+	const topicOverhead = 6 // the lengths of the name and of the list
+	n := 4 * len(s)
+	for i, p := range s {
+		if i == 0 || s[i-1].topic != p.topic {
+			n += topicOverhead + len(p.topic)
+		}
+	}
+	return n
+}

@@ -1,0 +1,162 @@
+package txn
+
+import (
+	"time"
+
+	"millrace/broker/coordinator"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// shard holds the transactional IDs of one partition of __transaction_state. It is the coordinator.StateMachine of that
+// partition, and the embedded Shard's lock guards it.
+type shard struct {
+	*coordinator.Shard
+	svc *Service
+
+	ids     map[string]*metadata    // the committed state of every ID; none is dead
+	idBytes int64                   // this shard's part of Service.idBytes
+	active  map[string]*transaction // the IDs that have an open transaction, a write in flight or a waiting request
+
+	// completions holds the records of completed transactions until the shard's next write, or until lingering fires.
+	completions []coordinator.Record
+	lingering   coordinator.Timer
+	expiry      coordinator.Timer
+
+	unreadable    int   // number of records that the load could not decode
+	unreadableErr error // why it could not decode the last of them
+}
+
+const (
+	// completionLinger is how long the record of a completed transaction waits for another write to share. No client
+	// waits for that record. If it were written at once, the producer's next transaction would wait for its flush.
+	completionLinger = 50 * time.Millisecond
+
+	// idOverheadBytes is the memory of an idle ID apart from its name: the metadata and a slot of the map.
+	idOverheadBytes = 128
+)
+
+func (s *Service) newShard(base *coordinator.Shard) *shard {
+	sh := &shard{Shard: base, svc: s, ids: map[string]*metadata{}, active: map[string]*transaction{}}
+	sh.lingering.Fire = sh.writeCompletions
+	sh.expiry.Fire = sh.expireIDs
+	return sh
+}
+
+// lookup returns the committed state of an ID.
+func (sh *shard) lookup(id string) metadata {
+	if m := sh.ids[id]; m != nil {
+		return *m
+	}
+	return absent
+}
+
+// store sets the committed state of an ID.
+func (sh *shard) store(id string, m metadata) {
+	switch old := sh.ids[id]; {
+	case old != nil && m.state != dead:
+		*old = m
+	case old != nil:
+		delete(sh.ids, id)
+		sh.countBytes(-idCost(id))
+	case m.state != dead:
+		sh.ids[id] = new(metadata)
+		*sh.ids[id] = m
+		sh.countBytes(idCost(id))
+	}
+}
+
+func idCost(id string) int64 { return idOverheadBytes + int64(len(id)) }
+
+func (sh *shard) countBytes(n int64) {
+	sh.idBytes += n
+	sh.svc.idBytes.Add(n)
+}
+
+// Replay applies one record. As in Kafka, it skips a record that it cannot decode, which a newer release may have written.
+func (sh *shard) Replay(key, value []byte) error {
+	if id, m, err := decodeRecord(key, value); err != nil {
+		sh.unreadable, sh.unreadableErr = sh.unreadable+1, err
+	} else {
+		sh.store(id, m)
+	}
+	return nil
+}
+
+// Loaded reports the records that were skipped.
+func (sh *shard) Loaded() {
+	if sh.unreadable > 0 {
+		sh.svc.log.Warn("skipped unreadable records of "+StateTopic, "partition", sh.Index, "records", sh.unreadable, "err", sh.unreadableErr)
+	}
+}
+
+// LoadEnded activates the shard if the load has succeeded.
+func (sh *shard) LoadEnded() { sh.Activate() }
+
+// Activated takes over the open transactions: it sends the markers of the prepared ones, and times the ongoing ones.
+func (sh *shard) Activated() {
+	for id, m := range sh.ids {
+		if m.open() {
+			sh.transaction(id).advance()
+		}
+	}
+	if len(sh.active) > 0 {
+		sh.svc.log.Info("took over open transactions", "partition", sh.Index, "transactions", len(sh.active))
+	}
+	sh.Arm(&sh.expiry, sh.svc.opts.Config.ExpirationCheckInterval)
+}
+
+// Unload discards the shard's IDs. Waiting requests get NOT_COORDINATOR.
+func (sh *shard) Unload(*kerr.Error) {
+	for _, t := range sh.active {
+		t.abandon()
+	}
+	sh.Disarm(&sh.lingering)
+	sh.Disarm(&sh.expiry)
+	sh.countBytes(-sh.idBytes)
+	sh.ids, sh.active = map[string]*metadata{}, map[string]*transaction{}
+	sh.completions, sh.unreadable = nil, 0
+}
+
+// write appends the record that stores m, after the lingering completions and in the same batch.
+func (sh *shard) write(id string, m *metadata, done func(*kerr.Error)) {
+	sh.Append(append(sh.takeCompletions(), encodeRecord(id, m, sh.svc.clusterVersion())), done)
+}
+
+// writeLater queues the record of a completed transaction. If that record is lost, the next coordinator only sends the
+// markers again: a later transaction cannot have begun, because its record would replace the lost one.
+func (sh *shard) writeLater(id string, m *metadata) {
+	sh.completions = append(sh.completions, encodeRecord(id, m, sh.svc.clusterVersion()))
+	if !sh.lingering.Armed() {
+		sh.Arm(&sh.lingering, completionLinger)
+	}
+}
+
+func (sh *shard) takeCompletions() []coordinator.Record {
+	records := sh.completions
+	sh.completions = nil
+	sh.Disarm(&sh.lingering)
+	return records
+}
+
+func (sh *shard) writeCompletions() {
+	if len(sh.completions) > 0 {
+		sh.Append(sh.takeCompletions(), func(*kerr.Error) {})
+	}
+}
+
+// expireIDs deletes the IDs that have been idle for transactional.id.expiration.ms.
+func (sh *shard) expireIDs() {
+	cfg := &sh.svc.opts.Config
+	sh.Arm(&sh.expiry, cfg.ExpirationCheckInterval)
+	oldestMs, expired := sh.svc.opts.ExpiryMs()-cfg.IDExpirationMs, 0
+	for id, m := range sh.ids {
+		if m.updatedMs <= oldestMs && sh.active[id] == nil {
+			sh.transaction(id).write(&absent, func(*kerr.Error) {})
+			expired++
+		}
+	}
+	if expired > 0 {
+		sh.svc.log.Info("deleting expired transactional IDs", "partition", sh.Index, "ids", expired)
+	}
+}
