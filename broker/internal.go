@@ -194,8 +194,16 @@ const commitTimeout = 30 * time.Second
 // Append appends one batch in the leadership's epoch, after the batches of earlier calls. It calls done, on another
 // goroutine, when the batch is committed, has failed or has timed out.
 func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err error)) {
+	p.append(b, &internalAppend{done: done})
+}
+
+// AppendMarker is Append for a marker.
+func (p internalPartition) AppendMarker(b batch.Batch, bumpsEpoch bool, done func(baseOffset int64, err error)) {
+	p.append(b, &internalAppend{done: done, rules: segment.TxnRules{BumpsEpoch: bumpsEpoch}})
+}
+
+func (p internalPartition) append(b batch.Batch, a *internalAppend) {
 	until := time.Now().Add(appendTimeout)
-	a := &internalAppend{done: done}
 	var blocked error
 	if !p.backlog.has(p.Partition) {
 		if blocked = p.tryAppend(b, a, until); blocked == nil {
@@ -217,7 +225,7 @@ func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err
 
 // tryAppend returns an error only if the caller has to wait for the log and try again. a gets any other result.
 func (p internalPartition) tryAppend(b batch.Batch, a *internalAppend, until time.Time) (blocked error) {
-	info, err := p.AppendInEpoch(b, p.epoch, a, 0)
+	info, err := p.AppendInEpoch(b, a.rules, p.epoch, a, 0)
 	if errors.Is(err, segment.ErrWouldBlock) || errors.Is(err, segment.ErrBusy) && time.Now().Before(until) {
 		return err
 	}
@@ -236,6 +244,7 @@ func (p internalPartition) tryAppend(b batch.Batch, a *internalAppend, until tim
 // the acknowledgement, which may arrive before or after that.
 type internalAppend struct {
 	done    func(int64, error)
+	rules   segment.TxnRules
 	base    int64
 	err     error
 	timeout *time.Timer

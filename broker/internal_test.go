@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -100,6 +101,31 @@ func TestCoordinatorsAppendWithoutWaiting(t *testing.T) {
 	if offset := <-offsets; offset != 0 || p.LogEndOffset() != 1 {
 		t.Errorf("appended at %d, the log ends at %d", offset, p.LogEndOffset())
 	}
+}
+
+// A marker must not overtake the offsets of its transaction.
+func TestAppendsThatWaitForTheLogKeepTheirOrder(t *testing.T) {
+	dir, p := openLed(t, t.TempDir())
+	defer dir.Close()
+	swap, err := p.BeginSwap(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := internalPartition{p, p.LeaderEpoch(), slog.Default(), &appendBacklog{}}
+	var appends sync.WaitGroup
+	for i := range int64(40) {
+		if i == 20 {
+			swap.Abort()
+		}
+		appends.Add(1)
+		part.Append(oneRecord(t), func(offset int64, err error) {
+			defer appends.Done()
+			if offset != i || err != nil {
+				t.Errorf("append %d got offset %d, %v", i, offset, err)
+			}
+		})
+	}
+	appends.Wait()
 }
 
 // loseFile has reads of the file that holds offset fail as a disk does that has lost a sector, until it is opened anew: the memory of

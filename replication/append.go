@@ -40,10 +40,10 @@ func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.
 	return p.append(b, rules, int32(epoch), now, wait, pendingAck{ack: ack, token: token})
 }
 
-// AppendInEpoch is AppendAsLeader with acks=all for a coordinator, whose state is valid for one leader epoch. It
+// AppendInEpoch is AppendInTxn with acks=all for a coordinator, whose state is valid for one leader epoch. It
 // returns isr.ErrNotLeader unless the replica leads in that epoch. The acknowledgement waits for the high watermark,
 // whatever the durability of the topic.
-func (p *Partition) AppendInEpoch(b batch.Batch, epoch int32, ack Acker, token int) (segment.AppendInfo, error) {
+func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch int32, ack Acker, token int) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
 	now := p.now()
@@ -54,7 +54,7 @@ func (p *Partition) AppendInEpoch(b batch.Batch, epoch int32, ack Acker, token i
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
 	}
-	return p.append(b, segment.TxnRules{}, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
+	return p.append(b, rules, epoch, now, isr.AcksAll, pendingAck{ack: ack, token: token})
 }
 
 // append appends a batch and starts its wait. p.mu must be held since the check of the role.

@@ -123,7 +123,7 @@ func TestRequestsAreCheckedAgainstRoleAndEpoch(t *testing.T) {
 		wantErr(t, check(4), isr.ErrFencedLeaderEpoch)
 		wantErr(t, check(6), isr.ErrUnknownLeaderEpoch)
 	}
-	_, err := p.AppendInEpoch(record(t, "a"), 4, nil, 0)
+	_, err := p.AppendInEpoch(record(t, "a"), segment.TxnRules{}, 4, nil, 0)
 	wantErr(t, err, isr.ErrNotLeader)
 
 	p.Update(ledBy(2, 6, 1, 2))
@@ -207,7 +207,9 @@ func TestACoordinatorWaitsForTheHighWatermarkOfAnAsyncTopic(t *testing.T) {
 	p := openAlone(t, s)
 	produce(t, p, isr.AcksAll, "a")
 	r := make(result, 1)
-	must(t, retry(p, func() (segment.AppendInfo, error) { return p.AppendInEpoch(record(t, "b"), 0, r, 0) }))
+	must(t, retry(p, func() (segment.AppendInfo, error) {
+		return p.AppendInEpoch(record(t, "b"), segment.TxnRules{}, 0, r, 0)
+	}))
 	r.wantPending(t)
 	end, err := p.LogEndOffsetInEpoch(0)
 	must(t, err)

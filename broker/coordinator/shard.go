@@ -233,7 +233,7 @@ func (sh *Shard) AppendTransactional(p Producer, records []Record, done func(*ke
 // TRANSACTION_COORDINATOR_FENCED.
 func (sh *Shard) AppendMarker(m *kmsg.WriteTxnMarkersRequestMarker, done func(*kerr.Error)) {
 	marker := batch.Marker{ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed}
-	sh.write(&write{marker: &marker}, done)
+	sh.write(&write{marker: &Marker{marker, m.TransactionVersion >= 2}}, done)
 }
 
 func (sh *Shard) write(x *write, done func(*kerr.Error)) {

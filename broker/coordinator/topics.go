@@ -12,6 +12,9 @@ type Partition interface {
 	// be in the log, the error wraps ErrOutcomeUnknown. Batches reach the log in the order of the calls, which must
 	// not overlap. Their callbacks may run in any order.
 	Append(b batch.Batch, done func(baseOffset int64, err error))
+	// AppendMarker is Append for a marker. With bumpsEpoch, the marker must have a higher producer epoch than the
+	// transaction that it ends (KIP-1228).
+	AppendMarker(b batch.Batch, bumpsEpoch bool, done func(baseOffset int64, err error))
 	// AwaitCommitted calls done once the high watermark has reached the present log end offset, or with an error when
 	// the leadership has ended. It does not block, and may call done before it returns.
 	AwaitCommitted(done func(error))

@@ -52,12 +52,18 @@ type Producer struct {
 	Epoch int16
 }
 
+// Marker ends a transaction.
+type Marker struct {
+	batch.Marker
+	BumpsEpoch bool // see Partition.AppendMarker
+}
+
 // write holds the records of one append. They go into one batch unless they are too large for it.
 type write struct {
-	records  []Record      // not yet handed to the log
-	producer *Producer     // set for a transactional append
-	marker   *batch.Marker // set for a marker, which has no records
-	err      error         // error of the first batch that failed
+	records  []Record  // not yet handed to the log
+	producer *Producer // set for a transactional append
+	marker   *Marker   // set for a marker, which has no records
+	err      error     // error of the first batch that failed
 	done     func(error)
 	noOp     *Record // for Confirm: the record to write if the batch has no other
 	partly   bool    // an earlier batch of this write was committed
@@ -90,7 +96,7 @@ func (w *Writer) AppendTransactional(p Producer, records []Record, done func(err
 }
 
 // AppendMarker is like Append for the marker that ends a transaction.
-func (w *Writer) AppendMarker(m batch.Marker, done func(error)) {
+func (w *Writer) AppendMarker(m Marker, done func(error)) {
 	w.push(&write{marker: &m, done: done})
 }
 
@@ -163,6 +169,7 @@ func (w *Writer) submit() bool {
 	records, writes := w.records, w.taken
 	for i := range w.round {
 		rb := &w.round[i]
+		marker := writes[0].marker
 		var b batch.Batch
 		b, rb.err = w.build(records[:rb.records], writes[:rb.writes])
 		records, writes = records[rb.records:], writes[rb.writes:]
@@ -170,13 +177,18 @@ func (w *Writer) submit() bool {
 			continue
 		}
 		w.inFlight.Add(1)
-		w.part.Append(b, func(_ int64, err error) {
+		done := func(_ int64, err error) {
 			rb.err = err
 			if w.inFlight.Add(-1) == 0 {
 				w.finish()
 				w.next()
 			}
-		})
+		}
+		if marker != nil {
+			w.part.AppendMarker(b, marker.BumpsEpoch, done)
+		} else {
+			w.part.Append(b, done)
+		}
 	}
 	return w.inFlight.Add(-1) > 0
 }

@@ -41,6 +41,8 @@ func (l *log) Append(b batch.Batch, done func(int64, error)) {
 	})
 }
 
+func (l *log) AppendMarker(b batch.Batch, _ bool, done func(int64, error)) { l.Append(b, done) }
+
 func (l *log) ReadAll(f func(batch.Batch) error) error {
 	for _, b := range l.batches {
 		if err := f(b); err != nil {
@@ -267,5 +269,69 @@ func TestWriteThatFailsHalfwayHasAnUnknownOutcomeAndEndsTheWriter(t *testing.T) 
 	l.complete()
 	if !errors.Is(split, ErrOutcomeUnknown) || next == nil || len(l.batches) != 1 {
 		t.Errorf("errors %v and %v, %d batches", split, next, len(l.batches))
+	}
+}
+
+func TestTransactionsThatWaitAreSubmittedTogether(t *testing.T) {
+	l := &log{}
+	w := NewWriter(l, now)
+	var results []error
+	done := func(i int) func(error) {
+		return func(err error) {
+			if i != len(results) {
+				t.Errorf("callback %d ran in position %d", i, len(results))
+			}
+			results = append(results, err)
+		}
+	}
+	w.AppendTransactional(Producer{7, 1}, records(2, 10), done(0))
+	w.AppendTransactional(Producer{8, 2}, records(1, 10), done(1))
+	w.Append(records(1, 10), done(2))
+	w.Append(records(2, 10), done(3))
+	w.AppendMarker(Marker{Marker: batch.Marker{ProducerID: 7, ProducerEpoch: 1, Commit: true}}, done(4))
+	w.Flush()
+	if len(l.waiting) != 4 {
+		t.Fatalf("%d batches in flight, want 4", len(l.waiting))
+	}
+	slices.Reverse(l.waiting) // the results may arrive in any order
+	l.complete()
+	slices.Reverse(l.batches)
+	var got []string
+	for _, b := range l.batches {
+		got = append(got, fmt.Sprint(b.ProducerID(), b.ProducerEpoch(), b.Count(), b.IsTransactional(), b.IsControl()))
+	}
+	if want := []string{"7 1 2 true false", "8 2 1 true false", "-1 -1 3 false false", "7 1 1 true true"}; !slices.Equal(got, want) {
+		t.Errorf("batches %q, want %q", got, want)
+	}
+	if len(results) != 5 || errors.Join(results...) != nil {
+		t.Errorf("results %v", results)
+	}
+}
+
+// fencingLog refuses the batches of producer 7.
+type fencingLog struct{ *log }
+
+var errFenced = errors.New("fenced")
+
+func (l fencingLog) Append(b batch.Batch, done func(int64, error)) {
+	if b.ProducerID() == 7 {
+		done(-1, errFenced)
+		return
+	}
+	l.log.Append(b, done)
+}
+
+func TestRefusedTransactionDoesNotFailTheOtherWrites(t *testing.T) {
+	l := &log{}
+	w := NewWriter(fencingLog{l}, now)
+	var results []error
+	done := func(err error) { results = append(results, err) }
+	w.AppendTransactional(Producer{8, 0}, records(1, 10), done)
+	w.AppendTransactional(Producer{7, 0}, records(1, 10), done)
+	w.Confirm(Record{Key: []byte("no-op")}, done)
+	w.Flush()
+	l.complete()
+	if !slices.Equal(results, []error{nil, errFenced, nil}) || len(l.batches) != 2 {
+		t.Errorf("results %v with %d batches", results, len(l.batches))
 	}
 }

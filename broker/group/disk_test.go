@@ -149,6 +149,8 @@ func (l leadership) Append(b batch.Batch, done func(int64, error)) {
 	l.memPartition.Append(b, done)
 }
 
+func (l leadership) AppendMarker(b batch.Batch, _ bool, done func(int64, error)) { l.Append(b, done) }
+
 func (p *memPartition) AwaitCommitted(done func(error)) {
 	p.disk.mu.Lock()
 	committed := len(p.waiting)+len(p.tail) == 0

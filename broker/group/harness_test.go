@@ -33,6 +33,7 @@ type bench struct {
 	t     testing.TB
 	s     *Service
 	disk  *disk
+	txn   txnCoordinator
 	cfg   Config
 	clock time.Time
 	conn  uint64
@@ -51,7 +52,7 @@ func newBench(t testing.TB, change ...func(*Config)) *bench {
 
 // start makes a Service, without its goroutines, on the bench's disk.
 func (b *bench) start() {
-	b.s = New(Options{Topics: b.disk, Config: b.cfg, NodeID: 7,
+	b.s = New(Options{Topics: b.disk, Config: b.cfg, NodeID: 7, AddToTransaction: b.txn.AddToTransaction,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: func() time.Time { return b.clock }})
 	if _, err := b.disk.EnsureInternal(OffsetsTopic, b.cfg.OffsetsTopicPartitions, nil); err != nil {
 		b.t.Fatal(err)
