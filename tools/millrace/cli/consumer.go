@@ -67,17 +67,22 @@ func (c *consumer) run() (err error) {
 
 func (c *consumer) finished() bool { return c.left == 0 || c.ends != nil && len(c.ends) == 0 }
 
+func (c *consumer) isolation() kgo.IsolationLevel {
+	if c.uncommitted {
+		return kgo.ReadUncommitted()
+	}
+	return kgo.ReadCommitted()
+}
+
 func (c *consumer) options() []kgo.Opt {
 	opts := []kgo.Opt{
+		kgo.FetchIsolationLevel(c.isolation()),
 		kgo.KeepControlRecords(), // a partition may end with one
 		kgo.FetchMaxWait(idleInterval / 2),
 		kgo.WithPools(&recordPool{}),
 		kgo.FetchMaxBytes(fetchBytes),
 		kgo.FetchMaxPartitionBytes(fetchBytes),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-	}
-	if !c.uncommitted {
-		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	if c.group != "" {
 		return append(opts, kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topic), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
@@ -289,7 +294,7 @@ func (c *consumer) finishExhausted() (err error) {
 		next := max(c.next[p], committed[p])
 		c.mu.Unlock()
 		// While the group is forming, one partition with records is enough to keep waiting.
-		if found, err := hasRecords(s, t, p, next, end); found || err != nil {
+		if found, err := c.hasRecords(s, t, p, next, end); found || err != nil {
 			return err
 		}
 		delete(c.ends, p)

@@ -11,15 +11,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// hasRecords reports whether a partition has a record at or after offset and before end.
-func hasRecords(s *session, t kadm.TopicDetail, partition int32, offset, end int64) (bool, error) {
+// hasRecords reports whether a partition has a record at or after offset and before end that c would print.
+func (c *consumer) hasRecords(s *session, t kadm.TopicDetail, partition int32, offset, end int64) (bool, error) {
 	for offset < end {
-		fetched, err := fetchOnce(s, t, partition, offset)
+		fetched, err := c.fetchOnce(s, t, partition, offset)
 		if err != nil {
 			return false, fmt.Errorf("read %s-%d: %w", t.Topic, partition, err)
 		}
 		p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
-			Topic: t.Topic, Partition: partition, Offset: offset, IsolationLevel: kgo.ReadCommitted(),
+			Topic: t.Topic, Partition: partition, Offset: offset, IsolationLevel: c.isolation(),
 		}, fetched, kgo.DefaultDecompressor(), nil)
 		switch {
 		case errors.Is(p.Err, kerr.OffsetOutOfRange):
@@ -41,7 +41,7 @@ func hasRecords(s *session, t kadm.TopicDetail, partition int32, offset, end int
 }
 
 // fetchOnce returns the batch at an offset, from the partition's leader.
-func fetchOnce(s *session, t kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
+func (c *consumer) fetchOnce(s *session, t kadm.TopicDetail, partition int32, offset int64) (*kmsg.FetchResponseTopicPartition, error) {
 	leader := t.Partitions[partition].Leader
 	if leader < 0 {
 		return nil, kerr.LeaderNotAvailable
@@ -49,7 +49,10 @@ func fetchOnce(s *session, t kadm.TopicDetail, partition int32, offset int64) (*
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1
 	req := kmsg.NewPtrFetchRequest()
-	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 1, 1, int32(idleInterval.Milliseconds())
+	req.MinBytes, req.MaxWaitMillis = 1, int32(idleInterval.Milliseconds())
+	if !c.uncommitted {
+		req.IsolationLevel = 1
+	}
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(s.ctx, s.client.Broker(int(leader)))
 	if err != nil {

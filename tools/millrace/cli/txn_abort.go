@@ -93,6 +93,13 @@ func abortHanging(s *session, flags *hangingFlags, dryRun bool) error {
 		if err := s.confirm("abort " + what); err != nil {
 			return err
 		}
+		// The answer may have taken long, and a marker would now abort a later transaction of the same producer.
+		still, err := flags.find(s)
+		if err != nil {
+			return err
+		}
+		found = slices.DeleteFunc(found, func(h hangingTxn) bool { return !slices.ContainsFunc(still, h.sameAs) })
+		what = plural(len(found), "hanging transaction")
 		for _, h := range found {
 			if err := s.retry(func() error { return s.writeAbortMarker(h) }); err != nil {
 				return fmt.Errorf("abort the transaction of producer %d in %s-%d: %w", h.ProducerID, h.Topic, h.Partition, err)

@@ -34,6 +34,10 @@ type hangingTxn struct {
 	coordinatorEpoch int32
 }
 
+func (h hangingTxn) sameAs(o hangingTxn) bool {
+	return h.Topic == o.Topic && h.Partition == o.Partition && h.FirstOffset == o.FirstOffset
+}
+
 func (h *hangingFlags) addTo(cmd *cobra.Command, usage string) {
 	cmd.Flags().BoolVar(&h.set, "hanging", false, usage)
 	cmd.Flags().StringVarP(&h.topic, "topic", "t", "", "with --hanging, only this `TOPIC`")

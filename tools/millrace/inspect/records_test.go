@@ -2,7 +2,10 @@ package inspect
 
 import (
 	"encoding/hex"
+	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestAConfigInTheMetadataLogIsPrintedWithItsValue(t *testing.T) {
@@ -12,5 +15,16 @@ func TestAConfigInTheMetadataLogIsPrintedWithItsValue(t *testing.T) {
 	}
 	if got, want := metadataRecord(nil, value), `payload: ConfigRecord {"Type":2,"Name":"t1","Key":"retention.ms","Value":"1000"}`; got != want {
 		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestATransactionStateIsPrintedWithItsPartitions(t *testing.T) {
+	key := kmsg.TxnMetadataKey{TransactionalID: "billing-1"}
+	value := kmsg.TxnMetadataValue{Version: 1, State: kmsg.TransactionStateOngoing, Topics: []kmsg.TxnMetadataValueTopic{{Topic: "t", Partitions: []int32{3}}}}
+	got := decoderOf("__transaction_state")(key.AppendTo(nil), value.AppendTo(nil))
+	for _, want := range []string{`"TransactionalID":"billing-1"`, `"State":"Ongoing"`, `"Topic":"t","Partitions":[3]`} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s", got, want)
+		}
 	}
 }
