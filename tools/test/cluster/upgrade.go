@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/meta"
 	"millrace/tools/test/rig"
 )
 
@@ -108,6 +113,12 @@ func (u *upgrade) wantUpgradeRefused(ctx context.Context) error {
 }
 
 func (u *upgrade) wantFeaturesRefused(ctx context.Context) error {
+	if err := u.commitTransaction(ctx); !errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
+		return fmt.Errorf("a transaction was not refused: %v", err)
+	}
+	if u.cli(ctx, true, "from 2 ", "cluster upgrade --dry-run") == nil {
+		return nil // the old program has the other features
+	}
 	for _, line := range []string{"topic alter " + rig.WorkloadTopic + " --replicas 2 --yes", "cluster voter remove 3", "cluster maintenance 3 on"} {
 		if err := u.cli(ctx, false, "needs feature level 2", line); err != nil {
 			return err
@@ -125,7 +136,28 @@ func (u *upgrade) useFeatures(ctx context.Context) error {
 			return err
 		}
 	}
-	return u.cluster.awaitInSync(ctx)
+	if err := u.cluster.awaitInSync(ctx); err != nil {
+		return err
+	}
+	return u.commitTransaction(ctx)
+}
+
+// commitTransaction writes one record to the topic small.
+func (u *upgrade) commitTransaction(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
+	defer cancel()
+	client, err := kgo.NewClient(kgo.WithContext(ctx), kgo.SeedBrokers(strings.Split(u.cluster.bootstrap(), ",")...), kgo.TransactionalID("upgrade"))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := client.BeginTransaction(); err != nil {
+		return err
+	}
+	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "small"}).FirstErr(); err != nil {
+		return err
+	}
+	return client.EndTransaction(ctx, kgo.TryCommit)
 }
 
 func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
@@ -147,7 +179,7 @@ func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
 	case <-time.After(rig.Patience):
 		return n.process.Explain(fmt.Errorf("node %d is still running", n.id))
 	}
-	if output, _ := os.ReadFile(n.process.Log); !strings.Contains(string(output), "the cluster is at feature level 2") {
+	if output, _ := os.ReadFile(n.process.Log); !strings.Contains(string(output), fmt.Sprint("the cluster is at feature level ", meta.HighestLevel)) {
 		return n.process.Explain(fmt.Errorf("node %d has exited without naming the feature level", n.id))
 	}
 	_ = n.kill() // it only reports the exit
