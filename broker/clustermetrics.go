@@ -3,6 +3,7 @@ package broker
 import (
 	"millrace/broker/controller"
 	"millrace/broker/http"
+	"millrace/net/call"
 	"millrace/replication"
 	"millrace/replication/quorum"
 )
@@ -77,5 +78,13 @@ func replicationMetrics(read func() replication.Stats) []http.Metric {
 		row("received_bytes_total", "Bytes of batches received from leaders.", http.Counter, func(s s) int64 { return s.Stream.PayloadBytesReceived }),
 		row("wire_sent_bytes_total", "Bytes written to replication connections.", http.Counter, func(s s) int64 { return s.Stream.WireBytesSent }),
 		row("wire_received_bytes_total", "Bytes read from replication connections.", http.Counter, func(s s) int64 { return s.Stream.WireBytesReceived }),
+	}
+}
+
+func callMetrics(read func() call.Stats) []http.Metric {
+	row := statsMetric("broker_", read)
+	return []http.Metric{
+		row("calls_total", "Requests that this broker has sent to itself or other brokers for transactions.", http.Counter, func(s call.Stats) int64 { return s.Sent }),
+		row("failed_calls_total", "Such requests that got no response.", http.Counter, func(s call.Stats) int64 { return s.Failed }),
 	}
 }

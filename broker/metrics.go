@@ -93,6 +93,7 @@ func (b *Broker) metrics(version string) []http.Metric {
 		http.Gauge, func() int64 { return max(int64(hostedPartitions(b.meta.Image()))-b.data.Stats().Partitions, 0) }))
 	rows = append(rows, dataMetrics(b.data.Stats)...)
 	rows = append(rows, replicationMetrics(b.replicas.Node().Stats)...)
+	rows = append(rows, callMetrics(b.calls.Stats)...)
 	rows = append(rows, b.cleanerMetrics()...)
 	rows = append(rows, transactionMetrics(b.transactions.Stats)...)
 	return append(rows, groupMetrics(b.groups.Stats)...)

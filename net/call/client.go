@@ -113,8 +113,11 @@ func (c *Client) Disconnect(node int32, cause error) {
 	}
 }
 
-// Stats returns the number of calls so far, and how many of them have failed.
-func (c *Client) Stats() (sent, failed int64) { return c.sent.Load(), c.failed.Load() }
+// Stats counts the calls of a Client.
+type Stats struct{ Sent, Failed int64 }
+
+// Stats returns the counts so far.
+func (c *Client) Stats() Stats { return Stats{c.sent.Load(), c.failed.Load()} }
 
 // Close closes the connections. Calls in progress and later calls fail with ErrClosed.
 func (c *Client) Close() { c.cancel(ErrClosed) }
