@@ -2,12 +2,17 @@ package broker_test
 
 import (
 	"archive/zip"
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
@@ -142,4 +147,64 @@ func TestLogDirOfASingleKafkaNodeIsAdopted(t *testing.T) {
 	if lines := n.LogLines(); len(lines) > 0 {
 		t.Errorf("warnings: %q", lines)
 	}
+}
+
+// The archive is the log dir of an Apache Kafka 4.4 with three transactions. Each wrote its transactional ID to the topics
+// marked and unmarked, and committed an offset of marked for the group of the same name. A record "plain" follows them.
+//
+//	aborted   offset 1  was aborted
+//	open      offset 2  is open, with a timeout of one minute
+//	prepared  offset 3  is in PrepareCommit, because max.message.bytes of unmarked was too low for the marker at the time
+func TestTransactionsOfAnAdoptedKafkaNodeAreFinished(t *testing.T) {
+	n := brokertest.New(t, []string{unzip(t, "testdata/kafka-4.4-transactions.zip")}, map[string]string{"log.retention.ms": "-1"})
+	for range 2 { // the second start reads what the first has written
+		n.Restart(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.ConsumeTopics("marked", "unmarked"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		values := map[string][]string{}
+		for !slices.Contains(values["marked"], "plain") || !slices.Contains(values["unmarked"], "plain") {
+			fetches := client.PollFetches(ctx)
+			if err := fetches.Err(); err != nil {
+				t.Fatalf("%v after reading %v", err, values)
+			}
+			fetches.EachRecord(func(r *kgo.Record) { values[r.Topic] = append(values[r.Topic], string(r.Value)) })
+		}
+		for topic, got := range values {
+			if !slices.Equal(got, []string{"prepared", "plain"}) {
+				t.Errorf("committed records of %s: %q", topic, got)
+			}
+		}
+		for group, want := range map[string]int64{"aborted": -1, "open": -1, "prepared": 3} {
+			if got := stableOffset(t, n.Dial(t), group, "marked"); got != want {
+				t.Errorf("group %s has offset %d, want %d", group, got, want)
+			}
+		}
+		await(t, "the end of both transactions", func() bool {
+			states, _ := kadm.NewClient(client).DescribeTransactions(ctx, "open", "prepared")
+			return states["open"].State == "CompleteAbort" && states["prepared"].State == "CompleteCommit"
+		})
+		client.Close()
+		cancel()
+	}
+	if lines := n.LogLines(); len(lines) != 1 || !strings.Contains(lines[0], `timed out" transactional_id=open`) {
+		t.Errorf("warnings: %q", lines)
+	}
+}
+
+// stableOffset returns a group's offset of partition 0, once no open transaction has committed one.
+func stableOffset(t *testing.T, c *brokertest.Conn, group, topic string) (offset int64) {
+	await(t, "a stable offset of "+group, func() bool {
+		r := c.Do(&kmsg.OffsetFetchRequest{
+			Version: 7, Group: group, RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{0}}},
+		}).(*kmsg.OffsetFetchResponse)
+		if r.ErrorCode != 0 {
+			return false
+		}
+		offset = r.Topics[0].Partitions[0].Offset
+		return r.Topics[0].Partitions[0].ErrorCode == 0
+	})
+	return offset
 }

@@ -47,6 +47,46 @@ func TestTheLevelRisesOnlyWithAllBrokersAndNeverFalls(t *testing.T) {
 	}
 }
 
+// ofLevel describes a broker whose version supports the levels up to highest.
+func ofLevel(highest int16) meta.BrokerInfo {
+	return meta.BrokerInfo{Features: []meta.BrokerFeature{{Name: meta.LevelFeature, Min: 1, Max: highest}}}
+}
+
+func TestTransactionVersionFollowsTheLevelUntilItIsSet(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	want := func(when string, version int16) {
+		t.Helper()
+		if got := c.image().TransactionVersion(); got != version {
+			t.Errorf("%s: transaction.version is %d, want %d", when, got, version)
+		}
+	}
+	want("on a single node", 2)
+	_, err := c.RegisterBroker(c.registration(2), ofLevel(meta.LevelGrowth))
+	c.must(err)
+	want("with an old broker", 0)
+	c.updateFeature(meta.TransactionFeature, 2, 1, false,
+		"This feature needs feature level 3, but the cluster is at level 2. Upgrade all nodes, and then run millrace cluster upgrade.")
+
+	_, err = c.RegisterBroker(c.registration(2), meta.LocalBrokerInfo(c.image().Config))
+	c.must(err)
+	c.updateFeature(meta.LevelFeature, meta.LevelTransactions, 1, false, "")
+	want("after the upgrade", 2)
+	c.updateFeature(meta.TransactionFeature, 0, 2, false, "")
+	want("after a downgrade", 0)
+	c.updateFeature(meta.TransactionFeature, 3, 1, false, "Local controller 1 only supports versions 0-2")
+	c.updateFeature(meta.TransactionFeature, 1, 1, false, "")
+	want("after an upgrade to 1", 1)
+}
+
+func TestASingleNodeWithTransactionsRefusesABrokerWithout(t *testing.T) {
+	c := openCluster(t, 1, nil)
+	_, err := c.EnsureInternal(meta.TransactionState, 1, nil)
+	c.must(err)
+	if _, err := c.RegisterBroker(c.registration(2), ofLevel(meta.LevelGrowth)); err == nil || !strings.Contains(err.Error(), tooOld) {
+		t.Errorf("registration of an old broker: %v", err)
+	}
+}
+
 func TestAMetadataLogOfAHigherLevelIsRefused(t *testing.T) {
 	_, err := openCluster(t, 1, nil).image().With([]meta.Change{&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: meta.HighestLevel + 1}})
 	if err == nil || !strings.Contains(err.Error(), tooOld) {

@@ -87,7 +87,7 @@ func plausibleChange(t *rapid.T, im *Image) Change {
 	case 10:
 		return &UnregisterBrokerRecord{broker.ID, int64(broker.Epoch)}
 	case 11:
-		return &FeatureLevelRecord{rapid.SampledFrom([]string{"a", MetadataVersion}).Draw(t, "feature"), int16(small("level"))}
+		return &FeatureLevelRecord{rapid.SampledFrom([]string{"a", MetadataVersion, TransactionFeature}).Draw(t, "feature"), int16(small("level"))}
 	case 12:
 		return &ProducerIDsRecord{NextProducerID: im.NextProducerID + 1000}
 	case 13:
