@@ -5,7 +5,8 @@
 //     controller (controlplane.go), and the broker role (brokerrole.go);
 //   - the division of memory and file descriptors (memory.go, capacity.go);
 //   - the table of supported APIs (apis.go), the dispatch of requests (dispatch.go, serial.go), their forwarding to the
-//     controller (forward.go), and the connections from other nodes (peers.go);
+//     controller (forward.go), the connections from other nodes (peers.go), and the calls between brokers (calls.go);
+//   - the two requests that several components serve (findcoordinator.go, writetxnmarkers.go);
 //   - the metrics and health checks (metrics.go) and the log of refused requests (badrequests.go);
 //   - the clock by which data expires (expiryclock.go).
 //
