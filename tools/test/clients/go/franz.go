@@ -59,7 +59,11 @@ func (f franz) consume(ctx context.Context, topics []ends) error {
 			left += end
 		}
 	}
-	cl, err := kgo.NewClient(f.seeds(), kgo.ConsumePartitions(assign))
+	opts := []kgo.Opt{f.seeds(), kgo.ConsumePartitions(assign)}
+	if f.cmd.ReadCommitted {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
 	}
@@ -125,3 +129,42 @@ func (f franz) member(ctx context.Context, name string, p *progress) error {
 		cl.AllowRebalance()
 	}
 }
+
+// franzProducer is a consumer and a producer in one. It sends the offsets when it ends the transaction.
+type franzProducer struct {
+	session *kgo.GroupTransactSession
+	topic   string
+}
+
+func (f franz) newProducer(ctx context.Context) (transactionalProducer, error) {
+	s, err := kgo.NewGroupTransactSession(f.seeds(), kgo.TransactionalID(f.cmd.TransactionalID), kgo.DefaultProduceTopic(f.cmd.Output),
+		kgo.ConsumerGroup(f.cmd.Group), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond))
+	if err != nil {
+		return nil, err
+	}
+	_, _, err = s.Client().ProducerID(ctx)
+	return franzProducer{s, f.cmd.Topic}, err
+}
+
+func (p franzProducer) begin(ctx context.Context, value string) error {
+	if err := p.session.Begin(); err != nil {
+		return err
+	}
+	if err := p.session.ProduceSync(ctx, kgo.StringRecord(value)).FirstErr(); err != nil {
+		return err
+	}
+	p.session.Client().AddConsumeTopics(p.topic) // a successor that joined earlier would make its predecessor abort
+	fetches := p.session.PollRecords(ctx, 1)
+	fetches.EachRecord(func(r *kgo.Record) { printRecord("", franzRecord(r)) })
+	return fetches.Err()
+}
+
+func (p franzProducer) end(ctx context.Context, commit bool) error {
+	committed, err := p.session.End(ctx, kgo.TransactionEndTry(commit))
+	if err == nil && committed != commit {
+		return errors.New("the transaction was aborted instead")
+	}
+	return err
+}
+
+func (p franzProducer) close() { p.session.Close() }

@@ -61,6 +61,12 @@ func run() error {
 		return nil
 	case "consume":
 		return c.consume(ctx, cmd.Topics)
+	case "transact":
+		t, ok := c.(transactionalClient)
+		if !ok {
+			return fmt.Errorf("%s has no transactions", cmd.Client)
+		}
+		return transact(ctx, t, cmd.Endings)
 	case "group":
 		p := newProgress(&cmd)
 		errs := make(chan error, 2)

@@ -35,6 +35,9 @@ func (s saramaClient) config() *sarama.Config {
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	c.Consumer.Offsets.AutoCommit.Enable = false
 	c.Consumer.Group.Heartbeat.Interval = 500 * time.Millisecond
+	if s.cmd.ReadCommitted {
+		c.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
 	return c
 }
 

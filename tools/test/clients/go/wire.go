@@ -28,6 +28,12 @@ type command struct {
 	Partitions int   `json:"partitions"`
 	Until      int64 `json:"until"`
 	TimeoutS   int   `json:"timeout_s"`
+	// ReadCommitted makes consume skip the records of aborted transactions.
+	ReadCommitted bool `json:"read_committed"`
+	// Endings has commit, abort or fence for each transaction. The transactions read Topic and write Output.
+	Endings         []string `json:"endings"`
+	Output          string   `json:"output"`
+	TransactionalID string   `json:"transactional_id"`
 }
 
 func (c *command) timeout() time.Duration { return time.Duration(c.TimeoutS) * time.Second }

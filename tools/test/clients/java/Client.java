@@ -24,6 +24,7 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
+import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.header.Header;
@@ -54,6 +55,7 @@ public final class Client {
             case "produce" -> client.produce();
             case "consume" -> client.consume();
             case "group" -> client.group();
+            case "transact" -> client.transact();
             default -> throw new IllegalArgumentException("unknown op");
         }
     }
@@ -146,7 +148,9 @@ public final class Client {
                 left += t.get("ends").get(i).asLong();
             }
         }
-        try (var consumer = new KafkaConsumer<>(properties(), new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+        Properties p = properties();
+        p.put("isolation.level", command.path("read_committed").asBoolean() ? "read_committed" : "read_uncommitted");
+        try (var consumer = new KafkaConsumer<>(p, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.assign(partitions);
             consumer.seekToBeginning(partitions);
             while (left > 0) {
@@ -220,6 +224,54 @@ public final class Client {
                 }
                 next.forEach((partition, offset) -> progress.commit(partition.partition(), offset.offset()));
             }
+        }
+    }
+
+    private void transact() throws Exception {
+        KafkaProducer<byte[], byte[]> producer = transactionalProducer();
+        for (JsonNode ending : command.get("endings")) {
+            producer.beginTransaction();
+            producer.send(new ProducerRecord<>(command.get("output").asText(), ending.asText().getBytes(StandardCharsets.UTF_8))).get();
+            sendNextOffset(producer);
+            switch (ending.asText()) {
+                case "commit" -> producer.commitTransaction();
+                case "abort" -> producer.abortTransaction();
+                default -> producer = fence(producer);
+            }
+        }
+        producer.close();
+    }
+
+    private KafkaProducer<byte[], byte[]> transactionalProducer() {
+        Properties p = properties();
+        p.put("transactional.id", command.get("transactional_id").asText());
+        var producer = new KafkaProducer<>(p, new ByteArraySerializer(), new ByteArraySerializer());
+        producer.initTransactions();
+        return producer;
+    }
+
+    /** Returns the successor of a producer, and prints the error that the producer then gets for its commit. */
+    private KafkaProducer<byte[], byte[]> fence(KafkaProducer<byte[], byte[]> old) {
+        var successor = transactionalProducer();
+        try (old) {
+            old.commitTransaction();
+        } catch (KafkaException e) {
+            print(JSON.createObjectNode().put("event", "fenced").put("error", e.toString()));
+        }
+        return successor;
+    }
+
+    private void sendNextOffset(KafkaProducer<byte[], byte[]> producer) throws Exception {
+        Properties p = properties();
+        p.put("group.id", command.get("group").asText());
+        p.put("enable.auto.commit", false);
+        p.put("auto.offset.reset", "earliest");
+        p.put("max.poll.records", 1);
+        try (var consumer = new KafkaConsumer<>(p, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+            consumer.subscribe(List.of(command.get("topic").asText()));
+            var records = consumer.poll(Duration.ofNanos(limit - System.nanoTime()));
+            print(records.iterator().next(), null);
+            producer.sendOffsetsToTransaction(records.nextOffsets(), consumer.groupMetadata());
         }
     }
 

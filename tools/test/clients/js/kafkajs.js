@@ -3,7 +3,7 @@ import kafkajs from 'kafkajs'
 import LZ4 from 'kafkajs-lz4'
 import Snappy from 'kafkajs-snappy'
 import zlib from 'node:zlib'
-import { Progress, printLine, printRecord, readRecords } from './wire.js'
+import { Progress, printFenced, printLine, printRecord, readRecords } from './wire.js'
 
 const { Kafka, CompressionTypes, CompressionCodecs, logLevel } = kafkajs
 CompressionCodecs[CompressionTypes.Snappy] = Snappy
@@ -102,4 +102,44 @@ async function member (command, name, progress) {
 export async function group (command) {
   const progress = new Progress(command)
   await Promise.all(['A', 'B'].map(name => member(command, name, progress)))
+}
+
+async function transactionalProducer (command) {
+  const producer = connect(command).producer({
+    transactionalId: command.transactional_id, idempotent: true, maxInFlightRequests: 1, createPartitioner: kafkajs.Partitioners.DefaultPartitioner
+  })
+  await producer.connect()
+  await (await producer.transaction()).abort() // the first transaction asks for the producer ID
+  return producer
+}
+
+async function sendNextOffset (command, transaction) {
+  const { topic, group } = command
+  const consumer = connect(command).consumer({ groupId: group, maxWaitTimeInMs: 200 })
+  await consumer.connect()
+  await consumer.subscribe({ topics: [topic], fromBeginning: true })
+  const m = await new Promise((resolve, reject) => {
+    consumer.on('consumer.crash', e => e.payload.restart || reject(e.payload.error))
+    consumer.run({ autoCommit: false, eachMessage: async m => resolve(m) }).catch(reject)
+  })
+  print(m)
+  const partitions = [{ partition: m.partition, offset: String(Number(m.message.offset) + 1) }]
+  await transaction.sendOffsets({ consumerGroupId: group, topics: [{ topic, partitions }] })
+  await consumer.disconnect()
+}
+
+export async function transact (command) {
+  let producer = await transactionalProducer(command)
+  for (const ending of command.endings) {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: command.output, messages: [{ value: ending }] })
+    await sendNextOffset(command, transaction)
+    if (ending === 'fence') {
+      producer = await transactionalProducer(command)
+      await transaction.commit().catch(printFenced)
+    } else {
+      await transaction[ending]()
+    }
+  }
+  await producer.disconnect()
 }

@@ -1,6 +1,6 @@
 // @platformatic/kafka.
 import { Consumer, Producer } from '@platformatic/kafka'
-import { Progress, printLine, printRecord, readRecords } from './wire.js'
+import { Progress, printFenced, printLine, printRecord, readRecords } from './wire.js'
 
 const connection = command => ({ clientId: 'matrix', bootstrapBrokers: command.brokers.split(',') })
 
@@ -64,4 +64,40 @@ async function member (command, name, progress) {
 export async function group (command) {
   const progress = new Progress(command)
   await Promise.all(['A', 'B'].map(name => member(command, name, progress)))
+}
+
+async function transactionalProducer (command) {
+  const producer = new Producer({ ...connection(command), idempotent: true, transactionalId: command.transactional_id, autocreateTopics: false })
+  // The first transaction asks for the producer ID. By default it claims to be producer 0, which a coordinator refuses
+  // for a transactional ID that it knows.
+  await (await producer.beginTransaction({ producerId: -1n, producerEpoch: -1 })).cancel()
+  return producer
+}
+
+async function sendNextOffset (command, transaction) {
+  const consumer = new Consumer({ ...connection(command), groupId: command.group, autocommit: false, maxWaitTime: 200 })
+  const stream = await consumer.consume({ topics: [command.topic], mode: 'committed', fallbackMode: 'earliest' })
+  for await (const m of stream) {
+    print(m)
+    await transaction.addConsumer(consumer)
+    await transaction.addOffset(m)
+    break
+  }
+  await consumer.close(true)
+}
+
+export async function transact (command) {
+  let producer = await transactionalProducer(command)
+  for (const ending of command.endings) {
+    const transaction = await producer.beginTransaction()
+    await transaction.send({ messages: [{ topic: command.output, partition: 0, value: Buffer.from(ending) }] })
+    await sendNextOffset(command, transaction)
+    if (ending === 'fence') {
+      producer = await transactionalProducer(command)
+      await transaction.commit().catch(printFenced)
+    } else {
+      await transaction[ending]()
+    }
+  }
+  await producer.close()
 }

@@ -1,6 +1,7 @@
 // The JSON lines that the client matrix and its clients speak (described in ../README.md).
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { inspect } from 'node:util'
 
 // Above this length only length and checksum are printed.
 const largeBytes = 4096
@@ -22,6 +23,11 @@ export function text (data) {
 
 export function printLine (line) {
   process.stdout.write(JSON.stringify(line) + '\n')
+}
+
+// An error of a client may wrap the broker's, so the whole chain is printed, without the stack traces.
+export function printFenced (error) {
+  printLine({ event: 'fenced', error: inspect(error, { depth: 8 }).replace(/^ +at .*\n/gm, '') })
 }
 
 export function printRecord ({ topic, partition, offset, timestamp, key, value, headers }, member) {

@@ -16,7 +16,7 @@ type client struct {
 	// argv runs its program; nil for kcat, which kcat.go drives.
 	argv   []string
 	codecs []string
-	// idempotent is set if the client has an idempotent producer.
+	// idempotent is set if the client has an idempotent producer. All such clients have transactions too.
 	idempotent bool
 	limits     []limit
 }
@@ -30,6 +30,8 @@ type limit struct {
 	see func(*seen)
 	// ownTimestamps is set if the client chooses the timestamps itself.
 	ownTimestamps bool
+	// oneAbort is set if the client cannot skip several aborted transactions of one producer.
+	oneAbort bool
 }
 
 func (c client) writable(records []record) []record {
@@ -104,7 +106,7 @@ func repeatedHeader(r record) bool {
 }
 
 var kafkaGoLimits = []limit{
-	{reason: "has no idempotent producer"},
+	{reason: "has no idempotent or transactional producer, and does not skip the records of aborted transactions"},
 	{reason: "reads empty keys, values and header values as null", see: func(s *seen) {
 		empty := func(t string) string {
 			if t == "" {
@@ -134,4 +136,5 @@ var kafkajsLimits = []limit{
 
 var platformaticLimits = []limit{
 	{reason: "takes headers as a map, so it cannot write repeated keys", omit: repeatedHeader},
+	{reason: "skips only the last aborted transaction of each producer in a fetch response", oneAbort: true},
 }

@@ -169,7 +169,7 @@ func (m *matrix) readCompacted(ctx context.Context, when string, topics compacte
 	m.eachClient(func(c client) {
 		began := time.Now()
 		got := map[string][]seen{}
-		err := m.consume(ctx, c, when+"-"+slug(c.name), counts, compactedFetchBytes, func(topic string, _ int32, s seen) {
+		err := m.consume(ctx, c, when+"-"+slug(c.name), counts, consumeOptions{fetchBytes: compactedFetchBytes}, func(topic string, _ int32, s seen) {
 			got[topic] = append(got[topic], s)
 		})
 		for _, name := range slices.Sorted(maps.Keys(topics)) {

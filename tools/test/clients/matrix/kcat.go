@@ -20,6 +20,7 @@ const (
 )
 
 var kcatLimits = []limit{
+	{reason: "writes its whole input in one transaction, and cannot add offsets to it"},
 	{reason: "has no option to set timestamps", ownTimestamps: true},
 	{reason: "takes headers on the command line, so it cannot write an empty header key or a zero byte in a value", omit: func(r record) bool {
 		return anyHeader(r, func(h header) bool { return h.key == "" || bytes.IndexByte(h.value, 0) >= 0 })

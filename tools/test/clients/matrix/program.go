@@ -27,6 +27,7 @@ type line struct {
 	Headers   [][2]*string `json:"headers"`
 	Member    string       `json:"member"`
 	Count     int          `json:"count"`
+	Error     string       `json:"error"`
 }
 
 // runProgram runs a client's program with one command and calls each for every line it prints.

@@ -81,7 +81,7 @@ func (m *matrix) read(ctx context.Context) error {
 				parts[partition] = append(parts[partition], s)
 			}
 		}
-		err := m.consume(ctx, c, "read-"+slug(c.name), counts, 8<<20, collect)
+		err := m.consume(ctx, c, "read-"+slug(c.name), counts, consumeOptions{fetchBytes: 8 << 20}, collect)
 		m.report.cell("read "+c.name, fmt.Sprintf("all topics in %.1f s", time.Since(began).Seconds()), err)
 		for _, w := range m.writers {
 			m.compareWriter(c, w, got)
@@ -90,9 +90,13 @@ func (m *matrix) read(ctx context.Context) error {
 	return nil
 }
 
-// consume lets c read the given number of records from the start of each partition. fetchBytes is the fetch size of
-// kafka-go and kafkajs; the other clients use their defaults.
-func (m *matrix) consume(ctx context.Context, c client, group string, counts map[string][]int64, fetchBytes int,
+type consumeOptions struct {
+	fetchBytes    int  // the fetch size of kafka-go and kafkajs; the other clients use their defaults
+	readCommitted bool // false: the client's default isolation level
+}
+
+// consume lets c read the given number of records from the start of each partition.
+func (m *matrix) consume(ctx context.Context, c client, group string, counts map[string][]int64, o consumeOptions,
 	collect func(topic string, partition int32, s seen)) error {
 	if c.argv == nil {
 		return m.kcatRead(ctx, group, counts, collect)
@@ -101,7 +105,8 @@ func (m *matrix) consume(ctx context.Context, c client, group string, counts map
 	for name, partitions := range counts {
 		topics = append(topics, map[string]any{"topic": name, "ends": partitions})
 	}
-	command := map[string]any{"op": "consume", "brokers": m.brokers, "topics": topics, "group": group, "fetch_bytes": fetchBytes}
+	command := map[string]any{"op": "consume", "brokers": m.brokers, "topics": topics, "group": group,
+		"fetch_bytes": o.fetchBytes, "read_committed": o.readCommitted}
 	return c.runProgram(ctx, command, func(l line) { collect(l.Topic, l.Partition, l.seen()) })
 }
 

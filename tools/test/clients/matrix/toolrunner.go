@@ -19,6 +19,7 @@ var toolClasses = map[string]string{
 	"kafka-metadata-quorum":     "MetadataQuorumCommand",
 	"kafka-reassign-partitions": "reassign.ReassignPartitionsCommand",
 	"kafka-topics":              "TopicCommand",
+	"kafka-transactions":        "TransactionsCommand",
 }
 
 // toolRunner runs Apache Kafka's admin tools in one JVM (../java/Tools.java). It is not safe for concurrent use.
@@ -64,15 +65,23 @@ type toolStep struct {
 func (r *toolRunner) check(tool, addr string, steps []toolStep) error {
 	for _, step := range steps {
 		err := r.run(tool, addr, step)
-		for deadline := time.Now().Add(10 * time.Second); err != nil && step.eventually && time.Now().Before(deadline); {
-			time.Sleep(100 * time.Millisecond)
-			err = r.run(tool, addr, step)
+		if err != nil && step.eventually {
+			err = retry(func() error { return r.run(tool, addr, step) })
 		}
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", tool, step.args, err)
 		}
 	}
 	return nil
+}
+
+// retry calls f until it succeeds, for up to ten seconds, and returns its last error.
+func retry(f func() error) error {
+	err := f()
+	for deadline := time.Now().Add(10 * time.Second); err != nil && time.Now().Before(deadline); err = f() {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return err
 }
 
 func (r *toolRunner) run(tool, addr string, step toolStep) error {

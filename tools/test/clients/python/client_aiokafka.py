@@ -3,7 +3,7 @@
 import asyncio
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
-from aiokafka.errors import CommitFailedError, IllegalGenerationError, RebalanceInProgressError
+from aiokafka.errors import CommitFailedError, IllegalGenerationError, KafkaError, RebalanceInProgressError
 
 import wire
 
@@ -18,6 +18,10 @@ def consume(command):
 
 def group(command):
     asyncio.run(asyncio.wait_for(_group(command), command["timeout_s"]))
+
+
+def transact(command):
+    asyncio.run(asyncio.wait_for(_transact(command), command["timeout_s"]))
 
 
 async def _produce(command):
@@ -43,7 +47,8 @@ def _print(m, member=None):
 
 
 async def _consume(command):
-    consumer = AIOKafkaConsumer(bootstrap_servers=command["brokers"], enable_auto_commit=False, auto_offset_reset="earliest")
+    consumer = AIOKafkaConsumer(bootstrap_servers=command["brokers"], enable_auto_commit=False, auto_offset_reset="earliest",
+                                isolation_level=wire.isolation_level(command))
     await consumer.start()
     try:
         consumer.assign([TopicPartition(t["topic"], p) for t in command["topics"] for p in range(len(t["ends"]))])
@@ -93,3 +98,37 @@ async def _member(command, name, progress):
 async def _group(command):
     progress = wire.Progress(command)
     await asyncio.gather(*(_member(command, name, progress) for name in "AB"))
+
+
+async def _transactional_producer(command):
+    producer = AIOKafkaProducer(bootstrap_servers=command["brokers"], transactional_id=command["transactional_id"])
+    await producer.start()
+    return producer
+
+
+async def _send_next_offset(command, producer):
+    async with AIOKafkaConsumer(command["topic"], bootstrap_servers=command["brokers"], group_id=command["group"],
+                                enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed") as consumer:
+        m = await consumer.getone()
+        _print(m)
+        await producer.send_offsets_to_transaction({TopicPartition(m.topic, m.partition): m.offset + 1}, command["group"])
+
+
+async def _transact(command):
+    producer = await _transactional_producer(command)
+    for ending in command["endings"]:
+        await producer.begin_transaction()
+        await producer.send_and_wait(command["output"], ending.encode())
+        await _send_next_offset(command, producer)
+        if ending == "commit":
+            await producer.commit_transaction()
+        elif ending == "abort":
+            await producer.abort_transaction()
+        else:
+            fenced, producer = producer, await _transactional_producer(command)
+            try:
+                await fenced.commit_transaction()
+            except KafkaError as e:
+                wire.print_line(event="fenced", error=repr(e))
+            await fenced.stop()
+    await producer.stop()

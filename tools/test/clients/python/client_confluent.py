@@ -93,3 +93,41 @@ def group(command):
         m.join()
     if failures:
         raise SystemExit("member %s: %s" % failures[0])
+
+
+def _transactional_producer(command):
+    producer = Producer({"bootstrap.servers": command["brokers"], "transactional.id": command["transactional_id"]})
+    producer.init_transactions(command["timeout_s"])
+    return producer
+
+
+def _send_next_offset(command, producer):
+    consumer = Consumer({"bootstrap.servers": command["brokers"], "group.id": command["group"], "enable.auto.commit": False,
+                         "auto.offset.reset": "earliest"})
+    consumer.subscribe([command["topic"]])
+    message = consumer.poll(command["timeout_s"])
+    if message.error():
+        raise KafkaException(message.error())
+    _print(message)
+    producer.send_offsets_to_transaction([TopicPartition(message.topic(), message.partition(), message.offset() + 1)],
+                                         consumer.consumer_group_metadata())
+    consumer.close()
+
+
+def transact(command):
+    producer = _transactional_producer(command)
+    for ending in command["endings"]:
+        producer.begin_transaction()
+        producer.produce(command["output"], ending)
+        producer.flush(command["timeout_s"])
+        _send_next_offset(command, producer)
+        if ending == "commit":
+            producer.commit_transaction()
+        elif ending == "abort":
+            producer.abort_transaction()
+        else:
+            fenced, producer = producer, _transactional_producer(command)
+            try:
+                fenced.commit_transaction()
+            except KafkaException as e:
+                wire.print_line(event="fenced", error=repr(e))

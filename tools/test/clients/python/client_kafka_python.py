@@ -4,7 +4,7 @@ import threading
 import time
 
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer, TopicPartition
-from kafka.errors import CommitFailedError, IllegalGenerationError, RebalanceInProgressError
+from kafka.errors import CommitFailedError, IllegalGenerationError, KafkaError, RebalanceInProgressError
 from kafka.structs import OffsetAndMetadata
 
 import wire
@@ -30,7 +30,8 @@ def _print(m, member=None):
 
 
 def consume(command):
-    consumer = KafkaConsumer(bootstrap_servers=command["brokers"], enable_auto_commit=False, auto_offset_reset="earliest")
+    consumer = KafkaConsumer(bootstrap_servers=command["brokers"], enable_auto_commit=False, auto_offset_reset="earliest",
+                             isolation_level=wire.isolation_level(command))
     consumer.assign([TopicPartition(t["topic"], p) for t in command["topics"] for p in range(len(t["ends"]))])
     left = sum(sum(t["ends"]) for t in command["topics"])
     limit = time.monotonic() + command["timeout_s"]
@@ -91,3 +92,40 @@ def group(command):
         m.join()
     if failures:
         raise SystemExit("member %s: %s" % failures[0])
+
+
+def _transactional_producer(command):
+    producer = KafkaProducer(bootstrap_servers=command["brokers"], transactional_id=command["transactional_id"])
+    producer.init_transactions()
+    return producer
+
+
+def _send_next_offset(command, producer):
+    consumer = KafkaConsumer(command["topic"], bootstrap_servers=command["brokers"], group_id=command["group"],
+                             enable_auto_commit=False, auto_offset_reset="earliest", isolation_level="read_committed",
+                             consumer_timeout_ms=command["timeout_s"] * 1000)
+    m = next(consumer)
+    _print(m)
+    producer.send_offsets_to_transaction({TopicPartition(m.topic, m.partition): OffsetAndMetadata(m.offset + 1, "", -1)},
+                                         consumer.group_metadata())
+    consumer.close()
+
+
+def transact(command):
+    producer = _transactional_producer(command)
+    for ending in command["endings"]:
+        producer.begin_transaction()
+        producer.send(command["output"], ending.encode()).get(command["timeout_s"])
+        _send_next_offset(command, producer)
+        if ending == "commit":
+            producer.commit_transaction()
+        elif ending == "abort":
+            producer.abort_transaction()
+        else:
+            fenced, producer = producer, _transactional_producer(command)
+            try:
+                fenced.commit_transaction()
+            except KafkaError as e:
+                wire.print_line(event="fenced", error=repr(e))
+            fenced.close()
+    producer.close()

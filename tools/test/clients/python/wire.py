@@ -48,6 +48,10 @@ def print_record(topic, partition, offset, timestamp, key, value, headers, membe
     print_line(**line)
 
 
+def isolation_level(command):
+    return "read_committed" if command.get("read_committed") else "read_uncommitted"
+
+
 class Progress:
     """The combined progress of a group's two members. Thread-safe."""
 
