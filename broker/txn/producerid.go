@@ -36,9 +36,13 @@ func NewProducerIDs(from Allocator, used func() int64, log *slog.Logger) *Produc
 
 // allocation is one request for a block. err is set before done is closed.
 type allocation struct {
-	done chan struct{}
-	err  error
+	done    chan struct{}
+	err     error
+	waiters map[idWaiter]struct{} // guarded by ProducerIDs.mu
 }
+
+// idWaiter has asked for an ID when there was none.
+type idWaiter interface{ producerIDsAvailable() }
 
 // take returns an unused ID. Callers that find the block empty share one allocation and its failure. If each made its
 // own attempt in turn, the last would wait for the time-outs of all the others while there is no controller.
@@ -59,42 +63,42 @@ func (p *ProducerIDs) take() (int64, error) {
 	return id, nil
 }
 
-// tryTake is like take, but does not block. If it has no ID, it requests a block, and calls available on another
-// goroutine if that succeeds.
-func (p *ProducerIDs) tryTake(available func()) (int64, bool) {
+// tryTake is like take, but does not block. If it has no ID, it requests a block, and tells w on another goroutine if
+// that succeeds.
+func (p *ProducerIDs) tryTake(w idWaiter) (int64, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next < p.end {
 		p.next++
 		return p.next - 1, true
 	}
-	a := p.requestBlock()
-	go func() {
-		if <-a.done; a.err == nil {
-			available()
-		}
-	}()
+	p.requestBlock().waiters[w] = struct{}{}
 	return -1, false
 }
 
 // requestBlock returns the allocation in progress, after starting one if there is none. The caller must hold mu.
 func (p *ProducerIDs) requestBlock() *allocation {
 	if p.allocating == nil {
-		p.allocating = &allocation{done: make(chan struct{})}
+		p.allocating = &allocation{done: make(chan struct{}), waiters: map[idWaiter]struct{}{}}
 		go p.allocate(p.allocating)
 	}
 	return p.allocating
 }
 
 func (p *ProducerIDs) allocate(a *allocation) {
-	defer close(a.done)
 	first, err := p.allocator.AllocateProducerIDs(blockSize, p.used())
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	if err == nil {
 		p.next, p.end = first, first+blockSize
 	} else if !p.failing {
 		p.log.Error("failed to allocate producer IDs; new producers cannot write", "err", err)
 	}
 	a.err, p.allocating, p.failing = err, nil, err != nil
+	p.mu.Unlock()
+	close(a.done)
+	if err == nil {
+		for w := range a.waiters {
+			w.producerIDsAvailable()
+		}
+	}
 }

@@ -120,7 +120,7 @@ func (s *Service) lookup(id string) (metadata, *kerr.Error) {
 	return sh.lookup(id), nil
 }
 
-// submit runs a request for an ID. It does not block.
+// submit runs a request for an ID, after those that are waiting. It does not block.
 func (s *Service) submit(id string, r *request) {
 	sh, err := s.lockShard(id)
 	if err != nil {
@@ -129,8 +129,8 @@ func (s *Service) submit(id string, r *request) {
 	}
 	defer sh.Unlock()
 	t := sh.transaction(id)
-	t.run(r)
-	t.releaseIfIdle()
+	t.waiting = append(t.waiting, r)
+	t.advance()
 }
 
 // errorCode returns the code of err. Clients that predate PRODUCER_FENCED get INVALID_PRODUCER_EPOCH in its place.

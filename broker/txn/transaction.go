@@ -64,9 +64,9 @@ func (t *transaction) inputs() inputs {
 }
 
 // newProducerID returns an unused producer ID. If none is available, the waiting requests run again when there is one.
-func (t *transaction) newProducerID() (int64, bool) {
-	return t.sh.svc.opts.ProducerIDs.tryTake(func() { t.ifCurrent(t.advance) })
-}
+func (t *transaction) newProducerID() (int64, bool) { return t.sh.svc.opts.ProducerIDs.tryTake(t) }
+
+func (t *transaction) producerIDsAvailable() { t.ifCurrent(t.advance) }
 
 // ifCurrent takes the shard's lock and runs f if t is current.
 func (t *transaction) ifCurrent(f func()) {
@@ -89,7 +89,8 @@ func (t *transaction) run(r *request) {
 				t.answer(r, refuse(err))
 			case d.mustWait():
 				t.sh.svc.log.Info("aborting a transaction because its producer was initialized again", t.logAttrs()...)
-				t.wait(r, d.err)
+				// The request keeps its turn. After its own retry, it would fence the identity that the retry got.
+				t.waiting = slices.Insert(t.waiting, 0, r)
 			default:
 				t.answer(r, d)
 			}
