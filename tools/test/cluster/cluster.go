@@ -107,6 +107,8 @@ func (c *cluster) properties(n *node) string {
 		"http.listen=",
 		"group.initial.rebalance.delay.ms=0",
 		fmt.Sprint("offsets.topic.num.partitions=", rig.AuditGroups),
+		"transaction.state.log.num.partitions=3",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms=200",
 		"leader.imbalance.check.interval.seconds=2",
 	}
 	listeners := "listeners=PLAINTEXT://" + a.client + ",CONTROLLER://" + a.controller
@@ -118,6 +120,14 @@ func (c *cluster) properties(n *node) string {
 			"inter.broker.listener.name=REPLICATION")
 	}
 	return strings.Join(append(lines, listeners), "\n") + "\n"
+}
+
+// node returns the node with an ID, unless the search for that ID has failed.
+func (c *cluster) node(id int32, err error) (*node, error) {
+	if err != nil {
+		return nil, err
+	}
+	return c.nodes[id-1], nil
 }
 
 // bootstrap returns the client addresses, separated by commas.
@@ -178,7 +188,7 @@ func (c *cluster) awaitFenced(ctx context.Context, victim *node) error {
 	})
 }
 
-func (c *cluster) leaderOf(ctx context.Context, partition int32) (leader *node, err error) {
+func (c *cluster) leaderOf(ctx context.Context, topic string, partition int32) (leader *node, err error) {
 	err = c.eventually(ctx, func(ctx context.Context) error {
 		m, err := rig.Ask[*kmsg.MetadataResponse](ctx, c.nodes[0].process.Addr, kmsg.NewPtrMetadataRequest())
 		if err != nil {
@@ -186,13 +196,13 @@ func (c *cluster) leaderOf(ctx context.Context, partition int32) (leader *node, 
 		}
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
-				if *t.Topic == rig.WorkloadTopic && p.Partition == partition && p.Leader > 0 {
+				if *t.Topic == topic && p.Partition == partition && p.Leader > 0 {
 					leader = c.nodes[p.Leader-1]
 					return nil
 				}
 			}
 		}
-		return fmt.Errorf("partition %d has no leader", partition)
+		return fmt.Errorf("%s-%d has no leader", topic, partition)
 	})
 	return leader, err
 }
@@ -209,12 +219,12 @@ func (c *cluster) controller(ctx context.Context) (leader *node, err error) {
 	return leader, err
 }
 
-func (c *cluster) compareReplicas() (total int64, err error) {
+func (c *cluster) compareReplicas(moreTopics ...string) (total int64, err error) {
 	var logDirs []string
 	for _, n := range c.nodes {
 		logDirs = append(logDirs, n.data)
 	}
-	return rig.CompareReplicas(logDirs)
+	return rig.CompareReplicas(logDirs, moreTopics...)
 }
 
 // stop shuts all nodes down at the same time.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"millrace/tools/test/rig"
+	"millrace/tools/test/rig/exactlyonce"
 )
 
 // A fault breaks something and returns a function that repairs it.
@@ -36,6 +37,8 @@ const (
 var faults = []fault{
 	{name: "kill -9 a leader", victim: (*trial).leader, inject: (*trial).kill},
 	{name: "kill -9 the controller", victim: (*trial).controller, inject: (*trial).kill},
+	{name: "kill -9 a transaction coordinator", victim: (*trial).transactionCoordinator, inject: (*trial).kill},
+	{name: "kill -9 a group coordinator", victim: (*trial).groupCoordinator, inject: (*trial).kill},
 	{name: "kill -9 all nodes", victim: (*trial).anyNode, inject: (*trial).killAll, effect: outage},
 	{name: "SIGTERM", victim: (*trial).anyNode, inject: (*trial).terminate},
 	{name: "SIGSTOP a leader", victim: (*trial).leader, inject: (*trial).pause},
@@ -51,9 +54,10 @@ var faults = []fault{
 
 // trial applies faults to a cluster under load.
 type trial struct {
-	cluster  *cluster
-	workload *rig.Workload
-	rng      *rand.Rand
+	cluster      *cluster
+	workload     *rig.Workload
+	transactions *exactlyonce.Workload
+	rng          *rand.Rand
 }
 
 // run injects and repairs one fault, and checks the cluster during and after it.
@@ -76,7 +80,7 @@ func (t *trial) run(ctx context.Context, f fault) error {
 		}
 	}
 	if f.effect != outage {
-		if err := t.workload.AwaitProgress(ctx); err != nil {
+		if err := t.awaitProgress(ctx); err != nil {
 			return fmt.Errorf("during the fault: %w", err)
 		}
 		fmt.Printf("; serving after %v", time.Since(began).Round(time.Millisecond))
@@ -90,10 +94,17 @@ func (t *trial) run(ctx context.Context, f fault) error {
 		return err
 	}
 	fmt.Printf("; in sync %v after the repair", time.Since(began).Round(time.Millisecond))
-	if err := t.workload.AwaitProgress(ctx); err != nil {
+	if err := t.awaitProgress(ctx); err != nil {
 		return fmt.Errorf("after the repair: %w", err)
 	}
 	return t.workload.Check(ctx)
+}
+
+// awaitProgress waits for both workloads at the same time.
+func (t *trial) awaitProgress(ctx context.Context) error {
+	transactions := make(chan error, 1)
+	go func() { transactions <- t.transactions.AwaitProgress(ctx) }()
+	return errors.Join(t.workload.AwaitProgress(ctx), <-transactions)
 }
 
 // randomDelay varies the moment at which the next step meets the cluster.
@@ -104,7 +115,18 @@ func (t *trial) anyNode(context.Context) (*node, error) {
 }
 
 func (t *trial) leader(ctx context.Context) (*node, error) {
-	return t.cluster.leaderOf(ctx, t.rng.Int32N(rig.WorkloadPartitions))
+	if t.rng.IntN(2) == 0 {
+		return t.cluster.leaderOf(ctx, exactlyonce.OutputTopic, t.rng.Int32N(exactlyonce.OutputPartitions))
+	}
+	return t.cluster.leaderOf(ctx, rig.WorkloadTopic, t.rng.Int32N(rig.WorkloadPartitions))
+}
+
+func (t *trial) transactionCoordinator(ctx context.Context) (*node, error) {
+	return t.cluster.node(t.transactions.TransactionCoordinator(ctx, t.rng))
+}
+
+func (t *trial) groupCoordinator(ctx context.Context) (*node, error) {
+	return t.cluster.node(t.transactions.GroupCoordinator(ctx, t.rng))
 }
 
 func (t *trial) controller(ctx context.Context) (*node, error) { return t.cluster.controller(ctx) }

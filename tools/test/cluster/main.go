@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"millrace/tools/test/program"
 	"millrace/tools/test/rig"
+	"millrace/tools/test/rig/exactlyonce"
 )
 
 type options struct {
@@ -82,10 +84,12 @@ func runIn(ctx context.Context, dir string, o options) error {
 	}
 
 	began, what := time.Now(), "rolling upgrade"
+	var moreTopics []string
 	if o.oldBinary != "" {
 		err = (&upgrade{c, w, o.oldBinary, o.binary}).run(ctx)
 	} else {
-		what, err = injectFaults(ctx, c, w, o)
+		what, err = injectFaults(ctx, c, w, dir, o)
+		moreTopics = []string{exactlyonce.InputTopic, exactlyonce.OutputTopic, "__transaction_state"}
 	}
 	if err != nil {
 		return err
@@ -99,7 +103,7 @@ func runIn(ctx context.Context, dir string, o options) error {
 	if err := c.stop(ctx); err != nil {
 		return err
 	}
-	compared, err := c.compareReplicas()
+	compared, err := c.compareReplicas(moreTopics...)
 	if err != nil {
 		return err
 	}
@@ -108,13 +112,23 @@ func runIn(ctx context.Context, dir string, o options) error {
 	return nil
 }
 
-// injectFaults returns a summary of what it has done.
-func injectFaults(ctx context.Context, c *cluster, w *rig.Workload, o options) (string, error) {
+// injectFaults adds the transactional workload, which an older program may not support. It returns a summary of what it has done.
+func injectFaults(ctx context.Context, c *cluster, w *rig.Workload, dir string, o options) (string, error) {
 	kinds := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !strings.Contains(f.name, o.only) })
 	if len(kinds) == 0 {
 		return "", fmt.Errorf("no fault is named %q", o.only)
 	}
-	t := &trial{cluster: c, workload: w, rng: rand.New(rand.NewPCG(o.seed, 0))}
+	log, err := os.Create(filepath.Join(dir, "transactions.log"))
+	if err != nil {
+		return "", err
+	}
+	defer log.Close()
+	transactions, err := exactlyonce.Start(ctx, c.bootstrap(), c, exactlyonce.Options{Seed: o.seed, Log: log})
+	defer transactions.Close()
+	if err != nil {
+		return "", err
+	}
+	t := &trial{cluster: c, workload: w, transactions: transactions, rng: rand.New(rand.NewPCG(o.seed, 0))}
 	began, n := time.Now(), 0
 	for ; n < o.faults && (n < len(kinds) || time.Since(began) < o.limit); n++ {
 		f := kinds[n%len(kinds)]
@@ -125,5 +139,9 @@ func injectFaults(ctx context.Context, c *cluster, w *rig.Workload, o options) (
 			return "", fmt.Errorf("fault %d (%s): %w", n+1, f.name, err)
 		}
 	}
+	if err := transactions.Finish(ctx); err != nil {
+		return "", err
+	}
+	fmt.Println(transactions.Summary())
 	return fmt.Sprint(n, " faults"), nil
 }

@@ -8,14 +8,22 @@ import (
 	"path/filepath"
 )
 
-// CompareReplicas checks that the log dirs of stopped nodes hold the same bytes for each partition of a Workload.
-// Replicas may divide those bytes into segments differently. It returns the size of one copy.
-func CompareReplicas(logDirs []string) (total int64, err error) {
+// CompareReplicas checks that the log dirs of stopped nodes hold the same bytes for each partition of a Workload and
+// of moreTopics. Replicas may divide those bytes into segments differently.
+// It returns the size of one copy.
+func CompareReplicas(logDirs []string, moreTopics ...string) (total int64, err error) {
 	// The last digit excludes the directories of removed replicas, which end in -delete.
 	data, _ := filepath.Glob(filepath.Join(logDirs[0], WorkloadTopic+"-*[0-9]"))
 	offsets, _ := filepath.Glob(filepath.Join(logDirs[0], "__consumer_offsets-*[0-9]"))
 	if len(data) != WorkloadPartitions || len(offsets) == 0 {
 		return 0, fmt.Errorf("%s has %d partitions of %s and %d of __consumer_offsets", logDirs[0], len(data), WorkloadTopic, len(offsets))
+	}
+	for _, topic := range moreTopics {
+		dirs, _ := filepath.Glob(filepath.Join(logDirs[0], topic+"-*[0-9]"))
+		if len(dirs) == 0 {
+			return 0, fmt.Errorf("%s has no partition of %s", logDirs[0], topic)
+		}
+		data = append(data, dirs...)
 	}
 	for _, dir := range append(data, offsets...) {
 		want, err := digestOf(dir)

@@ -29,9 +29,9 @@ const (
 // latestWentBack is the violation of a ListOffsets answer that is lower than an earlier one.
 const latestWentBack history.Kind = "latest offset decreased"
 
-// shortTimeouts make a client give up on a paused or isolated node after about two seconds. franz-go keeps a silent
+// ShortTimeouts make a client give up on a paused or isolated node after about two seconds. franz-go keeps a silent
 // coordinator until the metadata no longer lists that broker.
-var shortTimeouts = []kgo.Opt{
+var ShortTimeouts = []kgo.Opt{
 	kgo.RequestTimeoutOverhead(time.Second), kgo.ProduceRequestTimeout(time.Second), kgo.MetadataMaxAge(time.Second),
 }
 
@@ -67,7 +67,7 @@ func StartWorkload(ctx context.Context, bootstrap string, nodes Nodes, seed uint
 	readCtx, stopReading := context.WithCancel(ctx)
 	w.stopProducing, w.stopReading = stopProducing, stopReading
 	for id := range int32(producerCount) {
-		p, err := NewProducer(bootstrap, WorkloadTopic, id, seed, w.history, shortTimeouts...)
+		p, err := NewProducer(bootstrap, WorkloadTopic, id, seed, w.history, ShortTimeouts...)
 		if err != nil {
 			return nil, err
 		}
@@ -75,7 +75,7 @@ func StartWorkload(ctx context.Context, bootstrap string, nodes Nodes, seed uint
 		w.producers = append(w.producers, p)
 		w.producing.Go(func() { p.Run(produceCtx, WorkloadPartitions) })
 	}
-	if w.consumer, err = NewConsumer(bootstrap, WorkloadTopic, "billing", w.history, &w.findings, shortTimeouts...); err != nil {
+	if w.consumer, err = NewConsumer(bootstrap, WorkloadTopic, "billing", w.history, &w.findings, ShortTimeouts...); err != nil {
 		return nil, err
 	}
 	w.reading.Go(func() { w.consumer.Run(readCtx) })
@@ -94,7 +94,7 @@ func StartWorkload(ctx context.Context, bootstrap string, nodes Nodes, seed uint
 }
 
 func newAdmin(bootstrap string) (*kadm.Client, error) {
-	return kadm.NewOptClient(append(ClientOptions(bootstrap), shortTimeouts...)...)
+	return kadm.NewOptClient(append(ClientOptions(bootstrap), ShortTimeouts...)...)
 }
 
 // watchLatestOffsets asks for the latest offsets until ctx ends, and reports answers that go back (KIP-207). It ignores

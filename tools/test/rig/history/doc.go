@@ -21,5 +21,12 @@
 //
 // Commits checks committed offsets: a confirmed offset never decreases and never exceeds the highest one requested.
 //
-// History and Commits are safe for concurrent use.
+// Transactions checks consume-transform-produce loops, whose output is read with read_committed. Besides Lost,
+// Duplicate, Phantom and Changed, it finds:
+//
+//   - AbortedRead: the output of a transaction is visible although its producer never asked for a commit, or was fenced.
+//   - Torn: only a part of a transaction's output is visible.
+//   - NotAtomic: an input below the group's committed offset has no output, or a later input has.
+//
+// History, Commits and Transactions are safe for concurrent use.
 package history

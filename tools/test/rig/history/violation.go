@@ -17,6 +17,10 @@ const (
 	Changed    Kind = "changed"
 	WentBack   Kind = "committed offset decreased"
 	NeverAsked Kind = "committed offset never requested"
+
+	AbortedRead Kind = "aborted read"
+	Torn        Kind = "torn transaction"
+	NotAtomic   Kind = "offsets and output disagree"
 )
 
 // Violation is one inconsistency between the log and the history.
