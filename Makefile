@@ -168,6 +168,11 @@ bench-latency: build
 bench-cluster: build
 	go run ./bench/run cluster $(ARGS)
 
+## bench-transactions: compare transaction rate, commit latency, read_committed and coordinator load time with Kafka
+.PHONY: bench-transactions
+bench-transactions: build
+	go run ./bench/run transactions $(ARGS)
+
 ## bench-conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit
 bench-conns: build
 	go run ./bench/conns $(ARGS)

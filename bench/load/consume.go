@@ -10,7 +10,11 @@ import (
 )
 
 func (o *options) consumerOptions() []kgo.Opt {
-	return append(o.clientOptions(), kgo.FetchMaxWait(o.fetchWait))
+	opts := append(o.clientOptions(), kgo.FetchMaxWait(o.fetchWait))
+	if o.readCommitted {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	return opts
 }
 
 // consume reads every partition from the beginning until it has the requested number of records. The measured time

@@ -5,6 +5,8 @@
 // set and the client is late, when it was due. Produce latency ends at the acknowledgement, and end-to-end latency when
 // the consumer receives the record. At full speed, produce latency is mostly time spent in the client's queue.
 //
+// In the transact phase, produce latency is that of EndTxn, and end-to-end latency that of a whole transaction.
+//
 // With --raw, the produce phase sends pre-encoded batches on plain sockets, with many topics per request, so that
 // thousands of topics cost the client no more than one. Latency is then measured per request. The consume phase counts
 // records from batch headers without decoding them.

@@ -31,13 +31,14 @@ var phases = map[string]struct {
 	needsTopics bool
 	run         []func(*options, context.Context, io.Writer) error
 }{
-	"produce": {true, []func(*options, context.Context, io.Writer) error{(*options).produce}},
-	"consume": {false, []func(*options, context.Context, io.Writer) error{(*options).consume}},
-	"both":    {true, []func(*options, context.Context, io.Writer) error{(*options).produce, (*options).consume}},
-	"e2e":     {true, []func(*options, context.Context, io.Writer) error{(*options).endToEnd}},
-	"create":  {true, nil},
-	"delete":  {false, nil},
-	"ping":    {false, nil},
+	"produce":  {true, []func(*options, context.Context, io.Writer) error{(*options).produce}},
+	"consume":  {false, []func(*options, context.Context, io.Writer) error{(*options).consume}},
+	"both":     {true, []func(*options, context.Context, io.Writer) error{(*options).produce, (*options).consume}},
+	"e2e":      {true, []func(*options, context.Context, io.Writer) error{(*options).endToEnd}},
+	"transact": {true, []func(*options, context.Context, io.Writer) error{(*options).transact}},
+	"create":   {true, nil},
+	"delete":   {false, nil},
+	"ping":     {false, nil},
 }
 
 // run runs the selected mode and writes its results to w.

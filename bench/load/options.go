@@ -47,6 +47,10 @@ type options struct {
 	payload     string
 	verify      bool
 
+	transactionRecords int
+	abortEvery         int
+	readCommitted      bool
+
 	backoff        time.Duration
 	requestTimeout time.Duration
 
@@ -71,7 +75,7 @@ func parseOptions(args []string) (*options, error) {
 	var seeds, config, pids string
 	f := flag.NewFlagSet("load", flag.ContinueOnError)
 	f.StringVar(&seeds, "brokers", "127.0.0.1:29092", "comma-separated seed brokers")
-	f.StringVar(&o.mode, "mode", "both", "produce | consume | both (produce, then consume) | e2e (produce and consume concurrently) | create | delete (topics only) | ping (wait until the broker responds)")
+	f.StringVar(&o.mode, "mode", "both", "produce | consume | both (produce, then consume) | e2e (produce and consume concurrently) | transact (produce in transactions) | create | delete (topics only) | ping (wait until the broker responds)")
 	f.StringVar(&o.prefix, "topic", "load", "topic name, or name prefix if --topics is above 1")
 	f.IntVar(&o.topics, "topics", 1, "number of topics")
 	f.IntVar(&o.partitions, "partitions", 1, "partitions of each topic")
@@ -99,6 +103,9 @@ func parseOptions(args []string) (*options, error) {
 	f.Float64Var(&o.rate, "rate", 0, "records per second over all topics; 0 is as fast as possible")
 	f.StringVar(&o.payload, "payload", "text", "text (compresses about 4:1) | logs (lines of an access log) | random | zero")
 	f.BoolVar(&o.verify, "verify", false, "after producing to empty topics, check that every acknowledged record can be read at its offset, and report the longest gap between acknowledgements")
+	f.IntVar(&o.transactionRecords, "transaction-records", 100, "records in each transaction, spread evenly over the partitions")
+	f.IntVar(&o.abortEvery, "abort-every", 0, "abort one in this many transactions; 0 commits all")
+	f.BoolVar(&o.readCommitted, "read-committed", false, "consume with the isolation level read_committed")
 	f.DurationVar(&o.backoff, "backoff", 0, "wait before a retry or a metadata refresh; 0 keeps the client's exponential back-off")
 	f.DurationVar(&o.requestTimeout, "request-timeout", 0, "time after which the client gives up on a produce request; 0 keeps the client's default")
 	f.BoolVar(&o.raw, "raw", false, "use plain sockets: produce pre-encoded batches on --producers connections with --inflight requests each (not idempotent, one partition per topic), and consume without decoding")
@@ -137,6 +144,9 @@ func (o *options) check() error {
 	}
 	if o.producers < 1 || o.consumers < 1 || o.inARow < 1 || o.keys < 0 || o.inflight < 1 {
 		return errors.New("--producers, --consumers, --in-a-row and --inflight must be positive, and --keys must not be negative")
+	}
+	if o.mode == "transact" && (o.topics != 1 || o.transactionRecords < 1 || o.transactionRecords > o.buffer) {
+		return errors.New("--mode transact needs a single topic, and --transaction-records between 1 and --buffer")
 	}
 	if o.raw {
 		if len(o.seeds) != 1 || o.rate > 0 || o.keys > 0 || o.compression != "none" || o.verify {

@@ -5,15 +5,13 @@ import (
 	"flag"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
 // clusterSuite measures three nodes with replication factor 3, acks=all and min.insync.replicas=2.
 type clusterSuite struct {
-	scenarioText string
-	scenarios    []clusterScenario
-	limits       []limit // measured so far
+	scenarioRunner
+	limits []limit // measured so far
 
 	produceGB  float64
 	producers  int
@@ -24,40 +22,23 @@ type clusterSuite struct {
 	cliGB      float64
 	partitions int
 	idle       time.Duration
-	profile    time.Duration
 }
 
-// clusterScenario measures one or more lines of the table.
-type clusterScenario struct {
-	name    string
-	setup   setup
-	peers   []string
-	measure func(*clusterSuite, context.Context, *nodes) error
-}
-
-// setup is the kind of cluster that a scenario needs. Consecutive scenarios with the same setup share a cluster.
-type setup int
-
-const (
-	warmCluster    setup = iota // has carried load, so that the JVM has compiled its hot code
-	limitedCluster              // replicates through limited links
-	emptyCluster                // has done nothing, so that its memory use does not depend on earlier scenarios
-	noCluster
-)
-
-// clusterScenarios are ordered so that those that restart nodes come after those that need warm ones.
-var clusterScenarios = []clusterScenario{
-	{"produce", warmCluster, []string{ours, rival}, (*clusterSuite).measureProduce},
-	{"latency", warmCluster, []string{ours, rival}, (*clusterSuite).measureLatency},
-	{"cli", warmCluster, []string{ours}, (*clusterSuite).measureCLI},
-	{"move", warmCluster, []string{ours, rival}, (*clusterSuite).measureMove},
-	{"balance", warmCluster, []string{ours}, (*clusterSuite).measureBalance},
-	{"pause", warmCluster, []string{ours, rival}, (*clusterSuite).measurePause},
-	{"rolling", warmCluster, []string{ours, rival}, (*clusterSuite).measureRollingRestart},
-	{"kill", warmCluster, []string{ours, rival}, (*clusterSuite).measureKill},
-	{"link", limitedCluster, []string{ours, oursPlain}, (*clusterSuite).measureLink},
-	{"partitions", emptyCluster, []string{ours, rival}, (*clusterSuite).measurePartitions},
-	{"planner", noCluster, []string{ours}, (*clusterSuite).measurePlanner},
+// allScenarios are ordered so that those that restart nodes come after those that need warm ones.
+func (s *clusterSuite) allScenarios() []clusterScenario {
+	return []clusterScenario{
+		{"produce", warmCluster, []string{ours, rival}, s.measureProduce},
+		{"latency", warmCluster, []string{ours, rival}, s.measureLatency},
+		{"cli", warmCluster, []string{ours}, s.measureCLI},
+		{"move", warmCluster, []string{ours, rival}, s.measureMove},
+		{"balance", warmCluster, []string{ours}, s.measureBalance},
+		{"pause", warmCluster, []string{ours, rival}, s.measurePause},
+		{"rolling", warmCluster, []string{ours, rival}, s.measureRollingRestart},
+		{"kill", warmCluster, []string{ours, rival}, s.measureKill},
+		{"link", limitedCluster, []string{ours, oursPlain}, s.measureLink},
+		{"partitions", emptyCluster, []string{ours, rival}, s.measurePartitions},
+		{"planner", noCluster, []string{ours}, s.measurePlanner},
+	}
 }
 
 const (
@@ -73,11 +54,7 @@ const (
 var producePartitions = []int{1, 16}
 
 func (s *clusterSuite) flags(f *flag.FlagSet, o *options) {
-	var names []string
-	for _, sc := range clusterScenarios {
-		names = append(names, sc.name)
-	}
-	f.StringVar(&s.scenarioText, "scenarios", strings.Join(names, ","), "comma-separated scenarios to run")
+	s.declare(f, s.allScenarios())
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each produce, latency and failover case; a slow failover gets fewer")
 	f.Float64Var(&s.produceGB, "produce-gb", 1, "GB of record values in one produce round")
 	f.IntVar(&s.producers, "producers", 1, "producers in the produce scenario")
@@ -88,7 +65,6 @@ func (s *clusterSuite) flags(f *flag.FlagSet, o *options) {
 	f.Float64Var(&s.balanceGB, "balance-gb", 0.5, "GB of record values in the balance scenario")
 	f.IntVar(&s.partitions, "partitions", 10_000, "partitions in the partitions scenario, a multiple of 100")
 	f.DurationVar(&s.idle, "idle", 10*time.Second, "how long the nodes of the partitions scenario settle, and how long they are then observed")
-	f.DurationVar(&s.profile, "profile", 0, "save a CPU profile of this length of each Millrace node, from the start of each case, in --results")
 }
 
 func (s *clusterSuite) check(o *options, quick bool) error {
@@ -100,83 +76,25 @@ func (s *clusterSuite) check(o *options, quick bool) error {
 	if s.partitions < partitionsPerTopic || s.partitions%partitionsPerTopic != 0 {
 		return fmt.Errorf("--partitions must be a multiple of %d", partitionsPerTopic)
 	}
-	names := strings.Split(s.scenarioText, ",")
-	for _, name := range names {
-		if !slices.ContainsFunc(clusterScenarios, func(sc clusterScenario) bool { return sc.name == name }) {
-			return fmt.Errorf("--scenarios: unknown scenario %q", name)
-		}
-	}
-	s.scenarios = slices.DeleteFunc(slices.Clone(clusterScenarios), func(sc clusterScenario) bool { return !slices.Contains(names, sc.name) })
-	return nil
+	return s.selectScenarios()
 }
 
-func (s *clusterSuite) contenders() []contender {
-	cs := the(ours, rival)
-	for i := range cs {
-		cs[i].clustered = true
-	}
-	return cs
-}
-
-// measure runs all scenarios, even if some fail.
 func (s *clusterSuite) measure(ctx context.Context, b *bench) error {
+	var contenders []contender
 	for _, c := range b.o.peers {
-		s.measureContender(ctx, b, c)
+		contenders = append(contenders, c)
 		if c.name == ours { // the link scenario compares Millrace with itself
 			plain := the(oursPlain)[0]
 			plain.sets = slices.Concat(b.o.sets[ours], plain.sets)
-			s.measureContender(ctx, b, plain)
+			contenders = append(contenders, plain)
 		}
 	}
-	if n := len(b.rows.notes); n > 0 {
-		return fmt.Errorf("failed scenarios: %d", n)
-	}
-	return ctx.Err()
-}
-
-// measureContender runs a contender's scenarios. After a failure it continues on a new cluster.
-func (s *clusterSuite) measureContender(ctx context.Context, b *bench, c contender) {
-	n := &nodes{b: b}
-	defer n.discard()
-	for _, sc := range s.scenarios {
-		if !slices.Contains(sc.peers, c.name) || ctx.Err() != nil {
-			continue
-		}
-		if err := s.runScenario(ctx, n, c, sc); err != nil && ctx.Err() == nil {
-			b.rows.note("%s: failed to measure %s: %v; node logs: %s", sc.name, c.name, err, n.saveLogs(sc.name))
-			n.discard()
-		}
-	}
-}
-
-func (s *clusterSuite) runScenario(ctx context.Context, n *nodes, c contender, sc clusterScenario) error {
-	ctx, cancel := context.WithTimeout(ctx, scenarioTime)
-	defer cancel()
-	if sc.setup == noCluster {
-		n.discard()
-	} else if n.peer == nil || n.setup != sc.setup {
-		n.discard()
-		if err := n.start(ctx, c, sc.setup); err != nil {
-			return err
-		}
-		if sc.setup == warmCluster {
-			if err := n.warmUp(ctx, replicated("produce", 16, recordsOf(2*n.b.o.warmGB, clusterRecordBytes))); err != nil {
-				return err
-			}
-		}
-	}
-	return sc.measure(s, ctx, n)
+	return s.measureAll(ctx, b, contenders)
 }
 
 // replicated returns work on three replicas whose records are read back afterwards.
 func replicated(mode string, partitions int, records int64) work {
 	return work{mode: mode, partitions: partitions, records: records, size: clusterRecordBytes, replicas: nodeCount, verify: true, maxTime: scenarioTime}
-}
-
-// measureCase runs the rounds of one case.
-func (s *clusterSuite) measureCase(ctx context.Context, n *nodes, rounds int, scenario, setting string, w work) error {
-	defer n.profile(ctx, s.profile, scenario, caseText(w.partitions, ""), setting)()
-	return n.b.rounds(ctx, rounds, []*peer{n.peer}, trial{scenario: scenario, setting: setting, phases: []phase{{name: w.mode, work: w}}})
 }
 
 func (s *clusterSuite) measureProduce(ctx context.Context, n *nodes) error {

@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 )
 
-// comparison is one line of the cluster suite's table.
+// comparison is one line of the table of the cluster suite or the transactions suite.
 type comparison struct {
 	name   string
 	cell   cell // without a contender
@@ -65,9 +65,7 @@ func (s *clusterSuite) comparisons() []comparison {
 	many("move leaders off a killed node, s", "failover", 2, func(x row) float64 { return x.Seconds })
 	many("idle CPU per node, % of a core", "idle", 2, func(x row) float64 { return 100 * x.BrokerCPUS / x.Seconds / nodeCount })
 	many("RSS per node, MiB", "idle", 0, func(x row) float64 { return x.BrokerRSSMiB / nodeCount })
-	return slices.DeleteFunc(out, func(c comparison) bool {
-		return !slices.ContainsFunc(s.scenarios, func(sc clusterScenario) bool { return sc.name == c.cell.scenario })
-	})
+	return slices.DeleteFunc(out, func(c comparison) bool { return !s.has(c.cell.scenario) })
 }
 
 // of returns a contender's figure. ok is false if there is none, or if a round had errors.
@@ -118,9 +116,17 @@ func (c comparison) judge(r *rows) (v verdict, ok bool) {
 
 func (s *clusterSuite) print(w io.Writer, r *rows) {
 	fmt.Fprint(w, "Three nodes, RF 3, acks=all, min.insync.replicas=2, 1 KiB records. Millrace flushes on every replica, and Kafka does not.\n\n")
+	printComparisons(w, r, s.comparisons(), s.limits)
+}
+
+func (s *clusterSuite) judge(r *rows) []verdict {
+	return judgeComparisons(r, s.comparisons(), s.limits)
+}
+
+func printComparisons(w io.Writer, r *rows, comparisons []comparison, limits []limit) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "figure\tmillrace\tkafka\tratio\ttarget\tverdict")
-	for _, c := range s.comparisons() {
+	for _, c := range comparisons {
 		text := func(peer string) string {
 			if figure, ok := c.of(r, peer); ok {
 				return figure.format(c.places)
@@ -134,7 +140,7 @@ func (s *clusterSuite) print(w io.Writer, r *rows) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", c.name, text(ours), text(rival), v.have, v.target, word)
 	}
-	for _, l := range s.limits {
+	for _, l := range limits {
 		v := l.verdict()
 		fmt.Fprintf(t, "%s\t%s\t-\t-\t%s\t%s\n", l.name, v.have, v.target, v.word())
 	}
@@ -142,13 +148,13 @@ func (s *clusterSuite) print(w io.Writer, r *rows) {
 	fmt.Fprintln(w)
 }
 
-func (s *clusterSuite) judge(r *rows) (out []verdict) {
-	for _, c := range s.comparisons() {
+func judgeComparisons(r *rows, comparisons []comparison, limits []limit) (out []verdict) {
+	for _, c := range comparisons {
 		if v, ok := c.judge(r); ok {
 			out = append(out, v)
 		}
 	}
-	for _, l := range s.limits {
+	for _, l := range limits {
 		out = append(out, l.verdict())
 	}
 	return out

@@ -48,8 +48,8 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 	o.suite.print(w, rows)
 	rows.printNotes(w)
 	rows.printDisturbed(w)
-	if _, ok := o.suite.(*clusterSuite); ok {
-		w = io.Discard // its table includes the verdicts
+	if _, ok := o.suite.(interface{ printsVerdicts() }); ok {
+		w = io.Discard
 	}
 	missed := printVerdicts(w, o.suite.judge(rows))
 	if err == nil && missed > 0 && o.strict {

@@ -30,6 +30,8 @@ type nodes struct {
 	// peer is nil while no cluster runs.
 	*peer
 	setup setup
+	// warm is set once the nodes have carried a warm-up.
+	warm  bool
 	links []*limitedLink
 }
 
@@ -38,7 +40,11 @@ func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
 	if n.peer, err = n.b.o.newPeer(0, c); err != nil {
 		return err
 	}
-	n.setup, n.addr = s, strings.Join(n.addrsWithout(0), ",")
+	n.setup, n.warm = s, false
+	if s == singleNode || s == emptyNode {
+		return n.b.o.start(ctx, n.peer)
+	}
+	n.addr = strings.Join(n.addrsWithout(0), ",")
 	flags := []string{"--nodes", strconv.Itoa(nodeCount)}
 	if s == limitedCluster {
 		flags = append(flags, "--proxy-port", strconv.Itoa(n.port+proxyOffset))
@@ -124,7 +130,7 @@ func (n *nodes) startAgain(ctx context.Context, id int32) error {
 }
 
 func (n *nodes) warmUp(ctx context.Context, w work) error {
-	w.verify = false
+	w.verify, n.warm = false, true
 	return n.b.warmUp(ctx, []*peer{n.peer}, phase{work: w})
 }
 
@@ -140,6 +146,9 @@ func (n *nodes) saveLogs(scenario string) string {
 		return "none"
 	}
 	logs, _ := filepath.Glob(filepath.Join(n.dir, "node*", "server.log*")) // the pattern is valid
+	if len(logs) == 0 {                                                    // a single Millrace node
+		logs = []string{filepath.Join(n.dir, "server.log")}
+	}
 	var all []byte
 	for _, log := range logs {
 		text, _ := os.ReadFile(log) // the other logs are still useful
@@ -156,7 +165,7 @@ func (n *nodes) saveLogs(scenario string) string {
 // profiles are saved. A node that is killed meanwhile leaves no profile.
 func (n *nodes) profile(ctx context.Context, length time.Duration, words ...string) (wait func()) {
 	var saving sync.WaitGroup
-	for id := int32(1); id <= nodeCount && length > 0 && n.program == ours; id++ {
+	for id := int32(1); int(id) <= len(n.pids) && length > 0 && n.program == ours; id++ {
 		url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", n.addrOf(id, launch.HTTPOffset), max(length.Seconds(), 1))
 		path := fmt.Sprintf("%s-node%d.pprof", n.resultFile(words...), id)
 		saving.Go(func() {

@@ -23,12 +23,13 @@ type suite interface {
 
 // suites maps subcommand names to suites.
 var suites = map[string]func() suite{
-	"overview": func() suite { return new(overview) },
-	"topics":   func() suite { return new(topicsSuite) },
-	"produce":  func() suite { return new(produceSuite) },
-	"consume":  func() suite { return new(consumeSuite) },
-	"latency":  func() suite { return new(latencySuite) },
-	"cluster":  func() suite { return new(clusterSuite) },
+	"overview":     func() suite { return new(overview) },
+	"topics":       func() suite { return new(topicsSuite) },
+	"produce":      func() suite { return new(produceSuite) },
+	"consume":      func() suite { return new(consumeSuite) },
+	"latency":      func() suite { return new(latencySuite) },
+	"cluster":      func() suite { return new(clusterSuite) },
+	"transactions": func() suite { return new(transactionsSuite) },
 }
 
 func suiteNames() []string { return slices.Sorted(maps.Keys(suites)) }

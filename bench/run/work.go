@@ -24,6 +24,9 @@ type work struct {
 	// verify reads the acknowledged records back after the phase.
 	verify                  bool
 	backoff, requestTimeout time.Duration
+	// transactionRecords is the size of a transaction. Every abortEvery-th one aborts.
+	transactionRecords, abortEvery int
+	readCommitted                  bool
 	// raw selects the client that uses plain sockets and pre-encoded batches.
 	raw bool
 	// maxTime limits the phase. If cut is set, reaching it yields a partial result instead of an error.
@@ -63,6 +66,11 @@ func (w work) loadArgs(topic string) []string {
 	number("producers", w.producers)
 	number("consumers", w.consumers)
 	number("keys", w.keys)
+	number("transaction-records", w.transactionRecords)
+	number("abort-every", w.abortEvery)
+	if w.readCommitted {
+		args = append(args, "--read-committed")
+	}
 	if w.records > 0 {
 		args = append(args, "--records", strconv.FormatInt(w.records, 10))
 	}

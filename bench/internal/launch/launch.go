@@ -27,7 +27,12 @@ const ReplicationOffset = 50
 // returns its PIDs. flags are further arguments for the script. The caller must call Stop even after an error, because
 // processes may have started.
 func Start(ctx context.Context, name, dir string, port int, sets []string, flags ...string) (pids []int, err error) {
-	args := append([]string{"start", name, "--dir", dir, "--port", strconv.Itoa(port), "--fresh"}, flags...)
+	return StartAgain(ctx, name, dir, port, sets, append([]string{"--fresh"}, flags...)...)
+}
+
+// StartAgain is like Start, but keeps the data of a broker that was stopped.
+func StartAgain(ctx context.Context, name, dir string, port int, sets []string, flags ...string) (pids []int, err error) {
+	args := append([]string{"start", name, "--dir", dir, "--port", strconv.Itoa(port)}, flags...)
 	for _, s := range sets {
 		args = append(args, "--set", s)
 	}
