@@ -108,7 +108,6 @@ func (c *cluster) properties(n *node) string {
 		"group.initial.rebalance.delay.ms=0",
 		fmt.Sprint("offsets.topic.num.partitions=", rig.AuditGroups),
 		"transaction.state.log.num.partitions=3",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=200",
 		"leader.imbalance.check.interval.seconds=2",
 	}
 	listeners := "listeners=PLAINTEXT://" + a.client + ",CONTROLLER://" + a.controller

@@ -9,10 +9,14 @@
 //   - all replicas are in sync again after each fault;
 //   - no acknowledged record is lost, duplicated or reordered, and no record that was consumed changes (package history);
 //   - neither a committed offset nor the latest offset of a partition ever decreases;
+//   - a consume-transform-produce workload commits transactions during and after each fault, processes each input exactly
+//     once, and leaves no transaction open (package exactlyonce, which adds faults of the clients);
 //   - the segment files of all replicas hold the same bytes at the end.
 //
-// With --upgrade-from, the nodes start with an older program, and the same checks run during a rolling upgrade, a
-// roll-back and the raising of the feature level (upgrade.go). `make test-upgrade` does that.
+// With --plant, the nodes run a build with a bug in its transactions, to show that the checks can fail (plant.go).
+//
+// With --upgrade-from, the nodes start with an older program, and the checks other than those of transactions run during
+// a rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). `make test-upgrade` does that.
 //
 // As root, each node runs in a network namespace of its own, and nftables drops the packets of a cut link. Otherwise the
 // nodes talk through proxies that stop forwarding. Clients can always reach every running node, so they do reach a

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,14 +20,16 @@ import (
 )
 
 type options struct {
-	binary    string
-	oldBinary string
-	faults    int
-	only      string
-	limit     time.Duration
-	seed      uint64
-	network   string
-	keep      bool
+	binary       string
+	oldBinary    string
+	faults       int
+	only         string
+	limit        time.Duration
+	seed         uint64
+	network      string
+	keep         bool
+	plant        string
+	keepOldEpoch bool
 }
 
 func main() { program.Main("cluster", parseOptions, run) }
@@ -41,11 +44,17 @@ func parseOptions(args []string) (o options, err error) {
 	f.Uint64Var(&o.seed, "seed", rand.Uint64(), "seed of the random choices")
 	f.StringVar(&o.network, "network", "auto", "how links are cut: namespaces, proxy or auto")
 	f.BoolVar(&o.keep, "keep", false, "keep the nodes' data and output after a successful run too")
+	bugs := strings.Join(slices.Sorted(maps.Keys(plantedBugs)), ", ")
+	f.StringVar(&o.plant, "plant", "", "build the program with a bug, and succeed only if the bug is found: "+bugs)
+	f.BoolVar(&o.keepOldEpoch, "keep-old-epoch", false, "expose the old transaction protocol to delayed requests that it cannot handle; the run should fail")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
 	if !slices.Contains([]string{"auto", "namespaces", "proxy"}, o.network) {
 		return o, errors.New("--network must be namespaces, proxy or auto")
+	}
+	if _, ok := plantedBugs[o.plant]; !ok && o.plant != "" {
+		return o, errors.New("--plant must be one of " + bugs)
 	}
 	return o, nil
 }
@@ -58,7 +67,11 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	if err := runIn(ctx, dir, o); err != nil {
+	test := runIn
+	if o.plant != "" {
+		test = runPlanted
+	}
+	if err := test(ctx, dir, o); err != nil {
 		return fmt.Errorf("%w\nseed %d; the nodes' data and output are in %s", err, o.seed, dir)
 	}
 	if o.keep {
@@ -123,7 +136,7 @@ func injectFaults(ctx context.Context, c *cluster, w *rig.Workload, dir string, 
 		return "", err
 	}
 	defer log.Close()
-	transactions, err := exactlyonce.Start(ctx, c.bootstrap(), c, exactlyonce.Options{Seed: o.seed, Log: log})
+	transactions, err := exactlyonce.Start(ctx, c.bootstrap(), c, exactlyonce.Options{Seed: o.seed, KeepOldEpoch: o.keepOldEpoch, Log: log})
 	defer transactions.Close()
 	if err != nil {
 		return "", err

@@ -1,0 +1,11 @@
+package main
+
+import "testing"
+
+func TestPlantedBugsStillFitTheSource(t *testing.T) {
+	for name, bug := range plantedBugs {
+		if _, err := bug.apply("../../.."); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
