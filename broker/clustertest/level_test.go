@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
@@ -44,26 +43,5 @@ func TestTransactionsAreRefusedUntilTheLevelIsRaised(t *testing.T) {
 		c.Await("transaction.version is 2", func() bool { return transactionVersion(n) == 2 })
 	}
 
-	// Two of the three leaders are on other brokers than the coordinator.
-	c.CreateTopic("t", [][]int32{{1}, {2}, {3}})
-	client := c.Client(kgo.TransactionalID("billing-1"), kgo.DefaultProduceTopic("t"), kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	if err := client.BeginTransaction(); err != nil {
-		t.Fatal(err)
-	}
-	if err := client.ProduceSync(t.Context(), &kgo.Record{Partition: 0}, &kgo.Record{Partition: 1}, &kgo.Record{Partition: 2}).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	if err := client.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
-		t.Fatal(err)
-	}
-	read := 0
-	c.Await("the records are committed", func() bool {
-		read += client.PollFetches(nil).NumRecords()
-		return read == 3
-	})
-	for _, n := range c.Brokers {
-		if n.Metric("broker_calls_total") == 0 {
-			t.Errorf("broker at %s has counted no calls", n.Addr)
-		}
-	}
+	commitOnAllBrokers(t, c)
 }
