@@ -159,7 +159,7 @@ func TestTransactionsOfAnAdoptedKafkaNodeAreFinished(t *testing.T) {
 	n := brokertest.New(t, []string{unzip(t, "testdata/kafka-4.4-transactions.zip")}, map[string]string{"log.retention.ms": "-1"})
 	for range 2 { // the second start reads what the first has written
 		n.Restart(t)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // under an earlier clock, the open transaction lasts its full minute
 		client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.ConsumeTopics("marked", "unmarked"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		if err != nil {
 			t.Fatal(err)
