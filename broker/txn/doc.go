@@ -31,7 +31,9 @@
 //   - No producer gets the epoch 32767, so every producer can be fenced.
 //   - A producer ID is never handed out twice: the controller reserves blocks of IDs in the metadata log before use.
 //
-// As in Kafka, a request that changes nothing is answered without proof that this broker is still the coordinator.
+// A refusal, or the answer to a retry, waits for proof that this broker is still the coordinator
+// (coordinator.Shard.Confirm). As in Kafka, a description or the verification of a partition does not: with the old
+// protocol that would cost each transaction another write.
 //
 // # Flushes
 //

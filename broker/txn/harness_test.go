@@ -71,6 +71,7 @@ func newWorld(t testing.TB, version int16) *world {
 }
 
 func (w *world) Partition(string, int32) coordinator.Partition { return w.leadership }
+func (w *world) IsOnlyReplica(string, int32) bool              { return false }
 func (w *world) TopicID(string) ([16]byte, bool)               { return [16]byte{1}, true }
 
 func (w *world) PartitionCount(topic string) (int32, bool) {

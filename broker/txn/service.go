@@ -49,6 +49,7 @@ func New(o Options) *Service {
 	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
+		NoOp:   encodeRecord("", &absent, 0), // the empty ID cannot exist
 		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now,
 	}, s.newShard)
 	return s

@@ -148,6 +148,20 @@ func TestRetryOfInitProducerIDIsNotFencedByItsFirstAttempt(t *testing.T) {
 	w.want(w.write("a", p, 0), nil)
 }
 
+func TestReplacedCoordinatorNeitherFencesNorAcknowledgesACommit(t *testing.T) {
+	w := newWorld(t, 1)
+	p := w.begin("a")
+	w.want(w.write("a", p, 0), nil)
+	w.want(w.end("a", p, true), nil)
+
+	// The producer has continued at another coordinator, so nothing is committed here any more.
+	commit, write := w.end("a", p, true), w.write("a", producer{p.id, p.epoch + 1}, 0)
+	w.clock = w.clock.Add(maxWait)
+	w.s.runtime.Timers().Fire()
+	w.want(commit, kerr.CoordinatorNotAvailable)
+	w.want(write, kerr.CoordinatorNotAvailable)
+}
+
 func TestProducerContinuesUnderANewIDWhenItsEpochsRunOut(t *testing.T) {
 	last := producer{7, lastUsableEpoch}
 	commit := func(w *world) *result { return w.end("a", last, true) }

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -97,8 +98,16 @@ func (t *transaction) run(r *request) {
 		})
 	case d.mustWait():
 		t.wait(r, d.err)
-	default:
+	case d.err == nil && t.sh.lookup(t.id).state == ongoing: // the partitions are in the transaction already
 		t.answer(r, d)
+	default:
+		// A coordinator that was replaced without knowing it would fence the current producer, or take the commit of a
+		// later transaction for a retry. Refusals and retries are rare, so they can afford a write.
+		t.sh.Disarm(&r.deadline)
+		t.sh.Confirm(maxWait, func(err *kerr.Error) {
+			d.err = cmp.Or(err, d.err)
+			t.answer(r, d)
+		})
 	}
 }
 
