@@ -209,6 +209,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 	b.meta.Subscribe(image, b.replicas.Apply)
 	b.meta.Subscribe(image, b.deleteOffsetsOfDeletedTopics)
 	b.meta.Subscribe(image, b.disconnectFenced)
+	b.meta.Subscribe(image, b.admin.TrackBrokers)
 	if err := b.meta.AwaitPublished(ctx, registered); err != nil {
 		return err
 	}

@@ -28,11 +28,15 @@ type Admin struct {
 
 	// all caches the topic list of the last Metadata response for all topics.
 	all atomic.Pointer[allTopics]
+	// recent is written by TrackBrokers.
+	recent atomic.Pointer[recentBrokers]
 }
 
 // New returns an Admin.
 func New(images Images, creator TopicCreator, dirs LogDirs) *Admin {
-	return &Admin{images: images, creator: creator, dirs: dirs}
+	a := &Admin{images: images, creator: creator, dirs: dirs}
+	a.recent.Store(&recentBrokers{})
+	return a
 }
 
 // Bit fields of authorized operations, as Kafka reports them without an authorizer. operationsNotAsked means that the

@@ -3,10 +3,13 @@ package admin_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/server"
 	"millrace/replication/election"
 )
 
@@ -34,9 +37,14 @@ func openCluster(t *testing.T) *bench {
 
 func (b *bench) wantBrokers(want string) {
 	b.t.Helper()
+	b.wantBrokersFor(local, want)
+}
+
+func (b *bench) wantBrokersFor(c server.Client, want string) {
+	b.t.Helper()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
-	resp := check(b.t, req, b.Metadata(local, req))
+	resp := check(b.t, req, b.Metadata(c, req))
 	got := fmt.Sprint("controller ", resp.ControllerID)
 	for _, x := range resp.Brokers {
 		got += fmt.Sprintf(" %d@%s:%d", x.NodeID, x.Host, x.Port)
@@ -55,6 +63,27 @@ func TestMetadataListsLiveBrokersAndALiveController(t *testing.T) {
 	b.wantBrokers("controller 0 0@host0:9000")
 	b.register(0, election.Stopped, "PLAINTEXT")
 	b.wantBrokers("controller 1 1@127.0.0.1:9092")
+}
+
+func TestMetadataListsAFencedBrokerToLibrdkafkaForNineSeconds(t *testing.T) {
+	const without, with = "controller 1 0@host0:9000 1@127.0.0.1:9092", "controller 1 0@host0:9000 1@127.0.0.1:9092 2@host2:9000"
+	for _, software := range []string{"librdkafka", "confluent-kafka-python"} {
+		b, client := openCluster(t), local
+		client.Software = software
+		b.TrackBrokers(nil, b.store.Image())
+		b.wantBrokersFor(client, with)
+		b.register(2, election.Fenced, "PLAINTEXT")
+		b.wantBrokersFor(client, with) // subscribers see an image later than requests do
+		synctest.Test(t, func(*testing.T) {
+			for range 9 {
+				b.TrackBrokers(nil, b.store.Image())
+				b.wantBrokersFor(client, with)
+				b.wantBrokers(without)
+				time.Sleep(time.Second)
+			}
+			b.wantBrokersFor(client, without)
+		})
+	}
 }
 
 func TestDescribeClusterListsFencedBrokersOnRequest(t *testing.T) {

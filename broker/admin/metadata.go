@@ -44,7 +44,7 @@ func (a *Admin) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.Metad
 func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, missing []string) {
 	resp = req.ResponseKind().(*kmsg.MetadataResponse)
 	live := liveBrokers(im.Image, c.Listener)
-	for _, b := range live {
+	for _, b := range append(live, a.recentlyFenced(im.Image, c, live)...) {
 		out := kmsg.NewMetadataResponseBroker()
 		out.NodeID, out.Host, out.Port, out.Rack = b.id, b.host, b.port, b.rack
 		resp.Brokers = append(resp.Brokers, out)

@@ -67,6 +67,7 @@ func (f releaseFunc) Release() { f() }
 type Client struct {
 	ID       string // client.id, "" if absent; at most 256 bytes
 	Host     string // IP address without port
+	Software string // the client library's name from ApiVersions, "" if absent
 	Listener *Listener
 	ConnID   uint64
 }

@@ -134,7 +134,8 @@ func (r *Request) Release() { r.unref() }
 // Client returns the sender of the request.
 func (r *Request) Client() Client {
 	c := r.Conn
-	return Client{ID: c.clientID(r.Header.ClientID), Host: c.host, Listener: c.listener, ConnID: c.id}
+	software, _ := c.Software()
+	return Client{ID: c.clientID(r.Header.ClientID), Host: c.host, Software: software, Listener: c.listener, ConnID: c.id}
 }
 
 // complete publishes the response, which the caller has written to r.
