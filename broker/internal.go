@@ -194,7 +194,7 @@ const commitTimeout = 30 * time.Second
 // Append appends one batch in the leadership's epoch, after the batches of earlier calls. It calls done, on another
 // goroutine, when the batch is committed, has failed or has timed out.
 func (p internalPartition) Append(b batch.Batch, done func(baseOffset int64, err error)) {
-	p.append(b, &internalAppend{done: done})
+	p.append(b, &internalAppend{done: done, rules: segment.TxnRules{FromCoordinator: true}})
 }
 
 // AppendMarker is Append for a marker.

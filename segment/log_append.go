@@ -59,7 +59,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.checkAppendable(leaderEpoch); err != nil {
 		return info, next, err
 	}
-	dup, err := l.checkProducer(b)
+	dup, err := l.checkProducer(b, rules)
 	if err != nil {
 		return info, next, err
 	}

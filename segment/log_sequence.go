@@ -6,7 +6,10 @@ import (
 )
 
 // checkProducer checks the epoch and sequence of a batch. dup is not nil if b is a retry. The caller holds l.mu.
-func (l *Log) checkProducer(b batch.Batch) (dup *producer.Entry, err error) {
+func (l *Log) checkProducer(b batch.Batch, rules TxnRules) (dup *producer.Entry, err error) {
+	if rules.FromCoordinator {
+		return nil, l.producers.CheckEpoch(b)
+	}
 	if l.end.Load() == 0 && !l.cfg.Recreated {
 		if err := producer.CheckFirst(b); err != nil {
 			return nil, err
@@ -21,7 +24,7 @@ func (l *Log) ExpectRetry(b batch.Batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.lifecycle.closed() {
-		if _, err := l.checkProducer(b); err == nil {
+		if _, err := l.checkProducer(b, TxnRules{}); err == nil {
 			l.producers.Expect(b, l.dir.nowMs())
 		}
 	}

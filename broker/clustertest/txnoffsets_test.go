@@ -164,7 +164,7 @@ func TestOffsetsOfAnAbandonedTransactionBecomeStable(t *testing.T) {
 	offsetsPartition := kadm.TopicsSet{"__consumer_offsets": {0: {}}}
 	producers, err := admin.DescribeProducers(t.Context(), offsetsPartition)
 	open := producers["__consumer_offsets"].Partitions[0].ActiveProducers[listed["abandoned"].ProducerID]
-	if err != nil || open.CurrentTxnStartOffset <= 0 {
+	if err != nil || open.CurrentTxnStartOffset <= 0 || open.LastSequence != 0 {
 		t.Fatalf("producers: %+v, %v", producers, err)
 	}
 	resp := c.Node(1).Do(&kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{

@@ -210,10 +210,11 @@ func (w *Writer) build(records []Record, writes []*write) (batch.Batch, error) {
 	}
 	w.builder.Reset()
 	w.builder.LeaderEpoch = w.part.LeaderEpoch()
-	w.builder.ProducerID, w.builder.ProducerEpoch, w.builder.Transactional = batch.NoProducerID, batch.NoProducerEpoch, false
-	if p := writes[0].producer; p != nil { // without a sequence number: a coordinator never retries a batch
-		w.builder.ProducerID, w.builder.ProducerEpoch, w.builder.Transactional = p.ID, p.Epoch, true
+	p, sequence := Producer{batch.NoProducerID, batch.NoProducerEpoch}, batch.NoSequence
+	if w.builder.Transactional = writes[0].producer != nil; w.builder.Transactional {
+		p, sequence = *writes[0].producer, 0 // the log does not check it: a coordinator never retries a batch
 	}
+	w.builder.ProducerID, w.builder.ProducerEpoch, w.builder.BaseSequence = p.ID, p.Epoch, sequence
 	for _, r := range records {
 		w.builder.Add(now, r.Key, r.Value)
 	}

@@ -92,9 +92,6 @@ func (s *State) Check(b batch.Batch) (dup *Entry, err error) {
 		return nil, p.checkMarker(b)
 	}
 	seq := b.BaseSequence()
-	if seq == batch.NoSequence && epoch >= p.epoch { // from a coordinator; validation refuses it from a client
-		return nil, nil
-	}
 	if epoch == p.epoch {
 		if e := p.find(seq, b.LastSequence()); e != nil {
 			return e, nil

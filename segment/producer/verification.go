@@ -32,6 +32,17 @@ type TxnRules struct {
 	// BumpsEpoch is set under transaction version 2, in which each transaction has a producer epoch of its own, and
 	// its markers have the next one.
 	BumpsEpoch bool
+	// FromCoordinator is set for a batch that a coordinator writes for a producer. As in Kafka, each such batch has the
+	// sequence 0, so CheckEpoch takes the place of Check.
+	FromCoordinator bool
+}
+
+// CheckEpoch returns an error if the producer of b has been fenced.
+func (s *State) CheckEpoch(b batch.Batch) error {
+	if p := s.producers[b.ProducerID()]; p != nil && b.ProducerEpoch() < p.epoch {
+		return p.fenced(b.ProducerEpoch())
+	}
+	return nil
 }
 
 // BeginVerification returns the Guard for a transactional batch. needed is false if the producer's transaction is open
