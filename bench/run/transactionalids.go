@@ -109,12 +109,16 @@ func awaitLoaded(ctx context.Context, addr string, count int) (answered, loaded 
 		req.TransactionalIDs = append(req.TransactionalIDs, transactionalID(i))
 	}
 	for ; ctx.Err() == nil; time.Sleep(loadPoll) {
+		// A broker may hold DescribeTransactions until it has loaded the IDs.
+		if answered.IsZero() {
+			if _, err = ask[*kmsg.ApiVersionsResponse](ctx, addr, kmsg.NewPtrApiVersionsRequest()); err != nil {
+				continue
+			}
+			answered = time.Now()
+		}
 		var resp *kmsg.DescribeTransactionsResponse
 		if resp, err = ask[*kmsg.DescribeTransactionsResponse](ctx, addr, req); err != nil {
 			continue
-		}
-		if loaded = time.Now(); answered.IsZero() {
-			answered = loaded
 		}
 		for _, t := range resp.TransactionStates {
 			if t.ErrorCode != 0 {
@@ -122,7 +126,7 @@ func awaitLoaded(ctx context.Context, addr string, count int) (answered, loaded 
 			}
 		}
 		if err == nil {
-			return answered, loaded, nil
+			return answered, time.Now(), nil
 		}
 	}
 	return answered, loaded, fmt.Errorf("wait for the coordinator: %w: %w", ctx.Err(), err)
