@@ -9,8 +9,8 @@
 //   - all replicas are in sync again after each fault;
 //   - no acknowledged record is lost, duplicated or reordered, and no record that was consumed changes (package history);
 //   - neither a committed offset nor the latest offset of a partition ever decreases;
-//   - a consume-transform-produce workload commits transactions during and after each fault, processes each input exactly
-//     once, and leaves no transaction open (package exactlyonce, which adds faults of the clients);
+//   - a consume-transform-produce workload processes each input exactly once, leaves no transaction open, and commits
+//     while a single node is dead, paused or isolated (package exactlyonce, which adds faults of the clients);
 //   - the segment files of all replicas hold the same bytes at the end.
 //
 // With --plant, the nodes run a build with a bug in its transactions, to show that the checks can fail (plant.go).

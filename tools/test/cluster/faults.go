@@ -30,6 +30,9 @@ const (
 	failover effect = iota
 	// degraded serves, with or without the victim.
 	degraded
+	// stalledTransactions is like degraded, but need not commit transactions. They need a direct link between their
+	// coordinator and the leaders of their partitions, and the controller fences neither end of a link that is cut.
+	stalledTransactions
 	// outage need not serve.
 	outage
 )
@@ -47,7 +50,7 @@ var faults = []fault{
 	{name: "one-way partition", victim: (*trial).anyNode, inject: (*trial).cutOneWay, effect: degraded},
 	{name: "SIGSTOP the controller", victim: (*trial).controller, inject: (*trial).pause},
 	{name: "isolate the controller", victim: (*trial).controller, inject: (*trial).isolate},
-	{name: "cut one link", victim: (*trial).anyNode, inject: (*trial).cutLink, effect: degraded},
+	{name: "cut one link", victim: (*trial).anyNode, inject: (*trial).cutLink, effect: stalledTransactions},
 	{name: "kill -9 nodes in quick turn", victim: (*trial).anyNode, inject: (*trial).killInTurn, effect: outage},
 	{name: "overlapping faults", victim: (*trial).anyNode, inject: (*trial).overlap, effect: outage},
 }
@@ -80,7 +83,11 @@ func (t *trial) run(ctx context.Context, f fault) error {
 		}
 	}
 	if f.effect != outage {
-		if err := t.awaitProgress(ctx); err != nil {
+		await := t.awaitProgress
+		if f.effect == stalledTransactions {
+			await = t.workload.AwaitProgress
+		}
+		if err := await(ctx); err != nil {
 			return fmt.Errorf("during the fault: %w", err)
 		}
 		fmt.Printf("; serving after %v", time.Since(began).Round(time.Millisecond))
