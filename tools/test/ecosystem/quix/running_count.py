@@ -20,7 +20,6 @@ app = Application(
     consumer_group="quix",
     auto_offset_reset="earliest",
     processing_guarantee="exactly-once",
-    commit_interval=2,
     state_dir=directory + "/state",
     # With these two settings a new process does not wait a minute for the membership and the transaction of a killed one.
     consumer_extra_config={"session.timeout.ms": 10000},
