@@ -172,6 +172,9 @@ func (op *produceOp) appendOne(requested *wire.ProduceTopic, in *wire.ProducePar
 	if op.refusal != nil {
 		err = op.refusal
 	}
+	if err == kerr.InvalidProducerIDMapping {
+		res.message = "the transactional batches of one request must have the same producer ID and epoch"
+	}
 	if err == replica.ErrOpening {
 		// Waiting saves the producer a retry, in which its next batch could overtake this one.
 		if !op.mayBlock {

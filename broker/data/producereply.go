@@ -66,12 +66,13 @@ func (res *produceResult) refuse(p *replication.Partition, err error) {
 	}
 	switch {
 	case err == kerr.UnsupportedCompressionType, // the request version is too old for the codec
+		err == kerr.InvalidProducerEpoch, err == kerr.InvalidTxnState, // from verification
 		errors.Is(err, batch.ErrNotOneBatch), errors.Is(err, batch.ErrUnsupportedMagic):
 		return
 	}
 	switch res.err {
 	case kerr.InvalidRecord.Code, kerr.InvalidTimestamp.Code, kerr.UnsupportedCompressionType.Code,
-		kerr.OutOfOrderSequenceNumber.Code, kerr.InvalidProducerEpoch.Code:
+		kerr.OutOfOrderSequenceNumber.Code, kerr.InvalidProducerEpoch.Code, kerr.InvalidTxnState.Code:
 		res.logStart = p.LogStartOffset()
 	}
 }

@@ -97,8 +97,11 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 	if op.verifications == nil || op.verifications[slot].guard == nil {
 		guard, needed, err := p.Log().BeginVerification(b.ProducerID(), b.ProducerEpoch())
 		switch {
+		case err != nil: // the log knows a later epoch, so the coordinator would refuse the batch too
+			op.results[slot].message = err.Error()
+			return nil, kerr.InvalidProducerEpoch
 		case !needed:
-			return guard, err
+			return guard, nil
 		case !op.mayBlock:
 			return nil, segment.ErrWouldBlock
 		}

@@ -70,7 +70,7 @@ func txnOffsetCommitCode(version, code int16) int16 {
 	switch {
 	case code == kerr.ProducerFenced.Code:
 		return kerr.InvalidProducerEpoch.Code
-	case code == kerr.TransactionAbortable.Code && version < 3:
+	case code == kerr.TransactionAbortable.Code && version < 4:
 		return kerr.InvalidTxnState.Code
 	case code == kerr.CoordinatorLoadInProgress.Code && version < 2:
 		return kerr.CoordinatorNotAvailable.Code

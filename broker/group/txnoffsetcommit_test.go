@@ -76,8 +76,8 @@ func TestUnverifiedCommitChangesNothing(t *testing.T) {
 		version      int16
 		answer, want *kerr.Error
 	}{
-		{3, kerr.TransactionAbortable, kerr.TransactionAbortable},
-		{2, kerr.TransactionAbortable, kerr.InvalidTxnState},
+		{4, kerr.TransactionAbortable, kerr.TransactionAbortable},
+		{3, kerr.TransactionAbortable, kerr.InvalidTxnState},
 		{5, kerr.ProducerFenced, kerr.InvalidProducerEpoch},
 		{5, kerr.ConcurrentTransactions, kerr.ConcurrentTransactions},
 		{4, kerr.InvalidProducerIDMapping, kerr.InvalidProducerIDMapping},

@@ -40,7 +40,7 @@ var noProducer = producer{-1, -1}
 // do no I/O, read no clock, and leave their receiver unchanged.
 type metadata struct {
 	producerID int64
-	previousID int64 // the producer ID before the last completion or rotation, or -1
+	previousID int64 // the producer ID before the last completion or initialization, or -1
 	nextID     int64 // replaces producerID when the prepared transaction completes, or -1
 	startMs    int64 // of the latest transaction, or -1
 	updatedMs  int64
@@ -152,7 +152,7 @@ func (m metadata) initProducer(p producer, timeoutMs int32, in inputs) decision 
 		}
 		m.previousID, m.producerID, m.epoch = m.producerID, id, 0
 	default:
-		m.epoch++
+		m.previousID, m.epoch = m.producerID, m.epoch+1
 	}
 	m.state, m.lastEpoch, m.timeoutMs, m.startMs, m.updatedMs = empty, p.epoch, timeoutMs, -1, in.nowMs
 	return change(m)
@@ -231,10 +231,11 @@ func (m metadata) rotatedFrom(p producer) bool {
 
 // fence aborts the ongoing transaction against its producer's will. It bumps the epoch in every transaction version.
 func (m metadata) fence(in inputs) decision {
-	if in.version < bumpingVersion {
-		m.epoch, m.lastEpoch = min(m.epoch, lastUsableEpoch)+1, -1
+	if in.version >= bumpingVersion {
+		return m.prepare(false, in.version, in)
 	}
-	return m.prepare(false, in.version, in)
+	m.epoch, m.lastEpoch = min(m.epoch, lastUsableEpoch)+1, -1
+	return m.prepare(false, 0, in)
 }
 
 // prepare fixes the outcome of the transaction.
