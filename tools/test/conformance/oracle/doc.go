@@ -5,7 +5,8 @@
 // list of fields (path and value). The package does its own framing, so that probes can send unsupported versions,
 // partial frames and wrong lengths, and can observe a closed connection. Each probe runs against both brokers
 // concurrently with the same topic, group and instance names, so most responses are identical. The probe's rules mask
-// values that cannot match, such as ports, generated IDs and timestamps.
+// values that cannot match, such as ports, generated IDs and timestamps. Producer IDs from a broker are numbered in the
+// order in which the probe received them.
 //
 // Every remaining difference must be listed, with a reason, in the differences file. An unlisted difference fails the
 // run, and so does a listed one that no longer occurs.

@@ -141,6 +141,7 @@ func endVersions(r *Run, p *txnProducer) {
 			r.askAny(label, v, q.endRequest(commit))
 			q.noteState(label)
 			r.askVersions(label+", repeated", 4, 5, q.endRequest(commit))
+			q.awaitMarkers() // version 5 aborts again if the first request did not bump the epoch
 			r.askVersions(label+", reversed", 4, 5, q.endRequest(!commit))
 			q.noteState(label + ", then")
 		}

@@ -49,6 +49,7 @@ func produceSequences(r *Run, p *txnProducer) {
 		q.seq = seq
 		r.askAny(label, p.produce, q.produceRequest(0))
 	}
+	r.put(p.topic, plain(1)) // a partition that was never written accepts only sequence 0
 	r.askAny("add", 3, p.addRequest(0))
 	try("first above 0", 5)
 	p.noteProducers("first above 0", p.topic, 0)
@@ -74,7 +75,6 @@ func produceBad(r *Run, p *txnProducer) {
 			{"control", batch{records: marker, attributes: transactionalBit | controlBit, producer: &p.producer}},
 			{"control without sequence", batch{records: marker, attributes: transactionalBit | controlBit, producer: &producer{p.id, p.epoch, -1}}},
 			{"control only", batch{records: marker, attributes: controlBit}},
-			{"no producer id", batch{records: values(1), attributes: transactionalBit}},
 			{"no sequence", batch{records: values(1), attributes: transactionalBit, producer: &producer{p.id, p.epoch, -1}}},
 		} {
 			r.askAny(when+", "+c.name, p.produce, p.produceBatch(0, c.b))
@@ -95,6 +95,7 @@ func produceBad(r *Run, p *txnProducer) {
 	r.askAny("idempotent batch and request", p.produce, idempotent)
 	r.askAny("idempotent batch, next epoch", p.produce, p.produceBatch(0, batch{records: values(1), producer: &p.shifted(1).producer}))
 	r.askAny("plain batch", p.produce, p.produceBatch(0, batch{records: values(1)}))
+	r.askAny("no producer id", p.produce, p.produceBatch(1, batch{records: values(1), attributes: transactionalBit}))
 	misnamed := *p
 	misnamed.txnID = r.Name("unknown")
 	r.askAny("unknown transactional id, open partition", p.produce, misnamed.produceRequest(0))

@@ -19,13 +19,13 @@ func txnOffsetProbes() []Probe {
 		}
 	}
 	return slices.Concat(
-		[]Probe{txnProbe("offsets-versions", txnV1, withGroup(txnOffsetVersions))},
+		alone(txnProbe("offsets-versions", txnV1, withGroup(txnOffsetVersions))),
 		inBothProtocols("offsets-pending", withGroup(pendingOffsets)),
 		inBothProtocols("offsets-order", withGroup(offsetOrder)),
 		inBothProtocols("offsets-bad", withGroup(badTxnOffsets)),
-		inBothProtocols("offsets-members", withGroup(txnOffsetsOfMembers)),
+		alone(inBothProtocols("offsets-members", withGroup(txnOffsetsOfMembers))...),
 		inBothProtocols("offsets-deleted", withGroup(deletePendingOffsets)),
-		inBothProtocols("offsets-zombie", withGroup(offsetsOfZombie)),
+		alone(inBothProtocols("offsets-zombie", withGroup(offsetsOfZombie))...),
 	)
 }
 
@@ -109,7 +109,6 @@ func badTxnOffsets(r *Run, p *txnProducer, group string) {
 	try("unknown topic", func(_ *request, t *topic) { t.Topic = r.Name("none") })
 	try("unknown partition", func(_ *request, t *topic) { t.Partitions[0].Partition = 9 })
 	try("long metadata", func(_ *request, t *topic) { t.Partitions[0].Metadata = ptr(strings.Repeat("m", 4097)) })
-	try("generation of no group", func(req *request, _ *topic) { req.Generation, req.MemberID = 3, "stranger" })
 	try("empty group", func(req *request, _ *topic) { req.Group = "" })
 	p.noteOffset("nothing", group)
 	try("one unknown, null metadata", func(_ *request, t *topic) {

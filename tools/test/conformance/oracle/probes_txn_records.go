@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -95,7 +94,7 @@ func exhaustEpoch(r *Run, p *txnProducer) {
 	for p.epoch < math.MaxInt16-1 {
 		p.restart()
 	}
-	from := send[*kmsg.ListOffsetsResponse](r, r.Conn(), "end", 7, offsetsAt(txnStateTopic, p.statePartition(), -1))
+	from := p.stateEndOffset()
 	p.write()
 	last := *p
 	p.end(true)
@@ -104,13 +103,20 @@ func exhaustEpoch(r *Run, p *txnProducer) {
 	r.askAny("late produce", p.produce, last.produceRequest(0))
 	r.askAny("described", 0, describeTxns(p.txnID))
 	r.see("init", last.initialize("init", 5))
+	p.noteRecords("rotation", from)
 	r.see("repeated init", last.initialize("init", 5))
+	from = p.stateEndOffset()
 	p.restart()
 	p.write()
 	r.askAny("commit with the old id", p.endTxn, last.endRequest(true))
 	p.end(true)
 	p.noteLog("then")
-	p.noteRecords("records", from.Topics[0].Partitions[0].Offset)
+	p.noteRecords("records", from)
+}
+
+func (p *txnProducer) stateEndOffset() int64 {
+	resp := send[*kmsg.ListOffsetsResponse](p.r, p.r.Conn(), "setup.end offset", 7, offsetsAt(txnStateTopic, p.statePartition(), -1))
+	return resp.Topics[0].Partitions[0].Offset
 }
 
 // statePartition is Java's hash code of the transactional ID, which is ASCII, modulo the number of partitions.
@@ -122,38 +128,43 @@ func (p *txnProducer) statePartition() int32 {
 	return max(hash, -hash) % txnStatePartitions
 }
 
-// noteRecords records the records of p's transactional ID in __transaction_state from offset on.
+// noteRecords records the records of p's transactional ID in __transaction_state from offset on. It waits for the record
+// of the current state, because a broker may report a transaction as complete before it has written that.
 func (p *txnProducer) noteRecords(label string, offset int64) {
 	key := (&kmsg.TxnMetadataKey{TransactionalID: p.txnID}).AppendTo(nil)
-	for n := 0; ; {
+	current, n := p.state(), 0
+	var last kmsg.TxnMetadataValue
+	p.r.until(label, func() bool {
 		req := fetchFrom(txnStateTopic, offset)
 		req.Topics[0].Partitions[0].Partition = p.statePartition()
-		resp := send[*kmsg.FetchResponse](p.r, p.r.Conn(), label, 12, req)
-		p.r.must(label, resp.Topics[0].Partitions[0].ErrorCode)
-		opts := kgo.ProcessFetchPartitionOpts{Offset: offset}
-		fetched, next := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-		if next == offset {
-			return
-		}
-		offset = next
+		partition := &send[*kmsg.FetchResponse](p.r, p.r.Conn(), label, 12, req).Topics[0].Partitions[0]
+		p.r.must(label, partition.ErrorCode)
+		var fetched kgo.FetchPartition
+		fetched, offset = kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset}, partition, kgo.DefaultDecompressor(), nil)
 		for _, rec := range fetched.Records {
 			if bytes.Equal(rec.Key, key) {
-				p.r.noteTxnValue(fmt.Sprintf("%s[%d]", label, n), rec.Value)
+				last = p.r.noteTxnValue(fmt.Sprintf("%s[%d]", label, n), rec.Value)
 				n++
 			}
 		}
-	}
+		return offset == partition.HighWatermark && last.State.String() == current.State && last.ProducerEpoch == current.ProducerEpoch
+	})
 }
 
-// noteTxnValue records the bytes of a value, with each time replaced by 1 and each producer ID by its number.
-func (r *Run) noteTxnValue(label string, value []byte) {
-	var v kmsg.TxnMetadataValue
+// noteTxnValue records the bytes of a value, with each time replaced by 1 and each producer ID by its number. Tagged
+// fields that are not in Kafka's schema are recorded separately.
+func (r *Run) noteTxnValue(label string, value []byte) (v kmsg.TxnMetadataValue) {
 	if err := v.ReadFrom(value); err != nil {
 		r.fail(label, err)
 	}
+	if v.UnknownTags.Len() > 0 {
+		v.UnknownTags.Each(func(tag uint32, _ []byte) { r.Note(fmt.Sprint(label, ".tag ", tag), present) })
+		v.UnknownTags = kmsg.Tags{}
+		value = v.AppendTo(nil)
+	}
 	// Each field is searched for after the one before it, because a small ID is also found in a list of partitions.
 	value = bytes.Clone(value)
-	rest := value
+	rest := value[2:] // after the version
 	replace := func(old, with int64) {
 		if i := bytes.Index(rest, binary.BigEndian.AppendUint64(nil, uint64(old))); old >= 0 && i >= 0 {
 			binary.BigEndian.PutUint64(rest[i:], uint64(with))
@@ -161,7 +172,6 @@ func (r *Run) noteTxnValue(label string, value []byte) {
 		}
 	}
 	number := func(id int64) int64 { return int64(slices.Index(r.producers, id) + 1) }
-	rest = rest[2:] // the version
 	replace(v.ProducerID, number(v.ProducerID))
 	replace(v.LastUpdateTimestamp, 1)
 	replace(v.StartTimestamp, 1)
@@ -174,5 +184,6 @@ func (r *Run) noteTxnValue(label string, value []byte) {
 		}
 		text = fmt.Appendf(text, "%x", part)
 	}
-	r.Note(label, v.State.String()+" epoch "+strconv.Itoa(int(v.ProducerEpoch))+" "+string(text))
+	r.Note(label, fmt.Sprintf("%s epoch %d %s", v.State, v.ProducerEpoch, text))
+	return v
 }

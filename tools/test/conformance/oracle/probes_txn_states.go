@@ -67,7 +67,7 @@ func txnStateProbes() (probes []Probe) {
 			}
 		})...)
 	}
-	return append(probes, txnProbe("error-codes-by-version", txnV1, errorCodesByVersion))
+	return append(probes, alone(txnProbe("error-codes-by-version", txnV1, errorCodesByVersion))...)
 }
 
 // errorCodesByVersion covers the error codes that replace newer ones for old clients.

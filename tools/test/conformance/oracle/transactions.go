@@ -76,6 +76,15 @@ func inBothProtocols(name string, play func(r *Run, p *txnProducer)) (probes []P
 	return probes
 }
 
+// alone marks probes that ask for verification at versions without TRANSACTION_ABORTABLE. Kafka sends concurrent
+// verifications to the coordinator together, and chooses the error codes of all of them by the version of one.
+func alone(probes ...Probe) []Probe {
+	for i := range probes {
+		probes[i].Alone = true
+	}
+	return probes
+}
+
 // another returns an initialized producer like p with a transactional ID of its own.
 func (p txnProducer) another(suffix string) *txnProducer {
 	p.txnID = p.r.Name(suffix)
