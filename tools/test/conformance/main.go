@@ -138,7 +138,7 @@ func runSuite(ctx context.Context, o options, scratch string) (bool, error) {
 		return false, err
 	}
 	results, err := kgosuite.Run(ctx, program, kgosuite.Options{
-		Seeds: o.millrace, ReplicationFactor: o.nodes, Records: o.records, Only: o.run, Hanging: allowed.Hanging(),
+		Seeds: o.millrace, ReplicationFactor: o.nodes, Records: o.records, Only: o.run,
 	})
 	if err != nil {
 		return false, err

@@ -33,18 +33,6 @@ func ReadAllowed(r io.Reader) (*Allowed, error) {
 	return a, scan.Err()
 }
 
-// Hanging returns the tests whose reason says that they hang.
-func (a *Allowed) Hanging() []string {
-	var names []string
-	for name, reason := range a.reasons {
-		if strings.HasPrefix(reason, "hangs:") {
-			names = append(names, name)
-		}
-	}
-	sort.Strings(names)
-	return names
-}
-
 // reason returns the reason in the entry for test or for one of its parents.
 func (a *Allowed) reason(test string) string {
 	for name := test; ; {

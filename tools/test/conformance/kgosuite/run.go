@@ -20,8 +20,6 @@ type Options struct {
 	ReplicationFactor int    // of the tests' topics
 	Records           int    // produced by each of the large tests
 	Only              string // expression on test names; empty for all
-	// Hanging lists tests that would wait forever for an unsupported feature. They run separately with a short timeout.
-	Hanging []string
 }
 
 // Result is one test or sub-test.
@@ -34,10 +32,6 @@ type Result struct {
 // a half minutes on two cores.
 const suiteTimeout = 12 * time.Minute
 
-// hangingTimeout bounds a test that is known to hang. Such a test fails the run only by passing, so it needs no more
-// time than a passing run would take.
-const hangingTimeout = 20 * time.Second
-
 var verdict = regexp.MustCompile(`^\s*--- (PASS|FAIL|SKIP): (\S+) \(([0-9.]+s)\)$`)
 
 // Run runs the test program against a broker and returns each test's verdict. Tests
@@ -47,25 +41,11 @@ func Run(ctx context.Context, program string, o Options) ([]Result, error) {
 	if o.Only != "" {
 		args = append(args, "-test.run", o.Only)
 	}
-	if len(o.Hanging) > 0 {
-		args = append(args, "-test.skip", "^("+strings.Join(o.Hanging, "|")+")$")
-	}
 	out, err := run(ctx, program, o, args...)
 	if err != nil {
 		return nil, err
 	}
-	results := parse(out)
-	if o.Only != "" {
-		return results, ctx.Err()
-	}
-	for _, name := range o.Hanging {
-		out, err := run(ctx, program, o, "-test.v", "-test.timeout", hangingTimeout.String(), "-test.run", "^"+name+"$")
-		if err != nil {
-			return nil, err
-		}
-		results = append(results, parse(out)...)
-	}
-	return results, ctx.Err()
+	return parse(out), ctx.Err()
 }
 
 // run runs the test program once. Failing tests do not cause an error.
