@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"time"
+
 	"millrace/broker/controller"
 	"millrace/broker/http"
 	"millrace/net/call"
@@ -86,5 +88,20 @@ func callMetrics(read func() call.Stats) []http.Metric {
 	return []http.Metric{
 		row("calls_total", "Requests that this broker has sent to itself or other brokers for transactions.", http.Counter, func(s call.Stats) int64 { return s.Sent }),
 		row("failed_calls_total", "Such requests that got no response.", http.Counter, func(s call.Stats) int64 { return s.Failed }),
+	}
+}
+
+// lateTransactionMargin is the time that a coordinator gets to abort a transaction that has timed out, as in Kafka.
+const lateTransactionMargin = 5 * time.Minute
+
+// lastStableMetrics returns the metrics of the transactions in the partitions that this broker leads.
+func lastStableMetrics(read func() replication.Stats, maxTimeoutMs int32) []http.Metric {
+	type s = replication.Stats
+	row := statsMetric("", read)
+	return []http.Metric{
+		row("max_last_stable_offset_lag_records", "Most records that open transactions hide from read_committed consumers in a partition led here.", http.Gauge, func(s s) int64 { return s.MaxLastStableLag }),
+		row("partitions_with_late_transactions", "Partitions led here with a transaction that has been idle for 5 minutes more than transaction.max.timeout.ms.", http.Gauge, func(s s) int64 {
+			return s.PartitionsWithTxnIdleSince(time.Now().Add(-lateTransactionMargin).UnixMilli() - int64(maxTimeoutMs))
+		}),
 	}
 }

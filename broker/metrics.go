@@ -93,6 +93,7 @@ func (b *Broker) metrics(version string) []http.Metric {
 		http.Gauge, func() int64 { return max(int64(hostedPartitions(b.meta.Image()))-b.data.Stats().Partitions, 0) }))
 	rows = append(rows, dataMetrics(b.data.Stats)...)
 	rows = append(rows, replicationMetrics(b.replicas.Node().Stats)...)
+	rows = append(rows, lastStableMetrics(b.replicas.Node().Stats, b.config.Transactions.MaxTimeoutMs)...)
 	rows = append(rows, callMetrics(b.calls.Stats)...)
 	rows = append(rows, b.cleanerMetrics()...)
 	rows = append(rows, transactionMetrics(b.transactions.Stats)...)
@@ -152,6 +153,7 @@ func dataMetrics(read func() data.Stats) []http.Metric {
 		row("produced_records_total", "Records appended by producers.", http.Counter, func(s data.Stats) int64 { return s.Records }),
 		row("produced_bytes_total", "Bytes of batches appended by producers.", http.Counter, func(s data.Stats) int64 { return s.Bytes }),
 		row("rejected_batches_total", "Produced record batches that were rejected.", http.Counter, func(s data.Stats) int64 { return s.Rejected }),
+		row("transaction_verifications_total", "Calls to a transaction coordinator for Produce requests.", http.Counter, func(s data.Stats) int64 { return s.Verifications }),
 		row("fetch_requests_total", "Fetch requests received.", http.Counter, func(s data.Stats) int64 { return s.FetchRequests }),
 		row("fetched_bytes_total", "Bytes of records in Fetch responses.", http.Counter, func(s data.Stats) int64 { return s.FetchedBytes }),
 		row("parked_fetches", "Fetch requests waiting for data.", http.Gauge, func(s data.Stats) int64 { return s.Parked }),

@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"runtime"
 	"slices"
 	"sync/atomic"
@@ -177,7 +178,7 @@ func TestAnISRBelowTheMinimumFailsOnlyAcksAll(t *testing.T) {
 	wantErr(t, err, isr.ErrNotEnoughReplicas)
 	produce(t, p, isr.AcksLeader, "c")
 	want := Stats{Leaders: 1, UnderReplicated: 1, UnderMinISR: 1, ISRShrinks: 1}
-	if got := p.node.Stats(); got != want || p.HighWatermark() != 0 {
+	if got := p.node.Stats(); !reflect.DeepEqual(got, want) || p.HighWatermark() != 0 {
 		t.Errorf("stats %+v at high watermark %d", got, p.HighWatermark())
 	}
 }

@@ -24,6 +24,11 @@ type Stats struct {
 	// MaxFollowerLagRecords is the most offsets by which a subscribed follower, in sync or not, is behind its leader.
 	MaxFollowerLagRecords int64
 
+	// MaxLastStableLag is the most offsets by which a leader's last stable offset is below its high watermark.
+	MaxLastStableLag int64
+	// IdleTxnSinceMs has the result of segment.Log.IdleTxnSinceMs for each leader that has an open transaction.
+	IdleTxnSinceMs []int64
+
 	Stream stream.Stats
 }
 
@@ -42,6 +47,7 @@ func (n *Node) Stats() Stats {
 		case isr.Leader:
 			followers = p.Followers(followers[:0])
 			s.addLeader(p.State(), followers, p.LogEndOffset())
+			s.addTransactions(p)
 		}
 	}
 	return s
@@ -65,4 +71,22 @@ func (s *Stats) addLeader(state isr.PartitionState, followers []isr.FollowerStat
 			s.MaxFollowerLagRecords = max(s.MaxFollowerLagRecords, logEnd-f.Offset)
 		}
 	}
+}
+
+func (s *Stats) addTransactions(p *Partition) {
+	o := p.Offsets()
+	s.MaxLastStableLag = max(s.MaxLastStableLag, o.HighWatermark-o.LastStable)
+	if since, open := p.Log().IdleTxnSinceMs(); open {
+		s.IdleTxnSinceMs = append(s.IdleTxnSinceMs, since)
+	}
+}
+
+// PartitionsWithTxnIdleSince counts the leaders with an open transaction whose last append was before timeMs.
+func (s *Stats) PartitionsWithTxnIdleSince(timeMs int64) (n int64) {
+	for _, since := range s.IdleTxnSinceMs {
+		if since < timeMs {
+			n++
+		}
+	}
+	return n
 }

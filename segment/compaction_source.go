@@ -68,7 +68,10 @@ func (l *Log) Cleanable(bound int64) Cleanable {
 	if ms, ok := l.dir.compaction.horizons.Get(l.topic, l.partition); ok {
 		c.HorizonMs = ms
 	}
-	bound = min(bound, l.committedAndDurable(), l.checkpoint.recoveryPoint, l.FirstUnstableOffset())
+	bound = min(bound, l.committedAndDurable(), l.checkpoint.recoveryPoint)
+	if open, ok := l.producers.FirstOpenOffset(); ok {
+		bound = min(bound, open)
+	}
 	for _, s := range l.segments {
 		if !s.sealed() || s.nextOffset > bound {
 			break

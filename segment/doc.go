@@ -73,6 +73,12 @@
 // The owner of a log sets its high watermark, which bounds retention and compaction. The log dir writes the high
 // watermarks to replication-offset-checkpoint every few seconds, but never above what is on disk.
 //
+// # Transactions
+//
+// The log tracks the first offset that is not stable yet (log_stable.go), and the aborted transactions (log_txn.go).
+// ReadCommitted returns those that overlap its batches. A marker may use the disk space reserve and exceed the memory
+// budget.
+//
 // # Recovery
 //
 // OpenDir replays the journal into the segments. OpenLog then checks every batch after the log's recovery point, and

@@ -212,3 +212,84 @@ func TestAbortsOfTheActiveSegmentNeedNoFile(t *testing.T) {
 		t.Errorf("a reader that may not block gets %+v, %v", got, err)
 	}
 }
+
+func TestACommittedReadListsOnlyItsOwnAbortsAndReadsTheIndexOnce(t *testing.T) {
+	h := inMemory(t)
+	h.cfg.SegmentBytes = 100 << 10
+	d := h.open()
+	l := h.log(d, "t")
+	for range 200 {
+		l.appendInTxn(7, 1000)
+		l.endTxn(7, abortMarker)
+	}
+	_, l = h.restart(d)
+	read := func(block bool) ([]segment.AbortedTxn, error) {
+		ranges, aborted, err := l.ReadCommitted(nil, nil, 20, 2000, l.LogEndOffset(), true, block)
+		_, _ = bytesOf(ranges)
+		return aborted, err
+	}
+	want := []segment.AbortedTxn{abortedTxn(7, 20, 21, 22), abortedTxn(7, 22, 23, 24)}
+	if got, err := read(true); err != nil || !slices.Equal(got, want) {
+		t.Fatalf("aborted transactions %+v, %v", got, err)
+	}
+	remove(t, h.logFile("t", 0, ".txnindex"))
+	if got, err := read(true); err != nil || !slices.Equal(got, want) {
+		t.Errorf("the second read lists %+v, %v", got, err)
+	}
+}
+
+// A patch would bring the marker back, but the transaction would stay open.
+func TestAMarkerThatRecoveryCannotReadDamagesTheLog(t *testing.T) {
+	h := inMemory(t)
+	h.cfg.SegmentBytes = 1000
+	d := h.open()
+	l := h.log(d, "t")
+	l.appendInTxn(7, 100)
+	markerPos := l.Size()
+	l.endTxn(7, commitMarker)
+	l.append(build(t, 1, 900, h.nowMs()))
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	flipBit(t, h.logFile("t", 0, ".log"), markerPos+batch.HeaderSize+8, 0)
+	snapshots, _ := filepath.Glob(filepath.Join(h.path, "t-0", "*.snapshot"))
+	for _, path := range snapshots {
+		remove(t, path)
+	}
+	remove(t, filepath.Join(h.path, ".millrace_stopped"))
+	h.log(h.open(), "t").wantDamage(1)
+}
+
+// BenchmarkCommittedRead shows what the list of aborted transactions adds to locating 1 MiB, with 10 % aborted.
+func BenchmarkCommittedRead(b *testing.B) {
+	h := newHarness(b, combination{"pwritev2", "buffered", "direct"}, b.TempDir())
+	h.cfg.SegmentBytes = 16 << 20
+	l := h.log(h.open(), "t")
+	for i := range 4000 {
+		l.appendInTxn(7, 10<<10)
+		l.append(batch.Marker{ProducerID: 7, Commit: i%10 > 0}.Batch(h.nowMs()))
+		if i%500 == 499 {
+			l.settle()
+		}
+	}
+	for _, isolation := range []string{"read_uncommitted", "read_committed"} {
+		b.Run(isolation, func(b *testing.B) {
+			var ranges []segment.Range
+			var aborted []segment.AbortedTxn
+			var err error
+			for offset, end := int64(0), l.LogEndOffset(); b.Loop(); offset = (offset + 202) % end {
+				if isolation == "read_committed" {
+					ranges, aborted, err = l.ReadCommitted(ranges[:0], aborted[:0], offset, 1<<20, end, true, true)
+				} else {
+					ranges, err = l.ReadForConsumer(ranges[:0], offset, 1<<20, end, true, true)
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+				for _, r := range ranges {
+					r.Ref.Release()
+				}
+			}
+		})
+	}
+}

@@ -27,6 +27,9 @@ type recoveryState struct {
 
 	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
 	abortsFrom    int64
+
+	unread     bool // the replay of producer state has skipped a corrupt batch, first at offset unreadFrom
+	unreadFrom int64
 }
 
 // recover opens the log from the files in its directory. It trusts the segments that are wholly below the recovery
@@ -77,6 +80,7 @@ func (l *Log) recover() error {
 	if err := l.recoverProducers(l.segmentsEndOffset()); err != nil {
 		return err
 	}
+	l.checkTxnsRecovered()
 	if l.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.

@@ -140,6 +140,7 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 		if b == nil {
 			// The corruption is in a trusted segment. Readers of that range will get an error.
 			l.dir.log.Error("skipping a corrupt batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
+			l.recovery.noteUnread(max(least, from))
 			v := scan.Verifier{Scanner: s, Size: seg.size, NextOffset: seg.nextOffset}
 			if pos, least, err = v.ResumeAfter(pos, least); err != nil {
 				return err
@@ -153,10 +154,10 @@ func (l *Log) eachHeaderOf(seg *segment, from int64, f func(batch.Batch) error) 
 					return err
 				}
 			}
-			if b != nil {
-				if err := f(b); err != nil {
-					return err
-				}
+			if b == nil {
+				l.recovery.noteUnread(max(least, from))
+			} else if err := f(b); err != nil {
+				return err
 			}
 		}
 		pos, least = pos+size, next

@@ -16,6 +16,21 @@ func (r *recoveryState) replayAbortsFrom(offset int64) {
 	}
 }
 
+// noteUnread notes that a replay has skipped the corrupt batch at offset.
+func (r *recoveryState) noteUnread(offset int64) {
+	if !r.unread || offset < r.unreadFrom {
+		r.unread, r.unreadFrom = true, offset
+	}
+}
+
+// checkTxnsRecovered makes a log with transactions damaged if the replay has skipped a batch. That batch may have begun
+// or ended a transaction, and a patch would restore its bytes but not its effect.
+func (l *Log) checkTxnsRecovered() {
+	if l.recovery.unread && l.producers.UsesTxns() {
+		l.noteDamage(max(l.recovery.unreadFrom, l.start.Load()))
+	}
+}
+
 // loadAborts reads the entries of the segment's transaction index that are below the recovery point. A later entry may
 // be left from batches that were lost or truncated, so rebuildAborts derives those from the log.
 func (r *segmentRecovery) loadAborts() error {

@@ -218,7 +218,21 @@ func TestATransactionCanEndOnAFullDisk(t *testing.T) {
 			if _, err := l.Append(build(t, 1, 500, h.nowMs()), 0); !errors.Is(err, segment.ErrNoSpace) {
 				t.Fatalf("records on a full disk: %v", err)
 			}
-			l.endTxn(7, commitMarker)
+			// A producer retries between any two steps of the marker.
+			marker, records := batch.Marker{ProducerID: 7, Commit: true}.Batch(h.nowMs()), build(t, 1, 500, h.nowMs())
+			_, _ = l.TryAppend(records, 0)
+			l.AwaitAppends()
+			for attempt := 0; ; attempt++ {
+				_, err := l.TryAppend(marker, 0)
+				if err == nil {
+					break
+				}
+				if err != segment.ErrWouldBlock || attempt == 10 {
+					t.Fatalf("attempt %d of the marker: %v", attempt, err)
+				}
+				_, _ = l.TryAppend(records, 0)
+				l.AwaitAppends()
+			}
 			l.settle()
 			if offset := l.FirstUnstableOffset(); offset < l.LogEndOffset() {
 				t.Errorf("the transaction at offset %d is still open", offset)

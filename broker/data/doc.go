@@ -12,6 +12,12 @@
 // A Produce or Fetch request that fails because the leader has changed is told the new one (leaderhint.go). A parked
 // fetch is answered as soon as one of its partitions changes its role.
 //
+// # Transactions
+//
+// Produce asks the transaction coordinator before a batch opens a transaction in a partition (producetxn.go). The
+// coordinator ends it with a marker (writetxnmarkers.go). A read_committed Fetch or ListOffsets sees only the offsets
+// below the last stable offset.
+//
 // # Goroutines
 //
 // Produce and Fetch start on the connection's event loop and never block there. A Produce request that has to wait

@@ -8,6 +8,7 @@ type Stats struct {
 	Records         int64
 	Bytes           int64
 	Rejected        int64 // batches
+	Verifications   int64 // calls of Produce to a transaction coordinator
 	FetchRequests   int64
 	FetchedBytes    int64
 	Parked          int64 // gauge: fetches that wait for data
@@ -24,6 +25,7 @@ func (s *Service) Stats() Stats {
 		Records:         s.produced.records.Load(),
 		Bytes:           s.produced.bytes.Load(),
 		Rejected:        s.produced.rejected.Load(),
+		Verifications:   s.produced.verifications.Load(),
 		FetchRequests:   s.fetched.requests.Load(),
 		FetchedBytes:    s.fetched.bytes.Load(),
 		Parked:          s.parked.Parked(),

@@ -144,9 +144,11 @@ func (h *harness) settle() {
 }
 
 // pass makes one pass over all that may be compacted, whether it is due or not.
-func (h *harness) pass() (more bool, err error) {
+func (h *harness) pass() (more bool, err error) { return h.passBelow(math.MaxInt64) }
+
+func (h *harness) passBelow(bound int64) (more bool, err error) {
 	c := &Cleaner{opts: Options{Config: func() Config { return h.use }}}
-	x := candidate{state: h.log.Cleanable(math.MaxInt64)}
+	x := candidate{state: h.log.Cleanable(bound)}
 	if err := x.excludeRecent(h.nowMs()); err != nil {
 		return false, err
 	}

@@ -10,7 +10,7 @@
 //     truncation or deletion was acknowledged.
 //   - A Restart has happened completely or not at all.
 //   - Offsets are contiguous, except where compaction removed batches.
-//   - Producer state, leader epochs and aborted transactions agree with the batches.
+//   - Producer state, leader epochs, and open and aborted transactions agree with the batches.
 //   - Appends succeed, and a second recovery finds the same log.
 //   - All of this also holds for a crash during or after that recovery. A log never loses what it has served.
 //

@@ -2,6 +2,7 @@ package crashimages
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -67,17 +68,13 @@ func (m *txnModel) add(b batch.Batch) {
 		for _, other := range m.open {
 			stable = min(stable, other)
 		}
-		if isAbort(b) {
+		if marker, _ := b.Marker(); !marker.Commit {
 			m.aborted = append(m.aborted, segment.AbortedTxn{
 				ProducerID: id, FirstOffset: first, LastOffset: b.BaseOffset(), LastStableOffset: stable,
 			})
 		}
 	}
 }
-
-// isAbort reads the type of a marker from appendTransactional. It is the last byte of the key, and is followed by the
-// length of the value, the value and the number of headers.
-func isAbort(b batch.Batch) bool { return b[len(b)-(1+6+1)-1] == 0 }
 
 // check compares the model with what the log tells a read_committed consumer.
 func (m *txnModel) check(l *segment.Log) error {
@@ -87,6 +84,17 @@ func (m *txnModel) check(l *segment.Log) error {
 	}
 	if !slices.Equal(got, m.aborted) {
 		return fmt.Errorf("the log reports aborted transactions %+v, but its batches have %+v", got, m.aborted)
+	}
+	open := map[int64]int64{}
+	for _, p := range l.Producers() {
+		if first := p.CurrentTxnStartOffset; first >= 0 {
+			if open[p.ProducerID] = first; first < l.FirstUnstableOffset() {
+				return fmt.Errorf("first unstable offset %d, but a transaction is open from %d", l.FirstUnstableOffset(), first)
+			}
+		}
+	}
+	if !maps.Equal(open, m.open) {
+		return fmt.Errorf("the log reports open transactions %v, but its batches have %v", open, m.open)
 	}
 	return nil
 }

@@ -70,3 +70,13 @@ func (s *State) IdleTxnSinceMs() (int64, bool) {
 	}
 	return since, len(s.open) > 0
 }
+
+// UsesTxns reports whether any producer has an open transaction or has ended one.
+func (s *State) UsesTxns() bool {
+	for p := s.oldest; p != nil; p = p.next {
+		if p.txnFirstOffset >= 0 || p.coordinatorEpoch >= 0 {
+			return true
+		}
+	}
+	return false
+}
