@@ -178,7 +178,7 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	l.rollover.lastAppendMs = now
 	l.checkpoint.countAppend(len(b))
 	if l.cfg.Durability == Async {
-		l.countUnflushed(int64(b.Count()))
+		l.countUnflushed(b)
 	}
 	l.allocateAhead(seg)
 	if l.dir.checkpointDue(len(b)) || l.checkpoint.due(l.dir.opts.CheckpointBytes) {

@@ -1,29 +1,36 @@
 package segment
 
-import "time"
+import (
+	"time"
+
+	"millrace/segment/batch"
+)
 
 // asyncState tracks the flushes of a log whose durability is Async. Guarded by Log.mu.
 type asyncState struct {
 	// flushTarget is the offset up to which a flush was requested. Nothing is committed until that flush is done.
 	flushTarget int64
-	// ackAfterFlush is set if flush.messages requested that flush. As in Kafka, later appends are then not
+	// ackAfterFlush is set if flush.messages or a marker requested that flush. As in Kafka, later appends are then not
 	// acknowledged until the flush is done.
 	ackAfterFlush    bool
 	unflushedRecords int64       // appended since the last flush request, for flush.messages
 	timer            *time.Timer // fires flush.ms after the oldest unflushed record was appended; nil until first used
+	// unflushedMarker is set if a transaction marker is among the unflushed records. The coordinator never repeats an
+	// acknowledged marker. If a crash lost one, its transaction would stay open, or end with the producer's next one.
+	unflushedMarker bool
 }
 
 // flushing reports whether a requested flush is still incomplete, given the log's durable offset.
 func (s *asyncState) flushing(durable int64) bool { return s.flushTarget > durable }
 
-// reached reports whether the unflushed records have reached flush.messages.
+// reached reports whether the unflushed records have reached flush.messages, or include a marker.
 func (s *asyncState) reached(flushMessages int64) bool {
-	return flushMessages > 0 && s.unflushedRecords >= flushMessages
+	return s.unflushedMarker || flushMessages > 0 && s.unflushedRecords >= flushMessages
 }
 
 // beginFlush requests a flush up to the log end offset.
 func (s *asyncState) beginFlush(end int64, ackAfterFlush bool) {
-	s.flushTarget, s.unflushedRecords, s.ackAfterFlush = end, 0, ackAfterFlush
+	s.flushTarget, s.unflushedRecords, s.unflushedMarker, s.ackAfterFlush = end, 0, false, ackAfterFlush
 }
 
 // stopTimer stops the timer, which would otherwise keep a closed log in memory.
@@ -33,12 +40,13 @@ func (s *asyncState) stopTimer() {
 	}
 }
 
-// countUnflushed counts appended records towards flush.messages and flush.ms. Log.mu must be held.
-func (l *Log) countUnflushed(records int64) {
+// countUnflushed counts an appended batch towards flush.messages and flush.ms. Log.mu must be held.
+func (l *Log) countUnflushed(b batch.Batch) {
 	if l.async.unflushedRecords == 0 {
 		l.flushIn(l.cfg.FlushMs)
 	}
-	l.async.unflushedRecords += max(records, 1)
+	l.async.unflushedRecords += max(int64(b.Count()), 1)
+	l.async.unflushedMarker = l.async.unflushedMarker || b.IsControl()
 	l.checkFlushMessages()
 }
 
@@ -75,7 +83,7 @@ func (l *Log) flushDue() {
 	}
 }
 
-// checkFlushMessages requests a flush if flush.messages is reached. Log.mu must be held.
+// checkFlushMessages requests a flush if flush.messages is reached or a marker waits. Log.mu must be held.
 func (l *Log) checkFlushMessages() {
 	if l.async.reached(l.cfg.FlushMessages) {
 		l.requestFlush()

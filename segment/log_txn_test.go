@@ -293,3 +293,22 @@ func BenchmarkCommittedRead(b *testing.B) {
 		})
 	}
 }
+
+// The coordinator never repeats an acknowledged marker. If a crash lost it, the transaction would stay open, or the
+// producer's next commit would include the aborted records.
+func TestAsyncLogFlushesAMarkerBeforeAcknowledgingIt(t *testing.T) {
+	h := onOne(t)
+	h.cfg.Durability = segment.Async
+	l := h.log(h.open(), "t")
+	for range 3 {
+		l.appendInTxn(7, 10)
+		if l.durableSeen() != l.LogEndOffset() {
+			t.Fatal("a record has waited for the disk")
+		}
+		l.endTxn(7, abortMarker)
+		l.settle()
+		if l.DurableOffset() != l.LogEndOffset() {
+			t.Fatalf("acknowledged up to %d, flushed up to %d", l.LogEndOffset(), l.DurableOffset())
+		}
+	}
+}

@@ -45,11 +45,14 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 	}
 }
 
-// logConfigOf is like logConfig, but also gives internal topics priority on a full disk.
+// logConfigOf is like logConfig, but also applies the rules for internal topics.
 func logConfigOf(m *meta.Topic, b *config.Broker) segment.LogConfig {
 	c := logConfig(m.Config, b)
 	if m.Internal {
 		c.SpacePriority = space.Internal
+	}
+	if m.Name == meta.TransactionState {
+		c.FlushMessages = 1 // even with log.durability=async: a transaction that the coordinator forgets never ends
 	}
 	return c
 }
