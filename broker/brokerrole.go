@@ -34,6 +34,7 @@ type brokerRole struct {
 	calls           *call.Client
 	callServer      *call.Server
 	router          *txn.Router
+	markers         markerLimit
 	cleaner         *compact.Cleaner // nil if compaction is disabled
 	server          *server.Server
 	controllerWatch atomic.Pointer[peer.Conn] // the connection by which the active controller notices that this process has ended
@@ -132,7 +133,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	cfg := image.Config
 	d = newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, func(conn uint64) { b.groups.Disconnected(conn) }, b.badRequests)
 	b.prepareCalls(d)
-	b.router = txn.NewRouter(b.meta, b.calls)
+	b.router = txn.NewRouter(b.meta, b.calls, b.markerEpoch)
 	b.data = data.New(data.Options{
 		Replicas:           b.replicas,
 		Transactions:       b.router,

@@ -3,6 +3,7 @@ package broker
 import (
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
@@ -34,7 +35,7 @@ func (b *Broker) writeTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersReque
 			}
 			for k, partition := range t.Partitions {
 				waiting.Add(1)
-				write(m, t.Topic, partition, func(code int16) {
+				b.markers.write(write, m, t.Topic, partition, func(code int16) {
 					results[k].Partition, results[k].ErrorCode = partition, code
 					finishOne()
 				})
@@ -42,4 +43,35 @@ func (b *Broker) writeTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersReque
 		}
 	}
 	finishOne()
+}
+
+// markerEpoch implements txn.MarkerEpochs.
+func (b *Broker) markerEpoch(topic string, partition int32, producerID int64) int32 {
+	if p := b.replicas.Partition(topic, partition); p != nil {
+		return p.Log().CoordinatorEpoch(producerID)
+	}
+	return -1
+}
+
+// maxMarkersInProgress bounds the memory of markers, which are exempt from the logs' memory budget. A marker takes four
+// bytes of a request, but holds a batch, a timer and possibly a goroutine until it is committed.
+const maxMarkersInProgress = 32768
+
+// markerLimit counts the markers in progress.
+type markerLimit struct{ inProgress atomic.Int32 }
+
+// markerFunc writes a marker to one partition and calls done once.
+type markerFunc func(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16))
+
+// write calls f, or refuses the marker if too many are in progress. The coordinator then sends it again.
+func (l *markerLimit) write(f markerFunc, m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(int16)) {
+	finish := func(code int16) {
+		l.inProgress.Add(-1)
+		done(code)
+	}
+	if l.inProgress.Add(1) > maxMarkersInProgress {
+		finish(kerr.ThrottlingQuotaExceeded.Code)
+		return
+	}
+	f(m, topic, partition, finish)
 }

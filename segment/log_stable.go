@@ -54,6 +54,13 @@ func (l *Log) BeginVerification(producerID int64, epoch int16) (g *Guard, needed
 	return l.producers.BeginVerification(producerID, epoch)
 }
 
+// CoordinatorEpoch returns the coordinator epoch of a producer's last marker, or -1.
+func (l *Log) CoordinatorEpoch(producerID int64) int32 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.CoordinatorEpoch(producerID)
+}
+
 // IdleTxnSinceMs returns the earliest time of the last append to an open transaction, or false if none is open.
 func (l *Log) IdleTxnSinceMs() (int64, bool) {
 	if l.FirstUnstableOffset() == math.MaxInt64 {

@@ -33,7 +33,8 @@
 //
 // A refusal, or the answer to a retry, waits for proof that this broker is still the coordinator
 // (coordinator.Shard.Confirm). As in Kafka, a description or the verification of a partition does not: with the old
-// protocol that would cost each transaction another write.
+// protocol that would cost each transaction another write. Instead, a Router does not ask a coordinator whose successor
+// has written a marker of the producer to the partition.
 //
 // # Flushes
 //

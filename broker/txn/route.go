@@ -16,26 +16,32 @@ type Caller interface {
 // Images provides the current metadata.
 type Images interface{ Image() *meta.Image }
 
+// MarkerEpochs returns the coordinator epoch of a producer's last marker in a partition on this broker, or -1.
+type MarkerEpochs func(topic string, partition int32, producerID int64) int32
+
 // Router lets the leader of a partition reach the coordinator of a transaction.
 type Router struct {
-	images Images
-	caller Caller
+	images      Images
+	caller      Caller
+	markerEpoch MarkerEpochs
 }
 
 // NewRouter returns a Router.
-func NewRouter(images Images, caller Caller) *Router { return &Router{images, caller} }
+func NewRouter(images Images, caller Caller, markerEpoch MarkerEpochs) *Router {
+	return &Router{images, caller, markerEpoch}
+}
 
 // AddToTransaction asks the coordinator to add the partitions of t to its transaction, or with VerifyOnly whether they
 // are in it. It takes no lock of a coordinator, does not block, and calls done on another goroutine. Each partition gets
-// the coordinator's error code, COORDINATOR_NOT_AVAILABLE if there is no coordinator, or NETWORK_EXCEPTION if the
-// coordinator has not answered. With transaction.partition.verification.enable=false, every verification succeeds.
+// the coordinator's error code, COORDINATOR_NOT_AVAILABLE if no current coordinator is known, or NETWORK_EXCEPTION if
+// the coordinator has not answered. With transaction.partition.verification.enable=false, every verification succeeds.
 func (r *Router) AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction)) {
 	im := r.images.Image()
 	if t.VerifyOnly && !im.Config.VerifyTransactions {
 		go done(withCode(t, 0))
 		return
 	}
-	node, ok := coordinatorOf(im, t.TransactionalID)
+	node, ok := r.coordinatorOf(im, t)
 	if !ok {
 		go done(withCode(t, kerr.CoordinatorNotAvailable.Code))
 		return
@@ -54,13 +60,22 @@ func (r *Router) AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, d
 	})
 }
 
-func coordinatorOf(im *meta.Image, transactionalID string) (node int32, ok bool) {
-	topic := im.Topic(meta.TransactionState)
-	if topic == nil {
+// coordinatorOf returns the coordinator of t according to im, unless a partition of t has a marker of a later one. The
+// replaced coordinator may not know of that marker, and would confirm the transaction that the marker has ended.
+func (r *Router) coordinatorOf(im *meta.Image, t kmsg.AddPartitionsToTxnRequestTransaction) (node int32, ok bool) {
+	state := im.Topic(meta.TransactionState)
+	if state == nil {
 		return -1, false
 	}
-	node = topic.Partitions[coordinator.PartitionFor(transactionalID, int32(len(topic.Partitions)))].Leader
-	return node, node >= 0
+	p := &state.Partitions[coordinator.PartitionFor(t.TransactionalID, int32(len(state.Partitions)))]
+	for _, topic := range t.Topics {
+		for _, partition := range topic.Partitions {
+			if r.markerEpoch(topic.Topic, partition, t.ProducerID) > p.LeaderEpoch {
+				return -1, false
+			}
+		}
+	}
+	return p.Leader, p.Leader >= 0
 }
 
 // withCode returns a result in which every partition of t has the same code.

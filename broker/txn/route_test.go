@@ -26,17 +26,19 @@ func TestEveryPartitionGetsACodeIfTheCoordinatorGivesNone(t *testing.T) {
 	const noTopic = -2
 	unverified := map[string]string{"transaction.partition.verification.enable": "false"}
 	for name, c := range map[string]struct {
-		leader     int32
-		props      map[string]string
-		verifyOnly bool
-		caller     fixedCaller
-		want       error
+		leader      int32
+		props       map[string]string
+		verifyOnly  bool
+		markerEpoch int32
+		caller      fixedCaller
+		want        error
 	}{
 		"no state topic":       {leader: noTopic, want: kerr.CoordinatorNotAvailable},
 		"no leader":            {leader: -1, want: kerr.CoordinatorNotAvailable},
 		"no response":          {leader: 1, caller: fixedCaller{err: io.EOF}, want: kerr.NetworkException},
 		"empty response":       {leader: 1, caller: fixedCaller{resp: &kmsg.AddPartitionsToTxnResponse{}}, want: kerr.NetworkException},
 		"error of the request": {leader: 1, caller: fixedCaller{resp: &kmsg.AddPartitionsToTxnResponse{ErrorCode: 16}}, want: kerr.NotCoordinator},
+		"replaced coordinator": {leader: 1, markerEpoch: 1, verifyOnly: true, caller: fixedCaller{err: io.EOF}, want: kerr.CoordinatorNotAvailable},
 		"verification is off":  {leader: -1, props: unverified, verifyOnly: true},
 		"adding is never off":  {leader: -1, props: unverified, want: kerr.CoordinatorNotAvailable},
 	} {
@@ -53,7 +55,8 @@ func TestEveryPartitionGetsACodeIfTheCoordinatorGivesNone(t *testing.T) {
 			}
 		}
 		results := make(chan kmsg.AddPartitionsToTxnResponseTransaction)
-		txn.NewRouter(store, c.caller).AddToTransaction(kmsg.AddPartitionsToTxnRequestTransaction{
+		markerEpoch := func(string, int32, int64) int32 { return c.markerEpoch }
+		txn.NewRouter(store, c.caller, markerEpoch).AddToTransaction(kmsg.AddPartitionsToTxnRequestTransaction{
 			TransactionalID: "id", VerifyOnly: c.verifyOnly,
 			Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{{Topic: "t", Partitions: []int32{3, 5}}},
 		}, func(r kmsg.AddPartitionsToTxnResponseTransaction) { results <- r })

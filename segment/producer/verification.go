@@ -64,6 +64,14 @@ func (s *State) BeginVerification(id int64, epoch int16) (g *Guard, needed bool,
 	return g, true, nil
 }
 
+// CoordinatorEpoch returns the coordinator epoch of a producer's last marker, or -1.
+func (s *State) CoordinatorEpoch(id int64) int32 {
+	if p := s.producers[id]; p != nil {
+		return p.coordinatorEpoch
+	}
+	return -1
+}
+
 // inTxn reports whether p, which may be nil, has an open transaction in the given epoch.
 func (p *producer) inTxn(epoch int16) bool {
 	return p != nil && p.txnFirstOffset >= 0 && p.epoch == epoch
