@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"millrace/tools/test/rig"
@@ -59,14 +60,27 @@ func (e *environment) killEach(ctx context.Context, app *rig.Process, out *outpu
 			return err
 		}
 	}
-	if err := e.killInTransaction(ctx, app, out); err != nil {
-		return err
+	return e.killUntilAbort(ctx, app, out)
+}
+
+// killUntilAbort kills and restarts the application until that has aborted a transaction. A transaction that looks open
+// may already be committing, and then the kill leaves no records that readers must skip.
+func (e *environment) killUntilAbort(ctx context.Context, app *rig.Process, out *output) error {
+	const attempts = 10
+	before := out.aborts
+	for range attempts {
+		if err := e.killInTransaction(ctx, app, out); err != nil {
+			return err
+		}
+		e.logf("killed the application after %d records of output", len(out.lines))
+		if err := app.Start(); err != nil {
+			return err
+		}
+		if err := out.awaitProgress(ctx); err != nil || out.aborts > before {
+			return err
+		}
 	}
-	e.logf("killed the application after %d records of output", len(out.lines))
-	if err := app.Start(); err != nil {
-		return err
-	}
-	return out.awaitProgress(ctx)
+	return fmt.Errorf("%d kills of the application aborted no transaction", attempts)
 }
 
 func (e *environment) killInTransaction(ctx context.Context, p *rig.Process, out *output) error {

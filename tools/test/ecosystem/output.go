@@ -20,6 +20,7 @@ type output struct {
 	topic    string
 	consumer *kgo.Client
 	next     map[int32]int64 // for each partition, the offset after the last record or marker read
+	last     map[int32]int64 // for each partition, the offset of the last record read
 	lines    []string
 	aborts   int // abort markers read
 }
@@ -29,7 +30,7 @@ func keyAndValue(r *kgo.Record) string { return string(r.Key) + "=" + string(r.V
 // readOutput starts to read a topic from its beginning. The topic need not exist yet.
 func (c *cluster) readOutput(topic string) (*output, error) {
 	consumer, err := c.newClient(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	return &output{format: keyAndValue, cluster: c, topic: topic, consumer: consumer, next: map[int32]int64{}}, err
+	return &output{format: keyAndValue, cluster: c, topic: topic, consumer: consumer, next: map[int32]int64{}, last: map[int32]int64{}}, err
 }
 
 // poll takes the records that have arrived. It returns the consumer's error, if any.
@@ -40,6 +41,7 @@ func (o *output) poll(ctx context.Context) error {
 	for r := range fetches.RecordsAll() {
 		o.next[r.Partition] = r.Offset + 1
 		if !r.Attrs.IsControl() {
+			o.last[r.Partition] = r.Offset
 			o.lines = append(o.lines, o.format(r))
 		} else if string(r.Key) == "\x00\x00\x00\x00" { // version 0, type abort
 			o.aborts++
@@ -61,15 +63,25 @@ func (o *output) awaitRecords(ctx context.Context, n int) error {
 	})
 }
 
-// awaitProgress waits until the output has grown, twice. The first step may have been committed before the call.
+// awaitProgress waits for a committed record that was written after the call.
 func (o *output) awaitProgress(ctx context.Context) error {
-	for range 2 {
-		_ = o.poll(ctx) // takes what has already arrived; awaitRecords reports an error that persists
-		if err := o.awaitRecords(ctx, len(o.lines)+1); err != nil {
-			return err
+	var ends kadm.ListedOffsets
+	return o.cluster.env.await(ctx, "new records in "+o.topic, func(ctx context.Context) error {
+		if ends == nil {
+			listed, err := o.cluster.admin.ListEndOffsets(ctx, o.topic)
+			if err = errors.Join(err, listed.Error()); err != nil {
+				return err
+			}
+			ends = listed
 		}
-	}
-	return nil
+		err := o.poll(ctx)
+		for partition, offset := range o.last {
+			if offset >= ends[o.topic][partition].Offset {
+				return nil
+			}
+		}
+		return errors.Join(fmt.Errorf("none after the first %d", len(o.lines)), err)
+	})
 }
 
 // inTransaction reports whether a transaction is open in the topic.
