@@ -37,7 +37,7 @@ func deleteTopics(s *session, names []string, dryRun bool) error {
 			return err
 		}
 		if t.IsInternal {
-			return fmt.Errorf("topic %s is internal, and the brokers need it; to remove a group's offsets, use `millrace group delete`", name)
+			return fmt.Errorf("topic %s is internal, and the brokers need it; see `millrace group` and `millrace txn` to change what it holds", name)
 		}
 	}
 	what := named("topic", names)
