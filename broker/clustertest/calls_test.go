@@ -23,6 +23,7 @@ func commitOnAllBrokers(t *testing.T, c *Cluster) {
 	}
 	read := 0
 	c.Await("the records are committed", func() bool {
+		//lint:ignore SA1012 franz-go polls without waiting if the context is nil.
 		read += client.PollFetches(nil).NumRecords()
 		return read == 3
 	})

@@ -137,10 +137,10 @@ func injectFaults(ctx context.Context, c *cluster, w *rig.Workload, dir string, 
 	}
 	defer log.Close()
 	transactions, err := exactlyonce.Start(ctx, c.bootstrap(), c, exactlyonce.Options{Seed: o.seed, KeepOldEpoch: o.keepOldEpoch, Log: log})
-	defer transactions.Close()
 	if err != nil {
 		return "", err
 	}
+	defer transactions.Close()
 	t := &trial{cluster: c, workload: w, transactions: transactions, rng: rand.New(rand.NewPCG(o.seed, 0))}
 	began, n := time.Now(), 0
 	for ; n < o.faults && (n < len(kinds) || time.Since(began) < o.limit); n++ {

@@ -61,25 +61,29 @@ func clientOptions(bootstrap string) []kgo.Opt {
 	return slices.Concat(rig.ClientOptions(bootstrap), rig.ShortTimeouts, []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())})
 }
 
-// Start creates the topics and starts the clients. It returns when both protocols have committed a transaction. The
-// caller must close a Workload that is returned with an error too.
-func Start(ctx context.Context, bootstrap string, nodes rig.Nodes, o Options) (w *Workload, err error) {
-	w = &Workload{
+// Start creates the topics and starts the clients. It returns when both protocols have committed a transaction.
+func Start(ctx context.Context, bootstrap string, nodes rig.Nodes, o Options) (_ *Workload, err error) {
+	w := &Workload{
 		bootstrap: bootstrap, nodes: nodes, options: o, history: history.NewTransactions(OutputPartitions), incidents: map[string]int{},
 		protocols: []*protocol{{group: "old-protocol", old: true}, {group: "new-protocol"}},
 	}
 	processCtx, stopProcessing := context.WithCancel(ctx)
 	readCtx, stopReading := context.WithCancel(ctx)
 	w.stopProcessing, w.stopReading = stopProcessing, stopReading
+	defer func() {
+		if err != nil {
+			w.Close()
+		}
+	}()
 	if w.admin, err = kgo.NewClient(append(clientOptions(bootstrap), kgo.WithContext(readCtx))...); err != nil {
-		return w, err
+		return nil, err
 	}
 	if err := w.prepare(ctx); err != nil {
-		return w, err
+		return nil, err
 	}
 	feeder, err := rig.NewProducer(bootstrap, InputTopic, 0, o.Seed, history.New(), append(slices.Clone(rig.ShortTimeouts), kgo.WithContext(processCtx))...)
 	if err != nil {
-		return w, err
+		return nil, err
 	}
 	feeder.Pace = rig.Pace{Every: pause, Burst: 8, ValueBytes: 1}
 	w.running.Go(func() {
@@ -92,7 +96,10 @@ func Start(ctx context.Context, bootstrap string, nodes rig.Nodes, o Options) (w
 		w.running.Go(func() { p.run(processCtx) })
 	}
 	w.reading.Go(func() { w.follow(readCtx) })
-	return w, w.AwaitProgress(ctx)
+	if err := w.AwaitProgress(ctx); err != nil {
+		return nil, err
+	}
+	return w, nil
 }
 
 // prepare creates the topics and commits offset 0, because franz-go rewinds after an abort only to a committed offset.
