@@ -80,14 +80,15 @@ func hotAPI(key kmsg.Key, min, max int16, f func(*server.Request, bool) bool) *a
 
 // table lists every API that the broker supports. ApiVersions advertises exactly these.
 func (b *Broker) table(d *dispatcher) []*api {
+	directions := directions{b.config.NodeID, b.client.Standing, b.replicas}
 	return []*api{
 		b.produceAPI(3, 13),
 		hotAPI(kmsg.Fetch, 4, 18, b.data.BeginFetch),
 		betweenBrokers(readOnly(syncAPI(kmsg.ListOffsets, 1, 11, access.ListOffsets, b.data.ListOffsets))),
-		readOnly(syncAPI(kmsg.Metadata, 0, 13, access.Metadata, b.admin.Metadata)),
+		directions.guard(readOnly(syncAPI(kmsg.Metadata, 0, 13, access.Metadata, directions.metadata(b.admin.Metadata)))),
 		asyncAPI(kmsg.OffsetCommit, 2, 10, access.OffsetCommit, b.groups.OffsetCommit),
 		readOnly(betweenBrokers(asyncAPI(kmsg.OffsetFetch, 1, 10, access.OffsetFetch, b.groups.OffsetFetch))),
-		syncAPI(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, b.findCoordinator),
+		directions.guard(syncAPI(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, b.findCoordinator)),
 		asyncAPI(kmsg.JoinGroup, 0, 9, access.JoinGroup, b.groups.JoinGroup),
 		syncAPI(kmsg.Heartbeat, 0, 4, access.Heartbeat, b.groups.Heartbeat),
 		asyncAPI(kmsg.LeaveGroup, 0, 5, access.LeaveGroup, b.groups.LeaveGroup),
@@ -101,7 +102,7 @@ func (b *Broker) table(d *dispatcher) []*api {
 		b.forwardedAPI(kmsg.CreateTopics, 2, 7, access.CreateTopics),
 		b.forwardedAPI(kmsg.DeleteTopics, 1, 6, access.DeleteTopics),
 		syncAPI(kmsg.DeleteRecords, 0, 2, access.DeleteRecords, b.data.DeleteRecords),
-		asyncAPI(kmsg.InitProducerID, 0, 5, access.InitProducerID, b.transactions.InitProducerID),
+		directions.guard(asyncAPI(kmsg.InitProducerID, 0, 5, access.InitProducerID, b.transactions.InitProducerID)),
 		readOnly(syncAPI(kmsg.OffsetForLeaderEpoch, 2, 4, access.OffsetForLeaderEpoch, b.data.OffsetForLeaderEpoch)),
 		betweenBrokers(asyncAPI(kmsg.AddPartitionsToTxn, 0, 5, access.AddPartitionsToTxn, b.transactions.AddPartitionsToTxn)),
 		asyncAPI(kmsg.AddOffsetsToTxn, 0, 4, access.AddOffsetsToTxn, b.transactions.AddOffsetsToTxn),

@@ -256,6 +256,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 	}
 	b.lifecycle = cluster.NewLifecycle(b.client, cluster.LifecycleOptions{
 		Dirs: dirs, FailedDirs: b.replicas.FailedDirs, UnwritableDirs: b.replicas.UnwritableDirs, ReportLogs: b.replicas.ReportLogs,
+		OnStanding: b.replicas.Node().StandingChanged, OnUnreachable: func(id int32) { b.calls.Disconnect(id, errUnreachable) },
 	})
 	epoch, err := b.lifecycle.Register(ctx, start.incarnation(), info, b.replicas.Damaged(start.restored))
 	if err != nil {

@@ -19,7 +19,10 @@ import (
 // request.timeout.ms to be told to retry.
 const callTimeout = 10 * time.Second
 
-var errFenced = errors.New("the controller has fenced the broker")
+var (
+	errFenced      = errors.New("the controller has fenced the broker")
+	errUnreachable = errors.New("the broker does not answer probes")
+)
 
 // prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked betweenBrokers.
 func (b *Broker) prepareCalls(d *dispatcher) {

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"millrace/broker/access"
 	"millrace/broker/audit"
@@ -20,6 +21,7 @@ type connection struct {
 	login   *loginGate // nil if the listener does not use SASL
 	control serial
 	quotas  throttleState
+	opened  time.Time // when the first request arrived
 }
 
 // dispatcher is the server.Handler that routes requests to their handlers. It is immutable after serve.
@@ -114,7 +116,7 @@ func (d *dispatcher) connection(conn *server.Conn) *connection {
 	if c, ok := conn.State.(*connection); ok {
 		return c
 	}
-	c := &connection{login: d.logins.gate(conn), control: serial{budget: conn}}
+	c := &connection{login: d.logins.gate(conn), control: serial{budget: conn}, opened: time.Now()}
 	conn.State = c
 	id := conn.ID()
 	conn.OnClose(func() { d.disconnected(id) })

@@ -36,7 +36,7 @@ func TestWhoWritesDoesNotWaitForCoordinators(t *testing.T) {
 type oneBroker struct{}
 
 func (oneBroker) Broker(int32) (isr.BrokerEpoch, bool) { return 1, true }
-func (oneBroker) ControllerReachable() bool            { return true }
+func (oneBroker) Standing() isr.Standing               { return isr.Current }
 
 // openLed opens a log dir and a partition in it that this node leads.
 func openLed(t *testing.T, path string) (*segment.Dir, *replication.Partition) {

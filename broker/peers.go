@@ -51,6 +51,8 @@ func (b *Broker) acceptPeer(d *dispatcher, r *server.Request) {
 			// them. A new broker whose registration has not reached this node yet will reconnect.
 			b.badRequests.refusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
 			c.Close()
+		case c.Purpose == peer.Probe:
+			b.client.AnswerProbes(c)
 		case c.Purpose == peer.Call:
 			b.callServer.Serve(b.running, c.Remote.NodeID, c)
 		default:

@@ -30,7 +30,7 @@ func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
 	now := p.now()
-	epoch, wait, err := p.replica.CheckAppend(now, acks)
+	epoch, wait, err := p.replica.CheckAppend(acks)
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)
 	}
@@ -49,7 +49,7 @@ func (p *Partition) AppendInEpoch(b batch.Batch, rules segment.TxnRules, epoch i
 	now := p.now()
 	err := p.checkLeads(epoch)
 	if err == nil {
-		_, _, err = p.replica.CheckAppend(now, isr.AcksAll)
+		_, _, err = p.replica.CheckAppend(isr.AcksAll)
 	}
 	if err != nil {
 		return segment.AppendInfo{}, p.refusal(err)

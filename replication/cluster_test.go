@@ -119,10 +119,12 @@ func TestAnUncleanElectionIsLoggedAsALossOfCommittedRecords(t *testing.T) {
 	produce(t, c.leader(), isr.AcksAll, "b", "c")
 	c.elect(isr.NoLeader, 1)
 	c.restart(behind)
-	c.elect(3, 3)
+	c.decide(func() election.Decision {
+		return election.Decision{Records: []election.Record{election.PartitionChange{ID: testPartitionID, Leader: 3, ISR: []int32{3}, Unclean: true}}}
+	})
 	c.awaitISR(1, 2, 3)
 	c.awaitIdentical()
-	c.broker(1).log.await(t, `level=WARN msg="truncated the log"`)
+	c.broker(1).log.await(t, `level=ERROR msg="truncated the log"`)
 	c.broker(1).log.await(t, "committed_offsets_removed=2")
 }
 

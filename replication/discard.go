@@ -14,7 +14,7 @@ import (
 // until they truncate. p.mu must be held.
 func (p *Partition) startDiscard(kind isr.ActionKind) {
 	s := p.replica.State()
-	c := cut{kind: isr.DiscardDamaged, leader: s.Leader, committed: p.replica.HighWatermark()}
+	c := cut{kind: isr.DiscardDamaged, leader: s.Leader}
 	following := newStatus(isr.Follower, s.LeaderEpoch)
 	go func() {
 		ctx, cancel := p.whileStatus(following)

@@ -14,6 +14,7 @@
 //	the log's OnDurable           records have reached the disk
 //	the log's OnFailed, Stop      the replica ends
 //	the transport                 a message has arrived, or a stream was lost
+//	Node.StandingChanged          the broker has lost or regained its lease
 //	the node's timers             a time that the replica asked for has come
 //
 // The goroutine that brings the event locks the partition, calls the replica and carries out the actions (event.go).
@@ -24,8 +25,8 @@
 // # Waiting appends
 //
 // Appends wait in two queues. Those with acks=all wait for the high watermark. All others, and all appends of producers
-// to a topic with durability=async, wait for the leader's own log. Both queues fail when the leadership ends, and the
-// first also fails when the ISR falls below min.insync.replicas. An append that has failed may still be committed.
+// to a topic with durability=async, wait for the leader's own log. Both queues fail when the leadership ends or is
+// suspended, and the first also fails when the ISR falls below min.insync.replicas. An append that has failed may still be committed.
 //
 // # Repair
 //

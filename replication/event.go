@@ -12,10 +12,9 @@ import (
 // event holds the arguments of one call to the replica. Events are pooled, because a buffer of actions in each
 // partition would be most of the memory of an idle one.
 type event struct {
-	actions   []isr.Action // empty
-	now       time.Duration
-	cause     isr.MessageKind // of the message that is passed to Step, if any
-	committed int64           // the high watermark before the event
+	actions []isr.Action // empty
+	now     time.Duration
+	cause   isr.MessageKind // of the message that is passed to Step, if any
 }
 
 var eventPool = sync.Pool{New: func() any { return new(event) }}
@@ -35,7 +34,7 @@ func (p *Partition) now() time.Duration {
 func (p *Partition) newEventAt(now time.Duration) *event {
 	p.lastTime = now
 	e := eventPool.Get().(*event)
-	e.now, e.cause, e.committed = now, 0, p.highWatermark.Load()
+	e.now, e.cause = now, 0
 	return e
 }
 
@@ -79,6 +78,8 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 		p.waiters.fail(a.Acks, a.Err)
 	case isr.AcceptDamage:
 		p.node.workers.submit(p.Log().Dir(), p.acceptDamage)
+	case isr.KeepCommitted:
+		p.logConflict(a)
 	case isr.Scrub:
 		p.Log().ScrubAt(a.Offset)
 	case isr.Truncate, isr.Restart:

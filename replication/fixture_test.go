@@ -219,7 +219,7 @@ func (l *logBuffer) await(t testing.TB, text string) {
 type steadyCluster struct{}
 
 func (steadyCluster) Broker(isr.BrokerID) (isr.BrokerEpoch, bool) { return 1, true }
-func (steadyCluster) ControllerReachable() bool                   { return true }
+func (steadyCluster) Standing() isr.Standing                      { return isr.Current }
 
 // loneNode returns broker 1 of a cluster whose other brokers never connect.
 func loneNode(t testing.TB, o NodeOptions) *Node {

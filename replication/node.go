@@ -56,8 +56,8 @@ type Node struct {
 	workers   workers
 	repairs   *repairs
 
-	isrShrinks, isrExpands    atomic.Int64
-	failureLog, corruptionLog logLimit
+	isrShrinks, isrExpands                 atomic.Int64
+	failureLog, corruptionLog, conflictLog logLimit
 
 	mu         sync.RWMutex
 	partitions map[election.PartitionID]*Partition // nil after Close
@@ -97,6 +97,13 @@ func (n *Node) SetBrokerEpoch(epoch isr.BrokerEpoch) {
 	}
 	n.config.BrokerEpoch = epoch
 	n.registered.Store(true)
+}
+
+// StandingChanged must be called after each change of NodeOptions.Cluster's Standing. It does no I/O.
+func (n *Node) StandingChanged() {
+	for _, p := range n.allPartitions() {
+		p.tick()
+	}
 }
 
 // Accept takes over a connection that another broker has opened for replication. It does not block.

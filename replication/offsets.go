@@ -35,7 +35,7 @@ func (p *Partition) LogEndOffset() int64 { return p.Log().LogEndOffset() }
 func (p *Partition) LatestOffset(known int32) (int64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, err := p.replica.LatestOffset(p.node.clock.now(), leaderEpoch(known)); err != nil {
+	if _, err := p.replica.LatestOffset(leaderEpoch(known)); err != nil {
 		return -1, p.refusal(err)
 	}
 	return p.HighWatermark(), nil

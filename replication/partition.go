@@ -103,12 +103,7 @@ func (p *Partition) LogReport(q election.LogQuery) (election.LogReport, bool) {
 	if p.life != running || !p.node.registered.Load() {
 		return election.LogReport{}, false
 	}
-	return election.LogReport{
-		LogQuery:    q,
-		BrokerEpoch: p.node.config.BrokerEpoch,
-		LastEpoch:   isr.LastEpoch(currentLog{p}),
-		EndOffset:   p.LogEndOffset(),
-	}, true
+	return election.LogReport{LogQuery: q, BrokerEpoch: p.node.config.BrokerEpoch, Summary: p.replica.Summary(q.LeaderEpoch)}, true
 }
 
 // Delete stops the partitions, which fails their waiting appends, and deletes their logs. It returns one error, or nil,

@@ -32,7 +32,11 @@ func (p *Partition) loadStatus() status { return status(p.status.Load()) }
 
 // publishStatus makes a change of role or epoch known. p.mu must be held.
 func (p *Partition) publishStatus() {
-	was, is := p.loadStatus(), newStatus(p.replica.Role(), p.replica.LeaderEpoch())
+	role := p.replica.Role()
+	if p.replica.Suspended() {
+		role = isr.Inactive
+	}
+	was, is := p.loadStatus(), newStatus(role, p.replica.LeaderEpoch())
 	if was == is {
 		return
 	}
@@ -79,7 +83,7 @@ func containsAll(set, members []int32) bool {
 	return !slices.ContainsFunc(members, func(id int32) bool { return !slices.Contains(set, id) })
 }
 
-// Role returns the replica's role.
+// Role returns the replica's role towards clients. A leader that is suspended (isr.Replica.Suspended) is inactive.
 func (p *Partition) Role() isr.Role { return p.loadStatus().role() }
 
 // LeaderEpoch returns the leader epoch of the metadata that the replica acts on, or -1.
@@ -96,17 +100,31 @@ func (p *Partition) State() isr.PartitionState {
 // client knows, or negative if it sent none (KIP-320). The errors are those of isr.Replica.CheckLeader, and that of Err
 // if the log has failed.
 func (p *Partition) CheckLeaderEpoch(known int32) error {
-	// Only a leader that has lost the controller can be isolated, so the common case needs no lock.
-	if s := p.loadStatus(); s.role() == isr.Leader && s.checkEpoch(known) == nil && p.node.opts.Cluster.ControllerReachable() {
+	if s := p.loadStatus(); s.role() == isr.Leader && s.checkEpoch(known) == nil {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.refusal(p.replica.CheckLeader(p.node.clock.now(), leaderEpoch(known)))
+	return p.refusal(p.replica.CheckLeader(leaderEpoch(known)))
 }
 
-// CheckFollowerRead is CheckLeaderEpoch for a consumer that may read from a follower too (KIP-392).
+// CheckFollowerRead is CheckLeaderEpoch for a consumer that may read from a follower too (KIP-392). The follower must
+// be one that gets new records.
 func (p *Partition) CheckFollowerRead(known int32) error {
+	if s := p.loadStatus(); s.role() == isr.Follower && p.servesAsFollower() {
+		return s.checkEpoch(known)
+	}
+	return p.CheckLeaderEpoch(known)
+}
+
+func (p *Partition) servesAsFollower() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.replica.ServesAsFollower()
+}
+
+// CheckInspection is CheckLeaderEpoch for a tool that compares replicas, and so may read from any follower.
+func (p *Partition) CheckInspection(known int32) error {
 	if s := p.loadStatus(); s.role() == isr.Follower {
 		return s.checkEpoch(known)
 	}

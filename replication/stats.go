@@ -28,6 +28,8 @@ type Stats struct {
 	MaxLastStableLag int64
 	// IdleTxnSinceMs has the result of segment.Log.IdleTxnSinceMs for each leader that has an open transaction.
 	IdleTxnSinceMs []int64
+	// Conflicting names the followers that keep committed records which their leaders lack.
+	Conflicting []string
 
 	Stream stream.Stats
 }
@@ -44,6 +46,9 @@ func (n *Node) Stats() Stats {
 		switch p.Role() {
 		case isr.Follower:
 			s.Followers++
+			if p.Conflicts() {
+				s.Conflicting = append(s.Conflicting, p.String())
+			}
 		case isr.Leader:
 			followers = p.Followers(followers[:0])
 			s.addLeader(p.State(), followers, p.LogEndOffset())

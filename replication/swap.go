@@ -114,7 +114,7 @@ func (s *Swap) Finish(dir *segment.Dir, cfg segment.LogConfig) (old *segment.Log
 	if start := old.LogStartOffset(); start > next.LogStartOffset() {
 		p.followLogStart(start) // raised after the copy was sealed
 	}
-	if p.Role() == isr.Leader {
+	if p.replica.Role() == isr.Leader {
 		// The epoch may have begun after the copy was sealed. If this fails, the next append begins the epoch.
 		_ = p.beginEpoch(p.LeaderEpoch())
 	}

@@ -9,16 +9,16 @@ import (
 
 // cut is a truncation or a restart of a follower's log.
 type cut struct {
-	kind      isr.ActionKind // Truncate, Restart or DiscardDamaged
-	offset    int64
-	cause     isr.MessageKind // the leader's answer that made the cut necessary, if any
-	leader    int32
-	committed int64 // the follower's high watermark before the answer
+	kind   isr.ActionKind // Truncate, Restart or DiscardDamaged
+	offset int64
+	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any
+	leader int32
+	lost   int64 // the committed offsets that an unclean election has given up
 }
 
 // startCut queues a truncation or restart. p.mu must be held.
 func (p *Partition) startCut(a *isr.Action, e *event) {
-	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: p.replica.State().Leader, committed: e.committed}
+	c := cut{kind: a.Kind, offset: a.Offset, cause: e.cause, leader: p.replica.State().Leader, lost: a.Lost}
 	p.node.workers.submit(p.Log().Dir(), func() { p.logOperationDone(p.cutLog(c)) })
 }
 
@@ -71,11 +71,26 @@ func (p *Partition) logCut(c cut, start, end int64) {
 		"partition", p.String(), "offset", offset, "old_log_start_offset", start, "old_log_end_offset", end,
 		"leader", c.leader, "reason", reason,
 	}
-	// Committed records below the leader's log start offset were deleted on purpose.
-	if removed := c.committed - max(offset, start); removed > 0 {
-		level, args = slog.LevelWarn, append(args, "committed_offsets_removed", removed)
+	if c.lost > 0 {
+		level, args = slog.LevelError, append(args, "committed_offsets_removed", c.lost)
 	}
 	p.node.opts.Logger.Log(context.Background(), level, msg, args...)
+}
+
+// logConflict carries out isr.KeepCommitted. p.mu must be held.
+func (p *Partition) logConflict(a *isr.Action) {
+	args := []any{"partition", p.String(), "leader", p.replica.State().Leader, "offset", a.Offset, "committed_offsets", a.Lost}
+	p.waiters.callLater(func() {
+		p.node.conflictLog.log(p.node.opts.Logger, slog.LevelError,
+			"the leader lacks committed records; this replica keeps them and stays out of sync", args...)
+	})
+}
+
+// Conflicts reports whether the replica refuses to follow a leader that lacks committed records.
+func (p *Partition) Conflicts() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.replica.Conflicts()
 }
 
 // acceptDamage clears the mark of a damaged log that has become the leader's. If that fails, the next start reports the

@@ -126,7 +126,7 @@ func (p *page) partition(i int32, part *meta.Partition) kmsg.DescribeTopicPartit
 	out.Partition, out.LeaderEpoch = i, part.LeaderEpoch
 	out.LeaderID, out.ErrorCode = p.im.leader(part)
 	out.Replicas, out.ISR = part.Replicas, part.ISR
-	out.EligibleLeaderReplicas, out.LastKnownELR = append([]int32{}, part.ELR...), []int32{} // not null
+	out.EligibleLeaderReplicas, out.LastKnownELR = append([]int32{}, part.ELR...), append([]int32{}, part.Unverified...) // not null
 	out.OfflineReplicas = p.im.offline(part)
 	return out
 }

@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
+	"millrace/replication/isr"
 	"millrace/replication/quorum"
 )
 
@@ -77,6 +78,40 @@ func (c *Client) callAndAwait(ctx context.Context, req request, await func(conte
 		return reply{}, fmt.Errorf("%s: wait for metadata version %d: %w", req.operation(), r.Version, err)
 	}
 	return r, nil
+}
+
+// errOutdated ends a call for which a client waits.
+var errOutdated = errors.New("this broker is cut off from the controller, or its metadata does not advance")
+
+// callForClient is callAndAwait until the Store's subscribers have seen the change. While this broker is outdated, it
+// does not keep the client waiting for more than a session timeout, because another broker may serve the client. An
+// answer of the controller is then returned although this broker's metadata does not show it yet.
+func (c *Client) callForClient(ctx context.Context, req request) (reply, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		check := time.NewTicker(c.opts.Transport.Config().SessionTimeout)
+		defer check.Stop()
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-check.C:
+				if c.Standing() >= isr.Outdated {
+					cancel(errOutdated)
+				}
+			}
+		}
+	}()
+	return c.callAndAwait(ctx, req, func(ctx context.Context, version int64) error {
+		if f, ok := req.(*forwardRequest); ok && readOnly(f.request) {
+			return nil
+		}
+		err := c.opts.Store.AwaitPublished(ctx, version)
+		if context.Cause(ctx) == errOutdated {
+			return nil
+		}
+		return err
+	})
 }
 
 // attempt sends a request once, and gives up when the leadership ends.

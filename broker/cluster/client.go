@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,7 +24,7 @@ import (
 // return meta.ErrNotController if the controller is not active.
 type Controller interface {
 	RegisterBroker(election.Registration, meta.BrokerInfo) (isr.BrokerEpoch, error)
-	BrokerHeartbeat(h election.Heartbeat, unwritableDirs []meta.ID) (election.Status, []election.LogQuery, error)
+	BrokerHeartbeat(election.Heartbeat) (election.Status, []election.LogQuery, error)
 	AlterPartitions([]election.Proposal) error
 	AssignDirectories(isr.Member, []election.Assignment) error
 	ReportLogs([]election.LogReport) error
@@ -88,8 +87,8 @@ type Client struct {
 
 	registered  chan struct{} // closed when brokerEpoch is set
 	brokerEpoch isr.BrokerEpoch
-	// lastHeartbeat is when the controller last accepted a heartbeat, or nil.
-	lastHeartbeat atomic.Pointer[time.Time]
+	lease       lease
+	probers     probers
 
 	proposals proposalQueue
 	creations creationQueue
@@ -131,13 +130,6 @@ func NewClient(o Options) *Client {
 func (c *Client) Close() {
 	c.cancel(ErrClosed)
 	c.workers.Wait()
-}
-
-// ControllerReachable reports whether the controller has accepted a heartbeat within the session timeout. On a single
-// node it is always true. It neither blocks nor takes a lock.
-func (c *Client) ControllerReachable() bool {
-	last := c.lastHeartbeat.Load()
-	return c.opts.Store.Alone() || last != nil && time.Since(*last) < c.opts.Transport.Config().SessionTimeout
 }
 
 // member waits until this broker has registered.
@@ -193,7 +185,7 @@ func (c *Client) AllocateProducerIDs(n, used int64) (first int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	r, err := c.callAndAwait(ctx, &producerIDsRequest{self, n, used}, c.opts.Store.AwaitPublished)
+	r, err := c.callForClient(ctx, &producerIDsRequest{self, n, used})
 	return r.FirstProducerID, err
 }
 
@@ -204,6 +196,6 @@ func (c *Client) EnsureInternal(topic string, partitions int32, overrides map[st
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout)
 	defer cancel()
-	r, err := c.callAndAwait(ctx, &internalTopicRequest{topic, partitions, overrides}, c.opts.Store.AwaitPublished)
+	r, err := c.callForClient(ctx, &internalTopicRequest{topic, partitions, overrides})
 	return r.Partitions, err
 }

@@ -35,7 +35,7 @@ func sampleRequests() []request {
 		&heartbeatRequest{election.Heartbeat{ID: 1, NextMetadataOffset: 1<<62 + 1}, []election.UUID{{2}}},
 		&alterRequest{[]election.Proposal{{Partition: partition, AlterPartition: isr.AlterPartition{Leader: self, ISR: []isr.Member{self}}}}},
 		&assignRequest{self, []election.Assignment{{Partition: partition, Dir: election.UUID{1}}}},
-		&reportRequest{[]election.LogReport{{LogQuery: election.LogQuery{Broker: 1, Partition: partition, LeaderEpoch: 2}, LastEpoch: 1}}},
+		&reportRequest{[]election.LogReport{{LogQuery: election.LogQuery{Broker: 1, Partition: partition, LeaderEpoch: 2}, Summary: isr.Summary{LastEpoch: 1, Committed: &isr.Position{Epoch: 1, End: 7}}}}},
 		&producerIDsRequest{self, 1000, -1},
 		&internalTopicRequest{meta.ConsumerOffsets, 50, map[string]string{"cleanup.policy": "compact"}},
 		&autoCreateRequest{[]string{"orders"}},

@@ -29,6 +29,12 @@
 // Any node answers [Describe] with the voters that it knows, and [Join] also with a node ID that the controller has
 // reserved. A Client that has no leader asks the nodes that it knows every second, and suggests the answers to its quorum.
 //
+// # Lease and links
+//
+// The answers to heartbeats renew the broker's lease (lease.go), on which its leaders and coordinators rely. Brokers
+// probe each other (probe.go), and report the cut links in their heartbeats. A controller that reaches fewer brokers
+// than another voter hands over (reach.go).
+//
 // # Invariants
 //
 //   - CatchUp never returns with a stale image. The controller commits a record before it answers, which a deposed
@@ -41,6 +47,8 @@
 // # Goroutines
 //
 // A Client has one goroutine each for ISR proposals, auto-creation, following the voters and searching for them. The
-// active controller has one more for each other broker. A Lifecycle has three: for heartbeats, for following the metadata, and for answering log queries. Any
-// goroutine may call either type. Only Propose, AutoCreate and ControllerReachable do not block.
+// active controller has one more for each other broker, and one that looks for a better controller. A Lifecycle has
+// three: for heartbeats, for following the metadata, and for answering log queries. It has one more for the probes, and
+// one for each broker that it probes. Any goroutine may call either type. Only Propose, AutoCreate, Standing and
+// Unreachable do not block.
 package cluster

@@ -11,7 +11,7 @@ import (
 )
 
 // Forward has the active controller handle a Kafka request. When it returns a response, the Store's subscribers on this
-// node have seen the request's changes. After an error the request may or may not take effect; answer the client with
+// node have seen the request's changes, unless this broker is outdated. After an error the request may or may not take effect; answer the client with
 // ErrorResponse. The controller may read req even after Forward has returned.
 func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Request) (kmsg.Response, error) {
 	if !forwardable(req.Key()) {
@@ -24,11 +24,7 @@ func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Req
 	if client.Listener != nil {
 		f.Listener = client.Listener.Name
 	}
-	if readOnly(req) {
-		r, err := c.call(ctx, f)
-		return r.response, err
-	}
-	r, err := c.callAndAwait(ctx, f, c.opts.Store.AwaitPublished)
+	r, err := c.callForClient(ctx, f)
 	return r.response, err
 }
 

@@ -176,7 +176,7 @@ func (c *testCluster) open(n *testNode) *testNode {
 // reportLogs pretends that the broker with the highest ID has the longest logs.
 func (n *testNode) reportLogs(queries []election.LogQuery) (reports []election.LogReport) {
 	for _, q := range queries {
-		reports = append(reports, election.LogReport{LogQuery: q, BrokerEpoch: n.epoch, EndOffset: int64(n.id)})
+		reports = append(reports, election.LogReport{LogQuery: q, BrokerEpoch: n.epoch, Summary: isr.Summary{EndOffset: int64(n.id)}})
 	}
 	return reports
 }

@@ -8,6 +8,7 @@ import (
 
 	"millrace/broker/cluster/transport"
 	"millrace/replication/election"
+	"millrace/replication/isr"
 	"millrace/replication/quorum"
 )
 
@@ -44,6 +45,8 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	ctx, cancel := context.WithTimeout(l.ctx, c.opts.Transport.Config().SessionTimeout)
 	defer cancel()
 	h.FailedLogDirs = convertIDs[election.UUID](l.opts.FailedDirs())
+	h.Condition = election.Condition{Unreachable: l.Unreachable(), MetadataLag: c.lease.metadataLag()}
+	sent := time.Now()
 	r, err := c.call(ctx, &heartbeatRequest{h, convertIDs[election.UUID](l.opts.UnwritableDirs())})
 	if err != nil {
 		// A process whose place was taken while it was paused is refused by the voters, and hears of nothing else.
@@ -53,7 +56,8 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 		}
 		return err
 	}
-	c.lastHeartbeat.Store(new(time.Now()))
+	fenced := r.Status == election.Fenced && l.isActive()
+	c.lease.update(func(s *isr.Lease, now time.Duration) { s.Answered(now, now-time.Since(sent), r.Version, fenced) })
 	l.step(func(s *brokerState) { s.answered(r.Status) })
 	if len(r.Queries) > 0 {
 		select {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"millrace/broker/meta"
 	"millrace/replication/election"
@@ -38,6 +40,10 @@ type LifecycleOptions struct {
 	// ReportLogs says where the replicas' logs end. It may block, and may leave queries unanswered. The Store's
 	// subscribers have seen the metadata that the queries are based on.
 	ReportLogs func([]election.LogQuery) []election.LogReport
+	// OnStanding, if set, is called after each change of Client.Standing. It must not block or call the Lifecycle.
+	OnStanding func()
+	// OnUnreachable, if set, is called repeatedly while another broker does not answer this one. It must not block.
+	OnUnreachable func(broker int32)
 }
 
 // maxQueuedQueries bounds the replies whose queries wait for ReportLogs. The controller repeats a lost query.
@@ -54,6 +60,7 @@ type Lifecycle struct {
 	heartbeatNow signal
 	queries      chan reply
 	fatal        chan error
+	unreachable  atomic.Pointer[[]int32]
 
 	mu      sync.Mutex
 	state   brokerState
@@ -74,7 +81,9 @@ func NewLifecycle(c *Client, o LifecycleOptions) *Lifecycle {
 // subscribers have subscribed.
 func (l *Lifecycle) Start() {
 	l.step(func(s *brokerState) { s.start(isr.Member{ID: l.client.opts.NodeID, Epoch: l.client.brokerEpoch}) })
+	l.client.lease.start(l.client.opts.Transport.Config().SessionTimeout, l.standingChanged)
 	l.workers.Go(l.followMetadata)
+	l.workers.Go(l.probeBrokers)
 	l.workers.Go(l.sendHeartbeats)
 	l.workers.Go(l.answerQueries)
 }
@@ -107,8 +116,12 @@ func (l *Lifecycle) ControlledShutdown(ctx context.Context) error {
 	return nil
 }
 
-// ControllerReachable is Client.ControllerReachable.
-func (l *Lifecycle) ControllerReachable() bool { return l.client.ControllerReachable() }
+// isActive reports whether the published metadata shows the broker as active, so that it may lead partitions.
+func (l *Lifecycle) isActive() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.phase == phaseActive
+}
 
 // Fatal returns a channel that delivers ErrReplaced or ErrDrained, once, if the broker loses its registration. The
 // process should then stop.
@@ -118,6 +131,7 @@ func (l *Lifecycle) Fatal() <-chan error { return l.fatal }
 func (l *Lifecycle) Close() {
 	l.cancel(ErrClosed)
 	l.workers.Wait()
+	l.client.lease.stop()
 }
 
 // step applies an event to the state, and announces a change of phase.
@@ -175,6 +189,7 @@ func (l *Lifecycle) followMetadata() {
 		if store.AwaitPublished(l.ctx, im.Version) != nil {
 			return
 		}
+		l.client.lease.update(func(s *isr.Lease, _ time.Duration) { s.Applied(im.Version) })
 		l.step(func(s *brokerState) {
 			if s.published(im.Version, im.Brokers) {
 				l.heartbeatNow.raise()

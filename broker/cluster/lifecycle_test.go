@@ -48,7 +48,7 @@ func TestBrokerStaysFencedUntilItsSubscribersHaveCaughtUp(t *testing.T) {
 	release := make(chan struct{})
 	n.store.Subscribe(nil, func(_, _ *meta.Image) { <-release })
 	n.lifecycle.Start()
-	c.eventually("a heartbeat is answered", func() bool { return n.lastHeartbeat.Load() != nil })
+	c.eventually("a heartbeat is answered", func() bool { return n.lease.metadataLag() > 0 })
 	if !hasStatus(1, election.Fenced)(n.store.Image()) {
 		t.Error("the broker was unfenced")
 	}

@@ -32,6 +32,7 @@ const (
 	opReportFaults
 	opAdmitNode
 	opLevel
+	opReach
 )
 
 var operations = [...]struct {
@@ -52,6 +53,7 @@ var operations = [...]struct {
 	opReportFaults:      {"report unusable replicas", transport.BrokerLane, func() request { return new(faultsRequest) }},
 	opAdmitNode:         {"admit a node", transport.AdminLane, func() request { return new(admitRequest) }},
 	opLevel:             {"ask for the supported feature level", transport.BrokerLane, func() request { return new(levelRequest) }},
+	opReach:             {"ask for the connected nodes", transport.BrokerLane, func() request { return new(reachRequest) }},
 }
 
 func (op operation) String() string       { return operations[op].name }
@@ -78,6 +80,7 @@ type reply struct {
 	Partitions      int32               `json:",omitempty"`
 	NodeID          int32               `json:",omitempty"`
 	HighestLevel    int16               `json:",omitempty"`
+	Connected       []int32             `json:"connected,omitempty"`
 
 	response kmsg.Response
 }
@@ -87,6 +90,7 @@ type service struct {
 	store      *meta.Store
 	controller Controller // nil: the node does not have the role
 	handle     func(server.Client, kmsg.Request) (kmsg.Response, error)
+	connected  func() []int32
 	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
 	// decoded request can take many times the memory of its message.
 	decoding [transport.CallLanes]*semaphore.Weighted
@@ -96,7 +100,7 @@ type service struct {
 const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
-	s := &service{store: o.Store, controller: o.Controller, handle: o.Handle}
+	s := &service{store: o.Store, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected}
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}
@@ -104,7 +108,7 @@ func newService(o Options) *service {
 }
 
 func (s *service) serve(ctx context.Context, req request, r *reply) error {
-	if l, _ := s.store.Leadership(); (!l.Active || s.controller == nil) && req.operation() != opLevel {
+	if l, _ := s.store.Leadership(); (!l.Active || s.controller == nil) && req.operation() != opLevel && req.operation() != opReach {
 		return meta.ErrNotController
 	}
 	err := req.serve(ctx, s, r)
@@ -178,7 +182,9 @@ func (*heartbeatRequest) operation() operation          { return opHeartbeat }
 func (q *heartbeatRequest) mayComeFrom(node int32) bool { return q.Heartbeat.ID == node }
 
 func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	r.Status, r.Queries, err = s.controller.BrokerHeartbeat(q.Heartbeat, convertIDs[meta.ID](q.UnwritableDirs))
+	h := q.Heartbeat
+	h.Condition.UnwritableDirs = q.UnwritableDirs
+	r.Status, r.Queries, err = s.controller.BrokerHeartbeat(h)
 	return err
 }
 

@@ -18,7 +18,9 @@ import (
 )
 
 // purposeLevels holds the feature level that introduced a purpose, for those that the first level lacks.
-var purposeLevels = map[peer.Purpose]int16{peer.Repair: meta.LevelGrowth, peer.Call: meta.LevelTransactions, peer.Ask: meta.LevelSecurity}
+var purposeLevels = map[peer.Purpose]int16{
+	peer.Repair: meta.LevelGrowth, peer.Call: meta.LevelTransactions, peer.Ask: meta.LevelSecurity, peer.Probe: meta.LevelSelfChecks,
+}
 
 // DialBroker connects to the inter-broker listener that a broker has registered. ctx bounds only the dial.
 func (c *Client) DialBroker(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
@@ -79,6 +81,7 @@ func (c *Client) watchBrokers() {
 // watchDuringTerm keeps one brokerWatch for each registration until ctx ends.
 func (c *Client) watchDuringTerm(ctx context.Context) {
 	var running sync.WaitGroup
+	running.Go(func() { c.seekBetterController(ctx) })
 	watches := map[isr.Member]context.CancelFunc{}
 	for {
 		im := c.opts.Store.Image()

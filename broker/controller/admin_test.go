@@ -12,6 +12,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/net/server"
 	"millrace/replication/election"
+	"millrace/replication/isr"
 )
 
 func (c *cluster) handle(req kmsg.Request) kmsg.Response {
@@ -72,7 +73,7 @@ func TestElectUncleanLeaderWaitsForTheResult(t *testing.T) {
 	c.report(queries[1:], 9)
 	reported := make(chan error)
 	go func() { // the election is under way, so the request below either waits for it or finds it ended
-		report := election.LogReport{LogQuery: queries[0], BrokerEpoch: c.member(2).Epoch, EndOffset: 8}
+		report := election.LogReport{LogQuery: queries[0], BrokerEpoch: c.member(2).Epoch, Summary: isr.Summary{EndOffset: 8}}
 		reported <- c.ReportLogs([]election.LogReport{report})
 	}()
 	c.handle(&kmsg.ElectLeadersRequest{Version: 2, ElectionType: 1, TimeoutMillis: 60_000})
@@ -89,7 +90,7 @@ func TestUnregisterBroker(t *testing.T) {
 	c.expect("t", "leader=3 isr=[3] elr=[]")
 	r = c.handle(&kmsg.UnregisterBrokerRequest{BrokerID: 2}).(*kmsg.UnregisterBrokerResponse)
 	c.check("unknown", r.ErrorCode, r.ErrorMessage, 102, "Broker ID 2 is not currently registered")
-	if _, _, err := c.BrokerHeartbeat(election.Heartbeat{ID: 2, Epoch: old.Epoch}, nil); !errors.Is(err, election.ErrStaleBrokerEpoch) {
+	if _, _, err := c.BrokerHeartbeat(election.Heartbeat{ID: 2, Epoch: old.Epoch}); !errors.Is(err, election.ErrStaleBrokerEpoch) {
 		t.Errorf("heartbeat of the unregistered broker: %v", err)
 	}
 	c.start(2)
@@ -150,7 +151,7 @@ func TestInactiveControllerWritesNothing(t *testing.T) {
 	c.Close()
 	version := c.image().Version
 	_, register := c.RegisterBroker(c.registration(2), meta.BrokerInfo{})
-	_, _, heartbeat := c.BrokerHeartbeat(election.Heartbeat{ID: 1, Epoch: c.member(1).Epoch}, nil)
+	_, _, heartbeat := c.BrokerHeartbeat(election.Heartbeat{ID: 1, Epoch: c.member(1).Epoch})
 	_, allocate := c.AllocateProducerIDs(c.member(1), 1, -1)
 	_, ensure := c.EnsureInternal(meta.ConsumerOffsets, 1, nil)
 	_, handle := c.Handle(server.Client{}, kmsg.NewPtrDeleteTopicsRequest())

@@ -32,6 +32,9 @@ func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInf
 		}
 		return d.settleConfigs() // the defaults depend on the number of brokers
 	})
+	if errors.Is(err, election.ErrAwaitingBrokers) {
+		err = fmt.Errorf("%w: %w", meta.ErrNotController, err) // brokers of all versions repeat the request after that
+	}
 	if err != nil {
 		return isr.NoBrokerEpoch, err
 	}
@@ -42,9 +45,9 @@ func (c *Controller) RegisterBroker(r election.Registration, info meta.BrokerInf
 }
 
 // BrokerHeartbeat renews a broker's session. It returns the broker's status and the queries that the broker must answer
-// with ReportLogs. A heartbeat that changes nothing does not wait for other commits. The leaders in unwritableDirs are moved
+// with ReportLogs. A heartbeat that changes nothing does not wait for other commits. The broker's condition takes effect
 // at the next tick.
-func (c *Controller) BrokerHeartbeat(h election.Heartbeat, unwritableDirs []meta.ID) (election.Status, []election.LogQuery, error) {
+func (c *Controller) BrokerHeartbeat(h election.Heartbeat) (election.Status, []election.LogQuery, error) {
 	if !c.active() {
 		return election.Fenced, nil, meta.ErrNotController
 	}
@@ -56,18 +59,12 @@ func (c *Controller) BrokerHeartbeat(h election.Heartbeat, unwritableDirs []meta
 	if h.ID == im.NodeID {
 		c.ownBrokerSeen.Store(true)
 	}
-	var unwritable []election.UUID
-	for _, dir := range b.LogDirs {
-		if len(im.Brokers) > 1 && slices.Contains(unwritableDirs, meta.ID(dir)) {
-			unwritable = append(unwritable, dir)
-		}
-	}
-	broker := isr.Member{ID: h.ID, Epoch: h.Epoch}
-	c.heartbeats.arrive(broker, c.now(), unwritable)
+	h.Condition = knownPart(im, b, h.Condition)
 	if h.ChangesNothing(b) {
+		c.heartbeats.arrive(h, c.now(), 0)
 		return b.Status, c.heartbeats.takeQueries(h.ID), nil
 	}
-	c.heartbeats.startWaiting(broker)
+	c.heartbeats.arrive(h, c.now(), 1)
 	var status election.Status
 	err := c.decide("change a broker's state", func(d *draft) (err error) {
 		var decision election.Decision
@@ -75,11 +72,31 @@ func (c *Controller) BrokerHeartbeat(h election.Heartbeat, unwritableDirs []meta
 		d.apply(decision)
 		return err
 	})
-	c.heartbeats.stopWaiting(broker, c.now())
+	c.heartbeats.arrive(h, c.now(), -1)
 	if err != nil {
 		return election.Fenced, nil, err
 	}
 	return status, c.heartbeats.takeQueries(h.ID), nil
+}
+
+// knownPart limits a broker's report to the log dirs and brokers that are registered. The only broker has no successor,
+// so its condition does not matter.
+func knownPart(im *meta.Image, b election.Broker, reported election.Condition) (known election.Condition) {
+	if len(im.Brokers) == 1 {
+		return known
+	}
+	known.MetadataLag = reported.MetadataLag
+	for _, dir := range b.LogDirs {
+		if slices.Contains(reported.UnwritableDirs, dir) {
+			known.UnwritableDirs = append(known.UnwritableDirs, dir)
+		}
+	}
+	for _, n := range im.Brokers {
+		if slices.Contains(reported.Unreachable, n.ID) {
+			known.Unreachable = append(known.Unreachable, n.ID)
+		}
+	}
+	return known
 }
 
 // ConnectionRefused reports that a broker's port was closed when it had the given epoch. The second report since the

@@ -75,6 +75,7 @@ func TestLongestEligibleLogLeadsAfterATotalOutage(t *testing.T) {
 	c.register(c.registration(3), "")
 	second, third := c.heartbeat(2), c.heartbeat(3)
 	c.report(second, 10)
+	c.report(c.heartbeat(1), 9)
 	c.report(slices.Concat(third, third), 11)
 	c.expect("t", "leader=3 isr=[3] elr=[2]")
 	if epoch := c.image().Topic("t").Partitions[0].LeaderEpoch; epoch != 4 {
@@ -242,6 +243,8 @@ func TestFailedCommitLeavesElectionsWorking(t *testing.T) {
 	c.kill(2)
 	c.expect("t", "leader=2 isr=[2 3 1] elr=[]")
 	c.log.AppendError = nil
+	c.heartbeat(1) // a new term must hear from the others first
+	c.heartbeat(3)
 	c.kill(2)
 	c.expect("t", "leader=3 isr=[3 1] elr=[]")
 }

@@ -112,7 +112,10 @@ func (c *cluster) start(ids ...int32) {
 func (c *cluster) send(h election.Heartbeat, stalled ...meta.ID) (election.Status, []election.LogQuery) {
 	c.t.Helper()
 	h.Epoch, h.NextMetadataOffset = c.member(h.ID).Epoch, c.image().Version+1
-	status, queries, err := c.BrokerHeartbeat(h, stalled)
+	for _, dir := range stalled {
+		h.Condition.UnwritableDirs = append(h.Condition.UnwritableDirs, dir)
+	}
+	status, queries, err := c.BrokerHeartbeat(h)
 	c.must(err)
 	return status, queries
 }
@@ -210,7 +213,7 @@ func (c *cluster) report(queries []election.LogQuery, endOffset int64) {
 	c.t.Helper()
 	var reports []election.LogReport
 	for _, q := range queries {
-		reports = append(reports, election.LogReport{LogQuery: q, BrokerEpoch: c.member(q.Broker).Epoch, EndOffset: endOffset})
+		reports = append(reports, election.LogReport{LogQuery: q, BrokerEpoch: c.member(q.Broker).Epoch, Summary: isr.Summary{EndOffset: endOffset}})
 	}
 	c.must(c.ReportLogs(reports))
 }

@@ -34,7 +34,7 @@
 //
 // # Placement
 //
-// The replicas of a partition go to different racks where possible, then to active brokers, then to the brokers with the
+// The replicas of a partition go to different racks where possible, then to active brokers with a writable log dir, then to the brokers with the
 // fewest replicas. Only active brokers are in a new ISR. The controller knows the capacity and the cordoned log dirs of
 // its own node only. A draining broker gets no new replicas.
 //

@@ -36,6 +36,7 @@ func (d *draft) apply(decision election.Decision) bool { return d.applyWith(deci
 
 func (d *draft) applyWith(decision election.Decision, registered *meta.BrokerInfo) bool {
 	d.decision.Queries = append(d.decision.Queries, decision.Queries...)
+	d.decision.Blocked = append(d.decision.Blocked, decision.Blocked...)
 	if len(decision.Records) == 0 {
 		return false
 	}

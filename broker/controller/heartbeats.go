@@ -12,61 +12,45 @@ import (
 // heartbeats holds what passes between the brokers' heartbeats and the term, so that a heartbeat does not have to wait
 // for a commit. Its lock is never held across I/O. The zero value is empty.
 type heartbeats struct {
-	mu         sync.Mutex
-	arrived    map[isr.Member]time.Duration   // the latest heartbeat that the term has not been told about
-	waiting    map[isr.Member]int             // heartbeats that wait for a commit; their senders cannot send another
-	unwritable map[isr.Member][]election.UUID // from the latest heartbeat; the slices are never changed
-	queries    map[isr.BrokerID]map[election.PartitionID]election.LogQuery
+	mu      sync.Mutex
+	latest  map[isr.BrokerID]arrival // the heartbeats that the term has not been told about, or that still wait
+	queries map[isr.BrokerID]map[election.PartitionID]election.LogQuery
 }
 
-func (h *heartbeats) arrive(broker isr.Member, now time.Duration, unwritable []election.UUID) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.arrived == nil {
-		h.arrived, h.waiting, h.unwritable = map[isr.Member]time.Duration{}, map[isr.Member]int{}, map[isr.Member][]election.UUID{}
-	}
-	h.arrived[broker] = now
-	if len(unwritable) > 0 {
-		h.unwritable[broker] = unwritable
-	} else {
-		delete(h.unwritable, broker)
-	}
+// arrival is the latest heartbeat of a broker.
+type arrival struct {
+	heartbeat election.Heartbeat
+	at        time.Duration
+	waiting   int // heartbeats that wait for a commit; their sender cannot send another
 }
 
-// startWaiting keeps the session of a broker alive until stopWaiting. It must follow arrive.
-func (h *heartbeats) startWaiting(broker isr.Member) {
+// arrive records a heartbeat. waiting is 1 when it begins to wait for a commit, which keeps the broker's session alive,
+// -1 when that wait ends, and otherwise 0.
+func (h *heartbeats) arrive(heartbeat election.Heartbeat, now time.Duration, waiting int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.waiting[broker]++
-}
-
-func (h *heartbeats) stopWaiting(broker isr.Member, now time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.arrived[broker] = now
-	if h.waiting[broker]--; h.waiting[broker] == 0 {
-		delete(h.waiting, broker)
+	if h.latest == nil {
+		h.latest = map[isr.BrokerID]arrival{}
 	}
+	old, known := h.latest[heartbeat.ID]
+	if known && old.heartbeat.Epoch > heartbeat.Epoch {
+		heartbeat, now = old.heartbeat, old.at
+	}
+	h.latest[heartbeat.ID] = arrival{heartbeat, now, old.waiting + waiting}
 }
 
 // eachRenewal calls renew for each broker that has shown to be alive since the last call.
-func (h *heartbeats) eachRenewal(now time.Duration, renew func(broker isr.Member, at time.Duration)) {
+func (h *heartbeats) eachRenewal(now time.Duration, renew func(heartbeat election.Heartbeat, at time.Duration)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for broker, at := range h.arrived {
-		renew(broker, at)
+	for id, a := range h.latest {
+		if a.waiting > 0 {
+			renew(a.heartbeat, now)
+		} else {
+			renew(a.heartbeat, a.at)
+			delete(h.latest, id)
+		}
 	}
-	clear(h.arrived)
-	for broker := range h.waiting {
-		renew(broker, now)
-	}
-}
-
-// unwritableDirs returns the log dirs that were stalled or full in each broker's latest heartbeat.
-func (h *heartbeats) unwritableDirs() map[isr.Member][]election.UUID {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return maps.Clone(h.unwritable)
 }
 
 // addQueries keeps the latest query for each replica until its broker's next heartbeat.
@@ -99,5 +83,5 @@ func (h *heartbeats) forgetTerm() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.queries = nil
-	clear(h.unwritable)
+	maps.DeleteFunc(h.latest, func(_ isr.BrokerID, a arrival) bool { return a.waiting == 0 })
 }

@@ -96,6 +96,17 @@ func (c *Controller) recordDecision(before *meta.Image, records []election.Recor
 	c.logReassignments(before, records)
 }
 
+// logBlocked logs the elections that have found no safe leader.
+func (c *Controller) logBlocked(partitions []election.PartitionID) {
+	im := c.store.Image()
+	for _, id := range partitions[:min(len(partitions), maxLoggedPartitions)] {
+		state := im.ElectionState()
+		if p, ok := state.Partition(id); ok {
+			c.log.Warn("partition waits, because no leader is safe", "partition", partitionName(im, id), "reason", election.WhyLeaderless(state, p))
+		}
+	}
+}
+
 // logReassignments logs the reassignments that start or end. Those of a large commit are summed up.
 func (c *Controller) logReassignments(before *meta.Image, records []election.Record) {
 	var changes []election.PartitionChange

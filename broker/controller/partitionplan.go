@@ -39,6 +39,11 @@ func (c *Controller) planPartitions(im *meta.Image, m *quota.Mutations) *partiti
 		p.brokers.cluster = c.load.of(im)
 		p.localReplicas = p.brokers.cluster.leaders(im.NodeID) + p.brokers.cluster.followers(im.NodeID)
 	}
+	for b := range im.ElectionState().Brokers() {
+		if c.term.election.Unwritable(b) {
+			p.brokers.unwritable = append(p.brokers.unwritable, b.ID)
+		}
+	}
 	if c.capacity != nil {
 		p.capacity, p.capacityReason = c.capacity(im)
 	}

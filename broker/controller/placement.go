@@ -74,7 +74,8 @@ func (c *clusterLoad) of(im *meta.Image) load {
 // brokerPlan chooses the brokers for the new partitions of one commit.
 type brokerPlan struct {
 	candidates []meta.Node
-	cluster    load // includes the partitions placed so far
+	unwritable []int32 // the candidates whose log dirs are all stalled or full
+	cluster    load    // includes the partitions placed so far
 }
 
 // canLead reports whether a broker can be in the ISR of a new partition.
@@ -142,7 +143,7 @@ func (p brokerPlan) cost(topic load, chosen []meta.Node, n meta.Node) placementC
 			sameRack++
 		}
 	}
-	if !canLead(n) {
+	if !canLead(n) || slices.Contains(p.unwritable, n.ID) {
 		inactive = 1
 	}
 	switch len(chosen) {

@@ -16,6 +16,8 @@ const (
 	maxTickInterval = 100 * time.Millisecond
 	// maxLeadersRestored is Kafka's limit on the preferred leaders that one commit restores.
 	maxLeadersRestored = 1000
+	// maxLeadersMoved bounds one commit of the leaderships that move because of a fault or of maintenance.
+	maxLeadersMoved = 10_000
 )
 
 // term is the state of the active controller. It ends with the quorum's epoch, or when a commit leaves the
@@ -28,7 +30,6 @@ type term struct {
 
 	nextTick, nextRebalance, nextTokenCheck time.Duration
 	checkedInitialUsers                     bool
-	handedOverAt                            int64 // the version of the metadata in which no leadership was left to hand over
 }
 
 func tickInterval(im *meta.Image) time.Duration {
@@ -146,11 +147,11 @@ func (c *Controller) endTerm() {
 func (c *Controller) renewSessions(t *term) {
 	im, now := c.store.Image(), c.now()
 	state := im.ElectionState()
-	c.heartbeats.eachRenewal(now, func(broker isr.Member, at time.Duration) { t.election.Renew(state, at, broker) })
+	c.heartbeats.eachRenewal(now, func(h election.Heartbeat, at time.Duration) { t.election.Renew(state, at, h) })
 }
 
-// tick expires sessions, continues elections, and moves leaders: off unwritable log dirs, off brokers that avoid
-// leadership, and back to preferred replicas. It also maintains users and delegation tokens.
+// tick expires sessions, continues elections, and moves leaders to fitter replicas and back to preferred
+// ones. It also maintains users and delegation tokens.
 func (c *Controller) tick(t *term) error {
 	im := c.store.Image()
 	t.nextTick = c.now() + tickInterval(im)/2 // half, so that a request just before the timer does not double the interval
@@ -159,7 +160,7 @@ func (c *Controller) tick(t *term) error {
 		// must still expire, unless RegisterBroker can replace it at once.
 		self, registered := d.im.Broker(d.im.NodeID)
 		if registered && len(d.im.Brokers) == 1 && (c.ownBrokerSeen.Load() || d.im.IsSingleNode()) {
-			t.election.Renew(d.state, d.now, isr.Member{ID: self.ID, Epoch: self.Epoch})
+			t.election.Renew(d.state, d.now, election.Heartbeat{ID: self.ID, Epoch: self.Epoch})
 		}
 		d.apply(t.election.Tick(d.state, d.now))
 		return nil
@@ -167,16 +168,11 @@ func (c *Controller) tick(t *term) error {
 	if err != nil {
 		return err
 	}
-	if dirs := c.heartbeats.unwritableDirs(); len(dirs) > 0 {
-		err := c.commitIn(t, "move leaders off stalled or full log dirs", func(d *draft) error {
-			d.apply(t.election.LogDirsUnwritable(d.state, d.now, dirs))
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	if err := c.handOver(t); err != nil {
+	err = c.commitIn(t, "move leaders to fitter replicas", func(d *draft) error {
+		d.apply(t.election.MoveLeaders(d.state, d.now, maxLeadersMoved))
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	if err := c.storeInitialUsers(t); err != nil {
@@ -197,22 +193,6 @@ func (c *Controller) tick(t *term) error {
 	})
 }
 
-// handOver moves leaderships off the brokers that are in maintenance or draining.
-func (c *Controller) handOver(t *term) error {
-	im := c.store.Image()
-	if b := &im.Config.Balance; len(b.Maintenance)+len(b.Draining) == 0 || im.Version == t.handedOverAt {
-		return nil
-	}
-	unwritable := c.heartbeats.unwritableDirs()
-	if len(unwritable) == 0 { // a log dir can recover without a change to the metadata
-		t.handedOverAt = im.Version
-	}
-	return c.commitIn(t, "hand over leaderships", func(d *draft) error {
-		d.apply(t.election.HandOver(d.state, d.now, unwritable, maxLeadersRestored))
-		return nil
-	})
-}
-
 // commitIn commits the draft that build fills, and then logs it and queues its queries.
 func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) error {
 	var d *draft
@@ -228,6 +208,7 @@ func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) 
 		c.heartbeats.addQueries(d.decision.Queries)
 		c.logChanges(d.base, d.changes)
 		c.recordDecision(d.base, d.decision.Records)
+		c.logBlocked(d.decision.Blocked)
 		return nil
 	}
 	if errors.Is(err, meta.ErrUncertain) || d != nil && len(d.decision.Records) > 0 {

@@ -324,7 +324,10 @@ func (op *fetchOp) find(e *fetchEntry) error {
 	role := roleOf(p) // before the check, so that park notices a change in between
 	op.roleChanged = op.roleChanged || e.partition != nil && role != e.role
 	e.partition, e.role = p, role
-	if op.mayReadFollower() {
+	switch {
+	case op.req.ReplicaID == debuggingReplica:
+		return p.CheckInspection(e.fetch.currentLeaderEpoch)
+	case op.r.Header.APIVersion >= followerReadSince:
 		return p.CheckFollowerRead(e.fetch.currentLeaderEpoch)
 	}
 	return p.CheckLeaderEpoch(e.fetch.currentLeaderEpoch)

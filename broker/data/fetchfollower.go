@@ -18,10 +18,6 @@ const (
 	debuggingReplica = -2
 )
 
-func (op *fetchOp) mayReadFollower() bool {
-	return op.r.Header.APIVersion >= followerReadSince || op.req.ReplicaID == debuggingReplica
-}
-
 // checkFollowerOffset refuses an offset that a follower does not know to be committed. The leader may know more, so
 // the client must not conclude that the logs have diverged.
 func (e *fetchEntry) checkFollowerOffset(offsets replication.Offsets) error {

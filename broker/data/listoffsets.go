@@ -116,7 +116,7 @@ func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.L
 // sees the whole log.
 func visibleEnd(p *replication.Partition, req *kmsg.ListOffsetsRequest, knownEpoch int32) (end int64, settled bool, err error) {
 	if req.ReplicaID == debuggingReplica {
-		return p.LogEndOffset(), true, p.CheckFollowerRead(knownEpoch)
+		return p.LogEndOffset(), true, p.CheckInspection(knownEpoch)
 	}
 	end, err = p.LatestOffset(knownEpoch)
 	settled = err == nil

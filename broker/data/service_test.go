@@ -36,7 +36,7 @@ func (*fixture) AssignDirectories(ctx context.Context, _ []election.Assignment) 
 	return ctx.Err()
 }
 
-func (*fixture) ControllerReachable() bool { return true }
+func (*fixture) Standing() isr.Standing { return isr.Current }
 
 func (*fixture) Malformed(*server.Request, error) {}
 

@@ -162,6 +162,8 @@ func decodePartition(r *kbin.Reader, version uint32) Change {
 			c.EligibleLeaders = int32s(r)
 		case 2:
 			c.LastKnownELR = int32s(r)
+		case uncleanTag:
+			c.UncleanEpoch = r.Int32()
 		}
 	})
 	return c
@@ -204,6 +206,8 @@ func decodePartitionChange(r *kbin.Reader, _ uint32) Change {
 			c.LastKnownELR = int32s(r)
 		case 8:
 			c.Directories = directories(r)
+		case uncleanTag:
+			c.Unclean = r.Bool()
 		}
 	})
 	return c

@@ -29,8 +29,8 @@
 //
 // A snapshot has Kafka's format (KIP-630): a header, the records that build the image from nothing, and a footer. It
 // also holds the last 10,000 deleted topics, each as a creation and a deletion; the records that Millrace does not
-// use, unchanged and in order; and a transaction that has not ended. It leaves out the fields of a partition that
-// Millrace does not use: the replicas being added or removed, the last known ELR and the leader recovery state.
+// use, unchanged and in order; and a transaction that has not ended. It leaves out a partition's leader recovery
+// state, which Millrace does not use.
 //
 // A log that Apache Kafka or an earlier version has written is adopted as the first snapshot of a quorum of one. In that
 // snapshot the other nodes are unregistered and this node is fenced. A log with replicas on other nodes is refused.

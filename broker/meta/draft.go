@@ -138,6 +138,8 @@ func (r *PartitionRecord) apply(d *draft) error {
 		Replicas:       d.replicas.share(r.Replicas),
 		ISR:            d.replicas.share(r.ISR),
 		ELR:            d.replicas.share(r.EligibleLeaders),
+		Unverified:     d.replicas.share(r.LastKnownELR),
+		UncleanEpoch:   r.UncleanEpoch,
 		Adding:         d.replicas.share(r.AddingReplicas),
 		Removing:       d.replicas.share(r.RemovingReplicas),
 		Directories:    d.directories.share(r.Directories),
@@ -170,6 +172,9 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 	if r.EligibleLeaders != nil {
 		p.ELR = d.replicas.share(r.EligibleLeaders)
 	}
+	if r.LastKnownELR != nil {
+		p.Unverified = d.replicas.share(r.LastKnownELR)
+	}
 	if r.Replicas != nil {
 		p.Replicas = d.replicas.share(r.Replicas)
 	}
@@ -187,6 +192,9 @@ func (r *PartitionChangeRecord) apply(d *draft) error {
 	if r.Leader != LeaderUnchanged {
 		p.Leader = r.Leader
 		p.LeaderEpoch++ // as in Kafka, each record that names a leader starts an epoch
+	}
+	if r.Unclean {
+		p.UncleanEpoch = p.LeaderEpoch
 	}
 	p.PartitionEpoch++
 	return nil

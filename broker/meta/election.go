@@ -18,11 +18,12 @@ func (t *Topic) PartitionState(i int32) isr.PartitionState {
 		Adding:         p.Adding,
 		ISR:            p.ISR,
 		MinISR:         1,
+		UncleanEpoch:   isr.LeaderEpoch(p.UncleanEpoch),
 	}
 	if t.Config == nil {
 		return s
 	}
-	s.MinISR = int(t.Config.MinInSyncReplicas)
+	s.MinISR, s.UncleanElection = int(t.Config.MinInSyncReplicas), t.Config.UncleanLeaderElection
 	switch t.Config.Durability {
 	case "replicated":
 		s.Durability = isr.Replicated
@@ -32,11 +33,23 @@ func (t *Topic) PartitionState(i int32) isr.PartitionState {
 	return s
 }
 
+// AtLevel adapts a partition's state to the feature level of the cluster. Below LevelSelfChecks a controller may not
+// record its unclean elections, so every election may have been one.
+func AtLevel(s isr.PartitionState, level int16) isr.PartitionState {
+	if level < LevelSelfChecks {
+		s.UncleanEpoch = s.LeaderEpoch
+	}
+	return s
+}
+
 // ElectionState returns the image as the input of an election.Controller. Brokers are in the order of their IDs, and
 // partitions in the order of their topics' names.
-func (im *Image) ElectionState() election.State { return electionState{im} }
+func (im *Image) ElectionState() election.State { return electionState{im, im.Level()} }
 
-type electionState struct{ im *Image }
+type electionState struct {
+	im    *Image
+	level int16
+}
 
 func (s electionState) NextOffset() int64 { return s.im.Version + 1 }
 
@@ -60,7 +73,7 @@ func (s electionState) Partition(id election.PartitionID) (election.Partition, b
 	if t == nil || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
 		return election.Partition{}, false
 	}
-	return t.electionPartition(id.Index, convertIDs[election.UUID](t.Partitions[id.Index].Directories)), true
+	return s.partition(t, id.Index, convertIDs[election.UUID](t.Partitions[id.Index].Directories)), true
 }
 
 func (s electionState) Partitions() iter.Seq[election.Partition] {
@@ -75,7 +88,7 @@ func (s electionState) Partitions() iter.Seq[election.Partition] {
 						converted[&own[0]] = dirs
 					}
 				}
-				if !yield(t.electionPartition(int32(i), dirs)) {
+				if !yield(s.partition(t, int32(i), dirs)) {
 					return
 				}
 			}
@@ -90,14 +103,14 @@ func (s electionState) broker(n *Node) election.Broker {
 	}
 }
 
-func (t *Topic) electionPartition(i int32, dirs []election.UUID) election.Partition {
+func (s electionState) partition(t *Topic, i int32, dirs []election.UUID) election.Partition {
 	return election.Partition{
-		ID:              election.PartitionID{Topic: t.ID, Index: i},
-		PartitionState:  t.PartitionState(i),
-		Removing:        t.Partitions[i].Removing,
-		ELR:             t.Partitions[i].ELR,
-		Directories:     dirs,
-		UncleanElection: t.Config != nil && t.Config.UncleanLeaderElection,
+		ID:             election.PartitionID{Topic: t.ID, Index: i},
+		PartitionState: AtLevel(t.PartitionState(i), s.level),
+		Unverified:     t.Partitions[i].Unverified,
+		Removing:       t.Partitions[i].Removing,
+		ELR:            t.Partitions[i].ELR,
+		Directories:    dirs,
 	}
 }
 
@@ -131,7 +144,7 @@ func DecisionChanges(d election.Decision, info *BrokerInfo) []Change {
 			changes = append(changes, &PartitionChangeRecord{
 				Partition: r.ID.Index, TopicID: r.ID.Topic, Leader: r.Leader, ISR: r.ISR, EligibleLeaders: r.ELR,
 				Replicas: r.Replicas, AddingReplicas: r.Adding, RemovingReplicas: r.Removing,
-				Directories: convertIDs[ID](r.Directories), LeaderRecoveryState: -1,
+				Directories: convertIDs[ID](r.Directories), LeaderRecoveryState: -1, LastKnownELR: r.Unverified, Unclean: r.Unclean,
 			})
 		}
 	}

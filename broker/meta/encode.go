@@ -85,6 +85,9 @@ func (r *PartitionRecord) append(dst []byte) []byte {
 	}
 	t.addInt32s(1, r.EligibleLeaders)
 	t.addInt32s(2, r.LastKnownELR)
+	if r.UncleanEpoch != 0 {
+		t.add(uncleanTag, kbin.AppendInt32(nil, r.UncleanEpoch))
+	}
 	return t.appendTo(dst)
 }
 
@@ -116,6 +119,9 @@ func (r *PartitionChangeRecord) append(dst []byte) []byte {
 	t.addInt32s(7, r.LastKnownELR)
 	if r.Directories != nil {
 		t.add(8, appendIDs(nil, r.Directories))
+	}
+	if r.Unclean {
+		t.add(uncleanTag, []byte{1})
 	}
 	return t.appendTo(dst)
 }

@@ -98,9 +98,11 @@ type Partition struct {
 	Leader         int32 // -1: none
 	LeaderEpoch    int32
 	PartitionEpoch int32
+	UncleanEpoch   int32 // see isr.PartitionState
 	Replicas       []int32
 	ISR            []int32
 	ELR            []int32 // eligible leader replicas (KIP-966)
+	Unverified     []int32 // see election.Partition
 	// Adding and Removing are the replicas that a reassignment in progress has added, and will remove (KIP-455). Both are
 	// among Replicas. A replica is in both lists if the reassignment that added it has been replaced.
 	Adding, Removing []int32

@@ -26,8 +26,11 @@ const (
 	// LevelQueueFeatures adds delay, TTL, priority, filters, views, look-up and exclusive groups. An older node would deliver
 	// the records that they hide.
 	LevelQueueFeatures int16 = 6
+	// LevelSelfChecks adds probes between brokers, and the record of each partition's latest unclean election, without
+	// which a follower cannot refuse to give up committed records.
+	LevelSelfChecks int16 = 7
 
-	HighestLevel = LevelQueueFeatures
+	HighestLevel = LevelSelfChecks
 )
 
 // Kafka's features that select protocols.

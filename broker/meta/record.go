@@ -29,7 +29,11 @@ type PartitionRecord struct {
 	Directories         []ID // one for each replica; nil: unassigned
 	EligibleLeaders     []int32
 	LastKnownELR        []int32
+	UncleanEpoch        int32 // in uncleanTag
 }
+
+// uncleanTag is Millrace's own tagged field in the two records of a partition. Kafka ignores it.
+const uncleanTag = 10_000
 
 // ConfigRecord sets a config of a resource, or removes it if Value is nil.
 type ConfigRecord struct {
@@ -52,6 +56,7 @@ type PartitionChangeRecord struct {
 	Directories         []ID
 	EligibleLeaders     []int32
 	LastKnownELR        []int32
+	Unclean             bool // in uncleanTag: the new leader may lack committed records
 }
 
 // LeaderUnchanged, as the Leader of a PartitionChangeRecord, keeps the leader and the leader epoch.

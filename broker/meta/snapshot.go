@@ -114,7 +114,7 @@ func (t *Topic) eachRecord(f func(Change)) {
 		r = PartitionRecord{
 			Partition: int32(i), TopicID: t.ID, Replicas: p.Replicas, ISR: p.ISR, EligibleLeaders: p.ELR,
 			Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
-			AddingReplicas: p.Adding, RemovingReplicas: p.Removing,
+			AddingReplicas: p.Adding, RemovingReplicas: p.Removing, LastKnownELR: p.Unverified, UncleanEpoch: p.UncleanEpoch,
 		}
 		f(&r)
 	}

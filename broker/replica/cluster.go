@@ -22,7 +22,7 @@ func (v *clusterView) Broker(id isr.BrokerID) (isr.BrokerEpoch, bool) {
 	return brokerState(v.image.Load(), id)
 }
 
-func (v *clusterView) ControllerReachable() bool { return v.controller.ControllerReachable() }
+func (v *clusterView) Standing() isr.Standing { return v.controller.Standing() }
 
 // brokerState returns the epoch of a broker's registration and whether the broker is active. im may be nil.
 func brokerState(im *meta.Image, id isr.BrokerID) (epoch isr.BrokerEpoch, active bool) {

@@ -138,7 +138,7 @@ func (c *testCluster) await(what string, done func() bool) {
 
 func (b *testBroker) Image() *meta.Image { return b.image.Load() }
 
-func (*testBroker) ControllerReachable() bool { return true }
+func (*testBroker) Standing() isr.Standing { return isr.Current }
 
 func (b *testBroker) AssignDirectories(ctx context.Context, list []election.Assignment) error {
 	if f := b.beforeAssign.Load(); f != nil {

@@ -25,8 +25,8 @@ type Controller interface {
 	// ReportFaults reports replicas that cannot serve, and returns when Apply has seen the controller's decision. After
 	// an error the outcome is unknown.
 	ReportFaults(ctx context.Context, list []election.ReplicaFault) error
-	// ControllerReachable is as in isr.Cluster.
-	ControllerReachable() bool
+	// Standing is as in isr.Cluster.
+	Standing() isr.Standing
 }
 
 // Options configure a Manager.

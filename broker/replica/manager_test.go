@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -150,8 +151,9 @@ func TestLogsAreReportedOnlyForAnElectionThatTheBrokerKnowsOf(t *testing.T) {
 		t.Errorf("while the log can still grow: %+v", got)
 	}
 	c.elect(-1)
-	want := election.LogReport{LogQuery: queries[0], BrokerEpoch: c.epoch, LastEpoch: 0, EndOffset: 2}
-	if got := b.ReportLogs(queries); len(got) != 1 || got[0] != want {
+	want := election.LogReport{LogQuery: queries[0], BrokerEpoch: c.epoch, Summary: isr.Summary{EndOffset: 2, StoredOffset: 2, HighWatermark: 2}}
+	want.Committed = &isr.Position{End: 2}
+	if got := b.ReportLogs(queries); len(got) != 1 || !reflect.DeepEqual(got[0], want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -40,6 +40,7 @@ const (
 	Call                              // Kafka requests that are answered out of order; see package call
 	Ask                               // one Kafka request, in Kafka's framing
 	Gateway                           // a Kafka connection on behalf of an HTTP client; see package gateway
+	Probe                             // finds out whether one broker reaches another; see package cluster
 )
 
 // AnyNode, as the node to be dialed, accepts whichever node answers. It is only for Identify and Inquiry.
@@ -111,7 +112,7 @@ func parseHello(apiVersion int16, body []byte) (hello, error) {
 		return hello{}, ErrNotPeer
 	}
 	h := hello{purpose: Purpose(body[0]), to: int32(binary.BigEndian.Uint32(body[1:])), from: parseIdentity(body[5:]), version: apiVersion}
-	if h.purpose < Identify || h.purpose > Gateway || h.from.NodeID < 0 {
+	if h.purpose < Identify || h.purpose > Probe || h.from.NodeID < 0 {
 		return hello{}, ErrNotPeer
 	}
 	return h, nil

@@ -16,28 +16,9 @@ const (
 	reasonPortClosed     = "broker's port is closed"
 	reasonShutdown       = "controlled shutdown"
 	reasonLogDirFailed   = "log dir failed"
-	reasonUnwritable     = "log dir stalled or full"
+	reasonMetadataLag    = "broker does not apply the metadata"
+	reasonRestarted      = "broker has restarted"
 )
-
-// refusalsToFence is the number of refused connections in a row after which a broker is fenced.
-const refusalsToFence = 2
-
-// session is what the active controller knows about a broker, apart from the metadata.
-type session struct {
-	lastHeartbeat time.Duration
-	refusals      int // since the last heartbeat
-	// changedBefore is an offset in the metadata log that is above the last change to the broker's registration.
-	changedBefore int64
-}
-
-func (d *draft) session(id isr.BrokerID) *session {
-	s := d.sessions[id]
-	if s == nil {
-		s = &session{lastHeartbeat: d.now, changedBefore: d.st.NextOffset()}
-		d.sessions[id] = s
-	}
-	return s
-}
 
 // Registration is a broker process's request to join the cluster.
 type Registration struct {
@@ -61,7 +42,7 @@ type Registration struct {
 // Register registers a broker as fenced and returns its new epoch. The broker leaves every ISR, and the ELR of each
 // partition of which it may have lost records. A repeated request returns the same epoch. After ErrStaleBrokerEpoch
 // the broker must catch up with the metadata log and try again. ErrDuplicateBrokerRegistration ends when the other
-// process is fenced. A single node stays active instead; see staysActive.
+// process is fenced, and ErrAwaitingBrokers within a session timeout. A single node stays active instead; see staysActive.
 func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.BrokerEpoch, Decision, error) {
 	old, known := st.Broker(r.ID)
 	switch {
@@ -76,6 +57,13 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 		return isr.NoBrokerEpoch, Decision{}, ErrDuplicateBrokerRegistration
 	}
 	d := c.draft(st, now)
+	if old.Status.running() {
+		d.session(r.ID).presumeDead(now, reasonRestarted)
+		if d.awaitsOthers() {
+			return isr.NoBrokerEpoch, Decision{}, ErrAwaitingBrokers
+		}
+		d.fenceLost(r.ID)
+	}
 	b := Broker{ID: r.ID, Incarnation: r.Incarnation, Status: Fenced, LogDirs: r.LogDirs}
 	if staysActive(st, old, r) {
 		b.Status = Active
@@ -89,13 +77,16 @@ func (c *Controller) Register(st State, now time.Duration, r Registration) (isr.
 	for p := range st.Partitions() {
 		e := newEdit(p, reasonRegistered)
 		if damaged[p.ID] || !onLogDirs(&p, &old, r.LogDirs) || !clean && !survivesCrash(&p) {
+			d.removeUnavailable(&e)
 			e.disqualify(r.ID)
+		} else if !clean && len(p.Replicas) > 1 && slices.Contains(p.Replicas, r.ID) && !slices.Contains(p.Unverified, r.ID) {
+			e.Unverified = append(slices.Clip(p.Unverified), r.ID) // review keeps only the members of the ELR
 		}
 		d.review(&e)
 	}
-	b.Epoch = isr.BrokerEpoch(st.NextOffset() + int64(len(d.decision.Records)))
+	b.Epoch = isr.BrokerEpoch(st.NextOffset() + int64(len(d.decision.Records)+len(d.brokerRecords)))
 	d.brokerRecords = append(d.brokerRecords, RegisterBroker{b})
-	*d.session(r.ID) = session{lastHeartbeat: now}
+	*d.session(r.ID) = session{lastHeartbeat: now, heard: true}
 	return b.Epoch, d.finish(), nil
 }
 
@@ -161,7 +152,8 @@ type Heartbeat struct {
 	// NextMetadataOffset is the offset after the last record of the metadata log that the broker has applied.
 	NextMetadataOffset int64
 	WantShutdown       bool
-	FailedLogDirs      []UUID // all that have failed in this process (KIP-858)
+	FailedLogDirs      []UUID    // all that have failed in this process (KIP-858)
+	Condition          Condition `json:"condition,omitzero"`
 }
 
 // Heartbeat renews a broker's session and returns its new status, or ErrStaleBrokerEpoch.
@@ -175,9 +167,8 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 		return Fenced, Decision{}, ErrStaleBrokerEpoch
 	}
 	d := c.draft(st, now)
-	s := d.session(h.ID)
-	s.lastHeartbeat, s.refusals = now, 0
-	caughtUp := h.NextMetadataOffset >= s.changedBefore
+	d.renew(now, h)
+	caughtUp := h.NextMetadataOffset >= d.session(h.ID).changedBefore
 	switch {
 	case h.failsLogDir(b):
 		d.failLogDirs(b, without(b.LogDirs, h.FailedLogDirs...))
@@ -186,7 +177,7 @@ func (c *Controller) Heartbeat(st State, now time.Duration, h Heartbeat) (Status
 		d.reviewAll(reasonShutdown)
 	case h.WantShutdown && b.Status == Fenced, b.Status == Stopping && caughtUp:
 		d.changeBroker(b, Stopped, nil, reasonShutdown)
-	case b.Status == Fenced && caughtUp:
+	case b.Status == Fenced && caughtUp && h.Condition.MetadataLag < c.timeouts.maxMetadataLag()/2:
 		d.changeBroker(b, Active, nil, reasonUnfenced)
 		d.reviewAll(reasonUnfenced)
 	}
@@ -203,23 +194,6 @@ func (h Heartbeat) failsLogDir(b Broker) bool {
 	return slices.ContainsFunc(h.FailedLogDirs, func(dir UUID) bool { return slices.Contains(b.LogDirs, dir) })
 }
 
-// Renew records that a broker was alive at the given time, which may be before that of earlier events.
-func (c *Controller) Renew(st State, at time.Duration, broker isr.Member) {
-	if b, known := st.Broker(broker.ID); known && b.Epoch == broker.Epoch {
-		s := c.draft(st, at).session(b.ID)
-		s.lastHeartbeat, s.refusals = max(s.lastHeartbeat, at), 0
-	}
-}
-
-// Backdate records, at the start of a term, that a broker's node has already been silent for the given time. That is
-// usually the previous controller, whose partitions would otherwise wait for the quorum's election and then for a whole
-// session timeout. The broker keeps a third of the timeout, in which it can find the new controller.
-func (c *Controller) Backdate(broker isr.BrokerID, now, silent time.Duration) {
-	if s := c.sessions[broker]; s != nil {
-		s.lastHeartbeat = now - min(silent, c.timeouts.Session*2/3)
-	}
-}
-
 // failLogDirs takes the replicas that are not in the remaining log dirs out of their ISR and ELR.
 func (d *draft) failLogDirs(b Broker, remaining []UUID) {
 	d.changeBroker(b, b.Status, remaining, reasonLogDirFailed)
@@ -230,69 +204,4 @@ func (d *draft) failLogDirs(b Broker, remaining []UUID) {
 			d.review(&e)
 		}
 	}
-}
-
-// LogDirsUnwritable takes all log dirs that are stalled or full, by broker, and moves the leadership of their partitions
-// to other members of the ISRs. Followers need no such call, because their leaders remove them. The replicas have lost
-// nothing, so they stay eligible. A leader stays unless a successor's log dir is writable; otherwise leaderships would go
-// round in a circle when all disks are full.
-func (c *Controller) LogDirsUnwritable(st State, now time.Duration, dirs map[isr.Member][]UUID) Decision {
-	writableDirs := map[isr.BrokerID][]UUID{} // only of the brokers that have an unwritable one
-	for m, unwritable := range dirs {
-		if b, _ := st.Broker(m.ID); b.Epoch == m.Epoch && b.Status.running() {
-			writableDirs[m.ID] = without(b.LogDirs, unwritable...)
-		}
-	}
-	if len(writableDirs) == 0 {
-		return Decision{}
-	}
-	d := c.draft(st, now)
-	writable := func(p *Partition, id isr.BrokerID) bool {
-		dirs, affected := writableDirs[id]
-		if !affected {
-			return true
-		}
-		b := d.broker(id)
-		return onLogDirs(p, &b, dirs)
-	}
-	for p := range st.Partitions() {
-		if writable(&p, p.Leader) {
-			continue
-		}
-		for _, id := range p.Replicas {
-			if slices.Contains(p.ISR, id) && d.available(&p, id) && writable(&p, id) {
-				e := newEdit(p, reasonUnwritable)
-				e.setISR(without(p.ISR, p.Leader))
-				e.Leader = id
-				d.review(&e)
-				break
-			}
-		}
-	}
-	return d.finish()
-}
-
-// ConnectionRefused reports that a connection to a broker was refused; epoch is the broker's epoch when the dial began.
-// The second refusal in a row fences the broker. Dial each running broker at the start of a term and whenever the
-// connection to it ends, and go on until a dial succeeds or the broker is fenced.
-func (c *Controller) ConnectionRefused(st State, now time.Duration, id isr.BrokerID, epoch isr.BrokerEpoch) Decision {
-	b, _ := st.Broker(id)
-	if b.Epoch != epoch || !b.Status.running() {
-		return Decision{}
-	}
-	d := c.draft(st, now)
-	s := d.session(id)
-	if s.refusals++; s.refusals >= refusalsToFence {
-		d.fence(b, reasonPortClosed)
-		d.reviewAll(reasonPortClosed)
-	}
-	return d.finish()
-}
-
-func (d *draft) fence(b Broker, reason string) {
-	status := Fenced
-	if b.Status == Stopping {
-		status = Stopped
-	}
-	d.changeBroker(b, status, nil, reason)
 }

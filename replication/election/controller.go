@@ -26,6 +26,9 @@ var (
 	ErrOriginalReplicasBehind      = errors.New("too few of the original replicas are in sync") // INVALID_REPLICA_ASSIGNMENT
 )
 
+// ErrAwaitingBrokers refuses a registration until the controller knows which other brokers have failed at the same time.
+var ErrAwaitingBrokers = errors.New("the controller is waiting to hear from other brokers")
+
 // Timeouts are the controller's time limits. All must be positive.
 type Timeouts struct {
 	// Session is how long a broker may be silent before it is fenced. Tick must be called at least four times as often.
@@ -35,6 +38,12 @@ type Timeouts struct {
 	// QueryRetry is the interval at which an unanswered LogQuery is repeated.
 	QueryRetry time.Duration
 }
+
+// Lease returns the duration of a broker's isr.Lease. It outlasts the election of a controller.
+func (t Timeouts) Lease() time.Duration { return 2 * t.Session }
+
+// maxMetadataLag returns for how long a broker's metadata may stand still before the broker is fenced.
+func (t Timeouts) maxMetadataLag() time.Duration { return 3 * t.Session }
 
 // DefaultTimeouts returns the time limits for production, which assume a heartbeat every 250 ms.
 func DefaultTimeouts() Timeouts {
@@ -49,6 +58,8 @@ type Controller struct {
 	timeouts Timeouts
 	sessions map[isr.BrokerID]*session
 	lastTick time.Duration
+	links    connectivity
+	leaders  leaderReview
 
 	// pending holds the elections that wait for log reports. pendingOrder has the same elections and some that have
 	// ended, oldest first.
@@ -63,6 +74,7 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 		timeouts: t,
 		sessions: map[isr.BrokerID]*session{},
 		lastTick: now,
+		leaders:  leaderReview{deposed: map[PartitionID]time.Duration{}},
 		pending:  map[PartitionID]*pendingElection{},
 	}
 	d := c.draft(st, now)
@@ -73,8 +85,8 @@ func New(st State, now time.Duration, t Timeouts) (*Controller, Decision) {
 	return c, d.finish()
 }
 
-// Tick fences the brokers whose sessions have expired, and continues the pending elections. It visits the partitions
-// only if it fences a broker.
+// Tick fences the brokers whose sessions have expired or whose metadata stands still, and continues the pending
+// elections. It visits the partitions only if it fences a broker.
 func (c *Controller) Tick(st State, now time.Duration) Decision {
 	d := c.draft(st, now)
 	// A controller that was paused has not read the heartbeats that came meanwhile.
@@ -85,11 +97,18 @@ func (c *Controller) Tick(st State, now time.Duration) Decision {
 		case paused:
 			s.lastHeartbeat = now
 		case b.Status.running() && now-s.lastHeartbeat >= c.timeouts.Session:
-			d.fence(b, reasonSessionExpired)
+			s.presumeDead(now, reasonSessionExpired)
 		}
 	}
-	if len(d.brokers) > 0 {
-		d.reviewAll(reasonSessionExpired)
+	reason := d.fenceLost(isr.NoLeader)
+	for b := range st.Brokers() {
+		if reason == "" && d.lagsAlone(b) {
+			reason = reasonMetadataLag
+			d.fence(b, reason)
+		}
+	}
+	if reason != "" {
+		d.reviewAll(reason)
 	} else {
 		d.reviewPending()
 	}

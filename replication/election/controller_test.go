@@ -13,11 +13,12 @@ import (
 // fixture is a controller with active brokers 1, 2 and 3 and one partition, which broker 1 leads.
 type fixture struct {
 	*Controller
-	t       *testing.T
-	image   *Image
-	now     time.Duration
-	last    Decision
-	started byte
+	t          *testing.T
+	image      *Image
+	now        time.Duration
+	last       Decision
+	started    byte
+	conditions map[isr.BrokerID]Condition // what the brokers report
 }
 
 var id = PartitionID{Index: 7}
@@ -25,7 +26,7 @@ var id = PartitionID{Index: 7}
 func dirOf(broker isr.BrokerID) UUID { return UUID{byte(broker)} }
 
 func newFixture(t *testing.T, d isr.Durability, replicas ...isr.BrokerID) *fixture {
-	f := &fixture{t: t, image: &Image{}}
+	f := &fixture{t: t, image: &Image{}, conditions: map[isr.BrokerID]Condition{}}
 	f.Controller, _ = New(f.image, 0, DefaultTimeouts())
 	p := Partition{ID: id, PartitionState: isr.PartitionState{Leader: 1, Replicas: replicas, ISR: replicas, MinISR: 2, Durability: d}}
 	for _, b := range replicas {
@@ -80,7 +81,7 @@ func (f *fixture) send(h Heartbeat) Status {
 }
 
 func (f *fixture) heartbeat(broker isr.BrokerID) Status {
-	return f.send(Heartbeat{ID: broker, NextMetadataOffset: f.image.NextOffset()})
+	return f.send(Heartbeat{ID: broker, NextMetadataOffset: f.image.NextOffset(), Condition: f.conditions[broker]})
 }
 
 func (f *fixture) restart(broker isr.BrokerID) {
@@ -104,12 +105,15 @@ func (f *fixture) wait(d time.Duration, alive ...isr.BrokerID) {
 			f.heartbeat(b)
 		}
 		f.commit(f.Tick(f.image, f.now))
+		if moves := f.MoveLeaders(f.image, f.now, 10); len(moves.Records) > 0 {
+			f.commit(moves)
+		}
 	}
 }
 
 func (f *fixture) report(broker isr.BrokerID, epoch isr.LeaderEpoch, end int64) {
 	query := LogQuery{broker, id, f.partition().LeaderEpoch}
-	f.commit(f.LogReported(f.image, f.now, LogReport{query, f.member(broker).Epoch, epoch, end}))
+	f.commit(f.LogReported(f.image, f.now, LogReport{query, f.member(broker).Epoch, isr.Summary{LastEpoch: epoch, EndOffset: end, StoredOffset: end}}))
 }
 
 func (f *fixture) request(members ...isr.BrokerID) isr.AlterPartition {
@@ -163,6 +167,7 @@ func (withoutPartitions) Partitions() iter.Seq[Partition] { panic("the partition
 func TestTicksAndHeartbeatsDoNotVisitPartitions(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	f.Tick(withoutPartitions{f.image}, f.now)
+	f.MoveLeaders(withoutPartitions{f.image}, f.now, 10)
 	_, _, err := f.Heartbeat(withoutPartitions{f.image}, f.now, Heartbeat{ID: 1, Epoch: f.member(1).Epoch})
 	equal(t, err, nil)
 }
@@ -262,11 +267,11 @@ func TestAReplicaOnAFailedLogDirReturnsOnlyOnAnother(t *testing.T) {
 func TestALeaderThatCannotWriteHandsOverToAReplicaThatCan(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	report := func(brokers ...isr.BrokerID) {
-		dirs := map[isr.Member][]UUID{}
+		clear(f.conditions)
 		for _, b := range brokers {
-			dirs[f.member(b)] = []UUID{dirOf(b)}
+			f.conditions[b] = Condition{UnwritableDirs: []UUID{dirOf(b)}}
 		}
-		equal(t, f.try(f.LogDirsUnwritable(f.image, f.now, dirs), nil), nil)
+		f.wait(250*time.Millisecond, 1, 2, 3)
 	}
 	report(1, 2, 3)
 	f.want("leader=1 isr=[1 2 3] elr=[]")
@@ -275,7 +280,10 @@ func TestALeaderThatCannotWriteHandsOverToAReplicaThatCan(t *testing.T) {
 	report(3)
 	f.want("leader=2 isr=[2] elr=[3]")
 	report(2)
-	f.want("leader=2 isr=[2] elr=[3]")
+	for _, b := range []isr.BrokerID{1, 2, 3} {
+		f.report(b, 0, int64(b/2))
+	}
+	f.want("leader=3 isr=[3] elr=[2]")
 }
 
 func TestAlterPartitionIsACompareAndSet(t *testing.T) {
@@ -330,7 +338,7 @@ func TestAnElectionFromTheELRTakesTheHighestEpochAndOffset(t *testing.T) {
 func TestAnElectionSurvivesAFailoverAndDoesNotWaitForEver(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	f.kill(1, 2, 3)
-	f.restart(2)
+	f.heartbeat(2) // it was only cut off
 	var d Decision
 	f.Controller, d = New(f.image, f.now, DefaultTimeouts())
 	equal(t, len(d.Queries), 1)
@@ -437,8 +445,8 @@ func TestRenewStandsForAHeartbeatThatChangesNothing(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2)
 	for range 10 {
 		f.wait(250 * time.Millisecond)
-		f.Renew(f.image, f.now, f.member(2))
-		f.Renew(f.image, f.now, isr.Member{ID: 1, Epoch: f.member(1).Epoch + 1})
+		f.Renew(f.image, f.now, Heartbeat{ID: 2, Epoch: f.member(2).Epoch})
+		f.Renew(f.image, f.now, Heartbeat{ID: 1, Epoch: f.member(1).Epoch + 1})
 	}
 	equal(t, f.partition().Leader, 2)
 	fenced, _ := f.image.Broker(1)

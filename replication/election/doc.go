@@ -14,25 +14,37 @@
 //
 // Each process registers anew and gets a higher broker epoch. Heartbeats make it active. It is fenced when it has been
 // silent for the session timeout, or at once when its port is closed. A wrong guess costs an election, but no data.
-// A broker that is not active is in no ISR. A single node that restarts is registered as active at once.
+// It is also fenced if its metadata stands still while that of the others advances. Brokers that fail together are
+// fenced together (session.go). A broker that is not active is in no ISR. A single node that restarts is registered as
+// active at once.
 //
 // # Elections
 //
 // While the ISR is below min.insync.replicas the high watermark stands still, so a replica that leaves then keeps every
 // committed record. Such replicas are the eligible leader replicas (ELR, KIP-966). A partition without a leader gets:
 //
-//  1. the first replica that is in the ISR, passing over brokers that avoid leadership if there is another;
-//  2. else the member of the ELR with the highest last epoch and end offset. The controller asks the members for those,
-//     and waits up to Timeouts.CandidateWait for the ones that are down;
-//  3. else, on request or with unclean.leader.election.enable, the best log among all replicas, chosen the same way.
+//  1. the fittest member of the ISR;
+//  2. else a replica that is proven to have every committed record (evidence.go). The controller asks all running
+//     replicas for their logs, and waits up to Timeouts.CandidateWait for them and for the members of the ELR;
+//  3. else, on request or with unclean.leader.election.enable, the longest log among all replicas.
 //
-// Only ELR members compete in step 2. Another replica may have a higher last epoch and still lack committed records,
-// because a leader commits records of earlier epochs without writing any in its own (Figure 8 of the Raft paper).
+// A replica leaves the ELR when it is known that it may have lost records: its log dir has failed or was replaced, its
+// log is damaged, or its broker crashed and the durability is not flush. After a crash with flush it stays, but is
+// unverified, because a disk that was rolled back looks the same as one that lost power. Step 2 needs a member that is
+// not unverified, or max(2, min.insync.replicas) members, or all of them. It takes the longest of their logs, unless
+// another replica's high watermark is beyond its end. If that leaves no leader, the partition waits.
 //
-// A replica leaves the ELR when it may have lost records: its log dir has failed or was replaced, its log is damaged,
-// or its broker crashed and the durability is not flush. With flush, a cluster that loses power everywhere therefore
-// recovers by itself. With the other policies, a partition whose ISR and ELR all crash needs an unclean election.
+// A replica outside the ELR can win step 2 only if it contains that log. A higher last epoch is not enough, because a
+// leader commits records of earlier epochs without writing any in its own (Figure 8 of the Raft paper).
+//
 // A running broker reports a single replica that is unusable or damaged with a [ReplicaFault].
+//
+// # Fitness
+//
+// Each heartbeat has the broker's [Condition]: its unwritable log dirs, and the brokers that it cannot reach. From
+// those the controller ranks the replicas of a partition (fitness.go). Elections take the fittest, and
+// [Controller.MoveLeaders] replaces a leader by a fitter one. No election, not even that of the preferred leader, moves
+// a leadership to a less fit replica, so it does not move back while the fault lasts.
 //
 // # Reassignment
 //
@@ -58,7 +70,7 @@
 // Kafka cancels a reassignment even if that takes the ISR below the minimum, and loses track of the original replicas when
 // one is replaced.
 //
-// LastKnownELR is not used. All ELR members are compared, whether they crashed or not, so no crash has to be remembered.
+// Kafka moves a member of the ELR that has crashed to LastKnownELR, and never elects it cleanly. Here it is in both.
 //
 // A partition with one replica is always led by it when it is available, because there is no other copy to wait for.
 //
@@ -70,8 +82,10 @@
 // A crash just after a topic's durability has changed to flush is taken to be harmless, although
 // the records from before the change may not have been flushed yet.
 //
-// A replica that leaves an ISR which stays large enough is not eligible, even if nothing is committed afterwards. So
-// after a power loss on all nodes, the first broker that registers may have to wait for a second one.
+// A replica that leaves an ISR which stays large enough is not eligible, even if nothing is committed afterwards. If the
+// others then crash, the partition needs two of them.
+//
+// A replica whose broker has not crashed is trusted unless another replica's high watermark contradicts it.
 //
 // A registration that lists no log dirs cannot be shown to be dead. Its successor waits for the session timeout,
 // unless the caller sets Registration.PredecessorExited.

@@ -70,13 +70,18 @@ func (d *draft) reviewAll(reason string) {
 	}
 }
 
-// review completes an edit and adds its record. It removes unavailable replicas from the ISR, clears an ELR that is no
-// longer valid, elects a leader if there is none, and completes a reassignment whose target is in sync.
-func (d *draft) review(e *edit) {
+// removeUnavailable takes the unavailable replicas out of the ISR in one step, and clears an ELR that is no longer valid.
+func (d *draft) removeUnavailable(e *edit) {
 	unavailable := func(id isr.BrokerID) bool { return !d.available(&e.Partition, id) }
 	if slices.ContainsFunc(e.ISR, unavailable) || len(e.ELR) > 0 && !e.UnderMinISR() {
 		e.setISR(slices.DeleteFunc(slices.Clone(e.ISR), unavailable))
 	}
+}
+
+// review completes an edit and adds its record. It removes unavailable replicas from the ISR, elects a leader if there
+// is none, and completes a reassignment whose target is in sync.
+func (d *draft) review(e *edit) {
+	d.removeUnavailable(e)
 	if e.Leader == isr.NoLeader {
 		d.elect(e)
 	}
@@ -85,6 +90,9 @@ func (d *draft) review(e *edit) {
 	}
 	if e.Leader != isr.NoLeader {
 		delete(d.pending, e.ID)
+	}
+	if len(e.Unverified) > 0 {
+		e.Unverified = without(e.Unverified, without(e.Unverified, e.ELR...)...)
 	}
 	if invariant.Enabled {
 		invariant.Check(e.Leader == isr.NoLeader || slices.Contains(e.ISR, e.Leader), "leader %d is not in ISR %v", e.Leader, e.ISR)
@@ -95,6 +103,7 @@ func (d *draft) review(e *edit) {
 		Leader:      LeaderUnchanged,
 		ISR:         changed(e.old.ISR, e.ISR),
 		ELR:         changed(e.old.ELR, e.ELR),
+		Unverified:  changed(e.old.Unverified, e.Unverified),
 		Directories: changed(e.old.Directories, e.Directories),
 		Replicas:    changed(e.old.Replicas, e.Replicas),
 		Adding:      changed(e.old.Adding, e.Adding),
@@ -110,7 +119,8 @@ func (d *draft) review(e *edit) {
 	}
 	reassigns := c.Replicas != nil || c.Adding != nil || c.Removing != nil
 	c.Reassigned = reassigns && !e.Reassigning()
-	if e.kind == always || reassigns || c.Leader != LeaderUnchanged || c.ISR != nil || c.ELR != nil || c.Directories != nil {
+	regroups := c.ISR != nil || c.ELR != nil || c.Unverified != nil
+	if e.kind == always || reassigns || regroups || c.Leader != LeaderUnchanged || c.Directories != nil {
 		d.decision.Records = append(d.decision.Records, c)
 	}
 }

@@ -22,6 +22,7 @@ type pendingElection struct {
 	// leaderEpoch is the epoch in which the partition has no leader. Reports from other epochs are stale.
 	leaderEpoch      isr.LeaderEpoch
 	uncleanRequested bool
+	blocked          bool          // Decision.Blocked has named the partition
 	deadline         time.Duration // when to stop waiting for further candidates
 	queryAt          time.Duration // when to repeat the queries
 	queried          []isr.BrokerID
@@ -31,33 +32,62 @@ type pendingElection struct {
 // elect chooses a leader from the ISR, or else from the ELR, or else, if that is allowed, from all replicas. It leaves
 // the partition without a leader if there is no candidate, or if it has to wait for reports.
 func (d *draft) elect(e *edit) {
-	for _, lastResort := range []bool{false, true} {
-		for _, id := range e.Replicas {
-			if slices.Contains(e.ISR, id) && (lastResort || !d.broker(id).AvoidsLeadership) {
-				e.Leader = id
-				return
-			}
-		}
+	e.Leader, _ = d.fittest(&e.Partition, e.ISR)
+	if e.Leader != isr.NoLeader {
+		return
 	}
 	available := func(id isr.BrokerID) bool { return d.available(&e.Partition, id) }
-	switch pending := d.pendingFor(e); {
+	pending := d.pendingFor(e)
+	mayLose := e.UncleanElection || pending != nil && pending.uncleanRequested
+	switch {
 	case slices.ContainsFunc(e.ELR, available):
-		if id := d.longestLog(e, e.ELR); id != isr.NoLeader {
-			e.setISR([]isr.BrokerID{id})
-			e.Leader, e.reason = id, reasonEligible
-		}
+		d.electEligible(e, mayLose)
 	case e.ReplicationFactor() == 1 && len(e.ELR) == 0 && available(e.original()[0]):
 		// No other complete copy exists, so waiting cannot bring back what this one lost. A replica that is being added
 		// may still have more of it.
-		if id := d.longestLog(e, e.Replicas); id != isr.NoLeader {
-			e.electUnclean(id, reasonSole)
-		}
-	case (e.UncleanElection || pending != nil && pending.uncleanRequested) && slices.ContainsFunc(e.Replicas, available):
-		if id := d.longestLog(e, e.Replicas); id != isr.NoLeader {
-			e.electUnclean(id, reasonUnclean)
-		}
+		d.electLongest(e, reasonSole)
+	case mayLose && slices.ContainsFunc(e.Replicas, available):
+		d.electLongest(e, reasonUnclean)
 	default:
 		delete(d.pending, e.ID)
+	}
+}
+
+// electEligible elects a replica that has every committed record. If the reports prove that of none, the election goes
+// on, unless mayLose allows an unclean one.
+func (d *draft) electEligible(e *edit, mayLose bool) {
+	leader := e.ELR[0]
+	if len(e.Replicas) > 1 {
+		reports, complete := d.gather(e, e.ELR)
+		if !complete {
+			return
+		}
+		safe := reports.safeLeaders(&e.Partition)
+		if len(safe) == 0 {
+			d.lackSafeLeader(e, mayLose)
+			return
+		}
+		leader = d.safestLeader(&e.Partition, safe)
+	}
+	e.setISR([]isr.BrokerID{leader})
+	e.Leader, e.reason = leader, reasonEligible
+}
+
+func (d *draft) lackSafeLeader(e *edit, mayLose bool) {
+	if p := d.pendingFor(e); mayLose {
+		d.electLongest(e, reasonUnclean)
+	} else if !p.blocked {
+		p.blocked = true
+		d.decision.Blocked = append(d.decision.Blocked, e.ID)
+	}
+}
+
+// electLongest holds an unclean election among all replicas.
+func (d *draft) electLongest(e *edit, reason string) {
+	if len(e.Replicas) == 1 {
+		e.electUnclean(e.Replicas[0], reason)
+	} else if reports, complete := d.gather(e, e.Replicas); complete && len(reports) > 0 {
+		e.electUnclean(reports.unrefuted(&e.Partition).longest().Broker, reason)
 	}
 }
 
@@ -90,41 +120,6 @@ func (d *draft) startElection(e *edit) *pendingElection {
 		d.pendingOrder = append(d.pendingOrder, p)
 	}
 	return p
-}
-
-// longestLog returns the available candidate with the highest last epoch and end offset, or isr.NoLeader while it is
-// waiting for reports. At least one candidate must be available. Ties go to the earlier replica.
-//
-// Any eligible leader would do if disks never failed. But recovery takes a corrupt last batch for a torn write, so a
-// replica that crashed may have lost committed records without knowing it.
-func (d *draft) longestLog(e *edit, candidates []isr.BrokerID) isr.BrokerID {
-	if len(candidates) == 1 {
-		return candidates[0]
-	}
-	p := d.startElection(e)
-	if d.now >= p.queryAt {
-		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
-	}
-	var best *LogReport
-	reported := 0
-	for _, id := range e.Replicas {
-		if !slices.Contains(candidates, id) || !d.available(&e.Partition, id) {
-			continue
-		}
-		if r := p.report(d.broker(id)); r != nil {
-			reported++
-			if best == nil || r.LastEpoch > best.LastEpoch || r.LastEpoch == best.LastEpoch && r.EndOffset > best.EndOffset {
-				best = r
-			}
-		} else if !slices.Contains(p.queried, id) {
-			p.queried = append(p.queried, id)
-			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, p.leaderEpoch})
-		}
-	}
-	if best == nil || reported < len(candidates) && d.now < p.deadline {
-		return isr.NoLeader
-	}
-	return best.Broker
 }
 
 // report returns the report from the current run of b, or nil.
@@ -170,8 +165,8 @@ func (c *Controller) reviewOne(st State, now time.Duration, e edit) Decision {
 	return d.finish()
 }
 
-// ElectUnclean starts an election among all available replicas of a partition that has no leader. An eligible leader is
-// still preferred if one is available. The election ends in a later Decision, within about CandidateWait. A change of
+// ElectUnclean starts an election among all available replicas of a partition that has no leader. A leader that has
+// every committed record is still preferred. The election ends in a later Decision, within about CandidateWait. A change of
 // controller cancels it.
 func (c *Controller) ElectUnclean(st State, now time.Duration, id PartitionID) (Decision, error) {
 	d := c.draft(st, now)
@@ -219,7 +214,8 @@ func (d *draft) electPreferred(p Partition) error {
 	switch {
 	case p.Leader == preferred:
 		return ErrElectionNotNeeded
-	case !slices.Contains(p.ISR, preferred) || !d.available(&p, preferred) || d.broker(preferred).AvoidsLeadership:
+	case !slices.Contains(p.ISR, preferred) || !d.available(&p, preferred) || d.broker(preferred).AvoidsLeadership ||
+		d.fitness(&p, preferred) < d.fitness(&p, p.Leader):
 		return ErrPreferredLeaderNotAvailable
 	}
 	e := newEdit(p, reasonPreferred)

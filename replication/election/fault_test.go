@@ -10,7 +10,7 @@ func (f *fixture) fault(broker isr.Member, damaged bool) error {
 	return f.try(f.ReplicaFaulted(f.image, f.now, broker, ReplicaFault{Partition: f.partition().ID, Damaged: damaged}))
 }
 
-func TestADamagedReplicaIsDisqualifiedUnlessItIsTheLast(t *testing.T) {
+func TestADamagedReplicaIsDisqualifiedEvenIfItIsTheLast(t *testing.T) {
 	f := newFixture(t, isr.Flush, 1, 2, 3)
 	equal(t, f.fault(isr.Member{ID: 1, Epoch: f.member(1).Epoch + 1}, true), ErrStaleBrokerEpoch)
 	equal(t, f.fault(f.member(1), true), nil)
@@ -19,10 +19,10 @@ func TestADamagedReplicaIsDisqualifiedUnlessItIsTheLast(t *testing.T) {
 	f.want("leader=3 isr=[3] elr=[2]")
 	equal(t, f.fault(f.member(2), true), nil)
 	f.want("leader=3 isr=[3] elr=[]")
-	for _, damaged := range []bool{false, true} {
-		equal(t, f.fault(f.member(3), damaged), nil)
-		f.want("leader=3 isr=[3] elr=[]")
-	}
+	equal(t, f.fault(f.member(3), false), nil)
+	f.want("leader=3 isr=[3] elr=[]")
+	equal(t, f.fault(f.member(3), true), nil)
+	f.want("leader=-1 isr=[] elr=[]")
 }
 
 func TestAnUnusableLeaderGivesWayToAnEligibleReplica(t *testing.T) {

@@ -75,6 +75,10 @@ func (im *Image) Apply(r Record) {
 			p.Leader = r.Leader
 			p.LeaderEpoch++
 		}
+		if r.Unclean {
+			p.UncleanEpoch = p.LeaderEpoch
+		}
+		replace(&p.Unverified, r.Unverified)
 		replace(&p.Replicas, r.Replicas)
 		replace(&p.Adding, r.Adding)
 		replace(&p.Removing, r.Removing)

@@ -8,6 +8,9 @@ type Decision struct {
 	Records []Record
 	// Queries must be sent to their brokers. Answers go to Controller.LogReported. A lost query is repeated.
 	Queries []LogQuery
+	// Blocked lists the partitions whose elections have found no safe leader, once for each election. The caller logs
+	// them; see WhyLeaderless.
+	Blocked []PartitionID
 }
 
 // Record is a RegisterBroker, an UnregisterBroker, a BrokerChange or a PartitionChange. Each corresponds to one KRaft
@@ -42,13 +45,14 @@ type PartitionChange struct {
 	Leader      isr.BrokerID // a broker, isr.NoLeader or LeaderUnchanged
 	ISR         []isr.BrokerID
 	ELR         []isr.BrokerID
+	Unverified  []isr.BrokerID
 	Directories []UUID // never nil if Replicas is set
 	Replicas    []isr.BrokerID
 	Adding      []isr.BrokerID
 	Removing    []isr.BrokerID
 
 	Reason string // for the log
-	// Unclean says that the new leader may lack committed records. It must be logged as a warning.
+	// Unclean says that the new leader may lack committed records. Its epoch becomes the UncleanEpoch.
 	Unclean bool
 	// Reassigned says that a reassignment ends with this change, whether it is completed or cancelled.
 	Reassigned bool
@@ -70,6 +74,5 @@ type LogQuery struct {
 type LogReport struct {
 	LogQuery
 	BrokerEpoch isr.BrokerEpoch
-	LastEpoch   isr.LeaderEpoch // from isr.LastEpoch
-	EndOffset   int64
+	isr.Summary
 }

@@ -54,10 +54,11 @@ type Partition struct {
 	Removing []isr.BrokerID
 	// ELR lists the eligible leader replicas: not in the ISR, but known to have every committed record (KIP-966).
 	ELR []isr.BrokerID
+	// Unverified lists the members of the ELR whose brokers have crashed since they left the ISR. They may have lost
+	// records without knowing it. It is Kafka's LastKnownELR, except that its members stay in the ELR.
+	Unverified []isr.BrokerID
 	// Directories holds the log dir of each replica. A nil slice or a zero UUID means unassigned.
 	Directories []UUID
-	// UncleanElection is unclean.leader.election.enable.
-	UncleanElection bool
 }
 
 // directory returns the log dir of the replica on broker, or the zero UUID.

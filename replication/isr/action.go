@@ -42,6 +42,9 @@ const (
 
 	// AcceptDamage tells the log that it is no longer damaged, because it is the leader's.
 	AcceptDamage
+	// KeepCommitted must be logged as an error. The leader lacks Lost committed offsets from Offset on, although no
+	// unclean election has given them up. The follower keeps them, and so stays out of the ISR.
+	KeepCommitted
 	// Scrub has the log check its batches from Offset on in the background, and become corrupt if one is.
 	Scrub
 	// AdvanceLogStart raises the log start offset to Offset. The caller then calls Replica.LogAdvanced.
@@ -73,6 +76,7 @@ type Action struct {
 	Acks        Acks
 	LeaderEpoch LeaderEpoch
 	Offset      int64
+	Lost        int64 // for Truncate and Restart, the committed offsets that an unclean election has given up
 	At          time.Duration
 	Err         error
 	Proposal    *AlterPartition

@@ -11,6 +11,7 @@
 //	a log operation has finished               LogOperationDone
 //	corruption was found, or is repaired       SetCorruption
 //	the timer has fired                        Tick
+//	the broker's Standing has changed          Tick
 //	the log has failed, or is being closed     Stop
 //	a copy has replaced the failed log         Resume
 //
@@ -34,9 +35,16 @@
 //
 // A follower joins when it has reached both the high watermark and the start of the leader's epoch, and is not lagging.
 // It leaves at once if its stream is lost, and after Timeouts.SlowFollower if it is slow, provided that
-// min.insync.replicas members, and at least two, keep up. Otherwise it leaves after Timeouts.MaxLag.
+// min.insync.replicas members, and at least two, keep up. Otherwise it leaves after Timeouts.MaxLag, or after
+// Timeouts.LastFollower if min.insync.replicas is 1.
 //
 // A partition that is idle and fully replicated sends nothing and has no timer.
+//
+// # When a leader serves
+//
+// A leader serves clients only while it can prove that it has no successor. The proof is the broker's [Lease], or
+// without one, that every follower that could succeed it is still subscribed and keeps up. A leader without a proof is
+// suspended: it fails its waiting appends and refuses requests. Coordinators are leaders too, and follow the same rule.
 //
 // # What the transport must do
 //
@@ -55,6 +63,7 @@
 //     since crashed or lost its disk. The high watermark therefore stands still while the ISR is below the minimum.
 //   - A leader epoch and an offset identify one record. A restarted broker therefore never leads in an old epoch.
 //   - A follower appends, reports and takes over the high watermark only after the leader has accepted its log.
+//   - A follower gives up records below its high watermark only after an unclean election, or if its topic allows those.
 //   - Appends that wait when a leadership ends are failed, before any truncation.
 //
 // # Differences from Kafka

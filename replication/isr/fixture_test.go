@@ -29,23 +29,23 @@ const (
 // fixture is the replica on broker 1 of a partition on brokers 1, 2 and 3, with min.insync.replicas=2.
 type fixture struct {
 	*Replica
-	t              testing.TB
-	log            *fakeLog
-	meta           PartitionState
-	time           time.Duration
-	actions        []Action // of the last event
-	fenced         BrokerID
-	controllerLost bool
+	t        testing.TB
+	log      *fakeLog
+	meta     PartitionState
+	time     time.Duration
+	actions  []Action // of the last event
+	fenced   BrokerID
+	standing Standing
 }
 
 func (f *fixture) Broker(id BrokerID) (BrokerEpoch, bool) { return testBrokerEpoch, id != f.fenced }
-func (f *fixture) ControllerReachable() bool              { return !f.controllerLost }
+func (f *fixture) Standing() Standing                     { return f.standing }
 
 // newFixture returns an inactive replica with ten durable records of epoch 1.
 func newFixture(t testing.TB, leader BrokerID, d Durability) *fixture {
 	f := &fixture{t: t, log: &fakeLog{durable: 10, end: 10}}
 	f.log.epochs.Assign(1, 0)
-	f.meta = PartitionState{leader, testLeaderEpoch, 20, []BrokerID{1, 2, 3}, nil, []BrokerID{1, 2, 3}, 2, d}
+	f.meta = PartitionState{leader, testLeaderEpoch, 20, []BrokerID{1, 2, 3}, nil, []BrokerID{1, 2, 3}, 2, d, 0, false}
 	f.Replica = New(&Config{1, testBrokerEpoch, f, DefaultTimeouts()}, f.log, 0)
 	return f
 }

@@ -15,6 +15,7 @@ const (
 type following struct {
 	phase        phase
 	subscription Subscription
+	conflicts    bool // see Replica.Conflicts
 
 	// The leader's offsets in the newest frame.
 	leaderHighWatermark, leaderLogStart int64
@@ -52,6 +53,7 @@ func (r *Replica) subscribe() {
 			phase:          subscribing,
 			subscription:   Subscription{r.state.LeaderEpoch, r.cfg.BrokerEpoch, r.subscriptions},
 			reportedOffset: unknownOffset,
+			conflicts:      r.follow.conflicts,
 		}
 	}
 	r.sendToLeader(Message{Kind: Subscribe, Offset: r.log.LogEndOffset(), LastEpoch: LastEpoch(r.log)})
@@ -91,7 +93,7 @@ func (r *Replica) stepFollower(m *Message) {
 	case m.Kind == Diverged && r.follow.phase == subscribing:
 		r.truncateDiverged(m)
 	case m.Kind == OutOfRange:
-		r.cutLog(Restart, m.LogStartOffset)
+		r.cutLog(Action{Kind: Restart, Offset: m.LogStartOffset})
 	}
 }
 
@@ -100,7 +102,7 @@ func (r *Replica) acceptFrame(m *Message) {
 		r.dropSubscription()
 		return
 	}
-	r.follow.phase = streaming
+	r.follow.phase, r.follow.conflicts = streaming, false
 	r.follow.leaderHighWatermark, r.follow.leaderLogStart = m.HighWatermark, m.LogStartOffset
 	if m.EndOffset > m.Offset {
 		r.startOperation(appending, Action{Kind: Append})
@@ -123,17 +125,29 @@ func (r *Replica) adoptLeaderOffsets() {
 // truncateDiverged removes the records that the leader certainly lacks (KIP-101). If the follower lacks the epoch that
 // the leader named, the logs may differ earlier still. The next subscription finds that out (KIP-279).
 func (r *Replica) truncateDiverged(m *Message) {
+	// The leader's end of the epoch counts, not the follower's: compaction may have removed later epochs from the leader.
+	lost := max(0, r.highWatermark-max(m.EndOffset, m.LogStartOffset, r.log.LogStartOffset()))
+	r.follow.conflicts = lost > 0 && !r.state.UncleanElection && r.positionAt(r.highWatermark).Epoch >= r.state.UncleanEpoch
+	if r.follow.conflicts {
+		r.dropSubscription()
+		r.emit(Action{Kind: KeepCommitted, Offset: m.EndOffset, Lost: lost})
+		return
+	}
 	_, end := r.log.EndOffsetForEpoch(int32(m.LastEpoch))
 	if offset := min(end, m.EndOffset); offset >= r.log.LogStartOffset() {
-		r.cutLog(Truncate, offset)
+		r.cutLog(Action{Kind: Truncate, Offset: offset, Lost: lost})
 	} else {
-		r.cutLog(Restart, m.LogStartOffset)
+		r.cutLog(Action{Kind: Restart, Offset: m.LogStartOffset, Lost: lost})
 	}
 }
 
+// Conflicts reports whether the replica is a follower that refuses to follow, because its leader lacks records that
+// it knows to be committed. See KeepCommitted.
+func (r *Replica) Conflicts() bool { return r.follow.conflicts }
+
 // cutLog ends the subscription and starts a Truncate or Restart. A new subscription follows as soon as that is done.
-func (r *Replica) cutLog(kind ActionKind, offset int64) {
-	r.follow.phase, r.retry.due = unsubscribed, r.now
-	r.setHighWatermark(min(r.highWatermark, offset))
-	r.startOperation(truncating, Action{Kind: kind, Offset: offset})
+func (r *Replica) cutLog(a Action) {
+	r.follow.phase, r.follow.conflicts, r.retry.due = unsubscribed, false, r.now
+	r.setHighWatermark(min(r.highWatermark, a.Offset))
+	r.startOperation(truncating, a)
 }

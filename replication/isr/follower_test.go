@@ -131,3 +131,35 @@ func TestACorruptFollowerReportsProgressOnceItIsRepaired(t *testing.T) {
 	f.actions = f.SetCorruption(nil, f.time, Intact)
 	equal(t, f.want(Send).Message.Kind, Progress)
 }
+
+func TestAFollowerGivesUpCommittedRecordsOnlyAfterAnUncleanElection(t *testing.T) {
+	for _, unclean := range []bool{false, true} {
+		f := newStreamingFollower(t)
+		committed := frame(1, 10, 10)
+		committed.HighWatermark = 10
+		f.step(committed)
+		f.meta.Leader, f.meta.LeaderEpoch, f.meta.PartitionEpoch = 3, testLeaderEpoch+1, f.meta.PartitionEpoch+1
+		if unclean {
+			f.meta.UncleanEpoch = f.meta.LeaderEpoch
+		}
+		f.update()
+		equal(t, f.actions[0].Message.Kind, Unsubscribe)
+		equal(t, f.actions[0].Message.To, 2)
+		f.step(Message{Kind: Diverged, From: 3, Subscription: f.follow.subscription, LastEpoch: 1, EndOffset: 7})
+		equal(t, f.emitted(Truncate), unclean)
+		equal(t, f.emitted(KeepCommitted), !unclean)
+		equal(t, f.Conflicts(), !unclean)
+	}
+}
+
+func TestAFollowerServesConsumersOnlyWhileItCanExpectNewRecords(t *testing.T) {
+	f := newStreamingFollower(t)
+	for standing, want := range map[Standing]bool{Current: true, Unconfirmed: true, Outdated: false, Fenced: false} {
+		f.setStanding(standing)
+		equal(t, f.ServesAsFollower(), want)
+	}
+	f.setStanding(Current)
+	f.meta.ISR, f.meta.PartitionEpoch = []BrokerID{2, 3}, f.meta.PartitionEpoch+1
+	f.update()
+	equal(t, f.ServesAsFollower(), false)
+}

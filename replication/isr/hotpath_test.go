@@ -10,7 +10,7 @@ import (
 func leaderCycle(f *fixture) {
 	end := f.log.end + 1
 	f.time += 1000
-	if _, _, err := f.CheckAppend(f.time, AcksAll); err != nil {
+	if _, _, err := f.CheckAppend(AcksAll); err != nil {
 		f.t.Fatal(err)
 	}
 	f.grow(end-1, end)

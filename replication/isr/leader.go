@@ -12,6 +12,7 @@ type leadership struct {
 	// acknowledged is the offset up to which appends with AcksLeader are acknowledged.
 	acknowledged int64
 	followers    []follower // in the order of the replicas
+	suspended    bool       // see Replica.Suspended
 
 	proposal *AlterPartition // the request whose outcome is not in the metadata yet, or nil
 	resendAt time.Duration   // when proposal is sent again
@@ -186,4 +187,5 @@ func (r *Replica) advanceLeader() {
 		r.setHighWatermark(least)
 	}
 	r.reviewISR()
+	r.reviewSuspension()
 }

@@ -2,6 +2,7 @@ package isr
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 )
@@ -21,7 +22,7 @@ func TestDurabilityDecidesWhatAnAppendWaitsFor(t *testing.T) {
 		f := newLeader(t, c.durability)
 		f.meta.MinISR = 1
 		f.commitISR(c.isr...)
-		_, wait, err := f.CheckAppend(f.time, AcksAll)
+		_, wait, err := f.CheckAppend(AcksAll)
 		equal(t, err, nil)
 		equal(t, wait, c.wait)
 		f.grow(12, 15)
@@ -58,9 +59,9 @@ func TestBelowTheMinimumISRNothingIsCommitted(t *testing.T) {
 	failure := f.want(FailAppends)
 	equal(t, failure.Acks, AcksAll)
 	equal(t, failure.Err, ErrNotEnoughReplicasAfterAppend)
-	_, _, err := f.CheckAppend(f.time, AcksAll)
+	_, _, err := f.CheckAppend(AcksAll)
 	equal(t, err, ErrNotEnoughReplicas)
-	_, _, err = f.CheckAppend(f.time, AcksLeader)
+	_, _, err = f.CheckAppend(AcksLeader)
 	equal(t, err, nil)
 	f.progress(2, 11)
 	f.progress(3, 11)
@@ -75,7 +76,7 @@ func TestAFollowerWithoutAStreamLeavesAtOnceIfTwoMembersRemain(t *testing.T) {
 	f.wantProposal(1, 2)
 	f.commitISR(1, 2)
 	f.lose(2)
-	f.wait(f.cfg.MaxLag - 1)
+	f.wait(f.cfg.LastFollower - 1)
 	f.wantNo(Propose)
 	f.wait(1)
 	f.wantProposal(1)
@@ -143,24 +144,52 @@ func TestANewLeaderDoesNotKnowTheLatestOffset(t *testing.T) {
 	f.subscribeFrom(3)
 	f.progress(2, 10)
 	f.progress(3, 9)
-	_, err := f.LatestOffset(f.time, NoLeaderEpoch)
+	_, err := f.LatestOffset(NoLeaderEpoch)
 	equal(t, err, ErrOffsetNotAvailable)
 	f.progress(3, 10)
-	latest, err := f.LatestOffset(f.time, testLeaderEpoch)
+	latest, err := f.LatestOffset(testLeaderEpoch)
 	equal(t, err, nil)
 	equal(t, latest, 10)
-	equal(t, f.CheckLeader(f.time, testLeaderEpoch-1), ErrFencedLeaderEpoch)
-	equal(t, f.CheckLeader(f.time, testLeaderEpoch+1), ErrUnknownLeaderEpoch)
+	equal(t, f.CheckLeader(testLeaderEpoch-1), ErrFencedLeaderEpoch)
+	equal(t, f.CheckLeader(testLeaderEpoch+1), ErrUnknownLeaderEpoch)
 }
 
-func TestALeaderServesUntilItHasLostBothControllerAndISR(t *testing.T) {
+func (f *fixture) setStanding(s Standing) {
+	f.standing = s
+	f.actions = f.Tick(nil, f.time)
+}
+
+func (f *fixture) emitted(kind ActionKind) bool {
+	return slices.ContainsFunc(f.actions, func(a Action) bool { return a.Kind == kind })
+}
+
+func TestALeaderServesUntilItHasLostBothItsLeaseAndAFollower(t *testing.T) {
+	for name, loseFollower := range map[string]func(*fixture){
+		"stream lost":  func(f *fixture) { f.lose(2) },
+		"unsubscribed": func(f *fixture) { f.step(Message{Kind: Unsubscribe, From: 2, Subscription: subscription(1)}) },
+		"slow": func(f *fixture) {
+			f.grow(11, 11)
+			f.time += f.cfg.SlowFollower
+			f.setStanding(f.standing)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newLeader(t, Flush)
+			f.setStanding(Outdated)
+			equal(t, f.CheckLeader(NoLeaderEpoch), nil)
+			loseFollower(f)
+			equal(t, f.CheckLeader(NoLeaderEpoch), ErrNotLeader)
+			equal(t, f.emitted(FailAppends), true)
+			f.setStanding(Current)
+			equal(t, f.CheckLeader(NoLeaderEpoch), nil)
+		})
+	}
+}
+
+func TestAFencedLeaderRefusesWhateverItsFollowersSay(t *testing.T) {
 	f := newLeader(t, Flush)
-	f.controllerLost = true
-	equal(t, f.CheckLeader(f.time, NoLeaderEpoch), nil)
-	f.lose(2)
-	equal(t, f.CheckLeader(f.time, NoLeaderEpoch), ErrNotLeader)
-	f.controllerLost = false
-	equal(t, f.CheckLeader(f.time, NoLeaderEpoch), nil)
+	f.setStanding(Fenced)
+	equal(t, f.CheckLeader(NoLeaderEpoch), ErrNotLeader)
 }
 
 func TestTheLeaderIgnoresStaleMessages(t *testing.T) {

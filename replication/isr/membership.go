@@ -112,6 +112,8 @@ func (r *Replica) reasonToChange(f *follower, redundant bool) string {
 		return reasonStreamLost
 	case r.reached(f.behindSince+r.cfg.SlowFollower) && redundant:
 		return reasonSlow
+	case r.state.EffectiveMinISR() == 1 && r.reached(f.behindSince+r.cfg.LastFollower):
+		return reasonSlow
 	case r.reached(f.behindSince + r.cfg.MaxLag):
 		return reasonMaxLag
 	}

@@ -13,7 +13,7 @@ const (
 	// Progress reports that the follower has the records below Offset, as the durability policy defines it, and that
 	// its log starts at LogStartOffset.
 	Progress
-	// Unsubscribe ends the subscription, because the follower has stopped.
+	// Unsubscribe ends the subscription, because the follower has stopped or has left the leader epoch.
 	Unsubscribe
 	// Corrupt reports that the batches of the frame that begins at Offset were corrupt. A leader sends batches without
 	// checking them, so it would not notice otherwise.

@@ -67,6 +67,7 @@ type Replica struct {
 
 	lead   leadership // valid in role Leader
 	follow following  // valid in role Follower
+	led    endedLeadership
 	// subscriptions counts the subscriptions made in all leader epochs.
 	subscriptions uint64
 
@@ -84,6 +85,7 @@ func New(cfg *Config, log Log, highWatermark int64) *Replica {
 		state:         PartitionState{Leader: NoLeader, LeaderEpoch: NoLeaderEpoch, PartitionEpoch: -1},
 		highWatermark: min(max(highWatermark, log.LogStartOffset()), log.LogEndOffset()),
 		timer:         never,
+		led:           endedLeadership{epoch: NoLeaderEpoch},
 	}
 }
 
@@ -209,7 +211,7 @@ func (r *Replica) LogOperationDone(dst []Action, now time.Duration, err error) [
 	return r.finish()
 }
 
-// Tick is the call that SetTimer asks for. Other calls do no harm.
+// Tick is the call that SetTimer asks for, and that follows a change of the Standing. Other calls do no harm.
 func (r *Replica) Tick(dst []Action, now time.Duration) []Action {
 	r.begin(dst, now)
 	r.timer = never
@@ -219,9 +221,6 @@ func (r *Replica) Tick(dst []Action, now time.Duration) []Action {
 // Stop ends the replica, because its log has failed or is being closed. Waiting appends fail with err.
 func (r *Replica) Stop(dst []Action, now time.Duration, err error) []Action {
 	r.begin(dst, now)
-	if r.role == Follower && r.follow.phase != unsubscribed {
-		r.sendToLeader(Message{Kind: Unsubscribe})
-	}
 	if r.role != Stopped {
 		r.resign(err)
 		roleTransitions.Move(&r.role, Stopped)
@@ -269,14 +268,22 @@ func (r *Replica) resign(err error) {
 		for i := range r.lead.followers {
 			r.closeStream(&r.lead.followers[i], streamLost)
 		}
-		r.emit(Action{Kind: FailAppends, Acks: AcksLeader, Err: err})
-		r.emit(Action{Kind: FailAppends, Acks: AcksAll, Err: err})
+		r.failAppends(err)
+		r.led = endedLeadership{r.state.LeaderEpoch, r.positionAt(max(r.highWatermark, r.lead.epochStart))}
+	}
+	if r.role == Follower && r.follow.phase != unsubscribed {
+		r.sendToLeader(Message{Kind: Unsubscribe}) // the leader may have no other way to learn that it is replaced
 	}
 	if r.operation != noOperation {
 		r.operation = superseded
 	}
 	r.lead, r.follow, r.retry = leadership{}, following{}, backoff{}
 	roleTransitions.Move(&r.role, Inactive)
+}
+
+func (r *Replica) failAppends(err error) {
+	r.emit(Action{Kind: FailAppends, Acks: AcksLeader, Err: err})
+	r.emit(Action{Kind: FailAppends, Acks: AcksAll, Err: err})
 }
 
 func (r *Replica) assumeRole() {

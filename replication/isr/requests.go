@@ -1,31 +1,63 @@
 package isr
 
-import "time"
+import "slices"
 
 // CheckLeader returns nil if the replica may serve a client as the leader. known is the client's current_leader_epoch,
 // or NoLeaderEpoch (KIP-320). The errors are ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch and ErrNotLeader.
-func (r *Replica) CheckLeader(now time.Duration, known LeaderEpoch) error {
+func (r *Replica) CheckLeader(known LeaderEpoch) error {
 	switch {
 	case known >= 0 && known < r.state.LeaderEpoch:
 		return ErrFencedLeaderEpoch
 	case known > r.state.LeaderEpoch:
 		return ErrUnknownLeaderEpoch
-	case r.role != Leader || r.isolated(now):
+	case r.role != Leader || r.lead.suspended:
 		return ErrNotLeader
 	}
 	return nil
 }
 
-// isolated reports whether the leader has lost both the controller and a member of its ISR. Such a leader can commit
-// nothing, and the missing member may be its successor.
-func (r *Replica) isolated(now time.Duration) bool {
+// Suspended reports whether the replica is a leader that cannot prove that it still leads. It refuses clients, but
+// goes on replicating, so that its followers can restore the proof.
+func (r *Replica) Suspended() bool { return r.lead.suspended }
+
+// reviewSuspension suspends or resumes a leader. Waiting appends fail, so that their producers look for the successor.
+func (r *Replica) reviewSuspension() {
+	suspended := !r.provesLeadership()
+	if suspended && !r.lead.suspended {
+		r.failAppends(ErrNotLeader)
+	}
+	r.lead.suspended = suspended
+}
+
+// provesLeadership reports whether the leader has no successor, as far as the broker's lease or its followers show.
+// A successor comes from the maximal ISR and unsubscribes before it leads, or from the ELR of an ISR below the minimum.
+func (r *Replica) provesLeadership() bool {
+	switch standing := r.cfg.Cluster.Standing(); {
+	case standing == Current:
+		return true
+	case standing == Fenced || r.state.UnderMinISR():
+		return false
+	}
 	for i := range r.lead.followers {
 		f := &r.lead.followers[i]
-		if f.membership == inSync && (f.stream == streamLost || f.lag(now) >= r.cfg.SlowFollower) {
-			return !r.cfg.Cluster.ControllerReachable()
+		if f.membership == outOfSync {
+			continue
+		}
+		if f.stream == streamLost || f.behindSince != never && r.reached(f.behindSince+r.cfg.SlowFollower) {
+			return false
 		}
 	}
-	return false
+	return true
+}
+
+// ServesAsFollower reports whether the replica is a follower from which a consumer can expect new records (KIP-392).
+// Any other follower must send the consumer back to the leader, because it would wait there without an error.
+func (r *Replica) ServesAsFollower() bool {
+	if r.role != Follower || !slices.Contains(r.state.ISR, r.cfg.Broker) {
+		return false
+	}
+	standing := r.cfg.Cluster.Standing()
+	return standing == Current || standing == Unconfirmed && r.follow.phase == streaming
 }
 
 // CheckAppend returns the leader epoch in which a producer's batch may be appended, and the acknowledgement that the
@@ -33,8 +65,8 @@ func (r *Replica) isolated(now time.Duration) bool {
 // are ErrNotLeader and ErrNotEnoughReplicas.
 //
 // No event that changes the role or the ISR may come between this call, the append, and the start of the wait.
-func (r *Replica) CheckAppend(now time.Duration, acks Acks) (epoch LeaderEpoch, wait Acks, err error) {
-	if err := r.CheckLeader(now, NoLeaderEpoch); err != nil {
+func (r *Replica) CheckAppend(acks Acks) (epoch LeaderEpoch, wait Acks, err error) {
+	if err := r.CheckLeader(NoLeaderEpoch); err != nil {
 		return NoLeaderEpoch, 0, err
 	}
 	if acks == AcksAll && r.state.UnderMinISR() {
@@ -57,8 +89,8 @@ func (r *Replica) Acknowledged(wait Acks) int64 {
 
 // LatestOffset returns the high watermark for ListOffsets, or an error of CheckLeader. It returns
 // ErrOffsetNotAvailable as long as an earlier leader may have announced a higher one (KIP-207).
-func (r *Replica) LatestOffset(now time.Duration, known LeaderEpoch) (int64, error) {
-	if err := r.CheckLeader(now, known); err != nil {
+func (r *Replica) LatestOffset(known LeaderEpoch) (int64, error) {
+	if err := r.CheckLeader(known); err != nil {
 		return -1, err
 	}
 	if r.highWatermark < r.lead.epochStart {

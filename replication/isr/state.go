@@ -51,6 +51,11 @@ type PartitionState struct {
 	ISR            []BrokerID
 	MinISR         int // min.insync.replicas
 	Durability     Durability
+	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0. Records of earlier epochs may
+	// have been given up although they were committed.
+	UncleanEpoch LeaderEpoch
+	// UncleanElection is unclean.leader.election.enable: the topic prefers availability to its committed records.
+	UncleanElection bool
 }
 
 // ReplicationFactor returns the number of replicas. Those that a reassignment adds count once it has completed.
@@ -92,8 +97,8 @@ type Cluster interface {
 	// Broker returns the epoch of a broker's registration, or NoBrokerEpoch, and whether the broker is neither fenced
 	// nor stopping. During Replica.Update it must answer from the metadata image that the PartitionState came from.
 	Broker(id BrokerID) (epoch BrokerEpoch, active bool)
-	// ControllerReachable reports whether the controller has answered a heartbeat within the session timeout.
-	ControllerReachable() bool
+	// Standing returns that of the broker's Lease. When it has changed, the caller must call Tick on every leader.
+	Standing() Standing
 }
 
 // Config is shared by all replicas of one broker, and must not change while they are in use.
@@ -108,6 +113,8 @@ type Config struct {
 type Timeouts struct {
 	// SlowFollower is how long a follower may hold the high watermark back while enough others keep up.
 	SlowFollower time.Duration
+	// LastFollower is how long it may do so if the leader is then alone in the ISR, which min.insync.replicas=1 allows.
+	LastFollower time.Duration
 	// MaxLag is replica.lag.time.max.ms: a follower that is behind for this long always leaves the ISR.
 	MaxLag time.Duration
 	// ProposalRetry is the interval at which an AlterPartition request is repeated, and the pause after a refusal.
@@ -120,6 +127,7 @@ type Timeouts struct {
 func DefaultTimeouts() Timeouts {
 	return Timeouts{
 		SlowFollower:  2 * time.Second,
+		LastFollower:  6 * time.Second,
 		MaxLag:        30 * time.Second,
 		ProposalRetry: 500 * time.Millisecond,
 		MinBackoff:    10 * time.Millisecond,

@@ -109,6 +109,22 @@ func (c *Core) Resign() {
 	}
 }
 
+// HandOverTo is Resign with a given successor, which must be a voter that is present. reason is for the log.
+func (c *Core) HandOverTo(node NodeID, reason string) {
+	target := c.members.memberOn(node)
+	if c.leader == nil || target == c.state.id || !c.members.isVoter(target) || !c.peers.find(target).present(c.now) {
+		return
+	}
+	c.transferTo(target, reason)
+	c.advance()
+}
+
+func (c *Core) transferTo(target raftID, reason string) {
+	c.cfg.Logger.Info("quorum leader is handing over", "to", target.node(), "reason", reason)
+	c.leader.lastTarget = target
+	c.raft.TransferLeader(uint64(target))
+}
+
 // handOver starts a leadership transfer to the present voter with the longest log, unless one is under way. It avoids
 // the voter that it tried last, which may be stalled too.
 func (c *Core) handOver(reason string) {
@@ -126,9 +142,7 @@ func (c *Core) handOver(reason string) {
 		}
 	}
 	if target != 0 {
-		c.cfg.Logger.Info("quorum leader is handing over", "to", target.node(), "reason", reason)
-		c.leader.lastTarget = target
-		c.raft.TransferLeader(uint64(target))
+		c.transferTo(target, reason)
 	}
 }
 

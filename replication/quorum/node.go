@@ -222,6 +222,11 @@ func (n *Node) PeerClosed(node NodeID) { n.call(func() { n.core.PeerClosed(node)
 // Resign starts to hand the leadership over, and does not wait for the result. See Core.Resign.
 func (n *Node) Resign() { n.call(n.core.Resign) }
 
+// HandOverTo is Resign with a given successor. See Core.HandOverTo.
+func (n *Node) HandOverTo(node NodeID, reason string) {
+	n.call(func() { n.core.HandOverTo(node, reason) })
+}
+
 // Propose commits one batch, if this node is the active leader in epoch, and returns its base offset. When it returns
 // nil, the batch is durable on a majority of the voters and this node's StateMachine has applied it. Any error matches
 // either ErrRejected or ErrUnknownOutcome. b is neither modified nor retained.

@@ -48,10 +48,16 @@ var plantedBugs = []struct {
 		r.PartitionEpoch = p.PartitionEpoch
 	}}, []error{ErrUnsafeCandidate}},
 	{"every shutdown counts as clean", hooks{registration: func(r *election.Registration) { r.CleanShutdownEpoch = r.Replaces }}, []error{ErrUnsafeCandidate}},
+	{"a replica that has crashed is trusted", hooks{
+		clientChecksOnly: true, record: func(c *election.PartitionChange) { c.Unverified = nil },
+	}, dataLoss},
+	{"a broker is current as long as it runs", hooks{standing: func(s *isr.Standing) { *s = isr.Current }}, []error{ErrReplacedLeaderServes}},
+	{"metadata lag is not reported", hooks{condition: func(c *election.Condition) { c.MetadataLag = 0 }}, []error{ErrUnavailable}},
+	{"cut links are not reported", hooks{condition: func(c *election.Condition) { c.Unreachable = nil }}, []error{ErrUnavailable}},
 }
 
 func TestPlantedBugsAreFound(t *testing.T) {
-	const limit = 200
+	const limit = 1000
 	for _, bug := range plantedBugs {
 		t.Run(bug.name, func(t *testing.T) {
 			for seed := range uint64(limit) {

@@ -10,15 +10,17 @@ import (
 
 // The kinds of violation. The error of Run wraps one of them.
 var (
-	ErrAcknowledgedLost   = errors.New("an acknowledged record is lost")
-	ErrReadVanished       = errors.New("a record that a consumer has seen is gone")
-	ErrOffsetWentBack     = errors.New("the latest offset went back")
-	ErrUnsafeCandidate    = errors.New("a replica in the ISR or ELR lacks a committed record")
-	ErrUnsafeReassignment = errors.New("a reassignment has harmed its partition")
-	ErrDiverged           = errors.New("replicas differ")
-	ErrNoProgress         = errors.New("no progress after healing")
-	ErrNotIdle            = errors.New("an idle partition causes work")
-	ErrProtocol           = errors.New("a state machine broke its contract")
+	ErrAcknowledgedLost     = errors.New("an acknowledged record is lost")
+	ErrReadVanished         = errors.New("a record that a consumer has seen is gone")
+	ErrOffsetWentBack       = errors.New("the latest offset went back")
+	ErrUnsafeCandidate      = errors.New("a replica in the ISR or ELR lacks a committed record")
+	ErrUnsafeReassignment   = errors.New("a reassignment has harmed its partition")
+	ErrDiverged             = errors.New("replicas differ")
+	ErrNoProgress           = errors.New("no progress after healing")
+	ErrUnavailable          = errors.New("no progress although enough replicas are healthy and connected")
+	ErrReplacedLeaderServes = errors.New("a replaced leader keeps its clients")
+	ErrNotIdle              = errors.New("an idle partition causes work")
+	ErrProtocol             = errors.New("a state machine broke its contract")
 )
 
 // history is what the clients of one partition have been told.
@@ -27,7 +29,8 @@ type history struct {
 	// latest holds, by leader epoch, the highest offset that a client knows to be committed.
 	latest []int64
 	// voided says that an unclean election has withdrawn the promises.
-	voided bool
+	voided  bool
+	commits int // counts the advances of a leader's high watermark
 }
 
 // promise is a record that must stay at its offset.
@@ -37,7 +40,7 @@ type promise struct {
 	broken error           // the violation if the record is lost
 }
 
-func (h *history) void() { *h = history{voided: true} }
+func (h *history) void() { *h = history{voided: true, commits: h.commits} }
 
 func (h *history) announce(epoch isr.LeaderEpoch, end int64) {
 	for int(epoch) >= len(h.latest) {
@@ -98,7 +101,7 @@ func (r *replica) consume(highWatermark int64) {
 // leader may be behind its successor, but a client that has seen the later epoch does not accept its answer (KIP-320).
 func (r *replica) checkLatestOffset() {
 	h := r.promised(r.index)
-	latest, err := r.machine.LatestOffset(r.runningTime(), isr.NoLeaderEpoch)
+	latest, err := r.machine.LatestOffset(isr.NoLeaderEpoch)
 	if h == nil || err != nil {
 		return
 	}
@@ -139,6 +142,9 @@ func (w *world) checkCandidates(index int) {
 		n := w.node(id)
 		if !slices.Contains(p.ISR, id) && !slices.Contains(p.ELR, id) || !n.lossRegistered() {
 			continue
+		}
+		if slices.Contains(p.Unverified, id) && n.hasLost() {
+			continue // no election relies on this replica alone
 		}
 		log := n.disk.logs[index]
 		end := log.LogEndOffset()

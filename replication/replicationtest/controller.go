@@ -41,6 +41,7 @@ func (c *controller) start() {
 func (c *controller) tick() {
 	if c.active != nil {
 		c.carryOut(c.active.Tick(&c.image, c.world.now))
+		c.carryOut(c.active.MoveLeaders(&c.image, c.world.now, c.world.partitions))
 	}
 	c.world.after(heartbeatInterval, c.tick)
 }
@@ -60,6 +61,16 @@ func (c *controller) reply(to *process, handle func()) {
 }
 
 func (c *controller) carryOut(d election.Decision) {
+	for i, r := range d.Records {
+		if change, ok := r.(election.PartitionChange); ok && c.world.hooks.record != nil {
+			c.world.hooks.record(&change)
+			d.Records[i] = change
+		}
+	}
+	for _, id := range d.Blocked {
+		c.world.stats.BlockedElections++
+		c.world.tracef("controller: p%d waits: %s", id.Index, election.WhyLeaderless(&c.image, c.world.partition(int(id.Index))))
+	}
 	if len(d.Records) > 0 {
 		c.append(entry{records: d.Records})
 	}
@@ -132,6 +143,8 @@ func (c *controller) observe(r election.Record) {
 			w.histories[r.ID.Index].void()
 		case r.Leader >= 0 && strings.Contains(r.Reason, "eligible"):
 			w.stats.ELRElections++
+		case r.Leader >= 0 && (strings.Contains(r.Reason, "reach") || strings.Contains(r.Reason, "link")):
+			w.stats.MovesForLinks++
 		case r.Leader >= 0:
 			w.stats.Elections++
 		case strings.Contains(r.Reason, "refused"):
@@ -149,6 +162,9 @@ func describePartition(p election.Partition) string {
 		leader = fmt.Sprint(p.Leader)
 	}
 	text := fmt.Sprintf("p%d leader=%s epoch=%d isr=%v elr=%v", p.ID.Index, leader, p.LeaderEpoch, p.ISR, p.ELR)
+	if len(p.Unverified) > 0 {
+		text += fmt.Sprintf(" unverified=%v", p.Unverified)
+	}
 	if p.Reassigning() {
 		text += fmt.Sprintf(" replicas=%v adding=%v removing=%v", p.Replicas, p.Adding, p.Removing)
 	}

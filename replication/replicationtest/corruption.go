@@ -96,7 +96,7 @@ func (r *replica) repair() {
 // copyOn returns the log of another replica, or nil if its broker cannot be asked now.
 func (r *replica) copyOn(id isr.BrokerID) *memoryLog {
 	n := r.world.node(id)
-	if id == r.id || n.process == nil || n.process.paused || r.network.blocked[r.id][id] || r.network.blocked[id][r.id] {
+	if id == r.id || n.process == nil || n.process.paused || !r.network.connected(r.id, id) {
 		return nil
 	}
 	return n.disk.logs[r.index]

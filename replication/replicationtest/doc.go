@@ -6,16 +6,19 @@
 //
 // The seed selects the number of brokers and replicas, min.insync.replicas, the durability and the kinds of fault. For
 // ten seconds, producers write to every broker that believes it is the leader, while messages are lost, delayed and
-// repeated, links are cut, brokers crash, pause and shut down, all nodes lose power, and disks stall, fail or are wiped
-// (faults.go). Reassignments start, are replaced and are cancelled (reassign.go). Records become corrupt, on any
-// number of replicas (corruption.go). Then the faults end. Faults that destroy records stay within what the protocol
-// promises to survive, except in runs with unclean elections. Those check only the last four of these properties:
+// repeated, links are cut, brokers crash, pause and shut down, all nodes lose power, and disks stall, fill up, fail, or are
+// wiped or rolled back (faults.go). Reassignments start, are replaced and are cancelled (reassign.go). Records become
+// corrupt, on any number of replicas (corruption.go). In the liveness phase, some brokers and links then fail for good
+// while the other faults end (liveness.go). Finally all faults end. Faults that destroy records stay within what the
+// protocol promises to survive, except in runs with unclean elections. Those skip the first four of these properties:
 //
 //   - No record that was acknowledged at the high watermark is lost.
 //   - No record that a consumer has read, from any replica, vanishes or changes.
 //   - The latest offset does not go back, in the same or a later leader epoch.
 //   - Every member of the ISR and ELR has the newest committed record.
 //   - A reassignment takes away no leader, and ends with the minimum ISR.
+//   - Despite lasting faults, a partition with enough healthy and connected replicas commits records under one leader.
+//   - A replaced leader neither accepts clients nor keeps them waiting.
 //   - After the faults, the cluster commits records again without help, reassignments end, and the ISRs become full.
 //   - The replicas end identical and intact, and removed ones are deleted.
 //   - An idle cluster causes no actions and no metadata records.

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/replication/election"
 	"millrace/replication/isr"
 )
 
@@ -17,13 +16,18 @@ var faults = []func(*node){
 	(*node).pause,
 	(*node).wipeAndRestart,
 	(*node).damageAndRestart,
+	(*node).rollBackAndRestart,
+	(*node).powerOffAllAndRollBack,
 	(*node).corruptRecords,
 	(*node).failDiskAndRestart,
 	(*node).stallDisk,
 	(*node).stallMetadata,
+	(*node).freezeDisk,
+	(*node).fillDisk,
 	(*node).isolate,
 	(*node).isolateFromBrokers,
 	(*node).blockOneLink,
+	(*node).blockLinks,
 	(*node).resetConnections,
 	(*node).fenceWrongly,
 	(*node).failOverController,
@@ -50,7 +54,7 @@ const longestFault = 2500 * ms
 func (n *node) mayLoseRecords() bool {
 	count := 1
 	for _, other := range n.nodes {
-		if other.lostIn != 0 && other.lossRegistered() && other.inEveryISR() {
+		if other.lostIn != 0 && other.lossRegistered() && other.inEveryISR() && !n.anyUnderMinISR() {
 			other.lostIn = 0
 		}
 		if other != n && other.lostIn != 0 {
@@ -58,6 +62,16 @@ func (n *node) mayLoseRecords() bool {
 		}
 	}
 	return n.unclean || !n.repairing() && count < min(n.minISR, n.replicas)
+}
+
+// anyUnderMinISR keeps a loss in the budget if a reassignment has removed the replica that had it.
+func (w *world) anyUnderMinISR() bool {
+	for p := range w.controller.image.Partitions() {
+		if p.UnderMinISR() {
+			return true
+		}
+	}
+	return false
 }
 
 func (n *node) inEveryISR() bool {
@@ -146,17 +160,56 @@ func (n *node) failDiskAndRestart() {
 	}
 }
 
-func (n *node) stallDisk() {
-	n.diskStalledUntil = n.now + n.faultDuration()
-	if p, c := n.process, &n.controller; p != nil && p.config != nil && n.chance(0.3) {
-		self, dir := isr.Member{ID: n.id, Epoch: p.config.BrokerEpoch}, n.disk.id
-		c.request(n.id, func() election.Decision {
-			return c.active.LogDirsUnwritable(&c.image, n.now, map[isr.Member][]election.UUID{self: {dir}})
+// The faults of a disk do not shorten one that is in progress.
+
+func (n *node) stallDisk() { n.diskStalledUntil = max(n.diskStalledUntil, n.now+n.faultDuration()) }
+func (n *node) fillDisk()  { n.diskFullUntil = max(n.diskFullUntil, n.now+n.faultDuration()) }
+
+func (n *node) stallMetadata() {
+	n.metadataStalledUntil = max(n.metadataStalledUntil, n.now+n.faultDuration())
+}
+
+func (n *node) freezeDisk() {
+	n.stallDisk()
+	n.metadataStalledUntil = max(n.metadataStalledUntil, n.diskStalledUntil)
+}
+
+// afterSnapshot copies the logs of a running broker. A little later it calls restore with a function that puts the copy
+// back, unless the broker has restarted meanwhile, which its next start would detect.
+func (n *node) afterSnapshot(restore func(putBack func())) {
+	p, copies := n.process, make([]*memoryLog, len(n.disk.logs))
+	for i, l := range n.disk.logs {
+		copies[i] = l.snapshot()
+	}
+	n.after(n.faultDuration(), func() {
+		if p == nil || n.process != p || n.now > n.faultsEnd || n.anyCorrupt() || !n.mayLoseRecords() {
+			return
+		}
+		restore(func() {
+			n.tracef("broker %d: disk is rolled back", n.id)
+			n.stats.Rollbacks++
+			n.disk.logs, n.lostIn = copies, n.starts
+		})
+	})
+}
+
+// rollBackAndRestart loses records in a way that recovery cannot detect.
+func (n *node) rollBackAndRestart() {
+	n.afterSnapshot(func(putBack func()) {
+		n.kill()
+		putBack()
+		n.restartLater()
+	})
+}
+
+func (n *node) powerOffAllAndRollBack() {
+	if n.durability == isr.Flush {
+		n.afterSnapshot(func(putBack func()) {
+			n.powerOffAll()
+			putBack()
 		})
 	}
 }
-
-func (n *node) stallMetadata() { n.metadataStalledUntil = n.now + n.faultDuration() }
 
 func (n *node) block(from, to isr.BrokerID, d time.Duration) {
 	n.network.blocked[from][to] = true
@@ -181,6 +234,12 @@ func (n *node) blockOneLink() {
 		from, to = to, from
 	}
 	n.block(from, to, n.faultDuration())
+}
+
+func (n *node) blockLinks() {
+	for range 1 + n.upTo(int64(n.brokers)) {
+		n.victim().blockOneLink()
+	}
 }
 
 func (n *node) resetConnections() { n.network.disconnectAll(n.id, 20*ms) }

@@ -57,6 +57,16 @@ func (l *memoryLog) append(r record) bool {
 	return true
 }
 
+// snapshot returns a copy of what is on disk, without corruption.
+func (l *memoryLog) snapshot() *memoryLog {
+	c := &memoryLog{start: l.start, durable: l.start, highWatermark: l.highWatermark}
+	for _, r := range l.read(l.start, l.durable-l.start) {
+		c.append(r)
+	}
+	c.durable = c.LogEndOffset()
+	return c
+}
+
 // loseFrom removes the records from offset on, and keeps the epochs.
 func (l *memoryLog) loseFrom(offset int64) {
 	l.records = l.records[:offset-l.start]
@@ -70,10 +80,11 @@ func (l *memoryLog) truncate(offset int64) {
 		l.loseFrom(offset)
 	}
 	l.epochs.TruncateFromEnd(l.LogEndOffset())
+	l.highWatermark = min(l.highWatermark, offset)
 }
 
 func (l *memoryLog) restart(offset int64) {
-	*l = memoryLog{start: offset, durable: offset, cuts: l.cuts + 1, highWatermark: l.highWatermark}
+	*l = memoryLog{start: offset, durable: offset, cuts: l.cuts + 1, highWatermark: min(l.highWatermark, offset)}
 }
 
 func (l *memoryLog) advanceStart(offset int64) {

@@ -16,6 +16,7 @@ const maxBrokers = 5
 type network struct {
 	*world
 	blocked     [maxBrokers + 1][maxBrokers + 1]bool        // by sender and receiver
+	severed     [maxBrokers + 1][maxBrokers + 1]bool        // likewise, and not restored by the end of another fault
 	connections [maxBrokers + 1][maxBrokers + 1]*connection // the newest, by lower and higher ID
 	// lossRate and replayRate are the probabilities that a message is lost, and that a copy of it arrives much later.
 	lossRate, replayRate float64
@@ -44,7 +45,7 @@ type packet struct {
 
 // datagram delivers a message to or from the controller.
 func (n *network) datagram(from, to isr.BrokerID, deliver func()) {
-	if n.blocked[from][to] || n.chance(n.lossRate) {
+	if !n.carries(from, to) || n.chance(n.lossRate) {
 		return
 	}
 	n.after(n.latency(), deliver)
@@ -62,7 +63,7 @@ func (n *network) send(from *process, p packet) {
 	switch {
 	case c.state != connected:
 		return
-	case n.blocked[from.id][to]:
+	case !n.carries(from.id, to):
 		n.disconnect(c, 1000*ms) // only a time-out reveals it
 		return
 	case c.ends[0] == nil || c.ends[1] == nil || n.chance(n.lossRate):
@@ -128,7 +129,26 @@ func (n *network) disconnectAll(id isr.BrokerID, noticeWithin time.Duration) {
 	}
 }
 
-func (n *network) unblockAll() { clear(n.blocked[:]) }
+func (n *network) unblockAll() {
+	clear(n.blocked[:])
+	clear(n.severed[:])
+}
+
+func (n *network) carries(from, to isr.BrokerID) bool {
+	return from == to || !n.blocked[from][to] && !n.severed[from][to]
+}
+
+// connected reports whether a connection between two nodes can work.
+func (n *network) connected(a, b isr.BrokerID) bool { return n.carries(a, b) && n.carries(b, a) }
+
+// superviseConnections stands in for the keep-alives of a process's connections.
+func (n *network) superviseConnections(p *process) {
+	for peer, c := range p.connections {
+		if !n.connected(p.id, isr.BrokerID(peer)) {
+			n.disconnect(c, 1000*ms)
+		}
+	}
+}
 
 // longestReplay is how much later a datagram may arrive a second time.
 const longestReplay = 2000 * ms

@@ -21,6 +21,8 @@ type node struct {
 	lostIn uint64
 	// Flushes and metadata do not arrive before these times.
 	diskStalledUntil, metadataStalledUntil time.Duration
+	// Appends fail, and the node does not start, before these times.
+	diskFullUntil, downUntil time.Duration
 }
 
 type disk struct {
@@ -58,7 +60,7 @@ func (n *node) deliver(f func(*process)) {
 }
 
 func (n *node) start() {
-	if n.process != nil {
+	if n.process != nil || n.now < n.downUntil {
 		return
 	}
 	n.starts++
@@ -122,7 +124,9 @@ type process struct {
 	registration election.Registration
 	config       *isr.Config // nil until the broker is registered
 	clock        isr.Clock
-	lastReply    time.Duration // from the controller
+	lease        *isr.Lease // nil until the broker is registered
+	standing     isr.Standing
+	links        [maxBrokers + 1]isr.Link
 	wantShutdown bool
 	failedDirs   []election.UUID
 
@@ -168,9 +172,6 @@ func (p *process) Broker(id isr.BrokerID) (isr.BrokerEpoch, bool) {
 	return isr.NoBrokerEpoch, false
 }
 
-// ControllerReachable implements isr.Cluster.
-func (p *process) ControllerReachable() bool { return p.now-p.lastReply < controllerTimeouts.Session }
-
 func (p *process) eachReplica(f func(*replica)) {
 	for _, r := range p.replicas {
 		if r != nil {
@@ -188,15 +189,20 @@ func (p *process) heartbeat() {
 		p.register()
 		return
 	}
-	c := &p.controller
+	p.reviewStanding()
+	if p.random != nil {
+		p.network.superviseConnections(p)
+	}
+	c, sent := &p.controller, p.now
 	h := election.Heartbeat{
 		ID: p.id, Epoch: p.config.BrokerEpoch, NextMetadataOffset: p.image.NextOffset(),
-		WantShutdown: p.wantShutdown, FailedLogDirs: p.failedDirs,
+		WantShutdown: p.wantShutdown, FailedLogDirs: p.failedDirs, Condition: p.condition(),
 	}
 	c.request(p.id, func() election.Decision {
 		status, d, err := c.active.Heartbeat(&c.image, p.now, h)
 		if err == nil {
-			c.reply(p, func() { p.heartbeatAnswered(status) })
+			version := c.image.NextOffset() + int64(len(d.Records)) - 1
+			c.reply(p, func() { p.heartbeatAnswered(status, sent, version) })
 		}
 		return d
 	})
@@ -209,8 +215,9 @@ func (p *process) heartbeat() {
 	})
 }
 
-func (p *process) heartbeatAnswered(status election.Status) {
-	p.lastReply = p.now
+func (p *process) heartbeatAnswered(status election.Status, sent time.Duration, version int64) {
+	p.lease.Answered(p.now, sent, version, status == election.Fenced && p.isActive())
+	p.reviewStanding()
 	if status != election.Stopped {
 		return
 	}
@@ -245,7 +252,9 @@ func (p *process) registered(epoch isr.BrokerEpoch) {
 		return
 	}
 	p.config = &isr.Config{Broker: p.id, BrokerEpoch: epoch, Cluster: p, Timeouts: replicaTimeouts}
-	p.disk.damaged, p.lastReply = nil, p.now
+	p.disk.damaged, p.lease = nil, isr.NewLease(p.now, controllerTimeouts.Lease())
+	p.lease.Applied(p.image.NextOffset() - 1)
+	p.probe()
 	p.assignReplicas()
 	p.eachReplica((*replica).update)
 }
@@ -266,17 +275,20 @@ func (p *process) applyMetadata(n int) {
 			p.eachReplica((*replica).update)
 		}
 	}
+	if p.lease != nil {
+		p.lease.Applied(p.image.NextOffset() - 1)
+		p.reviewStanding()
+	}
 }
 
 func (p *process) answerLogQuery(q election.LogQuery) {
 	r := p.replicas[q.Partition.Index]
-	if r == nil || len(p.failedDirs) > 0 {
+	if r == nil || len(p.failedDirs) > 0 || r.machine.LeaderEpoch() < q.LeaderEpoch {
 		return
 	}
 	c := &p.controller
-	report := election.LogReport{
-		LogQuery: q, BrokerEpoch: p.config.BrokerEpoch, LastEpoch: isr.LastEpoch(r.log), EndOffset: r.log.LogEndOffset(),
-	}
+	report := election.LogReport{LogQuery: q, BrokerEpoch: p.config.BrokerEpoch, Summary: r.machine.Summary(q.LeaderEpoch)}
+	r.tracef("reports last epoch %d, end offset %d, high watermark %d", report.LastEpoch, report.EndOffset, report.HighWatermark)
 	c.request(p.id, func() election.Decision { return c.active.LogReported(&c.image, p.now, report) })
 }
 

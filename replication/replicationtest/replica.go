@@ -3,6 +3,7 @@ package replicationtest
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -23,6 +24,7 @@ type replica struct {
 	frame      []record                // the records of the message in Step
 	appending  bool
 	flushing   bool
+	flushBegan time.Duration
 	timers     int            // numbers the timers; only the newest fires
 	corruption isr.Corruption // as last told to the machine
 	readTo     int64          // the consumer of this replica has read the records below this offset
@@ -83,9 +85,12 @@ func (r *replica) assignDirectory() {
 }
 
 func (r *replica) produce(value string, acks isr.Acks) error {
-	epoch, wait, err := r.machine.CheckAppend(r.runningTime(), acks)
+	epoch, wait, err := r.machine.CheckAppend(acks)
 	if err != nil {
 		return err
+	}
+	if r.now < r.diskFullUntil {
+		return errDisk
 	}
 	a := waitingAppend{r.log.LogEndOffset(), record{int32(epoch), value}, wait}
 	r.append(a.record)
@@ -107,7 +112,7 @@ func (r *replica) flush() {
 	if r.flushing || r.log.durable == r.log.LogEndOffset() {
 		return
 	}
-	r.flushing = true
+	r.flushing, r.flushBegan = true, r.now
 	end, cuts, delay := r.log.LogEndOffset(), r.log.cuts, r.latency()
 	if r.durability != isr.Flush {
 		delay *= 20
@@ -166,10 +171,15 @@ func (r *replica) carryOut(a isr.Action) {
 		r.startOperation(a)
 	case isr.DiscardCorrupt:
 		r.discardCorrupt()
+	case isr.KeepCommitted:
+		r.violate(ErrAcknowledgedLost, "broker %d has %d committed offsets of p%d that its leader lacks", r.id, a.Lost, r.index)
 	case isr.AdvanceLogStart:
 		r.log.advanceStart(a.Offset)
 		r.after(0, r.logAdvanced)
 	case isr.SetHighWatermark:
+		if r.machine.Role() == isr.Leader {
+			r.histories[r.index].commits++
+		}
 		r.acknowledge(isr.AcksAll, a.Offset)
 		r.consume(a.Offset)
 	case isr.AcknowledgeLocal:
@@ -212,7 +222,7 @@ func (r *replica) startOperation(a isr.Action) {
 	}
 	r.after(delay, func() {
 		err := errDisk
-		if !r.chance(r.network.lossRate) {
+		if !r.chance(r.network.lossRate) && (a.Kind != isr.Append || r.now >= r.diskFullUntil) {
 			r.changeLog(a, records)
 			err = nil
 		}

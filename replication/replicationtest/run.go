@@ -24,6 +24,7 @@ type Stats struct {
 	RefusedProposals, Truncations, Restarts                int
 	PowerLosses, WipedDisks, CleanShutdowns                int
 	Reassignments, CancelledReassignments, RemovedReplicas int
+	BlockedElections, MovesForLinks, Rollbacks             int
 	Patches, Discards                                      int
 }
 
@@ -45,6 +46,7 @@ func run(seed uint64, stats *Stats, trace io.Writer, h hooks) (err error) {
 	w := newWorld(s, random, h)
 	w.trace, w.stats = trace, *stats
 	w.injectFaults()
+	w.checkLiveness()
 	w.heal()
 	w.checkOutcome()
 	*stats = w.stats
@@ -76,7 +78,8 @@ func (w *world) injectFaults() {
 	w.network.lossRate = []float64{0, 0.002, 0.03}[w.random.IntN(3)]
 	w.network.replayRate = []float64{0, 0.01, 0.2}[w.random.IntN(3)]
 	faultRate, produceRate := 0.01+0.07*w.random.Float64(), 0.05+0.75*w.random.Float64()
-	for i, end := 0, w.now+faultyPeriod; w.now < end && w.violation == nil; i++ {
+	w.faultsEnd = w.now + faultyPeriod
+	for i := 0; w.now < w.faultsEnd && w.violation == nil; i++ {
 		if w.chance(produceRate) {
 			w.produceEverywhere(w.random.IntN(w.partitions), strconv.Itoa(i))
 		}
@@ -114,8 +117,11 @@ func (w *world) heal() {
 	w.network.lossRate, w.network.replayRate = 0, 0
 	w.run(longestFault + time.Second)
 	w.network.unblockAll()
-	for _, n := range w.nodes {
-		n.start()
+	for range 2 { // a broker that was cut off may finish its shutdown only now
+		for _, n := range w.nodes {
+			n.start()
+		}
+		w.run(time.Second)
 	}
 }
 

@@ -112,6 +112,11 @@ func (s *script) executeOn(n *node, command string, args []string) {
 		n.kill()
 	case "power-off":
 		n.powerOff()
+	case "shut-down":
+		n.process.wantShutdown = true
+	case "roll-back": // "roll-back 1 2" leaves two records, and no sign that there were more
+		n.disk.logs[0].truncate(int64(s.number(args[0])))
+		n.lostIn = n.starts
 	case "wipe":
 		n.wipe()
 	case "stall-disk":
@@ -136,7 +141,7 @@ func (s *script) executeOn(n *node, command string, args []string) {
 			s.printf("error: %v", err)
 		}
 	case "latest-offset":
-		if offset, err := n.process.replicas[0].machine.LatestOffset(n.process.runningTime(), isr.NoLeaderEpoch); err != nil {
+		if offset, err := n.process.replicas[0].machine.LatestOffset(isr.NoLeaderEpoch); err != nil {
 			s.printf("error: %v", err)
 		} else {
 			s.printf("%d", offset)

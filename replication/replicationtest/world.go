@@ -15,7 +15,9 @@ const ms = time.Millisecond
 
 // The time limits are shorter than in production, so that a short run reaches all of them.
 var (
-	replicaTimeouts    = isr.Timeouts{SlowFollower: 400 * ms, MaxLag: 1500 * ms, ProposalRetry: 200 * ms, MinBackoff: 10 * ms, MaxBackoff: 300 * ms}
+	replicaTimeouts = isr.Timeouts{
+		SlowFollower: 400 * ms, LastFollower: 1400 * ms, MaxLag: 1500 * ms, ProposalRetry: 200 * ms, MinBackoff: 10 * ms, MaxBackoff: 300 * ms,
+	}
 	controllerTimeouts = election.Timeouts{Session: 600 * ms, CandidateWait: 500 * ms, QueryRetry: 100 * ms}
 )
 
@@ -43,6 +45,9 @@ type hooks struct {
 	action       func(*isr.Action)
 	proposal     func(*election.Image, election.PartitionID, *isr.AlterPartition)
 	registration func(*election.Registration)
+	condition    func(*election.Condition)
+	standing     func(*isr.Standing)
+	record       func(*election.PartitionChange) // before it is committed
 	log          func(*memoryLog) isr.Log
 
 	// clientChecksOnly turns off the check of the ISR and ELR, so that a bug must do real damage to be found.
@@ -60,6 +65,7 @@ type world struct {
 	histories  []history // by partition
 	// reportedUntil is when the last report of corruption can no longer arrive, or 0 once the ISRs have been full after that.
 	reportedUntil time.Duration
+	faultsEnd     time.Duration // no fault begins after this time, except in the liveness phase
 	stats         Stats
 	trace         io.Writer // nil: no trace
 	violation     error     // the first one
@@ -82,7 +88,8 @@ func newWorld(s scenario, random *rand.Rand, h hooks) *world {
 	}
 	w.run(time.Second)
 	for i := range s.partitions {
-		p := election.Partition{ID: partitionID(i), UncleanElection: s.unclean}
+		p := election.Partition{ID: partitionID(i)}
+		p.UncleanElection = s.unclean
 		p.Replicas, p.MinISR, p.Durability = s.placement(i), s.minISR, s.durability
 		p.Leader, p.ISR = p.Replicas[0], p.Replicas
 		for _, id := range p.Replicas {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -175,6 +176,20 @@ func (t *Transport) Call(ctx context.Context, to int32, lane Lane, request []byt
 		return nil, fmt.Errorf("%w: no connection to node %d", ErrNotSent, to)
 	}
 	return c.call(ctx, lane, request)
+}
+
+// Connected returns this node and the nodes with which it has a control connection, in ascending order.
+func (t *Transport) Connected() []int32 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	nodes := slices.AppendSeq([]int32{t.nodeID}, maps.Keys(t.inbound))
+	for id, v := range t.voters {
+		if v.conn != nil {
+			nodes = append(nodes, id)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // connTo returns the connection to use for a node, or nil.

@@ -1,0 +1,73 @@
+package election
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+func (f *fixture) reportSummary(broker isr.BrokerID, s isr.Summary) {
+	query := LogQuery{broker, id, f.partition().LeaderEpoch}
+	f.commit(f.LogReported(f.image, f.now, LogReport{query, f.member(broker).Epoch, s}))
+}
+
+func TestAReplicaThatHasCrashedIsNotElectedOnItsOwnWord(t *testing.T) {
+	f := newFixture(t, isr.Flush, 1, 2, 3)
+	f.kill(2, 1, 3)
+	f.restart(1)
+	f.restart(2)
+	f.report(1, 0, 3)
+	f.report(2, 0, 3)
+	f.wait(f.timeouts.CandidateWait, 1, 2)
+	equal(t, len(f.last.Blocked), 1)
+	f.wait(time.Minute, 1, 2)
+	f.want("leader=-1 isr=[] elr=[1 3]")
+	equal(t, strings.Contains(WhyLeaderless(f.image, f.partition()), "start brokers [3]"), true)
+
+	f.restart(3)
+	f.report(3, 0, 5)
+	f.want("leader=3 isr=[3] elr=[1]")
+}
+
+func TestAnyTwoReplicasSufficeAfterAllHaveFailedTogether(t *testing.T) {
+	for down := isr.BrokerID(1); down <= 3; down++ {
+		f := newFixture(t, isr.Flush, 1, 2, 3)
+		f.Controller, _ = New(f.image, f.now, DefaultTimeouts())
+		up := without([]isr.BrokerID{1, 2, 3}, down)
+		equal(t, f.register(f.registration(up[0])), ErrAwaitingBrokers)
+		f.kill(down)
+		f.restart(up[1])
+		f.restart(up[0])
+		f.want("leader=-1 isr=[] elr=[1 2 3]")
+		f.report(up[0], 0, 4)
+		f.report(up[1], 0, 5)
+		f.wait(f.timeouts.CandidateWait, up...)
+		equal(t, f.partition().Leader, up[1])
+	}
+}
+
+func TestAReplicaOutsideTheELRIsEvidence(t *testing.T) {
+	for name, c := range map[string]struct {
+		witness isr.Summary
+		want    string
+	}{
+		"behind":             {isr.Summary{LastEpoch: 2, EndOffset: 4, StoredOffset: 4}, "leader=3 isr=[3] elr=[]"},
+		"longer":             {isr.Summary{LastEpoch: 2, EndOffset: 7, StoredOffset: 7}, "leader=1 isr=[1] elr=[]"},
+		"longer but damaged": {isr.Summary{LastEpoch: 2, EndOffset: 7}, "leader=3 isr=[3] elr=[]"},
+		"of a later epoch":   {isr.Summary{LastEpoch: 3, EndOffset: 7, StoredOffset: 7}, "leader=3 isr=[3] elr=[]"},
+		"knows of a loss":    {isr.Summary{LastEpoch: 3, EndOffset: 7, StoredOffset: 7, HighWatermark: 6}, "leader=-1 isr=[] elr=[3]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, isr.Flush, 1, 2, 3)
+			f.image.partition(id).MinISR = 1
+			f.kill(1, 2, 3)
+			f.restart(1)
+			f.restart(3)
+			f.report(3, 2, 5)
+			f.reportSummary(1, c.witness)
+			f.want(c.want)
+		})
+	}
+}

@@ -1,0 +1,162 @@
+package election
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// fitness says how well an available replica would serve as the leader. Every choice of a leader prefers the highest.
+type fitness uint8
+
+const (
+	unwritable fitness = iota // its log dir is stalled or full
+	lagging                   // it may not learn of its election, because its metadata does not advance
+	cutOff                    // cut links leave it fewer than min.insync.replicas replicas
+	demoted                   // it can commit records, but some other leader cannot reach it
+	avoiding                  // its broker is in maintenance or draining
+	fit
+)
+
+// reasonsToMove holds the reason for moving a leadership away from a replica.
+var reasonsToMove = [fit]string{
+	unwritable: "log dir stalled or full",
+	cutOff:     "leader cannot reach its followers",
+	demoted:    "link to another broker is cut",
+	avoiding:   "broker is in maintenance or draining",
+}
+
+// fitness returns that of a replica. Lag does not count against the present leader: it is often brief, and if it lasts,
+// the broker is fenced.
+func (d *draft) fitness(p *Partition, id isr.BrokerID) fitness {
+	switch {
+	case !d.writable(p, id):
+		return unwritable
+	case id != p.Leader && d.sessions[id] != nil && d.sessions[id].condition.MetadataLag >= d.timeouts.Session:
+		return lagging
+	case len(d.links.cut) > 0 && d.lacksFollowers(p, id):
+		return cutOff
+	case slices.Contains(d.links.demoted, id):
+		return demoted
+	case d.broker(id).AvoidsLeadership:
+		return avoiding
+	}
+	return fit
+}
+
+func (d *draft) writable(p *Partition, id isr.BrokerID) bool {
+	s := d.sessions[id]
+	if s == nil || len(s.condition.UnwritableDirs) == 0 {
+		return true
+	}
+	b := d.broker(id)
+	return onLogDirs(p, &b, without(b.LogDirs, s.condition.UnwritableDirs...))
+}
+
+// lacksFollowers reports whether cut links are a reason why a leader could not keep the minimum ISR.
+func (d *draft) lacksFollowers(p *Partition, leader isr.BrokerID) bool {
+	usable, reached := 0, 0
+	for _, id := range p.Replicas {
+		if d.available(p, id) && d.writable(p, id) {
+			usable++
+			if !d.links.cut[linkBetween(leader, id)] {
+				reached++
+			}
+		}
+	}
+	return reached < min(usable, p.EffectiveMinISR())
+}
+
+// fittest returns the first replica with the highest fitness among the available candidates, or isr.NoLeader.
+func (d *draft) fittest(p *Partition, candidates []isr.BrokerID) (best isr.BrokerID, highest fitness) {
+	best = isr.NoLeader
+	for _, id := range p.Replicas {
+		if !slices.Contains(candidates, id) || !d.available(p, id) {
+			continue
+		}
+		if f := d.fitness(p, id); best == isr.NoLeader || f > highest {
+			best, highest = id, f
+		}
+		if highest == fit {
+			break
+		}
+	}
+	return best, highest
+}
+
+// leaderReview says when MoveLeaders has to visit the partitions again.
+type leaderReview struct {
+	nextOffset int64         // of the metadata in which nothing was left to move, or 0
+	repeatAt   time.Duration // when to look again even if nothing has changed
+	// deposed holds when each partition's leader may next be deposed in favor of a replica outside the ISR.
+	deposed map[PartitionID]time.Duration
+}
+
+// MoveLeaders moves up to limit leaderships to fitter replicas: off log dirs that are stalled or full, off brokers with
+// cut links, and off brokers that avoid leadership. Call it after each Tick. It visits the partitions only while there
+// is such a broker. A leader stays unless its successor is fitter, so leaderships do not go round in a circle when all
+// disks are full.
+func (c *Controller) MoveLeaders(st State, now time.Duration, limit int) Decision {
+	d, review := c.draft(st, now), &c.leaders
+	changed := d.updateConnectivity()
+	if !changed && review.nextOffset == st.NextOffset() && now < review.repeatAt || !d.anyUnfit() {
+		return Decision{}
+	}
+	maps.DeleteFunc(review.deposed, func(_ PartitionID, until time.Duration) bool { return until <= now })
+	review.nextOffset, review.repeatAt = st.NextOffset(), now+c.timeouts.Session
+	for p := range st.Partitions() {
+		if len(d.decision.Records) >= limit {
+			break
+		}
+		if p.Leader != isr.NoLeader {
+			d.moveLeader(p)
+		}
+	}
+	return d.finish()
+}
+
+func (d *draft) anyUnfit() bool {
+	for b := range d.st.Brokers() {
+		if b.AvoidsLeadership || b.Status == Active && len(d.session(b.ID).condition.UnwritableDirs) > 0 {
+			return true
+		}
+	}
+	return len(d.links.cut) > 0
+}
+
+func (d *draft) moveLeader(p Partition) {
+	current := d.fitness(&p, p.Leader)
+	if current == fit {
+		return
+	}
+	e := newEdit(p, reasonsToMove[current])
+	if successor, f := d.fittest(&p, p.ISR); f > current {
+		// The successor would remove these members too, but only after a time-out. They have lost nothing. A member that
+		// is merely cut off stays if the successor would otherwise be the only replica that can be elected.
+		if current == unwritable {
+			e.setISR(without(e.ISR, p.Leader))
+		}
+		reached := slices.DeleteFunc(slices.Clone(e.ISR), func(id isr.BrokerID) bool { return d.links.cut[linkBetween(successor, id)] })
+		if len(reached) > 1 || p.EffectiveMinISR() > 1 {
+			e.setISR(reached)
+		}
+		e.Leader = successor
+		d.review(&e)
+		return
+	}
+	// Below the minimum ISR nothing is committed, so a replica outside the ISR may have every committed record. Only an
+	// election can tell. If it returns the same leader, the next attempt waits.
+	if current > cutOff || !p.UnderMinISR() || d.now < d.leaders.deposed[p.ID] {
+		return
+	}
+	if _, f := d.fittest(&p, p.Replicas); f > cutOff && len(p.ELR) > 0 {
+		d.leaders.deposed[p.ID] = d.now + deposalInterval*d.timeouts.Session
+		e.setISR(nil)
+		d.review(&e)
+	}
+}
+
+// deposalInterval is the least time between two attempts to replace a leader from outside the ISR, in session timeouts.
+const deposalInterval = 6

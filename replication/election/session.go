@@ -1,0 +1,132 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"millrace/replication/isr"
+)
+
+// refusalsToFence is the number of refused connections in a row after which a broker is presumed dead.
+const refusalsToFence = 2
+
+// session is what the active controller knows about a broker, apart from the metadata.
+type session struct {
+	lastHeartbeat time.Duration
+	heard         bool // in this term
+	refusals      int  // since the last heartbeat
+	// changedBefore is an offset in the metadata log that is above the last change to the broker's registration.
+	changedBefore int64
+
+	// From the latest heartbeat.
+	nextOffset int64
+	condition  Condition
+
+	// lostBecause says why the broker has been presumed dead since lostAt. It is empty while the broker is presumed alive.
+	lostBecause string
+	lostAt      time.Duration
+}
+
+func (d *draft) session(id isr.BrokerID) *session {
+	s := d.sessions[id]
+	if s == nil {
+		s = &session{lastHeartbeat: d.now, changedBefore: d.st.NextOffset()}
+		d.sessions[id] = s
+	}
+	return s
+}
+
+// renew records a heartbeat that arrived at the given time.
+func (d *draft) renew(at time.Duration, h Heartbeat) {
+	s := d.session(h.ID)
+	if !slices.Equal(s.condition.UnwritableDirs, h.Condition.UnwritableDirs) {
+		d.leaders.nextOffset = 0
+	}
+	s.lastHeartbeat, s.heard, s.refusals, s.lostBecause = max(s.lastHeartbeat, at), true, 0, ""
+	s.nextOffset, s.condition = h.NextMetadataOffset, h.Condition
+}
+
+// Renew records a heartbeat that changes nothing. It arrived at the given time, which may be before that of earlier events.
+func (c *Controller) Renew(st State, at time.Duration, h Heartbeat) {
+	if b, known := st.Broker(h.ID); known && b.Epoch == h.Epoch {
+		c.draft(st, at).renew(at, h)
+	}
+}
+
+// Backdate records, at the start of a term, that a broker's node has already been silent for the given time. That is
+// usually the previous controller, whose partitions would otherwise wait for the quorum's election and then for a whole
+// session timeout. The broker keeps a third of the timeout, in which it can find the new controller.
+func (c *Controller) Backdate(broker isr.BrokerID, now, silent time.Duration) {
+	if s := c.sessions[broker]; s != nil {
+		s.lastHeartbeat = now - min(silent, c.timeouts.Session*2/3)
+	}
+}
+
+// ConnectionRefused reports that a connection to a broker was refused; epoch is the broker's epoch when the dial began.
+// The second refusal in a row has the broker fenced. Dial each running broker at the start of a term and whenever the
+// connection to it ends, and go on until a dial succeeds or the broker is fenced.
+func (c *Controller) ConnectionRefused(st State, now time.Duration, id isr.BrokerID, epoch isr.BrokerEpoch) Decision {
+	b, _ := st.Broker(id)
+	if b.Epoch != epoch || !b.Status.running() {
+		return Decision{}
+	}
+	d := c.draft(st, now)
+	s := d.session(id)
+	s.refusals++
+	if s.refusals >= refusalsToFence {
+		s.presumeDead(now, reasonPortClosed)
+	}
+	if reason := d.fenceLost(isr.NoLeader); reason != "" {
+		d.reviewAll(reason)
+	}
+	return d.finish()
+}
+
+func (s *session) presumeDead(now time.Duration, reason string) {
+	if s.lostBecause == "" {
+		s.lostBecause, s.lostAt = reason, now
+	}
+}
+
+// awaitsOthers reports whether the brokers that are presumed dead must wait to be fenced, because others may have failed
+// with them. That takes at most a session timeout.
+//
+// Brokers that leave an ISR together all become eligible leaders. If they left one by one, the first would not, because
+// the others might have committed records without it. After a power loss, the partition could then have to wait for a
+// particular node instead of any two.
+func (d *draft) awaitsOthers() bool {
+	inDoubt := false
+	for b := range d.st.Brokers() {
+		switch s := d.session(b.ID); {
+		case !b.Status.running():
+		case s.lostBecause != "" && d.now-s.lostAt >= d.timeouts.Session:
+			return false
+		case s.lostBecause == "" && (!s.heard || s.refusals > 0 || d.now-s.lastHeartbeat >= d.timeouts.Session/2):
+			inDoubt = true
+		}
+	}
+	return inDoubt
+}
+
+// fenceLost fences the brokers that are presumed dead, apart from one, unless they have to wait. It returns the reason
+// for one of them, or "" if it has fenced none.
+func (d *draft) fenceLost(except isr.BrokerID) (reason string) {
+	if d.awaitsOthers() {
+		return ""
+	}
+	for b := range d.st.Brokers() {
+		if s := d.session(b.ID); b.Status.running() && s.lostBecause != "" && b.ID != except {
+			reason = s.lostBecause
+			d.fence(b, reason)
+		}
+	}
+	return reason
+}
+
+func (d *draft) fence(b Broker, reason string) {
+	status := Fenced
+	if b.Status == Stopping {
+		status = Stopped
+	}
+	d.changeBroker(b, status, nil, reason)
+}

@@ -1,0 +1,108 @@
+package isr
+
+import "time"
+
+// Standing says how far a broker can rely on its copy of the metadata.
+type Standing uint8
+
+// The standings, from best to worst.
+const (
+	// Current means that the controller has recently confirmed a version of the metadata that the broker has applied.
+	Current Standing = iota
+	// Unconfirmed means that it has not, and that nothing suggests a newer version. The cluster may have no controller.
+	Unconfirmed
+	// Outdated is Unconfirmed with such a sign: another node has a newer version, or most brokers are out of reach.
+	Outdated
+	// Fenced means that a version which the broker has not applied yet takes all its leaderships away.
+	Fenced
+)
+
+func (s Standing) String() string {
+	return [...]string{"current", "unconfirmed", "outdated", "fenced"}[s]
+}
+
+// Lease derives a broker's Standing from the answers to its heartbeats. An answer renews the lease only when the broker
+// has applied the controller's version of the metadata, so a broker whose metadata stands still loses its lease like
+// one that has lost the controller.
+//
+// No committed record depends on the lease. It bounds how long clients wait at a broker that has been replaced.
+// Versions are offsets in the metadata log, and times come from a monotonic clock.
+type Lease struct {
+	duration time.Duration
+	renewed  time.Duration // when the newest confirmed heartbeat was sent
+	pending  []answer      // oldest first, with rising versions above applied
+
+	applied, newest, fencedIn int64
+	inMinority                bool
+}
+
+// answer is the controller's answer to a heartbeat.
+type answer struct {
+	sent, received time.Duration
+	version        int64
+}
+
+// maxPendingAnswers bounds Lease.pending. Further answers replace the newest one.
+const maxPendingAnswers = 64
+
+// NewLease returns the lease of a broker that has just registered. Each renewal lasts for duration.
+func NewLease(now, duration time.Duration) *Lease {
+	return &Lease{duration: duration, renewed: now}
+}
+
+// Answered takes the answer to a heartbeat that was sent at the given time. The controller had the given version.
+func (l *Lease) Answered(now, sent time.Duration, version int64, fenced bool) {
+	l.Heard(version, fenced)
+	last := len(l.pending) - 1
+	switch {
+	case version <= l.applied:
+		l.renewed = max(l.renewed, sent)
+	case last >= 0 && (version <= l.pending[last].version || last == maxPendingAnswers-1):
+		l.pending[last].sent, l.pending[last].version = sent, max(version, l.pending[last].version)
+	default:
+		l.pending = append(l.pending, answer{sent, now, version})
+	}
+}
+
+// Heard reports that another node has the given version, and whether that version shows this broker as fenced.
+func (l *Lease) Heard(version int64, fenced bool) {
+	l.newest = max(l.newest, version)
+	if fenced {
+		l.fencedIn = max(l.fencedIn, version)
+	}
+}
+
+// Applied reports that the broker's replicas act on the given version.
+func (l *Lease) Applied(version int64) {
+	l.applied = max(l.applied, version)
+	for len(l.pending) > 0 && l.pending[0].version <= l.applied {
+		l.renewed, l.pending = max(l.renewed, l.pending[0].sent), l.pending[1:]
+	}
+}
+
+// SetInMinority reports whether the broker reaches at most half of the active brokers, counting itself.
+func (l *Lease) SetInMinority(inMinority bool) { l.inMinority = inMinority }
+
+// Expiry returns when the lease ends unless it is renewed.
+func (l *Lease) Expiry() time.Duration { return l.renewed + l.duration }
+
+// MetadataLag returns for how long the broker has known of a version of the controller without applying it.
+func (l *Lease) MetadataLag(now time.Duration) time.Duration {
+	if len(l.pending) == 0 {
+		return 0
+	}
+	return now - l.pending[0].received
+}
+
+// Standing returns the broker's standing at the given time.
+func (l *Lease) Standing(now time.Duration) Standing {
+	switch {
+	case l.fencedIn > l.applied:
+		return Fenced
+	case now < l.Expiry():
+		return Current
+	case l.newest > l.applied || l.inMinority:
+		return Outdated
+	}
+	return Unconfirmed
+}

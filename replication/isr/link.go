@@ -1,0 +1,38 @@
+package isr
+
+// A broker probes each other active broker ProbesPerSession times per session timeout.
+const ProbesPerSession = 3
+
+const (
+	// MissesToCut is the number of intervals in a row without an answer after which a link is cut. They take longer than
+	// the session timeout, so a dead broker is fenced first.
+	MissesToCut = 4
+	// intervalsToRestore keeps a link that fails again and again from being reported as restored in between.
+	intervalsToRestore = 6
+)
+
+// Link decides from the answers to probes whether a broker reaches another. It counts intervals, not time, so that a
+// pause of this process is not blamed on the other broker. The zero value is a link that works.
+type Link struct {
+	misses    int // in a row
+	restoreIn int // intervals
+}
+
+// Tick ends an interval, in which the other broker has answered or not.
+func (l *Link) Tick(answered bool) {
+	l.misses++
+	if answered {
+		l.misses = 0
+	}
+	if l.Silent() {
+		l.restoreIn = intervalsToRestore
+	} else if l.restoreIn > 0 {
+		l.restoreIn--
+	}
+}
+
+// Silent reports whether the other broker has not answered for MissesToCut intervals.
+func (l *Link) Silent() bool { return l.misses >= MissesToCut }
+
+// Cut reports whether the link is silent, or has been so lately.
+func (l *Link) Cut() bool { return l.restoreIn > 0 }
