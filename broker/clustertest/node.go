@@ -20,9 +20,9 @@ import (
 type Node struct {
 	*broker.Broker // nil while the node is not running
 	ID             int32
-	Addr           string // HOST:PORT for clients
-	Dirs           []string
-	Disks          []*Disk // of Dirs; each start creates new ones
+	Addr           string   // HOST:PORT for clients
+	Dirs           []string // the log dirs, and metadata.log.dir if it is set
+	Disks          []*Disk  // of Dirs; each start creates new ones
 	Props          map[string]string
 
 	cluster *Cluster
@@ -32,7 +32,8 @@ type Node struct {
 
 // TryStart starts the node and waits until it serves requests or ctx ends. It may be called from any goroutine.
 func (n *Node) TryStart(ctx context.Context) error {
-	n.Props["log.dirs"] = strings.Join(n.Dirs, ",")
+	logDirs := slices.DeleteFunc(slices.Clone(n.Dirs), func(dir string) bool { return dir == n.Props["metadata.log.dir"] })
+	n.Props["log.dirs"] = strings.Join(logDirs, ",")
 	cfg, _, err := config.Load(n.Props)
 	if err != nil {
 		return err

@@ -1,0 +1,98 @@
+package clustertest
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// snapshot returns a function that rolls the node's log dir back to what is durable now. The node must then be down.
+func (n *Node) snapshot() (rollBack func()) {
+	d := n.Disks[0]
+	position := d.Position()
+	return func() { must(n.cluster.t, d.restore(n.Dirs[0], position)) }
+}
+
+func (c *Cluster) awaitLogged(n *Node, parts ...string) {
+	c.t.Helper()
+	c.Await(fmt.Sprintf("node %d logs %q", n.ID, parts), func() bool { return n.Logged(parts...) })
+}
+
+// Broker 2 leaves an ISR that stays large enough, so only brokers 1 and 3 are eligible. Broker 3 comes back last.
+func TestRolledBackReplicaIsNotElectedWhileAnotherEligibleOneIsDown(t *testing.T) {
+	for name, witnessHasAll := range map[string]bool{"a running replica has more": true, "no running replica has more": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{Controllers: 1})
+			c.CreateTopic("t", onAll)
+			rolledBack, witness, last := c.Node(1), c.Node(2), c.Node(3)
+			rolledBack.produce("t", "a")
+			rollBack := rolledBack.snapshot()
+			if witnessHasAll {
+				rolledBack.produce("t", "b", "c")
+			}
+			c.Stop(witness)
+			if !witnessHasAll {
+				c.AwaitISR("t", 0, 1, 3).produce("t", "b", "c")
+			}
+			c.Crash(rolledBack, last)
+			rollBack()
+
+			c.Start(rolledBack, witness)
+			controller := c.Controllers[0]
+			c.Await("the election has ended or waits", func() bool {
+				return witness.Partition("t", 0).Leader >= 0 || controller.Logged("no leader is safe", "t-0", "start brokers [3]")
+			})
+			c.Start(last)
+			c.wantValues("t", 0, "a", "b", "c")
+		})
+	}
+}
+
+func TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack(t *testing.T) {
+	for down := range 3 {
+		t.Run(fmt.Sprint("without node ", down+1), func(t *testing.T) {
+			t.Parallel()
+			c := Start(t, Options{})
+			c.CreateTopic("t", onAll)
+			up := slices.Delete(slices.Clone(c.Nodes), down, down+1)
+			c.Node(1).produce("t", "a")
+			rollBack := up[0].snapshot()
+			c.Node(1).produce("t", "b", "c")
+			c.Crash(c.Nodes...)
+			rollBack()
+			c.Start(up...)
+			c.wantValues("t", 0, "a", "b", "c")
+		})
+	}
+}
+
+// With min.insync.replicas=1 the rolled-back broker is the only eligible one, and nothing speaks against it.
+func TestFollowerKeepsCommittedRecordsUntilAnUncleanElection(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1")
+	rolledBack, keeper := c.Node(1), c.Node(2)
+	rolledBack.produce("t", "a")
+	rollBack := rolledBack.snapshot()
+	rolledBack.produce("t", "b")
+	c.Await("the follower knows that b is committed", func() bool { return keeper.fetch(fetchRequest("t", 0)).HighWatermark == 2 })
+	c.Stop(c.Node(3), keeper)
+	c.Crash(rolledBack)
+	rollBack()
+	c.Start(rolledBack)
+	c.AwaitISR("t", 0, 1)
+
+	c.Start(keeper)
+	c.Await("the follower has compared the logs", func() bool {
+		return keeper.Logged("level=ERROR", "the leader lacks committed records", "t-0") || keeper.Logged("truncated the log", "t-0")
+	})
+	c.Stop(rolledBack)
+	must(t, os.RemoveAll(rolledBack.Dirs[0]))
+	c.Start(rolledBack)
+	wantCode(t, "unclean election", keeper.elect(kadm.ElectLiveReplica, "t"), nil)
+	c.wantValues("t", 0, "a", "b")
+}

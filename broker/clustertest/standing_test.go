@@ -1,0 +1,203 @@
+package clustertest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+)
+
+// patience bounds how long a client of a sick broker may wait. It is below the time-outs of the requests, and below
+// replica.lag.time.max.ms, so that neither can make a test pass.
+const patience = 25 * time.Second
+
+// wantSentAway sends a produce and a fetch that have to wait, and checks that both end with NOT_LEADER_OR_FOLLOWER.
+func (n *Node) wantSentAway(topic string, end int64) {
+	t := n.cluster.t
+	t.Helper()
+	fetch := fetchRequest(topic, end)
+	fetch.MinBytes, fetch.MaxWaitMillis = 1, int32(patience.Milliseconds())
+	consumer := n.Dial()
+	consumer.Send(fetch)
+	wantCode(t, "the waiting produce", n.tryProduce(topic, acksAll, patience, "waits"), kerr.NotLeaderForPartition)
+	wantCode(t, "the waiting fetch", consumer.Receive(fetch).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
+	if leader := n.Partition(topic, 0).Leader; leader == n.ID {
+		t.Errorf("node %d still names itself as the leader", n.ID)
+	}
+}
+
+// wantWrites checks that a client can write to partition 0.
+func (c *Cluster) wantWrites(topic, value string) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+	must(c.t, c.Client().ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
+}
+
+// notController returns the brokers that are not the active controller.
+func (c *Cluster) notController() []*Node {
+	controller := c.activeController()
+	return slices.DeleteFunc(slices.Clone(c.Brokers), func(n *Node) bool { return n == controller })
+}
+
+// ledBy places one partition on all brokers.
+func ledBy(n *Node) [][]int32 { return [][]int32{spread[n.ID-1]} }
+
+func TestBrokerWithAFrozenDiskSendsItsClientsAway(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	frozen := c.notController()[0]
+	c.CreateTopic("t", ledBy(frozen))
+	frozen.produce("t", "a")
+	loyal := frozen.Dial()
+	loyal.Do(&kmsg.MetadataRequest{Version: 12})
+
+	frozen.Disks[0].Faults.Hold()
+	frozen.wantSentAway("t", 1)
+	c.wantWrites("t", "b")
+	loyal.Send(&kmsg.MetadataRequest{Version: 12})
+	loyal.ExpectClosed() // so that the client asks another broker
+
+	frozen.Disks[0].Faults.Resume()
+	c.AwaitISR("t", 0, 1, 2, 3)
+}
+
+func TestBrokerThatNoLongerAppliesMetadataLosesItsLeaderships(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{Controllers: 1})
+	stuck := c.Node(1)
+	stuck.Dirs = append(stuck.Dirs, stuck.Dirs[0]+"-metadata")
+	stuck.Props["metadata.log.dir"] = stuck.Dirs[1]
+	c.Start(c.Nodes...)
+	c.CreateTopic("t", onAll, "min.insync.replicas", "1")
+	stuck.produce("t", "a")
+
+	stuck.Disks[1].Faults.Hold()
+	c.Stop(c.Node(3))
+	c.wantWrites("t", "b")
+	c.awaitLogged(c.Controllers[0], "broker=1", "to=fenced", "does not apply the metadata")
+
+	stuck.Disks[1].Faults.Resume()
+	c.AwaitISR("t", 0, 1, 2)
+}
+
+// The partitions are quiet, so no write shows the old leader that its followers have left.
+func TestDeposedLeaderThatStillReachesItsFollowersStopsServingAndCoordinating(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"offsets.topic.num.partitions": "1"}})
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Version, join.Group, join.ProtocolType, join.Protocols = 3, "g", "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
+	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 120_000, 120_000
+	member := askCoordinator(c, 0, "g", join, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
+	deposed := c.AwaitISR(meta.ConsumerOffsets, 0, 1, 2, 3)
+	sync := &kmsg.SyncGroupRequest{Version: 3, Group: "g", Generation: member.Generation, MemberID: member.MemberID}
+	wantCode(t, "SyncGroup", deposed.Do(sync).(*kmsg.SyncGroupResponse).ErrorCode, nil)
+	c.CreateTopic("t", ledBy(deposed))
+	deposed.produce("t", "a")
+
+	c.Cut(deposed, c.Controllers...)
+	fetch := fetchRequest("t", 1)
+	fetch.MinBytes, fetch.MaxWaitMillis = 1, int32(patience.Milliseconds())
+	wantCode(t, "the waiting fetch", deposed.fetch(fetch).ErrorCode, kerr.NotLeaderForPartition)
+	heartbeat := &kmsg.HeartbeatRequest{Version: 3, Group: "g", Generation: member.Generation, MemberID: member.MemberID}
+	c.Await("the old coordinator refuses the member", func() bool {
+		return deposed.Do(heartbeat).(*kmsg.HeartbeatResponse).ErrorCode == kerr.NotCoordinator.Code
+	})
+}
+
+func TestIsolatedLeaderFailsTheRequestsThatWait(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	isolated := c.notController()[0]
+	c.CreateTopic("t", ledBy(isolated))
+	isolated.produce("t", "a")
+	c.Cut(isolated, c.Nodes...)
+	isolated.wantSentAway("t", 1)
+	c.wantWrites("t", "b")
+	c.Heal()
+	c.wantValues("t", 0, "a", "b")
+}
+
+func TestPartitionWithItsWholeISRServesWithoutAController(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll)
+	leader := c.Node(1)
+	leader.produce("t", "a")
+	c.Crash(c.Controllers...)
+	c.awaitLogged(leader, "cannot confirm its metadata")
+	leader.produce("t", "b")
+	c.wantValues("t", 0, "a", "b")
+}
+
+func TestFollowerThatIsCutOffSendsItsConsumersBackToTheLeader(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll)
+	c.Node(1).produce("t", "a")
+	follower := c.Node(2)
+	c.Cut(follower, c.Nodes...)
+	c.Await("the follower refuses", func() bool { return follower.fetch(fetchRequest("t", 0)).ErrorCode == kerr.NotLeaderForPartition.Code })
+}
+
+func TestLeaderThatNoFollowerReachesIsReplacedWhileThatLasts(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"leader.imbalance.check.interval.seconds": "1"}})
+	c.CreateTopic("t", onAll)
+	cutOff := c.Node(1)
+	cutOff.produce("t", "a")
+	c.Cut(cutOff, c.Brokers...)
+	c.wantWrites("t", "b")
+	wantCode(t, "preferred election", cutOff.elect(kadm.ElectPreferredReplica, "t"), kerr.PreferredLeaderNotAvailable)
+	c.Heal()
+	c.awaitLeader("t", 1)
+	c.wantValues("t", 0, "a", "b")
+}
+
+func TestTransactionsGoOnWhileALinkBetweenBrokersIsCut(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Props: map[string]string{"transaction.state.log.num.partitions": "3"}})
+	c.CreateTopic("t", spread)
+	transact := func(id string) error {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		client := c.Client(kgo.TransactionalID(id))
+		must(t, client.BeginTransaction())
+		if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t", Partition: 1}, &kgo.Record{Topic: "t", Partition: 2}).FirstErr(); err != nil {
+			return err
+		}
+		return client.EndTransaction(ctx, kgo.TryCommit)
+	}
+	must(t, transact("first"))
+	ends := c.notController()
+	c.Cut(ends[0], ends[1])
+	for _, id := range []string{"a", "b", "c"} { // one for each coordinator
+		must(t, transact(id))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	reader := c.Client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	for read := 0; read < 12; read += reader.PollFetches(ctx).NumRecords() {
+		must(t, ctx.Err())
+	}
+}
+
+func TestControllerThatReachesNoBrokerHandsOverToAVoterThatDoes(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 3})
+	c.CreateTopic("t", onAll)
+	c.Node(1).produce("t", "a")
+	first := c.activeController()
+	c.Cut(first, c.Brokers...)
+	c.Await(fmt.Sprintf("node %d is no longer the controller", first.ID), func() bool { return c.activeController() != first })
+	c.wantWrites("t", "b")
+	c.wantValues("t", 0, "a", "b")
+}
