@@ -17,7 +17,7 @@ import (
 
 // patience bounds how long a client of a sick broker may wait. It is below the time-outs of the requests, and below
 // replica.lag.time.max.ms, so that neither can make a test pass.
-const patience = 25 * time.Second
+const patience = 18 * time.Second
 
 // wantSentAway sends a produce and a fetch that have to wait, and checks that both end with NOT_LEADER_OR_FOLLOWER.
 func (n *Node) wantSentAway(topic string, end int64) {
@@ -37,9 +37,14 @@ func (n *Node) wantSentAway(topic string, end int64) {
 // wantWrites checks that a client can write to partition 0.
 func (c *Cluster) wantWrites(topic, value string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
-	defer cancel()
-	must(c.t, c.Client().ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr())
+	written := make(chan error, 1)
+	c.Client().Produce(c.t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}, func(_ *kgo.Record, err error) { written <- err })
+	select {
+	case err := <-written:
+		must(c.t, err)
+	case <-time.After(patience): // no context ends the wait for a record that has been sent
+		c.t.Fatalf("%s has accepted no record for %v", topic, patience)
+	}
 }
 
 // notController returns the brokers that are not the active controller.
