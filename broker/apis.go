@@ -134,7 +134,7 @@ func (b *Broker) table(d *dispatcher) []*api {
 		b.forwardedAPI(kmsg.AlterUserSCRAMCredentials, 0, 0, access.AlterUserSCRAMCredentials),
 		readOnly(b.forwardedAPI(kmsg.DescribeQuorum, 0, 2, access.DescribeQuorum)),
 		b.forwardedAPI(kmsg.UpdateFeatures, 0, 2, access.UpdateFeatures),
-		readOnly(syncAPI(kmsg.DescribeCluster, 0, 2, access.DescribeCluster, b.admin.DescribeCluster)),
+		readOnly(syncAPI(kmsg.DescribeCluster, 0, 2, access.DescribeCluster, b.describeCluster)),
 		readOnly(syncAPI(kmsg.DescribeProducers, 0, 0, access.DescribeProducers, b.data.DescribeProducers)),
 		b.forwardedAPI(kmsg.UnregisterBroker, 0, 0, access.UnregisterBroker),
 		readOnly(syncAPI(kmsg.DescribeTransactions, 0, 0, access.DescribeTransactions, b.transactions.DescribeTransactions)),

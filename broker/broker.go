@@ -9,6 +9,7 @@ import (
 	"math"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker/audit"
@@ -68,6 +69,7 @@ type Broker struct {
 	gateway       *gateway.Gateway
 	gatewayBudget *gateway.Budget
 
+	started  atomic.Bool     // the components of the node's roles exist
 	running  context.Context // ends the waits for other nodes at shutdown
 	stop     context.CancelFunc
 	failed   chan error
@@ -107,7 +109,7 @@ func newBroker(o *Options) *Broker {
 	b.badRequests = newBadRequestLog(o.Logger, time.Now)
 	b.tls = newTLSContexts(b.running, o.Logger)
 	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.throttled)
-	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller})
+	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners})
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
 	b.expiry = newExpiryClock(o.Logger, readClocks)
 	b.expiry.resume(loadClockState(o.Config.LogDirs))
@@ -152,6 +154,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 			return err
 		}
 	}
+	b.started.Store(true)
 	return b.serveHTTP(o.Version)
 }
 

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -77,6 +78,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	link := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
+		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
 	}
 	if b.config.Cluster.IsController {
 		options := controller.Options{FeatureLevel: o.FeatureLevel, Logger: b.log}
@@ -153,17 +155,6 @@ func (b *Broker) watchMembership() {
 		}
 		return
 	}
-}
-
-// checkMembership returns an error while the node is cut off from its cluster.
-func (b *Broker) checkMembership() error {
-	if b.meta.Quorum().Status().Leader < 0 {
-		return errors.New("the metadata quorum has no leader that this node can reach")
-	}
-	if self, ok := b.meta.Image().Broker(b.config.NodeID); b.config.Cluster.IsBroker && (!ok || self.Status != election.Active) {
-		return errors.New("the broker is fenced or shutting down")
-	}
-	return nil
 }
 
 // resignTimeout bounds the wait for another voter to take over. It is the quorum's longest election timeout.

@@ -7,7 +7,9 @@
 //   - the table of supported APIs (apis.go), the dispatch of requests (dispatch.go, serial.go), their forwarding to the
 //     controller (forward.go), the connections from other nodes (peers.go), and the calls between brokers (calls.go);
 //   - the two requests that several components serve (findcoordinator.go, writetxnmarkers.go);
-//   - the metrics and health checks (metrics.go) and the log of refused requests (badrequests.go);
+//   - the metrics (metrics.go) and the log of refused requests (badrequests.go);
+//   - the conditions that the node reports about itself (conditions.go), and the checks that find them (nodechecks.go,
+//     workloadchecks.go);
 //   - the clock by which data expires (expiryclock.go).
 //
 // Produce and Fetch start on the connection's event loop and must not block there. Every other request runs on a

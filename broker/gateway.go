@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,6 +49,26 @@ func gatewayAddress(im *meta.Image, broker int32) string {
 		return ""
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
+}
+
+// clientListeners returns the listeners that the brokers have registered. An inter-broker listener comes last.
+func (b *Broker) clientListeners() (listeners []gateway.ClientListener) {
+	for _, n := range b.meta.Image().Brokers {
+		for position, e := range n.EndPoints {
+			i := slices.IndexFunc(listeners, func(l gateway.ClientListener) bool { return l.Name == e.Name })
+			if i < 0 {
+				l := gateway.ClientListener{Name: e.Name, Protocol: string(e.Protocol()), BetweenNodes: position == 0, Addresses: map[int32]string{}}
+				logins := b.logins.authenticator(e.Name)
+				if logins != nil {
+					l.Mechanisms = logins.Mechanisms()
+				}
+				i, listeners = len(listeners), append(listeners, l)
+			}
+			listeners[i].Addresses[n.ID] = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		}
+	}
+	slices.SortStableFunc(listeners, func(x, y gateway.ClientListener) int { return int(oneIf(x.BetweenNodes) - oneIf(y.BetweenNodes)) })
+	return listeners
 }
 
 // anyBroker is the seed address of a node that is only a controller. The address of one broker would fail with it.

@@ -29,7 +29,9 @@ func (l logDirs) LogDirs() []admin.LogDir {
 	for _, d := range l.b.dirs {
 		x := admin.LogDir{Path: d.Path(), Offline: d.Err() != nil, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path())}
 		if !x.Offline {
-			x.TotalBytes, x.UsableBytes = d.Usage()
+			if !d.Stalled() { // its file system may not answer
+				x.TotalBytes, x.UsableBytes = d.Usage()
+			}
 			for _, p := range l.b.replicas.PartitionsIn(d) {
 				x.Partitions = append(x.Partitions, admin.PartitionSize{
 					Topic:     p.Topic,

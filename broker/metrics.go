@@ -29,31 +29,13 @@ func (b *Broker) live() error {
 	return errors.Join(errs...)
 }
 
-// ready is the readiness check. It also fails while a log dir is stalled, while the broker is fenced or has no controller,
-// and when the metadata log is offline: a standalone broker then serves existing partitions, but cannot create topics or
-// alter configs, and eventually runs out of producer IDs.
-func (b *Broker) ready() error {
-	if err := b.live(); err != nil {
-		return err
-	}
-	if err := b.metadata.Err(); err != nil {
-		return fmt.Errorf("the metadata log is offline; topic changes, config changes and new producers are refused "+
-			"until a restart: log dir %s: %w", b.metadata.Path(), err)
-	}
-	for _, d := range b.dirs {
-		if d.Stalled() {
-			return fmt.Errorf("log dir %s is stalled: its disk completes no operations", d.Path())
-		}
-	}
-	return b.checkMembership()
-}
-
 // metrics returns every metric of /metrics.
 func (b *Broker) metrics(version string) []http.Metric {
 	rows := []http.Metric{{
 		Name: "build_info", Help: "Always 1. The version label holds the broker's version.", Kind: http.Gauge, Labels: []string{"version"},
 		Read: func(emit func(float64, ...string)) { emit(1, version) },
 	}}
+	rows = append(rows, b.conditionMetric())
 	rows = append(rows, b.storageMetrics()...)
 	rows = append(rows, b.authorizationMetrics()...)
 	rows = append(rows, b.tls.metrics()...)

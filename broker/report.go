@@ -38,7 +38,7 @@ func (b *Broker) Report() Report {
 		r.Listeners = append(r.Listeners, b.config.Cluster.ControllerListenerName+"://"+address)
 	}
 	if !b.meta.Alone() {
-		r.Cluster = b.describeCluster()
+		r.Cluster = b.describeRoles()
 	}
 	if b.http != nil {
 		r.HTTP, r.Console = b.http.Addr(), b.consoleURL()
@@ -59,7 +59,7 @@ func describeListeners(s *server.Server) (lines []string) {
 	return lines
 }
 
-func (b *Broker) describeCluster() string {
+func (b *Broker) describeRoles() string {
 	var roles []string
 	if b.config.Cluster.IsBroker {
 		roles = append(roles, "broker")

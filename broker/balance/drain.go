@@ -28,7 +28,7 @@ func Drain(c *Cluster) (Plan, error) {
 				continue
 			}
 			if to, err := l.requireTarget(p, at.broker); err != nil {
-				refusal = cmp.Or(refusal, err)
+				refusal = cmp.Or[error](refusal, &partitionError{p.Topic, err})
 			} else {
 				p.move(&at.broker.all, &to.all)
 			}

@@ -50,6 +50,7 @@ type Executor struct {
 	plans    int
 	outdated bool
 	obstacle error
+	wait     Wait
 
 	downSince    map[int32]time.Duration
 	stalledSince map[PartitionID]time.Duration
@@ -73,9 +74,13 @@ func (e *Executor) Queued() int { return len(e.queue) }
 // Obstacle returns why the latest plan could not empty the draining brokers, or nil.
 func (e *Executor) Obstacle() error { return e.obstacle }
 
+// Wait returns why the latest step has started no move although work remains, or the zero Wait. It does not cover the moves
+// in progress.
+func (e *Executor) Wait() Wait { return e.wait }
+
 // Due reports whether Step has anything to do. The caller need not observe the cluster otherwise.
 func (e *Executor) Due(now time.Duration, g Goals, draining bool) bool {
-	return draining || g.Balance || g.Auto && now >= e.nextAuto || len(e.queue)+len(e.started) > 0 || e.obstacle != nil
+	return draining || g.Balance || g.Auto && now >= e.nextAuto || len(e.queue)+len(e.started) > 0 || e.obstacle != nil || e.wait != Wait{}
 }
 
 // Step takes the current state of the cluster and the time on a monotonic clock. It may modify c.
@@ -89,6 +94,7 @@ func (e *Executor) Step(now time.Duration, c *Cluster, g Goals) Actions {
 		e.plan(now, c, g, moves.awaited > 0, brokerMayReturn, &a)
 	}
 	a.Start = e.takeMoves(c, moves.perBroker, g.MaxMoves)
+	e.wait = e.explainWait(c, g, &a, brokerMayReturn)
 	if len(a.Start) == 0 && moves.awaited == 0 && !brokerMayReturn {
 		e.queue = nil // nothing that is under way will let the rest start
 	}

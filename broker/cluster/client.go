@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -54,6 +55,8 @@ type Options struct {
 	// Handle answers a forwarded Kafka request on the active controller. It may return meta.ErrNotController only if
 	// it has changed nothing. The Listener of a client of another node has only its Name.
 	Handle func(server.Client, kmsg.Request) (kmsg.Response, error)
+	// Conditions, if not nil, answers the other nodes' AskConditions.
+	Conditions func() json.RawMessage
 	// Waiting, if not nil, is called every few seconds while the start waits for other nodes.
 	Waiting func()
 	Logger  *slog.Logger // nil: slog.Default

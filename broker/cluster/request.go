@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -33,6 +34,7 @@ const (
 	opAdmitNode
 	opLevel
 	opReach
+	opConditions
 )
 
 var operations = [...]struct {
@@ -54,6 +56,7 @@ var operations = [...]struct {
 	opAdmitNode:         {"admit a node", transport.AdminLane, func() request { return new(admitRequest) }},
 	opLevel:             {"ask for the supported feature level", transport.BrokerLane, func() request { return new(levelRequest) }},
 	opReach:             {"ask for the connected nodes", transport.BrokerLane, func() request { return new(reachRequest) }},
+	opConditions:        {"ask for the conditions", transport.BrokerLane, func() request { return new(conditionsRequest) }},
 }
 
 func (op operation) String() string       { return operations[op].name }
@@ -81,6 +84,7 @@ type reply struct {
 	NodeID          int32               `json:",omitempty"`
 	HighestLevel    int16               `json:",omitempty"`
 	Connected       []int32             `json:"connected,omitempty"`
+	Conditions      json.RawMessage     `json:"conditions,omitempty"`
 
 	response kmsg.Response
 }
@@ -91,6 +95,7 @@ type service struct {
 	controller Controller // nil: the node does not have the role
 	handle     func(server.Client, kmsg.Request) (kmsg.Response, error)
 	connected  func() []int32
+	conditions func() json.RawMessage // may be nil
 	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
 	// decoded request can take many times the memory of its message.
 	decoding [transport.CallLanes]*semaphore.Weighted
@@ -100,7 +105,7 @@ type service struct {
 const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
-	s := &service{store: o.Store, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected}
+	s := &service{store: o.Store, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}
@@ -108,7 +113,9 @@ func newService(o Options) *service {
 }
 
 func (s *service) serve(ctx context.Context, req request, r *reply) error {
-	if l, _ := s.store.Leadership(); (!l.Active || s.controller == nil) && req.operation() != opLevel && req.operation() != opReach {
+	l, _ := s.store.Leadership()
+	anyVoterAnswers := slices.Contains([]operation{opLevel, opReach, opConditions}, req.operation())
+	if (!l.Active || s.controller == nil) && !anyVoterAnswers {
 		return meta.ErrNotController
 	}
 	err := req.serve(ctx, s, r)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -34,6 +35,7 @@ type AskBroker func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.R
 type balancerStats struct {
 	queued, started atomic.Int64
 	blocked         atomic.Bool
+	wait            atomic.Pointer[balance.Wait] // nil unless a step has run in this term
 }
 
 // balancer connects a balance.Executor to the metadata and the brokers, for one term.
@@ -64,6 +66,11 @@ func (c *Controller) StartBalancer(ask AskBroker) {
 	})
 }
 
+// MovesWait returns why the balance or the drain starts no further moves, or the zero Wait.
+func (c *Controller) MovesWait() balance.Wait {
+	return *cmp.Or(c.balancing.wait.Load(), &balance.Wait{})
+}
+
 func goalsOf(im *meta.Image) balance.Goals {
 	b := &im.Config.Balance
 	return balance.Goals{Balance: b.Requested, Auto: b.Auto, AutoInterval: b.AutoInterval, BrokerWait: b.BrokerWait, MaxMoves: b.MaxMovesPerBroker}
@@ -72,6 +79,7 @@ func goalsOf(im *meta.Image) balance.Goals {
 func (b *balancer) run(ctx context.Context) {
 	defer b.balancing.queued.Store(0)
 	defer b.balancing.blocked.Store(false)
+	defer b.balancing.wait.Store(nil)
 	for ctx.Err() == nil {
 		im, pause := b.store.Image(), minStepPause
 		if b.executor.Due(b.now(), goalsOf(im), len(im.Config.Balance.Draining) > 0) {
@@ -101,6 +109,7 @@ func (b *balancer) step(ctx context.Context) bool {
 	a := b.executor.Step(b.now(), cluster, goalsOf(im))
 	b.balancing.queued.Store(int64(b.executor.Queued()))
 	b.balancing.blocked.Store(b.executor.Obstacle() != nil)
+	b.balancing.wait.Store(new(b.executor.Wait()))
 	if len(a.Planned) > 0 {
 		b.log.Info("planned moves", "purpose", a.Purpose, "partitions", len(a.Planned), "bytes", a.Planned.Bytes())
 	}
@@ -108,6 +117,9 @@ func (b *balancer) step(ctx context.Context) bool {
 	b.warn("failed to cancel a stalled move", b.cancelMoves(a.Cancel))
 	err := b.startMoves(ctx, cluster, a.Start)
 	b.warn("failed to start a move", err)
+	if err != nil { // the error may name any topic
+		b.balancing.wait.Store(&balance.Wait{Reason: "the controller has failed to start a move; its log says why"})
+	}
 	if a.ElectLeaders {
 		b.warn("failed to elect the preferred leaders", b.electPreferredLeaders())
 	}

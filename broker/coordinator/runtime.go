@@ -30,8 +30,9 @@ type Runtime[M StateMachine] struct {
 	shards   atomic.Pointer[shardSet[M]] // never nil
 	changed  chan struct{}               // holds a token if a leadership may have changed
 
-	creating            atomic.Bool // set while the topic is being created
-	createFailureLogged time.Time   // owned by the goroutine that set creating
+	creating            atomic.Bool                     // set while the topic is being created
+	createFailureLogged time.Time                       // owned by the goroutine that set creating
+	creationFailure     atomic.Pointer[creationFailure] // the latest, or nil
 
 	stopOnce sync.Once
 	running  sync.WaitGroup
@@ -174,7 +175,10 @@ func (r *Runtime[M]) createTopic() {
 		_, err := r.opts.Topics.EnsureInternal(r.opts.Topic, r.opts.Partitions, r.opts.Overrides)
 		if err == nil {
 			r.Refresh()
-		} else if time.Since(r.createFailureLogged) >= time.Minute { // clients retry several times a second
+			return
+		}
+		r.creationFailure.Store(&creationFailure{err, r.opts.Now()})
+		if time.Since(r.createFailureLogged) >= time.Minute { // clients retry several times a second
 			r.createFailureLogged = time.Now()
 			r.opts.Logger.Error("failed to create "+r.opts.Topic+"; its coordinators are unavailable", "err", err)
 		}

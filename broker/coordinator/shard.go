@@ -36,6 +36,7 @@ type Shard struct {
 	failing bool  // the last append failed
 	retry   Timer // retries a failed load
 	retries int
+	loadErr error // of the last load in this leader epoch, until one succeeds
 }
 
 func newShard(env *environment, index, partitions int32) *Shard {
@@ -97,7 +98,7 @@ func (sh *Shard) Refresh() {
 	}
 	abandoned := sh.state.InProgress()
 	sh.unload(NotLeader, kerr.NotCoordinator)
-	sh.part, sh.writer, sh.retries = part, nil, 0
+	sh.part, sh.writer, sh.retries, sh.loadErr = part, nil, 0, nil
 	if part != nil {
 		sh.load(kerr.NotCoordinator)
 	} else if abandoned {
@@ -197,6 +198,7 @@ func (sh *Shard) failLoad(err error) {
 	sh.unload(Failed, kerr.NotCoordinator)
 	wait := min(time.Second<<min(sh.retries, 6), time.Minute)
 	sh.retries++
+	sh.loadErr = err
 	sh.env.opts.Logger.Error("failed to load a partition of "+sh.env.opts.Topic+"; its coordinator is unavailable",
 		"partition", sh.Index, "err", err, "retry_in", wait)
 	sh.Arm(&sh.retry, wait)
@@ -209,7 +211,7 @@ func (sh *Shard) Activate() {
 	if sh.state != Loaded {
 		return
 	}
-	sh.state, sh.retries = Active, 0
+	sh.state, sh.retries, sh.loadErr = Active, 0, nil
 	sh.writer = NewWriter(sh.part, sh.env.opts.Now)
 	sh.machine.Activated()
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/semaphore"
+
+	"millrace/broker/condition"
 )
 
 // ClientID is the client ID of the gateway's clients, by which quotas can name them.
@@ -33,6 +35,9 @@ type Options struct {
 	Seed func() string
 	// Dial connects as id to the broker with the given address.
 	Dial func(ctx context.Context, address string, id Identity) (net.Conn, error)
+	// Unready and Listeners answer the methods of Caller with those names. They must not block, and may be nil.
+	Unready   func() condition.List
+	Listeners func() []ClientListener
 }
 
 // Gateway makes and keeps the clients of a node.

@@ -136,3 +136,6 @@ func (s *Service) lockClassic(id string) (*shard, classicServer, *kerr.Error) {
 	sh.Unlock()
 	return nil, nil, err
 }
+
+// Outages returns the partitions of the offsets topic that this broker leads and does not serve.
+func (s *Service) Outages() []coordinator.Outage { return s.runtime.Outages() }

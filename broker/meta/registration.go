@@ -125,6 +125,16 @@ type BrokerInfo struct {
 // securityProtocols maps each security protocol to its number in Kafka.
 var securityProtocols = map[config.SecurityProtocol]int16{config.Plaintext: 0, config.SSL: 1, config.SASLPlaintext: 2, config.SASLSSL: 3}
 
+// Protocol returns the listener's security protocol, or "" if its number is unknown.
+func (e BrokerEndPoint) Protocol() config.SecurityProtocol {
+	for protocol, number := range securityProtocols {
+		if number == e.SecurityProtocol {
+			return protocol
+		}
+	}
+	return ""
+}
+
 // LocalBrokerInfo describes the node that cfg configures. EndPoints is in the order of cfg.Listeners. A port that is
 // chosen at bind time is 0, and the caller must fill it in.
 func LocalBrokerInfo(cfg *config.Broker) BrokerInfo {

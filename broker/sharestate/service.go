@@ -187,3 +187,6 @@ func (s *Service) Stats() Stats {
 	}
 	return st
 }
+
+// Outages returns the partitions of StateTopic that this broker leads and does not serve.
+func (s *Service) Outages() []coordinator.Outage { return s.runtime.Outages() }

@@ -88,6 +88,7 @@ const rules = `
 	broker/nodeauth < broker;
 
 	# Clients of a cluster.
+	broker/condition < broker/client/health broker/gateway;
 	broker/client/display broker/balance broker/config < broker/client/health;
 	broker/client/display < broker/status broker/client/lag;
 	broker/client/lag < broker;

@@ -3,6 +3,7 @@ package balancetest
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -164,8 +165,12 @@ func TestABalanceWaitsForARestartingTarget(t *testing.T) {
 	if s.copied == before {
 		t.Error("the moves to the other broker have stopped")
 	}
+	s.runUntil("the balance says what it waits for", func() bool { return strings.Contains(s.executor.Wait().Reason, "broker 6, which is down") })
 	s.Broker(6).Status = Up
 	s.finishBalance()
+	if s.executor.Wait() != (Wait{}) {
+		t.Errorf("the balance has ended, but says %+v", s.executor.Wait())
+	}
 }
 
 func TestABalanceGivesUpOnADeadTarget(t *testing.T) {
@@ -190,6 +195,10 @@ func TestABlockedDrainSaysWhyAndResumes(t *testing.T) {
 	s.Broker(4).Disks[0].FreeBytes = 0
 	if s.run(5); !errors.Is(s.executor.Obstacle(), ErrDiskFull) || s.copied > 0 {
 		t.Errorf("copied %d bytes, and the obstacle is %v", s.copied, s.executor.Obstacle())
+	}
+	wait := s.executor.Wait()
+	if wait.Topic == "" || !strings.Contains(wait.Reason, "not enough disk space: "+wait.Topic) {
+		t.Errorf("the drain says %+v", wait)
 	}
 	s.Broker(4).Disks[0].FreeBytes = s.Broker(4).Disks[0].TotalBytes
 	s.runUntil("broker 1 is empty", func() bool { return len(s.emptied) > 0 })

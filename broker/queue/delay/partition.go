@@ -54,6 +54,7 @@ type partition struct {
 		leads      atomic.Bool
 		start, end atomic.Int64 // of the index
 		waiting    atomic.Int64 // 0 unless the replica leads
+		failing    atomic.Bool  // the replica leads, and its steps fail
 		dueMs      atomic.Int64 // when the next release is or was due; never unless the replica leads
 	}
 
@@ -244,6 +245,7 @@ func (p *partition) publish() {
 			waiting, dueMs = p.store.index.Len(), max(p.term.dueMs, min(seen.dueMs.Load(), time.Now().UnixMilli()))
 		}
 	}
+	seen.failing.Store(p.term != nil && p.failure.retryMs != 0)
 	seen.waiting.Store(waiting)
 	seen.dueMs.Store(dueMs)
 }

@@ -13,6 +13,7 @@ var LatenessBoundsMs = [...]int64{1, 2, 5, 10, 25, 50, 100, 250, 1000, 5000, 30_
 type Stats struct {
 	Waiting   int64 // gauge
 	OverdueMs int64 // gauge: the longest time for which a message has been due without being released
+	Failing   int64 // gauge: the partitions that wait for a retry after an error
 
 	Released, Cancelled, Carried, Deleted int64
 	Rebuilds                              int64
@@ -45,6 +46,9 @@ func (s *Service) Stats() Stats {
 	nowMs := time.Now().UnixMilli()
 	for _, p := range s.current() {
 		out.Waiting += p.published.waiting.Load()
+		if p.published.failing.Load() {
+			out.Failing++
+		}
 		out.OverdueMs = max(out.OverdueMs, nowMs-p.published.dueMs.Load())
 	}
 	return out

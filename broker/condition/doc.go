@@ -1,0 +1,15 @@
+// Package condition describes what is wrong with one node, as that node sees it, and carries the description to clients.
+// Package broker gathers the conditions. They decide /readyz, appear as a metric and in the console, and package health
+// collects them from every node.
+//
+// A condition is a state, not an event: a node gathers its conditions anew for every request, and remembers none.
+//
+// # Protocol
+//
+// The request is DescribeCluster with a tagged field that holds a [Scope]. The response has the same tagged field, with a
+// [Report] in JSON. Apache Kafka and older nodes ignore the field. DescribeCluster needs neither a controller nor a disk,
+// so a node answers it in any state.
+//
+// The messages need Describe on the cluster, and those about a topic also Describe on that topic. Any other client learns
+// only the kinds of the conditions that make the node unready.
+package condition

@@ -1,0 +1,156 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/auth"
+	"millrace/broker/condition"
+	"millrace/broker/http"
+	"millrace/broker/meta"
+	"millrace/net/server"
+)
+
+// readinessConditions returns the conditions of the node's disks and of its membership. Only these checks may find a
+// condition that is condition.Unready. They run for every probe and every page of the console, so they must neither
+// visit partitions nor wait for a disk.
+func (b *Broker) readinessConditions() (l condition.List) {
+	if !b.started.Load() {
+		return condition.List{condition.New(condition.Unready, condition.Starting, "the node is starting; its log says what it waits for")}
+	}
+	b.checkDirs(&l)
+	b.checkMetadataLog(&l)
+	b.checkMembership(&l)
+	return l
+}
+
+// conditions returns everything that is wrong with this node. No check may wait for a disk or for another node.
+func (b *Broker) conditions() condition.List {
+	l := b.readinessConditions()
+	if l.Has(condition.Starting) {
+		return l
+	}
+	checkOpenFiles(&l)
+	b.tls.check(&l, time.Now())
+	if b.controller != nil {
+		b.checkMoves(&l)
+	}
+	if b.config.Cluster.IsBroker {
+		b.checkPartitions(&l)
+		b.checkCoordinators(&l)
+		b.checkDelayedMessages(&l)
+	}
+	return l
+}
+
+// unready returns why clients should use other nodes.
+func (b *Broker) unready() condition.List { return b.readinessConditions().Unready() }
+
+// ready is the readiness check.
+func (b *Broker) ready() error {
+	var messages []string
+	for _, c := range b.unready() {
+		messages = append(messages, c.Message)
+	}
+	if len(messages) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(messages, "\n"))
+}
+
+// conditionReport returns a report with conditions of this node.
+func (b *Broker) conditionReport(l condition.List) condition.Report {
+	r := condition.Report{Node: b.config.NodeID, MetadataVersion: b.meta.Image().Version, Conditions: l.Bounded()}
+	if b.started.Load() && b.config.Cluster.IsBroker {
+		r.MetadataVersion = b.replicas.Applied().Version
+	}
+	return r
+}
+
+// describeCluster also answers the request of package condition, which is a field of DescribeCluster.
+func (b *Broker) describeCluster(c server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+	resp := b.admin.DescribeCluster(c, req)
+	scope, asked := condition.Asked(req)
+	if asked {
+		condition.Attach(resp, b.conditionsFor(c, scope))
+	}
+	return resp
+}
+
+// conditionsFor returns the conditions of a scope that a client may see.
+func (b *Broker) conditionsFor(c server.Client, scope condition.Scope) condition.Report {
+	isHidden := func(x condition.Condition) bool {
+		return x.Topic != "" && !meta.IsInternal(x.Topic) && !b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, x.Topic)
+	}
+	switch {
+	case !b.authorizer.Permits(c, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, auth.ClusterName):
+		var kinds condition.List
+		for _, x := range b.unready() {
+			kinds.Add(condition.Condition{Kind: x.Kind, Severity: x.Severity, Transient: x.Transient})
+		}
+		return b.conditionReport(kinds)
+	case scope == condition.Node:
+		return b.conditionReport(slices.DeleteFunc(b.conditions(), isHidden))
+	case scope == condition.Controllers:
+		r := b.conditionReport(nil)
+		for _, other := range b.askControllers() {
+			other.Conditions = slices.DeleteFunc(other.Conditions, isHidden)
+			r.Controllers = append(r.Controllers, other)
+		}
+		return r
+	}
+	return b.conditionReport(b.unready())
+}
+
+// controllerReportTimeout bounds the wait for the report of a node that is only a controller.
+const controllerReportTimeout = time.Second
+
+// askControllers returns the reports of the voters that are not brokers. It leaves out those that do not answer, because
+// DescribeQuorum shows which voters are down.
+func (b *Broker) askControllers() []condition.Report {
+	ctx, cancel := context.WithTimeout(b.running, controllerReportTimeout)
+	defer cancel()
+	voters := b.meta.Members().Voters
+	answers := make([]*condition.Report, len(voters))
+	var asking sync.WaitGroup
+	for i, v := range voters {
+		if !b.meta.Image().HasBroker(int32(v.ID)) {
+			asking.Go(func() {
+				text, err := b.client.AskConditions(ctx, int32(v.ID))
+				if err == nil {
+					answers[i], _ = condition.Decode(text) // nil after an error
+				}
+			})
+		}
+	}
+	asking.Wait()
+	var reports []condition.Report
+	for _, r := range answers {
+		if r != nil {
+			reports = append(reports, *r)
+		}
+	}
+	return reports
+}
+
+func (b *Broker) conditionMetric() http.Metric {
+	return http.Metric{
+		Name: "conditions", Kind: http.Gauge, Labels: []string{"kind", "severity"},
+		Help: "What is wrong with this node. The severity is warning, problem or unready. `millrace cluster status` has the messages.",
+		Read: func(emit func(float64, ...string)) {
+			counts := map[[2]string]float64{{string(condition.NoController), string(condition.Unready)}: 0} // so that the metric always exists
+			for _, c := range b.conditions() {
+				counts[[2]string{string(c.Kind), string(c.Severity)}]++
+			}
+			for labels, n := range counts {
+				emit(n, labels[:]...)
+			}
+		},
+	}
+}

@@ -1,0 +1,35 @@
+package coordinator
+
+import "time"
+
+// Outage is a partition that this broker leads and whose shard serves no requests, or a topic that could not be created.
+type Outage struct {
+	Topic     string
+	Partition int32 // -1 for the topic
+	Err       error // why the last attempt has failed; nil if the first one is in progress
+}
+
+// creationFailure is a failed attempt to create the topic.
+type creationFailure struct {
+	err error
+	at  time.Time
+}
+
+// creationFailurePeriod is how long a creationFailure counts. Clients that still need the topic cause another one by then.
+const creationFailurePeriod = time.Minute
+
+// Outages returns the current outages. It takes the lock of each shard.
+func (r *Runtime[M]) Outages() (outages []Outage) {
+	shards, failure := r.shards.Load().shards, r.creationFailure.Load()
+	if len(shards) == 0 && failure != nil && r.opts.Now().Sub(failure.at) < creationFailurePeriod {
+		return []Outage{{r.opts.Topic, -1, failure.err}}
+	}
+	for _, sh := range shards {
+		sh.Lock()
+		if sh.state != NotLeader && sh.state != Active {
+			outages = append(outages, Outage{r.opts.Topic, sh.Index, sh.loadErr})
+		}
+		sh.Unlock()
+	}
+	return outages
+}

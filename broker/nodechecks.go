@@ -1,0 +1,120 @@
+package broker
+
+import (
+	"crypto/x509"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/broker/condition"
+	"millrace/replication/election"
+)
+
+// checkDirs finds the log dirs that are offline, stalled or full. One that is offline does not make the node unready,
+// because its partitions have moved to other nodes and the rest are served.
+func (b *Broker) checkDirs(l *condition.List) {
+	offline := func(path string, err error) {
+		l.Add(condition.New(condition.Problem, condition.DirOffline, "log dir %s is offline (%v); repair or replace its disk, and restart the node", path, err).About(path))
+	}
+	for _, d := range b.dirs {
+		switch path := d.Path(); {
+		case d.Err() != nil:
+			offline(path, d.Err())
+		case d.Stalled():
+			l.Add(condition.New(condition.Unready, condition.DirStalled, "log dir %s is stalled: its disk completes no operations; check the disk", path).About(path))
+		case d.Full():
+			l.Add(condition.New(condition.Problem, condition.DirFull, "log dir %s is full: it has refused a write within the last minute; trim topics or add space", path).About(path))
+		}
+	}
+	for _, d := range b.lost {
+		offline(d.path, d.err)
+	}
+}
+
+// checkMetadataLog finds a metadata log that cannot be written. A standalone broker then still serves its partitions, but
+// eventually runs out of producer IDs.
+func (b *Broker) checkMetadataLog(l *condition.List) {
+	q, path := b.meta.Quorum(), b.metadata.Path()
+	switch {
+	case b.metadata.Err() != nil || q.Err() != nil:
+		l.Add(condition.New(condition.Unready, condition.MetadataLogFailed,
+			"the metadata log in %s is offline: topic changes, config changes and new producers are refused; the node's log says why, and a restart ends it", path))
+	case q.NoSpace() != nil:
+		l.Add(condition.New(condition.Problem, condition.MetadataLogFull, "the metadata log in %s cannot grow, because its disk is full; trim topics or add space", path))
+	case q.Status().StorageStalled:
+		l.Add(condition.New(condition.Problem, condition.MetadataLogStalled, "the metadata log in %s is stalled: its writes do not complete; check the disk", path).IfLasting())
+	}
+}
+
+// checkMembership finds that the node is cut off from its cluster.
+func (b *Broker) checkMembership(l *condition.List) {
+	leadership, _ := b.meta.Leadership()
+	self, registered := b.meta.Image().Broker(b.config.NodeID)
+	switch {
+	case leadership.Leader < 0:
+		l.Add(condition.New(condition.Unready, condition.NoController,
+			"no controller can be reached, so topics cannot be changed, and a partition fails if any of its in-sync replicas is down; a majority of the voters must be running and connected").IfLasting())
+	case !b.config.Cluster.IsBroker:
+	case !registered || self.Status != election.Active:
+		l.Add(condition.New(condition.Unready, condition.Fenced, "the broker is fenced or shutting down, so it leads no partitions"))
+	case !b.client.ControllerReachable():
+		l.Add(condition.New(condition.Unready, condition.NoController,
+			"the controller, node %d, does not answer heartbeats; check that node and the network", leadership.Leader).IfLasting())
+	}
+}
+
+// checkOpenFiles finds that the process can open no file, or refuses connections to keep descriptors for its logs. A new
+// descriptor has the lowest free number, which is what the listeners go by.
+func checkOpenFiles(l *condition.List) {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err == nil {
+		_ = unix.Close(fd) // nothing was written
+	}
+	limit := filesForClients()
+	if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || limit > 0 && fd >= limit {
+		l.Add(condition.New(condition.Problem, condition.OutOfFiles, "new connections are refused for lack of file descriptors; raise LimitNOFILE or ulimit -n"))
+	}
+}
+
+// certificateNotice is how long before its end a certificate causes a warning. The alert rules use the same time.
+const certificateNotice = 14 * 24 * time.Hour
+
+// check finds the certificates that have expired or soon will, and the files that could not be reloaded.
+func (t *tlsContexts) check(l *condition.List, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(t.byName)) {
+		listener := t.byName[name]
+		checkExpiry(l, now, condition.Problem, "the certificate of listener "+name, "run `millrace security renew`, or replace its file", listener.Certificate())
+		// Clients may not use the authority that has expired.
+		checkExpiry(l, now, condition.Warning, "an authority that listener "+name+" trusts", "replace it in the trust store", listener.Authorities()...)
+		reason := listener.failure.Load()
+		if reason != nil {
+			l.Add(condition.New(condition.Warning, condition.CertificateReload, "listener %s cannot use its new certificate files (%s); correct them", name, *reason).About(name))
+		}
+	}
+}
+
+func checkExpiry(l *condition.List, now time.Time, onceExpired condition.Severity, what, advice string, certs ...*x509.Certificate) {
+	seconds, ok := firstExpiry(certs...)
+	switch end := time.Unix(seconds, 0).UTC(); {
+	case !ok:
+	case now.After(end):
+		l.Add(condition.New(onceExpired, condition.CertificateExpiry, "%s expired on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
+	case end.Sub(now) < certificateNotice:
+		l.Add(condition.New(condition.Warning, condition.CertificateExpiry, "%s expires on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
+	}
+}
+
+// checkMoves finds, on the active controller, why a balance or a drain starts no further moves.
+func (b *Broker) checkMoves(l *condition.List) {
+	w := b.controller.MovesWait()
+	if w.Reason != "" {
+		c := condition.New(condition.Warning, condition.MovesWaiting, "%s", w.Reason)
+		c.Topic = w.Topic
+		l.Add(c)
+	}
+}
