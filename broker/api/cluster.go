@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/client/health"
+	"millrace/broker/gateway"
 	"millrace/broker/status"
 )
 
@@ -30,8 +31,9 @@ func (a *api) cluster(r *request) (any, error) {
 		return nil, err
 	}
 	c := clusterInfo{ID: *cmp.Or(resp.ClusterID, new("")), Brokers: []brokerInfo{}}
+	address := gateway.CallerOf(r.ctx).ClientAddresses()
 	for _, b := range resp.Brokers {
-		c.Brokers = append(c.Brokers, brokerInfo{b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), b.Rack})
+		c.Brokers = append(c.Brokers, brokerInfo{b.NodeID, cmp.Or(address(b.NodeID), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))), b.Rack})
 	}
 	slices.SortFunc(c.Brokers, func(a, b brokerInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return c, nil
@@ -53,7 +55,12 @@ func (a *api) health(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return health.Check(r.ctx, client)
+	report, err := health.Check(r.ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	report.SetAddresses(gateway.CallerOf(r.ctx).ClientAddresses())
+	return report, nil
 }
 
 func (a *api) status(r *request) (any, error) {
@@ -65,5 +72,13 @@ func (a *api) status(r *request) (any, error) {
 	if err := cmp.Or(r.invalid, err); err != nil {
 		return nil, err
 	}
-	return status.Fetch(r.ctx, client, q)
+	c, err := status.Fetch(r.ctx, client, q)
+	if err != nil {
+		return nil, err
+	}
+	address := gateway.CallerOf(r.ctx).ClientAddresses()
+	for i, n := range c.Nodes {
+		c.Nodes[i].Address = cmp.Or(address(n.ID), n.Address)
+	}
+	return c, nil
 }

@@ -792,7 +792,13 @@ components:
       properties:
         cluster_id: {type: string}
         healthy: {type: boolean}
-        problems: {type: array, items: {type: string}}
+        problems: {type: array, items: {type: string}, description: What makes clients fail or wait. The cluster is healthy if there is none.}
+        warnings: {type: array, items: {type: string}, description: What an operator should see to while clients are still served.}
+        waiting_moves: {type: array, items: {type: string}, description: "Why moves, a balance or a drain make no progress."}
+        metadata:
+          type: string
+          examples: [current, last-known, unknown]
+          description: Without a controller, the topics and partitions are the last known. If they are unknown, the report has none.
         controller: {$ref: "#/components/schemas/Optional"}
         topics: {type: integer}
         partitions: {type: integer}
@@ -804,9 +810,9 @@ components:
               id: {type: integer}
               address: {type: string}
               rack: {type: string}
-              state: {type: string, examples: [up, maintenance, draining, unreachable, down]}
-              leaders: {type: integer}
-              replicas: {type: integer}
+              state: {type: string, examples: [up, maintenance, draining, fenced, unreachable, down]}
+              leaders: {$ref: "#/components/schemas/Optional"}
+              replicas: {$ref: "#/components/schemas/Optional"}
               unauthenticated_listeners: {type: array, items: {type: string}}
         voters:
           type: array
@@ -823,7 +829,7 @@ components:
             properties:
               broker: {type: integer}
               path: {type: string}
-              state: {type: string, examples: [online, cordoned, nearly-full, offline]}
+              state: {type: string, examples: [online, cordoned, nearly-full, full, stalled, offline]}
               data_bytes: {$ref: "#/components/schemas/Optional"}
               free_bytes: {$ref: "#/components/schemas/Optional"}
               total_bytes: {$ref: "#/components/schemas/Optional"}
@@ -837,7 +843,8 @@ components:
               leader: {$ref: "#/components/schemas/Optional"}
               replicas: {$ref: "#/components/schemas/Brokers"}
               in_sync: {type: [array, "null"], items: {type: integer}}
-              state: {type: string, examples: [no-leader, below-min-isr, under-replicated, moving]}
+              state: {type: string, examples: [no-leader, unavailable, below-min-isr, under-replicated, moving]}
+              move_waits_because: {type: string}
     Status:
       type: object
       required: [cluster_id, nodes]

@@ -34,6 +34,7 @@ var navigation = []ui.Link{
 	{Label: "Brokers", URL: "/brokers", Icon: "brokers", Heading: "Cluster"},
 	{Label: "Reassignments", URL: "/reassignments", Icon: "reassignments"},
 	{Label: "Configs", URL: "/configs", Icon: "configs"},
+	{Label: "Client settings", URL: "/connect", Icon: "connect"},
 	{Label: "Users", URL: "/users", Icon: "user", Heading: "Access"},
 	{Label: "Roles", URL: "/roles", Icon: "roles"},
 	{Label: "ACLs", URL: "/acls", Icon: "acls"},

@@ -12,10 +12,19 @@ import (
 	"syscall"
 )
 
-// Size is a number of bytes. It has a unit in text, and is a plain number in JSON.
+// Size is a number of bytes. It has a unit in text, and is a plain number in JSON. A negative one is unknown, as for Optional.
 type Size int64
 
+// UnknownSize is the size of something that could not be measured.
+const UnknownSize Size = -1
+
+// MarshalJSON implements json.Marshaler.
+func (s Size) MarshalJSON() ([]byte, error) { return Optional(s).MarshalJSON() }
+
 func (s Size) String() string {
+	if s < 0 {
+		return None.String()
+	}
 	value, unit := float64(s), "B"
 	for _, larger := range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
 		if value < 1024 {

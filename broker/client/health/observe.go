@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,78 +15,135 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/balance"
+	"millrace/broker/condition"
 	"millrace/broker/config"
 )
 
 // timeout bounds a check. A report is needed most while a broker hangs, so it shows what it has instead of waiting.
 const timeout = 5 * time.Second
 
-// observation is what the brokers answered. The broker that the client is connected to supplies the metadata and
-// forwards the questions for the controller, so that a broker which hangs delays only its own answer.
+// observation is what the nodes answered.
 type observation struct {
-	cluster  *kmsg.DescribeClusterResponse
-	metadata *kmsg.MetadataResponse
-	quorum   *kmsg.DescribeQuorumResponseTopicPartition // nil if no controller answered
-	adding   map[balance.PartitionID][]int32            // the new replicas of reassignments
-	minISR   map[string]int                             // of the topics with replicas out of sync
-	brokers  []brokerAnswer                             // in the order of cluster.Brokers
-	goals    *balance.Cluster                           // has only the brokers that are draining or in maintenance
+	cluster     *kmsg.DescribeClusterResponse
+	metadata    *kmsg.MetadataResponse                     // empty if metadataErr is set
+	metadataErr error                                      // no broker has given its metadata
+	version     int64                                      // of the newest metadata, or -1
+	quorum      *kmsg.DescribeQuorumResponseTopicPartition // nil if no controller answered
+	moves       map[balance.PartitionID]reassignment
+	minISR      map[string]int          // of the topics with replicas out of sync
+	brokers     map[int32]*brokerAnswer // of all of cluster.Brokers
+	controllers []condition.Report      // of the voters that are not brokers
+	seeds       []source                // those that have answered
+	goals       *balance.Cluster        // has only the brokers that are draining or in maintenance
 }
 
-// brokerAnswer is what one broker says about itself.
-type brokerAnswer struct {
-	dirs            []kmsg.DescribeLogDirsResponseDir
-	unauthenticated []string
-	err             error
-}
+type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition
 
-func observe(ctx context.Context, client *kgo.Client) (o observation, err error) {
+func observe(ctx context.Context, client *kgo.Client) (*observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	seed := client.SeedBrokers()[0]
-	o.goals = &balance.Cluster{}
-	if resp, err := GoalsRequest().RequestWith(ctx, seed); err == nil { // the next request reports any error
-		ReadGoals(o.goals, resp.Resources)
-	}
-	describe := kmsg.NewPtrDescribeClusterRequest()
-	describe.IncludeFencedBrokers = true
-	if o.cluster, err = describe.RequestWith(ctx, seed); err == nil {
-		err = kerr.ErrorForCode(o.cluster.ErrorCode)
-	}
-	if err == nil {
-		o.metadata, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, seed)
-	}
+	s := newSurvey(ctx, client)
+	seed, err := s.askSeeds(client.OptValue(kgo.SeedBrokers).([]string))
 	if err != nil {
-		return o, err
+		return nil, err
 	}
+	s.askBrokers(seed.Cluster)
+	sources := s.sources(seed)
+	best := sources[0]
+	s.askBrokers(best.Cluster)
+
+	o := &observation{cluster: best.Cluster, metadata: &kmsg.MetadataResponse{}, goals: &balance.Cluster{}, brokers: map[int32]*brokerAnswer{}}
+	s.asking.Go(func() { o.askController(s, best) })
+	s.asking.Go(func() { o.askOtherControllers(s, best) })
+	for _, from := range sources { // a broker that is not current refuses
+		o.metadataErr = s.with(ctx, from.address, func(broker kmsg.Requestor) error { return o.askMetadata(ctx, broker) })
+		if o.metadataErr == nil {
+			best = from
+			break
+		}
+	}
+	s.asking.Wait()
+
+	o.seeds = s.answeredSeeds()
 	slices.SortFunc(o.cluster.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
-	o.minISR = observeMinISR(ctx, client, o.metadata)
-
-	// Without a controller, these requests would hold up the caller's connection, and close it at their deadline.
-	forwarding, err := kgo.NewClient(client.Opts()...)
-	if err != nil {
-		return o, err
-	}
-	defer forwarding.Close()
-
-	var wg sync.WaitGroup
-	o.brokers = make([]brokerAnswer, len(o.cluster.Brokers))
-	for i, b := range o.cluster.Brokers {
-		if !b.IsFenced {
-			wg.Go(func() { o.brokers[i] = observeBroker(ctx, client, b) })
+	for _, b := range o.cluster.Brokers {
+		a := s.brokers[endpointOf(b)]
+		if errors.Is(a.err, kerr.ClusterAuthorizationFailed) { // the report would show a healthy broker as unreachable
+			return nil, a.err
 		}
+		o.brokers[b.NodeID] = a
 	}
-	if o.quorum = Quorum(ctx, forwarding); o.quorum != nil {
-		o.adding = observeReassignments(ctx, forwarding)
-	}
-	wg.Wait()
-	for _, b := range o.brokers {
-		if errors.Is(b.err, kerr.ClusterAuthorizationFailed) { // the report would show a healthy broker as unreachable
-			return o, b.err
-		}
-	}
-	o.dropViewPartitions(ctx, seed)
+	// A broker that hangs may have used up the time, and a view must not be counted then either.
+	last, cancelLast := context.WithTimeout(context.WithoutCancel(ctx), briefWait)
+	defer cancelLast()
+	_ = s.with(last, best.address, func(broker kmsg.Requestor) error { // it connects only if it has a question
+		o.dropViewPartitions(last, broker)
+		return nil
+	})
 	return o, nil
+}
+
+// askController leaves o.quorum nil after an error.
+func (o *observation) askController(s *survey, via source) {
+	ctx := s.ctx
+	if via.Conditions().Has(condition.NoController) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, confirmWait)
+		defer cancel()
+	}
+	_ = s.with(ctx, via.address, func(broker kmsg.Requestor) error {
+		o.quorum = describeQuorum(ctx, broker)
+		if o.quorum != nil {
+			o.moves = observeReassignments(ctx, broker)
+		}
+		return nil
+	})
+}
+
+// askOtherControllers fetches the reports of the nodes that are only controllers, and then tells the survey which metadata
+// the brokers must reach. An error leaves those reports out. The broker's own answer then shows its trouble.
+func (o *observation) askOtherControllers(s *survey, via source) {
+	defer close(s.versionKnown)
+	o.version = via.version()
+	if via.Report != nil {
+		_ = s.with(s.ctx, via.address, func(broker kmsg.Requestor) error {
+			a, err := condition.Ask(s.ctx, broker, condition.Controllers)
+			if a.Report != nil {
+				o.controllers = a.Report.Controllers
+			}
+			return err
+		})
+	}
+	for _, r := range o.controllers {
+		o.version = max(o.version, r.MetadataVersion)
+	}
+	s.version = o.version
+}
+
+func (o *observation) askMetadata(ctx context.Context, broker kmsg.Requestor) error {
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	o.metadata, o.minISR = metadata, observeMinISR(ctx, broker, metadata)
+	goals, err := GoalsRequest().RequestWith(ctx, broker)
+	if err == nil { // otherwise all brokers count as serving
+		ReadGoals(o.goals, goals.Resources)
+	}
+	return nil
+}
+
+// conditionsOf returns the conditions of a broker, or nil if it has not answered.
+func (o *observation) conditionsOf(id int32) condition.List {
+	if o.brokers[id] == nil {
+		return nil
+	}
+	return o.brokers[id].last.Conditions()
+}
+
+// answered reports whether a broker is registered and has answered at all.
+func (o *observation) answered(id int32) bool {
+	return o.brokers[id] != nil && o.brokers[id].first.Cluster != nil
 }
 
 // dropViewPartitions leaves only stored partitions in the metadata.
@@ -109,29 +164,15 @@ func (o *observation) dropViewPartitions(ctx context.Context, broker kmsg.Reques
 	}
 }
 
-// observeBroker uses a connection of its own, on which it neither waits behind other requests nor retries.
-func observeBroker(ctx context.Context, like *kgo.Client, b kmsg.DescribeClusterResponseBroker) brokerAnswer {
-	client, err := kgo.NewClient(append(slices.Clone(like.Opts()), kgo.SeedBrokers(brokerAddress(b)))...)
-	if err != nil {
-		return brokerAnswer{err: err}
-	}
-	defer client.Close()
-	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, client.SeedBrokers()[0])
-	if err != nil {
-		return brokerAnswer{err: err}
-	}
-	return brokerAnswer{resp.Dirs, observeUnauthenticated(ctx, client.SeedBrokers()[0], b.NodeID), kerr.ErrorForCode(resp.ErrorCode)}
-}
-
-func brokerAddress(b kmsg.DescribeClusterResponseBroker) string {
-	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-}
-
 // Quorum returns the state of the metadata quorum, or nil if no controller answers.
 func Quorum(ctx context.Context, client *kgo.Client) *kmsg.DescribeQuorumResponseTopicPartition {
+	return describeQuorum(ctx, client.SeedBrokers()[0])
+}
+
+func describeQuorum(ctx context.Context, broker kmsg.Requestor) *kmsg.DescribeQuorumResponseTopicPartition {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		return nil
 	}
@@ -139,22 +180,22 @@ func Quorum(ctx context.Context, client *kgo.Client) *kmsg.DescribeQuorumRespons
 }
 
 // observeReassignments returns nothing after an error, so new replicas then count as out of sync.
-func observeReassignments(ctx context.Context, client *kgo.Client) map[balance.PartitionID][]int32 {
-	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, client.SeedBrokers()[0])
+func observeReassignments(ctx context.Context, broker kmsg.Requestor) map[balance.PartitionID]reassignment {
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, broker)
 	if err != nil {
 		return nil
 	}
-	adding := map[balance.PartitionID][]int32{}
+	moves := map[balance.PartitionID]reassignment{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			adding[balance.PartitionID{Topic: t.Topic, Index: p.Partition}] = p.AddingReplicas
+			moves[balance.PartitionID{Topic: t.Topic, Index: p.Partition}] = p
 		}
 	}
-	return adding
+	return moves
 }
 
 // observeMinISR returns nothing after an error, so partitions are then reported as only under-replicated.
-func observeMinISR(ctx context.Context, client *kgo.Client, m *kmsg.MetadataResponse) map[string]int {
+func observeMinISR(ctx context.Context, broker kmsg.Requestor, m *kmsg.MetadataResponse) map[string]int {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, t := range m.Topics {
 		if slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(p.Replicas) }) {
@@ -163,7 +204,7 @@ func observeMinISR(ctx context.Context, client *kgo.Client, m *kmsg.MetadataResp
 			})
 		}
 	}
-	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return nil
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"millrace/broker/balance"
 	"millrace/broker/client/display"
+	"millrace/broker/condition"
 )
 
 const (
@@ -23,10 +25,16 @@ const (
 
 // Report is the state of a cluster.
 type Report struct {
-	ClusterID  string           `json:"cluster_id"`
-	Healthy    bool             `json:"healthy"`
-	Problems   []string         `json:"problems"`
+	ClusterID string `json:"cluster_id"`
+	// Healthy means that there are no Problems, which are the things that make clients fail or wait. Warnings and Waits do
+	// not count.
+	Healthy  bool     `json:"healthy"`
+	Problems []string `json:"problems"`
+	Warnings []string `json:"warnings"`
+	// Waits says why moves, a balance or a drain make no progress.
+	Waits      []string         `json:"waiting_moves"`
 	Controller display.Optional `json:"controller"`
+	Metadata   Freshness        `json:"metadata"`
 	Topics     int              `json:"topics"`
 	Partitions int              `json:"partitions"`
 	Brokers    []Broker         `json:"brokers"`
@@ -35,14 +43,25 @@ type Report struct {
 	Attention  []Partition      `json:"partitions_needing_attention"`
 }
 
-// Broker is a registered broker. Its State is up, maintenance, draining, unreachable or down.
+// Freshness says how far the topics and partitions of a Report can be trusted.
+type Freshness string
+
+// The values of Freshness.
+const (
+	Current   Freshness = "current"
+	LastKnown Freshness = "last-known" // no controller answers
+	Unknown   Freshness = "unknown"    // no broker has given its metadata, so the Report has no topics
+)
+
+// Broker is a registered broker. Its State is up, maintenance, draining, fenced, unreachable or down. A fenced
+// broker runs, but the controller gives it no work.
 type Broker struct {
-	ID       int32  `json:"id"`
-	Address  string `json:"address"`
-	Rack     string `json:"rack,omitempty"`
-	State    string `json:"state"`
-	Leaders  int    `json:"leaders"`
-	Replicas int    `json:"replicas"`
+	ID       int32            `json:"id"`
+	Address  string           `json:"address"`
+	Rack     string           `json:"rack,omitempty"`
+	State    string           `json:"state"`
+	Leaders  display.Optional `json:"leaders"` // unknown unless the metadata is current
+	Replicas display.Optional `json:"replicas"`
 	// Unauthenticated lists the listeners that other machines can use without credentials.
 	Unauthenticated []string `json:"unauthenticated_listeners,omitempty"`
 }
@@ -54,7 +73,7 @@ type Voter struct {
 	Lag   display.Optional `json:"lag"`
 }
 
-// Disk is a log dir. Its State is online, cordoned, nearly-full or offline.
+// Disk is a log dir. Its State is online, cordoned, nearly-full, full, stalled or offline. Unknown sizes are negative.
 type Disk struct {
 	Broker int32        `json:"broker"`
 	Path   string       `json:"path"`
@@ -72,6 +91,8 @@ type Partition struct {
 	Replicas  []int32          `json:"replicas"`
 	InSync    []int32          `json:"in_sync"`
 	State     PartitionState   `json:"state"`
+	// Waits says why the move of the partition makes no progress, if it has such a move.
+	Waits string `json:"move_waits_because,omitempty"`
 }
 
 // PartitionState says why a partition needs attention.
@@ -80,35 +101,69 @@ type PartitionState string
 // The states of a partition, the worst first.
 const (
 	Leaderless      PartitionState = "no-leader"
+	Unavailable     PartitionState = "unavailable" // an in-sync replica does not answer, and no controller can remove it
 	BelowMinISR     PartitionState = "below-min-isr"
 	UnderReplicated PartitionState = "under-replicated"
 	Moving          PartitionState = "moving" // listed, but not a problem
 )
 
-var partitionStatesWorstFirst = []PartitionState{Leaderless, BelowMinISR, UnderReplicated, Moving}
+var partitionStatesWorstFirst = []PartitionState{Leaderless, Unavailable, BelowMinISR, UnderReplicated, Moving}
 
-// Check asks the client's first seed broker about the cluster, and every running broker about itself. A broker that has not
-// answered after timeout, or when ctx ends, is reported as unreachable. The error is that of the seed broker, or a denial.
+// Check examines the cluster of the client's seed brokers, on connections of its own. A broker that has not answered after
+// timeout, or when ctx ends, is reported as unreachable. Check fails only if no seed answers, or after a denial.
 func Check(ctx context.Context, client *kgo.Client) (*Report, error) {
 	o, err := observe(ctx, client)
 	if err != nil {
 		return nil, err
 	}
-	h := &Report{ClusterID: o.cluster.ClusterID, Controller: display.None, Topics: len(o.metadata.Topics),
-		Problems: []string{}, Voters: []Voter{}, Disks: []Disk{}, Attention: []Partition{}}
+	return o.report(), nil
+}
+
+func (o *observation) report() *Report {
+	h := &Report{ClusterID: o.cluster.ClusterID, Controller: display.None, Metadata: Current, Topics: len(o.metadata.Topics),
+		Problems: []string{}, Warnings: []string{}, Waits: []string{}, Voters: []Voter{}, Disks: []Disk{}, Attention: []Partition{}}
+	if o.quorum == nil {
+		h.Metadata = LastKnown
+		h.problemf("no controller answers, so leaders cannot change, topics cannot be changed, and this report may be out of date; " +
+			"a majority of the voters must be running and connected")
+	}
+	if o.metadataErr != nil {
+		h.Metadata = Unknown
+		h.problemf("no broker gives its metadata (%s), so the state of the partitions is unknown", display.NetworkCause(o.metadataErr))
+	}
+	h.addSeeds(o)
 	h.addBrokers(o)
+	h.addConditions(o)
 	h.addQuorum(o.quorum)
 	h.addPartitions(o)
+	h.addWaits(o)
+	h.addWarnings(o)
 	h.Healthy = len(h.Problems) == 0
-	return h, nil
+	return h
+}
+
+// SetAddresses replaces the address of each broker for which address returns one.
+func (h *Report) SetAddresses(address func(broker int32) string) {
+	for i, b := range h.Brokers {
+		h.Brokers[i].Address = cmp.Or(address(b.ID), b.Address)
+	}
 }
 
 func (h *Report) problemf(format string, args ...any) {
 	h.Problems = append(h.Problems, fmt.Sprintf(format, args...))
 }
 
-func (h *Report) addBrokers(o observation) {
-	leaders, replicas := map[int32]int{}, map[int32]int{}
+// addSeeds finds the seeds that would lead some clients to another cluster.
+func (h *Report) addSeeds(o *observation) {
+	for _, seed := range o.seeds {
+		if seed.Cluster.ClusterID != h.ClusterID {
+			h.problemf("%s belongs to cluster %s, but %s to cluster %s; clients must not be given both", seed.address, seed.Cluster.ClusterID, o.seeds[0].address, h.ClusterID)
+		}
+	}
+}
+
+func (h *Report) addBrokers(o *observation) {
+	leaders, replicas := map[int32]display.Optional{}, map[int32]display.Optional{}
 	for _, t := range o.metadata.Topics {
 		for _, p := range t.Partitions {
 			leaders[p.Leader]++
@@ -117,42 +172,80 @@ func (h *Report) addBrokers(o observation) {
 			}
 		}
 	}
-	for i, b := range o.cluster.Brokers {
-		broker := Broker{ID: b.NodeID, Address: brokerAddress(b), State: "up", Leaders: leaders[b.NodeID], Replicas: replicas[b.NodeID]}
-		broker.Unauthenticated = o.brokers[i].unauthenticated
+	for _, b := range o.cluster.Brokers {
+		a := o.brokers[b.NodeID]
+		broker := Broker{ID: b.NodeID, Address: endpointOf(b).address, Leaders: display.None, Replicas: display.None, Unauthenticated: a.unauthenticated}
+		if h.Metadata == Current {
+			broker.Leaders = leaders[b.NodeID]
+		}
+		if h.Metadata != Unknown {
+			broker.Replicas = replicas[b.NodeID]
+		}
 		if b.Rack != nil {
 			broker.Rack = *b.Rack
 		}
-		switch {
-		case b.IsFenced:
-			broker.State = "down"
-			h.problemf("broker %d is down; start it", b.NodeID)
-		case o.brokers[i].err != nil:
-			broker.State = "unreachable"
-			h.problemf("broker %d does not answer at %s (%s); check the process and its advertised.listeners", b.NodeID, broker.Address, display.NetworkCause(o.brokers[i].err))
-		}
-		if goal := o.goals.Broker(b.NodeID); goal != nil && broker.State == "up" {
-			broker.State = StateOfMode(goal.Mode)
-		}
+		broker.State = h.judgeBroker(o, b)
 		h.Brokers = append(h.Brokers, broker)
-		for _, d := range o.brokers[i].dirs {
-			h.addDisk(b.NodeID, d)
+		for _, d := range a.dirs {
+			h.addDisk(b.NodeID, d, a.last.Conditions())
 		}
 	}
 }
 
-func (h *Report) addDisk(broker int32, d kmsg.DescribeLogDirsResponseDir) {
-	disk := Disk{Broker: broker, Path: d.Dir, State: "online", Free: display.Size(max(d.UsableBytes, 0)), Total: display.Size(max(d.TotalBytes, 0))}
+// judgeBroker returns the state of a broker, and adds its problem.
+func (h *Report) judgeBroker(o *observation, b kmsg.DescribeClusterResponseBroker) (state string) {
+	id, a, address := b.NodeID, o.brokers[b.NodeID], endpointOf(b).address
+	if a.err == nil && a.last.Report != nil && a.last.Report.MetadataVersion < o.version {
+		h.problemf("broker %d acts on old metadata, so it may misdirect clients; check its metadata disk and its link to the controller", id)
+	}
+	switch {
+	case b.IsFenced && o.answered(id):
+		h.problemf("broker %d is running, but the controller has fenced it; check its disks and its link to the controller", id)
+		return "fenced"
+	case errors.Is(a.err, errOtherCluster):
+		h.problemf("a node of another cluster answers at %s, the address of broker %d; stop that node", address, id)
+		return "unreachable"
+	case b.IsFenced:
+		h.problemf("broker %d is down; start it", id)
+		return "down"
+	case a.err != nil && o.answered(id):
+		h.problemf("broker %d does not describe its log dirs (%s); check its disks", id, display.NetworkCause(a.err))
+	case a.err != nil && o.quorum == nil: // nobody could fence it
+		h.problemf("broker %d does not answer at %s (%s); start it", id, address, display.NetworkCause(a.err))
+		return "unreachable"
+	case a.err != nil:
+		h.problemf("broker %d does not answer at %s (%s); check the process and its advertised.listeners", id, address, display.NetworkCause(a.err))
+		return "unreachable"
+	}
+	goal := o.goals.Broker(id)
+	if goal == nil {
+		return "up"
+	}
+	return StateOfMode(goal.Mode)
+}
+
+// addDisk adds a problem only if the broker's conditions have none about the log dir.
+func (h *Report) addDisk(broker int32, d kmsg.DescribeLogDirsResponseDir, conditions condition.List) {
+	disk := Disk{Broker: broker, Path: d.Dir, State: "online", Free: display.Size(d.UsableBytes), Total: display.Size(d.TotalBytes)}
 	for _, t := range d.Topics {
 		for _, p := range t.Partitions {
 			disk.Data += display.Size(p.Size)
 		}
 	}
+	has := func(kind condition.Kind) bool {
+		return slices.ContainsFunc(conditions, func(c condition.Condition) bool { return c.Kind == kind && c.Subject == d.Dir })
+	}
 	switch {
-	case d.ErrorCode != 0:
-		disk.State = "offline"
-		h.problemf("log dir %s of broker %d is offline; the broker's log says why", d.Dir, broker)
-	case disk.Free < disk.Total/100*nearlyFullPercent:
+	case d.ErrorCode != 0 || has(condition.DirOffline):
+		disk.State, disk.Data = "offline", display.UnknownSize
+		if !has(condition.DirOffline) {
+			h.problemf("log dir %s of broker %d is offline; the broker's log says why", d.Dir, broker)
+		}
+	case has(condition.DirStalled):
+		disk.State = "stalled"
+	case has(condition.DirFull):
+		disk.State = "full"
+	case disk.Free >= 0 && disk.Free < disk.Total/100*nearlyFullPercent:
 		disk.State = "nearly-full"
 		h.problemf("log dir %s of broker %d has only %s free; trim topics or add space", d.Dir, broker, disk.Free)
 	case d.IsCordoned:
@@ -161,9 +254,31 @@ func (h *Report) addDisk(broker int32, d kmsg.DescribeLogDirsResponseDir) {
 	h.Disks = append(h.Disks, disk)
 }
 
+// addConditions adds what the nodes say about themselves, unless the report already says the same.
+func (h *Report) addConditions(o *observation) {
+	add := func(node string, fenced bool, conditions condition.List) {
+		for _, c := range conditions {
+			switch text := node + ": " + c.Message; {
+			case c.Kind == condition.NoController && o.quorum == nil, c.Kind == condition.Fenced && fenced:
+			case c.Kind == condition.MovesWaiting:
+				h.Waits = append(h.Waits, c.Message)
+			case c.Severity == condition.Warning:
+				h.Warnings = append(h.Warnings, text)
+			default:
+				h.Problems = append(h.Problems, text)
+			}
+		}
+	}
+	for _, b := range o.cluster.Brokers {
+		add(fmt.Sprint("broker ", b.NodeID), b.IsFenced, o.conditionsOf(b.NodeID))
+	}
+	for _, r := range o.controllers {
+		add(fmt.Sprint("node ", r.Node), false, r.Conditions)
+	}
+}
+
 func (h *Report) addQuorum(q *kmsg.DescribeQuorumResponseTopicPartition) {
 	if q == nil {
-		h.problemf("no controller answers, so this report may be out of date; a majority of the voters must be running")
 		return
 	}
 	h.Controller = display.Optional(q.LeaderID)
@@ -187,14 +302,14 @@ func (h *Report) addQuorum(q *kmsg.DescribeQuorumResponseTopicPartition) {
 	}
 }
 
-func (h *Report) addPartitions(o observation) {
+func (h *Report) addPartitions(o *observation) {
 	counts := map[PartitionState]int{}
 	for _, t := range o.metadata.Topics {
 		h.Partitions += len(t.Partitions)
 		for _, p := range t.Partitions {
 			if state, ok := o.stateOf(*t.Topic, p); ok {
 				counts[state]++
-				h.Attention = append(h.Attention, Partition{*t.Topic, p.Partition, display.Optional(p.Leader), p.Replicas, append([]int32{}, slices.Sorted(slices.Values(p.ISR))...), state})
+				h.Attention = append(h.Attention, Partition{*t.Topic, p.Partition, display.Optional(p.Leader), p.Replicas, append([]int32{}, slices.Sorted(slices.Values(p.ISR))...), state, o.moveWaits(*t.Topic, p)})
 			}
 		}
 	}
@@ -205,6 +320,9 @@ func (h *Report) addPartitions(o observation) {
 	if n := counts[Leaderless]; n > 0 {
 		h.problemf("%s without a leader: reads and writes fail", display.Plural(n, "partition"))
 	}
+	if n := counts[Unavailable]; n > 0 {
+		h.problemf("%s with an in-sync replica that does not answer: writes fail until it or the controller is back", display.Plural(n, "partition"))
+	}
 	if n := counts[BelowMinISR]; n > 0 {
 		h.problemf("%s below min.insync.replicas: writes with acks=all fail", display.Plural(n, "partition"))
 	}
@@ -214,12 +332,14 @@ func (h *Report) addPartitions(o observation) {
 }
 
 // stateOf returns false for a partition that needs no attention.
-func (o observation) stateOf(topic string, p kmsg.MetadataResponseTopicPartition) (PartitionState, bool) {
-	adding, isMoving := o.adding[balance.PartitionID{Topic: topic, Index: p.Partition}]
-	outOfSync := slices.ContainsFunc(p.Replicas, func(id int32) bool { return !slices.Contains(p.ISR, id) && !slices.Contains(adding, id) })
+func (o *observation) stateOf(topic string, p kmsg.MetadataResponseTopicPartition) (PartitionState, bool) {
+	move, isMoving := o.moves[balance.PartitionID{Topic: topic, Index: p.Partition}]
+	outOfSync := slices.ContainsFunc(p.Replicas, func(id int32) bool { return !slices.Contains(p.ISR, id) && !slices.Contains(move.AddingReplicas, id) })
 	switch {
 	case p.Leader < 0:
 		return Leaderless, true
+	case o.quorum == nil && slices.ContainsFunc(p.ISR, func(id int32) bool { return !o.answered(id) }):
+		return Unavailable, true
 	case outOfSync && len(p.ISR) < o.minISR[topic]:
 		return BelowMinISR, true
 	case outOfSync:

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/client/health"
 	"millrace/broker/console/ui"
 )
 
@@ -18,16 +19,18 @@ type reassignment struct {
 	From, To, Adding []int32
 	// The bytes of all new replicas. Total is 0 if it is unknown.
 	Copied, Total int64
+	Waits         string // why the move makes no progress, if that is known
 }
 
 func (m reassignment) Percent() int64 { return 100 * m.Copied / m.Total }
 
 type reassignmentList struct {
-	Rows []reassignment
-	List ui.List
+	Rows  []reassignment
+	List  ui.List
+	Waits []string // why moves, a balance or a drain make no progress
 }
 
-func listReassignments(r *ui.Request) (ui.Response, error) {
+func (c *reportCache) listReassignments(r *ui.Request) (ui.Response, error) {
 	client, err := r.Client()
 	if err != nil {
 		return nil, err
@@ -54,7 +57,22 @@ func listReassignments(r *ui.Request) (ui.Response, error) {
 			l.Rows[i].measure(dirs)
 		}
 	}
+	s, err := c.snapshot(r)
+	if err == nil { // the page is useful without the reasons
+		l.explain(s.Report)
+	}
 	return ui.Page{Title: "Reassignments", View: views.View("reassignments.html"), Data: l, Live: []string{"results"}}, nil
+}
+
+func (l *reassignmentList) explain(report *health.Report) {
+	l.Waits = report.Waits
+	for i := range l.Rows {
+		m := &l.Rows[i]
+		at := slices.IndexFunc(report.Attention, func(p health.Partition) bool { return p.Topic == m.Topic && p.Partition == m.Partition })
+		if at >= 0 {
+			m.Waits = report.Attention[at].Waits
+		}
+	}
 }
 
 func reassignmentsOf(listed *kmsg.ListPartitionReassignmentsResponse) (all []reassignment) {

@@ -1,5 +1,5 @@
-// Package cluster has the console's pages about the cluster as a whole: the overview, the brokers with their disks, and
-// the reassignments.
+// Package cluster has the console's pages about the cluster as a whole: the overview, the brokers with their disks, the
+// reassignments and the settings for clients.
 package cluster
 
 import (
@@ -27,7 +27,8 @@ func Routes() []ui.Route {
 		{Pattern: "GET /brokers", Handle: reports.handle(listBrokers)},
 		{Pattern: "GET /brokers/{id}", Handle: reports.handle(showBroker)},
 		{Pattern: "GET /brokers/{id}/plots", Handle: brokerPlots},
-		{Pattern: "GET /reassignments", Handle: listReassignments},
+		{Pattern: "GET /reassignments", Handle: reports.listReassignments},
+		{Pattern: "GET /connect", Handle: showClientSettings},
 	}
 }
 
@@ -40,7 +41,7 @@ func tone(state string) string {
 		return "info"
 	case "follower":
 		return "neutral"
-	case "maintenance", "draining", "cordoned", "nearly-full", "stalled", string(health.UnderReplicated):
+	case "maintenance", "draining", "cordoned", "nearly-full", string(health.UnderReplicated):
 		return "warn"
 	}
 	return "bad"

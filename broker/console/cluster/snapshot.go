@@ -43,7 +43,7 @@ func (b broker) Running() bool { return b.State != "down" && b.State != "unreach
 // Data returns the size of the broker's replicas.
 func (b broker) Data() (sum display.Size) {
 	for _, d := range b.Disks {
-		sum += d.Data
+		sum += max(d.Data, 0)
 	}
 	return sum
 }
@@ -100,31 +100,39 @@ type reportCache struct {
 
 type cachedReport struct {
 	report  *health.Report
-	brokers string // which brokers answered; a change ends the reuse at once
+	brokers string // which brokers answered, and whether this node is ready; a change ends the reuse at once
 	expiry  time.Time
 }
 
 // handle returns a handler that passes a snapshot to page.
 func (c *reportCache) handle(page func(*ui.Request, *snapshot) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
-		client, err := r.Client()
+		s, err := c.snapshot(r)
 		if err != nil {
 			return nil, err
 		}
-		nodes, err := status.Fetch(r.Context(), client, status.Query{}) // also checks that the caller may still see a report
-		if err != nil {
-			return nil, err
-		}
-		report, err := c.report(r, client, nodes)
-		if err != nil {
-			return nil, err
-		}
-		return page(r, newSnapshot(report, nodes))
+		return page(r, s)
 	}
 }
 
+func (c *reportCache) snapshot(r *ui.Request) (*snapshot, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := status.Fetch(r.Context(), client, status.Query{}) // also checks that the caller may still see a report
+	if err != nil {
+		return nil, err
+	}
+	report, err := c.report(r, client, nodes)
+	if err != nil {
+		return nil, err
+	}
+	return newSnapshot(report, nodes), nil
+}
+
 func (c *reportCache) report(r *ui.Request, client *kgo.Client, nodes *status.Cluster) (*health.Report, error) {
-	caller, brokers, start := r.Caller().Key(), "", time.Now()
+	caller, brokers, start := r.Caller().Key(), fmt.Sprintln(r.Caller().Unready()), time.Now()
 	for _, n := range nodes.Nodes {
 		brokers += fmt.Sprintln(n.ID, n.Error)
 	}
@@ -145,6 +153,7 @@ func (c *reportCache) report(r *ui.Request, client *kgo.Client, nodes *status.Cl
 	if err != nil {
 		return nil, err
 	}
+	report.SetAddresses(r.Caller().ClientAddresses())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries[caller] = cachedReport{report, brokers, time.Now().Add(min(reuseFactor*time.Since(start), maxReportAge))}

@@ -3,11 +3,14 @@ package consoletest_test
 import (
 	"encoding/json"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/brokertest"
 	"millrace/broker/clustertest"
 	"millrace/broker/console/consoletest"
 )
@@ -73,4 +76,39 @@ func TestPlotsShowTraffic(t *testing.T) {
 			return slices.ContainsFunc(plots["throughput"].Series[0].Values, positive) && slices.ContainsFunc(plots["latency"].Series[0].Values, positive)
 		})
 	}
+}
+
+func TestEveryPageSaysThatThereIsNoController(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	c.CreateTopic("orders", [][]int32{{2, 1, 3}})
+	v := consoletest.Visit(t, c.Node(1).Broker, "User:ANONYMOUS")
+	v.Get("/topics").Want(200, "orders Healthy").Without("no controller")
+	c.Crash(c.Node(2), c.Node(3))
+	const banner = "This node has no controller"
+	v.Await("/users", banner)
+	var pages sync.WaitGroup
+	for path, want := range map[string]string{
+		"/": "writes fail", "/topics": "orders Unknown", "/topics/orders/partitions": "Last known leader", "/groups": "", "/reassignments": "", "/nowhere": "",
+	} {
+		pages.Go(func() {
+			text := v.Get(path).Text
+			untrue := func(claim string) bool { return strings.Contains(text, claim) }
+			if !strings.Contains(text, banner) || !strings.Contains(text, want) || slices.ContainsFunc([]string{"Healthy", "No groups", "within seconds"}, untrue) {
+				t.Errorf("%s: %s", path, text)
+			}
+		})
+	}
+	pages.Wait()
+}
+
+func TestPagesShowTheAddressesForClients(t *testing.T) {
+	t.Parallel()
+	n := brokertest.Start(t, map[string]string{
+		"listeners": "NODES://127.0.0.1:0,APPS://127.0.0.1:0", "advertised.listeners": "NODES://127.0.0.1:0,APPS://kafka.example.com:9092",
+		"listener.security.protocol.map": "NODES:PLAINTEXT,APPS:PLAINTEXT", "inter.broker.listener.name": "NODES",
+	})
+	v := consoletest.Visit(t, n.Broker, "User:ANONYMOUS")
+	v.Get("/").Want(200, "Healthy", "kafka.example.com:9092")
+	v.Get("/connect").Want(200, "Listener APPS bootstrap.servers=kafka.example.com:9092 security.protocol=PLAINTEXT", "Listener NODES between nodes")
 }

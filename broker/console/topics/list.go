@@ -30,10 +30,14 @@ func list(r *ui.Request) (ui.Response, error) {
 	}
 	p := listPage{Show: r.URL.Query().Get("show")}
 	var selected []topic
+	outdated := isOutdated(r)
 	for _, m := range all {
-		if t := newTopic(m); p.count(t) {
+		if t := newTopic(m, outdated); p.count(t) {
 			selected = append(selected, t)
 		}
+	}
+	if outdated {
+		p.Unhealthy = unknown
 	}
 	slices.SortFunc(selected, func(a, b topic) int { return strings.Compare(a.Name, b.Name) })
 	selected, p.List = ui.Paginate(r, selected, func(t topic) string { return t.Name })

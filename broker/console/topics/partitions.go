@@ -14,6 +14,7 @@ type partitionsPage struct {
 	Rows     []partitionRow
 	List     ui.List
 	MaxBytes int64
+	Outdated bool
 }
 
 type partitionRow struct {
@@ -29,12 +30,12 @@ type replica struct {
 }
 
 func showPartitions(r *ui.Request, t topic) (ui.Response, error) {
-	shown, list := ui.Paginate(r, t.Partitions, func(p partition) string { return strconv.Itoa(int(p.Partition)) + " " + healthOf(p).Text })
+	shown, list := ui.Paginate(r, t.Partitions, func(p partition) string { return strconv.Itoa(int(p.Partition)) + " " + t.healthOf(p).Text })
 	var online kadm.TopicsSet
 	addOnline(&online, t.Name, shown)
-	f, data := readFigures(r, online), partitionsPage{List: list, MaxBytes: 1}
+	f, data := readFigures(r, online), partitionsPage{List: list, MaxBytes: 1, Outdated: t.outdated}
 	for _, p := range shown {
-		row := partitionRow{partitionFigures: f.of(t.Name, p.Partition), Partition: p.Partition, Leader: p.Leader, Health: healthOf(p)}
+		row := partitionRow{partitionFigures: f.of(t.Name, p.Partition), Partition: p.Partition, Leader: p.Leader, Health: t.healthOf(p)}
 		for _, broker := range p.Replicas {
 			row.Replicas = append(row.Replicas, replica{broker, slices.Contains(p.ISR, broker)})
 		}

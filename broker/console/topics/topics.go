@@ -60,13 +60,16 @@ type topic struct {
 	Internal   bool
 	Partitions []partition // in ascending order, once ofTopic has sorted them
 	queues.Settings
+	outdated bool // this node is not ready, so the leaders and the ISRs may have changed
 }
 
 type partition = kmsg.MetadataResponseTopicPartition
 
-func newTopic(t kmsg.MetadataResponseTopic) topic {
-	return topic{Name: *t.Topic, Internal: t.IsInternal, Partitions: t.Partitions}
+func newTopic(t kmsg.MetadataResponseTopic, outdated bool) topic {
+	return topic{Name: *t.Topic, Internal: t.IsInternal, Partitions: t.Partitions, outdated: outdated}
 }
+
+func isOutdated(r *ui.Request) bool { return len(r.Caller().Unready()) > 0 }
 
 // addSettings ignores errors, because a page is useful without its badges.
 func addSettings(r *ui.Request, topics []topic) {
@@ -112,7 +115,7 @@ func ofTopic(handle func(*ui.Request, topic) (ui.Response, error)) func(*ui.Requ
 		if err != nil {
 			return nil, err
 		}
-		topics := []topic{newTopic(found[0])}
+		topics := []topic{newTopic(found[0], isOutdated(r))}
 		addSettings(r, topics)
 		t := topics[0]
 		slices.SortFunc(t.Partitions, func(a, b partition) int { return int(a.Partition - b.Partition) })
@@ -138,9 +141,13 @@ var (
 	healthy         = health{"ok", "Healthy"}
 	underReplicated = health{"warn", "Under-replicated"}
 	offline         = health{"bad", "Offline"}
+	unknownHealth   = health{"neutral", "Unknown"}
 )
 
-func healthOf(partitions ...partition) health {
+func (t topic) healthOf(partitions ...partition) health {
+	if t.outdated {
+		return unknownHealth
+	}
 	h := healthy
 	for _, p := range partitions {
 		if p.Leader < 0 {
@@ -154,7 +161,7 @@ func healthOf(partitions ...partition) health {
 }
 
 // Health returns that of the worst partition.
-func (t topic) Health() health { return healthOf(t.Partitions...) }
+func (t topic) Health() health { return t.healthOf(t.Partitions...) }
 
 // Tabs returns the topic's pages.
 func (t topic) Tabs() (tabs []ui.Link) {

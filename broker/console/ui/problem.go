@@ -69,6 +69,9 @@ func (r *Request) Explain(err error) *Problem {
 		return &Problem{Status: http.StatusServiceUnavailable, Title: "This node is busy", Text: text}
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return &Problem{http.StatusNotFound, "Not found", text, "millrace topic list"}
+	case (errors.Is(err, context.DeadlineExceeded) || records.IsTemporary(err)) && len(r.Caller().Unready()) > 0:
+		text = "This node is not ready. " + sentence(r.Caller().Unready()[0].Message)
+		return &Problem{http.StatusServiceUnavailable, "No answer from the cluster", text, "millrace cluster status"}
 	case errors.Is(err, context.DeadlineExceeded):
 		text = "A broker did not answer in time."
 		fallthrough

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"millrace/broker/condition"
 )
 
 // Response is a Page, a Fragment, a Redirect, JSON or a Stream.
@@ -32,7 +34,8 @@ type frame struct {
 	Content      template.HTML
 	Section      string
 	Theme, Flash string
-	Refresh      string // selects the live elements
+	Refresh      string         // selects the live elements
+	Unready      condition.List // of this node
 	User         string
 	CanLogOut    bool
 }
@@ -42,8 +45,9 @@ func (p Page) write(w http.ResponseWriter, r *Request) (err error) {
 	if caller := r.Caller(); caller.Principal.Authenticated() {
 		f.User, f.CanLogOut = r.User(), caller.Session
 	}
+	f.Unready = r.Caller().Unready()
 	if len(p.Live) > 0 && r.Method == http.MethodGet {
-		f.Refresh = "#" + strings.Join(p.Live, ",#")
+		f.Refresh = "#" + strings.Join(p.Live, ",#") + ",#banner"
 	}
 	if f.Content, err = p.View.Render(p.Data); err != nil {
 		return err
