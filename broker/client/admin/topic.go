@@ -94,14 +94,6 @@ func (c *Client) awaitPartitions(ctx context.Context, topic string, applied func
 // Sizes maps topics and partitions to bytes.
 type Sizes map[string]map[int32]int64
 
-// Topic returns the sum over a topic's partitions.
-func (s Sizes) Topic(topic string) (bytes int64) {
-	for _, size := range s[topic] {
-		bytes += size
-	}
-	return bytes
-}
-
 // Sizes returns the size of the largest replica of each given partition. A nil set means all partitions. With an error,
 // it returns the sizes at the brokers that did answer.
 func (c *Client) Sizes(ctx context.Context, partitions kadm.TopicsSet) (Sizes, error) {

@@ -41,17 +41,17 @@ func (s *session) cancelBalance(p *placement) error {
 		return errKafkaCancel
 	}
 	if !p.Balancing {
-		return s.finish(newPlanReport(p, nil), "finished", "No balance is in progress.")
+		return s.finish(newPlanReport(p, nil, noPartition), "finished", "No balance is in progress.")
 	}
 	if err := s.alterGoal(kadm.DeleteConfig, config.BalanceRequested, ""); err != nil {
 		return err
 	}
-	return s.finish(newPlanReport(p, nil), "cancelled", "Cancelled the balance. The moves that have started will finish.")
+	return s.finish(newPlanReport(p, nil, noPartition), "cancelled", "Cancelled the balance. The moves that have started will finish.")
 }
 
 func (s *session) balance(p *placement, flags moveFlags) error {
 	plan := balance.Balance(p.Cluster, balance.Requested)
-	report := newPlanReport(p, plan)
+	report := newPlanReport(p, plan, anyPartition)
 	s.printPlan(report, flags.dryRun)
 	for _, b := range p.Brokers {
 		if !b.TakesReplicas() {

@@ -49,13 +49,13 @@ func (s *session) cancelDrain(p *placement, b *balance.Broker) error {
 		return errKafkaCancel
 	}
 	if b.Mode != balance.Draining {
-		return s.finish(newPlanReport(p, nil), "finished", "Broker %d is not being drained.", b.ID)
+		return s.finish(newPlanReport(p, nil, noPartition), "finished", "Broker %d is not being drained.", b.ID)
 	}
 	if err := s.alterGoal(kadm.SubtractConfig, config.DrainingBrokers, fmt.Sprint(b.ID)); err != nil {
 		return err
 	}
 	b.Mode = balance.Serving
-	return s.finish(newPlanReport(p, nil), "cancelled", "Cancelled the drain of broker %d. Run `millrace cluster balance` to give it replicas again.", b.ID)
+	return s.finish(newPlanReport(p, nil, noPartition), "cancelled", "Cancelled the drain of broker %d. Run `millrace cluster balance` to give it replicas again.", b.ID)
 }
 
 func (s *session) drain(p *placement, b *balance.Broker, flags moveFlags) error {
@@ -68,7 +68,7 @@ func (s *session) drain(p *placement, b *balance.Broker, flags moveFlags) error 
 	if err != nil && !inProgress { // otherwise awaitDrain reports what the drain waits for
 		return fmt.Errorf("cannot drain broker %d: %w", b.ID, err)
 	}
-	report := newPlanReport(p, plan)
+	report := newPlanReport(p, plan, func(*balance.Partition) bool { return len(plan) > 0 })
 	s.printPlan(report, flags.dryRun)
 	if flags.dryRun {
 		return s.finish(report, "planned", dryRunResult)
@@ -107,16 +107,8 @@ func (s *session) checkNotVoter(id int32) error {
 }
 
 func (s *session) awaitDrain(id int32, report *planReport) error {
-	// A partition whose move has just started or ended can seem to have too many replicas, so an obstacle must persist.
-	var previous, noted string
 	_, err := s.awaitMoves("draining", func(p *placement) (balance.Plan, bool) {
-		rest, err := balance.Drain(p.Cluster)
-		obstacle := fmt.Sprint(err)
-		if err != nil && obstacle == previous && obstacle != noted {
-			noted = obstacle
-			s.notef("\nThe drain is waiting: %s", obstacle)
-		}
-		previous = obstacle
+		rest, _ := balance.Drain(p.Cluster) // the controller reports the obstacle
 		b := p.Broker(id)
 		return rest, b == nil || b.Mode != balance.Draining
 	})

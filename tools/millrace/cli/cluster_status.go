@@ -17,10 +17,12 @@ func clusterStatusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show brokers, quorum, disks and the partitions that need attention",
 		Long: "Show the brokers, the controller quorum, the disks, and the partitions that need attention.\n\n" +
-			"The exit status is 1 if the cluster is unhealthy: a broker or voter is down, there is no controller, a log dir\n" +
-			"is offline or nearly full, or a partition has no leader or has replicas that are out of sync.",
-		Example: "  millrace cluster status\n  millrace cluster status --json | jq .problems",
-		Args:    arguments(0, 0),
+			"The exit status is 1 if the cluster has a problem, which is anything that makes clients fail or wait: a node is down\n" +
+			"or reports trouble, there is no controller, a disk is offline, stalled or full, or a partition has no leader or has\n" +
+			"replicas that are out of sync. Warnings and waiting moves do not change the exit status.",
+		Annotations: map[string]string{reportsOutages: "true"},
+		Example:     "  millrace cluster status\n  millrace cluster status --json | jq .problems",
+		Args:        arguments(0, 0),
 	}, func(s *session, _ []string) error {
 		h, err := s.checkHealth()
 		if err != nil {
@@ -47,7 +49,11 @@ func (s *session) checkHealth() (*health.Report, error) {
 }
 
 func (s *session) printHealth(h *health.Report) {
-	s.printf("Cluster %s has %s, %s and %s.\n", h.ClusterID, plural(len(h.Brokers), "broker"), plural(h.Topics, "topic"), plural(h.Partitions, "partition"))
+	if h.Metadata == health.Unknown {
+		s.printf("Cluster %s has %s. Its topics are unknown.\n", h.ClusterID, plural(len(h.Brokers), "broker"))
+	} else {
+		s.printf("Cluster %s has %s, %s and %s.\n", h.ClusterID, plural(len(h.Brokers), "broker"), plural(h.Topics, "topic"), plural(h.Partitions, "partition"))
+	}
 	t := s.table("BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS")
 	for _, b := range h.Brokers {
 		t.row(b.ID, b.Address, b.Rack, b.State, b.Leaders, b.Replicas)
@@ -79,10 +85,18 @@ func (s *session) printHealth(h *health.Report) {
 		}
 	}
 	s.printExposure(h)
+	s.printList("Warnings:", h.Warnings)
+	s.printList("Moves are waiting:", h.Waits)
 	if h.Healthy {
 		s.printf("\nThe cluster is healthy.")
 	} else {
-		s.printf("\nThe cluster is unhealthy:\n  %s", strings.Join(h.Problems, "\n  "))
+		s.printList("The cluster is unhealthy:", h.Problems)
+	}
+}
+
+func (s *session) printList(heading string, lines []string) {
+	if len(lines) > 0 {
+		s.printf("\n%s\n  %s", heading, strings.Join(lines, "\n  "))
 	}
 }
 

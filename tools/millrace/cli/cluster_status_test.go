@@ -1,8 +1,17 @@
 package cli
 
 import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
 	"millrace/broker/clustertest"
@@ -72,4 +81,105 @@ func TestClusterStatusWarnsOfAListenerWithoutAuthentication(t *testing.T) {
 	if status != 0 || !strings.Contains(output, "WITHOUT AUTHENTICATION") || !strings.Contains(output, "broker 1: PLAINTEXT://0.0.0.0:0") {
 		t.Errorf("exit status %d:\n%s", status, output)
 	}
+}
+
+// wantOutput runs a command line, and fails the test unless it has the exit status and prints all the texts.
+func (tr *transcript) wantOutput(input, line string, status int, texts ...string) {
+	tr.t.Helper()
+	output, got := tr.try(input, line)
+	if got != status || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(output, text) }) {
+		tr.t.Errorf("%s: want the exit status %d and %q, got %d:\n%s", line, status, texts, got, output)
+	}
+}
+
+func TestVerbsNameTheMissingControllerAsTheCause(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{})
+	c.CreateTopic("orders", [][]int32{{2, 1, 3}})
+	c.Crash(c.Node(2), c.Node(3))
+	c.Await("node 1 misses the controller", func() bool { return c.Node(1).Metric("quorum_leader") < 0 })
+	const note, cause = "WARNING: broker 1 has no controller", "a majority of the voters; see `millrace cluster status`"
+	tr := newTranscript(t, c.Node(1).Addr)
+	var verbs sync.WaitGroup
+	verbs.Go(func() { tr.wantOutput("one", "produce orders --timeout 2s", 1, note, cause) })
+	verbs.Go(func() { tr.wantOutput("", "consume orders --timeout 2s", 1, note, cause) })
+	verbs.Go(func() { tr.wantOutput("", "group list --timeout 2s", 1, note, cause) })
+	verbs.Go(func() {
+		tr.wantOutput("", "topic describe orders --timeout 2s", 0, note, "out of date", "an unknown size")
+	})
+	verbs.Go(func() { tr.wantOutput("", "cluster status", 1, "no controller answers", "unavailable", "writes fail") })
+	verbs.Wait()
+}
+
+func TestClusterStatusWarnsOfACertificateThatEndsSoon(t *testing.T) {
+	tr := securedNode(t, "security renew DIR/node1/node.pem --dir DIR --valid 5d")
+	tr.await("cluster status", "the certificate of listener")
+	tr.wantOutput("", "cluster status", 0, "millrace security renew", "The cluster is healthy")
+}
+
+func TestABalancePlanShowsWhoLeadsNow(t *testing.T) {
+	tr, c := threeBrokers(t, slices.Repeat([][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, 2))
+	c.Stop(c.Node(3))
+	c.Start(c.Node(3))
+	tr.await("cluster status", "The cluster is healthy")
+	tr.wantOutput("", "cluster balance --dry-run", 0, "4->2", "0->2")
+	tr.wantOutput("", "cluster status", 0, "the leaders are uneven", "the quorum has 1 voter")
+}
+
+func TestADrainThatWaitsSaysWhy(t *testing.T) {
+	tr, c := threeBrokers(t, [][]int32{{1, 3}})
+	c.Stop(c.Node(3))
+	ctx, cancel := context.WithTimeout(t.Context(), clustertest.Timeout)
+	defer cancel()
+	notes, errOut := io.Pipe()
+	go func() {
+		defer errOut.Close()
+		tr.execute(ctx, strings.NewReader(""), io.Discard, errOut, "cluster drain 1 --yes")
+	}()
+	line, _ := bufio.NewReader(notes).ReadString('\n')
+	cancel()
+	io.Copy(io.Discard, notes)
+	if !strings.Contains(line, "The move of orders-0 is waiting: the replica on broker 3 is out of sync") {
+		t.Errorf("got the note %q", line)
+	}
+}
+
+// refusingMetadata returns the address of a proxy to a broker that closes the connection at each Metadata request, as a
+// broker does that is not current.
+func refusingMetadata(t *testing.T, broker string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	serve := func(in net.Conn) {
+		defer in.Close()
+		out, err := net.Dial("tcp", broker)
+		if err != nil {
+			return
+		}
+		defer out.Close()
+		go io.Copy(in, out)
+		for header := make([]byte, 6); ; { // size(4) key(2)
+			_, err := io.ReadFull(in, header)
+			if err != nil || kmsg.Key(binary.BigEndian.Uint16(header[4:])) == kmsg.Metadata {
+				return
+			}
+			out.Write(header)
+			io.CopyN(out, in, int64(binary.BigEndian.Uint32(header))-2)
+		}
+	}
+	go func() {
+		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
+			go serve(in)
+		}
+	}()
+	return l.Addr().String()
+}
+
+func TestVerbsPassABrokerThatRefusesMetadata(t *testing.T) {
+	tr := singleNode(t).withOrders()
+	seed := refusingMetadata(t, tr.brokers)
+	tr.wantOutput("", "cluster status --brokers "+seed, 0, "1 topic and 2 partitions")
+	tr.wantOutput("", "topic describe orders --brokers "+seed, 0, "2 partitions")
 }

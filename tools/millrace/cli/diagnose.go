@@ -6,12 +6,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,7 +31,7 @@ func (s *session) diagnose(broker string, err error) error {
 			return mismatch
 		}
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+	if isClosedConnection(err) {
 		return fmt.Errorf("the server at %s closed the connection; a broker does that until it is ready, which needs a majority "+
 			"of the voters, so check its log", broker)
 	}

@@ -42,10 +42,23 @@ func (s *session) explain(err error) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return &admin.Error{Code: err, Message: "the cluster has no authorizer, so it allows everything; set authorizer.class.name on every node, as docs/security.md describes"}
 	}
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		return fmt.Errorf("%w; check that this broker is running, and that its advertised.listeners is reachable from here", err)
+	op, ok := errors.AsType[*net.OpError](err)
+	dialFailed := ok && op.Op == "dial"
+	stall, stalled := errors.AsType[*stalledError](err)
+	temporary := kerr.IsRetriable(err) || errors.Is(err, context.DeadlineExceeded)
+	var outage string
+	if s.client != nil && (dialFailed || stalled || temporary || isClosedConnection(err)) {
+		outage = s.outage()
 	}
-	if kerr.IsRetriable(err) || errors.Is(err, context.DeadlineExceeded) {
+	switch {
+	case outage != "" && stalled:
+		stall.advice = outage + "; see `millrace cluster status`"
+		return stall
+	case outage != "":
+		return fmt.Errorf("%w; %s; see `millrace cluster status`", err, outage)
+	case dialFailed:
+		return fmt.Errorf("%w; check that this broker is running, and that its advertised.listeners is reachable from here", err)
+	case temporary:
 		return fmt.Errorf("%w; check `millrace cluster status` and try again", err)
 	}
 	return err

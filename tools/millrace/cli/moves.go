@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -41,9 +42,10 @@ type brokerChange struct {
 }
 
 type brokerLoad struct {
-	Bytes    size `json:"bytes"`
-	Replicas int  `json:"replicas"`
-	Leaders  int  `json:"preferred_leaders"`
+	Bytes     size `json:"bytes"`
+	Replicas  int  `json:"replicas"`
+	Leaders   int  `json:"leaders"`
+	Preferred int  `json:"preferred_leaders"`
 }
 
 type plannedMove struct {
@@ -55,12 +57,16 @@ type plannedMove struct {
 	LogDirs   map[int32]string `json:"log_dirs,omitempty"` // of the copies on brokers that have several
 }
 
-func newPlanReport(p *placement, plan balance.Plan) *planReport {
+// newPlanReport describes a plan, after which the elected partitions get their preferred leaders.
+func newPlanReport(p *placement, plan balance.Plan, elected func(*balance.Partition) bool) *planReport {
 	r := &planReport{State: "planned", Bytes: size(plan.Bytes()), Moves: []plannedMove{}}
 	before, after := p.Loads(), p.After(plan).Loads()
-	load := func(l balance.Load) brokerLoad { return brokerLoad{size(l.Bytes), l.Replicas, l.Leaders} }
+	leadersBefore, leadersAfter := p.leaders(nil, noPartition), p.leaders(plan, elected)
+	load := func(l balance.Load, leaders int) brokerLoad {
+		return brokerLoad{size(l.Bytes), l.Replicas, leaders, l.Leaders}
+	}
 	for _, b := range p.Brokers {
-		r.Brokers = append(r.Brokers, brokerChange{b.ID, b.Rack, stateOf(&b), load(before[b.ID]), load(after[b.ID])})
+		r.Brokers = append(r.Brokers, brokerChange{b.ID, b.Rack, stateOf(&b), load(before[b.ID], leadersBefore[b.ID]), load(after[b.ID], leadersAfter[b.ID])})
 	}
 	for _, m := range plan {
 		dirs := map[int32]string{}
@@ -72,6 +78,25 @@ func newPlanReport(p *placement, plan balance.Plan) *planReport {
 		r.Moves = append(r.Moves, plannedMove{m.Topic, m.Index, size(m.Bytes), balance.BrokerIDs(m.From), balance.BrokerIDs(m.To), dirs})
 	}
 	return r
+}
+
+// leaders counts the partitions that each broker will lead after a plan. A preferred leader that is down or in maintenance
+// is not elected.
+func (p *placement) leaders(plan balance.Plan, elected func(*balance.Partition) bool) map[int32]int {
+	mayLead := func(r balance.Replica) bool {
+		b := p.Broker(r.Broker)
+		return b != nil && b.Status == balance.Up && b.Mode != balance.Maintenance
+	}
+	counts := map[int32]int{}
+	for i, next := range p.After(plan).Partitions {
+		now := &p.Partitions[i]
+		leader, first := now.Leader, slices.IndexFunc(next.Replicas, mayLead)
+		if leader >= 0 && first >= 0 && (first == 0 && elected(now) || !next.IsOn(leader)) {
+			leader = next.Replicas[first].Broker
+		}
+		counts[leader]++
+	}
+	return counts
 }
 
 func stateOf(b *balance.Broker) string {
@@ -137,12 +162,19 @@ const (
 func (s *session) awaitMoves(label string, remaining func(*placement) (rest balance.Plan, done bool)) (*placement, error) {
 	bar := s.progress(label)
 	var total int64
+	waits := waitNotes{checked: time.Now()}
 	last, err := s.awaitPlacement(func(p *placement) bool {
 		rest, done := remaining(p)
 		partitions, bytes := len(rest), rest.Bytes()
 		for i := range p.Partitions {
 			if q := &p.Partitions[i]; q.Moving() {
 				partitions, bytes = partitions+1, bytes+q.BytesToCopy
+			}
+		}
+		if !done {
+			for _, reason := range waits.poll(s) {
+				bar.clear()
+				s.notef("%s%s.", strings.ToUpper(reason[:1]), reason[1:])
 			}
 		}
 		total = max(total, bytes)
@@ -154,6 +186,37 @@ func (s *session) awaitMoves(label string, remaining func(*placement) (rest bala
 		s.notef("The cluster continues with the moves. Run the same command again to follow them.")
 	}
 	return last, err
+}
+
+// waitCheckInterval is how often a verb that follows moves looks for the reasons why they wait.
+const waitCheckInterval = time.Second
+
+// waitNotes finds the reasons why moves wait. A partition whose move has just started or ended can seem to be blocked, so a
+// reason counts only if two checks in a row have it.
+type waitNotes struct {
+	checked time.Time
+	seen    map[string]int // in how many checks in a row
+}
+
+// poll returns the reasons that have just begun to count.
+func (w *waitNotes) poll(s *session) (reasons []string) {
+	if time.Since(w.checked) < waitCheckInterval {
+		return nil
+	}
+	h, err := health.Check(s.ctx, s.client)
+	w.checked = time.Now()
+	if err != nil { // awaitPlacement reports an error that lasts
+		return nil
+	}
+	seen := map[string]int{}
+	for _, reason := range h.Waits {
+		seen[reason] = w.seen[reason] + 1
+		if seen[reason] == 2 && reason != "" {
+			reasons = append(reasons, reason)
+		}
+	}
+	w.seen = seen
+	return reasons
 }
 
 // reassign starts all moves of a plan as plain reassignments.
@@ -212,6 +275,7 @@ func (s *session) electPreferred(p *placement, chosen func(*balance.Partition) b
 }
 
 func anyPartition(*balance.Partition) bool { return true }
+func noPartition(*balance.Partition) bool  { return false }
 
 const kafkaNote = "This cluster has no balancer, so all moves start at once as plain reassignments, without a throttle."
 

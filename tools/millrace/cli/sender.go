@@ -149,7 +149,7 @@ func (s *sender) failIfStalled(timeout time.Duration) {
 			acknowledged, since = n, time.Now()
 		}
 	}
-	s.fail(fmt.Errorf("no acknowledgement for %s (check `millrace cluster status`, and whether the topic has reached its queue.max.bytes)", timeout))
+	s.fail(&stalledError{fmt.Sprint("no acknowledgement for ", timeout), "check `millrace cluster status`, and whether the topic has reached its queue.max.bytes"})
 }
 
 // close waits until every record is acknowledged or has failed, and closes the client.

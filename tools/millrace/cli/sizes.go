@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/broker/client/admin"
+	"millrace/broker/client/display"
 )
 
 // reportTimeout bounds each part of a report. Reports are needed most while a broker is down, so they show what they
@@ -26,7 +27,19 @@ func (s *session) partitionSizes(partitions kadm.TopicsSet) admin.Sizes {
 	defer cancel()
 	sizes, err := s.manage.Sizes(s.ctx, partitions)
 	if err != nil {
-		s.notef("Sizes may be too low: %v", admin.Concise(err))
+		s.notef("Some sizes may be unknown: %v", admin.Concise(err))
 	}
 	return sizes
+}
+
+// sizeOf returns the sum over some partitions of a topic. It is unknown unless a broker has reported each of them.
+func sizeOf(sizes admin.Sizes, topic string, partitions ...int32) (sum size) {
+	for _, p := range partitions {
+		bytes, ok := sizes[topic][p]
+		if !ok {
+			return size(display.UnknownSize)
+		}
+		sum += size(bytes)
+	}
+	return sum
 }

@@ -10,8 +10,9 @@ import (
 func topCommand() *cobra.Command {
 	var once bool
 	cmd := online(&cobra.Command{
-		Use:   "top",
-		Short: "Watch throughput, latency, disks, topics and lag live",
+		Annotations: map[string]string{reportsOutages: "true"},
+		Use:         "top",
+		Short:       "Watch throughput, latency, disks, topics and lag live",
 		Long: "Watch the cluster live: its health, the throughput and latency of each broker, the busiest topics, the groups with\n" +
 			"most lag, and the disks. Keys: 1 to 6 or Tab choose a page, s sorts by the next column, the arrows scroll, and q quits.\n\n" +
 			"With --once or --json, or if the output is not a terminal, it prints the current figures and exits.",

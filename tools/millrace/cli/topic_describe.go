@@ -53,15 +53,17 @@ func describeTopic(s *session, args []string) error {
 	}
 	d := describedTopic{Topic: t.Topic, Replicas: t.Partitions.NumReplicas(), Partitions: describePartitions(s, t)}
 	d.Configs = slices.DeleteFunc(configs, func(c admin.Config) bool { return c.Source != admin.SourceTopic })
-	for _, p := range d.Partitions {
-		d.Size += p.Size
-	}
 	settings := s.queueSettings(s.topicNames())
 	brief, cancel := s.briefly()
 	defer cancel()
 	d.topicQueue, d.Views = brief.topicQueue(t.Topic, settings[t.Topic]), queues.Views(settings, t.Topic)
+	d.sumSizes()
 	return s.show(d, func() {
-		s.printf("Topic %s has %s, %s and %s.", d.Topic, plural(len(d.Partitions), "partition"), plural(d.Replicas, "replica"), d.Size)
+		total := d.Size.String()
+		if d.Size < 0 {
+			total = "an unknown size"
+		}
+		s.printf("Topic %s has %s, %s and %s.", d.Topic, plural(len(d.Partitions), "partition"), plural(d.Replicas, "replica"), total)
 		d.print(s, d.Views)
 		s.printf("")
 		table := s.table("PARTITION", "LEADER", "REPLICAS", "IN-SYNC", "START", "END", "SIZE")
@@ -74,6 +76,21 @@ func describeTopic(s *session, args []string) error {
 			printConfigs(s, d.Configs)
 		}
 	})
+}
+
+// sumSizes sets the topic's size, which is unknown if that of a partition is.
+func (d *describedTopic) sumSizes() {
+	for i := range d.Partitions {
+		p := &d.Partitions[i]
+		if d.ViewOf != "" {
+			p.Size = 0 // its records are those of its source
+		}
+		if p.Size < 0 {
+			d.Size = p.Size
+			return
+		}
+		d.Size += p.Size
+	}
 }
 
 func describePartitions(s *session, t kadm.TopicDetail) (described []describedPartition) {
@@ -99,7 +116,7 @@ func describePartitions(s *session, t kadm.TopicDetail) (described []describedPa
 	for _, p := range t.Partitions.Sorted() {
 		described = append(described, describedPartition{
 			Partition: p.Partition, Leader: optional(p.Leader), Replicas: p.Replicas, InSync: sortedIDs(p.ISR),
-			Start: offsetOf(starts, p.Partition), End: offsetOf(ends, p.Partition), Size: size(sizes[t.Topic][p.Partition]),
+			Start: offsetOf(starts, p.Partition), End: offsetOf(ends, p.Partition), Size: sizeOf(sizes, t.Topic, p.Partition),
 		})
 	}
 	return described

@@ -46,7 +46,10 @@ func listTopics(s *session, all bool) error {
 	defer cancel()
 	for _, t := range topics.Sorted() {
 		l := listedTopic{Topic: t.Topic, Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(), Internal: t.IsInternal}
-		l.Size, l.topicQueue = size(sizes.Topic(t.Topic)), brief.topicQueue(t.Topic, settings[t.Topic])
+		l.Size, l.topicQueue = sizeOf(sizes, t.Topic, t.Partitions.Numbers()...), brief.topicQueue(t.Topic, settings[t.Topic])
+		if l.ViewOf != "" {
+			l.Size = 0 // its records are those of its source
+		}
 		listed = append(listed, l)
 	}
 	return s.show(listed, func() {

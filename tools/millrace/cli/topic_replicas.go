@@ -23,7 +23,7 @@ func (s *session) setReplicas(topic string, n int, flags moveFlags) error {
 	if err != nil {
 		return fmt.Errorf("cannot change the replication factor to %d: %w", n, err)
 	}
-	report := newPlanReport(p, plan)
+	report := newPlanReport(p, plan, chosen)
 	s.printPlan(report, flags.dryRun)
 	if flags.dryRun {
 		return s.finish(report, "planned", dryRunResult)

@@ -12,6 +12,9 @@ type size int64
 
 func (s size) String() string { return display.Size(s).String() }
 
+// MarshalJSON implements json.Marshaler. An unknown size is null.
+func (s size) MarshalJSON() ([]byte, error) { return display.Size(s).MarshalJSON() }
+
 func (s *size) Set(text string) error {
 	n, err := config.ParseSize(text)
 	*s = size(n)

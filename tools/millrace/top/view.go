@@ -11,6 +11,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"millrace/broker/client/display"
+	"millrace/broker/client/health"
 	"millrace/broker/status"
 )
 
@@ -90,8 +91,11 @@ func (s Snapshot) headline(most int) []string {
 	if len(problems) > 0 {
 		state = bad.Styled(display.Plural(len(problems), "problem"))
 	}
-	lines := []string{fmt.Sprintf("%s  %s, %s, %s  %s", state, display.Plural(len(s.Status.Nodes), "broker"),
-		display.Plural(h.Topics, "topic"), display.Plural(h.Partitions, "partition"), faint.Styled("cluster "+printable(s.Status.ID)))}
+	topics := display.Plural(h.Topics, "topic") + ", " + display.Plural(h.Partitions, "partition")
+	if h.Metadata == health.Unknown {
+		topics = "topics unknown"
+	}
+	lines := []string{fmt.Sprintf("%s  %s, %s  %s", state, display.Plural(len(s.Status.Nodes), "broker"), topics, faint.Styled("cluster "+printable(s.Status.ID)))}
 	for _, p := range problems[:min(len(problems), most)] {
 		lines = append(lines, "  "+warning.Styled(printable(p)))
 	}
