@@ -20,6 +20,15 @@ groups:
           summary: "{{ $labels.instance }} has restarted more than 3 times in 30 minutes."
           runbook_url: OPERATIONS.md#a-node-is-down
 
+      # The kinds that are left out have rules of their own.
+      - alert: MillraceNodeHasProblem
+        expr: millrace_conditions{severity!="warning", kind!~"dir-.*|replica-.*|transaction-hanging"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} fails some clients: {{ $labels.kind }}."
+          runbook_url: OPERATIONS.md#a-node-reports-a-problem
+
       - alert: MillraceLogDirOffline
         expr: millrace_log_dir_offline > 0
         labels: {severity: critical}

@@ -531,6 +531,26 @@ tests:
               summary: "2 brokers are stopped or unreachable."
               runbook_url: OPERATIONS.md#a-node-is-down
 
+  - name: MillraceNodeHasProblem
+    interval: 1m
+    input_series:
+      - series: 'millrace_conditions{job="millrace", cluster="main", instance="a:9644", kind="coordinator-unavailable", severity="problem"}'
+        values: _ 1x60
+      - series: 'millrace_conditions{job="millrace", cluster="main", instance="a:9644", kind="no-controller", severity="unready"}'
+        values: 0 0 0 0 1 0x60
+      - series: 'millrace_conditions{job="millrace", cluster="main", instance="a:9644", kind="certificate-expiry", severity="warning"}'
+        values: 1x60
+      - series: 'millrace_conditions{job="millrace", cluster="main", instance="a:9644", kind="dir-full", severity="problem"}'
+        values: 1x60
+    alert_rule_test:
+      - alertname: MillraceNodeHasProblem
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: millrace, cluster: main, instance: "a:9644", kind: coordinator-unavailable}
+            exp_annotations:
+              summary: "a:9644 fails some clients: coordinator-unavailable."
+              runbook_url: OPERATIONS.md#a-node-reports-a-problem
+
   - name: MillraceDrainBlocked
     interval: 1m
     input_series:
