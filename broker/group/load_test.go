@@ -207,10 +207,17 @@ func TestFailedLoadIsTriedAgain(t *testing.T) {
 	}
 	b.restart()
 	wantCode(t, "DescribeGroups", b.describe(5, "g").ErrorCode, 16)
+	outages := b.s.Outages()
+	if len(outages) != len(b.disk.partitions) || outages[0].Err == nil {
+		t.Errorf("outages %v", outages)
+	}
 	for _, p := range b.disk.partitions {
 		p.readErr = nil
 	}
 	b.advance(2 * time.Second)
+	if len(b.s.Outages()) > 0 {
+		t.Errorf("outages %v after the retry", b.s.Outages())
+	}
 	if got := b.committed("g", "t1", 0); got != 5 {
 		t.Fatalf("offset %d", got)
 	}

@@ -214,7 +214,7 @@ func (h *Report) judgeBroker(o *observation, b kmsg.DescribeClusterResponseBroke
 		h.problemf("broker %d does not answer at %s (%s); start it", id, address, display.NetworkCause(a.err))
 		return "unreachable"
 	case a.err != nil:
-		h.problemf("broker %d does not answer at %s (%s); check the process and its advertised.listeners", id, address, display.NetworkCause(a.err))
+		h.problemf("broker %d does not answer at %s (%s); check the process, its log and its advertised.listeners", id, address, display.NetworkCause(a.err))
 		return "unreachable"
 	}
 	goal := o.goals.Broker(id)
