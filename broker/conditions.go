@@ -39,9 +39,11 @@ func (b *Broker) conditions() condition.List {
 	checkOpenFiles(&l)
 	b.tls.check(&l, time.Now())
 	if b.controller != nil {
+		b.checkElections(&l)
 		b.checkMoves(&l)
 	}
 	if b.config.Cluster.IsBroker {
+		b.checkLinks(&l)
 		b.checkPartitions(&l)
 		b.checkCoordinators(&l)
 		b.checkDelayedMessages(&l)

@@ -3,6 +3,7 @@ package broker
 import (
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -10,7 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/condition"
+	"millrace/broker/meta"
 	"millrace/replication/election"
+	"millrace/replication/isr"
 )
 
 // checkDirs finds the log dirs that are offline, stalled or full. One that is offline does not make the node unready,
@@ -60,9 +63,18 @@ func (b *Broker) checkMembership(l *condition.List) {
 	case !b.config.Cluster.IsBroker:
 	case !registered || self.Status != election.Active:
 		l.Add(condition.New(condition.Unready, condition.Fenced, "the broker is fenced or shutting down, so it leads no partitions"))
-	case !b.client.ControllerReachable():
-		l.Add(condition.New(condition.Unready, condition.NoController,
-			"the controller, node %d, does not answer heartbeats; check that node and the network", leadership.Leader).IfLasting())
+	}
+	why := b.client.WhyNotCurrent()
+	if b.config.Cluster.IsBroker && why != "" && leadership.Leader >= 0 {
+		l.Add(condition.New(condition.Unready, condition.NotCurrent, "the broker is not current and may refuse clients, because %s", why).IfLasting())
+	}
+}
+
+// checkLinks finds the active brokers that this broker cannot reach.
+func (b *Broker) checkLinks(l *condition.List) {
+	for _, id := range b.lifecycle.Unreachable() {
+		l.Add(condition.New(condition.Problem, condition.BrokerUnreachable,
+			"broker %d cannot be reached from here; check the network, and its inter-broker listener", id).About(fmt.Sprint(id)).IfLasting())
 	}
 }
 
@@ -106,6 +118,23 @@ func checkExpiry(l *condition.List, now time.Time, onceExpired condition.Severit
 		l.Add(condition.New(onceExpired, condition.CertificateExpiry, "%s expired on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
 	case end.Sub(now) < certificateNotice:
 		l.Add(condition.New(condition.Warning, condition.CertificateExpiry, "%s expires on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
+	}
+}
+
+// checkElections finds, on the active controller, what each partition without a leader waits for.
+func (b *Broker) checkElections(l *condition.List) {
+	leadership, _ := b.meta.Leadership()
+	if !leadership.Active {
+		return
+	}
+	im := b.meta.Image()
+	state := im.ElectionState()
+	for p := range state.Partitions() {
+		if p.Leader == isr.NoLeader {
+			topic := im.TopicByID(meta.ID(p.ID.Topic)).Name
+			l.Add(condition.New(condition.Problem, condition.NoLeader,
+				"%s-%d has no leader: %s", topic, p.ID.Index, election.WhyLeaderless(state, p)).AboutPartition(topic, p.ID.Index).IfLasting())
+		}
 	}
 }
 

@@ -29,6 +29,7 @@ func (b *Broker) checkPartitions(l *condition.List) {
 			p, err := b.replicas.Lookup(t.Name, index)
 			if err == nil {
 				checkCorruption(l, p)
+				checkConflict(l, p)
 			} else if !errors.Is(err, replica.ErrOpening) && !dirOffline {
 				l.Add(condition.New(condition.Problem, condition.ReplicaOffline,
 					"the replica of %s-%d is offline (%v); the broker's log says more", t.Name, index, err).AboutPartition(t.Name, index).IfLasting())
@@ -61,6 +62,13 @@ func checkCorruption(l *condition.List, p *replication.Partition) {
 	l.Add(condition.New(condition.Problem, condition.ReplicaCorrupt,
 		"offsets %d to %d of %s are corrupt, and no other replica has supplied an intact copy; start the other replicas, or give the records up with `millrace topic trim`",
 		ranges[0].FromOffset, ranges[len(ranges)-1].ToOffset-1, p).AboutPartition(p.Topic, p.Index).IfLasting())
+}
+
+func checkConflict(l *condition.List, p *replication.Partition) {
+	if p.Role() == isr.Follower && p.Conflicts() {
+		l.Add(condition.New(condition.Problem, condition.ReplicaConflict,
+			"the replica of %s keeps committed records that its leader lacks, and stays out of sync; the broker's log has the offsets", p).AboutPartition(p.Topic, p.Index))
+	}
 }
 
 // checkLeader finds what holds back the high watermark or the last stable offset of a partition.

@@ -103,6 +103,13 @@ func TestABrokerWithOldMetadataIsReportedAndNotBelieved(t *testing.T) {
 	})
 }
 
+func TestACutLinkIsNamed(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.Cut(c.Node(1), c.Node(2))
+	c.Node(3).awaitHealth(problems, "broker 1: broker 2 cannot be reached")
+}
+
 func TestAHealthCheckOutlastsASeedThatHangs(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Single: true})

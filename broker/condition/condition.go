@@ -23,6 +23,8 @@ type Kind string
 const (
 	Starting            Kind = "starting"
 	NoController        Kind = "no-controller"
+	NotCurrent          Kind = "not-current"
+	BrokerUnreachable   Kind = "broker-unreachable"
 	Fenced              Kind = "fenced"
 	MetadataLogFailed   Kind = "metadata-log-failed"
 	MetadataLogStalled  Kind = "metadata-log-stalled"
@@ -33,8 +35,10 @@ const (
 	OutOfFiles          Kind = "out-of-files"
 	CertificateExpiry   Kind = "certificate-expiry"
 	CertificateReload   Kind = "certificate-reload"
-	ReplicaOffline      Kind = "replica-offline" // the Subject of these five is the partition
+	ReplicaOffline      Kind = "replica-offline" // the Subject of these seven is the partition
 	ReplicaCorrupt      Kind = "replica-corrupt"
+	ReplicaConflict     Kind = "conflicting-replica"
+	NoLeader            Kind = "no-leader"
 	LeaderNotServing    Kind = "leader-not-serving"
 	FollowerSlow        Kind = "follower-slow"
 	TransactionHanging  Kind = "transaction-hanging"

@@ -22,7 +22,7 @@ groups:
 
       # The kinds that are left out have rules of their own.
       - alert: MillraceNodeHasProblem
-        expr: millrace_conditions{severity!="warning", kind!~"dir-.*|replica-.*|transaction-hanging"} > 0
+        expr: millrace_conditions{severity!="warning", kind!~"dir-.*|replica-.*|no-leader|transaction-hanging"} > 0
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -259,7 +259,7 @@ func (h *Report) addConditions(o *observation) {
 	add := func(node string, fenced bool, conditions condition.List) {
 		for _, c := range conditions {
 			switch text := node + ": " + c.Message; {
-			case c.Kind == condition.NoController && o.quorum == nil, c.Kind == condition.Fenced && fenced:
+			case (c.Kind == condition.NoController || c.Kind == condition.NotCurrent) && o.quorum == nil, c.Kind == condition.Fenced && fenced:
 			case c.Kind == condition.MovesWaiting:
 				h.Waits = append(h.Waits, c.Message)
 			case c.Severity == condition.Warning:

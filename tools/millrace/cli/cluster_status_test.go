@@ -3,15 +3,11 @@ package cli
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
 	"millrace/broker/clustertest"
@@ -142,44 +138,4 @@ func TestADrainThatWaitsSaysWhy(t *testing.T) {
 	if !strings.Contains(line, "The move of orders-0 is waiting: the replica on broker 3 is out of sync") {
 		t.Errorf("got the note %q", line)
 	}
-}
-
-// refusingMetadata returns the address of a proxy to a broker that closes the connection at each Metadata request, as a
-// broker does that is not current.
-func refusingMetadata(t *testing.T, broker string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	serve := func(in net.Conn) {
-		defer in.Close()
-		out, err := net.Dial("tcp", broker)
-		if err != nil {
-			return
-		}
-		defer out.Close()
-		go io.Copy(in, out)
-		for header := make([]byte, 6); ; { // size(4) key(2)
-			_, err := io.ReadFull(in, header)
-			if err != nil || kmsg.Key(binary.BigEndian.Uint16(header[4:])) == kmsg.Metadata {
-				return
-			}
-			out.Write(header)
-			io.CopyN(out, in, int64(binary.BigEndian.Uint32(header))-2)
-		}
-	}
-	go func() {
-		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			go serve(in)
-		}
-	}()
-	return l.Addr().String()
-}
-
-func TestVerbsPassABrokerThatRefusesMetadata(t *testing.T) {
-	tr := singleNode(t).withOrders()
-	seed := refusingMetadata(t, tr.brokers)
-	tr.wantOutput("", "cluster status --brokers "+seed, 0, "1 topic and 2 partitions")
-	tr.wantOutput("", "topic describe orders --brokers "+seed, 0, "2 partitions")
 }

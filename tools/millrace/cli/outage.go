@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"slices"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -53,25 +50,4 @@ func (e *stalledError) Error() string { return e.what + " (" + e.advice + ")" }
 
 func isClosedConnection(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
-}
-
-// brokersKnownTo returns the addresses of the running brokers that a broker knows, and false if it does not answer. A broker
-// that is not current refuses Metadata, but still answers this.
-func (s *session) brokersKnownTo(ctx context.Context, broker string) (addresses []string, ok bool) {
-	client, err := probeClient(ctx, broker, s.security)
-	if err != nil {
-		return nil, false
-	}
-	defer client.Close()
-	a, err := condition.Ask(ctx, client.SeedBrokers()[0], condition.Readiness)
-	if err != nil {
-		return nil, false
-	}
-	for _, b := range a.Cluster.Brokers {
-		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		if !b.IsFenced && !slices.Contains(s.brokers, address) {
-			addresses = append(addresses, address)
-		}
-	}
-	return addresses, true
 }

@@ -129,38 +129,19 @@ func (s *session) dial() (err error) {
 	s.brokers = slices.Clone(s.connection.brokers)
 	ctx, cancel := context.WithTimeout(s.ctx, min(connectTimeout, s.timeout))
 	defer cancel()
-	if len(s.brokers) == 0 {
-		return errors.New("the list of brokers is empty; give --brokers HOST:PORT")
-	}
-	first, err := s.pingAll(ctx, s.brokers)
-	if isClosedConnection(err) {
-		first, err = s.bypass(first, err)
-	}
-	if err != nil {
-		return s.diagnose(first, err)
-	}
-	i := slices.Index(s.brokers, first)
-	s.brokers[0], s.brokers[i] = s.brokers[i], s.brokers[0]
-	if s.client, err = s.newClient(); err != nil {
-		return err
-	}
-	s.admin, s.manage = kadm.NewClient(s.client), admin.New(s.client, s.timeout)
-	s.admin.SetTimeoutMillis(int32(min(s.timeout, time.Hour).Milliseconds()))
-	return nil
-}
-
-// pingAll returns the first broker that answers, or else one that has failed with its error.
-func (s *session) pingAll(ctx context.Context, brokers []string) (string, error) {
 	type answer struct {
 		broker string
 		err    error
 	}
-	answers := make(chan answer, len(brokers))
-	for _, broker := range brokers {
+	if len(s.brokers) == 0 {
+		return errors.New("the list of brokers is empty; give --brokers HOST:PORT")
+	}
+	answers := make(chan answer, len(s.brokers))
+	for _, broker := range s.brokers {
 		go func() { answers <- answer{broker, s.ping(ctx, broker)} }()
 	}
 	var best answer
-	for range brokers {
+	for range s.brokers {
 		// A broker that refuses the client says more than one that is down.
 		if a := <-answers; a.err == nil || best.err == nil || !isUnreachable(a.err) {
 			best = a
@@ -169,24 +150,17 @@ func (s *session) pingAll(ctx context.Context, brokers []string) (string, error)
 			break
 		}
 	}
-	return best.broker, best.err
-}
-
-// bypass finds a broker to use when one has closed the connection because it is not current. That is another broker which
-// it knows, or else that broker after all. If the broker refuses for another reason, bypass returns its arguments.
-func (s *session) bypass(broker string, refusal error) (string, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, min(connectTimeout, s.timeout))
-	defer cancel()
-	others, ok := s.brokersKnownTo(ctx, broker)
-	if !ok {
-		return broker, refusal
+	if best.err != nil {
+		return s.diagnose(best.broker, best.err)
 	}
-	other, err := s.pingAll(ctx, others)
-	if len(others) == 0 || err != nil {
-		return broker, nil
+	i := slices.Index(s.brokers, best.broker)
+	s.brokers[0], s.brokers[i] = s.brokers[i], s.brokers[0]
+	if s.client, err = s.newClient(); err != nil {
+		return err
 	}
-	s.brokers = append(s.brokers, other)
-	return other, nil
+	s.admin, s.manage = kadm.NewClient(s.client), admin.New(s.client, s.timeout)
+	s.admin.SetTimeoutMillis(int32(min(s.timeout, time.Hour).Milliseconds()))
+	return nil
 }
 
 // probeClient returns a client of one broker that ends with ctx.
