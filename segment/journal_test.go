@@ -560,6 +560,7 @@ func TestACorruptLastGroupDoesNotShortenTheLog(t *testing.T) {
 			h.crash()
 			at := 4*journal.Block + c.at
 			corruptAt(t, filepath.Join(h.path, ".journal", "00000001"), at, at+1)
+			corruptAt(t, filepath.Join(h.path, ".journal", "00000001"), at-8, at-7) // one byte alone is corrected
 			for _, start := range []string{"after the crash", "after another"} {
 				d := h.open()
 				l, other = h.log(d, "t"), h.log(d, "u")

@@ -13,10 +13,11 @@
 //
 // A file is a sequence of commit groups, each padded with zeros to a multiple of 4 KiB. Numbers are little-endian.
 //
-//	group  magic[8] crc32c[4] length[4] generation[8] sequence[8] entries[4] sum[4] salt[8], then the entries
+//	group  magic[8] crc32c[4] length[4] generation[8] sequence[8] entries[4] sum[4] salt[8], the entries, trailer[4]
 //	entry  length[4] nameLength[2] check[2] topicID[16] segment[8] position[8] end[8], name, then length bytes
 //
-// In a group, crc32c covers the rest of the header, sum is the CRC-32C of the entries, and length excludes the padding.
+// In a group, crc32c covers the rest of the header, sum is the CRC-32C of the entries and the trailer, and length
+// excludes the padding. The trailer is the CRC-32 (IEEE) of the entries; groups of earlier releases lack it.
 // All groups of a file have the same generation, which rises each time a file is put into use. They also have the same
 // random salt, so that a record crafted to look like a group is not mistaken for one. The sequence rises by one with
 // each group, across files.
@@ -30,8 +31,8 @@
 //
 // # Invariants
 //
-//   - A group is trusted whole or not at all. If a corrupt group is followed by others, its entries with valid headers
-//     are returned as Suspect.
+//   - A group is trusted whole or not at all. The two checksums correct one wrong byte in it. If a group is
+//     corrupt beyond that and cannot be a torn write, its entries with valid headers are returned as Suspect.
 //   - The first group of a file completes before another is placed. The last completes before the next file is used.
 //   - A group may be written together with zeros that follow it. No other group is placed until they are on disk.
 //   - A file is reused only after all its data is on disk in segment files, and its first header is zeroed on disk. Its

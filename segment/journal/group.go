@@ -18,6 +18,7 @@ const (
 	magicFamily   = "MILLJRN"
 	groupHeader   = 48
 	entryHeader   = 48
+	trailerBytes  = 4
 	// concurrentFlag is set in a group's entry count if the previous group was in flight when it was placed.
 	concurrentFlag = 1 << 31
 	// maxName is the maximum length of a partition directory name, in bytes.
@@ -26,8 +27,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Overhead returns the size of the headers of a group with one entry for the partition directory name.
-func Overhead(name string) int64 { return int64(groupHeader + entryHeader + len(name)) }
+// Overhead returns the size of the headers and the trailer of a group with one entry for the partition directory name.
+func Overhead(name string) int64 { return int64(groupHeader + entryHeader + len(name) + trailerBytes) }
 
 // Entry is a range of one segment file.
 type Entry struct {
@@ -48,6 +49,7 @@ type Group struct {
 	entries uint32
 	summed  int    // the entries below this position are included in sum
 	sum     uint32 // CRC-32C of the entries
+	trailer uint32 // CRC-32 (IEEE) of the same bytes
 }
 
 // NewGroup returns an empty group with a capacity of size bytes, which must be a multiple of Block.
@@ -74,7 +76,7 @@ func (g *Group) Empty() bool { return g.entries == 0 }
 
 // Fits reports whether an entry of n bytes can be added without the padded group exceeding limit bytes.
 func (g *Group) Fits(name string, n int, limit int64) bool {
-	end := g.n + entryHeader + len(name) + n
+	end := g.n + entryHeader + len(name) + n + trailerBytes
 	return end <= len(g.mem) && padded(end) <= limit && len(name) <= maxName
 }
 
@@ -100,11 +102,12 @@ func (g *Group) Add(e *Entry, n int) (data []byte, at int64) {
 // Sum checksums the entries added so far, while they are in the CPU cache. Place checksums any that remain.
 func (g *Group) Sum() {
 	g.sum = crc32.Update(g.sum, castagnoli, g.mem[g.summed:g.n])
+	g.trailer = crc32.Update(g.trailer, crc32.IEEETable, g.mem[g.summed:g.n])
 	g.summed = g.n
 }
 
 // Size returns the size of the group in bytes, including padding.
-func (g *Group) Size() int { return int(padded(g.n)) }
+func (g *Group) Size() int { return int(padded(g.n + trailerBytes)) }
 
 // seal fills in the header and returns the bytes to write. concurrent means that the previous group is in flight.
 func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
@@ -112,18 +115,19 @@ func (g *Group) seal(u incarnation, sequence uint64, concurrent bool) []byte {
 	if concurrent {
 		entries |= concurrentFlag
 	}
-	h := g.mem[:groupHeader]
+	h, end := g.mem[:groupHeader], g.n+trailerBytes
 	copy(h, magic)
-	binary.LittleEndian.PutUint32(h[12:], uint32(g.n))
+	binary.LittleEndian.PutUint32(h[12:], uint32(end))
 	binary.LittleEndian.PutUint64(h[16:], u.generation)
 	binary.LittleEndian.PutUint64(h[24:], sequence)
 	binary.LittleEndian.PutUint32(h[32:], entries)
 	g.Sum()
-	binary.LittleEndian.PutUint32(h[36:], g.sum)
+	binary.LittleEndian.PutUint32(g.mem[g.n:], g.trailer)
+	binary.LittleEndian.PutUint32(h[36:], crc32.Update(g.sum, castagnoli, g.mem[g.n:end]))
 	binary.LittleEndian.PutUint64(h[40:], u.salt)
 	binary.LittleEndian.PutUint32(h[8:], crc32.Checksum(h[12:], castagnoli))
-	out := g.mem[:padded(g.n)]
-	clear(out[g.n:])
+	out := g.mem[:padded(end)]
+	clear(out[end:])
 	return out
 }
 
@@ -135,7 +139,9 @@ func (g *Group) zeroFill(n int64) []byte {
 }
 
 // Reset empties the group.
-func (g *Group) Reset() { g.n, g.entries, g.summed, g.sum = groupHeader, 0, groupHeader, 0 }
+func (g *Group) Reset() {
+	g.n, g.entries, g.summed, g.sum, g.trailer = groupHeader, 0, groupHeader, 0, 0
+}
 
 func padded(n int) int64 { return (int64(n) + Block - 1) / Block * Block }
 
@@ -156,6 +162,7 @@ type parsedGroup struct {
 	body       []byte
 	entries    int
 	concurrent bool   // the previous group may not have been written
+	repaired   bool   // body is a corrected copy
 	before     []byte // the bytes between the previous valid group and this one; corrupt, if any
 }
 

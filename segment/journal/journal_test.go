@@ -384,29 +384,48 @@ func TestATornGroupIsNotMistakenForACorruptOne(t *testing.T) {
 	}
 }
 
-// Whichever bit of the first header is flipped, that is told, and nothing is lost.
-func TestAFlippedBitInTheFirstHeaderCostsNothing(t *testing.T) {
-	x := newTester(t, t.TempDir(), 64<<10)
-	if err := x.j.Prepare(anySize, noRest); err != nil {
-		t.Fatal(err)
-	}
-	first := x.add("topic-0", 100)
-	p := x.write(t)
-	behind := x.add("topic-0", 300)
-	x.write(t)
-	header := make([]byte, 48)
-	if _, err := unix.Pread(p.Fd, header, p.Offset); err != nil {
-		t.Fatal(err)
-	}
-	for bit := range 8 * len(header) {
-		flipped := bytes.Clone(header)
-		flipped[bit/8] ^= 1 << (bit % 8)
-		if _, err := unix.Pwrite(p.Fd, flipped, p.Offset); err != nil {
+// Whichever bit of a group is flipped, that is told, and nothing is lost.
+func TestAFlippedBitCostsNothing(t *testing.T) {
+	for groups := 1; groups <= 2; groups++ {
+		x := newTester(t, t.TempDir(), 16<<10)
+		if err := x.j.Prepare(anySize, noRest); err != nil {
 			t.Fatal(err)
 		}
-		if s := x.scan(t); !equal(s.Entries, []journal.Entry{corrupt(first, first.Data), behind}) || s.Missing != 1 {
-			t.Errorf("bit %d of byte %d: %d entries, %d groups missing", bit%8, bit/8, len(s.Entries), s.Missing)
+		var want []journal.Entry
+		var places []journal.Place
+		for range groups {
+			want, places = append(want, x.add("topic-0", 600)), append(places, x.write(t))
 		}
+		for _, p := range places {
+			group := make([]byte, 600+journal.Overhead("topic-0"))
+			if _, err := unix.Pread(p.Fd, group, p.Offset); err != nil {
+				t.Fatal(err)
+			}
+			for bit := 0; bit < 8*len(group); bit += 1 + 6*min(bit/(8*48), 1) {
+				group[bit/8] ^= 1 << (bit % 8)
+				_, err := unix.Pwrite(p.Fd, group, p.Offset)
+				s := x.scan(t)
+				if err != nil || !equal(s.Entries, want) || s.Missing != 0 || s.Repaired != 1 {
+					t.Fatalf("bit %d of byte %d: %d entries, %d groups missing, %v", bit%8, bit/8, len(s.Entries), s.Missing, err)
+				}
+				s.Close()
+				group[bit/8] ^= 1 << (bit % 8)
+			}
+			if _, err := unix.Pwrite(p.Fd, group, p.Offset); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+func TestAFlippedBitInAnUnusedFileIsHarmless(t *testing.T) {
+	dir, content := t.TempDir(), make([]byte, 16<<10)
+	content[20] = 4
+	if err := os.WriteFile(filepath.Join(dir, "00000001"), content, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := journal.Scan(dir); err != nil || s.Missing != 0 {
+		t.Errorf("%d groups missing, %v", s.Missing, err)
 	}
 }
 

@@ -16,33 +16,57 @@ func checkEntry(b []byte) uint16 {
 	return max(uint16(c^c>>16), 1)
 }
 
-// salvage adds the entries with valid headers from the corrupt groups at the start of b. If torn is not 0, the group
-// with that sequence may be partly written. salvage stops there, because stale entries of an earlier incarnation may
-// follow the written part.
-func (s *Scanned) salvage(b []byte, of incarnation, torn uint64) {
+// salvage adds the entries with valid headers from the corrupt groups at the start of b. It returns the number of groups of
+// which it has found all entries, and the bytes after the groups. If torn is not 0, the group with that sequence may be
+// partly written. salvage stops there, because stale entries of an earlier incarnation may follow the written part.
+func (s *Scanned) salvage(b []byte, of incarnation, torn uint64) (whole uint64, rest []byte) {
 	for len(b) >= groupHeader {
 		u, _ := incarnationOf(b)
-		valid := validHeader(b)
-		if !of.resembles(u) || torn != 0 && (!valid || sequenceIn(b) == torn) {
-			return
+		if !of.resembles(u) || torn != 0 && (!validHeader(b) || sequenceIn(b) == torn) {
+			break
 		}
-		end := int64(len(b))
-		if valid {
-			end = min(sizeIn(b), end)
+		size, all := s.salvageGroup(b)
+		if all {
+			whole++
 		}
-		at := int64(groupHeader)
-		for {
-			e, size, ok := parseEntry(b[at:end])
-			if !ok || binary.LittleEndian.Uint16(b[at+6:]) != checkEntry(b[at:][:entryHeader+len(e.Name)]) {
-				break
-			}
-			e.Suspect = true
-			s.Entries = append(s.Entries, e)
-			at += size
-		}
-		if !valid {
-			end = at
-		}
-		b = b[min(padded(int(end)), int64(len(b))):]
+		b = b[min(size, int64(len(b))):]
 	}
+	return whole, b
+}
+
+// salvageLast counts and salvages the invalid group at the start of b, which no later group proves to have been written,
+// unless it may be torn.
+func (s *Scanned) salvageLast(b []byte, of incarnation) {
+	if cannotBeTorn(b, of) {
+		_, all := s.salvageGroup(b)
+		s.Missing++
+		s.Unattributed = s.Unattributed || !all
+	}
+}
+
+// salvageGroup adds the entries with valid headers of one group. It returns the group's size in the file, and whether those
+// are all of its entries.
+func (s *Scanned) salvageGroup(b []byte) (size int64, all bool) {
+	valid, end := validHeader(b), int64(len(b))
+	if valid {
+		end = max(min(sizeIn(b), end), groupHeader)
+	}
+	at, entries := int64(groupHeader), uint32(0)
+	for {
+		e, size, ok := parseEntry(b[at:end])
+		if !ok || binary.LittleEndian.Uint16(b[at+6:]) != checkEntry(b[at:][:entryHeader+len(e.Name)]) {
+			break
+		}
+		e.Suspect = true
+		s.Entries = append(s.Entries, e)
+		at, entries = at+size, entries+1
+	}
+	// Either field of a corrupt header confirms the entries, since a corrupt one would hardly agree with them.
+	if at+trailerBytes == sizeIn(b) {
+		return padded(int(sizeIn(b))), true
+	}
+	if !valid {
+		end = at
+	}
+	return padded(int(end)), entries > 0 && entries == binary.LittleEndian.Uint32(b[32:])&^concurrentFlag
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math/bits"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -25,9 +26,13 @@ type Scanned struct {
 	Entries []Entry
 	Groups  int
 	Bytes   int64 // of entry data
-	// Missing counts groups that are corrupt or absent although later groups exist. It excludes the last group, and a
-	// group that was in flight together with the last: for those, corruption cannot be told from an incomplete write.
+	// Missing counts groups that were written and are corrupt or absent. The last group, and one that was in flight together
+	// with it, count only if an incomplete write cannot explain their state.
 	Missing uint64
+	// Unattributed is set if some entries of the missing groups are not among the Suspect ones. They may be of any log.
+	Unattributed bool
+	// Repaired counts groups in which one wrong byte was corrected. Their entries are intact.
+	Repaired int
 
 	files [][]byte // mapped files, which hold the entries' data
 }
@@ -76,7 +81,7 @@ func Read(paths ...string) (s Scanned, err error) {
 		wg.Go(func() { read[i], errs[i] = readGroups(path) })
 	}
 	wg.Wait()
-	var files []scannedFile
+	var files, only []scannedFile // only has the files whose only group is corrupt
 	for _, f := range read {
 		if f.content != nil {
 			s.files = append(s.files, f.content)
@@ -85,17 +90,32 @@ func Read(paths ...string) (s Scanned, err error) {
 			files = append(files, f)
 		} else if f.content != nil && !validHeader(f.content) {
 			s.Missing++ // at least one; the file's latest incarnation is unknown
+			s.Unattributed = true
+		} else if u, _ := incarnationOf(f.content); cannotBeTorn(f.content, u) {
+			only = append(only, f)
 		}
 		if f.truncated {
 			s.Missing++ // at least
+			s.Unattributed = true
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
 		return s, err
 	}
 	slices.SortFunc(files, func(a, b scannedFile) int { return cmp.Compare(a.groups[0].generation, b.groups[0].generation) })
-	err = s.join(files)
-	return s, err
+	if err = s.join(files); err != nil {
+		return s, err
+	}
+	for _, f := range only {
+		u, _ := incarnationOf(f.content)
+		if n := len(files); n == 0 || u.generation > files[n-1].groups[0].generation {
+			s.salvageLast(f.content, u)
+		}
+	}
+	for i := range s.Entries {
+		s.Bytes += int64(len(s.Entries[i].Data))
+	}
+	return s, nil
 }
 
 // join collects the entries of files, which are sorted by generation, and counts the missing groups.
@@ -107,7 +127,8 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			t := &files[i].groups[k]
 			if unwritten != nil { // a later group was placed, so the predecessor was written
 				s.Missing++
-				s.salvage(unwritten.before, t.incarnation, 0)
+				salvaged, _ := s.salvage(unwritten.before, unwritten.incarnation, 0)
+				s.Unattributed = s.Unattributed || salvaged == 0
 				unwritten = nil
 			}
 			missing := uint64(0)
@@ -121,14 +142,19 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			}
 			if missing > 0 {
 				s.Missing += missing
+				salvaged := uint64(0)
 				if k == 0 && i > 0 {
-					s.salvage(files[i-1].rest, files[i-1].groups[0].incarnation, 0)
+					salvaged, _ = s.salvage(files[i-1].rest, files[i-1].groups[0].incarnation, 0)
 				}
 				torn := uint64(0)
 				if t.concurrent {
 					torn = t.sequence - 1
 				}
-				s.salvage(t.before, t.incarnation, torn)
+				more, rest := s.salvage(t.before, t.incarnation, torn)
+				s.Unattributed = s.Unattributed || salvaged+more < missing || last == 0 && len(rest) > 0
+			}
+			if t.repaired {
+				s.Repaired++
 			}
 			last = t.sequence
 			s.Groups++
@@ -137,8 +163,11 @@ func (s *Scanned) join(files []scannedFile) (err error) {
 			}
 		}
 	}
-	for i := range s.Entries {
-		s.Bytes += int64(len(s.Entries[i].Data))
+	if unwritten != nil {
+		s.salvageLast(unwritten.before, unwritten.incarnation)
+	}
+	if n := len(files); n > 0 {
+		s.salvageLast(files[n-1].rest, files[n-1].groups[0].incarnation)
 	}
 	return nil
 }
@@ -160,18 +189,23 @@ type scannedFile struct {
 	content   []byte        // mapped; set even after an error
 	groups    []parsedGroup // their bodies point into content
 	rest      []byte        // the bytes after the last group
-	truncated bool          // a group extends past the end of the file
+	truncated bool          // the file ends within a group or a block
 }
 
 func readGroups(path string) (f scannedFile, err error) {
 	defer recoverFault(path, debug.SetPanicOnFault(true), &err)
-	if f.content, err = readUsed(path); err == nil {
+	f.content, err = readUsed(path)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return scannedFile{truncated: true}, nil
+	}
+	if err == nil {
 		f.parse()
 	}
 	return f, err
 }
 
-// readUsed maps a file. It returns nil if the file is unused, which means that it begins with zeros.
+// readUsed maps a file. It returns nil if the file is unused, which means that it begins with zeros. One wrong byte
+// among those does not count.
 func readUsed(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -180,12 +214,14 @@ func readUsed(path string) ([]byte, error) {
 	defer f.Close()
 	var head [groupHeader]byte
 	if n, err := f.ReadAt(head[:], 0); n < len(head) {
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) && differentBytes(head[:], make([]byte, groupHeader)) > 0 {
+			err = io.ErrUnexpectedEOF
+		} else if errors.Is(err, io.EOF) {
 			err = nil
 		}
 		return nil, err
 	}
-	if head == [groupHeader]byte{} {
+	if differentBytes(head[:], make([]byte, groupHeader)) <= 1 {
 		return nil, nil
 	}
 	info, err := f.Stat()
@@ -205,9 +241,13 @@ func readUsed(path string) ([]byte, error) {
 }
 
 // isOfAnotherVersion reports whether a file begins with a group of an unknown format version. If a valid header of our
-// version follows, the first one is merely corrupt.
+// version follows, the first one is merely corrupt. So is a valid group whose version is one bit from ours, which a later
+// format must take into account.
 func isOfAnotherVersion(b []byte) bool {
 	if _, ok := incarnationOf(b); ok || !strings.HasPrefix(string(b[:groupHeader]), magicFamily) {
+		return false
+	}
+	if _, ok := repairGroup(b); ok && bits.OnesCount8(b[len(magicFamily)]^magic[len(magicFamily)]) == 1 {
 		return false
 	}
 	for ; len(b) >= groupHeader; b = b[min(Block, len(b)):] {
@@ -228,6 +268,12 @@ func (f *scannedFile) parse() {
 	f.rest = b
 	for last := uint64(0); len(b) > 0; {
 		t, ok := parseGroup(b)
+		if found, _ := incarnationOf(b); !ok && (found.salt == u.salt || found.generation == u.generation) {
+			if repaired, valid := repairGroup(b); valid {
+				t, ok = repaired, true
+				t.repaired = true
+			}
+		}
 		if ok && !sure && u.resembles(t.incarnation) {
 			u, sure = t.incarnation, true
 		}
@@ -243,6 +289,9 @@ func (f *scannedFile) parse() {
 			t.size = Block
 		}
 		b = b[min(t.size, int64(len(b))):]
+	}
+	if len(f.rest) < groupHeader && len(f.content)%Block != 0 {
+		f.truncated = true
 	}
 }
 
