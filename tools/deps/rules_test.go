@@ -20,6 +20,8 @@ const rules = `
 	segment/space segment/checkpointfile segment/deleter < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;
+	segment/syndrome < segment/scan segment/journal;
+	segment/faultlog < segment;
 	segment/epoch < segment/manifest;
 	segment/vfs < segment/dirmeta;
 	segment/manifest segment/scan segment/dirmeta segment/workqueue < segment;
@@ -79,6 +81,7 @@ const rules = `
 	broker/queue/visible < broker/data broker/share;
 	broker/queue/header < broker/queue/mark;
 	broker/client/leader < broker/client/waiting;
+	segment < broker/queue/delay/due;
 	broker/meta broker/queue/mark broker/queue/delay/due broker/client/waiting < broker/queue/delay;
 	broker/queue/delay < broker;
 	broker/queue/mark broker/client/waiting < broker broker/api broker/console/topics;
