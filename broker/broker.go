@@ -104,6 +104,7 @@ func newBroker(o *Options) *Broker {
 	}
 	b := &Broker{config: o.Config, failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil)))
+	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log = o.Logger
 	b.running, b.stop = context.WithCancel(context.Background())
 	b.badRequests = newBadRequestLog(o.Logger, time.Now)

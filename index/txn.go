@@ -1,12 +1,15 @@
 package index
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"sort"
+	"strings"
 )
 
 const (
@@ -53,6 +56,38 @@ func ReadTxns(path string, baseOffset int64) (Txns, error) {
 		x, last = append(x, t), t.LastOffset
 	}
 	return x, nil
+}
+
+// TxnChecksumSuffix takes the place of ".txnindex" in the name of the file with an index's Checksum. Kafka's format has no room
+// for one, and Kafka ignores the file. An empty index has neither file, so each of the two shows the loss of the other.
+const TxnChecksumSuffix = ".txnsum"
+
+// ErrNoChecksum means that a transaction index is well-formed, but has no checksum file. Kafka may have written it.
+var ErrNoChecksum = errors.New("the transaction index has no checksum")
+
+// ReadCheckedTxns is ReadTxns, and compares the index with its checksum file. With ErrNoChecksum it also returns the entries.
+func ReadCheckedTxns(path string, baseOffset int64) (Txns, error) {
+	x, err := ReadTxns(path, baseOffset)
+	if err != nil {
+		return nil, err
+	}
+	sum, err := os.ReadFile(strings.TrimSuffix(path, ".txnindex") + TxnChecksumSuffix)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && len(x) == 0:
+		return nil, nil
+	case errors.Is(err, fs.ErrNotExist):
+		return x, ErrNoChecksum
+	case err != nil:
+		return nil, fmt.Errorf("read the checksum of a transaction index: %w", err)
+	case !bytes.Equal(sum, x.Checksum()):
+		return nil, corrupt(path, "its %d entries do not match the %s file", len(x), TxnChecksumSuffix)
+	}
+	return x, nil
+}
+
+// Checksum returns the content of the checksum file: the number of entries, and the CRC-32C of the index.
+func (x Txns) Checksum() []byte {
+	return fmt.Appendf(nil, "%d %08x\n", len(x), crc32.Checksum(x.Encode(), crc32.MakeTable(crc32.Castagnoli)))
 }
 
 // Encode returns the content of the file.

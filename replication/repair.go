@@ -109,6 +109,9 @@ func (p *Partition) patchAll() (state isr.Corruption, first error) {
 	if len(s.Replicas) < 2 {
 		return state, nil
 	}
+	if log.Damaged() && s.Leader != isr.NoLeader && s.Leader != p.node.opts.ID {
+		return isr.Unpatchable, nil // a patch would not restore the state that was derived without those batches
+	}
 	// Replicas that are in sync are the most likely to answer.
 	var sources []int32
 	for _, id := range slices.Concat([]int32{s.Leader}, s.ISR, s.Replicas) {

@@ -82,8 +82,10 @@ func (c *Cleaned) open(bufferBytes int) (err error) {
 		return err
 	}
 	c.seg.indexes.Store(c.x)
-	if err := l.dir.disk.Remove(path + txnSuffix + cleanedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
+	for _, suffix := range []string{txnSuffix, txnChecksumSuffix} {
+		if err := l.dir.disk.Remove(path + suffix + cleanedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
 	}
 	return nil
 }
@@ -210,6 +212,9 @@ func (c *Cleaned) finish() error {
 		if err := vfs.Create(disk, seg.path+txnSuffix+cleanedSuffix, c.txns.Encode(), true); err != nil {
 			return err
 		}
+		if err := vfs.Create(disk, seg.path+txnChecksumSuffix+cleanedSuffix, c.txns.Checksum(), true); err != nil {
+			return err
+		}
 	}
 	for _, suffix := range []string{offsetSuffix, timeSuffix} {
 		if err := vfs.SyncFile(disk, seg.path+suffix+cleanedSuffix); err != nil {
@@ -253,7 +258,7 @@ func (c *Cleaned) Discard() {
 	if c.committed || l.isClosed() { // the path may belong to a re-created partition; the next start cleans up
 		return
 	}
-	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix} {
+	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {
 		_ = l.dir.disk.Remove(c.seg.path + suffix + cleanedSuffix)
 	}
 }

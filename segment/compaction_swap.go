@@ -30,7 +30,7 @@ import (
 // open one of these files by name meanwhile waits for openMu. One that has an old file open goes on reading it.
 
 // commitOrder is the order of the renames in step 1. The .log file comes last, because its rename commits the swap.
-var commitOrder = []string{txnSuffix, timeSuffix, offsetSuffix, logSuffix}
+var commitOrder = []string{txnSuffix, txnChecksumSuffix, timeSuffix, offsetSuffix, logSuffix}
 
 // Replace durably replaces the group with the new segment. It returns ErrSegmentGone if the group has changed or the
 // log is no longer compacted. After that error and after ErrNoSpace the log is unchanged. Other errors may take the log
@@ -128,7 +128,7 @@ func (c *Cleaned) commit() error {
 	err := func() error {
 		for _, suffix := range commitOrder {
 			err := disk.Rename(path+suffix+cleanedSuffix, path+suffix+swapSuffix)
-			if suffix == txnSuffix && errors.Is(err, fs.ErrNotExist) {
+			if isTxnFile(suffix) && errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
 			if err != nil {
@@ -238,7 +238,7 @@ func (l *Log) retryUntilSpace(ctx context.Context, f func() error) error {
 // renameSwapped performs step 3.
 func (l *Log) renameSwapped(path string, try func(func() error) error) error {
 	disk := l.dir.disk
-	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix} {
+	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {
 		err := try(func() error { return disk.Rename(path+suffix+swapSuffix, path+suffix) })
 		if err != nil && !(suffix != logSuffix && errors.Is(err, fs.ErrNotExist)) {
 			return err
@@ -304,7 +304,7 @@ func (l *Log) redoSwap(path string, base int64, names []string) error {
 			}
 		}
 	}
-	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix} {
+	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {
 		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -50,18 +50,17 @@ type topicPartition struct {
 // from any goroutine.
 type Dir struct {
 	// Set by OpenDir.
-	opts              DirOptions
-	log               *slog.Logger
-	disk              Disk
-	lock              *os.File        // holds the flock
-	root              *os.File        // the directory itself, to notice its removal
-	linkedDisks       vfs.FileSystems // other file systems that hold partition directories, through symbolic links
-	directFlag        int             // O_DIRECT or 0
-	align             int64           // alignment of writes: blockSize, or 1 with buffered I/O
-	engineName        string
-	ioName            string
-	clean             bool // the last process shut down cleanly
-	journalWasCorrupt bool // the replay may have missed acknowledged records
+	opts        DirOptions
+	log         *slog.Logger
+	disk        Disk
+	lock        *os.File        // holds the flock
+	root        *os.File        // the directory itself, to notice its removal
+	linkedDisks vfs.FileSystems // other file systems that hold partition directories, through symbolic links
+	directFlag  int             // O_DIRECT or 0
+	align       int64           // alignment of writes: blockSize, or 1 with buffered I/O
+	engineName  string
+	ioName      string
+	clean       bool // the last process shut down cleanly
 
 	// From meta.properties.
 	id          string // directory.id
@@ -376,6 +375,9 @@ func (d *Dir) Engine() string { return d.engineName }
 
 // IO returns "direct" or "buffered", followed by the reason if that is a fallback.
 func (d *Dir) IO() string { return d.ioName }
+
+// Disk returns the file system through which the files of the log dir must be changed.
+func (d *Dir) Disk() Disk { return d.disk }
 
 // Path returns the path of the log dir.
 func (d *Dir) Path() string { return d.opts.Path }

@@ -7,8 +7,8 @@
 //
 // Each partition has a directory TOPIC-N with Apache Kafka's files in Kafka's formats: segments (BASE.log), their
 // indexes (BASE.index, BASE.timeindex, BASE.txnindex), producer snapshots (OFFSET.snapshot), leader-epoch-checkpoint and
-// partition.metadata. The log dir has Kafka's meta.properties, checkpoint files and clean-shutdown marker, and some files
-// that only Millrace uses:
+// partition.metadata. BASE.txnsum is Millrace's checksum of a transaction index. The log dir has Kafka's meta.properties,
+// checkpoint files and clean-shutdown marker, and some files that only Millrace uses:
 //
 //	.journal/              the commit journal, a write-ahead log that all partitions of the log dir share
 //	.reserve               disk space that is released when the disk is full, so that metadata can still be written
@@ -82,10 +82,10 @@
 // # Recovery
 //
 // OpenDir replays the journal into the segments. OpenLog then checks every batch after the log's recovery point, and
-// truncates an incomplete write at the end. A corrupt range in the middle of a log is never truncated. It is logged,
-// and reads of it return ErrCorrupt. A log that may have lost records is Damaged until they are truncated or deleted.
-// Ranges that a read or the scrubber finds later make it Corrupt, until Patch overwrites them with another replica's
-// batches.
+// truncates an incomplete write at the end. A corrupt range in the middle of a log is never truncated, nor is a last
+// batch with a flipped bit. It is logged, and reads of it return ErrCorrupt. A log that may have lost records is Damaged
+// until they are truncated or deleted. Ranges that a read or the scrubber finds later make it Corrupt, until Patch
+// overwrites them with another replica's batches.
 //
 // # Goroutines and locks
 //
@@ -106,8 +106,9 @@
 //	scrubber              rereads sealed segments to find corruption
 //	stall detector        reports a disk that completes no operations
 //
-// The lock order is segment.openMu, epochFile.mu, Log.mu, and then the locks of the writer, journal, slab pool and file
-// worker. OnDurable is called with no lock held. The states of a log and of a segment are in log_state.go.
+// The lock order is abortState.loadMu, segment.openMu, epochFile.mu, Log.mu, and then the locks of the writer, journal,
+// slab pool and file worker. OnDurable is called with no lock held. The states of a log and of a segment are in
+// log_state.go.
 //
 // # Many partitions
 //

@@ -1,7 +1,9 @@
 package segment
 
 import (
+	"errors"
 	"math"
+	"path/filepath"
 )
 
 // A log is damaged if it may lack records that were once on disk. Such a replica must not be trusted to have everything
@@ -13,9 +15,9 @@ const (
 	notDamaged = math.MaxInt64
 )
 
-// Damaged reports whether the log may lack records that were once on disk. Recovery has found a corrupt range, or the
-// commit journal was corrupt, or the log ended below its recovery point or, with Flush durability, below its
-// checkpointed high watermark. The log stays damaged, across restarts, until Truncate, Restart or retention removes the
+// Damaged reports whether the log may lack records that were once on disk. Recovery has found a corrupt range, or a
+// lost segment, or a corrupt part of the commit journal may have held its records, or the log ended below its recovery
+// point or, with Flush durability, below its checkpointed high watermark. The log stays damaged, across restarts, until Truncate, Restart or retention removes the
 // damaged part, or ClearDamage is called. Damaged takes no lock. For what reads and the scrubber find, see Corrupt.
 func (l *Log) Damaged() bool { return l.damagedAt.Load() != notDamaged }
 
@@ -93,6 +95,9 @@ func (l *Log) noteUnrecovered(b badRange) {
 	}
 }
 
+// DamageFile returns the path of the list of damaged logs. A log dir without that file has none until damage is found again.
+func (d *Dir) DamageFile() string { return filepath.Join(d.opts.Path, damageFile) }
+
 // saveDamage writes the damaged offsets. After a failure, housekeeping tries again.
 func (d *Dir) saveDamage() {
 	if err := d.space.RetryWithReserve(d.damage.Write); err != nil {
@@ -130,13 +135,24 @@ func (l *Log) checkRecoveredEnd() {
 		l.noteDamage(end)
 	}
 	l.lowerHighWatermark(end)
-	if l.dir.journalWasCorrupt && len(l.segments) > 0 { // nothing tells which logs the lost commits belonged to
+	if l.dir.replayed.mayHaveHeld(l.name(), end) && len(l.segments) > 0 {
 		l.noteDamage(end)
 	}
 	l.mayBeCorrupt.Store(l.firstCorruptOffset() != notDamaged)
 	if l.Damaged() {
 		l.noteDamage(end) // a crash may have interrupted a truncation
 	}
+}
+
+// EndOfCorruptRange returns the offset after the corrupt range that contains offset. If that is not known, it has the segment
+// scrubbed and returns false. It waits for the disk.
+func (l *Log) EndOfCorruptRange(offset int64) (int64, bool) {
+	_, err := l.locate(offset, true)
+	if e, ok := errors.AsType[*corruptError](err); ok && e.exact && e.ToOffset > offset {
+		return e.ToOffset, true
+	}
+	l.ScrubAt(offset)
+	return 0, false
 }
 
 // ScrubAt has the scrubber verify the segment that contains offset. Call it when a follower has received a corrupt

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"sync"
 
@@ -186,6 +187,10 @@ func (l *Log) walkHeaders(walk headerWalk, done func(batchLocation) bool) (batch
 		var h []byte
 		l.mu.Lock()
 		size, end := seg.size, seg.nextOffset
+		if !checked && pos+headerSize > size {
+			l.mu.Unlock()
+			return batchLocation{}, false, errBadIndex
+		}
 		if pos >= size {
 			l.mu.Unlock()
 			return batchLocation{}, false, nil
@@ -267,8 +272,21 @@ func (l *Log) corrupt(seg *segment, b badRange) error {
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,
 			"from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	}
-	return fmt.Errorf("%w: %s bytes %d to %d (from offset %d)", ErrCorrupt, seg.path+logSuffix, b.From, b.To, b.FromOffset)
+	return &corruptError{b, seg.path + logSuffix, b.From == b.To || slices.Contains(seg.badRanges(), b)}
 }
+
+// corruptError is ErrCorrupt for a range of a segment file.
+type corruptError struct {
+	badRange
+	path  string
+	exact bool // otherwise the range may end earlier or later
+}
+
+func (e *corruptError) Error() string {
+	return fmt.Sprintf("%v: %s bytes %d to %d (from offset %d)", ErrCorrupt, e.path, e.From, e.To, e.FromOffset)
+}
+
+func (e *corruptError) Unwrap() error { return ErrCorrupt }
 
 // readHeaders reads up to len(b) bytes at pos from the segment's file, whose first written bytes are final. It reads at
 // least one byte unless the file ends.

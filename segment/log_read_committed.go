@@ -13,10 +13,24 @@ import (
 func (l *Log) ReadCommitted(
 	dst []Range, aborted []AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
 ) ([]Range, []AbortedTxn, error) {
+	return l.readCommitted(l.ReadForConsumer, dst, aborted, offset, maxBytes, upTo, minOne, block)
+}
+
+// ReadCommittedForVerifier is to ReadCommitted what ReadForVerifier is to ReadForConsumer.
+func (l *Log) ReadCommittedForVerifier(
+	dst []Range, aborted []AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
+) ([]Range, []AbortedTxn, error) {
+	return l.readCommitted(l.ReadForVerifier, dst, aborted, offset, maxBytes, upTo, minOne, block)
+}
+
+func (l *Log) readCommitted(
+	read func([]Range, int64, int, int64, bool, bool) ([]Range, error),
+	dst []Range, aborted []AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
+) ([]Range, []AbortedTxn, error) {
 	for found := len(dst); ; {
 		replacements, truncations := l.aborts.replacements.Load(), l.truncations.Load()
 		var err error
-		if dst, err = l.ReadForConsumer(dst, offset, maxBytes, upTo, minOne, block); err != nil || len(dst) == found {
+		if dst, err = read(dst, offset, maxBytes, upTo, minOne, block); err != nil || len(dst) == found {
 			return dst, aborted, err
 		}
 		all, err := l.abortedInRead(aborted, offset, bytesIn(dst[found:]), upTo, block)
@@ -25,7 +39,10 @@ func (l *Log) ReadCommitted(
 		if err = l.outOfRangeIfDeleted(offset, err); err == nil && !changed {
 			return dst, all, nil
 		}
-		if dst = releaseFrom(dst, found); !changed {
+		dst = releaseFrom(dst, found)
+		if e, ok := errors.AsType[*undecidedError](err); ok && offset < e.txn.FirstOffset && e.txn.FirstOffset < upTo {
+			upTo = e.txn.FirstOffset
+		} else if !changed {
 			return dst, aborted, err
 		}
 	}

@@ -111,6 +111,7 @@ func (l *Log) Patch(r CorruptRange, batches []byte) error {
 	l.mu.Lock()
 	rest := slices.DeleteFunc(slices.Clone(seg.badRanges()), func(b badRange) bool { return b == r })
 	seg.scrubbed.Store(&rest)
+	l.forgetCachedAborts()
 	l.mu.Unlock()
 	if len(rest) == 0 && !seg.suspect.Load() {
 		l.removeCorruptMarker(seg)

@@ -145,7 +145,7 @@ func (l *Log) removeLogFiles() error {
 	if err != nil {
 		return err
 	}
-	suffixes := []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, snapshotSuffix, corruptMarkerSuffix}
+	suffixes := []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, snapshotSuffix, corruptMarkerSuffix}
 	for _, e := range entries {
 		_, suffix := splitName(strings.TrimSuffix(e.Name(), swapSuffix))
 		if e.Name() != epochFileName && !slices.Contains(suffixes, suffix) {

@@ -375,16 +375,16 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 }
 
 // renameDeleted appends the suffix .deleted to the files of a segment. After a crash in between, either the segment is
-// gone or its offset and time indexes are rebuilt. The transaction index of a sealed segment is not rebuilt, so it
-// is renamed after the .log file. A longer name may need a block of a full disk, so each rename runs through try.
+// gone or its offset and time indexes are rebuilt. A segment without the two files of a transaction index has no
+// aborted transactions, so those are renamed after the .log file. A longer name may need a block of a full disk, so each rename runs through try.
 func (d *Dir) renameDeleted(path string, try func(func() error) error) (renamed []string, err error) {
-	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix} {
+	for _, suffix := range []string{offsetSuffix, timeSuffix, logSuffix, txnSuffix, txnChecksumSuffix} {
 		from := path + suffix
 		err := try(func() error { return d.disk.Rename(from, from+deletedSuffix) })
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err != nil && suffix == txnSuffix {
+		if err != nil && isTxnFile(suffix) {
 			d.log.Warn("failed to delete the transaction index of a deleted segment; will retry at the next start", "file", from, "err", err)
 			continue
 		}

@@ -31,7 +31,7 @@ func (l *Log) WriteSideFile(name string, content []byte) error {
 	if !l.dir.CanSpare(int64(len(content))) {
 		return ErrNoSpace
 	}
-	path, err := l.sideFilePath(name)
+	path, err := l.SideFilePath(name)
 	if err != nil {
 		return err
 	}
@@ -45,15 +45,16 @@ func (l *Log) OpenSideFile(name string) (*os.File, error) {
 
 // RemoveSideFile removes a side file.
 func (l *Log) RemoveSideFile(name string) error {
-	path, err := l.sideFilePath(name)
+	path, err := l.SideFilePath(name)
 	if err != nil {
 		return err
 	}
 	return l.dir.disk.Remove(path)
 }
 
-// sideFilePath fails once the log is closing, because the directory may then belong to another log.
-func (l *Log) sideFilePath(name string) (string, error) {
+// SideFilePath returns the path of a side file, for an owner that changes it through Dir.Disk. It fails once the log is
+// closing, because the directory may then belong to another log.
+func (l *Log) SideFilePath(name string) (string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lifecycle.stopping() {

@@ -39,7 +39,7 @@ func (l *Log) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		if x, err := l.indexesOf(s.seg, true); err != nil && !errors.Is(err, errReplaced) {
 			return none, err
 		} else if x != nil {
-			_, from = x.times.Lookup(ts)
+			from = l.searchStart(s.seg, x, ts)
 		}
 		found, err := l.firstAtOrAfter(max(from, l.start.Load()), s.next, ts)
 		if err != nil || found.Offset >= 0 {
@@ -47,6 +47,27 @@ func (l *Log) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 		}
 	}
 	return none, nil
+}
+
+// searchStart returns the offset of a segment from which to look for timestamp ts. It uses the time index only if the log
+// confirms its entry, because a wrong one would skip records.
+func (l *Log) searchStart(seg *segment, x *indexes, ts int64) int64 {
+	entryTs, offset := x.times.Lookup(ts)
+	if entryTs < 0 || offset < l.start.Load() {
+		return seg.baseOffset
+	}
+	matches := false
+	_, err := new(BatchReader).Read(l, offset, 1, l.LogEndOffset(), func(b batch.Batch) error {
+		matches = b.MaxTimestamp() == entryTs
+		return nil
+	})
+	if matches {
+		return offset
+	}
+	if err == nil {
+		l.rebuildBadIndexes(seg)
+	}
+	return seg.baseOffset
 }
 
 // MaxTimestamp finds the first record with the largest timestamp in the log. It waits for the disk.

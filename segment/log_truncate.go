@@ -408,6 +408,13 @@ func (t *truncation) install(recovered *Log) {
 	l.epochs.TruncateFromEnd(end)
 	l.setProducers(recovered.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
+	l.checkTxnsRecovered(&recovered.recovery)
+	if recovered.recovery.unread { // the scrub makes the log corrupt, which tells its owner
+		l.dir.scrubber.suspect(l, l.segments[l.segmentIndex(recovered.recovery.unreadFrom)])
+	}
+	for _, b := range last.bad {
+		l.noteUnrecovered(b)
+	}
 	l.checkpoint.snapshotPath = recovered.checkpoint.snapshotPath
 	l.checkpoint.bytesSinceSnapshot = recovered.checkpoint.bytesSinceSnapshot
 }

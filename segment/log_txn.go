@@ -17,12 +17,13 @@ import (
 // An aborted transaction belongs to the segment that holds its abort marker. An append only records it in memory. The
 // segment's .txnindex is replaced atomically before the recovery point passes the marker: when the segment is sealed,
 // at a checkpoint, and at close. Recovery therefore trusts the entries below the recovery point and rebuilds the
-// others.
+// others. An index that does not match its checksum file is rebuilt when it is loaded (log_txn_rebuild.go).
 
 // abortState is what a log as a whole knows about its aborted transactions.
 type abortState struct {
 	end     atomic.Int64 // an offset after the last abort marker, or abortsUnknown
 	writeMu sync.Mutex   // serializes writes of transaction indexes; taken before Log.mu
+	loadMu  sync.Mutex   // lets one reader load or rebuild an index while the others wait; taken before segment.openMu
 	// replacements counts the segments that compaction has replaced. Written under Log.mu.
 	replacements atomic.Int64
 	cached       bool // a rolled segment may have entries in memory for readers; guarded by Log.mu
@@ -73,14 +74,14 @@ func (l *Log) writeTxnIndexes() error {
 	l.mu.Lock()
 	for _, s := range l.segments {
 		if s.aborts.dirty && !l.lifecycle.closed() && l.dir.offline() == nil {
-			writes = append(writes, write{s, s.path + txnSuffix, s.aborts.txns})
+			writes = append(writes, write{s, s.path, s.aborts.txns})
 		}
 		s.evictAborts()
 	}
 	l.mu.Unlock()
 	for _, w := range writes {
 		if err := l.dir.space.RetryWithReserve(func() error { return replaceTxnIndex(l.dir.disk, w.path, w.txns) }); err != nil {
-			return fmt.Errorf("write transaction index %s: %w", w.path, err)
+			return fmt.Errorf("write transaction index %s: %w", w.path+txnSuffix, err)
 		}
 		l.mu.Lock()
 		w.seg.aborts.dirty = len(w.seg.aborts.txns) > len(w.txns)
@@ -90,15 +91,25 @@ func (l *Log) writeTxnIndexes() error {
 	return nil
 }
 
+// replaceTxnIndex durably replaces the transaction index of the segment at path, and its checksum. A crash between the two has
+// the index rebuilt.
 func replaceTxnIndex(disk Disk, path string, txns index.Txns) error {
 	if len(txns) > 0 {
-		return vfs.WriteAtomic(disk, path, txns.Encode())
+		if err := vfs.Replace(disk, path+txnSuffix, txns.Encode(), true); err != nil {
+			return err
+		}
+		return vfs.WriteAtomic(disk, path+txnChecksumSuffix, txns.Checksum())
 	}
-	if err := disk.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	for _, suffix := range []string{txnSuffix, txnChecksumSuffix} {
+		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return vfs.SyncDir(disk, filepath.Dir(path))
 }
+
+// isTxnFile reports whether suffix is that of a transaction index or its checksum, which most segments do not have.
+func isTxnFile(suffix string) bool { return suffix == txnSuffix || suffix == txnChecksumSuffix }
 
 func (s *segment) abortsInMemory() bool { return !s.rolled() || s.aborts.dirty || s.aborts.cached }
 
@@ -130,7 +141,8 @@ func (l *Log) evictUnusedAborts(nowMs int64) {
 }
 
 // Aborted appends to dst the aborted transactions that overlap the offsets in [from, upTo). If block is false and a file
-// would have to be read, it returns ErrWouldBlock. After an error it returns dst unchanged.
+// would have to be read, it returns ErrWouldBlock. If the outcome of one of the transactions is lost, it returns
+// ErrCorrupt. After an error it returns dst unchanged.
 func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]AbortedTxn, error) {
 	if found, err := l.hasAbortsFrom(from, block); !found {
 		return dst, err
@@ -159,25 +171,32 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 		}
 		from = l.segments[i+1].baseOffset
 	}
+	for _, t := range found[len(dst):] {
+		if t.LastStableOffset == undecided {
+			return dst, &undecidedError{l.path, t}
+		}
+	}
 	return found, nil
 }
 
-// cacheAborts reads the transaction index of a rolled segment into memory, unless the segment leaves the log. Log.mu
+// cacheAborts reads the transaction index of a rolled segment into memory, unless the log changes meanwhile. Log.mu
 // must be held, and is released meanwhile.
 func (l *Log) cacheAborts(seg *segment, block bool) error {
 	if !block {
 		return ErrWouldBlock
 	}
 	l.mu.Unlock()
-	var txns index.Txns
-	seg.openMu.Lock() // a missing file means no entries, so compaction must not be renaming it
-	err := seg.checkPathValid()
-	if err == nil {
-		txns, err = index.ReadTxns(seg.path+txnSuffix, seg.baseOffset)
-	}
-	seg.openMu.Unlock()
+	l.aborts.loadMu.Lock()
+	defer l.aborts.loadMu.Unlock()
 	l.mu.Lock()
-	if seg.dropped || seg.abortsInMemory() {
+	if seg.dropped || seg.abortsInMemory() || l.truncating() {
+		return nil
+	}
+	truncations := l.truncations.Load()
+	l.mu.Unlock()
+	txns, err := l.loadAborts(seg)
+	l.mu.Lock()
+	if seg.dropped || seg.abortsInMemory() || errors.Is(err, errReplaced) || l.truncations.Load() != truncations {
 		return nil
 	}
 	if err == nil {
@@ -185,6 +204,16 @@ func (l *Log) cacheAborts(seg *segment, block bool) error {
 		l.aborts.cached = true
 	}
 	return err
+}
+
+// forgetCachedAborts has the indexes of rolled segments loaded again. One that was rebuilt around a corrupt range may be
+// incomplete. Log.mu must be held.
+func (l *Log) forgetCachedAborts() {
+	for _, s := range l.segments {
+		s.aborts.cached = false
+		s.evictAborts()
+	}
+	l.aborts.end.Store(abortsUnknown)
 }
 
 // hasAbortsFrom reports whether the log may have an abort marker at or after offset.

@@ -85,6 +85,7 @@ func (o DirOptions) withDefaults() DirOptions {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
+	o.Logger = LimitDiskFaults(o.Logger)
 	if o.RetentionCheckInterval == 0 {
 		o.RetentionCheckInterval = defaultRetentionCheck
 	}

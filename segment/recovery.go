@@ -8,8 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"sort"
-	"strconv"
+	"slices"
 	"strings"
 
 	"millrace/segment/epoch"
@@ -70,7 +69,10 @@ func (l *Log) recover() error {
 	end = max(end, l.start.Load())
 	l.end.Store(end)
 	l.durable.Store(end)
-	l.epochs.TruncateFromEnd(end + 1)    // an epoch that starts at the end has no batch yet
+	l.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
+	if err := l.checkEpochs(); err != nil {
+		return err
+	}
 	l.epochFile.newest = l.epochs.Last() // saveRecoveredEpochs makes it so
 	for _, s := range l.segments {
 		for _, b := range s.bad {
@@ -80,7 +82,7 @@ func (l *Log) recover() error {
 	if err := l.recoverProducers(l.segmentsEndOffset()); err != nil {
 		return err
 	}
-	l.checkTxnsRecovered()
+	l.checkTxnsRecovered(&l.recovery)
 	if l.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.
@@ -153,30 +155,38 @@ func (l *Log) cleanDirectory() (bases []int64, err error) {
 	if entries, err = os.ReadDir(l.path); err != nil {
 		return nil, err
 	}
-	logs := map[int64]bool{}
+	if err := l.noteLostSegments(entries); err != nil {
+		return nil, err
+	}
+	if err := l.removeOrphanedIndexes(entries); err != nil {
+		return nil, err
+	}
 	for _, e := range entries {
 		name := e.Name()
-		stem, suffix := splitName(name)
-		base, perr := strconv.ParseInt(stem, 10, 64)
-		switch {
-		case strings.HasSuffix(name, deletedSuffix), strings.HasSuffix(name, ".tmp"), strings.HasSuffix(name, cleanedSuffix),
-			strings.HasSuffix(name, LookupSuffix) && !l.cfg.LookupFiles:
+		if strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix) ||
+			strings.HasSuffix(name, LookupSuffix) && !l.cfg.LookupFiles {
 			_ = l.dir.disk.Remove(filepath.Join(l.path, name))
-		case suffix == logSuffix && perr == nil && base >= 0 && stem == baseName(base):
-			logs[base] = true
-			bases = append(bases, base)
 		}
 	}
-	for _, e := range entries {
-		stem, suffix := splitName(e.Name())
-		base, perr := strconv.ParseInt(stem, 10, 64)
-		// Remove indexes and corruption markers whose segment is gone.
-		if (suffix == offsetSuffix || suffix == timeSuffix || suffix == txnSuffix || suffix == corruptMarkerSuffix) && perr == nil && !logs[base] {
-			_ = l.dir.disk.Remove(filepath.Join(l.path, e.Name()))
+	return offsetsIn(entries, logSuffix), nil
+}
+
+// removeOrphanedIndexes removes the indexes and corruption markers whose segment is gone. That is durable before the deleted
+// .log files are removed, or a crash could make those look lost.
+func (l *Log) removeOrphanedIndexes(entries []os.DirEntry) error {
+	bases, removed := offsetsIn(entries, logSuffix), false
+	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
+		for _, base := range offsetsIn(entries, suffix) {
+			if _, found := slices.BinarySearch(bases, base); !found {
+				_ = l.dir.disk.Remove(filepath.Join(l.path, baseName(base)+suffix))
+				removed = true
+			}
 		}
 	}
-	sort.Slice(bases, func(i, j int) bool { return bases[i] < bases[j] })
-	return bases, nil
+	if !removed {
+		return nil
+	}
+	return vfs.SyncDir(l.dir.disk, l.path)
 }
 
 func splitName(name string) (stem, suffix string) {
@@ -300,7 +310,7 @@ func (l *Log) dropSegmentsAfter(i int) error {
 
 // removeSegmentFiles unlinks a segment's files.
 func removeSegmentFiles(disk Disk, path string) error {
-	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, corruptMarkerSuffix} {
+	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
 		if err := disk.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

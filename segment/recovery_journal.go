@@ -38,6 +38,15 @@ func (d *Dir) openJournal() error {
 	if err := d.replayed.load(d); err != nil {
 		return err
 	}
+	if found.Repaired > 0 {
+		d.log.Warn("corrected a wrong byte in the commit journal; no record is lost, but check the disk",
+			"dir", path, "commit_groups", found.Repaired)
+	}
+	if found.Unattributed {
+		if err := d.replayed.suspectAll(d); err != nil {
+			return err
+		}
+	}
 	if found.Missing > 0 {
 		d.log.Error("commit journal is corrupt; the affected records are lost unless they are already in the segments",
 			"dir", path, "commit_groups", found.Missing)
@@ -51,7 +60,6 @@ func (d *Dir) openJournal() error {
 			"commit_groups", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
 	}
 	if found.Missing > 0 || d.replayed.persisted.Load() {
-		d.journalWasCorrupt = true
 		d.replayed.persist(d)
 	}
 	if err := journal.Discard(d.disk, path); err != nil {
@@ -265,19 +273,48 @@ func (r *replayedOffsets) load(d *Dir) (err error) {
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
 		d.log.Error("replayed offsets are corrupt; recovery may truncate records that follow corruption in the journal",
 			"err", err)
-		return nil
+		return r.suspectAll(d)
 	}
 	return err
 }
 
-func (r *replayedOffsets) add(name string, end int64) { r.Set(name, 0, max(r.end(name), end)) }
+// The entries of replayedFile have one of these in place of a partition number.
+const (
+	replayedEnd     = 0 // the offset up to which the journal held records
+	replayedSuspect = 1 // a corrupt part of the journal may have held later records
+)
+
+// suspectAll notes that each log with a directory may have lost its end.
+func (r *replayedOffsets) suspectAll(d *Dir) error {
+	entries, err := os.ReadDir(d.opts.Path)
+	for _, e := range entries {
+		_, _, isPartition := dirname.ParsePartition(e.Name())
+		if _, isFuture := dirname.ParseFuture(e.Name()); isPartition || isFuture {
+			r.Set(e.Name(), replayedSuspect, 0)
+		}
+	}
+	return err
+}
+
+// mayHaveHeld reports whether a corrupt journal may have held records of a log from offset on.
+func (r *replayedOffsets) mayHaveHeld(name string, offset int64) bool {
+	_, suspect := r.Get(name, replayedSuspect)
+	return suspect || r.persisted.Load() && offset < r.end(name)
+}
+
+func (r *replayedOffsets) add(name string, end int64) {
+	r.Set(name, replayedEnd, max(r.end(name), end))
+}
 
 func (r *replayedOffsets) end(name string) int64 {
-	end, _ := r.Get(name, 0)
+	end, _ := r.Get(name, replayedEnd)
 	return end
 }
 
-func (r *replayedOffsets) forget(name string) { r.Remove(name, 0) }
+func (r *replayedOffsets) forget(name string) {
+	r.Remove(name, replayedEnd)
+	r.Remove(name, replayedSuspect)
+}
 
 // persist writes the offsets for the next startup.
 func (r *replayedOffsets) persist(d *Dir) {

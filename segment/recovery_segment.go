@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 
 	"golang.org/x/sys/unix"
 
@@ -247,6 +248,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 		r.log.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
 			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
 		r.seg.bad = append(r.seg.bad, badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
+		r.log.recovery.replayAbortsFrom(least)
 		r.log.writeCorruptMarker(r.seg)
 		r.log.dir.stats.corruptRanges.Add(1)
 		return pos + 1, r.requiredEnd(), nil
@@ -258,6 +260,7 @@ func (r *segmentRecovery) recordCorrupt(b badRange) {
 	r.log.dir.log.Error("segment has a corrupt range; reads of these offsets will fail", "file", r.seg.path+logSuffix,
 		"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	r.seg.bad = append(r.seg.bad, b)
+	r.log.recovery.replayAbortsFrom(b.FromOffset)
 	r.log.writeCorruptMarker(r.seg)
 	r.log.dir.stats.corruptRanges.Add(1)
 }
@@ -291,15 +294,24 @@ func (r *segmentRecovery) plausibleEpoch(epoch int32, next int64) bool {
 // with offset.
 func (r *segmentRecovery) checkGap(b batch.Batch, pos, least int64) (to, offset int64, wrong bool, err error) {
 	next, epoch := b.NextOffset(), b.LeaderEpoch()
+	flipped := r.hasFlippedOffset(b, least)
 	to, offset = pos+int64(b.Size()), least+int64(b.LastOffsetDelta())+1
 	following, err := r.scan.BatchAt(to, least, r.epoch, true) // invalidates b
 	if err != nil {
 		return 0, 0, false, err
 	}
 	if following == nil {
-		return to, offset, r.next >= 0 && next > r.next || !r.plausibleEpoch(epoch, offset), nil
+		return to, offset, r.next >= 0 && next > r.next || r.next < 0 && flipped || !r.plausibleEpoch(epoch, offset), nil
 	}
 	return to, following.BaseOffset(), following.BaseOffset() < next || following.LeaderEpoch() < epoch, nil
+}
+
+// hasFlippedOffset reports whether a flipped bit is the likely cause of the gap before b, which ends above the recovery point.
+// Other gaps come from deleted records, or from compaction, and those span less than 2^31 offsets.
+func (r *segmentRecovery) hasFlippedOffset(b batch.Batch, least int64) bool {
+	base := b.BaseOffset()
+	return bits.OnesCount64(uint64(base^least)) == 1 && b.NextOffset() > r.recoveryPoint && base > r.log.start.Load() &&
+		(!r.log.cfg.Compact || base-least > math.MaxInt32)
 }
 
 // requiredEnd returns the offset that this segment is known to have reached.
@@ -330,7 +342,7 @@ func (r *segmentRecovery) hasSuccessor() bool {
 //
 // A write is at most maxWrite long unless it is a single batch, only one write is in flight, and its blocks may reach
 // the disk in any order. Valid batches within that distance may therefore belong to the same unacknowledged write. A
-// valid batch further away proves that this write had completed.
+// valid batch further away proves that this write had completed, and so may the invalid batch itself.
 func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offset int64, found bool, err error) {
 	if err := refuseOldMessage(r.scan, r.seg.path+logSuffix, pos); err != nil {
 		return 0, 0, false, err
@@ -356,16 +368,37 @@ func (r *segmentRecovery) classifyInvalid(pos, least, fileSize int64) (to, offse
 		if wasOnDisk || far && !r.async {
 			return at, offset, true, nil
 		}
-		r.log.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
-		return 0, 0, false, nil
+		_, found, err = r.wasComplete(pos, least)
+		return at, offset, found, err
 	}
 	if r.endsEarly(least) {
 		return fileSize, r.requiredEnd(), true, nil
 	}
-	if !zeros {
+	if zeros {
+		return 0, 0, false, nil
+	}
+	offset, found, err = r.wasComplete(pos, least)
+	return fileSize, offset, found, err
+}
+
+// wasComplete reports whether the invalid batch at pos shows by itself that it was written completely, and returns the offset
+// after it. Otherwise the log ends there. It is then damaged, unless an incomplete write explains the batch.
+func (r *segmentRecovery) wasComplete(pos, least int64) (next int64, complete bool, err error) {
+	cause, next, err := r.scan.Diagnose(pos, least)
+	switch {
+	case err != nil:
+		return 0, false, err
+	case cause == scan.FlippedBit && next > least:
+		return next, true, nil
+	case cause == scan.Changed && !r.async:
+		r.log.dir.log.Error("truncating a corrupt batch at the end of the log; its records and later ones may have been acknowledged",
+			"file", r.seg.path+logSuffix, "position", pos, "offset", least)
+		r.log.noteDamage(max(least, r.log.start.Load()))
+		r.log.dir.saveDamage() // the truncation removes the evidence
+	default:
 		r.log.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
 	}
-	return 0, 0, false, nil
+	return 0, false, nil
 }
 
 // accept adds a batch to the segment and returns the position and offset after it.

@@ -2,11 +2,9 @@ package segment
 
 import (
 	"errors"
-	"path/filepath"
 
 	"millrace/index"
 	"millrace/segment/batch"
-	"millrace/segment/producer"
 )
 
 // replayAbortsFrom notes that the transaction indexes may lack abort markers from offset on.
@@ -23,11 +21,11 @@ func (r *recoveryState) noteUnread(offset int64) {
 	}
 }
 
-// checkTxnsRecovered makes a log with transactions damaged if the replay has skipped a batch. That batch may have begun
-// or ended a transaction, and a patch would restore its bytes but not its effect.
-func (l *Log) checkTxnsRecovered() {
-	if l.recovery.unread && l.producers.UsesTxns() {
-		l.noteDamage(max(l.recovery.unreadFrom, l.start.Load()))
+// checkTxnsRecovered makes a log with transactions damaged if the replay of its producers has skipped a batch. That batch may
+// have begun or ended a transaction, and a patch would restore its bytes but not its effect.
+func (l *Log) checkTxnsRecovered(replay *recoveryState) {
+	if replay.unread && l.producers.UsesTxns() {
+		l.noteDamage(max(replay.unreadFrom, l.start.Load()))
 	}
 }
 
@@ -35,9 +33,11 @@ func (l *Log) checkTxnsRecovered() {
 // be left from batches that were lost or truncated, so rebuildAborts derives those from the log.
 func (r *segmentRecovery) loadAborts() error {
 	seg := r.seg
-	txns, err := index.ReadTxns(seg.path+txnSuffix, seg.baseOffset)
+	txns, err := index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
 	if errors.Is(err, index.ErrCorrupt) {
-		r.log.dir.log.Warn("transaction index is corrupt; rebuilding it from the log", "file", seg.path+txnSuffix, "err", err)
+		r.log.dir.log.Warn("transaction index does not match its checksum; rebuilding it from the log", "file", seg.path+txnSuffix, "cause", err)
+	}
+	if errors.Is(err, index.ErrCorrupt) || errors.Is(err, index.ErrNoChecksum) {
 		seg.aborts.dirty = true
 		r.log.recovery.replayAbortsFrom(seg.baseOffset)
 		return nil
@@ -53,23 +53,20 @@ func (l *Log) rebuildAborts(snapshots []int64) error {
 	if !l.recovery.abortsMissing {
 		return nil
 	}
-	producers, from := producer.New(l.cfg.ProducerExpirationMs), l.segments[0].baseOffset
-	for _, at := range snapshots {
-		if at > l.recovery.abortsFrom || at < from {
-			continue
-		}
-		s := producer.New(l.cfg.ProducerExpirationMs)
-		if s.ReadSnapshot(filepath.Join(l.path, baseName(at)+snapshotSuffix)) == nil {
-			producers, from = s, at
-			break
-		}
-	}
-	return l.eachHeader(from, func(b batch.Batch) error {
-		if t, ok := producers.Update(b, b.BaseOffset(), 0); ok && t.Aborted && t.LastOffset >= l.recovery.abortsFrom {
-			if a := &l.segments[l.segmentIndex(t.LastOffset)].aborts; t.LastOffset >= a.txns.EndOffset() {
-				a.add(t, producers)
+	producers, from := l.producersAt(snapshots, l.segments[0].baseOffset, l.recovery.abortsFrom)
+	abortsAt := func(offset int64) *segmentAborts { return &l.segments[l.segmentIndex(offset)].aborts }
+	return l.replayBatches(from, batchReplay{
+		batch: func(b batch.Batch) {
+			t, ended := producers.Update(b, b.BaseOffset(), 0)
+			if ended && t.Aborted && t.LastOffset >= max(l.recovery.abortsFrom, abortsAt(t.LastOffset).txns.EndOffset()) {
+				abortsAt(t.LastOffset).add(t, producers)
 			}
-		}
-		return nil
+		},
+		skipped: func(r skippedRange) {
+			l.recovery.noteUnread(r.offset)
+			if r.offset >= l.recovery.abortsFrom {
+				abortsAt(r.offset).addUndecided(r, producers)
+			}
+		},
 	})
 }

@@ -363,10 +363,16 @@ func TestATornBatchAroundTheStartOffsetIsNoDamage(t *testing.T) {
 	h := newHarness(t, combination{"auto", "auto", "direct"}, t.TempDir())
 	l := h.log(h.open(), "t")
 	l.restart(51)
-	l.appendRange(h.placed(50, 3, 1), h.placed(53, 2, 1))
+	l.appendRange(h.placed(50, 12, 1), h.placed(62, 2, 1))
 	l.settle()
 	h.crash()
-	corruptAt(t, h.logFile("t", 50, ".log"), 100, 200)
+	f, err := os.OpenFile(h.logFile("t", 50, ".log"), os.O_WRONLY, 0)
+	if err == nil {
+		_, err = f.WriteAt(make([]byte, 512), 512) // one sector was not written
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
 	l = h.log(h.open(), "t")
 	if l.wantOffsets(51, 51); l.Damaged() {
 		t.Error("the log counts as damaged")

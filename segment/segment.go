@@ -16,12 +16,13 @@ import (
 
 // Suffixes of a segment's files, and of files that are about to be removed.
 const (
-	logSuffix      = ".log"
-	offsetSuffix   = ".index"
-	timeSuffix     = ".timeindex"
-	txnSuffix      = ".txnindex"
-	snapshotSuffix = ".snapshot"
-	deletedSuffix  = ".deleted" // like Kafka, a start removes such files
+	logSuffix         = ".log"
+	offsetSuffix      = ".index"
+	timeSuffix        = ".timeindex"
+	txnSuffix         = ".txnindex"
+	txnChecksumSuffix = index.TxnChecksumSuffix
+	snapshotSuffix    = ".snapshot"
+	deletedSuffix     = ".deleted" // like Kafka, a start removes such files
 )
 
 // segment is one .log file with its indexes. Log.mu guards the fields, unless they are atomic or say otherwise.

@@ -47,6 +47,10 @@ func (s *storage) checkComplete(from int64) error {
 	if !damaged || damagedAt < from && s.log.LogEndOffset() > from {
 		return nil
 	}
+	if damagedAt >= s.log.LogEndOffset() {
+		return s.corruption(damagedAt, fmt.Errorf("its records are intact, but later ones may be lost; a single node starts without "+
+			"those if you remove %s", s.dir.DamageFile()))
+	}
 	return s.corruption(damagedAt, errors.New("records that were on disk are missing or unreadable"))
 }
 

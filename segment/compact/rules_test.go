@@ -305,7 +305,7 @@ func TestAbortedDataIsNotBroughtToLifeByALostIndex(t *testing.T) {
 	h.append(h.parse("a=1", as(1, 0, true)))
 	h.append(h.marker(1, false))
 	h.roll(h.parse("z=1"))
-	for _, name := range h.files(".txnindex") {
+	for _, name := range append(h.files(".txnindex"), h.files(".txnsum")...) { // with one of them left, the index is rebuilt
 		if err := os.Remove(filepath.Join(h.opts.Path, "t-0", name)); err != nil {
 			t.Fatal(err)
 		}

@@ -9,4 +9,6 @@
 // disk.
 //
 // A Volatile disk never syncs, for recovering many such images quickly in memory.
+//
+// DamageRandomFile changes a log dir that is not in use.
 package segmenttest

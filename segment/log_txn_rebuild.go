@@ -1,0 +1,161 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"millrace/index"
+	"millrace/segment/batch"
+	"millrace/segment/producer"
+)
+
+// undecided is the LastStableOffset of an index entry that stands for transactions whose outcome is unknown, because
+// their markers may lie in a corrupt range. The entry reaches from the first offset of the earliest one to that range.
+// Millrace serves none of these offsets to read_committed consumers. Kafka takes the earliest one for aborted.
+const undecided = -1
+
+// undecidedError is the error for a read that overlaps such an entry.
+type undecidedError struct {
+	path string
+	txn  AbortedTxn
+}
+
+func (e *undecidedError) Error() string {
+	return fmt.Sprintf("%v: %s: the marker of the transaction that begins at offset %d may be in the corrupt range at offset %d",
+		ErrCorrupt, e.path, e.txn.FirstOffset, e.txn.LastOffset)
+}
+
+func (e *undecidedError) Unwrap() error { return ErrCorrupt }
+
+// addUndecided records that the open transactions may have ended in a corrupt range.
+func (a *segmentAborts) addUndecided(r skippedRange, producers *producer.State) {
+	first, open := producers.FirstOpenOffset()
+	if open && r.mayHoldMarker && first <= r.offset && r.offset >= a.txns.EndOffset() {
+		producers := producers.Producers()
+		i := slices.IndexFunc(producers, func(p producer.Info) bool { return p.CurrentTxnStartOffset == first })
+		a.txns = append(a.txns, AbortedTxn{ProducerID: producers[i].ProducerID, FirstOffset: first, LastOffset: r.offset, LastStableOffset: undecided})
+		a.dirty = true
+	}
+}
+
+// producersAt returns the state of the newest usable snapshot in [first, offset], and its offset. Without one it returns an
+// empty state and first. snapshots is sorted with the newest first.
+func (l *Log) producersAt(snapshots []int64, first, offset int64) (*producer.State, int64) {
+	expirationMs := l.Config().ProducerExpirationMs
+	for _, at := range snapshots {
+		s := producer.New(expirationMs)
+		if first <= at && at <= offset && s.ReadSnapshot(filepath.Join(l.path, baseName(at)+snapshotSuffix)) == nil {
+			return s, at
+		}
+	}
+	return producer.New(expirationMs), first
+}
+
+// loadAborts returns the aborted transactions of a rolled segment. If its index does not match its checksum, they come
+// from the log. It returns errReplaced if the log has changed meanwhile. No lock may be held but abortState.loadMu.
+func (l *Log) loadAborts(seg *segment) (index.Txns, error) {
+	var stored index.Txns
+	seg.openMu.Lock() // missing files mean no entries, so compaction must not be renaming them
+	cause := seg.checkPathValid()
+	if cause == nil {
+		stored, cause = index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
+	}
+	seg.openMu.Unlock()
+	unchecked := errors.Is(cause, index.ErrNoChecksum)
+	if !unchecked && !errors.Is(cause, index.ErrCorrupt) {
+		return stored, cause
+	}
+	derived, complete, err := l.deriveAborts(seg)
+	switch {
+	case err != nil:
+		return nil, err
+	case unchecked && !complete:
+		return stored, nil // the log cannot confirm it, and nothing speaks against it
+	case !unchecked || !slices.Equal(stored, derived):
+		l.dir.log.Warn("transaction index does not match its checksum; rebuilt it from the log", "file", seg.path+txnSuffix, "cause", cause)
+	}
+	if complete { // otherwise a patch may yet restore the missing batches
+		l.storeRebuiltAborts(seg, derived)
+	}
+	return derived, nil
+}
+
+// deriveAborts reads the aborted transactions of a rolled segment from the log. complete is false if it has skipped a
+// corrupt range.
+func (l *Log) deriveAborts(seg *segment) (txns index.Txns, complete bool, err error) {
+	l.mu.Lock()
+	l.awaitWriteback()
+	i := slices.Index(l.segments, seg)
+	segments, written := slices.Clone(l.segments[:i+1]), seg.written == seg.size
+	l.mu.Unlock()
+	if i < 0 {
+		return nil, false, errReplaced
+	}
+	if !written {
+		return nil, false, ErrBusy
+	}
+	snapshots, err := l.snapshotOffsets()
+	if err != nil {
+		return nil, false, err
+	}
+	producers, from := l.producersAt(snapshots, segments[0].baseOffset, seg.baseOffset)
+	var found segmentAborts
+	complete = true
+	replay := batchReplay{
+		batch: func(b batch.Batch) {
+			t, ended := producers.Update(b, b.BaseOffset(), 0)
+			if ended && t.Aborted && t.LastOffset >= seg.baseOffset {
+				found.add(t, producers)
+			}
+		},
+		skipped: func(r skippedRange) {
+			complete = false
+			if r.offset >= seg.baseOffset {
+				found.addUndecided(r, producers)
+			}
+		},
+	}
+	for _, s := range segments {
+		if s.nextOffset <= from {
+			continue
+		}
+		s.openMu.Lock()
+		err := s.checkPathValid()
+		if err == nil {
+			err = l.replayBatchesOf(s, from, replay)
+		}
+		s.openMu.Unlock()
+		if errors.Is(err, fs.ErrNotExist) && errors.Is(l.explainOpenError(s, err), ErrOffsetOutOfRange) {
+			err = errReplaced // retention has deleted it
+		}
+		if err != nil {
+			return nil, false, err
+		}
+	}
+	return found.txns, complete, nil
+}
+
+// storeRebuiltAborts replaces the transaction index of a rolled segment. Like installRebuilt it is a file operation. After a
+// failure the index is rebuilt again when it is next loaded.
+func (l *Log) storeRebuiltAborts(seg *segment, txns index.Txns) {
+	seg.openMu.Lock()
+	defer seg.openMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.awaitFileOp()
+	if seg.checkPathValid() != nil || !l.canMaintain() || seg.dropped || l.compaction.swapping {
+		return
+	}
+	_ = l.runFileOp(func() error {
+		return l.withoutLock(func() error {
+			err := replaceTxnIndex(l.dir.disk, seg.path, txns)
+			if err != nil {
+				l.dir.log.Warn("failed to write a rebuilt transaction index", "file", seg.path+txnSuffix, "err", err)
+			}
+			return nil
+		})
+	})
+}

@@ -1,0 +1,112 @@
+package segment
+
+import (
+	"math"
+	"slices"
+
+	"millrace/segment/batch"
+	"millrace/segment/epoch"
+)
+
+// leader-epoch-checkpoint has no room for a checksum, so recovery compares it with the batches at which epochs begin.
+
+// maxCheckedEpochs bounds the reads of that check. Replicas find where they diverge by the newest epochs. A wrong older entry
+// makes a replicated log corrupt when its batches are read (see hasOwnEpoch).
+const maxCheckedEpochs = 16
+
+// checkEpochs rebuilds the leader epochs from the log if a batch contradicts them.
+func (l *Log) checkEpochs() error {
+	start, end := l.start.Load(), l.segmentsEndOffset()
+	if start >= end {
+		return nil
+	}
+	entries := l.epochs.Entries()
+	offsets := []int64{start, end - 1}
+	for _, e := range entries[max(len(entries)-maxCheckedEpochs, 0):] {
+		offsets = append(offsets, e.StartOffset-1, e.StartOffset)
+	}
+	offsets = slices.DeleteFunc(offsets, func(offset int64) bool { return offset < start || offset >= end })
+	slices.Sort(offsets)
+	for len(offsets) > 0 {
+		seg := l.segments[l.segmentIndex(offsets[0])]
+		n, _ := slices.BinarySearch(offsets, seg.nextOffset)
+		n = max(n, 1)
+		match, err := l.epochsMatch(seg, offsets[:n])
+		if err != nil {
+			return err
+		}
+		if !match {
+			return l.rebuildEpochs()
+		}
+		offsets = offsets[n:]
+	}
+	return nil
+}
+
+// epochsMatch reports whether the batches at some offsets of a segment have the log's epochs, as far as they can be read.
+func (l *Log) epochsMatch(seg *segment, offsets []int64) (bool, error) {
+	s, file, err := l.scanFile(seg)
+	if err != nil {
+		return false, err
+	}
+	defer file.Release()
+	defer s.Close()
+	x := seg.indexes.Load()
+	if x == nil {
+		x, _ = openIndexes(seg.path, seg.baseOffset, false) // without them the search begins at the first batch
+		defer x.release()
+	}
+	pos, least := int64(0), seg.baseOffset
+	for _, offset := range offsets {
+		if at, base := seg.seek(s, x, offset); at > pos {
+			pos, least = at, base
+		}
+		for {
+			b, err := s.BatchAt(pos, least, math.MinInt32, false)
+			if bad, ok := seg.badAt(pos); err != nil || b == nil || ok && pos >= bad.From {
+				break
+			}
+			if b.LastOffset() < offset {
+				pos, least = pos+int64(b.Size()), b.NextOffset()
+				continue
+			}
+			if showsEpoch(b) && l.epochs.At(b.LastOffset()) != b.LeaderEpoch() {
+				return false, nil
+			}
+			break
+		}
+	}
+	return true, nil
+}
+
+// showsEpoch reports whether a batch tells the leader epoch of its offsets. An empty batch may stand for several epochs.
+func showsEpoch(b batch.Batch) bool { return b.LeaderEpoch() >= 0 && b.Count() > 0 }
+
+// rebuildEpochs reads the leader epochs from all batches. No CRC covers a batch's epoch, so one that its neighbors contradict
+// is left out.
+func (l *Log) rebuildEpochs() error {
+	var entries []epoch.Entry
+	batches, start := 0, l.start.Load() // batches counts those of the last entry
+	err := l.replayBatches(start, batchReplay{skipped: func(skippedRange) {}, batch: func(b batch.Batch) {
+		if !showsEpoch(b) {
+			return
+		}
+		e, n := epoch.Entry{Epoch: b.LeaderEpoch(), StartOffset: max(b.BaseOffset(), start)}, len(entries)
+		switch {
+		case n == 0 || e.Epoch > entries[n-1].Epoch:
+			entries, batches = append(entries, e), 0
+		case e.Epoch == entries[n-1].Epoch || batches > 1 || n > 1 && e.Epoch < entries[n-2].Epoch:
+		case n > 1 && e.Epoch == entries[n-2].Epoch:
+			entries = entries[:n-1]
+		default:
+			entries[n-1].Epoch = e.Epoch
+		}
+		batches++
+	}})
+	if err != nil {
+		return err
+	}
+	l.dir.log.Warn("leader-epoch-checkpoint does not match the batches; rebuilt it from the log", "dir", l.path)
+	l.epochs = epoch.NewCache(entries)
+	return nil
+}

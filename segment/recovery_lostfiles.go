@@ -1,0 +1,59 @@
+package segment
+
+import (
+	"os"
+	"slices"
+
+	"millrace/segment/vfs"
+)
+
+// A segment that is deleted on purpose has its files renamed first. A time index beside neither BASE.log nor
+// BASE.log.deleted therefore shows that the .log file was lost, which the other segments cannot always show.
+
+// lostSegments returns the base offsets of such time indexes in a listing of the directory, in ascending order.
+func lostSegments(entries []os.DirEntry) (bases []int64) {
+	names := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		names[e.Name()] = true
+	}
+	for _, base := range offsetsIn(entries, timeSuffix) {
+		if name := baseName(base) + logSuffix; !names[name] && !names[name+deletedSuffix] {
+			bases = append(bases, base)
+		}
+	}
+	return bases
+}
+
+// noteLostSegments durably records what the lost segments before the last one mean, before their indexes are removed. The
+// recovery point shows a lost last segment.
+func (l *Log) noteLostSegments(entries []os.DirEntry) error {
+	bases := offsetsIn(entries, logSuffix)
+	recoveryPoint, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
+	for _, lost := range lostSegments(entries) {
+		i, _ := slices.BinarySearch(bases, lost)
+		if i == len(bases) || bases[i] <= max(l.start.Load(), l.dir.compaction.gapsBelow(l, bases[len(bases)-1])) {
+			continue
+		}
+		if i > 0 && bases[i] >= recoveryPoint {
+			continue // recovery reads that part of the log, and may itself have removed the segment
+		}
+		if i > 0 {
+			previous := newSegment(l.path, bases[i-1])
+			end, err := l.nextOffsetOfFile(previous.path+logSuffix, previous.baseOffset)
+			if err != nil {
+				return err
+			}
+			if end > lost {
+				continue // compaction has merged the two
+			}
+			// Transactions of the previous segment may have been aborted in the lost one. An empty checksum has its index rebuilt.
+			if err := vfs.WriteAtomic(l.dir.disk, previous.path+txnChecksumSuffix, nil); err != nil {
+				return err
+			}
+		}
+		l.dir.log.Error("a segment file is missing, and its records are lost", "dir", l.path, "from_offset", lost, "to_offset", bases[i])
+		l.noteDamage(max(lost, l.start.Load()))
+		l.dir.saveDamage()
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package segment
+
+import (
+	"fmt"
+	"math"
+
+	"millrace/segment/batch"
+	"millrace/segment/scan"
+)
+
+// batchReplay receives the content of a log, to derive state from it.
+type batchReplay struct {
+	// batch gets each batch. One that has a producer is whole, and its CRC is valid. Of others it may use only the header.
+	batch   func(batch.Batch)
+	skipped func(skippedRange)
+}
+
+// skippedRange is a corrupt or lost part of a log.
+type skippedRange struct {
+	offset        int64 // its first one
+	mayHoldMarker bool
+}
+
+// markerBytes is the size of every batch that holds a transaction marker.
+var markerBytes = len(batch.Marker{}.Batch(0))
+
+// replayBatches replays the log from offset from on. Nothing else may use the log.
+func (l *Log) replayBatches(from int64, r batchReplay) error {
+	for _, seg := range l.segments {
+		if seg.nextOffset <= from || seg.size == 0 {
+			continue
+		}
+		if err := l.replayBatchesOf(seg, from, r); err != nil {
+			return fmt.Errorf("replay %s: %w", seg.path+logSuffix, err)
+		}
+	}
+	return nil
+}
+
+// replayBatchesOf replays a segment that takes no appends.
+func (l *Log) replayBatchesOf(seg *segment, from int64, r batchReplay) error {
+	s, file, err := l.scanFile(seg)
+	if err != nil {
+		return err
+	}
+	defer file.Release()
+	defer s.Close()
+	s.SkipUnreadableBlocks(func(int64) bool { return true }) // treat an unreadable sector as corruption
+	x := seg.indexes.Load()
+	if x == nil && from > seg.baseOffset {
+		// The index is opened only for this scan, because most segments are never read.
+		x, _ = openIndexes(seg.path, seg.baseOffset, false)
+		defer x.release()
+	}
+	pos, least := seg.seek(s, x, from)
+	for pos < seg.size {
+		bad, known := seg.badAt(pos)
+		if !known || pos < bad.From {
+			b, err := replayedBatch(s, seg, pos, least, from)
+			if err != nil {
+				return err
+			}
+			if b != nil {
+				if pos, least = pos+int64(b.Size()), b.NextOffset(); least > from {
+					r.batch(b)
+				}
+				continue
+			}
+			// Readers of that range will get an error.
+			l.dir.log.Error("skipping a corrupt batch; producer state may be incomplete", "file", seg.path+logSuffix, "position", pos)
+			v := scan.Verifier{Scanner: s, Size: seg.size, NextOffset: seg.nextOffset}
+			if bad.To, bad.ToOffset, err = v.ResumeAfter(pos, least); err != nil {
+				return err
+			}
+		}
+		if bad.ToOffset > from {
+			r.skipped(skippedRange{max(least, from), !isOneDataBatch(s, pos, least, bad.ToOffset)})
+		}
+		pos, least = bad.To, bad.ToOffset
+	}
+	l.mu.Lock()
+	gapsBelow := l.compaction.gapsBelow
+	l.mu.Unlock()
+	if least < seg.nextOffset && seg.nextOffset > gapsBelow { // the file is too short, or the next one is lost
+		r.skipped(skippedRange{max(least, from), true})
+	}
+	return nil
+}
+
+// replayedBatch returns the batch at pos as batchReplay describes it, or nil if it is corrupt.
+func replayedBatch(s *scan.Scanner, seg *segment, pos, least, from int64) (batch.Batch, error) {
+	b, err := s.BatchAt(pos, least, math.MinInt32, false)
+	switch {
+	case b == nil || b.NextOffset() > seg.nextOffset:
+		return nil, err
+	case b.NextOffset() > from && (b.HasProducer() || b.IsTransactional() || b.IsControl()):
+		return s.BatchAt(pos, least, math.MinInt32, true)
+	}
+	return b, nil
+}
+
+// isOneDataBatch reports whether the header at pos accounts for all offsets up to next, and is not that of a marker.
+func isOneDataBatch(s *scan.Scanner, pos, least, next int64) bool {
+	b, _ := s.BatchAt(pos, least, math.MinInt32, false)
+	return b != nil && b.BaseOffset() == least && b.NextOffset() == next && !b.IsControl() && b.Size() != markerBytes
+}
