@@ -68,6 +68,8 @@ func delayMetrics(read func() delay.Stats) []http.Metric {
 		row("deleted_total", "Waiting messages removed by DeleteRecords.", http.Counter, func(s s) int64 { return s.Deleted }),
 		row("index_rebuilds_total", "Indexes of delayed messages that were corrupt or out of date, and were rebuilt from the log.", http.Counter,
 			func(s s) int64 { return s.Rebuilds }),
+		row("unreadable_total", "Delayed messages and ranges of the log that were skipped because they are corrupt.", http.Counter,
+			func(s s) int64 { return s.Unreadable }),
 		{
 			Name: "delay_lateness_seconds", Help: "Time from when a delayed message was due until its release began.",
 			ReadHistogram: func(emit func(http.Histogram, ...string)) {

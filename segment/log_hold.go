@@ -1,7 +1,5 @@
 package segment
 
-import "os"
-
 // holdState limits the deletion of records in a log with LogConfig.Held. Guarded by Log.mu.
 type holdState struct {
 	offset      int64 // records from here on are kept
@@ -62,20 +60,4 @@ func (l *Log) noteExpired(n int, excess int64, ages fileAges) {
 		l.hold.expired = s.nextOffset
 		excess -= s.size
 	}
-}
-
-// OpenDirectory opens the partition's directory, for files that the log's owner derives from it. They are deleted with
-// the log, and are not moved with it. OpenDirectory waits for the disk.
-func (l *Log) OpenDirectory() (*os.Root, error) {
-	l.mu.Lock()
-	path := l.path
-	l.mu.Unlock()
-	dir, err := os.OpenRoot(path)
-	if l.isClosed() { // the path may belong to a re-created partition by now
-		if err == nil {
-			_ = dir.Close()
-		}
-		return nil, ErrClosed
-	}
-	return dir, err
 }

@@ -13,6 +13,9 @@
 // The index is saved in the background. It is rebuilt from the log start offset if its files are missing or corrupt, or
 // if the log no longer has the batch at which the index ends.
 //
+// Corrupt records are the one exception (unread.go). A leader skips a corrupt range, and takes a message whose source is corrupt
+// out of its index. The index remembers those offsets, and is rebuilt when one of them has been repaired.
+//
 // # Retention
 //
 // The log of a topic that has had the feature deletes nothing until it is allowed to (segment.LogConfig.Held). The leader

@@ -3,10 +3,12 @@ package delay
 import (
 	"bytes"
 	"context"
+	"errors"
 
 	"millrace/broker/client/waiting"
 	"millrace/broker/queue/delay/due"
 	"millrace/replication"
+	"millrace/segment"
 )
 
 // List returns the messages that a query asks for. It waits for the disk.
@@ -31,7 +33,11 @@ func (s *Service) List(replica *replication.Partition, q waiting.ListQuery) (a w
 		if err != nil {
 			return err
 		}
-		return p.describe(ctx, sources, func(m *message) { preview(&a.Messages[place[m.source]], m) })
+		err = p.describe(ctx, sources, func(m *message) { preview(&a.Messages[place[m.source]], m) })
+		if errors.Is(err, segment.ErrCorrupt) {
+			return nil // such a message is listed without its content
+		}
+		return err
 	})
 	return a, err
 }

@@ -171,7 +171,7 @@ func (p *partition) step() (nextMs int64, err error) {
 		p.service.stats.deleted.Add(deleted)
 		p.logger.Info("delayed messages deleted on request before they were due", "messages", deleted)
 	}
-	if nextMs, err = p.store.update(w, p.replica.HighWatermark()); err != nil {
+	if nextMs, err = p.store.update(w, p.replica.HighWatermark(), p.term != nil); err != nil {
 		return never, err
 	}
 	if p.term != nil {

@@ -52,9 +52,10 @@ func (p *partition) copyMessages(w *worker, kind mark.Kind, appended func(*messa
 	defer clear(w.messages)
 	unread := w.loadAll(p.store.log, w.messages)
 	for i := range w.messages {
-		if m := &w.messages[i]; !m.loaded && unread == nil {
+		if m := &w.messages[i]; !m.loaded && !m.unreadable && unread == nil {
 			return fmt.Errorf("%w: no message waits at offset %d", due.ErrCorrupt, m.source)
 		}
 	}
+	p.store.setAside(w.messages)
 	return cmp.Or(p.appendMarks(w, kind, w.messages, appended), unread)
 }

@@ -1,8 +1,10 @@
 package delay
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -11,6 +13,7 @@ import (
 
 	"millrace/broker/queue/delay/due"
 	"millrace/replication"
+	"millrace/segment"
 )
 
 // requestTimeout limits the waits of a request to list or cancel.
@@ -135,6 +138,7 @@ func (p *partition) read(ctx context.Context, f func(*worker) error) error {
 func (p *partition) describe(ctx context.Context, sources []int64, f func(*message)) error {
 	return p.read(ctx, func(w *worker) error {
 		log := p.replica.Log()
+		var unreadable error
 		for rest := slices.Compact(slices.Sorted(slices.Values(sources))); len(rest) > 0 && ctx.Err() == nil; {
 			if rest[0] < log.LogStartOffset() || rest[0] >= log.LogEndOffset() {
 				rest = rest[1:]
@@ -148,6 +152,8 @@ func (p *partition) describe(ctx context.Context, sources []int64, f func(*messa
 			for i := range n {
 				if w.messages[i].loaded {
 					f(&w.messages[i])
+				} else if w.messages[i].unreadable {
+					unreadable = fmt.Errorf("read the delayed message at offset %d: %w", w.messages[i].source, segment.ErrCorrupt)
 				}
 			}
 			if clear(w.messages); ignoreDeleted(err) != nil {
@@ -155,6 +161,6 @@ func (p *partition) describe(ctx context.Context, sources []int64, f func(*messa
 			}
 			rest = rest[n:]
 		}
-		return ctx.Err()
+		return cmp.Or(ctx.Err(), unreadable)
 	})
 }

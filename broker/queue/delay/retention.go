@@ -37,7 +37,7 @@ func (p *partition) serveRetention(w *worker) error {
 	log, x, h := p.store.log, p.store.index, &p.term.hold
 	held, wanted := log.Hold()
 	if h.offset <= held {
-		*h = holdRequest{x.FirstNeeded(), x.End}
+		*h = holdRequest{p.store.firstNeeded(), x.End}
 	}
 	if log.DurableOffset() >= h.end {
 		log.RaiseHold(h.offset)

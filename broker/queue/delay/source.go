@@ -15,11 +15,12 @@ import (
 // message is a delayed message as it was read from its source.
 type message struct {
 	mark.Message
-	source   int64
-	content  batch.Record
-	codec    batch.Codec
-	storedMs int64
-	loaded   bool
+	source     int64
+	content    batch.Record
+	codec      batch.Codec
+	storedMs   int64
+	loaded     bool
+	unreadable bool // its source is corrupt
 }
 
 // worker is the memory that a step or a request reuses.
@@ -51,6 +52,7 @@ func (w *worker) loadAll(log *segment.Log, messages []message) (first error) {
 	w.missing = w.missing[:0]
 	for i := range messages {
 		if !messages[i].loaded {
+			messages[i].unreadable = false // an earlier read may have failed
 			w.missing = append(w.missing, &messages[i])
 		}
 	}
@@ -83,7 +85,7 @@ func sortBySource(messages []*message) {
 }
 
 // loadSome loads the first of some messages, which are sorted by source, and those that the same read brings. It returns
-// the others. A message whose source holds none, or cannot be read, stays unloaded.
+// the others. A message whose source holds none, or cannot be read, stays unloaded. A corrupt source is no error.
 func (w *worker) loadSome(log *segment.Log, wanted []*message) (rest []*message, err error) {
 	rest = wanted
 	_, err = w.reader.Read(log, wanted[0].source, readSize(wanted), log.LogEndOffset(), func(b batch.Batch) error {
@@ -98,7 +100,10 @@ func (w *worker) loadSome(log *segment.Log, wanted []*message) (rest []*message,
 		return w.extract(b, inBatch)
 	})
 	if len(rest) == len(wanted) {
-		rest = rest[1:]
+		wanted[0].unreadable, rest = isUnreadable(err), rest[1:]
+	}
+	if isUnreadable(err) {
+		return rest, nil
 	}
 	if err != nil {
 		err = fmt.Errorf("read the delayed message at offset %d: %w", wanted[0].source, err)

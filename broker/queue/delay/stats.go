@@ -16,14 +16,14 @@ type Stats struct {
 	Failing   int64 // gauge: the partitions that wait for a retry after an error
 
 	Released, Cancelled, Carried, Deleted int64
-	Rebuilds                              int64
+	Rebuilds, Unreadable                  int64
 	Lateness                              [len(LatenessBoundsMs) + 1]int64 // released messages in each bucket
 	LatenessSumMs                         int64
 }
 
 type counters struct {
-	cancelled, carried, deleted, rebuilds, latenessSumMs atomic.Int64
-	lateness                                             [len(LatenessBoundsMs) + 1]atomic.Int64
+	cancelled, carried, deleted, rebuilds, unreadable, latenessSumMs atomic.Int64
+	lateness                                                         [len(LatenessBoundsMs) + 1]atomic.Int64
 }
 
 func (c *counters) countRelease(lateMs int64) {
@@ -37,7 +37,7 @@ func (s *Service) Stats() Stats {
 	c := &s.stats
 	out := Stats{
 		Cancelled: c.cancelled.Load(), Carried: c.carried.Load(), Deleted: c.deleted.Load(), Rebuilds: c.rebuilds.Load(),
-		LatenessSumMs: c.latenessSumMs.Load(),
+		Unreadable: c.unreadable.Load(), LatenessSumMs: c.latenessSumMs.Load(),
 	}
 	for i := range out.Lateness {
 		out.Lateness[i] = c.lateness[i].Load()

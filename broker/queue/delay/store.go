@@ -1,6 +1,7 @@
 package delay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -31,6 +32,7 @@ type store struct {
 	index   *due.Index
 	start   int64 // the index has no source below this offset
 	corrupt error // what a request has found wrong with the index
+	unread  unreadState
 
 	saveMs     int64   // when the next save is due
 	saving     *saving // nil unless one is in progress
@@ -47,22 +49,18 @@ type saving struct {
 
 func openStore(p *partition, log *segment.Log) (*store, error) {
 	s := &store{owner: &p.owner, log: log, index: new(due.Index), saveMs: never, onSaved: p.wake}
-	dir, err := log.OpenDirectory()
-	if errors.Is(err, fs.ErrNotExist) { // the first append creates it
-		return s, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close()
-	if index, err := due.Load(dir, p.replica.TopicID); err == nil {
+	if index, err := due.Load(s.dir(), p.replica.TopicID); err == nil {
 		s.index = index
+	} else if errors.Is(err, segment.ErrClosed) || errors.Is(err, segment.ErrDirOffline) {
+		return nil, err
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		s.reset(err)
 	}
 	s.trim() // what was deleted since the checkpoint may have been released, so it is not counted
 	return s, nil
 }
+
+func (s *store) dir() due.Dir { return due.Dir{FS: s.log.Dir().Disk(), Path: s.log.SideFilePath} }
 
 func (s *store) close() {
 	if s.saving != nil {
@@ -111,18 +109,19 @@ func (s *store) trim() int64 {
 }
 
 // update applies some of the batches below the high watermark, and starts and ends saves. It returns when it has more to do.
-func (s *store) update(w *worker, highWatermark int64) (nextMs int64, err error) {
+func (s *store) update(w *worker, highWatermark int64, leads bool) (nextMs int64, err error) {
 	if err := s.endSave(); err != nil {
 		return never, err
 	}
 	if s.saving != nil && s.index.Unsaved() >= maxUnsavedEntries {
 		return never, nil
 	}
-	x, nowMs, nextMs := s.index, time.Now().UnixMilli(), never
+	nextMs = s.reread(w)
+	x, nowMs := s.index, time.Now().UnixMilli()
 	if x.End = max(x.End, s.start); x.End < highWatermark {
 		from := x.End
 		s.saveMs = min(s.saveMs, nowMs+saveIntervalMs)
-		if _, err := w.reader.Read(s.log, from, scanBytes, highWatermark, func(b batch.Batch) error { return apply(x, b) }); err != nil {
+		if err := s.scan(w, highWatermark, leads); err != nil {
 			return never, err
 		}
 		if x.End > from && x.End < highWatermark {
@@ -136,6 +135,29 @@ func (s *store) update(w *worker, highWatermark int64) (nextMs int64, err error)
 		nextMs = min(nextMs, s.saveMs)
 	}
 	return nextMs, nil
+}
+
+// scan applies the next batches, or skips a corrupt range.
+func (s *store) scan(w *worker, highWatermark int64, leads bool) error {
+	x, from := s.index, s.index.End
+	_, err := w.reader.Read(s.log, from, scanBytes, highWatermark, func(b batch.Batch) error {
+		if err := apply(x, b); err != nil { // every replica has the same bytes
+			s.logger.Error("skipping a batch whose records cannot be decoded", "offset", b.BaseOffset(), "err", err)
+			x.Position = due.Position{End: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
+		}
+		return nil
+	})
+	if !isUnreadable(err) {
+		return err
+	}
+	if x.End > from {
+		return nil // the next scan begins at the corrupt range
+	}
+	skipped, skipErr := s.skipCorruptRange(leads)
+	if skipped {
+		return nil
+	}
+	return cmp.Or(skipErr, err)
 }
 
 // apply applies the records of a committed batch from x.End on.
@@ -188,12 +210,7 @@ func (s *store) beginSave() {
 			if !s.log.Dir().CanSpare(job.MaxBytes()) {
 				return segment.ErrNoSpace
 			}
-			dir, err := s.log.OpenDirectory()
-			if err != nil {
-				return err
-			}
-			defer dir.Close()
-			return job.Write(ctx, dir, s.replica.TopicID)
+			return job.Write(ctx, s.dir(), s.replica.TopicID)
 		})
 		s.onSaved()
 	}()

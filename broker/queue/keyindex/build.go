@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"millrace/segment"
 	"millrace/segment/batch"
 )
 
@@ -109,7 +110,9 @@ type draft struct {
 // read indexes the first part of a gap.
 func (b *builder) read(gap span) (*draft, error) {
 	d, bytes := &draft{span: span{gap.base, min(gap.next, gap.base+math.MaxUint32)}}, 0
+	reached := d.base
 	err := b.Log.ReadBatches(d.base, d.next, func(in batch.Batch) (err error) {
+		reached = in.NextOffset()
 		switch bytes += len(in); {
 		case in.IsControl():
 		case in.Count() > maxBatchRecords:
@@ -124,12 +127,30 @@ func (b *builder) read(gap span) (*draft, error) {
 		}
 		return nil
 	})
+	if errors.Is(err, segment.ErrCorrupt) {
+		err = b.endAtCorruption(d, reached, err)
+	}
 	if err != nil && err != errStepEnded {
 		return nil, err
 	}
 	slices.Sort(d.entries)
 	d.entries = slices.Compact(d.entries)
 	return d, nil
+}
+
+// endAtCorruption ends d before a corrupt range at offset, or makes it an incomplete file of that range. Later records are
+// then indexed. It returns cause while the end of the range is unknown.
+func (b *builder) endAtCorruption(d *draft, offset int64, cause error) error {
+	if offset > d.base {
+		d.next = offset
+		return nil
+	}
+	end, known := b.Log.EndOfCorruptRange(offset)
+	if !known {
+		return cause
+	}
+	d.next, d.incomplete = min(d.next, end), true
+	return nil
 }
 
 // absorb adds to d the last of the earlier files for as long as they are at most twice as large. The number of files then

@@ -122,6 +122,20 @@ func (x Index) open(s span) (*file, error) {
 	return f, nil
 }
 
+// Verify checks all checksums of a file. Only the log can tell whether the file describes its records.
+func Verify(handle *os.File) error {
+	f := &file{File: handle}
+	prefix, err := f.read(0, prefixBytes)
+	if err == nil {
+		err = f.readHead(binary.BigEndian.Uint32(prefix[8:]))
+	}
+	var block []uint64
+	for i := 0; err == nil && i < blocksOf(f.count); i++ {
+		block, err = f.appendBlock(block[:0], i)
+	}
+	return err
+}
+
 func (f *file) readHead(identity uint32) error {
 	prefix, err := f.read(0, prefixBytes)
 	if err != nil {

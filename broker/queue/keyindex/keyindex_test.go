@@ -1,6 +1,7 @@
 package keyindex
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -182,4 +183,32 @@ func TestAnInterruptedMergeAndAMissingFileAreRepaired(t *testing.T) {
 	l.loaded = false
 	l.update()
 	l.wantFiles(span{0, 3}, span{3, 4})
+}
+
+func TestRecordsAfterACorruptBatchAreIndexed(t *testing.T) {
+	l := newTestLog(t)
+	l.add(0)
+	dir, config := l.Log.Dir().Path(), l.Log.Config()
+	must(t, l.Log.Dir().Close())
+	f, err := os.OpenFile(filepath.Join(l.path, "00000000000000000000.log"), os.O_WRONLY, 0)
+	must(t, err)
+	_, err = f.WriteAt([]byte("damage"), 100)
+	must(t, errors.Join(err, f.Close()))
+	reopened, err := segment.OpenDir(segment.DirOptions{Path: dir, NodeID: 1, ClusterID: "c", Logger: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer reopened.Close()
+	l.Log, err = reopened.OpenLog("t", 0, segment.LogOptions{TopicID: [16]byte{1}, Config: config})
+	must(t, err)
+	l.add(0)
+	for end := time.Now().Add(10 * time.Second); len(l.files) < 2; time.Sleep(time.Millisecond) {
+		if _, err := l.step(l); time.Now().After(end) { // it fails until the range has been scrubbed
+			t.Fatal(err)
+		}
+	}
+	l.check()
+	for _, file := range l.files {
+		f, err := l.Log.OpenSideFile(file.fileName())
+		must(t, err)
+		must(t, errors.Join(Verify(f), f.Close()))
+	}
 }

@@ -2,13 +2,13 @@ package due
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"maps"
 	"math"
-	"os"
 	"slices"
+
+	"millrace/segment/vfs"
 )
 
 const (
@@ -17,8 +17,8 @@ const (
 )
 
 // Load returns the index that the last Save has written to dir. The error is fs.ErrNotExist if there is none.
-func Load(dir *os.Root, topicID [16]byte) (*Index, error) {
-	b, err := dir.ReadFile(checkpointName)
+func Load(dir Dir, topicID [16]byte) (*Index, error) {
+	b, err := dir.readFile(checkpointName)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func Load(dir *os.Root, topicID [16]byte) (*Index, error) {
 		return nil, err
 	}
 	for i, r := range s.files {
-		if r.file.File, err = dir.Open(runName(r.file.id)); err != nil {
+		if r.file.File, err = dir.open(runName(r.file.id)); err != nil {
 			closeFiles(s.files[:i])
 			return nil, fmt.Errorf("%w: %v", ErrCorrupt, err)
 		}
@@ -35,18 +35,23 @@ func Load(dir *os.Root, topicID [16]byte) (*Index, error) {
 	return &Index{state: s}, nil
 }
 
-// writeCheckpoint does not sync the directory. If a crash loses the new name, the old checkpoint serves, or the log.
-func writeCheckpoint(dir *os.Root, content []byte) error {
-	const temporary = checkpointName + ".tmp"
-	f, err := dir.Create(temporary)
+// Verify reads all files of the index in dir. The error is fs.ErrNotExist if there is none.
+func Verify(dir Dir, topicID [16]byte) error {
+	x, err := Load(dir, topicID)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, dir.Remove(temporary))
+	defer x.Close()
+	return x.Each(func(Entry) bool { return true })
+}
+
+// writeCheckpoint does not sync the directory. If a crash loses the new name, the old checkpoint serves, or the log.
+func writeCheckpoint(dir Dir, content []byte) error {
+	path, err := dir.Path(checkpointName)
+	if err != nil {
+		return err
 	}
-	return dir.Rename(temporary, checkpointName)
+	return vfs.Replace(dir.FS, path, content, true)
 }
 
 func (s *state) encode(topicID [16]byte) []byte {
@@ -58,6 +63,9 @@ func (s *state) encode(topicID [16]byte) []byte {
 	b = appendInts(s.waiting.encode(b), int64(len(s.uncommitted)))
 	for _, id := range slices.Sorted(maps.Keys(s.uncommitted)) {
 		b = s.uncommitted[id].encode(appendInts(b, id))
+	}
+	if s.unread.len > 0 {
+		b = s.unread.encode(b)
 	}
 	return be.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
@@ -94,6 +102,9 @@ func decode(b []byte, topicID [16]byte) (state, error) {
 	for range d.count(2 * 8) {
 		id, set := d.int(), d.set(s.End)
 		s.uncommitted[id] = &set
+	}
+	if len(d.rest) > 0 {
+		s.unread = d.set(s.End)
 	}
 	if d.failed || len(d.rest) > 0 {
 		return state{}, fmt.Errorf("%w: %s is malformed", ErrCorrupt, checkpointName)

@@ -12,14 +12,14 @@
 //
 // # Files
 //
-// The files are in the partition's directory. They can be deleted while the broker is stopped, because the owner rebuilds
-// an index from the log. Integers are big-endian, and checksums are CRC-32C.
+// The files are in the partition's directory, and are changed through its vfs.FS. They can be deleted while the broker is
+// stopped, because the owner rebuilds an index from the log. Integers are big-endian, and checksums are CRC-32C.
 //
 //	delay.ID.run      blocks of up to 256 entries:
 //	                  (due int64 | original int64 | source int64 | size int32)... | checksum, seeded with ID and block number
 //	delay.checkpoint  version int64 | topic ID | end offset int64 | leader epoch int64 |
 //	                  count int64, (run ID int64 | entries int64 | entries passed int64)... | set |
-//	                  count int64, (producer ID int64 | set)... | checksum
+//	                  count int64, (producer ID int64 | set)... | set of unread offsets, if any | checksum
 //	set               count int64, (base offset int64 | 512 bits)...
 //
 // # Goroutines

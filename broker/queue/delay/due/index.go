@@ -24,6 +24,7 @@ type state struct {
 	Position
 	waiting     offsetSet
 	uncommitted map[int64]*offsetSet // the sources in each producer's open transaction
+	unread      offsetSet            // where the log could not be read, so that the index may be wrong
 	files       []run                // oldest first
 }
 
@@ -79,7 +80,30 @@ func (x *Index) RemoveBelow(offset int64) int64 {
 			delete(x.uncommitted, id)
 		}
 	}
+	x.unread.removeBelow(offset)
 	return x.waiting.removeBelow(offset)
+}
+
+// AddUnread records that the log could not be read at an offset below End.
+func (x *Index) AddUnread(offset int64) { x.unread.add(offset) }
+
+// NextUnread returns the first such offset that is at least from, or false if there is none.
+func (x *Index) NextUnread(from int64) (int64, bool) {
+	for offset := range x.unread.all() {
+		if offset >= from {
+			return offset, true
+		}
+	}
+	return 0, false
+}
+
+// OpenTransactions returns the lowest source of each producer that has messages in an open transaction.
+func (x *Index) OpenTransactions() map[int64]int64 {
+	first := make(map[int64]int64, len(x.uncommitted))
+	for id, set := range x.uncommitted {
+		first[id] = set.firstBelow(x.End)
+	}
+	return first
 }
 
 // Len returns the number of waiting messages.

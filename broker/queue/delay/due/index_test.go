@@ -9,9 +9,12 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
+
+	"millrace/segment/vfs"
 )
 
 var testTopic = [16]byte{1}
@@ -23,14 +26,19 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func tempRoot(t testing.TB) *os.Root {
-	dir, err := os.OpenRoot(t.TempDir())
-	must(t, err)
-	t.Cleanup(func() { dir.Close() })
-	return dir
+func dirAt(disk vfs.FS, path string) Dir {
+	return Dir{disk, func(name string) (string, error) { return filepath.Join(path, name), nil }}
 }
 
-func save(t testing.TB, x *Index, dir *os.Root) {
+func tempDir(t testing.TB) Dir { return dirAt(vfs.OS{}, t.TempDir()) }
+
+func (d Dir) glob(pattern string) []string {
+	pattern, _ = d.Path(pattern)
+	paths, _ := filepath.Glob(pattern)
+	return paths
+}
+
+func save(t testing.TB, x *Index, dir Dir) {
 	s := x.BeginSave()
 	must(t, s.Write(t.Context(), dir, testTopic))
 	x.EndSave(s)
@@ -69,7 +77,7 @@ func (m model) sorted() (entries []Entry) {
 type world struct {
 	*testing.T
 	rnd        *rand.Rand
-	dir        *os.Root
+	dir        Dir
 	x          *Index
 	now, saved model
 	save       *Save
@@ -190,7 +198,7 @@ func TestAnIndexAgreesWithItsModelAcrossSavesAndRestarts(t *testing.T) {
 	for seed := range uint64(10) {
 		t.Log("seed", seed)
 		empty := model{waiting: map[int64]Entry{}, uncommitted: map[int64]int64{}}
-		w := &world{T: t, rnd: rand.New(rand.NewPCG(seed, 0)), dir: tempRoot(t), x: new(Index), now: empty.clone(), saved: empty}
+		w := &world{T: t, rnd: rand.New(rand.NewPCG(seed, 0)), dir: tempDir(t), x: new(Index), now: empty.clone(), saved: empty}
 		for step := range int64(300) {
 			if w.change(step); w.rnd.IntN(3) > 0 {
 				w.check()
@@ -201,7 +209,7 @@ func TestAnIndexAgreesWithItsModelAcrossSavesAndRestarts(t *testing.T) {
 }
 
 // fill adds n messages with random due times, and saves them as the broker would.
-func fill(t testing.TB, x *Index, dir *os.Root, n int64) {
+func fill(t testing.TB, x *Index, dir Dir, n int64) {
 	for range n {
 		x.Add(Entry{DueMs: rand.Int64N(1 << 30), Original: x.End, Source: x.End})
 		if x.End++; x.End%(1<<16) == 0 {
@@ -219,24 +227,24 @@ func TestSavedMessagesTakeLessThanAByteOfMemoryAndFewFiles(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
-	x, dir, before := new(Index), tempRoot(t), heap()
+	x, dir, before := new(Index), tempDir(t), heap()
 	defer x.Close()
 	fill(t, x, dir, n)
 	if used := heap() - before; used > n {
 		t.Errorf("%d messages take %d bytes", x.Len(), used)
 	}
-	if names, _ := fs.Glob(dir.FS(), "*"); len(names) > 5 {
+	if names := dir.glob("*"); len(names) > 5 {
 		t.Errorf("the files are %q", names)
 	}
 	x.RemoveBelow(n)
 	save(t, x, dir)
-	if names, _ := fs.Glob(dir.FS(), "*.run"); len(names) > 0 {
+	if names := dir.glob("*.run"); len(names) > 0 {
 		t.Errorf("an empty index keeps %q", names)
 	}
 }
 
 func TestDamageToAnyFileIsNoticed(t *testing.T) {
-	x, dir := new(Index), tempRoot(t)
+	x, dir := new(Index), tempDir(t)
 	fill(t, x, dir, 3*blockEntries/2)
 	x.Close()
 	readAll := func(topicID [16]byte) error {
@@ -251,32 +259,32 @@ func TestDamageToAnyFileIsNoticed(t *testing.T) {
 	if err := readAll([16]byte{2}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("the index of another topic: %v", err)
 	}
-	names, _ := fs.Glob(dir.FS(), "*")
+	names := dir.glob("*")
 	for _, name := range names {
-		good, err := dir.ReadFile(name)
+		good, err := os.ReadFile(name)
 		must(t, err)
 		for i := 0; i < len(good); i += 1 + len(good)/50 {
 			flipped := slices.Clone(good)
 			flipped[i] ^= 1
 			for _, bad := range [][]byte{flipped, good[:i]} {
-				must(t, dir.WriteFile(name, bad, 0o644))
+				must(t, os.WriteFile(name, bad, 0o644))
 				if err := readAll(testTopic); !errors.Is(err, ErrCorrupt) {
 					t.Fatalf("%s, damaged at byte %d: %v", name, i, err)
 				}
 			}
 		}
-		must(t, dir.WriteFile(name, good, 0o644))
+		must(t, os.WriteFile(name, good, 0o644))
 	}
 }
 
 // FuzzCheckpoint gives its input a valid checksum, so that it reaches the parser.
 func FuzzCheckpoint(f *testing.F) {
-	x, dir := new(Index), tempRoot(f)
+	x, dir := new(Index), tempDir(f)
 	x.AddInTransaction(7, Entry{})
 	x.End++
 	fill(f, x, dir, 600)
 	x.Close()
-	seed, err := dir.ReadFile(checkpointName)
+	seed, err := dir.readFile(checkpointName)
 	must(f, err)
 	f.Add(seed[:len(seed)-checksumBytes])
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -298,5 +306,5 @@ func FuzzCheckpoint(f *testing.F) {
 func BenchmarkAddAndSave(b *testing.B) {
 	x := new(Index)
 	defer x.Close()
-	fill(b, x, tempRoot(b), int64(b.N))
+	fill(b, x, tempDir(b), int64(b.N))
 }

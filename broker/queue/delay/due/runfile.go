@@ -60,14 +60,14 @@ func (f *runFile) readBlock(number, count int64) ([]Entry, error) {
 }
 
 // writeRun merges the kept entries of runs into a new, synced file.
-func writeRun(ctx context.Context, dir *os.Root, runs []run, keep func(int64) bool) (run, error) {
+func writeRun(ctx context.Context, dir Dir, runs []run, keep func(int64) bool) (run, error) {
 	id := rand.Int64()
-	file, err := dir.OpenFile(runName(id), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	file, writer, err := dir.create(runName(id))
 	if err != nil {
 		return run{}, err
 	}
 	out := run{file: &runFile{file, id}}
-	w := bufio.NewWriterSize(file, 16*blockBytes)
+	w := bufio.NewWriterSize(writer, 16*blockBytes)
 	block := make([]byte, 0, blockBytes)
 	endBlock := func() bool {
 		_, err := w.Write(be.AppendUint32(block, out.file.checksum((out.len-1)/blockEntries, block))) // Flush reports the error
@@ -83,7 +83,7 @@ func writeRun(ctx context.Context, dir *os.Root, runs []run, keep func(int64) bo
 		endBlock()
 	}
 	if err = errors.Join(err, w.Flush(), ctx.Err()); err == nil {
-		err = file.Sync()
+		err = dir.FS.Fsync(writer.fd)
 	}
 	if err != nil {
 		return run{}, errors.Join(err, out.file.discard(dir))
@@ -91,8 +91,8 @@ func writeRun(ctx context.Context, dir *os.Root, runs []run, keep func(int64) bo
 	return out, nil
 }
 
-func (f *runFile) discard(dir *os.Root) error {
-	return errors.Join(f.Close(), dir.Remove(runName(f.id)))
+func (f *runFile) discard(dir Dir) error {
+	return errors.Join(f.Close(), dir.remove(runName(f.id)))
 }
 
 func appendInts(b []byte, values ...int64) []byte {

@@ -3,10 +3,7 @@ package due
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"os"
 	"slices"
-	"strings"
 )
 
 // fileRatio is the ratio of mergeFrom for files.
@@ -24,7 +21,7 @@ type Save struct {
 func (x *Index) BeginSave() *Save {
 	x.sortAdded()
 	x.saving, x.recent = x.recent, nil
-	s := &Save{state: state{Position: x.Position, waiting: x.waiting.clone(), uncommitted: map[int64]*offsetSet{}}}
+	s := &Save{state: state{Position: x.Position, waiting: x.waiting.clone(), unread: x.unread.clone(), uncommitted: map[int64]*offsetSet{}}}
 	counting := x.waiting.len
 	for id, set := range x.uncommitted {
 		c := set.clone()
@@ -52,7 +49,7 @@ func (s *Save) MaxBytes() int64 {
 }
 
 // Write writes the run file and the checkpoint, and deletes the files of earlier checkpoints.
-func (s *Save) Write(ctx context.Context, dir *os.Root, topicID [16]byte) (err error) {
+func (s *Save) Write(ctx context.Context, dir Dir, topicID [16]byte) (err error) {
 	var output run
 	found := false
 	if err := merge(s.inputs, s.known, func(Entry) bool { found = true; return false }); err != nil {
@@ -76,11 +73,10 @@ func (s *Save) Write(ctx context.Context, dir *os.Root, topicID [16]byte) (err e
 }
 
 // removeOtherFiles leaves the files that it cannot remove to the next Save.
-func (s *Save) removeOtherFiles(dir *os.Root) {
-	names, _ := fs.Glob(dir.FS(), filePrefix+"*")
-	for _, name := range names {
-		if strings.HasSuffix(name, ".run") && !slices.ContainsFunc(s.files, func(r run) bool { return runName(r.file.id) == name }) {
-			_ = dir.Remove(name)
+func (s *Save) removeOtherFiles(dir Dir) {
+	for _, name := range dir.runNames() {
+		if !slices.ContainsFunc(s.files, func(r run) bool { return runName(r.file.id) == name }) {
+			_ = dir.remove(name)
 		}
 	}
 }
