@@ -35,16 +35,33 @@ func (p *Partition) Read(dst []segment.Range, offset int64, maxBytes int, iso Is
 	return p.read((*segment.Log).ReadForConsumer, dst, offset, maxBytes, p.readBound(iso), minOne, block)
 }
 
-// ReadForVerifier is like Read, but prefers the segment files to memory.
-func (p *Partition) ReadForVerifier(dst []segment.Range, offset int64, maxBytes int, iso Isolation, minOne, block bool) ([]segment.Range, error) {
-	return p.read((*segment.Log).ReadForVerifier, dst, offset, maxBytes, p.readBound(iso), minOne, block)
+// ReadForVerifier is like Read or ReadCommitted, but prefers the segment files to memory.
+func (p *Partition) ReadForVerifier(
+	dst []segment.Range, offset int64, maxBytes int, iso Isolation, minOne, block bool,
+) ([]segment.Range, []segment.AbortedTxn, error) {
+	if iso == ReadCommitted {
+		return p.readCommitted((*segment.Log).ReadCommittedForVerifier, dst, offset, maxBytes, minOne, block)
+	}
+	dst, err := p.read((*segment.Log).ReadForVerifier, dst, offset, maxBytes, p.readBound(iso), minOne, block)
+	return dst, nil, err
 }
 
 // ReadCommitted is Read for a read_committed consumer. It also returns the aborted transactions that overlap the ranges.
 func (p *Partition) ReadCommitted(dst []segment.Range, offset int64, maxBytes int, minOne, block bool) ([]segment.Range, []segment.AbortedTxn, error) {
+	return p.readCommitted((*segment.Log).ReadCommitted, dst, offset, maxBytes, minOne, block)
+}
+
+// committedReader is one of the read methods of segment.Log that list aborted transactions.
+type committedReader func(
+	l *segment.Log, dst []segment.Range, aborted []segment.AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
+) ([]segment.Range, []segment.AbortedTxn, error)
+
+func (p *Partition) readCommitted(
+	read committedReader, dst []segment.Range, offset int64, maxBytes int, minOne, block bool,
+) ([]segment.Range, []segment.AbortedTxn, error) {
 	var aborted []segment.AbortedTxn
 	readLog := func(l *segment.Log, dst []segment.Range, offset int64, maxBytes int, upTo int64, minOne, block bool) (_ []segment.Range, err error) {
-		dst, aborted, err = l.ReadCommitted(dst, nil, offset, maxBytes, upTo, minOne, block)
+		dst, aborted, err = read(l, dst, nil, offset, maxBytes, upTo, minOne, block)
 		return dst, err
 	}
 	dst, err := p.read(readLog, dst, offset, maxBytes, p.LastStableOffset(), minOne, block)

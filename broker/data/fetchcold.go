@@ -107,10 +107,10 @@ func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err
 	switch isolation := replication.Isolation(op.req.Isolation); {
 	case e.hides:
 		return op.readVisible(e, limit, minOne, block)
+	case op.req.ReplicaID == debuggingReplica:
+		op.ranges, e.aborted, err = e.partition.ReadForVerifier(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
 	case isolation == replication.ReadCommitted:
 		op.ranges, e.aborted, err = e.partition.ReadCommitted(op.ranges, e.fetch.fetchOffset, limit, minOne, block)
-	case op.req.ReplicaID == debuggingReplica:
-		op.ranges, err = e.partition.ReadForVerifier(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
 	default:
 		op.ranges, err = e.partition.Read(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
 	}

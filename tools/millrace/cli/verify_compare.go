@@ -60,6 +60,9 @@ func compareReplicas(p verifiedPartition, readers []*replicaReader) []difference
 		c.compare(first, copies)
 	}
 	for _, r := range readers {
+		for _, t := range r.aborts.wrong {
+			c.note(r.broker, t.first, t.last, t.problem())
+		}
 		if r.err != nil {
 			c.note(r.broker, r.offset, r.end-1, "not read: "+readFailure(r.err))
 		}

@@ -30,7 +30,9 @@ type replicaReader struct {
 	rest       []byte
 	bytes      int64
 	err        error // why the offsets from offset on were not read
-	repaired   bool  // a read failed with a storage error, and succeeded later
+	stable     int64 // the last response lists the aborted transactions below this offset
+	aborts     abortCheck
+	repaired   bool // a read failed with a storage error, and succeeded later
 }
 
 // peek returns the next batch that has records, or nil. Empty batches differ between replicas, with their segments.
@@ -58,6 +60,9 @@ func (r *replicaReader) peek() batch.Batch {
 
 // skip moves past the batch that peek has returned.
 func (r *replicaReader) skip(b batch.Batch) {
+	if b.NextOffset() <= r.stable && b.ValidCRC() {
+		r.aborts.add(b)
+	}
 	r.rest, r.offset, r.bytes = r.rest[len(b):], max(b.NextOffset(), r.offset+1), r.bytes+int64(len(b))
 }
 
@@ -114,11 +119,27 @@ func (s *session) fetchReplica(p verifiedPartition, r *replicaReader) ([]byte, e
 	}
 }
 
+// fetchOnce reads as a read_committed consumer up to the last stable offset, to see the aborted transactions too.
 func (s *session) fetchOnce(ctx context.Context, p verifiedPartition, r *replicaReader) ([]byte, error) {
+	batches, err := s.fetchAs(ctx, p, r, readCommitted)
+	if errors.Is(err, errBehind) {
+		return s.fetchAs(ctx, p, r, readUncommitted)
+	}
+	return batches, err
+}
+
+// The isolation levels of a fetch.
+const (
+	readUncommitted int8 = 0
+	readCommitted   int8 = 1
+)
+
+func (s *session) fetchAs(ctx context.Context, p verifiedPartition, r *replicaReader, isolation int8) ([]byte, error) {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = p.Partition, r.offset, replicaFetchBytes
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.ReplicaState.ID = debuggingReplica, debuggingReplica
+	req.IsolationLevel = isolation
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: p.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	resp, err := req.RequestWith(ctx, s.client.Broker(int(r.broker)))
 	if err != nil {
@@ -136,6 +157,12 @@ func (s *session) fetchOnce(ctx context.Context, p verifiedPartition, r *replica
 	}
 	if !slices.Contains(p.ISR, r.broker) {
 		r.end = min(r.end, answer.HighWatermark)
+	}
+	if isolation == readCommitted {
+		r.stable = answer.LastStableOffset
+		r.aborts.beginResponse(answer.AbortedTransactions)
+	} else {
+		r.stable, r.aborts.open = 0, nil // the markers in this response go unseen
 	}
 	return answer.RecordBatches, nil
 }

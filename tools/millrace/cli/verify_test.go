@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/clustertest"
+	"millrace/index"
 	"millrace/segment/batch"
 )
 
@@ -141,4 +143,32 @@ func TestReplicasAreComparedWhereTheyOverlap(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+// The index gets a matching checksum, so the broker cannot notice.
+func TestVerifyClusterFindsAWrongListOfAbortedTransactions(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Single: true, Props: map[string]string{"transaction.state.log.num.partitions": "1"}})
+	c.CreateTopic("orders", [][]int32{{1}})
+	client, n := c.Client(kgo.TransactionalID("x")), c.Node(1)
+	for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
+		err := errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(),
+			client.EndTransaction(t.Context(), commit))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Stop(n)
+	path := filepath.Join(n.Dirs[0], "orders-0", "00000000000000000000")
+	txns, err := index.ReadTxns(path+".txnindex", 0)
+	if err != nil || len(txns) != 2 {
+		t.Fatal(txns, err)
+	}
+	err = errors.Join(os.WriteFile(path+".txnindex", txns[1:].Encode(), 0o644), os.WriteFile(path+".txnsum", txns[1:].Checksum(), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Start(n)
+	c.AwaitISR("orders", 0, 1)
+	newTranscript(t, n.Addr).run("verify --cluster orders")
 }

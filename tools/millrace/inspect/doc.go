@@ -5,7 +5,8 @@
 //
 //	.log                     v2 record batches, optionally followed by zeros
 //	.index .timeindex        entries that point into the segment's .log file
-//	.txnindex                aborted transactions
+//	.txnindex, .txnsum       aborted transactions, and their checksum
+//	delay.*, .lookup         the indexes of delayed messages and of keys; only verified
 //	.snapshot                producer state
 //	.checkpoint              a snapshot of the metadata log, as record batches
 //	leader-epoch-checkpoint  leader epochs and their start offsets

@@ -30,7 +30,7 @@ func dumpDir(w io.Writer, dir string, records bool) error {
 		path := filepath.Join(dir, e.Name())
 		if _, _, partition := partitionDir(path); e.IsDir() || partition && vfs.IsDir(dir, e) {
 			err = dumpDir(w, path, records)
-		} else if k := kindOf(path); k != unknownFile && k != ignoredFile {
+		} else if k := kindOf(path); k != unknownFile && k != ignoredFile && k != delayIndexFile && k != delayRunFile && k != lookupFile {
 			if err = dumpFile(w, path, records); err != nil {
 				fmt.Fprintln(w, err)
 			}
@@ -67,7 +67,7 @@ func dumpFile(w io.Writer, path string, records bool) error {
 		return dumpJournal(w, path)
 	case manifestFile:
 		return dumpManifest(w, path)
-	case cleanShutdownFile:
+	case cleanShutdownFile, txnChecksumFile:
 		return dumpText(w, path)
 	}
 	return fmt.Errorf("%s: unrecognized file name", path)

@@ -24,7 +24,11 @@ const (
 	cleanShutdownFile
 	journalFile
 	manifestFile
-	ignoredFile // .lock, leftovers that the next start removes, and what the broker checks and rebuilds itself
+	txnChecksumFile
+	delayIndexFile
+	delayRunFile
+	lookupFile
+	ignoredFile // .lock, markers, and leftovers that the next start removes
 )
 
 func kindOf(path string) kind {
@@ -43,9 +47,11 @@ func kindOf(path string) kind {
 		return cleanShutdownFile
 	case ".millrace_stopped":
 		return manifestFile
-	case ".millrace_replayed":
+	case ".millrace_replayed", ".millrace_damaged":
 		return checkpointFile
-	case ".lock", ".millrace_after_kafka", "delay.checkpoint":
+	case "delay.checkpoint":
+		return delayIndexFile
+	case ".lock", ".millrace_after_kafka":
 		return ignoredFile
 	}
 	switch filepath.Ext(name) {
@@ -57,6 +63,12 @@ func kindOf(path string) kind {
 		return timeIndexFile
 	case ".txnindex":
 		return txnIndexFile
+	case ".txnsum":
+		return txnChecksumFile
+	case ".run":
+		return delayRunFile
+	case ".lookup":
+		return lookupFile
 	case ".snapshot":
 		return snapshotFile
 	case ".checkpoint":

@@ -148,8 +148,9 @@ type extent struct {
 type segmentLog struct {
 	path    string
 	batches []extent
-	end     int64 // position after the last good batch
-	whole   bool  // every batch was readable, and the journal cannot hold more
+	txns    []txnBatch // the transactional batches that have records
+	end     int64      // position after the last good batch
+	whole   bool       // every batch was readable, and the journal cannot hold more
 }
 
 // next returns the offset after the segment's last batch.
@@ -166,6 +167,7 @@ func (s *segmentLog) forget() {
 	if n := len(s.batches); n > 0 {
 		s.batches = []extent{s.batches[n-1]}
 	}
+	s.txns = nil
 }
 
 // mayContinueInJournal reports whether a log whose file ends at offset next may have more records in the journal. That
@@ -222,6 +224,10 @@ func verifyLog(path string, r *Report) (*segmentLog, error) {
 		next = b.NextOffset()
 		verifyBatch(path, pos, b, r)
 		s.batches = append(s.batches, extent{pos, b.BaseOffset(), b.LastOffset(), b.MaxTimestamp(), b.LeaderEpoch(), b.Count() == 0})
+		if b.IsTransactional() && b.Count() > 0 && b.ValidCRC() {
+			m, isMarker := b.Marker()
+			s.txns = append(s.txns, txnBatch{b.BaseOffset(), b.ProducerID(), isMarker, m.Commit})
+		}
 		r.Batches++
 		r.Records += int64(b.Count())
 		r.Bytes += int64(b.Size())

@@ -43,9 +43,9 @@ func TestTheIndexOfDelayedMessagesIsNoMetadataSnapshot(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "delay.checkpoint"), []byte(strings.Repeat("x", 100)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	var r Report
-	if err := Verify(dir, &r); err != nil || r.Problems != 0 {
-		t.Errorf("%d problems, error %v", r.Problems, err)
+	write(t, filepath.Join(dir, "partition.metadata"), []byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ\n"))
+	if lines, _ := verify(t, dir, dir); len(lines) != 1 || !strings.Contains(lines[0], "corrupt index of delayed messages") {
+		t.Errorf("problems: %q", lines)
 	}
 	var out strings.Builder
 	if err := Dump(&out, dir, true); err != nil {

@@ -35,9 +35,7 @@ func verifyJournal(path string, r *Report) error {
 		return nil
 	}
 	defer s.Close()
-	if s.Missing > 0 {
-		r.problem(path, -1, "%d commit groups are corrupt or missing", s.Missing)
-	}
+	reportJournal(path, s, r)
 	return nil
 }
 
@@ -79,7 +77,14 @@ func verifyJournalDir(path string, r *Report) {
 		return
 	}
 	defer s.Close()
+	reportJournal(path, s, r)
+}
+
+func reportJournal(path string, s journal.Scanned, r *Report) {
 	if s.Missing > 0 {
 		r.problem(path, -1, "%d commit groups are corrupt or missing", s.Missing)
+	}
+	if s.Repaired > 0 {
+		r.problem(path, -1, "%d commit groups have a wrong byte, which the broker corrects", s.Repaired)
 	}
 }

@@ -2,8 +2,11 @@ package inspect
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
+
+	"millrace/index"
 )
 
 func dumpTxnIndex(w io.Writer, path string) error {
@@ -58,4 +61,53 @@ func verifyTxnIndex(path string, log *segmentLog, r *Report) error {
 		}
 	})
 	return nil
+}
+
+// verifyTxnChecksum compares a transaction index, which may be missing, with its checksum file. verifyTxnIndex reports a
+// malformed index.
+func verifyTxnChecksum(path string, r *Report) {
+	base, _ := baseOffset(path)
+	if _, err := index.ReadTxns(path, base); err != nil {
+		return
+	}
+	if _, err := index.ReadCheckedTxns(path, base); errors.Is(err, index.ErrCorrupt) {
+		r.problem(path, -1, "the index does not match its checksum; the broker rebuilds it")
+	}
+}
+
+// txnBatch is a batch of a transaction, or its marker.
+type txnBatch struct {
+	offset, producer int64
+	marker, commit   bool
+}
+
+// txnCheck compares the transaction indexes of a partition with its markers, segment by segment.
+type txnCheck struct {
+	open map[int64]int64 // first offset by producer ID
+}
+
+// check reports the aborted transactions that a segment's index lacks. After a crash it may lack those above the recovery point.
+func (c txnCheck) check(log *segmentLog, r *Report) {
+	path := sibling(log.path, ".txnindex")
+	verifyTxnChecksum(path, r)
+	base, _ := baseOffset(path)
+	entries, err := index.ReadTxns(path, base)
+	for _, b := range log.txns {
+		first, open := c.open[b.producer]
+		if !b.marker {
+			if !open {
+				c.open[b.producer] = b.offset
+			}
+			continue
+		}
+		delete(c.open, b.producer)
+		later := entries[len(entries.Below(b.offset)):]
+		listed := len(later) > 0 && later[0].LastOffset == b.offset && later[0].ProducerID == b.producer && later[0].FirstOffset <= first
+		if open && !b.commit && !listed && err == nil && !mayContinueInJournal(log.path, b.offset) {
+			r.problem(path, -1, "the index lacks the transaction of producer %d from offset %d, which was aborted at %d", b.producer, first, b.offset)
+		}
+	}
+	if !log.whole {
+		clear(c.open)
+	}
 }

@@ -98,6 +98,7 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 	}
 	legal := gapsOf(path).below
 	var before *segmentLog
+	txns := txnCheck{open: map[int64]int64{}}
 	for _, segment := range slices.Sorted(maps.Keys(beside)) { // names sort by base offset
 		var log *segmentLog
 		if name := filepath.Join(path, segment+".log"); slices.Contains(beside[segment], name) {
@@ -106,12 +107,14 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 			note(err)
 			if err != nil {
 				before, end = nil, math.MaxInt64
+				clear(txns.open)
 				continue
 			}
 			if before != nil {
 				verifyFollows(before, log, legal, r)
 			}
 			epochs.check(log, r)
+			txns.check(log, r)
 			if end = log.next(); !log.whole {
 				end = math.MaxInt64
 			}
@@ -147,6 +150,10 @@ func verifyAuxiliary(path string, log *segmentLog, r *Report) error {
 		return verifyMetadataSnapshot(path, r)
 	case partitionMetadataFile:
 		return verifyPartitionMetadata(path, r)
+	case delayIndexFile:
+		return verifyDelayIndex(path, r)
+	case lookupFile:
+		return verifyLookupFile(path, r)
 	}
 	return nil
 }
@@ -203,6 +210,7 @@ func verifyFile(path string, r *Report) error {
 	case timeIndexFile:
 		return verifyTimeIndex(path, beside(), r)
 	case txnIndexFile:
+		verifyTxnChecksum(path, r)
 		return verifyTxnIndex(path, beside(), r)
 	case snapshotFile:
 		return verifySnapshot(path, r)
@@ -221,6 +229,13 @@ func verifyFile(path string, r *Report) error {
 		return verifyJournal(path, r)
 	case manifestFile:
 		return verifyManifest(path, r)
+	case txnChecksumFile:
+		verifyTxnChecksum(sibling(path, ".txnindex"), r)
+		return nil
+	case delayIndexFile, delayRunFile:
+		return verifyDelayIndex(path, r)
+	case lookupFile:
+		return verifyLookupFile(path, r)
 	case cleanShutdownFile:
 		return nil
 	}
