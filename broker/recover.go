@@ -50,12 +50,12 @@ func RecoverQuorum(ctx context.Context, o Options, commit bool) (s Survivor, err
 	if b.metadata, err = b.metadataDir(); err != nil {
 		return s, err
 	}
-	err = meta.Recover(b.metaOptions(o), func(end quorum.LogEnd, im *meta.Image) error {
+	err = meta.Recover(b.metaOptions(o), func(end quorum.LogEnd, voters []quorum.Voter, im *meta.Image) error {
 		s = Survivor{NodeID: im.NodeID, End: end, Partitions: im.PartitionCount, Replicated: replicatedPartitions(im)}
 		if !commit {
 			return errInspected
 		}
-		return b.checkAllStopped(ctx, im)
+		return b.checkAllStopped(ctx, voters, im)
 	})
 	if errors.Is(err, errInspected) {
 		return s, nil
@@ -75,8 +75,11 @@ func replicatedPartitions(im *meta.Image) (n int) {
 }
 
 // checkAllStopped fails if a node of the cluster answers. It might have a quorum, or still lead partitions.
-func (b *Broker) checkAllStopped(ctx context.Context, im *meta.Image) error {
+func (b *Broker) checkAllStopped(ctx context.Context, voters []quorum.Voter, im *meta.Image) error {
 	addresses := slices.Clone(im.Config.Cluster.Join)
+	for _, v := range voters {
+		addresses = append(addresses, v.Address)
+	}
 	for _, v := range im.Config.Cluster.Voters {
 		addresses = append(addresses, v.Address)
 	}

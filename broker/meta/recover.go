@@ -14,18 +14,18 @@ const (
 	skippedProducerIDs = 1_000_000_000
 )
 
-// Recover makes this stopped node the only voter of a new quorum; see quorum.Recover. check is given the end of the log
-// and the image at that point. If it fails, nothing is written.
+// Recover makes this stopped node the only voter of a new quorum; see quorum.Recover. check is given the end of the log,
+// the recorded voters and the image at that point. If it fails, nothing is written.
 //
 // The metadata may have gone back, so nothing that it says about leaders and in-sync replicas is kept. A partition with
 // several replicas then needs an unclean election, which compares the logs of the replicas.
-func Recover(o Options, check func(quorum.LogEnd, *Image) error) error {
+func Recover(o Options, check func(quorum.LogEnd, []quorum.Voter, *Image) error) error {
 	o = o.withDefaults()
 	qo, empty := o.quorumOptions()
 	m := newMachine(empty, &current{}, o.Logger)
 	qo.StateMachine = m
-	return quorum.Recover(qo, func(end quorum.LogEnd) error {
-		if err := check(end, m.replayer.draft.base); err != nil {
+	return quorum.Recover(qo, func(end quorum.LogEnd, voters []quorum.Voter) error {
+		if err := check(end, voters, m.replayer.draft.base); err != nil {
 			return err
 		}
 		return m.forgetLeaderships()

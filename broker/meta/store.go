@@ -33,6 +33,8 @@ type Options struct {
 	Transport quorum.Transport // may be nil if no other node will ever join
 
 	SnapshotBytes int64            // see quorum.Config
+	RestartWait   time.Duration    // see quorum.Config
+	RolledBack    func()           // see quorum.Options
 	CommitTimeout time.Duration    // how long a commit waits for the log; 0: 15 s
 	Logger        *slog.Logger     // nil: slog.Default
 	Now           func() time.Time // for the timestamps of batches; nil: time.Now
@@ -57,8 +59,8 @@ func (o Options) withDefaults() Options {
 func (o Options) quorumOptions() (quorum.Options, *Image) {
 	cfg := o.Config
 	qo := quorum.Options{
-		Config: quorum.Config{NodeID: quorum.NodeID(cfg.NodeID), SnapshotBytes: o.SnapshotBytes, Logger: o.Logger},
-		Dir:    o.Dir, Disk: o.Disk, Transport: o.Transport,
+		Config: quorum.Config{NodeID: quorum.NodeID(cfg.NodeID), SnapshotBytes: o.SnapshotBytes, RestartWait: o.RestartWait, Logger: o.Logger},
+		Dir:    o.Dir, Disk: o.Disk, Transport: o.Transport, RolledBack: o.RolledBack,
 	}
 	qo.Addresses = map[quorum.NodeID]string{qo.NodeID: cfg.Cluster.ControllerAddress}
 	qo.Directory, _ = ParseID(o.Dir.ID()) // zero if it is not valid

@@ -51,6 +51,8 @@ type Core struct {
 	incoming snapshot // the snapshot that is being received
 	warnedAt map[string]ticks
 	refusals map[NodeID]receivedRefusal
+	restart  *restartWait // nil when the wait is over
+	conflict conflict
 
 	leadership Leadership   // as last reported
 	leader     *leaderState // nil unless this node leads
@@ -80,8 +82,8 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 		warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{}, leadership: Leadership{Leader: NoNode},
 	}
 	switch {
-	case c.state.diverged:
-		return nil, ErrDiverged
+	case c.state.excluded != notExcluded:
+		return nil, c.state.excluded.err()
 	case c.state.id == 0:
 		c.state.id, c.state.term = newRaftID(cfg.NodeID), 1
 		c.saveState()
@@ -90,6 +92,9 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	}
 	if err := c.load(from); err != nil {
 		return nil, withRemedy(err)
+	}
+	if s.quorum != 0 && cfg.RestartWait > 0 {
+		c.restart = &restartWait{ends: map[raftID]position{}}
 	}
 	c.queueRestore(s)
 	c.advance()
@@ -100,13 +105,16 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 func (c *Core) load(from Stored) error {
 	var entries []*pb.Entry
 	var lastChange uint64
+	latest := c.members
 	for _, b := range from.batches {
 		e := entryOf(b, c.log.last()+1)
 		if end := c.log.endOffset(c.log.last()); b.BaseOffset() != end || Epoch(b.LeaderEpoch()) > c.state.term || c.state.snapshot.quorum == 0 {
 			return fmt.Errorf("batch at offset %d in epoch %d does not continue the quorum's log at offset %d in epoch %d",
 				b.BaseOffset(), b.LeaderEpoch(), end, c.state.term)
 		}
-		if e.GetType() == pb.EntryConfChange {
+		ch, isChange := changeInEntry(e)
+		if isChange {
+			latest, _ = latest.with(ch)
 			// A leader proposes a change only after it has applied the one before.
 			c.state.commit, lastChange = max(c.state.commit, lastChange), e.GetIndex()
 		}
@@ -115,17 +123,22 @@ func (c *Core) load(from Stored) error {
 	}
 	c.state.commit = max(c.state.commit, c.state.snapshot.index)
 	if c.state.commit > c.log.last() {
-		return fmt.Errorf("the metadata log ends at offset %d and lacks %d committed batches",
+		loss := fmt.Errorf("the metadata log ends at offset %d and lacks %d committed batches",
 			c.log.endOffset(c.log.last()), c.state.commit-c.log.last())
+		if latest.isOnlyVoter(c.state.id) {
+			return loss
+		}
+		c.state.commit = c.log.last()
+		c.replaceID(writeRollback, "reason", loss)
 	}
-	c.loadedCommit = c.state.commit
+	c.loadedCommit, c.writes.commit = c.state.commit, c.state.commit
 	return c.log.Append(entries)
 }
 
 // start ends phaseStarting.
 func (c *Core) start() {
-	if c.state.diverged {
-		c.stop(ErrDiverged)
+	if c.state.excluded != notExcluded {
+		c.stop(c.state.excluded.err())
 		return
 	}
 	if c.raft != nil {
@@ -188,6 +201,8 @@ func (c *Core) Tick() {
 			c.tickFailover()
 			c.forgetSilentLeader()
 		}
+		c.tickRestart()
+		c.tickCommit()
 		if c.now%helloTicks == 0 {
 			c.peers.forgetAbsent(c.now, c.members)
 			c.sayHello()

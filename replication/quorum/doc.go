@@ -62,10 +62,15 @@
 // term, vote and acknowledged entries, and returns the highest marks that the sender has seen of the receiver. A node
 // that learns of a mark beyond its storage takes a new raft ID before it handles the frame, and joins again.
 //
+// An idle leader appends an empty entry every ten seconds, so that an older copy has a lower mark.
+//
 // Peers keep marks in memory. A restored voter goes unnoticed if it only meets peers that have restarted too, or that
-// never heard of the promises that it lost. It then looks like a voter that has crashed, and can help to elect a leader
-// that lacks committed entries. Restoring a voter is safe while the other voters keep running; wiping one is safe as
-// long as a majority keeps its data.
+// never heard of the promises that it lost. After any start, a voter therefore supports only a candidate whose log is
+// as recent as those of all voters. It waits for absent voters for [Config.RestartWait]. If a leader that lacks
+// committed entries is elected after that, a node that has them refuses it and stops with [ErrCommitsLost].
+//
+// Two kinds of node could commit beside the real quorum: a copy in which the node is the only voter, and the voters of
+// a quorum that [Recover] has replaced. They stop for good at the first frame or [History] that shows it.
 //
 // # Invariants
 //

@@ -63,6 +63,7 @@ const (
 	refusedOtherQuorum
 	refusedOtherVoters
 	refusedDuplicate
+	refusedLostCommits
 )
 
 // chunkBody is a piece of a snapshot's data.
@@ -144,7 +145,7 @@ func decodeFrame(data []byte) (frame, error) {
 		f.body = d.hello()
 	case kindRefusal:
 		reason := refusalBody(d.Int8())
-		d.require(reason <= refusedDuplicate, "reason")
+		d.require(reason <= refusedLostCommits, "reason")
 		f.body = reason
 	case kindChunk:
 		c := chunkBody{d.epoch(), d.snapshotMeta(), d.size(), d.rest()}

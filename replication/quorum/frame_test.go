@@ -129,7 +129,7 @@ func drain(n *simNode) {
 func FuzzState(f *testing.F) {
 	id := raftID(1<<32 | 1)
 	f.Add(state{id: id, term: 1}.encode())
-	f.Add(state{id, 5, id, 9, true, firstSnapshot(id, []raftID{id}, 4, 7, []byte("data")).snapshotMeta}.encode())
+	f.Add(state{id, 5, id, 9, excludedDiverged, firstSnapshot(id, []raftID{id}, 4, 7, []byte("data")).snapshotMeta}.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) >= 4 { // repair the checksum, which the fuzzer would never find
 			data = slices.Clone(data[:len(data)-4])

@@ -109,7 +109,11 @@ func (c *Core) recentRefusals() (recent []Refusal) {
 
 func (c *Core) receiveRefusal(from raftID, why refusalBody) {
 	if why == refusedRetired {
-		c.renewID("the quorum has removed this member", from)
+		c.renewID(writeState, "the quorum has removed this member", from)
+		return
+	}
+	if why == refusedLostCommits {
+		c.refusedAsLeader(from)
 		return
 	}
 	if hasVoter(c.contacts(), from.node()) {

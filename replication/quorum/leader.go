@@ -20,6 +20,8 @@ type leaderState struct {
 	changeIndex  uint64 // of the last membership change that this leader has proposed
 	transfers    []*transfer
 	lastTarget   raftID // of the last attempt to hand over
+	last         uint64 // the last index at the previous heartbeat
+	grewAt       ticks  // when last has changed
 }
 
 // observeLeadership notices and reports a change of leadership.
@@ -43,6 +45,9 @@ func (c *Core) observeLeadership() {
 		}
 		c.leader.commit = status.GetCommit()
 		now.Active = c.tasks.applied.term == now.Epoch
+	}
+	if now.Leader != NoNode && c.tasks.applied.term == now.Epoch {
+		c.restart = nil
 	}
 	if now == c.leadership {
 		return
@@ -98,6 +103,19 @@ func (c *Core) tickLeader() {
 		_ = c.proposeChange(ch) // a change that is rejected now comes up again
 	}
 	c.leader.recentCommit = max(c.leader.recentCommit, c.leader.commit)
+	c.appendIfIdle()
+}
+
+// appendIfIdle makes the members' marks rise although nothing is proposed. Otherwise a copy of a member's disk would
+// pass for the current one until the metadata next changes.
+func (c *Core) appendIfIdle() {
+	l := c.leader
+	if l.last != c.log.last() {
+		l.last, l.grewAt = c.log.last(), c.now
+	}
+	if c.now-l.grewAt >= idleEntryTicks && l.commit == l.last && len(c.members.all()) > 1 && c.acceptsProposals() {
+		_ = c.raft.Propose(nil) // it is tried again at the next heartbeat
+	}
 }
 
 // Resign asks a leader to hand over to another voter, as before a controlled shutdown. Proposals are rejected

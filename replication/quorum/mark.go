@@ -56,11 +56,19 @@ func (r run) hasForgotten(seen [2]runMark) bool {
 
 // renewID gives up a raft ID whose promises this node cannot keep, or that the quorum has removed. The node keeps its
 // log, which is valid as far as it goes, and asks to join as a new member.
-func (c *Core) renewID(reason string, witness raftID) {
-	old := c.state.id
-	c.state.id, c.state.vote, c.state.diverged = newRaftID(c.cfg.NodeID), 0, c.members.isOnlyVoter(old)
-	c.cfg.Logger.Warn("giving up this node's identity in the metadata quorum", "reason", reason, "peer", witness.node(),
-		"old", old.String(), "new", c.state.id.String())
-	c.saveState()
+// kind is writeRollback if storage has lost something, and otherwise writeState.
+func (c *Core) renewID(kind writeKind, reason string, witness raftID) {
+	if c.members.isOnlyVoter(c.state.id) {
+		c.state.excluded = excludedDiverged
+	}
+	c.replaceID(kind, "reason", reason, "peer", witness.node())
 	phaseTransitions.Move(&c.phase, phaseStarting)
+}
+
+func (c *Core) replaceID(kind writeKind, logArgs ...any) {
+	old := c.state.id
+	c.state.id, c.state.vote = newRaftID(c.cfg.NodeID), 0
+	c.cfg.Logger.Warn("giving up this node's identity in the metadata quorum",
+		append(logArgs, "old", old.String(), "new", c.state.id.String())...)
+	c.issue(Write{kind: kind, state: c.state})
 }

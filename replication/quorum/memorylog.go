@@ -24,6 +24,8 @@ type memoryLog struct {
 type entryEnd struct {
 	offset int64
 	bytes  int64 // total size of the batches up to here, from an arbitrary origin
+	term   Epoch
+	crc    uint32 // of the batch; 0 for the end of a snapshot
 }
 
 func newMemoryLog(s snapshot) *memoryLog {
@@ -43,17 +45,28 @@ func (l *memoryLog) Snapshot() (*pb.Snapshot, error) { return l.snapshot.raftSna
 
 // reset makes the log continue after s.
 func (l *memoryLog) reset(s snapshot) {
-	l.snapshot, l.base, l.ends = s, s.index, []entryEnd{{offset: s.offset}}
+	l.snapshot, l.base, l.ends = s, s.index, []entryEnd{{offset: s.offset, term: s.term}}
 }
 
 func (l *memoryLog) last() uint64 { return l.base + uint64(len(l.ends)) - 1 }
 
 // endOffset returns one past the last offset of the entry at index, or -1 if the entry is not in memory.
-func (l *memoryLog) endOffset(index uint64) int64 {
+func (l *memoryLog) endOffset(index uint64) int64 { return l.end(index).offset }
+
+func (l *memoryLog) end(index uint64) entryEnd {
 	if index < l.base || index > l.last() {
-		return -1
+		return entryEnd{offset: -1}
 	}
-	return l.ends[index-l.base].offset
+	return l.ends[index-l.base]
+}
+
+func (l *memoryLog) lastTerm() Epoch { return l.end(l.last()).term }
+
+// differs reports whether the entry at index is in memory and is not the given one. A CRC of 0 is unknown. The term alone
+// would not do, because voters that have lost their state can use a term again.
+func (l *memoryLog) differs(index uint64, term Epoch, crc uint32) bool {
+	own := l.end(index)
+	return own.offset >= 0 && (own.term != term || own.crc != 0 && crc != 0 && own.crc != crc)
 }
 
 func (l *memoryLog) bytesAfter(index uint64) int64 {
@@ -70,7 +83,7 @@ func (l *memoryLog) batchOf(e *pb.Entry) batch.Batch {
 // put makes b the entry at index, and the last one.
 func (l *memoryLog) put(index uint64, b batch.Batch) {
 	l.ends = l.ends[:index-l.base]
-	l.ends = append(l.ends, entryEnd{b.NextOffset(), l.ends[len(l.ends)-1].bytes + int64(len(b))})
+	l.ends = append(l.ends, entryEnd{b.NextOffset(), l.ends[len(l.ends)-1].bytes + int64(len(b)), Epoch(b.LeaderEpoch()), b.CRC()})
 }
 
 // compact drops the entries up to and including index.

@@ -35,6 +35,9 @@ type Options struct {
 	Transport Transport
 	// CheckEmpty, if not nil, is called if storage has no records, before any is written. Its error fails Open.
 	CheckEmpty func() error
+	// RolledBack, if not nil, is called when the log is found to lack something that was durable. Other files on the disk
+	// may then be old too. The call may block. It ends before the node records the finding and joins again.
+	RolledBack func()
 }
 
 // Node runs a Core with a clock, a log dir and a Transport. Any goroutine may call its methods.
@@ -78,7 +81,7 @@ func Open(o Options) (*Node, error) {
 		err = o.CheckEmpty()
 	}
 	if err == nil {
-		n.disk = disk
+		n.disk, disk.rolledBack = disk, o.RolledBack
 		n.core, err = NewCore(cfg, stored)
 	}
 	if err != nil {
@@ -269,6 +272,9 @@ func (n *Node) Suggest(voters []Voter, offset int64) {
 	n.call(func() { n.core.Suggest(voters, offset) })
 }
 
+// Compare checks the History of another node of this cluster. See Core.Compare.
+func (n *Node) Compare(h History) { n.call(func() { n.core.Compare(h) }) }
+
 // Members returns who belongs to the quorum, and a channel that is closed when that may have changed. It neither blocks
 // nor takes a lock. After a restart the result can be old until there is a leader.
 func (n *Node) Members() (m *Members, changed <-chan struct{}) {
@@ -320,8 +326,8 @@ func (n *Node) NoSpace() error {
 // Done returns a channel that is closed when the node has stopped, because of Close or a failure.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns why the node has stopped, or nil while it runs: ErrClosed, ErrDiverged, or an error of the storage or of
-// the StateMachine.
+// Err returns why the node has stopped, or nil while it runs: ErrClosed, ErrDiverged, ErrSuperseded,
+// ErrCommitsLost, or an error of the storage or of the StateMachine.
 func (n *Node) Err() error {
 	select {
 	case <-n.done:

@@ -33,6 +33,8 @@ const TickInterval = 20 * time.Millisecond
 // ticks is a time since the start of a Core, or a duration, in units of TickInterval.
 type ticks int64
 
+func toTicks(d time.Duration) ticks { return ticks(d / TickInterval) }
+
 const (
 	heartbeatTicks = 5   // between a leader's heartbeats
 	electionTicks  = 25  // the shortest election time-out; the longest is twice that
@@ -41,6 +43,7 @@ const (
 	silenceTicks   = 50  // without a frame, after which a peer counts as absent
 	stallTicks     = 100 // without a completed write, after which storage counts as stalled
 	warningTicks   = 500 // between repetitions of a warning
+	idleEntryTicks = 500 // without an entry, after which a leader appends an empty one
 )
 
 // A proposal that fails has an error that matches either ErrRejected or ErrUnknownOutcome.
@@ -61,11 +64,6 @@ var (
 	ErrMalformedFrame = errors.New("malformed quorum frame")
 	// ErrClosed means that the Node was closed.
 	ErrClosed = errors.New("metadata quorum closed")
-	// ErrDiverged stops a node that was restored from an old copy in which it is the only voter. Such a node commits
-	// on its own as soon as it starts, so its log can no longer be reconciled with the others.
-	ErrDiverged = errors.New("this node was restored from an old copy in which it is the only voter, and other nodes have newer " +
-		"metadata; if there are other voters, remove " + logName + " and start again; otherwise, to continue from the copy, " +
-		"remove " + logName + "/" + stateFileName + " here and " + logName + " on all other nodes")
 )
 
 // Config configures one member of a quorum.
@@ -85,7 +83,10 @@ type Config struct {
 	// SnapshotBytes is how many bytes of batches are applied between two snapshots. 0 means 20 MiB, the default of
 	// Kafka's metadata.log.max.record.bytes.between.snapshots.
 	SnapshotBytes int64
-	Logger        *slog.Logger // nil: slog.Default
+	// RestartWait bounds how long a majority of the voters that has no leader after a start waits for the other voters.
+	// 0 means that it does not wait, so that one voter whose disk was rolled back can undo commits.
+	RestartWait time.Duration
+	Logger      *slog.Logger // nil: slog.Default
 }
 
 // normalized checks c and returns it with defaults and sorted voters.

@@ -47,7 +47,9 @@ func (c *Core) accept(f frame) bool {
 		}
 		return false
 	case f.quorum != 0 && own != 0 && f.quorum != own:
-		if isHello {
+		if f.mark.term.generation() > c.state.term.generation() {
+			c.exclude(excludedSuperseded)
+		} else if isHello {
 			c.refuse(f.from, refusedOtherQuorum)
 		} else if f.body == refusedOtherQuorum {
 			c.receiveRefusal(f.from, refusedOtherQuorum)
@@ -61,7 +63,7 @@ func (c *Core) accept(f frame) bool {
 	case f.to != c.state.id: // the frame is for an earlier life of this node
 		return isHello
 	case c.run.hasForgotten(f.seen):
-		c.renewID("a peer has seen later state of this node than its storage holds", f.from)
+		c.renewID(writeRollback, "a peer has seen later state of this node than its storage holds", f.from)
 		return false
 	}
 	return true
@@ -70,13 +72,16 @@ func (c *Core) accept(f frame) bool {
 func (c *Core) receiveRaft(m *pb.Message) {
 	from, term := raftID(m.GetFrom()), Epoch(m.GetTerm())
 	switch t := m.GetType(); {
+	case c.withholdsVote(m):
+	case c.contradictsCommits(m):
+		c.refuseLeader(from, term)
 	case t == pb.MsgHeartbeat && term >= c.state.term && m.GetCommit() > c.log.last():
 		// A heartbeat commits only what this node has acknowledged. The library would panic.
-		c.renewID("the leader has an acknowledgement for entries that this node lacks", from)
+		c.renewID(writeRollback, "the leader has an acknowledgement for entries that this node lacks", from)
 	case t == pb.MsgAppResp && term == c.state.term && !m.GetReject() && m.GetIndex() > c.log.last():
 		// An answer to a probe from an earlier term can do this to a follower. A leader has all committed entries.
 		if c.leader != nil {
-			c.renewID("a follower has committed entries that this leader lacks", from)
+			c.renewID(writeState, "a follower has committed entries that this leader lacks", from)
 		}
 	case c.stalled() && onlyWaitsForStorage(t, term, c.state.term):
 		// The answers would pile up behind the stalled write.

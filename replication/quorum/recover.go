@@ -16,11 +16,12 @@ type LogEnd struct {
 
 // Recover makes a stopped node the only voter of a new quorum, whose first snapshot holds the node's whole log. The
 // entries that are not known to be committed are included, because they may be. Committed entries that the node lacks
-// are lost, and nodes with a log of the old quorum are refused from then on.
+// are lost. A node of the old quorum stops with ErrSuperseded when it meets one of the new.
 //
-// Recover replays the log into o.StateMachine and then calls amend, which may change the state. If amend fails, nothing
-// is written. After a crash the node is in either the old quorum or the new one.
-func Recover(o Options, amend func(LogEnd) error) error {
+// Recover replays the log into o.StateMachine and then calls amend, which may change the state. amend is also given the
+// recorded voters, if there are any. If it fails, nothing is written. After a crash the node is in either the old
+// quorum or the new one.
+func Recover(o Options, amend func(LogEnd, []Voter) error) error {
 	o.Voters = nil // nothing is adopted
 	cfg, err := o.normalized()
 	if err != nil {
@@ -38,7 +39,7 @@ func Recover(o Options, amend func(LogEnd) error) error {
 	if err != nil {
 		return err
 	}
-	if err := amend(end); err != nil {
+	if err := amend(end, stored.recordedVoters()); err != nil {
 		return err
 	}
 	data, err := takeSnapshot(o.StateMachine)
@@ -46,10 +47,25 @@ func Recover(o Options, amend func(LogEnd) error) error {
 		return err
 	}
 	// The higher term gives the snapshot a file name of its own, so the old state stays valid until it is replaced.
-	id, term := newRaftID(cfg.NodeID), stored.state.term+1
+	id, term := newRaftID(cfg.NodeID), (stored.state.term.generation()+1)*epochsPerGeneration
+	if term < stored.state.term {
+		return fmt.Errorf("epoch %d is too high to be raised again", stored.state.term)
+	}
 	first := firstSnapshot(id, []raftID{id}, term, end.Offset, data)
 	first.members.listed = []Voter{{cfg.NodeID, cfg.Addresses[cfg.NodeID], cfg.Directory}}
 	return s.commitSnapshot(state{id: id, term: term, commit: first.index, snapshot: first.snapshotMeta}, data)
+}
+
+// recordedVoters returns the voters of every list in the log. The last lists may not be committed.
+func (s Stored) recordedVoters() []Voter {
+	voters := s.state.snapshot.members.listed
+	for _, b := range s.batches {
+		ch, _ := changeInBatch(b)
+		for _, v := range ch.listed {
+			voters = withVoter(voters, v)
+		}
+	}
+	return voters
 }
 
 // replay gives sm the snapshot and all batches.

@@ -131,7 +131,7 @@ func (c *Core) receiveChunk(from raftID, ch chunkBody) {
 	meta, in := ch.snapshot, &c.incoming
 	commit := c.raft.BasicStatus().GetCommit()
 	switch {
-	case ch.term < c.state.term || c.stalled():
+	case ch.term < c.state.term || c.stalled() || c.inConflictWith(from, ch.term):
 		return
 	case meta.index <= commit:
 		c.send(from, chunkAckBody{meta.index, meta.size})

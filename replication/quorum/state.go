@@ -62,10 +62,10 @@ type state struct {
 	id   raftID
 	term Epoch // at least 1, because the raft library panics if it has to refuse a vote in term 0
 	vote raftID
-	// commit is an index that is committed and in this node's durable log or snapshot. It is brought up to date only
-	// when the state is written for another reason, or before a membership change is applied.
+	// commit is an index that is committed and in this node's durable log or snapshot. The stored value lags, except
+	// before a membership change is applied.
 	commit   uint64
-	diverged bool         // see ErrDiverged
+	excluded exclusion
 	snapshot snapshotMeta // zero until the node has joined a quorum
 }
 
@@ -77,7 +77,7 @@ func (s state) encode() []byte {
 	b = kbin.AppendInt32(b, int32(s.term))
 	b = appendUint64(b, s.vote)
 	b = appendUint64(b, s.commit)
-	b = kbin.AppendBool(b, s.diverged)
+	b = append(b, byte(s.excluded))
 	b = kbin.AppendBool(b, s.snapshot.quorum != 0)
 	if s.snapshot.quorum != 0 {
 		b = appendSnapshotMeta(b, s.snapshot)
@@ -94,7 +94,8 @@ func decodeState(b []byte) (state, error) {
 		return state{}, fmt.Errorf("unknown version %d", b[0])
 	}
 	d := decoder{Reader: kbin.Reader{Src: b[1:end]}}
-	s := state{id: d.id(), term: d.epoch(), vote: d.optionalID(), commit: d.index(), diverged: d.Bool()}
+	s := state{id: d.id(), term: d.epoch(), vote: d.optionalID(), commit: d.index(), excluded: exclusion(d.Int8())}
+	d.require(s.excluded <= excludedSuperseded, "exclusion")
 	if d.Bool() {
 		s.snapshot = d.snapshotMeta()
 	}

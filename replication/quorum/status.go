@@ -20,6 +20,9 @@ type Status struct {
 	Refusals []Refusal
 	// StorageStalled is set while writes to the metadata log make no progress.
 	StorageStalled bool
+	History        History
+	// Excluded is ErrDiverged or ErrSuperseded if the node has stopped for that reason or is about to, and otherwise nil.
+	Excluded error
 }
 
 // Refusal says why a voter refuses this node.
@@ -49,6 +52,8 @@ func (c *Core) Status() Status {
 		Listed:         c.listedVoters(),
 		Refusals:       c.recentRefusals(),
 		StorageStalled: c.stalled(),
+		History:        c.history(),
+		Excluded:       c.state.excluded.err(),
 	}
 	if c.phase == phaseRunning {
 		s.HighWatermark = c.log.endOffset(c.raft.BasicStatus().GetCommit())

@@ -57,7 +57,8 @@ type storage struct {
 	// snapshot is the snapshot that the state file names. It is older than the Core's if that one found no space.
 	snapshot snapshotMeta
 	// shortage is the error of a write that waits for disk space. Any goroutine may read it.
-	shortage atomic.Pointer[error]
+	shortage   atomic.Pointer[error]
+	rolledBack func() // may be nil; see Options.RolledBack
 }
 
 // openStorage opens the metadata log and returns its content. It uses sm only to adopt a log without quorum state.
@@ -89,6 +90,16 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 	}
 	stored, err := s.load(st)
 	return s, stored, err
+}
+
+// HasJoined reports whether a log dir has the state of a quorum's member, or a state file that Open will reject.
+func HasJoined(dir string) bool {
+	content, err := os.ReadFile(filepath.Join(dir, logName, stateFileName))
+	if err != nil {
+		return false
+	}
+	st, err := decodeState(content)
+	return err != nil || st.snapshot.quorum != 0
 }
 
 // withRemedy adds to an error about damaged storage what the operator can do.
@@ -198,9 +209,24 @@ func (s *storage) writeOne(w Write) error {
 		return s.replaceSnapshot(w.state, w.data)
 	case writeOwnSnapshot:
 		return s.replaceSnapshotIfRoom(w.state, w.data)
+	case writeCommit:
+		return s.writeStateIfRoom(w.state)
+	}
+	if w.kind == writeRollback && s.rolledBack != nil {
+		s.rolledBack()
 	}
 	w.state.snapshot = s.snapshot
 	return s.writeFile(s.statePath(), w.state.encode())
+}
+
+// writeStateIfRoom neither waits for space nor uses the reserve, which the log needs more.
+func (s *storage) writeStateIfRoom(st state) error {
+	st.snapshot = s.snapshot
+	err := vfs.WriteAtomic(s.fs, s.statePath(), st.encode())
+	if segment.IsTransient(err) {
+		return nil
+	}
+	return err
 }
 
 func (s *storage) append(b batch.Batch) error {

@@ -13,6 +13,8 @@ type writeKind uint8
 
 const (
 	writeState       writeKind = iota // replace the state
+	writeCommit                       // the same for a state in which only the commit index is new, which storage may leave out
+	writeRollback                     // the same after storage was found to have lost data; see Options.RolledBack
 	writeTruncate                     // remove the batch that contains offset, and all later ones
 	writeBatch                        // append batch
 	writeSnapshot                     // store data, replace the state, and remove the log before the state's snapshot
@@ -39,7 +41,7 @@ type Stored struct {
 // Apply makes w durable in s.
 func (s *Stored) Apply(w Write) {
 	switch w.kind {
-	case writeState:
+	case writeState, writeCommit, writeRollback:
 		s.state = w.state
 	case writeTruncate:
 		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.NextOffset() > w.offset })
@@ -55,6 +57,7 @@ func (s *Stored) Apply(w Write) {
 type writeQueue struct {
 	issued, done uint64 // numbers of writes
 	progressAt   ticks  // when a write last completed, or the queue stopped being empty
+	commit       uint64 // the highest commit index in a write
 	waiting      []afterWrite
 	failure      error
 	failedAt     ticks
@@ -99,6 +102,7 @@ func (c *Core) issue(w Write) {
 		c.writes.progressAt = c.now
 	}
 	c.writes.issued++
+	c.writes.commit = max(c.writes.commit, w.state.commit)
 	if c.writes.failure == nil {
 		c.out.Writes = append(c.out.Writes, w)
 	}

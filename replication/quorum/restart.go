@@ -1,0 +1,91 @@
+package quorum
+
+import (
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// DefaultRestartWait is a Config.RestartWait that covers machines which are switched on together.
+const DefaultRestartWait = 10 * time.Second
+
+// lateVoterTicks is the time that a voter which appears at the end of the wait gets to campaign.
+const lateVoterTicks = 6 * electionTicks
+
+// restartWait restricts the votes of a node that has started and has not followed a leader yet. Its storage may have
+// been rolled back, and a clean shutdown proves nothing, because a backup records one too. Together with a voter that
+// lags, it could then elect a leader that lacks committed entries. So it supports only a candidate whose log is as
+// recent as that of every voter. A voter without a leader states the end of its log in each request for votes.
+type restartWait struct {
+	ends  map[raftID]position // without offsets
+	until ticks               // 0 while no majority of the voters is present
+}
+
+// after reports whether a log that ends at p is more recent than one that ends at o.
+func (p position) after(o position) bool {
+	return p.term > o.term || p.term == o.term && p.index > o.index
+}
+
+// withholdsVote notes the end of a candidate's log, and reports whether m must be dropped because it would give this
+// node's vote to a candidate that it may not support yet.
+func (c *Core) withholdsVote(m *pb.Message) bool {
+	if c.restart == nil {
+		return false
+	}
+	switch from := raftID(m.GetFrom()); m.GetType() {
+	case pb.MsgPreVote, pb.MsgVote:
+		end := position{index: m.GetIndex(), term: Epoch(m.GetLogTerm())}
+		if c.members.isVoter(from) {
+			c.restart.ends[from] = end
+		}
+		return !c.isMostRecent(end)
+	case pb.MsgPreVoteResp, pb.MsgVoteResp:
+		return !m.GetReject() && !c.isMostRecent(position{index: c.log.last(), term: c.log.lastTerm()})
+	}
+	return false
+}
+
+// isMostRecent reports whether it is known that no other voter's log is more recent than one that ends at end.
+func (c *Core) isMostRecent(end position) bool {
+	for _, id := range c.members.voters {
+		p := c.peers.latestOn(id.node())
+		if id == c.state.id || p != nil && p.id != id { // a node with a new raft ID has lost its state
+			continue
+		}
+		theirs, known := c.restart.ends[id]
+		if !known || theirs.after(end) {
+			return false
+		}
+	}
+	return true
+}
+
+// tickRestart ends the wait Config.RestartWait after a majority of the voters has appeared.
+func (c *Core) tickRestart() {
+	w := c.restart
+	if w == nil {
+		return
+	}
+	if !c.members.isVoter(c.state.id) || !c.hasMajorityWithout(0) {
+		w.until = 0
+		return
+	}
+	if w.until == 0 {
+		w.until = c.now + toTicks(c.cfg.RestartWait)
+	}
+	for _, id := range c.members.voters {
+		p := c.peers.find(id)
+		if p != nil {
+			w.until = max(w.until, p.firstHeardAt+lateVoterTicks)
+		}
+	}
+	absent := c.absentVoters()
+	switch {
+	case c.now >= w.until:
+		c.cfg.Logger.Warn("electing a controller without comparing the metadata of all voters", "absent", absent)
+		c.restart = nil
+	case len(absent) > 0 && c.now >= silenceTicks && c.leadership.Leader == NoNode:
+		c.warn("waiting for the other voters before an election, because they may have newer metadata", "nodes", absent,
+			"at_most", c.cfg.RestartWait)
+	}
+}
