@@ -38,6 +38,8 @@ type Options struct {
 	InCluster func()
 	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
+	// ClaimWait is how long a node that votes alone listens before it serves. 0 means cluster.ClaimWait. Tests set it.
+	ClaimWait time.Duration
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.
@@ -54,6 +56,7 @@ type Broker struct {
 	tls           *tlsContexts
 	logins        *logins
 
+	files              nodeFiles
 	dirs               []*segment.Dir
 	lost               []lostDir    // log dirs that could not be opened
 	metadata           *segment.Dir // the member of dirs that holds the metadata log
@@ -80,6 +83,22 @@ type Broker struct {
 // Start opens and recovers the log dirs, joins the cluster and starts the listeners. It returns once the node answers
 // requests, and waits for other nodes until ctx ends. On error it closes everything that it opened.
 func Start(ctx context.Context, o Options) (*Broker, error) {
+	files := newNodeFiles(o.withDefaults())
+	wasEmpty := files.allEmpty()
+	b, err := startOnce(ctx, o)
+	claim, claimed := errors.AsType[claimedError](err)
+	if !claimed || !wasEmpty {
+		return b, err
+	}
+	o.Logger.Warn("a running cluster has a member at this node's address; joining that cluster instead of creating one",
+		"cluster.id", claim.clusterID, "node.id", claim.nodeID, "through", claim.members[0])
+	if undoErr := files.joinInstead(claim.admission); undoErr != nil {
+		return nil, errors.Join(err, undoErr)
+	}
+	return startOnce(ctx, o)
+}
+
+func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	started := time.Now()
 	b := newBroker(&o)
 	if err := b.start(ctx, o); err != nil {
@@ -94,15 +113,20 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	return b, nil
 }
 
-// newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
-func newBroker(o *Options) *Broker {
+func (o Options) withDefaults() Options {
 	if o.Disk == nil {
 		o.Disk = func(string) segment.Disk { return nil }
 	}
 	if o.InCluster == nil {
 		o.InCluster = func() {}
 	}
-	b := &Broker{config: o.Config, failed: make(chan error, 1)}
+	return o
+}
+
+// newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
+func newBroker(o *Options) *Broker {
+	*o = o.withDefaults()
+	b := &Broker{config: o.Config, files: newNodeFiles(*o), failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil)))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log = o.Logger
@@ -129,6 +153,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}
+	if err := b.checkNodeFiles(); err != nil {
+		return err
+	}
 	if err := b.startSecurity(ctx); err != nil {
 		return err
 	}
@@ -151,9 +178,18 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 		return err
 	}
 	if b.config.Cluster.IsBroker {
-		if err := b.startBrokerRole(ctx, o, start); err != nil {
-			return err
-		}
+		err = b.startBrokerRole(ctx, o, start)
+	} else {
+		err = b.awaitClaims(ctx, o.ClaimWait)
+	}
+	if err != nil {
+		return err
+	}
+	if err := b.files.remove(rollbackFile); err != nil {
+		return err
+	}
+	if o.Config.Cluster.ListsOnly(b.config.NodeID) {
+		b.membersFileWriter.Go(b.keepMembersFile)
 	}
 	b.started.Store(true)
 	return b.serveHTTP(o.Version)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,6 +32,10 @@ type controlPlane struct {
 	controller *controller.Controller // nil unless the node has the controller role
 	client     *cluster.Client
 	early      earlyListener
+
+	firstClaim        sync.Once
+	membersFileWriter sync.WaitGroup
+	startCounted      atomic.Bool // set when countStart has begun
 }
 
 // findClusterID opens the controller listener and returns the cluster ID: that of the log dirs or of the cluster that
@@ -77,7 +83,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	}
 	link := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
-		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
+		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Claimed: b.claimed, Waiting: o.Starting, Logger: b.log,
 		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
 	}
 	if b.config.Cluster.IsController {
@@ -118,6 +124,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
 		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
+		RestartWait: quorum.DefaultRestartWait, RolledBack: b.recordRollback,
 	}
 }
 
@@ -145,12 +152,15 @@ func (b *Broker) watchMembership() {
 		select {
 		case <-b.running.Done():
 		case <-quorumStopped:
-			if b.running.Err() != nil || b.meta.Alone() {
+			if b.running.Err() != nil || b.meta.Alone() && b.meta.Quorum().Status().Excluded == nil {
 				quorumStopped = nil
 				continue
 			}
 			b.fail(fmt.Errorf("the metadata log has failed: %w", b.meta.Quorum().Err()))
 		case err := <-replaced:
+			if errors.Is(err, ErrDrained) {
+				b.recordDrained()
+			}
 			b.fail(err)
 		}
 		return
@@ -193,6 +203,7 @@ func (c *controlPlane) close() {
 	if l := c.early.take(); l != nil {
 		l.Close()
 	}
+	c.membersFileWriter.Wait()
 	if c.client != nil {
 		c.client.Close()
 	}

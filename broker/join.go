@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,13 +13,9 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/config"
+	"millrace/broker/meta"
 	"millrace/net/peer"
-	"millrace/segment/vfs"
 )
-
-// joinFile is the first file in each log dir of a node that has joined a cluster. It keeps the node from founding a
-// quorum of its own when it is restarted without --join.
-const joinFile = ".millrace_join"
 
 const (
 	// joinRetryInterval is the pause between two rounds of attempts to join, and joinLogInterval that between log lines.
@@ -30,17 +25,10 @@ const (
 	describeTimeout = 2 * time.Second
 )
 
-// admission is the content of joinFile.
-type admission struct {
-	nodeID    int32
-	clusterID string
-	members   []string // addresses at the time, those of the voters first; the metadata log has the current ones
-}
-
 // resolveMembership completes b.config for a node that joins a cluster now or has joined one before. It returns that
 // cluster's ID, or "" for any other node. It waits for a member until ctx ends.
 func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID string, err error) {
-	a, joined, err := readAdmission(b.config.LogDirs)
+	a, joined, err := b.files.read(joinFile)
 	if err != nil {
 		return "", err
 	}
@@ -48,13 +36,21 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 	if err != nil {
 		return "", err
 	}
+	former, hadMembers, err := b.formerMembers()
+	if err != nil {
+		return "", err
+	}
 	switch cfg := b.config.Cluster; {
 	case joined:
-		err = b.checkJoinedCluster(ctx, a.clusterID)
+		err = b.checkJoinedCluster(ctx, a)
+	case hadMembers:
+		return former.clusterID, b.rejoin(ctx, former)
+	case hasID && !cfg.JoinsOnlyVoters() && len(cfg.Voters) > 0 && !slices.ContainsFunc(b.config.LogDirs, meta.HasLog):
+		return stored, b.rejoin(ctx, admission{nodeID: b.config.NodeID, clusterID: stored})
 	case len(cfg.Voters) > 0 && (hasID || cfg.JoinsOnlyVoters()):
 		return "", nil
 	case hasID:
-		return "", b.checkJoinedCluster(ctx, stored)
+		return "", b.checkJoinedCluster(ctx, admission{clusterID: stored})
 	default:
 		a, err = b.join(ctx, o)
 	}
@@ -70,7 +66,17 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 	if hasID && stored != a.clusterID {
 		return "", fmt.Errorf("%s names the cluster %s, but meta.properties names %s; check log.dirs", joinFile, a.clusterID, stored)
 	}
-	return a.clusterID, a.write(b.config.LogDirs, o)
+	return a.clusterID, b.files.write(joinFile, a)
+}
+
+// rejoin makes a node that has lost its metadata log ignore the configured voters for this run. They might found a second
+// quorum.
+func (b *Broker) rejoin(ctx context.Context, a admission) (err error) {
+	if err := b.checkJoinedCluster(ctx, a); err != nil {
+		return err
+	}
+	b.config, err = b.config.AsMember(b.config.NodeID, a.members, "")
+	return err
 }
 
 // complete returns cfg with the node's ID and the members' addresses.
@@ -102,15 +108,11 @@ func ownHostTowards(addresses []string) string {
 // join asks the configured members in turn until one has this node admitted.
 func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 	o.InCluster()
-	wanted := int32(cluster.NewNodeID)
-	if b.config.HasNodeID() {
-		wanted = b.config.NodeID
-	}
 	var logged time.Time
 	for {
 		var failures []error
 		for _, address := range b.config.Cluster.Join {
-			d, err := cluster.Join(ctx, b.nodes.Inquirer(), address, wanted)
+			d, err := b.askToJoin(ctx, address)
 			if err == nil {
 				if err := b.checkNotRunning(ctx, d); err != nil {
 					return admission{}, err
@@ -140,6 +142,55 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 			return admission{}, fmt.Errorf("join the cluster at %s: %w", strings.Join(b.config.Cluster.Join, ","), context.Cause(ctx))
 		}
 	}
+}
+
+// askToJoin has the member at address admit this node.
+func (b *Broker) askToJoin(ctx context.Context, address string) (cluster.Description, error) {
+	d, err := cluster.Describe(ctx, b.nodes.Inquirer(), address)
+	if err != nil {
+		return d, err
+	}
+	d.NodeID = b.wantedNodeID(d, address)
+	if len(d.Voters) == 1 && int32(d.Voters[0].ID) == d.NodeID {
+		return d, nil // no controller can answer, and a later step of the start says what to do
+	}
+	return cluster.Join(ctx, b.nodes.Inquirer(), address, d.NodeID)
+}
+
+// wantedNodeID returns node.id, or else the ID of the member at this node's address, whose log dirs must have been emptied.
+func (b *Broker) wantedNodeID(d cluster.Description, member string) int32 {
+	if b.config.HasNodeID() {
+		return b.config.NodeID
+	}
+	members := d.Members
+	for _, v := range d.Voters { // an older version names only these
+		members = append(members, cluster.Member{ID: int32(v.ID), Address: v.Address})
+	}
+	addresses := nodeAddresses(b.config)
+	joined, err := newAdmission(d, member).complete(b.config) // it may advertise another host
+	if err == nil {
+		addresses = append(addresses, nodeAddresses(joined)...)
+	}
+	for _, address := range addresses {
+		id, found := cluster.NodeAt(members, address)
+		if found {
+			return id
+		}
+	}
+	return cluster.NewNodeID
+}
+
+// nodeAddresses returns where other nodes reach a node.
+func nodeAddresses(cfg *config.Broker) (addresses []string) {
+	for _, l := range cfg.Listeners {
+		if l.Name == cfg.Cluster.InterBrokerListener {
+			addresses = append(addresses, net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))))
+		}
+	}
+	if cfg.Cluster.ControllerAddress != "" {
+		addresses = append(addresses, cfg.Cluster.ControllerAddress)
+	}
+	return addresses
 }
 
 // checkNotRunning fails if the node was admitted with the ID of a running node. The voters would refuse it too, but only
@@ -176,11 +227,15 @@ func newAdmission(d cluster.Description, member string) admission {
 }
 
 // checkJoinedCluster fails if the member that the node is told to join belongs to another cluster than its log dirs. That
-// member may be gone, so no answer is no error.
-func (b *Broker) checkJoinedCluster(ctx context.Context, own string) error {
+// member may be gone, so no answer is no error. Neither is the answer of a known member, which must have lost its disks.
+func (b *Broker) checkJoinedCluster(ctx context.Context, a admission) error {
+	own := a.clusterID
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	for _, address := range b.config.Cluster.Join {
+		if slices.Contains(a.members, address) {
+			continue
+		}
 		switch d, err := cluster.Describe(ctx, b.nodes.Inquirer(), address); {
 		case err != nil:
 		case d.ClusterID == own:
@@ -191,57 +246,4 @@ func (b *Broker) checkJoinedCluster(ctx context.Context, own string) error {
 		}
 	}
 	return nil
-}
-
-// readAdmission returns the content of the first joinFile in dirs.
-func readAdmission(dirs []string) (a admission, found bool, err error) {
-	for _, dir := range dirs {
-		path := filepath.Join(dir, joinFile)
-		content, err := os.ReadFile(path)
-		if err != nil {
-			continue // there is none, or OpenDir will report the failed disk
-		}
-		props, err := config.ParseProperties(strings.NewReader(string(content)))
-		id, idErr := strconv.ParseInt(props["node.id"], 10, 32)
-		if err != nil || idErr != nil || id < 0 || props["members"] == "" {
-			return a, false, fmt.Errorf("%s is corrupt; remove it, and start the node with --join and its node.id", path)
-		}
-		return admission{int32(id), props["cluster.id"], strings.Split(props["members"], ",")}, true, nil
-	}
-	return a, false, nil
-}
-
-// write stores a in the log dirs that lack it. It fails only if no log dir has it afterwards, because a node starts
-// without its failed log dirs.
-func (a admission) write(dirs []string, o Options) error {
-	content := fmt.Sprintf("node.id=%d\ncluster.id=%s\nmembers=%s\n", a.nodeID, a.clusterID, strings.Join(a.members, ","))
-	var failures []error
-	for _, dir := range dirs {
-		if err := writeIfMissing(o, dir, []byte(content)); err != nil {
-			failures = append(failures, err)
-		}
-	}
-	if len(failures) == len(dirs) {
-		return fmt.Errorf("record the node's ID: %w", errors.Join(failures...))
-	}
-	return nil
-}
-
-func writeIfMissing(o Options, dir string, content []byte) error {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return err
-	}
-	path := filepath.Join(dir, joinFile)
-	if _, err := os.Stat(path); err == nil {
-		return nil
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	var disk vfs.FS = vfs.OS{}
-	if d := o.Disk(dir); d != nil {
-		disk = d
-	}
-	return errors.Join(vfs.WriteAtomic(disk, path, content), vfs.SyncDir(vfs.OS{}, filepath.Dir(dir)))
 }

@@ -16,7 +16,7 @@ import (
 // other, and the broker's registration, which lists the log dirs. So a crash at any point cannot make a current dir look
 // old. A dir that was offline during the last start is not listed, and a wiped dir has a new ID, so both are accepted.
 //
-// A snapshot of a running node has the current number until the next start, and looks like a crash.
+// A snapshot of a running node has the current number until the next start. Only the metadata quorum can recognize it.
 
 // startWitness is evidence that some log dirs took part in a start.
 type startWitness struct {
@@ -28,13 +28,14 @@ type startWitness struct {
 // nodeStart is the outcome of countStart.
 type nodeStart struct {
 	number int64 // 0 unless every log dir, apart from those in restored, has it on disk
-	// restored lists the log dirs whose count the operator has removed, so that an older copy is accepted. They get a
-	// count only when the controller knows that their replicas may lack records.
+	// restored lists the log dirs whose count the operator has removed, so that an older copy is accepted, or all of them
+	// after recordRollback. They get a count only when the controller knows that their replicas may lack records.
 	restored []*segment.Dir
 }
 
 // countStart rejects a log dir that is an older copy, and records this start. The metadata must be up to date.
 func (b *Broker) countStart() (s nodeStart, err error) {
+	b.startCounted.Store(true)
 	if len(b.dirs) < 2 && b.meta.Alone() {
 		return s, nil // a copy of the only dir includes all witnesses
 	}
@@ -42,19 +43,20 @@ func (b *Broker) countStart() (s nodeStart, err error) {
 	for _, w := range witnesses {
 		s.number = max(s.number, w.start+1)
 	}
+	rolledBack := b.files.exists(rollbackFile)
 	var current []*segment.Dir
 	for _, d := range b.dirs {
 		n, _ := d.Starts()
 		i := slices.IndexFunc(witnesses, func(w startWitness) bool { return w.start > n && slices.Contains(w.dirs, d.ID()) })
 		switch {
-		case i < 0:
+		case i < 0 && !rolledBack:
 			current = append(current, d)
-		case n > 0:
+		case i >= 0 && n > 0:
 			return s, b.olderCopyError(d, n, witnesses[i])
 		case b.meta.Alone() || !b.config.Cluster.IsBroker: // no other replica can be preferred
 			current = append(current, d)
 		default:
-			b.log.Warn("log dir has no start count and may be an older copy; its replicas must catch up before they can lead", "dir", d.Path())
+			b.log.Warn("log dir may be an older copy; its replicas must catch up before they can lead", "dir", d.Path(), "metadata_log_rolled_back", rolledBack)
 			s.restored = append(s.restored, d)
 		}
 	}
@@ -66,6 +68,17 @@ func (b *Broker) countStart() (s nodeStart, err error) {
 		s.number = 0
 	}
 	return s, nil
+}
+
+// recordRollback is called when the metadata log turns out to be older than it was. The whole machine may have been rolled
+// back, so countStart must treat every log dir as restored, also after a crash.
+func (b *Broker) recordRollback() {
+	if b.startCounted.Load() {
+		return
+	}
+	if err := b.files.writeText(rollbackFile, "\n"); err != nil {
+		b.fail(fmt.Errorf("the log dirs are an older copy; empty them: %w", err))
+	}
 }
 
 func (b *Broker) startWitnesses() (witnesses []startWitness) {

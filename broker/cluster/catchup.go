@@ -71,6 +71,9 @@ func (c *Client) refusal(status quorum.Status) error {
 	if err := c.checkStandalone(status); err != nil {
 		return err
 	}
+	if err := c.checkCanJoin(status); err != nil {
+		return err
+	}
 	if voters := len(c.opts.Store.Members().Contacts); len(status.Refusals) == 0 || voters-len(status.Refusals) > voters/2 {
 		return nil
 	}
@@ -118,6 +121,16 @@ func voterIDs(status quorum.Status) (ids []quorum.NodeID) {
 		ids = append(ids, v.NodeID)
 	}
 	return ids
+}
+
+// checkCanJoin rejects a node without metadata that the other nodes know as the only voter. Nobody could admit it.
+func (c *Client) checkCanJoin(status quorum.Status) error {
+	contacts := c.opts.Store.Members().Contacts
+	if len(status.Voters) > 0 || len(c.opts.Transport.Config().Voters) > 0 || len(contacts) != 1 || !isVoter(contacts, c.opts.NodeID) {
+		return nil
+	}
+	return fmt.Errorf("node %d is the only voter of the cluster %s, but has no metadata log; if a disk is not mounted, mount it; if the "+
+		"log is lost, stop all nodes, run millrace recover-quorum on another node, and then start this one again", c.opts.NodeID, c.opts.ClusterID)
 }
 
 // checkStandalone rejects the metadata log of a cluster on a node that knows no voter's address, and would wait forever.

@@ -57,6 +57,8 @@ type Options struct {
 	Handle func(server.Client, kmsg.Request) (kmsg.Response, error)
 	// Conditions, if not nil, answers the other nodes' AskConditions.
 	Conditions func() json.RawMessage
+	// Claimed, if not nil, is called when a node of another cluster counts this node's address as a member. It may block.
+	Claimed func(Claim)
 	// Waiting, if not nil, is called every few seconds while the start waits for other nodes.
 	Waiting func()
 	Logger  *slog.Logger // nil: slog.Default
@@ -126,6 +128,7 @@ func NewClient(o Options) *Client {
 	o.Transport.Start(o.ClusterID, q, c.serveRemote)
 	c.workers.Go(c.followMembers)
 	c.workers.Go(c.searchQuorum)
+	c.workers.Go(c.claimAbsentMembers)
 	return c
 }
 

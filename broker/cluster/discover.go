@@ -34,12 +34,15 @@ type Description struct {
 	Offset    int64 // Voters is at least as recent as the metadata log up to here
 	NodeID    int32 // set by Join
 	// Registered is set by Join to the address of a broker that is registered with NodeID.
-	Registered string `json:",omitempty"`
+	Registered string         `json:",omitempty"`
+	History    quorum.History `json:"history"`
+	Members    []Member       `json:"members"`
 }
 
 // inquiry is a request that any node answers, also to a node that is not a member.
 type inquiry struct {
 	Admit *admitRequest `json:",omitempty"`
+	Claim *Claim        `json:"claim,omitempty"`
 }
 
 type inquiryReply struct {
@@ -54,7 +57,7 @@ func Describe(ctx context.Context, dialer peer.Dialer, address string) (Descript
 
 // Join is like Describe, and also has the controller reserve a node ID, which may be NewNodeID.
 func Join(ctx context.Context, dialer peer.Dialer, address string, nodeID int32) (Description, error) {
-	return inquire(ctx, dialer, address, inquiry{&admitRequest{nodeID}})
+	return inquire(ctx, dialer, address, inquiry{Admit: &admitRequest{nodeID}})
 }
 
 func inquire(ctx context.Context, dialer peer.Dialer, address string, q inquiry) (Description, error) {
@@ -90,6 +93,9 @@ func (c *Client) answerInquiry(ctx context.Context, data []byte) (d Description,
 	if _, err := readJSON(data, &q); err != nil {
 		return d, err
 	}
+	if q.Claim != nil {
+		c.receiveClaim(*q.Claim)
+	}
 	if q.Admit != nil {
 		ctx, cancel := endWith(ctx, c.ctx)
 		defer cancel(nil)
@@ -102,6 +108,7 @@ func (c *Client) answerInquiry(ctx context.Context, data []byte) (d Description,
 	}
 	status := c.opts.Store.Quorum().Status()
 	d.Voters, d.Offset, d.Recorded = status.Listed, status.AppliedOffset, c.opts.Store.Members().Recorded
+	d.History, d.Members = status.History, c.members(status.Listed, c.opts.Store.Image())
 	return d, nil
 }
 
@@ -159,9 +166,13 @@ func (c *Client) askForVoters() {
 	var asked sync.WaitGroup
 	for _, address := range c.knownAddresses() {
 		asked.Go(func() {
-			// A list that is not recorded is only the other node's configuration, which does not override this node's.
 			d, err := Describe(ctx, c.opts.Inquirer, address)
-			if err == nil && d.ClusterID == c.opts.ClusterID && len(d.Voters) > 0 && (d.Recorded || len(c.opts.Transport.Config().Voters) == 0) {
+			if err != nil || d.ClusterID != c.opts.ClusterID {
+				return
+			}
+			c.opts.Store.Quorum().Compare(d.History)
+			// A list that is not recorded is only the other node's configuration, which does not override this node's.
+			if len(d.Voters) > 0 && (d.Recorded || len(c.opts.Transport.Config().Voters) == 0) {
 				c.opts.Store.Quorum().Suggest(d.Voters, d.Offset)
 			}
 		})

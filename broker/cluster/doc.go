@@ -35,6 +35,13 @@
 // probe each other (probe.go), and report the cut links in their heartbeats. A controller that reaches fewer brokers
 // than another voter hands over (reach.go).
 //
+// # Nodes that have forgotten the cluster
+//
+// The voters dial each absent voter and broker forty times a second, and send a [Claim] to the process that answers. A
+// node without a leader does the same for the voters. Within one cluster, both ends then compare their quorum.History.
+// A Claim from another cluster goes to Options.Claimed. It is an inquiry, so only a sender that is accepted as a node
+// can make one.
+//
 // # Invariants
 //
 //   - CatchUp never returns with a stale image. The controller commits a record before it answers, which a deposed
@@ -46,9 +53,9 @@
 //
 // # Goroutines
 //
-// A Client has one goroutine each for ISR proposals, auto-creation, following the voters and searching for them. The
-// active controller has one more for each other broker, and one that looks for a better controller. A Lifecycle has
-// three: for heartbeats, for following the metadata, and for answering log queries. It has one more for the probes, and
-// one for each broker that it probes. Any goroutine may call either type. Only Propose, AutoCreate, Standing and
-// Unreachable do not block.
+// A Client has one goroutine each for ISR proposals, auto-creation, following the voters, searching for them and
+// finding absent members, and one for each absent member. The active controller has one more for each other broker, and
+// one that looks for a better controller. A Lifecycle has three: for heartbeats, for following the metadata, and for
+// answering log queries. It has one more for the probes, and one for each broker that it probes. Any goroutine may call
+// either type. Only Propose, AutoCreate, Standing and Unreachable do not block.
 package cluster

@@ -288,14 +288,7 @@ func TestLostMajorityIsRecoveredFromOldMetadataWithoutLosingRecords(t *testing.T
 	}
 
 	// A former voter that returns with its metadata log is kept out.
-	ctx, cancel := context.WithCancel(t.Context())
-	started := make(chan error)
-	go func() { started <- c.Node(1).TryStart(ctx) }()
-	c.Await("node 1 is refused", func() bool { return c.Node(1).Logged("refused", "after recover-quorum") })
-	cancel()
-	if <-started == nil {
-		t.Error("a node with the old metadata log has started")
-	}
+	wantRefusal(t, "former voter", tryStart(t, c.Node(1)), "recover-quorum on another node")
 	changeVoters(c, addVoter, stale, 4)
 	awaitVoters(c, 3, 4)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"millrace/broker"
 	"millrace/broker/brokertest"
@@ -24,6 +25,7 @@ type Node struct {
 	Dirs           []string // the log dirs, and metadata.log.dir if it is set
 	Disks          []*Disk  // of Dirs; each start creates new ones
 	Props          map[string]string
+	ClaimWait      time.Duration // see broker.Options
 
 	cluster *Cluster
 	proxies map[string]string // from the advertised address to the bound one
@@ -51,7 +53,8 @@ func (n *Node) TryStart(ctx context.Context) error {
 	}
 	n.Broker, err = broker.Start(ctx, broker.Options{
 		Config: cfg, Version: "test", FeatureLevel: n.cluster.featureLevel, Cores: 1, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
-		Disk: func(dir string) segment.Disk { return n.Disks[slices.Index(n.Dirs, dir)] },
+		Disk:      func(dir string) segment.Disk { return n.Disks[slices.Index(n.Dirs, dir)] },
+		ClaimWait: n.ClaimWait,
 	})
 	if err != nil {
 		n.cluster.network.disconnect([]int32{n.ID}, func() {})

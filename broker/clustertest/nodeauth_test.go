@@ -3,16 +3,20 @@ package clustertest
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"millrace/broker/cluster/transport"
 	"millrace/broker/config"
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"
@@ -220,4 +224,48 @@ func TestWithAnAuthorizerAnAnonymousNodeNeedsRights(t *testing.T) {
 	if err := c.pose(peer.Credentials{}, clientPorts, peer.Control); !errors.Is(err, peer.ErrAuthentication) {
 		t.Errorf("anonymous node: %v", err)
 	}
+}
+
+func TestOnlyANodeCanTellASecuredNodeThatItBelongsToAnotherCluster(t *testing.T) {
+	t.Parallel()
+	c, ca := startSecured(t, Options{Single: true}, config.SSL, "")
+	n := c.Node(1)
+	const inquiry = `{"claim":{"clusterID":"other","nodeID":1,"others":["127.0.0.1:1"],"hasLeader":true}}`
+	claim := func(credentials peer.Credentials, ports int32) error {
+		request := append(binary.BigEndian.AppendUint32(nil, uint32(len(inquiry))), inquiry...)
+		_, _, err := transport.Inquire(t.Context(), peer.Dialer{credentials}, c.addr(n, ports), request)
+		return err
+	}
+	for _, stranger := range []peer.Credentials{{}, {TLS: withTLS(ca)}, {TLS: withTLS(ca, ca.Client("alice"))}} {
+		for _, ports := range []int32{clientPorts, internalPorts} {
+			if claim(stranger, ports) == nil || len(n.Done()) > 0 {
+				t.Fatalf("a stranger's claim was accepted on port %d", ports)
+			}
+		}
+	}
+	must(t, claim(peer.Credentials{TLS: withTLS(ca, ca.Client("node2"))}, internalPorts))
+	if len(n.Done()) == 0 {
+		t.Error("a node's claim was ignored")
+	}
+}
+
+func TestWipedFirstNodeOfASecuredClusterRejoins(t *testing.T) {
+	t.Parallel()
+	c, ca := startSecured(t, Options{Single: true}, config.SASLSSL, "SCRAM-SHA-256")
+	first, second := c.Node(1), c.Join(c.Node(1))
+	c.secure(second, ca, config.SASLSSL, "SCRAM-SHA-256")
+	second.Props[config.JoinKey] = c.addr(first, internalPorts)
+	c.Start(second)
+	c.Await("node 2 is the only voter", func() bool {
+		second.Do(&kmsg.AddRaftVoterRequest{VoterID: 2, TimeoutMillis: 30_000})
+		return second.Do(&kmsg.RemoveRaftVoterRequest{VoterID: 1}).(*kmsg.RemoveRaftVoterResponse).ErrorCode == kerr.VoterNotFound.Code
+	})
+	c.Crash(first)
+	must(t, os.RemoveAll(first.Dirs[0]))
+	first.ClaimWait = Timeout / 2
+	c.Start(first)
+	if !first.Logged("joining that cluster") {
+		t.Fatal("node 1 has founded a second cluster")
+	}
+	c.CreateTopic("t", [][]int32{{1, 2}})
 }

@@ -44,6 +44,9 @@ func (c *Cluster) JoinsOnlyVoters() bool {
 	})
 }
 
+// ListsOnly reports whether a node is configured as the only voter. With empty log dirs it founds a cluster by itself.
+func (c *Cluster) ListsOnly(node int32) bool { return len(c.Voters) == 1 && c.Voters[0].ID == node }
+
 // HasNodeID reports whether the operator has chosen the node's ID.
 func (b *Broker) HasNodeID() bool { return b.IsSet("node.id") }
 

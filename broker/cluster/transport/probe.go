@@ -84,7 +84,8 @@ func reachesOwnCluster(ctx context.Context, d peer.Dialer, self peer.Identity, a
 // refusedBy returns the error of a node that no majority of the voters can accept.
 func refusedBy(voters []int32, node int32, reason error) error {
 	if errors.Is(reason, peer.ErrOtherCluster) {
-		return fmt.Errorf("voters %v refuse node %d: %w; to make this node join their cluster, start it with empty log dirs", voters, node, reason)
+		return fmt.Errorf("voters %v refuse node %d: %w; if they have lost their disks, stop them and run millrace recover-quorum; "+
+			"to make this node join their cluster instead, start it with empty log dirs", voters, node, reason)
 	}
 	return fmt.Errorf("voters %v refuse node %d: %w", voters, node, reason)
 }

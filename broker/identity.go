@@ -1,0 +1,164 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"millrace/broker/cluster"
+	"millrace/broker/config"
+	"millrace/replication/quorum"
+)
+
+// A node that is configured as the only voter needs no other node to start. If it has lost what it knew about the nodes
+// that joined it, it would serve as a second cluster at the address of a member. Two things prevent that. It keeps their
+// addresses in membersFile, in case it loses only the metadata log. And the other nodes keep telling its address that it
+// is a member (cluster.Claim), so it listens for a moment before it serves.
+
+// claimedError stops a node that another cluster counts as a member.
+type claimedError struct{ admission }
+
+func (e claimedError) Error() string {
+	return fmt.Sprintf("the cluster %s has its node %d at this node's address, but the log dirs hold another cluster, so they were "+
+		"probably emptied or are not mounted; to join again, empty the log dirs and start the node with --join %s --set node.id=%[2]d, "+
+		"which discards what was written here since; to keep this cluster instead, give it another address or stop the other cluster, "+
+		"and remove %s from each log dir", e.clusterID, e.nodeID, e.members[0], claimFile)
+}
+
+// claimed handles a Claim from another cluster. Addresses get reused, so the node stops only if it may have founded its
+// cluster by mistake. A cluster that others have joined does not give way to the remains of one without a controller.
+func (b *Broker) claimed(c cluster.Claim) {
+	cfg := b.config
+	if !cfg.Cluster.ListsOnly(cfg.NodeID) || cfg.HasNodeID() && cfg.NodeID != c.NodeID || !c.HasLeader && !b.meta.Members().Alone {
+		return
+	}
+	b.firstClaim.Do(func() {
+		a := admission{c.NodeID, c.ClusterID, c.Others}
+		b.fail(errors.Join(claimedError{a}, b.files.write(claimFile, a)))
+	})
+}
+
+// awaitClaims gives other nodes the time to find a node that votes alone. Its port must be open.
+func (b *Broker) awaitClaims(ctx context.Context, wait time.Duration) error {
+	voters := b.meta.Members().Voters
+	ephemeral := slices.ContainsFunc(b.config.Listeners, func(l config.Listener) bool {
+		return l.Name == b.config.Cluster.InterBrokerListener && l.Port == 0
+	})
+	if len(voters) != 1 || int32(voters[0].ID) != b.config.NodeID || ephemeral {
+		return nil
+	}
+	select {
+	case <-time.After(cmp.Or(wait, cluster.ClaimWait)):
+	case <-b.meta.Quorum().Done():
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case err := <-b.failed:
+		return err
+	}
+	return b.meta.Quorum().Status().Excluded
+}
+
+// joinInstead undoes a start that has founded a cluster in empty log dirs and has served no request. The next start joins
+// the cluster that has claimed the node. After a crash, claimFile keeps the node from starting.
+func (f nodeFiles) joinInstead(a admission) error {
+	for _, dir := range f.dirs {
+		entries, err := os.ReadDir(dir)
+		for _, e := range entries {
+			if e.Name() != claimFile && e.Name() != lostAndFound {
+				err = errors.Join(err, f.remove(e.Name()))
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := f.write(joinFile, a); err != nil {
+		return err
+	}
+	return f.remove(claimFile)
+}
+
+// checkNodeFiles refuses to start a node that an earlier run has found not to belong where it is.
+func (b *Broker) checkNodeFiles() error {
+	a, claimed, err := b.files.read(claimFile)
+	if claimed {
+		return claimedError{a}
+	}
+	if err != nil {
+		return err
+	}
+	a, drained, err := b.files.read(drainedFile)
+	switch {
+	case !drained:
+		return err
+	case b.config.Cluster.Standalone():
+		return fmt.Errorf("node %d was drained and has left the cluster %s; to start a new single node, remove %s; to join that "+
+			"cluster again as an empty broker, add --join %s", a.nodeID, a.clusterID, strings.Join(b.config.LogDirs, " and "), a.members[0])
+	}
+	b.log.Warn("this node was drained and has left its cluster; joining it again as an empty broker", "cluster.id", a.clusterID)
+	return b.files.remove(drainedFile)
+}
+
+// otherMembers returns this node's identity with the addresses of the other voters and brokers.
+func (b *Broker) otherMembers() admission {
+	a := admission{nodeID: b.config.NodeID, clusterID: b.clusterID}
+	for _, m := range b.client.Members() {
+		if m.ID != a.nodeID {
+			a.members = append(a.members, m.Address)
+		}
+	}
+	return a
+}
+
+func (b *Broker) recordDrained() {
+	a := b.otherMembers()
+	if len(a.members) == 0 {
+		return
+	}
+	if err := b.files.write(drainedFile, a); err != nil {
+		b.log.Warn("failed to record in the log dirs that the node was drained", "err", err)
+	}
+}
+
+// membersRetryInterval is the pause after a failure to write membersFile.
+const membersRetryInterval = 10 * time.Second
+
+// keepMembersFile keeps membersFile up to date until the node stops. The image must be up to date.
+func (b *Broker) keepMembersFile() {
+	var stored *admission
+	for b.running.Err() == nil && b.meta.Quorum().Err() == nil {
+		version, a := b.meta.Image().Version, b.otherMembers()
+		if stored == nil || !slices.Equal(a.members, stored.members) {
+			if err := b.storeMembers(a); err != nil {
+				b.log.Warn("failed to record the other members in the log dirs; without its metadata log, the node would need --join", "err", err)
+				select {
+				case <-time.After(membersRetryInterval):
+				case <-b.running.Done():
+				}
+				continue
+			}
+			stored = &a
+		}
+		_ = b.meta.AwaitApplied(b.running, version+1) // the loop's condition covers its errors
+	}
+}
+
+func (b *Broker) storeMembers(a admission) error {
+	if len(a.members) == 0 {
+		return b.files.remove(membersFile)
+	}
+	return b.files.write(membersFile, a)
+}
+
+// formerMembers returns the content of membersFile, if the node is no longer a member of any quorum by its metadata log.
+func (b *Broker) formerMembers() (a admission, found bool, err error) {
+	if slices.ContainsFunc(b.config.LogDirs, quorum.HasJoined) {
+		return a, false, nil
+	}
+	return b.files.read(membersFile)
+}
