@@ -36,17 +36,21 @@ func readScript() (s script, err error) {
 	section, _, _ = strings.Cut(section, "\n## ")
 
 	free := map[string]*string{}
-	var unset []*string
+	var unset, brokers []*string
 	for _, a := range append([]string{defaultAddress}, address.FindAllString(section, -1)...) {
-		if free[a] == nil {
-			free[a] = new("")
-			unset = append(unset, free[a])
+		if free[a] != nil {
+			continue
+		}
+		free[a] = new("")
+		unset = append(unset, free[a])
+		if !strings.Contains(section, "--http "+a) {
+			brokers = append(brokers, free[a])
 		}
 	}
 	if err := rig.FindPorts(unset...); err != nil {
 		return s, err
 	}
-	for _, a := range unset {
+	for _, a := range brokers {
 		s.addresses = append(s.addresses, *a)
 	}
 	section = address.ReplaceAllStringFunc(section, func(a string) string { return *free[a] })
