@@ -16,6 +16,12 @@ func (n *Node) snapshot() (rollBack func()) {
 	return func() { must(n.cluster.t, d.restore(n.Dirs[0], position)) }
 }
 
+// hideRollbacks restarts the controllers, which would otherwise recognize a disk that was rolled back by its metadata log.
+func (c *Cluster) hideRollbacks() {
+	c.Stop(c.Controllers...)
+	c.Start(c.Controllers...)
+}
+
 func (c *Cluster) awaitLogged(n *Node, parts ...string) {
 	c.t.Helper()
 	c.Await(fmt.Sprintf("node %d logs %q", n.ID, parts), func() bool { return n.Logged(parts...) })
@@ -40,6 +46,7 @@ func TestRolledBackReplicaIsNotElectedWhileAnotherEligibleOneIsDown(t *testing.T
 			}
 			c.Crash(rolledBack, last)
 			rollBack()
+			c.hideRollbacks()
 
 			c.Start(rolledBack, witness)
 			controller := c.Controllers[0]
@@ -83,6 +90,7 @@ func TestFollowerKeepsCommittedRecordsUntilAnUncleanElection(t *testing.T) {
 	c.Stop(c.Node(3), keeper)
 	c.Crash(rolledBack)
 	rollBack()
+	c.hideRollbacks()
 	c.Start(rolledBack)
 	c.AwaitISR("t", 0, 1)
 
