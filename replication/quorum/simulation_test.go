@@ -33,7 +33,7 @@ func simulate(t *testing.T, seed uint64) *cluster {
 	voters := []int{3, 5, 3, 1}[seed%4]
 	c := newCluster(t, seed, voters, int(seed%3))
 	for _, n := range c.nodes {
-		n.cfg.SnapshotBytes = 500 << c.rand.IntN(7)
+		n.cfg.SnapshotBytes, n.cfg.RestartWait = 500<<c.rand.IntN(7), DefaultRestartWait
 	}
 	c.start(c.nodes...)
 	c.faults(10, true)
