@@ -62,7 +62,7 @@ func describe(im *meta.Image, r *kmsg.DescribeConfigsRequestResource) ([]config.
 		if t == nil {
 			return nil, kerr.UnknownTopicOrPartition, ""
 		}
-		return config.TopicEntries(im.Config, t.Overrides), nil, ""
+		return config.TopicEntries(im.Config, meta.Requirements(im.Config, t.Name).Apply(im.Config, t.Overrides)), nil, ""
 	case meta.BrokerResource:
 		if r.ResourceName == "" {
 			return config.ClusterDefaultEntries(im.DynamicConfigs().ClusterDefault), nil, ""

@@ -80,6 +80,6 @@ func (b *Broker) fillAuthorization() error {
 func (a Audit) TopicOverrides() map[string]string {
 	return map[string]string{
 		"cleanup.policy": "delete", "retention.ms": strconv.FormatInt(a.TopicRetentionMs, 10), "retention.bytes": "-1",
-		"max.message.bytes": "2097152",
+		"max.message.bytes": auditBatchBytes,
 	}
 }

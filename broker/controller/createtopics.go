@@ -23,9 +23,7 @@ type newTopic struct {
 	replication int16             // -1: the default
 	assignments map[int32][]int32 // by partition; nil: the controller places the replicas
 	overrides   map[string]string
-	// replicationConfig names the broker config that holds the default; "": default.replication.factor.
-	replicationConfig string
-	err               *apiError
+	err         *apiError
 
 	id               meta.ID
 	replicas         [][]int32 // by partition
@@ -173,6 +171,11 @@ func (p *topicPlan) add(t *newTopic) *apiError {
 	if r := checkLengths(t.name, t.overrides); r != nil {
 		return r
 	}
+	overrides, r := withRequirements(p.im, t.name, t.overrides)
+	if r != nil {
+		return r
+	}
+	t.overrides = overrides
 	if r := validateTopicConfigs(p.im, t.name, t.overrides); r != nil {
 		return r
 	}
@@ -222,7 +225,7 @@ func (t *newTopic) assign(p *partitionPlan) (r *apiError) {
 		partitions = int(im.Config.NumPartitions)
 	}
 	if replication == -1 {
-		if replication, r = defaultReplication(im, cmp.Or(t.replicationConfig, "default.replication.factor")); r != nil {
+		if replication, r = defaultReplication(im, cmp.Or(internalReplication[t.name], "default.replication.factor")); r != nil {
 			return r
 		}
 	}

@@ -25,10 +25,7 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 	if t := im.Topic(topic); t != nil {
 		return int32(len(t.Partitions)), nil
 	}
-	n := &newTopic{
-		name: topic, partitions: partitions, overrides: overrides,
-		replication: -1, replicationConfig: internalReplication[topic],
-	}
+	n := &newTopic{name: topic, partitions: partitions, overrides: overrides, replication: -1}
 	c.createTopics([]*newTopic{n}, false, nil)
 	if n.err == nil {
 		return int32(len(n.replicas)), nil
@@ -40,6 +37,16 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 		return 0, meta.ErrNotController
 	}
 	return 0, fmt.Errorf("create internal topic %s: %w: %s", topic, kerr.ErrorForCode(n.err.code), *n.err.message)
+}
+
+// withRequirements refuses overrides with which an internal topic could lose records, and adds those that it needs. Each
+// node applies the requirements too, but nodes of earlier versions and Apache Kafka see only what is stored.
+func withRequirements(im *meta.Image, topic string, overrides map[string]string) (map[string]string, *apiError) {
+	required := meta.Requirements(im.Config, topic)
+	if err := required.Check(im.Overrides(topicResource(topic)), overrides); err != nil {
+		return nil, errorf(kerr.InvalidConfig, "%v", err)
+	}
+	return required.Apply(im.Config, overrides), nil
 }
 
 // intConfig returns the value of a numeric broker config, or otherwise if it has none.
@@ -57,7 +64,7 @@ func intConfig(cfg *config.Broker, name string, otherwise int64) int64 {
 
 // internalTopic returns the settings with which an internal topic is auto-created when a client asks for it first.
 func internalTopic(name string, im *meta.Image) *newTopic {
-	t := &newTopic{name: name, replication: -1, replicationConfig: internalReplication[name], overrides: map[string]string{
+	t := &newTopic{name: name, replication: -1, overrides: map[string]string{
 		"cleanup.policy": "compact",
 	}}
 	switch name {

@@ -30,6 +30,10 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 			return nil, errorf(kerr.InvalidConfig, "queue.features cannot be used on a compacted topic. To end compaction, set cleanup.policy=delete as well.")
 		}
 	}
+	next, r = withRequirements(im, a.resource.Name, next)
+	if r != nil {
+		return nil, r
+	}
 	if r := validateTopicConfigs(im, a.resource.Name, next); r != nil {
 		return nil, r
 	}

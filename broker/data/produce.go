@@ -319,12 +319,9 @@ func mustWait(err error) bool {
 	return errors.Is(err, segment.ErrBusy) || errors.Is(err, segment.ErrWouldBlock)
 }
 
-// adminClientID is the only client ID that Kafka allows to write to internal topics.
-const adminClientID = "__admin_client"
-
-// checkWritable refuses writes to internal topics.
+// checkWritable refuses writes to internal topics. Kafka exempts the client ID __admin_client, which any client can claim.
 func (op *produceOp) checkWritable(t *replica.Topic) error {
-	if name := t.Name(); len(name) > 2 && name[:2] == "__" && string(op.r.Header.ClientID) != adminClientID {
+	if name := t.Name(); len(name) > 2 && name[:2] == "__" {
 		if m := op.s.metadata.Image().Topic(name); m != nil && m.Internal {
 			return kerr.InvalidTopicException
 		}

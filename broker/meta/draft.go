@@ -391,14 +391,15 @@ func (s directorySets) share(v []ID) []ID {
 	return v
 }
 
-// resolveTopic resolves a topic's overrides against the broker's config.
+// resolveTopic resolves a topic's overrides against the broker's config and the topic's Requirements.
 //
 // It returns an error if the commit itself makes the overrides invalid. Overrides that are invalid during replay, or
 // were invalid before a change of the broker's config, are left out of Config but stay in Overrides. They were valid
 // when they were written, and one topic must not prevent the node from starting or its config from being changed.
 func (d *draft) resolveTopic(b *config.Broker, dt *draftTopic) (*config.Topic, error) {
 	t := dt.topic
-	resolved, err := b.ResolveTopic(t.Overrides)
+	required := Requirements(b, t.Name)
+	resolved, err := b.ResolveTopic(required.Apply(b, t.Overrides))
 	if err == nil {
 		return resolved, nil
 	}
@@ -420,5 +421,5 @@ func (d *draft) resolveTopic(b *config.Broker, dt *draftTopic) (*config.Topic, e
 			delete(usable, k)
 		}
 	}
-	return b.ResolveTopic(usable)
+	return b.ResolveTopic(required.Apply(b, usable))
 }

@@ -170,6 +170,19 @@ func IsInternal(name string) bool {
 	return name == ConsumerOffsets || name == TransactionState || name == ShareGroupState || name == AuditLog
 }
 
+// Requirements returns the configs that the named topic must have on a broker with the config b.
+func Requirements(b *config.Broker, topic string) config.Requirements {
+	switch topic {
+	case ConsumerOffsets, TransactionState:
+		return config.CompactedStateRequirements
+	case ShareGroupState:
+		return config.ShareStateRequirements
+	case AuditLog:
+		return b.Audit.Requirements()
+	}
+	return nil
+}
+
 // Topic returns the topic with the given name, or nil.
 func (im *Image) Topic(name string) *Topic { return im.byName.at(hashString(name))[name] }
 

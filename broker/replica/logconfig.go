@@ -54,8 +54,5 @@ func logConfigOf(m *meta.Topic, b *config.Broker) segment.LogConfig {
 	if m.Internal && m.Name != meta.AuditLog { // any client can make the audit log grow
 		c.SpacePriority = space.Internal
 	}
-	if m.Name == meta.TransactionState {
-		c.FlushMessages = 1 // even with log.durability=async: a transaction that the coordinator forgets never ends
-	}
 	return c
 }
