@@ -63,6 +63,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 			HighWatermarkCheckpointInterval: b.config.Cluster.HighWatermarkCheckpointInterval,
 			Disk:                            o.Disk(path),
 			Dirs:                            len(paths),
+			EmergencyReserve:                true,
 			OnOffline:                       b.logDirOffline,
 			Burst:                           &b.wakeups,
 			DecompressionSlots:              b.decompressionSlots,

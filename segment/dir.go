@@ -251,6 +251,9 @@ func (d *Dir) loadState() (err error) {
 		return err
 	}
 	d.space.CreateReserve()
+	if d.opts.EmergencyReserve {
+		d.space.KeepEmergencyReserve()
+	}
 	return nil
 }
 

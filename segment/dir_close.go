@@ -66,15 +66,15 @@ func (d *Dir) Close() error {
 		}
 	}
 	d.fileWorker.Close()
-	if err := d.startOffsets.Write(); err != nil {
+	if err := d.RetryWithReserve(d.startOffsets.Write); err != nil {
 		errs = append(errs, err)
 	}
-	if err := d.damage.Write(); err != nil {
+	if err := d.RetryWithReserve(d.damage.Write); err != nil {
 		errs = append(errs, err)
 	} else if err := d.highWatermarks.Write(); err != nil {
 		d.log.Warn("failed to write the high watermarks", "dir", d.opts.Path, "err", err)
 	}
-	if err := d.compaction.write(); err != nil {
+	if err := d.RetryWithReserve(d.compaction.write); err != nil {
 		errs = append(errs, err)
 	}
 	errs = append(errs, d.journal.Close(abandoned || errors.Join(errs...) != nil || d.Err() != nil))

@@ -56,8 +56,8 @@ func (d *Dir) syncfs() error {
 }
 
 // RetryWithReserve calls f, which writes a small file in the log dir that the node cannot do without. If the disk is
-// full, it releases the space reserve and calls f again.
-func (d *Dir) RetryWithReserve(f func() error) error { return d.space.RetryWithReserve(f) }
+// full, it frees space from the reserves and calls f again.
+func (d *Dir) RetryWithReserve(f func() error) error { return d.space.Retry(space.Metadata, f(), f) }
 
 // CanSpare reports whether n bytes may be used for a file that the node can do without.
 func (d *Dir) CanSpare(n int64) bool { return d.space.CanSpare(n) }

@@ -12,6 +12,7 @@
 //
 //	.journal/              the commit journal, a write-ahead log that all partitions of the log dir share
 //	.reserve               disk space that is released when the disk is full, so that metadata can still be written
+//	.reserve-emergency     disk space that is released in small steps if another program has taken the reserve
 //	.millrace_stopped      the state of all logs at the last clean shutdown, which lets a start skip recovery
 //	.millrace_join         written by package broker on a node that has joined a cluster: its ID and some addresses
 //	.millrace_members      likewise on a node that others have joined; broker/nodefiles.go lists three rarer files

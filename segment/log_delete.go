@@ -79,7 +79,7 @@ func (d *Dir) delete(list []*deletion) {
 	defer d.stalls.track()()
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
-		err = d.space.RetryWithReserve(func() error {
+		err = d.RetryWithReserve(func() error {
 			return errors.Join(d.damage.Write(), d.highWatermarks.Write(), d.startOffsets.Write(), d.recoveryPoints.Write())
 		})
 	}

@@ -172,7 +172,7 @@ func (l *Log) writeEpochs() error {
 	if absent {
 		return nil // the file is written when the directory is created
 	}
-	err := l.dir.space.RetryWithReserve(func() error {
+	err := l.retryWithReserve(func() error {
 		if next == epochsUnsynced {
 			return vfs.Replace(l.dir.disk, path, content.bytes, false)
 		}

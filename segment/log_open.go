@@ -223,7 +223,10 @@ func (l *Log) closeCleanly() error {
 		}
 	}
 	if l.epochFile.writeFailed() || l.epochFile.stale() {
-		if err := vfs.Replace(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true); err != nil {
+		write := func() error {
+			return vfs.Replace(l.dir.disk, filepath.Join(l.path, epochFileName), l.epochs.Format(), true)
+		}
+		if err := l.retryWithReserve(write); err != nil {
 			return fmt.Errorf("write leader epochs: %w", err)
 		}
 	}

@@ -228,10 +228,12 @@ func (l *Log) temporaryPath() string {
 // createFile creates a segment file and preallocates its first step. Log.mu must not be held.
 func (l *Log) createFile(path string, c *LogConfig) (*preparedFile, error) {
 	flags := unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC | l.dir.directFlag
-	fd, err := l.dir.disk.Open(path, flags)
-	if vfs.IsNoSpace(err) && c.SpacePriority.UsesReserve() && l.dir.space.Release() {
-		fd, err = l.dir.disk.Open(path, flags) // XFS creates no file when few blocks are left
+	var fd int
+	open := func() (err error) {
+		fd, err = l.dir.disk.Open(path, flags)
+		return err
 	}
+	err := l.dir.space.Retry(c.SpacePriority, open(), open) // XFS creates no file when few blocks are left
 	if vfs.IsNoSpace(err) {
 		return nil, l.allocationFailed(path, 0, err)
 	}
@@ -435,9 +437,10 @@ func (l *Log) openForWriting(path string, size int64) (out *file, partial []byte
 // allocateAs calls f, which takes a little disk space. If the disk is full and the priority allows it, allocateAs
 // releases the reserve and calls f again.
 func (l *Log) allocateAs(priority space.Priority, f func() error) error {
-	err := l.dir.space.Admit(priority, f)
-	if vfs.IsNoSpace(err) && priority.UsesReserve() && l.dir.space.Release() {
-		err = f()
-	}
-	return err
+	return l.dir.space.Retry(priority, l.dir.space.Admit(priority, f), f)
+}
+
+// retryWithReserve is space.Manager.RetryWithReserve with the log's own priority, if that is higher.
+func (l *Log) retryWithReserve(f func() error) error {
+	return l.dir.space.Retry(max(l.opts.Config.SpacePriority, space.Marker), f(), f)
 }

@@ -34,7 +34,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	}
 	l.storeStartOffset(offset)
 	l.mu.Unlock()
-	err := l.dir.space.RetryWithReserve(l.dir.startOffsets.Write)
+	err := l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err == nil && offset > l.end.Load() {

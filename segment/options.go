@@ -33,6 +33,8 @@ type DirOptions struct {
 	// least twice as many.
 	CheckpointBytes int64
 
+	EmergencyReserve bool // see package space
+
 	Dirs            int // number of log dirs that share the process's limit of open files (1)
 	MaxOpenLogs     int // logs whose active segment may be open at once (derived from that limit)
 	RecoveryThreads int // logs with much to read that are recovered at once (the number of CPUs)

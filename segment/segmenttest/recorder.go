@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -57,7 +58,7 @@ func NewRecorder(root string) (*Recorder, error) {
 		if e.IsDir() {
 			return nil
 		}
-		if fi, err := e.Info(); err == nil && e.Name() == ".reserve" {
+		if fi, err := e.Info(); err == nil && strings.HasPrefix(e.Name(), ".reserve") {
 			r.record(event{Kind: evAllocate, Node: n.id, Off: fi.Size()}) // it holds only zeros
 			return nil
 		}

@@ -28,7 +28,7 @@ type Priority uint8
 
 const (
 	Data     Priority = iota // records of ordinary topics
-	Marker                   // transaction markers in ordinary topics
+	Marker                   // transaction markers in ordinary topics, and a few cancelled or carried delayed messages
 	Internal                 // internal topics, such as __consumer_offsets
 	Metadata                 // the metadata log, without which no topic can be deleted
 )
@@ -52,6 +52,10 @@ type Manager struct {
 	// so that one that is in flight cannot take the released space.
 	mu         sync.RWMutex
 	releasedAt time.Time
+
+	emergencyMu    sync.Mutex
+	emergencyBytes int64        // the size of the emergency reserve
+	missing        atomic.Int64 // what it lacks of its full size; written under emergencyMu
 }
 
 // NewManager returns the Manager of the log dir at path dir. It does not touch the disk.
@@ -100,6 +104,7 @@ func (m *Manager) Release() bool {
 
 // Restore recreates a released reserve if there is room for it. Allocations of priority Data then resume.
 func (m *Manager) Restore() {
+	defer m.refill()
 	if !m.released.Load() {
 		return // even waiting for the lock would block all allocations behind the slowest one
 	}
@@ -166,7 +171,7 @@ func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64
 	}
 	if m.released.Load() {
 		to = least
-		if !p.UsesReserve() || mustLeave[p] > 0 && !m.leaves(mustLeave[p], to-from) {
+		if !p.UsesReserve() || mustLeave[p] > 0 && !m.leaves(mustLeave[p], to-from) && !m.drawAll(p, to-from) {
 			m.NoteFull()
 			return 0, unix.ENOSPC
 		}
@@ -180,10 +185,7 @@ func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64
 		err = m.fs.Fallocate(fd, from, to-from)
 	}
 	if vfs.IsNoSpace(err) {
-		m.NoteFull()
-		if p.UsesReserve() && m.Release() {
-			err = m.fs.Fallocate(fd, from, to-from)
-		}
+		err = m.Retry(p, err, func() error { return m.fs.Fallocate(fd, from, to-from) })
 	}
 	return to, err
 }
@@ -202,15 +204,22 @@ func (m *Manager) Admit(p Priority, f func() error) error {
 	return f()
 }
 
-// RetryWithReserve calls f, which writes something small other than records. If the disk is full, it releases the
-// reserve and calls f again.
-func (m *Manager) RetryWithReserve(f func() error) error {
-	err := f()
-	if vfs.IsNoSpace(err) {
-		m.NoteFull()
-		if m.Release() {
-			err = f()
-		}
+// RetryWithReserve calls f, which writes something small other than records, and passes its result to Retry. Thousands
+// of logs may do so, and therefore have the lowest priority that uses the reserves.
+func (m *Manager) RetryWithReserve(f func() error) error { return m.Retry(Marker, f(), f) }
+
+// Retry returns err, the result of a call of f, unless that means that the disk is full. It then frees the space that
+// priority p may use, first the reserve and then the emergency reserve in steps, and calls f again.
+func (m *Manager) Retry(p Priority, err error, f func() error) error {
+	if !vfs.IsNoSpace(err) {
+		return err
+	}
+	m.NoteFull()
+	if p.UsesReserve() && m.Release() {
+		err = f()
+	}
+	for n := int64(firstDraw); vfs.IsNoSpace(err) && m.draw(p, n); n *= 2 {
+		err = f()
 	}
 	return err
 }

@@ -11,6 +11,9 @@
 // file. Within a few seconds every topic must be writable again, including those created on the full disk. If only the
 // unrelated file was removed, every produced record must still exist.
 //
+// After the rounds, the unrelated file takes every block that the broker frees. The broker must still start several times,
+// serve a new consumer group, and let each of the other ways free space.
+//
 // Throughout the run, an idempotent producer and a consumer group use a separate topic. At the end, package history
 // checks that topic's contents.
 package main

@@ -42,6 +42,7 @@ var keptPace = rig.Pace{Every: 20 * time.Millisecond, Burst: 8, ValueBytes: 300}
 var settings = []string{
 	"log.slab.bytes=33554432",
 	"log.retention.check.interval.ms=1000",
+	"group.initial.rebalance.delay.ms=0",
 }
 
 // rounds is the state of a run.
@@ -106,6 +107,11 @@ func (r *rounds) run(ctx context.Context) error {
 		}
 		if len(r.found.List()) > 0 {
 			return nil // later violations would obscure the first
+		}
+	}
+	for _, free := range freeing[:len(freeing)-1] {
+		if err := r.runWithoutABlock(ctx, free); err != nil {
+			return r.broker.Explain(fmt.Errorf("without a free block: %w", err))
 		}
 	}
 	stop()

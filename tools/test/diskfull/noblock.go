@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// startsWithoutABlock is how often the broker is started in a row on a disk without a free block.
+const startsWithoutABlock = 6
+
+// runWithoutABlock lets the ballast file take every free block before each step, including what the broker has released.
+// The broker must start after clean stops and after kill -9, serve consumers, and let a client free space.
+func (r *rounds) runWithoutABlock(ctx context.Context, free way) (err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*settle, errors.New("timed out without a free block"))
+	defer cancel()
+	r.oneSegment = true
+	r.filler, err = newFiller(ctx, r.o.listen, fmt.Sprintf("no-block-%d", len(r.restarts)), fillerPartitions, nil)
+	if err != nil {
+		return err
+	}
+	if _, err := r.filler.fill(ctx); err != nil {
+		return err
+	}
+	var steps []way
+	for i := range startsWithoutABlock {
+		end := way{"clean stop", func(r *rounds, ctx context.Context) error { return r.broker.Stop(ctx) }}
+		if i%3 > 0 {
+			end = way{"kill -9", func(r *rounds, _ context.Context) error { return r.broker.Kill() }}
+		}
+		steps = append(steps, end, way{"start", (*rounds).serveAgain}, way{"read in a group", (*rounds).readInGroup})
+	}
+	steps = append(steps, way{"read everything", func(r *rounds, ctx context.Context) error { return r.filler.check(ctx, r.found) }})
+	for i, s := range steps {
+		if err := errors.Join(r.ballast.topUp(), s.do(r, ctx)); err != nil {
+			return fmt.Errorf("step %d, %s: %w", i+1, s.name, err)
+		}
+	}
+	if err := r.ballast.topUp(); err != nil {
+		return err
+	}
+	took, err := r.free(ctx, free)
+	if err != nil {
+		return fmt.Errorf("freed by %s: %w", free.name, err)
+	}
+	fmt.Fprintf(r.out, "%d starts without a free block; writable %v after %s\n", startsWithoutABlock, took.Round(time.Millisecond), free.name)
+	return r.clear(ctx)
+}
+
+// readInGroup joins a new group, reads a record and commits its offset.
+func (r *rounds) readInGroup(ctx context.Context) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.o.listen), kgo.ConsumeTopics(r.filler.topic),
+		kgo.ConsumerGroup(fmt.Sprintf("no-block-%d", len(r.restarts))), kgo.DisableAutoCommit())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for ctx.Err() == nil {
+		if records := client.PollRecords(ctx, 1).Records(); len(records) > 0 {
+			return client.CommitRecords(ctx, records...)
+		}
+	}
+	return context.Cause(ctx)
+}
