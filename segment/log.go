@@ -30,8 +30,9 @@ type Log struct {
 	// truncations counts the calls of Truncate and Restart that began to remove records. A reader that sees it change
 	// may have mixed old positions with new files, and starts over. Written under mu.
 	truncations atomic.Int64
-	failed      atomic.Bool // OnFailed was called
-	replicated  atomic.Bool // see SetReplicated
+	failed      atomic.Bool  // OnFailed was called
+	replicated  atomic.Bool  // see SetReplicated
+	markerEnd   atomic.Int64 // the offset after the last marker appended since the log was opened; set before end
 	// mayBeCorrupt is set whenever Corrupt would return true. Written under mu.
 	mayBeCorrupt atomic.Bool
 	tookDelayed  atomic.Bool // see TookDelayed

@@ -178,6 +178,9 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	if b.IsTransactional() || b.IsControl() {
 		l.publishUnstable(l.highWatermark.Load())
 	}
+	if b.IsControl() {
+		l.markerEnd.Store(last + 1)
+	}
 	if b.IsDelayed() {
 		l.tookDelayed.Store(true)
 	}

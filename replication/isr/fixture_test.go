@@ -15,6 +15,7 @@ type fakeLog struct {
 
 func (l *fakeLog) LogStartOffset() int64                    { return l.start }
 func (l *fakeLog) LogEndOffset() int64                      { return l.end }
+func (l *fakeLog) HasUnflushedMarker() bool                 { return false }
 func (l *fakeLog) AsyncOffset() int64                       { return l.end }
 func (l *fakeLog) DurableOffset() int64                     { return l.durable }
 func (l *fakeLog) LeaderEpoch() int32                       { return l.epochs.Latest() }

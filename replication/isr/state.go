@@ -77,6 +77,8 @@ type Log interface {
 	// AsyncOffset returns the offset below which records count as stored with Async. That is the log end offset, unless
 	// flush.messages requires a flush first.
 	AsyncOffset() int64
+	// HasUnflushedMarker reports whether a transaction marker may lie at or above DurableOffset.
+	HasUnflushedMarker() bool
 	// LeaderEpoch, EpochForOffset and EndOffsetForEpoch are Latest, At and EndOffsetFor of the log's epoch.Cache.
 	LeaderEpoch() int32
 	EpochForOffset(offset int64) int32
