@@ -184,11 +184,13 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	if b.guard != nil {
 		dataGuard = b.guard
 	}
+	b.delay = delay.New(delay.Options{Image: b.meta.Image, Replicas: b.replicas, Logger: b.log})
 	b.data = data.New(data.Options{
 		Replicas:           b.replicas,
 		Guard:              dataGuard,
 		Checker:            &conform.Checker{DecompressionSlots: b.decompressionSlots, Now: time.Now},
 		Transactions:       b.router,
+		RaiseHold:          b.delay.RaiseHold,
 		Traffic:            &b.status.Traffic,
 		LogDirs:            len(b.dirs),
 		Metadata:           b.meta,
@@ -228,7 +230,6 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		ShareState:       b.shareState,
 	})
 	b.shares = b.newShareService()
-	b.delay = delay.New(delay.Options{Image: b.meta.Image, Replicas: b.replicas, Logger: b.log})
 	d.serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
 	options.Admit = d.throttler.accept

@@ -65,7 +65,6 @@ func delayMetrics(read func() delay.Stats) []http.Metric {
 		row("released_total", "Delayed messages released.", http.Counter, func(s s) int64 { return s.Released }),
 		row("cancelled_total", "Delayed messages cancelled.", http.Counter, func(s s) int64 { return s.Cancelled }),
 		row("carried_total", "Waiting messages copied to the end of their log, so that retention can go on.", http.Counter, func(s s) int64 { return s.Carried }),
-		row("deleted_total", "Waiting messages removed by DeleteRecords.", http.Counter, func(s s) int64 { return s.Deleted }),
 		row("index_rebuilds_total", "Indexes of delayed messages that were corrupt or out of date, and were rebuilt from the log.", http.Counter,
 			func(s s) int64 { return s.Rebuilds }),
 		row("unreadable_total", "Delayed messages and ranges of the log that were skipped because they are corrupt.", http.Counter,

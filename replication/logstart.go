@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -9,12 +10,18 @@ import (
 	"millrace/segment"
 )
 
-// DeleteRecords advances the leader's log start offset to offset, or to the high watermark if offset is -1. It returns
-// the new log start offset once that is durable on this broker. See AwaitLowWatermark for the followers.
+// DeleteRecords advances the leader's log start offset to offset, or to the high watermark if offset is -1, but not
+// beyond the log's hold. It returns the new log start offset once that is durable on this broker. See AwaitLowWatermark
+// for the followers.
 func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if offset == -1 {
 		offset = p.HighWatermark()
 	}
+	if offset > p.HighWatermark() {
+		return -1, cmp.Or(p.CheckLeaderEpoch(-1), segment.ErrOffsetOutOfRange)
+	}
+	held, _ := p.Log().Hold()
+	offset = min(offset, held)
 	oldStart := p.LogStartOffset()
 	if err := p.AdvanceLogStart(offset, -1); err != nil {
 		return -1, err

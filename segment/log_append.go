@@ -233,7 +233,7 @@ func (l *Log) submit() {
 // If that needs a system call, segmentFor leaves the work to AwaitAppends and returns ErrWouldBlock.
 func (l *Log) segmentFor(b batch.Batch, last int64, leaderEpoch int32, now int64) (*segment, error) {
 	size := int64(len(b))
-	seg, needs := l.active(), appendNeeds{batchBytes: size, marker: b.IsControl()}
+	seg, needs := l.active(), appendNeeds{batchBytes: size, marker: hasMarkerPriority(b)}
 	if seg == nil || seg.out == nil { // even a segment that is due to roll is opened, because sealing needs its files
 		return nil, l.fileOp.request(needs)
 	}
@@ -252,4 +252,13 @@ func (l *Log) segmentFor(b batch.Batch, last int64, leaderEpoch int32, now int64
 	}
 	l.fileOp.err = nil
 	return seg, nil
+}
+
+// maxReservedMarksBytes is the size of the largest batch of cancelled or carried messages that may use the space reserve.
+const maxReservedMarksBytes = 256 << 10
+
+// hasMarkerPriority reports whether b has the priority space.Marker. Besides transaction markers, that is a small batch
+// that cancels delayed messages or carries them forward, because no space can be freed beyond a waiting message.
+func hasMarkerPriority(b batch.Batch) bool {
+	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID && b.IsDelayed() && len(b) <= maxReservedMarksBytes
 }

@@ -31,7 +31,7 @@ type fileOpState struct {
 type appendNeeds struct {
 	batchBytes int64
 	roll       bool  // the batch belongs in the next segment
-	marker     bool  // the batch is a transaction marker, which may use the disk space reserve
+	marker     bool  // the batch may use the disk space reserve; see hasMarkerPriority
 	below      int64 // how far below the log end offset the first segment must begin; see AppendAsFollower
 }
 

@@ -198,6 +198,34 @@ func TestWhatIsLeftOfTheReserveIsNotForIndexesAndSnapshots(t *testing.T) {
 }
 
 // A transaction that cannot end blocks all read_committed consumers of the partition.
+// Otherwise a waiting message would keep the records that fill the disk, and could not be cancelled.
+func TestAFewDelayedMessagesCanBeCancelledOrCarriedOnAFullDisk(t *testing.T) {
+	h := onOne(t)
+	disk := reserveDisk{segmenttest.NewDisk()}
+	h.opts.Disk, h.cfg.SegmentBytes = disk, 1100
+	l := h.log(h.open(), "t")
+	l.appendInTxn(7, 1000)
+	l.settle()
+	disk.SetFree(0)
+	appendMarks := func(size int) error {
+		w := batch.NewBuilder()
+		w.ProducerID = batch.BrokerProducerID
+		w.Add(h.nowMs(), nil, make([]byte, size))
+		b, err := w.Build(nil)
+		if err == nil {
+			b.SetDelayed(h.nowMs())
+			_, err = l.Append(b, 0)
+		}
+		return err
+	}
+	if err := appendMarks(400 << 10); !errors.Is(err, segment.ErrNoSpace) {
+		t.Errorf("a large batch: %v", err)
+	}
+	if err := appendMarks(500); err != nil {
+		t.Errorf("a small batch: %v", err)
+	}
+}
+
 func TestATransactionCanEndOnAFullDisk(t *testing.T) {
 	for state, segmentBytes := range map[string]int32{"segment is full": 1100, "segment is closed": 1 << 20} {
 		t.Run(state, func(t *testing.T) {

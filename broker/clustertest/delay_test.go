@@ -291,19 +291,18 @@ func TestAFullQueueKeepsAndReleasesItsWaitingMessages(t *testing.T) {
 	c.wantWaiting("late")
 }
 
-func TestWaitingMessagesOutliveTheFeatureButNotDeleteRecords(t *testing.T) {
+func TestWaitingMessagesOutliveTheFeatureAndDeleteRecords(t *testing.T) {
 	c := startDelay(t, true)
 	at := time.Now().Add(time.Second)
-	c.send(delayedBy(time.Hour, "deleted"), delayedUntil(at, "kept"), delayedBy(time.Hour, "late"))
+	c.send(delayedBy(time.Hour, "first"), delayedUntil(at, "kept"), delayedBy(time.Hour, "late"))
 	c.setConfig("t", "queue.features", "")
 	c.Stop(c.Node(1))
 	c.Start(c.Node(1))
 	c.Node(1).awaitMetric("delay_waiting_messages", 2)
-	c.wantWaiting("deleted", "late")
+	c.wantWaiting("first", "late")
 	c.send(delayedBy(time.Hour, "not delayed"))
 	wantCode(t, "DeleteRecords", c.Node(1).deleteRecords("t", 1).ErrorCode, nil)
-	c.wantWaiting("late")
-	c.Node(1).awaitMetric("delay_deleted_total", 1)
+	c.wantWaiting("first", "late")
 	c.wantDelivered(at, "kept", "not delayed")
 }
 

@@ -12,7 +12,8 @@ import (
 )
 
 // DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync
-// followers have done the same or the request's timeout has passed.
+// followers have done the same or the request's timeout has passed. A low watermark in the response is below the requested
+// offset if a delayed message waits there.
 func (s *Service) DeleteRecords(_ server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
@@ -25,7 +26,7 @@ func (s *Service) DeleteRecords(_ server.Client, req *kmsg.DeleteRecordsRequest)
 		for i, p := range t.Partitions {
 			rp := &rt.Partitions[i]
 			rp.Default()
-			partition, start, err := s.deleteOnLeader(t.Topic, p.Partition, p.Offset)
+			partition, start, err := s.deleteOnLeader(ctx, t.Topic, p.Partition, p.Offset)
 			rp.Partition, rp.LowWatermark, rp.ErrorCode = p.Partition, start, ErrorCode(err)
 			if err == nil {
 				advanced[rp] = partition
@@ -43,7 +44,7 @@ func (s *Service) DeleteRecords(_ server.Client, req *kmsg.DeleteRecordsRequest)
 }
 
 // deleteOnLeader advances the log start offset of this broker's replica and returns it, or -1 after an error.
-func (s *Service) deleteOnLeader(topic string, index int32, offset int64) (p *replication.Partition, start int64, err error) {
+func (s *Service) deleteOnLeader(ctx context.Context, topic string, index int32, offset int64) (p *replication.Partition, start int64, err error) {
 	p, err = s.replicas.LookupSource(topic, index)
 	if err == nil {
 		err = p.CheckLeaderEpoch(-1)
@@ -53,6 +54,12 @@ func (s *Service) deleteOnLeader(topic string, index int32, offset int64) (p *re
 	}
 	if err == nil && p.Log().Dir().Stalled() {
 		err = kerr.RequestTimedOut
+	}
+	if err == nil && offset == -1 {
+		offset = p.HighWatermark() // before any message is carried forward
+	}
+	if err == nil && s.raiseHold != nil && offset > p.LogStartOffset() && offset <= p.HighWatermark() {
+		err = s.raiseHold(ctx, p, offset)
 	}
 	if err == nil {
 		start, err = p.DeleteRecords(offset)

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
 	"millrace/net/server"
+	"millrace/replication"
 	"millrace/segment"
 
 	"golang.org/x/sync/semaphore"
@@ -22,6 +23,7 @@ type Service struct {
 	guard        Guard
 	checker      Checker
 	transactions Transactions
+	raiseHold    func(context.Context, *replication.Partition, int64) error
 	traffic      Traffic
 	badRequests  BadRequestLog
 	now          func() time.Time
@@ -72,6 +74,8 @@ type Options struct {
 	Traffic      Traffic
 	LogDirs      int // number of log dirs, which share the process's file descriptors
 	SessionSlots int // maximum number of fetch sessions
+	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
+	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// DecompressionSlots is a semaphore that limits concurrent decompression. If nil, there is one slot for each
 	// processor.
 	DecompressionSlots chan struct{}
@@ -91,6 +95,7 @@ func New(o Options) *Service {
 		guard:              o.Guard,
 		checker:            o.Checker,
 		transactions:       o.Transactions,
+		raiseHold:          o.RaiseHold,
 		traffic:            o.Traffic,
 		badRequests:        o.BadRequests,
 		logDirs:            o.LogDirs,

@@ -162,15 +162,11 @@ func (p *partition) step() (nextMs int64, err error) {
 	w := workers.Get().(*worker)
 	defer workers.Put(w)
 	retries := time.Now().UnixMilli() >= p.failure.retryMs
-	began := p.followRole() // first, so that the store is checked against the log that the term began with
+	p.followRole() // first, so that the store is checked against the log that the term began with
 	if err := p.openStore(); err != nil {
 		return never, err
 	}
-	// A new leader's index may still have sources that its predecessor has replaced and deleted.
-	if deleted := p.store.trim(); deleted > 0 && p.term != nil && !began {
-		p.service.stats.deleted.Add(deleted)
-		p.logger.Info("delayed messages deleted on request before they were due", "messages", deleted)
-	}
+	p.store.trim() // the index may still have sources that another leader has replaced and deleted
 	if nextMs, err = p.store.update(w, p.replica.HighWatermark(), p.term != nil); err != nil {
 		return never, err
 	}
@@ -187,13 +183,13 @@ func (p *partition) step() (nextMs int64, err error) {
 	return nextMs, nil
 }
 
-// followRole begins and ends terms, and reports whether one has begun.
-func (p *partition) followRole() (began bool) {
+// followRole begins and ends terms.
+func (p *partition) followRole() {
 	epoch := p.replica.LeaderEpoch()
 	log := p.replica.Log()
 	end, err := p.replica.LogEndOffsetInEpoch(epoch)
 	if t := p.term; t != nil && err == nil && t.epoch == epoch && t.log == log {
-		return false
+		return
 	}
 	if p.endTerm(); err == nil {
 		p.failure = failure{}
@@ -201,7 +197,6 @@ func (p *partition) followRole() (began bool) {
 		p.service.leading.Add(1)
 		p.published.leads.Store(true)
 	}
-	return err == nil
 }
 
 func (p *partition) endTerm() {

@@ -49,6 +49,12 @@ func (p *partition) serveRetention(w *worker) error {
 		return nil
 	}
 	p.ticked.Store(true)
+	return p.carry(w, below)
+}
+
+// carry appends copies of the first messages that wait below an offset.
+func (p *partition) carry(w *worker, below int64) error {
+	log, x := p.store.log, p.store.index
 	w.messages = w.messages[:0]
 	for source := range x.Sources() {
 		if source >= below || len(w.messages) == carryMessages {

@@ -15,15 +15,15 @@ type Stats struct {
 	OverdueMs int64 // gauge: the longest time for which a message has been due without being released
 	Failing   int64 // gauge: the partitions that wait for a retry after an error
 
-	Released, Cancelled, Carried, Deleted int64
-	Rebuilds, Unreadable                  int64
-	Lateness                              [len(LatenessBoundsMs) + 1]int64 // released messages in each bucket
-	LatenessSumMs                         int64
+	Released, Cancelled, Carried int64
+	Rebuilds, Unreadable         int64
+	Lateness                     [len(LatenessBoundsMs) + 1]int64 // released messages in each bucket
+	LatenessSumMs                int64
 }
 
 type counters struct {
-	cancelled, carried, deleted, rebuilds, unreadable, latenessSumMs atomic.Int64
-	lateness                                                         [len(LatenessBoundsMs) + 1]atomic.Int64
+	cancelled, carried, rebuilds, unreadable, latenessSumMs atomic.Int64
+	lateness                                                [len(LatenessBoundsMs) + 1]atomic.Int64
 }
 
 func (c *counters) countRelease(lateMs int64) {
@@ -36,7 +36,7 @@ func (c *counters) countRelease(lateMs int64) {
 func (s *Service) Stats() Stats {
 	c := &s.stats
 	out := Stats{
-		Cancelled: c.cancelled.Load(), Carried: c.carried.Load(), Deleted: c.deleted.Load(), Rebuilds: c.rebuilds.Load(),
+		Cancelled: c.cancelled.Load(), Carried: c.carried.Load(), Rebuilds: c.rebuilds.Load(),
 		Unreadable: c.unreadable.Load(), LatenessSumMs: c.latenessSumMs.Load(),
 	}
 	for i := range out.Lateness {

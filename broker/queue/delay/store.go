@@ -56,7 +56,7 @@ func openStore(p *partition, log *segment.Log) (*store, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		s.reset(err)
 	}
-	s.trim() // what was deleted since the checkpoint may have been released, so it is not counted
+	s.trim()
 	return s, nil
 }
 
@@ -94,18 +94,17 @@ func (s *store) matchesLog() bool {
 	return epoch == at.LeaderEpoch || epoch < 0 || at.LeaderEpoch < 0
 }
 
-// trim removes the messages below the log start offset, and returns their number.
-func (s *store) trim() int64 {
+// trim removes the messages below the log start offset.
+func (s *store) trim() {
 	start := s.log.LogStartOffset()
 	if start == s.start {
-		return 0
+		return
 	}
 	s.start = start
 	n := s.index.RemoveBelow(start)
 	if n > 0 {
 		s.saveMs = min(s.saveMs, time.Now().UnixMilli()+saveIntervalMs) // frees their entries' disk space
 	}
-	return n
 }
 
 // update applies some of the batches below the high watermark, and starts and ends saves. It returns when it has more to do.

@@ -35,7 +35,7 @@ func topicTrimCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "trim TOPIC --before POSITION",
 		Short:             "Delete the oldest records of a topic",
-		Long:              "Delete the records before a position.\n\n" + positionHelp,
+		Long:              "Delete the records before a position. Delayed messages that still wait are kept.\n\n" + positionHelp,
 		Example:           "  millrace topic trim orders --before \"7d ago\" --dry-run\n  millrace topic trim orders --before 1500 --partition 0\n  millrace topic trim orders --before end --yes",
 		Args:              arguments(1, 1),
 		ValidArgsFunction: complete(1, (*session).topicNames),
@@ -61,7 +61,7 @@ func (v *topicTrim) run(s *session, args []string) error {
 	}
 	result := trimmedTopic{Topic: r.Topic}
 	var request kadm.Offsets
-	var deleted int64
+	var deleted, kept int64
 	for _, p := range r.Partitions {
 		result.Partitions = append(result.Partitions, trimmedPartition{p, r.Starts[p], starts[p], r.Ends[p]})
 		if starts[p] > r.Starts[p] {
@@ -74,9 +74,12 @@ func (v *topicTrim) run(s *session, args []string) error {
 		if err := s.confirm("delete " + what); err != nil {
 			return err
 		}
-		if err := deleteRecords(s, request); err != nil {
+		responses, err := deleteRecords(s, request)
+		if err != nil {
 			return err
 		}
+		kept = result.noteLowWatermarks(responses)
+		what = plural(deleted-kept, "record") + " of topic " + r.Topic
 	}
 	return s.show(result, func() {
 		t := s.table("PARTITION", "OLD-START", "NEW-START", "END")
@@ -85,21 +88,36 @@ func (v *topicTrim) run(s *session, args []string) error {
 		}
 		t.flush()
 		s.printf("\n%s %s.", tense(v.dryRun, "Deleted", "delete"), what)
+		if kept > 0 {
+			s.printf("\nKept %s, because delayed messages wait among them. To drop those, use `millrace queue cancel`.", plural(kept, "record"))
+		}
 	})
 }
 
-func deleteRecords(s *session, before kadm.Offsets) error {
+// noteLowWatermarks lowers the new start offsets that the leaders have not reached, and returns the sum of the differences.
+func (t *trimmedTopic) noteLowWatermarks(responses kadm.DeleteRecordsResponses) (kept int64) {
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if r, ok := responses.Lookup(t.Topic, p.Partition); ok && r.LowWatermark < p.NewStart {
+			kept += p.NewStart - r.LowWatermark
+			p.NewStart = r.LowWatermark
+		}
+	}
+	return kept
+}
+
+func deleteRecords(s *session, before kadm.Offsets) (kadm.DeleteRecordsResponses, error) {
 	responses, err := s.admin.DeleteRecords(s.ctx, before)
 	if err != nil {
-		return fmt.Errorf("delete records: %w", err)
+		return nil, fmt.Errorf("delete records: %w", err)
 	}
 	for _, r := range responses.Sorted() {
 		if errors.Is(r.Err, kerr.PolicyViolation) {
-			return fmt.Errorf("topic %s is only compacted; allow trimming with `millrace topic alter %[1]s --set cleanup.policy=compact,delete`, which also applies its retention", r.Topic)
+			return nil, fmt.Errorf("topic %s is only compacted; allow trimming with `millrace topic alter %[1]s --set cleanup.policy=compact,delete`, which also applies its retention", r.Topic)
 		}
 		if r.Err != nil {
-			return fmt.Errorf("delete records of %s-%d: %w", r.Topic, r.Partition, r.Err)
+			return nil, fmt.Errorf("delete records of %s-%d: %w", r.Topic, r.Partition, r.Err)
 		}
 	}
-	return nil
+	return responses, nil
 }
