@@ -36,6 +36,8 @@ type shard struct {
 	transactions map[int64][]groupPartition
 	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
 	verifying map[int64][]*verification
+	// queuedMarkers counts, by producer ID, the markers of the old protocol that are being written. It outlasts an unload.
+	queuedMarkers map[int64]int
 
 	topicHashes topicHashes
 
@@ -48,7 +50,7 @@ type shard struct {
 const maxPendingMembers = 2000
 
 func (s *Service) newShard(base *coordinator.Shard) *shard {
-	sh := &shard{Shard: base, svc: s, deleted: map[string]struct{}{}}
+	sh := &shard{Shard: base, svc: s, deleted: map[string]struct{}{}, queuedMarkers: map[int64]int{}}
 	sh.commits.timer.Fire = sh.expireCommits
 	sh.reset()
 	return sh

@@ -184,3 +184,23 @@ func TestMarkerThatIsNotWrittenChangesNothing(t *testing.T) {
 		wantCode(t, "marker for an unknown partition", code, kerr.UnknownTopicOrPartition.Code)
 	})
 }
+
+// Only the log shows that a marker comes from a new coordinator. Until then the replaced one would be asked, and would
+// confirm the transaction that the marker ends.
+func TestVerificationWaitsForTheProducersQueuedMarker(t *testing.T) {
+	b := newBench(t)
+	b.txnCommit(1, 0, 7)
+	b.disk.hold = true
+	b.markerAsync(marker(2, false)) // in flight, so that the next one is queued
+	b.markerAsync(marker(1, false))
+	b.txn.hold, b.txn.asked, b.txn.done = true, nil, nil
+	late := b.txnCommitAsync(txnRequest(1, 0, 8))
+	if len(b.txn.asked) > 0 {
+		t.Fatal("the coordinator was asked before the marker was in the log")
+	}
+	b.disk.hold = false
+	b.settle()
+	b.txn.answer(0, kerr.InvalidTxnState.Code)
+	wantCode(t, "TxnOffsetCommit", late.get(), kerr.InvalidTxnState.Code)
+	b.wantOffsets(0, -1, -1)
+}

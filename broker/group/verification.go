@@ -21,6 +21,7 @@ type verificationState int8
 const (
 	verifying verificationState = iota // the request is in flight
 	outdated                           // likewise, but a marker has arrived since, so the answer is of no use
+	deferred                           // not asked until the producer's queued markers are in the log
 	verified                           // answered; waiting for the producer's earlier commits
 )
 
@@ -35,7 +36,14 @@ func (sh *shard) verify(c *commit, transactionalID string, verifyOnly bool) {
 	sh.askCoordinator(v)
 }
 
+// askCoordinator sends the request of v, unless a marker of the producer is queued. That marker may come from a new
+// transaction coordinator, and the log must show it before the request is routed. The replaced coordinator would confirm
+// the transaction that the marker ends.
 func (sh *shard) askCoordinator(v *verification) {
+	if sh.queuedMarkers[v.request.ProducerID] > 0 {
+		v.state = deferred
+		return
+	}
 	v.state = verifying
 	sh.AfterUnlock(func() {
 		sh.svc.opts.AddToTransaction(v.request, func(resp kmsg.AddPartitionsToTxnResponseTransaction) {
@@ -83,10 +91,35 @@ func (sh *shard) verifyAgain(m *kmsg.WriteTxnMarkersRequestMarker) {
 		switch {
 		case m.TransactionVersion >= 2 && m.ProducerEpoch <= v.request.ProducerEpoch:
 			// Such a marker has a higher epoch than its transaction, so it ends an earlier one.
-		case v.state == verified:
+		case v.state == verified, v.state == deferred:
 			sh.askCoordinator(v)
 		default:
 			v.state = outdated
+		}
+	}
+}
+
+// markerQueued defers the producer's verifications until markerEnded. That is not needed for a marker that bumps the
+// epoch, because the log refuses a commit of the transaction that it has ended.
+func (sh *shard) markerQueued(m *kmsg.WriteTxnMarkersRequestMarker) {
+	if m.TransactionVersion < 2 {
+		sh.queuedMarkers[m.ProducerID]++
+	}
+	sh.verifyAgain(m)
+}
+
+// markerEnded is called when a queued marker has been written or has failed.
+func (sh *shard) markerEnded(m *kmsg.WriteTxnMarkersRequestMarker) {
+	if m.TransactionVersion >= 2 {
+		return
+	}
+	sh.queuedMarkers[m.ProducerID]--
+	if sh.queuedMarkers[m.ProducerID] == 0 {
+		delete(sh.queuedMarkers, m.ProducerID)
+	}
+	for _, v := range sh.verifying[m.ProducerID] {
+		if v.state == deferred {
+			sh.askCoordinator(v)
 		}
 	}
 }

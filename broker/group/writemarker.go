@@ -28,8 +28,11 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 		finish(err)
 		return
 	}
-	sh.verifyAgain(m)
-	sh.AppendMarker(m, finish)
+	sh.markerQueued(m)
+	sh.AppendMarker(m, func(err *kerr.Error) {
+		finish(err)
+		sh.markerEnded(m)
+	})
 }
 
 // markerCode converts an error of the group coordinator to one that the transaction coordinator expects of a partition.
