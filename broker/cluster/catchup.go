@@ -30,6 +30,15 @@ func (c *Client) CatchUp(ctx context.Context) error {
 	return err
 }
 
+// AwaitCurrent is CatchUp for a node that has started. It logs nothing, and gives up after a time limit.
+func (c *Client) AwaitCurrent(ctx context.Context) error {
+	ctx, cancel := endWith(ctx, c.ctx)
+	defer cancel(nil)
+	ctx, stop := context.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	return c.catchUp(ctx)
+}
+
 func (c *Client) catchUp(ctx context.Context) error {
 	_, err := c.callAndAwait(ctx, &catchUpRequest{meta.HighestLevel}, c.opts.Store.AwaitApplied)
 	return err

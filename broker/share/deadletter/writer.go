@@ -38,6 +38,8 @@ type Options struct {
 	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
 	// Forward sends a request to the controller, and returns when Image shows its effect.
 	Forward func(kmsg.Request) kmsg.Response
+	// AwaitCurrent returns nil when Image has everything that the controller had committed before the call.
+	AwaitCurrent func(context.Context) error
 	// Slots is a semaphore that bounds the batches that are being decompressed.
 	Slots  chan struct{}
 	Logger *slog.Logger
@@ -48,10 +50,37 @@ type Writer struct {
 	opts Options
 	// Written and Dropped count dead letters, and Retries counts failed attempts.
 	Written, Dropped, Retries atomic.Int64
+
+	confirming  chan struct{} // semaphore that guards confirmedAt
+	confirmedAt time.Time     // when the last successful call of AwaitCurrent began
 }
 
 // NewWriter returns a Writer.
-func NewWriter(o Options) *Writer { return &Writer{opts: o} }
+func NewWriter(o Options) *Writer { return &Writer{opts: o, confirming: make(chan struct{}, 1)} }
+
+// confirmInterval is the least time between two calls of AwaitCurrent, each of which appends to the metadata log.
+const confirmInterval = 250 * time.Millisecond
+
+// awaitCurrent is Options.AwaitCurrent, with one call for all jobs that are waiting.
+func (w *Writer) awaitCurrent(ctx context.Context) error {
+	asked := time.Now()
+	select {
+	case w.confirming <- struct{}{}:
+		defer func() { <-w.confirming }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if w.confirmedAt.After(asked) {
+		return nil
+	}
+	time.Sleep(time.Until(w.confirmedAt.Add(confirmInterval)))
+	began := time.Now()
+	err := w.opts.AwaitCurrent(ctx)
+	if err == nil {
+		w.confirmedAt = began
+	}
+	return err
+}
 
 // Write returns nil when each record in ranges has a committed dead letter, or its dead letter has been dropped. It
 // fails only if ctx ends first. Write modifies ranges.
@@ -59,6 +88,9 @@ func (w *Writer) Write(ctx context.Context, group string, source *replication.Pa
 	j := &job{Writer: w, group: group, source: source, ranges: ranges}
 	for backoff := minBackoff; len(j.ranges) > 0; {
 		err := j.writeBatch(ctx)
+		if errors.Is(err, errUnusable) && j.mayDrop() {
+			err = j.writeWithCurrentMetadata(ctx)
+		}
 		switch {
 		case err == nil:
 			backoff = minBackoff
@@ -131,6 +163,15 @@ func (j *job) writeBatch(ctx context.Context) error {
 		err = j.writeTo(ctx, t, omitContent)
 	}
 	return err
+}
+
+// writeWithCurrentMetadata is the last attempt before records are dropped. The topic may have been created or repaired
+// without this broker knowing it yet.
+func (j *job) writeWithCurrentMetadata(ctx context.Context) error {
+	if err := j.awaitCurrent(ctx); err != nil {
+		return err
+	}
+	return j.writeBatch(ctx)
 }
 
 func (j *job) writeTo(ctx context.Context, t *meta.Topic, o oversized) error {
