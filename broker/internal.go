@@ -64,7 +64,7 @@ func (t internalTopics) Partition(topic string, index int32) coordinator.Partiti
 	if p.Role() != isr.Leader {
 		return nil
 	}
-	return internalPartition{p, epoch, t.log, t.backlog}
+	return coordinatedPartition{internalPartition{p, epoch, t.log, t.backlog}, t.meta}
 }
 
 // partitionOf returns the metadata of a partition, or nil.

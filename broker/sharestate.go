@@ -14,7 +14,7 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 	b.shareCoordinator = sharestate.New(sharestate.Options{
 		Config: cfg.ShareState, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now,
 		Replica: func(partition int32) sharestate.Replica {
-			if p, ok := topics.Partition(sharestate.StateTopic, partition).(internalPartition); ok {
+			if p, ok := topics.Partition(sharestate.StateTopic, partition).(coordinatedPartition); ok {
 				return p
 			}
 			return nil

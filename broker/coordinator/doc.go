@@ -30,6 +30,7 @@
 //   - An active machine has seen the whole log, and nothing above the high watermark is ever replayed. A new leader
 //     therefore has every write that its predecessors acknowledged.
 //   - A write is accepted only in the leader epoch in which the machine was loaded.
+//   - The metadata of a new leader has every topic that the records name, unless that topic has been deleted.
 //   - The machine never differs from the log for long: after a write that failed but may still be committed, nothing
 //     more is written and the partition is loaded again.
 //   - A leader that was replaced without knowing it can commit nothing. A read that must not be stale waits for
