@@ -58,6 +58,7 @@ type brokerRole struct {
 	indexes            *keyindex.Service
 	lookups            *lookup.Service
 	markers            markerLimit
+	markerFilter       txn.MarkerFilter
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
 	gatewayListener    atomic.Pointer[gateway.Listener]

@@ -82,7 +82,7 @@ func (t internalTopics) Leader(topic string, index int32, listener string) (coor
 		return coordinator.Node{}, false
 	}
 	host, port, ok := im.EndPoint(p.Leader, listener)
-	return coordinator.Node{ID: p.Leader, Host: host, Port: port}, ok || p.Leader == im.NodeID
+	return coordinator.Node{ID: p.Leader, Host: host, Port: port, LeaderEpoch: p.LeaderEpoch}, ok || p.Leader == im.NodeID
 }
 
 func (t internalTopics) IsOnlyReplica(topic string, index int32) bool {

@@ -6,7 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/data"
 	"millrace/broker/meta"
+	"millrace/broker/txn"
 	"millrace/net/server"
 )
 
@@ -33,12 +35,20 @@ func (b *Broker) writeTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersReque
 			if t.Topic == meta.ConsumerOffsets {
 				write = b.groups.WriteMarker
 			}
+			filter := b.markerFilter.Topic(m.ProducerID, &t)
 			for k, partition := range t.Partitions {
 				waiting.Add(1)
-				b.markers.write(write, m, t.Topic, partition, func(code int16) {
+				limited := func(done func(int16)) { b.markers.write(write, m, t.Topic, partition, done) }
+				done := func(code int16) {
 					results[k].Partition, results[k].ErrorCode = partition, code
 					finishOne()
-				})
+				}
+				p, err := b.replicas.Lookup(t.Topic, partition)
+				if err != nil {
+					done(data.ErrorCode(err))
+					continue
+				}
+				filter(k, txn.Replica{TopicID: p.TopicID, LeaderEpoch: p.LeaderEpoch()}, limited, done)
 			}
 		}
 	}

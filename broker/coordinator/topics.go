@@ -34,6 +34,8 @@ type Node struct {
 	ID   int32
 	Host string
 	Port int32
+	// LeaderEpoch is the epoch in which the broker leads the partition that was looked up.
+	LeaderEpoch int32
 }
 
 // Topics looks up and creates internal topics, and looks up the topics that offsets are committed for. Only

@@ -24,8 +24,9 @@ type brokerWrite struct {
 
 // start appends the batch, or calls done with the reason why it cannot. It does not block.
 func (w *brokerWrite) start() {
+	epoch := w.partition.LeaderEpoch()
 	if err := w.append(); mustWait(err) {
-		go w.appendWhenPossible(err)
+		go w.appendWhenPossible(epoch, err)
 	} else if err != nil {
 		w.done(ErrorCode(err))
 	}
@@ -41,10 +42,15 @@ func (w *brokerWrite) append() error {
 	return err
 }
 
-// appendWhenPossible retries an append that failed with err until it no longer has to wait, or times out.
-func (w *brokerWrite) appendWhenPossible(err error) {
+// appendWhenPossible retries an append that failed with err until it no longer has to wait, or times out. It gives up
+// when the leader epoch ends, because the sender may then have written the batch through another leader.
+func (w *brokerWrite) appendWhenPossible(epoch int32, err error) {
 	deadline := time.Now().Add(brokerWriteTimeout)
 	for mustWait(err) && time.Now().Before(deadline) && w.partition.Await(err, time.Until(deadline)) {
+		if w.partition.LeaderEpoch() != epoch {
+			err = isr.ErrNotLeader
+			break
+		}
 		err = w.append()
 	}
 	if err != nil {

@@ -77,8 +77,13 @@ type partitionErrors func(topicPartition) *kerr.Error
 // addOrVerify handles one transaction of a request. If one partition is invalid, none is added.
 func (s *Service) addOrVerify(t kmsg.AddPartitionsToTxnRequestTransaction, requestVersion int16, done func(partitionErrors)) {
 	var partitions []topicPartition
+	outdated := false // this broker or the leader has old metadata
 	for _, topic := range t.Topics {
 		partitions = appendPartitions(partitions, topic.Topic, topic.Partitions)
+		if id, ok := topicIDOf(&topic.UnknownTags); ok {
+			known, _ := s.opts.Topics.TopicID(topic.Topic)
+			outdated = outdated || id != known
+		}
 	}
 	fromBroker := requestVersion >= firstBrokerVersion
 	invalid := func(p topicPartition) *kerr.Error {
@@ -94,6 +99,8 @@ func (s *Service) addOrVerify(t kmsg.AddPartitionsToTxnRequestTransaction, reque
 	}
 	p := producer{t.ProducerID, t.ProducerEpoch}
 	switch {
+	case outdated:
+		done(func(topicPartition) *kerr.Error { return kerr.CoordinatorNotAvailable })
 	case slices.ContainsFunc(partitions, func(tp topicPartition) bool { return invalid(tp) != nil }):
 		done(func(tp topicPartition) *kerr.Error { return cmp.Or(invalid(tp), kerr.OperationNotAttempted) })
 	case t.VerifyOnly:

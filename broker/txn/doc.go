@@ -26,6 +26,9 @@
 //     follows from the Prepare record and the markers.
 //   - Markers are sent only for a committed Prepare record, and the next transaction begins only after all of them are
 //     committed. They carry the leader epoch of the state partition, by which partitions refuse a replaced coordinator.
+//   - A delayed copy of a marker ends no later transaction. With transaction version 2 the log ensures that, and with the
+//     old protocol the leader's [MarkerFilter].
+//   - A leader accepts a transaction's records, and its marker, only if it and the coordinator know the topic by the same ID.
 //   - Every Ongoing transaction has a timer, and the markers of every prepared one are retried without limit, also after
 //     a load. So every transaction ends once its partitions are writable.
 //   - No producer gets the epoch 32767, so every producer can be fenced.

@@ -35,7 +35,9 @@ type world struct {
 	leaderless map[topicPartition]bool
 	data       map[topicPartition]*dataPartition
 	calls      []markerCall
-	scheduled  []func() // by the marker sender
+	filter     MarkerFilter // of all leaders
+	dataEpoch  int32        // the leader epoch of all partitions of "t"
+	scheduled  []func()     // by the marker sender
 }
 
 type stateWrite struct {
@@ -80,7 +82,7 @@ func (w *world) PartitionCount(topic string) (int32, bool) {
 }
 
 func (w *world) Leader(topic string, partition int32, _ string) (coordinator.Node, bool) {
-	return coordinator.Node{ID: partition % 2}, !w.leaderless[topicPartition{topic, partition}]
+	return coordinator.Node{ID: partition % 2, LeaderEpoch: w.dataEpoch}, !w.leaderless[topicPartition{topic, partition}]
 }
 
 func (w *world) Call(node int32, req kmsg.Request, done func(kmsg.Response, error)) {
@@ -230,15 +232,24 @@ func (w *world) writeMarkers(req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
 		rm := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
 		for _, t := range m.Topics {
 			rt := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
-			for _, p := range t.Partitions {
-				code := w.partition(topicPartition{t.Topic, p}).mark(&m)
-				rt.Partitions = append(rt.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: code})
+			filter := w.filter.Topic(m.ProducerID, &t)
+			for i, p := range t.Partitions {
+				write := func(done func(int16)) { done(w.partition(topicPartition{t.Topic, p}).mark(&m)) }
+				filter(i, Replica{[16]byte{1}, w.dataEpoch}, write, func(code int16) {
+					rt.Partitions = append(rt.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: code})
+				})
 			}
 			rm.Topics = append(rm.Topics, rt)
 		}
 		resp.Markers = append(resp.Markers, rm)
 	}
 	return resp
+}
+
+// moveLeaders gives the data partitions new leaders, which know nothing of earlier requests.
+func (w *world) moveLeaders() {
+	w.dataEpoch++
+	w.filter = MarkerFilter{}
 }
 
 // result is the answer to a request, which may be yet to come.

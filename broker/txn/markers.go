@@ -31,6 +31,7 @@ type markerJob struct {
 	id         string
 	marker     kmsg.WriteTxnMarkersRequestMarker // without topics
 	partitions partitionSet
+	sequence   uint64 // set by markerSender.start
 	done       func() // called once, without a lock, when every partition has its marker
 
 	unwritten atomic.Int64 // the number of partitions that lack the marker
@@ -55,9 +56,10 @@ func (j *markerJob) written(n int) {
 
 // delivery is one attempt to write a job's marker to some of its partitions.
 type delivery struct {
-	job        *markerJob
-	partitions partitionSet
-	failures   int // of earlier attempts
+	job          *markerJob
+	partitions   partitionSet
+	failures     int     // of earlier attempts
+	leaderEpochs []int32 // of partitions; set by locate
 }
 
 // markerSender sends markers to the leaders of their partitions until they are written.
@@ -72,6 +74,8 @@ type markerSender struct {
 	// after runs f on another goroutine after a delay.
 	after func(delay time.Duration, f func())
 
+	id      uint64 // markerAttempt.sender
+	jobs    atomic.Uint64
 	retries atomic.Int64
 
 	mu    sync.Mutex
@@ -80,6 +84,7 @@ type markerSender struct {
 
 // start begins a job. It does not block, and does not call the job's done before it returns.
 func (s *markerSender) start(j *markerJob) {
+	j.sequence = s.jobs.Add(1)
 	if len(j.partitions) == 0 {
 		s.after(0, j.done)
 		return
@@ -108,15 +113,15 @@ func (s *markerSender) send(deliveries ...delivery) {
 		if d.job.cancelled.Load() {
 			continue
 		}
-		led, leaderless, deleted := s.locate(d.partitions)
-		for leader, partitions := range led {
-			byLeader[leader] = append(byLeader[leader], delivery{d.job, partitions, d.failures})
+		led, leaderless, deleted := s.locate(d)
+		for leader, part := range led {
+			byLeader[leader] = append(byLeader[leader], part)
 		}
 		s.retry(d, leaderless, kerr.LeaderNotAvailable)
 		d.job.written(deleted)
 	}
 	for leader, deliveries := range byLeader {
-		s.caller.Call(leader, markersRequest(deliveries), func(resp kmsg.Response, err error) {
+		s.caller.Call(leader, s.request(deliveries), func(resp kmsg.Response, err error) {
 			answer, _ := resp.(*kmsg.WriteTxnMarkersResponse)
 			for _, d := range deliveries {
 				if err != nil {
@@ -129,14 +134,16 @@ func (s *markerSender) send(deliveries ...delivery) {
 	}
 }
 
-// locate groups partitions by their leaders, and counts those that no longer exist.
-func (s *markerSender) locate(partitions partitionSet) (led map[int32]partitionSet, leaderless partitionSet, deleted int) {
-	led = map[int32]partitionSet{}
-	for _, p := range partitions {
+// locate splits d by the leaders of its partitions, and counts those that no longer exist. A partition that the metadata
+// lacks is not just too new for it: no record is accepted before the coordinator knows its topic by ID.
+func (s *markerSender) locate(d delivery) (led map[int32]delivery, leaderless partitionSet, deleted int) {
+	led = map[int32]delivery{}
+	for _, p := range d.partitions {
 		if !exists(s.topics, p) {
 			deleted++
 		} else if leader, ok := s.topics.Leader(p.topic, p.partition, s.listener); ok {
-			led[leader.ID] = append(led[leader.ID], p)
+			part := led[leader.ID]
+			led[leader.ID] = delivery{d.job, append(part.partitions, p), d.failures, append(part.leaderEpochs, leader.LeaderEpoch)}
 		} else {
 			leaderless = append(leaderless, p)
 		}
@@ -155,12 +162,18 @@ func isView(topics coordinator.Topics, topic string) bool {
 	return ok && n == 0
 }
 
-func markersRequest(deliveries []delivery) *kmsg.WriteTxnMarkersRequest {
+func (s *markerSender) request(deliveries []delivery) *kmsg.WriteTxnMarkersRequest {
 	req := &kmsg.WriteTxnMarkersRequest{Version: writeTxnMarkersVersion}
 	for _, d := range deliveries {
-		m := d.job.marker
+		m, epochs := d.job.marker, d.leaderEpochs
 		for topic, partitions := range d.partitions.byTopic() {
-			m.Topics = append(m.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: partitions})
+			t := kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: partitions}
+			id, _ := s.topics.TopicID(topic)
+			t.UnknownTags.Set(topicIDTag, id[:])
+			if m.TransactionVersion < bumpingVersion {
+				t.UnknownTags.Set(attemptTag, markerAttempt{s.id, d.job.sequence, epochs[:len(partitions)]}.encode())
+			}
+			m.Topics, epochs = append(m.Topics, t), epochs[len(partitions):]
 		}
 		req.Markers = append(req.Markers, m)
 	}

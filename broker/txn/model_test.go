@@ -171,17 +171,12 @@ func (m *model) stepMarkers() {
 	if m.sendMarkers(); len(m.calls) == 0 {
 		return
 	}
-	i := 0
-	if m.bumps {
-		i = m.rng.IntN(len(m.calls))
-	}
+	i := m.rng.IntN(len(m.calls))
 	c := m.calls[i]
 	m.calls = slices.Delete(m.calls, i, i+1)
 	switch m.rng.IntN(8) {
 	case 0:
-		if m.bumps {
-			m.late = append(m.late, func() { m.writeMarkers(c.req) })
-		}
+		m.late = append(m.late, func() { m.writeMarkers(c.req) })
 	case 1:
 		m.writeMarkers(c.req)
 	default:
@@ -199,6 +194,8 @@ func (m *model) step() {
 		m.stepStateWrite()
 	case n < 850:
 		m.stepMarkers()
+	case n < 860:
+		m.moveLeaders()
 	case n < 920:
 		m.s.runtime.RunJob()
 	case n < 950:

@@ -1,6 +1,8 @@
 package txn
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -46,7 +48,7 @@ func (r *Router) AddToTransaction(t kmsg.AddPartitionsToTxnRequestTransaction, d
 		go done(withCode(t, kerr.CoordinatorNotAvailable.Code))
 		return
 	}
-	req := &kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{t}}
+	req := &kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{withTopicIDs(im, t)}}
 	r.caller.Call(node, req, func(response kmsg.Response, err error) {
 		resp, _ := response.(*kmsg.AddPartitionsToTxnResponse)
 		switch {
@@ -76,6 +78,19 @@ func (r *Router) coordinatorOf(im *meta.Image, t kmsg.AddPartitionsToTxnRequestT
 		}
 	}
 	return p.Leader, p.Leader >= 0
+}
+
+// withTopicIDs returns a copy of t that names its topics by ID too. A coordinator whose metadata still has a deleted topic
+// of the same name would send the markers to that topic, or to none.
+func withTopicIDs(im *meta.Image, t kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnRequestTransaction {
+	t.Topics = slices.Clone(t.Topics)
+	for i := range t.Topics {
+		if known := im.Topic(t.Topics[i].Topic); known != nil {
+			t.Topics[i].UnknownTags = kmsg.Tags{}
+			t.Topics[i].UnknownTags.Set(topicIDTag, known.ID[:])
+		}
+	}
+	return t
 }
 
 // withCode returns a result in which every partition of t has the same code.

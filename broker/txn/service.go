@@ -2,6 +2,7 @@ package txn
 
 import (
 	"log/slog"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +47,7 @@ type Service struct {
 // New returns a Service. It coordinates no transactions until Start is called.
 func New(o Options) *Service {
 	s := &Service{opts: o, log: o.Logger}
-	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter}
+	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter, id: rand.Uint64()}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
 		NoOp:   encodeRecord("", &absent, 0), // the empty ID cannot exist
