@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker/audit"
 	"millrace/broker/auth"
+	"millrace/broker/clock"
 	"millrace/broker/cluster"
 	"millrace/broker/config"
 	"millrace/broker/gateway"
@@ -40,6 +41,8 @@ type Options struct {
 	FeatureLevel int16
 	// ClaimWait is how long a node that votes alone listens before it serves. 0 means cluster.ClaimWait. Tests set it.
 	ClaimWait time.Duration
+	// ClockOffset, if not nil, returns an error to add to the machine's wall clock. Tests set it.
+	ClockOffset func() time.Duration
 }
 
 // Broker is a running Millrace node. Depending on process.roles it is a broker, a controller or both.
@@ -51,6 +54,7 @@ type Broker struct {
 	badRequests   *badRequestLog
 	quotas        *quota.Limiter
 	startDuration time.Duration
+	now           func() time.Time // the wall clock
 	expiry        *expiryClock
 	memory        memoryBudget
 	tls           *tlsContexts
@@ -120,6 +124,9 @@ func (o Options) withDefaults() Options {
 	if o.InCluster == nil {
 		o.InCluster = func() {}
 	}
+	if o.ClockOffset == nil {
+		o.ClockOffset = clock.InjectedOffset
+	}
 	return o
 }
 
@@ -127,6 +134,7 @@ func (o Options) withDefaults() Options {
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
 	b := &Broker{config: o.Config, files: newNodeFiles(*o), failed: make(chan error, 1)}
+	b.now = func() time.Time { return time.Now().Add(o.ClockOffset()).Round(0) }
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil)))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log = o.Logger
@@ -136,7 +144,7 @@ func newBroker(o *Options) *Broker {
 	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.throttled)
 	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners})
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
-	b.expiry = newExpiryClock(o.Logger, readClocks)
+	b.expiry = newExpiryClock(o.Logger, b.readClocks)
 	b.expiry.resume(loadClockState(o.Config.LogDirs))
 	b.memory = newMemoryBudget(o.Config, o.Memory)
 	b.decompressionSlots = make(chan struct{}, min(cmp.Or(b.memory.decompressions, math.MaxInt), runtime.GOMAXPROCS(0)))

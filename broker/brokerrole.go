@@ -189,7 +189,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	b.data = data.New(data.Options{
 		Replicas:           b.replicas,
 		Guard:              dataGuard,
-		Checker:            &conform.Checker{DecompressionSlots: b.decompressionSlots, Now: time.Now},
+		Checker:            &conform.Checker{DecompressionSlots: b.decompressionSlots, Now: b.now},
 		Transactions:       b.router,
 		RaiseHold:          b.delay.RaiseHold,
 		Traffic:            &b.status.Traffic,
@@ -200,7 +200,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		CopyBudgetBytes:    b.memory.output,
 		BadRequests:        b.badRequests,
 		DecompressionSlots: b.decompressionSlots,
-		Now:                time.Now,
+		Now:                b.now,
 	})
 	b.transactions = txn.New(txn.Options{
 		Config:            cfg.Transactions,

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"time"
-
 	"millrace/broker/config"
 	"millrace/broker/http"
 	"millrace/segment"
@@ -42,7 +40,7 @@ func (b *Broker) startCleaner() {
 			c.DedupeBufferBytes = min(c.DedupeBufferBytes, b.memory.dedupe)
 			return c
 		},
-		Now:      time.Now,
+		Now:      b.now,
 		ExpiryMs: b.expiry.nowMs,
 		Logger:   b.log,
 	})

@@ -61,10 +61,10 @@ func (c *expiryClock) resume(past clockState) {
 }
 
 // readClocks returns the wall clock and the time since boot, including time suspended.
-func readClocks() (wallMs, upMs int64) {
+func (b *Broker) readClocks() (wallMs, upMs int64) {
 	var up unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) // available since Linux 2.6.39
-	return time.Now().UnixMilli(), up.Nano() / 1_000_000
+	return b.now().UnixMilli(), up.Nano() / 1_000_000
 }
 
 func (c *expiryClock) nowMs() int64 {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"millrace/broker"
@@ -30,7 +31,12 @@ type Node struct {
 	cluster *Cluster
 	proxies map[string]string // from the advertised address to the bound one
 	log     nodeLog
+
+	clockOffset atomic.Int64
 }
+
+// SetClockOffset makes the node's wall clock wrong by d, now and in later runs.
+func (n *Node) SetClockOffset(d time.Duration) { n.clockOffset.Store(int64(d)) }
 
 // TryStart starts the node and waits until it serves requests or ctx ends. It may be called from any goroutine.
 func (n *Node) TryStart(ctx context.Context) error {
@@ -55,6 +61,8 @@ func (n *Node) TryStart(ctx context.Context) error {
 		Config: cfg, Version: "test", FeatureLevel: n.cluster.featureLevel, Cores: 1, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 		Disk:      func(dir string) segment.Disk { return n.Disks[slices.Index(n.Dirs, dir)] },
 		ClaimWait: n.ClaimWait,
+
+		ClockOffset: func() time.Duration { return time.Duration(n.clockOffset.Load()) },
 	})
 	if err != nil {
 		n.cluster.network.disconnect([]int32{n.ID}, func() {})

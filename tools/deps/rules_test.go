@@ -58,6 +58,8 @@ const rules = `
 	broker/group/assign broker/streams < broker/group;
 	broker/meta < broker/replica broker/telemetry;
 	broker/telemetry < broker;
+	segment/vfs < broker/clock;
+	broker/clock < broker/cluster;
 	broker/meta < broker/quota;
 	broker/balance < broker/controller broker/balance/balancetest;
 	broker/balance/balancetest < bench/...;

@@ -1,0 +1,2 @@
+// Package clock reads a node's wall clock.
+package clock
