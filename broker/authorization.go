@@ -58,7 +58,7 @@ func (b *Broker) startAuditTopic() {
 	if !b.config.Audit.Topic {
 		return
 	}
-	b.audit.Start(audit.Topic{Image: b.meta.Image, Call: b.calls.Call, Create: func() error {
+	b.audit.Start(audit.Topic{Image: b.meta.Image, Call: b.calls.Call, NowMs: b.clock.NowMs, Create: func() error {
 		_, err := topicCreator{b}.EnsureInternal(meta.AuditLog, 1, b.config.Audit.TopicOverrides())
 		return err
 	}})

@@ -54,8 +54,7 @@ type Broker struct {
 	badRequests   *badRequestLog
 	quotas        *quota.Limiter
 	startDuration time.Duration
-	now           func() time.Time // the wall clock
-	expiry        *expiryClock
+	clock         *clock.Clock
 	memory        memoryBudget
 	tls           *tlsContexts
 	logins        *logins
@@ -124,9 +123,6 @@ func (o Options) withDefaults() Options {
 	if o.InCluster == nil {
 		o.InCluster = func() {}
 	}
-	if o.ClockOffset == nil {
-		o.ClockOffset = clock.InjectedOffset
-	}
 	return o
 }
 
@@ -134,7 +130,6 @@ func (o Options) withDefaults() Options {
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
 	b := &Broker{config: o.Config, files: newNodeFiles(*o), failed: make(chan error, 1)}
-	b.now = func() time.Time { return time.Now().Add(o.ClockOffset()).Round(0) }
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil)))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log = o.Logger
@@ -144,8 +139,7 @@ func newBroker(o *Options) *Broker {
 	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.throttled)
 	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners})
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
-	b.expiry = newExpiryClock(o.Logger, b.readClocks)
-	b.expiry.resume(loadClockState(o.Config.LogDirs))
+	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = newMemoryBudget(o.Config, o.Memory)
 	b.decompressionSlots = make(chan struct{}, min(cmp.Or(b.memory.decompressions, math.MaxInt), runtime.GOMAXPROCS(0)))
 	if o.Memory > 0 {
@@ -177,7 +171,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.openDirs(ctx, o); err != nil {
 		return err
 	}
-	b.expiry.persistIn(o.Config.LogDirs)
+	for _, d := range b.dirs {
+		b.clock.SaveIn(cmp.Or[segment.Disk](o.Disk(d.Path()), segment.RealDisk{}), d.Path(), d.Err)
+	}
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
 	}
@@ -262,7 +258,6 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 
 // close stops the components from the top down. Components that were never started are nil.
 func (b *Broker) close(ctx context.Context) error {
-	b.expiry.stop()
 	if b.http != nil {
 		b.http.Drain(ctx) // a write that is interrupted has an unknown outcome
 	}
@@ -282,6 +277,7 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.http != nil {
 		errs = append(errs, b.http.Shutdown(ctx))
 	}
+	b.clock.Close()
 	for _, d := range b.dirs {
 		errs = append(errs, d.Close())
 	}

@@ -59,6 +59,7 @@ type brokerRole struct {
 	lookups            *lookup.Service
 	markers            markerLimit
 	markerFilter       txn.MarkerFilter
+	serving            atomic.Bool      // set once the partitions have their roles and the cluster's time is known
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
 	gatewayListener    atomic.Pointer[gateway.Listener]
@@ -91,6 +92,10 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart
 	if err := b.register(ctx, image, start); err != nil {
 		return err
 	}
+	if err := b.lifecycle.AwaitClock(ctx); err != nil {
+		return err
+	}
+	b.serving.Store(true)
 	b.startLookups()
 	b.startCleaner()
 	b.startQueues()
@@ -185,11 +190,11 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	if b.guard != nil {
 		dataGuard = b.guard
 	}
-	b.delay = delay.New(delay.Options{Image: b.meta.Image, Replicas: b.replicas, Logger: b.log})
+	b.delay = delay.New(delay.Options{Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Logger: b.log})
 	b.data = data.New(data.Options{
 		Replicas:           b.replicas,
 		Guard:              dataGuard,
-		Checker:            &conform.Checker{DecompressionSlots: b.decompressionSlots, Now: b.now},
+		Checker:            &conform.Checker{DecompressionSlots: b.decompressionSlots, Now: b.clock.Now, Doubt: b.clock.Doubt},
 		Transactions:       b.router,
 		RaiseHold:          b.delay.RaiseHold,
 		Traffic:            &b.status.Traffic,
@@ -200,7 +205,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		CopyBudgetBytes:    b.memory.output,
 		BadRequests:        b.badRequests,
 		DecompressionSlots: b.decompressionSlots,
-		Now:                b.now,
+		Now:                time.Now,
+		ClusterTime:        b.clock.Now,
 	})
 	b.transactions = txn.New(txn.Options{
 		Config:            cfg.Transactions,
@@ -213,7 +219,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Version:           func() int16 { return b.meta.Image().TransactionVersion() },
 		Logger:            b.log,
 		Now:               time.Now,
-		ExpiryMs:          b.expiry.nowMs,
+		ClusterTime:       b.clock.Now,
+		ExpiryMs:          b.expiryMs,
 	})
 	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b})
 	b.groups = group.New(group.Options{
@@ -223,8 +230,9 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,
 		Now:      time.Now,
-		ExpiryMs: b.expiry.nowMs,
+		ExpiryMs: b.expiryMs,
 
+		ClusterTime:      b.clock.Now,
 		AddToTransaction: b.router.AddToTransaction,
 		CreateTopics:     topicCreator{b}.Create,
 		MayMatch:         b.guard.MayMatch,

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"time"
+
 	"millrace/broker/config"
 	"millrace/broker/http"
 	"millrace/segment"
@@ -25,6 +27,9 @@ func (b *Broker) startCleaner() {
 			if p == nil || p.Log() != l {
 				return 0 // the log is being opened, moved or deleted
 			}
+			if !b.mayDelete() {
+				return 0
+			}
 			return p.LastStableOffset() // in any role: only committed records are safe from truncation
 		},
 		KeepsTombstones: func(l *segment.Log) bool {
@@ -40,9 +45,10 @@ func (b *Broker) startCleaner() {
 			c.DedupeBufferBytes = min(c.DedupeBufferBytes, b.memory.dedupe)
 			return c
 		},
-		Now:      b.now,
-		ExpiryMs: b.expiry.nowMs,
-		Logger:   b.log,
+		Now:         time.Now,
+		ClusterTime: b.clock.Now,
+		ExpiryMs:    b.expiryMs,
+		Logger:      b.log,
 	})
 }
 

@@ -95,13 +95,13 @@ func callMetrics(read func() call.Stats) []http.Metric {
 const lateTransactionMargin = 5 * time.Minute
 
 // lastStableMetrics returns the metrics of the transactions in the partitions that this broker leads.
-func lastStableMetrics(read func() replication.Stats, maxTimeoutMs int32) []http.Metric {
+func lastStableMetrics(read func() replication.Stats, now func() time.Time, maxTimeoutMs int32) []http.Metric {
 	type s = replication.Stats
 	row := statsMetric("", read)
 	return []http.Metric{
 		row("max_last_stable_offset_lag_records", "Most records that open transactions hide from read_committed consumers in a partition led here.", http.Gauge, func(s s) int64 { return s.MaxLastStableLag }),
 		row("partitions_with_late_transactions", "Partitions led here with a transaction that has been idle for 5 minutes more than transaction.max.timeout.ms.", http.Gauge, func(s s) int64 {
-			return s.PartitionsWithTxnIdleSince(time.Now().Add(-lateTransactionMargin).UnixMilli() - int64(maxTimeoutMs))
+			return s.PartitionsWithTxnIdleSince(now().Add(-lateTransactionMargin).UnixMilli() - int64(maxTimeoutMs))
 		}),
 	}
 }

@@ -85,6 +85,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Claimed: b.claimed, Waiting: o.Starting, Logger: b.log,
 		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
+		Clock:      heartbeatClock{b.clock, b.meta},
 	}
 	if b.config.Cluster.IsController {
 		options := controller.Options{FeatureLevel: o.FeatureLevel, Logger: b.log}
@@ -92,6 +93,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 			options.Capacity = b.partitionCapacity
 		}
 		options.Quotas = b.quotas
+		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 		b.controller = controller.New(b.meta, options)
 		link.Controller = b.controller
 	}
@@ -135,7 +137,7 @@ func (b *Broker) handleForwarded(c server.Client, req kmsg.Request) (kmsg.Respon
 		if !status.Active {
 			return nil, meta.ErrNotController
 		}
-		return admin.DescribeQuorum(req, status, b.config, time.Now()), nil
+		return admin.DescribeQuorum(req, status, b.config, b.clock.Now()), nil
 	}
 	return b.controller.Handle(c, req)
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/clock"
 	"millrace/broker/meta"
 	"millrace/net/sasl"
 )
@@ -14,6 +15,7 @@ import (
 type credentials struct {
 	initial  *sasl.UserList
 	tokenKey string
+	clock    *clock.Clock
 	store    atomic.Pointer[meta.Store] // nil until the metadata log is open
 	view     atomic.Pointer[credentialView]
 
@@ -109,5 +111,7 @@ func (c *credentials) Token(id string) (sasl.Token, bool) {
 	if r == nil {
 		return sasl.Token{}, false
 	}
-	return sasl.Token{Owner: r.Owner, HMAC: sasl.TokenHMAC(c.tokenKey, id), Expires: time.UnixMilli(r.ExpirationTimestamp)}, true
+	// Logins compare with the system clock, so the expiry is converted to that.
+	expires := time.Now().Add(time.UnixMilli(r.ExpirationTimestamp).Sub(c.clock.Now()))
+	return sasl.Token{Owner: r.Owner, HMAC: sasl.TokenHMAC(c.tokenKey, id), Expires: expires}, true
 }

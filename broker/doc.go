@@ -10,7 +10,7 @@
 //   - the metrics (metrics.go) and the log of refused requests (badrequests.go);
 //   - the conditions that the node reports about itself (conditions.go), and the checks that find them (nodechecks.go,
 //     workloadchecks.go);
-//   - the clock by which data expires (expiryclock.go).
+//   - the exchange of clocks, and when this node may delete by a policy (clock.go).
 //
 // Produce and Fetch start on the connection's event loop and must not block there. Every other request runs on a
 // goroutine of its connection, in arrival order. A panic while decoding a request closes that connection; any other

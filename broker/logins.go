@@ -42,7 +42,7 @@ const (
 func (b *Broker) startLogins() error {
 	cfg := b.config
 	l := &logins{
-		credentials:    &credentials{initial: sasl.NewUserList(cfg.InitialUsers()), tokenKey: cfg.DelegationTokens().SecretKey},
+		credentials:    &credentials{initial: sasl.NewUserList(cfg.InitialUsers()), tokenKey: cfg.DelegationTokens().SecretKey, clock: b.clock},
 		authenticators: map[string]*sasl.Authenticator{}, counts: map[loginKind]int64{},
 		failureDelay: cfg.FailedLoginDelay(), audit: b.audit, badRequests: b.badRequests,
 	}

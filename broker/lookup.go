@@ -23,7 +23,7 @@ import (
 // startLookups starts the indexing of topics with the feature index.
 func (b *Broker) startLookups() {
 	b.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Partition: b.replicas.Partition, Logger: b.log})
-	b.lookups = lookup.New(lookup.Options{Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: b.indexes, ShareState: b.shareStateOf})
+	b.lookups = lookup.New(lookup.Options{Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: b.indexes, ShareState: b.shareStateOf, NowMs: b.clock.NowMs})
 }
 
 func asksForLookup(req *kmsg.DescribeConfigsRequest) bool {

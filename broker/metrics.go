@@ -39,6 +39,7 @@ func (b *Broker) metrics(version string) []http.Metric {
 	rows = append(rows, b.storageMetrics()...)
 	rows = append(rows, b.authorizationMetrics()...)
 	rows = append(rows, b.tls.metrics()...)
+	rows = append(rows, clockMetrics(b.ClockStatus)...)
 	rows = append(rows, http.Value("node_authentication_failures_total", "Connections that claimed to come from a node and were refused.", http.Counter, b.nodes.Refusals))
 	rows = append(rows, quorumMetrics(b.meta.Quorum().Status)...)
 	rows = append(rows, quotaMetrics(b.quotas.Stats)...)
@@ -54,7 +55,7 @@ func (b *Broker) metrics(version string) []http.Metric {
 		http.Gauge, func() int64 { return max(int64(hostedPartitions(b.meta.Image()))-b.data.Stats().Partitions, 0) }))
 	rows = append(rows, oncePerScrape(b.data.Stats, dataMetrics)...)
 	rows = append(rows, oncePerScrape(b.replicas.Node().Stats, func(read func() replication.Stats) []http.Metric {
-		return append(replicationMetrics(read), lastStableMetrics(read, b.config.Transactions.MaxTimeoutMs)...)
+		return append(replicationMetrics(read), lastStableMetrics(read, b.clock.Now, b.config.Transactions.MaxTimeoutMs)...)
 	})...)
 	rows = append(rows, callMetrics(b.calls.Stats)...)
 	rows = append(rows, b.cleanerMetrics()...)

@@ -17,8 +17,8 @@ import (
 	"millrace/segment"
 )
 
-// logClock is the clock of the log dirs. Tests replace it to run code inside an append.
-var logClock = time.Now
+// logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
+var logClock func() time.Time
 
 // lostDir is a log dir that could not be opened.
 type lostDir struct {
@@ -39,7 +39,10 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths, o.Starting); err != nil {
 		return err
 	}
-	ids := map[string]string{}
+	ids, now := map[string]string{}, b.clock.Now
+	if logClock != nil {
+		now = logClock
+	}
 	for _, path := range paths {
 		d, err := segment.OpenDir(segment.DirOptions{
 			Path:                   path,
@@ -50,9 +53,11 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 			Commit:                 b.config.LogCommit,
 			JournalBytes:           b.config.JournalBytes,
 			SlabBytes:              b.memory.slabs,
-			Now:                    logClock,
-			ExpiryMs:               b.expiry.nowMs,
-			AgeMs:                  b.expiry.ageMs,
+			Now:                    now,
+			ExpiryMs:               b.clock.ExpiryMs,
+			AgeMs:                  b.clock.AgeMs,
+			FileTimeMs:             b.clock.FileTimeMs,
+			RetentionScope:         b.retentionScope,
 			Logger:                 b.log,
 			RetentionCheckInterval: time.Duration(b.config.LogRetentionCheckIntervalMs) * time.Millisecond,
 			ScrubBytesPerSecond:    b.config.ScrubBytesPerSecond,

@@ -7,7 +7,9 @@ import (
 
 // startQueues starts the deletion of acknowledged records.
 func (b *Broker) startQueues() {
-	b.queues = queue.Start(queue.Options{Image: b.meta.Image, Partition: b.replicas.Partition, Caller: b.calls, Logger: b.log})
+	b.queues = queue.Start(queue.Options{
+		Image: b.meta.Image, Partition: b.replicas.Partition, MayDelete: b.mayDelete, Caller: b.calls, Logger: b.log,
+	})
 }
 
 func (b *Broker) queueMetrics() []http.Metric {

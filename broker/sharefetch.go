@@ -30,11 +30,13 @@ func (b *Broker) newShareService() *share.Service {
 			Forward:      func(req kmsg.Request) kmsg.Response { return b.forward(server.Client{}, req) },
 			AwaitCurrent: b.client.AwaitCurrent,
 			Slots:        b.decompressionSlots,
+			Now:          b.clock.Now,
 			Logger:       b.log,
 		}),
 		Slots:         b.decompressionSlots,
 		ErrorCode:     data.ErrorCode,
 		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs)),
+		Now:           b.clock.Now,
 		Logger:        b.log,
 	})
 }

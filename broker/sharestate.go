@@ -12,7 +12,7 @@ import (
 func (b *Broker) prepareShareState(cfg *config.Broker) {
 	topics := b.internalTopics()
 	b.shareCoordinator = sharestate.New(sharestate.Options{
-		Config: cfg.ShareState, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now,
+		Config: cfg.ShareState, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
 		Replica: func(partition int32) sharestate.Replica {
 			if p, ok := topics.Partition(sharestate.StateTopic, partition).(coordinatedPartition); ok {
 				return p

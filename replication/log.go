@@ -22,6 +22,8 @@ func (p *Partition) openLog(dir *segment.Dir, cfg segment.LogConfig) (*partition
 		OnDurable: func(offset int64) { p.onDurable(l, offset) },
 		OnFailed:  func(error) { p.onFailed(l) },
 		OnCorrupt: func() { p.onCorrupt(l) },
+
+		OnRetention: p.logAdvanced, // tells the followers the new log start offset
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open partition %s: %w", p, err)

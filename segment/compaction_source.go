@@ -101,7 +101,7 @@ func (s Sealed) LargestTimestamp() (int64, error) {
 	if err != nil {
 		return 0, s.wrapIfGone(err)
 	}
-	return fi.ModTime().UnixMilli(), nil
+	return s.log.dir.opts.FileTimeMs(fi.ModTime()), nil
 }
 
 // FirstTimestamp returns the largest timestamp in the segment's first batch, or -1. It waits for the disk.

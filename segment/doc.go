@@ -17,7 +17,7 @@
 //	.millrace_join         written by package broker on a node that has joined a cluster: its ID and some addresses
 //	.millrace_members      likewise on a node that others have joined; broker/nodefiles.go lists three rarer files
 //	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the node
-//	.millrace_clock        the broker's clock, to detect a jump in time across a restart
+//	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/clock
 //	.millrace_replayed     how far the journal had acknowledged each log; exists only while recovering a corrupt one
 //	.millrace_damaged      the first damaged offset of each log that may have lost records
 //	.millrace_after_kafka  Kafka has used this log dir, so gaps between compacted segments are not lost files

@@ -8,11 +8,20 @@ import (
 	"millrace/segment/vfs"
 )
 
+// RetentionScope says by which limits a log deletes the records from its log start offset on.
+type RetentionScope uint8
+
+const (
+	RetentionBySizeAndAge RetentionScope = iota
+	RetentionBySize
+	RetentionSuspended
+)
+
 // ApplyRetention deletes the oldest segments that are below the log start offset or exceed the retention limits, and
 // returns their number. The limits apply only to segments that end at or below the high watermark and the hold. It rolls the
 // active segment if all of it has expired or retention.bytes is 0. It waits for the disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
-	now := l.dir.opts.ExpiryMs()
+	now := l.dir.nowMs()
 	if err := l.loadOldTimestamps(); err != nil {
 		return 0, err
 	}
@@ -31,17 +40,20 @@ const maxDropBatch = 4
 // dropDue deletes the first few segments that are due, and returns their number. It rolls an active segment that is
 // due only if roll is set.
 func (l *Log) dropDue(now int64, roll bool) (int, error) {
-	n, belowStart, err := l.selectAndDrop(l.statFileAges(), now, roll)
+	n, belowStart, err := l.selectAndDrop(l.statFileAges(), l.dir.opts.RetentionScope(l), now, roll)
 	if n == 0 || err != nil {
 		return 0, err
 	}
 	l.dir.log.Info("segments deleted", "topic", l.topic, "partition", l.partition, "segments", n,
 		"start_offset", l.start.Load(), "below_start_offset", min(belowStart, n), "by_retention", max(n-belowStart, 0))
+	if l.opts.OnRetention != nil {
+		l.opts.OnRetention()
+	}
 	return n, nil
 }
 
 // selectAndDrop does the work of dropDue. belowStart is how many segments were below the log start offset.
-func (l *Log) selectAndDrop(ages fileAges, now int64, roll bool) (n, belowStart int, err error) {
+func (l *Log) selectAndDrop(ages fileAges, scope RetentionScope, now int64, roll bool) (n, belowStart int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
@@ -53,8 +65,9 @@ func (l *Log) selectAndDrop(ages fileAges, now int64, roll bool) (n, belowStart 
 	if n == 0 && l.holdsOnlyDeleted() {
 		return 0, 0, l.rollExpired(l.segments[0], now)
 	}
-	if l.hold.expired = 0; l.cfg.DeleteByRetention {
-		if n, err = l.countExpired(n, ages, now, roll); err != nil {
+	l.hold.expired = 0
+	if l.cfg.DeleteByRetention && scope != RetentionSuspended {
+		if n, err = l.countExpired(n, ages, scope, now, roll); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -146,7 +159,7 @@ func (l *Log) loadOldTimestamps() error {
 // countExpired takes the number n of segments that are already due, and adds those that exceed retention.ms or
 // retention.bytes, up to maxDropBatch in total. Log.mu must be held. It is released only for a roll, and then the
 // result is 0.
-func (l *Log) countExpired(n int, ages fileAges, now int64, roll bool) (int, error) {
+func (l *Log) countExpired(n int, ages fileAges, scope RetentionScope, now int64, roll bool) (int, error) {
 	bound := l.committedAndDurable()
 	excess := int64(-1)
 	if l.cfg.RetentionBytes >= 0 {
@@ -161,6 +174,9 @@ func (l *Log) countExpired(n int, ages fileAges, now int64, roll bool) (int, err
 			break
 		}
 		bySize := excess >= s.size && excess > 0
+		if !bySize && scope == RetentionBySize && s.nextOffset > l.start.Load() {
+			break
+		}
 		if !bySize {
 			old, err := l.expired(s, ages)
 			if err != nil || !old {
@@ -207,7 +223,7 @@ func (l *Log) rollExpired(s *segment, now int64) error {
 func (l *Log) retentionJob() {
 	n, err := 0, l.loadOldTimestamps()
 	if err == nil {
-		n, err = l.dropDue(l.dir.opts.ExpiryMs(), false)
+		n, err = l.dropDue(l.dir.nowMs(), false)
 	}
 	if n > 0 {
 		l.dir.fileWorker.Submit(l.retentionJob)
@@ -293,7 +309,7 @@ func (l *Log) statFileAge(segments []segmentVersion) (age fileAge) {
 		if err != nil {
 			return fileAge{err: err}
 		}
-		if age.ms = l.dir.opts.AgeMs(fi.ModTime().UnixMilli()); age.ms >= 0 {
+		if age.ms = l.dir.opts.AgeMs(l.dir.opts.FileTimeMs(fi.ModTime())); age.ms >= 0 {
 			break
 		}
 	}

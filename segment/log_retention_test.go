@@ -194,6 +194,36 @@ func TestRetentionGoesByTheClockThatThingsExpireBy(t *testing.T) {
 	retainUntil(t, l, 50)
 }
 
+func TestTheScopeLimitsRetention(t *testing.T) {
+	h := inMemory(t)
+	h.cfg.SegmentBytes, h.cfg.RetentionMs, h.cfg.RetentionBytes = 11_000, 3_600_000, 25_000
+	var scope atomic.Uint32
+	scope.Store(uint32(segment.RetentionSuspended))
+	h.opts.RetentionScope = func(*segment.Log) segment.RetentionScope { return segment.RetentionScope(scope.Load()) }
+	l := filled(t, h, h.open(), 5)
+	h.advance(24 * time.Hour)
+	retainUntil(t, l, 0)
+	scope.Store(uint32(segment.RetentionBySize))
+	retainUntil(t, l, 20)
+	scope.Store(uint32(segment.RetentionBySizeAndAge))
+	retainUntil(t, l, 50)
+}
+
+// The files look old because the machine's clock is behind, and the records have no usable timestamps.
+func TestModificationTimesAreConvertedToTheClockOfTheLogDir(t *testing.T) {
+	const behind = 240 * time.Hour
+	h := inMemory(t)
+	h.cfg.SegmentBytes, h.cfg.RetentionMs = 11_000, 100_000
+	h.now = time.Now().Add(behind)
+	h.opts.FileTimeMs = func(modified time.Time) int64 { return modified.Add(behind).UnixMilli() }
+	l := h.log(h.open(), "t")
+	for range 20 {
+		l.append(build(t, 1, 1000, h.nowMs()+1000))
+	}
+	l.settle()
+	retainUntil(t, l, 0)
+}
+
 // Whoever deletes all records, maybe because the disk is full, gets their space back also if they are in the segment that is appended to.
 func TestDeletingAllRecordsFreesTheirSpace(t *testing.T) {
 	onEach(t, func(t *testing.T, h *harness) {

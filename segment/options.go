@@ -52,6 +52,10 @@ type DirOptions struct {
 	ExpiryMs func() int64 // the clock by which records and producers expire (Now)
 	// AgeMs returns how long ago a timestamp was by that clock; the result is negative for the future (uses ExpiryMs).
 	AgeMs func(ms int64) int64
+	// FileTimeMs converts a file's modification time to the clock of Now (no conversion).
+	FileTimeMs func(time.Time) int64
+	// RetentionScope says which limits a log applies at the moment. It is called without a lock (both).
+	RetentionScope func(*Log) RetentionScope
 
 	// OnOffline, if set, is called once when the log dir goes offline, after every log's OnFailed. It may be called on
 	// any goroutine.
@@ -83,6 +87,12 @@ func (o DirOptions) withDefaults() DirOptions {
 	}
 	if o.AgeMs == nil {
 		o.AgeMs = func(ms int64) int64 { return o.ExpiryMs() - ms }
+	}
+	if o.FileTimeMs == nil {
+		o.FileTimeMs = time.Time.UnixMilli
+	}
+	if o.RetentionScope == nil {
+		o.RetentionScope = func(*Log) RetentionScope { return RetentionBySizeAndAge }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -157,6 +167,9 @@ type LogOptions struct {
 	OnFailed func(error)
 	// OnCorrupt is called on a background goroutine when the open log becomes corrupt. It must not block. See Log.Corrupt.
 	OnCorrupt func()
+	// OnRetention is called with no lock held after retention has deleted segments, which may advance the log start
+	// offset. It must not block.
+	OnRetention func()
 }
 
 // AppendInfo is the result of an append.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +19,8 @@ type Topic struct {
 	Create func() error
 	// Call sends a request to a broker, which may be this one.
 	Call func(broker int32, req kmsg.Request, done func(kmsg.Response, error))
+	// NowMs returns the timestamp of new records.
+	NowMs func() int64
 }
 
 // Write implements Destination.
@@ -28,7 +29,7 @@ func (d Topic) Write(ctx context.Context, events [][]byte) error {
 	if err != nil {
 		return err
 	}
-	builder, now := batch.NewBuilder(), time.Now().UnixMilli()
+	builder, now := batch.NewBuilder(), d.NowMs()
 	for _, e := range events {
 		builder.Add(now, nil, e)
 	}

@@ -16,8 +16,8 @@ const offsetFileVariable = "MILLRACE_CLOCK_OFFSET_FILE"
 
 const offsetFileInterval = 100 * time.Millisecond
 
-// InjectedOffset returns the error that a test has given to the wall clock of this process.
-func InjectedOffset() time.Duration { return time.Duration(followOffsetFile().Load()) }
+// injectedOffset returns the error that a test has given to the wall clock of this process.
+func injectedOffset() time.Duration { return time.Duration(followOffsetFile().Load()) }
 
 var followOffsetFile = sync.OnceValue(func() *atomic.Int64 {
 	offset, path := new(atomic.Int64), os.Getenv(offsetFileVariable)

@@ -4,5 +4,5 @@ package clock
 
 import "time"
 
-// InjectedOffset returns 0. Only builds with the tag "invariants" let a test change the wall clock.
-func InjectedOffset() time.Duration { return 0 }
+// injectedOffset returns 0. Only builds with the tag "invariants" let a test change the wall clock.
+func injectedOffset() time.Duration { return 0 }

@@ -32,7 +32,7 @@ func (c *Client) call(ctx context.Context, req request) (reply, error) {
 			return reply{}, fmt.Errorf("%s: %w", req.operation(), context.Cause(ctx))
 		}
 		leadership, changed := c.opts.Store.Leadership()
-		r, err := c.attempt(ctx, leadership, req)
+		r, err := c.attemptWithClock(ctx, leadership, req)
 		if err == nil || !c.mayRepeat(req, err) {
 			return r, err
 		}

@@ -59,6 +59,8 @@ type Options struct {
 	Conditions func() json.RawMessage
 	// Claimed, if not nil, is called when a node of another cluster counts this node's address as a member. It may block.
 	Claimed func(Claim)
+	// Clock, if not nil, is compared with the clocks of the other nodes through the heartbeats.
+	Clock Clock
 	// Waiting, if not nil, is called every few seconds while the start waits for other nodes.
 	Waiting func()
 	Logger  *slog.Logger // nil: slog.Default

@@ -32,7 +32,7 @@ func sampleRequests() []request {
 			election.Registration{ID: 1, LogDirs: []election.UUID{{1}}, Damaged: []election.PartitionID{partition}},
 			meta.BrokerInfo{Rack: "a", EndPoints: []meta.BrokerEndPoint{{Name: "PLAINTEXT", Port: 9092}}},
 		},
-		&heartbeatRequest{election.Heartbeat{ID: 1, NextMetadataOffset: 1<<62 + 1}, []election.UUID{{2}}},
+		&heartbeatRequest{Heartbeat: election.Heartbeat{ID: 1, NextMetadataOffset: 1<<62 + 1}, UnwritableDirs: []election.UUID{{2}}},
 		&alterRequest{[]election.Proposal{{Partition: partition, AlterPartition: isr.AlterPartition{Leader: self, ISR: []isr.Member{self}}}}},
 		&assignRequest{self, []election.Assignment{{Partition: partition, Dir: election.UUID{1}}}},
 		&reportRequest{[]election.LogReport{{LogQuery: election.LogQuery{Broker: 1, Partition: partition, LeaderEpoch: 2}, Summary: isr.Summary{LastEpoch: 1, Committed: &isr.Position{Epoch: 1, End: 7}}}}},

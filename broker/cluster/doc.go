@@ -8,7 +8,7 @@
 //  2. Open the log dirs, the meta.Store and, on a node with that role, the controller.
 //  3. [NewClient], which starts the Transport, and [Client.CatchUp].
 //  4. On a broker: load the replicas, bind the client listeners, and [Lifecycle.Register].
-//  5. Subscribe to the Store, then [Lifecycle.Start] and [Lifecycle.AwaitActive].
+//  5. Subscribe to the Store, then [Lifecycle.Start], [Lifecycle.AwaitActive] and [Lifecycle.AwaitClock].
 //
 // To stop, call [Lifecycle.ControlledShutdown], and close everything in the reverse order.
 //

@@ -47,7 +47,7 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	h.FailedLogDirs = convertIDs[election.UUID](l.opts.FailedDirs())
 	h.Condition = election.Condition{Unreachable: l.Unreachable(), MetadataLag: c.lease.metadataLag()}
 	sent := time.Now()
-	r, err := c.call(ctx, &heartbeatRequest{h, convertIDs[election.UUID](l.opts.UnwritableDirs())})
+	r, err := c.call(ctx, &heartbeatRequest{Heartbeat: h, UnwritableDirs: convertIDs[election.UUID](l.opts.UnwritableDirs())})
 	if err != nil {
 		// A process whose place was taken while it was paused is refused by the voters, and hears of nothing else.
 		if errors.Is(err, election.ErrStaleBrokerEpoch) || errors.Is(c.opts.Transport.Refused(), transport.ErrDuplicateNode) {

@@ -86,12 +86,15 @@ type reply struct {
 	Connected       []int32             `json:"connected,omitempty"`
 	Conditions      json.RawMessage     `json:"conditions,omitempty"`
 
+	Clock json.RawMessage `json:"clock,omitempty"`
+
 	response kmsg.Response
 }
 
 // service is the controller's end of the requests.
 type service struct {
 	store      *meta.Store
+	clock      Clock
 	controller Controller // nil: the node does not have the role
 	handle     func(server.Client, kmsg.Request) (kmsg.Response, error)
 	connected  func() []int32
@@ -105,7 +108,7 @@ type service struct {
 const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
-	s := &service{store: o.Store, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
+	s := &service{store: o.Store, clock: o.Clock, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}
@@ -183,12 +186,14 @@ func (q *registerRequest) serve(_ context.Context, s *service, r *reply) (err er
 type heartbeatRequest struct {
 	Heartbeat      election.Heartbeat
 	UnwritableDirs list[election.UUID] `json:",omitempty"`
+	Clock          json.RawMessage     `json:"clock,omitempty"`
 }
 
 func (*heartbeatRequest) operation() operation          { return opHeartbeat }
 func (q *heartbeatRequest) mayComeFrom(node int32) bool { return q.Heartbeat.ID == node }
 
 func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) (err error) {
+	r.Clock = s.compareClock(q.Heartbeat.ID, q.Clock)
 	h := q.Heartbeat
 	h.Condition.UnwritableDirs = q.UnwritableDirs
 	r.Status, r.Queries, err = s.controller.BrokerHeartbeat(h)

@@ -3,6 +3,7 @@ package conform
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"millrace/broker/config"
@@ -23,6 +24,9 @@ type Checker struct {
 	// DecompressionSlots is a semaphore with one slot for each batch that is being decompressed.
 	DecompressionSlots chan struct{}
 	Now                func() time.Time
+	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it
+	// is invalid at all those times.
+	Doubt func() (behindMs, aheadMs int64)
 }
 
 // FromClient returns the producer's batch with the timestamp type and codec that the topic requires.
@@ -49,7 +53,8 @@ func (c *Checker) fromClient(cfg *config.Topic, records []byte, r *server.Reques
 	case b.ProducerID() == batch.BrokerProducerID:
 		return nil, nil, fmt.Errorf("%w: producer ID %d is reserved for the broker", batch.ErrInvalidRecord, batch.BrokerProducerID)
 	case checksHeaders:
-		return c.conform(cfg, b, header.NewChecker(cfg, c.Now().UnixMilli()))
+		_, aheadMs := c.doubt()
+		return c.conform(cfg, b, header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs))
 	}
 	return c.conform(cfg, b, nil)
 }
@@ -63,6 +68,13 @@ func (c *Checker) FromBroker(t *replica.Topic, records []byte) (batch.Batch, err
 	}
 	b, _, err := c.conform(cfg, records, nil)
 	return b, err
+}
+
+func (c *Checker) doubt() (behindMs, aheadMs int64) {
+	if c.Doubt == nil {
+		return 0, 0
+	}
+	return c.Doubt()
 }
 
 // maxBytes returns the topic's limit for batch.Limits, where 0 would mean no limit. In Kafka it admits nothing.
@@ -79,6 +91,9 @@ func (c *Checker) conform(cfg *config.Topic, b batch.Batch, headers *header.Chec
 	}
 	nowMs := c.Now().UnixMilli()
 	options := deepOptions(cfg, b, nowMs)
+	behindMs, aheadMs := c.doubt()
+	options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
+	options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
 	if headers != nil {
 		options.CheckHeaders = headers.Check
 	}

@@ -31,6 +31,8 @@ type Options struct {
 	Capacity func(im *meta.Image) (replicas int, limit string)
 	Quotas   *quota.Limiter // applies controller_mutation_rate; nil: no limit
 	Logger   *slog.Logger   // nil: slog.Default
+	// NowMs returns the cluster's time, and ExpiryMs the time by which expired tokens are removed. nil: the wall clock.
+	NowMs, ExpiryMs func() int64
 }
 
 // Controller serves the requests that change the cluster's state, while this node leads the metadata quorum.
@@ -44,6 +46,8 @@ type Controller struct {
 	askLevel      atomic.Pointer[AskLevel]
 	foundingLevel int16
 	start         time.Time // the origin of the clock that package election is given
+
+	nowMs, expiryMs func() int64
 
 	ctx     context.Context // ends at Close
 	cancel  context.CancelFunc
@@ -69,6 +73,11 @@ func New(store *meta.Store, o Options) *Controller {
 		store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity, quotas: o.Quotas,
 		foundingLevel: cmp.Or(o.FeatureLevel, meta.HighestLevel),
 		start:         time.Now(),
+	}
+	c.nowMs, c.expiryMs = o.NowMs, o.ExpiryMs
+	if c.nowMs == nil {
+		c.nowMs = func() int64 { return time.Now().UnixMilli() }
+		c.expiryMs = c.nowMs
 	}
 	if c.log == nil {
 		c.log = slog.Default()

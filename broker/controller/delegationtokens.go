@@ -39,7 +39,7 @@ func NewTokenResponse(client server.Client, req *kmsg.CreateDelegationTokenReque
 // CreateDelegationToken handles the CreateDelegationToken request (key 38), which the broker has authorized.
 func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.CreateDelegationTokenRequest) *kmsg.CreateDelegationTokenResponse {
 	resp, owner := NewTokenResponse(client, req)
-	cfg, now := c.store.Image().Config.DelegationTokens(), time.Now().UnixMilli()
+	cfg, now := c.store.Image().Config.DelegationTokens(), c.nowMs()
 	t := &meta.DelegationTokenRecord{
 		TokenID: meta.NewID().String(), Owner: owner, Requester: client.Principal.Name,
 		IssueTimestamp: now, MaxTimestamp: now + limitedMs(req.MaxLifetimeMillis, cfg.MaxLifetime),
@@ -107,7 +107,7 @@ func (c *Controller) setTokenExpiry(client server.Client, secret []byte, periodM
 		return 0, kerr.DelegationTokenNotFound.Code
 	}
 	code = c.commitToken("change the expiry of a delegation token", func(im *meta.Image) (meta.Change, *kerr.Error) {
-		t, now := im.DelegationToken(tokens[i].TokenID), time.Now().UnixMilli()
+		t, now := im.DelegationToken(tokens[i].TokenID), c.nowMs()
 		switch {
 		case t == nil:
 			return nil, kerr.DelegationTokenNotFound
@@ -149,7 +149,7 @@ func (c *Controller) removeExpiredTokens(t *term) error {
 		return nil
 	}
 	return c.commitIn(t, "remove expired delegation tokens", func(d *draft) error {
-		now := time.Now().UnixMilli()
+		now := c.expiryMs()
 		for _, token := range d.im.DelegationTokens() {
 			if token.ExpirationTimestamp < now && len(d.changes) < maxTokensRemoved {
 				d.add(&meta.RemoveDelegationTokenRecord{TokenID: token.TokenID})

@@ -18,6 +18,8 @@ type Options struct {
 	NodeID int32
 	Logger *slog.Logger
 	Now    func() time.Time // needs a monotonic reading, or clock changes disturb timers
+	// ClusterTime returns the time that is stored in records. If nil, Now is used.
+	ClusterTime func() time.Time
 }
 
 // Runtime keeps one Shard, with a StateMachine of type M, for each partition of an internal topic. It loads the
@@ -58,6 +60,9 @@ const loaders = 4
 
 // NewRuntime returns a Runtime that calls newMachine once for each shard.
 func NewRuntime[M StateMachine](o Options, newMachine func(*Shard) M) *Runtime[M] {
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
 	env := &environment{opts: o, timers: newTimers(o.Now, o.Logger), stop: make(chan struct{})}
 	env.jobs.ready = make(chan struct{}, 1)
 	r := &Runtime[M]{environment: env, newMachine: newMachine, changed: make(chan struct{}, 1)}

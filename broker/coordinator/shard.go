@@ -212,7 +212,7 @@ func (sh *Shard) Activate() {
 		return
 	}
 	sh.state, sh.retries, sh.loadErr = Active, 0, nil
-	sh.writer = NewWriter(sh.part, sh.env.opts.Now)
+	sh.writer = NewWriter(sh.part, sh.env.opts.ClusterTime)
 	sh.machine.Activated()
 }
 

@@ -54,7 +54,7 @@ func (s Suspension) WriteDurably(appends [][]Record, done func(error)) {
 		sh.env.jobs.push(func() { done(err) })
 		return
 	}
-	w := NewWriter(part, sh.env.opts.Now)
+	w := NewWriter(part, sh.env.opts.ClusterTime)
 	left := len(appends) // the callbacks of one Writer run one at a time
 	var failure error
 	for _, records := range appends {

@@ -72,7 +72,7 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 		return nil
 	}
 	ranges, result, err := op.s.visible.Read(op.ranges, visible.Query{
-		Source: source, Offset: offset, End: end, NowMs: op.s.now().UnixMilli(), MaxBytes: limit, MinOne: minOne,
+		Source: source, Offset: offset, End: end, NowMs: op.s.clusterTime().UnixMilli(), MaxBytes: limit, MinOne: minOne,
 		MaxScanBytes: max((passScanBytes-op.scanned.bytes)/scanShares, minScanBytes), MaxCopyBytes: room,
 		Hold: func(n int) interface{ Release() } { return op.s.copies.hold(conn, n) },
 	})

@@ -72,7 +72,7 @@ func (op *produceOp) appendWhenPossible(p *replication.Partition, b batch.Batch,
 			break
 		}
 		if b.IsLogAppendTime() {
-			b.SetLogAppendTime(op.s.now().UnixMilli())
+			b.SetLogAppendTime(op.s.clusterTime().UnixMilli())
 		}
 		info, err = op.append(p, b, slot)
 	}

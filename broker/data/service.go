@@ -27,6 +27,7 @@ type Service struct {
 	traffic      Traffic
 	badRequests  BadRequestLog
 	now          func() time.Time
+	clusterTime  func() time.Time
 	logDirs      int
 	// serving is canceled by EndWaits. It ends the waits for other replicas.
 	serving    context.Context
@@ -85,10 +86,15 @@ type Options struct {
 	CopyBudgetBytes int64
 	BadRequests     BadRequestLog
 	Now             func() time.Time
+	// ClusterTime returns the time that is stored in batches, and by which TTLs end. If nil, Now is used.
+	ClusterTime func() time.Time
 }
 
 // New returns a Service that is ready for requests.
 func New(o Options) *Service {
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
 	s := &Service{
 		replicas:           o.Replicas,
 		metadata:           o.Metadata,
@@ -100,6 +106,7 @@ func New(o Options) *Service {
 		badRequests:        o.BadRequests,
 		logDirs:            o.LogDirs,
 		now:                o.Now,
+		clusterTime:        o.ClusterTime,
 		decompressionSlots: o.DecompressionSlots,
 		fetchBudgetBytes:   cmp.Or(o.FetchBudgetBytes, 8<<20),
 		filesPerFetch:      segment.MaxFilesPerReader(o.LogDirs),

@@ -26,7 +26,7 @@ func (s *Service) WriteMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string
 	}
 	w := &brokerWrite{
 		partition: p,
-		batch:     marker.Batch(s.now().UnixMilli()),
+		batch:     marker.Batch(s.clusterTime().UnixMilli()),
 		rules:     segment.TxnRules{BumpsEpoch: m.TransactionVersion >= 2},
 		done:      done,
 	}

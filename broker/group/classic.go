@@ -65,7 +65,7 @@ const consumerProtocol = "consumer"
 
 func newClassicGroup(base *group) *classicGroup {
 	g := &classicGroup{
-		group: base, stateSinceMs: base.sh.svc.now().UnixMilli(),
+		group: base, stateSinceMs: base.sh.svc.opts.ClusterTime().UnixMilli(),
 		members: map[string]*member{}, static: map[string]string{}, pending: map[string]*pendingMember{},
 		unsynced: map[string]struct{}{},
 	}
@@ -132,7 +132,7 @@ func (g *classicGroup) retention() (fromMs int64, expires bool) {
 // transitionTo changes the group's state.
 func (g *classicGroup) transitionTo(s State) {
 	g.state = s
-	g.stateSinceMs = g.sh.svc.now().UnixMilli()
+	g.stateSinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
 }
 
 // validateMember checks the member ID and instance ID of a request.

@@ -163,7 +163,7 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 		g.setMatches(r, topics)
 		g.invalidate()
 		value := appendArray(newValue(), topics, kbin.AppendCompactString)
-		value = kbin.AppendInt64(kbin.AppendInt64(value, im.Version), g.sh.svc.now().UnixMilli())
+		value = kbin.AppendInt64(kbin.AppendInt64(value, im.Version), g.sh.svc.opts.ClusterTime().UnixMilli())
 		g.write(g.record(regexPart, text, append(value, noTags)))
 		g.logInfo("resolved regular expression", "regex", coordinator.TruncateForLog(text), "topics", len(topics))
 	}

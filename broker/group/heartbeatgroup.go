@@ -141,13 +141,13 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	if g.assignmentEpoch >= g.epoch {
 		return
 	}
-	start := g.sh.svc.now()
+	start := g.sh.svc.opts.ClusterTime()
 	// The age is negative if the clock was set back, or is behind that of the previous coordinator.
 	if age := start.UnixMilli() - g.assignedAtMs; age >= 0 && age < g.timeouts().AssignmentInterval.Milliseconds() {
 		return
 	}
 	g.rules.computeTarget(im)
-	end := g.sh.svc.now()
+	end := g.sh.svc.opts.ClusterTime()
 	g.setAssignmentEpoch(end.UnixMilli())
 	g.sh.svc.assignments.Add(1)
 	g.logInfo("computed target assignment", "epoch", g.epoch, "members", len(g.members), "took", end.Sub(start))

@@ -280,7 +280,7 @@ func (g *heartbeatGroup[M]) membersLeft() {
 	g.raiseEpoch()
 	if len(g.members) == 0 {
 		g.members, g.static = map[string]M{}, nil // a map does not shrink
-		g.emptySinceMs = g.sh.svc.now().UnixMilli()
+		g.emptySinceMs = g.sh.svc.opts.ClusterTime().UnixMilli()
 		g.setAssignmentEpoch(0)
 	}
 	g.flush()

@@ -172,7 +172,7 @@ func (c *commit) isAnonymous() bool {
 
 // prepare sets the commit time of each offset and rejects offsets with too much metadata.
 func (c *commit) prepare(s *Service) {
-	now := s.now().UnixMilli()
+	now := s.opts.ClusterTime().UnixMilli()
 	kept := c.offsets[:0]
 	for _, o := range c.offsets {
 		if utf16Len(o.metadata) > int(s.opts.Config.MetadataMaxBytes) || len(o.metadata) > maxString {

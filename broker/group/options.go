@@ -47,6 +47,8 @@ type Options struct {
 	NodeID     int32
 	Logger     *slog.Logger     // nil: slog.Default()
 	Now        func() time.Time // nil: time.Now; needs a monotonic reading, or clock changes disturb timers
+	// ClusterTime returns the time that is stored in records. If nil, Now is used.
+	ClusterTime func() time.Time
 	// ExpiryMs returns the time, in Unix milliseconds, that is used to expire offsets. If nil, Now is used.
 	ExpiryMs func() int64
 }

@@ -43,6 +43,9 @@ func New(o Options) *Service {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
 	if o.ExpiryMs == nil {
 		o.ExpiryMs = func() int64 { return o.Now().UnixMilli() }
 	}
@@ -57,7 +60,7 @@ func New(o Options) *Service {
 			"segment.bytes":    strconv.Itoa(int(o.Config.OffsetsTopicSegmentBytes)),
 		},
 		NoOp:   offsetTombstone("", "", -1), // no such offset can be committed
-		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now,
+		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
 	}, s.newShard)
 	return s
 }

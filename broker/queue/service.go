@@ -22,6 +22,8 @@ type Options struct {
 	Image func() *meta.Image
 	// Partition returns this broker's replica of a partition, or nil.
 	Partition func(topic string, index int32) *replication.Partition
+	// MayDelete reports whether Image is known to be current.
+	MayDelete func() bool
 	Caller    Caller
 	Logger    *slog.Logger
 }
@@ -215,7 +217,7 @@ func (s *Service) deleteAcknowledged(p *partition) {
 		return
 	}
 	offset = p.Log().LimitToHold(offset) // a group passes over the delayed messages that still wait
-	if offset <= start || p.deleting || p.Log().Dir().Stalled() {
+	if offset <= start || p.deleting || p.Log().Dir().Stalled() || !s.opts.MayDelete() {
 		return
 	}
 	p.deleting = true

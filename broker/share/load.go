@@ -86,7 +86,7 @@ func (p *partition) initialOffset() (int64, error) {
 	if t := im.TopicByID(p.id.topic); t != nil && slices.Contains(t.Config.ConsumedGroups, p.key.Group) {
 		return p.replica.LogStartOffset(), nil
 	}
-	since, latest := im.GroupConfig(p.key.Group).Share.OffsetReset.Since(time.Now())
+	since, latest := im.GroupConfig(p.key.Group).Share.OffsetReset.Since(p.s.opts.Now())
 	if !latest && since.IsZero() {
 		return p.replica.LogStartOffset(), nil
 	}

@@ -115,7 +115,7 @@ func (s *scan) offer(offset int64, maxBytes int) error {
 	s.p.s.opts.Slots <- struct{}{}
 	defer func() { <-s.p.s.opts.Slots }()
 	var acquired []window.Delivery
-	chunk, err := s.Decode(offset, &s.plan.rules, time.Now().UnixMilli(), maxBytes)
+	chunk, err := s.Decode(offset, &s.plan.rules, s.p.s.opts.Now().UnixMilli(), maxBytes)
 	if err == nil {
 		s.locked(func() { acquired = s.round.Offer(&s.f.want, chunk, time.Now()) })
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -49,6 +50,7 @@ type Options struct {
 	Slots chan struct{}
 	// FilesPerFetch is the number of open files after which a fetch reads no further partitions.
 	FilesPerFetch int
+	Now           func() time.Time // the cluster's time, by which TTLs end
 	Logger        *slog.Logger
 }
 

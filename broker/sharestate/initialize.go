@@ -56,7 +56,7 @@ func (s *Service) InitializeShareGroupState(_ server.Client, req *kmsg.Initializ
 var stateFull = &refusal{kerr.PolicyViolation, "The share coordinator has reached share.coordinator.state.max.bytes."}
 
 func (sh *shard) initialize(k Key, stateEpoch int32, startOffset int64, done func(*kerr.Error)) *refusal {
-	now := sh.svc.opts.Now()
+	now := sh.svc.opts.ClusterTime()
 	v := value{State: State{StateEpoch: stateEpoch, StartOffset: startOffset}, snapshotEpoch: -1, createdMs: now.UnixMilli()}
 	p := sh.partitions[k]
 	switch {

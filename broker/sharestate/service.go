@@ -17,7 +17,7 @@ import (
 // StateTopic is the internal topic that stores the state of share partitions.
 const StateTopic = meta.ShareGroupState
 
-// Options configures a Service. All fields are required.
+// Options configures a Service. All fields but ClusterTime are required.
 type Options struct {
 	Config  config.ShareState
 	NodeID  int32
@@ -25,6 +25,8 @@ type Options struct {
 	Replica func(partition int32) Replica // returns a partition of StateTopic, or nil if this broker does not lead it
 	Logger  *slog.Logger
 	Now     func() time.Time // needs a monotonic reading, or clock changes disturb timers
+	// ClusterTime returns the time that is stored in records. If nil, Now is used.
+	ClusterTime func() time.Time
 }
 
 // Service is the share coordinator of one broker. See the package documentation.
@@ -41,11 +43,14 @@ type Service struct {
 
 // New returns a Service. It coordinates nothing until Start is called.
 func New(o Options) *Service {
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
 	s := &Service{opts: o}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
 		NoOp:   tombstone(Key{}), // the empty group ID cannot exist
-		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now,
+		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
 	}, s.newShard)
 	return s
 }

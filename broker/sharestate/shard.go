@@ -118,7 +118,7 @@ func (sh *shard) Unload(*kerr.Error) {
 // snapshot returns the record that stores all of p. The caller must append it.
 func (sh *shard) snapshot(k Key, p *sharePartition) coordinator.Record {
 	p.snapshotEpoch++
-	p.updates, p.wroteMs = 0, sh.svc.opts.Now().UnixMilli()
+	p.updates, p.wroteMs = 0, sh.svc.opts.ClusterTime().UnixMilli()
 	return encodeRecord(snapshotType, k, &p.value)
 }
 

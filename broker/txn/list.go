@@ -24,7 +24,7 @@ func (s *Service) ListTransactions(_ server.Client, req *kmsg.ListTransactionsRe
 		return resp
 	}
 	states, producers := setOf(req.StateFilters), setOf(req.ProducerIDFilters)
-	nowMs := s.opts.Now().UnixMilli()
+	nowMs := s.opts.ClusterTime().UnixMilli()
 	var listed []listedTransaction
 	for _, sh := range s.runtime.Machines() {
 		sh.Lock()

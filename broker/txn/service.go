@@ -29,6 +29,8 @@ type Options struct {
 	Logger            *slog.Logger
 	Now               func() time.Time // needs a monotonic reading, or clock changes disturb timers
 	ExpiryMs          func() int64     // returns the time, in Unix milliseconds, that is used to expire IDs
+	// ClusterTime returns the time that is stored in records. If nil, Now is used.
+	ClusterTime func() time.Time
 }
 
 // Service is the transaction coordinator of one broker. See the package documentation.
@@ -46,12 +48,15 @@ type Service struct {
 
 // New returns a Service. It coordinates no transactions until Start is called.
 func New(o Options) *Service {
+	if o.ClusterTime == nil {
+		o.ClusterTime = o.Now
+	}
 	s := &Service{opts: o, log: o.Logger}
 	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter, id: rand.Uint64()}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
 		NoOp:   encodeRecord("", &absent, 0), // the empty ID cannot exist
-		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now,
+		Topics: o.Topics, NodeID: o.NodeID, Logger: o.Logger, Now: o.Now, ClusterTime: o.ClusterTime,
 	}, s.newShard)
 	return s
 }

@@ -24,7 +24,7 @@ func (s *Service) Stats() Stats {
 		IDBytes: s.idBytes.Load(), Commits: s.commits.Load(), Aborts: s.aborts.Load(), Timeouts: s.timeouts.Load(),
 		MarkerRetries: s.markers.retries.Load(),
 	}
-	now := s.opts.Now()
+	now := s.opts.ClusterTime()
 	for _, sh := range s.runtime.Machines() {
 		sh.Lock()
 		if sh.State().InProgress() {

@@ -61,7 +61,7 @@ func (t *transaction) current() bool { return t.sh.active[t.id] == t }
 
 func (t *transaction) inputs() inputs {
 	svc := t.sh.svc
-	return inputs{nowMs: svc.opts.Now().UnixMilli(), version: svc.clusterVersion(), newID: t.newProducerID}
+	return inputs{nowMs: svc.opts.ClusterTime().UnixMilli(), version: svc.clusterVersion(), newID: t.newProducerID}
 }
 
 // newProducerID returns an unused producer ID. If none is available, the waiting requests run again when there is one.
@@ -176,7 +176,7 @@ func (t *transaction) advance() {
 	switch m := t.sh.lookup(t.id); {
 	case m.state == ongoing && !t.timeout.Armed():
 		// The limit holds even if the transaction began on a broker whose clock is ahead.
-		leftMs := int64(m.timeoutMs) - max(t.sh.svc.opts.Now().UnixMilli()-m.startMs, 0)
+		leftMs := int64(m.timeoutMs) - max(t.sh.svc.opts.ClusterTime().UnixMilli()-m.startMs, 0)
 		t.sh.Arm(&t.timeout, time.Duration(max(leftMs, 0))*time.Millisecond)
 	case m.prepared() && t.markers == nil:
 		t.sh.Disarm(&t.timeout)
@@ -200,7 +200,7 @@ func (t *transaction) releaseIfIdle() {
 // complete ends the prepared transaction, whose markers have all been written.
 func (t *transaction) complete() {
 	svc := t.sh.svc
-	m := t.sh.lookup(t.id).complete(svc.opts.Now().UnixMilli())
+	m := t.sh.lookup(t.id).complete(svc.opts.ClusterTime().UnixMilli())
 	if m.state == completeCommit {
 		svc.commits.Add(1)
 	} else {

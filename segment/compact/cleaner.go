@@ -37,7 +37,9 @@ type Options struct {
 	// ExpiryMs returns the time, in ms, against which delete horizons and compaction lags are checked. The default is
 	// Now.
 	ExpiryMs func() int64
-	Logger   *slog.Logger
+	// ClusterTime returns the time from which new delete horizons count. The default is Now.
+	ClusterTime func() time.Time
+	Logger      *slog.Logger
 }
 
 // Cleaner compacts logs until it is closed. Its methods may be called from any goroutine.
@@ -71,6 +73,9 @@ func Start(o Options) *Cleaner {
 	}
 	if c.opts.Bound == nil {
 		c.opts.Bound = (*segment.Log).DurableOffset
+	}
+	if c.opts.ClusterTime == nil {
+		c.opts.ClusterTime = c.opts.Now
 	}
 	if c.opts.ExpiryMs == nil {
 		c.opts.ExpiryMs = func() int64 { return c.opts.Now().UnixMilli() }
@@ -133,7 +138,7 @@ func (c *Cleaner) hasFreeThread(cfg Config) bool {
 
 // clean runs one pass over a log that choose has marked as running.
 func (c *Cleaner) clean(j candidate, cfg Config) {
-	began := c.opts.Now()
+	began := c.opts.ClusterTime()
 	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: j.expiryMs}
 	more, err := p.run()
 	c.mu.Lock()

@@ -59,7 +59,7 @@ const rules = `
 	broker/meta < broker/replica broker/telemetry;
 	broker/telemetry < broker;
 	segment/vfs < broker/clock;
-	broker/clock < broker/cluster;
+	broker/clock < broker;
 	broker/meta < broker/quota;
 	broker/balance < broker/controller broker/balance/balancetest;
 	broker/balance/balancetest < bench/...;

@@ -123,6 +123,14 @@ groups:
           summary: "Listener {{ $labels.listener }} on {{ $labels.instance }} cannot use its new certificate files."
           runbook_url: OPERATIONS.md#a-certificate-expires
 
+      - alert: MillraceClockWrong
+        expr: millrace_clock_untrusted > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} has jumped, or differs from those of other nodes."
+          runbook_url: OPERATIONS.md#a-clock-is-wrong
+
       - alert: MillraceAuditEventsDropped
         expr: increase(millrace_audit_dropped_events_total[10m]) > 0
         labels: {severity: warning}

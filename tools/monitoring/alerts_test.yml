@@ -329,6 +329,20 @@ tests:
               summary: "Listener SSL on a:9644 cannot use its new certificate files."
               runbook_url: OPERATIONS.md#a-certificate-expires
 
+  - name: MillraceClockWrong
+    interval: 1m
+    input_series:
+      - series: 'millrace_clock_untrusted{job="millrace", cluster="main", instance="a:9644"}'
+        values: 0 1x60
+    alert_rule_test:
+      - alertname: MillraceClockWrong
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: millrace, cluster: main, instance: "a:9644"}
+            exp_annotations:
+              summary: "The clock of a:9644 has jumped, or differs from those of other nodes."
+              runbook_url: OPERATIONS.md#a-clock-is-wrong
+
   - name: MillraceAuditEventsDropped
     interval: 1m
     input_series:

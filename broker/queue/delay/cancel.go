@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -157,7 +156,7 @@ func (c *cancellation) explain(ctx context.Context) error {
 		log, end := c.replica.Log(), c.replica.HighWatermark()
 		first := slices.Min(slices.Collect(maps.Keys(c.open)))
 		starts := []int64{first, end - recentOffsets}
-		if dueMs, ok := c.dueMs[first]; ok && dueMs <= time.Now().UnixMilli() {
+		if dueMs, ok := c.dueMs[first]; ok && dueMs <= c.service.opts.NowMs() {
 			if at, err := log.OffsetForTimestamp(dueMs); err == nil {
 				starts = slices.Insert(starts, 0, at.Offset)
 			}

@@ -22,6 +22,11 @@
 // allows that up to the first source of a waiting message, and followers adopt its log start offset. If few messages hold
 // back many records, the leader carries them forward. DeleteRecords is limited in the same way ([Service.RaiseHold]).
 //
+// # Time
+//
+// Messages are due by the cluster's time (package clock). If that is set back, the leader carries the recurring messages
+// forward with a new due time.
+//
 // # Goroutines
 //
 // The service has one goroutine, which finds the partitions. A partition has a goroutine only while it has work, and a

@@ -56,6 +56,7 @@ type partition struct {
 		waiting    atomic.Int64 // 0 unless the replica leads
 		failing    atomic.Bool  // the replica leads, and its steps fail
 		dueMs      atomic.Int64 // when the next release is or was due; never unless the replica leads
+		stepMs     atomic.Int64 // when the last step began
 	}
 
 	// Owned by the goroutine.
@@ -85,12 +86,12 @@ func (p *partition) Advanced(*replication.Partition) {
 
 // tick wakes the partition if it has work. It also makes up for a timer that a step of the clock has made late.
 func (p *partition) tick() {
-	seen, r := &p.published, p.replica
+	seen, r, nowMs := &p.published, p.replica, p.service.opts.NowMs()
 	leads := r.Role() == isr.Leader
 	if held, wanted := r.Log().Hold(); leads && wanted > held {
 		p.ticked.Store(true)
 	} else if leads == seen.leads.Load() && r.HighWatermark() == seen.end.Load() && r.LogStartOffset() == seen.start.Load() &&
-		time.Now().UnixMilli() < seen.dueMs.Load() {
+		nowMs < seen.dueMs.Load() && seen.stepMs.Load()-nowMs < minStepBackMs {
 		return
 	}
 	p.wake()
@@ -132,7 +133,7 @@ func (p *partition) rest(untilMs int64) bool {
 	if untilMs == never {
 		p.timer.Stop()
 	} else {
-		p.timer.Reset(time.Until(time.UnixMilli(untilMs)))
+		p.timer.Reset(time.UnixMilli(untilMs).Sub(time.UnixMilli(p.service.opts.NowMs())))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -161,7 +162,9 @@ func (p *partition) stop() {
 func (p *partition) step() (nextMs int64, err error) {
 	w := workers.Get().(*worker)
 	defer workers.Put(w)
-	retries := time.Now().UnixMilli() >= p.failure.retryMs
+	nowMs := p.service.opts.NowMs()
+	p.followTime(nowMs)
+	retries := nowMs >= p.failure.retryMs
 	p.followRole() // first, so that the store is checked against the log that the term began with
 	if err := p.openStore(); err != nil {
 		return never, err
@@ -237,7 +240,7 @@ func (p *partition) publish() {
 		seen.end.Store(p.store.index.End)
 		if p.term != nil {
 			// A message that is due when it is produced has not been overdue before.
-			waiting, dueMs = p.store.index.Len(), max(p.term.dueMs, min(seen.dueMs.Load(), time.Now().UnixMilli()))
+			waiting, dueMs = p.store.index.Len(), max(p.term.dueMs, min(seen.dueMs.Load(), p.service.opts.NowMs()))
 		}
 	}
 	seen.failing.Store(p.term != nil && p.failure.retryMs != 0)
@@ -268,7 +271,7 @@ func (p *partition) handle(err error) (nextMs int64) {
 			return atOnce
 		}
 	}
-	f, nowMs := &p.failure, time.Now().UnixMilli()
+	f, nowMs := &p.failure, p.service.opts.NowMs()
 	if f.sinceMs == 0 {
 		f.sinceMs = nowMs
 	}

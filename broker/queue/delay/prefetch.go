@@ -1,7 +1,5 @@
 package delay
 
-import "time"
-
 const (
 	// prefetchMs is how far a leader reads ahead. The further, the more messages share each read of a batch.
 	prefetchMs = 10_000
@@ -33,7 +31,7 @@ func (f *prefetch) take(source int64) message {
 
 // prefetch makes at most one read, so that a release does not wait long. It returns when it has more to do.
 func (p *partition) prefetch(w *worker) (nextMs int64, err error) {
-	t, f, nowMs := p.term, &p.term.prefetch, time.Now().UnixMilli()
+	t, f, nowMs := p.term, &p.term.prefetch, p.service.opts.NowMs()
 	planMs := f.plannedMs + max(f.validMs, minPlanIntervalMs)
 	switch {
 	case t.dueMs > nowMs+prefetchMs:

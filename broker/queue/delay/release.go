@@ -3,7 +3,6 @@ package delay
 import (
 	"cmp"
 	"fmt"
-	"time"
 
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
@@ -31,7 +30,7 @@ func dueBy(dst []due.Entry, x *due.Index, ms int64, maxBytes int) ([]due.Entry, 
 
 // release appends copies of the first messages that are due.
 func (p *partition) release(w *worker) (err error) {
-	t, nowMs := p.term, time.Now().UnixMilli()
+	t, nowMs := p.term, p.service.opts.NowMs()
 	if t.dueMs > nowMs {
 		return nil
 	}

@@ -54,18 +54,24 @@ func (p *partition) serveRetention(w *worker) error {
 
 // carry appends copies of the first messages that wait below an offset.
 func (p *partition) carry(w *worker, below int64) error {
-	log, x := p.store.log, p.store.index
-	w.messages = w.messages[:0]
-	for source := range x.Sources() {
-		if source >= below || len(w.messages) == carryMessages {
-			break
-		}
-		w.messages = append(w.messages, message{source: source})
-	}
-	n, err := w.loadUpTo(log, w.messages, carryBytes)
-	if err != nil {
+	if _, err := p.loadSources(w, 0, below); err != nil {
 		return err
 	}
-	w.messages = w.messages[:n]
 	return p.copyMessages(w, mark.Carried, func(*message) { p.service.stats.carried.Add(1) })
+}
+
+// loadSources sets w.messages to the first n waiting messages whose sources are in [from, to), as many as one round carries.
+func (p *partition) loadSources(w *worker, from, to int64) (n int, err error) {
+	w.messages = w.messages[:0]
+	for source := range p.store.index.Sources() {
+		if source >= to || len(w.messages) == carryMessages {
+			break
+		}
+		if source >= from {
+			w.messages = append(w.messages, message{source: source})
+		}
+	}
+	n, err = w.loadUpTo(p.store.log, w.messages, carryBytes)
+	w.messages = w.messages[:n]
+	return n, err
 }

@@ -25,6 +25,7 @@ type Replicas interface {
 type Options struct {
 	Image    func() *meta.Image
 	Replicas Replicas
+	NowMs    func() int64 // the cluster's time
 	Logger   *slog.Logger
 }
 

@@ -3,7 +3,6 @@ package delay
 import (
 	"slices"
 	"sync/atomic"
-	"time"
 )
 
 // LatenessBoundsMs are the upper bounds of the buckets of Stats.Lateness, apart from the last bucket.
@@ -43,7 +42,7 @@ func (s *Service) Stats() Stats {
 		out.Lateness[i] = c.lateness[i].Load()
 		out.Released += out.Lateness[i]
 	}
-	nowMs := time.Now().UnixMilli()
+	nowMs := s.opts.NowMs()
 	for _, p := range s.current() {
 		out.Waiting += p.published.waiting.Load()
 		if p.published.failing.Load() {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"time"
 
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
@@ -103,7 +102,7 @@ func (s *store) trim() {
 	s.start = start
 	n := s.index.RemoveBelow(start)
 	if n > 0 {
-		s.saveMs = min(s.saveMs, time.Now().UnixMilli()+saveIntervalMs) // frees their entries' disk space
+		s.saveMs = min(s.saveMs, s.service.opts.NowMs()+saveIntervalMs) // frees their entries' disk space
 	}
 }
 
@@ -116,7 +115,7 @@ func (s *store) update(w *worker, highWatermark int64, leads bool) (nextMs int64
 		return never, nil
 	}
 	nextMs = s.reread(w)
-	x, nowMs := s.index, time.Now().UnixMilli()
+	x, nowMs := s.index, s.service.opts.NowMs()
 	if x.End = max(x.End, s.start); x.End < highWatermark {
 		from := x.End
 		s.saveMs = min(s.saveMs, nowMs+saveIntervalMs)
@@ -229,7 +228,7 @@ func (s *store) endSave() error {
 		if !s.saveFailed && !errors.Is(err, segment.ErrClosed) && s.ctx.Err() == nil {
 			s.logger.Warn("failed to save the index of delayed messages; will retry", "err", err)
 		}
-		s.saveMs = time.Now().UnixMilli() + saveIntervalMs
+		s.saveMs = s.service.opts.NowMs() + saveIntervalMs
 	}
 	s.saveFailed = err != nil
 	return nil

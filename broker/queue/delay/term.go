@@ -1,8 +1,6 @@
 package delay
 
 import (
-	"time"
-
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
 	"millrace/segment"
@@ -19,10 +17,14 @@ type term struct {
 	turn     int   // the writer that goes first
 	prefetch prefetch
 	hold     holdRequest
+
+	schedules scheduleCheck
 }
 
 // writers are the reasons to append a round of marks. They take turns, so that none starves another.
-var writers = [...]func(*partition, *worker) error{(*partition).release, (*partition).serveWrite, (*partition).serveRetention}
+var writers = [...]func(*partition, *worker) error{
+	(*partition).release, (*partition).serveWrite, (*partition).serveRetention, (*partition).reschedule,
+}
 
 // lead does the leader's part of a step, and returns when it has more to do.
 func (p *partition) lead(w *worker) (nextMs int64, err error) {
@@ -32,7 +34,7 @@ func (p *partition) lead(w *worker) (nextMs int64, err error) {
 		return never, err
 	}
 	p.serveReads()
-	if time.Now().UnixMilli() < p.failure.retryMs {
+	if p.service.opts.NowMs() < p.failure.retryMs {
 		return p.failure.retryMs, nil
 	}
 	for i := 0; i < len(writers) && x.End >= t.marksEnd; i++ {
@@ -45,6 +47,9 @@ func (p *partition) lead(w *worker) (nextMs int64, err error) {
 	}
 	if nextMs, err = p.prefetch(w); x.End >= t.marksEnd { // otherwise the high watermark brings the next step
 		nextMs = min(nextMs, max(t.dueMs, 1))
+		if t.schedules.phase != checkDone {
+			nextMs = atOnce
+		}
 	}
 	return nextMs, err
 }
@@ -62,7 +67,7 @@ func (p *partition) appendMarks(w *worker, kind mark.Kind, messages []message, a
 	if t := p.service.opts.Image().TopicByID(p.replica.TopicID); t != nil {
 		limit = min(limit, int(t.Config.MaxMessageBytes))
 	}
-	nowMs := time.Now().UnixMilli()
+	nowMs := p.service.opts.NowMs()
 	for len(messages) > 0 {
 		n := w.fill(kind, messages, limit, nowMs)
 		if w.builder.Len() == 0 {

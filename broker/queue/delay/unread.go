@@ -3,7 +3,6 @@ package delay
 import (
 	"errors"
 	"syscall"
-	"time"
 
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -33,7 +32,7 @@ func (s *store) replicated() bool { return len(s.replica.State().Replicas) > 1 }
 // skipCorruptRange moves the index past the corrupt range at its end, and reports whether it has. A skipped mark may have a
 // message released again, so a follower always waits for the repair, and a leader does so for a while.
 func (s *store) skipCorruptRange(leads bool) (skipped bool, err error) {
-	x, u, nowMs := s.index, &s.unread, time.Now().UnixMilli()
+	x, u, nowMs := s.index, &s.unread, s.service.opts.NowMs()
 	if u.blockedMs == 0 || u.blockedAt != x.End {
 		u.blockedAt, u.blockedMs = x.End, nowMs
 	}
@@ -95,7 +94,7 @@ func (s *store) setAside(messages []message) {
 // reread tries one of the unread offsets in turn, and has the index rebuilt if it has been repaired. It returns when to try
 // the next.
 func (s *store) reread(w *worker) (nextMs int64) {
-	u, nowMs := &s.unread, time.Now().UnixMilli()
+	u, nowMs := &s.unread, s.service.opts.NowMs()
 	offset, ok := s.index.NextUnread(u.rereadFrom)
 	if !ok {
 		offset, ok = s.index.NextUnread(0)

@@ -27,6 +27,7 @@ type Options struct {
 	Image   func() *meta.Image
 	Replica func(topic string, index int32) (*replication.Partition, error)
 	Indexes *keyindex.Service
+	NowMs   func() int64 // the cluster's time
 	// ShareState returns the state of a record in a share group. r has no value, and is empty if the record is deleted.
 	ShareState func(ctx context.Context, group string, p *replication.Partition, offset int64, r *batch.Record) (trace.GroupState, error)
 }
@@ -78,7 +79,7 @@ func (s *Service) open(topic string, partition int32) (*source, error) {
 		return nil, kerr.NotLeaderForPartition
 	}
 	rules := visible.Of(t.Config).WithFilter(named.Config.ViewFilter)
-	src := &source{Partition: p, topic: t, view: named != t, rules: rules, nowMs: time.Now().UnixMilli(), stable: p.LastStableOffset()}
+	src := &source{Partition: p, topic: t, view: named != t, rules: rules, nowMs: s.opts.NowMs(), stable: p.LastStableOffset()}
 	src.end, err = p.LatestOffset(-1)
 	return src, err
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"millrace/broker/queue/header"
 	"millrace/broker/share/window"
@@ -65,7 +64,7 @@ func (j *job) build(maxBytes int, o oversized) (batch.Batch, error) {
 	cfg := &j.opts.Image().GroupConfig(j.group).Share
 	b := &builder{
 		Builder: batch.NewBuilder(), job: j, maxBytes: maxBytes, oversized: o, copyHeaders: cfg.DeadLetterCopyHeaders,
-		nowMs: time.Now().UnixMilli(), ranges: j.ranges, next: j.ranges[0].First,
+		nowMs: j.opts.Now().UnixMilli(), ranges: j.ranges, next: j.ranges[0].First,
 	}
 	for !b.full {
 		if !cfg.DeadLetterCopyRecord && !cfg.DeadLetterCopyHeaders {

@@ -42,6 +42,7 @@ type Options struct {
 	AwaitCurrent func(context.Context) error
 	// Slots is a semaphore that bounds the batches that are being decompressed.
 	Slots  chan struct{}
+	Now    func() time.Time // the cluster's time, for timestamps
 	Logger *slog.Logger
 }
 
