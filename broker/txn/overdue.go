@@ -11,7 +11,7 @@ func (s *Service) Outages() []coordinator.Outage { return s.runtime.Outages() }
 
 // Overdue counts the transactions whose outcome was decided at least d ago, and that still lack a marker.
 func (s *Service) Overdue(d time.Duration) (n int) {
-	limitMs := s.opts.Now().Add(-d).UnixMilli()
+	limitMs := s.opts.ClusterTime().Add(-d).UnixMilli()
 	for _, sh := range s.runtime.Machines() {
 		sh.Lock()
 		for id := range sh.active {
