@@ -27,7 +27,7 @@ func (b *Broker) startCleaner() {
 			if p == nil || p.Log() != l {
 				return 0 // the log is being opened, moved or deleted
 			}
-			if !b.mayDeleteFiles() {
+			if !b.mayDelete() {
 				return 0
 			}
 			return p.LastStableOffset() // in any role: only committed records are safe from truncation

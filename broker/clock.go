@@ -2,8 +2,10 @@ package broker
 
 import (
 	"encoding/json"
+	"time"
 
 	"millrace/broker/clock"
+	"millrace/broker/condition"
 	"millrace/broker/http"
 	"millrace/broker/meta"
 	"millrace/replication/isr"
@@ -43,12 +45,8 @@ func (c heartbeatClock) Compare(broker int32, text json.RawMessage) json.RawMess
 }
 
 // mayDelete reports whether this broker may delete data by a policy. One that has lost the controller may not, because
-// the policy may have changed. mayDelete takes no lock, and is out of date for a moment after a pause of the process. That
-// is enough for a coordinator, whose deletions must be committed.
-func (b *Broker) mayDelete() bool { return b.serving.Load() && b.client.Standing() == isr.Current }
-
-// mayDeleteFiles is like mayDelete, but never out of date. It may run callbacks of partitions, so no lock may be held.
-func (b *Broker) mayDeleteFiles() bool { return b.serving.Load() && b.client.ControllerReachable() }
+// the policy may have changed.
+func (b *Broker) mayDelete() bool { return b.serving.Load() && b.client.IsCurrent() }
 
 // expiryMs returns the time by which coordinators and compaction delete, or 0 while they may not.
 func (b *Broker) expiryMs() int64 {
@@ -60,7 +58,7 @@ func (b *Broker) expiryMs() int64 {
 
 // retentionScope leaves the deletion by age to a partition's leader, whose log start offset the followers adopt.
 func (b *Broker) retentionScope(l *segment.Log) segment.RetentionScope {
-	if !b.mayDeleteFiles() {
+	if !b.mayDelete() {
 		return segment.RetentionSuspended
 	}
 	if p := b.replicas.Partition(l.Topic(), l.Partition()); p == nil || p.Log() != l || p.Role() != isr.Leader {
@@ -81,6 +79,16 @@ func clockMetrics(read func() clock.Status) []http.Metric {
 			}
 			return 0
 		}),
+	}
+}
+
+// checkClock adds a warning, because the other nodes make up for a wrong clock.
+func checkClock(l *condition.List, s clock.Status) {
+	switch s.Trust {
+	case clock.Wrong:
+		l.Add(condition.New(condition.Warning, condition.ClockWrong, "the system clock is off by %v, and is not used; correct it", s.Offset.Round(time.Second)))
+	case clock.Disputed:
+		l.Add(condition.New(condition.Warning, condition.ClockWrong, "the nodes' clocks differ, and no majority agrees; correct the wrong one"))
 	}
 }
 

@@ -37,6 +37,7 @@ func (b *Broker) conditions() condition.List {
 		return l
 	}
 	checkOpenFiles(&l)
+	checkClock(&l, b.clock.Status())
 	b.tls.check(&l, time.Now())
 	if b.controller != nil {
 		b.checkElections(&l)

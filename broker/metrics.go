@@ -39,7 +39,7 @@ func (b *Broker) metrics(version string) []http.Metric {
 	rows = append(rows, b.storageMetrics()...)
 	rows = append(rows, b.authorizationMetrics()...)
 	rows = append(rows, b.tls.metrics()...)
-	rows = append(rows, clockMetrics(b.ClockStatus)...)
+	rows = append(rows, clockMetrics(b.clock.Status)...)
 	rows = append(rows, http.Value("node_authentication_failures_total", "Connections that claimed to come from a node and were refused.", http.Counter, b.nodes.Refusals))
 	rows = append(rows, quorumMetrics(b.meta.Quorum().Status)...)
 	rows = append(rows, quotaMetrics(b.quotas.Stats)...)

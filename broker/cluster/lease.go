@@ -12,7 +12,8 @@ import (
 // lease runs an isr.Lease on the real clock. The zero value is current, as befits a broker that has just caught up with
 // the controller and leads nothing yet.
 type lease struct {
-	standing atomic.Uint32 // an isr.Standing, written under mu
+	standing atomic.Uint32             // an isr.Standing, written under mu
+	until    atomic.Pointer[time.Time] // when the lease ends; nil before start
 
 	mu      sync.Mutex
 	state   *isr.Lease // nil before start
@@ -26,7 +27,7 @@ func (l *lease) start(session time.Duration, changed func(from, to isr.Standing)
 	defer l.mu.Unlock()
 	duration := election.Timeouts{Session: session}.Lease()
 	l.state, l.origin, l.changed = isr.NewLease(0, duration), time.Now(), changed
-	l.expiry = time.AfterFunc(duration, func() { l.review() })
+	l.expiry = time.AfterFunc(duration, func() { l.update(func(*isr.Lease, time.Duration) {}) })
 }
 
 func (l *lease) stop() {
@@ -38,29 +39,27 @@ func (l *lease) stop() {
 	}
 }
 
-// update applies an event, and returns the standing after it has been announced. It does nothing before start.
-func (l *lease) update(event func(s *isr.Lease, now time.Duration)) isr.Standing {
+// update applies an event, and announces a change of the standing. It does nothing before start.
+func (l *lease) update(event func(s *isr.Lease, now time.Duration)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.state == nil {
-		return isr.Current
+		return
 	}
 	now := time.Since(l.origin)
 	event(l.state, now)
-	to := l.state.Standing(now)
 	if l.changed == nil {
-		return to
+		return
 	}
+	l.until.Store(new(l.origin.Add(l.state.Expiry())))
 	if left := l.state.Expiry() - now; left > 0 {
 		l.expiry.Reset(left)
 	}
+	to := l.state.Standing(now)
 	if from := isr.Standing(l.standing.Swap(uint32(to))); from != to {
 		l.changed(from, to)
 	}
-	return to
 }
-
-func (l *lease) review() isr.Standing { return l.update(func(*isr.Lease, time.Duration) {}) }
 
 func (l *lease) metadataLag() (lag time.Duration) {
 	l.update(func(s *isr.Lease, now time.Duration) { lag = s.MetadataLag(now) })
@@ -76,9 +75,10 @@ func (c *Client) Standing() isr.Standing {
 	return isr.Current
 }
 
-// ControllerReachable reports whether the standing is current at this very moment. Event loops must not call it.
-func (c *Client) ControllerReachable() bool {
-	return c.opts.Store.Alone() || c.lease.review() == isr.Current
+// IsCurrent reports whether the standing is current at this very moment. It neither blocks nor takes a lock.
+func (c *Client) IsCurrent() bool {
+	until := c.lease.until.Load()
+	return c.opts.Store.Alone() || c.Standing() == isr.Current && (until == nil || time.Now().Before(*until))
 }
 
 // WhyNotCurrent explains a standing other than isr.Current to an operator, and otherwise returns "".

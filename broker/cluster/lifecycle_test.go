@@ -61,7 +61,7 @@ func TestControlledShutdownHandsOverLeadership(t *testing.T) {
 	c.start(1, 2)
 	n := c.nodes[2]
 	c.create(n, "orders", 2, 1)
-	if !n.ControllerReachable() {
+	if !n.IsCurrent() {
 		t.Error("the controller is not reachable")
 	}
 	check(t, n.lifecycle.ControlledShutdown(c.ctx))
@@ -77,7 +77,7 @@ func TestControlledShutdownGivesUpWithoutAQuorum(t *testing.T) {
 	if err := c.nodes[2].lifecycle.ControlledShutdown(c.ctx); err == nil || c.ctx.Err() != nil {
 		t.Errorf("got %v", err)
 	}
-	c.eventually("the controller is unreachable", func() bool { return !c.nodes[2].ControllerReachable() })
+	c.eventually("the controller is unreachable", func() bool { return !c.nodes[2].IsCurrent() })
 }
 
 func TestKilledControllerIsFencedByItsSuccessor(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -175,6 +176,9 @@ func (k clockCase) run(t *testing.T, offset time.Duration) {
 		want = clock.Disputed
 	}
 	c.Await("the node distrusts its clock", func() bool { return wrong.ClockStatus().Trust == want })
+	if _, metrics := wrong.Get("/metrics"); !strings.Contains(metrics, `kind="clock-wrong"`) {
+		t.Error("the node reports no condition about its clock")
+	}
 
 	wrong.SetClockOffset(0)
 	c.Await("every clock is trusted", func() bool {

@@ -33,6 +33,7 @@ const (
 	DirStalled          Kind = "dir-stalled"
 	DirFull             Kind = "dir-full"
 	OutOfFiles          Kind = "out-of-files"
+	ClockWrong          Kind = "clock-wrong"
 	CertificateExpiry   Kind = "certificate-expiry"
 	CertificateReload   Kind = "certificate-reload"
 	ReplicaOffline      Kind = "replica-offline" // the Subject of these seven is the partition
