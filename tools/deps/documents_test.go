@@ -246,3 +246,39 @@ func TestTheSourceIsFinished(t *testing.T) {
 		}
 	}
 }
+
+var (
+	testName        = regexp.MustCompile("`(Test[A-Z]\\w*)`")
+	testDeclaration = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+)
+
+func TestEveryDocumentedFaultHasATest(t *testing.T) {
+	declared := map[string]bool{}
+	err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		for _, m := range testDeclaration.FindAllSubmatch(source, -1) {
+			declared[string(m[1])] = true
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(readDocument(t, "docs/durability.md"), "## When something fails")
+	section, _, found := strings.Cut(section, "\n## ")
+	if !found {
+		t.Fatal("docs/durability.md lacks the section on faults")
+	}
+	for row := range strings.Lines(section) {
+		if !strings.HasPrefix(row, "| ") || strings.HasPrefix(row, "| Fault |") {
+			continue
+		}
+		names := testName.FindAllStringSubmatch(row, -1)
+		if len(names) == 0 || slices.ContainsFunc(names, func(m []string) bool { return !declared[m[1]] }) {
+			t.Errorf("this row names no test, or one that does not exist: %s", row)
+		}
+	}
+}
