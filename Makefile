@@ -72,7 +72,7 @@ test-packages: dist image-files
 
 ## test: run test-go, test-clients, test-crash, test-diskfull and two minutes of test-cluster
 test: test-go test-clients test-crash test-diskfull
-	$(MAKE) --no-print-directory test-cluster ARGS="--limit 100s"
+	$(MAKE) --no-print-directory test-cluster ARGS="--limit 90s"
 
 ## test-go: run go vet and the Go tests, with the io_uring and pwritev2 engines
 test-go:
@@ -115,9 +115,10 @@ test-crash: build
 test-diskfull: build
 	tools/test/diskfull/run.sh $(DISKFULL_ROUNDS)
 
-## test-cluster: run three nodes under load through 100 kills, pauses, wiped disks and network partitions
-test-cluster: build
+## test-cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")
+test-cluster:
 	tools/deps/install
+	tools/test/clients/install.sh
 	go run ./tools/test/cluster $(ARGS)
 
 # before-issue names the last commit before the work on issue $1. build-commit builds commit $1 as the file $2.
@@ -133,7 +134,7 @@ test-upgrade: build
 ifndef OLD_BIN
 	$(call build-commit,$(FROM),bin/millrace-old)
 endif
-	go run ./tools/test/cluster --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
+	go run ./tools/test/cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
 
 ## test-grow: grow and shrink a cluster under load with the README's commands; then again with kills during the moves
 .PHONY: test-grow

@@ -143,9 +143,9 @@ const rules = `
 	tools/test/program < tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
 	tools/test/rig/history < tools/test/rig;
 	tools/test/program tools/test/rig < tools/test/monitoring;
-	tools/test/rig < tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership;
+	tools/test/rig < tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/defaults;
 	tools/test/rig broker/client/waiting < tools/test/rig/delay;
-	tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/delay < tools/test/cluster;
+	tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/delay tools/test/rig/defaults < tools/test/cluster;
 	tools/invariant < docs/examples/...;
 	tools/test/rig net/certs < tools/test/rig/logins;
 	tools/test/rig/logins < tools/test/clients/... tools/test/conformance/...;

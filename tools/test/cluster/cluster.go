@@ -4,258 +4,305 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/test/rig"
+	"millrace/tools/test/rig/defaults"
 	"millrace/tools/test/rig/delay"
 	"millrace/tools/test/rig/membership"
 	"millrace/tools/test/rig/queue"
 )
 
-const nodeCount = 3
+// pollInterval separates the attempts of a wait that costs the nodes some work.
+const pollInterval = 200 * time.Millisecond
 
-// node is one process, which is both a broker and a controller.
-type node struct {
-	id      int32
-	data    string
-	process *rig.Broker
-	network network
+type cluster struct {
+	topology topology
+	// program is the one that the nodes start with, and the one that runs commands.
+	program  string
+	network  network
+	nodes    []*node   // nodes[i] has the ID i+1
+	security *security // nil: plaintext
+	timeline *log.Logger
+	monitor  *monitor
 }
 
-func (n *node) start() error { return errors.Join(n.network.setRunning(n.id, true), n.process.Start()) }
-
-// install makes the node run a program from its next start on.
-func (n *node) install(program string) error {
-	path, err := filepath.Abs(program)
+// prepare creates the network, the disks and the nodes' files. Call close even if it fails.
+func (c *cluster) prepare(j job, s schedule, secure bool) (err error) {
+	if j.Namespaces {
+		c.network, err = newNamespaceNetwork(c.topology.all())
+	} else {
+		c.network, err = newProxyNetwork(c.topology.all())
+	}
+	if err == nil && secure {
+		c.security, err = newSecurity(j.Dir, c.network, c.topology.all())
+	}
+	if err == nil && j.Disks {
+		err = mountImageDir(j.Dir)
+	}
 	if err != nil {
 		return err
 	}
-	_ = os.Remove(n.data + ".bin") // there is none at first
-	return os.Symlink(path, n.data+".bin")
-}
-
-func (n *node) kill() error {
-	return errors.Join(n.checkRunning(), n.process.Kill(), n.network.setRunning(n.id, false))
-}
-
-func (n *node) stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
-	defer cancel()
-	return errors.Join(n.process.Stop(ctx), n.network.setRunning(n.id, false))
-}
-
-func (n *node) signal(s syscall.Signal) error { return syscall.Kill(n.process.PID(), s) }
-
-// checkRunning returns an error if the process has exited although the test did not end it.
-func (n *node) checkRunning() error {
-	select {
-	case <-n.process.Ended():
-		if n.process.PID() != 0 {
-			return n.process.Explain(fmt.Errorf("node %d has exited by itself", n.id))
+	disks := []diskChoice{dataDisk}
+	if s.metadataDisk {
+		disks = append(disks, metadataDisk)
+	}
+	for _, id := range c.topology.all() {
+		n := &node{cluster: c, id: id, addr: c.network.addresses(id).client, base: filepath.Join(j.Dir, fmt.Sprint("node", id))}
+		c.nodes = append(c.nodes, n)
+		for _, name := range disks {
+			d, err := newDisk(j, fmt.Sprintf("node%d-%s", id, name))
+			if err != nil {
+				return err
+			}
+			n.disks = append(n.disks, d)
 		}
-	default:
+		if err := c.configure(n); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// others returns the IDs of the other two nodes.
-func (n *node) others() (int32, int32) { return n.id%nodeCount + 1, (n.id+1)%nodeCount + 1 }
-
-type cluster struct {
-	network  network
-	nodes    []*node   // nodes[i] has the ID i+1
-	security *security // nil: plaintext
-}
-
-// startCluster starts the nodes with their files in dir, and returns when each knows all three.
-func startCluster(ctx context.Context, binary, dir string, secure bool) (c *cluster, err error) {
-	c = &cluster{}
-	if inPrivateNamespace() {
-		c.network, err = newNamespaceNetwork()
-	} else {
-		c.network, err = newProxyNetwork()
-	}
-	if err == nil && secure {
-		c.security, err = newSecurity(dir, c.network)
-	}
-	if err != nil {
-		return nil, err
-	}
-	for id := int32(1); id <= nodeCount; id++ {
-		base := filepath.Join(dir, fmt.Sprint("node", id))
-		command := fmt.Sprintf("%s%s.bin serve --config %s.properties", c.network.commandPrefix(id), base, base)
-		n := &node{id, base, rig.NewCommand(command, base+".log", c.network.addresses(id).client), c.network}
-		c.nodes = append(c.nodes, n)
-		if err := errors.Join(os.WriteFile(base+".properties", []byte(c.properties(n)), 0o644), n.install(binary), n.start()); err != nil {
-			return nil, err
-		}
-	}
-	if err = c.awaitInSync(ctx); err == nil && secure {
-		err = c.security.admitWorkload(ctx, c)
-	}
-	return c, err
-}
-
-func (c *cluster) properties(n *node) string {
-	var voters []string
-	for id := int32(1); id <= nodeCount; id++ {
-		voters = append(voters, fmt.Sprintf("%d@%s", id, c.network.addresses(id).publicController))
-	}
-	a := c.network.addresses(n.id)
-	lines := []string{
-		fmt.Sprint("node.id=", n.id),
-		"log.dirs=" + n.data,
-		"controller.listener.names=CONTROLLER",
-		"controller.quorum.voters=" + strings.Join(voters, ","),
+// configure writes the files of a node, and sets its flags.
+func (c *cluster) configure(n *node) error {
+	lines := slices.Concat([]string{
 		"http.listen=",
 		"group.initial.rebalance.delay.ms=0",
 		fmt.Sprint("offsets.topic.num.partitions=", rig.AuditGroups),
-		"transaction.state.log.num.partitions=3",
+		fmt.Sprint("transaction.state.log.num.partitions=", defaults.Coordinators),
 		"share.coordinator.state.topic.num.partitions=3",
 		"leader.imbalance.check.interval.seconds=2",
+	}, queue.BrokerSettings, membership.BrokerSettings, delay.BrokerSettings, defaults.BrokerSettings)
+	n.flags = []string{"--config", n.base + ".properties", "--data-dir", n.disks[0].logDir()}
+	for _, d := range n.chosenDisks(metadataDisk) {
+		n.flags = append(n.flags, "--set", "metadata.log.dir="+d.logDir()) // --data-dir would override the file
 	}
-	lines = slices.Concat(lines, queue.BrokerSettings, membership.BrokerSettings, delay.BrokerSettings)
-	if c.security != nil {
-		return strings.Join(append(lines, c.security.properties(n.id)...), "\n") + "\n"
+	switch {
+	case !c.topology.grown:
+		lines = append(lines, c.memberProperties(n.id)...)
+	case n.id == 1:
+		n.flags = append(n.flags, "--listen", n.addr)
+	default:
+		n.flags = append(n.flags, "--listen", n.addr, "--join", c.node(1).addr)
 	}
-	listeners := "listeners=PLAINTEXT://" + a.client + ",CONTROLLER://" + a.controller
-	if a.replication != a.client {
-		listeners += ",REPLICATION://" + a.replication
+	return errors.Join(os.WriteFile(n.base+".properties", []byte(strings.Join(lines, "\n")+"\n"), 0o644), n.install(c.program), n.setClock(0))
+}
+
+// memberProperties returns the configs that make a node a member of a cluster that is not grown.
+func (c *cluster) memberProperties(id int32) []string {
+	var voters []string
+	for _, voter := range sequence(1, c.topology.voters) {
+		voters = append(voters, fmt.Sprintf("%d@%s", voter, c.network.addresses(voter).publicController))
+	}
+	lines := []string{
+		fmt.Sprint("node.id=", id),
+		"process.roles=" + c.topology.roles(id),
+		"listeners=" + strings.Join(c.listeners(id), ","),
+		"controller.listener.names=CONTROLLER",
+		"controller.quorum.voters=" + strings.Join(voters, ","),
+	}
+	a := c.network.addresses(id)
+	switch {
+	case c.security != nil:
+		lines = append(lines, c.security.properties(id)...)
+	case a.replication != a.client && id >= c.topology.firstBroker:
 		lines = append(lines,
 			"advertised.listeners=PLAINTEXT://"+a.client+",REPLICATION://"+a.publicReplication,
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,REPLICATION:PLAINTEXT",
 			"inter.broker.listener.name=REPLICATION")
 	}
-	return strings.Join(append(lines, listeners), "\n") + "\n"
+	return lines
 }
 
-// node returns the node with an ID, unless the search for that ID has failed.
-func (c *cluster) node(id int32, err error) (*node, error) {
+// listeners returns those of a node of a cluster that is not grown, as NAME://HOST:PORT.
+func (c *cluster) listeners(id int32) (listeners []string) {
+	a := c.network.addresses(id)
+	switch {
+	case id < c.topology.firstBroker:
+	case c.security != nil:
+		listeners = c.security.brokerListeners(id)
+	case a.replication != a.client:
+		listeners = []string{"PLAINTEXT://" + a.client, "REPLICATION://" + a.replication}
+	default:
+		listeners = []string{"PLAINTEXT://" + a.client}
+	}
+	if id <= c.topology.voters {
+		listeners = append(listeners, "CONTROLLER://"+a.controller)
+	}
+	return listeners
+}
+
+// start starts the nodes, and returns when they are in sync.
+func (c *cluster) start(ctx context.Context) (err error) {
+	if c.topology.grown {
+		err = c.grow(ctx)
+	} else {
+		err = forEach(c.nodes, (*node).start)
+	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return c.nodes[id-1], nil
+	if err := c.awaitInSync(ctx); err != nil || c.security == nil {
+		return err
+	}
+	return c.security.admitWorkload(ctx, c)
 }
 
-// bootstrap returns the client addresses, separated by commas.
-func (c *cluster) bootstrap() string {
-	var all []string
-	for _, n := range c.nodes {
-		all = append(all, n.process.Addr)
+// grow forms the cluster with the commands of the README.
+func (c *cluster) grow(ctx context.Context) error {
+	commandsAfter := map[int32][]string{
+		1: {"topic create events"},
+		3: {"cluster voter add 2 3", "topic alter --all --replicas 3"},
+		5: {"cluster balance"},
 	}
-	return strings.Join(all, ",")
-}
-
-// CheckRunning implements rig.Nodes.
-func (c *cluster) CheckRunning() error {
 	for _, n := range c.nodes {
-		if err := n.checkRunning(); err != nil {
+		if err := n.start(); err != nil {
 			return err
+		}
+		if err := n.awaitReady(ctx); err != nil {
+			return err
+		}
+		for _, line := range commandsAfter[n.id] {
+			if output, err := c.cli(ctx, c.node(1).addr, line); err != nil {
+				return fmt.Errorf("millrace %s: %w: %s", line, err, output)
+			}
 		}
 	}
 	return nil
 }
 
-func (c *cluster) eventually(ctx context.Context, f func(context.Context) error) error {
-	return rig.Eventually(ctx, c, f)
+func (c *cluster) node(id int32) *node { return c.nodes[id-1] }
+
+func (c *cluster) brokers() []*node { return c.nodes[c.topology.firstBroker-1:] }
+
+// bootstrap returns the client addresses, separated by commas.
+func (c *cluster) bootstrap() string {
+	var all []string
+	for _, n := range c.brokers() {
+		all = append(all, n.addr)
+	}
+	return strings.Join(all, ",")
 }
 
-// awaitInSync waits until every node reports three live brokers and a full ISR for every partition.
+// cli runs a command of the program as a super user, and returns its output.
+func (c *cluster) cli(ctx context.Context, brokers, line string) (string, error) {
+	args := slices.Concat(strings.Fields(line), []string{"--brokers", brokers}, c.security.adminFlags())
+	output, err := exec.CommandContext(ctx, c.program, args...).CombinedOutput()
+	return strings.TrimSpace(string(output)), err
+}
+
+// CheckRunning implements rig.Nodes.
+func (c *cluster) CheckRunning() error { return forEach(c.nodes, (*node).supervise) }
+
+func (c *cluster) eventually(ctx context.Context, f func(context.Context) error) error {
+	return rig.Eventually(ctx, c, func(ctx context.Context) error {
+		err := f(ctx)
+		if err != nil {
+			time.Sleep(pollInterval)
+		}
+		return err
+	})
+}
+
+// awaitInSync waits until every broker reports that all brokers are live, and a full ISR for every partition.
 func (c *cluster) awaitInSync(ctx context.Context) error {
-	return c.eventually(ctx, func(ctx context.Context) error {
-		for _, n := range c.nodes {
-			m, err := rig.Ask[*kmsg.MetadataResponse](ctx, n.process.Addr, kmsg.NewPtrMetadataRequest())
-			if err != nil {
+	err := c.eventually(ctx, func(ctx context.Context) error {
+		for _, n := range c.brokers() {
+			if err := c.checkInSync(ctx, n); err != nil {
 				return err
-			}
-			if len(m.Brokers) != nodeCount {
-				return fmt.Errorf("node %d knows %d live brokers", n.id, len(m.Brokers))
-			}
-			for _, t := range m.Topics {
-				for _, p := range t.Partitions {
-					if len(p.ISR) != nodeCount {
-						return fmt.Errorf("node %d says that %s-%d has leader %d and ISR %v", n.id, *t.Topic, p.Partition, p.Leader, p.ISR)
-					}
-				}
 			}
 		}
 		return nil
 	})
+	if err != nil {
+		return fmt.Errorf("the cluster is not in sync: %w", err)
+	}
+	return nil
 }
 
-// awaitFenced waits until the other nodes no longer list the victim as a live broker.
-func (c *cluster) awaitFenced(ctx context.Context, victim *node) error {
-	a, _ := victim.others()
-	return c.eventually(ctx, func(ctx context.Context) error {
-		m, err := rig.Ask[*kmsg.MetadataResponse](ctx, c.nodes[a-1].process.Addr, kmsg.NewPtrMetadataRequest())
-		if err == nil && slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == victim.id }) {
-			err = fmt.Errorf("node %d still lists node %d as live", a, victim.id)
-		}
+func (c *cluster) checkInSync(ctx context.Context, n *node) error {
+	m, err := rig.Ask[*kmsg.MetadataResponse](ctx, n.addr, kmsg.NewPtrMetadataRequest())
+	if err != nil {
 		return err
-	})
-}
-
-func (c *cluster) leaderOf(ctx context.Context, topic string, partition int32) (leader *node, err error) {
-	err = c.eventually(ctx, func(ctx context.Context) error {
-		m, err := rig.Ask[*kmsg.MetadataResponse](ctx, c.nodes[0].process.Addr, kmsg.NewPtrMetadataRequest())
-		if err != nil {
-			return err
-		}
-		for _, t := range m.Topics {
-			for _, p := range t.Partitions {
-				if *t.Topic == topic && p.Partition == partition && p.Leader > 0 {
-					leader = c.nodes[p.Leader-1]
-					return nil
-				}
+	}
+	var live []int32
+	for _, b := range m.Brokers {
+		live = append(live, b.NodeID)
+	}
+	if setOf(live...) != setOf(c.topology.brokers()...) {
+		return fmt.Errorf("node %d knows the live brokers %v", n.id, live)
+	}
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 || len(p.ISR) != replicationFactor || len(p.Replicas) != replicationFactor {
+				return fmt.Errorf("node %d says that %s-%d has leader %d, replicas %v and ISR %v", n.id, *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
 			}
 		}
-		return fmt.Errorf("%s-%d has no leader", topic, partition)
-	})
-	return leader, err
+	}
+	return nil
 }
 
-// controller returns the leader of the metadata quorum.
-func (c *cluster) controller(ctx context.Context) (leader *node, err error) {
+// metadata asks the first broker.
+func (c *cluster) metadata(ctx context.Context) (m *kmsg.MetadataResponse, err error) {
 	err = c.eventually(ctx, func(ctx context.Context) error {
-		id, _, err := rig.Quorum(ctx, c.nodes[0].process.Addr)
-		if err == nil {
-			leader = c.nodes[id-1]
-		}
+		m, err = rig.Ask[*kmsg.MetadataResponse](ctx, c.brokers()[0].addr, kmsg.NewPtrMetadataRequest())
 		return err
 	})
-	return leader, err
+	return m, err
 }
 
-func (c *cluster) compareReplicas(moreTopics ...string) (total int64, err error) {
-	var logDirs []string
-	for _, n := range c.nodes {
-		logDirs = append(logDirs, n.data)
+// observe returns the layout and the active controller of a cluster that is in sync.
+func (c *cluster) observe(ctx context.Context) (l layout, controller int32, err error) {
+	m, err := c.metadata(ctx)
+	if err != nil {
+		return l, 0, err
 	}
-	return rig.CompareReplicas(logDirs, moreTopics...)
+	l.topology = c.topology
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			l.replicas = append(l.replicas, p.Replicas)
+		}
+	}
+	err = c.eventually(ctx, func(ctx context.Context) error {
+		controller, l.voters, err = rig.Quorum(ctx, c.brokers()[0].addr)
+		return err
+	})
+	return l, controller, err
 }
 
-// stop shuts all nodes down at the same time.
-func (c *cluster) stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
-	defer cancel()
-	errs := make([]error, nodeCount)
-	var wg sync.WaitGroup
-	for i, n := range c.nodes {
-		wg.Go(func() { errs[i] = n.process.Stop(ctx) })
+// together calls f for all values at the same time, and returns the errors of all calls.
+func together[T any](values []T, f func(T) error) error {
+	errs := make([]error, len(values))
+	var running sync.WaitGroup
+	for i, v := range values {
+		running.Go(func() { errs[i] = f(v) })
 	}
-	wg.Wait()
+	running.Wait()
 	return errors.Join(errs...)
 }
 
-func (c *cluster) close() {
+// close ends the nodes. No fault may be active. With keep, the log dirs stay in the job's directory.
+func (c *cluster) close(keep bool) {
 	for _, n := range c.nodes {
-		_ = n.kill() // the run's outcome is already known
+		_ = n.signal(syscall.SIGSTOP) // no node may react to the death of another
+	}
+	for _, n := range c.nodes {
+		_ = n.discard() // the outcome of the run is already known
+		for _, d := range n.disks {
+			if keep {
+				d.keep()
+			}
+		}
 	}
 }

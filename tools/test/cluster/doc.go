@@ -1,32 +1,60 @@
-// Command cluster runs three Millrace processes under load, injects one fault after another, and checks that nothing is
-// lost. `make test-cluster` runs it.
+// Command cluster runs Millrace processes through random schedules of faults, and checks that nothing is lost, that the
+// clients go on, and that the status tells the truth. `make test-cluster` runs it.
 //
-// The topic has three replicas and min.insync.replicas=2. Idempotent producers write to it, and a consumer group reads it
-// and commits. The faults are listed in faults.go. The program checks that:
+// # Schedules
 //
-//   - every partition and every group coordinator serves while a single node is dead, paused or cut off;
-//   - a node that is dead, paused or isolated is fenced;
-//   - all replicas are in sync again after each fault;
-//   - no acknowledged record is lost, duplicated or reordered, and no record that was consumed changes (package history);
-//   - neither a committed offset nor the latest offset of a partition ever decreases;
-//   - a consume-transform-produce workload processes each input exactly once, leaves no transaction open, and commits
-//     while a single node is dead, paused or isolated (package exactlyonce, which adds faults of the clients);
-//   - a share group accepts or dead-letters every record, delivers none again once it is finished, and is not held up by
-//     one record; consumed records are deleted, and no others (package queue, which kills its workers);
-//   - no partition has two owners in a consumer group of KIP-848 (package membership, which kills and doubles members);
-//   - a delayed message is delivered once and not early, and never if it is aborted or cancelled (package delay); at least
-//     1,000 are delivered for each fault, so 100,000 in a full run;
-//   - the segment files of all replicas hold the same bytes at the end.
+// A schedule is a function of its seed and of the kinds of fault that the flags and the machine allow (draw.go). It has a
+// topology, some workloads, and two or three rounds of faults that overlap. The faults of one round stay for more than 20
+// seconds, and those of the others come and go. After each round the cluster must be in sync again. The kinds of fault
+// are listed in schedule.go. A replay injects the same faults at the same times, but the nodes' races may end otherwise.
+//
+// A schedule stays within what the cluster promises to survive: only one node's files are damaged until the cluster is in
+// sync again. If that node exits with advice, such as to empty a log dir, the test follows the advice (advice.go). It
+// also starts a node again whose disk has failed or that has been drained. Any other exit is a failure.
+//
+// # Checks
+//
+// Safety is checked by the workloads, which are packages of tools/test/rig:
+//
+//   - rig: no acknowledged record is lost, duplicated or reordered, and no consumed record changes. Neither a committed
+//     offset nor the latest offset of a partition decreases. Every schedule has this workload.
+//   - defaults: franz-go or librdkafka with default settings produce, consume in a group, and run transactions. Nothing
+//     expires early. Every schedule has at least one of the two libraries.
+//   - exactlyonce: each input of a consume-transform-produce loop is processed once, and no transaction stays open.
+//   - queue: a share group accepts or dead-letters every record, and only consumed records are deleted.
+//   - membership: no partition has two owners in a consumer group of KIP-848.
+//   - delay: a delayed message is delivered once and not early, and never if it is aborted or cancelled.
+//
+// No node may log a panic, an unclean election or the removal of committed offsets. At the end `millrace verify --cluster`
+// must pass, and three brokers without latent damage must hold the same bytes.
+//
+// Liveness: each workload has counters, most of them for one partition or one coordinator. While model.go finds enough
+// nodes that are healthy and connected, no counter may stand still for 15 seconds since the faults last changed. While a
+// node cannot answer at all, the client's request time-out is added.
+//
+// Truth: while a counter has stood still for 15 seconds, `millrace cluster status` must not call the cluster healthy,
+// whatever the model says.
+//
+// # Processes and files
+//
+// The program builds Millrace with the tag invariants, which lets it set a node's clock. It then runs each schedule in a
+// copy of itself (job.go). As root, that copy has private network and mount namespaces. Each node gets a network namespace
+// whose links nftables cuts, and ext4 on loop devices. Otherwise the nodes talk through proxies, and the program prints
+// which faults it leaves out. Clients can always reach every running node, so they do reach a leader that has been
+// deposed without its knowledge.
+//
+// A failed schedule keeps its directory: timeline.log, status.log, the logs of the nodes and clients, and the log dirs.
+//
+// # Other modes
 //
 // With --secure, every listener authenticates, an authorizer decides each request, and the nodes' certificates are
-// replaced every few seconds (secure.go). That needs network namespaces.
+// replaced every few seconds (secure.go). That needs root.
 //
 // With --plant, the nodes run a build with a known bug, to show that the checks can fail (plant.go).
 //
-// With --upgrade-from, the nodes start with an older program, and the checks of records and offsets run during a
-// rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). `make test-upgrade` does that.
+// With --busy, 16 busy processes and disk stalls of one second take the place of the faults. No client may get an error,
+// and no partition may change its leader more than twice (busy.go). That needs root.
 //
-// As root, each node runs in a network namespace of its own, and nftables drops the packets of a cut link. Otherwise the
-// nodes talk through proxies that stop forwarding. Clients can always reach every running node, so they do reach a
-// leader that has been deposed without its knowledge.
+// With --upgrade-from, three nodes start with an older program, and the checks of records and offsets run during a
+// rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). `make test-upgrade` does that.
 package main

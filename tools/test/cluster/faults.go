@@ -1,276 +1,254 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
-	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"millrace/tools/test/rig"
-	"millrace/tools/test/rig/delay"
-	"millrace/tools/test/rig/exactlyonce"
-	"millrace/tools/test/rig/membership"
-	"millrace/tools/test/rig/queue"
 )
 
-// A fault breaks something and returns a function that repairs it.
-type fault struct {
-	name   string
-	victim func(*trial, context.Context) (*node, error)
-	inject func(t *trial, ctx context.Context, victim *node) (repair func() error, err error)
-	effect effect
+// An injector carries out the faults of one round, each on a goroutine of its own.
+type injector struct {
+	*trial
+	layout layout
+	began  time.Time
 }
 
-// effect is what the cluster must do between a fault and its repair.
-type effect uint8
-
-const (
-	// failover fences the victim and serves without it. To serve is not enough: a leader that acknowledged records on its
-	// own would do that, and be repaired before the records were lost.
-	failover effect = iota
-	// degraded serves, with or without the victim.
-	degraded
-	// stalledCalls is like degraded, but need not commit transactions or serve share groups. Both need a direct link between
-	// a coordinator and the leaders of their partitions, and the controller fences neither end of a link that is cut.
-	stalledCalls
-	// outage need not serve.
-	outage
-)
-
-var faults = []fault{
-	{name: "kill -9 a leader", victim: (*trial).leader, inject: (*trial).kill},
-	{name: "kill -9 the controller", victim: (*trial).controller, inject: (*trial).kill},
-	{name: "kill -9 a transaction coordinator", victim: (*trial).transactionCoordinator, inject: (*trial).kill},
-	{name: "kill -9 a group coordinator", victim: (*trial).groupCoordinator, inject: (*trial).kill},
-	{name: "kill -9 a share coordinator", victim: (*trial).shareCoordinator, inject: (*trial).kill},
-	{name: "kill -9 all nodes", victim: (*trial).anyNode, inject: (*trial).killAll, effect: outage},
-	{name: "reassign partitions", victim: (*trial).anyNode, inject: (*trial).reassign, effect: degraded},
-	{name: "SIGTERM", victim: (*trial).anyNode, inject: (*trial).terminate},
-	{name: "SIGSTOP a leader", victim: (*trial).leader, inject: (*trial).pause},
-	{name: "wipe a disk", victim: (*trial).anyNode, inject: (*trial).wipe},
-	{name: "isolate a leader", victim: (*trial).leader, inject: (*trial).isolate},
-	{name: "one-way partition", victim: (*trial).anyNode, inject: (*trial).cutOneWay, effect: degraded},
-	{name: "SIGSTOP the controller", victim: (*trial).controller, inject: (*trial).pause},
-	{name: "isolate the controller", victim: (*trial).controller, inject: (*trial).isolate},
-	{name: "cut one link", victim: (*trial).anyNode, inject: (*trial).cutLink, effect: stalledCalls},
-	{name: "kill -9 nodes in quick turn", victim: (*trial).anyNode, inject: (*trial).killInTurn, effect: outage},
-	{name: "overlapping faults", victim: (*trial).anyNode, inject: (*trial).overlap, effect: outage},
+// until waits for a time of the round.
+func (in injector) until(ctx context.Context, at time.Duration) error {
+	return rig.Sleep(ctx, time.Until(in.began.Add(at)))
 }
 
-// trial applies faults to a cluster under load.
-type trial struct {
-	cluster      *cluster
-	workload     *rig.Workload
-	transactions *exactlyonce.Workload
-	queue        *queue.Workload
-	members      *membership.Workload
-	delays       *delay.Workload
-	rng          *rand.Rand
-	faults       int // so far
-}
-
-// delayedPerFault is the least number of delayed messages that are delivered for each fault.
-const delayedPerFault = 1000
-
-// run injects and repairs one fault, and checks the cluster during and after it.
-func (t *trial) run(ctx context.Context, f fault) error {
-	var victim *node
-	err := t.cluster.security.asAdmin(func() (err error) {
-		victim, err = f.victim(t, ctx)
-		return err
-	})
-	if err != nil {
+// run injects a fault at its start, and repairs it at its end. When ctx ends first, it leaves no disk frozen.
+func (in injector) run(ctx context.Context, f fault) error {
+	if err := in.until(ctx, f.start-f.copyAge); err != nil {
 		return err
 	}
-	if f.effect != outage {
-		fmt.Printf(", node %d", victim.id)
-	}
-	began := time.Now()
-	repair, err := f.inject(t, ctx, victim)
-	if err != nil {
-		return err
-	}
-	if f.effect == failover {
-		if err := t.cluster.awaitFenced(ctx, victim); err != nil {
+	release := in.reserve(f)
+	defer func() {
+		for _, v := range f.victims {
+			release[v.node]()
+		}
+	}()
+	n, rng := in.cluster.node(f.node()), rand.New(rand.NewPCG(f.seed, 0))
+	if f.damage == rollback {
+		if err := forEach(n.chosenDisks(f.disk), (*disk).takeCopy); err != nil {
 			return err
 		}
 	}
-	if f.effect != outage {
-		await := t.awaitProgress
-		if f.effect == stalledCalls {
-			await = func(ctx context.Context) error {
-				return together(ctx, t.workload.AwaitProgress, t.members.AwaitProgress)
-			}
-		}
-		if err := await(ctx); err != nil {
-			return fmt.Errorf("during the fault: %w", err)
-		}
-		fmt.Printf("; serving after %v", time.Since(began).Round(time.Millisecond))
-	}
-	t.randomDelay(time.Second)
-	began = time.Now()
-	if err := repair(); err != nil {
+	if err := in.until(ctx, f.start); err != nil {
 		return err
 	}
-	if err := t.cluster.awaitInSync(ctx); err != nil {
+	in.timeline.Print(f)
+	switch {
+	case f.kind.isCommand():
+		return in.command(ctx, f, rng)
+	case f.kind.endsProcess():
+		return in.restart(ctx, f, rng, release)
+	case f.kind == corruption:
+		return in.damage(f, rng)
+	}
+	e := effect{sick: []int32{n.id}, silent: f.kind == pause || f.kind == noDescriptors}
+	if f.kind == cutLinks {
+		e = effect{cuts: in.linksToCut(f, rng)}
+	}
+	defer in.monitor.add(e)()
+	during, cancel := context.WithDeadline(ctx, in.began.Add(f.victims[0].end))
+	defer cancel()
+	if err := cmp.Or(in.hold(during, f, e.cuts, rng), context.Cause(ctx)); err != nil {
 		return err
 	}
-	fmt.Printf("; in sync %v after the repair", time.Since(began).Round(time.Millisecond))
-	if err := t.awaitProgress(ctx); err != nil {
-		return fmt.Errorf("after the repair: %w", err)
+	if f.kind == failingDisk {
+		return in.repairDisk(ctx, n, f.disk)
 	}
-	t.faults++
-	return together(ctx, t.workload.Check, t.queue.Check, func(ctx context.Context) error { return t.delays.Check(ctx, t.faults*delayedPerFault) })
+	in.timeline.Printf("repaired: %v", f)
+	return nil
 }
 
-func (t *trial) awaitProgress(ctx context.Context) error {
-	return together(ctx, t.workload.AwaitProgress, t.transactions.AwaitProgress, t.queue.AwaitProgress, t.members.AwaitProgress, t.delays.AwaitProgress)
-}
-
-// together runs the steps at the same time, and returns the errors of all.
-func together(ctx context.Context, steps ...func(context.Context) error) error {
-	errs := make([]error, len(steps))
-	var running sync.WaitGroup
-	for i, step := range steps {
-		running.Go(func() { errs[i] = step(ctx) })
-	}
-	running.Wait()
-	return errors.Join(errs...)
-}
-
-// randomDelay varies the moment at which the next step meets the cluster.
-func (t *trial) randomDelay(most time.Duration) { time.Sleep(time.Duration(t.rng.Int64N(int64(most)))) }
-
-func (t *trial) anyNode(context.Context) (*node, error) {
-	return t.cluster.nodes[t.rng.IntN(nodeCount)], nil
-}
-
-func (t *trial) leader(ctx context.Context) (*node, error) {
-	switch t.rng.IntN(4) {
-	case 0:
-		return t.cluster.leaderOf(ctx, exactlyonce.OutputTopic, t.rng.Int32N(exactlyonce.OutputPartitions))
-	case 1:
-		return t.cluster.leaderOf(ctx, queue.Topic, t.rng.Int32N(queue.Partitions))
-	case 2:
-		return t.cluster.leaderOf(ctx, delay.Topics[t.rng.IntN(len(delay.Topics))], t.rng.Int32N(delay.Partitions))
-	}
-	return t.cluster.leaderOf(ctx, rig.WorkloadTopic, t.rng.Int32N(rig.WorkloadPartitions))
-}
-
-func (t *trial) transactionCoordinator(ctx context.Context) (*node, error) {
-	return t.cluster.node(t.transactions.TransactionCoordinator(ctx, t.rng))
-}
-
-func (t *trial) groupCoordinator(ctx context.Context) (*node, error) {
-	find := []func(context.Context, *rand.Rand) (int32, error){t.transactions.GroupCoordinator, t.queue.GroupCoordinator, t.members.GroupCoordinator}
-	return t.cluster.node(find[t.rng.IntN(len(find))](ctx, t.rng))
-}
-
-func (t *trial) shareCoordinator(ctx context.Context) (*node, error) {
-	return t.cluster.node(t.queue.ShareCoordinator(ctx, t.rng))
-}
-
-func (t *trial) controller(ctx context.Context) (*node, error) { return t.cluster.controller(ctx) }
-
-func (t *trial) kill(_ context.Context, n *node) (func() error, error) { return n.start, n.kill() }
-
-func (t *trial) terminate(ctx context.Context, n *node) (func() error, error) {
-	return n.start, n.stop(ctx)
-}
-
-func (t *trial) pause(_ context.Context, n *node) (func() error, error) {
-	return func() error { return n.signal(syscall.SIGCONT) }, n.signal(syscall.SIGSTOP)
-}
-
-func (t *trial) wipe(_ context.Context, n *node) (func() error, error) {
-	return n.start, errors.Join(n.kill(), os.RemoveAll(n.data))
-}
-
-func (t *trial) killAll(context.Context, *node) (func() error, error) {
-	var errs []error
-	for _, n := range t.cluster.nodes {
-		errs = append(errs, n.signal(syscall.SIGSTOP)) // no node may react to the death of another
-	}
-	for _, n := range t.cluster.nodes {
-		errs = append(errs, n.kill())
-	}
-	return func() error {
-		for _, i := range t.rng.Perm(nodeCount) {
-			if err := t.cluster.nodes[i].start(); err != nil {
-				return err
+// reserve waits until the earlier faults that exclude f are repaired. It returns the function that releases each node,
+// which may be called twice.
+func (in injector) reserve(f fault) map[int32]func() {
+	release := map[int32]func(){}
+	for _, n := range in.cluster.nodes { // in one order for all faults
+		if !slices.ContainsFunc(f.victims, func(v victim) bool { return v.node == n.id }) {
+			continue
+		}
+		var locks []*sync.Mutex
+		if f.kind.usesProcess() {
+			locks = append(locks, &n.processInUse)
+		}
+		if f.usesDisk() {
+			locks = append(locks, &n.disksInUse)
+		}
+		for _, l := range locks {
+			l.Lock()
+		}
+		release[n.id] = sync.OnceFunc(func() {
+			for _, l := range locks {
+				l.Unlock()
 			}
-			t.randomDelay(300 * time.Millisecond)
-		}
-		return nil
-	}, errors.Join(errs...)
-}
-
-// killInTurn restarts random nodes without waiting for the earlier ones to recover.
-func (t *trial) killInTurn(context.Context, *node) (func() error, error) {
-	for range 8 {
-		n := t.cluster.nodes[t.rng.IntN(nodeCount)]
-		if err := errors.Join(n.kill(), n.start()); err != nil {
-			return nil, err
-		}
-		t.randomDelay(500 * time.Millisecond)
+		})
 	}
-	return func() error { return nil }, nil
+	return release
 }
 
-// overlap cuts random links, and meanwhile pauses or kills a node, several times over. The steps last about as long as
-// the cluster's time-outs, so some end just before the cluster reacts and some just after.
-func (t *trial) overlap(ctx context.Context, _ *node) (func() error, error) {
-	for range 4 {
-		var links []link
-		for _, n := range t.cluster.nodes {
-			a, b := n.others()
-			links = append(links, link{n.id, a}, link{n.id, b})
+// hold keeps a fault of a running node active until ctx ends.
+func (in injector) hold(ctx context.Context, f fault, links []link, rng *rand.Rand) error {
+	n := in.cluster.node(f.node())
+	d := n.chosenDisks(f.disk)[0]
+	// between waits for the end of ctx, unless the injection has failed.
+	between := func(injected error, repair func() error) error {
+		if injected != nil {
+			return injected
 		}
-		t.rng.Shuffle(len(links), func(i, j int) { links[i], links[j] = links[j], links[i] })
-		if err := t.cluster.network.cut(links[:t.rng.IntN(3)]); err != nil {
-			return nil, err
-		}
-		t.randomDelay(time.Second)
-		inject := t.pause
-		if t.rng.IntN(2) == 0 {
-			inject = t.kill
-		}
-		repair, err := inject(ctx, t.cluster.nodes[t.rng.IntN(nodeCount)])
-		if err != nil {
-			return nil, err
-		}
-		t.randomDelay(2500 * time.Millisecond)
-		if err := repair(); err != nil {
-			return nil, err
+		<-ctx.Done()
+		return repair()
+	}
+	switch f.kind {
+	case cutLinks:
+		in.timeline.Print("links: ", links)
+		network := in.cluster.network
+		return between(in.cuts.set(network, f, links), func() error { return in.cuts.set(network, f, nil) })
+	case pause:
+		return between(n.signal(syscall.SIGSTOP), func() error { return n.signal(syscall.SIGCONT) })
+	case wrongClock:
+		return between(n.setClock(f.clockOffset), func() error { return n.setClock(0) })
+	case noDescriptors:
+		// With half of its descriptors, a node can use some of those that it closes again.
+		open, err := n.openDescriptors()
+		limit := []int{3, open / 2, open}[rng.IntN(3)]
+		return between(errors.Join(err, n.limitDescriptors(uint64(limit))), func() error { return n.limitDescriptors(math.MaxUint64) })
+	case frozenDisk:
+		return between(d.freeze(), d.thaw)
+	case slowDisk:
+		return every(ctx, 50*time.Millisecond, func(ctx context.Context) error {
+			return d.stall(ctx, time.Duration(100+rng.IntN(1400))*time.Millisecond)
+		})
+	case fullDisk:
+		n.diskFull.Store(true)
+		defer n.diskFull.Store(false)
+		// The node frees blocks by retention, and by giving up its reserve.
+		return errors.Join(d.fill(), every(ctx, pollInterval, func(context.Context) error { return d.fill() }), d.free())
+	case failingDisk:
+		n.diskFailing.Store(true)
+		return between(d.fail(), func() error { return nil })
+	}
+	return fmt.Errorf("unknown kind of fault %q", f.kind)
+}
+
+// repairDisk does what OPERATIONS.md says for a log dir that is offline.
+func (in injector) repairDisk(ctx context.Context, n *node, choice diskChoice) error {
+	if err := n.kill(); err != nil {
+		return err
+	}
+	if err := n.chosenDisks(choice)[0].remount(ctx); err != nil {
+		return err
+	}
+	n.diskFailing.Store(false)
+	in.timeline.Printf("node %d starts with its disk remounted", n.id)
+	return n.start()
+}
+
+// restart ends the victims at the same moment, and starts each at its own time.
+func (in injector) restart(ctx context.Context, f fault, rng *rand.Rand, release map[int32]func()) error {
+	var nodes []*node
+	recovered := map[int32]func(){}
+	for _, v := range f.victims {
+		nodes = append(nodes, in.cluster.node(v.node))
+		recovered[v.node] = in.monitor.add(effect{sick: []int32{v.node}})
+	}
+	if f.kind != stop {
+		// No node may react to the death of another.
+		if err := forEach(nodes, func(n *node) error { return n.signal(syscall.SIGSTOP) }); err != nil {
+			return err
 		}
 	}
-	return t.heal, nil
+	return together(f.victims, func(v victim) error {
+		n := in.cluster.node(v.node)
+		if err := endProcess(ctx, n, f.kind); err != nil {
+			return in.failOn(err)
+		}
+		if n.id == f.node() && f.damage != undamaged {
+			if err := in.damage(f, rng); err != nil {
+				return in.failOn(err)
+			}
+		}
+		if err := in.until(ctx, v.end); err != nil {
+			return err
+		}
+		in.timeline.Printf("node %d starts", n.id)
+		defer release[n.id]()
+		defer recovered[n.id]()
+		return n.start()
+	})
 }
 
-func (t *trial) isolate(_ context.Context, n *node) (func() error, error) {
-	a, b := n.others()
-	return t.cut(link{n.id, a}, link{a, n.id}, link{n.id, b}, link{b, n.id})
-}
-
-func (t *trial) cutOneWay(_ context.Context, n *node) (func() error, error) {
-	a, b := n.others()
-	if t.rng.IntN(2) == 0 {
-		return t.cut(link{n.id, a}, link{n.id, b})
+func endProcess(ctx context.Context, n *node, k kind) error {
+	switch k {
+	case stop:
+		return n.stop(ctx)
+	case kill:
+		return n.kill()
 	}
-	return t.cut(link{a, n.id}, link{b, n.id})
+	if err := errors.Join(forEach(n.disks, (*disk).fail), n.kill()); err != nil {
+		return err
+	}
+	return forEach(n.disks, func(d *disk) error { return d.remount(ctx) })
 }
 
-func (t *trial) cutLink(_ context.Context, n *node) (func() error, error) {
-	a, _ := n.others()
-	return t.cut(link{n.id, a}, link{a, n.id})
+func (in injector) damage(f fault, rng *rand.Rand) error {
+	n := in.cluster.node(f.node())
+	n.damaged.Store(true)
+	if e := (effect{sick: []int32{n.id}}); f.damage.isLatent() {
+		in.monitor.add(e)
+	} else {
+		in.monitor.addUntilInSync(e)
+	}
+	what, err := f.damage.inflict(n.chosenDisks(f.disk), rng)
+	in.timeline.Printf("node %d: %s", n.id, what)
+	return err
 }
 
-func (t *trial) cut(links ...link) (func() error, error) {
-	return t.heal, t.cluster.network.cut(links)
+// linksToCut returns the links of a fault. For a leader and its followers, it chooses the partition.
+func (in injector) linksToCut(f fault, rng *rand.Rand) (links []link) {
+	led := slices.DeleteFunc(slices.Clone(in.layout.replicas), func(replicas []int32) bool { return replicas[0] != f.node() })
+	if len(f.cuts) > 0 || len(led) == 0 {
+		return f.cuts
+	}
+	for _, follower := range led[rng.IntN(len(led))][1:] {
+		links = append(links, link{f.node(), follower}, link{follower, f.node()})
+	}
+	return links
 }
 
-func (t *trial) heal() error { return t.cluster.network.cut(nil) }
+// activeCuts combines the cuts of faults that overlap.
+type activeCuts struct {
+	mu      sync.Mutex
+	byFault map[uint64][]cut // by the fault's seed
+}
+
+// set replaces the links that a fault cuts.
+func (a *activeCuts) set(n network, f fault, links []link) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byFault == nil {
+		a.byFault = map[uint64][]cut{}
+	}
+	delete(a.byFault, f.seed)
+	for _, l := range links {
+		a.byFault[f.seed] = append(a.byFault[f.seed], cut{l, f.cutMode})
+	}
+	var all []cut
+	for _, cuts := range a.byFault {
+		all = append(all, cuts...)
+	}
+	return n.setCuts(all)
+}

@@ -15,18 +15,18 @@ import (
 // proxyNetwork puts a proxy in front of each port that nodes use to reach each other. It needs no privileges. A proxy
 // listens only while its node runs, so that the others find the port of a dead node closed.
 type proxyNetwork struct {
-	nodes     map[int32]addresses
-	listeners map[int32][]net.Listener
+	nodes map[int32]addresses
 
-	mu      sync.Mutex
-	changed sync.Cond // signaled when cuts changes
-	cuts    []link
+	mu        sync.Mutex
+	listeners map[int32][]net.Listener
+	changed   sync.Cond // signaled when cuts changes
+	cuts      []cut
 }
 
-func newProxyNetwork() (*proxyNetwork, error) {
+func newProxyNetwork(nodes []int32) (*proxyNetwork, error) {
 	p := &proxyNetwork{nodes: map[int32]addresses{}, listeners: map[int32][]net.Listener{}}
 	p.changed.L = &p.mu
-	var all [nodeCount]addresses
+	all := make([]addresses, len(nodes))
 	var ports []*string
 	for i := range all {
 		a := &all[i]
@@ -34,16 +34,17 @@ func newProxyNetwork() (*proxyNetwork, error) {
 	}
 	err := rig.FindPorts(ports...)
 	for i, a := range all {
-		p.nodes[int32(i+1)] = a
+		p.nodes[nodes[i]] = a
 	}
 	return p, err
 }
 
-func (p *proxyNetwork) String() string                 { return "proxies" }
 func (p *proxyNetwork) addresses(node int32) addresses { return p.nodes[node] }
-func (p *proxyNetwork) commandPrefix(int32) string     { return "" }
+func (p *proxyNetwork) commandPrefix(int32) []string   { return nil }
 
 func (p *proxyNetwork) setRunning(node int32, running bool) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, ln := range p.listeners[node] {
 		ln.Close()
 	}
@@ -81,40 +82,51 @@ func (p *proxyNetwork) serve(in net.Conn, to int32, target string) {
 	if err != nil {
 		return
 	}
-	p.awaitOpen(link{from.NodeID, to})
+	dialed := link{from.NodeID, to}
+	if !p.awaitOpen(dialed, dialed) {
+		return
+	}
 	out, err := net.Dial("tcp", target)
 	if err != nil {
 		return
 	}
-	go p.forward(in, out, link{to, from.NodeID})
-	p.forward(out, io.MultiReader(&hello, in), link{from.NodeID, to})
+	go p.forward(in, out, link{to, from.NodeID}, dialed)
+	p.forward(out, io.MultiReader(&hello, in), dialed, dialed)
 }
 
 // forward copies src to dst, and then closes dst. Neither data nor the end of the input crosses a link that is cut.
-func (p *proxyNetwork) forward(dst net.Conn, src io.Reader, l link) {
+func (p *proxyNetwork) forward(dst net.Conn, src io.Reader, l, dialed link) {
 	defer dst.Close()
 	buf := make([]byte, 64<<10)
 	for {
 		n, readErr := src.Read(buf)
-		p.awaitOpen(l)
+		if !p.awaitOpen(l, dialed) {
+			return
+		}
 		if _, err := dst.Write(buf[:n]); err != nil || readErr != nil {
 			return
 		}
 	}
 }
 
-func (p *proxyNetwork) awaitOpen(l link) {
+// awaitOpen waits while l drops the traffic of a connection that was opened in the direction dialed. It returns false if
+// l rejects that traffic.
+func (p *proxyNetwork) awaitOpen(l, dialed link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for slices.Contains(p.cuts, l) {
+	for {
+		i := slices.IndexFunc(p.cuts, func(c cut) bool { return c.link == l && (!c.onlyDialed || l == dialed) })
+		if i < 0 || p.cuts[i].reject {
+			return i < 0
+		}
 		p.changed.Wait()
 	}
 }
 
-func (p *proxyNetwork) cut(links []link) error {
+func (p *proxyNetwork) setCuts(cuts []cut) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cuts = links
+	p.cuts = cuts
 	p.changed.Broadcast()
 	return nil
 }

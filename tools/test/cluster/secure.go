@@ -11,9 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
@@ -31,19 +33,29 @@ type security struct {
 	network     network
 	authorities [2]certs.Authority // they sign the nodes' certificates in turn
 	password    string
-	rotations   int
-	current     map[int32]certs.Pair
+	nodes       []int32
+	// adminKeyStore and workloadKeyStore are for the clients that run in other processes.
+	adminKeyStore, workloadKeyStore string
+
+	rotations int
+	current   map[int32]certs.Pair
 }
 
-func newSecurity(dir string, n network) (s *security, err error) {
+func newSecurity(dir string, n network, nodes []int32) (s *security, err error) {
 	if _, ok := n.(namespaceNetwork); !ok {
 		return nil, errors.New("--secure needs network namespaces, because a proxy cannot tell which node has opened a TLS connection")
 	}
-	s = &security{dir: dir, network: n, password: rand.Text(), current: map[int32]certs.Pair{}}
+	s = &security{dir: dir, network: n, nodes: nodes, password: rand.Text(), current: map[int32]certs.Pair{}}
 	for i := range s.authorities {
 		if s.authorities[i], err = certs.NewAuthority(fmt.Sprint("authority ", i), expiry()); err != nil {
 			return nil, err
 		}
+	}
+	if s.adminKeyStore, err = s.writeKeyStore("admin"); err != nil {
+		return nil, err
+	}
+	if s.workloadKeyStore, err = s.writeKeyStore("workload"); err != nil {
+		return nil, err
 	}
 	err = os.WriteFile(s.trustStore(), slices.Concat(s.authorities[0].CertPEM, s.authorities[1].CertPEM), 0o644)
 	return s, errors.Join(err, s.rotate(), s.connectAs("admin"))
@@ -57,17 +69,19 @@ func (s *security) keyStore(node int32) string {
 	return filepath.Join(s.dir, fmt.Sprintf("node%d.pem", node))
 }
 
-// listeners returns the addresses of a node's listeners for clients, brokers and voters.
-func (s *security) listeners(node int32) (client, replication, controller string) {
+// brokerListeners returns the listeners of a broker for clients and for other brokers.
+func (s *security) brokerListeners(node int32) []string {
 	a := s.network.addresses(node)
 	host, _, _ := net.SplitHostPort(a.client)
-	return a.client, net.JoinHostPort(host, "9094"), a.controller
+	return []string{"CLIENT://" + a.client, "REPLICATION://" + net.JoinHostPort(host, "9094")}
 }
 
 func (s *security) properties(node int32) []string {
-	client, replication, controller := s.listeners(node)
+	superUsers := "User:CN=admin"
+	for _, id := range s.nodes {
+		superUsers += fmt.Sprint(";User:CN=node", id)
+	}
 	return []string{
-		fmt.Sprintf("listeners=CLIENT://%s,REPLICATION://%s,CONTROLLER://%s", client, replication, controller),
 		"listener.security.protocol.map=CLIENT:SSL,REPLICATION:SASL_SSL,CONTROLLER:SSL",
 		"inter.broker.listener.name=REPLICATION",
 		"ssl.keystore.location=" + s.keyStore(node),
@@ -78,7 +92,7 @@ func (s *security) properties(node int32) []string {
 		"listener.name.replication.scram-sha-512.sasl.jaas.config=" +
 			`org.apache.kafka.common.security.scram.ScramLoginModule required username="broker" password="` + s.password + `";`,
 		"authorizer.class.name=" + config.StandardAuthorizer,
-		"super.users=User:CN=admin;User:CN=node1;User:CN=node2;User:CN=node3",
+		"super.users=" + superUsers,
 	}
 }
 
@@ -96,16 +110,31 @@ func (s *security) connectAs(user string) error {
 	return err
 }
 
-// asAdmin runs f as a super user, because finding a share coordinator needs ClusterAction. A client of the workload that
-// connects meanwhile is a super user too. s may be nil.
-func (s *security) asAdmin(f func() error) error {
+// writeKeyStore writes a user's certificate and key to one PEM file, and returns its path.
+func (s *security) writeKeyStore(user string) (keyStore string, err error) {
+	pair, err := s.authorities[0].Issue(certs.Request{Subject: pkix.Name{CommonName: user}, NotAfter: expiry()})
+	if err != nil {
+		return "", err
+	}
+	keyStore = filepath.Join(s.dir, user+".pem")
+	return keyStore, os.WriteFile(keyStore, pair.Bundle(), 0o600)
+}
+
+// adminOptions returns what makes a franz-go client a super user. s may be nil.
+func (s *security) adminOptions() ([]kgo.Opt, error) {
 	if s == nil {
-		return f()
+		return nil, nil
 	}
-	if err := s.connectAs("admin"); err != nil {
-		return err
+	config, err := s.clientConfig("admin")
+	return []kgo.Opt{kgo.Dialer((&tls.Dialer{Config: config}).DialContext)}, err
+}
+
+// adminFlags returns what makes the command line a super user. s may be nil.
+func (s *security) adminFlags() []string {
+	if s == nil {
+		return nil
 	}
-	return errors.Join(f(), s.connectAs("workload"))
+	return []string{"--tls-ca", s.trustStore(), "--tls-cert", s.adminKeyStore}
 }
 
 // admitWorkload creates the ACLs of the workload, and gives its identity to the clients that connect from now on.
@@ -122,7 +151,7 @@ func (s *security) admitWorkload(ctx context.Context, c *cluster) error {
 	allow(kmsg.ACLOperationAll, kmsg.ACLResourceTypeTransactionalId, "*")
 	allow(kmsg.ACLOperationAlterConfigs, kmsg.ACLResourceTypeCluster, "kafka-cluster")
 	allow(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, "kafka-cluster")
-	resp, err := rig.Ask[*kmsg.CreateACLsResponse](ctx, c.nodes[0].process.Addr, req)
+	resp, err := rig.Ask[*kmsg.CreateACLsResponse](ctx, c.brokers()[0].addr, req)
 	if err != nil {
 		return err
 	}
@@ -135,8 +164,8 @@ func (s *security) admitWorkload(ctx context.Context, c *cluster) error {
 		return err
 	}
 	return c.eventually(ctx, func(ctx context.Context) error {
-		for _, n := range c.nodes {
-			if _, _, err := rig.Quorum(ctx, n.process.Addr); err != nil { // needs the last of the ACLs
+		for _, n := range c.brokers() {
+			if _, _, err := rig.Quorum(ctx, n.addr); err != nil { // needs the last of the ACLs
 				return err
 			}
 		}
@@ -147,7 +176,7 @@ func (s *security) admitWorkload(ctx context.Context, c *cluster) error {
 // rotate gives every node a new key, and a certificate of the other authority.
 func (s *security) rotate() error {
 	s.rotations++
-	for node := int32(1); node <= nodeCount; node++ {
+	for _, node := range s.nodes {
 		host, _, _ := net.SplitHostPort(s.network.addresses(node).client)
 		pair, err := s.authorities[s.rotations%2].Issue(certs.Request{
 			Subject: pkix.Name{CommonName: fmt.Sprint("node", node)}, Hosts: []string{host}, NotAfter: expiry(),
@@ -165,7 +194,11 @@ func (s *security) rotate() error {
 }
 
 // rotateDuring rotates the certificates while f runs, and then checks that every listener presents the latest one.
+// s may be nil.
 func (s *security) rotateDuring(ctx context.Context, c *cluster, f func() error) error {
+	if s == nil {
+		return f()
+	}
 	done := make(chan error, 1)
 	go func() { done <- f() }()
 	var failure error
@@ -177,16 +210,16 @@ func (s *security) rotateDuring(ctx context.Context, c *cluster, f func() error)
 			if err := errors.Join(err, failure, s.rotate()); err != nil {
 				return err
 			}
-			fmt.Printf("security: certificates were rotated %d times\n", s.rotations-1)
-			return c.eventually(ctx, s.checkCertificates)
+			c.timeline.Printf("certificates were rotated %d times", s.rotations-1)
+			return c.eventually(ctx, func(ctx context.Context) error { return s.checkCertificates(ctx, c) })
 		}
 	}
 }
 
-func (s *security) checkCertificates(ctx context.Context) error {
+func (s *security) checkCertificates(ctx context.Context, c *cluster) error {
 	for node, want := range s.current {
-		client, replication, controller := s.listeners(node)
-		for _, addr := range []string{client, replication, controller} {
+		for _, listener := range c.listeners(node) {
+			_, addr, _ := strings.Cut(listener, "://")
 			conn, err := rig.Dial(ctx, "tcp", addr)
 			if err != nil {
 				return err

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +20,12 @@ type upgrade struct {
 	cluster  *cluster
 	workload *rig.Workload
 	old, new string // the programs
+}
+
+// runUpgrade upgrades a cluster that has started with the old program.
+func (t *trial) runUpgrade(ctx context.Context) error {
+	t.cluster.program = t.job.Binary
+	return (&upgrade{t.cluster, t.records, t.options.oldBinary, t.job.Binary}).run(ctx)
 }
 
 func (u *upgrade) run(ctx context.Context) error {
@@ -41,7 +45,7 @@ func (u *upgrade) run(ctx context.Context) error {
 		{"new features work", u.useFeatures},
 		{"the replicas agree", func(ctx context.Context) error { return u.cli(ctx, true, "no differences", "verify --cluster") }},
 	} {
-		fmt.Println(time.Now().Format("15:04:05.000"), step.name)
+		u.cluster.timeline.Print(step.name)
 		if err := step.run(ctx); err != nil {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
@@ -55,7 +59,7 @@ func (u *upgrade) run(ctx context.Context) error {
 // replace restarts nodes one by one with another program.
 func (u *upgrade) replace(ctx context.Context, program string, ids ...int32) error {
 	for _, id := range ids {
-		n := u.cluster.nodes[id-1]
+		n := u.cluster.node(id)
 		if err := n.stop(ctx); err != nil {
 			return err
 		}
@@ -87,10 +91,11 @@ func (u *upgrade) restart(ctx context.Context, n *node, program string) error {
 func (u *upgrade) killControllers(ctx context.Context) error {
 	const maxKills = 30
 	for range maxKills {
-		n, err := u.cluster.controller(ctx)
+		_, controller, err := u.cluster.observe(ctx)
 		if err != nil {
 			return err
 		}
+		n := u.cluster.node(controller)
 		program := u.new
 		if n.id == 3 {
 			program = u.old
@@ -206,7 +211,9 @@ func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
 	if output, _ := os.ReadFile(n.process.Log); !strings.Contains(string(output), fmt.Sprint("the cluster is at feature level ", meta.HighestLevel)) {
 		return n.process.Explain(fmt.Errorf("node %d has exited without naming the feature level", n.id))
 	}
-	_ = n.kill() // it only reports the exit
+	if err := n.discard(); err != nil {
+		return err
+	}
 	return u.restart(ctx, n, u.new)
 }
 
@@ -214,9 +221,8 @@ func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
 func (u *upgrade) cli(ctx context.Context, succeeds bool, want, line string) error {
 	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
-	args := slices.Concat(strings.Fields(line), []string{"--brokers", u.cluster.bootstrap()})
-	output, err := exec.CommandContext(ctx, u.new, args...).CombinedOutput()
-	if (err == nil) != succeeds || !strings.Contains(string(output), want) {
+	output, err := u.cluster.cli(ctx, u.cluster.bootstrap(), line)
+	if (err == nil) != succeeds || !strings.Contains(output, want) {
 		return fmt.Errorf("millrace %s: got %q and %v; want %q, and success: %v", line, output, err, want, succeeds)
 	}
 	return nil

@@ -39,7 +39,7 @@ func runScript(ctx context.Context, s script, seed uint64, withKills bool) error
 	if err != nil {
 		return err
 	}
-	if t.workload, err = rig.StartWorkload(ctx, strings.Join(s.addresses, ","), t.cluster, seed); err != nil {
+	if t.workload, err = rig.StartWorkload(ctx, strings.Join(s.addresses, ","), t.cluster, seed, rig.DefaultPace.Every); err != nil {
 		return err
 	}
 	defer t.workload.Close()

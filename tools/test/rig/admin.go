@@ -57,16 +57,6 @@ func ConfigureGroup(ctx context.Context, bootstrap string, nodes Nodes, group st
 	})
 }
 
-// FindCoordinator returns the coordinator of a key. find is a method of kadm.Client.
-func FindCoordinator(ctx context.Context, nodes Nodes, find func(context.Context, ...string) kadm.FindCoordinatorResponses, key string) (node int32, err error) {
-	err = Eventually(ctx, nodes, func(ctx context.Context) error {
-		found := find(ctx, key)[key]
-		node = found.NodeID
-		return found.Err
-	})
-	return node, err
-}
-
 // WithAdmin runs f with a new admin client, so that no state is cached from an earlier broker process.
 func WithAdmin(addr string, f func(*kadm.Client) error) error {
 	cl, err := kgo.NewClient(ClientOptions(addr)...)

@@ -18,6 +18,15 @@ type Nodes interface {
 	CheckRunning() error
 }
 
+// Sleep waits for d. If ctx ends first, it returns the cause.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return context.Cause(ctx)
+}
+
 // Eventually calls f until it returns nil. It gives up when Patience has run out or a node has exited by itself.
 func Eventually(ctx context.Context, nodes Nodes, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, Patience)

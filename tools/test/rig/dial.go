@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // dialTimeout bounds a connection attempt, including its TLS handshake.
@@ -16,6 +18,14 @@ var clientTLS atomic.Pointer[tls.Config]
 
 // UseTLS makes Dial, and so every client with ClientOptions, connect with config from now on.
 func UseTLS(config *tls.Config) { clientTLS.Store(config) }
+
+// DialOptions returns the options, if any, that a client needs to connect.
+func DialOptions() []kgo.Opt {
+	if clientTLS.Load() == nil {
+		return nil
+	}
+	return []kgo.Opt{kgo.Dialer(Dial)}
+}
 
 // Dial connects to a listener for clients.
 func Dial(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -36,10 +36,7 @@ func ClientOptions(addr string) []kgo.Opt {
 		// would not retry by default.
 		kgo.AlwaysRetryEOF(),
 	}
-	if clientTLS.Load() != nil {
-		opts = append(opts, kgo.Dialer(Dial))
-	}
-	return opts
+	return append(opts, DialOptions()...)
 }
 
 // codecs are assigned to producers round-robin.

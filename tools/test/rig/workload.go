@@ -42,6 +42,7 @@ func ImpatientOptions(addr string) []kgo.Opt { return append(ClientOptions(addr)
 type Workload struct {
 	bootstrap string
 	nodes     Nodes
+	tick      time.Duration
 	history   *history.History
 	findings  Findings
 	producers []*Producer
@@ -54,13 +55,14 @@ type Workload struct {
 	producing, reading         sync.WaitGroup
 }
 
-// StartWorkload creates WorkloadTopic and starts the clients. It returns when the consumer group has read a record.
-func StartWorkload(ctx context.Context, bootstrap string, nodes Nodes, seed uint64) (*Workload, error) {
+// StartWorkload creates WorkloadTopic and starts the clients. tick is the time between two bursts of a producer, and sets
+// the rate of the other clients too. StartWorkload returns when the consumer group has read a record.
+func StartWorkload(ctx context.Context, bootstrap string, nodes Nodes, seed uint64, tick time.Duration) (*Workload, error) {
 	admin, err := newAdmin(bootstrap)
 	if err != nil {
 		return nil, err
 	}
-	w := &Workload{bootstrap: bootstrap, nodes: nodes, history: history.New(), admin: admin}
+	w := &Workload{bootstrap: bootstrap, nodes: nodes, tick: tick, history: history.New(), admin: admin}
 	// The replication factor is the cluster's default.
 	config := map[string]*string{"min.insync.replicas": new("2"), "segment.bytes": new("4194304")}
 	if err := CreateTopic(ctx, bootstrap, WorkloadTopic, WorkloadPartitions, config); err != nil {
@@ -74,7 +76,7 @@ func StartWorkload(ctx context.Context, bootstrap string, nodes Nodes, seed uint
 		if err != nil {
 			return nil, err
 		}
-		p.Pace.Burst = 10
+		p.Pace.Every, p.Pace.Burst = tick, 10
 		w.producers = append(w.producers, p)
 		w.producing.Go(func() { p.Run(produceCtx, WorkloadPartitions) })
 	}
@@ -104,7 +106,7 @@ func newAdmin(bootstrap string) (*kadm.Client, error) {
 // an answer from an older leader epoch, as a client does.
 func (w *Workload) watchLatestOffsets(ctx context.Context) {
 	var highest [WorkloadPartitions]kadm.ListedOffset
-	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+	for ; ctx.Err() == nil; time.Sleep(w.tick) {
 		listed, _ := w.admin.ListEndOffsets(ctx, WorkloadTopic) // errors are normal during a fault
 		listed.Each(func(l kadm.ListedOffset) {
 			if l.Err != nil || l.LeaderEpoch < highest[l.Partition].LeaderEpoch {
@@ -125,7 +127,7 @@ func (w *Workload) watchCommits(ctx context.Context, admin *kadm.Client, coordin
 	group := fmt.Sprint("audit-", coordinator) // consecutive names belong to consecutive partitions of __consumer_offsets
 	commits := history.NewCommits()
 	for offset := int64(0); ctx.Err() == nil; offset++ {
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(5 * w.tick)
 		p := int32(offset % WorkloadPartitions)
 		commits.Ask(p, offset)
 		answer, err := admin.CommitOffsets(ctx, group, kadm.Offsets{WorkloadTopic: {p: {Topic: WorkloadTopic, Partition: p, At: offset, LeaderEpoch: -1}}})
@@ -150,8 +152,8 @@ func (w *Workload) watchCommits(ctx context.Context, admin *kadm.Client, coordin
 	}
 }
 
-// progress returns a counter for each thing that must keep happening, under the words for its standstill.
-func (w *Workload) progress() map[string]int64 {
+// Progress returns a counter for each thing that must keep happening, under the words for its standstill.
+func (w *Workload) Progress() map[string]int64 {
 	counters := map[string]int64{"the consumer group receives no records": w.consumer.Records()}
 	for p := range int32(WorkloadPartitions) {
 		counters[fmt.Sprintf("partition %d acknowledges no records", p)] = w.history.AcknowledgedEnd(p)
@@ -162,9 +164,9 @@ func (w *Workload) progress() map[string]int64 {
 	return counters
 }
 
-// AwaitProgress waits until every counter of progress has grown. It returns early if a check has failed.
+// AwaitProgress waits until every counter of Progress has grown. It returns early if a check has failed.
 func (w *Workload) AwaitProgress(ctx context.Context) error {
-	return AwaitGrowth(ctx, w.nodes, w.progress, w.failures)
+	return AwaitGrowth(ctx, w.nodes, w.Progress, w.Failures)
 }
 
 // Check checks the committed offsets, and returns everything that has gone wrong so far.
@@ -173,10 +175,11 @@ func (w *Workload) Check(ctx context.Context) error {
 		_, err := w.consumer.Observe(ctx, w.admin, WorkloadPartitions)
 		return err
 	})
-	return errors.Join(err, w.failures())
+	return errors.Join(err, w.Failures())
 }
 
-func (w *Workload) failures() error {
+// Failures returns everything that has gone wrong so far. It sends no request.
+func (w *Workload) Failures() error {
 	var errs []error
 	for _, p := range w.producers {
 		errs = append(errs, p.Failure())
@@ -215,7 +218,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 			return failed
 		}
 	}
-	return w.failures()
+	return w.Failures()
 }
 
 // Acknowledged returns the number of records that the cluster has acknowledged.
@@ -223,6 +226,9 @@ func (w *Workload) Acknowledged() int64 {
 	_, acknowledged, _ := w.history.Counts()
 	return acknowledged
 }
+
+// Summary says what the run has covered.
+func (w *Workload) Summary() string { return fmt.Sprint(w.Acknowledged(), " records acknowledged") }
 
 // Close stops the clients without any check.
 func (w *Workload) Close() {

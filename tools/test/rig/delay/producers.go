@@ -19,7 +19,7 @@ import (
 const (
 	// The idempotent producer sends a burst in each tick, and the transactional one in each transaction.
 	tick  = 100 * time.Millisecond
-	burst = 40
+	burst = 10
 	// One in longDelays messages has a delay of up to longDelay, and the others of up to shortDelay.
 	shortDelay = 2 * time.Second
 	longDelay  = 2 * retention

@@ -64,7 +64,8 @@ func Start(ctx context.Context, bootstrap string, nodes rig.Nodes, seed uint64) 
 	return w, nil
 }
 
-func (w *Workload) progress() map[string]int64 {
+// Progress returns a counter for each thing that must keep happening, under the words for its standstill.
+func (w *Workload) Progress() map[string]int64 {
 	counters := map[string]int64{}
 	for _, t := range w.topics {
 		for p := range int32(Partitions) {
@@ -76,10 +77,11 @@ func (w *Workload) progress() map[string]int64 {
 
 // AwaitProgress waits until every partition delivers messages. It returns early if a check has failed.
 func (w *Workload) AwaitProgress(ctx context.Context) error {
-	return rig.AwaitGrowth(ctx, w.nodes, w.progress, w.failures)
+	return rig.AwaitGrowth(ctx, w.nodes, w.Progress, w.Failures)
 }
 
-func (w *Workload) failures() (err error) {
+// Failures returns everything that has gone wrong so far. It sends no request.
+func (w *Workload) Failures() (err error) {
 	for _, t := range w.topics {
 		err = errors.Join(err, t.failures())
 	}
@@ -93,18 +95,12 @@ func (w *Workload) counts() (n history.DelayCounts) {
 	return n
 }
 
-// Check waits until at least the given number of messages have been delivered. It returns everything that has gone wrong.
-func (w *Workload) Check(ctx context.Context, delivered int) error {
-	err := rig.Eventually(ctx, w.nodes, func(context.Context) error {
-		if n := w.counts().Delivered; n < delivered {
-			return fmt.Errorf("%d delayed messages are delivered, want %d", n, delivered)
-		}
-		return nil
-	})
+// Check notes which originals have been deleted, and returns everything that has gone wrong so far.
+func (w *Workload) Check(ctx context.Context) (err error) {
 	for _, t := range w.topics {
 		err = errors.Join(err, t.explain(t.observeLogStart(ctx)))
 	}
-	return errors.Join(err, w.failures())
+	return errors.Join(err, w.Failures())
 }
 
 // Finish stops the producers, and checks the fate of every message.
@@ -120,7 +116,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 		draining.Go(func() { errs[i] = t.explain(t.drain(ctx)) })
 	}
 	draining.Wait()
-	return errors.Join(errors.Join(errs...), w.failures())
+	return errors.Join(errors.Join(errs...), w.Failures())
 }
 
 // Summary says what the run has covered.

@@ -124,8 +124,6 @@ func (in *instance) transact(s *kgo.GroupTransactSession) error {
 	if err := s.Begin(); err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
-	in.protocol.lastID.Store(&in.transactionalID)
-	count := in.protocol.begun.Add(1)
 	a := &attempt{Transaction: in.w.history.Begin(in.transactionalID, inputs), incident: in.nextIncident(), sent: map[kmsg.Key]int{}}
 	if in.current.Swap(a) == nil {
 		close(in.working)
@@ -139,7 +137,7 @@ func (in *instance) transact(s *kgo.GroupTransactSession) error {
 	committed, err := s.End(ctx, commit)
 	if committed {
 		in.w.history.Set(a.Transaction, history.Committed)
-		in.protocol.lastCommitted.Store(count)
+		in.protocol.committed.Add(1)
 	}
 	switch {
 	case err != nil:

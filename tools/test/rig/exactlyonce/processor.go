@@ -13,10 +13,8 @@ import (
 type protocol struct {
 	group string
 	old   bool
-	// begun counts the group's transactions. lastCommitted is the count at the start of one that was committed lately.
-	begun, lastCommitted atomic.Int64
-	// lastID is the transactional ID of the group's latest transaction.
-	lastID atomic.Pointer[string]
+	// committed counts the group's confirmed commits.
+	committed atomic.Int64
 }
 
 // processor is one member of a group. It starts a new instance whenever the current one retires.

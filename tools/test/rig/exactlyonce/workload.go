@@ -93,7 +93,7 @@ func Start(ctx context.Context, bootstrap string, nodes rig.Nodes, o Options) (_
 		w.running.Go(func() { p.run(processCtx) })
 	}
 	w.reading.Go(func() { w.follow(readCtx) })
-	if err := w.AwaitProgress(ctx); err != nil {
+	if err := rig.AwaitGrowth(ctx, nodes, w.Progress, w.failed); err != nil {
 		return nil, err
 	}
 	return w, nil
@@ -167,39 +167,27 @@ func (w *Workload) logf(format string, args ...any) {
 	fmt.Fprintln(w.options.Log, time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
-// TransactionCoordinator returns the coordinator of the latest transaction of a random group.
-func (w *Workload) TransactionCoordinator(ctx context.Context, rng *rand.Rand) (node int32, err error) {
-	return rig.FindCoordinator(ctx, w.nodes, kadm.NewClient(w.admin).FindTxnCoordinators, *w.protocols[rng.IntN(len(w.protocols))].lastID.Load())
-}
-
-// GroupCoordinator returns the coordinator of a random group.
-func (w *Workload) GroupCoordinator(ctx context.Context, rng *rand.Rand) (node int32, err error) {
-	return rig.FindCoordinator(ctx, w.nodes, kadm.NewClient(w.admin).FindGroupCoordinators, w.protocols[rng.IntN(len(w.protocols))].group)
-}
-
-// AwaitProgress waits until each protocol has committed a transaction that began after the call.
-func (w *Workload) AwaitProgress(ctx context.Context) error {
-	var before []int64
+// Progress returns a counter for each thing that must keep happening, under the words for its standstill.
+func (w *Workload) Progress() map[string]int64 {
+	counters := map[string]int64{}
 	for _, p := range w.protocols {
-		before = append(before, p.begun.Load())
+		counters["group "+p.group+" commits no transactions"] = p.committed.Load()
 	}
-	err := rig.Eventually(ctx, w.nodes, func(context.Context) error {
-		for i, p := range w.protocols {
-			if p.lastCommitted.Load() <= before[i] {
-				return fmt.Errorf("group %s commits no transactions", p.group)
-			}
-		}
-		return nil
-	})
-	return errors.Join(err, w.Check())
+	for p := range w.read {
+		counters[fmt.Sprintf("the reader of %s-%d stands still", OutputTopic, p)] = w.read[p].Load()
+	}
+	return counters
 }
 
-// Check returns everything that has gone wrong so far.
-func (w *Workload) Check() error {
-	found := rig.Anomalies(w.history.CheckShown())
+func (w *Workload) failed() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return errors.Join(w.failure, found)
+	return w.failure
+}
+
+// Failures returns everything that has gone wrong so far.
+func (w *Workload) Failures() error {
+	return errors.Join(w.failed(), rig.Anomalies(w.history.CheckShown()))
 }
 
 // Finish kills the processors, and waits until the cluster has ended their transactions. It then compares the whole
@@ -211,7 +199,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 	w.running.Wait()
 	var end settled
 	if err := rig.Eventually(ctx, w.nodes, func(ctx context.Context) (err error) { end, err = w.settle(ctx); return err }); err != nil {
-		return errors.Join(err, w.Check())
+		return errors.Join(err, w.Failures())
 	}
 	w.stopReading()
 	w.reading.Wait()
@@ -227,7 +215,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 			return failed
 		}
 	}
-	return errors.Join(w.Check(), rig.Anomalies(w.history.Check(output, end.committed)))
+	return errors.Join(w.Failures(), rig.Anomalies(w.history.Check(output, end.committed)))
 }
 
 // settled is the state of the cluster after the last transaction.

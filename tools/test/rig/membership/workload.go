@@ -72,25 +72,19 @@ func Start(ctx context.Context, bootstrap string, nodes rig.Nodes, seed uint64) 
 			}
 		})
 	}
-	if err := w.AwaitProgress(ctx); err != nil {
+	if err := rig.AwaitGrowth(ctx, nodes, w.Progress, w.Failures); err != nil {
 		return nil, err
 	}
 	return w, nil
 }
 
-// GroupCoordinator returns the coordinator of the group.
-func (w *Workload) GroupCoordinator(ctx context.Context, _ *rand.Rand) (node int32, err error) {
-	return rig.FindCoordinator(ctx, w.nodes, w.admin.FindGroupCoordinators, group)
+// Progress counts the commits of all members. A counter for each partition would often stand still for a session time-out.
+func (w *Workload) Progress() map[string]int64 {
+	return map[string]int64{"group " + group + " cannot commit": w.commits.Load()}
 }
 
-// AwaitProgress waits until any member commits. To wait for every partition would often take a session time-out.
-func (w *Workload) AwaitProgress(ctx context.Context) error {
-	return rig.AwaitGrowth(ctx, w.nodes, func() map[string]int64 {
-		return map[string]int64{"group " + group + " cannot commit": w.commits.Load()}
-	}, w.failures)
-}
-
-func (w *Workload) failures() error { return rig.Anomalies(w.owners.Found()) }
+// Failures returns everything that has gone wrong so far. It sends no request.
+func (w *Workload) Failures() error { return rig.Anomalies(w.owners.Found()) }
 
 // Finish checks that every partition still gets an owner that commits, and stops the members.
 func (w *Workload) Finish(ctx context.Context) error {
@@ -100,7 +94,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 			counters[fmt.Sprintf("no member of group %s commits partition %d", group, p)] = w.owners.Confirmed(p)
 		}
 		return counters
-	}, w.failures)
+	}, w.Failures)
 	w.Close()
 	return err
 }

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -116,23 +115,8 @@ func (w *Workload) prepare(ctx context.Context) error {
 	})
 }
 
-// GroupCoordinator returns the coordinator of one of the two groups.
-func (w *Workload) GroupCoordinator(ctx context.Context, rng *rand.Rand) (node int32, err error) {
-	return rig.FindCoordinator(ctx, w.nodes, w.admin.FindGroupCoordinators, []string{ShareGroup, consumerGroup}[rng.IntN(2)])
-}
-
-// ShareCoordinator returns the node that stores the share state of a random partition.
-func (w *Workload) ShareCoordinator(ctx context.Context, rng *rand.Rand) (node int32, err error) {
-	key := fmt.Sprintf("%s:%s:%d", ShareGroup, base64.RawURLEncoding.EncodeToString(w.topicID[:]), rng.IntN(Partitions))
-	// A new client has the caller's current identity, and this request needs ClusterAction.
-	err = rig.WithAdmin(w.bootstrap, func(admin *kadm.Client) (err error) {
-		node, err = rig.FindCoordinator(ctx, w.nodes, admin.FindShareCoordinators, key)
-		return err
-	})
-	return node, err
-}
-
-func (w *Workload) progress() map[string]int64 {
+// Progress returns a counter for each thing that must keep happening, under the words for its standstill.
+func (w *Workload) Progress() map[string]int64 {
 	counters := map[string]int64{
 		"the share group answers no heartbeats":           w.heartbeats.Load(),
 		"group " + consumerGroup + " receives no records": w.consumer.Records(),
@@ -145,10 +129,11 @@ func (w *Workload) progress() map[string]int64 {
 
 // AwaitProgress waits until both groups make progress. It returns early if a check has failed.
 func (w *Workload) AwaitProgress(ctx context.Context) error {
-	return rig.AwaitGrowth(ctx, w.nodes, w.progress, w.failures)
+	return rig.AwaitGrowth(ctx, w.nodes, w.Progress, w.Failures)
 }
 
-func (w *Workload) failures() error {
+// Failures returns everything that has gone wrong so far. It sends no request.
+func (w *Workload) Failures() error {
 	return errors.Join(w.producer.Failure(), w.findings.Err(), rig.Anomalies(w.shares.Found()))
 }
 
@@ -169,7 +154,7 @@ func (w *Workload) Check(ctx context.Context) error {
 		}
 		return err
 	})
-	return errors.Join(err, w.failures())
+	return errors.Join(err, w.Failures())
 }
 
 // Finish stops the producer and waits until the topic is empty. It then checks the fate of every record.
@@ -183,7 +168,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 	}
 	var ends map[int32]int64
 	if err := rig.Eventually(ctx, w.nodes, func(ctx context.Context) (err error) { ends, err = w.drained(ctx); return err }); err != nil {
-		return errors.Join(err, w.failures())
+		return errors.Join(err, w.Failures())
 	}
 	if err := errors.Join(w.Check(ctx), w.readDeadLetters(ctx)); err != nil {
 		return err
@@ -193,7 +178,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 	for p, end := range ends {
 		w.findings.Add(w.shares.Check(p, end)...)
 	}
-	return w.failures()
+	return w.Failures()
 }
 
 // drained returns the end offsets, or an error while a record is unfinished or not deleted.

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+)
+
+const testSeeds = 3000
+
+func allChoices() choices {
+	c, _ := job{Namespaces: true, Disks: true, Clock: true}.choices(options{})
+	return c
+}
+
+func TestScheduleDependsOnlyOnItsSeed(t *testing.T) {
+	for seed := range uint64(100) {
+		if first, second := draw(seed, allChoices()), draw(seed, allChoices()); !reflect.DeepEqual(first, second) {
+			t.Fatalf("%v\ndiffers from\n%v", first, second)
+		}
+	}
+}
+
+func TestSchedulesDamageOneCopyAtATime(t *testing.T) {
+	for seed := range uint64(testSeeds) {
+		s, latent := draw(seed, allChoices()), false
+		for _, r := range s.rounds {
+			var damaged nodeSet
+			for _, f := range r {
+				if f.damage != undamaged {
+					damaged |= setOf(f.node())
+				}
+			}
+			changesVoters := slices.ContainsFunc(r, func(f fault) bool { return f.kind == voterChange })
+			if damaged.len() > 1 || damaged != 0 && changesVoters || latent && (damaged != 0 || changesVoters) {
+				t.Fatalf("the cluster need not survive %v", s)
+			}
+			latent = latent || slices.ContainsFunc(r, func(f fault) bool { return f.damage.isLatent() })
+		}
+	}
+}
+
+func TestSchedulesCoverEveryKindAndHoldAFault(t *testing.T) {
+	kinds, damages := map[kind]int{}, map[damage]int{}
+	for seed := range uint64(testSeeds) {
+		s, held := draw(seed, allChoices()), false
+		for _, f := range slices.Concat(s.rounds...) {
+			kinds[f.kind]++
+			damages[f.damage]++
+			held = held || isLasting(f.kind) && f.victims[0].end-f.start >= hold
+		}
+		if !held {
+			t.Fatalf("no fault lasts long enough for the liveness check in %v", s)
+		}
+	}
+	for _, w := range weights {
+		if kinds[w.kind] < testSeeds/50 {
+			t.Errorf("%s is drawn %d times in %d schedules", w.kind, kinds[w.kind], testSeeds)
+		}
+	}
+	for _, d := range []damage{flippedBit, removedFile, rollback, wipe} {
+		if damages[d] < testSeeds/10 {
+			t.Errorf("%q is drawn %d times in %d schedules", d, damages[d], testSeeds)
+		}
+	}
+}
+
+func TestSchedulesWithoutRootNeedNoMountsAndNoNamespaces(t *testing.T) {
+	c, leftOut := job{Clock: true}.choices(options{})
+	if !slices.Contains(leftOut, string(frozenDisk)) {
+		t.Errorf("only %v are said to be left out", leftOut)
+	}
+	for seed := range uint64(testSeeds) {
+		s := draw(seed, c)
+		if s.topology.grown || slices.ContainsFunc(slices.Concat(s.rounds...), func(f fault) bool { return f.kind.needsMount() }) {
+			t.Fatalf("root is needed for %v", s)
+		}
+	}
+}
