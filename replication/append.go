@@ -26,7 +26,7 @@ func (p *Partition) AppendAsLeader(b batch.Batch, acks isr.Acks, ack Acker, toke
 func (p *Partition) AppendInTxn(b batch.Batch, rules segment.TxnRules, acks isr.Acks, ack Acker, token int) (segment.AppendInfo, error) {
 	p.mu.Lock()
 	defer p.unlock()
-	if p.replica.Role() == isr.BecomingLeader {
+	if p.Role() == isr.BecomingLeader {
 		return segment.AppendInfo{}, segment.ErrWouldBlock
 	}
 	now := p.now()
@@ -83,19 +83,27 @@ func (p *Partition) append(
 
 // Await waits until an append that failed with err is worth retrying, and reports false if that did not happen within
 // the timeout. After segment.ErrBusy it waits for memory, and may give up early if memory has been exhausted for long.
-// After segment.ErrWouldBlock it waits until the log is no longer being replaced, opened, truncated or repaired.
+// After segment.ErrWouldBlock it waits until the log is no longer being replaced, opened, truncated or repaired,
+// or until the role has changed.
 func (p *Partition) Await(err error, timeout time.Duration) bool {
 	if errors.Is(err, segment.ErrBusy) {
 		return p.Log().AwaitMemory(timeout)
 	}
 	expired := time.NewTimer(timeout)
 	defer expired.Stop()
-	select {
-	case <-p.changes.unblocked.start(p):
-		return true
-	case <-expired.C:
-		return false
+	changed, was := make(signal, 1), p.loadStatus()
+	p.Watch(changed)
+	defer p.Unwatch(changed)
+	for unblocked := p.changes.unblocked.start(p); p.loadStatus() == was; {
+		select {
+		case <-unblocked:
+			return true
+		case <-changed:
+		case <-expired.C:
+			return false
+		}
 	}
+	return true
 }
 
 // unblockWait is the wait of a partition for its log to accept appends. That wait may involve a file system call, which

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"testing"
 	"time"
@@ -129,6 +130,30 @@ func TestIsolatedLeaderFailsTheRequestsThatWait(t *testing.T) {
 	c.wantWrites("t", "b")
 	c.Heal()
 	c.wantValues("t", 0, "a", "b")
+}
+
+// The leader cannot reach the coordinator either, but the error for that would keep the producer with this broker.
+func TestIsolatedLeaderSendsATransactionalProducerAway(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: oneStatePartition})
+	id, epoch, err := c.Client(kgo.TransactionalID("a")).ProducerID(t.Context())
+	must(t, err)
+	isolated := c.Node(c.AwaitISR(meta.TransactionState, 0, 1, 2, 3).ID%3 + 1)
+	c.CreateTopic("t", ledBy(isolated))
+	isolated.produce("t", "a")
+	c.Cut(isolated, c.Nodes...)
+	c.Await("the leader is suspended", func() bool { return isolated.listOffset("t", latest).ErrorCode != 0 })
+
+	req := produceRequest("t", acksAll, patience, "b")
+	req.TransactionID = new("a")
+	records := req.Topics[0].Partitions[0].Records
+	var b kmsg.RecordBatch
+	must(t, b.ReadFrom(records))
+	b.ProducerID, b.ProducerEpoch, b.FirstSequence, b.Attributes = id, epoch, 0, 0x10
+	const crcEnd = 21
+	b.CRC = int32(crc32.Checksum(b.AppendTo(nil)[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
+	req.Topics[0].Partitions[0].Records = b.AppendTo(nil)
+	wantCode(t, "produce", isolated.Do(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
 }
 
 func TestPartitionWithItsWholeISRServesWithoutAController(t *testing.T) {

@@ -242,7 +242,7 @@ func (op *produceOp) lookup(requested *wire.ProduceTopic, index int32) (t *repli
 	case err == nil && listed.Leader == im.NodeID && listed.LeaderEpoch > p.LeaderEpoch() && op.s.replicas.Applied() != im:
 		err = replica.ErrOpening
 	}
-	if err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID || err == nil && p.Role() == isr.Follower {
+	if err == replica.ErrOpening && listed != nil && listed.Leader != im.NodeID || err == nil && hasStoppedLeading(p) {
 		err = isr.ErrNotLeader // without the cost of waiting, or of validating the batch
 	}
 	return t, p, err

@@ -9,6 +9,7 @@ import (
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 
@@ -85,6 +86,8 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 	for {
 		dir, left := p.Log().Dir(), time.Until(op.deadline())
 		switch {
+		case hasStoppedLeading(p):
+			return true // the next attempt says so
 		case op.shouldShed(dir):
 			return false
 		case errors.Is(err, segment.ErrBusy):
@@ -106,6 +109,12 @@ func (op *produceOp) awaitLog(p *replication.Partition, err error, began time.Ti
 			return false
 		}
 	}
+}
+
+// hasStoppedLeading reports whether p is a working replica that neither leads nor is about to.
+func hasStoppedLeading(p *replication.Partition) bool {
+	role := p.Role()
+	return role == isr.Follower || role == isr.Inactive
 }
 
 // ackWaits is the set of Produce requests that wait for acknowledgements. One timer scans the set while it is not

@@ -5,6 +5,7 @@ import (
 
 	"millrace/net/wire"
 	"millrace/replication"
+	"millrace/replication/isr"
 	"millrace/segment"
 	"millrace/segment/batch"
 
@@ -107,6 +108,9 @@ func (op *produceOp) guardFor(p *replication.Partition, b batch.Batch, slot int)
 			return nil, segment.ErrWouldBlock
 		}
 		op.verify(p, guard, b, slot)
+	}
+	if hasStoppedLeading(p) { // no error of the verification makes a client look for the new leader
+		return nil, isr.ErrNotLeader
 	}
 	v := op.verifications[slot]
 	err := op.verificationError(v.code, &op.results[slot])
