@@ -34,7 +34,11 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, p.leaderEpoch})
 		}
 	}
-	return reports, complete || d.now >= p.deadline
+	deadline := p.deadline
+	if len(reports.from(e.ELR)) >= comparedLogs(&e.Partition) {
+		deadline -= d.timeouts.CandidateWait * 2 / 3 // a further log would matter only after too many losses
+	}
+	return reports, complete || d.now >= deadline
 }
 
 // from returns the reports of the given brokers.
@@ -66,13 +70,16 @@ func (v evidence) unrefuted(p *Partition) evidence {
 	return slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return r.EndOffset < committed })
 }
 
+// comparedLogs returns how many unverified members of the ELR include one that has lost nothing.
+func comparedLogs(p *Partition) int { return max(2, p.EffectiveMinISR()) }
+
 // safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
 // knowing it, as when its disk was rolled back. The result is empty if the reports prove that of none.
 func (v evidence) safeLeaders(p *Partition) evidence {
 	remaining := v.unrefuted(p)
 	eligible := remaining.from(p.ELR)
 	trusted := eligible.from(without(p.ELR, p.Unverified...))
-	if len(trusted) == 0 && len(v.from(p.ELR)) < min(len(p.ELR), max(2, p.EffectiveMinISR())) {
+	if len(trusted) == 0 && len(v.from(p.ELR)) < min(len(p.ELR), comparedLogs(p)) {
 		return nil
 	}
 	if len(eligible) == 0 {
