@@ -74,11 +74,11 @@ test-packages: dist image-files
 test: test-go test-clients test-crash test-diskfull
 	$(MAKE) --no-print-directory test-cluster ARGS="--limit 90s"
 
-## test-go: run go vet and the Go tests, with the io_uring and pwritev2 engines
+## test-go: run go vet and the Go tests, with the invariant checks and the io_uring and pwritev2 engines
 test-go:
 	tools/deps/install
 	go vet ./...
-	go test -count=1 -timeout 20m ./...
+	go test -count=1 -timeout 20m -tags=uring,invariants ./...
 	cd bench/mqload && GOFLAGS= go vet ./... && GOFLAGS= go test ./...
 	GOFLAGS= go vet ./segment/... ./tools/millrace/...
 	GOFLAGS= go test -count=1 ./segment/uring ./segment/vfs ./tools/millrace
@@ -183,6 +183,11 @@ simulate:
 ## race: run the Go tests with the race detector and the expensive invariant checks
 race:
 	CGO_ENABLED=1 go test -race -count=1 -timeout 60m -tags=uring,invariants ./...
+
+## race-server: like race, but only for the packages of the server that start goroutines
+.PHONY: race-server
+race-server:
+	CGO_ENABLED=1 go test -race -count=1 -timeout 40m -tags=uring,invariants $$(tools/test/goroutine-packages.sh)
 
 ## fuzz: run each fuzz target for FUZZTIME (10s)
 fuzz:
@@ -292,7 +297,7 @@ fmt:
 	gofmt -w $$(go list -f '{{.Dir}}' ./...)
 
 ## check: run the same checks as CI
-check: build lint test
+check: build lint test race-server
 
 ## clean: remove build output (keeps the data)
 clean:

@@ -114,7 +114,8 @@ func (s *segment) rolled() bool { return s.state >= segmentRolled }
 func (l *Log) checkOffsets() {
 	if invariant.Enabled {
 		start, durable, end := l.start.Load(), l.durable.Load(), l.end.Load()
-		invariant.Check(start <= end && durable <= end,
-			"%s: log start offset %d, durable offset %d, log end offset %d", l.path, start, durable, end)
+		if start > end || durable > end { // the arguments would be allocated for every append
+			invariant.Check(false, "%s: log start offset %d, durable offset %d, log end offset %d", l.path, start, durable, end)
+		}
 	}
 }

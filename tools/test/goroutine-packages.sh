@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# Lists the packages of the server that start goroutines or timers, for the race detector.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+# Package crashimages is a test program. Its goroutines share nothing, and it would take most of the time.
+grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=crashimages '^\s*go [[:alpha:]]|\.Go\(|AfterFunc\(' \
+	./index ./segment ./net ./replication ./broker | xargs -n1 dirname | sort -u
