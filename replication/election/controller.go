@@ -33,7 +33,8 @@ var ErrAwaitingBrokers = errors.New("the controller is waiting to hear from othe
 type Timeouts struct {
 	// Session is how long a broker may be silent before it is fenced. Tick must be called at least four times as often.
 	Session time.Duration
-	// CandidateWait is how long an election without an ISR waits for further candidates once it has one.
+	// CandidateWait is how long an election without an ISR waits for further candidates once it has one. A third of
+	// that is enough if a safe leader is known and the others are down.
 	CandidateWait time.Duration
 	// QueryRetry is the interval at which an unanswered LogQuery is repeated.
 	QueryRetry time.Duration

@@ -343,7 +343,7 @@ func TestAnElectionSurvivesAFailoverAndDoesNotWaitForEver(t *testing.T) {
 	f.Controller, d = New(f.image, f.now, DefaultTimeouts())
 	equal(t, len(d.Queries), 1)
 	f.report(2, 0, 1)
-	f.wait(2750*time.Millisecond, 2)
+	f.wait(750*time.Millisecond, 2)
 	f.want("leader=-1 isr=[] elr=[2 3]")
 	f.wait(250*time.Millisecond, 2)
 	f.want("leader=2 isr=[2] elr=[3]")

@@ -19,6 +19,7 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 		p.queried, p.queryAt = nil, d.now+d.timeouts.QueryRetry
 	}
 	complete = true
+	answered := true // all available replicas
 	for _, id := range e.Replicas {
 		if !d.available(&e.Partition, id) {
 			complete = complete && !slices.Contains(awaited, id)
@@ -28,14 +29,14 @@ func (d *draft) gather(e *edit, awaited []isr.BrokerID) (reports evidence, compl
 			reports = append(reports, r)
 			continue
 		}
-		complete = false
+		complete, answered = false, false
 		if !slices.Contains(p.queried, id) {
 			p.queried = append(p.queried, id)
 			d.decision.Queries = append(d.decision.Queries, LogQuery{id, e.ID, p.leaderEpoch})
 		}
 	}
 	deadline := p.deadline
-	if len(reports.from(e.ELR)) >= comparedLogs(&e.Partition) {
+	if answered && len(reports.safeLeaders(&e.Partition)) > 0 {
 		deadline -= d.timeouts.CandidateWait * 2 / 3 // a further log would matter only after too many losses
 	}
 	return reports, complete || d.now >= deadline
@@ -70,16 +71,13 @@ func (v evidence) unrefuted(p *Partition) evidence {
 	return slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return r.EndOffset < committed })
 }
 
-// comparedLogs returns how many unverified members of the ELR include one that has lost nothing.
-func comparedLogs(p *Partition) int { return max(2, p.EffectiveMinISR()) }
-
 // safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
 // knowing it, as when its disk was rolled back. The result is empty if the reports prove that of none.
 func (v evidence) safeLeaders(p *Partition) evidence {
 	remaining := v.unrefuted(p)
 	eligible := remaining.from(p.ELR)
 	trusted := eligible.from(without(p.ELR, p.Unverified...))
-	if len(trusted) == 0 && len(v.from(p.ELR)) < min(len(p.ELR), comparedLogs(p)) {
+	if len(trusted) == 0 && len(v.from(p.ELR)) < min(len(p.ELR), max(2, p.EffectiveMinISR())) {
 		return nil
 	}
 	if len(eligible) == 0 {

@@ -45,19 +45,23 @@ func (c *Core) withholdsVote(m *pb.Message) bool {
 	return false
 }
 
-// isMostRecent reports whether it is known that no other voter's log is more recent than one that ends at end.
+// isMostRecent reports whether it is known that no other voter's log is more recent than one that ends at end. With
+// more than three voters some may be unknown, as long as every majority has two known ones, of which one is intact.
 func (c *Core) isMostRecent(end position) bool {
+	unknown := 0
 	for _, id := range c.members.voters {
 		p := c.peers.latestOn(id.node())
 		if id == c.state.id || p != nil && p.id != id { // a node with a new raft ID has lost its state
 			continue
 		}
 		theirs, known := c.restart.ends[id]
-		if !known || theirs.after(end) {
+		if !known {
+			unknown++
+		} else if theirs.after(end) {
 			return false
 		}
 	}
-	return true
+	return unknown <= max(0, len(c.members.voters)/2-1)
 }
 
 // tickRestart ends the wait Config.RestartWait after a majority of the voters has appeared.
