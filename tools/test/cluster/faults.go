@@ -122,6 +122,9 @@ func (in injector) hold(ctx context.Context, f fault, links []link, rng *rand.Ra
 	case wrongClock:
 		return between(n.setClock(f.clockOffset), func() error { return n.setClock(0) })
 	case noDescriptors:
+		if n.awaitReady(ctx) != nil { // a program cannot even be loaded without descriptors
+			return nil
+		}
 		// With half of its descriptors, a node can use some of those that it closes again.
 		open, err := n.openDescriptors()
 		limit := []int{3, open / 2, open}[rng.IntN(3)]
@@ -163,7 +166,7 @@ func (in injector) restart(ctx context.Context, f fault, rng *rand.Rand, release
 	recovered := map[int32]func(){}
 	for _, v := range f.victims {
 		nodes = append(nodes, in.cluster.node(v.node))
-		recovered[v.node] = in.monitor.add(effect{sick: []int32{v.node}})
+		recovered[v.node] = in.monitor.add(effect{sick: []int32{v.node}, down: true})
 	}
 	if f.kind != stop {
 		// No node may react to the death of another.

@@ -23,6 +23,8 @@ type effect struct {
 	cuts []link
 	// silent means that a client may get no answer at all from a sick node.
 	silent bool
+	// down means that the sick node's process has ended.
+	down bool
 	// movesReplicas means that any brokers may hold a partition.
 	movesReplicas bool
 	// changedVoter is a node, if any, that may have become a voter or ceased to be one.

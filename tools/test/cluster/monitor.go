@@ -24,6 +24,9 @@ type monitor struct {
 	// untilInSync has those of effects that end only when the cluster is in sync again.
 	untilInSync []*effect
 	promise     promise
+	// restarted is set from an outage in which nodes were down until every node runs again. The voters then wait for
+	// the absent ones, and the clients have reached their longest pause between attempts to connect.
+	restarted bool
 	// changed is when the effects last changed. Each change may cost a failover, so no standstill counts from before.
 	changed  time.Time
 	counters map[string]counter
@@ -63,6 +66,11 @@ func (m *monitor) change(f func()) {
 	}
 	before := m.promise
 	m.promise, m.changed = m.layout.promise(effects), m.now()
+	anyDown := slices.ContainsFunc(effects, func(e effect) bool { return e.down })
+	m.restarted = anyDown && (m.restarted || m.promise == noProgress)
+	if m.restarted {
+		m.promise = min(m.promise, progressAfterTimeout)
+	}
 	if m.promise != before {
 		m.timeline.Print("the cluster promises ", m.promise)
 	}

@@ -18,6 +18,12 @@ import (
 func CreateTopic(ctx context.Context, addr, topic string, partitions int, config map[string]*string) error {
 	return WithAdmin(addr, func(adm *kadm.Client) error {
 		res, err := adm.CreateTopic(ctx, int32(partitions), -1, config, topic)
+		if errors.Is(err, kerr.RequestTimedOut) { // the controller has changed, and may have created the topic
+			res, err = adm.CreateTopic(ctx, int32(partitions), -1, config, topic)
+			if errors.Is(err, kerr.TopicAlreadyExists) {
+				return nil
+			}
+		}
 		if err = errors.Join(err, res.Err); err != nil {
 			return fmt.Errorf("create topic %s: %w", topic, err)
 		}
