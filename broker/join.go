@@ -15,6 +15,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/net/peer"
+	"millrace/segment"
 )
 
 const (
@@ -64,7 +65,8 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 		return "", err
 	}
 	if hasID && stored != a.clusterID {
-		return "", fmt.Errorf("%s names the cluster %s, but meta.properties names %s; check log.dirs", joinFile, a.clusterID, stored)
+		return "", fmt.Errorf("%s names the cluster %s, but meta.properties names %s; check log.dirs; %s",
+			joinFile, a.clusterID, stored, segment.DamagedMetaAdvice)
 	}
 	return a.clusterID, b.files.write(joinFile, a)
 }

@@ -181,14 +181,14 @@ func storedClusterID(dirs []string) (id string, stored bool, err error) {
 			continue
 		}
 		if err != nil {
-			return "", false, fmt.Errorf("read cluster id from %s: %w", f.Name(), err)
+			return "", false, fmt.Errorf("read cluster id from %s: %w; %s", f.Name(), err, segment.DamagedMetaAdvice)
 		}
 		if id, ok := props["cluster.id"]; ok { // an empty ID is valid, as in Kafka
 			return id, true, nil
 		}
 		if props["version"] == "1" {
-			return "", false, fmt.Errorf("%s has no cluster.id: add the line cluster.id=ID, with the ID in the other log "+
-				"dirs of this node or, if there is none, with any ID", f.Name())
+			return "", false, fmt.Errorf("%s has no cluster.id: add the line cluster.id=ID, with the ID that the other log "+
+				"dirs or nodes have or, if there are none, with any ID; %s", f.Name(), segment.DamagedMetaAdvice)
 		}
 	}
 	return "", false, nil

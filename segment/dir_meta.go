@@ -23,6 +23,10 @@ const (
 	manifestFile      = ".millrace_stopped"
 )
 
+// DamagedMetaAdvice ends every error about the contents of meta.properties. The file has no checksum, so damage cannot
+// be told from a log dir of another node or cluster.
+const DamagedMetaAdvice = "if the file is damaged and other nodes have copies of the partitions, empty the log dir"
+
 // checkMeta checks that meta.properties names this node and cluster, or writes the file for a new log dir.
 func (d *Dir) checkMeta() error {
 	path := filepath.Join(d.opts.Path, metaFile)
@@ -31,16 +35,18 @@ func (d *Dir) checkMeta() error {
 		return d.writeMeta(path)
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; %s", err, DamagedMetaAdvice)
 	}
 	if v := props["version"]; v != "1" {
-		return fmt.Errorf("%w: %s has version %q, and only version 1 is supported", ErrForeignDir, metaFile, v)
+		return fmt.Errorf("%w: %s has version %q, and only version 1 is supported; %s", ErrForeignDir, metaFile, v, DamagedMetaAdvice)
 	}
 	if id := props["cluster.id"]; id != d.opts.ClusterID {
-		return fmt.Errorf("%w: %s has cluster.id %q, but this cluster is %q", ErrForeignDir, metaFile, id, d.opts.ClusterID)
+		return fmt.Errorf("%w: %s has cluster.id %q, but this cluster is %q; %s",
+			ErrForeignDir, metaFile, id, d.opts.ClusterID, DamagedMetaAdvice)
 	}
 	if id := props["node.id"]; id != strconv.Itoa(int(d.opts.NodeID)) {
-		return fmt.Errorf("%w: %s has node.id %s, but this node is %d; correct node.id or log.dirs, or use an empty log dir", ErrForeignDir, metaFile, id, d.opts.NodeID)
+		return fmt.Errorf("%w: %s has node.id %s, but this node is %d; correct node.id or log.dirs, or use an empty log dir; %s",
+			ErrForeignDir, metaFile, id, d.opts.NodeID, DamagedMetaAdvice)
 	}
 	d.metadataDir = props[metadataDirKey]
 	d.id = props["directory.id"]

@@ -10,6 +10,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/replication/election"
 	"millrace/replication/isr"
+	"millrace/segment"
 )
 
 // duplicateSessions is for how many session timeouts a broker waits for its predecessor to be fenced. A new controller
@@ -30,7 +31,8 @@ func (l *Lifecycle) Register(ctx context.Context, incarnation meta.ID, info meta
 	for _, d := range l.opts.Dirs {
 		id, ok := meta.ParseID(d.ID())
 		if !ok {
-			return isr.NoBrokerEpoch, fmt.Errorf("log dir %s has the invalid directory.id %q in meta.properties", d.Path(), d.ID())
+			return isr.NoBrokerEpoch, fmt.Errorf("log dir %s has the invalid directory.id %q in meta.properties; %s",
+				d.Path(), d.ID(), segment.DamagedMetaAdvice)
 		}
 		req.Registration.LogDirs = append(req.Registration.LogDirs, id)
 	}
