@@ -49,7 +49,8 @@ func CheckHeldRecord(ctx context.Context, bootstrap string, nodes rig.Nodes) err
 	}
 	defer other.Close()
 	held, received := first.Records()[0].Offset, map[int64]bool{}
-	for len(received) < HeldRecords-1 {
+	// The holder may have fetched a second record just before its poll returned.
+	for len(received)+int(holder.BufferedFetchRecords()) < HeldRecords-1 {
 		fetches := other.PollFetches(ctx) // accepts the records of the previous poll
 		for r := range fetches.RecordsAll() {
 			if r.Offset == held {
