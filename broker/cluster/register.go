@@ -10,7 +10,6 @@ import (
 	"millrace/broker/meta"
 	"millrace/replication/election"
 	"millrace/replication/isr"
-	"millrace/segment"
 )
 
 // duplicateSessions is for how many session timeouts a broker waits for its predecessor to be fenced. A new controller
@@ -31,8 +30,8 @@ func (l *Lifecycle) Register(ctx context.Context, incarnation meta.ID, info meta
 	for _, d := range l.opts.Dirs {
 		id, ok := meta.ParseID(d.ID())
 		if !ok {
-			return isr.NoBrokerEpoch, fmt.Errorf("log dir %s has the invalid directory.id %q in meta.properties; %s",
-				d.Path(), d.ID(), segment.DamagedMetaAdvice)
+			return isr.NoBrokerEpoch, fmt.Errorf("log dir %s has the invalid directory.id %q in meta.properties; "+
+				"if other nodes have copies of the partitions, empty the log dir", d.Path(), d.ID())
 		}
 		req.Registration.LogDirs = append(req.Registration.LogDirs, id)
 	}
