@@ -22,6 +22,10 @@ func (r *rounds) runWithoutABlock(ctx context.Context, free way) (err error) {
 	if err != nil {
 		return err
 	}
+	// The files of deleted topics may still fill the disk, and the consumers need at least one record.
+	if err := r.filler.awaitWritable(ctx); err != nil {
+		return err
+	}
 	if _, err := r.filler.fill(ctx); err != nil {
 		return err
 	}
