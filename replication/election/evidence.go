@@ -71,12 +71,25 @@ func (v evidence) unrefuted(p *Partition) evidence {
 	return slices.DeleteFunc(slices.Clone(v), func(r *LogReport) bool { return r.EndOffset < committed })
 }
 
+// comparableWith removes the reports that may have diverged from a trusted log that retention has emptied. Such a log
+// has no last epoch, so any log with a record would count as more recent.
+func (v evidence) comparableWith(trusted evidence) evidence {
+	var emptiedAt int64
+	for _, r := range trusted {
+		if r.LastEpoch == isr.NoLeaderEpoch {
+			emptiedAt = max(emptiedAt, r.StoredOffset)
+		}
+	}
+	return slices.DeleteFunc(v, func(r *LogReport) bool { return r.HighWatermark < emptiedAt && !slices.Contains(trusted, r) })
+}
+
 // safeLeaders returns the replicas that have every committed record, even if one replica has lost records without
 // knowing it, as when its disk was rolled back. The result is empty if the reports prove that of none.
 func (v evidence) safeLeaders(p *Partition) evidence {
 	remaining := v.unrefuted(p)
+	trusted := remaining.from(without(p.ELR, p.Unverified...))
+	remaining = remaining.comparableWith(trusted)
 	eligible := remaining.from(p.ELR)
-	trusted := eligible.from(without(p.ELR, p.Unverified...))
 	if len(trusted) == 0 && len(v.from(p.ELR)) < min(len(p.ELR), max(2, p.EffectiveMinISR())) {
 		return nil
 	}

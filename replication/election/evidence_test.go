@@ -71,3 +71,15 @@ func TestAReplicaOutsideTheELRIsEvidence(t *testing.T) {
 		})
 	}
 }
+
+func TestAnEmptiedLogOutranksOneThatMayHaveDiverged(t *testing.T) {
+	p := new(Partition)
+	p.Replicas, p.ELR, p.Unverified = []isr.BrokerID{1, 2}, []isr.BrokerID{1, 2}, []isr.BrokerID{2}
+	emptied := &LogReport{LogQuery{Broker: 1}, 0, isr.Summary{LastEpoch: isr.NoLeaderEpoch, EndOffset: 10, StoredOffset: 10, HighWatermark: 10}}
+	for highWatermark, candidates := range map[int64]int{6: 1, 10: 2} {
+		longer := &LogReport{LogQuery{Broker: 2}, 0, isr.Summary{LastEpoch: 2, EndOffset: 15, StoredOffset: 15, HighWatermark: highWatermark}}
+		safe := evidence{emptied, longer}.safeLeaders(p)
+		equal(t, len(safe), candidates)
+		equal(t, safe[0], emptied)
+	}
+}
