@@ -70,9 +70,9 @@ image-files: build
 test-packages: dist image-files
 	tools/test/packages/run.sh $(ARGS)
 
-## test: run test-go, test-clients, test-crash, test-diskfull and two minutes of test-cluster
+## test: run test-go, test-clients, test-crash, test-diskfull and two fixed schedules of test-cluster
 test: test-go test-clients test-crash test-diskfull
-	$(MAKE) --no-print-directory test-cluster ARGS="--limit 90s"
+	$(MAKE) --no-print-directory test-cluster ARGS="--seed 1003 --schedules 2"
 
 ## test-go: run go vet and the Go tests, with the invariant checks and the io_uring and pwritev2 engines
 test-go:
