@@ -80,12 +80,12 @@ func hotAPI(key kmsg.Key, min, max int16, f func(*server.Request, bool) bool) *a
 
 // table lists every API that the broker supports. ApiVersions advertises exactly these.
 func (b *Broker) table(d *dispatcher) []*api {
-	directions := directions{b.config.NodeID, b.client.Standing, b.replicas}
+	directions := b.directions()
 	return []*api{
 		b.produceAPI(3, 13),
 		hotAPI(kmsg.Fetch, 4, 18, b.data.BeginFetch),
 		betweenBrokers(readOnly(syncAPI(kmsg.ListOffsets, 1, 11, access.ListOffsets, b.data.ListOffsets))),
-		directions.guard(readOnly(syncAPI(kmsg.Metadata, 0, 13, access.Metadata, directions.metadata(b.admin.Metadata)))),
+		directions.guard(readOnly(syncAPI(kmsg.Metadata, 0, 13, access.Metadata, directions.metadata))),
 		asyncAPI(kmsg.OffsetCommit, 2, 10, access.OffsetCommit, b.groups.OffsetCommit),
 		readOnly(betweenBrokers(asyncAPI(kmsg.OffsetFetch, 1, 10, access.OffsetFetch, b.groups.OffsetFetch))),
 		directions.guard(syncAPI(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, b.findCoordinator)),

@@ -83,6 +83,9 @@ func (b *Broker) coordinatorOf(c server.Client, keyType int8, key string) (node 
 		return node, kerr.InvalidRequest, "Unknown coordinator type."
 	}
 	if !found {
+		node, found = b.directions().referCoordinator(c)
+	}
+	if !found {
 		return node, kerr.CoordinatorNotAvailable, "The coordinator is not available."
 	}
 	if node.ID == b.config.NodeID { // the port may have been chosen at bind time

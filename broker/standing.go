@@ -7,69 +7,138 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/admin"
 	"millrace/broker/config"
+	"millrace/broker/coordinator"
 	"millrace/broker/replica"
 	"millrace/net/server"
 	"millrace/replication/isr"
 )
 
 // directions keeps a broker that cannot confirm its metadata from misleading clients that ask where to go.
+//
+// Clients keep asking the broker that they are connected to, and no error code makes all of them ask another one. An
+// outdated broker therefore closes their connections. An isolated one may be the last that runs. Its clients would then
+// find all brokers down, which can deadlock librdkafka 2.16, so it refers them to the likely successors instead.
 type directions struct {
 	self     int32
 	standing func() isr.Standing
 	replicas *replica.Manager
+	admin    *admin.Admin
 }
 
-// bootstrapPeriod is for how long a new connection gets directions from a broker whose metadata is outdated. The client
-// may know no other broker yet.
-const bootstrapPeriod = 2 * time.Second
+func (b *Broker) directions() directions {
+	return directions{b.config.NodeID, b.client.Standing, b.replicas, b.admin}
+}
 
-// guard makes the row of a request that any broker may answer close the connection while this one is outdated. Clients
-// keep asking the broker that they are connected to, and no error code makes all of them ask another one.
+const (
+	// bootstrapPeriod is for how long a new connection gets directions from a broker whose metadata is outdated. The
+	// client may know no other broker yet.
+	bootstrapPeriod = 2 * time.Second
+	// referralPeriod is for how long an isolated broker names one successor before it names the next.
+	referralPeriod = 2 * time.Second
+)
+
+// guard makes the row of a request that any broker may answer close the connection if the client must ask elsewhere.
 func (d directions) guard(a *api) *api {
+	const reason = "the broker's metadata is out of date"
 	answer := a.control
 	a.control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
+		standing := d.standing()
 		established := time.Since(r.Conn.State.(*connection).opened) > bootstrapPeriod
-		if d.standing() >= isr.Outdated && established && r.Conn.Listener().Name != config.HTTPListener {
-			r.Fail("the broker's metadata is out of date")
-			return
+		switch {
+		case standing < isr.Isolated || !established || r.Conn.Listener().Name == config.HTTPListener:
+			answer(r, req, reply)
+		case standing > isr.Isolated:
+			r.Fail(reason)
+		default:
+			answer(r, req, func(resp kmsg.Response) {
+				if isDeadEnd(req, resp) {
+					r.Fail(reason)
+					return
+				}
+				reply(resp)
+			})
 		}
-		answer(r, req, reply)
 	}
 	return a
 }
 
-// metadata wraps the handler of Metadata. A broker that is not current does not name itself as the leader of a partition
-// that it refuses to serve, and does not claim that a topic is unknown.
-func (d directions) metadata(
-	handle func(server.Client, *kmsg.MetadataRequest) *kmsg.MetadataResponse,
-) func(server.Client, *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-	return func(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-		resp, standing := handle(c, req), d.standing()
-		if standing == isr.Current {
-			return resp
-		}
-		resp.Topics = slices.Clone(resp.Topics) // the handler shares the lists between responses
-		for i := range resp.Topics {
-			t := &resp.Topics[i]
-			unknown := t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.UnknownTopicID.Code
-			if unknown && standing >= isr.Outdated {
-				t.ErrorCode = kerr.LeaderNotAvailable.Code
-			}
-			t.Partitions = slices.Clone(t.Partitions)
-			for j := range t.Partitions {
-				if p := &t.Partitions[j]; p.Leader == d.self && d.refuses(*t.Topic, p.Partition, standing) {
-					p.Leader, p.ErrorCode = -1, kerr.LeaderNotAvailable.Code
-				}
-			}
-		}
+// isDeadEnd reports whether an isolated broker's response makes the client retry without naming another broker.
+func isDeadEnd(req kmsg.Request, resp kmsg.Response) bool {
+	switch resp := resp.(type) {
+	case *kmsg.MetadataResponse:
+		return slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == kerr.LeaderNotAvailable.Code })
+	case *kmsg.InitProducerIDResponse:
+		return req.(*kmsg.InitProducerIDRequest).TransactionalID == nil && kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode))
+	}
+	return false
+}
+
+// metadata handles Metadata. A broker that is not current does not name itself as the leader of a partition that it
+// refuses to serve, and does not claim that a topic is unknown.
+func (d directions) metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+	resp, standing := d.admin.Metadata(c, req), d.standing()
+	if standing == isr.Current {
 		return resp
 	}
+	resp.Topics = slices.Clone(resp.Topics) // the handler shares the lists between responses
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		unknown := t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.UnknownTopicID.Code
+		if unknown && standing >= isr.Isolated {
+			t.ErrorCode = kerr.LeaderNotAvailable.Code
+		}
+		t.Partitions = slices.Clone(t.Partitions)
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			if p.Leader >= 0 && (p.Leader != d.self || !d.refuses(*t.Topic, p.Partition, standing)) {
+				continue
+			}
+			p.Leader, p.ErrorCode = -1, kerr.LeaderNotAvailable.Code
+			if d.refers(c) {
+				d.referPartition(p, resp.Brokers)
+			}
+		}
+	}
+	return resp
+}
+
+// refers reports whether a client is to be referred to likely successors.
+func (d directions) refers(c server.Client) bool {
+	return d.standing() == isr.Isolated && c.Listener.Name != config.HTTPListener
+}
+
+// referPartition names another replica as the leader. That replica serves the client, or tells it the new leader and
+// its epoch, after which the client ignores this broker's metadata of the partition.
+func (d directions) referPartition(p *kmsg.MetadataResponseTopicPartition, brokers []kmsg.MetadataResponseBroker) {
+	replicas := slices.DeleteFunc(slices.Clone(brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(p.Replicas, b.NodeID) })
+	if b, ok := d.successor(replicas); ok {
+		p.Leader, p.ErrorCode = b.NodeID, 0
+	}
+}
+
+// referCoordinator returns the broker that a client should try if this one knows no coordinator.
+func (d directions) referCoordinator(c server.Client) (coordinator.Node, bool) {
+	if !d.refers(c) {
+		return coordinator.Node{}, false
+	}
+	b, ok := d.successor(d.admin.Metadata(c, &kmsg.MetadataRequest{Version: 1, Topics: []kmsg.MetadataRequestTopic{}}).Brokers)
+	return coordinator.Node{ID: b.NodeID, Host: b.Host, Port: b.Port}, ok
+}
+
+// successor returns each of the other brokers in turn. It modifies the slice.
+func (d directions) successor(brokers []kmsg.MetadataResponseBroker) (_ kmsg.MetadataResponseBroker, ok bool) {
+	brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == d.self })
+	if len(brokers) == 0 {
+		return kmsg.MetadataResponseBroker{}, false
+	}
+	return brokers[uint64(time.Now().UnixNano()/int64(referralPeriod))%uint64(len(brokers))], true
 }
 
 func (d directions) refuses(topic string, index int32, standing isr.Standing) bool {
 	if p := d.replicas.Partition(topic, index); p != nil {
 		return p.CheckLeaderEpoch(-1) != nil
 	}
-	return standing >= isr.Outdated // a view has no replica
+	return standing >= isr.Isolated // a view has no replica
 }

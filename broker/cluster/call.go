@@ -96,7 +96,7 @@ func (c *Client) callForClient(ctx context.Context, req request) (reply, error) 
 			select {
 			case <-ctx.Done():
 			case <-check.C:
-				if c.Standing() >= isr.Outdated {
+				if c.Standing() >= isr.Isolated {
 					cancel(errOutdated)
 				}
 			}

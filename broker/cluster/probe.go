@@ -107,7 +107,7 @@ func (l *Lifecycle) updateProbes(probed map[isr.Member]*probedBroker, active map
 	}
 	slices.Sort(unreachable)
 	l.unreachable.Store(&unreachable)
-	c.lease.update(func(s *isr.Lease, _ time.Duration) { s.SetInMinority(2*len(unreachable) > len(active)) })
+	c.lease.update(func(s *isr.Lease, _ time.Duration) { s.SetUnreachable(len(unreachable), len(active)) })
 }
 
 // probe sends a probe at the start and whenever one is due, until ctx ends.

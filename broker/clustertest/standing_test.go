@@ -132,6 +132,23 @@ func TestIsolatedLeaderFailsTheRequestsThatWait(t *testing.T) {
 	c.wantValues("t", 0, "a", "b")
 }
 
+func TestLastRunningBrokerKeepsItsClientsAndNamesItsSuccessorsInTurn(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{})
+	c.CreateTopic("t", onAll)
+	last := c.Node(1)
+	conn := last.Dial()
+	c.Crash(c.Node(2), c.Node(3))
+	metadata := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
+	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "g"}
+	leaders, coordinators := map[int32]bool{}, map[int32]bool{}
+	c.Await("both other brokers were named on one connection", func() bool {
+		leaders[conn.Do(metadata).(*kmsg.MetadataResponse).Topics[0].Partitions[0].Leader] = true
+		coordinators[conn.Do(find).(*kmsg.FindCoordinatorResponse).NodeID] = true
+		return leaders[2] && leaders[3] && coordinators[2] && coordinators[3]
+	})
+}
+
 // The leader cannot reach the coordinator either, but the error for that would keep the producer with this broker.
 func TestIsolatedLeaderSendsATransactionalProducerAway(t *testing.T) {
 	t.Parallel()

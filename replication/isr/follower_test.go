@@ -154,7 +154,7 @@ func TestAFollowerGivesUpCommittedRecordsOnlyAfterAnUncleanElection(t *testing.T
 
 func TestAFollowerServesConsumersOnlyWhileItCanExpectNewRecords(t *testing.T) {
 	f := newStreamingFollower(t)
-	for standing, want := range map[Standing]bool{Current: true, Unconfirmed: true, Outdated: false, Fenced: false} {
+	for standing, want := range map[Standing]bool{Current: true, Unconfirmed: true, Isolated: false, Outdated: false, Fenced: false} {
 		f.setStanding(standing)
 		equal(t, f.ServesAsFollower(), want)
 	}

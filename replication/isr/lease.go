@@ -11,14 +11,17 @@ const (
 	Current Standing = iota
 	// Unconfirmed means that it has not, and that nothing suggests a newer version. The cluster may have no controller.
 	Unconfirmed
-	// Outdated is Unconfirmed with such a sign: another node has a newer version, or most brokers are out of reach.
+	// Isolated is Unconfirmed while most brokers are out of reach. They may have gone on without this one, or be down.
+	Isolated
+	// Outdated is Unconfirmed while another node has a newer version, or more brokers are out of reach than are likely
+	// to be down.
 	Outdated
 	// Fenced means that a version which the broker has not applied yet takes all its leaderships away.
 	Fenced
 )
 
 func (s Standing) String() string {
-	return [...]string{"current", "unconfirmed", "outdated", "fenced"}[s]
+	return [...]string{"current", "unconfirmed", "isolated", "outdated", "fenced"}[s]
 }
 
 // Lease derives a broker's Standing from the answers to its heartbeats. An answer renews the lease only when the broker
@@ -33,7 +36,7 @@ type Lease struct {
 	pending  []answer      // oldest first, with rising versions above applied
 
 	applied, newest, fencedIn int64
-	inMinority                bool
+	unreachable, others       int // of the other active brokers
 }
 
 // answer is the controller's answer to a heartbeat.
@@ -80,8 +83,11 @@ func (l *Lease) Applied(version int64) {
 	}
 }
 
-// SetInMinority reports whether the broker reaches at most half of the active brokers, counting itself.
-func (l *Lease) SetInMinority(inMinority bool) { l.inMinority = inMinority }
+// SetUnreachable reports how many of the other active brokers are out of reach.
+func (l *Lease) SetUnreachable(unreachable, others int) { l.unreachable, l.others = unreachable, others }
+
+// maxLikelyDown is the largest number of brokers whose failure is a plausible reason for their being out of reach.
+const maxLikelyDown = 2
 
 // Expiry returns when the lease ends unless it is renewed.
 func (l *Lease) Expiry() time.Duration { return l.renewed + l.duration }
@@ -96,13 +102,16 @@ func (l *Lease) MetadataLag(now time.Duration) time.Duration {
 
 // Standing returns the broker's standing at the given time.
 func (l *Lease) Standing(now time.Duration) Standing {
+	inMinority := 2*l.unreachable > l.others
 	switch {
 	case l.fencedIn > l.applied:
 		return Fenced
 	case now < l.Expiry():
 		return Current
-	case l.newest > l.applied || l.inMinority:
+	case l.newest > l.applied || inMinority && l.unreachable > maxLikelyDown:
 		return Outdated
+	case inMinority:
+		return Isolated
 	}
 	return Unconfirmed
 }

@@ -19,7 +19,9 @@ func TestAnAnswerRenewsTheLeaseOnlyOnceItsVersionIsApplied(t *testing.T) {
 	equal(t, l.Standing(3*s), Current)
 	equal(t, l.MetadataLag(3*s), 0)
 	equal(t, l.Standing(4*s), Unconfirmed)
-	l.SetInMinority(true)
+	l.SetUnreachable(2, 2)
+	equal(t, l.Standing(4*s), Isolated)
+	l.SetUnreachable(3, 4)
 	equal(t, l.Standing(4*s), Outdated)
 }
 

@@ -18,9 +18,9 @@ func (r *Replica) CheckLeader(known LeaderEpoch) error {
 
 // Suspended reports whether the replica is a leader that cannot prove that it still leads. It refuses clients, but
 // goes on replicating, so that its followers can restore the proof.
-// A replica that is still becoming the leader, perhaps on a frozen disk, counts too once its broker is outdated.
+// A replica that is still becoming the leader, perhaps on a frozen disk, counts too once its broker is isolated.
 func (r *Replica) Suspended() bool {
-	return r.lead.suspended || r.role == BecomingLeader && r.cfg.Cluster.Standing() >= Outdated
+	return r.lead.suspended || r.role == BecomingLeader && r.cfg.Cluster.Standing() >= Isolated
 }
 
 // reviewSuspension suspends or resumes a leader. Waiting appends fail, so that their producers look for the successor.

@@ -53,7 +53,7 @@ func (p *process) probe() {
 			unreachable++
 		}
 	}
-	p.lease.SetInMinority(2*unreachable > others)
+	p.lease.SetUnreachable(unreachable, others)
 	p.reviewStanding()
 }
 

@@ -24,6 +24,21 @@ type schedule struct {
 // Its faults name the active controller as node 1, and node 1 by the controller's ID. See round.withController.
 type round []fault
 
+// sickensAllBrokers reports whether a round may leave no broker that accepts clients.
+func (s schedule) sickensAllBrokers() bool {
+	return slices.ContainsFunc(s.rounds, func(r round) bool {
+		var sick nodeSet
+		for _, f := range r {
+			for _, v := range f.victims {
+				if f.kind.usesProcess() || f.kind == fullDisk || f.kind == corruption {
+					sick |= setOf(v.node)
+				}
+			}
+		}
+		return sick.len() >= len(s.topology.brokers())
+	})
+}
+
 // kind is the kind of a fault. Its value is the name for --faults.
 type kind string
 

@@ -109,6 +109,7 @@ func (t *trial) startWorkload(ctx context.Context, name string) (w workload, err
 func (t *trial) startLibrary(ctx context.Context, library defaults.Library) (w workload, err error) {
 	c := t.cluster
 	o := defaults.Options{Library: library, Partitions: int32(len(c.brokers())), ConsumerProtocol: t.schedule.consumerProtocol}
+	o.NoRebootstrap = t.schedule.sickensAllBrokers()
 	if c.security != nil {
 		o.TrustStore, o.KeyStore = c.security.trustStore(), c.security.workloadKeyStore
 	}

@@ -47,6 +47,9 @@ func runLibrdkafka(ctx context.Context, w *Workload) error {
 		return err
 	}
 	connection := map[string]string{"bootstrap.servers": w.bootstrap}
+	if w.options.NoRebootstrap {
+		connection["metadata.recovery.strategy"] = "none"
+	}
 	if o := w.options; o.TrustStore != "" {
 		connection["security.protocol"], connection["ssl.ca.location"] = "ssl", o.TrustStore
 		connection["ssl.certificate.location"], connection["ssl.key.location"] = o.KeyStore, o.KeyStore

@@ -50,6 +50,9 @@ type Options struct {
 	Partitions int32 // of each topic
 	// ConsumerProtocol selects the group protocol of KIP-848.
 	ConsumerProtocol bool
+	// NoRebootstrap turns off librdkafka's rebootstrap (KIP-899), in which version 2.16 can deadlock. It is for runs in
+	// which no broker can be reached for a while.
+	NoRebootstrap bool
 	// TrustStore and KeyStore are librdkafka's PEM files, if the listeners use TLS. franz-go uses rig.Dial.
 	TrustStore, KeyStore string
 	// Log receives the clients' errors and librdkafka's log.
