@@ -44,6 +44,7 @@ func (b *Broker) conditions() condition.List {
 		b.checkMoves(&l)
 	}
 	if b.config.Cluster.IsBroker {
+		b.checkEventLoops(&l)
 		b.checkLinks(&l)
 		b.checkPartitions(&l)
 		b.checkCoordinators(&l)

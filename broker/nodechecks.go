@@ -16,7 +16,7 @@ import (
 	"millrace/replication/isr"
 )
 
-// checkDirs finds the log dirs that are offline, stalled or full. One that is offline does not make the node unready,
+// checkDirs finds the log dirs that are offline, stalled, full or slow. One that is offline does not make the node unready,
 // because its partitions have moved to other nodes and the rest are served.
 func (b *Broker) checkDirs(l *condition.List) {
 	offline := func(path string, err error) {
@@ -30,6 +30,8 @@ func (b *Broker) checkDirs(l *condition.List) {
 			l.Add(condition.New(condition.Unready, condition.DirStalled, "log dir %s is stalled: its disk completes no operations; check the disk", path).About(path))
 		case d.Full():
 			l.Add(condition.New(condition.Problem, condition.DirFull, "log dir %s is full: it has refused a write within the last minute; trim topics or add space", path).About(path))
+		case d.Slow():
+			l.Add(condition.New(condition.Problem, condition.DirSlow, "log dir %s is slow: its disk completes no write for most of the time; check the disk", path).About(path))
 		}
 	}
 	for _, d := range b.lost {
@@ -67,6 +69,17 @@ func (b *Broker) checkMembership(l *condition.List) {
 	why := b.client.WhyNotCurrent()
 	if b.config.Cluster.IsBroker && why != "" && leadership.Leader >= 0 {
 		l.Add(condition.New(condition.Unready, condition.NotCurrent, "the broker is not current and may refuse clients, because %s", why).IfLasting())
+	}
+}
+
+// loopStuckAfter is how long an event loop may leave a task waiting.
+const loopStuckAfter = time.Second
+
+// checkEventLoops finds event loops that do not run. It waits for up to loopStuckAfter.
+func (b *Broker) checkEventLoops(l *condition.List) {
+	if n := b.server.StuckLoops(loopStuckAfter); n > 0 {
+		l.Add(condition.New(condition.Problem, condition.EventLoopStuck,
+			"%d event loops serve none of their connections; take a profile with `millrace profile`, and restart the node", n).IfLasting())
 	}
 }
 

@@ -34,7 +34,8 @@ func (d *Dir) Close() error {
 		l.beginClose()
 	}
 	for _, l := range logs {
-		if err := l.drain(); err != nil {
+		// All logs of an offline log dir fail with the same error.
+		if err := l.drain(); err != nil && (len(errs) == 0 || d.Err() == nil) {
 			errs = append(errs, err)
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A log dir can be unhealthy in two ways. It is offline after an I/O error, or after its files were removed; that lasts
-// until the next start. It is stalled while its disk neither completes nor fails operations; that ends by itself.
+// A log dir can be unhealthy in three ways. It is offline after an I/O error, or after its files were removed; that
+// lasts until the next start. It is stalled while its disk neither completes nor fails operations, and slow while the
+// disk keeps pausing; both end by themselves.
 
 // Err returns why the log dir is offline, or nil.
 func (d *Dir) Err() error {
@@ -156,6 +157,9 @@ const defaultStallTimeout = 5 * time.Second
 // Stalled reports whether the log dir has operations in progress and has completed none for DirOptions.StallTimeout.
 func (d *Dir) Stalled() bool { return d.stalls.stalled.Load() }
 
+// Slow reports whether the disk has recently spent most of the time in pauses that were each too short for a stall.
+func (d *Dir) Slow() bool { return d.stalls.pauses.slow.Load() }
+
 // PingWriter asks the writer for a sign of life, and reports whether it has answered the previous ping or waits for
 // the disk. An idle writer answers too. PingWriter does not wait for the answer.
 func (d *Dir) PingWriter() (answered bool) {
@@ -186,6 +190,7 @@ func (d *Dir) noteFull() {
 type stallDetector struct {
 	begun, ended atomic.Int64
 	stalled      atomic.Bool
+	pauses       pauseMeter
 	quit, done   chan struct{}
 }
 
@@ -217,6 +222,7 @@ func (s *stallDetector) run(d *Dir) {
 			return
 		case <-tick.C:
 		}
+		s.reviewPauses(d)
 		ended, writes := s.ended.Load(), d.stats.writes.Load()+d.stats.flushes.Load()
 		running, writing := s.begun.Load()-ended, d.stats.inFlight.Load()
 		// Not every job needs the disk, so jobs that end say nothing about writes that do not.
@@ -233,6 +239,15 @@ func (s *stallDetector) run(d *Dir) {
 			d.log.Error("log dir is stalled: its disk completes no operations, and writes to its partitions time out",
 				"dir", d.opts.Path, "operations", running+writing, "timeout", d.opts.StallTimeout)
 		}
+	}
+}
+
+func (s *stallDetector) reviewPauses(d *Dir) {
+	switch changed := s.pauses.sample(d.opts.StallTimeout); {
+	case changed && d.Slow():
+		d.log.Warn("log dir is slow: its disk completes no write for most of the time", "dir", d.opts.Path)
+	case changed:
+		d.log.Info("log dir is no longer slow", "dir", d.opts.Path)
 	}
 }
 

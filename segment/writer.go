@@ -350,7 +350,9 @@ func (w *writer) account(op *uring.Op, begun time.Time) {
 	if op.Durable {
 		w.dir.loader.NoteCommit()
 	}
-	s.latency.observe(time.Since(begun))
+	now := time.Now()
+	s.latency.observe(now.Sub(begun))
+	w.dir.stalls.pauses.completed(begun, now, w.dir.opts.StallTimeout)
 	if op.Kind == uring.Datasync {
 		s.flushes.Add(1)
 		return

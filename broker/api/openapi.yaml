@@ -829,7 +829,7 @@ components:
             properties:
               broker: {type: integer}
               path: {type: string}
-              state: {type: string, examples: [online, cordoned, nearly-full, full, stalled, offline]}
+              state: {type: string, examples: [online, cordoned, nearly-full, slow, full, stalled, offline]}
               data_bytes: {$ref: "#/components/schemas/Optional"}
               free_bytes: {$ref: "#/components/schemas/Optional"}
               total_bytes: {$ref: "#/components/schemas/Optional"}

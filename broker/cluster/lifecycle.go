@@ -34,7 +34,7 @@ type LifecycleOptions struct {
 	// Dirs are the log dirs that the broker has opened. After Register, a clean Close of a dir records the broker's
 	// epoch, as proof for the next registration that no record was lost.
 	Dirs []LogDir
-	// FailedDirs returns all log dirs that have failed in this process, and UnwritableDirs those that are stalled or full.
+	// FailedDirs returns all log dirs that have failed in this process, and UnwritableDirs those that are stalled, slow or full.
 	// Both are called for each heartbeat, and must not block.
 	FailedDirs, UnwritableDirs func() []meta.ID
 	// ReportLogs says where the replicas' logs end. It may block, and may leave queries unanswered. The Store's

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
@@ -81,6 +82,27 @@ func TestALeaderWhoseDiskIsFullHandsOver(t *testing.T) {
 
 	disk.Full.Store(false)
 	c.AwaitISR("large", 0, 1, 2, 3)
+	load.verify()
+}
+
+func TestALogDirThatKeepsPausingGivesUpItsLeaderships(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "2s"}})
+	c.CreateTopic("t", onAll)
+	load := c.startLoad("t", 1)
+	load.awaitProgress(5)
+
+	sick := c.Node(1)
+	c.Await("another broker leads", func() bool {
+		sick.Disks[0].Faults.Hold()
+		time.Sleep(400 * time.Millisecond) // the pause is the fault
+		sick.Disks[0].Faults.Resume()
+		return c.Node(2).Partition("t", 0).Leader != sick.ID
+	})
+	if !sick.Logged("log dir is slow") {
+		t.Error("the leadership has moved for another reason")
+	}
+	load.awaitProgress(5)
 	load.verify()
 }
 

@@ -29,9 +29,11 @@ const (
 	MetadataLogFailed   Kind = "metadata-log-failed"
 	MetadataLogStalled  Kind = "metadata-log-stalled"
 	MetadataLogFull     Kind = "metadata-log-full"
-	DirOffline          Kind = "dir-offline" // the Subject of these three is the path
+	DirOffline          Kind = "dir-offline" // the Subject of these four is the path
 	DirStalled          Kind = "dir-stalled"
 	DirFull             Kind = "dir-full"
+	DirSlow             Kind = "dir-slow"
+	EventLoopStuck      Kind = "event-loop-stuck"
 	OutOfFiles          Kind = "out-of-files"
 	ClockWrong          Kind = "clock-wrong"
 	CertificateExpiry   Kind = "certificate-expiry"

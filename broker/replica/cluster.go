@@ -78,10 +78,10 @@ func (m *Manager) FailedDirs() (ids []meta.ID) {
 	return ids
 }
 
-// UnwritableDirs returns the IDs of the log dirs that have not failed, but are stalled or full. It does not block.
+// UnwritableDirs returns the IDs of the log dirs that have not failed, but are stalled, slow or full. It does not block.
 func (m *Manager) UnwritableDirs() (ids []meta.ID) {
 	for _, d := range m.dirs {
-		if d.Err() == nil && (d.Stalled() || d.Full()) {
+		if d.Err() == nil && (d.Stalled() || d.Slow() || d.Full()) {
 			ids = append(ids, m.placement.ids[d])
 		}
 	}

@@ -38,10 +38,11 @@ type loop struct {
 	sparePosted      []Task       // guarded by mu; reused as the next posted
 	passThread       atomic.Int32 // ID of the thread running a pass, or 0
 	ticked           atomic.Bool
-	pinged           atomic.Bool  // Server.Ping awaits an answer
-	numMemoryWaiters atomic.Int64 // len(memoryWaiters)
-	stopped          atomic.Bool  // the loop has exited; see runAfterStop
-	runningAfterStop atomic.Bool  // a goroutine is in runAfterStop
+	pinged           atomic.Bool               // Server.Ping awaits an answer
+	check            atomic.Pointer[loopCheck] // for which Server.StuckLoops waits
+	numMemoryWaiters atomic.Int64              // len(memoryWaiters)
+	stopped          atomic.Bool               // the loop has exited; see runAfterStop
+	runningAfterStop atomic.Bool               // a goroutine is in runAfterStop
 
 	n         counters
 	durations [apiKeys]durations

@@ -1,5 +1,7 @@
 package server
 
+import "time"
+
 // Ping asks every event loop for a sign of life, and reports for each whether it has answered the previous Ping. An
 // idle loop answers too. Ping does not wait for the answers.
 func (s *Server) Ping() (answered []bool) {
@@ -11,4 +13,35 @@ func (s *Server) Ping() (answered []bool) {
 		answered = append(answered, !pending)
 	}
 	return answered
+}
+
+// loopCheck is a task that an event loop has not run yet.
+type loopCheck struct {
+	posted time.Time
+	done   chan struct{}
+}
+
+// StuckLoops returns the number of event loops that leave a task waiting for the given time, and blocks for at most
+// that long. Concurrent calls share one task for each loop. It must not be called on an event loop.
+func (s *Server) StuckLoops(limit time.Duration) (n int) {
+	var checks []*loopCheck
+	for _, l := range s.loops {
+		c := &loopCheck{time.Now(), make(chan struct{})}
+		if !l.check.CompareAndSwap(nil, c) {
+			c = l.check.Load()
+		} else {
+			l.post(taskFunc(func() { close(l.check.Swap(nil).done) }))
+		}
+		if c != nil {
+			checks = append(checks, c)
+		}
+	}
+	for _, c := range checks {
+		select {
+		case <-c.done:
+		case <-time.After(max(time.Until(c.posted.Add(limit)), time.Millisecond)):
+			n++
+		}
+	}
+	return n
 }

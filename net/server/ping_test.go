@@ -3,6 +3,7 @@ package server
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
@@ -28,6 +29,10 @@ func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
 			return answered[0] || answered[1]
 		})
 	}
+	if n := s.StuckLoops(time.Millisecond); n == 0 {
+		t.Error("no loop counts as stuck")
+	}
 	close(release)
+	eventually(t, "no loop counts as stuck", func() bool { return s.StuckLoops(time.Second) == 0 })
 	eventually(t, "both loops answer again", allAnswer)
 }

@@ -11,7 +11,7 @@ import (
 
 // Condition is what a running broker reports about itself in each heartbeat. The zero value is healthy.
 type Condition struct {
-	// UnwritableDirs lists the log dirs that are stalled or full. The heartbeat request has a field of its own for them.
+	// UnwritableDirs lists the log dirs that are stalled, slow or full. The heartbeat request has a field of its own for them.
 	UnwritableDirs []UUID `json:"-"`
 	// Unreachable lists the active brokers to which the broker cannot connect, or from which it gets no answer.
 	Unreachable []isr.BrokerID `json:"unreachable,omitzero"`
@@ -104,7 +104,7 @@ func (d *draft) coverLinks(links map[link]bool) (cover []isr.BrokerID) {
 	return cover
 }
 
-// Unwritable reports whether all log dirs of a broker are stalled or full.
+// Unwritable reports whether all log dirs of a broker are stalled, slow or full.
 func (c *Controller) Unwritable(b Broker) bool {
 	s := c.sessions[b.ID]
 	return s != nil && len(s.condition.UnwritableDirs) > 0 && len(without(b.LogDirs, s.condition.UnwritableDirs...)) == 0

@@ -12,7 +12,7 @@ import (
 type fitness uint8
 
 const (
-	unwritable fitness = iota // its log dir is stalled or full
+	unwritable fitness = iota // its log dir is stalled, slow or full
 	lagging                   // it may not learn of its election, because its metadata does not advance
 	cutOff                    // cut links leave it fewer than min.insync.replicas replicas
 	demoted                   // it can commit records, but some other leader cannot reach it
@@ -22,7 +22,7 @@ const (
 
 // reasonsToMove holds the reason for moving a leadership away from a replica.
 var reasonsToMove = [fit]string{
-	unwritable: "log dir stalled or full",
+	unwritable: "log dir stalled, slow or full",
 	cutOff:     "leader cannot reach its followers",
 	demoted:    "link to another broker is cut",
 	avoiding:   "broker is in maintenance or draining",
@@ -94,7 +94,7 @@ type leaderReview struct {
 	deposed map[PartitionID]time.Duration
 }
 
-// MoveLeaders moves up to limit leaderships to fitter replicas: off log dirs that are stalled or full, off brokers with
+// MoveLeaders moves up to limit leaderships to fitter replicas: off log dirs that are stalled, slow or full, off brokers with
 // cut links, and off brokers that avoid leadership. Call it after each Tick. It visits the partitions only while there
 // is such a broker. A leader stays unless its successor is fitter, so leaderships do not go round in a circle when all
 // disks are full.

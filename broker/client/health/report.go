@@ -73,7 +73,7 @@ type Voter struct {
 	Lag   display.Optional `json:"lag"`
 }
 
-// Disk is a log dir. Its State is online, cordoned, nearly-full, full, stalled or offline. Unknown sizes are negative.
+// Disk is a log dir. Its State is online, cordoned, nearly-full, slow, full, stalled or offline. Unknown sizes are negative.
 type Disk struct {
 	Broker int32        `json:"broker"`
 	Path   string       `json:"path"`
@@ -245,6 +245,8 @@ func (h *Report) addDisk(broker int32, d kmsg.DescribeLogDirsResponseDir, condit
 		disk.State = "stalled"
 	case has(condition.DirFull):
 		disk.State = "full"
+	case has(condition.DirSlow):
+		disk.State = "slow"
 	case disk.Free >= 0 && disk.Free < disk.Total/100*nearlyFullPercent:
 		disk.State = "nearly-full"
 		h.problemf("log dir %s of broker %d has only %s free; trim topics or add space", d.Dir, broker, disk.Free)

@@ -18,7 +18,7 @@ func clusterStatusCommand() *cobra.Command {
 		Short: "Show brokers, quorum, disks and the partitions that need attention",
 		Long: "Show the brokers, the controller quorum, the disks, and the partitions that need attention.\n\n" +
 			"The exit status is 1 if the cluster has a problem, which is anything that makes clients fail or wait: a node is down\n" +
-			"or reports trouble, there is no controller, a disk is offline, stalled or full, or a partition has no leader or has\n" +
+			"or reports trouble, there is no controller, a disk is offline, stalled, slow or full, or a partition has no leader or has\n" +
 			"replicas that are out of sync. Warnings and waiting moves do not change the exit status.",
 		Annotations: map[string]string{reportsOutages: "true"},
 		Example:     "  millrace cluster status\n  millrace cluster status --json | jq .problems",

@@ -1,0 +1,50 @@
+package segment
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// pauseMeter finds a disk that completes writes, but keeps pausing between them. A disk that is merely saturated
+// completes them at short intervals, and a busy one pauses now and then. All limits are shares of the stall timeout,
+// which is also the period that is observed.
+type pauseMeter struct {
+	lastCompletion time.Time    // owned by the writer
+	paused         atomic.Int64 // nanoseconds since the last sample
+	slow           atomic.Bool
+
+	// The last samples of paused, as a ring. The stall detector owns them.
+	samples [stallSamples]time.Duration
+	next    int
+}
+
+// The limits, in percent of the stall timeout.
+const (
+	shortestPause = 4
+	longestPause  = 30 // more is not counted, so that one or two pauses never make a disk slow
+	slowFrom      = 70
+	slowUntil     = 20
+)
+
+// completed records the end of a write or flush. Only the writer calls it.
+func (m *pauseMeter) completed(begun, now time.Time, stallTimeout time.Duration) {
+	pause := min(now.Sub(begun), now.Sub(m.lastCompletion))
+	m.lastCompletion = now
+	if pause >= stallTimeout*shortestPause/100 {
+		m.paused.Add(int64(min(pause, stallTimeout*longestPause/100)))
+	}
+}
+
+// sample must be called stallSamples times per timeout. It reports whether it has changed slow.
+func (m *pauseMeter) sample(stallTimeout time.Duration) (changed bool) {
+	m.samples[m.next], m.next = time.Duration(m.paused.Swap(0)), (m.next+1)%stallSamples
+	var sum time.Duration
+	for _, paused := range m.samples {
+		sum += paused
+	}
+	limit := stallTimeout * slowFrom / 100
+	if m.slow.Load() {
+		limit = stallTimeout * slowUntil / 100
+	}
+	return m.slow.Swap(sum >= limit) != (sum >= limit)
+}
