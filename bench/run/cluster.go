@@ -12,6 +12,8 @@ import (
 type clusterSuite struct {
 	scenarioRunner
 	limits []limit // measured so far
+	// before is the path of the build that takes Kafka's place, if any.
+	before string
 
 	produceGB  float64
 	producers  int
@@ -56,6 +58,7 @@ var producePartitions = []int{1, 16}
 func (s *clusterSuite) flags(f *flag.FlagSet, o *options) {
 	s.declare(f, s.allScenarios())
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each produce, latency and failover case; a slow failover gets fewer")
+	f.StringVar(&s.before, "before", "", "compare with this build of Millrace instead of Kafka; each round of each build gets a new cluster")
 	f.Float64Var(&s.produceGB, "produce-gb", 1, "GB of record values in one produce round")
 	f.IntVar(&s.producers, "producers", 1, "producers in the produce scenario")
 	f.DurationVar(&s.latency, "latency", 8*time.Second, "length of one latency round")
@@ -76,10 +79,16 @@ func (s *clusterSuite) check(o *options, quick bool) error {
 	if s.partitions < partitionsPerTopic || s.partitions%partitionsPerTopic != 0 {
 		return fmt.Errorf("--partitions must be a multiple of %d", partitionsPerTopic)
 	}
+	if s.before != "" {
+		return s.selectBuildScenarios()
+	}
 	return s.selectScenarios()
 }
 
 func (s *clusterSuite) measure(ctx context.Context, b *bench) error {
+	if s.before != "" {
+		return s.measureBuilds(ctx, b)
+	}
 	var contenders []contender
 	for _, c := range b.o.peers {
 		contenders = append(contenders, c)
@@ -108,7 +117,7 @@ func (s *clusterSuite) measureProduce(ctx context.Context, n *nodes) error {
 		if err := s.measureCase(ctx, n, n.b.o.rounds, "produce", "", w); err != nil {
 			return err
 		}
-		if n.name == ours {
+		if n.name == ours && s.before == "" {
 			w.replicas = 1
 			if err := s.measureCase(ctx, n, n.b.o.rounds, "produce", unreplicated, w); err != nil {
 				return err

@@ -51,3 +51,23 @@ func TestALimitedLinkIsSharedByTheConnectionsOfOneNode(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterVerdictsBesideAnEarlierBuild(t *testing.T) {
+	for _, tc := range []struct {
+		mbPerS, gapMs float64
+		want          bool
+	}{{91, 299, true}, {89, 301, false}} {
+		o, err := parseOptions([]string{"cluster", "--before", "earlier"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		measured := func(peer string, mbPerS, gapMs float64) []row {
+			p := result.Phase{Phase: "produce", Partitions: 1, MBPerS: mbPerS, LongestGapMs: gapMs}
+			return []row{{Scenario: "produce", Peer: peer, Phase: p}, {Scenario: "kill", Setting: leaderOnly, Peer: peer, Phase: p}}
+		}
+		verdicts := o.suite.judge(&rows{all: append(measured(ours, tc.mbPerS, tc.gapMs), measured(oursBefore, 100, 50)...)})
+		if len(verdicts) != 2 || verdicts[0].met != tc.want || verdicts[1].met != tc.want {
+			t.Errorf("%g MB/s and a gap of %g ms: got %+v, want two verdicts with met=%v", tc.mbPerS, tc.gapMs, verdicts, tc.want)
+		}
+	}
+}

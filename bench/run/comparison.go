@@ -110,7 +110,7 @@ func (c comparison) judge(r *rows) (v verdict, ok bool) {
 		v.met = v.met || own.median >= bound
 	}
 	// The disk is the limit if it cannot write three copies at the rate that the target asks for.
-	if c.cell.scenario == "produce" && c.atLeast && r.diskMBPerS > 0 && r.diskMBPerS < nodeCount*c.factor*other.median {
+	if c.cell.scenario == "produce" && c.than == rival && c.atLeast && r.diskMBPerS > 0 && r.diskMBPerS < nodeCount*c.factor*other.median {
 		c.cell.setting = unreplicated
 		if single, ok := c.of(r, ours); ok {
 			bound := unreplicatedShare * single.median / nodeCount
@@ -122,11 +122,18 @@ func (c comparison) judge(r *rows) (v verdict, ok bool) {
 }
 
 func (s *clusterSuite) print(w io.Writer, r *rows) {
+	if s.before != "" {
+		printBeside(w, r, oursBefore, s.buildComparisons(), nil)
+		return
+	}
 	fmt.Fprint(w, "Three nodes, RF 3, acks=all, min.insync.replicas=2, 1 KiB records. Millrace flushes on every replica, and Kafka does not.\n\n")
 	printComparisons(w, r, s.comparisons(), s.limits)
 }
 
 func (s *clusterSuite) judge(r *rows) []verdict {
+	if s.before != "" {
+		return judgeComparisons(r, s.buildComparisons(), nil)
+	}
 	return judgeComparisons(r, s.comparisons(), s.limits)
 }
 

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -79,6 +81,20 @@ func the(names ...string) []contender {
 		out = append(out, known[i])
 	}
 	return out
+}
+
+// earlierBuild returns the contender that runs the binary which --before names.
+func earlierBuild(binary string) (contender, error) {
+	binary, err := filepath.Abs(binary)
+	if err == nil {
+		_, err = os.Stat(binary)
+	}
+	if err != nil {
+		return contender{}, fmt.Errorf("--before: %w", err)
+	}
+	c := the(oursBefore)[0]
+	c.flags = []string{"--bin", binary}
+	return c, nil
 }
 
 // optional marks contenders as taking part on request only.

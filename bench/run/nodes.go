@@ -43,7 +43,7 @@ func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
 		return n.b.o.start(ctx, n.peer)
 	}
 	n.addr = strings.Join(n.addrsWithout(0), ",")
-	flags := []string{"--nodes", strconv.Itoa(nodeCount)}
+	flags := append([]string{"--nodes", strconv.Itoa(nodeCount)}, c.flags...)
 	if s == limitedCluster {
 		flags = append(flags, "--proxy-port", strconv.Itoa(n.port+proxyOffset))
 		for id := int32(1); id <= nodeCount; id++ {

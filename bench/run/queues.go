@@ -6,8 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -186,19 +184,13 @@ func (s *queuesSuite) measureMemory(ctx context.Context, n *nodes) error {
 }
 
 // measureOrdinary runs the short scenario of the overview on this build and on the earlier one, in turn.
-func (s *queuesSuite) measureOrdinary(ctx context.Context, n *nodes) (err error) {
-	binary, err := filepath.Abs(s.before)
-	if err == nil {
-		_, err = os.Stat(binary)
-	}
+func (s *queuesSuite) measureOrdinary(ctx context.Context, n *nodes) error {
+	before, err := earlierBuild(s.before)
 	if err != nil {
-		return fmt.Errorf("--before: %w", err)
+		return err
 	}
 	b, peers := n.b, map[string]*peer{}
-	for i, c := range the(ours, oursBefore) {
-		if c.name == oursBefore {
-			c.flags = []string{"--bin", binary}
-		}
+	for i, c := range append(the(ours), before) {
 		p, err := b.o.startPeer(ctx, i, c)
 		if p != nil {
 			defer (&nodes{peer: p}).discard()
