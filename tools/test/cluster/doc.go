@@ -57,4 +57,7 @@
 //
 // With --upgrade-from, three nodes start with an older program, and the checks of records and offsets run during a
 // rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). `make test-upgrade` does that.
+//
+// With --benchmark, three Millrace nodes and three Kafka nodes get the same single faults, and the program prints how long
+// librdkafka's clients stand still (benchmark.go). That needs root. bench/README.md has the method and the results.
 package main

@@ -28,6 +28,8 @@ type job struct {
 	Binary string
 	// Namespaces, Disks and Clock say what the machine and the binary allow.
 	Namespaces, Disks, Clock bool
+	// Measurement takes the place of the schedule in a job of --benchmark.
+	Measurement *measurement
 }
 
 // A result is the outcome of a job.
@@ -35,6 +37,8 @@ type result struct {
 	Summary string
 	Failure string // empty after a success
 	Anomaly bool   // the failure is a rig.ErrAnomaly
+	// Gaps is the outcome of a measurement.
+	Gaps gaps
 }
 
 func (j job) resultFile() string { return filepath.Join(j.Dir, "result.json") }
@@ -109,10 +113,15 @@ func runJob(ctx context.Context, o options, encoded string) error {
 	if err := json.Unmarshal([]byte(encoded), &j); err != nil {
 		return fmt.Errorf("%s: %w", jobVariable, err)
 	}
-	summary, err := runTrial(ctx, o, j)
-	r := result{Summary: summary, Anomaly: errors.Is(err, rig.ErrAnomaly)}
+	var r result
+	var err error
+	if j.Measurement != nil {
+		r.Gaps, err = j.Measurement.run(ctx, o, j)
+	} else {
+		r.Summary, err = runTrial(ctx, o, j)
+	}
 	if err != nil {
-		r.Failure = err.Error()
+		r.Failure, r.Anomaly = err.Error(), errors.Is(err, rig.ErrAnomaly)
 	}
 	written, err := json.Marshal(r)
 	return errors.Join(err, os.WriteFile(j.resultFile(), written, 0o644))

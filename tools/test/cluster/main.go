@@ -37,6 +37,8 @@ type options struct {
 	busy         bool
 	busyDuration time.Duration
 
+	benchmark benchmarkOptions
+
 	// replayFlags are those of the given flags that affect a schedule, other than the seed.
 	replayFlags []string
 }
@@ -68,6 +70,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.StringVar(&o.oldBinary, "upgrade-from", "", "instead of injecting faults, test a rolling upgrade from this program")
 	f.BoolVar(&o.busy, "busy", false, "instead of injecting faults, check that busy processors and short disk stalls disturb no client")
 	f.DurationVar(&o.busyDuration, "busy-duration", 10*time.Minute, "how long --busy runs")
+	o.benchmark.declare(f)
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -133,6 +136,9 @@ func kindNames() (names []string) {
 func run(ctx context.Context, o options) error {
 	if encoded := os.Getenv(jobVariable); encoded != "" {
 		return runJob(ctx, o, encoded)
+	}
+	if o.benchmark.enabled {
+		return runBenchmark(ctx, o)
 	}
 	return drive(ctx, o)
 }
