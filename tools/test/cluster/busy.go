@@ -67,7 +67,7 @@ func (t *trial) keepBusy(ctx context.Context) error {
 	}
 	during, cancel := context.WithTimeout(ctx, t.options.busyDuration)
 	defer cancel()
-	err := together(t.cluster.nodes, func(n *node) error {
+	err := rig.Together(t.cluster.nodes, func(n *node) error {
 		for rng := rand.New(rand.NewPCG(t.schedule.seed, uint64(n.id))); ; {
 			if rig.Sleep(during, time.Duration(rng.Int64N(int64(busyStallInterval-busyStall)))+busyStall) != nil {
 				return nil

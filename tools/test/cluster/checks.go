@@ -40,7 +40,7 @@ func (t *trial) watch(ctx context.Context) (stop func()) {
 	go func() {
 		defer close(done)
 		checks := []periodic{{pollInterval, t.checkLiveness}, {time.Second, t.checkTruth}, {safetyInterval, t.checkSafety}}
-		_ = together(checks, func(p periodic) error { return t.failOn(every(ctx, p.interval, p.check)) })
+		_ = rig.Together(checks, func(p periodic) error { return t.failOn(every(ctx, p.interval, p.check)) })
 	}()
 	return func() {
 		cancel()
@@ -66,7 +66,7 @@ func (t *trial) checkLiveness(ctx context.Context) error {
 	}
 	// The faults are still active, so this is the last chance to record what each node says.
 	t.timeline.Print("liveness: ", overdue)
-	lies := together(t.cluster.brokers(), func(n *node) error {
+	lies := rig.Together(t.cluster.brokers(), func(n *node) error {
 		if t.status(ctx, n) == nil {
 			return fmt.Errorf("truth: node %d says meanwhile that the cluster is healthy", n.id)
 		}
@@ -143,7 +143,7 @@ func (t *trial) settle(ctx context.Context) error {
 		return err
 	}
 	t.timeline.Print("every workload has made progress")
-	return errors.Join(forEach(c.nodes, (*node).checkLog), together(t.workloads, func(w workload) error { return w.check(ctx) }))
+	return errors.Join(forEach(c.nodes, (*node).checkLog), rig.Together(t.workloads, func(w workload) error { return w.check(ctx) }))
 }
 
 // finish stops the workloads and the cluster, and makes the checks that need all records.
@@ -151,7 +151,7 @@ func (t *trial) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*rig.Patience)
 	defer cancel()
 	c := t.cluster
-	if err := together(t.workloads, func(w workload) error { return w.Finish(ctx) }); err != nil {
+	if err := rig.Together(t.workloads, func(w workload) error { return w.Finish(ctx) }); err != nil {
 		return err
 	}
 	for _, w := range t.workloads {
@@ -163,7 +163,7 @@ func (t *trial) finish(ctx context.Context) error {
 	if output, err := c.cli(ctx, c.bootstrap(), "verify --cluster"); err != nil {
 		return fmt.Errorf("verify --cluster: %w: %s", err, output)
 	}
-	if err := together(c.nodes, func(n *node) error { return n.stop(ctx) }); err != nil {
+	if err := rig.Together(c.nodes, func(n *node) error { return n.stop(ctx) }); err != nil {
 		return err
 	}
 	return errors.Join(forEach(c.nodes, (*node).checkLog), t.compareFiles())

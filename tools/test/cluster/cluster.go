@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -279,17 +278,6 @@ func (c *cluster) observe(ctx context.Context) (l layout, controller int32, err 
 		return err
 	})
 	return l, controller, err
-}
-
-// together calls f for all values at the same time, and returns the errors of all calls.
-func together[T any](values []T, f func(T) error) error {
-	errs := make([]error, len(values))
-	var running sync.WaitGroup
-	for i, v := range values {
-		running.Go(func() { errs[i] = f(v) })
-	}
-	running.Wait()
-	return errors.Join(errs...)
 }
 
 // close ends the nodes. No fault may be active. With keep, the log dirs stay in the job's directory.

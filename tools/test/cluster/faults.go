@@ -174,7 +174,7 @@ func (in injector) restart(ctx context.Context, f fault, rng *rand.Rand, release
 			return err
 		}
 	}
-	return together(f.victims, func(v victim) error {
+	return rig.Together(f.victims, func(v victim) error {
 		n := in.cluster.node(v.node)
 		if err := endProcess(ctx, n, f.kind); err != nil {
 			return in.failOn(err)

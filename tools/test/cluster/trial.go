@@ -114,7 +114,7 @@ func (t *trial) runRounds(ctx context.Context) error {
 		t.timeline.Printf("round %d; node %d is the active controller", i+1, controller)
 		r = r.withController(controller)
 		in := injector{trial: t, layout: l, began: time.Now()}
-		if err := together(r, func(f fault) error { return t.failOn(in.run(ctx, f)) }); err != nil {
+		if err := rig.Together(r, func(f fault) error { return t.failOn(in.run(ctx, f)) }); err != nil {
 			return err
 		}
 		if err := forEach(r, func(f fault) error { return in.undo(ctx, f) }); err != nil {

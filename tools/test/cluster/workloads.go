@@ -64,7 +64,7 @@ func (t *trial) startWorkloads(ctx context.Context) (err error) {
 	}
 	names := t.schedule.workloads
 	started := make([]workload, len(names))
-	err = together(sequence(0, int32(len(names)-1)), func(i int32) (err error) {
+	err = rig.Together(sequence(0, int32(len(names)-1)), func(i int32) (err error) {
 		if started[i], err = t.startWorkload(ctx, names[i]); err != nil {
 			return fmt.Errorf("start the workload %s: %w", names[i], err)
 		}

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -208,13 +207,7 @@ func (c *cluster) awaitInSync(ctx context.Context) error {
 func (c *cluster) stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, rig.Patience)
 	defer cancel()
-	errs := make([]error, len(c.nodes))
-	var wg sync.WaitGroup
-	for i, n := range c.nodes {
-		wg.Go(func() { errs[i] = n.Stop(ctx) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
+	return rig.Together(c.nodes, func(n *node) error { return n.Stop(ctx) })
 }
 
 func (c *cluster) close() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,6 +26,17 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 	}
 	return context.Cause(ctx)
+}
+
+// Together calls f for all values at the same time, and returns the errors of all calls.
+func Together[T any](values []T, f func(T) error) error {
+	errs := make([]error, len(values))
+	var running sync.WaitGroup
+	for i, v := range values {
+		running.Go(func() { errs[i] = f(v) })
+	}
+	running.Wait()
+	return errors.Join(errs...)
 }
 
 // Eventually calls f until it returns nil. It gives up when Patience has run out or a node has exited by itself.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -116,18 +115,8 @@ func (c *Cluster) inSync(addr string) error {
 func (c *Cluster) Stop(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	return c.each(func(n *Broker) error { return n.Stop(ctx) })
+	return Together(c.Nodes, func(n *Broker) error { return n.Stop(ctx) })
 }
 
 // Kill sends SIGKILL to all nodes at once and waits for them to exit.
-func (c *Cluster) Kill() error { return c.each((*Broker).Kill) }
-
-func (c *Cluster) each(f func(*Broker) error) error {
-	errs := make([]error, len(c.Nodes))
-	var wg sync.WaitGroup
-	for i, n := range c.Nodes {
-		wg.Go(func() { errs[i] = f(n) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
+func (c *Cluster) Kill() error { return Together(c.Nodes, (*Broker).Kill) }

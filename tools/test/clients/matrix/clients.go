@@ -2,10 +2,11 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"millrace/tools/test/rig"
 )
 
 var allCodecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
@@ -53,15 +54,6 @@ func (c client) setsTimestamps() bool {
 	return !slices.ContainsFunc(c.limits, func(l limit) bool { return l.ownTimestamps })
 }
 
-// installDir returns the directory that install.sh installs into.
-func installDir() (string, error) {
-	if cache := os.Getenv("MILLRACE_CACHE"); cache != "" {
-		return filepath.Join(cache, "clients"), nil
-	}
-	user, err := os.UserCacheDir()
-	return filepath.Join(user, "millrace", "clients"), err
-}
-
 // javaCommand returns the command line that runs a class of ../java.
 func javaCommand(programs, cache, class string) []string {
 	return []string{"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
@@ -71,7 +63,7 @@ func javaCommand(programs, cache, class string) []string {
 
 // table lists the clients, or those named in only.
 func table(programs, only string) ([]client, error) {
-	cache, err := installDir()
+	cache, err := rig.ClientsDir()
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ func (m *matrix) guide(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cache, err := installDir()
+	cache, err := rig.ClientsDir()
 	if err != nil {
 		return err
 	}

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/tools/test/rig"
 )
 
 // hiddenTailWait is how long the clients stay at the hidden end of the partitions while their fetches are counted.
@@ -37,7 +38,7 @@ func (m *matrix) hidden(ctx context.Context) error {
 			topics = append(topics, t)
 		}
 	}
-	if err := eachHiddenTopic(topics, func(t *hiddenTopic) error { return t.create(ctx, admin) }); err != nil {
+	if err := rig.Together(topics, func(t *hiddenTopic) error { return t.create(ctx, admin) }); err != nil {
 		return err
 	}
 	var readers []*hiddenReader
@@ -60,7 +61,7 @@ func (m *matrix) hidden(ctx context.Context) error {
 	}
 	detail, err := m.checkIdleFetches(len(topics) * len(hiddenLayouts))
 	m.report.cell("clients wait at a hidden end", detail, err)
-	err = eachHiddenTopic(topics, func(t *hiddenTopic) (err error) {
+	err = rig.Together(topics, func(t *hiddenTopic) (err error) {
 		for p := range t.partitions {
 			err = errors.Join(err, t.write(ctx, int32(p), "r"))
 		}
@@ -74,16 +75,6 @@ func (m *matrix) hidden(ctx context.Context) error {
 		m.report.cell(r.name+" skips hidden records", fmt.Sprintf("delay, ttl and view with %d codecs", len(allCodecs)), r.check(topics))
 	}
 	return nil
-}
-
-func eachHiddenTopic(topics []*hiddenTopic, f func(*hiddenTopic) error) error {
-	errs := make([]error, len(topics))
-	var running sync.WaitGroup
-	for i, t := range topics {
-		running.Go(func() { errs[i] = f(t) })
-	}
-	running.Wait()
-	return errors.Join(errs...)
 }
 
 // hiddenReader is a client's program that reads the topics of the phase.

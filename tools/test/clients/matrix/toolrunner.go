@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"millrace/tools/test/rig"
 )
 
 // toolClasses are the main classes of Apache Kafka's admin tools, below org.apache.kafka.tools.
@@ -38,7 +40,7 @@ type toolRunner struct {
 }
 
 func startToolRunner(ctx context.Context, programs string) (*toolRunner, error) {
-	cache, err := installDir()
+	cache, err := rig.ClientsDir()
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package defaults
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
@@ -13,6 +12,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"millrace/tools/test/rig"
 )
 
 // Librdkafka runs the clients in a Python process. Its request time-out is socket.timeout.ms.
@@ -33,8 +34,8 @@ type event struct {
 
 // Python returns the path of the interpreter that has confluent-kafka.
 func Python() (string, error) {
-	userCache, _ := os.UserCacheDir() // the check below fails too
-	path := filepath.Join(cmp.Or(os.Getenv("MILLRACE_CACHE"), filepath.Join(userCache, "millrace")), "clients/python/bin/python")
+	dir, _ := rig.ClientsDir() // the check below fails too
+	path := filepath.Join(dir, "python/bin/python")
 	if _, err := os.Stat(path); err != nil {
 		return "", fmt.Errorf("librdkafka is not installed; run tools/test/clients/install.sh: %w", err)
 	}

@@ -110,13 +110,8 @@ func (w *Workload) Finish(ctx context.Context) error {
 	defer context.AfterFunc(ctx, w.stopAll)() // a transactional producer would otherwise try for ever
 	w.stopProducing()
 	w.producing.Wait()
-	errs := make([]error, len(w.topics))
-	var draining sync.WaitGroup
-	for i, t := range w.topics {
-		draining.Go(func() { errs[i] = t.explain(t.drain(ctx)) })
-	}
-	draining.Wait()
-	return errors.Join(errors.Join(errs...), w.Failures())
+	err := rig.Together(w.topics, func(t *topic) error { return t.explain(t.drain(ctx)) })
+	return errors.Join(err, w.Failures())
 }
 
 // Summary says what the run has covered.
