@@ -184,7 +184,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if b.config.Cluster.IsBroker {
 		err = b.startBrokerRole(ctx, o, start)
 	} else {
-		err = b.awaitClaims(ctx, o.ClaimWait)
+		err = b.checkIdentity(ctx, o.ClaimWait)
 	}
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart
 		return err
 	}
 	defer d.open()
-	if err := b.awaitClaims(ctx, o.ClaimWait); err != nil {
+	if err := b.checkIdentity(ctx, o.ClaimWait); err != nil {
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
 		_ = b.server.Shutdown(ended) // the waiting clients must not hear of this cluster

@@ -43,7 +43,15 @@ func (b *Broker) claimed(c cluster.Claim) {
 	})
 }
 
-// awaitClaims gives other nodes the time to find a node that votes alone. Its port must be open.
+// checkIdentity fails if another node knows that this one must not serve. The node's port must be open.
+func (b *Broker) checkIdentity(ctx context.Context, claimWait time.Duration) error {
+	if err := b.client.CompareHistories(ctx); err != nil {
+		return err
+	}
+	return b.awaitClaims(ctx, claimWait)
+}
+
+// awaitClaims gives other nodes the time to find a node that votes alone.
 func (b *Broker) awaitClaims(ctx context.Context, wait time.Duration) error {
 	voters := b.meta.Members().Voters
 	ephemeral := slices.ContainsFunc(b.config.Listeners, func(l config.Listener) bool {

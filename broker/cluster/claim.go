@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -33,7 +32,7 @@ type Member struct {
 type Claim struct {
 	ClusterID string         `json:"clusterID"`
 	NodeID    int32          `json:"nodeID"`
-	Others    []string       `json:"others"`    // addresses of some other members, the sender's first; not empty
+	Others    []string       `json:"others"`    // addresses of some other members, the sender's first; empty if only History counts
 	HasLeader bool           `json:"hasLeader"` // the sender knows an active controller
 	History   quorum.History `json:"history"`
 }
@@ -140,12 +139,9 @@ func (c *Client) claim(m Member) {
 		if !ok {
 			return
 		}
-		ctx, cancel := context.WithTimeout(c.ctx, 2*searchInterval)
-		d, err := inquire(ctx, dialer, m.Address, inquiry{Claim: &claim})
-		cancel()
+		d, err := c.ask(c.ctx, dialer, m.Address, claim)
 		switch {
 		case err == nil && d.ClusterID == c.opts.ClusterID:
-			c.opts.Store.Quorum().Compare(d.History)
 			c.pause(ClaimWait / 2)
 			return
 		case errors.Is(err, syscall.ECONNREFUSED):

@@ -96,6 +96,7 @@ type Client struct {
 	brokerEpoch isr.BrokerEpoch
 	lease       lease
 	probers     probers
+	timeouts    timeouts
 
 	proposals proposalQueue
 	creations creationQueue

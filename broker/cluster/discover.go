@@ -161,16 +161,13 @@ func (c *Client) searchQuorum() {
 }
 
 func (c *Client) askForVoters() {
-	ctx, cancel := context.WithTimeout(c.ctx, 2*searchInterval)
-	defer cancel()
 	var asked sync.WaitGroup
 	for _, address := range c.knownAddresses() {
 		asked.Go(func() {
-			d, err := Describe(ctx, c.opts.Inquirer, address)
+			d, err := c.exchangeHistory(c.ctx, address)
 			if err != nil || d.ClusterID != c.opts.ClusterID {
 				return
 			}
-			c.opts.Store.Quorum().Compare(d.History)
 			// A list that is not recorded is only the other node's configuration, which does not override this node's.
 			if len(d.Voters) > 0 && (d.Recorded || len(c.opts.Transport.Config().Voters) == 0) {
 				c.opts.Store.Quorum().Suggest(d.Voters, d.Offset)

@@ -7,7 +7,7 @@
 //  1. transport.Listen, and Transport.FindClusterID if the log dirs have no ID.
 //  2. Open the log dirs, the meta.Store and, on a node with that role, the controller.
 //  3. [NewClient], which starts the Transport, and [Client.CatchUp].
-//  4. On a broker: load the replicas, bind the client listeners, and [Lifecycle.Register].
+//  4. On a broker: load the replicas, bind the client listeners, [Client.CompareHistories] and [Lifecycle.Register].
 //  5. Subscribe to the Store, then [Lifecycle.Start], [Lifecycle.AwaitActive] and [Lifecycle.AwaitClock].
 //
 // To stop, call [Lifecycle.ControlledShutdown], and close everything in the reverse order.
@@ -40,7 +40,8 @@
 // The voters dial each absent voter and broker forty times a second, and send a [Claim] to the process that answers. A
 // node without a leader does the same for the voters. Within one cluster, both ends then compare their quorum.History.
 // A Claim from another cluster goes to Options.Claimed. It is an inquiry, so only a sender that is accepted as a node
-// can make one.
+// can make one. A starting node does not rely on being found: before it serves, it asks every member
+// ([Client.CompareHistories]).
 //
 // # Invariants
 //

@@ -310,6 +310,20 @@ func TestOldVotersThatReturnAfterARecoveryFormNoSecondCluster(t *testing.T) {
 	awaitVoters(c, 4)
 }
 
+// The recovered cluster has forgotten the address of a node that was only a controller, so that node has to ask.
+func TestOldControllerAsksTheBrokersBeforeItServes(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	survivor := c.Join(c.Node(1))
+	c.Start(survivor)
+	c.Crash(c.Nodes...)
+	if _, err := recoverQuorum(t.Context(), survivor, true); err != nil {
+		t.Fatal(err)
+	}
+	c.Start(survivor)
+	wantRefusal(t, "old controller", tryStart(t, c.Node(4)), "recover-quorum", "--join")
+}
+
 func TestRecoveryIsRefusedWhileAJoinedControllerRuns(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Single: true})
