@@ -7,7 +7,7 @@ USER 10001:10001
 # WORKDIR creates the directory for that user, and a new volume inherits its owner.
 WORKDIR /var/lib/millrace
 VOLUME /var/lib/millrace
-ENV PATH=/usr/bin
+ENV PATH=/usr/bin STATE_DIRECTORY=/var/lib/millrace
 
 # Clients, controllers, and HTTP.
 EXPOSE 9092 9093 9644

@@ -37,6 +37,8 @@ type Options struct {
 	Starting func()                        // called periodically while a start makes progress or waits for other nodes; may be nil
 	// InCluster, if not nil, is called during the start as soon as it is known that the start may wait for other nodes.
 	InCluster func()
+	// StateDir is a directory outside the log dirs in which a node records that it is one of several. "" means none.
+	StateDir string
 	// FeatureLevel is the level of a cluster that this node founds. 0 means the highest. Tests set it.
 	FeatureLevel int16
 	// ClaimWait is how long a node that votes alone listens before it serves. 0 means cluster.ClaimWait. Tests set it.
@@ -60,6 +62,7 @@ type Broker struct {
 	logins        *logins
 
 	files              nodeFiles
+	record             memberRecord
 	dirs               []*segment.Dir
 	lost               []lostDir    // log dirs that could not be opened
 	metadata           *segment.Dir // the member of dirs that holds the metadata log
@@ -129,7 +132,7 @@ func (o Options) withDefaults() Options {
 // newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
-	b := &Broker{config: o.Config, files: newNodeFiles(*o), failed: make(chan error, 1)}
+	b := &Broker{config: o.Config, files: newNodeFiles(*o), record: newMemberRecord(*o), failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil)))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log = o.Logger
@@ -177,6 +180,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
 	}
+	if err := b.checkMemberRecord(); err != nil {
+		return err
+	}
 	start, err := b.countStart()
 	if err != nil {
 		return err
@@ -192,8 +198,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.files.remove(rollbackFile); err != nil {
 		return err
 	}
-	if o.Config.Cluster.ListsOnly(b.config.NodeID) {
-		b.membersFileWriter.Go(b.keepMembersFile)
+	inLogDirs := o.Config.Cluster.ListsOnly(b.config.NodeID)
+	if inLogDirs || b.record.isKept() {
+		b.membersFileWriter.Go(func() { b.keepMembers(inLogDirs) })
 	}
 	b.started.Store(true)
 	return b.serveHTTP(o.Version)

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"millrace/broker/cluster"
-	"millrace/broker/config"
 	"millrace/replication/quorum"
 )
 
 // A node that is configured as the only voter needs no other node to start. If it has lost what it knew about the nodes
-// that joined it, it would serve as a second cluster at the address of a member. Two things prevent that. It keeps their
-// addresses in membersFile, in case it loses only the metadata log. And the other nodes keep telling its address that it
-// is a member (cluster.Claim), so it listens for a moment before it serves.
+// that joined it, it would serve as a second cluster at the address of a member. Three things prevent that. It keeps their
+// addresses in membersFile, in case it loses only the metadata log, and in a memberRecord, in case it loses the log dirs.
+// In case it loses the machine, the other nodes keep telling its address that it is a member (cluster.Claim), so it listens
+// for a moment before it serves.
 
 // claimedError stops a node that another cluster counts as a member.
 type claimedError struct{ admission }
@@ -54,10 +54,7 @@ func (b *Broker) checkIdentity(ctx context.Context, claimWait time.Duration) err
 // awaitClaims gives other nodes the time to find a node that votes alone.
 func (b *Broker) awaitClaims(ctx context.Context, wait time.Duration) error {
 	voters := b.meta.Members().Voters
-	ephemeral := slices.ContainsFunc(b.config.Listeners, func(l config.Listener) bool {
-		return l.Name == b.config.Cluster.InterBrokerListener && l.Port == 0
-	})
-	if len(voters) != 1 || int32(voters[0].ID) != b.config.NodeID || ephemeral {
+	if len(voters) != 1 || int32(voters[0].ID) != b.config.NodeID || interBrokerPort(b.config) == 0 {
 		return nil
 	}
 	select {
@@ -136,13 +133,14 @@ func (b *Broker) recordDrained() {
 // membersRetryInterval is the pause after a failure to write membersFile.
 const membersRetryInterval = 10 * time.Second
 
-// keepMembersFile keeps membersFile up to date until the node stops. The image must be up to date.
-func (b *Broker) keepMembersFile() {
+// keepMembers keeps the memberRecord up to date until the node stops, and also membersFile if inLogDirs is set. The image
+// must be up to date.
+func (b *Broker) keepMembers(inLogDirs bool) {
 	var stored *admission
 	for b.running.Err() == nil && b.meta.Quorum().Err() == nil {
 		version, a := b.meta.Image().Version, b.otherMembers()
 		if stored == nil || !slices.Equal(a.members, stored.members) {
-			if err := b.storeMembers(a); err != nil {
+			if err := b.storeMembers(a, inLogDirs); err != nil {
 				b.log.Warn("failed to record the other members in the log dirs; without its metadata log, the node would need --join", "err", err)
 				select {
 				case <-time.After(membersRetryInterval):
@@ -154,13 +152,24 @@ func (b *Broker) keepMembersFile() {
 		}
 		_ = b.meta.AwaitApplied(b.running, version+1) // the loop's condition covers its errors
 	}
+	if b.files.exists(drainedFile) {
+		b.storeMemberRecord(admission{})
+	}
 }
 
-func (b *Broker) storeMembers(a admission) error {
-	if len(a.members) == 0 {
-		return b.files.remove(membersFile)
+func (b *Broker) storeMembers(a admission, inLogDirs bool) error {
+	b.storeMemberRecord(a)
+	if !inLogDirs {
+		return nil
 	}
-	return b.files.write(membersFile, a)
+	return b.files.storeMembers(membersFile, a)
+}
+
+// storeMemberRecord does not retry, because many containers have no writable directory apart from the log dirs.
+func (b *Broker) storeMemberRecord(a admission) {
+	if err := b.record.store(a); err != nil {
+		b.log.Info("failed to record the node's membership outside the log dirs; set XDG_STATE_HOME to a writable directory", "err", err)
+	}
 }
 
 // formerMembers returns the content of membersFile, if the node is no longer a member of any quorum by its metadata log.

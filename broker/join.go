@@ -48,8 +48,13 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 		return former.clusterID, b.rejoin(ctx, former)
 	case hasID && !cfg.JoinsOnlyVoters() && len(cfg.Voters) > 0 && !slices.ContainsFunc(b.config.LogDirs, meta.HasLog):
 		return stored, b.rejoin(ctx, admission{nodeID: b.config.NodeID, clusterID: stored})
-	case len(cfg.Voters) > 0 && (hasID || cfg.JoinsOnlyVoters()):
+	case len(cfg.Voters) > 0 && hasID:
 		return "", nil
+	case len(cfg.Voters) > 0 && cfg.JoinsOnlyVoters():
+		a, joined, err = b.recallMembership(ctx)
+		if !joined {
+			return "", err
+		}
 	case hasID:
 		return "", b.checkJoinedCluster(ctx, admission{clusterID: stored})
 	default:

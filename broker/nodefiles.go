@@ -76,6 +76,14 @@ func (f nodeFiles) write(name string, a admission) error {
 	return f.writeText(name, fmt.Sprintf("node.id=%d\ncluster.id=%s\nmembers=%s\n", a.nodeID, a.clusterID, strings.Join(a.members, ",")))
 }
 
+// storeMembers is write, but removes the file if there are no other members.
+func (f nodeFiles) storeMembers(name string, a admission) error {
+	if len(a.members) == 0 {
+		return f.remove(name)
+	}
+	return f.write(name, a)
+}
+
 // writeText stores content in the log dirs that lack it. It fails only if no log dir has it afterwards, because a node
 // starts without its failed log dirs.
 func (f nodeFiles) writeText(name, content string) error {

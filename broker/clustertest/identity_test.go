@@ -2,6 +2,7 @@ package clustertest_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -204,6 +205,71 @@ func TestFirstNodeThatWasWipedWhileTheOthersWereDownStopsWhenOneReturns(t *testi
 	wantUnharmed(t, c)
 }
 
+// stateFiles returns the files in a node's state directory.
+func stateFiles(n *clustertest.Node) []string {
+	files, _ := filepath.Glob(filepath.Join(n.StateDir, "*.properties"))
+	return files
+}
+
+func TestMachineRemembersThatItsNodeIsAMemberWhileNoOtherNodeRuns(t *testing.T) {
+	t.Parallel()
+	c := clustertest.New(t, clustertest.Options{Single: true})
+	first, second := c.Node(1), c.Join(c.Node(1))
+	first.StateDir, second.StateDir = t.TempDir(), t.TempDir()
+	c.Start(first)
+	single := snapshotDisk(t, first)
+	if files := stateFiles(first); len(files) > 0 {
+		t.Errorf("a single node has written %q", files)
+	}
+	c.Start(second)
+	c.Await("both nodes have a record", func() bool { return len(stateFiles(first)) == 1 && len(stateFiles(second)) == 1 })
+	c.Crash(first, second)
+
+	replaceDir(t, first.Dirs[0], single)
+	wantRefusal(t, "restored", tryStart(t, first), "old copy", "--join "+second.Addr)
+	delete(second.Props, config.JoinKey)
+	for n, other := range map[*clustertest.Node]*clustertest.Node{first: second, second: first} {
+		removeAll(t, n.Dirs...)
+		for range 2 {
+			wantRefusal(t, "wiped", tryStart(t, n), fmt.Sprintf("--join %s --set node.id=%d", other.Addr, n.ID), "remove "+stateFiles(n)[0])
+		}
+	}
+	removeAll(t, stateFiles(first)...)
+	c.Start(first)
+	c.CreateTopic("new", [][]int32{{1}})
+}
+
+func TestWipedFirstNodeRejoinsByItsMachinesRecordAndForgetsItWhenDrained(t *testing.T) {
+	t.Parallel()
+	c := clustertest.New(t, clustertest.Options{Single: true})
+	first, second := c.Node(1), c.Join(c.Node(1))
+	first.StateDir = t.TempDir()
+	c.Start(first)
+	c.Start(second)
+	changeVoters(c, addVoter, second, 2)
+	changeVoters(c, removeVoter, second, 1)
+	c.Await("the node has a record", func() bool { return len(stateFiles(first)) == 1 })
+	c.Crash(first)
+	removeAll(t, first.Dirs...)
+	first.ClaimWait = time.Nanosecond
+	c.Start(first)
+	if clusterID(first) != clusterID(second) || first.Logged("a running cluster has a member at this node's address") {
+		t.Fatal("the node has founded a cluster")
+	}
+	drain(second, "1")
+	wantRefusal(t, "running", awaitExit(t, c, first), "drained")
+	if files := stateFiles(first); len(files) > 0 {
+		t.Errorf("a drained node has kept %q", files)
+	}
+}
+
+func drain(through *clustertest.Node, brokers string) {
+	through.Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.DrainingBrokers, Value: &brokers}},
+	}}})
+}
+
 func TestJoinedNodeThatWasWipedKeepsItsID(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Single: true})
@@ -347,10 +413,7 @@ func TestDrainedFirstNodeSaysSoAtItsNextStart(t *testing.T) {
 	c.Start(second)
 	changeVoters(c, addVoter, second, 2)
 	changeVoters(c, removeVoter, second, 1)
-	second.Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker,
-		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.DrainingBrokers, Value: new("1")}},
-	}}})
+	drain(second, "1")
 	wantRefusal(t, "running", awaitExit(t, c, first), "drained")
 	c.Await("the drain has ended", func() bool { return second.Metric("controller_draining_brokers") == 0 })
 	wantRefusal(t, "restarted", tryStart(t, first), "was drained", "remove "+first.Dirs[0], "--join "+second.Addr)

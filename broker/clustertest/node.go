@@ -27,6 +27,7 @@ type Node struct {
 	Disks          []*Disk  // of Dirs; each start creates new ones
 	Props          map[string]string
 	ClaimWait      time.Duration // see broker.Options
+	StateDir       string        // likewise; without one, each start is on a new machine
 
 	cluster *Cluster
 	proxies map[string]string // from the advertised address to the bound one
@@ -60,7 +61,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 	n.Broker, err = broker.Start(ctx, broker.Options{
 		Config: cfg, Version: "test", FeatureLevel: n.cluster.featureLevel, Cores: 1, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 		Disk:      func(dir string) segment.Disk { return n.Disks[slices.Index(n.Dirs, dir)] },
-		ClaimWait: n.ClaimWait,
+		ClaimWait: n.ClaimWait, StateDir: n.StateDir,
 
 		ClockOffset: func() time.Duration { return time.Duration(n.clockOffset.Load()) },
 	})

@@ -87,6 +87,7 @@ func serve(ctx context.Context, cfg *config.Broker, log *slog.Logger, flush func
 		Config: cfg, Logger: log, Version: versionString(), Cores: raiseMaxProcs(cfg), Memory: memoryLimit(),
 		Starting:  systemd.Starting,
 		InCluster: cancelOnSignal,
+		StateDir:  stateDir(),
 	})
 	if errors.Is(err, context.Canceled) {
 		log.Info("stopped before the node had joined its cluster")

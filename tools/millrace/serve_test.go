@@ -25,7 +25,7 @@ import (
 // TestMain is the program itself when the tests start it, so that they run the real thing in a process of its own.
 func TestMain(m *testing.M) {
 	if os.Getenv("MILLRACE_TEST_PROGRAM") == "" {
-		os.Exit(m.Run())
+		os.Exit(runWithOwnStateDir(m))
 	}
 	os.Unsetenv("MILLRACE_TEST_PROGRAM")
 	if n, err := strconv.ParseUint(os.Getenv("TEST_OPEN_FILES"), 10, 64); err == nil {
@@ -34,6 +34,17 @@ func TestMain(m *testing.M) {
 		}
 	}
 	os.Exit(run(os.Args[1:]))
+}
+
+// runWithOwnStateDir keeps the tests' nodes from writing to the user's home directory.
+func runWithOwnStateDir(m *testing.M) int {
+	dir, err := os.MkdirTemp("", "millrace-state")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(dir)
+	os.Setenv("STATE_DIRECTORY", dir)
+	return m.Run()
 }
 
 // node is a running millrace serve.

@@ -92,7 +92,7 @@ func (n *node) start() error {
 
 func (n *node) startLocked() error {
 	command := slices.Concat(n.cluster.network.commandPrefix(n.id),
-		[]string{"env", clockOffsetVariable + "=" + n.base + ".clock", n.base + ".bin", "serve"}, n.flags)
+		[]string{"env", clockOffsetVariable + "=" + n.base + ".clock", "XDG_STATE_HOME=" + n.base + ".state", n.base + ".bin", "serve"}, n.flags)
 	n.process = rig.NewProcess(fmt.Sprint("node ", n.id), n.base+".log", command...)
 	if info, err := os.Stat(n.process.Log); err == nil {
 		n.outputStart = info.Size()

@@ -65,10 +65,10 @@ func run(ctx context.Context, o options) error {
 	return os.RemoveAll(dir)
 }
 
-// enter makes a new working directory, in which the README's relative paths work.
+// enter makes a new working directory, in which the README's relative paths work. It is also the nodes' state directory.
 func enter(dir, binary string) error {
 	if err := os.MkdirAll(filepath.Join(dir, "bin"), 0o755); err != nil {
 		return err
 	}
-	return errors.Join(os.Symlink(binary, filepath.Join(dir, "bin/millrace")), os.Chdir(dir))
+	return errors.Join(os.Symlink(binary, filepath.Join(dir, "bin/millrace")), os.Chdir(dir), os.Setenv("STATE_DIRECTORY", dir))
 }
