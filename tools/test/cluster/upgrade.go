@@ -124,6 +124,9 @@ const (
 )
 
 func (u *upgrade) wantFeaturesRefused(ctx context.Context) error {
+	if u.cli(ctx, true, "from 6 ", "cluster upgrade --dry-run") == nil {
+		return nil // level 7 adds nothing that a client can request
+	}
 	if err := u.cli(ctx, false, "needs feature level 6", createDelayed); err != nil {
 		return err
 	}
