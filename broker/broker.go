@@ -195,7 +195,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	if err := b.files.remove(rollbackFile); err != nil {
+	if err := errors.Join(b.files.remove(rollbackFile), b.files.remove(undoneFile)); err != nil {
 		return err
 	}
 	inLogDirs := o.Config.Cluster.ListsOnly(b.config.NodeID)
@@ -281,6 +281,9 @@ func (b *Broker) close(ctx context.Context) error {
 	b.brokerRole.close()
 	b.controlPlane.close()
 	var errs []error
+	if b.meta != nil {
+		errs = append(errs, b.recordUndone())
+	}
 	if b.http != nil {
 		errs = append(errs, b.http.Shutdown(ctx))
 	}

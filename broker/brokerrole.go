@@ -30,6 +30,7 @@ import (
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/replication"
+	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment/compact"
 	"millrace/segment/dirmeta"
@@ -73,7 +74,8 @@ type brokerRole struct {
 func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart) error {
 	image := b.meta.Image()
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
-	if err := b.loadReplicas(image, o.Starting); err != nil {
+	doubt := b.metadataDoubt()
+	if err := b.loadReplicas(image, doubt, o.Starting); err != nil {
 		return err
 	}
 	// The listeners are bound first, because the registration states their ports and the controller takes a closed port
@@ -89,7 +91,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart
 		_ = b.server.Shutdown(ended) // the waiting clients must not hear of this cluster
 		return err
 	}
-	if err := b.register(ctx, image, start); err != nil {
+	if err := b.register(ctx, image, start, doubt.emptied(image)); err != nil {
 		return err
 	}
 	if err := b.lifecycle.AwaitClock(ctx); err != nil {
@@ -110,7 +112,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart
 }
 
 // loadReplicas opens the partitions that image assigns to this broker. starting may be nil.
-func (b *Broker) loadReplicas(image *meta.Image, starting func()) error {
+func (b *Broker) loadReplicas(image *meta.Image, doubt metadataDoubt, starting func()) error {
 	timeouts := isr.DefaultTimeouts()
 	timeouts.MaxLag = b.config.Cluster.ReplicaLagTimeMax
 	b.replicas = replica.New(replica.Options{
@@ -127,7 +129,7 @@ func (b *Broker) loadReplicas(image *meta.Image, starting func()) error {
 	})
 	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
 	removed := image.Removed()
-	if err := b.setOrphansAside(image, removed); err != nil {
+	if err := b.setOrphansAside(image, removed, doubt); err != nil {
 		return err
 	}
 	if err := b.replicas.Load(image, removed); err != nil {
@@ -143,7 +145,7 @@ func (b *Broker) loadReplicas(image *meta.Image, starting func()) error {
 }
 
 // setOrphansAside renames partition directories that the metadata log does not list. Only the metadata log decides
-// which topics exist, but an unlisted directory is never deleted.
+// which topics exist, but an unlisted directory is never deleted. It also renames those that doubt names.
 //
 // A directory that has the name of a live topic and a missing topic ID, a corrupt one, or that of another live topic
 // stays in place, and fails to open until an operator repairs it. Renaming it would silently replace it with an empty
@@ -151,14 +153,18 @@ func (b *Broker) loadReplicas(image *meta.Image, starting func()) error {
 //
 // Directories of topics that the metadata log records as deleted are removed. They are left over from a crash, or from
 // a log dir that was offline during the deletion.
-func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string) error {
+func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string, doubt metadataDoubt) error {
+	if doubt == metadataUndone {
+		b.log.Warn("the cluster has lost metadata that this node had, so the node's replicas may have committed records that no other has; " +
+			"setting them aside; read them with millrace dump --records, and delete them when they are no longer needed")
+	}
 	for _, d := range b.dirs {
 		_, err := d.Orphans(func(topic string, partition int32, id [16]byte) bool {
 			if topic == meta.ClusterMetadata {
 				return true
 			}
 			t := image.Topic(topic)
-			if t == nil || int(partition) >= len(t.Partitions) {
+			if t == nil || int(partition) >= len(t.Partitions) || doubt.setsAside(&t.Partitions[partition], image.NodeID) {
 				return false
 			}
 			return id == [16]byte{} || t.ID == meta.ID(id) || dirmeta.CorruptTopicID(id, t.ID) || image.TopicByID(id) != nil
@@ -260,8 +266,8 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 }
 
 // register registers the broker, lets its components follow the metadata from image on, and waits until the controller
-// has unfenced it.
-func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStart) error {
+// has unfenced it. The replicas in emptied are reported as damaged.
+func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStart, emptied []election.PartitionID) error {
 	info := meta.LocalBrokerInfo(b.config)
 	for i, l := range b.server.Listeners() {
 		info.EndPoints[i].Port = uint16(l.AdvertisedPort)
@@ -274,7 +280,7 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 		Dirs: dirs, FailedDirs: b.replicas.FailedDirs, UnwritableDirs: b.replicas.UnwritableDirs, ReportLogs: b.replicas.ReportLogs,
 		OnStanding: b.replicas.Node().StandingChanged, OnUnreachable: func(id int32) { b.calls.Disconnect(id, errUnreachable) },
 	})
-	epoch, err := b.lifecycle.Register(ctx, start.incarnation(), info, b.replicas.Damaged(start.restored))
+	epoch, err := b.lifecycle.Register(ctx, start.incarnation(), info, append(b.replicas.Damaged(start.restored), emptied...))
 	if err != nil {
 		return fmt.Errorf("register with the controller: %w", err)
 	}

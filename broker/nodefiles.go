@@ -29,6 +29,9 @@ const (
 	drainedFile = ".millrace_drained"
 	// rollbackFile has no content. It exists from the discovery of a rollback until the controller knows of it.
 	rollbackFile = ".millrace_rolled_back"
+	// undoneFile has no content. It exists from the discovery that the cluster lacks this node's committed metadata until
+	// the node has set its replicas aside and registered.
+	undoneFile = ".millrace_undone"
 )
 
 // admission is the content of the other files.

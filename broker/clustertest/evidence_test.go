@@ -67,12 +67,19 @@ func TestAnyTwoNodesResumeWithEveryRecordAfterAllCrashAndOneIsRolledBack(t *test
 			c.CreateTopic("t", onAll)
 			up := slices.Delete(slices.Clone(c.Nodes), down, down+1)
 			c.Node(1).produce("t", "a")
-			rollBack := up[0].snapshot()
-			c.Node(1).produce("t", "b", "c")
+			want := []string{"a"}
+			var rollBack func()
+			c.Await("the rollback spans no change of the metadata, after which the voters would wait", func() bool {
+				applied := up[0].Metric("quorum_applied_offset")
+				rollBack = up[0].snapshot()
+				c.Node(1).produce("t", "b", "c")
+				want = append(want, "b", "c")
+				return up[0].Metric("quorum_log_end_offset") == applied
+			})
 			c.Crash(c.Nodes...)
 			rollBack()
 			c.Start(up...)
-			c.wantValues("t", 0, "a", "b", "c")
+			c.wantValues("t", 0, want...)
 		})
 	}
 }

@@ -46,13 +46,15 @@ type Core struct {
 	address   string // see SetAddress
 	suggested suggestion
 
-	run      run
-	peers    peerTable
-	incoming snapshot // the snapshot that is being received
-	warnedAt map[string]ticks
-	refusals map[NodeID]receivedRefusal
-	restart  *restartWait // nil when the wait is over
-	conflict conflict
+	run            run
+	peers          peerTable
+	witnessed      []witnessed // as last stored; never modified
+	incoming       snapshot    // the snapshot that is being received
+	warnedAt       map[string]ticks
+	refusals       map[NodeID]receivedRefusal
+	restart        *restartWait // nil once the node has followed a leader
+	mayLackCommits bool         // see Status
+	conflict       conflict
 
 	leadership Leadership   // as last reported
 	leader     *leaderState // nil unless this node leads
@@ -78,7 +80,7 @@ func NewCore(cfg Config, from Stored) (*Core, error) {
 	}
 	s := snapshot{from.state.snapshot, from.data}
 	c := &Core{
-		cfg: cfg, address: cfg.Addresses[cfg.NodeID], state: from.state, members: s.members, log: newMemoryLog(s),
+		cfg: cfg, address: cfg.Addresses[cfg.NodeID], state: from.state, members: s.members, log: newMemoryLog(s), witnessed: from.witnessed,
 		warnedAt: map[string]ticks{}, refusals: map[NodeID]receivedRefusal{}, leadership: Leadership{Leader: NoNode},
 	}
 	switch {
@@ -202,7 +204,7 @@ func (c *Core) Tick() {
 			c.forgetSilentLeader()
 		}
 		c.tickRestart()
-		c.tickCommit()
+		c.tickEvidence()
 		if c.now%helloTicks == 0 {
 			c.peers.forgetAbsent(c.now, c.members)
 			c.sayHello()

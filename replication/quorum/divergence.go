@@ -20,8 +20,8 @@ var (
 		" out of the log dir, and start the node with --join and the address of a running node")
 	// ErrCommitsLost stops a node that has committed entries which the leader lacks.
 	ErrCommitsLost = errors.New("the active controller lacks metadata that this node knows to be committed, so the disk of a " +
-		"voter was rolled back or has lost data; to accept the loss, move " + logName + " out of the log dir and start the node; " +
-		"to continue from this node's metadata instead, stop all nodes and run millrace recover-quorum here")
+		"voter was rolled back or has lost data; to accept the loss, move " + logName + " out of the log dir and start the node, " +
+		"which sets its replicas aside and copies them again; to continue from this node's metadata instead, stop all nodes and run millrace recover-quorum here")
 )
 
 // exclusion says why a node must never use its log again. It is stored, so the values must not change.
@@ -64,7 +64,8 @@ func (c *Core) history() History {
 	return History{uint64(c.state.snapshot.quorum), c.state.term, c.state.commit, last.term, last.crc}
 }
 
-// Compare stops the Core if the History of another node of the same cluster proves ErrDiverged or ErrSuperseded.
+// Compare stops the Core if the History of another node of the same cluster proves ErrDiverged or ErrSuperseded. A voter that
+// has no leader since its start supports no candidate that lacks the committed entry.
 func (c *Core) Compare(h History) {
 	own := c.state.snapshot.quorum
 	switch {
@@ -75,6 +76,8 @@ func (c *Core) Compare(h History) {
 		}
 	case c.votesAlone() && (h.Index > c.log.last() || c.log.differs(h.Index, h.EntryEpoch, h.EntryCRC)):
 		c.exclude(excludedDiverged)
+	case c.restart != nil:
+		c.restart.noteCommitted(position{index: h.Index, term: h.EntryEpoch})
 	}
 	c.advance()
 }
@@ -148,12 +151,15 @@ func (c *Core) refusedAsLeader(by raftID) {
 	c.warn("a node has committed metadata that this leader lacks; its log says what to do", "node", by.node())
 }
 
-// tickCommit stores the commit index soon after it has moved, so that contradictsCommits also works after a crash. It
-// prefers a pause, because the write delays the next batch.
-func (c *Core) tickCommit() {
+// tickEvidence stores the commit index and the other voters' marks soon after they have moved, so that a rollback is also
+// recognized after a crash. It prefers a pause, because the writes delay the next batch.
+func (c *Core) tickEvidence() {
 	paused := c.writes.idle() && c.now-c.writes.progressAt >= heartbeatTicks
-	if c.state.commit > c.writes.commit && len(c.members.voters)+len(c.members.learners) > 1 && !c.stalled() &&
-		(paused || c.now%silenceTicks == 0) {
+	if len(c.members.voters)+len(c.members.learners) <= 1 || c.stalled() || !paused && c.now%silenceTicks != 0 {
+		return
+	}
+	if c.state.commit > c.writes.commit {
 		c.issue(Write{kind: writeCommit, state: c.state})
 	}
+	c.storeMarks()
 }

@@ -22,6 +22,7 @@
 // membership change as a NoOpRecord with a tagged field. Besides the segments, the log's directory holds:
 //
 //	millrace-quorum-state    raft ID, term, vote, commit index, and the snapshot's index, members and checksum
+//	millrace-quorum-marks    on a voter, the marks that it has seen of the other voters; it may be missing or old
 //	OFFSET-EPOCH.checkpoint  the bytes of StateMachine.Snapshot, unchanged, under Kafka's name for a snapshot
 //
 // The snapshot's index and members are in the state file so that Kafka's tools can read a snapshot in Kafka's format.
@@ -64,10 +65,11 @@
 //
 // An idle leader appends an empty entry every ten seconds, so that an older copy has a lower mark.
 //
-// Peers keep marks in memory. A restored voter goes unnoticed if it only meets peers that have restarted too, or that
+// Voters store each other's marks within about a second. A restored voter goes unnoticed if it only meets peers that
 // never heard of the promises that it lost. After any start, a voter therefore supports only a candidate whose log is
-// as recent as those of all voters. It waits for absent voters for [Config.RestartWait]. If a leader that lacks
-// committed entries is elected after that, a node that has them refuses it and stops with [ErrCommitsLost].
+// as recent as those of all voters, and has every entry that another node's [History] reports as committed. It waits
+// for absent voters for [Config.RestartWait], and for such an entry without a limit. If a leader that lacks committed
+// entries is elected nevertheless, a node that has them refuses it and stops with [ErrCommitsLost].
 //
 // Two kinds of node could commit beside the real quorum: a copy in which the node is the only voter, and the voters of
 // a quorum that [Recover] has replaced. They stop for good at the first frame or [History] that shows it.

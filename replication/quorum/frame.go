@@ -87,12 +87,16 @@ func (f frame) encode() []byte {
 	b := append(make([]byte, 0, 160), frameVersion)
 	b = appendUint64(appendUint64(appendUint64(b, f.quorum), f.from), f.to)
 	for _, m := range []runMark{f.mark, f.seen[0], f.seen[1]} {
-		b = appendUint64(b, m.run)
-		b = kbin.AppendInt32(b, int32(m.term))
-		b = kbin.AppendBool(b, m.voted)
-		b = appendUint64(b, m.index)
+		b = appendMark(b, m)
 	}
 	return f.body.appendTo(b)
+}
+
+func appendMark(b []byte, m runMark) []byte {
+	b = appendUint64(b, m.run)
+	b = kbin.AppendInt32(b, int32(m.term))
+	b = kbin.AppendBool(b, m.voted)
+	return appendUint64(b, m.index)
 }
 
 func (m raftBody) appendTo(b []byte) []byte {

@@ -21,6 +21,7 @@ func (c *Core) sayHello() {
 	if c.leadership.Leader == NoNode && c.now >= 2*silenceTicks {
 		if absent := c.absentVoters(); len(absent) > 0 {
 			c.warn("metadata quorum has no leader; waiting for voters", "nodes", absent)
+			c.warnOfVotersThatLostState(absent)
 		}
 	}
 }

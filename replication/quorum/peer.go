@@ -71,11 +71,12 @@ func (t peerTable) latestOn(node NodeID) (latest *peer) {
 	return latest
 }
 
-// heard records a frame and returns its sender. A full table takes only members.
-func (t *peerTable) heard(f frame, now ticks, members membership) *peer {
+// heard records a frame and returns its sender. stored has its marks from before this node's start. A full table
+// takes only members.
+func (t *peerTable) heard(f frame, now ticks, members membership, stored [2]runMark) *peer {
 	p := t.find(f.from)
 	if p == nil {
-		p = &peer{id: f.from, firstHeardAt: now}
+		p = &peer{id: f.from, firstHeardAt: now, marks: stored}
 		if i, _ := t.search(f.from); len(*t) < 2*maxMembers || members.isMember(f.from) {
 			*t = slices.Insert(*t, i, p)
 		}

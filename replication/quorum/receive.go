@@ -19,7 +19,7 @@ func (c *Core) receive(f frame) {
 		return
 	}
 	if c.accept(f) {
-		p := c.peers.heard(f, c.now, c.members)
+		p := c.peers.heard(f, c.now, c.members, c.marksAgainst(f))
 		switch b := f.body.(type) {
 		case raftBody:
 			c.receiveRaft(b.Message)

@@ -16,9 +16,20 @@ const lateVoterTicks = 6 * electionTicks
 // been rolled back, and a clean shutdown proves nothing, because a backup records one too. Together with a voter that
 // lags, it could then elect a leader that lacks committed entries. So it supports only a candidate whose log is as
 // recent as that of every voter. A voter without a leader states the end of its log in each request for votes.
+//
+// The wait for absent voters expires, because nothing shows that they have more. The wait for an entry that another node
+// knows to be committed does not.
 type restartWait struct {
-	ends  map[raftID]position // without offsets
-	until ticks               // 0 while no majority of the voters is present
+	committed position // the latest entry that another node has reported as committed; without its offset
+	expired   bool
+	ends      map[raftID]position // without offsets
+	until     ticks               // 0 while no majority of the voters is present
+}
+
+func (w *restartWait) noteCommitted(p position) {
+	if p.after(w.committed) {
+		w.committed = p
+	}
 }
 
 // after reports whether a log that ends at p is more recent than one that ends at o.
@@ -38,11 +49,42 @@ func (c *Core) withholdsVote(m *pb.Message) bool {
 		if c.members.isVoter(from) {
 			c.restart.ends[from] = end
 		}
-		return !c.isMostRecent(end)
+		return !c.maySupport(end)
 	case pb.MsgPreVoteResp, pb.MsgVoteResp:
-		return !m.GetReject() && !c.isMostRecent(position{index: c.log.last(), term: c.log.lastTerm()})
+		return !m.GetReject() && !c.maySupport(c.logEnd())
 	}
 	return false
+}
+
+func (c *Core) logEnd() position { return position{index: c.log.last(), term: c.log.lastTerm()} }
+
+// maySupport reports whether this node may vote for a candidate whose log ends at end.
+func (c *Core) maySupport(end position) bool {
+	return !c.restart.committed.after(end) && (c.restart.expired || c.isMostRecent(end))
+}
+
+// lacksCommitted reports whether no voter that has campaigned has the entry that another node has reported as committed.
+func (c *Core) lacksCommitted() bool {
+	for _, end := range c.restart.ends {
+		if !c.restart.committed.after(end) {
+			return false
+		}
+	}
+	return c.restart.committed.after(c.logEnd())
+}
+
+// rollbackRemedy ends the warnings about a wait that does not expire.
+const rollbackRemedy = "start the absent voters; if they are lost for good, run millrace recover-quorum on the node with the most recent metadata"
+
+// warnOfVotersThatLostState explains why a node that has no leader does not count some running voters.
+func (c *Core) warnOfVotersThatLostState(absent []NodeID) {
+	for _, id := range c.members.voters {
+		p := c.peers.latestOn(id.node())
+		if p.present(c.now) && p.id != id {
+			c.warn("a voter has lost metadata and cannot vote until the others have elected a controller; "+rollbackRemedy,
+				"node", id.node(), "absent", absent)
+		}
+	}
 }
 
 // isMostRecent reports whether it is known that no other voter's log is more recent than one that ends at end. With
@@ -64,7 +106,7 @@ func (c *Core) isMostRecent(end position) bool {
 	return unknown <= max(0, len(c.members.voters)/2-1)
 }
 
-// tickRestart ends the wait Config.RestartWait after a majority of the voters has appeared.
+// tickRestart lets the wait expire Config.RestartWait after a majority of the voters has appeared.
 func (c *Core) tickRestart() {
 	w := c.restart
 	if w == nil {
@@ -85,9 +127,13 @@ func (c *Core) tickRestart() {
 	}
 	absent := c.absentVoters()
 	switch {
+	case len(absent) > 0 && c.now >= 2*silenceTicks && c.leadership.Leader == NoNode && c.lacksCommitted():
+		c.warn("another node has committed metadata that the running voters lack, so a voter's disk was rolled back; "+rollbackRemedy,
+			"absent", absent)
+	case w.expired:
 	case c.now >= w.until:
 		c.cfg.Logger.Warn("electing a controller without comparing the metadata of all voters", "absent", absent)
-		c.restart = nil
+		w.expired, c.mayLackCommits = true, true
 	case len(absent) > 0 && c.now >= silenceTicks && c.leadership.Leader == NoNode:
 		c.warn("waiting for the other voters before an election, because they may have newer metadata", "nodes", absent,
 			"at_most", c.cfg.RestartWait)

@@ -1,14 +1,23 @@
 package quorum
 
 import (
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
+	"slices"
 	"testing"
 )
 
 // rolledBack returns a stopped cluster of three in which only the first node has the last commits. The second has lost
 // them with its disk, and the third has missed them.
 func rolledBack(t *testing.T, seed uint64) (c *cluster, complete, restored, behind *simNode) {
-	c = newCluster(t, seed, 3, 0)
+	return rolledBackAfter(t, seed, 0, func(*cluster) {})
+}
+
+// rolledBackAfter is like rolledBack. It calls meanwhile after the copy of the second node's disk is made, while the third
+// node still runs. The learners keep running.
+func rolledBackAfter(t *testing.T, seed uint64, learners int, meanwhile func(*cluster)) (c *cluster, complete, restored, behind *simNode) {
+	c = newCluster(t, seed, 3, learners)
 	for _, n := range c.nodes {
 		n.cfg.RestartWait = DefaultRestartWait
 	}
@@ -18,6 +27,7 @@ func rolledBack(t *testing.T, seed uint64) (c *cluster, complete, restored, behi
 	order := c.rand.Perm(3)
 	complete, restored, behind = c.nodes[order[0]], c.nodes[order[1]], c.nodes[order[2]]
 	backup := restored.disk
+	meanwhile(c)
 	c.crash(behind)
 	c.commit(1 + c.rand.Uint64N(5))
 	c.run(2 * heartbeatTicks)
@@ -44,8 +54,8 @@ func TestOneRolledBackVoterUndoesNoCommitIfAllVotersStartInTime(t *testing.T) {
 }
 
 func TestAMajorityThatRestartsWaitsOnlySoLongForTheOtherVoters(t *testing.T) {
-	c, complete, restored, _ := rolledBack(t, 1)
-	c.start(complete, restored)
+	c, complete, _, behind := rolledBack(t, 1)
+	c.start(complete, behind)
 	c.await("a leader", int(toTicks(DefaultRestartWait))+6*electionTicks, func() bool { return c.leader() != nil })
 	c.wantLog("waiting for the other voters")
 }
@@ -127,4 +137,96 @@ func TestARollbackIsNoticedAlthoughNothingWasProposed(t *testing.T) {
 	c.start(n)
 	c.await("the report", silenceTicks, func() bool { return reported })
 	c.settle()
+}
+
+// wantNoLeader runs for much longer than the wait after a restart.
+func (c *cluster) wantNoLeader(eachSecond func()) {
+	c.t.Helper()
+	for range 3 * toTicks(DefaultRestartWait) / silenceTicks {
+		eachSecond()
+		c.run(silenceTicks)
+		if c.leader() != nil {
+			c.t.Fatalf("node %d was elected", c.leader().cfg.NodeID)
+		}
+	}
+}
+
+func TestAVoterRemembersAcrossARestartThatAnotherHadMore(t *testing.T) {
+	for seed := range uint64(10) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			c, complete, restored, behind := rolledBackAfter(t, seed, 0, func(c *cluster) {
+				c.commit(1)
+				c.run(silenceTicks + helloTicks)
+			})
+			c.start(restored, behind)
+			c.wantNoLeader(func() {})
+			c.wantLog("has lost metadata and cannot vote")
+			c.start(complete)
+			c.commit(3)
+			c.settle()
+		})
+	}
+}
+
+func TestVotersWaitWhileALearnerHasCommitsThatTheyLack(t *testing.T) {
+	for seed := range uint64(10) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			c, complete, restored, behind := rolledBackAfter(t, seed, 1, func(*cluster) {})
+			learner := c.nodes[3]
+			c.crash(learner)
+			c.start(restored, behind, learner)
+			c.wantNoLeader(func() {
+				for _, n := range []*simNode{restored, behind} {
+					n.core.Compare(learner.core.Status().History)
+					c.collect(n)
+				}
+			})
+			c.wantLog("committed metadata that the running voters lack")
+			c.start(complete)
+			c.commit(3)
+			c.settle()
+		})
+	}
+}
+
+func TestAnyTwoVotersResumeAfterAPowerLossUnderLoad(t *testing.T) {
+	for seed := range uint64(10) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			c := newCluster(t, seed, 3, 1)
+			for _, n := range c.nodes {
+				n.cfg.RestartWait = DefaultRestartWait
+			}
+			c.start(c.nodes...)
+			c.commit(3)
+			c.settle()
+			c.load, c.slowness = true, 0.5
+			c.run(c.rand.IntN(3 * silenceTicks))
+			c.crash(c.nodes...)
+			c.start(c.except(c.nodes[seed%3])...)
+			c.run(helloTicks)
+			for _, n := range c.up() {
+				n.core.Compare(c.nodes[3].core.Status().History)
+				c.collect(n)
+			}
+			c.commit(3)
+		})
+	}
+}
+
+func FuzzMarks(f *testing.F) {
+	f.Add(encodeMarks([]witnessed{{1<<32 | 1, [2]runMark{{7, mark{3, true, 9}}}}}))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if len(data) >= 4 { // repair the checksum, which the fuzzer would never find
+			data = slices.Clone(data[:len(data)-4])
+			data = binary.BigEndian.AppendUint32(data, crc32.Checksum(data, castagnoli))
+		}
+		all, err := decodeMarks(data)
+		if err != nil {
+			return
+		}
+		again, err := decodeMarks(encodeMarks(all))
+		if err != nil || !slices.Equal(again, all) {
+			t.Fatalf("%+v was decoded as %+v, %v", all, again, err)
+		}
+	})
 }

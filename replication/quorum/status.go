@@ -20,6 +20,9 @@ type Status struct {
 	Refusals []Refusal
 	// StorageStalled is set while writes to the metadata log make no progress.
 	StorageStalled bool
+	// MayLackCommits is set if, before it followed its first leader, this node has stopped waiting for absent voters or has
+	// truncated its log. Either is harmless unless a voter's disk was rolled back.
+	MayLackCommits bool
 	History        History
 	// Excluded is ErrDiverged or ErrSuperseded if the node has stopped for that reason or is about to, and otherwise nil.
 	Excluded error
@@ -52,6 +55,7 @@ func (c *Core) Status() Status {
 		Listed:         c.listedVoters(),
 		Refusals:       c.recentRefusals(),
 		StorageStalled: c.stalled(),
+		MayLackCommits: c.mayLackCommits,
 		History:        c.history(),
 		Excluded:       c.state.excluded.err(),
 	}

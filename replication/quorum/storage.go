@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -22,6 +23,8 @@ const (
 	logName  = logTopic + "-0"
 	// stateFileName differs from Kafka's quorum-state, which has another format and which Kafka may need again.
 	stateFileName = "millrace-quorum-state"
+	// marksFileName is a file of its own, because older versions reject a state file with more fields.
+	marksFileName = "millrace-quorum-marks"
 	// retryInterval is the pause before a write is repeated that lacked disk space, memory or file descriptors.
 	retryInterval = 100 * time.Millisecond
 )
@@ -89,7 +92,20 @@ func openStorage(dir *segment.Dir, disk vfs.FS, cfg Config, sm StateMachine, sto
 		return s, stored, err
 	}
 	stored, err := s.load(st)
+	stored.witnessed = s.loadMarks(cfg.Logger)
 	return s, stored, err
+}
+
+func (s *storage) loadMarks(log *slog.Logger) (all []witnessed) {
+	path := filepath.Join(s.path, marksFileName)
+	content, err := os.ReadFile(path)
+	if err == nil {
+		all, err = decodeMarks(content)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("ignoring the record of the other voters' progress; it will be written again", "file", path, "err", err)
+	}
+	return all
 }
 
 // HasJoined reports whether a log dir has the state of a quorum's member, or a state file that Open will reject.
@@ -210,7 +226,10 @@ func (s *storage) writeOne(w Write) error {
 	case writeOwnSnapshot:
 		return s.replaceSnapshotIfRoom(w.state, w.data)
 	case writeCommit:
-		return s.writeStateIfRoom(w.state)
+		w.state.snapshot = s.snapshot
+		return s.writeFileIfRoom(s.statePath(), w.state.encode())
+	case writeMarks:
+		return s.writeFileIfRoom(filepath.Join(s.path, marksFileName), encodeMarks(w.witnessed))
 	}
 	if w.kind == writeRollback && s.rolledBack != nil {
 		s.rolledBack()
@@ -219,10 +238,9 @@ func (s *storage) writeOne(w Write) error {
 	return s.writeFile(s.statePath(), w.state.encode())
 }
 
-// writeStateIfRoom neither waits for space nor uses the reserve, which the log needs more.
-func (s *storage) writeStateIfRoom(st state) error {
-	st.snapshot = s.snapshot
-	err := vfs.WriteAtomic(s.fs, s.statePath(), st.encode())
+// writeFileIfRoom neither waits for space nor uses the reserve, which the log needs more.
+func (s *storage) writeFileIfRoom(path string, content []byte) error {
+	err := vfs.WriteAtomic(s.fs, path, content)
 	if segment.IsTransient(err) {
 		return nil
 	}

@@ -19,23 +19,26 @@ const (
 	writeBatch                        // append batch
 	writeSnapshot                     // store data, replace the state, and remove the log before the state's snapshot
 	writeOwnSnapshot                  // the same for a snapshot of this node's log, which storage may leave out
+	writeMarks                        // replace the marks of the other voters, which storage may leave out
 )
 
 // Write is one step of storage work. Writes must become durable in the order in which the Core issues them.
 type Write struct {
-	kind   writeKind
-	state  state
-	offset int64
-	batch  batch.Batch
-	data   []byte
+	kind      writeKind
+	state     state
+	offset    int64
+	batch     batch.Batch
+	data      []byte
+	witnessed []witnessed
 }
 
 // Stored is the durable content of one node's storage, from which a Core starts. The zero value is an empty disk.
 // A simulation uses a Stored as the node's disk. A copy made by assignment is independent of the original.
 type Stored struct {
-	state   state
-	data    []byte        // of state.snapshot
-	batches []batch.Batch // after state.snapshot
+	state     state
+	data      []byte        // of state.snapshot
+	batches   []batch.Batch // after state.snapshot
+	witnessed []witnessed
 }
 
 // Apply makes w durable in s.
@@ -43,6 +46,8 @@ func (s *Stored) Apply(w Write) {
 	switch w.kind {
 	case writeState, writeCommit, writeRollback:
 		s.state = w.state
+	case writeMarks:
+		s.witnessed = w.witnessed
 	case writeTruncate:
 		s.batches = slices.DeleteFunc(slices.Clone(s.batches), func(b batch.Batch) bool { return b.NextOffset() > w.offset })
 	case writeBatch:
@@ -132,6 +137,7 @@ func (c *Core) store(m *pb.Message, voteRequests []*pb.Message) {
 		b := c.log.batchOf(e)
 		if e.GetIndex() <= c.log.last() {
 			c.issue(Write{kind: writeTruncate, offset: b.BaseOffset()})
+			c.mayLackCommits = c.mayLackCommits || c.restart != nil
 		}
 		c.log.put(e.GetIndex(), b)
 		c.issue(Write{kind: writeBatch, batch: b})

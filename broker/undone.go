@@ -1,0 +1,70 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+
+	"millrace/broker/meta"
+	"millrace/replication/election"
+	"millrace/replication/quorum"
+)
+
+// A cluster can lose committed metadata: by recover-quorum, or because a rolled-back voter and a lagging one have elected
+// a controller. Records that were committed under the lost metadata may be on one node only, in a replica that the
+// cluster no longer assigns to it, or under leader epochs that the cluster has used again. Such a replica must be neither
+// deleted nor reconciled with its leader, so it is set aside.
+
+// metadataDoubt says what a node knows about such a loss.
+type metadataDoubt uint8
+
+const (
+	metadataTrusted metadataDoubt = iota
+	// metadataMayBeUndone: see quorum.Status.MayLackCommits.
+	metadataMayBeUndone
+	// metadataUndone: this node had committed metadata that the cluster has given up.
+	metadataUndone
+)
+
+func (b *Broker) metadataDoubt() metadataDoubt {
+	switch {
+	case b.files.exists(undoneFile):
+		return metadataUndone
+	case b.meta.Quorum().Status().MayLackCommits:
+		return metadataMayBeUndone
+	}
+	return metadataTrusted
+}
+
+// setsAside reports whether the directory that a node has of a partition must be set aside.
+func (d metadataDoubt) setsAside(p *meta.Partition, node int32) bool {
+	if !slices.Contains(p.Replicas, node) {
+		return d != metadataTrusted
+	}
+	return d == metadataUndone && p.Leader >= 0 && !slices.Contains(p.ISR, node)
+}
+
+// emptied returns the replicas of this node that begin empty because of setsAside. They must not be elected.
+func (d metadataDoubt) emptied(im *meta.Image) (ids []election.PartitionID) {
+	if d != metadataUndone {
+		return nil
+	}
+	for _, t := range im.Topics() {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if slices.Contains(p.Replicas, im.NodeID) && d.setsAside(p, im.NodeID) {
+				ids = append(ids, election.PartitionID{Topic: t.ID, Index: int32(i)})
+			}
+		}
+	}
+	return ids
+}
+
+// recordUndone writes undoneFile if the quorum has stopped because the cluster lacks this node's metadata. The operator
+// will remove the metadata log, which is the only other evidence.
+func (b *Broker) recordUndone() error {
+	err := b.meta.Quorum().Err()
+	if !errors.Is(err, quorum.ErrCommitsLost) && !errors.Is(err, quorum.ErrSuperseded) {
+		return nil
+	}
+	return b.files.writeText(undoneFile, "\n")
+}

@@ -1,0 +1,84 @@
+package quorum
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+)
+
+// witnessed is what a voter has seen of another voter's promises. It is stored, so that a voter whose disk was rolled back
+// is also found out by voters that have restarted. Marks are only lower bounds, so an old or missing copy is harmless.
+type witnessed struct {
+	id    raftID
+	marks [2]runMark
+}
+
+// storedMarks returns the marks that storage has of a peer.
+func (c *Core) storedMarks(id raftID) [2]runMark {
+	i := slices.IndexFunc(c.witnessed, func(w witnessed) bool { return w.id == id })
+	if i < 0 {
+		return [2]runMark{}
+	}
+	return c.witnessed[i].marks
+}
+
+// marksAgainst returns the stored marks with which to confront the sender of a frame. It is too late for them once the
+// sender acknowledges entries again: a leader was elected with its vote, and would lose its majority.
+func (c *Core) marksAgainst(f frame) [2]runMark {
+	if f.mark.index > 0 {
+		return [2]runMark{}
+	}
+	return c.storedMarks(f.from)
+}
+
+// storeMarks stores the marks of the other voters if they have changed.
+func (c *Core) storeMarks() {
+	if !c.members.isVoter(c.state.id) || c.tasks.applied.index < c.loadedCommit { // a replay passes through old memberships
+		return
+	}
+	var all []witnessed
+	for _, id := range c.members.voters {
+		w := witnessed{id, c.storedMarks(id)}
+		p := c.peers.find(id)
+		if p != nil {
+			w.marks = p.marks
+		}
+		if w.marks != [2]runMark{} {
+			all = append(all, w)
+		}
+	}
+	if !slices.Equal(all, c.witnessed) {
+		c.witnessed = all
+		c.issue(Write{kind: writeMarks, witnessed: all})
+	}
+}
+
+const marksVersion = 1
+
+// encodeMarks returns the content of the marks file: a version, a count, each raft ID with its marks, and a CRC-32C.
+func encodeMarks(all []witnessed) []byte {
+	b := kbin.AppendUint16([]byte{marksVersion}, uint16(len(all)))
+	for _, w := range all {
+		b = appendMark(appendMark(appendUint64(b, w.id), w.marks[0]), w.marks[1])
+	}
+	return kbin.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+func decodeMarks(b []byte) (all []witnessed, err error) {
+	end := len(b) - 4
+	if end < 1 || crc32.Checksum(b[:end], castagnoli) != binary.BigEndian.Uint32(b[end:]) {
+		return nil, errors.New("wrong checksum")
+	}
+	d := decoder{Reader: kbin.Reader{Src: b[:end]}}
+	d.require(d.Int8() == marksVersion, "version")
+	for range d.count() {
+		all = append(all, witnessed{d.id(), [2]runMark{d.mark(), d.mark()}})
+	}
+	if err := d.finish(); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
