@@ -120,7 +120,7 @@ func (c *Clock) logStatus(s Status, alone bool) {
 	case s.Trust == Disputed:
 		log.Warn("the nodes' clocks differ and no majority agrees; data expires by the earliest clock until the wrong one is corrected")
 	case alone:
-		log.Warn("the system clock has jumped; this node keeps its previous time for 15 minutes unless the clock is corrected")
+		log.Warn("the system clock has jumped, or the machine was off for more than a day; this node keeps its previous time for 15 minutes unless the clock is corrected")
 	default:
 		log.Warn("the system clock differs from the majority of the nodes; this node uses their time until the clock is corrected")
 	}

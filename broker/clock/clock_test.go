@@ -58,7 +58,7 @@ func TestTheFileOfAnyLogDirRevealsAJumpBetweenTwoRuns(t *testing.T) {
 	wantRightTime(t, "the time", c.NowMs())
 }
 
-func TestWithoutAValidFileAModificationTimeLimitsExpiry(t *testing.T) {
+func TestWithoutAValidFileAModificationTimeLimitsTheTime(t *testing.T) {
 	var offset atomic.Int64
 	offset.Store(int64(240 * time.Hour))
 	for _, name := range []string{fileName, "recovery-point-offset-checkpoint"} {
@@ -69,6 +69,7 @@ func TestWithoutAValidFileAModificationTimeLimitsExpiry(t *testing.T) {
 		}
 		c := startSingle(&offset, dir)
 		wantRightTime(t, "expiry after reading "+name, c.ExpiryMs())
+		wantRightTime(t, "the time after reading "+name, c.NowMs())
 		c.Close()
 	}
 }

@@ -11,7 +11,7 @@
 //	disputed   The clocks differ and there is no majority, as with two nodes. The reference is the time that the nodes
 //	           had before. If there is no such time, or a choice of two, it is the earlier one.
 //	unopposed  No other clock differs, as on a single node. The reference follows the wall clock, but ignores a jump in
-//	           either direction for 15 minutes.
+//	           either direction for 15 minutes. More than a day between two boots counts as a jump.
 //
 // A node that hears no verdict keeps its reference, also across a restart of the process. After a boot it has none until
 // the first verdict. It expires nothing until then, and a broker serves no client.
@@ -19,8 +19,7 @@
 // # The time of expiry
 //
 // Deletion cannot be undone, so [Clock.ExpiryMs] is more careful. It is not later than any clock that may be right. It also
-// ignores a forward jump of the cluster's time for a day, because a faulty time server can mislead all nodes at once. More
-// than a day between two boots counts as such a jump.
+// ignores a forward jump of the cluster's time for a day, because a faulty time server can mislead all nodes at once.
 //
 // # Files
 //

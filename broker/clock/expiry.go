@@ -25,7 +25,7 @@ type lastRun struct {
 // resumeExpiry returns the guard after a boot. The probation that was served counts, unless the clock may have jumped again.
 func resumeExpiry(last lastRun, r reading) expiryGuard {
 	g := expiryGuard{Base: last.expiryMs - r.upMs, Booted: true}
-	if offMs := r.wallMs - last.timeMs; last.servedMs > 0 && offMs >= 0 && offMs <= expiryProbationMs {
+	if offMs := r.wallMs - last.timeMs; last.servedMs > 0 && offMs >= 0 && offMs <= maxDowntimeMs {
 		g.Jump = probation{r.base(), r.upMs - last.servedMs}
 	}
 	return g
@@ -33,7 +33,7 @@ func resumeExpiry(last lastRun, r reading) expiryGuard {
 
 // advance takes the base of the cluster's time.
 func (g *expiryGuard) advance(base, upMs int64) {
-	plausible := g.Base == 0 || base-g.Base < minExpiryJumpMs || g.Booted && base-g.Base <= expiryProbationMs
+	plausible := g.Base == 0 || base-g.Base < minExpiryJumpMs || g.Booted && base-g.Base <= maxDowntimeMs
 	if plausible || g.Jump.servedMs(base, upMs, minExpiryJumpMs) >= expiryProbationMs {
 		g.Base, g.Jump = base, probation{}
 	}

@@ -10,6 +10,8 @@ const (
 	jumpProbationMs = 15 * 60_000
 	// settleMs is the time after a boot in which the first contact with a time server is expected to step the clock.
 	settleMs = 10 * 60_000
+	// maxDowntimeMs is the longest time between two boots that is believed at once.
+	maxDowntimeMs = 24 * 60 * 60_000
 	// verdictLifeMs is how long a verdict describes the node's clock. The reference outlasts it.
 	verdictLifeMs = 60_000
 )
@@ -78,6 +80,7 @@ func (s *state) advance(r reading) {
 		if s.Floor != 0 {
 			s.Reference = max(s.Reference, s.Floor)
 		}
+		s.distrustLongDowntime()
 	}
 	limit := int64(toleranceMs)
 	if s.Wrong {
@@ -91,6 +94,13 @@ func (s *state) advance(r reading) {
 	}
 	if s.Basis != undecided {
 		s.Expiry.advance(s.base(r), r.upMs)
+	}
+}
+
+// distrustLongDowntime treats an implausible gap since the last run as a jump, unless other clocks can decide.
+func (s *state) distrustLongDowntime() {
+	if s.Basis == unopposed && s.Floor != 0 && s.Reference-s.Floor > maxDowntimeMs {
+		s.Reference = s.Floor
 	}
 }
 
@@ -132,6 +142,10 @@ func (s *state) accept(v Verdict, sentMs int64, r reading) {
 		s.Earliest, s.Latest = v.EarliestMs-r.upMs, v.LatestMs-sentMs
 		s.Floor = 0
 	case unopposed:
+		if s.Basis == undecided {
+			s.Basis = unopposed
+			s.distrustLongDowntime()
+		}
 	default:
 		return
 	}

@@ -133,7 +133,7 @@ func TestASingleNodeAcceptsAJumpSlowly(t *testing.T) {
 	}
 }
 
-func TestAfterABootExpiryDistrustsALongGap(t *testing.T) {
+func TestAfterABootALongGapIsDistrusted(t *testing.T) {
 	for _, c := range []struct{ offMs, expiryLag int64 }{{5 * second, 0}, {day / 2, 0}, {1000 * day, 1000 * day}} {
 		m, nowMs := single(), simulationStart+c.offMs
 		m.reboot(simulationStart, nowMs, minute)
@@ -141,6 +141,10 @@ func TestAfterABootExpiryDistrustsALongGap(t *testing.T) {
 			t.Errorf("off for %d ms: data expires before the first verdict", c.offMs)
 		}
 		m.standAlone(nowMs)
+		if timeLag, _ := m.lags(nowMs + 14*minute); timeLag != c.expiryLag || (m.status(m.read(nowMs+14*minute)).Trust == Wrong) != (timeLag > 0) {
+			t.Errorf("off for %d ms: the time is %d ms behind after 14 minutes: %+v", c.offMs, timeLag, m.state)
+		}
+		nowMs += jumpProbationMs
 		if timeLag, expiryLag := m.lags(nowMs); timeLag != 0 || expiryLag != c.expiryLag {
 			t.Errorf("off for %d ms: the time is %d ms behind and expiry %d ms", c.offMs, timeLag, expiryLag)
 		}
@@ -171,10 +175,12 @@ func TestNewRecordsExpireDuringProbation(t *testing.T) {
 	m, bootMs := single(), simulationStart+3*day
 	m.reboot(simulationStart, bootMs, minute)
 	m.standAlone(bootMs)
+	bootMs += jumpProbationMs
+	m.lags(bootMs)
 	r := m.read(bootMs + 10*minute)
 	m.advance(r)
 	times := m.times(r)
-	for timestamp, want := range map[int64]int64{simulationStart - minute: 11 * minute, bootMs + minute: 9 * minute, r.wallMs + day: -day} {
+	for timestamp, want := range map[int64]int64{simulationStart - minute: 26 * minute, bootMs + minute: 9 * minute, r.wallMs + day: -day} {
 		if got := times.ageMs(timestamp, r.wallMs); got != want {
 			t.Errorf("a record is %d ms old, want %d", got, want)
 		}
@@ -191,6 +197,7 @@ func TestOnlyObservedTimeCountsTowardsProbation(t *testing.T) {
 		m.reboot(nowMs, nowMs+run.offMs, minute)
 		nowMs += run.offMs
 		m.standAlone(nowMs)
+		nowMs += jumpProbationMs
 		if _, expiryLag := m.lags(nowMs); (expiryLag == 0) != run.accepted {
 			t.Errorf("boot %d: expiry is %d ms behind", i, expiryLag)
 		}
