@@ -57,11 +57,15 @@ func newNodeFiles(o Options) nodeFiles {
 	}}
 }
 
-// read returns the content of the first copy of a file.
+// read returns the content of the first copy of a file. It fails if the file exists and no copy can be read.
 func (f nodeFiles) read(name string) (a admission, found bool, err error) {
+	var unreadable error
 	for _, dir := range f.dirs {
 		path := filepath.Join(dir, name)
 		content, err := os.ReadFile(path)
+		if err != nil && hasEntry(dir, name) {
+			unreadable = err
+		}
 		if err != nil {
 			continue // there is none, or OpenDir will report the failed disk
 		}
@@ -72,7 +76,7 @@ func (f nodeFiles) read(name string) (a admission, found bool, err error) {
 		}
 		return admission{int32(id), props["cluster.id"], strings.Split(props["members"], ",")}, true, nil
 	}
-	return a, false, nil
+	return a, false, unreadable
 }
 
 func (f nodeFiles) write(name string, a admission) error {

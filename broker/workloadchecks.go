@@ -29,6 +29,7 @@ func (b *Broker) checkPartitions(l *condition.List) {
 			p, err := b.replicas.Lookup(t.Name, index)
 			if err == nil {
 				checkCorruption(l, p)
+				checkLoss(l, p)
 				checkConflict(l, p)
 			} else if !errors.Is(err, replica.ErrOpening) && !dirOffline {
 				l.Add(condition.New(condition.Problem, condition.ReplicaOffline,
@@ -62,6 +63,14 @@ func checkCorruption(l *condition.List, p *replication.Partition) {
 	l.Add(condition.New(condition.Problem, condition.ReplicaCorrupt,
 		"offsets %d to %d of %s are corrupt, and no other replica has supplied an intact copy; start the other replicas, or give the records up with `millrace topic trim`",
 		ranges[0].FromOffset, ranges[len(ranges)-1].ToOffset-1, p).AboutPartition(p.Topic, p.Index).IfLasting())
+}
+
+func checkLoss(l *condition.List, p *replication.Partition) {
+	offset, lost := p.LostFrom()
+	if lost {
+		l.Add(condition.New(condition.Warning, condition.RecordsLost,
+			"%s may have lost acknowledged records from offset %d on; the broker's log says why, and a restart ends this warning", p, offset).AboutPartition(p.Topic, p.Index))
+	}
 }
 
 func checkConflict(l *condition.List, p *replication.Partition) {

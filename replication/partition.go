@@ -28,6 +28,8 @@ type Partition struct {
 	highWatermark atomic.Int64
 	corrupt       atomic.Bool // the goroutine of repair.go is running
 
+	lostFrom atomic.Pointer[int64] // see LostFrom
+
 	appending appendState
 
 	changes logChanges

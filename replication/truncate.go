@@ -96,7 +96,23 @@ func (p *Partition) Conflicts() bool {
 // acceptDamage clears the mark of a damaged log that has become the leader's. If that fails, the next start reports the
 // log as damaged again.
 func (p *Partition) acceptDamage() {
+	offset, damaged := p.Log().FirstDamagedOffset()
+	if damaged && !p.Log().Corrupt() {
+		p.lostFrom.Store(&offset)
+		p.node.corruptionLog.log(p.node.opts.Logger, slog.LevelError, "leading with a log that may have lost acknowledged records",
+			"partition", p.String(), "from_offset", offset)
+	}
 	if err := p.Log().ClearDamage(); err != nil && p.Role() != isr.Stopped {
 		p.logFailure(slog.LevelWarn, "failed to clear the mark of a damaged log", err)
 	}
+}
+
+// LostFrom reports whether the replica has become the leader, since it was opened, with a log that may have lost records
+// from the returned offset on. Records that are still in the log and unreadable make it Corrupt instead.
+func (p *Partition) LostFrom() (offset int64, lost bool) {
+	from := p.lostFrom.Load()
+	if from == nil {
+		return 0, false
+	}
+	return *from, true
 }

@@ -92,10 +92,20 @@ func (c *compactionState) invalidateAfterKafka(d *Dir) error {
 	return c.horizons.Delete()
 }
 
+// offsetFile is a file with one offset for each log. Changes are in memory until Write.
+type offsetFile interface {
+	Get(topic string, partition int32) (int64, bool)
+	Set(topic string, partition int32, offset int64)
+	Remove(topic string, partition int32)
+	Forget(topic string, partition int32) error
+	Keys() []checkpointfile.Key
+	Write() error
+}
+
 // checkpoints returns all checkpoint files that may have an entry for a log.
-func (d *Dir) checkpoints() []*checkpointfile.File {
-	return []*checkpointfile.File{
-		d.damage, d.startOffsets, d.recoveryPoints, d.highWatermarks.File, d.compaction.firstDirty, d.compaction.horizons,
+func (d *Dir) checkpoints() []offsetFile {
+	return []offsetFile{
+		d.damage, d.startOffsets, d.recoveryPoints, d.highWatermarks.File, &d.ends, d.compaction.firstDirty, d.compaction.horizons,
 	}
 }
 

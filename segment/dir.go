@@ -97,6 +97,7 @@ type Dir struct {
 	recoveryPoints *checkpointfile.File
 	startOffsets   *checkpointfile.File
 	highWatermarks highWatermarks
+	ends           durableEnds
 	damage         *checkpointfile.File
 	compaction     compactionState
 	manifest       manifestCache // left by the last clean shutdown
@@ -210,6 +211,7 @@ func (d *Dir) open() (err error) {
 	}, d.saveRecoveryPoints)
 	go d.checkpointer.run()
 	go d.preallocator.run()
+	go d.ends.run()
 	d.scrubber = startScrubber(d)
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
@@ -238,16 +240,16 @@ func (d *Dir) loadState() (err error) {
 		}
 		d.log.Warn("high watermark checkpoint is corrupt; high watermarks begin at the log start offsets", "err", err)
 	}
-	if d.damage, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, damageFile)); err != nil {
-		if !errors.Is(err, checkpointfile.ErrCorrupt) {
-			return err
-		}
-		d.log.Error("list of damaged logs is corrupt; damage is unknown until it is found again", "err", err)
+	if err := d.loadDamage(); err != nil {
+		return err
 	}
 	if err := d.compaction.load(d); err != nil {
 		return err
 	}
 	if d.clean, err = d.consumeCleanShutdown(); err != nil {
+		return err
+	}
+	if err := d.ends.load(d); err != nil {
 		return err
 	}
 	d.space.CreateReserve()

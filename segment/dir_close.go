@@ -39,6 +39,7 @@ func (d *Dir) Close() error {
 			errs = append(errs, err)
 		}
 	}
+	d.ends.stop()
 	d.checkpointer.close()
 	d.preallocator.close()
 	d.journalReader.close()
@@ -72,9 +73,10 @@ func (d *Dir) Close() error {
 	}
 	if err := d.RetryWithReserve(d.damage.Write); err != nil {
 		errs = append(errs, err)
-	} else if err := d.highWatermarks.Write(); err != nil {
-		d.log.Warn("failed to write the high watermarks", "dir", d.opts.Path, "err", err)
+	} else if err := errors.Join(d.highWatermarks.Write(), d.ends.Write()); err != nil {
+		d.log.Warn("failed to write the high watermarks or the end offsets", "dir", d.opts.Path, "err", err)
 	}
+	d.ends.Close()
 	if err := d.RetryWithReserve(d.compaction.write); err != nil {
 		errs = append(errs, err)
 	}
@@ -89,7 +91,7 @@ func (d *Dir) Close() error {
 		// because the journal then holds data that Kafka would miss.
 		err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
 		if d.clean || d.allOpened() { // otherwise Kafka would skip the recovery of crashed logs
-			err = errors.Join(err, d.writeCleanShutdown(logs))
+			err = errors.Join(err, d.ends.remove(), d.writeCleanShutdown(logs))
 		}
 	}
 	if !d.writer.dead.Load() {

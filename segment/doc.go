@@ -19,6 +19,7 @@
 //	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the node
 //	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/clock
 //	.millrace_replayed     how far the journal had acknowledged each log; exists only while recovering a corrupt one
+//	.millrace_ends         how far each log is on disk, which shows after a crash that its end was lost (dir_ends.go)
 //	.millrace_damaged      the first damaged offset of each log that may have lost records
 //	.millrace_after_kafka  Kafka has used this log dir, so gaps between compacted segments are not lost files
 //
@@ -100,6 +101,7 @@
 //
 //	writer                submits and completes writes to segments and the journal
 //	checkpointer          takes checkpoints
+//	end recorder          stores the durable offsets in .millrace_ends
 //	journal preallocator  creates journal files before they are needed
 //	journal readers       copy data that is only in the journal to its segments
 //	file worker           creates, names, extends and seals segment files

@@ -329,7 +329,10 @@ func (h *harness) crash() {
 	h.path, h.opts.Path = to, to
 }
 
+const endsFile = ".millrace_ends"
+
 // copyDir copies a log dir that is in use, its checkpoints first: they may tell of less than the logs have, not of more.
+// It leaves out endsFile, as an early power loss does, so that a test can tear the last writes.
 func copyDir(from, to string) error {
 	checkpoints, err := filepath.Glob(filepath.Join(from, "*-checkpoint"))
 	if err != nil {
@@ -359,7 +362,7 @@ func copyDir(from, to string) error {
 		if e.IsDir() {
 			return os.MkdirAll(filepath.Join(to, rel), 0o755)
 		}
-		if rel == ".lock" || rel == ".reserve" || copied[path] {
+		if rel == ".lock" || rel == ".reserve" || rel == endsFile || copied[path] {
 			return nil
 		}
 		return copyFile(path, filepath.Join(to, rel))

@@ -36,6 +36,7 @@ type Log struct {
 	// mayBeCorrupt is set whenever Corrupt would return true. Written under mu.
 	mayBeCorrupt atomic.Bool
 	tookDelayed  atomic.Bool // see TookDelayed
+	endChanged   atomic.Bool // the log is queued in Dir.ends
 
 	// mu guards all fields below, unless a field says otherwise.
 	mu      sync.Mutex
@@ -161,9 +162,13 @@ func (l *Log) active() *segment {
 
 // notifyDurable calls OnDurable, unless offset is negative. No lock may be held.
 func (l *Log) notifyDurable(offset int64) {
-	if offset >= 0 && l.opts.OnDurable != nil {
+	if offset < 0 {
+		return
+	}
+	if l.opts.OnDurable != nil {
 		l.opts.OnDurable(offset)
 	}
+	l.dir.ends.markChanged(l)
 }
 
 // fail calls OnFailed, at most once.

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
+
+	"millrace/segment/checkpointfile"
+	"millrace/segment/dirname"
 )
 
 // A log is damaged if it may lack records that were once on disk. Such a replica must not be trusted to have everything
@@ -13,12 +16,15 @@ const (
 	// damageFile is a checkpoint file with the first damaged offset of each damaged log.
 	damageFile = ".millrace_damaged"
 	notDamaged = math.MaxInt64
+	// damagedAtEnd stands for the end of a log that has not been opened yet.
+	damagedAtEnd = notDamaged - 1
 )
 
 // Damaged reports whether the log may lack records that were once on disk. Recovery has found a corrupt range, or a
 // lost segment, or a corrupt part of the commit journal may have held its records, or the log ended below its recovery
-// point or, with Flush durability, below its checkpointed high watermark. The log stays damaged, across restarts, until Truncate, Restart or retention removes the
-// damaged part, or ClearDamage is called. Damaged takes no lock. For what reads and the scrubber find, see Corrupt.
+// point, its stored end offset or, with Flush durability, its checkpointed high watermark. The log stays damaged, across
+// restarts, until Truncate, Restart or retention removes the damaged part, or ClearDamage is called. Damaged takes no
+// lock. For what reads and the scrubber find, see Corrupt.
 func (l *Log) Damaged() bool { return l.damagedAt.Load() != notDamaged }
 
 // FirstDamagedOffset returns the offset from which records may be missing, or false if the log is not damaged. The offset
@@ -119,6 +125,27 @@ func (l *Log) firstUnrecoveredOffset() int64 {
 	return notDamaged
 }
 
+// loadDamage reads damageFile. If that is corrupt, any log may have been in it, so all count as damaged at their end.
+func (d *Dir) loadDamage() (err error) {
+	d.damage, err = checkpointfile.LoadOwn(d.disk, d.DamageFile())
+	if err == nil && d.damage.Len() == 0 {
+		return d.damage.Delete() // so that it cannot become corrupt
+	}
+	if !errors.Is(err, checkpointfile.ErrCorrupt) {
+		return err
+	}
+	d.log.Error("list of damaged logs is corrupt; every log of the log dir counts as damaged", "err", err)
+	names, err := d.Subdirectories()
+	for name := range names {
+		if partition, ok := dirname.ParseFuture(name); ok {
+			d.damage.Set(name, partition, damagedAtEnd)
+		} else if topic, partition, ok := dirname.ParsePartition(name); ok {
+			d.damage.Set(topic, partition, damagedAtEnd)
+		}
+	}
+	return err
+}
+
 // loadDamage restores the damage that an earlier run has recorded.
 func (l *Log) loadDamage() {
 	if offset, ok := l.dir.damage.Get(l.topic, l.partition); ok {
@@ -132,6 +159,11 @@ func (l *Log) checkRecoveredEnd() {
 	if stored, _ := l.dir.highWatermarks.Get(l.topic, l.partition); end < stored && l.cfg.Durability == Flush {
 		l.dir.log.Error("log ends below its checkpointed high watermark; committed records are missing",
 			"dir", l.path, "end_offset", end, "high_watermark", stored)
+		l.noteDamage(end)
+	}
+	if stored, _ := l.dir.ends.Get(l.topic, l.partition); end < stored {
+		l.dir.log.Error("log ends below the offset that it had on disk; the journal or its last segment has lost records",
+			"dir", l.path, "end_offset", end, "previous_end_offset", stored)
 		l.noteDamage(end)
 	}
 	l.lowerHighWatermark(end)

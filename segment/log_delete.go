@@ -80,7 +80,7 @@ func (d *Dir) delete(list []*deletion) {
 	err := vfs.SyncDir(d.disk, d.opts.Path)
 	if err == nil {
 		err = d.RetryWithReserve(func() error {
-			return errors.Join(d.damage.Write(), d.highWatermarks.Write(), d.startOffsets.Write(), d.recoveryPoints.Write())
+			return errors.Join(d.damage.Write(), d.highWatermarks.Write(), d.ends.Write(), d.startOffsets.Write(), d.recoveryPoints.Write())
 		})
 	}
 	// Delete the files even after an error: on a full disk, their space is what was missing.
@@ -314,6 +314,7 @@ func (d *Dir) SetAside(name string) (to string, err error) {
 	}
 	if topic, partition, ok := dirname.ParsePartition(name); ok {
 		d.recoveryPoints.Remove(topic, partition) // the next log of that name has lost nothing
+		d.ends.Remove(topic, partition)
 	}
 	d.log.Warn("set aside a partition directory that is not in the metadata", "dir", to)
 	return to, nil

@@ -52,14 +52,17 @@ func (l *Log) CheckpointedHighWatermark() int64 {
 // committedAndDurable returns the offset below which records may be deleted or compacted.
 func (l *Log) committedAndDurable() int64 { return min(l.highWatermark.Load(), l.durable.Load()) }
 
-// lowerHighWatermark lowers the high watermark and its checkpoint entry to offset, in memory, if they are higher. Log.mu
-// must be held.
+// lowerHighWatermark lowers the high watermark, its checkpoint entry and the stored end offset to offset, in memory, if
+// they are higher. Log.mu must be held.
 func (l *Log) lowerHighWatermark(offset int64) {
 	if old := l.highWatermark.Load(); old != noHighWatermark && old > offset {
 		l.highWatermark.CompareAndSwap(old, offset)
 	}
 	if stored, _ := l.dir.highWatermarks.Get(l.topic, l.partition); stored > offset {
 		l.dir.highWatermarks.Set(l.topic, l.partition, offset)
+	}
+	if stored, _ := l.dir.ends.Get(l.topic, l.partition); stored > offset {
+		l.dir.ends.Set(l.topic, l.partition, offset)
 	}
 }
 
@@ -90,7 +93,10 @@ func (l *Log) noteHighWatermark() {
 // included only if withHighWatermarks is set.
 func (d *Dir) saveOffsets(withHighWatermarks bool) error {
 	// A lower high watermark must not reach the disk before the damage that the old one has revealed.
-	if err := errors.Join(d.damage.Write(), d.startOffsets.Write()); err != nil || !withHighWatermarks {
+	if err := errors.Join(d.damage.Write(), d.startOffsets.Write()); err != nil {
+		return err
+	}
+	if err := d.ends.Write(); err != nil || !withHighWatermarks {
 		return err
 	}
 	if d.highWatermarks.changed.Swap(false) {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"millrace/segment/checkpointfile"
 	"millrace/segment/dirmeta"
 	"millrace/segment/vfs"
 )
@@ -42,7 +41,7 @@ func (l *Log) open() error {
 	if start, ok := l.dir.startOffsets.Get(l.topic, l.partition); ok {
 		l.start.Store(start)
 	}
-	l.recovery.replayedTo = l.dir.replayed.end(l.name())
+	l.recovery.replayedTo = max(l.dir.replayed.end(l.name()), l.acknowledgedEnd())
 	err := l.recover()
 	l.recovery.replayedTo = 0
 	if err != nil {
@@ -83,13 +82,15 @@ func (l *Log) dropEmptyFirstSegment() error {
 // two different records at one offset.
 func (l *Log) openWithoutDirectory() error {
 	recoveryPoint, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
+	durableEnd, _ := l.dir.ends.Get(l.topic, l.partition)
+	recoveryPoint = max(recoveryPoint, durableEnd)
 	start, _ := l.dir.startOffsets.Get(l.topic, l.partition)
 	if recoveryPoint > 0 {
 		l.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",
 			"dir", l.path, "offset", max(recoveryPoint, start))
 		l.dir.stats.corruptRanges.Add(1)
 		l.beginAt(max(recoveryPoint, start))
-		l.checkpoint.recoveryPoint = recoveryPoint
+		l.advanceRecoveryPoint(recoveryPoint)
 		l.loadDamage()
 		l.noteDamage(start)
 		l.checkRecoveredEnd()
@@ -97,7 +98,7 @@ func (l *Log) openWithoutDirectory() error {
 	}
 	// The files on disk may still describe a deleted log of the same name. They are rewritten now, because the new
 	// directory can reach the disk at any time, and a start after a crash would apply the old entries to it.
-	for _, c := range []*checkpointfile.File{l.dir.highWatermarks.File, l.dir.recoveryPoints, l.dir.startOffsets} {
+	for _, c := range []offsetFile{l.dir.highWatermarks.File, &l.dir.ends, l.dir.recoveryPoints, l.dir.startOffsets} {
 		if offset, ok := c.Get(l.topic, l.partition); ok && offset == 0 {
 			continue // harmless, and Kafka writes such an entry for every partition
 		}

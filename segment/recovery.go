@@ -22,7 +22,7 @@ type recoveryState struct {
 	needsSync   bool  // what recovery found may not be on disk yet
 	modified    bool  // recovery found new batches or truncated a file
 	recoveredTo int64 // becomes the recovery point after the sync
-	replayedTo  int64 // the journal held records up to this offset; 0 once the log is open
+	replayedTo  int64 // the log had records on disk up to this offset; 0 once the log is open
 
 	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
 	abortsFrom    int64
@@ -60,10 +60,10 @@ func (l *Log) recover() error {
 	if n := len(l.segments); n > 0 {
 		end = l.segments[n-1].nextOffset
 		l.start.Store(max(l.start.Load(), l.segments[0].baseOffset))
-	} else if rp > end {
-		l.dir.log.Error("all segments of the partition are missing; continuing at its recovery point", "dir", l.path, "offset", rp)
+	} else if reached := max(rp, l.recovery.replayedTo); reached > end {
+		l.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", l.path, "offset", reached)
 		l.noteDamage(end)
-		end = rp
+		end = reached
 		l.start.Store(end)
 	}
 	end = max(end, l.start.Load())

@@ -268,7 +268,7 @@ type replayedOffsets struct {
 
 // load reads the offsets that an interrupted startup left.
 func (r *replayedOffsets) load(d *Dir) (err error) {
-	r.File, err = checkpointfile.Load(d.disk, filepath.Join(d.opts.Path, replayedFile))
+	r.File, err = checkpointfile.LoadOwn(d.disk, filepath.Join(d.opts.Path, replayedFile))
 	r.persisted.Store(err != nil || r.Len() > 0)
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
 		d.log.Error("replayed offsets are corrupt; recovery may truncate records that follow corruption in the journal",

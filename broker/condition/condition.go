@@ -38,7 +38,8 @@ const (
 	ClockWrong          Kind = "clock-wrong"
 	CertificateExpiry   Kind = "certificate-expiry"
 	CertificateReload   Kind = "certificate-reload"
-	ReplicaOffline      Kind = "replica-offline" // the Subject of these seven is the partition
+	ReplicaOffline      Kind = "replica-offline" // the Subject of these eight is the partition
+	RecordsLost         Kind = "records-lost"
 	ReplicaCorrupt      Kind = "replica-corrupt"
 	ReplicaConflict     Kind = "conflicting-replica"
 	NoLeader            Kind = "no-leader"

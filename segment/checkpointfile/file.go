@@ -55,6 +55,15 @@ func Load(fs vfs.FS, path string) (*File, error) {
 	return f, nil
 }
 
+// LoadOwn is Load for a file that Kafka never creates. Such a file is corrupt if it is empty.
+func LoadOwn(fs vfs.FS, path string) (*File, error) {
+	f, err := Load(fs, path)
+	if info, statErr := os.Stat(path); err == nil && statErr == nil && info.Size() == 0 {
+		err = fmt.Errorf("%w: %s is empty", ErrCorrupt, path)
+	}
+	return f, err
+}
+
 // Get returns the offset of a partition, and whether it has an entry.
 func (f *File) Get(topic string, partition int32) (int64, bool) {
 	f.mu.Lock()

@@ -51,7 +51,7 @@ func kindOf(path string) kind {
 		return checkpointFile
 	case "delay.checkpoint":
 		return delayIndexFile
-	case ".lock", ".millrace_after_kafka":
+	case ".lock", ".millrace_after_kafka", ".millrace_ends":
 		return ignoredFile
 	}
 	switch filepath.Ext(name) {

@@ -1,0 +1,121 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"millrace/segment/endfile"
+	"millrace/segment/space"
+)
+
+// A log that has lost its newest records is valid in itself, and its recovery point is several seconds old. So the log dir
+// also stores each log's durable offset, a moment after each commit. Commits do not wait for that.
+
+const (
+	// endsFile exists from the first commit until a clean shutdown. See package endfile.
+	endsFile = ".millrace_ends"
+	// The pause after an update of the file is endsPauseFactor times as long as the update, within these limits.
+	minEndsPause    = 2 * time.Millisecond
+	maxEndsPause    = time.Second
+	endsPauseFactor = 50
+)
+
+// durableEnds is endsFile, and the goroutine that updates it. Housekeeping flushes the file every second. An entry never
+// exceeds the durable offset of its log, so a log that ends below its entry has lost records.
+type durableEnds struct {
+	*endfile.File
+	dir        *Dir
+	notifier   notifier
+	quit, done chan struct{}
+
+	mu      sync.Mutex
+	changed []*Log // those with Log.endChanged set
+}
+
+// load reads the file, unless the last shutdown was clean. The file is then older than the run of another version.
+func (e *durableEnds) load(d *Dir) (err error) {
+	e.dir, e.notifier, e.quit, e.done = d, newNotifier(), make(chan struct{}), make(chan struct{})
+	if d.clean {
+		if err := e.remove(); err != nil {
+			return err
+		}
+	}
+	e.File, err = endfile.Load(d.disk, filepath.Join(d.opts.Path, endsFile))
+	return err
+}
+
+func (e *durableEnds) remove() error {
+	err := e.dir.disk.Remove(filepath.Join(e.dir.opts.Path, endsFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// markChanged is told that the durable offset of a log has advanced. It does not block.
+func (e *durableEnds) markChanged(l *Log) {
+	if l.endChanged.Load() || l.endChanged.Swap(true) {
+		return
+	}
+	e.mu.Lock()
+	e.changed = append(e.changed, l)
+	e.mu.Unlock()
+	e.notifier.wake()
+}
+
+func (e *durableEnds) run() {
+	defer close(e.done)
+	var logs []*Log
+	for e.notifier.wait(e.quit) {
+		begun := time.Now()
+		e.mu.Lock()
+		logs, e.changed = e.changed, logs[:0]
+		e.mu.Unlock()
+		for _, l := range logs {
+			l.noteDurableEnd()
+		}
+		clear(logs)
+		// A lower offset must not reach the disk before the damage that the old one has revealed.
+		if e.dir.Err() == nil && e.dir.damage.Write() == nil {
+			_ = e.Update() // housekeeping tries again, and reports a failure
+		}
+		pause(e.quit, min(max(endsPauseFactor*time.Since(begun), minEndsPause), maxEndsPause))
+	}
+}
+
+// Write makes the entries durable. A failed flush takes the log dir offline.
+func (e *durableEnds) Write() error {
+	err := e.File.Write()
+	if errors.Is(err, endfile.ErrFlush) {
+		e.dir.failSoon(err)
+	}
+	return err
+}
+
+func (e *durableEnds) stop() {
+	close(e.quit)
+	<-e.done
+}
+
+// noteDurableEnd brings the log's entry up to date, in memory.
+func (l *Log) noteDurableEnd() {
+	l.endChanged.Store(false)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.lifecycle.closed() && !l.truncating() && !l.recovery.needsSync {
+		l.dir.ends.Set(l.topic, l.partition, l.durable.Load())
+	}
+}
+
+// acknowledgedEnd returns an offset that the log had reached on disk before the crash, and that it must not assign again.
+// Internal topics have none. Their owners must read every offset, and no client remembers one.
+func (l *Log) acknowledgedEnd() int64 {
+	if l.cfg.SpacePriority != space.Data {
+		return 0
+	}
+	end, _ := l.dir.ends.Get(l.topic, l.partition)
+	return end
+}

@@ -1,0 +1,16 @@
+// Package endfile keeps the durable end offset of each log of a log dir in one file, which is updated in place. That is
+// cheap enough to do within milliseconds of each commit. After a crash the file shows that a log has lost its newest
+// records, which the log itself cannot.
+//
+// # Format
+//
+// The file consists of pages of 4 KiB with one record for each log. A record begins at a multiple of 32 bytes and lies
+// within one sector, so a torn write leaves it old or new. Numbers are little-endian, and all other bytes are zero.
+//
+//	crc32c[4] offset[8] partition[4] topicLength[2] topic
+//
+// A record with a wrong checksum is ignored. An offset is therefore only a lower bound: the file proves a loss, and never
+// that a log is complete.
+//
+// Any goroutine may call a File. Get, Set, Remove and Keys do not wait for the disk.
+package endfile

@@ -1,0 +1,249 @@
+package endfile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/checkpointfile"
+	"millrace/segment/vfs"
+)
+
+// ErrFlush is wrapped by the error of a failed flush. The content on disk is unknown from then on.
+var ErrFlush = errors.New("failed to flush")
+
+// File is the file of end offsets. It exists from the first Update or Write that has something to store.
+type File struct {
+	fs   vfs.FS
+	path string
+
+	writeMu  sync.Mutex // guards the fields up to mu; taken before mu
+	fd       int        // -1 while the file is not open
+	stored   int        // pages that the file has, so that writing them needs no space
+	unsynced bool
+	named    bool  // the directory entry is durable
+	failure  error // of a flush
+	page     [pageBytes]byte
+
+	mu      sync.Mutex // never held across a file system call
+	content []byte     // whole pages
+	dirty   []bool     // by page
+	used    int        // the position after the last record
+	records map[checkpointfile.Key]int
+	free    map[int][]int // positions of removed records, by their size
+	// removals counts the calls of Remove that found a record, and durableRemovals those that are on disk.
+	removals, durableRemovals int
+}
+
+// Load reads the file at path. A missing file has no entries.
+func Load(fs vfs.FS, path string) (*File, error) {
+	content, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	f := &File{fs: fs, path: path, fd: -1}
+	f.parse(content)
+	return f, nil
+}
+
+// parse marks all pages as dirty, because the last process may have left them in the page cache only.
+func (f *File) parse(content []byte) {
+	f.records, f.free = map[checkpointfile.Key]int{}, map[int][]int{}
+	f.stored = (len(content) + pageBytes - 1) / pageBytes
+	f.content, f.dirty = make([]byte, f.stored*pageBytes), slices.Repeat([]bool{true}, f.stored)
+	content = append(content, f.content[len(content):]...)
+	for at := 0; at < len(content); {
+		key, ok := decode(content[at : at+sectorBytes-at%sectorBytes])
+		if _, seen := f.records[key]; !ok || seen {
+			at += recordAlign
+			continue
+		}
+		encode(f.content[at:], key, offsetOf(content[at:]))
+		f.records[key] = at
+		at += recordBytes(len(key.Topic))
+		f.used = at
+	}
+}
+
+// Get returns the offset of a partition, and whether it has an entry.
+func (f *File) Get(topic string, partition int32) (int64, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at, ok := f.records[checkpointfile.Key{Topic: topic, Partition: partition}]
+	if !ok {
+		return 0, false
+	}
+	return offsetOf(f.content[at:]), true
+}
+
+// Set changes an entry in memory. The topic must not be longer than a file name.
+func (f *File) Set(topic string, partition int32, offset int64) {
+	key := checkpointfile.Key{Topic: topic, Partition: partition}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at, ok := f.records[key]
+	if !ok {
+		at = f.allocate(recordBytes(len(topic)))
+		f.records[key] = at
+	}
+	encode(f.content[at:], key, offset)
+	f.dirty[at/pageBytes] = true
+}
+
+// allocate returns the position for a new record. f.mu must be held.
+func (f *File) allocate(size int) (at int) {
+	if free := f.free[size]; len(free) > 0 {
+		f.free[size] = free[:len(free)-1]
+		return free[len(free)-1]
+	}
+	if rest := sectorBytes - f.used%sectorBytes; rest < size {
+		f.used += rest
+	}
+	at, f.used = f.used, f.used+size
+	if f.used > len(f.content) {
+		f.content, f.dirty = append(f.content, make([]byte, pageBytes)...), append(f.dirty, true)
+	}
+	return at
+}
+
+// Remove removes an entry in memory.
+func (f *File) Remove(topic string, partition int32) {
+	key, size := checkpointfile.Key{Topic: topic, Partition: partition}, recordBytes(len(topic))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at, ok := f.records[key]
+	if !ok {
+		return
+	}
+	delete(f.records, key)
+	clear(f.content[at:][:size])
+	f.free[size], f.dirty[at/pageBytes] = append(f.free[size], at), true
+	f.removals++
+}
+
+// Keys returns the partitions that have an entry, in no particular order.
+func (f *File) Keys() []checkpointfile.Key {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Keys(f.records))
+}
+
+// Forget removes an entry durably. It writes the file only if a removed entry may be on disk.
+func (f *File) Forget(topic string, partition int32) error {
+	f.Remove(topic, partition)
+	f.mu.Lock()
+	pending := f.removals != f.durableRemovals
+	f.mu.Unlock()
+	if !pending {
+		return nil
+	}
+	return f.Write()
+}
+
+// Update writes the changes to the page cache, where they survive the end of the process. On a full disk it leaves out
+// the entries that the file has never had.
+func (f *File) Update() error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	return f.update()
+}
+
+func (f *File) update() error {
+	for i := f.takeDirty(0); i >= 0; i = f.takeDirty(i + 1) {
+		err := f.writePage(i)
+		if err == nil {
+			continue
+		}
+		f.mu.Lock()
+		f.dirty[i] = true
+		f.mu.Unlock()
+		if i >= f.stored && vfs.IsNoSpace(err) {
+			return nil
+		}
+		return fmt.Errorf("write %s: %w", f.path, err)
+	}
+	return nil
+}
+
+// takeDirty copies the first dirty page from the given one on to f.page, and returns its number, or -1.
+func (f *File) takeDirty(from int) int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i := slices.Index(f.dirty[from:], true)
+	if i < 0 {
+		return -1
+	}
+	f.dirty[from+i] = false
+	copy(f.page[:], f.content[(from+i)*pageBytes:])
+	return from + i
+}
+
+func (f *File) writePage(i int) error {
+	if f.fd < 0 {
+		fd, err := f.fs.Open(f.path, unix.O_WRONLY|unix.O_CREAT)
+		if err != nil {
+			return err
+		}
+		f.fd = fd
+	}
+	if err := f.fs.WriteAt(f.fd, f.page[:], int64(i)*pageBytes); err != nil {
+		return err
+	}
+	f.stored, f.unsynced = max(f.stored, i+1), true
+	return nil
+}
+
+// Write is Update, and makes the changes durable. It does nothing if there are none.
+func (f *File) Write() error {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	if f.failure != nil {
+		return f.failure
+	}
+	f.mu.Lock()
+	removals := f.removals
+	f.mu.Unlock()
+	if err := f.update(); err != nil {
+		return err
+	}
+	if err := f.flush(); err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.durableRemovals = removals
+	return nil
+}
+
+func (f *File) flush() error {
+	if !f.unsynced {
+		return nil
+	}
+	err := f.fs.Fsync(f.fd)
+	if err != nil && !vfs.IsNoSpace(err) {
+		f.failure = fmt.Errorf("%w %s: %w", ErrFlush, f.path, err)
+		return f.failure
+	}
+	if err == nil && !f.named {
+		err = vfs.SyncDir(f.fs, filepath.Dir(f.path))
+		f.named = err == nil
+	}
+	f.unsynced = err != nil
+	return err
+}
+
+// Close closes the file without writing it.
+func (f *File) Close() {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	if f.fd >= 0 {
+		unix.Close(f.fd)
+	}
+	f.fd, f.failure = -1, os.ErrClosed
+}
