@@ -171,9 +171,9 @@ test-http-api: build
 soak: build
 	go run ./tools/test/soak $(ARGS)
 
-## crash-images: simulate IMAGES (100,000) power failures and check recovery from each (SEED sets the seed)
+## crash-images: simulate IMAGES (100,000) power failures and the failure of every flush, and check each recovery (SEED sets the seed)
 crash-images:
-	go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$' -images $(IMAGES) -seed $(SEED)
+	go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$|TestAFlushThatFailsOnce' -images $(IMAGES) -seed $(SEED) -flush-stride 1
 
 ## simulate: run the replication protocol through SEEDS (10,000) random fault schedules, from SEED on; SEEDS=1 prints a trace
 .PHONY: simulate

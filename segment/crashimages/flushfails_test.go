@@ -2,7 +2,9 @@ package crashimages
 
 import (
 	"errors"
+	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -12,6 +14,11 @@ import (
 
 	"millrace/segment"
 	"millrace/segment/segmenttest"
+)
+
+var (
+	flushStride = flag.Int("flush-stride", 8, "TestAFlushThatFailsOnceLosesNothing tries one in this many flushes")
+	flushPhase  = flag.Int("flush-phase", rand.IntN(1000), "selects those flushes (default: at random)")
 )
 
 // failingFlush has one flush fail, as Linux does it: what it was to bring to the disk is not there, and whoever flushes the
@@ -64,13 +71,16 @@ func (d *failingFlush) Syncfs(fd int) error {
 
 // Whichever flush fails, once: nothing is acknowledged that relies on it, so that a loss of power costs nothing. Nor after the
 // restart that follows, which finds in the page cache what the disk never got.
+//
+// It tries a sample of the flushes, and `make crash-images` all of them.
 func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
+	t.Logf("again: -flush-stride %d -flush-phase %d", *flushStride, *flushPhase)
 	for i, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			dir := tempDir(t)
-			total := 0
-			for n := 1; ; n++ {
+			total, failed := 0, 0
+			for n := 1 + (*flushPhase+i)%*flushStride; ; n += *flushStride {
 				c := &checker{scenario: s.name, seed: *seed - 1 + uint64(i+n), dir: filepath.Join(dir, fmt.Sprint(n)), seen: map[uint64]bool{}, syncsRecovered: true}
 				disk, err := c.runWithFailure(n)
 				if v := (*Violation)(nil); errors.As(err, &v) {
@@ -86,9 +96,10 @@ func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 				}
 				total += c.count.Images
 				if disk.at < 0 { // there are no more
-					t.Logf("%d flushes failed, %d images", n-1, total)
+					t.Logf("%d flushes failed, %d images", failed, total)
 					return
 				}
+				failed++
 			}
 		})
 	}
