@@ -24,6 +24,7 @@ import (
 	"millrace/broker/status"
 	"millrace/net/server"
 	"millrace/segment"
+	"millrace/segment/vfs"
 )
 
 // Options configures a broker.
@@ -289,7 +290,12 @@ func (b *Broker) close(ctx context.Context) error {
 	}
 	b.clock.Close()
 	for _, d := range b.dirs {
-		errs = append(errs, d.Close())
+		err := d.Close()
+		if vfs.IsNoSpace(err) && d.Err() == nil { // the acknowledged records are on disk
+			b.log.Warn("the disk is full; the next start recovers the log dir as it does after a crash", "err", err)
+			continue
+		}
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

@@ -56,9 +56,18 @@ func (b *Broker) expiryMs() int64 {
 	return b.clock.ExpiryMs()
 }
 
+// mustFreeSpace reports whether retention goes on in a log dir without a controller. Full disks keep a controller from being
+// elected, so waiting for one would never end. No broker may know of newer metadata, and most must be in reach.
+func (b *Broker) mustFreeSpace(d *segment.Dir) bool {
+	if !b.serving.Load() || b.client.Standing() != isr.Unconfirmed {
+		return false
+	}
+	return d.Full() || d == b.metadata && b.meta.Quorum().NoSpace() != nil
+}
+
 // retentionScope leaves the deletion by age to a partition's leader, whose log start offset the followers adopt.
 func (b *Broker) retentionScope(l *segment.Log) segment.RetentionScope {
-	if !b.mayDelete() {
+	if !b.mayDelete() && !b.mustFreeSpace(l.Dir()) {
 		return segment.RetentionSuspended
 	}
 	if p := b.replicas.Partition(l.Topic(), l.Partition()); p == nil || p.Log() != l || p.Role() != isr.Leader {

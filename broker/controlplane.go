@@ -126,7 +126,20 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
 		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
-		RestartWait: quorum.DefaultRestartWait, RolledBack: b.recordRollback,
+		RestartWait: quorum.DefaultRestartWait, RolledBack: b.recordRollback, OnHeld: b.metadataHeld,
+	}
+}
+
+// metadataHeld keeps all logs from growing while a crash would undo the leader epochs of their records. After a start, no
+// log has room for a record.
+func (b *Broker) metadataHeld(held bool) {
+	for _, d := range b.dirs {
+		d.PauseGrowth(held)
+	}
+	if held {
+		b.log.Warn("the metadata log has no space; the node serves reads, deletes topics and applies retention, but accepts no records", "dir", b.metadata.Path())
+	} else {
+		b.log.Info("the metadata log has space again", "dir", b.metadata.Path())
 	}
 }
 

@@ -47,7 +47,7 @@ func (b *Broker) checkMetadataLog(l *condition.List) {
 	case b.metadata.Err() != nil || q.Err() != nil:
 		l.Add(condition.New(condition.Unready, condition.MetadataLogFailed,
 			"the metadata log in %s is offline: topic changes, config changes and new producers are refused; the node's log says why, and a restart ends it", path))
-	case q.NoSpace() != nil:
+	case q.NoSpace() != nil || q.Held() != nil:
 		l.Add(condition.New(condition.Problem, condition.MetadataLogFull, "the metadata log in %s cannot grow, because its disk is full; trim topics or add space", path))
 	case q.Status().StorageStalled:
 		l.Add(condition.New(condition.Problem, condition.MetadataLogStalled, "the metadata log in %s is stalled: its writes do not complete; check the disk", path).IfLasting())

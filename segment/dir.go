@@ -137,6 +137,9 @@ func OpenDir(o DirOptions) (*Dir, error) {
 		if d.lock != nil {
 			d.lock.Close()
 		}
+		if d.ends.File != nil {
+			d.ends.Close()
+		}
 		d.linkedDisks.Close()
 		d.root.Close()
 		return nil, fmt.Errorf("log dir %s: %w", o.Path, err)
@@ -171,11 +174,11 @@ func (d *Dir) open() (err error) {
 	if err := d.loadState(); err != nil {
 		return err
 	}
+	d.checkpointer, d.preallocator = newCheckpointer(d), newJournalPreallocator(d)
 	if err := d.openJournal(); err != nil {
 		return err
 	}
 	d.backpressure = backpressure.New(time.Now())
-	d.checkpointer, d.preallocator = newCheckpointer(d), newJournalPreallocator(d)
 	if d.opts.Commit == commitJournal {
 		d.preallocator.allocate()
 	}

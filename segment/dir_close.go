@@ -76,11 +76,15 @@ func (d *Dir) Close() error {
 	} else if err := errors.Join(d.highWatermarks.Write(), d.ends.Write()); err != nil {
 		d.log.Warn("failed to write the high watermarks or the end offsets", "dir", d.opts.Path, "err", err)
 	}
-	d.ends.Close()
 	if err := d.RetryWithReserve(d.compaction.write); err != nil {
 		errs = append(errs, err)
 	}
-	errs = append(errs, d.journal.Close(abandoned || errors.Join(errs...) != nil || d.Err() != nil))
+	keepJournal := func() bool { return abandoned || errors.Join(errs...) != nil || d.Err() != nil }
+	if !keepJournal() {
+		errs = append(errs, d.unlistJournal())
+	}
+	d.ends.Close()
+	errs = append(errs, d.journal.Close(keepJournal()))
 	err := errors.Join(errs...)
 	if err == nil && !failed {
 		err = d.Err() // something failed after the logs were drained
@@ -89,7 +93,9 @@ func (d *Dir) Close() error {
 		d.replayed.prune(d)
 		// Apache Kafka refuses a log dir with a directory that is not a partition. After a crash that is wanted,
 		// because the journal then holds data that Kafka would miss.
-		err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
+		if d.preallocator.hasDir {
+			err = d.disk.Remove(filepath.Join(d.opts.Path, journalDir))
+		}
 		if d.clean || d.allOpened() { // otherwise Kafka would skip the recovery of crashed logs
 			err = errors.Join(err, d.ends.remove(), d.writeCleanShutdown(logs))
 		}

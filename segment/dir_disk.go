@@ -61,3 +61,6 @@ func (d *Dir) RetryWithReserve(f func() error) error { return d.space.Retry(spac
 
 // CanSpare reports whether n bytes may be used for a file that the node can do without.
 func (d *Dir) CanSpare(n int64) bool { return d.space.CanSpare(n) }
+
+// PauseGrowth sets whether all logs but the metadata log are refused further space, as on a full disk. It does not block.
+func (d *Dir) PauseGrowth(paused bool) { d.space.Pause(paused) }

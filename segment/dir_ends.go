@@ -86,9 +86,14 @@ func (e *durableEnds) run() {
 	}
 }
 
-// Write makes the entries durable. A failed flush takes the log dir offline.
-func (e *durableEnds) Write() error {
-	err := e.File.Write()
+// Write and Forget take the log dir offline if the flush fails.
+func (e *durableEnds) Write() error { return e.check(e.File.Write()) }
+
+func (e *durableEnds) Forget(topic string, partition int32) error {
+	return e.check(e.File.Forget(topic, partition))
+}
+
+func (e *durableEnds) check(err error) error {
 	if errors.Is(err, endfile.ErrFlush) {
 		e.dir.failSoon(err)
 	}
@@ -105,7 +110,8 @@ func (l *Log) noteDurableEnd() {
 	l.endChanged.Store(false)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.lifecycle.closed() && !l.truncating() && !l.recovery.needsSync {
+	// A truncation that has taken the log dir offline may have removed records below the durable offset.
+	if !l.lifecycle.closed() && !l.truncating() && !l.recovery.needsSync && l.dir.Err() == nil {
 		l.dir.ends.Set(l.topic, l.partition, l.durable.Load())
 	}
 }

@@ -167,7 +167,7 @@ func (l *Log) checkRecoveredEnd() {
 		l.noteDamage(end)
 	}
 	l.lowerHighWatermark(end)
-	if l.dir.replayed.mayHaveHeld(l.name(), end) && len(l.segments) > 0 {
+	if l.dir.replayed.mayHaveHeld(l, end) && len(l.segments) > 0 {
 		l.noteDamage(end)
 	}
 	l.mayBeCorrupt.Store(l.firstCorruptOffset() != notDamaged)

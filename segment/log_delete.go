@@ -290,7 +290,7 @@ func (d *Dir) dropReusedLinks(deleted []string, entries []fs.DirEntry) []string 
 func (d *Dir) ForgetGone() {
 	for _, c := range d.checkpoints() {
 		for _, tp := range c.Keys() {
-			if d.isOpen(tp.Topic, tp.Partition) {
+			if d.isOpen(tp.Topic, tp.Partition) || isJournalKey(tp.Topic) {
 				continue
 			}
 			path := d.logPath(topicPartition{tp.Topic, tp.Partition})

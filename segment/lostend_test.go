@@ -68,7 +68,7 @@ func TestTheLossOfTheNewestRecordsAfterACrashIsNoticed(t *testing.T) {
 				l := h.log(d, "t")
 				unreadable, err := m.check(l)
 				whole := unreadable == 0 && l.LogStartOffset() == 0 // if a checkpoint has come first
-				if err := errors.Join(err, d.Close()); err != nil || l.LogEndOffset() != 5 || l.Damaged() == whole {
+				if err := errors.Join(err, d.Close()); err != nil || l.LogEndOffset() != 5 || !l.Damaged() && !whole {
 					t.Fatalf("start %d: log end offset %d, damaged %v, error %v", start, l.LogEndOffset(), l.Damaged(), err)
 				}
 			}

@@ -20,6 +20,7 @@ import (
 	"millrace/segment/dirname"
 	"millrace/segment/journal"
 	"millrace/segment/scan"
+	"millrace/segment/space"
 	"millrace/segment/vfs"
 )
 
@@ -43,7 +44,16 @@ func (d *Dir) openJournal() error {
 			"dir", path, "commit_groups", found.Repaired)
 	}
 	if found.Unattributed {
-		if err := d.replayed.suspectAll(d); err != nil {
+		if err := d.replayed.markAll(d, replayedSuspect); err != nil {
+			return err
+		}
+	}
+	lost := d.lostJournalFiles()
+	if len(lost) > 0 {
+		d.log.Error("files of the commit journal are missing or too short; any partition may have lost its newest records",
+			"dir", d.opts.Path, "files", lost)
+		d.stats.corruptRanges.Add(1)
+		if err := d.replayed.markAll(d, replayedFileLost); err != nil {
 			return err
 		}
 	}
@@ -59,23 +69,36 @@ func (d *Dir) openJournal() error {
 		d.log.Info("commit journal replayed", "dir", d.opts.Path,
 			"commit_groups", found.Groups, "entries", len(found.Entries), "bytes", found.Bytes)
 	}
-	if found.Missing > 0 || d.replayed.persisted.Load() {
+	if found.Missing > 0 || len(lost) > 0 || d.replayed.persisted.Load() {
 		d.replayed.persist(d)
+	}
+	if err := d.unlistJournal(); err != nil {
+		return err
 	}
 	if err := journal.Discard(d.disk, path); err != nil {
 		return err
 	}
-	if err := d.space.RetryWithReserve(func() error { return d.disk.Mkdir(path) }); err == nil {
-		err = vfs.SyncDir(d.disk, d.opts.Path)
-		if err != nil {
-			return err
-		}
-	} else if !errors.Is(err, fs.ErrExist) {
+	// Without space the directory is created with the first file.
+	if err := d.space.RetryWithReserve(d.createJournalDir); err != nil && !vfs.IsNoSpace(err) {
 		return err
 	}
 	bytes, files := d.journalSize()
-	d.journal = journal.New(d.disk, path, bytes, files, d.directFlag != 0, func(path string) { d.deleter.Schedule(0, path) })
+	d.journal = journal.New(d.disk, path, bytes, files, d.directFlag != 0, d.removeJournalFile)
+	d.journal.OnCreated = d.listJournalFile
 	return nil
+}
+
+// createJournalDir durably creates the directory of the journal, unless that has been done.
+func (d *Dir) createJournalDir() error {
+	if d.preallocator.hasDir {
+		return nil
+	}
+	err := d.disk.Mkdir(filepath.Join(d.opts.Path, journalDir))
+	if err == nil || errors.Is(err, fs.ErrExist) {
+		err = vfs.SyncDir(d.disk, d.opts.Path)
+	}
+	d.preallocator.hasDir = err == nil
+	return err
 }
 
 const (
@@ -273,33 +296,36 @@ func (r *replayedOffsets) load(d *Dir) (err error) {
 	if errors.Is(err, checkpointfile.ErrCorrupt) {
 		d.log.Error("replayed offsets are corrupt; recovery may truncate records that follow corruption in the journal",
 			"err", err)
-		return r.suspectAll(d)
+		return r.markAll(d, replayedSuspect)
 	}
 	return err
 }
 
 // The entries of replayedFile have one of these in place of a partition number.
 const (
-	replayedEnd     = 0 // the offset up to which the journal held records
-	replayedSuspect = 1 // a corrupt part of the journal may have held later records
+	replayedEnd      = 0 // the offset up to which the journal held records
+	replayedSuspect  = 1 // a corrupt part of the journal may have held later records
+	replayedFileLost = 2 // so may a lost file of the journal
 )
 
-// suspectAll notes that each log with a directory may have lost its end.
-func (r *replayedOffsets) suspectAll(d *Dir) error {
+// markAll notes why each log with a directory may have lost its end.
+func (r *replayedOffsets) markAll(d *Dir, why int32) error {
 	entries, err := os.ReadDir(d.opts.Path)
 	for _, e := range entries {
 		_, _, isPartition := dirname.ParsePartition(e.Name())
 		if _, isFuture := dirname.ParseFuture(e.Name()); isPartition || isFuture {
-			r.Set(e.Name(), replayedSuspect, 0)
+			r.Set(e.Name(), why, 0)
 		}
 	}
 	return err
 }
 
-// mayHaveHeld reports whether a corrupt journal may have held records of a log from offset on.
-func (r *replayedOffsets) mayHaveHeld(name string, offset int64) bool {
-	_, suspect := r.Get(name, replayedSuspect)
-	return suspect || r.persisted.Load() && offset < r.end(name)
+// mayHaveHeld reports whether a corrupt journal may have held records of a log from offset on. A lost file may have been
+// unused, so it does not count against the metadata log, whose damage stops the node. The end offsets decide there.
+func (r *replayedOffsets) mayHaveHeld(l *Log, offset int64) bool {
+	_, suspect := r.Get(l.name(), replayedSuspect)
+	_, fileLost := r.Get(l.name(), replayedFileLost)
+	return suspect || fileLost && l.cfg.SpacePriority != space.Metadata || r.persisted.Load() && offset < r.end(l.name())
 }
 
 func (r *replayedOffsets) add(name string, end int64) {
@@ -314,6 +340,7 @@ func (r *replayedOffsets) end(name string) int64 {
 func (r *replayedOffsets) forget(name string) {
 	r.Remove(name, replayedEnd)
 	r.Remove(name, replayedSuspect)
+	r.Remove(name, replayedFileLost)
 }
 
 // persist writes the offsets for the next startup.

@@ -15,6 +15,7 @@ type journalPreallocator struct {
 
 	failed moment.Moment // when creating a file last failed
 	warned bool          // that failure was logged
+	hasDir bool          // the directory of the journal is durable
 }
 
 func newJournalPreallocator(d *Dir) *journalPreallocator {
@@ -44,7 +45,10 @@ func (s *journalPreallocator) allocate() {
 	for d.opts.Commit != commitDirect && d.journal.NeedsFile() && s.canAllocate() {
 		urgent := func() bool { return d.deferWriteback() || d.backpressure.Stalled() }
 		yield := func(t time.Duration) bool { return !urgent() && pause(s.quit, t) && !urgent() }
-		err := d.journal.Prepare(d.space.HasRoom, yield) // the last free space is left to the logs
+		err := d.createJournalDir()
+		if err == nil {
+			err = d.journal.Prepare(d.space.HasRoom, yield) // the last free space is left to the logs
+		}
 		if err != nil {
 			if !s.warned {
 				d.log.Warn("failed to create a journal file; commits may be slower",

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/health"
 	"millrace/broker/client/trace"
 	"millrace/broker/client/waiting"
 	"millrace/segment/segmenttest"
@@ -82,6 +83,18 @@ func TestANodeThatCannotTellWhoseRecordsAreLostNamesAWayToStart(t *testing.T) {
 	c.Start(n)
 	c.awaitLeader("t", 1)
 	c.Await("the later records are served", func() bool { return bytes.Contains(n.fetch(fetchRequest("t", 4)).RecordBatches, []byte(values[4])) })
+}
+
+func TestASingleNodeReportsThatItsJournalWasRemoved(t *testing.T) {
+	c, n := crashWithRecordsInTheJournal(t, nil)
+	c.Start(n)
+	c.Await("the metadata is in its segment", func() bool { return n.Metric("log_checkpoints_total") > 0 })
+	n.produce("t", numberedValues(5)...)
+	c.Crash(n)
+	must(t, os.RemoveAll(filepath.Join(n.Dirs[0], ".journal")))
+	c.Start(n)
+	c.awaitLogged(n, "ERROR", "files of the commit journal are missing")
+	n.awaitHealth(func(h *health.Report) []string { return slices.Concat(h.Problems, h.Warnings) }, "t-0")
 }
 
 // awaitReleased waits until the log has a released copy of each value from an offset on.

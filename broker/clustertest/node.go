@@ -28,6 +28,7 @@ type Node struct {
 	Props          map[string]string
 	ClaimWait      time.Duration // see broker.Options
 	StateDir       string        // likewise; without one, each start is on a new machine
+	StartsFull     bool          // sets Disk.Full at each start
 
 	cluster *Cluster
 	proxies map[string]string // from the advertised address to the bound one
@@ -52,6 +53,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 		if n.Disks[i], err = newDisk(dir); err != nil {
 			return err
 		}
+		n.Disks[i].Full.Store(n.StartsFull)
 	}
 	for public, bound := range n.proxies {
 		if err := n.cluster.network.connect(n.ID, public, bound); err != nil {

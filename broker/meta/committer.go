@@ -37,6 +37,8 @@ type commit struct {
 	build  func(*Image) ([]Change, error)
 	err    error      // of build or of the validation
 	result chan error // buffered
+
+	durability durability // of its changes
 }
 
 // committer builds and proposes commits on one goroutine. One proposal is under way at a time, so every commit is built
@@ -53,7 +55,11 @@ func (c *committer) commit(epoch quorum.Epoch, build func(*Image) ([]Change, err
 	w := &commit{epoch: epoch, build: build, result: make(chan error, 1)}
 	select {
 	case c.queue <- w:
-		return <-w.result
+		err := <-w.result
+		if err == nil && w.durability == beforeAnswer {
+			return c.awaitDurable()
+		}
+		return err
 	case <-c.quorum.Done():
 		return c.notLeading()
 	}
@@ -123,7 +129,7 @@ func (c *committer) buildGroup(epoch quorum.Epoch, w *commit) (group []*commit, 
 			w.result <- ErrNotController
 		} else {
 			var own []Change
-			own, im, w.err = buildOn(im, w.build)
+			own, im, w.err = buildOn(im, c.unlessFull(w))
 			if changes = append(changes, own...); len(changes) == 0 {
 				w.result <- w.err
 				return nil, nil
@@ -138,6 +144,19 @@ func (c *committer) buildGroup(epoch quorum.Epoch, w *commit) (group []*commit, 
 		default:
 			return group, changes
 		}
+	}
+}
+
+// unlessFull returns the build function of w. It refuses changes that would wait behind writes that have found no space,
+// because the changes that free space would then wait too.
+func (c *committer) unlessFull(w *commit) func(*Image) ([]Change, error) {
+	return func(im *Image) ([]Change, error) {
+		changes, err := w.build(im)
+		w.durability = durabilityOf(changes)
+		if err == nil && w.durability == beforeApplying && c.quorum.Held() != nil {
+			return nil, errFullDisk
+		}
+		return changes, err
 	}
 }
 
@@ -164,6 +183,9 @@ func (c *committer) propose(epoch quorum.Epoch, changes []Change, group []*commi
 		}
 	}
 	batches := buildBatches(changes, c.options.Now().UnixMilli(), maxBatchBytes)
+	if durabilityOf(changes) == beforeApplying {
+		defer c.quorum.ForbidHolding()()
+	}
 	outcome := make(chan error, 1)
 	go func() { outcome <- c.proposeBatches(epoch, batches) }()
 	timeout, spaceCheck := time.NewTimer(c.options.CommitTimeout), time.NewTicker(spaceCheckInterval)

@@ -35,6 +35,7 @@ type Options struct {
 	SnapshotBytes int64            // see quorum.Config
 	RestartWait   time.Duration    // see quorum.Config
 	RolledBack    func()           // see quorum.Options
+	OnHeld        func(held bool)  // see quorum.Options; only a standalone node uses it
 	CommitTimeout time.Duration    // how long a commit waits for the log; 0: 15 s
 	Logger        *slog.Logger     // nil: slog.Default
 	Now           func() time.Time // for the timestamps of batches; nil: time.Now
@@ -61,6 +62,9 @@ func (o Options) quorumOptions() (quorum.Options, *Image) {
 	qo := quorum.Options{
 		Config: quorum.Config{NodeID: quorum.NodeID(cfg.NodeID), SnapshotBytes: o.SnapshotBytes, RestartWait: o.RestartWait, Logger: o.Logger},
 		Dir:    o.Dir, Disk: o.Disk, Transport: o.Transport, RolledBack: o.RolledBack,
+	}
+	if cfg.Cluster.Standalone() {
+		qo.OnHeld = o.OnHeld
 	}
 	qo.Addresses = map[quorum.NodeID]string{qo.NodeID: cfg.Cluster.ControllerAddress}
 	qo.Directory, _ = ParseID(o.Dir.ID()) // zero if it is not valid
@@ -200,7 +204,7 @@ func (s *Store) AwaitPublished(ctx context.Context, version int64) error {
 //
 // When Commit returns nil, the changes are durable on a majority of the voters and Image has them. Subscribers may not
 // have seen them yet. If build returns an error or no changes, Commit writes nothing and returns build's error. Other
-// errors match ErrRejected, ErrNotController or ErrUncertain.
+// errors match ErrRejected, ErrNotController or ErrUncertain. See fulldisk.go for an exception on a standalone node.
 func (s *Store) Commit(build func(im *Image) ([]Change, error)) error {
 	return s.committer.commit(anyEpoch, build)
 }

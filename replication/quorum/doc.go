@@ -35,6 +35,7 @@
 //
 // The log and the state file may use the log dir's space reserve. A write that still finds no space is repeated until
 // it succeeds, and [Node.NoSpace] reports it. A node's own snapshot is left out instead, and the log is kept.
+// A node without other members may hold such writes in memory and go on; see [Options.OnHeld].
 //
 // # Membership
 //
@@ -80,7 +81,7 @@
 //     which the library would send at once: a node could then lead twice in one term, with a crash in between.
 //   - The commit index is stored before a membership change is applied. At a start, every membership change in the log
 //     but the last counts as committed. Otherwise a node could count votes by a list that is two changes old.
-//   - A batch is applied only when it is committed and durable on this node. All nodes apply the same bytes.
+//   - A batch is applied only when it is committed, and durable or held on this node. All nodes apply the same bytes.
 //   - A leader is active only after it has applied an entry of its own epoch.
 //   - A leader whose storage has failed, or has stood still for two seconds, hands over. It cannot win an election
 //     until its writes complete. A full disk counts as standing still.

@@ -38,6 +38,9 @@ type Options struct {
 	// RolledBack, if not nil, is called when the log is found to lack something that was durable. Other files on the disk
 	// may then be old too. The call may block. It ends before the node records the finding and joins again.
 	RolledBack func()
+	// OnHeld, if not nil, lets a node without other members commit batches before they are durable if its disk is full. It
+	// is called with true before the first such batch is applied, and with false when all are durable. See held.go.
+	OnHeld func(held bool)
 }
 
 // Node runs a Core with a clock, a log dir and a Transport. Any goroutine may call its methods.
@@ -82,6 +85,7 @@ func Open(o Options) (*Node, error) {
 	}
 	if err == nil {
 		n.disk, disk.rolledBack = disk, o.RolledBack
+		disk.held.changed, disk.held.alone = o.OnHeld, func() bool { return n.members.Load().Alone }
 		n.core, err = NewCore(cfg, stored)
 	}
 	if err != nil {
@@ -167,6 +171,7 @@ func (n *Node) runWrites(disk *storage, queue <-chan []Write) {
 		var writes []Write
 		select {
 		case writes = <-queue:
+		case <-disk.held.retry():
 		case <-disk.changed: // the log dir may have failed while the quorum was idle
 		case <-n.done:
 			return

@@ -62,6 +62,8 @@ type storage struct {
 	// shortage is the error of a write that waits for disk space. Any goroutine may read it.
 	shortage   atomic.Pointer[error]
 	rolledBack func() // may be nil; see Options.RolledBack
+	held       heldWrites
+	mayHold    func() bool // reports whether the current write may stop waiting for space; set by write
 }
 
 // openStorage opens the metadata log and returns its content. It uses sm only to adopt a log without quorum state.
@@ -198,16 +200,24 @@ func (s *storage) load(st state) (stored Stored, err error) {
 	return stored, nil
 }
 
-// write makes writes durable in order. Consecutive batches share a flush.
+// write makes the held writes and then writes durable in order, or holds the rest of them. Consecutive batches share a flush.
 func (s *storage) write(writes []Write) error {
-	for _, w := range writes {
-		if err := s.writeOne(w); err != nil {
+	rest := append(s.held.writes, writes...)
+	// With no new write, waiting would keep those that free space from being held.
+	s.mayHold = func() bool { return len(writes) == 0 || s.held.allows(rest) }
+	for ; len(rest) > 0; rest = rest[1:] {
+		err := s.writeOne(rest[0])
+		if errors.Is(err, errHeld) {
+			break
+		}
+		if err != nil {
 			return fmt.Errorf("write metadata log %s: %w", s.path, err)
 		}
 	}
 	if err := s.awaitDurable(); err != nil {
 		return fmt.Errorf("flush metadata log %s: %w", s.path, err)
 	}
+	s.held.set(slices.Clone(rest))
 	return nil
 }
 
@@ -288,6 +298,9 @@ func (s *storage) retry(f func() error) error {
 		if errors.Is(err, segment.ErrNoSpace) {
 			if s.opening {
 				return err
+			}
+			if s.mayHold != nil && s.mayHold() {
+				return errHeld
 			}
 			s.shortage.Store(new(err))
 		}

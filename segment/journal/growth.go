@@ -67,6 +67,11 @@ func (j *Journal) Prepare(hasRoom func(size int64) bool, yield func(time.Duratio
 	j.files++
 	j.mu.Unlock()
 	f, err := j.create(path, size, yield)
+	if err == nil && j.OnCreated != nil {
+		if err = j.OnCreated(path, size); err != nil {
+			j.drop(f)
+		}
+	}
 	j.mu.Lock()
 	if err != nil {
 		j.files--

@@ -31,6 +31,9 @@ type Journal struct {
 	flags           int // O_DIRECT or 0
 	scheduleRemoval func(path string)
 
+	// OnCreated, if not nil, is called when a new file is durable. After an error the file is not used.
+	OnCreated func(path string, size int64) error
+
 	mu              sync.Mutex
 	changed         sync.Cond // broadcast when a claim ends, a group completes, or Abort is called
 	current         *File

@@ -15,7 +15,7 @@
 // size, with the same shares. It is never released as a whole: a write that finds no block truncates it by about as much
 // as it needs. That lets a node start many times, and delete topics and records, on a disk without a free block.
 //
-// Any goroutine may call a Manager. Released, Full, NoteFull and ClearFull are atomic operations that never block, so
+// Any goroutine may call a Manager. Released, Pause, Full, NoteFull and ClearFull are atomic operations that never block, so
 // they may be called on an event loop and under any lock. All other methods call the file system, or wait for a
 // goroutine that does.
 package space

@@ -47,6 +47,7 @@ type Manager struct {
 
 	released atomic.Bool // the reserve does not exist
 	full     atomic.Bool // an allocation was refused since the last ClearFull
+	paused   atomic.Bool // see Pause
 
 	// mu is held exclusively while the reserve is released or restored. Allocations of priority Data hold it shared,
 	// so that one that is in flight cannot take the released space.
@@ -119,6 +120,9 @@ func (m *Manager) Restore() {
 // Released reports whether the reserve is released, so that priority Data gets no space.
 func (m *Manager) Released() bool { return m.released.Load() }
 
+// Pause sets whether Allocate refuses all priorities below Metadata.
+func (m *Manager) Pause(paused bool) { m.paused.Store(paused) }
+
 // NoteFull records that something failed for lack of space.
 func (m *Manager) NoteFull() { m.full.Store(true) }
 
@@ -165,6 +169,9 @@ func (m *Manager) freeBytes() (n int64, ok bool) {
 // Allocate preallocates bytes [from, to) of a file, and returns the end of the allocated range. If space is short, or
 // comes from the reserve, it allocates only [from, least). It returns ENOSPC if priority p gets no space now.
 func (m *Manager) Allocate(fd int, from, to, least int64, p Priority) (end int64, err error) {
+	if p < Metadata && m.paused.Load() {
+		return 0, unix.ENOSPC
+	}
 	if !p.UsesReserve() {
 		m.mu.RLock()
 		defer m.mu.RUnlock()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,7 +16,10 @@ const startsWithoutABlock = 6
 
 // runWithoutABlock lets the ballast file take every free block before each step, including what the broker has released.
 // The broker must start after clean stops and after kill -9, serve consumers, and let a client free space.
-func (r *rounds) runWithoutABlock(ctx context.Context, free way) (err error) {
+//
+// Unless reserves is set, the broker has lost its reserves before each start, as after an upgrade or very many starts. Groups
+// cannot work then.
+func (r *rounds) runWithoutABlock(ctx context.Context, free way, reserves bool) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*settle, errors.New("timed out without a free block"))
 	defer cancel()
 	r.oneSegment = true
@@ -30,12 +35,17 @@ func (r *rounds) runWithoutABlock(ctx context.Context, free way) (err error) {
 		return err
 	}
 	var steps []way
+	start := way{"start", (*rounds).serveAgain}
 	for i := range startsWithoutABlock {
 		end := way{"clean stop", func(r *rounds, ctx context.Context) error { return r.broker.Stop(ctx) }}
 		if i%3 > 0 {
 			end = way{"kill -9", func(r *rounds, _ context.Context) error { return r.broker.Kill() }}
 		}
-		steps = append(steps, end, way{"start", (*rounds).serveAgain}, way{"read in a group", (*rounds).readInGroup})
+		if reserves {
+			steps = append(steps, end, start, way{"read in a group", (*rounds).readInGroup})
+		} else {
+			steps = append(steps, end, way{"remove the reserves", (*rounds).removeReserves}, start)
+		}
 	}
 	steps = append(steps, way{"read everything", func(r *rounds, ctx context.Context) error { return r.filler.check(ctx, r.found) }})
 	for i, s := range steps {
@@ -50,8 +60,16 @@ func (r *rounds) runWithoutABlock(ctx context.Context, free way) (err error) {
 	if err != nil {
 		return fmt.Errorf("freed by %s: %w", free.name, err)
 	}
-	fmt.Fprintf(r.out, "%d starts without a free block; writable %v after %s\n", startsWithoutABlock, took.Round(time.Millisecond), free.name)
+	fmt.Fprintf(r.out, "%d starts without a free block (reserves: %v); writable %v after %s\n", startsWithoutABlock, reserves, took.Round(time.Millisecond), free.name)
 	return r.clear(ctx)
+}
+
+// removeReserves removes the files of a stopped broker that give space back at its next start.
+func (r *rounds) removeReserves(context.Context) (err error) {
+	for _, name := range []string{".reserve", ".reserve-emergency", ".millrace_stopped"} {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(r.disk, "data", name)))
+	}
+	return err
 }
 
 // readInGroup joins a new group, reads a record and commits its offset.

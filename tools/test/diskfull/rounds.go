@@ -110,8 +110,13 @@ func (r *rounds) run(ctx context.Context) error {
 		}
 	}
 	for _, free := range freeing[:len(freeing)-1] {
-		if err := r.runWithoutABlock(ctx, free); err != nil {
+		if err := r.runWithoutABlock(ctx, free, true); err != nil {
 			return r.broker.Explain(fmt.Errorf("without a free block: %w", err))
+		}
+	}
+	for _, free := range freeing[:2] { // DeleteRecords needs a block
+		if err := r.runWithoutABlock(ctx, free, false); err != nil {
+			return r.broker.Explain(fmt.Errorf("without a free block and without reserves: %w", err))
 		}
 	}
 	stop()

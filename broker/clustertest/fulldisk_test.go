@@ -1,0 +1,102 @@
+package clustertest
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestASingleNodeThatCannotWriteItsMetadataStartsAndFreesSpace(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Single: true, Props: map[string]string{"file.delete.delay.ms": "0", "log.retention.check.interval.ms": "100"}})
+	n, values := c.Node(1), numberedValues(3)
+	for _, topic := range []string{"t", "deleted", "expiring"} {
+		c.CreateTopic(topic, [][]int32{{1}})
+		n.produce(topic, values...)
+	}
+	n.StartsFull = true
+	for _, end := range []func(...*Node){c.Stop, c.Crash, c.Stop, c.Stop, c.Crash} {
+		end(n)
+		c.Start(n)
+		c.awaitLeader("t", 1)
+		c.wantConsumed(values)
+		wantCode(t, "produce", n.tryProduce("t", -1, Timeout, "refused"), kerr.KafkaStorageError)
+	}
+	n.awaitHealth(problems, "metadata log", "disk is full")
+	admin := kadm.NewClient(c.Client())
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, nil, "refused"); err == nil {
+		t.Error("a topic was created")
+	}
+
+	// Each request frees its space first, and is answered when the metadata log has got some of it.
+	for _, step := range []struct {
+		request func(context.Context) error
+		freed   func()
+	}{
+		{
+			func(ctx context.Context) error { _, err := admin.DeleteTopic(ctx, "deleted"); return err },
+			func() { n.awaitDirectory(0, "deleted-0", false) },
+		},
+		{
+			func(ctx context.Context) error {
+				results, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("1")}}, "expiring")
+				if err != nil {
+					return err
+				}
+				return results[0].Err
+			},
+			func() {
+				c.Await("the records expire", func() bool { return n.listOffset("expiring", earliest).Offset == 3 })
+			},
+		},
+	} {
+		answer := make(chan error, 1)
+		go func() { answer <- step.request(t.Context()) }()
+		step.freed()
+		if len(answer) > 0 {
+			t.Fatalf("a change that is not durable is answered with %v", <-answer)
+		}
+		n.Disks[0].Full.Store(false)
+		must(t, <-answer)
+		c.Crash(n)
+		c.Start(n)
+	}
+
+	n.Disks[0].Full.Store(false)
+	c.Await("a record is accepted", func() bool { return n.tryProduce("t", -1, Timeout, "last") == 0 })
+	c.Crash(n)
+	n.StartsFull = false
+	c.Start(n)
+	c.wantConsumed(append(values, "last"))
+	topics, err := admin.ListTopics(t.Context())
+	if must(t, err); topics.Has("deleted") || topics.Has("refused") || n.topicConfig("expiring", "retention.ms") != "1" {
+		t.Errorf("the topics are %v, or the retention was not stored", topics.Names())
+	}
+}
+
+func TestRetentionFreesFullDisksWithoutAController(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: frequentExpiry()})
+	c.CreateTopic("t", onAll, "retention.ms", "1")
+	c.CreateTopic("large", onAll)
+	leader := c.Node(1)
+	leader.produce("large", "first")
+	leader.produce("t", "first")
+	c.Stop(c.Controllers...)
+	c.awaitLogged(leader, "cannot confirm its metadata")
+	value := strings.Repeat("x", 900<<10)
+	leader.produce("t", "expired"+value, value)
+	for _, n := range c.Brokers {
+		n.Disks[0].Full.Store(true)
+	}
+	c.Await("a record is refused", func() bool {
+		return leader.tryProduce("large", -1, time.Second, value) == kerr.KafkaStorageError.Code
+	})
+	for _, n := range c.Brokers {
+		c.Await("the records are deleted", func() bool { return n.segmentWith("t", "expired") == "" && leader.logStart("t", 3) == 3 })
+	}
+}

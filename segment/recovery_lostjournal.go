@@ -1,0 +1,60 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// A power loss undoes the last second of the end offsets. So endsFile also lists the journal's files with their sizes. A
+// file is listed durably before it is used, and is taken off the list durably before it is removed.
+
+// journalKeyPrefix and the name of a journal file stand in place of a topic, whose name cannot contain a slash.
+const journalKeyPrefix = journalDir + "/"
+
+func isJournalKey(topic string) bool { return strings.HasPrefix(topic, journalKeyPrefix) }
+
+// listJournalFile is told of a new journal file.
+func (d *Dir) listJournalFile(path string, size int64) error {
+	key := journalKeyPrefix + filepath.Base(path)
+	d.ends.Set(key, 0, size)
+	err := d.saveOffsets(false)
+	if err != nil {
+		d.ends.Remove(key, 0)
+	}
+	return err
+}
+
+// removeJournalFile has a journal file removed. After a failure the file stays until the journal is discarded.
+func (d *Dir) removeJournalFile(path string) {
+	if d.ends.Forget(journalKeyPrefix+filepath.Base(path), 0) == nil {
+		d.deleter.Schedule(0, path)
+	}
+}
+
+// unlistJournal must precede the removal of all journal files.
+func (d *Dir) unlistJournal() error {
+	for _, key := range d.ends.Keys() {
+		if isJournalKey(key.Topic) {
+			d.ends.Remove(key.Topic, 0)
+		}
+	}
+	return d.ends.File.Write()
+}
+
+// lostJournalFiles returns the listed files that are missing or too short.
+func (d *Dir) lostJournalFiles() (lost []string) {
+	for _, key := range d.ends.Keys() {
+		if !isJournalKey(key.Topic) {
+			continue
+		}
+		size, _ := d.ends.Get(key.Topic, 0)
+		info, err := os.Stat(filepath.Join(d.opts.Path, key.Topic))
+		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() < size {
+			lost = append(lost, key.Topic)
+		}
+	}
+	return lost
+}
