@@ -114,5 +114,10 @@ func fdConn(fd int) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open socket: %w", err)
 	}
+	// A socket that was reset has no peer. Users of a net.Conn expect an address, as every accepted connection has.
+	if c.RemoteAddr() == nil {
+		_ = c.Close() // nothing was written
+		return nil, fmt.Errorf("open socket: %w", unix.ECONNRESET)
+	}
 	return c, nil
 }
