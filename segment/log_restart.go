@@ -63,7 +63,13 @@ func (l *Log) restart(offset int64) error {
 		defer l.epochFile.mu.Unlock()
 		l.aborts.writeMu.Lock()
 		defer l.aborts.writeMu.Unlock()
-		return d.space.RetryWithReserve(func() error { return l.completeRestart(offset) })
+		err := d.space.RetryWithReserve(func() error { return l.completeRestart(offset) })
+		if errors.Is(err, errStaleCheckpoints) && vfs.IsNoSpace(err) && offset >= l.end.Load() {
+			// The old checkpoint entries are below offset, so they hide no record. Until they are replaced, a crash leaves
+			// an empty log that counts as damaged.
+			return l.endRestart(offset)
+		}
+		return err
 	})
 	if err != nil {
 		d.failSoon(fmt.Errorf("restart %s at offset %d: %w", l.path, offset, err))
@@ -124,9 +130,18 @@ func (l *Log) completeRestart(offset int64) error {
 	d.recoveryPoints.Set(l.topic, l.partition, offset)
 	for _, c := range d.checkpoints() {
 		if err := c.Write(); err != nil {
-			return err
+			return fmt.Errorf("%w: %w", errStaleCheckpoints, err)
 		}
 	}
+	return l.endRestart(offset)
+}
+
+// errStaleCheckpoints means that a restart has removed the log's files, but has not written the checkpoint files.
+var errStaleCheckpoints = errors.New("the checkpoint files describe the old log")
+
+// endRestart durably removes the file that beginRestart has created.
+func (l *Log) endRestart(offset int64) error {
+	d := l.dir
 	if err := d.disk.Remove(l.restartPath(offset)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -131,6 +131,24 @@ func TestATruncationThatCannotBeginLeavesTheLogUsable(t *testing.T) {
 	}
 }
 
+func TestARestartAtAHigherOffsetNeedsNoSpaceForCheckpoints(t *testing.T) {
+	h, disk, l := logOnHookedDisk(t)
+	disk.onOpen(func(path string) error {
+		if strings.Contains(filepath.Base(path), "offset-checkpoint") {
+			return unix.ENOSPC
+		}
+		return nil
+	})
+	if err := l.Restart(100); err != nil || l.Dir().Err() != nil || l.LogEndOffset() != 100 {
+		t.Fatalf("Restart: %v; log dir: %v; end offset %d", err, l.Dir().Err(), l.LogEndOffset())
+	}
+	h.crash()
+	disk.open.Store(nil)
+	if l = h.log(h.open(), "t"); len(l.contents()) != 0 {
+		t.Errorf("%d batches are back after a crash", len(l.contents()))
+	}
+}
+
 func TestATruncationThatHasBegunWaitsForFileDescriptors(t *testing.T) {
 	_, disk, l := logOnHookedDisk(t)
 	var refused atomic.Int32
