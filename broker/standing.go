@@ -18,8 +18,8 @@ import (
 // directions keeps a broker that cannot confirm its metadata from misleading clients that ask where to go.
 //
 // Clients keep asking the broker that they are connected to, and no error code makes all of them ask another one. An
-// outdated broker therefore closes their connections. An isolated one may be the last that runs. Its clients would then
-// find all brokers down, which can deadlock librdkafka 2.16, so it refers them to the likely successors instead.
+// isolated or outdated broker therefore closes their connections. But an isolated one may be the last that runs, and
+// librdkafka 2.16 can deadlock when it finds all brokers down. That client is referred to the likely successors instead.
 type directions struct {
 	self     int32
 	standing func() isr.Standing
@@ -49,7 +49,7 @@ func (d directions) guard(a *api) *api {
 		switch {
 		case standing < isr.Isolated || !established || r.Conn.Listener().Name == config.HTTPListener:
 			answer(r, req, reply)
-		case standing > isr.Isolated:
+		case !d.refers(r.Client()):
 			r.Fail(reason)
 		default:
 			answer(r, req, func(resp kmsg.Response) {
@@ -106,7 +106,7 @@ func (d directions) metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.M
 
 // refers reports whether a client is to be referred to likely successors.
 func (d directions) refers(c server.Client) bool {
-	return d.standing() == isr.Isolated && c.Listener.Name != config.HTTPListener
+	return d.standing() == isr.Isolated && server.IsLibrdkafka(c.Software)
 }
 
 // referPartition names another replica as the leader. That replica serves the client, or tells it the new leader and

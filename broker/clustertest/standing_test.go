@@ -138,6 +138,7 @@ func TestLastRunningBrokerKeepsItsClientsAndNamesItsSuccessorsInTurn(t *testing.
 	c.CreateTopic("t", onAll)
 	last := c.Node(1)
 	conn := last.Dial()
+	conn.Do(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka", ClientSoftwareVersion: "2.16.1"})
 	c.Crash(c.Node(2), c.Node(3))
 	metadata := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}
 	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "g"}
