@@ -30,7 +30,8 @@
 //
 // Liveness: each workload has counters, most of them for one partition or one coordinator. While model.go finds enough
 // nodes that are healthy and connected, no counter may stand still for 15 seconds since the faults last changed. While a
-// node cannot answer at all, or is still down after an outage of the cluster, the client's request time-out is added.
+// node cannot answer at all, the client's request time-out is added. While a node is still down after an outage of the
+// cluster, the 11 seconds are added for which the voters wait for it.
 //
 // Truth: while a counter has stood still for 15 seconds, `millrace cluster status` must not call the cluster healthy,
 // whatever the model says.

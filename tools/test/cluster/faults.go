@@ -213,6 +213,7 @@ func (in injector) damage(f fault, rng *rand.Rand) error {
 	if e := (effect{sick: []int32{n.id}}); f.damage.isLatent() {
 		in.monitor.add(e)
 	} else {
+		e.down = true
 		in.monitor.addUntilInSync(e)
 	}
 	what, err := f.damage.inflict(n.chosenDisks(f.disk), rng)

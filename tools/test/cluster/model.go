@@ -23,7 +23,7 @@ type effect struct {
 	cuts []link
 	// silent means that a client may get no answer at all from a sick node.
 	silent bool
-	// down means that the sick node's process has ended.
+	// down means that the sick node's process has ended, or that it must be repaired before it can vote.
 	down bool
 	// movesReplicas means that any brokers may hold a partition.
 	movesReplicas bool

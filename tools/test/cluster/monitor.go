@@ -12,6 +12,9 @@ import (
 // progressLimit is the longest that a workload may stand still while the cluster promises progress.
 const progressLimit = 15 * time.Second
 
+// voterWait is for how long voters that have restarted wait for an absent one, with the election that follows.
+const voterWait = 11 * time.Second
+
 // A monitor knows the active faults, and for how long each counter of the workloads has stood still. Its methods are
 // safe for concurrent use.
 type monitor struct {
@@ -24,8 +27,8 @@ type monitor struct {
 	// untilInSync has those of effects that end only when the cluster is in sync again.
 	untilInSync []*effect
 	promise     promise
-	// restarted is set from an outage in which nodes were down until every node runs again. The voters then wait for
-	// the absent ones, and the clients have reached their longest pause between attempts to connect.
+	// restarted is set from an outage in which nodes were down until every node runs again with its files. The voters
+	// then wait for the absent ones.
 	restarted bool
 	// changed is when the effects last changed. Each change may cost a failover, so no standstill counts from before.
 	changed  time.Time
@@ -68,9 +71,6 @@ func (m *monitor) change(f func()) {
 	m.promise, m.changed = m.layout.promise(effects), m.now()
 	anyDown := slices.ContainsFunc(effects, func(e effect) bool { return e.down })
 	m.restarted = anyDown && (m.restarted || m.promise == noProgress)
-	if m.restarted {
-		m.promise = min(m.promise, progressAfterTimeout)
-	}
 	if m.promise != before {
 		m.timeline.Print("the cluster promises ", m.promise)
 	}
@@ -116,8 +116,14 @@ func (m *monitor) update(values map[string]int64, requestTimeout time.Duration) 
 func (m *monitor) standstill(name string) standstill {
 	c := m.counters[name]
 	s := standstill{name: name, duration: min(m.now().Sub(c.changed), m.now().Sub(m.changed))}
-	s.overdue = m.promise == progress && s.duration > progressLimit ||
-		m.promise == progressAfterTimeout && s.duration > c.requestTimeout+progressLimit
+	limit := progressLimit
+	if m.promise == progressAfterTimeout {
+		limit += c.requestTimeout
+	}
+	if m.restarted {
+		limit += voterWait
+	}
+	s.overdue = m.promise != noProgress && s.duration > limit
 	return s
 }
 

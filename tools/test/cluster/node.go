@@ -161,7 +161,9 @@ func (n *node) remedy() error {
 	if crash := markedLine(output, crashMarks); crash != "" {
 		return fmt.Errorf("node %d has crashed: %s", n.id, crash)
 	}
-	if n.draining.Load() && strings.Contains(output, "was drained and has left the cluster; shutting down") {
+	// A node that is started again while its drain goes on can be removed before it is ready.
+	left := strings.Contains(output, "was drained and has left the cluster; shutting down") || strings.Contains(output, "this broker was unregistered")
+	if n.draining.Load() && left {
 		n.cluster.timeline.Printf("node %d has left the cluster after its drain", n.id)
 		return nil
 	}
