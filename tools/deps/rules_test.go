@@ -18,7 +18,8 @@ const rules = `
 	segment/vfs segment/pagecache < segment/filecache;
 	segment/filecache segment/dirname segment/throttle < segment;
 	segment/space segment/checkpointfile segment/deleter < segment;
-	segment/checkpointfile < segment/endfile < segment;
+	segment/checkpointfile < segment/endfile;
+	segment/endfile < segment;
 	segment/batch < segment/producer;
 	segment/batch < segment/scan;
 	segment/syndrome < segment/scan segment/journal;
