@@ -122,7 +122,7 @@ func TestFirstNodeThatHasLostStateRejoinsOrExitsWithTheRemedy(t *testing.T) {
 		"one of two log dirs":   {lose: func(t *testing.T, n node) { removeAll(t, n.Dirs[0]) }, twoDirs: true},
 		"quorum state file": {
 			lose:    func(t *testing.T, n node) { removeAll(t, filepath.Join(metadataLog(n.Node), "millrace-quorum-state")) },
-			refusal: "remove the directory", remedy: loseLog,
+			refusal: "no millrace-quorum-state", remedy: loseLog,
 		},
 		"copy of the single node":                 {lose: restore(0), refusal: "empty the log dirs", remedy: empty},
 		"copy of the single node and not a voter": {lose: restore(0), refusal: "empty the log dirs", remedy: empty, noVoter: true},

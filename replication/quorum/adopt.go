@@ -11,12 +11,12 @@ import (
 // quorum of one. The old records stay on disk until the next snapshot. After a crash the adoption is repeated.
 func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	if len(cfg.Voters) == 0 {
-		return Stored{}, fmt.Errorf("the log has records but no %s; remove the directory and start the node again, and it copies "+
-			"the metadata from the voters", stateFileName)
+		return Stored{}, fmt.Errorf("the log has records but no %s; remove %s and start the node again, and it copies "+
+			"the metadata from the voters", stateFileName, s.path)
 	}
 	if !cfg.alone() {
 		return Stored{}, fmt.Errorf("the log has records but no %s; to keep them, start once with node %d as the only voter and "+
-			"add the other voters afterwards; to join a running cluster instead, remove the directory", stateFileName, cfg.NodeID)
+			"add the other voters afterwards; to join a running cluster instead, remove %s", stateFileName, cfg.NodeID, s.path)
 	}
 	end, err := s.replay(sm)
 	if err != nil {
