@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"time"
 
 	"millrace/segment/vfs"
 )
@@ -356,13 +357,24 @@ func (l *Log) dropSegments(n int) error {
 		l.storeStartOffset(start) // or the next start would take the missing segments for lost
 	}
 	l.startAdvanced(before)
-	l.dir.fileWorker.Submit(l.saveEpochs)
 	l.dir.stats.segmentsDeleted.Add(int64(n))
+	l.dir.fileWorker.Submit(func() { l.deleteDropped(delay, paths) })
+	return err
+}
+
+// deleteDropped schedules the removal of renamed files. Until the leader epochs are written, only those files tell recovery
+// that the segments were not lost.
+func (l *Log) deleteDropped(delay time.Duration, paths []string) {
+	l.saveEpochs()
+	l.mu.Lock()
+	if l.epochFile.writeFailed() && !l.lifecycle.closed() {
+		l.storeStartOffset(l.start.Load()) // housekeeping writes it once the removal has made space
+	}
+	l.mu.Unlock()
 	l.dir.deleter.Schedule(delay, paths...)
 	if l.dir.space.Released() {
 		l.dir.deleter.Expedite()
 	}
-	return err
 }
 
 // renameDropped marks the files of the segments as deleted, in order, and stops at the first segment for which that

@@ -35,12 +35,13 @@ type recoveryState struct {
 // point. In the others it accepts a batch only if its length and CRC are valid, its offsets rise and its leader epoch
 // does not fall. It is idempotent, so a crash during recovery does no harm.
 func (l *Log) recover() error {
+	var err error
+	if l.epochs, err = epoch.ReadFile(filepath.Join(l.path, epochFileName)); err != nil {
+		l.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
+	}
 	bases, err := l.cleanDirectory()
 	if err != nil {
 		return err
-	}
-	if l.epochs, err = epoch.ReadFile(filepath.Join(l.path, epochFileName)); err != nil {
-		l.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
 	}
 	onDisk := l.epochs.Format()
 	rp, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
@@ -158,6 +159,7 @@ func (l *Log) cleanDirectory() (bases []int64, err error) {
 	if err := l.noteLostSegments(entries); err != nil {
 		return nil, err
 	}
+	l.noteLostStart(entries)
 	if err := l.removeOrphanedIndexes(entries); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 
+	"millrace/segment/space"
 	"millrace/segment/vfs"
 )
 
@@ -56,4 +57,28 @@ func (l *Log) noteLostSegments(entries []os.DirEntry) error {
 		l.dir.saveDamage()
 	}
 	return nil
+}
+
+// noteLostStart durably records the loss of the oldest segments. It must not be taken for retention, or followers would
+// adopt the new log start offset and delete their copies. The leader epochs show where the log began. If they are older
+// than a deletion, its renamed files still exist; see dropSegments.
+func (l *Log) noteLostStart(entries []os.DirEntry) {
+	bases, epochs := offsetsIn(entries, logSuffix), l.epochs.Entries()
+	// The metadata log is checked against its snapshot.
+	if len(bases) == 0 || len(epochs) == 0 || l.cfg.SpacePriority == space.Metadata {
+		return
+	}
+	began := max(epochs[0].StartOffset, l.start.Load())
+	if began >= bases[0] {
+		return
+	}
+	if deleted := offsetsIn(entries, logSuffix+deletedSuffix); len(deleted) == 0 || deleted[0] >= bases[0] {
+		l.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", l.path, "from_offset", began, "to_offset", bases[0])
+		l.noteDamage(began)
+		l.dir.saveDamage()
+	}
+	l.storeStartOffset(bases[0])
+	if err := l.dir.RetryWithReserve(func() error { return l.dir.saveOffsets(false) }); err != nil {
+		l.dir.log.Warn("failed to write the log start offsets; retrying", "dir", l.path, "err", err)
+	}
 }
