@@ -6,22 +6,22 @@ import (
 )
 
 // pauseMeter finds a disk that completes writes, but keeps pausing between them. A disk that is merely saturated
-// completes them at short intervals, and a busy one pauses now and then. All limits are shares of the stall timeout,
-// which is also the period that is observed.
+// completes them at short intervals, and a busy one pauses now and then. All limits are shares of the stall timeout.
+// The observed period is one sample longer, so that it can hold the ends of two pauses that are almost stalls.
 type pauseMeter struct {
 	lastCompletion time.Time    // owned by the writer
 	paused         atomic.Int64 // nanoseconds since the last sample
 	slow           atomic.Bool
 
 	// The last samples of paused, as a ring. The stall detector owns them.
-	samples [stallSamples]time.Duration
+	samples [stallSamples + 1]time.Duration
 	next    int
 }
 
 // The limits, in percent of the stall timeout.
 const (
 	shortestPause = 4
-	longestPause  = 30 // more is not counted, so that one or two pauses never make a disk slow
+	longestPause  = 60 // more is not counted, so that one pause never makes a disk slow
 	slowFrom      = 70
 	slowUntil     = 20
 )
@@ -37,7 +37,7 @@ func (m *pauseMeter) completed(begun, now time.Time, stallTimeout time.Duration)
 
 // sample must be called stallSamples times per timeout. It reports whether it has changed slow.
 func (m *pauseMeter) sample(stallTimeout time.Duration) (changed bool) {
-	m.samples[m.next], m.next = time.Duration(m.paused.Swap(0)), (m.next+1)%stallSamples
+	m.samples[m.next], m.next = time.Duration(m.paused.Swap(0)), (m.next+1)%len(m.samples)
 	var sum time.Duration
 	for _, paused := range m.samples {
 		sum += paused

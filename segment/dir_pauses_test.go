@@ -14,7 +14,9 @@ func TestOnlyADiskThatKeepsPausingIsSlow(t *testing.T) {
 	}{
 		{"saturated", 100 * ms, 0, false},
 		{"pauses of a second for half of the time", 1000 * ms, 1000 * ms, false},
-		{"long pauses", 4000 * ms, 0, false},
+		{"a long pause now and then", 4000 * ms, 10_000 * ms, false},
+		{"pauses of three seconds all the time", 3000 * ms, 50 * ms, true},
+		{"pauses that are almost stalls all the time", 4800 * ms, 50 * ms, true},
 		{"short pauses all the time", 300 * ms, 50 * ms, true},
 		{"pauses of a second all the time", 1000 * ms, 50 * ms, true},
 	} {
@@ -33,7 +35,7 @@ func TestOnlyADiskThatKeepsPausingIsSlow(t *testing.T) {
 		if m.slow.Load() != c.slow || changes > 1 {
 			t.Errorf("%s: slow = %v after %d changes, want %v", c.name, m.slow.Load(), changes, c.slow)
 		}
-		for range stallSamples + 1 {
+		for range stallSamples + 2 {
 			m.sample(timeout)
 		}
 		if m.slow.Load() {
