@@ -21,9 +21,13 @@ import (
 //
 //	probe   0(1)
 //	answer  version of the metadata(8) the prober is fenced in it(1)
+//
+// The first probe of a connection and its answer are padded with zeros to paddedProbeBytes, because a network with
+// mismatched MTUs drops only large packets.
 
 const (
 	probeAnswerBytes = 9
+	paddedProbeBytes = 9000 // fills a jumbo frame
 	// probesPerConnection makes the prober notice a broker that keeps its connections but accepts no new ones.
 	probesPerConnection = 10
 )
@@ -133,17 +137,18 @@ func (l *Lifecycle) probe(ctx context.Context, broker int32, p *probedBroker, in
 func (l *Lifecycle) probeOn(ctx context.Context, conn *peer.Conn, p *probedBroker, timeout time.Duration) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	var answer [probeAnswerBytes]byte
+	probe, answer := make([]byte, paddedProbeBytes), make([]byte, paddedProbeBytes)
 	for left := probesPerConnection; ; left-- {
 		_ = conn.SetDeadline(time.Now().Add(timeout)) // it fails only if conn is closed, and so does the write
-		if _, err := conn.Write([]byte{0}); err != nil {
+		if _, err := conn.Write(probe); err != nil {
 			return
 		}
-		if _, err := io.ReadFull(conn, answer[:]); err != nil {
+		if _, err := io.ReadFull(conn, answer); err != nil {
 			return
 		}
+		probe, answer = probe[:1], answer[:probeAnswerBytes]
 		p.answered.Store(true)
-		version, fenced := int64(binary.BigEndian.Uint64(answer[:])), answer[8] != 0 && l.isActive()
+		version, fenced := int64(binary.BigEndian.Uint64(answer)), answer[8] != 0 && l.isActive()
 		l.client.lease.update(func(s *isr.Lease, _ time.Duration) { s.Heard(version, fenced) })
 		if left == 1 {
 			return
@@ -180,9 +185,9 @@ func (c *Client) AnswerProbes(conn *peer.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(c.ctx, func() { conn.Close() })()
 	c.probers.replace(conn)
-	var answer [probeAnswerBytes]byte
+	probe, answer := make([]byte, paddedProbeBytes), make([]byte, paddedProbeBytes)
 	for range probesPerConnection {
-		if _, err := io.ReadFull(conn, answer[:1]); err != nil {
+		if _, err := io.ReadFull(conn, probe); err != nil {
 			return
 		}
 		im := c.opts.Store.Image()
@@ -191,8 +196,9 @@ func (c *Client) AnswerProbes(conn *peer.Conn) {
 		if n, ok := im.Broker(conn.Remote.NodeID); ok && n.Status == election.Fenced {
 			answer[8] = 1
 		}
-		if _, err := conn.Write(answer[:]); err != nil {
+		if _, err := conn.Write(answer); err != nil {
 			return
 		}
+		probe, answer = probe[:1], answer[:probeAnswerBytes]
 	}
 }
