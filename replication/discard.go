@@ -84,3 +84,12 @@ func (p *Partition) whileStatus(s status) (context.Context, context.CancelFunc) 
 	}()
 	return ctx, cancel
 }
+
+// DistrustLog marks the whole log as damaged, so that the replica copies it again once it follows a leader. It must be
+// called before the first Update.
+func (p *Partition) DistrustLog() {
+	p.Log().MarkDamaged(0)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.replica.MarkDamaged()
+}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/clustertest"
@@ -341,6 +342,31 @@ func TestBrokerThatIsRolledBackWithinOneRunCannotLead(t *testing.T) {
 	c.Start(n)
 	if p := n.Partition("t", 0); p.Leader >= 0 {
 		t.Fatalf("broker %d was elected without a request", p.Leader)
+	}
+}
+
+// The other replicas may have compacted away tombstones and abort markers that the copy lacks.
+func TestBrokerThatIsRolledBackCopiesCompactedPartitionsAgain(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c.CreateTopic("compacted", [][]int32{{2, 1, 3}}, "cleanup.policy", "compact")
+	client := c.Client()
+	write := func(value []byte) {
+		t.Helper()
+		if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "compacted", Key: []byte("k"), Value: value}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write([]byte("v"))
+	n := c.Node(1)
+	snapshot := snapshotDisk(t, n)
+	write(nil)
+	c.Stop(n)
+	replaceDir(t, n.Dirs[0], snapshot)
+	c.Start(n)
+	c.AwaitISR("compacted", 0, 1, 2, 3)
+	if !n.Logged("partition=compacted-0 offset=0", "the log is damaged") {
+		t.Error("the replica has continued its old log")
 	}
 }
 

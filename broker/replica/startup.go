@@ -133,7 +133,12 @@ func (m *Manager) Damaged(restored []*segment.Dir) (ids []election.PartitionID) 
 	defer m.mu.Unlock()
 	m.damageListed = true
 	for r := range m.topics.replicas() {
-		if p := r.online(); r.location.sourceLost || slices.Contains(restored, r.location.dir) || p != nil && p.Log().Damaged() {
+		p, isRestored := r.online(), slices.Contains(restored, r.location.dir)
+		// Compaction may have removed tombstones and abort markers that this replica had, and that its copy lacks.
+		if isRestored && p != nil && r.topic.Config().Compact && p.Log().Size() > 0 && len(r.metadata().Replicas) > 1 {
+			p.DistrustLog()
+		}
+		if r.location.sourceLost || isRestored || p != nil && p.Log().Damaged() {
 			ids = append(ids, r.id())
 		}
 	}
