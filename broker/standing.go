@@ -2,6 +2,7 @@ package broker
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,7 +20,8 @@ import (
 //
 // Clients keep asking the broker that they are connected to, and no error code makes all of them ask another one. An
 // isolated or outdated broker therefore closes their connections. But an isolated one may be the last that runs, and
-// librdkafka 2.16 can deadlock when it finds all brokers down. That client is referred to the likely successors instead.
+// finding all brokers down can deadlock librdkafka 2.16 and ends a kafka-python consumer. Those clients are referred to
+// the likely successors instead.
 type directions struct {
 	self     int32
 	standing func() isr.Standing
@@ -106,7 +108,7 @@ func (d directions) metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.M
 
 // refers reports whether a client is to be referred to likely successors.
 func (d directions) refers(c server.Client) bool {
-	return d.standing() == isr.Isolated && server.IsLibrdkafka(c.Software)
+	return d.standing() == isr.Isolated && (server.IsLibrdkafka(c.Software) || strings.HasPrefix(c.Software, "kafka-python"))
 }
 
 // referPartition names another replica as the leader. That replica serves the client, or tells it the new leader and
