@@ -93,7 +93,7 @@ func (b *Broker) checkLeader(l *condition.List, p *replication.Partition) {
 	idleSinceMs, open := p.Log().IdleTxnSinceMs()
 	if open && idleSinceMs < b.clock.Now().Add(-lateTransactionMargin).UnixMilli()-int64(b.config.Transactions.MaxTimeoutMs) {
 		l.Add(condition.New(condition.Problem, condition.TransactionHanging,
-			"a transaction that should have timed out holds back the read_committed consumers of %s; run `millrace txn hanging`", p).AboutPartition(p.Topic, p.Index))
+			"a transaction that should have timed out holds back the read_committed consumers of %s; run `millrace txn list --hanging`", p).AboutPartition(p.Topic, p.Index))
 	}
 }
 

@@ -39,7 +39,7 @@ func Fetch(ctx context.Context, client *kgo.Client, q Query) (*Cluster, error) {
 	var asking sync.WaitGroup
 	for i, b := range described.Brokers {
 		asking.Go(func() {
-			n := Node{Error: "the broker is down"}
+			n := Node{Error: "the broker is down or fenced"}
 			if !b.IsFenced {
 				if n, errs[i] = FetchNode(ctx, client.Broker(int(b.NodeID)), q); errs[i] != nil {
 					n = Node{Error: display.NetworkCause(errs[i])}

@@ -211,7 +211,7 @@ func (h *Report) judgeBroker(o *observation, b kmsg.DescribeClusterResponseBroke
 	case a.err != nil && o.answered(id):
 		h.problemf("broker %d does not describe its log dirs (%s); check its disks", id, display.NetworkCause(a.err))
 	case a.err != nil && o.quorum == nil: // nobody could fence it
-		h.problemf("broker %d does not answer at %s (%s); start it", id, address, display.NetworkCause(a.err))
+		h.problemf("broker %d does not answer at %s (%s); start it, or if it is starting, see in its log what it waits for", id, address, display.NetworkCause(a.err))
 		return "unreachable"
 	case a.err != nil:
 		h.problemf("broker %d does not answer at %s (%s); check the process, its log and its advertised.listeners", id, address, display.NetworkCause(a.err))
