@@ -84,7 +84,9 @@ func (l *Lease) Applied(version int64) {
 }
 
 // SetUnreachable reports how many of the other active brokers are out of reach.
-func (l *Lease) SetUnreachable(unreachable, others int) { l.unreachable, l.others = unreachable, others }
+func (l *Lease) SetUnreachable(unreachable, others int) {
+	l.unreachable, l.others = unreachable, others
+}
 
 // maxLikelyDown is the largest number of brokers whose failure is a plausible reason for their being out of reach.
 const maxLikelyDown = 2
