@@ -49,14 +49,15 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 		if len(ranges) == 0 {
 			return 0, errors.New("the log has no corrupt range any more")
 		}
-		if offset = ranges[0].FromOffset; log.Config().Compact {
-			// The leader may have dropped a tombstone that is corrupt here, and the older record would stay for ever.
-			offset = log.LogStartOffset()
-		}
+		offset = ranges[0].FromOffset
 		fault := election.ReplicaFault{Partition: p.ID(), Damaged: true, Repairable: true}
 		if err := p.node.opts.ReportFaults(ctx, []election.ReplicaFault{fault}); err != nil {
 			return 0, err
 		}
+	}
+	if log.Config().Compact {
+		// The leader may have dropped a tombstone that this replica has lost, and the older record would stay for ever.
+		offset = min(offset, log.LogStartOffset())
 	}
 	if end := log.LogEndOffset(); offset < end {
 		// What lies beyond the leader's log was never committed. An old leader cannot be asked.

@@ -36,6 +36,25 @@ func (n *Node) flipBit(topic, value string) {
 	must(n.cluster.t, err)
 }
 
+// The lost part may have had tombstones that the leader has removed since.
+func TestADamagedReplicaOfACompactedTopicIsCopiedFromItsStart(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.commit": "direct"}})
+	c.CreateTopic("t", onAll, "cleanup.policy", "compact")
+	values := []string{"first", "the damaged record", "last"}
+	for _, v := range values {
+		c.Node(1).produce("t", v)
+	}
+	damaged := c.Node(2)
+	c.Crash(damaged)
+	damaged.flipBit("t", values[1])
+	c.Start(damaged)
+	c.wantValues("t", 0, values...)
+	if !damaged.Logged("partition=t-0 offset=0", "the log is damaged") {
+		t.Error("the replica has kept the start of its log")
+	}
+}
+
 func TestACorruptReplicaIsRepairedAfterACrash(t *testing.T) {
 	t.Parallel()
 	for name, id := range map[string]int32{"leader": 1, "follower": 2} {
