@@ -32,7 +32,7 @@ func commitOnAllBrokers(t *testing.T, c *Cluster) {
 // Its calls would otherwise wait for their time limit, although the partitions already have other leaders.
 func TestTheConnectionForCallsToAFencedBrokerIsClosed(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{})
+	c := Start(t, Options{Controllers: 1})
 	commitOnAllBrokers(t, c)
 	for _, n := range c.Brokers {
 		if n.Metric("broker_calls_total") == 0 {
@@ -40,7 +40,7 @@ func TestTheConnectionForCallsToAFencedBrokerIsClosed(t *testing.T) {
 		}
 	}
 	others := c.Brokers[1:]
-	c.Cut(c.Node(1), others...)
+	c.Cut(c.Node(1), c.Controllers...) // a cut between the brokers would end the connection too, and sometimes first
 	c.Await("a broker gives up its connection", func() bool {
 		return slices.ContainsFunc(others, func(n *Node) bool { return n.Logged("connection for calls", "broker=1", "has fenced") })
 	})
