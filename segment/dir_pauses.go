@@ -6,8 +6,8 @@ import (
 )
 
 // pauseMeter finds a disk that completes writes, but keeps pausing between them. A disk that is merely saturated
-// completes them at short intervals, and a busy one pauses now and then. All limits are shares of the stall timeout.
-// The observed period is one sample longer, so that it can hold the ends of two pauses that are almost stalls.
+// completes them at short intervals, and a busy one pauses now and then. The meter adds up the pauses that ended
+// within the last stall timeout plus one sample. The extra sample lets two pauses of almost that timeout count together.
 type pauseMeter struct {
 	lastCompletion time.Time    // owned by the writer
 	paused         atomic.Int64 // nanoseconds since the last sample
@@ -20,10 +20,10 @@ type pauseMeter struct {
 
 // The limits, in percent of the stall timeout.
 const (
-	shortestPause = 4
+	shortestPause = 4  // a shorter pause is ignored
 	longestPause  = 60 // more is not counted, so that one pause never makes a disk slow
-	slowFrom      = 70
-	slowUntil     = 20
+	slowFrom      = 70 // a disk becomes slow when its pauses add up to this
+	slowUntil     = 20 // and stays slow until they add up to less than this
 )
 
 // completed records the end of a write or flush. Only the writer calls it.
