@@ -54,7 +54,7 @@ func TestDefaultsAreThreeReplicasAndTwoInSyncButOneReplicaStaysWritable(t *testi
 
 func TestAProduceTimesOutWhileTheISRCannotConfirmIt(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Controllers: 1})
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{sessionTimeout: outlastsCuts}})
 	leader := c.Node(1)
 	c.CreateTopic("t", onAll)
 	leader.produce("t", "committed")

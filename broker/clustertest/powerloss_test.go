@@ -105,7 +105,7 @@ func TestTopicsAndRecordsSurviveCrashesInQuickSuccession(t *testing.T) {
 
 func TestEachDurabilityWaitsForWhatItPromises(t *testing.T) {
 	t.Parallel()
-	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "10m"}})
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"log.stall.timeout.ms": "10m", sessionTimeout: outlastsCuts}})
 	leader := c.Node(1)
 	for _, durability := range []string{"flush", "replicated", "async"} {
 		c.CreateTopic(durability, onAll, "durability", durability, "min.insync.replicas", "3")

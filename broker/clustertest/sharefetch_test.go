@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -18,11 +19,16 @@ import (
 // startForShareFetch starts a cluster with one share coordinator, in which the group "g" begins at the earliest offset
 // and has the dead-letter topic "dlq.t".
 func startForShareFetch(t *testing.T, groupConfigs ...string) *Cluster {
+	return startForShareFetchWith(t, map[string]string{}, groupConfigs...)
+}
+
+func startForShareFetchWith(t *testing.T, props map[string]string, groupConfigs ...string) *Cluster {
 	t.Parallel()
-	c := Start(t, Options{Controllers: 1, Props: map[string]string{
+	maps.Copy(props, map[string]string{
 		"share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
 		"group.share.min.heartbeat.interval.ms": "100", "group.share.heartbeat.interval.ms": "100",
-	}})
+	})
+	c := Start(t, Options{Controllers: 1, Props: props})
 	c.setGroupConfigs(append(groupConfigs, "share.auto.offset.reset", "earliest",
 		"errors.deadletterqueue.topic.name", "dlq.t", "errors.deadletterqueue.copy.record.enable", "true")...)
 	return c
@@ -107,7 +113,7 @@ func shareFetchOne(topicID [16]byte, member string, epoch int32) *kmsg.ShareFetc
 
 func TestAcknowledgementsWaitForTheCoordinatorAndShareAWrite(t *testing.T) {
 	const workers = 16
-	c := startForShareFetch(t)
+	c := startForShareFetchWith(t, map[string]string{sessionTimeout: outlastsCuts})
 	c.CreateTopic("t", [][]int32{{1, 2, 3}})
 	c.Node(1).produce("t", numberedValues(workers)...)
 	id, coordinator := c.initializeShareState()
