@@ -20,6 +20,9 @@ const (
 	pause = 40 * time.Millisecond
 	// transactionTimeout is about as long as a failover, so some transactions outlast one and some do not.
 	transactionTimeout = 2 * time.Second
+	// longTransactionTimeout is for the successor of an instance in whose life the group committed nothing.
+	// On a busy machine a new client can need more than transactionTimeout for its first transaction.
+	longTransactionTimeout = 5 * time.Second
 	// attemptTimeout ends an instance that is stuck in one call.
 	attemptTimeout = 10 * time.Second
 	// zombieSleep is the longest that a zombie waits for its successor to begin a transaction.
@@ -32,6 +35,7 @@ const (
 type instance struct {
 	*processor
 	transactionalID string
+	timeout         time.Duration // of its transactions
 
 	alive   context.Context
 	kill    context.CancelFunc
@@ -57,8 +61,9 @@ type attempt struct {
 	held []request
 }
 
-func newInstance(ctx context.Context, p *processor, transactionalID string) *instance {
-	in := &instance{processor: p, transactionalID: transactionalID, successor: make(chan *instance, 1), working: make(chan struct{})}
+func newInstance(ctx context.Context, p *processor, transactionalID string, timeout time.Duration) *instance {
+	in := &instance{processor: p, transactionalID: transactionalID, timeout: timeout,
+		successor: make(chan *instance, 1), working: make(chan struct{})}
 	in.alive, in.kill = context.WithCancel(ctx)
 	in.retired, in.retire = context.WithCancel(in.alive)
 	return in
@@ -67,7 +72,7 @@ func newInstance(ctx context.Context, p *processor, transactionalID string) *ins
 func (in *instance) options() []kgo.Opt {
 	opts := append(clientOptions(in.w.bootstrap),
 		kgo.Dialer((&proxy{in.alive, in.admit, in.sent}).dial), kgo.WithContext(in.alive),
-		kgo.TransactionalID(in.transactionalID), kgo.TransactionTimeout(transactionTimeout),
+		kgo.TransactionalID(in.transactionalID), kgo.TransactionTimeout(in.timeout),
 		kgo.DefaultProduceTopic(OutputTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.ConsumerGroup(in.protocol.group), kgo.InstanceID(in.name), kgo.Balancers(kgo.RangeBalancer()),
 		kgo.SessionTimeout(6*time.Second), kgo.RebalanceTimeout(3*time.Second), kgo.HeartbeatInterval(time.Second),

@@ -31,17 +31,22 @@ type processor struct {
 
 func (p *processor) run(ctx context.Context) {
 	var previous *instance
+	timeout := transactionTimeout
 	for ids := 0; ctx.Err() == nil; time.Sleep(pause) {
 		if p.random(8) == 0 {
 			ids++
 		}
-		in := newInstance(ctx, p, fmt.Sprintf("%s-%d", p.name, ids))
+		before := p.protocol.committed.Load()
+		in := newInstance(ctx, p, fmt.Sprintf("%s-%d", p.name, ids), timeout)
 		p.w.running.Go(in.run)
 		if previous != nil {
 			previous.successor <- in
 		}
 		<-in.retired.Done()
-		previous = in
+		previous, timeout = in, transactionTimeout
+		if p.protocol.committed.Load() == before {
+			timeout = longTransactionTimeout
+		}
 	}
 }
 
