@@ -113,6 +113,10 @@ func serve(ctx context.Context, cfg *config.Broker, log *slog.Logger, flush func
 	systemd.Stopping()
 	stop, cancelStop := context.WithTimeout(context.Background(), drain)
 	defer cancelStop()
+	slow := time.AfterFunc(slowShutdown, func() {
+		log.Warn("the shutdown still waits for requests or for a disk, which may be stalled; a second signal exits at once, which is as safe as a crash")
+	})
+	defer slow.Stop()
 	if err := b.Shutdown(stop); err != nil {
 		return fmt.Errorf("shutdown: %w", err)
 	}
@@ -122,6 +126,9 @@ func serve(ctx context.Context, cfg *config.Broker, log *slog.Logger, flush func
 	log.Info("shutdown complete; all data is on disk")
 	return nil
 }
+
+// slowShutdown is how long a shutdown may take before the log says what it waits for.
+const slowShutdown = 15 * time.Second
 
 // duplicateSignalWindow is the time after the first signal during which another one counts as a duplicate. timeout(1)
 // and some shells signal both the process and its group.
