@@ -19,7 +19,7 @@ type network struct {
 	changed   sync.Cond                // a link was restored, or a connection was closed
 	listeners map[int32][]net.Listener // of the nodes that are connected
 	conns     map[*proxied]bool        // those that are open
-	cut       map[[2]int32]bool        // pairs of nodes, in both orders
+	mtu       map[[2]int32]int         // the longest write that passes an impaired link; by pair of nodes, in both orders
 }
 
 // proxied is one connection through a proxy.
@@ -29,7 +29,7 @@ type proxied struct {
 }
 
 func newNetwork() *network {
-	w := &network{listeners: map[int32][]net.Listener{}, conns: map[*proxied]bool{}, cut: map[[2]int32]bool{}}
+	w := &network{listeners: map[int32][]net.Listener{}, conns: map[*proxied]bool{}, mtu: map[[2]int32]int{}}
 	w.changed.L = &w.mu
 	return w
 }
@@ -90,7 +90,7 @@ func (w *network) forward(c *proxied, dst io.Writer, src io.Reader) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := src.Read(buf)
-		if !w.awaitLink(c) || err != nil {
+		if !w.awaitLink(c, n) || err != nil {
 			break
 		}
 		if _, err := dst.Write(buf[:n]); err != nil {
@@ -102,14 +102,18 @@ func (w *network) forward(c *proxied, dst io.Writer, src io.Reader) {
 	w.closeLocked(c)
 }
 
-// awaitLink waits while the link of c is cut, as TCP's retransmissions would. It reports whether c is still open.
-func (w *network) awaitLink(c *proxied) bool {
+// awaitLink waits while the link of c does not carry n bytes, as TCP's retransmissions would. It reports whether c is
+// still open.
+func (w *network) awaitLink(c *proxied, n int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for w.conns[c] && w.cut[[2]int32{c.from, c.to}] {
+	for w.conns[c] {
+		if mtu, impaired := w.mtu[[2]int32{c.from, c.to}]; !impaired || n <= mtu {
+			return true
+		}
 		w.changed.Wait()
 	}
-	return w.conns[c]
+	return false
 }
 
 func (w *network) closeLocked(c *proxied) {
@@ -138,13 +142,16 @@ func (w *network) disconnect(ids []int32, then func()) {
 }
 
 // Cut holds back all traffic between n and the other given nodes until Heal. Clients still reach them all.
-func (c *Cluster) Cut(n *Node, others ...*Node) {
+func (c *Cluster) Cut(n *Node, others ...*Node) { c.DropLargerThan(-1, n, others...) }
+
+// DropLargerThan is like Cut, but a connection works until it carries more than mtu bytes at once.
+func (c *Cluster) DropLargerThan(mtu int, n *Node, others ...*Node) {
 	w := c.network
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, o := range others {
 		if o != n {
-			w.cut[[2]int32{n.ID, o.ID}], w.cut[[2]int32{o.ID, n.ID}] = true, true
+			w.mtu[[2]int32{n.ID, o.ID}], w.mtu[[2]int32{o.ID, n.ID}] = mtu, mtu
 		}
 	}
 }
@@ -154,6 +161,6 @@ func (c *Cluster) Heal() {
 	w := c.network
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	clear(w.cut)
+	clear(w.mtu)
 	w.changed.Broadcast()
 }

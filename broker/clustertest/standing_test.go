@@ -210,6 +210,17 @@ func TestLeaderThatNoFollowerReachesIsReplacedWhileThatLasts(t *testing.T) {
 	c.wantValues("t", 0, "a", "b")
 }
 
+// Small packets pass, so the brokers can connect to each other, but no batch arrives.
+func TestLeaderWhoseLinksDropLargePacketsIsReplaced(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll)
+	c.Node(1).produce("t", "a")
+	c.DropLargerThan(1500, c.Node(1), c.Brokers...)
+	c.Await("another broker leads", func() bool { return c.Node(2).Partition("t", 0).Leader > 1 })
+	c.wantWrites("t", "b")
+}
+
 func TestTransactionsGoOnWhileALinkBetweenBrokersIsCut(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{Props: map[string]string{"transaction.state.log.num.partitions": "3"}})
