@@ -74,20 +74,18 @@ test-packages: dist image-files
 test: test-go test-clients test-crash test-diskfull
 	$(MAKE) --no-print-directory test-cluster ARGS="--seed 1003 --schedules 2"
 
-## test-go: run go vet and the Go tests, with the invariant checks and the io_uring and pwritev2 engines
+## test-go: run the Go tests, with the invariant checks and the io_uring and pwritev2 engines
 test-go:
 	tools/deps/install
-	go vet ./...
 	go test -count=1 -timeout 20m -tags=uring,invariants ./...
-	cd bench/mqload && GOFLAGS= go vet ./... && GOFLAGS= go test ./...
-	GOFLAGS= go vet ./segment/... ./tools/millrace/...
-	GOFLAGS= go test -count=1 ./segment/uring ./segment/vfs ./tools/millrace
+	cd bench/mqload && GOFLAGS= go test ./...
+	GOFLAGS= go test -count=1 ./segment/uring ./segment/vfs
 
 ## test-no-uring: run the storage and broker tests in a build without io_uring
 .PHONY: test-no-uring
 test-no-uring:
 	@# The crash image tests use the same engine in both builds.
-	GOFLAGS= go test $$(GOFLAGS= go list ./segment/... | grep -v /crashimages) ./broker
+	GOFLAGS= go test $$(GOFLAGS= go list ./segment/... | grep -v /crashimages) ./broker ./tools/millrace
 
 ## test-clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
 test-clients: build
@@ -289,6 +287,8 @@ record-authorization:
 lint:
 	@unformatted=$$(gofmt -l $$(go list -f '{{.Dir}}' ./...)); test -z "$$unformatted" || { echo "$$unformatted"; echo "run make fmt"; exit 1; }
 	go vet ./...
+	GOFLAGS= go vet ./segment/... ./tools/millrace/...
+	cd bench/mqload && GOFLAGS= go vet ./...
 	GOFLAGS= go run $(STATICCHECK) -tags uring ./...
 	@if command -v golangci-lint >/dev/null; then golangci-lint run --build-tags uring ./...; fi
 
