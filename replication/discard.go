@@ -10,11 +10,11 @@ import (
 	"millrace/replication/isr"
 )
 
-// startDiscard starts DiscardDamaged or DiscardCorrupt. They wait for other brokers, so they do not occupy a worker
-// until they truncate. p.mu must be held.
+// startDiscard starts DiscardDamaged, DiscardCorrupt or DiscardCopy. They wait for other brokers, so they do not occupy
+// a worker until they truncate. p.mu must be held.
 func (p *Partition) startDiscard(kind isr.ActionKind) {
 	s := p.replica.State()
-	c := cut{kind: isr.DiscardDamaged, leader: s.Leader}
+	c := cut{kind: kind, leader: s.Leader}
 	following := newStatus(isr.Follower, s.LeaderEpoch)
 	go func() {
 		ctx, cancel := p.whileStatus(following)
@@ -32,7 +32,7 @@ func (p *Partition) startDiscard(kind isr.ActionKind) {
 		}
 		p.node.workers.submit(p.Log().Dir(), func() {
 			err := p.cutLog(c)
-			if err == nil {
+			if err == nil && kind != isr.DiscardCopy {
 				p.node.repairs.discarded.Add(1)
 			}
 			p.logOperationDone(err)
@@ -55,7 +55,7 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 			return 0, err
 		}
 	}
-	if log.Config().Compact {
+	if log.Config().Compact || kind == isr.DiscardCopy {
 		// The leader may have dropped a tombstone that this replica has lost, and the older record would stay for ever.
 		offset = min(offset, log.LogStartOffset())
 	}

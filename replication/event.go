@@ -47,7 +47,6 @@ func (p *Partition) act(e *event, actions []isr.Action) (mustAppend bool) {
 			actions = p.replica.LogOperationDone(actions, e.now, p.beginEpoch(int32(a.LeaderEpoch)))
 		case isr.AdvanceLogStart:
 			p.followLogStart(a.Offset)
-			actions = p.replica.LogAdvanced(actions, e.now)
 		case isr.Append:
 			mustAppend = true
 		default:
@@ -84,7 +83,7 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 		p.Log().ScrubAt(a.Offset)
 	case isr.Truncate, isr.Restart:
 		p.startCut(a, e)
-	case isr.DiscardDamaged, isr.DiscardCorrupt:
+	case isr.DiscardDamaged, isr.DiscardCorrupt, isr.DiscardCopy:
 		p.startDiscard(a.Kind)
 	case isr.Send:
 		p.node.transport.Send(p.ID(), a.Message)

@@ -87,6 +87,13 @@ func (c currentLog) EpochForOffset(offset int64) int32 { return c.p.Log().EpochF
 func (c currentLog) DurableOffset() int64              { return c.p.Log().DurableOffset() }
 func (c currentLog) HasUnflushedMarker() bool          { return c.p.Log().HasUnflushedMarker() }
 
+func (c currentLog) DurableStartOffset() int64 {
+	if c.p.unsyncedStart != nil {
+		return min(c.p.unsyncedStart.durable, c.LogStartOffset())
+	}
+	return c.LogStartOffset()
+}
+
 func (c currentLog) AsyncOffset() int64 {
 	l := c.p.log.Load()
 	return min(max(l.reported.Load(), l.DurableOffset()), l.LogEndOffset())

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -78,9 +79,45 @@ func (p *Partition) addAwaitingFollowers(n int32) {
 	p.waiters.awaitingFollowers += n
 }
 
-// followLogStart raises a follower's log start offset. p.mu must be held.
+// startSyncRetry is the pause after a log start offset could not be written.
+const startSyncRetry = time.Second
+
+// startSync is the writing of a follower's log start offset.
+type startSync struct {
+	durable int64 // the offset that is on disk so far
+}
+
+// followLogStart raises a follower's log start offset, and writes it in the background. The leader learns of it only
+// afterwards, so that no crash undoes an acknowledged DeleteRecords. p.mu must be held.
 func (p *Partition) followLogStart(offset int64) {
+	before := p.LogStartOffset()
 	if err := p.Log().AdvanceStartOffsetAsFollower(offset); err != nil {
 		p.waiters.callLater(func() { p.logFailure(slog.LevelWarn, "failed to adopt the leader's log start offset", err) })
+		return
 	}
+	if p.unsyncedStart == nil {
+		p.unsyncedStart = &startSync{durable: before}
+		p.queueStartSync()
+	}
+}
+
+func (p *Partition) queueStartSync() { p.node.workers.submit(p.Log().Dir(), p.syncLogStart) }
+
+func (p *Partition) syncLogStart() {
+	durable, err := p.Log().SyncStartOffset()
+	p.mu.Lock()
+	defer p.unlock()
+	switch {
+	case p.life != running:
+		p.unsyncedStart = nil
+	case err != nil: // the log dir reports why
+		time.AfterFunc(startSyncRetry, p.queueStartSync)
+	case durable < p.LogStartOffset():
+		p.unsyncedStart.durable = durable
+		p.queueStartSync()
+	default:
+		p.unsyncedStart = nil
+	}
+	e := p.newEvent()
+	p.act(e, p.replica.LogAdvanced(e.actions, e.now))
 }

@@ -43,6 +43,8 @@ type Partition struct {
 	swapping bool // appends must wait
 	waiters  waiters
 	senders  []sender // one for each subscribed follower
+	// unsyncedStart is set while a log start offset that was adopted from the leader is being written.
+	unsyncedStart *startSync
 }
 
 // lifecycle says whether the replica is stopped, and why.

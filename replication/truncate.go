@@ -9,7 +9,7 @@ import (
 
 // cut is a truncation or a restart of a follower's log.
 type cut struct {
-	kind   isr.ActionKind // Truncate, Restart or DiscardDamaged
+	kind   isr.ActionKind // Truncate, Restart, or one of the discards
 	offset int64
 	cause  isr.MessageKind // the leader's answer that made the cut necessary, if any
 	leader int32
@@ -33,7 +33,7 @@ func (p *Partition) cutLog(c cut) (err error) {
 	switch c.kind {
 	case isr.Restart:
 		err = log.Restart(c.offset)
-	case isr.DiscardDamaged:
+	case isr.DiscardDamaged, isr.DiscardCorrupt:
 		log.MarkDamaged(c.offset)
 		err = log.DiscardDamaged()
 	default:
@@ -61,8 +61,10 @@ func (p *Partition) logCut(c cut, start, end int64) {
 		msg = "discarded the log to continue at the leader's log start offset"
 	}
 	switch {
-	case c.kind == isr.DiscardDamaged:
+	case c.kind == isr.DiscardDamaged || c.kind == isr.DiscardCorrupt:
 		reason = "the log is damaged"
+	case c.kind == isr.DiscardCopy:
+		reason = "an interrupted copy of a compacted partition must start again"
 	case c.cause == isr.OutOfRange:
 		reason = "the log is outside the leader's range of offsets"
 	}

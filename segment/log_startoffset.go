@@ -57,9 +57,8 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 }
 
 // AdvanceStartOffsetAsFollower is AdvanceStartOffset for a follower, which takes over every advance of its leader's log
-// start offset. It does no I/O and does not block: housekeeping writes the offsets of all logs together, within about a
-// second. A crash before that only brings back records that the leader will have deleted again. It returns ErrWouldBlock
-// during Truncate and Restart.
+// start offset. It does no I/O and does not block. The offset is durable after SyncStartOffset, or else within about a
+// second. It returns ErrWouldBlock during Truncate and Restart.
 func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,6 +77,13 @@ func (l *Log) AdvanceStartOffsetAsFollower(offset int64) error {
 		l.dir.fileWorker.Submit(l.retentionJob)
 	}
 	return nil
+}
+
+// SyncStartOffset makes the log start offset durable, and returns it. Concurrent calls for the logs of one log dir share
+// a write. It waits for the disk.
+func (l *Log) SyncStartOffset() (int64, error) {
+	offset := l.start.Load() // the checkpoint entry was set before it
+	return offset, l.dir.RetryWithReserve(l.dir.startOffsets.Write)
 }
 
 // storeStartOffset raises the log's entry in the checkpoint of start offsets, in memory. Log.mu must be held.

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // largeValues returns n values, of which a segment of the smallest size holds two. keys has their first bytes, in turn.
@@ -176,4 +178,70 @@ func TestATombstoneIsKeptUntilEveryReplicaHasIt(t *testing.T) {
 	c.Start(c.Node(3))
 	c.AwaitISR("t", 0, 1, 2, 3).produce("t", largeValues(3, "def")...)
 	awaitKeyGone("t", c.Brokers...)
+}
+
+// Broker 1 still has a record and its tombstone, and broker 2 has neither. A copy of the start of one log and the end of
+// the other would keep the record for good.
+func TestACopyOfACompactedPartitionIsNotContinuedFromAnotherLeader(t *testing.T) {
+	t.Parallel()
+	for _, restarts := range []bool{false, true} {
+		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+			t.Parallel()
+			c := New(t, Options{Controllers: 1, Props: map[string]string{"log.cleaner.backoff.ms": "50", "log.cleaner.dedupe.buffer.size": "2MiB"}})
+			leader, compacted, wiped := c.Node(1), c.Node(2), c.Node(3)
+			leader.Props["log.cleaner.backoff.ms"] = "3600000"
+			c.Start(c.Nodes...)
+			c.CreateTopic("t", onAll, "segment.bytes", smallestSegmentBytes, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0",
+				"delete.retention.ms", "0", "follower.replication.throttled.replicas", "*", "leader.replication.throttled.replicas", "*")
+			leader.produce("t", append([]string{"x"}, largeValues(12, "abcdefghijkl")...)...)
+			must(t, c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("x")}).FirstErr())
+			leader.produce("t", largeValues(3, "mno")...)
+			hasKey := func(n *Node) (found bool) {
+				c.Await("the replica can be read", func() bool {
+					r, err := n.read("t", 0, 0)
+					found = slices.ContainsFunc(r.records, func(r *kgo.Record) bool { return string(r.Key) == "x" })
+					return err == nil && len(r.records) > 0
+				})
+				return found
+			}
+			c.Await("broker 2 has removed the tombstone", func() bool { return !hasKey(compacted) })
+
+			c.Stop(wiped)
+			must(t, os.RemoveAll(wiped.Dirs[0]))
+			c.setConfig("", "leader.replication.throttled.rate", "200000")
+			c.Start(wiped)
+			c.Await("the copy has begun", func() bool {
+				logEnd := listOffsetsRequest("t", latest)
+				logEnd.ReplicaID = -2
+				return wiped.Do(logEnd).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset > 0
+			})
+			if restarts {
+				c.Stop(wiped)
+			}
+			c.Stop(leader)
+			if restarts {
+				c.Start(wiped)
+			}
+			c.setConfig("", "leader.replication.throttled.rate", "1000000000")
+			c.AwaitISR("t", 0, 2, 3)
+			if hasKey(wiped) {
+				t.Error("the copy has the deleted key")
+			}
+		})
+	}
+}
+
+func TestAnAcknowledgedDeletionSurvivesAPowerLossWithoutItsLeader(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll)
+	c.Node(1).produce("t", "a", "b", "c")
+	wantCode(t, "DeleteRecords", c.Node(1).deleteRecords("t", 2).ErrorCode, nil)
+	c.Crash(c.Nodes...)
+	c.Start(c.Nodes[1:]...)
+	leader := c.AwaitISR("t", 0, 2, 3)
+	leader.produce("t", "d")
+	if start := leader.listOffset("t", earliest).Offset; start != 2 {
+		t.Errorf("the log starts at %d, want 2", start)
+	}
 }

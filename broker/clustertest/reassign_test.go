@@ -307,7 +307,7 @@ func TestACompactedReplicaThatWasRemovedAndAddedWhileItsBrokerWasDownIsCopiedAga
 	c.Node(1).produce("t", "b")
 	c.Start(c.Node(3))
 	c.wantValues("t", 0, "a", "b")
-	if !c.Node(3).Logged("copying a compacted partition again") {
+	if !c.Node(3).Logged("copy of a compacted partition must start again") {
 		t.Error("the old log was kept")
 	}
 }

@@ -17,6 +17,7 @@ func (t *Topic) PartitionState(i int32) isr.PartitionState {
 		Replicas:       p.Replicas,
 		Adding:         p.Adding,
 		ISR:            p.ISR,
+		ELR:            p.ELR,
 		MinISR:         1,
 		UncleanEpoch:   isr.LeaderEpoch(p.UncleanEpoch),
 	}
@@ -24,6 +25,7 @@ func (t *Topic) PartitionState(i int32) isr.PartitionState {
 		return s
 	}
 	s.MinISR, s.UncleanElection = int(t.Config.MinInSyncReplicas), t.Config.UncleanLeaderElection
+	s.Compacted = t.Config.Compact
 	switch t.Config.Durability {
 	case "replicated":
 		s.Durability = isr.Replicated
@@ -109,7 +111,6 @@ func (s electionState) partition(t *Topic, i int32, dirs []election.UUID) electi
 		PartitionState: AtLevel(t.PartitionState(i), s.level),
 		Unverified:     t.Partitions[i].Unverified,
 		Removing:       t.Partitions[i].Removing,
-		ELR:            t.Partitions[i].ELR,
 		Directories:    dirs,
 	}
 }

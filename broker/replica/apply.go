@@ -152,13 +152,6 @@ func (m *Manager) update(r *localReplica) {
 	if state == opening || state == offline || m.epoch == isr.NoBrokerEpoch || epoch != isr.NoBrokerEpoch && epoch < m.epoch {
 		return
 	}
-	if !r.updated && epoch == m.epoch && r.mayLackTombstones(im.NodeID) {
-		if !r.removed && !m.closed {
-			m.startOver(r, im)
-		}
-		return
-	}
-	r.updated = r.updated || epoch == m.epoch
 	p := r.partition
 	if epoch == m.epoch && p.Err() == nil && r.metadata().Directory(im.NodeID) != m.placement.ids[p.Log().Dir()] {
 		m.mover.recordDir(p)

@@ -112,7 +112,6 @@ type localReplica struct {
 	// damageUnreported keeps a replica offline whose log is open, until the controller knows that it is damaged. A role
 	// would let it lead with records missing, or repair the log and so remove the evidence. Guarded by Manager.mu.
 	damageUnreported bool
-	updated          bool // the partition has been given metadata; guarded by Manager.mu
 
 	// The fields below are set by Apply and then belong to the tasks on the queue of location.dir. Any goroutine may
 	// read partition once the state is online.

@@ -52,8 +52,6 @@ type Partition struct {
 	isr.PartitionState
 	// Removing lists the replicas that go when the reassignment in progress completes.
 	Removing []isr.BrokerID
-	// ELR lists the eligible leader replicas: not in the ISR, but known to have every committed record (KIP-966).
-	ELR []isr.BrokerID
 	// Unverified lists the members of the ELR whose brokers have crashed since they left the ISR. They may have lost
 	// records without knowing it. It is Kafka's LastKnownELR, except that its members stay in the ELR.
 	Unverified []isr.BrokerID

@@ -21,7 +21,7 @@ var ErrCorruptFrame = errors.New("the leader has sent a corrupt batch")
 // ActionKind says what the caller must do, and which fields of the Action are set.
 type ActionKind uint8
 
-// The actions. The first six are log operations: the caller may run them in the background,
+// The actions. The first seven are log operations: the caller may run them in the background,
 // and must call Replica.LogOperationDone afterwards. At most one is in progress.
 const (
 	// BeginEpoch starts LeaderEpoch at the log end offset. The epoch need not be on disk before its first record is.
@@ -39,6 +39,8 @@ const (
 	// DiscardCorrupt reports the replica to the controller as damaged, and waits until the metadata has the decision. If
 	// the replica then still follows in the same leader epoch, it goes on as DiscardDamaged, from the first corrupt record.
 	DiscardCorrupt
+	// DiscardCopy is like DiscardDamaged, but removes all records of a compacted log that must not be continued.
+	DiscardCopy
 
 	// AcceptDamage tells the log that it is no longer damaged, because it is the leader's.
 	AcceptDamage
@@ -47,7 +49,7 @@ const (
 	KeepCommitted
 	// Scrub has the log check its batches from Offset on in the background, and become corrupt if one is.
 	Scrub
-	// AdvanceLogStart raises the log start offset to Offset. The caller then calls Replica.LogAdvanced.
+	// AdvanceLogStart raises the log start offset to Offset. The caller calls Replica.LogAdvanced when that is durable.
 	AdvanceLogStart
 	// SetHighWatermark publishes Offset as the high watermark, and acknowledges the waiting appends with AcksAll that
 	// end at or below it. The high watermark falls only on a follower, after an unclean election.

@@ -14,6 +14,7 @@ type fakeLog struct {
 }
 
 func (l *fakeLog) LogStartOffset() int64                    { return l.start }
+func (l *fakeLog) DurableStartOffset() int64                { return l.start }
 func (l *fakeLog) LogEndOffset() int64                      { return l.end }
 func (l *fakeLog) HasUnflushedMarker() bool                 { return false }
 func (l *fakeLog) AsyncOffset() int64                       { return l.end }
@@ -46,7 +47,10 @@ func (f *fixture) Standing() Standing                     { return f.standing }
 func newFixture(t testing.TB, leader BrokerID, d Durability) *fixture {
 	f := &fixture{t: t, log: &fakeLog{durable: 10, end: 10}}
 	f.log.epochs.Assign(1, 0)
-	f.meta = PartitionState{leader, testLeaderEpoch, 20, []BrokerID{1, 2, 3}, nil, []BrokerID{1, 2, 3}, 2, d, 0, false}
+	f.meta = PartitionState{
+		Leader: leader, LeaderEpoch: testLeaderEpoch, PartitionEpoch: 20,
+		Replicas: []BrokerID{1, 2, 3}, ISR: []BrokerID{1, 2, 3}, MinISR: 2, Durability: d,
+	}
 	f.Replica = New(&Config{1, testBrokerEpoch, f, DefaultTimeouts()}, f.log, 0)
 	return f
 }

@@ -35,6 +35,8 @@ func (r *Replica) advanceFollower() {
 	case r.operation != noOperation || !r.reached(r.retry.due):
 	case r.damaged && !slices.Contains(r.state.ISR, r.cfg.Broker):
 		r.startOperation(discardingDamaged, Action{Kind: DiscardDamaged})
+	case r.mayLackTombstones():
+		r.startOperation(truncating, Action{Kind: DiscardCopy})
 	case r.log.LeaderEpoch() != r.log.EpochForOffset(r.log.LogEndOffset()-1):
 		// A leader that wrote nothing has left its epoch in the log, which would refuse records of older epochs.
 		r.startOperation(truncating, Action{Kind: Truncate, Offset: r.log.LogEndOffset()})
@@ -43,12 +45,36 @@ func (r *Replica) advanceFollower() {
 	}
 }
 
+// mayLackTombstones reports whether continuing a compacted log could keep a record whose tombstone or abort marker the
+// leader has already removed. Compaction keeps both for a replica that is out of sync, which is not enough in two cases.
+//
+// A copy that began with an empty log needs all of its records from one leader, because each replica compacts at its own
+// pace. And nothing is kept for a replica between its removal and a later reassignment that adds it again. A removal
+// starts a new leader epoch, so in both cases the log may be continued only in the epoch in which it was begun.
+func (r *Replica) mayLackTombstones() bool {
+	s, self := &r.state, r.cfg.Broker
+	switch {
+	case !s.Compacted || r.subscribedIn == s.LeaderEpoch || r.log.LogStartOffset() == r.log.LogEndOffset():
+		return false
+	case slices.Contains(s.ISR, self) || slices.Contains(s.ELR, self):
+		return false
+	}
+	return r.copying() || slices.Contains(s.Adding, self)
+}
+
+// copying reports whether a compacted log has not reached its leader's high watermark since it was empty. Its own high
+// watermark stays at the log start offset until then, so that the checkpoint tells the next run of the broker too.
+func (r *Replica) copying() bool {
+	return r.state.Compacted && r.highWatermark <= r.log.LogStartOffset()
+}
+
 // subscribe sends a new subscription, or repeats the unanswered one. A leader ignores subscriptions until it has
 // learned of its election. A repetition keeps its number, so that a slow answer is still valid.
 func (r *Replica) subscribe() {
 	if r.follow.phase == unsubscribed {
 		r.damaged = false // the leader is about to count on this log, so it is too late to discard any of it
 		r.subscriptions++
+		r.subscribedIn = r.state.LeaderEpoch
 		r.follow = following{
 			phase:          subscribing,
 			subscription:   Subscription{r.state.LeaderEpoch, r.cfg.BrokerEpoch, r.subscriptions},
@@ -72,7 +98,7 @@ func (r *Replica) dropSubscription() {
 
 func (r *Replica) report() {
 	f := &r.follow
-	if offset, start := r.storedOffset(), r.log.LogStartOffset(); offset > f.reportedOffset || start > f.reportedLogStart {
+	if offset, start := r.storedOffset(), r.log.DurableStartOffset(); offset > f.reportedOffset || start > f.reportedLogStart {
 		f.reportedOffset, f.reportedLogStart = offset, start
 		r.sendToLeader(Message{Kind: Progress, Offset: offset, LogStartOffset: start})
 	}
@@ -115,6 +141,9 @@ func (r *Replica) acceptFrame(m *Message) {
 func (r *Replica) adoptLeaderOffsets() {
 	f := &r.follow
 	r.retry = backoff{}
+	if r.copying() && r.log.LogEndOffset() < f.leaderHighWatermark {
+		return
+	}
 	r.setHighWatermark(max(r.highWatermark, min(f.leaderHighWatermark, r.log.LogEndOffset())))
 	if start := min(f.leaderLogStart, r.highWatermark); start > max(f.requestedLogStart, r.log.LogStartOffset()) {
 		f.requestedLogStart = start

@@ -163,3 +163,33 @@ func TestAFollowerServesConsumersOnlyWhileItCanExpectNewRecords(t *testing.T) {
 	f.update()
 	equal(t, f.ServesAsFollower(), false)
 }
+
+func TestACompactedReplicaThatWasAddedAgainStartsEmptyUnlessItIsEligible(t *testing.T) {
+	for _, eligible := range []bool{false, true} {
+		f := newFixture(t, 2, Flush)
+		f.meta.Compacted = true
+		f.update()
+		f.step(frame(1, 10, 10))
+
+		// The versions without the replica are skipped, and the first one with it has no leader.
+		f.meta.Adding, f.meta.Leader, f.meta.LeaderEpoch = []BrokerID{1}, NoLeader, testLeaderEpoch+2
+		f.commitISR()
+		f.wantNo(DiscardCopy)
+		f.meta.Leader, f.meta.LeaderEpoch = 2, testLeaderEpoch+3
+		if eligible {
+			f.meta.ELR = []BrokerID{1}
+		}
+		f.commitISR(2)
+		equal(t, f.find(DiscardCopy) < 0, eligible)
+	}
+}
+
+func TestACompactedReplicaThatWasOnlyOutOfSyncKeepsItsLog(t *testing.T) {
+	f := newFixture(t, 2, Flush)
+	f.meta.Compacted = true
+	f.update()
+	f.step(frame(1, 10, 10))
+	f.meta.Leader, f.meta.LeaderEpoch = 3, testLeaderEpoch+1
+	f.commitISR(2, 3)
+	f.wantNo(DiscardCopy)
+}

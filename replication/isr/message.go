@@ -11,7 +11,7 @@ const (
 	// the record before Offset, or NoLeaderEpoch if the follower's log is empty.
 	Subscribe MessageKind = iota + 1
 	// Progress reports that the follower has the records below Offset, as the durability policy defines it, and that
-	// its log starts at LogStartOffset.
+	// its log starts at LogStartOffset, also after a crash.
 	Progress
 	// Unsubscribe ends the subscription, because the follower has stopped or has left the leader epoch.
 	Unsubscribe

@@ -39,7 +39,7 @@ const (
 	noOperation operation = iota
 	beginningEpoch
 	appending
-	truncating // or restarting
+	truncating // or restarting, or discarding a copy
 	discardingDamaged
 	discardingCorrupt
 	superseded // begun in an earlier role or subscription, so its outcome means nothing
@@ -70,6 +70,8 @@ type Replica struct {
 	led    endedLeadership
 	// subscriptions counts the subscriptions made in all leader epochs.
 	subscriptions uint64
+	// subscribedIn is the leader epoch of the newest subscription, or NoLeaderEpoch.
+	subscribedIn LeaderEpoch
 
 	// The arguments of the current event.
 	out []Action
@@ -85,6 +87,7 @@ func New(cfg *Config, log Log, highWatermark int64) *Replica {
 		state:         PartitionState{Leader: NoLeader, LeaderEpoch: NoLeaderEpoch, PartitionEpoch: -1},
 		highWatermark: min(max(highWatermark, log.LogStartOffset()), log.LogEndOffset()),
 		timer:         never,
+		subscribedIn:  NoLeaderEpoch,
 		led:           endedLeadership{epoch: NoLeaderEpoch},
 	}
 }

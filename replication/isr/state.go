@@ -49,13 +49,17 @@ type PartitionState struct {
 	Replicas       []BrokerID // the first is the preferred leader
 	Adding         []BrokerID // the replicas that a reassignment in progress has added
 	ISR            []BrokerID
-	MinISR         int // min.insync.replicas
-	Durability     Durability
+	// ELR lists the eligible leader replicas: not in the ISR, but known to have every committed record (KIP-966).
+	ELR        []BrokerID
+	MinISR     int // min.insync.replicas
+	Durability Durability
 	// UncleanEpoch is the leader epoch that began with the latest unclean election, or 0. Records of earlier epochs may
 	// have been given up although they were committed.
 	UncleanEpoch LeaderEpoch
 	// UncleanElection is unclean.leader.election.enable: the topic prefers availability to its committed records.
 	UncleanElection bool
+	// Compacted is set if cleanup.policy includes compact.
+	Compacted bool
 }
 
 // ReplicationFactor returns the number of replicas. Those that a reassignment adds count once it has completed.
@@ -72,6 +76,8 @@ func (s *PartitionState) UnderMinISR() bool { return len(s.ISR) < s.EffectiveMin
 type Log interface {
 	LogStartOffset() int64
 	LogEndOffset() int64
+	// DurableStartOffset returns a log start offset that a crash will not lower.
+	DurableStartOffset() int64
 	// DurableOffset returns the offset below which all records are on disk.
 	DurableOffset() int64
 	// AsyncOffset returns the offset below which records count as stored with Async. That is the log end offset, unless

@@ -27,6 +27,7 @@ type memoryLog struct {
 }
 
 func (l *memoryLog) LogStartOffset() int64             { return l.start }
+func (l *memoryLog) DurableStartOffset() int64         { return l.start }
 func (l *memoryLog) LogEndOffset() int64               { return l.start + int64(len(l.records)) }
 func (l *memoryLog) HasUnflushedMarker() bool          { return false }
 func (l *memoryLog) AsyncOffset() int64                { return l.LogEndOffset() }
