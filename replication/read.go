@@ -85,11 +85,17 @@ func (p *Partition) read(readLog logReader, dst []segment.Range, offset int64, m
 			dst = out
 			continue
 		}
-		if errors.Is(err, segment.ErrCorrupt) && len(p.State().Replicas) > 1 {
-			err = ErrRepairing
-		}
-		return out, err
+		return out, p.ReadError(err)
 	}
+}
+
+// ReadError returns the error that a client gets for a failed read of the log: ErrRepairing if the records are corrupt and
+// other replicas have them, and otherwise err.
+func (p *Partition) ReadError(err error) error {
+	if errors.Is(err, segment.ErrCorrupt) && len(p.State().Replicas) > 1 {
+		return ErrRepairing
+	}
+	return err
 }
 
 // ReadAll calls f with each batch from the log start offset to the high watermark. It waits for the disk.

@@ -194,6 +194,7 @@ func (s Sealed) wrapIfGone(err error) error {
 	if err == nil || errors.Is(err, ErrSegmentGone) {
 		return err
 	}
+	s.log.checkFilesAfter(err)
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 	if !s.log.canModify() || s.seg.dropped {

@@ -88,7 +88,8 @@
 // truncates an incomplete write at the end. A corrupt range in the middle of a log is never truncated, nor is a last
 // batch with a flipped bit. It is logged, and reads of it return ErrCorrupt. A log that may have lost records is Damaged
 // until they are truncated or deleted. Ranges that a read or the scrubber finds later make it Corrupt, until Patch
-// overwrites them with another replica's batches.
+// overwrites them with another replica's batches. A sealed segment whose file cannot be opened is one such range
+// (segment_unopenable.go).
 //
 // # Goroutines and locks
 //

@@ -267,6 +267,9 @@ func (l *Log) corrupt(seg *segment, b badRange) error {
 		return l.explainOpenError(seg, ErrOffsetOutOfRange)
 	}
 	l.dir.stats.corruptReads.Add(1)
+	if failure := seg.openFailure.Load(); failure != nil && !failure.lost() {
+		return failure.err
+	}
 	if !seg.corruptionLogged.Swap(true) {
 		l.dir.scrubber.suspect(l, seg)
 		l.dir.log.Error("a read hit a corrupt range of a segment", "file", seg.path+logSuffix, "from", b.From, "to", b.To,

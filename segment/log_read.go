@@ -97,8 +97,8 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	}
 	found := len(dst)
 	dst, err = l.collect(dst, at, limit, budget, block, mode)
-	if outOfFiles(err) && bytesIn(dst[found:]) >= at.size {
-		err = nil // return what was found so far
+	if err != nil && bytesIn(dst[found:]) >= at.size && (outOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
+		err = nil // a later file cannot be opened, so return what was found so far
 	}
 	if err == nil && mode != forBroker { // other callers check the CRCs themselves
 		err = l.verifyRanges(dst[found:], offset, at, verifyCRCs, block)
@@ -279,7 +279,12 @@ func (l *Log) openToRead(seg *segment, block bool) (*filecache.File, error) {
 func (l *Log) openByName(seg *segment) (*filecache.File, error) {
 	f, err := l.fillHandle(seg)
 	if err != nil {
-		return nil, l.explainOpenError(seg, err)
+		err = l.explainOpenError(seg, err)
+		l.checkFilesAfter(err)
+		if bad, ok := seg.badAt(0); ok && seg.openFailure.Load() != nil {
+			err = l.corrupt(seg, bad)
+		}
+		return nil, err
 	}
 	l.mu.Lock()
 	closed, dropped := l.lifecycle.closed(), seg.dropped
@@ -395,7 +400,9 @@ func copyRanges(buf []byte, ranges []Range) (_ []byte, err error) {
 		default:
 			n := len(buf)
 			buf = append(buf, make([]byte, r.Len)...)
-			err = readFull(r.Fd, buf[n:], r.Off)
+			if err = readFull(r.Fd, buf[n:], r.Off); err != nil {
+				r.Ref.(*filecache.File).Unreadable()
+			}
 		}
 		r.Ref.Release()
 	}

@@ -72,7 +72,7 @@ func (l *Log) firstCorruptOffset() int64 {
 // empty, which stands for a lost file. Otherwise the segment is suspect until a scrub. Log.mu must be held.
 func (l *Log) noteFailedRead(seg *segment, b badRange) {
 	known := slices.ContainsFunc(seg.badRanges(), func(k badRange) bool { return k.From == b.From })
-	if known || seg.dropped || !l.replicated.Load() {
+	if known || seg.dropped || seg.openFailure.Load() != nil || !l.replicated.Load() {
 		return
 	}
 	if b.From == b.To {
@@ -100,11 +100,22 @@ func (l *Log) Patch(r CorruptRange, batches []byte) error {
 	if err := l.checkPatch(r, batches); err != nil {
 		return err
 	}
+	err := l.patch(r, batches)
+	l.checkFilesAfter(err)
+	return err
+}
+
+func (l *Log) patch(r CorruptRange, batches []byte) error {
 	seg, err := l.beginPatch(r)
 	if err != nil {
 		return err
 	}
 	defer l.endSwap()
+	seg.openMu.Lock() // keeps checkFile from changing the ranges
+	defer seg.openMu.Unlock()
+	if !slices.Contains(seg.badRanges(), r) {
+		return ErrSegmentGone
+	}
 	if err := l.overwrite(seg, r.From, batches); err != nil {
 		return fmt.Errorf("patch %s at %d: %w", seg.path+logSuffix, r.From, err)
 	}
@@ -157,13 +168,15 @@ func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
 	return seg, nil
 }
 
+// overwrite durably writes b at pos of the segment's file. seg.openMu must be held.
 func (l *Log) overwrite(seg *segment, pos int64, b []byte) error {
-	seg.openMu.Lock() // the path may belong to a re-created partition by now
-	fd, err := -1, seg.checkPathValid()
-	if err == nil {
-		fd, err = l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR)
+	if err := seg.checkPathValid(); err != nil { // the path may belong to a re-created partition by now
+		return err
 	}
-	seg.openMu.Unlock()
+	if seg.openFailure.Load() != nil {
+		return l.restoreFile(seg, b)
+	}
+	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR)
 	if err != nil {
 		return err
 	}

@@ -401,6 +401,9 @@ func (l *Log) activate(seg *segment, priority space.Priority) error {
 	if vfs.IsNoSpace(err) {
 		return l.allocationFailed(seg.path, size, err)
 	}
+	if isPersistent(err) {
+		go l.checkFile(seg) // a file operation must not wait for openMu
+	}
 	if err != nil {
 		return err
 	}

@@ -188,7 +188,12 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 		}
 		l.mu.Lock()
 		out = append(out, segmentTime{s, s.nextOffset, ts, max(at, s.baseOffset), false})
+		unknown := !s.timesKnown && s.nextOffset > l.start.Load()
 		l.mu.Unlock()
+		// The segment may have the answer. It is left out only if its records are lost for good.
+		if failure := s.openFailure.Load(); unknown && failure != nil && (l.replicated.Load() || !failure.lost()) {
+			return nil, failure.err
+		}
 	}
 	return out, nil
 }

@@ -25,6 +25,7 @@ import (
 // intact and the call can be repeated. A later failure takes the log dir offline.
 func (l *Log) Truncate(offset int64) error {
 	repaired, err := l.truncateLocking(offset)
+	l.checkFilesAfter(err) // so that the next attempt does without a file that cannot be opened
 	if repaired {
 		// After a failure a crash could bring the damage back, which costs only another truncation.
 		l.dir.saveDamage()
@@ -218,6 +219,9 @@ func (t *truncation) readFiles(offset int64) (err error) {
 
 // positionOf returns the position in seg of the batch that contains offset, and the offset after the batch before it.
 func (l *Log) positionOf(seg *segment, offset int64) (pos, next int64, err error) {
+	if seg.openFailure.Load() != nil {
+		return 0, seg.baseOffset, nil
+	}
 	scan, f, err := l.scanFile(seg)
 	if err != nil {
 		return 0, 0, err
@@ -350,7 +354,9 @@ func (t *truncation) changeFiles() error {
 	if t.repairs {
 		t.log.removeCorruptMarker(t.last)
 	}
-	if t.beingRead && t.pos == 0 { // an empty segment cannot roll, so it gets a new file
+	// An empty segment cannot roll away from its readers, so it gets a new file.
+	if t.beingRead && t.pos == 0 || t.last.openFailure.Load() != nil {
+		removeDirectory(disk, t.last.path+logSuffix)
 		return vfs.WriteAtomic(disk, t.last.path+logSuffix, nil)
 	}
 	if err := vfs.SyncDir(disk, dir); err != nil {

@@ -200,6 +200,7 @@ func (l *Log) cacheAborts(seg *segment, block bool) error {
 	truncations := l.truncations.Load()
 	l.mu.Unlock()
 	txns, err := l.loadAborts(seg)
+	l.checkFilesAfter(err)
 	l.mu.Lock()
 	if seg.dropped || seg.abortsInMemory() || errors.Is(err, errReplaced) || l.truncations.Load() != truncations {
 		return nil

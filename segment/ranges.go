@@ -67,6 +67,7 @@ func readRangesAt(ranges []Range, b []byte, pos int, block bool) error {
 				err = fmt.Errorf("unexpected end of file: %w", ErrCorrupt)
 			}
 			if err != nil {
+				r.Ref.(*filecache.File).Unreadable()
 				return fmt.Errorf("read %d bytes at %d: %w", n, r.Off+int64(pos), err)
 			}
 		}

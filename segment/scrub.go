@@ -178,6 +178,11 @@ func (l *Log) sealedSegments() (out []*segment) {
 
 // scrub verifies one segment and publishes its corrupt ranges. It returns false if the log dir is closing.
 func (s *scrubber) scrub(l *Log, seg *segment) bool {
+	l.checkFile(seg)
+	if seg.openFailure.Load() != nil {
+		seg.allowScrubRetry()
+		return s.ctx.Err() == nil
+	}
 	pass, err := l.openScrub(seg, s.pace)
 	if err != nil {
 		s.dir.log.Error("failed to open segment for scrubbing", "file", seg.path+logSuffix, "err", err)

@@ -93,14 +93,14 @@ func (l *Log) stillSealedLocked(seg *segment, size int64) bool {
 }
 
 // publishCorruptRanges makes the ranges known to readers. It returns false, and discards them, if the segment was
-// truncated or deleted during the scrub.
+// truncated, deleted or lost during the scrub.
 func (l *Log) publishCorruptRanges(seg *segment, size int64, found []badRange) bool {
 	if len(found) == 0 {
 		return true
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.stillSealedLocked(seg, size) {
+	if !l.stillSealedLocked(seg, size) || seg.openFailure.Load() != nil {
 		return false
 	}
 	seg.addBadRanges(found...)

@@ -86,6 +86,8 @@ type segment struct {
 	// suspect is set if the segment was corrupt before this start, or a read has failed. A scrub finds the ranges.
 	suspect, scrubRequested atomic.Bool
 	corruptionLogged        atomic.Bool
+	// openFailure is set while the file cannot be opened (segment_unopenable.go). Written with openMu held.
+	openFailure atomic.Pointer[openFailure]
 	// endUnverified is set if the segment was opened without being read. If files were lost, there may be a gap
 	// between its last batch and the next segment.
 	endUnverified bool

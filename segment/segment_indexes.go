@@ -244,6 +244,16 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 	if !block {
 		return nil, ErrWouldBlock
 	}
+	x, err := l.loadIndexes(seg, sealed)
+	l.checkFilesAfter(err)
+	if isPersistent(err) && seg.openFailure.Load() != nil {
+		return nil, nil // a lookup meets the corrupt range
+	}
+	return x, err
+}
+
+// loadIndexes opens the indexes of a sealed or idle segment, or else rebuilds them. It returns nil if they cannot be built.
+func (l *Log) loadIndexes(seg *segment, sealed bool) (*indexes, error) {
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	if x := seg.indexes.Load(); x != nil {
@@ -259,6 +269,9 @@ func (l *Log) indexesOf(seg *segment, block bool) (*indexes, error) {
 	}
 	if err == nil && l.lacksEntries(seg, x) {
 		err = errors.New("index has no entries")
+	}
+	if err != nil && seg.openFailure.Load() != nil {
+		return nil, nil
 	}
 	if err != nil {
 		if !l.dir.space.Released() { // on a full disk this could repeat for every lookup

@@ -92,6 +92,7 @@ func (l *Log) installRebuilt(seg *segment, path string) error {
 	}
 	rename := func() error {
 		for _, suffix := range []string{offsetSuffix, timeSuffix} {
+			removeDirectory(l.dir.disk, path+suffix)
 			if err := l.dir.disk.Rename(path+suffix+rebuiltSuffix, path+suffix); err != nil {
 				return fmt.Errorf("rebuild index: %w", err)
 			}
@@ -128,8 +129,8 @@ func (s *segment) forEachValid(sc *scan.Scanner, f func(b batch.Batch, pos int64
 	return v.Run()
 }
 
-// ReadGood is like ReadBatches, but skips corrupt ranges of any kind. It reads the segment files, after waiting for the
-// write-back of all committed data.
+// ReadGood is like ReadBatches, but skips corrupt ranges of any kind and lost files. It reads the segment files, after
+// waiting for the write-back of all committed data.
 func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 	l.mu.Lock()
 	l.awaitWriteback()
@@ -138,6 +139,10 @@ func (l *Log) ReadGood(offset, upTo int64, f func(batch.Batch) error) error {
 	for _, seg := range segments {
 		scan, file, err := l.scanFile(seg)
 		if err != nil {
+			l.checkFilesAfter(err)
+			if failure := seg.openFailure.Load(); failure != nil && failure.lost() {
+				continue
+			}
 			return err
 		}
 		var failed error

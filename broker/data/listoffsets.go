@@ -140,11 +140,12 @@ func (s *Service) searchTimestamp(p *replication.Partition, req *kmsg.ListOffset
 		return noOffset, kerr.RequestTimedOut
 	}
 	if timestamp != maxTimestamp {
-		return p.Log().OffsetForTimestamp(timestamp)
+		found, err := p.Log().OffsetForTimestamp(timestamp)
+		return found, p.ReadError(err)
 	}
 	found, err := p.Log().MaxTimestamp()
 	if err != nil || found.Offset < p.HighWatermark() || req.ReplicaID == debuggingReplica {
-		return found, err
+		return found, p.ReadError(err)
 	}
 	// The record with the largest timestamp is often still being written. Without the wait, a busy partition would
 	// appear to have no such record.

@@ -74,7 +74,7 @@ func (c *Cache) Adopt(fd int) *File {
 
 // Open opens path for reading, even beyond the hard limit. The caller holds the only reference.
 func (c *Cache) Open(path string) (*File, error) {
-	fd, err := vfs.Open(path, unix.O_RDONLY)
+	fd, err := vfs.OpenToRead(path)
 	if err != nil {
 		return nil, err
 	}

@@ -78,7 +78,7 @@ func (f *File) WithFd(use func(fd int)) {
 // Device returns a comparable value that identifies the log dir of the file.
 func (f *File) Device() any { return f.cache }
 
-// Unreadable records that the disk failed to read a part of the file.
+// Unreadable records that the disk failed to read a part of the file, or that the file ends too early.
 func (f *File) Unreadable() { f.unreadable.Store(true) }
 
 // TakeUnreadable reports whether Unreadable was called since the last call of TakeUnreadable.
@@ -94,8 +94,18 @@ func (f *File) MarkStable(n int64) {
 	}
 }
 
-// Load brings n bytes at off into the page cache. It returns only I/O errors.
-func (f *File) Load(off int64, n int) error { return f.cache.loader.Load(f, off, n, f.stable.Load()) }
+// Load brings n bytes at off into the page cache. It returns only I/O errors. A file that was cut short becomes
+// Unreadable.
+func (f *File) Load(off int64, n int) error {
+	stable := f.stable.Load()
+	f.WithFd(func(fd int) {
+		var st unix.Stat_t
+		if unix.Fstat(fd, &st) == nil && st.Size < min(off+int64(n), stable) {
+			f.Unreadable()
+		}
+	})
+	return f.cache.loader.Load(f, off, n, stable)
+}
 
 // Prefetch starts to load the bytes from off on in the background, unless they are cached or the disk is busy with other
 // prefetches. It does not block.

@@ -101,6 +101,19 @@ func Open(path string, flags int) (fd int, err error) {
 	return fd, nil
 }
 
+// OpenToRead is Open for reading only. It refuses a directory, which would otherwise fail only when it is read.
+func OpenToRead(path string) (fd int, err error) {
+	if fd, err = Open(path, unix.O_RDONLY); err != nil {
+		return -1, err
+	}
+	var st unix.Stat_t
+	if unix.Fstat(fd, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR {
+		unix.Close(fd)
+		return -1, &os.PathError{Op: "open", Path: path, Err: unix.EISDIR}
+	}
+	return fd, nil
+}
+
 // IsNoSpace reports whether err comes from a full disk or an exhausted quota.
 func IsNoSpace(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 

@@ -1,0 +1,75 @@
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/client/health"
+)
+
+func TestALeaderRepairsASegmentThatIsRemovedWhileItRuns(t *testing.T) {
+	t.Parallel()
+	values := largeValues(7, "k")
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll, "segment.bytes", smallestSegmentBytes)
+	leader := c.Node(1)
+	leader.produce("t", values...)
+	for _, n := range c.Brokers { // closes the files, and returns the leadership to node 1
+		c.Stop(n)
+		c.Start(n)
+		c.AwaitISR("t", 0, 1, 2, 3)
+	}
+	c.awaitLeader("t", 1)
+	must(t, os.Remove(leader.segmentWith("t", values[3])))
+	if got := c.consume(len(values)); len(got) != len(values) {
+		t.Fatalf("consumed %d records", len(got))
+	}
+	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
+	leader.awaitRepaired(values[3])
+	c.AwaitISR("t", 0, 1, 2, 3)
+	c.wantValues("t", 0, values...)
+}
+
+func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(path string, size int64) error{
+		"removed":   func(path string, _ int64) error { return os.Remove(path) },
+		"cut short": func(path string, size int64) error { return os.Truncate(path, size-100) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			values := largeValues(7, "k")
+			c := Start(t, Options{Single: true})
+			c.CreateTopic("t", [][]int32{{1}}, "segment.bytes", smallestSegmentBytes)
+			n := c.Node(1)
+			n.produce("t", values...)
+			c.Stop(n)
+			c.Start(n)
+			c.awaitLeader("t", 1)
+			path := n.segmentWith("t", values[3])
+			info, err := os.Stat(path)
+			must(t, err)
+			must(t, lose(path, info.Size()))
+			client := c.Client(kgo.ConsumeTopics("t"))
+			defer client.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+			defer cancel()
+			for err == nil {
+				err = client.PollFetches(ctx).Err()
+			}
+			if !errors.Is(err, kerr.CorruptMessage) {
+				t.Fatalf("the consumer gets %v", err)
+			}
+			if !bytes.Contains(n.fetch(fetchRequest("t", 6)).RecordBatches, []byte(values[6])) {
+				t.Error("the last record is not served")
+			}
+			n.awaitHealth(func(h *health.Report) []string { return h.Problems }, "t-0 are corrupt")
+		})
+	}
+}

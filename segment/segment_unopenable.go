@@ -1,0 +1,146 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"millrace/segment/vfs"
+)
+
+// The file of a sealed segment is opened on demand, and may have been removed or become unreadable since the start. The
+// whole segment is then one corrupt range, so that it is reported and repaired like any other. That ends with a patch or a
+// truncation, or when the file can be opened again.
+
+// reopenInterval is the time between two attempts to open such a file.
+const reopenInterval = time.Second
+
+// openFailure says why the file of a sealed segment cannot be opened.
+type openFailure struct {
+	err    error
+	ranges []badRange // the corrupt ranges that were known before
+}
+
+// lost reports whether the file no longer exists. Otherwise its records may become readable again, so readers get err
+// instead of ErrCorrupt, and do not give them up.
+func (f *openFailure) lost() bool {
+	return errors.Is(f.err, fs.ErrNotExist) || errors.Is(f.err, unix.EISDIR)
+}
+
+// persistentErrors come from the state of a file or its disk. A lack of descriptors or memory is not among them.
+var persistentErrors = []error{
+	unix.ENOENT, unix.EISDIR, unix.ENOTDIR, unix.ELOOP, unix.EACCES, unix.EPERM, unix.EIO, unix.EUCLEAN, unix.EBADMSG, unix.ESTALE,
+}
+
+func isPersistent(err error) bool {
+	return err != nil && slices.ContainsFunc(persistentErrors, func(e error) bool { return errors.Is(err, e) })
+}
+
+// checkFilesAfter looks for segments that cannot be opened, if err may come from one. It checks all of them, because files
+// are often lost together and a repair reads the others. It waits for the disk. Neither Log.mu nor an openMu may be held.
+func (l *Log) checkFilesAfter(err error) {
+	if !isPersistent(err) {
+		return
+	}
+	l.mu.Lock()
+	segments := slices.Clone(l.segments)
+	l.mu.Unlock()
+	for _, seg := range segments {
+		l.checkFile(seg)
+	}
+}
+
+// checkFile opens the file of a sealed or idle segment, and records the outcome. The broker's own removals are not taken
+// for a loss: compaction holds openMu while it renames files, and all others first drop the segment or close the log.
+func (l *Log) checkFile(seg *segment) {
+	seg.openMu.Lock()
+	defer seg.openMu.Unlock()
+	l.mu.Lock()
+	stored := l.isStored(seg)
+	l.mu.Unlock()
+	if !stored || seg.checkPathValid() != nil {
+		return
+	}
+	fd, err := vfs.OpenToRead(seg.path + logSuffix)
+	if err == nil {
+		unix.Close(fd)
+	}
+	l.checkDirectoryExists(err)
+	if err != nil && (!isPersistent(err) || !l.dir.diskReadable()) {
+		return // the next write reports a disk that is unreadable as a whole
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch failure := seg.openFailure.Load(); {
+	case !l.isStored(seg):
+	case err != nil && seg.idle():
+		l.dir.failSoon(err) // as for an active segment; see checkFilesExist
+	case err != nil && failure == nil:
+		l.noteOpenFailure(seg, err)
+	case err != nil:
+		seg.openFailure.Store(&openFailure{err, failure.ranges})
+	case failure != nil:
+		l.dir.log.Info("a segment file can be opened again", "file", seg.path+logSuffix)
+		seg.suspect.Store(true) // it may be another file
+		seg.scrubbed.Store(&failure.ranges)
+		seg.openFailure.Store(nil)
+		l.forgetCachedAborts()
+		l.dir.scrubber.suspect(l, seg)
+	}
+}
+
+// isStored reports whether seg is a part of the log that is read from a file which is opened on demand. Log.mu must be held.
+func (l *Log) isStored(seg *segment) bool {
+	return l.canModify() && !seg.dropped && seg.named && (seg.sealed() && seg.size > 0 || seg.idle())
+}
+
+// noteOpenFailure makes the whole segment a corrupt range. seg.openMu and Log.mu must be held.
+func (l *Log) noteOpenFailure(seg *segment, err error) {
+	seg.openFailure.Store(&openFailure{err, seg.badRanges()})
+	seg.scrubbed.Store(&[]badRange{{To: seg.size, FromOffset: seg.baseOffset, ToOffset: seg.nextOffset}})
+	l.noteCorruption()
+	l.dir.stats.corruptRanges.Add(1)
+	l.dir.log.Error("failed to open a segment file; it counts as a corrupt range, and reads of its offsets will fail",
+		"file", seg.path+logSuffix, "from_offset", seg.baseOffset, "to_offset", seg.nextOffset, "err", err)
+	l.reopenLater(seg)
+}
+
+// reopenLater checks the file periodically, while it cannot be opened and is a part of the log.
+func (l *Log) reopenLater(seg *segment) {
+	time.AfterFunc(reopenInterval, func() {
+		l.checkFile(seg)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if seg.openFailure.Load() != nil && !l.lifecycle.closed() && slices.Contains(l.segments, seg) {
+			l.reopenLater(seg)
+		}
+	})
+}
+
+// restoreFile durably gives a segment that cannot be opened a new file with all of its batches. seg.openMu must be held.
+func (l *Log) restoreFile(seg *segment, batches []byte) error {
+	// The transaction index may be lost too, which would pass for no aborted transactions. An empty checksum has it rebuilt.
+	if _, err := os.Lstat(seg.path + txnChecksumSuffix); err != nil {
+		if err := vfs.WriteAtomic(l.dir.disk, seg.path+txnChecksumSuffix, nil); err != nil {
+			return err
+		}
+	}
+	removeDirectory(l.dir.disk, seg.path+logSuffix)
+	if err := vfs.WriteAtomic(l.dir.disk, seg.path+logSuffix, batches); err != nil {
+		return err
+	}
+	seg.handle.Close()
+	seg.openFailure.Store(nil)
+	return nil
+}
+
+// removeDirectory removes an empty directory at the path of a file, because a rename cannot replace it.
+func removeDirectory(disk Disk, path string) {
+	if info, err := os.Lstat(path); err == nil && info.IsDir() {
+		_ = disk.Remove(path) // the rename reports the failure
+	}
+}
