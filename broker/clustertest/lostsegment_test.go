@@ -2,9 +2,8 @@ package clustertest
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,8 +26,8 @@ func TestALeaderRepairsASegmentThatIsRemovedWhileItRuns(t *testing.T) {
 	}
 	c.awaitLeader("t", 1)
 	must(t, os.Remove(leader.segmentWith("t", values[3])))
-	if got := c.consume(len(values)); len(got) != len(values) {
-		t.Fatalf("consumed %d records", len(got))
+	if !slices.Equal(c.consume(len(values)), values) {
+		t.Fatal("the consumer got other records")
 	}
 	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
 	leader.awaitRepaired(values[3])
@@ -45,7 +44,7 @@ func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			values := largeValues(7, "k")
-			c := Start(t, Options{Single: true})
+			c := Start(t, Options{Single: true, Props: map[string]string{"log.scrub.bytes.per.second": "0"}})
 			c.CreateTopic("t", [][]int32{{1}}, "segment.bytes", smallestSegmentBytes)
 			n := c.Node(1)
 			n.produce("t", values...)
@@ -58,18 +57,37 @@ func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
 			must(t, lose(path, info.Size()))
 			client := c.Client(kgo.ConsumeTopics("t"))
 			defer client.Close()
-			ctx, cancel := context.WithTimeout(t.Context(), Timeout)
-			defer cancel()
-			for err == nil {
-				err = client.PollFetches(ctx).Err()
-			}
-			if !errors.Is(err, kerr.CorruptMessage) {
-				t.Fatalf("the consumer gets %v", err)
-			}
+			go func() {
+				for !client.PollFetches(t.Context()).IsClientClosed() && t.Context().Err() == nil {
+				}
+			}()
+			n.awaitHealth(func(h *health.Report) []string { return h.Problems }, "t-0 are corrupt")
+			wantCode(t, "fetch", n.fetch(fetchRequest("t", 3)).ErrorCode, kerr.CorruptMessage)
 			if !bytes.Contains(n.fetch(fetchRequest("t", 6)).RecordBatches, []byte(values[6])) {
 				t.Error("the last record is not served")
 			}
-			n.awaitHealth(func(h *health.Report) []string { return h.Problems }, "t-0 are corrupt")
 		})
 	}
+}
+
+func TestALookupByTimeInALostSegmentIsRetriable(t *testing.T) {
+	t.Parallel()
+	values := largeValues(3, "k")
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1", "segment.bytes", smallestSegmentBytes)
+	leader := c.Node(1)
+	leader.produce("t", values...)
+	c.Stop(c.Node(2))
+	c.Stop(leader)
+	c.Start(leader)
+	c.Await("lookups are served", func() bool { return leader.listOffset("t", latest).ErrorCode == 0 })
+	must(t, os.Remove(leader.segmentWith("t", values[0])))
+	wantCode(t, "lookup", leader.listOffset("t", 0).ErrorCode, kerr.KafkaStorageError)
+	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
+	c.Start(c.Node(2))
+	leader.awaitRepaired(values[0])
+	c.Await("the lookup succeeds", func() bool {
+		found := leader.listOffset("t", 0)
+		return found.ErrorCode == 0 && found.Offset == 0
+	})
 }

@@ -48,6 +48,11 @@ func TestReadersDoNotNoticeCompaction(t *testing.T) {
 			}
 			readers.Go(func() {
 				for !stop.Load() {
+					h.log.ScrubAt(rand.Int64N(h.log.LogEndOffset() - 1))
+					if h.log.Corrupt() {
+						t.Error("a file that compaction has renamed counts as lost")
+						return
+					}
 					if _, err := h.log.OffsetForTimestamp(rand.Int64N(h.nowMs() + 10)); err != nil {
 						t.Errorf("look-up by time: %v", err)
 						return
