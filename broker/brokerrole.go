@@ -228,7 +228,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		ClusterTime:       b.clock.Now,
 		ExpiryMs:          b.expiryMs,
 	})
-	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b})
+	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b}, b.unreachableBrokers)
 	b.groups = group.New(group.Options{
 		Topics:   consumedTopics{b.internalTopics(), b.meta},
 		Image:    b.meta.Image,
@@ -298,6 +298,14 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 	b.replicas.FinishStartup()
 	b.lifecycle.Start()
 	return b.lifecycle.AwaitActive(ctx)
+}
+
+// unreachableBrokers returns the active brokers that do not answer this one.
+func (r *brokerRole) unreachableBrokers() []int32 {
+	if r.lifecycle == nil { // the start has failed while requests were waiting
+		return nil
+	}
+	return r.lifecycle.Unreachable()
 }
 
 // reportTopicsToGroups tells the group and share coordinators of the topics created or deleted between prev and next.

@@ -25,6 +25,8 @@ type Admin struct {
 	images  Images
 	creator TopicCreator
 	dirs    LogDirs
+	// unreachable returns the active brokers that do not answer this one.
+	unreachable func() []int32
 
 	// all caches the topic list of the last Metadata response for all topics.
 	all atomic.Pointer[allTopics]
@@ -32,9 +34,9 @@ type Admin struct {
 	recent atomic.Pointer[recentBrokers]
 }
 
-// New returns an Admin.
-func New(images Images, creator TopicCreator, dirs LogDirs) *Admin {
-	a := &Admin{images: images, creator: creator, dirs: dirs}
+// New returns an Admin. unreachable returns the active brokers that do not answer this one, and must not block.
+func New(images Images, creator TopicCreator, dirs LogDirs, unreachable func() []int32) *Admin {
+	a := &Admin{images: images, creator: creator, dirs: dirs, unreachable: unreachable}
 	a.recent.Store(&recentBrokers{})
 	return a
 }
@@ -110,10 +112,17 @@ func liveBrokers(im *meta.Image, l *server.Listener) []broker {
 
 // controllerID returns the broker that clients should send admin requests to, or -1. Clients cannot reach the real
 // controller, and any broker forwards to it. Kafka picks a random broker for each response. The lowest active one is
-// the same in the answers of all brokers, so clients see no change until it stops.
-func controllerID(live []broker) int32 {
+// the same in the answers of all brokers, so clients see no change until it stops. A broker that does not answer this
+// one is passed over: it stays active while it reaches the controller, even if it accepts no connections.
+func (a *Admin) controllerID(live []broker) int32 {
 	if len(live) == 0 {
 		return -1
+	}
+	unreachable := a.unreachable()
+	for _, b := range live {
+		if b.status == election.Active && !slices.Contains(unreachable, b.id) {
+			return b.id
+		}
 	}
 	return live[max(slices.IndexFunc(live, func(b broker) bool { return b.status == election.Active }), 0)].id
 }

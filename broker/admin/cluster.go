@@ -35,7 +35,7 @@ func (a *Admin) DescribeCluster(c server.Client, req *kmsg.DescribeClusterReques
 	}
 	resp.ClusterID = im.ClusterID
 	brokers := liveBrokers(im, c.Listener)
-	resp.ControllerID = controllerID(brokers)
+	resp.ControllerID = a.controllerID(brokers)
 	if req.IncludeFencedBrokers {
 		brokers = registeredBrokers(im, c.Listener)
 	}

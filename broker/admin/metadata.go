@@ -50,7 +50,7 @@ func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) (
 		resp.Brokers = append(resp.Brokers, out)
 	}
 	resp.ClusterID = &im.ClusterID
-	resp.ControllerID = controllerID(live)
+	resp.ControllerID = a.controllerID(live)
 	resp.AuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
 	switch {
 	case req.Topics == nil || req.Version == 0 && len(req.Topics) == 0:

@@ -221,7 +221,7 @@ func BenchmarkMetadataOfAllTopics(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	a := admin.New(store, nil, &bench{})
+	a := admin.New(store, nil, &bench{}, func() []int32 { return nil })
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 13
 	var buf []byte

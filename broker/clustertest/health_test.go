@@ -166,3 +166,23 @@ func TestAMoveThatWaitsSaysWhy(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUnreachableBrokerIsNotNamedAsTheController(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	awaitController := func(id int32) {
+		for _, n := range c.Brokers[1:] {
+			c.Await("the broker names the expected controller", func() bool {
+				metadata := n.Do(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
+				described := n.Do(&kmsg.DescribeClusterRequest{Version: 2, EndpointType: 1}).(*kmsg.DescribeClusterResponse)
+				return len(metadata.Brokers) == 3 && metadata.ControllerID == id && described.ControllerID == id
+			})
+		}
+	}
+	c.Cut(c.Node(1), c.Brokers...)
+	awaitController(2)
+	_, err := kadm.NewClient(c.Client(kgo.SeedBrokers(c.Node(3).Addr))).CreateTopic(t.Context(), 1, 1, nil, "t")
+	must(t, err)
+	c.Heal()
+	awaitController(1)
+}
