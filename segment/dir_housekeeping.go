@@ -2,6 +2,7 @@ package segment
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -30,6 +31,8 @@ type housekeeping struct {
 	retaining chan struct{}
 	// saving holds a value while offsets are being written to the checkpoint files.
 	saving chan struct{}
+
+	rechecks retentionRechecks
 
 	lastRetention, lastExpiry, lastCheckpoint, lastHighWatermarks time.Time
 }
@@ -101,6 +104,8 @@ func (h *housekeeping) tick(now time.Time) {
 	if retain {
 		h.retaining <- struct{}{}
 		go h.applyRetention(logs)
+	} else if interval > 0 && len(h.retaining) == 0 {
+		h.recheckRetention(now)
 	}
 	if len(h.saving) == 0 && h.dir.Err() == nil {
 		h.saving <- struct{}{}
@@ -114,6 +119,15 @@ func (h *housekeeping) saveOffsets(withHighWatermarks bool) {
 	defer func() { <-h.saving }()
 	if err := h.dir.saveOffsets(withHighWatermarks); err != nil && !IsTransient(err) {
 		h.dir.log.Warn("failed to write an offset checkpoint; retrying", "dir", h.dir.opts.Path, "err", err)
+	}
+}
+
+// recheckRetention starts a retention pass over the logs whose limits have recently changed. No pass may be running.
+func (h *housekeeping) recheckRetention(now time.Time) {
+	logs := slices.DeleteFunc(h.rechecks.takeDue(now), (*Log).isClosed)
+	if len(logs) > 0 {
+		h.retaining <- struct{}{}
+		go h.applyRetention(logs)
 	}
 }
 

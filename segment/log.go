@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"millrace/segment/epoch"
 	"millrace/segment/producer"
@@ -93,7 +94,8 @@ func (l *Log) sizeLocked() (n int64) {
 	return n
 }
 
-// SetConfig changes the configuration. The change applies from the next append.
+// SetConfig changes the configuration. The change applies from the next append. New retention limits are checked
+// within a second, unless the log dir has retention disabled.
 func (l *Log) SetConfig(c LogConfig) {
 	l.mu.Lock()
 	was, is := l.cfg.Durability, c.Durability
@@ -104,6 +106,9 @@ func (l *Log) SetConfig(c LogConfig) {
 	}
 	if l.async.unflushedRecords > 0 && c.FlushMs < l.cfg.FlushMs {
 		l.flushIn(0) // the new flush.ms may already have passed
+	}
+	if c.RetentionMs != l.cfg.RetentionMs || c.RetentionBytes != l.cfg.RetentionBytes || c.DeleteByRetention != l.cfg.DeleteByRetention {
+		l.dir.housekeeping.rechecks.add(l, time.Now())
 	}
 	l.cfg = c
 	l.producers.SetExpiration(c.ProducerExpirationMs)

@@ -100,3 +100,24 @@ func TestRetentionFreesFullDisksWithoutAController(t *testing.T) {
 		c.Await("the records are deleted", func() bool { return n.segmentWith("t", "expired") == "" && leader.logStart("t", 3) == 3 })
 	}
 }
+
+func TestLoweringRetentionFreesAFullFollowerAtOnce(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll)
+	leader, full := c.Node(1), c.Node(3)
+	value := strings.Repeat("x", 900<<10)
+	leader.produce("t", "expired"+value, value)
+	full.Disks[0].Full.Store(true)
+	c.Await("the follower is full", func() bool {
+		leader.tryProduce("t", 1, time.Second, value)
+		return full.Metric("log_no_space_total") > 0
+	})
+	// The last record is still too young at the first check.
+	results, err := kadm.NewClient(c.Client()).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("2000")}}, "t")
+	must(t, err)
+	must(t, results[0].Err)
+	for _, n := range c.Brokers {
+		c.Await("the records are deleted", func() bool { return n.segmentWith("t", "expired") == "" })
+	}
+}
