@@ -186,3 +186,21 @@ func TestAnUnreachableBrokerIsNotNamedAsTheController(t *testing.T) {
 	c.Heal()
 	awaitController(1)
 }
+
+func TestAFailureToCreateAnInternalTopicEndsWhenTheTopicExists(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{
+		"offsets.topic.replication.factor": "4", "transaction.state.log.replication.factor": "4",
+	}})
+	n := c.Node(1)
+	for keyType, topic := range []string{"__consumer_offsets", "__transaction_state"} {
+		n.Do(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "a", CoordinatorType: int8(keyType)})
+		n.awaitHealth(problems, topic+" could not be created")
+		c.CreateTopic(topic, [][]int32{{2, 3}})
+		h, err := health.Check(t.Context(), c.Client())
+		must(t, err)
+		if slices.ContainsFunc(h.Problems, func(p string) bool { return strings.Contains(p, "could not be created") }) {
+			t.Errorf("%s exists, but the problems are %q", topic, h.Problems)
+		}
+	}
+}

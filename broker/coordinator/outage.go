@@ -21,7 +21,8 @@ const creationFailurePeriod = time.Minute
 // Outages returns the current outages. It takes the lock of each shard.
 func (r *Runtime[M]) Outages() (outages []Outage) {
 	shards, failure := r.shards.Load().shards, r.creationFailure.Load()
-	if len(shards) == 0 && failure != nil && r.opts.Now().Sub(failure.at) < creationFailurePeriod {
+	_, exists := r.opts.Topics.TopicID(r.opts.Topic) // a broker that leads none of its partitions may have no shards yet
+	if !exists && failure != nil && r.opts.Now().Sub(failure.at) < creationFailurePeriod {
 		return []Outage{{r.opts.Topic, -1, failure.err}}
 	}
 	for _, sh := range shards {
