@@ -23,15 +23,19 @@ func (b *Broker) checkDirs(l *condition.List) {
 		l.Add(condition.New(condition.Problem, condition.DirOffline, "log dir %s is offline (%v); repair or replace its disk, and restart the node", path, err).About(path))
 	}
 	for _, d := range b.dirs {
+		left, hasSpace := d.HasSpaceAgain()
 		switch path := d.Path(); {
 		case d.Err() != nil:
 			offline(path, d.Err())
 		case d.Stalled():
 			l.Add(condition.New(condition.Unready, condition.DirStalled, "log dir %s is stalled: its disk completes no operations; check the disk", path).About(path))
-		case d.Full():
+		case d.Full() && !hasSpace:
 			l.Add(condition.New(condition.Problem, condition.DirFull, "log dir %s is full: it has refused a write within the last minute; trim topics or add space", path).About(path))
 		case d.Slow():
 			l.Add(condition.New(condition.Problem, condition.DirSlow, "log dir %s is slow: its disk completes no write for most of the time; check the disk", path).About(path))
+		case hasSpace:
+			l.Add(condition.New(condition.Warning, condition.DirFull,
+				"log dir %s was full and has space again; wait %v, until elections and moves stop avoiding it", path, left.Truncate(time.Second)+time.Second).About(path))
 		}
 	}
 	for _, d := range b.lost {

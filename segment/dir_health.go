@@ -180,6 +180,30 @@ func (d *Dir) Full() bool {
 	return at != nil && time.Since(*at) < fullPeriod
 }
 
+// spaceAgainAfter is how long a log dir must have refused nothing before its free space is believed. Clients and
+// followers repeat a refused write sooner.
+const spaceAgainAfter = 5 * time.Second
+
+// HasSpaceAgain reports whether a log dir that is still Full appears to have space, and for how much longer it will
+// count as full. It does not block.
+func (d *Dir) HasSpaceAgain() (left time.Duration, ok bool) {
+	at := d.stats.lastNoSpace.Load()
+	if at == nil || at != d.stats.spaceSince.Load() {
+		return 0, false
+	}
+	left = fullPeriod - time.Since(*at)
+	return left, left > 0
+}
+
+// checkSpaceAgain examines the file system for HasSpaceAgain. Housekeeping calls it every second.
+func (d *Dir) checkSpaceAgain() {
+	at := d.stats.lastNoSpace.Load()
+	if !d.Full() || at == nil || time.Since(*at) < spaceAgainAfter || !d.space.Ample() {
+		at = nil
+	}
+	d.stats.spaceSince.Store(at)
+}
+
 func (d *Dir) noteFull() {
 	now := time.Now()
 	d.stats.lastNoSpace.Store(&now)

@@ -82,6 +82,7 @@ func (h *housekeeping) tick(now time.Time) {
 	}
 	h.dir.segmentCreator.retry()
 	h.dir.space.Restore()
+	h.dir.checkSpaceAgain()
 	h.dir.pool.Trim(hotTailTimeout)
 	h.dir.checkStall()
 	checkpoint := due(&h.lastCheckpoint, now, checkpointInterval)

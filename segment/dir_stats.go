@@ -34,6 +34,7 @@ type dirStats struct {
 	inFlight                                 atomic.Int64
 	segmentsCreated, rolls, idleCloses       atomic.Int64
 	lastNoSpace                              atomic.Pointer[time.Time] // see Dir.Full
+	spaceSince                               atomic.Pointer[time.Time] // lastNoSpace, if space was seen since then
 	segmentsDeleted, noSpace, queueFull      atomic.Int64
 	slabReadBytes, fileReadBytes             atomic.Int64
 	corruptReads, corruptRanges              atomic.Int64

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -119,5 +120,21 @@ func TestLoweringRetentionFreesAFullFollowerAtOnce(t *testing.T) {
 	must(t, results[0].Err)
 	for _, n := range c.Brokers {
 		c.Await("the records are deleted", func() bool { return n.segmentWith("t", "expired") == "" })
+	}
+}
+
+func TestALogDirWithSpaceAgainIsOnlyAWarning(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Single: true})
+	c.CreateTopic("t", [][]int32{{1}})
+	n, value := c.Node(1), strings.Repeat("x", 900<<10)
+	n.produce("t", "first")
+	n.Disks[0].Full.Store(true)
+	c.Await("a record is refused", func() bool { return n.tryProduce("t", -1, time.Second, value) == kerr.KafkaStorageError.Code })
+	n.awaitHealth(problems, "is full", "add space")
+	n.Disks[0].Full.Store(false)
+	h := n.awaitHealth(warnings, n.Dirs[0], "has space again")
+	if slices.ContainsFunc(h.Problems, func(p string) bool { return strings.Contains(p, "is full") }) || h.Disks[0].State == "full" {
+		t.Errorf("the report is %+v", h)
 	}
 }

@@ -37,6 +37,7 @@ func (n *Node) awaitHealth(list func(*health.Report) []string, parts ...string) 
 }
 
 func problems(h *health.Report) []string { return h.Problems }
+func warnings(h *health.Report) []string { return h.Warnings }
 func waits(h *health.Report) []string    { return h.Waits }
 
 func TestEveryBrokerNamesAFaultyDisk(t *testing.T) {

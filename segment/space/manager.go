@@ -21,6 +21,8 @@ const (
 	reserveBytes = 4 << 20
 	// optionalBytes is the part of the released reserve that optional files may take (see CanSpare).
 	optionalBytes = 1 << 20
+	// ampleInodes is enough for the files of a few new logs.
+	ampleInodes = 32
 )
 
 // Priority says how much of the released reserve an allocation may use.
@@ -145,6 +147,15 @@ func (m *Manager) CanSpare(n int64) bool {
 func (m *Manager) Low() bool {
 	free, ok := m.freeBytes()
 	return m.released.Load() || !ok || free < reserveBytes
+}
+
+// Ample reports whether space is not Low, no allocations are paused, and the file system has free inodes.
+func (m *Manager) Ample() bool {
+	var st unix.Statfs_t
+	if m.Low() || m.paused.Load() || unix.Statfs(m.dir, &st) != nil {
+		return false
+	}
+	return st.Files == 0 || st.Ffree >= ampleInodes // some file systems have no limit
 }
 
 // leaves reports whether allocating n bytes would leave rest bytes free. It assumes so if the free space is unknown.

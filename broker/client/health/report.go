@@ -233,7 +233,9 @@ func (h *Report) addDisk(broker int32, d kmsg.DescribeLogDirsResponseDir, condit
 		}
 	}
 	has := func(kind condition.Kind) bool {
-		return slices.ContainsFunc(conditions, func(c condition.Condition) bool { return c.Kind == kind && c.Subject == d.Dir })
+		return slices.ContainsFunc(conditions, func(c condition.Condition) bool {
+			return c.Kind == kind && c.Subject == d.Dir && c.Severity != condition.Warning
+		})
 	}
 	switch {
 	case d.ErrorCode != 0 || has(condition.DirOffline):
