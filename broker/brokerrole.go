@@ -74,6 +74,7 @@ type brokerRole struct {
 func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart) error {
 	image := b.meta.Image()
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
+	b.warnOfEmptiedDirs(image)
 	doubt := b.metadataDoubt()
 	if err := b.loadReplicas(image, doubt, o.Starting); err != nil {
 		return err

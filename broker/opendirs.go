@@ -271,3 +271,31 @@ func (b *Broker) formerID(d *segment.Dir, im *meta.Image) (former meta.ID) {
 	}
 	return former
 }
+
+// warnOfEmptiedDirs warns if new log dirs have taken the place of some that the metadata knows. The node cannot tell a
+// replaced disk from one that is not mounted.
+func (b *Broker) warnOfEmptiedDirs(im *meta.Image) {
+	self, _ := im.Broker(im.NodeID)
+	missing := map[meta.ID]bool{}
+	for _, id := range self.LogDirs {
+		missing[id] = true
+	}
+	for _, t := range im.Topics() { // a log dir that has failed is no longer in the registration
+		for i := range t.Partitions {
+			missing[t.Partitions[i].Directory(im.NodeID)] = true
+		}
+	}
+	delete(missing, meta.ID{})
+	var empty []string
+	for _, d := range b.dirs {
+		id, _ := meta.ParseID(d.ID())
+		if !missing[id] {
+			empty = append(empty, d.Path())
+		}
+		delete(missing, id)
+	}
+	if len(empty) > 0 && len(missing) > len(b.lost) {
+		b.log.Warn("log dirs were empty although the cluster knows this node; unless a disk was replaced, stop the node and check that the disks are mounted",
+			"dirs", strings.Join(empty, ","))
+	}
+}

@@ -450,3 +450,20 @@ func TestDrainedFirstNodeSaysSoAtItsNextStart(t *testing.T) {
 	c.Start(first)
 	c.CreateTopic("t", [][]int32{{1, 2}})
 }
+
+func TestNodeWarnsOfALogDirThatHasBecomeEmpty(t *testing.T) {
+	t.Parallel()
+	const warning = "check that the disks are mounted"
+	c := clustertest.Start(t, clustertest.Options{Controllers: 1})
+	c.CreateTopic("t", [][]int32{{1, 2, 3}})
+	wiped, extended := c.Node(2), c.Node(3)
+	c.Stop(wiped, extended)
+	wipe(t, wiped)
+	extended.Dirs = append(extended.Dirs, extended.Dirs[0]+"-new")
+	c.Start(wiped, extended)
+	for _, n := range c.Brokers {
+		if got := n.Logged("WARN", warning, n.Dirs[0]); got != (n == wiped) {
+			t.Errorf("node %d has warned: %v", n.ID, got)
+		}
+	}
+}
