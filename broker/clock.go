@@ -97,7 +97,8 @@ func checkClock(l *condition.List, s clock.Status) {
 	case clock.Wrong:
 		l.Add(condition.New(condition.Warning, condition.ClockWrong, "the system clock is off by %v, and is not used; correct it", s.Offset.Round(time.Second)))
 	case clock.Disputed:
-		l.Add(condition.New(condition.Warning, condition.ClockWrong, "the nodes' clocks differ, and no majority agrees; correct the wrong one"))
+		l.Add(condition.New(condition.Warning, condition.ClockWrong,
+			"the nodes' clocks differ, and no majority agrees; this one is %v from the time in use; correct the wrong ones", s.Offset.Round(time.Second)))
 	}
 }
 

@@ -205,3 +205,13 @@ func TestAFailureToCreateAnInternalTopicEndsWhenTheTopicExists(t *testing.T) {
 		}
 	}
 }
+
+func TestDisputedClocksAreReportedWithTheirOffsets(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{})
+	c.Node(1).SetClockOffset(-time.Hour)
+	c.Node(3).SetClockOffset(2 * time.Hour)
+	c.Start(c.Nodes...)
+	c.Node(2).awaitHealth(warnings, "broker 1", "no majority", "-1h0m0s")
+	c.Node(2).awaitHealth(warnings, "broker 3", "no majority", " 2h0m0s")
+}
