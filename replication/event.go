@@ -1,12 +1,14 @@
 package replication
 
 import (
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
 	"millrace/replication/election"
 	"millrace/replication/isr"
+	"millrace/segment"
 )
 
 // event holds the arguments of one call to the replica. Events are pooled, because a buffer of actions in each
@@ -100,14 +102,38 @@ func (p *Partition) carryOut(a *isr.Action, e *event) {
 
 func (p *Partition) beginEpoch(epoch int32) error {
 	log := p.Log()
-	if epoch <= log.LeaderEpoch() {
+	if epoch == log.LeaderEpoch() {
 		return nil
 	}
 	err := log.AssignLeaderEpoch(epoch)
-	if err != nil {
+	switch {
+	case errors.Is(err, segment.ErrNewerEpoch) && len(p.replica.State().Replicas) == 1:
+		p.waiters.callLater(func() { p.logFailure(slog.LevelError, "the only replica can be read but not written", err) })
+		return nil
+	case errors.Is(err, segment.ErrNewerEpoch):
+		p.waiters.callLater(func() { p.refuseToLead(err) })
+	case err != nil:
 		p.waiters.callLater(func() { p.logFailure(slog.LevelWarn, "failed to begin a leader epoch; retrying", err) })
 	}
 	return err
+}
+
+// refuseToLead takes the partition offline until it is opened again, so that the controller elects another replica.
+// During a Swap it does nothing, and the next attempt to begin the epoch calls it again. p.mu must not be held.
+func (p *Partition) refuseToLead(err error) {
+	p.mu.Lock()
+	defer p.unlock()
+	if p.life != running || p.swapping {
+		return
+	}
+	p.offlineErr.Store(&err)
+	p.stop(offline, err)
+	p.waiters.callLater(func() {
+		p.logFailure(slog.LevelError, "the replica cannot lead, and is offline until the broker restarts", err)
+	})
+	if notify := p.node.opts.OnFault; notify != nil {
+		p.waiters.callLater(notify)
+	}
 }
 
 func (p *Partition) setHighWatermark(offset int64) {

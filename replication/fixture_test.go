@@ -223,7 +223,10 @@ func (steadyCluster) Standing() isr.Standing                      { return isr.C
 
 // loneNode returns broker 1 of a cluster whose other brokers never connect.
 func loneNode(t testing.TB, o NodeOptions) *Node {
-	o.ID, o.Cluster, o.Logger = 1, steadyCluster{}, slog.New(slog.DiscardHandler)
+	o.ID, o.Cluster = 1, steadyCluster{}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
 	o.Dial = func(context.Context, int32, peer.Purpose) (*peer.Conn, error) { return nil, net.ErrClosed }
 	if o.Propose == nil {
 		o.Propose = func(election.Proposal) {}

@@ -32,8 +32,9 @@ type NodeOptions struct {
 	// Throttle, if set, returns the limits for a follower that is neither in the ISR nor about to join it, or false if
 	// there are none. It is called for each frame that such a follower gets on the catch-up connection.
 	Throttle func(id election.PartitionID, follower int32) (Throttle, bool)
-	// OnCorrupt, if set, is called when Partition.Corrupt has become true. It must not block.
-	OnCorrupt func()
+	// OnFault, if set, is called when Partition.Corrupt has become true, or an elected replica cannot lead. It must not
+	// block.
+	OnFault func()
 	// ReportFaults reports replicas to the controller, and returns when Update has been called with its decision.
 	ReportFaults func(context.Context, []election.ReplicaFault) error
 	// Compression is what this broker asks its leaders for; see stream.Options.

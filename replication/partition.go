@@ -23,7 +23,7 @@ type Partition struct {
 
 	// Written under mu; read by any goroutine.
 	log           atomic.Pointer[partitionLog] // replaced by a Swap
-	swapErr       atomic.Pointer[error]        // set when a Swap has left the partition without a usable log
+	offlineErr    atomic.Pointer[error]        // why the lifecycle is offline
 	status        atomic.Uint64                // see type status
 	highWatermark atomic.Int64
 	corrupt       atomic.Bool // the goroutine of repair.go is running
@@ -53,7 +53,7 @@ type lifecycle uint8
 const (
 	running   lifecycle = iota
 	logFailed           // a Swap may still replace the log
-	offline             // a Swap has failed
+	offline             // a Swap has failed, or the log is ahead of its leader epoch
 	closed              // Stop was called
 )
 
@@ -93,7 +93,7 @@ func (p *Partition) Log() *segment.Log { return p.log.Load().Log }
 
 // Err returns the reason why the partition can no longer be written, or nil.
 func (p *Partition) Err() error {
-	if err := p.swapErr.Load(); err != nil {
+	if err := p.offlineErr.Load(); err != nil {
 		return *err
 	}
 	return p.Log().Err()

@@ -57,7 +57,7 @@ func (p *Partition) startRepair() {
 		return
 	}
 	p.setCorruption(isr.Patching)
-	if notify := p.node.opts.OnCorrupt; notify != nil {
+	if notify := p.node.opts.OnFault; notify != nil {
 		p.waiters.callLater(notify)
 	}
 	go p.repair()

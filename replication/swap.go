@@ -86,7 +86,7 @@ func (s *Swap) end() {
 // Fail takes the partition offline until it is opened again. Use it when the valid log is unknown or cannot be opened.
 func (s *Swap) Fail(err error) {
 	s.p.mu.Lock()
-	s.p.swapErr.Store(&err)
+	s.p.offlineErr.Store(&err)
 	s.p.stop(offline, err)
 	s.end()
 }

@@ -36,6 +36,8 @@ var (
 	// ErrInvalidBatch means that the bytes given to Append are not exactly one batch, or that those given to
 	// AppendAsFollower are not whole batches in order.
 	ErrInvalidBatch = errors.New("invalid batch")
+	// ErrNewerEpoch means that a leader epoch cannot begin, because the log has records of a higher one.
+	ErrNewerEpoch = errors.New("the log is ahead of the leader epoch")
 
 	// ErrSegmentGone means that a segment was deleted, truncated or closed during its compaction.
 	ErrSegmentGone = errors.New("segment no longer exists")

@@ -122,13 +122,23 @@ func (l *Log) EpochForOffset(offset int64) int32 {
 
 // AssignLeaderEpoch starts a leader epoch at the log end offset, in memory. The epoch survives a crash once one of its
 // records does. AssignLeaderEpoch does not block, and returns ErrWouldBlock during Truncate and Restart.
+//
+// It replaces higher epochs without records, which no batch confirms. If a higher one has records, it returns
+// ErrNewerEpoch.
 func (l *Log) AssignLeaderEpoch(epoch int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.readable(false); err != nil {
 		return err
 	}
-	l.epochs.Assign(epoch, l.end.Load())
+	end := l.end.Load()
+	if last := l.epochs.At(end - 1); last > epoch && l.start.Load() < end {
+		return fmt.Errorf("begin leader epoch %d: %w: %s has records of leader epoch %d", epoch, ErrNewerEpoch, l.path, last)
+	}
+	if epoch < l.epochs.Latest() {
+		l.dropEpochsWithoutRecords()
+	}
+	l.epochs.Assign(epoch, end)
 	return nil
 }
 

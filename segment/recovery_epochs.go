@@ -9,10 +9,8 @@ import (
 )
 
 // leader-epoch-checkpoint has no room for a checksum, so recovery compares it with the batches at which epochs begin.
-
-// maxCheckedEpochs bounds the reads of that check. Replicas find where they diverge by the newest epochs. A wrong older entry
-// makes a replicated log corrupt when its batches are read (see hasOwnEpoch).
-const maxCheckedEpochs = 16
+// That is one lookup for each epoch that has records. An epoch that begins at the log end offset cannot be checked, so it
+// counts for nothing: elections use the epoch of the last record, and both a leader and a follower replace it.
 
 // checkEpochs rebuilds the leader epochs from the log if a batch contradicts them.
 func (l *Log) checkEpochs() error {
@@ -20,9 +18,8 @@ func (l *Log) checkEpochs() error {
 	if start >= end {
 		return nil
 	}
-	entries := l.epochs.Entries()
 	offsets := []int64{start, end - 1}
-	for _, e := range entries[max(len(entries)-maxCheckedEpochs, 0):] {
+	for _, e := range l.epochs.Entries() {
 		offsets = append(offsets, e.StartOffset-1, e.StartOffset)
 	}
 	offsets = slices.DeleteFunc(offsets, func(offset int64) bool { return offset < start || offset >= end })
@@ -66,7 +63,7 @@ func (l *Log) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 			if bad, ok := seg.badAt(pos); err != nil || b == nil || ok && pos >= bad.From {
 				break
 			}
-			if b.LastOffset() < offset {
+			if b.LastOffset() < offset || b.Count() == 0 { // after an empty batch, the next one is checked
 				pos, least = pos+int64(b.Size()), b.NextOffset()
 				continue
 			}

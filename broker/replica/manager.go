@@ -92,7 +92,7 @@ func New(o Options) *Manager {
 	}
 	o.Node.Cluster, o.Node.OnLeadership = &m.cluster, m.leadershipChanged
 	o.Node.Throttle = (&throttles{cluster: &m.cluster}).of
-	o.Node.OnCorrupt, o.Node.ReportFaults = m.faults.wake, o.Controller.ReportFaults
+	o.Node.OnFault, o.Node.ReportFaults = m.faults.wake, o.Controller.ReportFaults
 	m.node = replication.NewNode(o.Node)
 	m.placement.stalled = func(d *segment.Dir) bool { return m.queues[d].stalled() }
 	m.mover = newMover(o.Metadata, m.placement, m.assigner, o.Logger)

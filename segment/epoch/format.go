@@ -72,5 +72,10 @@ func parse(b []byte) (Cache, error) {
 	if len(c.entries) != header[1] {
 		return c, fmt.Errorf("found %d entries, expected %d", len(c.entries), header[1])
 	}
-	return c, nil
+	// No batch can confirm an epoch that ends where it begins, and a wrong one would hide that a follower has diverged.
+	var assigned Cache
+	for _, e := range c.entries {
+		assigned.Assign(e.Epoch, e.StartOffset)
+	}
+	return assigned, nil
 }
