@@ -59,7 +59,7 @@ func ReadTxns(path string, baseOffset int64) (Txns, error) {
 }
 
 // TxnChecksumSuffix takes the place of ".txnindex" in the name of the file with an index's Checksum. Kafka's format has no room
-// for one, and Kafka ignores the file. An empty index has neither file, so each of the two shows the loss of the other.
+// for one, and Kafka ignores the file. An empty index needs neither file, and each of the two shows the loss of the other.
 const TxnChecksumSuffix = ".txnsum"
 
 // ErrNoChecksum means that a transaction index is well-formed, but has no checksum file. Kafka may have written it.

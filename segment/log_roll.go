@@ -362,6 +362,7 @@ func (l *Log) createEmptyFile(seg *segment) error {
 // endSegment marks a segment as rolled, and schedules its sealing and a producer snapshot at its end.
 func (l *Log) endSegment(old *segment) {
 	old.setState(segmentRolled)
+	old.aborts.cached = len(old.aborts.txns) == 0 // readers need not wait for the snapshot that confirms it
 	l.checkpoint.bytesSinceSnapshot = 0
 	snapshot, at := l.producers.AppendSnapshot(nil), l.end.Load()
 	path := filepath.Join(l.path, baseName(at)+snapshotSuffix)

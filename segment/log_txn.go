@@ -17,7 +17,8 @@ import (
 // An aborted transaction belongs to the segment that holds its abort marker. An append only records it in memory. The
 // segment's .txnindex is replaced atomically before the recovery point passes the marker: when the segment is sealed,
 // at a checkpoint, and at close. Recovery therefore trusts the entries below the recovery point and rebuilds the
-// others. An index that does not match its checksum file is rebuilt when it is loaded (log_txn_rebuild.go).
+// others. An index that does not match its checksum file is rebuilt when it is loaded (log_txn_rebuild.go). So is a
+// missing one, if the producer state shows that the segment may hold an abort marker.
 
 // abortState is what a log as a whole knows about its aborted transactions.
 type abortState struct {

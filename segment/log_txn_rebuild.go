@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
 	"millrace/index"
 	"millrace/segment/batch"
 	"millrace/segment/producer"
+	"millrace/segment/vfs"
 )
 
 // undecided is the LastStableOffset of an index entry that stands for transactions whose outcome is unknown, because
@@ -54,18 +56,24 @@ func (l *Log) producersAt(snapshots []int64, first, offset int64) (*producer.Sta
 	return producer.New(expirationMs), first
 }
 
-// loadAborts returns the aborted transactions of a rolled segment. If its index does not match its checksum, they come
-// from the log. It returns errReplaced if the log has changed meanwhile. No lock may be held but abortState.loadMu.
+// loadAborts returns the aborted transactions of a rolled segment. If its index does not match its checksum, or may be
+// lost together with it, they come from the log. It returns errReplaced if the log has changed meanwhile. No lock may be
+// held but abortState.loadMu.
 func (l *Log) loadAborts(seg *segment) (index.Txns, error) {
 	var stored index.Txns
-	seg.openMu.Lock() // missing files mean no entries, so compaction must not be renaming them
+	seg.openMu.Lock() // compaction must not be renaming the files
 	cause := seg.checkPathValid()
 	if cause == nil {
 		stored, cause = index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
 	}
+	missing := false
+	if cause == nil && len(stored) == 0 {
+		_, err := os.Stat(seg.path + txnChecksumSuffix)
+		missing = err != nil
+	}
 	seg.openMu.Unlock()
 	unchecked := errors.Is(cause, index.ErrNoChecksum)
-	if !unchecked && !errors.Is(cause, index.ErrCorrupt) {
+	if !unchecked && !errors.Is(cause, index.ErrCorrupt) && !(missing && l.mayHaveAborts(seg)) {
 		return stored, cause
 	}
 	derived, complete, err := l.deriveAborts(seg)
@@ -74,6 +82,10 @@ func (l *Log) loadAborts(seg *segment) (index.Txns, error) {
 		return nil, err
 	case unchecked && !complete:
 		return stored, nil // the log cannot confirm it, and nothing speaks against it
+	case missing:
+		if len(derived) > 0 {
+			l.dir.log.Warn("transaction index is missing; rebuilt it from the log", "file", seg.path+txnSuffix)
+		}
 	case !unchecked || !slices.Equal(stored, derived):
 		l.dir.log.Warn("transaction index does not match its checksum; rebuilt it from the log", "file", seg.path+txnSuffix, "cause", cause)
 	}
@@ -81,6 +93,20 @@ func (l *Log) loadAborts(seg *segment) (index.Txns, error) {
 		l.storeRebuiltAborts(seg, derived)
 	}
 	return derived, nil
+}
+
+// mayHaveAborts reports whether a rolled segment may hold an abort marker, according to the current producer state and
+// to the snapshot at the segment's end. A log that has never had an abort needs no file for the answer.
+func (l *Log) mayHaveAborts(seg *segment) bool {
+	l.mu.Lock()
+	abortsEnd, next := l.producers.AbortsEnd(), seg.nextOffset
+	l.mu.Unlock()
+	if abortsEnd <= seg.baseOffset {
+		return false
+	}
+	atEnd := producer.New(0)
+	err := atEnd.ReadSnapshot(filepath.Join(l.path, baseName(next)+snapshotSuffix))
+	return err != nil || atEnd.AbortsEnd() > seg.baseOffset
 }
 
 // deriveAborts reads the aborted transactions of a rolled segment from the log. complete is false if it has skipped a
@@ -139,7 +165,8 @@ func (l *Log) deriveAborts(seg *segment) (txns index.Txns, complete bool, err er
 }
 
 // storeRebuiltAborts replaces the transaction index of a rolled segment. Like installRebuilt it is a file operation. After a
-// failure the index is rebuilt again when it is next loaded.
+// failure the index is rebuilt again when it is next loaded. An empty index is stored as a checksum alone, so that the
+// segment is not searched again.
 func (l *Log) storeRebuiltAborts(seg *segment, txns index.Txns) {
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
@@ -152,6 +179,9 @@ func (l *Log) storeRebuiltAborts(seg *segment, txns index.Txns) {
 	_ = l.runFileOp(func() error {
 		return l.withoutLock(func() error {
 			err := replaceTxnIndex(l.dir.disk, seg.path, txns)
+			if err == nil && len(txns) == 0 {
+				err = vfs.WriteAtomic(l.dir.disk, seg.path+txnChecksumSuffix, txns.Checksum())
+			}
 			if err != nil {
 				l.dir.log.Warn("failed to write a rebuilt transaction index", "file", seg.path+txnSuffix, "err", err)
 			}

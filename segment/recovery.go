@@ -26,6 +26,7 @@ type recoveryState struct {
 
 	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
 	abortsFrom    int64
+	unindexed     []*segment // recovered segments that begin below the recovery point, and have no transaction index
 
 	unread     bool // the replay of producer state has skipped a corrupt batch, first at offset unreadFrom
 	unreadFrom int64

@@ -76,7 +76,7 @@ func (l *Log) manifestEntry(deleting map[string]bool) *manifest.Entry {
 	}
 	s.NextOffset, s.BaseEpoch = last.nextOffset, last.baseEpoch
 	s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt = last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt
-	if l.producers.Len() > 0 {
+	if l.producers.Len() > 0 || l.producers.AbortsEnd() > 0 {
 		if s.Producers = l.producers.AppendSnapshot(nil); len(s.Producers) > maxManifestSnapshotBytes {
 			return nil
 		}

@@ -57,7 +57,7 @@ func (l *Log) recoverProducers(end int64) error {
 	now, highWatermark := l.dir.nowMs(), l.knownHighWatermark()
 	l.publishUnstable(highWatermark)
 	l.checkpoint.bytesSinceSnapshot = 0
-	return l.replayBatches(from, batchReplay{
+	err = l.replayBatches(from, batchReplay{
 		batch: func(b batch.Batch) {
 			l.checkpoint.bytesSinceSnapshot += int64(b.Size())
 			if b.HasProducer() {
@@ -69,6 +69,10 @@ func (l *Log) recoverProducers(end int64) error {
 		},
 		skipped: func(r skippedRange) { l.recovery.noteUnread(r.offset) },
 	})
+	if err != nil {
+		return err
+	}
+	return l.rebuildLostAborts(snapshots)
 }
 
 // isSegmentBase reports whether a segment begins at offset.

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"slices"
 
 	"millrace/index"
 	"millrace/segment/batch"
@@ -44,7 +45,25 @@ func (r *segmentRecovery) loadAborts() error {
 	}
 	trusted := txns.Below(min(r.recoveryPoint, seg.nextOffset))
 	seg.aborts = segmentAborts{txns: trusted, dirty: len(trusted) < len(txns)}
+	if len(txns) == 0 && seg.baseOffset < r.recoveryPoint {
+		r.log.recovery.unindexed = append(r.log.recovery.unindexed, seg)
+	}
 	return err
+}
+
+// rebuildLostAborts derives the aborted transactions of the recovered segments without an index, if the recovered
+// producer state shows that they may have had one.
+func (l *Log) rebuildLostAborts(snapshots []int64) error {
+	lost := slices.DeleteFunc(l.recovery.unindexed, func(s *segment) bool { return s.baseOffset >= l.producers.AbortsEnd() })
+	l.recovery.unindexed = nil
+	if len(lost) == 0 {
+		return nil
+	}
+	for _, s := range lost {
+		s.aborts.txns = nil // rebuildAborts adds entries only at the end
+		l.recovery.replayAbortsFrom(s.baseOffset)
+	}
+	return l.rebuildAborts(snapshots)
 }
 
 // rebuildAborts adds the aborted transactions that the recovered segments lack. It replays a producer state of its own,

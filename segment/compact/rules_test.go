@@ -305,10 +305,10 @@ func TestAbortedDataIsNotBroughtToLifeByALostIndex(t *testing.T) {
 	h.append(h.parse("a=1", as(1, 0, true)))
 	h.append(h.marker(1, false))
 	h.roll(h.parse("z=1"))
-	for _, name := range append(h.files(".txnindex"), h.files(".txnsum")...) { // with one of them left, the index is rebuilt
-		if err := os.Remove(filepath.Join(h.opts.Path, "t-0", name)); err != nil {
-			t.Fatal(err)
-		}
+	// With the checksum of an empty index, the loss is not noticed and the index is not rebuilt.
+	path := filepath.Join(h.opts.Path, "t-0", "00000000000000000000")
+	if err := errors.Join(os.Remove(path+".txnindex"), os.WriteFile(path+".txnsum", []byte("0 00000000\n"), 0o644)); err != nil {
+		t.Fatal(err)
 	}
 	if _, err := h.pass(); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("pass: %v", err)

@@ -41,7 +41,7 @@ type Entry struct {
 	DirMtimeNs      int64 // modification time of the directory at shutdown
 	MetadataMtimeNs int64 // modification time of partition.metadata when it was last read or written
 	Epochs          []epoch.Entry
-	Producers       []byte // producer snapshot at the log end offset; empty if there are no producers
+	Producers       []byte // producer snapshot at the log end offset; empty if there are no producers and no aborts
 	Segments        []Segment
 
 	// Of the last segment.

@@ -29,8 +29,9 @@
 //	"MRPS" | version int16 (1) | for each producer, in the same order
 //	    lastAppendMs int64 | older int8 (0 to 4) | older x, oldest first
 //	        lastSequence int32 | lastOffset int64 | offsetDelta int32 | timestamp int64
-//	up to the end of the file, the transactions whose marker was not below the high watermark
+//	the transactions whose marker was not below the high watermark
 //	    firstOffset int64 | markerOffset int64
+//	abortsEnd int64, if the log has had transactions; see State.AbortsEnd
 //
 // Kafka keeps only the newest batch of each producer across a restart, and then refuses the retry of an older batch
 // with OUT_OF_ORDER_SEQUENCE_NUMBER. The Millrace section keeps all five. It also stores the broker's time of the last

@@ -28,9 +28,10 @@ const (
 	sectionProducer  = 9
 	sectionBatch     = 24
 	sectionEnded     = 16
+	sectionAbortsEnd = 8 // less than sectionEnded, so older versions ignore it
 
 	maxSnapshotBytes = snapshotHeader + sectionHeader +
-		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch) + maxEnded*sectionEnded
+		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch) + maxEnded*sectionEnded + sectionAbortsEnd
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -81,6 +82,9 @@ func (s *State) AppendSnapshot(dst []byte) []byte {
 	for _, t := range s.ended {
 		dst = be.AppendUint64(dst, uint64(t.firstOffset))
 		dst = be.AppendUint64(dst, uint64(t.markerOffset))
+	}
+	if s.abortsEnd > 0 || s.UsesTxns() {
+		dst = be.AppendUint64(dst, uint64(s.abortsEnd))
 	}
 	crc := crc32.Checksum(dst[start+snapshotCountPos:], castagnoli)
 	be.PutUint32(dst[start+snapshotCRCPos:], crc)
@@ -183,6 +187,14 @@ func (s *State) DecodeSnapshot(b []byte) error {
 	s.replace(list, seen)
 	for ; len(rest) >= sectionEnded && len(s.ended) < maxEnded; rest = rest[sectionEnded:] {
 		s.ended = append(s.ended, endedTxn{int64(be.Uint64(rest)), int64(be.Uint64(rest[8:]))})
+	}
+	switch {
+	case len(rest) == sectionAbortsEnd:
+		s.abortsEnd = max(int64(be.Uint64(rest)), 0)
+	case s.UsesTxns():
+		s.abortsEnd = abortsUnknown
+	default:
+		s.abortsEnd = 0
 	}
 	return nil
 }

@@ -82,6 +82,11 @@ func TestSnapshotBytesStay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := New(1000).DecodeSnapshot(want); err != nil {
+		t.Error(err)
+	}
+	want = binary.BigEndian.AppendUint64(want, 17) // the end of the aborts, which was added later
+	fixCRC(want)
 	if got := example(t).AppendSnapshot(nil); !bytes.Equal(got, want) {
 		t.Errorf("snapshot is\n%x\nwant\n%x", got, want)
 	}

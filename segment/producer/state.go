@@ -35,6 +35,8 @@ type State struct {
 	open []openTxn
 	// ended holds the transactions that were the earliest open one when they ended, in order. See FirstUnstable.
 	ended []endedTxn
+	// abortsEnd is the result of AbortsEnd. It outlives the producers.
+	abortsEnd int64
 	// guards holds the valid guards by producer ID.
 	guards map[int64]*Guard
 	// expected holds the first sequence that is required from unknown producers. See Expect.
@@ -170,6 +172,9 @@ func (p *producer) checkMarker(b batch.Batch) error {
 // Update applies a batch that was appended at baseOffset or is being replayed from the log. It refuses nothing. nowMs
 // is the broker's clock. If b is a marker that ends a transaction, Update returns that transaction and true.
 func (s *State) Update(b batch.Batch, baseOffset, nowMs int64) (done CompletedTxn, ok bool) {
+	if s.abortsEnd == abortsUnknown {
+		s.abortsEnd = baseOffset
+	}
 	id := b.ProducerID()
 	if id < 0 {
 		return CompletedTxn{}, false
@@ -201,6 +206,9 @@ func (s *State) updateMarker(b batch.Batch, baseOffset, nowMs int64) (done Compl
 		return CompletedTxn{}, false
 	}
 	done = CompletedTxn{p.id, p.txnFirstOffset, baseOffset, !m.Commit}
+	if done.Aborted {
+		s.abortsEnd = baseOffset + 1
+	}
 	s.closeTxn(p, baseOffset)
 	return done, true
 }

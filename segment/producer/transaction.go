@@ -71,6 +71,14 @@ func (s *State) IdleTxnSinceMs() (int64, bool) {
 	return since, len(s.open) > 0
 }
 
+// abortsUnknown is State.abortsEnd from the reading of a snapshot that lacks it until the next batch.
+const abortsUnknown = math.MaxInt64
+
+// AbortsEnd returns an offset above the markers of all aborted transactions, or 0 if there are none. It is the lowest such
+// offset, unless the state comes from a snapshot of Kafka or an older version. Such a snapshot is taken to follow
+// aborted transactions if any of its producers uses transactions.
+func (s *State) AbortsEnd() int64 { return s.abortsEnd }
+
 // UsesTxns reports whether any producer has an open transaction or has ended one.
 func (s *State) UsesTxns() bool {
 	for p := s.oldest; p != nil; p = p.next {
