@@ -75,6 +75,7 @@ var internalErrors = map[string]string{
 	"segment.ErrSegmentGone":      "only compaction sees it",
 	"segment.ErrPatchMismatch":    "only a repair sees it",
 	"segment.ErrOldMessageFormat": "it ends the start",
+	"segment.ErrNewerEpoch":       "only the start of a leadership returns it, and that takes the replica offline",
 	"replication.ErrLogTruncated": "only replica moves see it",
 	"producer.ErrCorrupt":         "recovery rebuilds the state from the log",
 	"isr.ErrCorruptFrame":         "only the append of a follower returns it",
