@@ -14,6 +14,7 @@ import (
 
 	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/dirmeta"
 	"millrace/segment/space"
 	"millrace/segment/vfs"
 )
@@ -138,6 +139,9 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 	options := segment.LogOptions{
 		TopicID: logTopicID, Config: logConfig, OnDurable: func(int64) { signal() }, OnFailed: func(error) { signal() },
 	}
+	if err := s.dropCorruptTopicID(cfg.Logger); err != nil {
+		return err
+	}
 	if s.log, err = dir.OpenLog(logTopic, 0, options); err != nil {
 		return err
 	}
@@ -160,6 +164,17 @@ func (s *storage) openLog(dir *segment.Dir, cfg Config) (err error) {
 		return err
 	}
 	return vfs.SyncDir(s.fs, dir.Path())
+}
+
+// dropCorruptTopicID removes a file with another topic ID than the fixed one. Opening the log writes it again.
+func (s *storage) dropCorruptTopicID(log *slog.Logger) error {
+	id, err := dirmeta.ReadTopicID(s.path)
+	if corrupt := errors.Is(err, dirmeta.ErrCorrupt) || err == nil && id != logTopicID; !corrupt {
+		return nil
+	}
+	path := filepath.Join(s.path, dirmeta.PartitionFile)
+	log.Warn("the topic ID of the metadata log is corrupt; writing it again", "file", path)
+	return s.fs.Remove(path)
 }
 
 // load reads the snapshot that st names and the batches after it.

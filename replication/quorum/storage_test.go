@@ -14,6 +14,7 @@ import (
 
 	"millrace/segment"
 	"millrace/segment/batch"
+	"millrace/segment/dirmeta"
 	"millrace/segment/segmenttest"
 	"millrace/segment/vfs"
 )
@@ -269,5 +270,28 @@ func TestDamageIsReportedAtOpen(t *testing.T) {
 			t.Errorf("Open returned %v, want %q", err, c.want)
 		}
 		_ = dir.Close()
+	}
+}
+
+func TestNoFlippedBitInTheTopicIDKeepsTheLogFromOpening(t *testing.T) {
+	r := newRig(t, 1)
+	oldLog(t, r.members[0].path, false)
+	r.start(0)
+	r.stop(0)
+	path := filepath.Join(r.members[0].path, logName, dirmeta.PartitionFile)
+	intact, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range []int{0, 12, 22, len(intact) - 2, len(intact) - 1} {
+		for _, bit := range []byte{2, 0x80} {
+			content := slices.Clone(intact)
+			content[at] ^= bit
+			if err := os.WriteFile(path, content, 0o644); err != nil {
+				t.Fatal(err)
+			}
+			r.start(0)
+			r.stop(0)
+		}
 	}
 }

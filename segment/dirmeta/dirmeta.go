@@ -129,7 +129,8 @@ func EnsureTopicID(disk vfs.FS, dir string, topicID [16]byte) error {
 	if len(bytes.Trim(b, "\x00")) == 0 {
 		return vfs.Replace(disk, path, content, false) // a power loss before that sync leaves an empty or zeroed file
 	}
-	if found := topicIDIn(b); found != id {
+	found := topicIDIn(b)
+	if raw, err := base64.RawURLEncoding.DecodeString(found); err != nil || !bytes.Equal(raw, topicID[:]) {
 		return fmt.Errorf("%s: has topic ID %q, expected %q", path, found, id)
 	}
 	return nil
