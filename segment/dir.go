@@ -207,6 +207,9 @@ func (d *Dir) open() (err error) {
 	if err := <-started; err != nil {
 		return fmt.Errorf("I/O engine %s: %w", engine.Name(), err)
 	}
+	d.housekeeping = newHousekeeping(d)
+	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
+		OwnsFile: dirname.IsPartitionFile, OnExpedited: d.housekeeping.wakeUp})
 	d.stalls.start(d)
 	d.fileWorker = workqueue.Start(func(job func()) {
 		defer d.stalls.track()()
@@ -216,9 +219,6 @@ func (d *Dir) open() (err error) {
 	go d.preallocator.run()
 	go d.ends.run()
 	d.scrubber = startScrubber(d)
-	d.housekeeping = newHousekeeping(d)
-	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
-		OwnsFile: dirname.IsPartitionFile, OnExpedited: d.housekeeping.wakeUp})
 	go d.housekeeping.run()
 	return nil
 }

@@ -29,7 +29,11 @@ func (d *Dir) listJournalFile(path string, size int64) error {
 
 // removeJournalFile has a journal file removed. After a failure the file stays until the journal is discarded.
 func (d *Dir) removeJournalFile(path string) {
-	if d.ends.Forget(journalKeyPrefix+filepath.Base(path), 0) == nil {
+	switch err := d.ends.Forget(journalKeyPrefix+filepath.Base(path), 0); {
+	case err != nil:
+	case d.deleter == nil: // the log dir is being opened
+		_ = d.disk.Remove(path)
+	default:
 		d.deleter.Schedule(0, path)
 	}
 }
