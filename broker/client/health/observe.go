@@ -55,10 +55,11 @@ func observe(ctx context.Context, client *kgo.Client) (*observation, error) {
 	o := &observation{cluster: best.Cluster, metadata: &kmsg.MetadataResponse{}, goals: &balance.Cluster{}, brokers: map[int32]*brokerAnswer{}}
 	s.asking.Go(func() { o.askController(s, best) })
 	s.asking.Go(func() { o.askOtherControllers(s, best) })
+	current := best
 	for _, from := range sources { // a broker that is not current refuses
 		o.metadataErr = s.with(ctx, from.address, func(broker kmsg.Requestor) error { return o.askMetadata(ctx, broker) })
 		if o.metadataErr == nil {
-			best = from
+			current = from
 			break
 		}
 	}
@@ -76,7 +77,7 @@ func observe(ctx context.Context, client *kgo.Client) (*observation, error) {
 	// A broker that hangs may have used up the time, and a view must not be counted then either.
 	last, cancelLast := context.WithTimeout(context.WithoutCancel(ctx), briefWait)
 	defer cancelLast()
-	_ = s.with(last, best.address, func(broker kmsg.Requestor) error { // it connects only if it has a question
+	_ = s.with(last, current.address, func(broker kmsg.Requestor) error { // it connects only if it has a question
 		o.dropViewPartitions(last, broker)
 		return nil
 	})
