@@ -82,7 +82,7 @@ func (p *Partition) addAwaitingFollowers(n int32) {
 // startSyncRetry is the pause after a log start offset could not be written.
 const startSyncRetry = time.Second
 
-// startSync is the writing of a follower's log start offset.
+// startSync is the state of a follower whose log start offset is higher in memory than on disk.
 type startSync struct {
 	durable int64 // the offset that is on disk so far
 }
@@ -103,6 +103,8 @@ func (p *Partition) followLogStart(offset int64) {
 
 func (p *Partition) queueStartSync() { p.node.workers.submit(p.Log().Dir(), p.syncLogStart) }
 
+// syncLogStart runs on a worker. It writes the log start offset, and queues itself again if that has failed or the offset
+// has risen meanwhile.
 func (p *Partition) syncLogStart() {
 	durable, err := p.Log().SyncStartOffset()
 	p.mu.Lock()

@@ -62,8 +62,9 @@ func (r *Replica) mayLackTombstones() bool {
 	return r.copying() || slices.Contains(s.Adding, self)
 }
 
-// copying reports whether a compacted log has not reached its leader's high watermark since it was empty. Its own high
-// watermark stays at the log start offset until then, so that the checkpoint tells the next run of the broker too.
+// copying reports whether a compacted log began empty and has not caught up with its leader's high watermark yet.
+// adoptLeaderOffsets keeps the follower's high watermark at the log start offset until then. The high watermark is
+// checkpointed, so an incomplete copy is also recognized after a restart.
 func (r *Replica) copying() bool {
 	return r.state.Compacted && r.highWatermark <= r.log.LogStartOffset()
 }
