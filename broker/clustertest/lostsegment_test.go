@@ -86,8 +86,10 @@ func TestALookupByTimeInALostSegmentIsRetriable(t *testing.T) {
 	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
 	c.Start(c.Node(2))
 	leader.awaitRepaired(values[0])
-	c.Await("the lookup succeeds", func() bool {
-		found := leader.listOffset("t", 0)
-		return found.ErrorCode == 0 && found.Offset == 0
+	c.Await("the lookup succeeds", func() bool { // a damaged leader may have handed over
+		return slices.ContainsFunc([]*Node{leader, c.Node(2)}, func(n *Node) bool {
+			found := n.listOffset("t", 0)
+			return found.ErrorCode == 0 && found.Offset == 0
+		})
 	})
 }
