@@ -67,16 +67,9 @@ func TestRecordsCommittedUnderUndoneMetadataAreKept(t *testing.T) {
 	c.awaitReassignments()
 	c.AwaitISR("moved", 0, 1).produce("moved", "<in moved>")
 	metadataLog := filepath.Join(complete.Dirs[0], meta.ClusterMetadata+"-0")
-	quorumState := func() string {
-		content, _ := os.ReadFile(filepath.Join(metadataLog, "millrace-quorum-state"))
-		return string(content)
-	}
-	before := quorumState()
 	c.CreateTopic("created", [][]int32{{1, 2}})
 	complete.produce("created", "<in created>")
-	c.Await("node 1 has stored what it knows to be committed", func() bool { return quorumState() != before })
-	c.Stop(complete)
-	c.Crash(rolledBack)
+	c.Crash(complete, rolledBack)
 	rollBack()
 
 	c.Start(rolledBack, behind)

@@ -118,8 +118,12 @@ func (c *Core) queueApply(m *pb.Message) {
 	}
 	// The library hands out only durable entries, so the stored commit index never passes the end of the stored log.
 	c.state.commit = max(c.state.commit, t.end.index)
-	if changesMembers { // after a restart, the node must not count votes by an older membership than it has used
+	switch {
+	case changesMembers: // after a restart, the node must not count votes by an older membership than it has used
 		c.saveState()
+		t.afterWrites = c.writes.issued
+	case c.hasOtherMembers() && c.state.commit > c.writes.commit: // after a restart, it must notice if what it has used is undone
+		c.issue(Write{kind: writeCommit, state: c.state})
 		t.afterWrites = c.writes.issued
 	}
 	c.tasks.tasks = append(c.tasks.tasks, t)

@@ -204,7 +204,7 @@ func (c *Core) Tick() {
 			c.forgetSilentLeader()
 		}
 		c.tickRestart()
-		c.tickEvidence()
+		c.tickMarks()
 		if c.now%helloTicks == 0 {
 			c.peers.forgetAbsent(c.now, c.members)
 			c.sayHello()

@@ -151,15 +151,13 @@ func (c *Core) refusedAsLeader(by raftID) {
 	c.warn("a node has committed metadata that this leader lacks; its log says what to do", "node", by.node())
 }
 
-// tickEvidence stores the commit index and the other voters' marks soon after they have moved, so that a rollback is also
-// recognized after a crash. It prefers a pause, because the writes delay the next batch.
-func (c *Core) tickEvidence() {
+func (c *Core) hasOtherMembers() bool { return len(c.members.voters)+len(c.members.learners) > 1 }
+
+// tickMarks stores the other voters' marks soon after they have moved, so that a rollback is also recognized after a
+// crash. It prefers a pause, because the write delays the next batch.
+func (c *Core) tickMarks() {
 	paused := c.writes.idle() && c.now-c.writes.progressAt >= heartbeatTicks
-	if len(c.members.voters)+len(c.members.learners) <= 1 || c.stalled() || !paused && c.now%silenceTicks != 0 {
-		return
+	if c.hasOtherMembers() && !c.stalled() && (paused || c.now%silenceTicks == 0) {
+		c.storeMarks()
 	}
-	if c.state.commit > c.writes.commit {
-		c.issue(Write{kind: writeCommit, state: c.state})
-	}
-	c.storeMarks()
 }

@@ -82,6 +82,8 @@
 //   - The commit index is stored before a membership change is applied. At a start, every membership change in the log
 //     but the last counts as committed. Otherwise a node could count votes by a list that is two changes old.
 //   - A batch is applied only when it is committed, and durable or held on this node. All nodes apply the same bytes.
+//   - A node that has other members stores the commit index before it applies any batch, unless its disk is full. So it
+//     never drops a batch on which it has acted, even if a voter is rolled back.
 //   - A leader is active only after it has applied an entry of its own epoch.
 //   - A leader whose storage has failed, or has stood still for two seconds, hands over. It cannot win an election
 //     until its writes complete. A full disk counts as standing still.

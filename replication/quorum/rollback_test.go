@@ -30,7 +30,8 @@ func rolledBackAfter(t *testing.T, seed uint64, learners int, meanwhile func(*cl
 	meanwhile(c)
 	c.crash(behind)
 	c.commit(1 + c.rand.Uint64N(5))
-	c.run(2 * heartbeatTicks)
+	want := c.history.latest.Entries
+	c.await("the first node applies the last commit", 1000, func() bool { return complete.ledger.state.Entries >= want })
 	c.crash(complete, restored)
 	restored.disk = backup
 	return c, complete, restored, behind

@@ -221,6 +221,9 @@ func (s *storage) write(writes []Write) error {
 	// With no new write, waiting would keep those that free space from being held.
 	s.mayHold = func() bool { return len(writes) == 0 || s.held.allows(rest) }
 	for ; len(rest) > 0; rest = rest[1:] {
+		if rest[0].kind == writeCommit && slices.ContainsFunc(rest[1:], func(w Write) bool { return w.kind == writeCommit }) {
+			continue
+		}
 		err := s.writeOne(rest[0])
 		if errors.Is(err, errHeld) {
 			break

@@ -13,7 +13,7 @@ type writeKind uint8
 
 const (
 	writeState       writeKind = iota // replace the state
-	writeCommit                       // the same for a state in which only the commit index is new, which storage may leave out
+	writeCommit                       // the same for a state in which only the commit index is new, which a full disk may leave out
 	writeRollback                     // the same after storage was found to have lost data; see Options.RolledBack
 	writeTruncate                     // remove the batch that contains offset, and all later ones
 	writeBatch                        // append batch
