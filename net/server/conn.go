@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"sync"
@@ -28,6 +29,9 @@ type Conn struct {
 	client   atomic.Pointer[string] // the most recent client ID
 
 	principal atomic.Pointer[Principal] // nil until the client has authenticated
+
+	ctx    context.Context // ends when the connection closes
+	cancel context.CancelFunc
 
 	mute mute
 
@@ -80,7 +84,9 @@ type Conn struct {
 var lastConnID atomic.Uint64
 
 func newConn(ln *Listener, remote netip.AddrPort) *Conn {
-	return &Conn{id: lastConnID.Add(1), listener: ln, remote: remote, host: remote.Addr().String()}
+	c := &Conn{id: lastConnID.Add(1), listener: ln, remote: remote, host: remote.Addr().String()}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
 }
 
 // closer is a callback registered with OnClose.
@@ -100,6 +106,9 @@ func (c *Conn) Listener() *Listener { return c.listener }
 
 // Closed reports whether the connection is closed. Replies to a closed connection are dropped.
 func (c *Conn) Closed() bool { return c.closed.Load() }
+
+// Context returns a context that ends when the connection closes.
+func (c *Conn) Context() context.Context { return c.ctx }
 
 // Post schedules t on the connection's loop, even if the connection is closed. It may be called from any goroutine and
 // does not allocate, so waking a long poll is cheap.
@@ -156,6 +165,7 @@ func (c *Conn) runClosers() {
 	closers := c.closers
 	c.closers = nil
 	c.mu.Unlock()
+	c.cancel()
 	c.runOutputWaiter()
 	for _, cl := range closers {
 		cl.f()

@@ -1,6 +1,9 @@
 package server
 
-import "strings"
+import (
+	"context"
+	"strings"
+)
 
 // Handler processes the requests that a Server receives.
 type Handler interface {
@@ -75,6 +78,22 @@ type Client struct {
 	Listener                  *Listener
 	ConnID                    uint64
 	Principal                 Principal
+
+	ctx context.Context // nil if the request has no connection
+}
+
+// Context returns a context that ends when the client has gone, so that work for it can stop.
+func (c Client) Context() context.Context {
+	if c.ctx == nil {
+		return context.Background()
+	}
+	return c.ctx
+}
+
+// WithContext returns c with another context, for a request that did not arrive on the client's own connection.
+func (c Client) WithContext(ctx context.Context) Client {
+	c.ctx = ctx
+	return c
 }
 
 // responder hands answered requests and tasks to the goroutine that owns a connection. The only implementation is loop.

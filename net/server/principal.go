@@ -1,6 +1,10 @@
 package server
 
-import "strings"
+import (
+	"strings"
+
+	"millrace/net/fair"
+)
 
 // Principal is the authenticated identity of a client. It is immutable: holders share Roles and must not change it.
 // The zero Principal has no name, so no ACL names it.
@@ -37,3 +41,18 @@ func (c *Conn) Principal() Principal {
 
 // SetPrincipal records the identity that the client has proved. It may be called from any goroutine.
 func (c *Conn) SetPrincipal(p Principal) { c.principal.Store(&p) }
+
+// User returns the party whose share of the node's resources the connection uses. It may be called from any goroutine
+// and does not allocate.
+func (c *Conn) User() fair.User { return userOf(c.Principal(), c.host) }
+
+// User returns the party whose share of the node's resources the client uses. A call from another broker, which has
+// neither a principal nor an address, gets fair.Node.
+func (c Client) User() fair.User { return userOf(c.Principal, c.Host) }
+
+func userOf(p Principal, host string) fair.User {
+	if p.Authenticated() {
+		return fair.User{Name: p.Name, Authenticated: true}
+	}
+	return fair.User{Name: host}
+}

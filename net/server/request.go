@@ -151,7 +151,7 @@ func (r *Request) Client() Client {
 	software, version := c.Software()
 	return Client{
 		ID: r.ClientID(), Host: c.host, Port: c.remote.Port(), Software: software, SoftwareVersion: version,
-		Listener: c.listener, ConnID: c.id, Principal: c.Principal(),
+		Listener: c.listener, ConnID: c.id, Principal: c.Principal(), ctx: c.ctx,
 	}
 }
 
