@@ -147,6 +147,10 @@ func TestShareGroupSurvivesTheCrashOfBothCoordinators(t *testing.T) {
 		}
 	}
 	c.Await("the state topic is pruned", func() bool {
+		// A pruning keeps a write that was not yet committed, and the next one needs a further write.
+		if err := g.accept(stateEpoch, 2, 7); err != nil {
+			t.Fatal(err)
+		}
 		req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
 			Topic: meta.ShareGroupState, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -2}},
 		}}}
