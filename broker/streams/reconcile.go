@@ -50,11 +50,11 @@ func (hs Holders) prevent(m *Member, t Task, role Role) bool {
 //
 // A member whose role for a task changes always has the task in one of the roles, so that it keeps the state open.
 func (hs Holders) Reconcile(m *Member, epoch int32, owned Lists) Progress {
-	if len(m.revoking) > 0 && !owned.released(m.revoking) {
+	if len(m.revoking) > 0 && !owned.released(m.revoking, m.assigned) {
 		return StillRevoking
 	}
 	assigned, revoking := m.assigned.split(m.Target)
-	if len(revoking) > 0 && !owned.released(revoking) {
+	if len(revoking) > 0 && !owned.released(revoking, assigned) {
 		hs.Set(m, assigned, revoking)
 		return Revoking
 	}

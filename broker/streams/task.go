@@ -113,10 +113,12 @@ func (l Lists) Differ(ts Tasks) bool {
 	return l.reported() && (n != len(ts) || !l.Within(ts))
 }
 
-// released reports whether the member is known to run none of ts.
-func (l Lists) released(ts Tasks) bool {
+// released reports whether the member is known to have given up the revoked tasks. A task that it does not keep in
+// another role must be gone from every list, because the member may not have applied its last change of role.
+func (l Lists) released(revoked, kept Tasks) bool {
 	for t, role := range l.all {
-		if ts.has(t, role) {
+		held, isRevoked := revoked[t]
+		if _, isKept := kept[t]; isRevoked && (role == held.Role || !isKept) {
 			return false
 		}
 	}
