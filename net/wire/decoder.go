@@ -20,6 +20,8 @@ type decoder struct {
 	// structs is the remaining budget of array elements that may be decoded into structs. A struct is many times larger
 	// than an empty element on the wire.
 	structs int
+
+	items, nameUse int // so far; see MaxItems and MaxNameUseBytes
 }
 
 // baseStructs is the struct budget of any request. Each codec adds to it in proportion to the request's size.
@@ -141,6 +143,10 @@ func (d *decoder) nullableString(flexible bool) []byte {
 	if n < 0 {
 		return nil
 	}
+	if n > MaxNameBytes {
+		d.fail(&LimitError{NameBytesLimit, MaxNameBytes})
+		return nil
+	}
 	return d.take(n)
 }
 
@@ -192,6 +198,16 @@ func (d *decoder) structCount(flexible bool, least int) int {
 	if !d.spend(n) {
 		return 0
 	}
+	return d.countItems(n)
+}
+
+// countItems counts the n elements of an array towards MaxItems. It returns n, or 0 if it has failed the decoder.
+func (d *decoder) countItems(n int) int {
+	d.items += n
+	if d.items > MaxItems {
+		d.fail(&LimitError{ItemsLimit, MaxItems})
+		return 0
+	}
 	return n
 }
 
@@ -210,6 +226,10 @@ const nameStructBytes = 256
 
 // chargeName bounds the work for a topic with an overlong name, which handlers hash and copy for each partition.
 func (d *decoder) chargeName(name []byte, partitions int) {
+	d.nameUse += len(name) * (1 + partitions)
+	if d.nameUse > MaxNameUseBytes {
+		d.fail(&LimitError{NameUseBytesLimit, MaxNameUseBytes})
+	}
 	d.spend(len(name) / nameStructBytes * partitions)
 }
 

@@ -172,7 +172,7 @@ func (r *FetchRequest) decodeForgotten(d *decoder, version int16, flexible bool)
 		} else {
 			t.Name, t.TopicID = d.string(flexible), [16]byte{}
 		}
-		t.Partitions = resize(t.Partitions, d.count(flexible, 4))
+		t.Partitions = resize(t.Partitions, d.countItems(d.count(flexible, 4)))
 		d.chargeName(t.Name, len(t.Partitions))
 		for j := range t.Partitions {
 			t.Partitions[j] = d.int32()

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -31,6 +32,22 @@ func TestALongNameCannotHaveManyPartitions(t *testing.T) {
 			if (err == nil) != c.accepted {
 				t.Errorf("%s with %+v: %v", request, c, err)
 			}
+		}
+	}
+}
+
+// A request of 100 MiB has room for millions of partitions, each of which becomes several structs.
+func TestProduceObeysTheLimitsOfARequest(t *testing.T) {
+	for limit, topic := range map[string]kmsg.ProduceRequestTopic{
+		ItemsLimit:        {Topic: "t", Partitions: make([]kmsg.ProduceRequestTopicPartition, MaxItems)},
+		NameBytesLimit:    {Topic: strings.Repeat("x", MaxNameBytes+1)},
+		NameUseBytesLimit: {Topic: strings.Repeat("x", MaxNameBytes), Partitions: make([]kmsg.ProduceRequestTopicPartition, 2100)},
+	} {
+		req := kmsg.ProduceRequest{Version: 12, Topics: []kmsg.ProduceRequestTopic{topic}}
+		req.UnknownTags.Set(0, make([]byte, 10<<20))
+		err := new(ProduceRequest).Decode(12, req.AppendTo(nil))
+		if e, ok := errors.AsType[*LimitError](err); !ok || e.Limit != limit {
+			t.Errorf("error %v, want the limit %s", err, limit)
 		}
 	}
 }
