@@ -54,6 +54,8 @@ const rules = `
 	# Kafka protocol semantics.
 	replication < broker/config broker/http broker/coordinator;
 	broker/config < broker/meta;
+	net/fair net/wire < broker/cost;
+	broker/cost < broker/admin broker/group broker/txn;
 	broker/meta < broker/audit;
 	broker/audit < broker/auth;
 	broker/auth < broker/access;
