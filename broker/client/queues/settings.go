@@ -90,10 +90,20 @@ func Describe(ctx context.Context, client *kgo.Client, topics ...string) (map[st
 	return all, err
 }
 
+// topicsPerRequest keeps a request and its response within the limits of a broker.
+const topicsPerRequest = 2000
+
 func describe(ctx context.Context, client *kgo.Client, topics []string, into map[string]Settings, names ...string) (refused map[string]error, _ error) {
-	if len(topics) == 0 {
-		return nil, nil
+	refused = map[string]error{}
+	for some := range slices.Chunk(topics, topicsPerRequest) {
+		if err := describeSome(ctx, client, some, into, refused, names); err != nil {
+			return nil, err
+		}
 	}
+	return refused, nil
+}
+
+func describeSome(ctx context.Context, client *kgo.Client, topics []string, into map[string]Settings, refused map[string]error, names []string) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, topic := range topics {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
@@ -101,9 +111,8 @@ func describe(ctx context.Context, client *kgo.Client, topics []string, into map
 	// The client would choose any broker, even one that is down.
 	resp, err := client.SeedBrokers()[0].RetriableRequest(ctx, req)
 	if err != nil {
-		return nil, fmt.Errorf("read the queue features: %w", err)
+		return fmt.Errorf("read the queue features: %w", err)
 	}
-	refused = map[string]error{}
 	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 			refused[r.ResourceName] = err
@@ -115,7 +124,7 @@ func describe(ctx context.Context, client *kgo.Client, topics []string, into map
 		}
 		into[r.ResourceName] = s
 	}
-	return refused, nil
+	return nil
 }
 
 // Views returns the names of a topic's views, sorted.

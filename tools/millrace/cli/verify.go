@@ -135,9 +135,13 @@ func (s *session) partitionsToVerify(names []string) (partitions []verifiedParti
 	if len(names) == 0 {
 		return nil, nil
 	}
-	configs, err := s.admin.DescribeTopicConfigs(s.ctx, names...)
-	if err != nil {
-		return nil, err
+	var configs kadm.ResourceConfigs
+	for some := range slices.Chunk(names, 1000) { // a broker limits the size of a response
+		described, err := s.admin.DescribeTopicConfigs(s.ctx, some...)
+		if err != nil {
+			return nil, err
+		}
+		configs = append(configs, described...)
 	}
 	ends, _ := s.admin.ListEndOffsets(s.ctx, names...) // a partition without an answer is reported by itself
 	for _, c := range configs {
