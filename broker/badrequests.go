@@ -2,12 +2,15 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
 	"millrace/net/server"
+	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,6 +35,14 @@ type badRequestLog struct {
 	mu     sync.Mutex
 	start  time.Time                 // of the current interval
 	logged map[string]map[cause]bool // by kind of refusal
+
+	overLimit map[apiLimit]int64 // requests since the start of the node
+}
+
+// apiLimit names one limit of one API.
+type apiLimit struct {
+	key   int16
+	limit string
 }
 
 // cause identifies repetitions of a refusal.
@@ -41,7 +52,7 @@ type cause struct {
 }
 
 func newBadRequestLog(log *slog.Logger, now func() time.Time) *badRequestLog {
-	return &badRequestLog{log: log, now: now, logged: map[string]map[cause]bool{}}
+	return &badRequestLog{log: log, now: now, logged: map[string]map[cause]bool{}, overLimit: map[apiLimit]int64{}}
 }
 
 // admit reports whether a refusal should be logged, and records it if so. Kinds must come from a bounded set.
@@ -88,8 +99,31 @@ func (l *badRequestLog) unsupportedVersion(r *server.Request, a *api) {
 	}
 }
 
+// OverLimit counts and logs a request that was refused because of a limit. limit is the limit's name, which becomes the
+// label of a metric, and size is its value. Each user gets one line per interval for each API and limit.
+func (l *badRequestLog) OverLimit(c server.Client, key int16, limit string, size int64) {
+	l.mu.Lock()
+	l.overLimit[apiLimit{key, limit}]++
+	l.mu.Unlock()
+	user, name := c.User().String(), kmsg.NameForKey(key)
+	if l.admit("over limit "+limit, server.Client{ID: user}, name) {
+		l.log.Warn("refused a request that exceeds a limit", "user", user, "client", c.ID, "host", c.Host, "api", name, "limit", limit, "max", size)
+	}
+}
+
+// overLimitCounts returns how often OverLimit was called.
+func (l *badRequestLog) overLimitCounts() map[apiLimit]int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return maps.Clone(l.overLimit)
+}
+
 // Malformed logs a request that could not be decoded.
 func (l *badRequestLog) Malformed(r *server.Request, err error) {
+	if e, ok := errors.AsType[*wire.LimitError](err); ok {
+		l.OverLimit(r.Client(), r.Header.APIKey, e.Limit, int64(e.Max))
+		return
+	}
 	c, name := r.Client(), kmsg.NameForKey(r.Header.APIKey)
 	if l.admit("malformed request", c, name) {
 		l.log.Warn("malformed request; closing the connection", "client", c.ID, "host", c.Host,

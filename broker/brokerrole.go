@@ -183,7 +183,7 @@ func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string, 
 // listen creates the request handlers and binds the listeners. Requests wait until the dispatcher is opened.
 func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error) {
 	cfg := image.Config
-	d = newDispatcher(image.ClusterID, cfg.NodeID, b.memory.decode, func(conn uint64) { b.groups.Disconnected(conn) }, b.badRequests)
+	d = newDispatcher(image.ClusterID, cfg.NodeID, &b.memory, func(conn uint64) { b.groups.Disconnected(conn) }, b.badRequests)
 	d.throttler = b.newThrottler(image)
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image)
 	d.guard = b.guard
@@ -204,6 +204,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Checker:            &conform.Checker{DecompressionSlots: b.decompressionSlots, Now: b.clock.Now, Doubt: b.clock.Doubt},
 		Transactions:       b.router,
 		RaiseHold:          b.delay.RaiseHold,
+		AddToResponse:      addToResponse,
 		Traffic:            &b.status.Traffic,
 		LogDirs:            len(b.dirs),
 		Metadata:           b.meta,

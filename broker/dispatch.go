@@ -1,19 +1,18 @@
 package broker
 
 import (
-	"context"
 	"fmt"
 	"time"
 
 	"millrace/broker/access"
 	"millrace/broker/audit"
+	"millrace/broker/cost"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/net/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/valyala/bytebufferpool"
-	"golang.org/x/sync/semaphore"
 )
 
 // connection is the dispatcher's per-connection state, stored in server.Conn.State.
@@ -29,8 +28,8 @@ type dispatcher struct {
 	apis        [maxAPIKey + 1]*api
 	clusterID   string
 	nodeID      int32
-	decoding    *semaphore.Weighted // bounds the bytes of control requests in progress to decodeBytes
-	decodeBytes int64
+	budget      *cost.Budget
+	decodeBytes int64 // the largest control request
 	badRequests *badRequestLog
 	logins      *logins
 	audit       *audit.Log
@@ -46,10 +45,10 @@ type dispatcher struct {
 }
 
 // newDispatcher returns a dispatcher with an empty API table.
-func newDispatcher(clusterID string, nodeID int32, decode int64, disconnected func(uint64), log *badRequestLog) *dispatcher {
+func newDispatcher(clusterID string, nodeID int32, memory *memoryBudget, disconnected func(uint64), log *badRequestLog) *dispatcher {
 	return &dispatcher{
 		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, badRequests: log,
-		decoding: semaphore.NewWeighted(decode), decodeBytes: decode, opened: make(chan struct{}),
+		budget: memory.requests, decodeBytes: memory.decode, opened: make(chan struct{}),
 	}
 }
 
@@ -59,6 +58,9 @@ func (d *dispatcher) serve(table []*api, acceptPeer func(*server.Request)) {
 	for _, a := range table {
 		if !a.rule.Fits(a.key) {
 			panic(fmt.Sprintf("the row of %s lacks its authorization rule", kmsg.NameForKey(a.key)))
+		}
+		if !a.bound.Declared() {
+			panic(fmt.Sprintf("the row of %s lacks its cost bound", kmsg.NameForKey(a.key)))
 		}
 		d.apis[a.key] = a
 	}
@@ -128,13 +130,8 @@ func (d *dispatcher) connection(conn *server.Conn) *connection {
 	return c
 }
 
-// A decoded request can take many times the memory of its frame: an empty array element is one byte on the wire but a
-// whole struct in memory. So at most decodeBudget bytes of control requests are decoded and handled at a time. Requests
-// of up to decodeExemptBytes, such as heartbeats, bypass the budget.
-const (
-	decodeBudget      = 8 << 20
-	decodeExemptBytes = 4 << 10
-)
+// decodeBudget is the size of the largest request other than Produce. Package cost bounds what such requests turn into.
+const decodeBudget = 8 << 20
 
 // newRequest returns an empty request for an API key. Tests replace it to inject a faulty decoder.
 var newRequest = kmsg.RequestForKey
@@ -145,19 +142,14 @@ func (d *dispatcher) run(a *api, r *server.Request) {
 		r.ReplyNothing()
 		return
 	}
-	if n := int64(len(r.Body)); n > decodeExemptBytes {
-		n = min(n, d.decodeBytes)
-		_ = d.decoding.Acquire(context.Background(), n) // fails only if the context is done
-		defer d.decoding.Release(n)
-	}
-	req := newRequest(r.Header.APIKey)
-	req.SetVersion(r.Header.APIVersion)
-	if err := wire.Guard(func() error { return req.ReadFrom(r.Body) }); err != nil {
-		d.badRequests.Malformed(r, err)
-		r.Fail(fmt.Sprintf("malformed %s request", kmsg.NameForKey(r.Header.APIKey)))
+	req, ticket := d.admit(a, r)
+	if req == nil {
 		return
 	}
-	answer := d.audited(r, req, func(resp kmsg.Response) { reply(r, resp) })
+	if a.bound.Work != cost.Defers {
+		defer ticket.Release()
+	}
+	answer := d.audited(r, req, d.responder(a, r, req, ticket))
 	if answer = d.guard.Admit(a.rule, r.Client(), req, answer); answer != nil {
 		a.control(r, req, answer)
 	}
@@ -169,16 +161,21 @@ var encodeBuffers bytebufferpool.Pool
 
 // reply encodes resp and sends it. It may be called from any goroutine.
 func reply(r *server.Request, resp kmsg.Response) {
-	key := r.Header.APIKey
+	b := encodeBuffers.Get()
+	b.B = appendResponse(b.B[:0], r, resp)
+	r.ReplyCopy(b.B)
+	encodeBuffers.Put(b)
+}
+
+// appendResponse encodes the frame of the response to r into b, which is empty.
+func appendResponse(b []byte, r *server.Request, resp kmsg.Response) []byte {
 	resp.SetVersion(r.Header.APIVersion)
 	setThrottle(r, resp)
 	r.CountErrors(resp)
-	b := encodeBuffers.Get()
-	b.B = wire.BeginResponse(b.B[:0], r.Header.CorrelationID, resp.IsFlexible() && key != kmsg.ApiVersions.Int16())
-	b.B = resp.AppendTo(b.B)
-	wire.FinishResponse(b.B, 0)
-	r.ReplyCopy(b.B)
-	encodeBuffers.Put(b)
+	b = wire.BeginResponse(b, r.Header.CorrelationID, resp.IsFlexible() && r.Header.APIKey != kmsg.ApiVersions.Int16())
+	b = resp.AppendTo(b)
+	wire.FinishResponse(b, 0)
+	return b
 }
 
 // unsupported handles a request for an unknown API (a is nil) or version. As in Kafka, an unknown version of

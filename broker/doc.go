@@ -4,8 +4,9 @@
 //   - startup and shutdown (broker.go), in three layers: the log dirs (opendirs.go), the metadata quorum and the
 //     controller (controlplane.go), and the broker role (brokerrole.go);
 //   - the division of memory and file descriptors (memory.go, capacity.go);
-//   - the table of supported APIs (apis.go), the dispatch of requests (dispatch.go, serial.go), their forwarding to the
-//     controller (forward.go), the connections from other nodes (peers.go), and the calls between brokers (calls.go);
+//   - the table of supported APIs (apis.go), the dispatch of requests (dispatch.go, serial.go) within their cost bounds
+//     (bounds.go), their forwarding to the controller (forward.go), the connections from other nodes (peers.go), and the
+//     calls between brokers (calls.go);
 //   - the two requests that several components serve (findcoordinator.go, writetxnmarkers.go);
 //   - the metrics (metrics.go) and the log of refused requests (badrequests.go);
 //   - the conditions that the node reports about itself (conditions.go), and the checks that find them (nodechecks.go,

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 
 	"millrace/broker/config"
+	"millrace/broker/cost"
 	"millrace/net/server"
 	"millrace/segment"
 )
@@ -20,7 +21,9 @@ type memoryBudget struct {
 	queue          int   // queued requests per connection; 0 means the server's default
 	frame          int64 // the largest request
 	decompressions int   // batches decompressed concurrently; 0 means one per processor
-	decode         int64 // control requests in progress; large fetches have a budget of the same size
+	decode         int64 // the largest control request; large fetches have a budget of the same size
+
+	requests *cost.Budget // decoded control requests and their responses
 
 	partitions int // maximum number of partitions
 }
@@ -48,6 +51,7 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 		frame:  int64(c.SocketRequestMaxBytes),
 		decode: decodeBudget,
 
+		requests:   cost.NewBudget(limit),
 		partitions: math.MaxInt,
 	}
 	if limit > 0 {

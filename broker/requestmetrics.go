@@ -14,7 +14,7 @@ import (
 // has no series, and neither has an error that has not occurred.
 func (b *Broker) requestMetrics() []http.Metric {
 	durations := func(d server.Durations) http.Histogram { return histogram(d.Sum, d.Buckets[:], server.DurationBound) }
-	return []http.Metric{{
+	return append(b.costMetrics(), []http.Metric{{
 		Name: "request_duration_seconds", Labels: []string{"api"},
 		Help: "Time from receiving a request until its response is ready, by API. Includes the time a Fetch waits for data.",
 		ReadHistogram: func(emit func(http.Histogram, ...string)) {
@@ -46,7 +46,7 @@ func (b *Broker) requestMetrics() []http.Metric {
 				emit(float64(n), reason)
 			}
 		},
-	}}
+	}}...)
 }
 
 // errorName returns the protocol's name for an error code that is not 0, or the number if the code has none.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/broker/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
 )
@@ -17,8 +18,12 @@ import (
 // a few bytes adds tens of KiB to the response.
 const maxRepeats = 100
 
+// fewResources is the most resources of a request that need not wait for the user's other large responses. All configs of
+// a resource are collected, even if the response has only one of them.
+const fewResources = 8
+
 // DescribeConfigs handles the DescribeConfigs request (key 32, versions 1-4).
-func (a *Admin) DescribeConfigs(_ server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (a *Admin) DescribeConfigs(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	im := a.images.Image()
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	type resource struct {
@@ -26,6 +31,10 @@ func (a *Admin) DescribeConfigs(_ server.Client, req *kmsg.DescribeConfigsReques
 		name string
 	}
 	described, repeats := make(map[resource]bool), 0
+	ticket := cost.TicketOf(c.Context())
+	if len(req.Resources) > fewResources && !ticket.Reserve() {
+		return resp
+	}
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		if x := (resource{r.ResourceType, r.ResourceName}); !described[x] {
@@ -40,11 +49,17 @@ func (a *Admin) DescribeConfigs(_ server.Client, req *kmsg.DescribeConfigsReques
 		if failure != nil {
 			out.ErrorCode, out.ErrorMessage = failure.Code, &message
 		}
+		if len(r.ConfigNames) == 0 {
+			out.Configs = slices.Grow(out.Configs, len(entries))
+		}
 		for _, e := range entries {
 			if len(r.ConfigNames) > 0 && !slices.Contains(r.ConfigNames, e.Name) {
 				continue
 			}
 			out.Configs = append(out.Configs, configEntry(e, req))
+		}
+		if !ticket.Add(&out) {
+			break
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -135,7 +150,7 @@ func configEntry(e config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Describe
 		}
 	}
 	if req.IncludeDocumentation {
-		out.Documentation = &e.Doc
+		out.Documentation = text(e.Doc) // a pointer into e would keep all of it
 	}
 	return out
 }

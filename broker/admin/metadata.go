@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
 )
@@ -28,21 +29,73 @@ const autoCreateWait = time.Second
 // UNKNOWN_TOPIC_OR_PARTITION at once, and some group leaders then assign no partitions and never ask again.
 func (a *Admin) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	im := a.state()
-	resp, missing := a.metadata(im, c, req)
-	if len(missing) == 0 || !im.Config.AutoCreateTopics || req.Version >= 4 && !req.AllowAutoTopicCreation {
-		return resp
+	missing := topicsToCreate(im, req)
+	if len(missing) > 0 {
+		select {
+		case <-a.creator.AutoCreate(c, missing):
+		case <-time.After(autoCreateWait):
+		}
+		im = a.state()
 	}
-	select {
-	case <-a.creator.AutoCreate(c, missing):
-		resp, _ = a.metadata(a.state(), c, req)
-	case <-time.After(autoCreateWait):
+	if !cost.TicketOf(c.Context()).Expect(metadataBytes(im, req)) {
+		return req.ResponseKind().(*kmsg.MetadataResponse)
 	}
-	return resp
+	return a.metadata(im, c, req)
 }
 
-// metadata builds the response from one state. missing lists the requested topics that could be created.
-func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) (resp *kmsg.MetadataResponse, missing []string) {
-	resp = req.ResponseKind().(*kmsg.MetadataResponse)
+func asksForAllTopics(req *kmsg.MetadataRequest) bool {
+	return req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
+}
+
+// asksByID reports whether the request has a topic ID. Its names are then ignored.
+func asksByID(req *kmsg.MetadataRequest) bool {
+	return slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != meta.ID{} })
+}
+
+// topicsToCreate returns the legal names in the request that do not exist, each once, if they are to be created.
+func topicsToCreate(im state, req *kmsg.MetadataRequest) (missing []string) {
+	if !im.Config.AutoCreateTopics || req.Version >= 4 && !req.AllowAutoTopicCreation || asksByID(req) {
+		return nil
+	}
+	seen := map[string]bool{meta.ClusterMetadata: true}
+	for _, t := range req.Topics {
+		if t.Topic != nil && im.Topic(*t.Topic) == nil && !seen[*t.Topic] && meta.ValidateTopicName(*t.Topic) == nil {
+			seen[*t.Topic] = true
+			missing = append(missing, *t.Topic)
+		}
+	}
+	return missing
+}
+
+// metadataEntryBytes is about the memory of one topic or partition of a response.
+const metadataEntryBytes = 128
+
+// metadataBytes estimates the memory for the existing topics of a response.
+func metadataBytes(im state, req *kmsg.MetadataRequest) (n int) {
+	bytesOf := func(t *meta.Topic) int { return len(t.Name) + metadataEntryBytes*(1+len(im.Source(t).Partitions)) }
+	if asksForAllTopics(req) {
+		for _, t := range im.Topics() {
+			n += bytesOf(t)
+		}
+		return n
+	}
+	seen := map[*meta.Topic]bool{nil: true}
+	for _, asked := range req.Topics {
+		t := im.TopicByID(asked.TopicID)
+		if t == nil && asked.Topic != nil {
+			t = im.Topic(*asked.Topic)
+		}
+		if !seen[t] {
+			seen[t] = true
+			n += bytesOf(t)
+		}
+	}
+	return n
+}
+
+// metadata builds the response from one state.
+func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	live := liveBrokers(im.Image, c.Listener)
 	for _, b := range append(live, a.recentlyFenced(im.Image, c, live)...) {
 		out := kmsg.NewMetadataResponseBroker()
@@ -53,12 +106,12 @@ func (a *Admin) metadata(im state, c server.Client, req *kmsg.MetadataRequest) (
 	resp.ControllerID = a.controllerID(live)
 	resp.AuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
 	switch {
-	case req.Topics == nil || req.Version == 0 && len(req.Topics) == 0:
+	case asksForAllTopics(req):
 		resp.Topics = a.everyTopic(im, req.IncludeTopicAuthorizedOperations)
 	default:
-		resp.Topics, missing = namedTopics(im, req)
+		resp.Topics = namedTopics(im, req)
 	}
-	return resp, missing
+	return resp
 }
 
 func (a *Admin) everyTopic(im state, withOp bool) []kmsg.MetadataResponseTopic {
@@ -88,15 +141,10 @@ func (a *Admin) everyTopic(im state, withOp bool) []kmsg.MetadataResponseTopic {
 }
 
 // namedTopics describes each requested topic once, in request order. It looks topics up by ID if the request has any
-// IDs, and otherwise by name. missing lists the legal names that do not exist.
-func namedTopics(im state, req *kmsg.MetadataRequest) (out []kmsg.MetadataResponseTopic, missing []string) {
-	byID := false
-	for _, t := range req.Topics {
-		if t.TopicID != (meta.ID{}) {
-			byID = true
-		}
-	}
-	out = []kmsg.MetadataResponseTopic{}
+// IDs, and otherwise by name.
+func namedTopics(im state, req *kmsg.MetadataRequest) []kmsg.MetadataResponseTopic {
+	byID := asksByID(req)
+	out := []kmsg.MetadataResponseTopic{}
 	seenIDs, seenNames := make(map[meta.ID]bool), make(map[string]bool)
 	for _, t := range req.Topics {
 		switch {
@@ -123,13 +171,11 @@ func namedTopics(im state, req *kmsg.MetadataRequest) (out []kmsg.MetadataRespon
 			e := kerr.UnknownTopicOrPartition
 			if meta.ValidateTopicName(*t.Topic) != nil {
 				e = kerr.InvalidTopicException
-			} else if *t.Topic != meta.ClusterMetadata {
-				missing = append(missing, *t.Topic)
 			}
 			out = append(out, metadataError(e, t.Topic, meta.ID{}, req))
 		}
 	}
-	return out, missing
+	return out
 }
 
 func metadataTopic(im state, t *meta.Topic, withOp bool) kmsg.MetadataResponseTopic {

@@ -14,7 +14,7 @@ import (
 // DeleteRecords advances the log start offsets of partitions. It waits for the disk, and then until the in-sync
 // followers have done the same or the request's timeout has passed. A low watermark in the response is below the requested
 // offset if a delayed message waits there.
-func (s *Service) DeleteRecords(_ server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
+func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := context.WithTimeout(s.serving, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
@@ -34,6 +34,7 @@ func (s *Service) DeleteRecords(_ server.Client, req *kmsg.DeleteRecordsRequest)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	defer context.AfterFunc(c.Context(), cancel)() // the followers go on without a client that waits
 	for rp, partition := range advanced {
 		low, err := partition.AwaitLowWatermark(ctx, rp.LowWatermark)
 		if rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err); err != nil {

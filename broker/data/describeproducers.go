@@ -9,7 +9,7 @@ import (
 )
 
 // DescribeProducers lists the active producers of partitions (KIP-664).
-func (s *Service) DescribeProducers(_ server.Client, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+func (s *Service) DescribeProducers(c server.Client, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	described := make(map[topicPartition]bool)
 	for _, t := range req.Topics {
@@ -44,6 +44,9 @@ func (s *Service) DescribeProducers(_ server.Client, req *kmsg.DescribeProducers
 				}
 			}
 			rp.ErrorCode = ErrorCode(err)
+			if len(rp.ActiveProducers) > 0 && s.addToResponse != nil && !s.addToResponse(c, &rp) {
+				return resp
+			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)

@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -132,6 +133,10 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op.s, op.r, op.budget = s, r, budget
 	if err := wire.Guard(func() error { return op.req.Decode(r.Header.APIVersion, r.Body) }); err != nil {
 		s.badRequests.Malformed(r, err)
+		if _, overLimit := errors.AsType[*wire.LimitError](err); overLimit && r.Header.APIVersion >= 7 {
+			op.refuse(kerr.InvalidRequest.Code) // earlier versions have no error code at the top level
+			return
+		}
 		op.free()
 		r.Fail("malformed Fetch request: " + err.Error())
 		return

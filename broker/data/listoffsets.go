@@ -35,8 +35,8 @@ const offsetNotAvailableSince = 5
 // noOffset is the result of a search that has found nothing.
 var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 
-// ListOffsets finds the offsets of records by timestamp. It may wait for the disk.
-func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
+// ListOffsets finds the offsets of records by timestamp. It may wait for the disk, and stops when the client has gone.
+func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
 	mentions := map[topicPartition]int{}
 	for _, t := range req.Topics {
@@ -48,6 +48,9 @@ func (s *Service) ListOffsets(_ server.Client, req *kmsg.ListOffsetsRequest) *km
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
+			if c.Context().Err() != nil {
+				return resp
+			}
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
 			if mentions[topicPartition{t.Topic, p.Partition}] > 1 { // the client could not tell two results for one partition apart

@@ -25,10 +25,12 @@ type Service struct {
 	transactions Transactions
 	raiseHold    func(context.Context, *replication.Partition, int64) error
 	traffic      Traffic
-	badRequests  BadRequestLog
-	now          func() time.Time
-	clusterTime  func() time.Time
-	logDirs      int
+
+	addToResponse func(server.Client, any) bool
+	badRequests   BadRequestLog
+	now           func() time.Time
+	clusterTime   func() time.Time
+	logDirs       int
 	// serving is canceled by EndWaits. It ends the waits for other replicas.
 	serving    context.Context
 	endServing context.CancelFunc
@@ -77,6 +79,8 @@ type Options struct {
 	SessionSlots int // maximum number of fetch sessions
 	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
+	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
+	AddToResponse func(c server.Client, part any) bool
 	// DecompressionSlots is a semaphore that limits concurrent decompression. If nil, there is one slot for each
 	// processor.
 	DecompressionSlots chan struct{}
@@ -103,6 +107,7 @@ func New(o Options) *Service {
 		transactions:       o.Transactions,
 		raiseHold:          o.RaiseHold,
 		traffic:            o.Traffic,
+		addToResponse:      o.AddToResponse,
 		badRequests:        o.BadRequests,
 		logDirs:            o.LogDirs,
 		now:                o.Now,

@@ -3,6 +3,7 @@ package group
 import (
 	"slices"
 
+	"millrace/broker/cost"
 	"millrace/broker/group/assign"
 	"millrace/broker/meta"
 	"millrace/net/server"
@@ -13,8 +14,9 @@ import (
 
 // ConsumerGroupDescribe handles the ConsumerGroupDescribe request (key 69, versions 0-1). A group of another type is
 // not found, and an admin client then tries DescribeGroups.
-func (s *Service) ConsumerGroupDescribe(_ server.Client, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
+func (s *Service) ConsumerGroupDescribe(c server.Client, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+	ticket := cost.TicketOf(c.Context())
 	for _, name := range limitRepeats(req.Groups) {
 		out := kmsg.NewConsumerGroupDescribeResponseGroup()
 		out.Group = name
@@ -22,6 +24,9 @@ func (s *Service) ConsumerGroupDescribe(_ server.Client, req *kmsg.ConsumerGroup
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		} else if req.IncludeAuthorizedOperations {
 			out.AuthorizedOperations = allGroupOperations
+		}
+		if !ticket.Add(&out) {
+			break
 		}
 		resp.Groups = append(resp.Groups, out)
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"millrace/broker/cost"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,12 +32,16 @@ func limitRepeats(names []string) (kept []string) {
 
 // DescribeGroups handles the DescribeGroups request (key 15, versions 0-6). A group that does not exist or is not a classic
 // group is reported as Dead, and from version 6 also as an error.
-func (s *Service) DescribeGroups(_ server.Client, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
+func (s *Service) DescribeGroups(c server.Client, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
+	ticket := cost.TicketOf(c.Context())
 	for _, name := range limitRepeats(req.Groups) {
 		g := s.describe(req.Version, name)
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = allGroupOperations
+		}
+		if !ticket.Add(&g) {
+			break
 		}
 		resp.Groups = append(resp.Groups, g)
 	}

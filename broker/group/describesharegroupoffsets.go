@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker/cost"
 	"millrace/broker/sharestate"
 	"millrace/net/server"
 
@@ -19,11 +20,11 @@ type (
 // DescribeShareGroupOffsets handles the DescribeShareGroupOffsets request (key 90, versions 0-1; the lag from version 1).
 // A partition that the group has not consumed, or that does not exist, has the start offset -1. As in Kafka, only a
 // request for all topics has to go to the group's coordinator.
-func (s *Service) DescribeShareGroupOffsets(_ server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
+func (s *Service) DescribeShareGroupOffsets(c server.Client, req *kmsg.DescribeShareGroupOffsetsRequest, reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse)
 	var keys []sharestate.Key
 	var slots []*describedSharePartition // for each key
-	described := map[string]bool{}
+	described, ticket := map[string]bool{}, cost.TicketOf(c.Context())
 	for _, asked := range req.Groups {
 		if asked.Topics == nil && described[asked.GroupID] { // a short request must not cause a huge response
 			continue
@@ -33,6 +34,10 @@ func (s *Service) DescribeShareGroupOffsets(_ server.Client, req *kmsg.DescribeS
 		var r *refusal
 		if out.Topics, r = s.shareTopicsToDescribe(asked); r != nil {
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
+		}
+		if !ticket.Add(&out) {
+			reply(resp)
+			return
 		}
 		for _, t := range out.Topics {
 			for i, p := range t.Partitions {

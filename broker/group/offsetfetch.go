@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"millrace/broker/cost"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,13 +20,27 @@ import (
 // offsets without waiting for the response. Given the old offset, it would consume records twice.
 //
 // It also confirms that this broker is still the coordinator, because a successor may have acknowledged later commits.
-func (s *Service) OffsetFetch(_ server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
+//
+// For a client with a cost.Ticket it blocks, because the memory for the response can be awaited only on the caller's goroutine.
+func (s *Service) OffsetFetch(c server.Client, req *kmsg.OffsetFetchRequest, reply func(*kmsg.OffsetFetchResponse)) {
+	ticket := cost.TicketOf(c.Context())
+	if ticket == nil {
+		s.awaitCommits(req, func(refused []*kerr.Error) { reply(s.fetchOffsets(req, refused, nil)) })
+		return
+	}
+	ready := make(chan []*kerr.Error, 1)
+	s.awaitCommits(req, func(refused []*kerr.Error) { ready <- refused })
+	reply(s.fetchOffsets(req, <-ready, ticket))
+}
+
+// awaitCommits calls done when the offsets of the request's groups may be read, with an error or nil for each group.
+func (s *Service) awaitCommits(req *kmsg.OffsetFetchRequest, done func(refused []*kerr.Error)) {
 	refused := make([]*kerr.Error, max(len(req.Groups), 1)) // by position in the request
 	var open atomic.Int64                                   // unfinished waits, plus one for this function
 	open.Store(1)
 	finish := func() {
 		if open.Add(-1) == 0 {
-			reply(s.fetchOffsets(req, refused))
+			done(refused)
 		}
 	}
 	wait := func(i int, group string) {
@@ -56,8 +71,11 @@ func (s *Service) OffsetFetch(_ server.Client, req *kmsg.OffsetFetchRequest, rep
 }
 
 // fetchOffsets builds the response from the offsets written so far. refused has an error or nil for each group.
-func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error) *kmsg.OffsetFetchResponse {
+func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Error, ticket *cost.Ticket) *kmsg.OffsetFetchResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+	if asksForAllOffsets(req) && !ticket.Reserve() {
+		return resp
+	}
 	if req.Version >= 8 {
 		named := make(map[string]bool, len(req.Groups))
 		for i, g := range req.Groups {
@@ -68,7 +86,11 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 				continue
 			}
 			named[g.Group] = true
-			resp.Groups = append(resp.Groups, s.fetchGroup(req, g, refused[i]))
+			out := s.fetchGroup(req, g, refused[i])
+			if !ticket.Add(&out) {
+				break
+			}
+			resp.Groups = append(resp.Groups, out)
 		}
 		return resp
 	}
@@ -82,8 +104,19 @@ func (s *Service) fetchOffsets(req *kmsg.OffsetFetchRequest, refused []*kerr.Err
 		x.Topic, x.Partitions = t.Topic, t.Partitions
 		one.Topics = append(one.Topics, x)
 	}
-	flatten(resp, s.fetchGroup(req, one, refused[0]), one.Topics)
+	out := s.fetchGroup(req, one, refused[0])
+	if ticket.Add(&out) {
+		flatten(resp, out, one.Topics)
+	}
 	return resp
+}
+
+// asksForAllOffsets reports whether the request has a group without a list of topics.
+func asksForAllOffsets(req *kmsg.OffsetFetchRequest) bool {
+	if req.Version < 8 {
+		return req.Topics == nil
+	}
+	return slices.ContainsFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
 }
 
 // flatten converts the response for one group to the form of versions 1-7. Version 1 has no top-level error code, so

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"millrace/broker/cost"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,8 +11,9 @@ import (
 const shareAssignorName = "simple"
 
 // ShareGroupDescribe handles the ShareGroupDescribe request (key 77, version 1).
-func (s *Service) ShareGroupDescribe(_ server.Client, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
+func (s *Service) ShareGroupDescribe(c server.Client, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
 	resp := req.ResponseKind().(*kmsg.ShareGroupDescribeResponse)
+	ticket := cost.TicketOf(c.Context())
 	for _, id := range limitRepeats(req.GroupIDs) {
 		out := kmsg.NewShareGroupDescribeResponseGroup()
 		out.GroupID = id
@@ -19,6 +21,9 @@ func (s *Service) ShareGroupDescribe(_ server.Client, req *kmsg.ShareGroupDescri
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
 		} else if req.IncludeAuthorizedOperations {
 			out.AuthorizedOperations = allGroupOperations
+		}
+		if !ticket.Add(&out) {
+			break
 		}
 		resp.Groups = append(resp.Groups, out)
 	}

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"millrace/broker/cost"
 	"millrace/broker/streams"
 	"millrace/net/server"
 
@@ -15,13 +16,17 @@ import (
 const descriptionNotStored = 1
 
 // StreamsGroupDescribe handles the StreamsGroupDescribe request (key 89, versions 0-1).
-func (s *Service) StreamsGroupDescribe(_ server.Client, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
+func (s *Service) StreamsGroupDescribe(c server.Client, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
+	ticket := cost.TicketOf(c.Context())
 	for _, name := range limitRepeats(req.Groups) {
 		out := kmsg.NewStreamsGroupDescribeResponseGroup()
 		out.Group = name
 		if r := s.describeStreams(req, &out); r != nil {
 			out.ErrorCode, out.ErrorMessage = r.err.Code, r.message
+		}
+		if !ticket.Add(&out) {
+			break
 		}
 		resp.Groups = append(resp.Groups, out)
 	}

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"millrace/broker/cost"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,9 +9,9 @@ import (
 )
 
 // DescribeTransactions handles the DescribeTransactions request (key 65, version 0).
-func (s *Service) DescribeTransactions(_ server.Client, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
+func (s *Service) DescribeTransactions(c server.Client, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
-	described := map[string]bool{}
+	described, ticket := map[string]bool{}, cost.TicketOf(c.Context())
 	for _, id := range req.TransactionalIDs {
 		out := kmsg.NewDescribeTransactionsResponseTransactionState()
 		out.TransactionalID = id
@@ -28,6 +29,9 @@ func (s *Service) DescribeTransactions(_ server.Client, req *kmsg.DescribeTransa
 			for topic, partitions := range m.partitions.byTopic() {
 				out.Topics = append(out.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: topic, Partitions: partitions})
 			}
+		}
+		if !ticket.Add(&out) {
+			break
 		}
 		resp.TransactionStates = append(resp.TransactionStates, out)
 	}
