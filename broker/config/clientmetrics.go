@@ -1,12 +1,14 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"millrace/broker/pattern"
 )
 
 // clientMetricsRows are the configs of a client metrics subscription (KIP-714).
@@ -37,7 +39,7 @@ var selectors = []string{SelectInstanceID, SelectClientID, SelectSoftwareName, S
 type ClientMetrics struct {
 	Interval time.Duration
 	Metrics  []string
-	Match    map[string]*regexp.Regexp // by selector; each must match the whole property
+	Match    map[string]*pattern.Pattern // by selector; each must match the whole property
 }
 
 // ResolveClientMetrics validates and parses the configs of a subscription. The error has Kafka's wording.
@@ -56,15 +58,15 @@ func ResolveClientMetrics(overrides map[string]string) (*ClientMetrics, error) {
 	if ms < 100 || ms > msPerHour {
 		return nil, Refusal(fmt.Sprintf("Invalid value %d for interval.ms, interval must be between 100 and 3600000 (1 hour)", ms))
 	}
-	m := &ClientMetrics{time.Duration(ms) * time.Millisecond, splitList(overrides["metrics"]), map[string]*regexp.Regexp{}}
+	m := &ClientMetrics{time.Duration(ms) * time.Millisecond, splitList(overrides["metrics"]), map[string]*pattern.Pattern{}}
 	for _, condition := range splitList(overrides["match"]) {
-		selector, pattern, _ := strings.Cut(condition, "=")
-		selector, pattern = strings.TrimSpace(selector), strings.TrimSpace(pattern)
-		_, err := regexp.Compile(pattern) // on its own, because "a)(b" is valid between parentheses
-		if err == nil {
-			m.Match[selector], err = regexp.Compile("^(?:" + pattern + ")$")
+		selector, text, _ := strings.Cut(condition, "=")
+		selector, text = strings.TrimSpace(selector), strings.TrimSpace(text)
+		m.Match[selector], err = pattern.Compile(text)
+		if errors.As(err, new(pattern.LimitError)) {
+			return nil, &InvalidError{"match", fmt.Sprintf("%.100s", condition), err.Error()}
 		}
-		if err != nil || pattern == "" || strings.Contains(pattern, "=") || !slices.Contains(selectors, selector) {
+		if err != nil || text == "" || strings.Contains(text, "=") || !slices.Contains(selectors, selector) {
 			return nil, &IllegalMatchError{condition}
 		}
 	}

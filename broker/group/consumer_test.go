@@ -235,6 +235,12 @@ func TestRegularExpressionFindsNewTopics(t *testing.T) {
 	c.expect("epoch 3")
 }
 
+func TestRegularExpressionWithALargeProgramIsRefused(t *testing.T) {
+	c := newConsumerBench(t).consumer("a")
+	c.join.SubscribedTopicRegex = kmsg.StringPtr("(?:abababababababababab){1000}")
+	wantCode(t, "heartbeat", c.beat(), kerr.InvalidRegularExpression.Code)
+}
+
 func TestConsumerLearnsNothingThatIsNotWritten(t *testing.T) {
 	b := newConsumerBench(t)
 	first, second := b.twoConsumers()

@@ -1,14 +1,15 @@
 package group
 
 import (
+	"context"
 	"errors"
-	"regexp"
-	"regexp/syntax"
 	"slices"
 	"time"
 
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
+	"millrace/broker/pattern"
+	"millrace/net/fair"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -41,17 +42,10 @@ const minResolveInterval = time.Second
 // TopicsCreated tells the service that Options.Image has new topics, which regular expressions may match.
 func (s *Service) TopicsCreated() { s.creations.Add(1) }
 
-// checkRegex checks the syntax, which is RE2's in Go as in Kafka. It does not compile, which costs far more.
+// checkRegex checks the syntax and the limits.
 func checkRegex(text string) *refusal {
-	if text == "" {
-		return nil
-	}
-	if len(text) > maxString {
-		return refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex is longer than %d bytes.", maxString)
-	}
-	var bad *syntax.Error
-	if _, err := syntax.Parse(text, syntax.Perl); errors.As(err, &bad) {
-		return refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %s.", coordinator.TruncateForLog(text), bad.Code)
+	if err := pattern.Check(text); err != nil {
+		return refuse(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", coordinator.TruncateForLog(text), err)
 	}
 	return nil
 }
@@ -110,43 +104,63 @@ func (g *consumerGroup) refreshRegexes(c server.Client) {
 	}
 	rs.resolving, rs.upToDate, rs.resolvedAt, rs.topicChanges = true, true, now, changes
 	matches := make(map[string][]string, len(rs.byText))
-	for text := range rs.byText {
-		matches[text] = nil
+	for text, r := range rs.byText {
+		matches[text] = r.topics
 	}
 	s.spawn(func() {
-		for text := range matches {
-			matches[text] = slices.DeleteFunc(s.matchTopics(im, text), func(topic string) bool {
-				return s.opts.MayMatch != nil && !s.opts.MayMatch(c, topic)
-			})
-		}
+		err := s.matchAll(c, im, matches)
 		g.sh.Lock()
 		defer g.sh.Unlock()
-		if rs.resolving = false; !g.dead && g.membership == g {
+		rs.resolving = false
+		switch {
+		case err != nil: // the next heartbeat starts again
+			rs.upToDate = false
+		case !g.dead && g.membership == g:
 			g.applyMatches(im, matches)
 		}
 	})
 }
 
-// matchTopics returns the sorted names of the topics that match a regular expression as a whole. It gives up when the
-// service is closed, and the result is then not used.
-func (s *Service) matchTopics(im *meta.Image, text string) (names []string) {
-	re, err := regexp.Compile(text)
-	if err != nil { // Kafka has accepted it
-		s.log.Warn("a subscribed regular expression is invalid and matches no topic", "regex", coordinator.TruncateForLog(text), "err", coordinator.TruncateForLog(err.Error()))
-		return nil
-	}
-	re.Longest() // adding anchors to the text would fail for an open \Q
-	for _, t := range im.Topics() {
+// matchAll replaces the topics of each regular expression. One that exceeds a limit keeps its topics, because it may be
+// older than the limit or than most topics. matchAll fails if the client has gone or the service is closed.
+func (s *Service) matchAll(c server.Client, im *meta.Image, matches map[string][]string) error {
+	ctx, cancel := context.WithCancel(c.Context())
+	defer cancel()
+	go func() {
 		select {
 		case <-s.stop:
-			return nil
-		default:
+			cancel()
+		case <-ctx.Done():
 		}
-		if at := re.FindStringIndex(t.Name); at != nil && at[1]-at[0] == len(t.Name) {
+	}()
+	for text := range matches {
+		names, err := matchTopics(ctx, c.User(), im, text)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.As(err, new(pattern.LimitError)):
+			pattern.LogRefusal(s.log, c.User(), err)
+			names = slices.Clone(matches[text])
+		case err != nil: // Kafka has accepted it
+			s.log.Warn("a subscribed regular expression is invalid and matches no topic", "regex", coordinator.TruncateForLog(text), "err", err)
+		}
+		matches[text] = slices.DeleteFunc(names, func(topic string) bool { return s.opts.MayMatch != nil && !s.opts.MayMatch(c, topic) })
+	}
+	return nil
+}
+
+// matchTopics returns the sorted names of the topics that match a regular expression as a whole.
+func matchTopics(ctx context.Context, user fair.User, im *meta.Image, text string) (names []string, err error) {
+	search, err := pattern.Begin(ctx, user, text)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range im.Topics() {
+		if search.Match(t.Name) {
 			names = append(names, t.Name)
 		}
 	}
-	return names
+	return names, search.End()
 }
 
 func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string) {

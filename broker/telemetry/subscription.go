@@ -64,7 +64,8 @@ func (s *subscriptions) of(im *meta.Image, id meta.ID, c server.Client) subscrip
 func (s *subscriptions) load(im *meta.Image) {
 	s.image, s.stored = im, nil
 	for _, name := range im.Resources(meta.ClientMetricsResource) {
-		// A subscription is invalid only if Kafka stored it with a regular expression that RE2 lacks. It matches no client.
+		// A subscription is invalid only if its regular expression is older than the limits, or comes from Kafka and is
+		// not RE2. It matches no client.
 		if m, err := config.ResolveClientMetrics(im.Overrides(meta.Resource{Type: meta.ClientMetricsResource, Name: name})); err == nil {
 			s.stored = append(s.stored, m)
 		}
@@ -73,7 +74,7 @@ func (s *subscriptions) load(im *meta.Image) {
 
 func matches(m *config.ClientMetrics, properties map[string]string) bool {
 	for selector, pattern := range m.Match {
-		if !pattern.MatchString(properties[selector]) {
+		if !pattern.Match(properties[selector]) {
 			return false
 		}
 	}

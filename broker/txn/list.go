@@ -2,10 +2,10 @@ package txn
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"millrace/broker/pattern"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,13 +16,31 @@ type listedTransaction = kmsg.ListTransactionsResponseTransactionState
 
 // ListTransactions handles the ListTransactions request (key 66, versions 0-2). It lists the IDs that this broker
 // coordinates and that pass all filters. While a partition is being loaded, it lists nothing.
-func (s *Service) ListTransactions(_ server.Client, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
-	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
-	matchesID, err := compileIDPattern(req.TransactionalIDPattern)
-	if err != nil {
-		resp.ErrorCode = kerr.InvalidRegularExpression.Code
-		return resp
+func (s *Service) ListTransactions(c server.Client, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+	if req.TransactionalIDPattern == nil || *req.TransactionalIDPattern == "" {
+		return s.list(req, func(string) bool { return true })
 	}
+	search, err := pattern.Begin(c.Context(), c.User(), *req.TransactionalIDPattern)
+	if err != nil {
+		return s.refusePattern(c, req, err)
+	}
+	resp := s.list(req, search.Match)
+	if err := search.End(); err != nil {
+		return s.refusePattern(c, req, err)
+	}
+	return resp
+}
+
+// refusePattern logs the limit that a pattern exceeds, because the response has no message.
+func (s *Service) refusePattern(c server.Client, req *kmsg.ListTransactionsRequest, err error) *kmsg.ListTransactionsResponse {
+	pattern.LogRefusal(s.log, c.User(), err)
+	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
+	resp.ErrorCode = kerr.InvalidRegularExpression.Code
+	return resp
+}
+
+func (s *Service) list(req *kmsg.ListTransactionsRequest, matchesID func(string) bool) *kmsg.ListTransactionsResponse {
+	resp := req.ResponseKind().(*kmsg.ListTransactionsResponse)
 	states, producers := setOf(req.StateFilters), setOf(req.ProducerIDFilters)
 	nowMs := s.opts.ClusterTime().UnixMilli()
 	var listed []listedTransaction
@@ -57,18 +75,4 @@ func setOf[T comparable](values []T) map[T]bool {
 		set[v] = true
 	}
 	return set
-}
-
-// compileIDPattern returns a function that reports whether a whole ID matches an RE2 pattern. Every ID matches an empty
-// or missing pattern.
-func compileIDPattern(pattern *string) (func(id string) bool, error) {
-	if pattern == nil || *pattern == "" {
-		return func(string) bool { return true }, nil
-	}
-	re, err := regexp.Compile(*pattern)
-	if err != nil {
-		return nil, err
-	}
-	re.Longest()
-	return func(id string) bool { return len(re.FindString(id)) == len(id) }, nil
 }

@@ -358,3 +358,12 @@ func BenchmarkLoad(b *testing.B) {
 	b.ReportMetric((loaded-heap())/n, "B/id")
 	runtime.KeepAlive(w)
 }
+
+func TestListTransactionsRefusesAPatternWithALargeProgram(t *testing.T) {
+	w := newWorld(t, 2)
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.TransactionalIDPattern = new("(?:abababababababababab){1000}")
+	if code := w.s.ListTransactions(server.Client{}, req).ErrorCode; code != kerr.InvalidRegularExpression.Code {
+		t.Errorf("got the code %d", code)
+	}
+}

@@ -45,7 +45,8 @@ const rules = `
 	net/server < net/sasl;
 	net/sasl < broker/config;
 	segment/batch < broker/queue/selector;
-	broker/queue/selector < broker/config;
+	net/fair < broker/pattern;
+	broker/queue/selector broker/pattern < broker/config;
 	net/peer < net/call;
 	net/call < broker;
 	net/peer segment replication/election < replication/stream;
