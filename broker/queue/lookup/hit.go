@@ -22,7 +22,7 @@ var states = [...]trace.State{visible.Visible: trace.Visible, visible.Mark: trac
 
 // describe returns the hit for a record. shown is false if the caller must not learn of the record.
 func (s *source) describe(b batch.Batch, r *batch.Record) (h hit, shown bool, err error) {
-	verdict := s.rules.Record(b, r, s.nowMs)
+	verdict, _ := s.rules.Record(b, r, s.nowMs)
 	if s.view && verdict != visible.Visible {
 		return h, false, nil
 	}

@@ -93,7 +93,8 @@ func (s *Service) shareState(ctx context.Context, src *source, group string, off
 	}
 	cfg := &s.opts.Image().GroupConfig(group).Share
 	if h != nil && cfg.Filter != "" && (g.State == trace.Undelivered || g.State == trace.Finished) {
-		if filter, err := selector.Parse(cfg.Filter); err == nil && !filter.Match(r, h.TimestampMs) {
+		filter, _ := selector.Parse(cfg.Filter) // nil after an error
+		if outcome, _ := filter.Evaluate(r, h.TimestampMs, 1); outcome == selector.NoMatch {
 			g.State = trace.Filtered
 		}
 	}

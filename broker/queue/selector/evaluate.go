@@ -2,6 +2,7 @@ package selector
 
 import (
 	"bytes"
+	"math/bits"
 	"slices"
 )
 
@@ -102,6 +103,9 @@ type node struct {
 
 // truth evaluates a condition.
 func (n *node) truth(f *fields) truth {
+	if !f.spend(1) {
+		return isUnknown
+	}
 	switch n.op {
 	case opTrue:
 		return isTrue
@@ -111,13 +115,13 @@ func (n *node) truth(f *fields) truth {
 		return isTrue - n.operands[0].truth(f)
 	case opAnd:
 		result := isTrue
-		for i := 0; i < len(n.operands) && result != isFalse; i++ {
+		for i := 0; i < len(n.operands) && result != isFalse && f.stepsLeft >= 0; i++ {
 			result = min(result, n.operands[i].truth(f))
 		}
 		return result
 	case opOr:
 		result := isFalse
-		for i := 0; i < len(n.operands) && result != isTrue; i++ {
+		for i := 0; i < len(n.operands) && result != isTrue && f.stepsLeft >= 0; i++ {
 			result = max(result, n.operands[i].truth(f))
 		}
 		return result
@@ -125,7 +129,7 @@ func (n *node) truth(f *fields) truth {
 		return truthOf(n.operands[0].isNull(f))
 	case opEqualTexts, opOrderTexts:
 		a, b := n.operands[0].text(f), n.operands[1].text(f)
-		if a == nil || b == nil {
+		if a == nil || b == nil || !f.spend(min(len(a), len(b))/comparedBytesPerStep) {
 			return isUnknown
 		}
 		if n.op == opEqualTexts {
@@ -146,22 +150,23 @@ func (n *node) truth(f *fields) truth {
 		return truthOf((a == b) == (n.accepted == equal))
 	case opInNumbers:
 		a := n.operands[0].number(f)
-		if a.form == null {
+		if a.form == null || !f.spend(len(n.operands)) {
 			return isUnknown
 		}
 		return truthOf(slices.ContainsFunc(n.operands[1:], func(item *node) bool { return a.compare(item.constant) == 0 }))
 	}
-	return n.testText(n.operands[0].text(f))
+	return n.testText(n.operands[0].text(f), f)
 }
 
 // testText evaluates the conditions on one text.
-func (n *node) testText(text []byte) truth {
+func (n *node) testText(text []byte, f *fields) truth {
 	switch {
 	case text == nil:
 		return isUnknown
 	case n.op == opLike:
-		return truthOf(n.pattern.match(text))
+		return truthOf(n.pattern.match(text, f))
 	case n.op == opInTexts:
+		f.spend(bits.Len(uint(len(n.operands))))
 		return truthOf(containsText(n.operands[1:], text))
 	case len(text) == len("true") && bytes.EqualFold(text, []byte("true")):
 		return isTrue
@@ -198,6 +203,9 @@ func (n *node) isNull(f *fields) bool {
 
 // number evaluates a node of kindNumber.
 func (n *node) number(f *fields) number {
+	if !f.spend(1) {
+		return number{}
+	}
 	switch n.op {
 	case opNumber:
 		return n.constant
@@ -207,9 +215,15 @@ func (n *node) number(f *fields) number {
 		}
 		return integer(f.timestampMs)
 	case opTextAsNumber:
-		return parseNumber(n.operands[0].text(f))
+		text := n.operands[0].text(f)
+		f.spend(min(len(text), maxNumberBytes))
+		return parseNumber(text)
 	}
-	return calculate(n.op, n.operands[0].number(f), n.operands[1].number(f))
+	a, b := n.operands[0].number(f), n.operands[1].number(f)
+	if n.op == opRemainder && !f.spend(remainderSteps(a, b)) {
+		return number{}
+	}
+	return calculate(n.op, a, b)
 }
 
 // text evaluates a node of kindText. nil is NULL.

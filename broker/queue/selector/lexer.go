@@ -3,62 +3,136 @@ package selector
 import (
 	"slices"
 	"strings"
-
-	"github.com/alecthomas/participle/v2/lexer"
+	"unicode"
+	"unicode/utf8"
 )
 
-// tokenRules are tried in order. The last one matches anything, so that boundedLexer words the error.
-var tokenRules = []lexer.SimpleRule{
-	{Name: "space", Pattern: `\s+`},
-	{Name: "Number", Pattern: `(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?`},
-	{Name: "String", Pattern: `'(?:[^']|'')*'`},
-	{Name: "QuotedName", Pattern: `"(?:[^"]|"")*"`},
-	{Name: "Name", Pattern: `[\pL_$][\pL\d_$]*`},
-	{Name: "Symbol", Pattern: `<>|!=|<=|>=|[-+*/%=<>(),]`},
-	{Name: "Invalid", Pattern: `(?s:.)`},
+type tokenKind uint8
+
+const (
+	tokenEnd tokenKind = iota
+	tokenNumber
+	tokenString
+	tokenQuotedName
+	tokenName
+	tokenSymbol // punctuation, or a keyword in upper case
+)
+
+type token struct {
+	kind   tokenKind
+	text   string
+	offset int
 }
 
 var keywords = []string{"AND", "BETWEEN", "ESCAPE", "FALSE", "IN", "IS", "KEY", "LIKE", "NOT", "NULL", "OR", "TIMESTAMP", "TRUE"}
 
-// boundedLexer turns keywords into upper-case symbols, and fails at parentheses that are nested too deeply. Only
-// parentheses make the grammar recurse, and all tokens are read before the parser starts.
-type boundedLexer struct {
-	lexer.Lexer
-	text  string
-	types map[string]lexer.TokenType
-	depth int
+// symbols are tried in order.
+var symbols = []string{"<>", "!=", "<=", ">=", "-", "+", "*", "/", "%", "=", "<", ">", "(", ")", ","}
+
+// lex returns the tokens of text, of which the last is a tokenEnd. It fails at parentheses that are nested too deeply,
+// because only they make the grammar recurse.
+func lex(text string) ([]token, *Error) {
+	if len(text) > MaxBytes {
+		return nil, errorAt(text, MaxBytes, "the selector is longer than %d bytes", MaxBytes)
+	}
+	var tokens []token
+	depth := 0
+	for rest := text; ; {
+		rest = strings.TrimLeft(rest, " \t\n\f\r")
+		offset := len(text) - len(rest)
+		if rest == "" {
+			return append(tokens, token{offset: offset}), nil
+		}
+		kind, size := scanToken(rest)
+		if size == 0 {
+			return nil, invalidToken(text, offset)
+		}
+		t := token{kind, rest[:size], offset}
+		switch {
+		case kind == tokenName:
+			t = asKeyword(t)
+		case t.text == "(":
+			depth++
+		case t.text == ")":
+			depth--
+		}
+		if depth > MaxDepth {
+			return nil, errorAt(text, offset, "more than %d nested parentheses", MaxDepth)
+		}
+		tokens, rest = append(tokens, t), rest[size:]
+	}
 }
 
-func (l *boundedLexer) Next() (lexer.Token, error) {
-	t, err := l.Lexer.Next()
+// asKeyword turns a name into a symbol if it is a keyword.
+func asKeyword(t token) token {
+	// The lengths differ if a letter outside ASCII has an upper case within it.
+	if upper := strings.ToUpper(t.text); len(upper) == len(t.text) && slices.Contains(keywords, upper) {
+		t.kind, t.text = tokenSymbol, upper
+	}
+	return t
+}
+
+// scanToken returns the kind and the size of the token at the start of s, which is not empty. The size is 0 if there is none.
+func scanToken(s string) (tokenKind, int) {
 	switch {
-	case err != nil:
-		return t, err
-	case t.Type == l.types["Invalid"]:
-		return t, l.invalid(t)
-	case t.Type == l.types["Name"]:
-		// The lengths differ if a letter outside ASCII has an upper case within it.
-		if upper := strings.ToUpper(t.Value); len(upper) == len(t.Value) && slices.Contains(keywords, upper) {
-			t.Type, t.Value = l.types["Symbol"], upper
-		}
-	case t.Value == "(":
-		if l.depth++; l.depth > MaxDepth {
-			return t, errorAt(l.text, t.Pos.Offset, "more than %d nested parentheses", MaxDepth)
-		}
-	case t.Value == ")":
-		l.depth--
+	case s[0] == '\'':
+		return tokenString, scanQuoted(s)
+	case s[0] == '"':
+		return tokenQuotedName, scanQuoted(s)
+	case scanDigits(strings.TrimPrefix(s, ".")) > 0:
+		return tokenNumber, scanNumber(s)
 	}
-	return t, nil
+	for _, symbol := range symbols {
+		if strings.HasPrefix(s, symbol) {
+			return tokenSymbol, len(symbol)
+		}
+	}
+	rest := strings.TrimLeftFunc(s, func(r rune) bool { return unicode.IsLetter(r) || r == '_' || r == '$' || '0' <= r && r <= '9' })
+	return tokenName, len(s) - len(rest)
 }
 
-func (l *boundedLexer) invalid(t lexer.Token) error {
-	if t.Value == `'` || t.Value == `"` {
-		return errorAt(l.text, t.Pos.Offset, "expected a closing %s for this one", t.Value)
+// scanQuoted returns the size of a text in quotes, in which a doubled quote stands for one.
+func scanQuoted(s string) (size int) {
+	for size < len(s) && s[size] == s[0] {
+		n := strings.IndexByte(s[size+1:], s[0])
+		if n < 0 {
+			break
+		}
+		size += n + 2
 	}
-	return errorAt(l.text, t.Pos.Offset, "unexpected character %q; a header name that contains it needs double quotes", t.Value)
+	return size
 }
 
-// unquote returns the contents of a String or QuotedName token.
+func scanDigits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
+
+func scanNumber(s string) int {
+	size := scanDigits(s)
+	if strings.HasPrefix(s[size:], ".") {
+		size += 1 + scanDigits(s[size+1:])
+	}
+	if size == len(s) || s[size]|0x20 != 'e' {
+		return size
+	}
+	exponent := size + 1
+	if exponent < len(s) && (s[exponent] == '-' || s[exponent] == '+') {
+		exponent++
+	}
+	if n := scanDigits(s[exponent:]); n > 0 {
+		return exponent + n
+	}
+	return size
+}
+
+func invalidToken(text string, offset int) *Error {
+	_, size := utf8.DecodeRuneInString(text[offset:])
+	character := text[offset : offset+size]
+	if character == `'` || character == `"` {
+		return errorAt(text, offset, "expected a closing %s for this one", character)
+	}
+	return errorAt(text, offset, "unexpected character %q; a header name that contains it needs double quotes", character)
+}
+
+// unquote returns the contents of a tokenString or a tokenQuotedName.
 func unquote(token string) string {
 	quote := token[:1]
 	return strings.ReplaceAll(token[1:len(token)-1], quote+quote, quote)

@@ -14,16 +14,17 @@ type element struct {
 	literal  []byte
 }
 
-func (c *compiler) pattern(source, escapeClause *quoted) pattern {
-	text, escape := unquote(source.Token), rune(-1)
+// pattern compiles a tokenString. escapeClause is the zero token if there is no ESCAPE.
+func (c *compiler) pattern(source, escapeClause token) pattern {
+	text, escape := unquote(source.text), rune(-1)
 	if len(text) > MaxPatternBytes || !utf8.ValidString(text) {
-		c.fail(source.Pos.Offset, "expected a pattern of at most %d bytes of UTF-8", MaxPatternBytes)
+		c.fail(source.offset, "expected a pattern of at most %d bytes of UTF-8", MaxPatternBytes)
 	}
-	if escapeClause != nil {
-		if runes := []rune(unquote(escapeClause.Token)); len(runes) == 1 {
+	if escapeClause.kind == tokenString {
+		if runes := []rune(unquote(escapeClause.text)); len(runes) == 1 {
 			escape = runes[0]
 		} else {
-			c.fail(escapeClause.Pos.Offset, "expected one escape character")
+			c.fail(escapeClause.offset, "expected one escape character")
 		}
 	}
 	var p pattern
@@ -47,17 +48,18 @@ func (c *compiler) pattern(source, escapeClause *quoted) pattern {
 		}
 	}
 	if escaped {
-		c.fail(source.Pos.Offset, "expected %%, _ or %c after the escape character in this pattern", escape)
+		c.fail(source.offset, "expected %%, _ or %c after the escape character in this pattern", escape)
 	}
 	return p
 }
 
 // match reports whether the pattern matches all of text. After a mismatch it returns only to the latest %: whatever a longer
 // match of an earlier % would allow, the latest one allows too. So the time is at most len(text) times the pattern's length.
-func (p pattern) match(text []byte) bool {
+// It gives up when f has no steps left.
+func (p pattern) match(text []byte, f *fields) bool {
 	var retry pattern // what follows the latest %
 	var retryText []byte
-	for {
+	for f.spend(1) {
 		switch {
 		case len(p) == 0:
 			if len(text) == 0 {
@@ -74,7 +76,7 @@ func (p pattern) match(text []byte) bool {
 				p, text = p[1:], trimCharacter(text)
 				continue
 			}
-		case bytes.HasPrefix(text, p[0].literal):
+		case f.spend(len(p[0].literal)/comparedBytesPerStep) && bytes.HasPrefix(text, p[0].literal):
 			p, text = p[1:], text[len(p[0].literal):]
 			continue
 		}
@@ -84,11 +86,14 @@ func (p pattern) match(text []byte) bool {
 		retryText = trimCharacter(retryText)
 		skip := bytes.Index(retryText, retry[0].literal) // 0 for a wildcard
 		if skip < 0 {
+			f.spend(len(retryText) / searchedBytesPerStep)
 			return false
 		}
+		f.spend(1 + skip/searchedBytesPerStep)
 		retryText = retryText[skip:]
 		p, text = retry, retryText
 	}
+	return false
 }
 
 // trimCharacter removes the first UTF-8 character, or one invalid byte.

@@ -141,3 +141,13 @@ func calculateExactly(op operation, a, b int64) number {
 	}
 	return number{}
 }
+
+// remainderSteps returns the cost of a % b. math.Mod loops once for each bit by which a exceeds b.
+func remainderSteps(a, b number) int {
+	if a.form == exact && b.form == exact {
+		return 0
+	}
+	_, high := math.Frexp(a.f)
+	_, low := math.Frexp(b.f)
+	return 2 * max(high-low, 0)
+}

@@ -290,7 +290,8 @@ func TestRandomSelectorsAgreeWithTheReference(t *testing.T) {
 			t.Fatalf("seed %d: %s: %v", seed, e.text, err)
 		}
 		want := toBool(e.value)
-		if got := [...]any{isFalse: false, isUnknown: nil, isTrue: true}[s.evaluate(r, g.timestamp)]; got != want {
+		result, _ := s.evaluate(r, g.timestamp, MaxSteps)
+		if got := [...]any{isFalse: false, isUnknown: nil, isTrue: true}[result]; got != want {
 			t.Fatalf("seed %d: %s is %v, want %v, for %q at %d", seed, e.text, got, want, g.fields, g.timestamp)
 		}
 		outcomes[want]++

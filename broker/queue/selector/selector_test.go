@@ -63,10 +63,11 @@ func TestExamplesEvaluateAsDocumentedWithoutAllocating(t *testing.T) {
 				t.Errorf("%s: %v", text, err)
 				continue
 			}
-			if got := s.evaluate(r, 1000); got != want || s.Match(r, 1000) != (want == isTrue) {
+			outcome, _ := s.Evaluate(r, 1000, 1)
+			if got, _ := s.evaluate(r, 1000, MaxSteps); got != want || outcome == Undecided || (outcome == Match) != (want == isTrue) {
 				t.Errorf("%s is %d, want %d", text, got, want)
 			}
-			if n := testing.AllocsPerRun(2, func() { s.Match(r, 1000) }); n > 0 {
+			if n := testing.AllocsPerRun(2, func() { s.Evaluate(r, 1000, 1) }); n > 0 {
 				t.Errorf("%s allocates %v times", text, n)
 			}
 		}
@@ -121,10 +122,41 @@ func TestTheLargestSelectorsAreParsed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Match(order(t), 0)
+		s.Evaluate(order(t), 0, 1)
 	}
 	if _, err := Parse(strings.Replace(nested, "a", "a +", 1)); err == nil {
 		t.Error("an incomplete sum was accepted")
+	}
+}
+
+func TestWorkForOneRecordAndOneBatchIsBounded(t *testing.T) {
+	or := func(n int, condition string) string { return strings.Repeat(condition+" OR ", n) + "FALSE" }
+	for _, c := range []struct {
+		text                   string
+		keyBytes, batchRecords int
+	}{
+		{or(15, "KEY LIKE '%"+strings.Repeat("_", 254)+"b'"), 30_000, 1},
+		{or(150, "KEY NOT LIKE '%a'"), 1 << 20, 1},
+		{"NOT (" + or(150, "KEY LIKE '%b%'") + ")", 1 << 20, 1},
+		{or(250, "KEY <> KEY"), 1 << 20, 1},
+		{or(150, "1e99 % 3e-99 < 0"), 0, 1000},
+		{strings.Repeat("1+", 2000) + "1>0", 0, 1_000_000},
+	} {
+		s, err := Parse(c.text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		outcome, steps := s.Evaluate(&batch.Record{Key: []byte(strings.Repeat("a", c.keyBytes))}, 0, c.batchRecords)
+		if outcome != Undecided || steps > MaxSteps+c.keyBytes || steps*c.batchRecords > 2*MaxBatchSteps {
+			t.Errorf("%.40s: outcome %d after %d steps", c.text, outcome, steps)
+		}
+	}
+}
+
+func TestParsingAllocatesLittleForEachToken(t *testing.T) {
+	text := strings.Repeat("1+", 2000) + "1>0"
+	if n := testing.AllocsPerRun(1, func() { _, _ = Parse(text) }); n > 3*float64(len(text)) {
+		t.Errorf("%v allocations", n)
 	}
 }
 
@@ -140,7 +172,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, headers []byte) {
 		s, err := Parse(text)
 		if err == nil {
-			s.Match(&batch.Record{Key: headers, RawHeaders: headers}, 0)
+			s.Evaluate(&batch.Record{Key: headers, RawHeaders: headers}, 0, 1)
 		} else if e, ok := errors.AsType[*Error](err); !ok || e.Position < 1 || e.Position > utf8.RuneCountInString(text)+3 {
 			t.Fatalf("%q: %v", text, err)
 		}
@@ -156,7 +188,7 @@ func BenchmarkMatchThreeConditions(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if !s.Match(r, 0) {
+		if outcome, _ := s.Evaluate(r, 0, 1); outcome != Match {
 			b.Fatal("no match")
 		}
 	}

@@ -200,7 +200,8 @@ func (s *scan) filter(b batch.Batch) (batch.Batch, error) {
 			if int64(rec.OffsetDelta) < firstDelta {
 				return false
 			}
-			v := s.Rules.Record(b, rec, s.NowMs)
+			v, work := s.Rules.Record(b, rec, s.NowMs)
+			s.scannedBytes += work
 			s.records[v]++
 			return v == Visible
 		},

@@ -11,15 +11,16 @@ import (
 type Verdict uint8
 
 const (
-	Visible  Verdict = iota
-	Mark             // the broker wrote the record to keep track of delayed delivery
-	Waiting          // the original of a delayed record; consumers get a copy when it is due
-	Filtered         // the selector does not match
-	Expired          // the TTL has passed
+	Visible   Verdict = iota
+	Mark              // the broker wrote the record to keep track of delayed delivery
+	Waiting           // the original of a delayed record; consumers get a copy when it is due
+	Filtered          // the selector does not match
+	Undecided         // the selector takes too many steps
+	Expired           // the TTL has passed
 )
 
 func (v Verdict) String() string {
-	return [...]string{"visible", "mark", "waiting", "filtered", "expired"}[v]
+	return [...]string{"visible", "mark", "waiting", "filtered", "undecided", "expired"}[v]
 }
 
 // Rules decide which records are hidden. The zero value hides nothing. Equal Rules give equal verdicts.
@@ -61,28 +62,37 @@ func (r Rules) Batch(b batch.Batch, nowMs int64) (v Verdict, whole bool) {
 	return Visible, !r.ttlHeader && (r.ttlMs == 0 || b.IsLogAppendTime())
 }
 
-// Record judges one record of b, without allocating.
-func (r Rules) Record(b batch.Batch, rec *batch.Record, nowMs int64) Verdict {
+// Record judges one record of b, without allocating. work is the selector's cost, as the number of bytes that take as long
+// to scan. A caller that limits the bytes of a scan must add it.
+func (r Rules) Record(b batch.Batch, rec *batch.Record, nowMs int64) (v Verdict, work int) {
 	switch {
 	case b.IsControl():
-		return Visible
+		return Visible, 0
 	case isMarks(b):
-		return Mark
+		return Mark, 0
 	case b.IsDelayed() && header.Read(rec).Delayed():
-		return Waiting
+		return Waiting, 0
 	}
 	timestampMs := TimestampOf(b, rec)
-	if !r.filter.Match(rec, timestampMs) {
-		return Filtered
+	outcome, steps := r.filter.Evaluate(rec, timestampMs, int(b.Count()))
+	work = max(steps-freeSteps, 0)
+	switch outcome {
+	case selector.NoMatch:
+		return Filtered, work
+	case selector.Undecided:
+		return Undecided, work
 	}
 	if timestampMs < 0 { // so that the record expires with its batch
 		timestampMs = b.MaxTimestamp()
 	}
 	if expired(timestampMs, r.ttlMs, nowMs) || r.ttlHeader && expired(timestampMs, header.Read(rec).TTLMs, nowMs) {
-		return Expired
+		return Expired, work
 	}
-	return Visible
+	return Visible, work
 }
+
+// freeSteps take about as long as decoding a record. Ordinary selectors need no more.
+const freeSteps = 32
 
 // TimestampOf returns the timestamp that consumers see for a record of b.
 func TimestampOf(b batch.Batch, rec *batch.Record) int64 {

@@ -42,13 +42,18 @@ func HasPriority(topic *config.Topic) bool { return topic.Features.Has(config.Fe
 // HeadersSuffice reports whether all records are alike to the group, so that no Scanner is needed.
 func (r *Rules) HeadersSuffice() bool { return !r.Levels && r.filter == nil && r.topic.HidesNothing() }
 
-// kind returns what a record is to the group, or false if it is hidden for good.
-func (r *Rules) kind(b batch.Batch, rec *batch.Record, nowMs int64) (window.Kind, bool) {
-	v := r.topic.WithFilter(r.filter).Record(b, rec, nowMs)
-	if v == visible.Filtered { // it may be a retry, unless it has expired
-		return window.Filtered, r.topic.Record(b, rec, nowMs) == visible.Visible
+// kind returns what a record is to the group, or false if it is hidden for good. work is as in visible.Rules.Record.
+func (r *Rules) kind(b batch.Batch, rec *batch.Record, nowMs int64) (_ window.Kind, shown bool, work int) {
+	v, work := r.topic.WithFilter(r.filter).Record(b, rec, nowMs)
+	switch v {
+	case visible.Filtered: // it may be a retry, unless it has expired
+		v, _ = r.topic.Record(b, rec, nowMs)
+		return window.Filtered, v == visible.Visible, work
+	case visible.Undecided: // it is delivered, because a record that is passed over may be deleted
+		v, _ = r.topic.Record(b, rec, nowMs)
 	}
-	return kindOf(v)
+	kind, shown := kindOf(v)
+	return kind, shown, work
 }
 
 func kindOf(v visible.Verdict) (window.Kind, bool) {

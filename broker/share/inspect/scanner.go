@@ -138,7 +138,8 @@ func (s *Scanner) decodeRecords(b batch.Batch, rules *Rules, nowMs int64) error 
 			continue
 		}
 		s.Decoded++
-		kind, shown := rules.kind(b, rec, nowMs)
+		kind, shown, work := rules.kind(b, rec, nowMs)
+		s.Work += int64(work)
 		if !shown {
 			continue
 		}
