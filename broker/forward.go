@@ -35,7 +35,9 @@ func (b *Broker) forward(c server.Client, req kmsg.Request) kmsg.Response {
 	defer cancel()
 	resp, err := b.client.Forward(ctx, c, req)
 	if err != nil {
-		b.badRequests.notForwarded(c, req.Key(), err)
+		if c.Context().Err() == nil {
+			b.badRequests.notForwarded(c, req.Key(), err)
+		}
 		return cluster.ErrorResponse(req, err)
 	}
 	switch req.(type) {

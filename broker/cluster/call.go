@@ -121,6 +121,13 @@ func (c *Client) attempt(ctx context.Context, l quorum.Leadership, req request) 
 	}
 	ctx, cancel := c.during(ctx, l)
 	defer cancel(nil)
+	if f, ok := req.(*forwardRequest); ok {
+		release, err := c.acquireSlot(ctx, f)
+		if err != nil {
+			return reply{}, err
+		}
+		defer release()
+	}
 	if int32(l.Leader) == c.opts.NodeID {
 		return c.callLocal(ctx, req)
 	}

@@ -87,6 +87,7 @@ type Client struct {
 	service *service
 	// localCalls bounds the direct calls in progress, which go on after their callers have given up.
 	localCalls [transport.CallLanes]chan struct{}
+	forwards   transport.UserSlots
 
 	ctx     context.Context // ends with Close, or when the quorum stops
 	cancel  context.CancelCauseFunc
@@ -107,6 +108,7 @@ func NewClient(o Options) *Client {
 	c := &Client{
 		opts: o, log: cmp.Or(o.Logger, slog.Default()), registered: make(chan struct{}),
 		service:   newService(o),
+		forwards:  transport.NewUserSlots(),
 		proposals: proposalQueue{ready: newSignal()},
 		creations: creationQueue{ready: newSignal()},
 	}

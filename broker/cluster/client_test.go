@@ -102,6 +102,46 @@ func TestForwardingThroughAFailover(t *testing.T) {
 	}
 }
 
+func TestOneUserCannotUseUpTheCallsToTheController(t *testing.T) {
+	c := newTestCluster(t, 3, nil)
+	c.start(1, 2, 3)
+	_, follower := c.roles()
+	const requests = transport.MaxCalls + 1
+	entered, release := make(chan struct{}, requests+1), make(chan struct{})
+	c.intercept.Store(new(func(int32) {
+		entered <- struct{}{}
+		<-release
+	}))
+	results := make(chan error, requests+1)
+	forward := func(client server.Client) {
+		_, err := follower.Forward(c.ctx, client, createRequest("t", follower.id))
+		results <- err
+	}
+	ctx, leave := context.WithCancel(c.ctx)
+	for range requests {
+		go forward(server.Client{Host: "10.0.0.1"}.WithContext(ctx))
+	}
+	const share = 4
+	for range share {
+		<-entered
+	}
+	go forward(server.Client{Host: "10.0.0.2"})
+	<-entered
+	leave()
+	for range requests - share {
+		if err := <-results; err == nil {
+			t.Fatal("a request was answered although the controller is busy")
+		}
+	}
+	if n := len(entered); n > 0 {
+		t.Errorf("%d more requests than one user's share have reached the controller", n)
+	}
+	close(release)
+	for range share + 1 {
+		<-results
+	}
+}
+
 func TestCatchUpDoesNotTrustAControllerWithoutAMajority(t *testing.T) {
 	c := newTestCluster(t, 3, nil)
 	c.start(1, 2, 3)

@@ -21,6 +21,9 @@
 // A request that was not sent, or that met an inactive controller, is sent again. So is a request whose outcome is
 // unknown, except a Kafka request that changes something: its client is told that it has timed out.
 //
+// Heartbeats, the other requests of brokers, and those of clients each have a lane of the connection. A user has only a few
+// forwarded requests in progress. The rest wait on this node, and are dropped when their client has gone.
+//
 // Every reply has the version of the controller's image. The Client waits until this node has that version, so a
 // change is visible on the broker that reports it.
 //

@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/cluster/transport"
 	"millrace/net/server"
 	"millrace/net/wire"
 )
@@ -27,6 +29,26 @@ func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Req
 	r, err := c.callForClient(ctx, f)
 	return r.response, err
 }
+
+// acquireSlot waits for a slot, unless the request's client has gone. A request that is sent keeps its slot even then,
+// because the controller is still working on it.
+func (c *Client) acquireSlot(ctx context.Context, f *forwardRequest) (release func(), err error) {
+	slots, user := c.forwards.Changes, f.client.User()
+	if readOnly(f.request) {
+		slots = c.forwards.Reads
+	}
+	if f.client.Context().Err() != nil {
+		return nil, errClientGone
+	}
+	ctx, cancel := endWith(ctx, f.client.Context())
+	defer cancel(nil)
+	if slots.Acquire(ctx, user, 1) != nil {
+		return nil, fmt.Errorf("%w: %w", transport.ErrNotSent, context.Cause(ctx))
+	}
+	return func() { slots.Release(user, 1) }, nil
+}
+
+var errClientGone = errors.New("the client has gone")
 
 func forwardable(key int16) bool {
 	switch kmsg.Key(key) {
@@ -58,8 +80,10 @@ type forwardRequest struct {
 func (*forwardRequest) operation() operation   { return opForward }
 func (*forwardRequest) mayComeFrom(int32) bool { return true }
 
-func (q *forwardRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	if r.response, err = s.handle(q.client, q.request); err == nil {
+func (q *forwardRequest) serve(ctx context.Context, s *service, r *reply) (err error) {
+	ctx, cancel := endWith(ctx, q.client.Context())
+	defer cancel(nil)
+	if r.response, err = s.handle(q.client.WithContext(ctx), q.request); err == nil {
 		r.response.SetVersion(q.Version)
 	}
 	return err
