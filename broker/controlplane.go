@@ -92,7 +92,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		if b.config.Cluster.IsBroker {
 			options.Capacity = b.partitionCapacity
 		}
-		options.Quotas = b.quotas
+		options.Quotas, options.MaxConfigBytes = b.quotas, b.configCapacity()
 		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 		b.controller = controller.New(b.meta, options)
 		link.Controller = b.controller

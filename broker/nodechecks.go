@@ -66,6 +66,9 @@ func (b *Broker) checkMembership(l *condition.List) {
 	case leadership.Leader < 0:
 		l.Add(condition.New(condition.Unready, condition.NoController,
 			"no controller can be reached, so topics cannot be changed, and a partition fails if any of its in-sync replicas is down; a majority of the voters must be running and connected").IfLasting())
+	case b.controller != nil && b.controller.Stalled():
+		l.Add(condition.New(condition.Unready, condition.NoController,
+			"the controller of this node is stuck in a decision, so it can neither fence brokers nor elect leaders; the node's log names the decision"))
 	case !b.config.Cluster.IsBroker:
 	case !registered || self.Status != election.Active:
 		l.Add(condition.New(condition.Unready, condition.Fenced, "the broker is fenced or shutting down, so it leads no partitions"))

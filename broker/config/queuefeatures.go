@@ -46,6 +46,9 @@ const (
 	ViewFilter = "view.filter"
 )
 
+// ShareFilter is the group config that holds a selector.
+const ShareFilter = "share.filter"
+
 // FeaturesConfig is the topic config that lists the features.
 const FeaturesConfig = "queue.features"
 
@@ -97,6 +100,9 @@ func (t *Topic) checkFeatures() error {
 	}
 	return nil
 }
+
+// SelectorBytes estimates the memory of a config that holds a selector, once it is parsed.
+func SelectorBytes(value string) int { return selector.MemoryBytes(value) }
 
 // selectorSyntax allows the empty string and a valid selector.
 func selectorSyntax(o *Option, v any) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/server"
 )
 
 // alteration is one resource of an AlterConfigs or IncrementalAlterConfigs request, together with its result.
@@ -19,6 +20,11 @@ type alteration struct {
 	replace  bool // AlterConfigs: remove the overrides that ops does not name
 	recreate bool // the topic is replaced with a view
 	err      *apiError
+
+	// The result of validate.
+	next    map[string]string
+	growth  int // of the size of the overrides
+	invalid *apiError
 }
 
 type configOp struct {
@@ -28,42 +34,34 @@ type configOp struct {
 }
 
 // alter validates and commits alterations, and sets the result of each.
-func (c *Controller) alter(alterations []*alteration, validateOnly bool) {
+func (c *Controller) alter(client server.Client, alterations []*alteration, validateOnly bool) {
 	rejectDuplicates(alterations)
-	failed := commitError(c.decide("alter configs", func(d *draft) error {
-		im := d.im
-		var changes []meta.Change
-		views := viewPlan{im: im}
-		for _, a := range alterations {
-			if a.err == nil {
-				a.err = a.checkForm()
-			}
-			if a.err != nil {
-				continue
-			}
-			next, r := a.apply(im)
-			if r == nil && a.resource.Type == meta.TopicResource {
-				r = a.settleView(&views, im.Topic(a.resource.Name), next)
-			}
-			if r == nil {
-				r = checkLengths(a.resource.Name, next)
-			}
-			if r == nil {
-				r = c.checkGoals(im, a.resource, next)
-			}
-			if r != nil {
-				a.err = r
-				continue
-			}
-			changes = append(changes, a.records(im, next)...)
-			changes = append(changes, a.confirmDefault(im)...)
+	for _, a := range alterations {
+		if a.err == nil {
+			a.err = a.checkForm()
 		}
-		if validateOnly || len(changes) == 0 {
-			return nil
+	}
+	valid := slices.DeleteFunc(slices.Clone(alterations), func(a *alteration) bool { return a.err != nil })
+	failed := c.inTurnWithClaim(client.Context(), client.User(), func(cl *claim) *apiError {
+		prepared, room := c.store.Image(), maxConfigBytesPerRequest
+		for _, a := range valid {
+			room -= a.size(prepared, room)
+			if room < 0 {
+				return c.tooManyConfigs(cl.user)
+			}
 		}
-		d.add(changes...)
-		return d.settleConfigs()
-	}))
+		for _, a := range valid {
+			a.validate(prepared)
+		}
+		return commitError(c.decide("alter configs", func(d *draft) error {
+			changes := c.alterationChanges(cl, valid, prepared, d.im)
+			if validateOnly || len(changes) == 0 {
+				return nil
+			}
+			d.add(changes...)
+			return d.settleConfigs()
+		}))
+	})
 	if failed == nil {
 		return
 	}
@@ -72,6 +70,41 @@ func (c *Controller) alter(alterations []*alteration, validateOnly bool) {
 			a.err = failed
 		}
 	}
+}
+
+// validate does the part of the validation that parses configs, which needs no lock.
+func (a *alteration) validate(im *meta.Image) {
+	a.next, a.invalid = a.apply(im)
+	if a.invalid == nil {
+		a.invalid = checkLengths(a.resource.Name, a.next)
+	}
+	a.growth = configSize(a.resource.Name, a.next) - configSize(a.resource.Name, im.Overrides(a.resource))
+}
+
+// alterationChanges completes the validation of alterations that were validated against prepared, and returns the records
+// of the valid ones.
+func (c *Controller) alterationChanges(cl *claim, alterations []*alteration, prepared, im *meta.Image) (changes []meta.Change) {
+	views := viewPlan{im: im, claim: cl}
+	for _, a := range alterations {
+		if !validatesAlike(prepared, im, a.resource) {
+			a.validate(im)
+		}
+		a.err = a.invalid
+		if a.err == nil && a.resource.Type == meta.TopicResource {
+			a.err = a.settleView(&views, im.Topic(a.resource.Name), a.next)
+		}
+		if a.err == nil {
+			a.err = c.checkGoals(im, a.resource, a.next)
+		}
+		if a.err == nil {
+			a.err = cl.takeConfigs(a.resource, a.growth)
+		}
+		if a.err == nil {
+			changes = append(changes, a.records(im, a.next)...)
+			changes = append(changes, a.confirmDefault(im)...)
+		}
+	}
+	return changes
 }
 
 func rejectDuplicates(alterations []*alteration) {
@@ -104,6 +137,12 @@ func (a *alteration) checkForm() *apiError {
 	for _, op := range a.ops {
 		if op.op < kmsg.IncrementalAlterConfigOpSet || op.op > kmsg.IncrementalAlterConfigOpSubtract {
 			return errorf(kerr.InvalidRequest, "Unknown operations type %d", int8(op.op))
+		}
+		if op.op == kmsg.IncrementalAlterConfigOpDelete {
+			continue
+		}
+		if r := checkLength(op.key, *op.value); r != nil {
+			return r
 		}
 	}
 	return nil
@@ -158,14 +197,21 @@ func (a *alteration) merge(current map[string]string, list listLookup, notList f
 
 func alterList(text string, op configOp) string {
 	parts := slices.DeleteFunc(strings.Split(text, ","), func(s string) bool { return s == "" })
-	for _, v := range strings.Split(*op.value, ",") {
-		i := slices.Index(parts, v)
-		switch {
-		case op.op == kmsg.IncrementalAlterConfigOpAppend && i < 0:
-			parts = append(parts, v)
-		case op.op == kmsg.IncrementalAlterConfigOpSubtract && i >= 0:
-			parts = slices.Delete(parts, i, i+1)
+	values, count := strings.Split(*op.value, ","), make(map[string]int)
+	if op.op == kmsg.IncrementalAlterConfigOpSubtract {
+		for _, v := range values {
+			count[v]++
 		}
+		return strings.Join(slices.DeleteFunc(parts, func(v string) bool { count[v]--; return count[v] >= 0 }), ",")
+	}
+	for _, v := range parts {
+		count[v]++
+	}
+	for _, v := range values {
+		if count[v] == 0 {
+			parts = append(parts, v)
+		}
+		count[v]++
 	}
 	return strings.Join(parts, ",")
 }
@@ -180,9 +226,16 @@ func checkLengths(resource string, overrides map[string]string) *apiError {
 		return errorf(kerr.InvalidRequest, "The resource name has %d bytes; at most %d are allowed.", len(resource), math.MaxInt16)
 	}
 	for key, value := range overrides {
-		if n := max(len(key), len(value)); n > math.MaxInt16 {
-			return errorf(kerr.InvalidConfig, "Config %.100s has %d bytes; at most %d are allowed.", key, n, math.MaxInt16)
+		if r := checkLength(key, value); r != nil {
+			return r
 		}
+	}
+	return nil
+}
+
+func checkLength(key, value string) *apiError {
+	if n := max(len(key), len(value)); n > math.MaxInt16 {
+		return errorf(kerr.InvalidConfig, "Config %.100s has %d bytes; at most %d are allowed.", key, n, math.MaxInt16)
 	}
 	return nil
 }

@@ -11,11 +11,18 @@ import (
 	"millrace/net/server"
 )
 
+// maxQuotasPerRequest allows all four quotas of 10,000 entities.
+const maxQuotasPerRequest = 40_000
+
 // AlterClientQuotas handles the AlterClientQuotas request (key 49, versions 0-1).
-func (c *Controller) AlterClientQuotas(_ server.Client, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
+func (c *Controller) AlterClientQuotas(client server.Client, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
 	var results []quota.Alteration
 	var refused *apiError
-	failed := c.commit("alter client quotas", func(im *meta.Image) (changes []meta.Change) {
+	items := 0
+	for _, entry := range req.Entries {
+		items += max(len(entry.Ops), 1)
+	}
+	build := func(im *meta.Image) (changes []meta.Change) {
 		results = quota.Alter(im.Quotas(), req.Entries)
 		if refused = requireLevel(im, meta.LevelSecurity, "Setting quotas"); refused != nil || req.ValidateOnly {
 			return nil
@@ -24,7 +31,11 @@ func (c *Controller) AlterClientQuotas(_ server.Client, req *kmsg.AlterClientQuo
 			changes = append(changes, a.Changes...)
 		}
 		return changes
-	})
+	}
+	failed := c.checkItems(client.User(), items, maxQuotasPerRequest, "quotas")
+	if failed == nil {
+		failed = c.commitFor(client, "alter client quotas", build)
+	}
 	if results == nil { // the commit failed before it built its changes
 		results = quota.Alter(c.store.Image().Quotas(), req.Entries)
 	}

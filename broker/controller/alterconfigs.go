@@ -8,7 +8,7 @@ import (
 )
 
 // AlterConfigs handles the AlterConfigs request (key 33, versions 0-2), which replaces all overrides of a resource.
-func (c *Controller) AlterConfigs(_ server.Client, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
+func (c *Controller) AlterConfigs(client server.Client, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterConfigsResponse)
 	var alterations []*alteration
 	for _, r := range req.Resources {
@@ -18,7 +18,7 @@ func (c *Controller) AlterConfigs(_ server.Client, req *kmsg.AlterConfigsRequest
 		}
 		alterations = append(alterations, a)
 	}
-	c.alter(alterations, req.ValidateOnly)
+	c.alter(client, alterations, req.ValidateOnly)
 	for i, a := range alterations {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
@@ -30,7 +30,7 @@ func (c *Controller) AlterConfigs(_ server.Client, req *kmsg.AlterConfigsRequest
 
 // IncrementalAlterConfigs handles the IncrementalAlterConfigs request (key 44, versions 0-1), which sets, deletes,
 // appends to or subtracts from individual overrides.
-func (c *Controller) IncrementalAlterConfigs(_ server.Client, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+func (c *Controller) IncrementalAlterConfigs(client server.Client, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 	var alterations []*alteration
 	for _, r := range req.Resources {
@@ -40,7 +40,7 @@ func (c *Controller) IncrementalAlterConfigs(_ server.Client, req *kmsg.Incremen
 		}
 		alterations = append(alterations, a)
 	}
-	c.alter(alterations, req.ValidateOnly)
+	c.alter(client, alterations, req.ValidateOnly)
 	for i, a := range alterations {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName

@@ -43,6 +43,8 @@ func commitError(err error) *apiError {
 		return nil
 	case errors.Is(err, meta.ErrUncertain):
 		return errorf(kerr.RequestTimedOut, "The controller could not confirm the change, which may still take effect.")
+	case errors.Is(err, errClientGone):
+		return errorf(kerr.RequestTimedOut, "The request was dropped before it began.")
 	case errors.Is(err, meta.ErrNotController):
 		return errorf(kerr.NotController, "This node is not the active controller.")
 	case errors.Is(err, meta.ErrRejected):

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -103,7 +104,7 @@ func (c *Controller) createMissing(names []string) {
 		}
 		topics = append(topics, t)
 	}
-	c.createTopics(topics, false, nil)
+	c.createTopics(context.Background(), autoCreation, topics, false, nil)
 	var example *newTopic
 	n := 0
 	for _, t := range topics {

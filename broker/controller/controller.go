@@ -10,6 +10,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/quota"
+	"millrace/net/fair"
 )
 
 // maxPartitionsPerRequest is Kafka's limit on the partitions that one request creates. maxPendingAutoCreate bounds the
@@ -26,6 +27,9 @@ const DefaultMaxPartitions = 200_000
 type Options struct {
 	MaxPartitions int   // limit for the whole cluster; 0: DefaultMaxPartitions
 	FeatureLevel  int16 // of a cluster that this controller founds; 0: meta.HighestLevel
+	// MaxConfigBytes limits the memory of the configs of all topics and groups. 0: DefaultMaxConfigBytes.
+	MaxConfigBytes int
+	StallTimeout   time.Duration // see Stalled; 0: a default
 	// Capacity returns the total number of replicas that this node's broker can hold, and a description of the limiting
 	// resource. It is called before every change that adds partitions, so it must be cheap. If nil, there is no limit.
 	Capacity func(im *meta.Image) (replicas int, limit string)
@@ -37,15 +41,17 @@ type Options struct {
 
 // Controller serves the requests that change the cluster's state, while this node leads the metadata quorum.
 type Controller struct {
-	store         *meta.Store
-	log           *slog.Logger
-	maxPartitions int
-	quotas        *quota.Limiter
-	capacity      func(im *meta.Image) (replicas int, limit string)
-	placer        atomic.Pointer[Placer]
-	askLevel      atomic.Pointer[AskLevel]
-	foundingLevel int16
-	start         time.Time // the origin of the clock that package election is given
+	store          *meta.Store
+	log            *slog.Logger
+	maxPartitions  int
+	maxConfigBytes int
+	stallTimeout   time.Duration
+	quotas         *quota.Limiter
+	capacity       func(im *meta.Image) (replicas int, limit string)
+	placer         atomic.Pointer[Placer]
+	askLevel       atomic.Pointer[AskLevel]
+	foundingLevel  int16
+	start          time.Time // the origin of the clock that package election is given
 
 	nowMs, expiryMs func() int64
 
@@ -53,12 +59,18 @@ type Controller struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
+	// adminTurn is held by the one admin request that may wait for deciding or hold it. It guards usage.
+	adminTurn    *fair.Semaphore
+	usage        usage
+	nextLimitLog atomic.Int64 // on the clock of now
+
 	// deciding is held from the start of a decision until its commit has ended. It guards the fields of this group.
 	deciding sync.Mutex
 	term     *term // nil: not active, or the next decision must start a term
 	load     clusterLoad
 	failing  bool // the last write failed, and that has been logged
 
+	stalls                      atomic.Int32
 	ownBrokerSeen               atomic.Bool // this node's broker has registered here, or has sent a heartbeat
 	heartbeats                  heartbeats
 	elections, uncleanElections atomic.Int64
@@ -71,8 +83,10 @@ type Controller struct {
 func New(store *meta.Store, o Options) *Controller {
 	c := &Controller{
 		store: store, log: o.Logger, maxPartitions: o.MaxPartitions, capacity: o.Capacity, quotas: o.Quotas,
-		foundingLevel: cmp.Or(o.FeatureLevel, meta.HighestLevel),
-		start:         time.Now(),
+		foundingLevel:  cmp.Or(o.FeatureLevel, meta.HighestLevel),
+		start:          time.Now(),
+		maxConfigBytes: cmp.Or(o.MaxConfigBytes, DefaultMaxConfigBytes), stallTimeout: cmp.Or(o.StallTimeout, defaultStallTimeout),
+		adminTurn: fair.NewSemaphore(1, 1), usage: usage{owners: map[meta.Resource][measures]*fair.User{}},
 	}
 	c.nowMs, c.expiryMs = o.NowMs, o.ExpiryMs
 	if c.nowMs == nil {

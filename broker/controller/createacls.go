@@ -14,11 +14,15 @@ import (
 const maxACLsPerRequest = 10_000
 
 // CreateACLs handles the CreateAcls request (key 30, versions 1-3). Creating an ACL that exists succeeds.
-func (c *Controller) CreateACLs(_ server.Client, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
+func (c *Controller) CreateACLs(client server.Client, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
 	errs := make([]*apiError, len(req.Creations))
 	var refused *apiError
-	failed := c.commit("create ACLs", func(im *meta.Image) (changes []meta.Change) {
+	failed := c.commitACLs(client, "create ACLs", func(im *meta.Image) (changes []meta.Change) {
 		if refused = requireLevel(im, meta.LevelSecurity, "Creating ACLs"); refused != nil {
+			return nil
+		}
+		refused = c.checkItems(client.User(), len(req.Creations), maxItemsPerRequest, "ACLs")
+		if refused != nil {
 			return nil
 		}
 		added := make(map[meta.ACL]bool)

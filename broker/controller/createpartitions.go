@@ -15,16 +15,21 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 	resp := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 	seen := make(map[string]int)
 	var names []string
+	items := 0
 	for _, t := range req.Topics {
+		items += partitionItems(t.Topic, 1)
+		for _, a := range t.Assignment {
+			items += len(a.Replicas)
+		}
 		if seen[t.Topic]++; seen[t.Topic] == 1 {
 			names = append(names, t.Topic)
 		}
 	}
 	results := make(map[string]*apiError)
-	m := c.mutationQuota(client, req.Version >= 3, req.ValidateOnly)
-	failed := c.commit("create partitions", func(im *meta.Image) []meta.Change {
+	m := c.mutationQuota(client, req.Version >= 3)
+	build := func(im *meta.Image, cl *claim) []meta.Change {
 		var changes []meta.Change
-		plan := c.planPartitions(im, m)
+		plan := c.planPartitions(im, m, cl)
 		for i := range req.Topics {
 			t := &req.Topics[i]
 			if _, done := results[t.Topic]; done {
@@ -42,7 +47,13 @@ func (c *Controller) CreatePartitions(client server.Client, req *kmsg.CreatePart
 			return nil
 		}
 		return changes
-	})
+	}
+	failed := c.checkItems(client.User(), items, maxItemsPerRequest, "topics and replicas")
+	if failed == nil {
+		failed = c.inTurnWithClaim(client.Context(), client.User(), func(cl *claim) *apiError {
+			return c.commit("create partitions", func(im *meta.Image) []meta.Change { return build(im, cl) })
+		})
+	}
 	resp.ThrottleMillis = m.ThrottleMs(time.Now())
 	for _, name := range names {
 		out := kmsg.NewCreatePartitionsResponseTopic()
@@ -81,8 +92,12 @@ func addPartitions(p *partitionPlan, t *kmsg.CreatePartitionsRequestTopic) ([]me
 		return nil, errorf(kerr.InvalidPartitions, "The partition count of %s cannot be changed, because it determines where each transaction is stored.", t.Topic)
 	case t.Topic == meta.ShareGroupState:
 		return nil, errorf(kerr.InvalidPartitions, "The partition count of %s cannot be changed, because it determines where the state of each share partition is stored.", t.Topic)
-	case p.added+more > maxPartitionsPerRequest:
+	case p.requested+more > maxPartitionsPerRequest:
 		return nil, errorf(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")
+	}
+	p.requested += more
+	if r := p.views.growSource(t.Topic, more); r != nil {
+		return nil, r
 	}
 	assignments, r := newAssignments(p, t, topic.Partitions, more)
 	if r != nil {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/broker/quota"
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
@@ -25,6 +27,11 @@ type newTopic struct {
 	overrides   map[string]string
 	err         *apiError
 
+	configSize int // of overrides
+	// The result of validateConfigs.
+	validOverrides map[string]string
+	invalid        *apiError
+
 	id               meta.ID
 	replicas         [][]int32 // by partition
 	partitionRecords []meta.Change
@@ -34,8 +41,8 @@ type newTopic struct {
 func (c *Controller) CreateTopics(client server.Client, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	topics := newTopics(req.Topics)
-	m := c.mutationQuota(client, req.Version >= 6, req.ValidateOnly)
-	im := c.createTopics(topics, req.ValidateOnly, m)
+	m := c.mutationQuota(client, req.Version >= 6)
+	im := c.createTopics(client.Context(), client.User(), topics, req.ValidateOnly, m)
 	resp.ThrottleMillis = m.ThrottleMs(time.Now())
 	for _, t := range topics {
 		resp.Topics = append(resp.Topics, t.response(im, req.Version))
@@ -45,40 +52,71 @@ func (c *Controller) CreateTopics(client server.Client, req *kmsg.CreateTopicsRe
 
 // createTopics creates the valid topics and sets the result of each. It returns the image that they were validated
 // against.
-func (c *Controller) createTopics(topics []*newTopic, validateOnly bool, m *quota.Mutations) *meta.Image {
-	var im *meta.Image
-	failed := c.commit("create topics", func(current *meta.Image) []meta.Change {
-		im = current
-		plan := topicPlan{partitionPlan: c.planPartitions(current, m), views: viewPlan{im: current}, unified: make(map[string]string)}
-		if r := tooManyPartitions(topics, im.Config.NumPartitions); r != nil {
+func (c *Controller) createTopics(ctx context.Context, user fair.User, topics []*newTopic, validateOnly bool, m *quota.Mutations) *meta.Image {
+	im := c.store.Image()
+	if r := cmp.Or(tooManyPartitions(topics, im.Config.NumPartitions), c.checkSize(user, topics)); r != nil {
+		for _, t := range topics {
+			t.err = r
+		}
+		return im
+	}
+	failed := c.inTurnWithClaim(ctx, user, func(cl *claim) *apiError {
+		prepared := c.store.Image()
+		for _, t := range topics {
+			t.validateConfigs(prepared)
+		}
+		return c.commit("create topics", func(current *meta.Image) (changes []meta.Change) {
+			im = current
+			plan := topicPlan{partitionPlan: c.planPartitions(im, m, cl), unified: make(map[string]string)}
 			for _, t := range topics {
-				t.err = r
+				if !validatesAlike(prepared, im, topicResource(t.name)) {
+					t.validateConfigs(im)
+				}
+				if t.err == nil {
+					t.err = plan.add(t)
+				}
+				if t.err == nil && !validateOnly {
+					changes = append(changes, t.records()...)
+				}
 			}
-			return nil
-		}
-		var changes []meta.Change
-		for _, t := range topics {
-			if t.err == nil {
-				t.err = plan.add(t)
-			}
-			if t.err == nil {
-				changes = append(changes, t.records()...)
-			}
-		}
-		if validateOnly {
-			return nil
-		}
-		return changes
+			return changes
+		})
 	})
-	if failed != nil {
-		if im == nil {
-			im = c.store.Image()
-		}
-		for _, t := range topics {
-			t.err = cmp.Or(t.err, failed)
-		}
+	for _, t := range topics {
+		t.err = cmp.Or(t.err, failed)
 	}
 	return im
+}
+
+// checkSize checks a whole request against the limits on items and configs. It sets the configSize of each topic.
+func (c *Controller) checkSize(user fair.User, topics []*newTopic) *apiError {
+	items, room := 0, maxConfigBytesPerRequest
+	for _, t := range topics {
+		items += partitionItems(t.name, 1)
+		for _, replicas := range t.assignments {
+			items += len(replicas)
+		}
+		if t.err != nil {
+			continue
+		}
+		t.configSize = configSize(t.name, t.overrides)
+		room -= max(t.configSize, resourceBytes)
+		if room < 0 {
+			return c.tooManyConfigs(user)
+		}
+	}
+	return c.checkItems(user, items, maxItemsPerRequest, "topics and replicas")
+}
+
+// validateConfigs does the part of the validation that parses configs, which needs no lock.
+func (t *newTopic) validateConfigs(im *meta.Image) {
+	t.invalid = cmp.Or(t.err, checkLengths(t.name, t.overrides))
+	if t.invalid == nil {
+		t.validOverrides, t.invalid = withRequirements(im, t.name, t.overrides)
+	}
+	if t.invalid == nil {
+		t.invalid = cmp.Or(validateTopicConfigs(im, t.name, t.validOverrides), checkViewConfigs(t.validOverrides))
+	}
 }
 
 // newTopics reads the topics of a request. A name that occurs more than once gets a single entry, with an error.
@@ -153,7 +191,6 @@ func tooManyPartitions(topics []*newTopic, defaultPartitions int32) *apiError {
 // topicPlan validates the topics of one request against an image and against each other.
 type topicPlan struct {
 	*partitionPlan
-	views   viewPlan
 	unified map[string]string // names added so far, keyed by the name with '.' replaced by '_'
 }
 
@@ -168,18 +205,11 @@ func (p *topicPlan) add(t *newTopic) *apiError {
 	if other := cmp.Or(p.im.Colliding(t.name), p.unified[unified]); other != "" {
 		return errorf(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", t.name, other)
 	}
-	if r := checkLengths(t.name, t.overrides); r != nil {
-		return r
+	if t.invalid != nil {
+		return t.invalid
 	}
-	overrides, r := withRequirements(p.im, t.name, t.overrides)
-	if r != nil {
-		return r
-	}
-	t.overrides = overrides
-	if r := validateTopicConfigs(p.im, t.name, t.overrides); r != nil {
-		return r
-	}
-	if r := checkViewConfigs(t.overrides); r != nil {
+	t.overrides = t.validOverrides
+	if r := p.claim.takeConfigs(topicResource(t.name), t.configSize); r != nil {
 		return r
 	}
 	add := p.addStored

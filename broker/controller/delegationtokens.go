@@ -10,14 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/sasl"
 	"millrace/net/server"
 )
 
 // Any user may create tokens, so their number and size are bounded.
 const (
-	maxTokensPerRequester = 10_000
-	maxTokenNameBytes     = 8 << 10 // of the owner and all renewers
+	maxTokensPerRequester     = 10_000
+	maxTokenNameBytes         = 8 << 10 // of the owner and all renewers
+	maxTokenBytesPerRequester = 4 << 20 // of the memory for those names
 	// maxTokensRemoved bounds the expired tokens that one commit removes.
 	maxTokensRemoved = 1000
 )
@@ -50,8 +50,9 @@ func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.Creat
 		name := r.PrincipalType + ":" + r.PrincipalName
 		t.Renewers, nameBytes, onlyUsers = append(t.Renewers, name), nameBytes+len(name), onlyUsers && r.PrincipalType+":" == server.UserType
 	}
-	resp.ErrorCode = c.commitToken("create a delegation token", func(im *meta.Image) (meta.Change, *kerr.Error) {
-		others := func(o *meta.DelegationTokenRecord) bool { return o.Requester != t.Requester }
+	hasRoom := false
+	prepare := func(im *meta.Image) { hasRoom = nameBytes <= maxTokenNameBytes && hasRoomForToken(im, t) }
+	resp.ErrorCode = c.commitToken(client, "create a delegation token", prepare, func(im *meta.Image) (meta.Change, *kerr.Error) {
 		switch {
 		case !onlyUsers:
 			return nil, kerr.InvalidPrincipalType
@@ -59,16 +60,31 @@ func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.Creat
 			return nil, kerr.DelegationTokenAuthDisabled
 		case requireLevel(im, meta.LevelSecurity, "Creating delegation tokens") != nil:
 			return nil, kerr.UnsupportedVersion
-		case nameBytes > maxTokenNameBytes || len(slices.DeleteFunc(im.DelegationTokens(), others)) >= maxTokensPerRequester:
+		case !hasRoom:
 			return nil, kerr.PolicyViolation
 		}
 		return t, nil
 	})
 	if resp.ErrorCode == 0 {
-		resp.TokenID, resp.HMAC = t.TokenID, sasl.TokenHMAC(cfg.SecretKey, t.TokenID)
+		resp.TokenID, resp.HMAC = t.TokenID, t.HMAC(cfg.SecretKey)
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = now, t.ExpirationTimestamp, t.MaxTimestamp
 	}
 	return resp
+}
+
+// hasRoomForToken reports whether the tokens of t's requester, with t, are within their limits.
+func hasRoomForToken(im *meta.Image, t *meta.DelegationTokenRecord) bool {
+	count, bytes := 0, 0
+	for _, other := range append(im.DelegationTokens(), t) {
+		if other.Requester != t.Requester {
+			continue
+		}
+		count, bytes = count+1, bytes+len(other.Owner)
+		for _, renewer := range other.Renewers {
+			bytes += listItemBytes + len(renewer)
+		}
+	}
+	return count <= maxTokensPerRequester && bytes <= maxTokenBytesPerRequester
 }
 
 // limitedMs returns the requested period, or limit if the request is larger or not positive.
@@ -96,18 +112,21 @@ func (c *Controller) ExpireDelegationToken(client server.Client, req *kmsg.Expir
 
 // setTokenExpiry lets the token with a secret expire after a period. A negative period removes the token.
 func (c *Controller) setTokenExpiry(client server.Client, secret []byte, periodMs int64) (expiry int64, code int16) {
-	im := c.store.Image()
-	key, tokens := im.Config.DelegationTokens().SecretKey, im.DelegationTokens()
+	key := c.store.Image().Config.DelegationTokens().SecretKey
 	if key == "" {
 		return 0, kerr.DelegationTokenAuthDisabled.Code
 	}
-	// The search takes an HMAC per token, so it must not delay other decisions.
-	i := slices.IndexFunc(tokens, func(t *meta.DelegationTokenRecord) bool { return hmac.Equal(sasl.TokenHMAC(key, t.TokenID), secret) })
-	if i < 0 {
-		return 0, kerr.DelegationTokenNotFound.Code
+	id := ""
+	find := func(im *meta.Image) { // takes an HMAC per token
+		for _, t := range im.DelegationTokens() {
+			if hmac.Equal(t.HMAC(key), secret) {
+				id = t.TokenID
+				return
+			}
+		}
 	}
-	code = c.commitToken("change the expiry of a delegation token", func(im *meta.Image) (meta.Change, *kerr.Error) {
-		t, now := im.DelegationToken(tokens[i].TokenID), c.nowMs()
+	code = c.commitToken(client, "change the expiry of a delegation token", find, func(im *meta.Image) (meta.Change, *kerr.Error) {
+		t, now := im.DelegationToken(id), c.nowMs()
 		switch {
 		case t == nil:
 			return nil, kerr.DelegationTokenNotFound
@@ -127,15 +146,19 @@ func (c *Controller) setTokenExpiry(client server.Client, secret []byte, periodM
 	return expiry, code
 }
 
-// commitToken commits the change that build returns, and returns the error code for the response.
-func (c *Controller) commitToken(what string, build func(im *meta.Image) (meta.Change, *kerr.Error)) int16 {
+// commitToken calls prepare without the lock, commits the change that build returns, and returns the error code for the
+// response.
+func (c *Controller) commitToken(client server.Client, what string, prepare func(*meta.Image), build func(*meta.Image) (meta.Change, *kerr.Error)) int16 {
 	var refusal *kerr.Error
-	code, _ := c.commit(what, func(im *meta.Image) []meta.Change {
-		var change meta.Change
-		if change, refusal = build(im); refusal != nil {
-			return nil
-		}
-		return []meta.Change{change}
+	code, _ := c.inTurn(client.Context(), client.User(), func() *apiError {
+		prepare(c.store.Image())
+		return c.commit(what, func(im *meta.Image) []meta.Change {
+			var change meta.Change
+			if change, refusal = build(im); refusal != nil {
+				return nil
+			}
+			return []meta.Change{change}
+		})
 	}).result()
 	if code == 0 && refusal != nil {
 		return refusal.Code

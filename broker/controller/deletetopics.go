@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,8 +31,8 @@ func (c *Controller) DeleteTopics(client server.Client, req *kmsg.DeleteTopicsRe
 			t.err = r
 		}
 	} else {
-		m := c.mutationQuota(client, req.Version >= 5, false)
-		c.deleteTopics(topics, m)
+		m := c.mutationQuota(client, req.Version >= 5)
+		c.deleteTopics(client, topics, m)
 		resp.ThrottleMillis = m.ThrottleMs(time.Now())
 	}
 	for _, t := range topics {
@@ -99,8 +98,8 @@ func rejectAmbiguous(topics []*topicToDelete) []*topicToDelete {
 	return out
 }
 
-func (c *Controller) deleteTopics(topics []*topicToDelete, m *quota.Mutations) {
-	failed := c.commit("delete topics", func(im *meta.Image) []meta.Change {
+func (c *Controller) deleteTopics(client server.Client, topics []*topicToDelete, m *quota.Mutations) {
+	build := func(im *meta.Image) []meta.Change {
 		found := make(map[meta.ID]int) // how often each topic occurs in the request
 		for _, t := range topics {
 			if t.err == nil {
@@ -111,7 +110,10 @@ func (c *Controller) deleteTopics(topics []*topicToDelete, m *quota.Mutations) {
 			}
 		}
 		var changes []meta.Change
-		views := im.Views()
+		views, deleted := make(map[string][]*meta.Topic), make(map[meta.ID]bool)
+		for _, view := range im.Views() {
+			views[view.Config.ViewSource] = append(views[view.Config.ViewSource], view)
+		}
 		for _, t := range viewsFirst(im, topics) {
 			switch {
 			case t.err != nil:
@@ -123,17 +125,21 @@ func (c *Controller) deleteTopics(topics []*topicToDelete, m *quota.Mutations) {
 				// Kafka allows this. Consumers then lose their positions, and open transactions never end.
 				t.err = errorf(kerr.InvalidTopicException, "%s cannot be deleted, because it holds the state of a coordinator.", *t.name)
 			default:
-				if t.err = checkNoViews(*t.name, views); t.err == nil {
+				if t.err = checkNoViews(*t.name, views[*t.name], deleted); t.err == nil {
 					t.err = admitMutation(m, len(im.TopicByID(t.id).Partitions))
 				}
 				if t.err == nil {
 					changes = append(changes, &meta.RemoveTopicRecord{ID: t.id})
-					views = slices.DeleteFunc(views, func(view *meta.Topic) bool { return view.ID == t.id })
+					deleted[t.id] = true
 				}
 			}
 		}
 		return changes
-	})
+	}
+	failed := c.checkItems(client.User(), len(topics), maxItemsPerRequest, "topics")
+	if failed == nil {
+		failed = c.commitFor(client, "delete topics", build)
+	}
 	if failed == nil {
 		return
 	}

@@ -18,6 +18,16 @@
 // Error codes and messages are Kafka's. Some requests that Kafka accepts but that cannot work are rejected: two topics
 // in one request whose metric names collide, and broker configs that do not exist.
 //
+// # Admin requests
+//
+// Clients choose the size and the number of admin requests, and failover must not depend on either. So only one admin
+// request at a time may wait for the lock, and users take turns (admin.go). A decision about brokers, leaders or ISRs then
+// waits for the admin request in progress, but not for a queue. A request is checked against limits on its items and its
+// configs (configsize.go), and its configs and ACLs are validated, before it takes the lock. The work under the lock is
+// linear in what has passed those limits. A decision that does not end makes the controller resign (stall.go).
+//
+// An authenticated user gets a share of the partitions, of the partitions of views, and of the memory for configs (usage.go).
+//
 // # Sessions
 //
 // A heartbeat that changes nothing is answered from the committed image, without waiting for a commit. A session does

@@ -30,9 +30,9 @@ type topicPartition struct {
 // ElectLeaders handles the ElectLeaders request (key 43, versions 0-2). It waits for unclean elections, which compare
 // the replicas' logs, until the request's time-out. As in Kafka, the answer to a request for all partitions lists every
 // topic, but not the partitions that need no election.
-func (c *Controller) ElectLeaders(_ server.Client, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (c *Controller) ElectLeaders(client server.Client, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := req.ResponseKind().(*kmsg.ElectLeadersResponse)
-	topics, results, failed := c.elect(req)
+	topics, results, failed := c.elect(client, req)
 	resp.ErrorCode, _ = failed.result()
 	for _, t := range topics {
 		rt := kmsg.NewElectLeadersResponseTopic()
@@ -55,14 +55,21 @@ func (c *Controller) ElectLeaders(_ server.Client, req *kmsg.ElectLeadersRequest
 }
 
 // elect returns the partitions that the request stands for, the result of each, and the error of the whole request.
-func (c *Controller) elect(req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersRequestTopic, map[topicPartition]*apiError, *apiError) {
+func (c *Controller) elect(client server.Client, req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersRequestTopic, map[topicPartition]*apiError, *apiError) {
 	topics, results := req.Topics, map[topicPartition]*apiError{}
 	if req.ElectionType != preferredElection && req.ElectionType != uncleanElection {
 		return topics, nil, errorf(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}
+	items := 0
+	for _, t := range topics {
+		items += partitionItems(t.Topic, len(t.Partitions))
+	}
+	if r := c.checkItems(client.User(), items, maxItemsPerRequest, "partitions"); r != nil {
+		return topics, nil, r
+	}
 	var started []topicPartition
 	var termCtx context.Context
-	err := c.decide("elect leaders", func(d *draft) error {
+	err := c.decideFor(client, "elect leaders", func(d *draft) error {
 		termCtx = d.ctx
 		if req.Topics == nil {
 			topics = allPartitions(d.im)
@@ -85,6 +92,7 @@ func (c *Controller) elect(req *kmsg.ElectLeadersRequest) ([]kmsg.ElectLeadersRe
 	}
 	ctx, cancel := context.WithTimeout(termCtx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
+	defer context.AfterFunc(client.Context(), cancel)()
 	for _, p := range c.awaitLeaders(ctx, started) {
 		results[p] = errorf(kerr.RequestTimedOut, "The election has not ended yet.")
 	}

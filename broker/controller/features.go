@@ -21,11 +21,11 @@ const (
 
 // UpdateFeatures handles the UpdateFeatures request (key 57, versions 0-2). As in Kafka 4, either all updates succeed or
 // none does.
-func (c *Controller) UpdateFeatures(_ server.Client, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
+func (c *Controller) UpdateFeatures(client server.Client, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	var refused *apiError
 	byVoters := c.checkVoterLevels(req)
-	failed := c.commit("update features", func(im *meta.Image) (changes []meta.Change) {
+	failed := c.commitFor(client, "update features", func(im *meta.Image) (changes []meta.Change) {
 		if changes, refused = featureChanges(im, req, byVoters); req.ValidateOnly {
 			return nil
 		}

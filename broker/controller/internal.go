@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 
@@ -8,6 +9,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/net/fair"
 )
 
 // internalReplication maps each internal topic to the broker config that sets its replication factor.
@@ -26,7 +28,7 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 		return int32(len(t.Partitions)), nil
 	}
 	n := &newTopic{name: topic, partitions: partitions, overrides: overrides, replication: -1}
-	c.createTopics([]*newTopic{n}, false, nil)
+	c.createTopics(context.Background(), fair.Node, []*newTopic{n}, false, nil)
 	if n.err == nil {
 		return int32(len(n.replicas)), nil
 	}

@@ -11,8 +11,8 @@ import (
 
 // mutationQuota returns the controller_mutation_rate of a request, or nil. The brokers' own requests come from no
 // listener, and are exempt.
-func (c *Controller) mutationQuota(client server.Client, strict, validateOnly bool) *quota.Mutations {
-	if c.quotas == nil || validateOnly || client.Listener == nil || client.Listener.Name == "" {
+func (c *Controller) mutationQuota(client server.Client, strict bool) *quota.Mutations {
+	if c.quotas == nil || client.Listener == nil || client.Listener.Name == "" {
 		return nil
 	}
 	return c.quotas.Mutations(c.store.Image().Quotas(), client.Principal.User(), client.ID, strict)

@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/quota"
+	"millrace/net/fair"
 )
 
 // Placer chooses the log dirs of this broker's new replicas.
@@ -20,9 +21,12 @@ type Placer interface {
 type partitionPlan struct {
 	im       *meta.Image
 	brokers  brokerPlan
+	views    viewPlan
+	claim    *claim
 	quota    *quota.Mutations
 	localDir func(topic string, partition int32) (meta.ID, bool) // nil without a Placer
 
+	requested            int // by CreatePartitions, including those that were refused after they were placed
 	added, maxPartitions int
 	localReplicas        int    // on this node, including the added ones
 	capacity             int    // limit on localReplicas; -1: none
@@ -30,9 +34,9 @@ type partitionPlan struct {
 }
 
 // planPartitions must be called with c.deciding held.
-func (c *Controller) planPartitions(im *meta.Image, m *quota.Mutations) *partitionPlan {
+func (c *Controller) planPartitions(im *meta.Image, m *quota.Mutations, cl *claim) *partitionPlan {
 	p := &partitionPlan{
-		im: im, brokers: brokerPlan{cluster: load{}}, quota: m,
+		im: im, brokers: brokerPlan{cluster: load{}}, quota: m, claim: cl, views: viewPlan{im: im, claim: cl},
 		maxPartitions: c.maxPartitions, localReplicas: im.PartitionCount, capacity: -1,
 	}
 	if len(im.Brokers) > 1 {
@@ -104,8 +108,14 @@ func (p *partitionPlan) checkLimits(topic string, partitions, local int) *apiErr
 			p.im.NodeID, p.localReplicas+local, p.capacity, p.capacityReason)
 	case total > p.maxPartitions:
 		return errorf(kerr.PolicyViolation, overLimit, total, p.maxPartitions, "")
+	case meta.IsInternal(topic) || p.claim.owner == fair.Node:
+		return nil
 	}
-	return nil
+	r := p.claim.take(measurePartitions, partitions, p.maxPartitions, "partitions")
+	if r == nil && p.capacity >= 0 && p.capacity < p.maxPartitions {
+		r = p.claim.take(measureLocalReplicas, local, p.capacity, "replicas on a broker")
+	}
+	return r
 }
 
 // complete sets the log dirs, the ISR and the leader of a new partition. A broker with several log dirs chooses one

@@ -13,12 +13,16 @@ import (
 
 // AlterPartitionAssignments handles Kafka's AlterPartitionReassignments request (key 45, versions 0-1). It answers when
 // the reassignments have started.
-func (c *Controller) AlterPartitionAssignments(_ server.Client, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
+func (c *Controller) AlterPartitionAssignments(client server.Client, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	mayResize := req.Version == 0 || req.AllowReplicationFactorChange
 	resp.AllowReplicationFactorChange = mayResize
+	if r := c.checkItems(client.User(), reassignmentItems(req), maxItemsPerRequest, "replicas"); r != nil {
+		resp.ErrorCode, resp.ErrorMessage = r.result()
+		return resp
+	}
 	results := map[topicPartition]*apiError{}
-	err := c.decide("reassign partitions", func(d *draft) error {
+	err := c.decideFor(client, "reassign partitions", func(d *draft) error {
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {
 				id := topicPartition{t.Topic, p.Partition}
@@ -45,6 +49,15 @@ func (c *Controller) AlterPartitionAssignments(_ server.Client, req *kmsg.AlterP
 		resp.Topics = append(resp.Topics, rt)
 	}
 	return resp
+}
+
+func reassignmentItems(req *kmsg.AlterPartitionAssignmentsRequest) (items int) {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			items += partitionItems(t.Topic, len(p.Replicas))
+		}
+	}
+	return items
 }
 
 func (d *draft) alterAssignment(p topicPartition, target []int32, mayResize bool) *apiError {

@@ -5,12 +5,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/net/sasl"
 	"millrace/net/server"
 )
 
 // maxUserNameBytes keeps a name, even if every byte is escaped, within the size of a SCRAM message.
 const maxUserNameBytes = 2048
+
+// maxUsersPerRequest is Kafka's limit on the records of one request.
+const maxUsersPerRequest = 10_000
 
 // userChange is the deletion or the upsertion that a request has for one user.
 type userChange struct {
@@ -20,9 +22,9 @@ type userChange struct {
 }
 
 // AlterUserScramCredentials handles the AlterUserScramCredentials request (key 51, version 0).
-func (c *Controller) AlterUserScramCredentials(_ server.Client, req *kmsg.AlterUserSCRAMCredentialsRequest) *kmsg.AlterUserSCRAMCredentialsResponse {
+func (c *Controller) AlterUserScramCredentials(client server.Client, req *kmsg.AlterUserSCRAMCredentialsRequest) *kmsg.AlterUserSCRAMCredentialsResponse {
 	changes := userChanges(req)
-	failure := c.commit("alter SCRAM credentials", func(im *meta.Image) (records []meta.Change) {
+	build := func(im *meta.Image) (records []meta.Change) {
 		checkUserChanges(im, changes)
 		for _, u := range changes {
 			if u.refusal == nil {
@@ -30,7 +32,11 @@ func (c *Controller) AlterUserScramCredentials(_ server.Client, req *kmsg.AlterU
 			}
 		}
 		return records
-	})
+	}
+	failure := c.checkItems(client.User(), len(changes), maxUsersPerRequest, "users")
+	if failure == nil {
+		failure = c.commitFor(client, "alter SCRAM credentials", build)
+	}
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	for _, u := range changes {
 		r := kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.user}
@@ -76,26 +82,17 @@ func userChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (changes []*userCha
 
 func upsertionRecord(u kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (meta.Change, *apiError) {
 	switch {
-	case u.Iterations < sasl.MinIterations:
+	case u.Iterations < meta.MinScramIterations:
 		return nil, errorf(kerr.UnacceptableCredential, "Too few iterations")
-	case u.Iterations > sasl.MaxIterations:
+	case u.Iterations > meta.MaxScramIterations:
 		return nil, errorf(kerr.UnacceptableCredential, "Too many iterations")
 	case len(u.Name) > maxUserNameBytes:
 		return nil, errorf(kerr.UnacceptableCredential, "Username must not be longer than %d bytes", maxUserNameBytes)
-	case len(u.Salt) == 0 || len(u.Salt) > sasl.MaxSaltBytes || len(u.SaltedPassword) == 0:
-		return nil, errorf(kerr.UnacceptableCredential, "The salt must have 1 to %d bytes, and the salted password must not be empty", sasl.MaxSaltBytes)
+	case len(u.Salt) == 0 || len(u.Salt) > meta.MaxScramSaltBytes || len(u.SaltedPassword) == 0:
+		return nil, errorf(kerr.UnacceptableCredential, "The salt must have 1 to %d bytes, and the salted password must not be empty", meta.MaxScramSaltBytes)
 	}
-	mechanism, salt := meta.ScramName(u.Mechanism), append([]byte(nil), u.Salt...) // u.Salt aliases the request
-	return credentialRecord(sasl.User{
-		Name: u.Name, Mechanism: mechanism, Credential: sasl.FromSaltedPassword(mechanism, u.SaltedPassword, salt, int(u.Iterations)),
-	}), nil
-}
-
-func credentialRecord(u sasl.User) meta.Change {
-	return &meta.UserScramCredentialRecord{
-		Name: u.Name, Mechanism: meta.ScramNumber(u.Mechanism),
-		Salt: u.Salt, StoredKey: u.StoredKey, ServerKey: u.ServerKey, Iterations: int32(u.Iterations),
-	}
+	salt := append([]byte(nil), u.Salt...) // u.Salt aliases the request
+	return meta.ScramRecordOfPassword(u.Name, u.Mechanism, u.SaltedPassword, salt, int(u.Iterations)), nil
 }
 
 // checkUserChanges refuses the changes that the metadata does not allow.
@@ -137,7 +134,7 @@ func (c *Controller) storeInitialUsers(t *term) error {
 	users := im.Config.InitialUsers()
 	err := c.commitIn(t, "store the initial users", func(d *draft) error {
 		for _, u := range users {
-			d.add(credentialRecord(u))
+			d.add(meta.ScramRecordOf(u))
 		}
 		return nil
 	})

@@ -198,6 +198,7 @@ func (c *Controller) commitIn(t *term, what string, build func(d *draft) error) 
 	var d *draft
 	var refused error
 	err := c.store.CommitIn(t.epoch, func(im *meta.Image) ([]meta.Change, error) {
+		defer c.watchStall(what)()
 		d = newDraft(t, im, c.now())
 		refused = build(d)
 		d.clearThrottles()

@@ -22,10 +22,10 @@ var errOnlyNode = errors.New("the only node cannot be unregistered")
 
 // UnregisterBroker handles the UnregisterBroker request (key 64, version 0). It also removes the node from the quorum if
 // the node is a learner, even if it is not registered, so that a repeated request completes a removal that failed.
-func (c *Controller) UnregisterBroker(_ server.Client, req *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
+func (c *Controller) UnregisterBroker(client server.Client, req *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
 	resp := req.ResponseKind().(*kmsg.UnregisterBrokerResponse)
 	running := false
-	err := c.decide("unregister a broker", func(d *draft) error {
+	err := c.decideFor(client, "unregister a broker", func(d *draft) error {
 		if req.BrokerID == d.im.NodeID && d.im.IsSingleNode() {
 			return errOnlyNode
 		}

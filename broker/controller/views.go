@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/net/fair"
 )
 
 // A view is a topic with configs and no partitions; see meta.Topic.IsView.
@@ -22,10 +23,41 @@ import (
 // they use no storage.
 const maxViewPartitions = 100_000
 
-// viewPlan validates the views that one request creates.
+// viewPlan validates the views that one request creates or enlarges.
 type viewPlan struct {
-	im         *meta.Image
-	partitions int // of all views; 0 until it is needed
+	im    *meta.Image
+	claim *claim
+
+	// Set by count.
+	partitions fair.Limit
+	bySource   map[string]int // the number of views
+}
+
+// count visits all views, the first time that it is called.
+func (p *viewPlan) count() {
+	if p.bySource != nil {
+		return
+	}
+	p.bySource = make(map[string]int)
+	for _, t := range p.im.Views() {
+		p.bySource[t.Config.ViewSource]++
+		owner := p.claim.c.usage.owner(topicResource(t.Name), measureConfigBytes)
+		p.partitions.Add(owner, int64(len(p.im.Source(t).Partitions)), maxViewPartitions)
+	}
+}
+
+func (p *viewPlan) take(partitions int) *apiError {
+	p.count()
+	if partitions > 0 && p.partitions.Total()+int64(partitions) > maxViewPartitions {
+		return p.claim.c.overLimit(p.claim.user, "All views together can have at most %d partitions.", maxViewPartitions)
+	}
+	return p.claim.takeOf(&p.partitions, partitions, maxViewPartitions, "partitions of views")
+}
+
+// growSource checks the partitions that the views of a topic gain with it.
+func (p *viewPlan) growSource(source string, more int) *apiError {
+	p.count()
+	return p.take(more * p.bySource[source])
 }
 
 func sourceName(overrides map[string]string) string {
@@ -45,16 +77,7 @@ func (p *viewPlan) add(name string, overrides map[string]string) (*meta.Topic, *
 	case source.IsView() || source.Name == name || isReserved(source):
 		return nil, errorf(kerr.InvalidConfig, "view.source cannot be %s, which is a view or is reserved for one.", source.Name)
 	}
-	if p.partitions == 0 {
-		for _, t := range p.im.Views() {
-			p.partitions += len(p.im.Source(t).Partitions)
-		}
-	}
-	if p.partitions+len(source.Partitions) > maxViewPartitions {
-		return nil, errorf(kerr.PolicyViolation, "All views together can have at most %d partitions.", maxViewPartitions)
-	}
-	p.partitions += len(source.Partitions)
-	return source, nil
+	return source, p.take(len(source.Partitions))
 }
 
 func isViewConfig(key string) bool { return key == config.ViewSource || key == config.ViewFilter }
@@ -141,13 +164,21 @@ func partitionsOfViewError(view *meta.Topic) *apiError {
 	return errorf(kerr.InvalidTopicException, "%s is a view and has the partitions of its source. Change those instead.", view.Name)
 }
 
+// maxViewsListed bounds the IDs in the error of checkNoViews.
+const maxViewsListed = 10
+
 // checkNoViews refuses to delete a source before its views. They would otherwise show any later topic with its name, whether
-// or not their creators may read that one. views excludes those that are being deleted.
-func checkNoViews(source string, views []*meta.Topic) *apiError {
+// or not their creators may read that one. The client may have no right to know their names, so the message has their IDs.
+func checkNoViews(source string, views []*meta.Topic, deleted map[meta.ID]bool) *apiError {
+	var ids []string
 	for _, view := range views {
-		if view.Config.ViewSource == source {
-			return errorf(kerr.PolicyViolation, "%s is the source of the view %s. Delete its views first.", source, view.Name)
+		if !deleted[view.ID] && len(ids) < maxViewsListed {
+			ids = append(ids, view.ID.String())
 		}
 	}
-	return nil
+	if len(ids) == 0 {
+		return nil
+	}
+	return errorf(kerr.PolicyViolation, "%s is the source of views. Delete them first, for example with: millrace topic delete --by-id -- %s",
+		source, strings.Join(ids, " "))
 }

@@ -25,6 +25,11 @@ func (f *ACLFilter) Validate() error {
 	return nil
 }
 
+// IsIndexed reports whether Select finds the filter's ACLs without reading all others.
+func (f *ACLFilter) IsIndexed() bool {
+	return f.ResourceType != kmsg.ACLResourceTypeAny && f.ResourcePatternType >= literal && f.ResourceName != nil && f.Principal != nil
+}
+
 // Select returns the ACLs that the filter matches. Those with the same pattern are adjacent.
 func (f *ACLFilter) Select(acls *ACLSet) (found []*AccessControlEntryRecord) {
 	add := func(r *AccessControlEntryRecord) {
@@ -32,7 +37,7 @@ func (f *ACLFilter) Select(acls *ACLSet) (found []*AccessControlEntryRecord) {
 			found = append(found, r)
 		}
 	}
-	if f.ResourceType != kmsg.ACLResourceTypeAny && f.ResourcePatternType >= literal && f.ResourceName != nil && f.Principal != nil {
+	if f.IsIndexed() {
 		// Tools delete ACLs with one such filter each, which must not read all ACLs.
 		p := Pattern{ResourceType: f.ResourceType, PatternType: f.ResourcePatternType, ResourceName: *f.ResourceName}
 		for _, r := range acls.Of(p, *f.Principal) {

@@ -255,7 +255,30 @@ func (im *Image) EachChanged(prev *Image, f func(old, now *Topic)) {
 	}
 }
 
-func shardAt(s *shards[string, *Topic], i int) *shard[string, *Topic] {
+// EachChangedOverrides is EachChanged for the overrides of the resources that are not topics, in no order.
+func (im *Image) EachChangedOverrides(prev *Image, f func(r Resource, old, now map[string]string)) {
+	if prev == nil {
+		prev = new(Image)
+	}
+	for i := range shardCount {
+		if shardAt(&prev.configs, i) == shardAt(&im.configs, i) {
+			continue
+		}
+		was, is := prev.configs.at(uint64(i)), im.configs.at(uint64(i))
+		for r, old := range was {
+			if !maps.Equal(old, is[r]) {
+				f(r, old, is[r])
+			}
+		}
+		for r, now := range is {
+			if was[r] == nil {
+				f(r, nil, now)
+			}
+		}
+	}
+}
+
+func shardAt[K comparable, V any](s *shards[K, V], i int) *shard[K, V] {
 	if s.table == nil {
 		return nil
 	}

@@ -111,3 +111,24 @@ func decodeRemoveUserScramCredential(r *kbin.Reader, _ uint32) Change {
 	skipTags(r)
 	return c
 }
+
+// The limits of a SCRAM credential.
+const (
+	MinScramIterations = sasl.MinIterations
+	MaxScramIterations = sasl.MaxIterations
+	MaxScramSaltBytes  = sasl.MaxSaltBytes
+)
+
+// ScramRecordOf returns the record that stores a user's credential.
+func ScramRecordOf(u sasl.User) *UserScramCredentialRecord {
+	return &UserScramCredentialRecord{
+		Name: u.Name, Mechanism: ScramNumber(u.Mechanism),
+		Salt: u.Salt, StoredKey: u.StoredKey, ServerKey: u.ServerKey, Iterations: int32(u.Iterations),
+	}
+}
+
+// ScramRecordOfPassword returns the record for a salted password. It keeps salt.
+func ScramRecordOfPassword(user string, mechanism int8, saltedPassword, salt []byte, iterations int) *UserScramCredentialRecord {
+	name := ScramName(mechanism)
+	return ScramRecordOf(sasl.User{Name: user, Mechanism: name, Credential: sasl.FromSaltedPassword(name, saltedPassword, salt, iterations)})
+}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"millrace/net/sasl"
 )
 
 // DelegationTokenRecord creates or replaces a delegation token. It holds no secret: the token's HMAC is derived from its
@@ -14,6 +16,11 @@ type DelegationTokenRecord struct {
 	// The timestamps are milliseconds since 1970.
 	IssueTimestamp, MaxTimestamp, ExpirationTimestamp int64
 	TokenID                                           string
+}
+
+// HMAC returns the secret of the token.
+func (r *DelegationTokenRecord) HMAC(secretKey string) []byte {
+	return sasl.TokenHMAC(secretKey, r.TokenID)
 }
 
 // RemoveDelegationTokenRecord removes a delegation token.
