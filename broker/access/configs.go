@@ -61,10 +61,11 @@ var ListConfigResources = onCluster(describeConfigs, func(_ *kmsg.ListConfigReso
 
 // AlterConfigs needs AlterConfigs on each topic or group, and on the cluster for any other resource.
 var AlterConfigs = rule(func(c caller, req *kmsg.AlterConfigsRequest) decision {
+	retained := c.retainedGroups()
 	return eachItem(&req.Resources, func(r kmsg.AlterConfigsRequestResource) *kerr.Error {
 		target := configResource(r.ResourceType, r.ResourceName)
 		settings := convert(r.Configs, func(x kmsg.AlterConfigsRequestResourceConfig) setting { return setting{x.Name, x.Value} })
-		return c.needAlterConfigs(target, changesOf(c.image().Overrides(target), settings))
+		return c.needAlterConfigs(target, changesOf(c.image().Overrides(target), settings), retained)
 	}, func(resp *kmsg.AlterConfigsResponse, r kmsg.AlterConfigsRequestResource, code int16) {
 		resp.Resources = append(resp.Resources, kmsg.AlterConfigsResponseResource{
 			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message(code),
@@ -74,6 +75,7 @@ var AlterConfigs = rule(func(c caller, req *kmsg.AlterConfigsRequest) decision {
 
 // IncrementalAlterConfigs needs the same as AlterConfigs.
 var IncrementalAlterConfigs = rule(func(c caller, req *kmsg.IncrementalAlterConfigsRequest) decision {
+	retained := c.retainedGroups()
 	return eachItem(&req.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) *kerr.Error {
 		changes := convert(r.Configs, func(x kmsg.IncrementalAlterConfigsRequestResourceConfig) setting {
 			if x.Op == kmsg.IncrementalAlterConfigOpDelete || x.Op == kmsg.IncrementalAlterConfigOpSubtract {
@@ -81,7 +83,7 @@ var IncrementalAlterConfigs = rule(func(c caller, req *kmsg.IncrementalAlterConf
 			}
 			return setting{x.Name, x.Value}
 		})
-		return c.needAlterConfigs(configResource(r.ResourceType, r.ResourceName), changes)
+		return c.needAlterConfigs(configResource(r.ResourceType, r.ResourceName), changes, retained)
 	}, func(resp *kmsg.IncrementalAlterConfigsResponse, r kmsg.IncrementalAlterConfigsRequestResource, code int16) {
 		resp.Resources = append(resp.Resources, kmsg.IncrementalAlterConfigsResponseResource{
 			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ErrorCode: code, ErrorMessage: message(code),
@@ -112,7 +114,7 @@ func changesOf(current map[string]string, settings []setting) (changes []setting
 	return changes
 }
 
-func (c caller) needAlterConfigs(r meta.Resource, changes []setting) *kerr.Error {
+func (c caller) needAlterConfigs(r meta.Resource, changes []setting, retained func() map[string]bool) *kerr.Error {
 	if err := c.need(alterConfigs, owner(r)); err != nil {
 		return err
 	}
@@ -120,6 +122,9 @@ func (c caller) needAlterConfigs(r meta.Resource, changes []setting) *kerr.Error
 	case meta.TopicResource:
 		return c.needForTopicConfigs(c.image().Topic(r.Name), changes)
 	case meta.GroupResource:
+		if err := c.needForDelivery(r.Name, changes, retained); err != nil {
+			return err
+		}
 		return c.needForGroupConfigs(r, changes)
 	case meta.BrokerResource:
 		return c.needForBrokerConfigs(changes)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -28,12 +29,18 @@ func (c caller) needForTopicConfigs(current *meta.Topic, changes []setting) *ker
 	if err := c.needForView(current, changes); err != nil {
 		return err
 	}
+	listed := map[string]bool{}
+	if current != nil && slices.ContainsFunc(changes, func(s setting) bool { return s.key == consumedGroups }) {
+		for _, id := range current.Config.ConsumedGroups {
+			listed[id] = true
+		}
+	}
 	for _, s := range changes {
 		if s.key != consumedGroups || s.value == nil {
 			continue
 		}
 		for id := range strings.SplitSeq(*s.value, ",") {
-			if id = strings.TrimSpace(id); id == "" || current != nil && slices.Contains(current.Config.ConsumedGroups, id) {
+			if id = strings.TrimSpace(id); id == "" || listed[id] {
 				continue
 			}
 			if err := c.need(describe, group(id)); err != nil {
@@ -67,9 +74,36 @@ func (c caller) needForView(current *meta.Topic, changes []setting) *kerr.Error 
 	return c.need(read, topic(source))
 }
 
+// skipConfigs are Kafka's group configs that can make a share group pass over records or give them up.
+var skipConfigs = []string{"share.auto.offset.reset", "share.delivery.count.limit", "share.record.lock.duration.ms", "share.isolation.level"}
+
+// needForDelivery checks for Read on a group whose records a change can discard: through its filter, by taking its dead
+// letters away, or through skipConfigs. Kafka asks only AlterConfigs for the latter, so they need Read only if a topic
+// deletes what the group has finished.
+func (c caller) needForDelivery(id string, changes []setting, retained func() map[string]bool) *kerr.Error {
+	for _, s := range changes {
+		if s.key == config.ShareFilter || strings.HasPrefix(s.key, deadLetterConfigs) || slices.Contains(skipConfigs, s.key) && retained()[id] {
+			return c.need(read, group(id))
+		}
+	}
+	return nil
+}
+
+// retainedGroups returns a function that finds the groups in any topic's retention.consumed.groups, at its first call.
+func (c caller) retainedGroups() func() map[string]bool {
+	return sync.OnceValue(func() map[string]bool {
+		groups := map[string]bool{}
+		for _, t := range c.image().Topics() {
+			for _, id := range t.Config.ConsumedGroups {
+				groups[id] = true
+			}
+		}
+		return groups
+	})
+}
+
 // needForGroupConfigs checks a change of where a share group's dead letters go, or of what they contain. The broker
-// writes to that topic and may create it, so the client needs Read on the group, Write on the topic, and Create if it
-// does not exist.
+// writes to that topic and may create it, so the client needs Write on the topic, and Create if it does not exist.
 //
 // Dead letters that copy records can come from any topic that a member will ever read, and no right on a topic covers
 // that. They need AlterConfigs on the cluster.
@@ -93,9 +127,6 @@ func (c caller) needForGroupConfigs(r meta.Resource, changes []setting) *kerr.Er
 	name := strings.TrimSpace(next[deadLetterTopic])
 	if name == "" {
 		return nil
-	}
-	if err := c.need(read, group(r.Name)); err != nil {
-		return err
 	}
 	if err := c.need(write, topic(name)); err != nil || im.Topic(name) != nil {
 		return err

@@ -40,7 +40,8 @@ var CreateTopics = rule(func(c caller, req *kmsg.CreateTopicsRequest) decision {
 	})
 })
 
-// DeleteTopics needs Delete on the cluster or on each topic.
+// DeleteTopics needs Delete on the cluster or on each topic. Delete on the source of a view allows deleting the view by its
+// ID, so that a reader cannot keep a topic from being deleted.
 var DeleteTopics = rule(func(c caller, req *kmsg.DeleteTopicsRequest) decision {
 	if c.may(del, cluster) {
 		return serve
@@ -50,11 +51,16 @@ var DeleteTopics = rule(func(c caller, req *kmsg.DeleteTopicsRequest) decision {
 			resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: &name, ErrorCode: code, ErrorMessage: message(code)})
 		})
 	}
-	return eachItem(&req.Topics, func(t kmsg.DeleteTopicsRequestTopic) *kerr.Error {
+	unnamed := map[meta.ID]bool{} // the views whose names the client must not learn
+	d := eachItem(&req.Topics, func(t kmsg.DeleteTopicsRequestTopic) *kerr.Error {
 		switch byID := t.TopicID != (meta.ID{}); {
 		case byID == (t.Topic != nil):
 			return kerr.InvalidRequest
 		case byID:
+			if view := c.image().TopicByID(t.TopicID); view != nil && view.IsView() && c.may(del, topic(view.Config.ViewSource)) {
+				unnamed[view.ID] = !c.may(describe, topic(view.Name))
+				return nil
+			}
 			return c.needTopic(del, true, "", t.TopicID)
 		}
 		return c.needDeleteByName(*t.Topic)
@@ -63,6 +69,13 @@ var DeleteTopics = rule(func(c caller, req *kmsg.DeleteTopicsRequest) decision {
 			t.Topic = &found.Name
 		}
 		resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID, ErrorCode: code, ErrorMessage: message(code)})
+	})
+	return after(d, func(resp *kmsg.DeleteTopicsResponse) {
+		for i := range resp.Topics {
+			if t := &resp.Topics[i]; unnamed[t.TopicID] {
+				t.Topic = nil
+			}
+		}
 	})
 })
 

@@ -1,11 +1,15 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
 )
 
 // BrokerDefault leaves the number of partitions or replicas to the broker.
@@ -78,6 +82,28 @@ func (c *Client) DeleteTopics(ctx context.Context, topics ...string) error {
 		}
 	}
 	c.awaitPartitions(ctx, topics[len(topics)-1], func(n int) bool { return n == 0 })
+	return nil
+}
+
+// DeleteTopicsByID deletes topics whose names the caller need not know.
+func (c *Client) DeleteTopicsByID(ctx context.Context, ids ...string) error {
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	for _, text := range ids {
+		id, ok := meta.ParseID(text)
+		if !ok {
+			return fmt.Errorf("%q is not a topic ID", text)
+		}
+		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{TopicID: id})
+	}
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return fmt.Errorf("delete topics: %w", err)
+	}
+	for _, t := range resp.Topics {
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			return fmt.Errorf("delete topic %s: %w", meta.ID(t.TopicID), WithMessage(err, *cmp.Or(t.ErrorMessage, new(""))))
+		}
+	}
 	return nil
 }
 

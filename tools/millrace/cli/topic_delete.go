@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,7 @@ type deletion struct {
 }
 
 func topicDeleteCommand() *cobra.Command {
-	var dryRun bool
+	var dryRun, byID bool
 	cmd := &cobra.Command{
 		Use:               "delete TOPIC...",
 		Aliases:           []string{"rm"},
@@ -26,11 +27,17 @@ func topicDeleteCommand() *cobra.Command {
 	}
 	addYesFlag(cmd)
 	addDryRunFlag(cmd, &dryRun)
-	return online(cmd, func(s *session, args []string) error { return deleteTopics(s, args, dryRun) })
+	cmd.Flags().BoolVar(&byID, "by-id", false, "take topic IDs, as for the views that keep a topic from being deleted")
+	return online(cmd, func(s *session, args []string) error {
+		names := slices.Compact(slices.Sorted(slices.Values(args)))
+		if byID {
+			return confirmDeletion(s, names, dryRun, s.manage.DeleteTopicsByID)
+		}
+		return deleteTopics(s, names, dryRun)
+	})
 }
 
 func deleteTopics(s *session, names []string, dryRun bool) error {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	for _, name := range names {
 		t, err := s.topic(name)
 		if err != nil {
@@ -40,12 +47,16 @@ func deleteTopics(s *session, names []string, dryRun bool) error {
 			return fmt.Errorf("topic %s is internal, and the brokers need it; see `millrace group` and `millrace txn` to change what it holds", name)
 		}
 	}
+	return confirmDeletion(s, names, dryRun, s.manage.DeleteTopics)
+}
+
+func confirmDeletion(s *session, names []string, dryRun bool, remove func(context.Context, ...string) error) error {
 	what := named("topic", names)
 	if !dryRun {
 		if err := s.confirm("delete " + what + " with all records"); err != nil {
 			return err
 		}
-		if err := s.manage.DeleteTopics(s.ctx, names...); err != nil {
+		if err := remove(s.ctx, names...); err != nil {
 			return err
 		}
 	}

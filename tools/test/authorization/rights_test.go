@@ -119,6 +119,27 @@ func setConfig(resourceType, name, key, value string) string {
 	return fmt.Sprintf(`IncrementalAlterConfigs 1 {Resources: [{ResourceType: %q, ResourceName: %q, Configs: [{Name: %q, Value: %q}]}]}`, resourceType, name, key, value)
 }
 
+func TestGroupConfigsThatDiscardRecordsNeedReadOnTheGroup(t *testing.T) {
+	b := startWithAlice(t, "allow alter_configs group *")
+	b.prepare(setConfig("TOPIC", "a-topic", "retention.consumed.groups", "g"))
+	b.prepare(setConfig("GROUP_CONFIG", "g", "errors.deadletterqueue.topic.name", "dlq.g"))
+	b.expect("alice", setConfig("GROUP_CONFIG", "other", "share.auto.offset.reset", "latest"), "other")
+	changes := []string{
+		setConfig("GROUP_CONFIG", "g", "share.filter", "FALSE"),
+		setConfig("GROUP_CONFIG", "g", "share.auto.offset.reset", "latest"),
+		setConfig("GROUP_CONFIG", "g", "share.delivery.count.limit", "2"),
+		setConfig("GROUP_CONFIG", "g", "errors.deadletterqueue.topic.name", ""),
+		`AlterConfigs 2 {Resources: [{ResourceType: "GROUP_CONFIG", ResourceName: "g"}]}`,
+	}
+	for _, change := range changes {
+		b.expect("alice", change, "g(GROUP_AUTHORIZATION_FAILED)")
+	}
+	b.grant("alice", "allow read group g")
+	for _, change := range changes {
+		b.expect("alice", change, "g")
+	}
+}
+
 func TestDeadLetterConfigsNeedTheRightsThatTheBrokerUses(t *testing.T) {
 	b := startWithAlice(t, "allow alter_configs group *")
 	name := setConfig("GROUP_CONFIG", "g", "errors.deadletterqueue.topic.name", "dlq.g")
