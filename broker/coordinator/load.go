@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"millrace/segment/batch"
@@ -15,7 +16,7 @@ import (
 // key and value are valid only until apply returns.
 //
 // Load blocks. If the log is corrupt, Load may start over, and apply then sees records a second time. It holds one
-// batch in memory at a time, plus the records of open transactions.
+// batch in memory at a time, plus the last record of each key in each open transaction.
 func Load(part Partition, apply func(key, value []byte) error) error {
 	_, err := load(part, apply)
 	return err
@@ -33,7 +34,7 @@ type OpenRecord struct {
 
 // load is Load, and also returns the records of the transactions that are still open, in log order.
 func load(part Partition, apply func(key, value []byte) error) ([]OpenRecord, error) {
-	l := loader{apply: apply, byProducer: map[int64][]*OpenRecord{}, byKey: map[string][]*OpenRecord{}}
+	l := loader{apply: apply, byProducer: map[int64]map[*OpenRecord]struct{}{}, byKey: map[string][]*OpenRecord{}}
 	if err := part.ReadAll(l.batch); err != nil {
 		return nil, err
 	}
@@ -49,8 +50,8 @@ func load(part Partition, apply func(key, value []byte) error) ([]OpenRecord, er
 
 type loader struct {
 	apply func(key, value []byte) error
-	// byProducer and byKey hold the records of open transactions in log order. byKey lacks the deleted ones.
-	byProducer map[int64][]*OpenRecord
+	// byProducer and byKey hold the records of open transactions, except the deleted ones.
+	byProducer map[int64]map[*OpenRecord]struct{}
 	byKey      map[string][]*OpenRecord
 	next       int64 // offset that follows the last batch
 }
@@ -69,9 +70,7 @@ func (l *loader) batch(b batch.Batch) error {
 		}
 	case b.IsTransactional():
 		err = forEach(b, func(key, value []byte, offset int64) error {
-			r := &OpenRecord{Record: Record{bytes.Clone(key), bytes.Clone(value)}, ProducerID: b.ProducerID(), offset: offset}
-			l.byProducer[r.ProducerID] = append(l.byProducer[r.ProducerID], r)
-			l.byKey[string(key)] = append(l.byKey[string(key)], r)
+			l.hold(OpenRecord{Record: Record{bytes.Clone(key), bytes.Clone(value)}, ProducerID: b.ProducerID(), offset: offset})
 			return nil
 		})
 	default:
@@ -83,10 +82,29 @@ func (l *loader) batch(b batch.Batch) error {
 	return nil
 }
 
+// hold keeps a record of an open transaction. It replaces the transaction's earlier record of the same key, so that
+// the load needs no more memory than the machine did, however often the transaction wrote the key.
+func (l *loader) hold(r OpenRecord) {
+	for _, earlier := range l.byKey[string(r.Key)] {
+		if earlier.ProducerID == r.ProducerID {
+			*earlier = r
+			return
+		}
+	}
+	if l.byProducer[r.ProducerID] == nil {
+		l.byProducer[r.ProducerID] = map[*OpenRecord]struct{}{}
+	}
+	l.byProducer[r.ProducerID][&r] = struct{}{}
+	l.byKey[string(r.Key)] = append(l.byKey[string(r.Key)], &r)
+}
+
 // take applies a record, which overrides the earlier records of its key in open transactions.
 func (l *loader) take(key, value []byte, offset int64) error {
 	for _, r := range l.byKey[string(key)] {
 		r.Superseded = r.Superseded || r.offset < offset
+		if value == nil && r.offset < offset {
+			delete(l.byProducer[r.ProducerID], r)
+		}
 	}
 	if value == nil {
 		l.forget(key, func(r *OpenRecord) bool { return r.offset < offset })
@@ -104,7 +122,7 @@ func (l *loader) forget(key []byte, match func(*OpenRecord) bool) {
 }
 
 func (l *loader) endTransaction(m batch.Marker) error {
-	records := l.byProducer[m.ProducerID]
+	records := slices.SortedFunc(maps.Keys(l.byProducer[m.ProducerID]), func(a, b *OpenRecord) int { return cmp.Compare(a.offset, b.offset) })
 	delete(l.byProducer, m.ProducerID)
 	for _, r := range records {
 		l.forget(r.Key, func(other *OpenRecord) bool { return other.ProducerID == m.ProducerID })

@@ -105,3 +105,14 @@ func FuzzLoad(f *testing.F) {
 		_ = Load(&log{batches: []batch.Batch{b}}, func(key, value []byte) error { return nil })
 	})
 }
+
+func TestALoadKeepsOneRecordForEachKeyOfAnOpenTransaction(t *testing.T) {
+	part := &log{}
+	for _, value := range []string{"1", "2", "3"} {
+		part.add(t, transaction(7), "k", value)
+	}
+	open, err := load(part, func(_, _ []byte) error { return nil })
+	if err != nil || len(open) != 1 || string(open[0].Value) != "3" {
+		t.Fatalf("got %v, %v", open, err)
+	}
+}

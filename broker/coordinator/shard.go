@@ -10,12 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/net/fair"
 	"millrace/replication/isr"
 	"millrace/segment/batch"
 )
 
-// Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock and
-// Activate require the lock.
+// Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock, LockFor
+// and Activate require the lock.
 type Shard struct {
 	Index      int32 // the partition
 	Partitions int32 // of the topic
@@ -23,6 +24,7 @@ type Shard struct {
 	env     *environment
 	machine StateMachine
 
+	turn     *fair.Semaphore // held by the one request that waits for mu; see LockFor
 	mu       sync.Mutex
 	deferred []func() // run by Unlock after it has released the lock
 	state    State
@@ -40,13 +42,20 @@ type Shard struct {
 }
 
 func newShard(env *environment, index, partitions int32) *Shard {
-	sh := &Shard{env: env, Index: index, Partitions: partitions}
+	sh := &Shard{env: env, Index: index, Partitions: partitions, turn: fair.NewSemaphore(1, 1)}
 	sh.retry.Fire = func() { sh.load(kerr.NotCoordinator) }
 	return sh
 }
 
 // Lock locks the shard and its StateMachine. Nothing may block under the lock.
 func (sh *Shard) Lock() { sh.mu.Lock() }
+
+// LockFor is Lock for a request of u. Users take turns, so a request does not wait for the backlog of another user.
+func (sh *Shard) LockFor(u fair.User) {
+	_ = sh.turn.Acquire(context.Background(), u, 1) // fails only if the context ends
+	sh.mu.Lock()
+	sh.turn.Release(u, 1)
+}
 
 // Unlock releases the lock and then runs the functions passed to AfterUnlock. Sending a reply can encode, write and
 // call back into the coordinator, none of which may happen under the lock.

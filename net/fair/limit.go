@@ -64,15 +64,16 @@ func (l *Limit) Take(u User, n, size int64) Verdict {
 }
 
 // Add records that u holds n more, even beyond the limit. It is for what exists already, such as state loaded from a log.
+// What exceeds u's share counts as borrowed, so a node that takes over u's state from another node still admits other
+// users.
 func (l *Limit) Add(u User, n, size int64) {
 	if l.users == nil {
 		l.users = map[User]holding{}
 	}
 	h := l.users[u]
-	if u != Node && !u.Authenticated && !l.withinShare(u, n, size) {
-		borrowed := max(min(n, size-share(size)-l.total.borrowed), 0)
-		h.borrowed += borrowed
-		l.total.borrowed += borrowed
+	if u != Node && !l.withinShare(u, n, size) {
+		h.borrowed += n
+		l.total.borrowed += n
 	}
 	h.held += n
 	l.total.held += n
@@ -98,3 +99,13 @@ func (l *Limit) Held(u User) int64 { return l.users[u].held }
 
 // Total returns how much all users hold.
 func (l *Limit) Total() int64 { return l.total.held }
+
+// Largest returns the user who holds the most, or Node if nothing is held. It visits every user.
+func (l *Limit) Largest() (largest User) {
+	for u, h := range l.users {
+		if h.held > l.users[largest].held {
+			largest = u
+		}
+	}
+	return largest
+}
