@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"millrace/broker/meta"
+	"millrace/net/fair"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,10 +19,10 @@ const firstBrokerVersion = 4
 // AddPartitionsToTxn handles the AddPartitionsToTxn request (key 24, versions 0-5). Producers send the versions up to 3.
 // The leaders of partitions send the later ones, which hold several transactions and may only ask for verification. It
 // does not block.
-func (s *Service) AddPartitionsToTxn(_ server.Client, req *kmsg.AddPartitionsToTxnRequest, reply func(*kmsg.AddPartitionsToTxnResponse)) {
+func (s *Service) AddPartitionsToTxn(c server.Client, req *kmsg.AddPartitionsToTxnRequest, reply func(*kmsg.AddPartitionsToTxnResponse)) {
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	if req.Version < firstBrokerVersion {
-		s.addForProducer(req, resp, reply)
+		s.addForProducer(c.User(), req, resp, reply)
 		return
 	}
 	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
@@ -33,7 +34,7 @@ func (s *Service) AddPartitionsToTxn(_ server.Client, req *kmsg.AddPartitionsToT
 		}
 	}
 	for i, t := range req.Transactions {
-		s.addOrVerify(t, req.Version, func(result partitionErrors) {
+		s.addOrVerify(c.User(), t, req.Version, func(result partitionErrors) {
 			out := &resp.Transactions[i]
 			out.TransactionalID = t.TransactionalID
 			for _, topic := range t.Topics {
@@ -52,12 +53,12 @@ func (s *Service) AddPartitionsToTxn(_ server.Client, req *kmsg.AddPartitionsToT
 }
 
 // addForProducer handles the versions that hold one transaction.
-func (s *Service) addForProducer(req *kmsg.AddPartitionsToTxnRequest, resp *kmsg.AddPartitionsToTxnResponse, reply func(*kmsg.AddPartitionsToTxnResponse)) {
+func (s *Service) addForProducer(u fair.User, req *kmsg.AddPartitionsToTxnRequest, resp *kmsg.AddPartitionsToTxnResponse, reply func(*kmsg.AddPartitionsToTxnResponse)) {
 	t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 	for _, topic := range req.Topics {
 		t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(topic))
 	}
-	s.addOrVerify(t, req.Version, func(result partitionErrors) {
+	s.addOrVerify(u, t, req.Version, func(result partitionErrors) {
 		for _, topic := range req.Topics {
 			rt := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
 			for _, p := range topic.Partitions {
@@ -75,7 +76,7 @@ func (s *Service) addForProducer(req *kmsg.AddPartitionsToTxnRequest, resp *kmsg
 type partitionErrors func(topicPartition) *kerr.Error
 
 // addOrVerify handles one transaction of a request. If one partition is invalid, none is added.
-func (s *Service) addOrVerify(t kmsg.AddPartitionsToTxnRequestTransaction, requestVersion int16, done func(partitionErrors)) {
+func (s *Service) addOrVerify(u fair.User, t kmsg.AddPartitionsToTxnRequestTransaction, requestVersion int16, done func(partitionErrors)) {
 	var partitions []topicPartition
 	outdated := false // this broker or the leader has old metadata
 	for _, topic := range t.Topics {
@@ -107,14 +108,15 @@ func (s *Service) addOrVerify(t kmsg.AddPartitionsToTxnRequestTransaction, reque
 		m, err := s.lookup(t.TransactionalID)
 		done(func(tp topicPartition) *kerr.Error { return cmp.Or(err, m.verify(p, tp)) })
 	default:
-		s.add(t.TransactionalID, p, newPartitionSet(partitions), clientVersion(fromBroker), func(err *kerr.Error) {
+		s.add(u, t.TransactionalID, p, newPartitionSet(partitions), clientVersion(fromBroker), func(err *kerr.Error) {
 			done(func(topicPartition) *kerr.Error { return err })
 		})
 	}
 }
 
-func (s *Service) add(id string, p producer, partitions partitionSet, version int8, done func(*kerr.Error)) {
+func (s *Service) add(u fair.User, id string, p producer, partitions partitionSet, version int8, done func(*kerr.Error)) {
 	s.submit(id, &request{
+		user:   u,
 		decide: func(m metadata, in inputs) decision { return m.add(p, partitions, version, in) },
 		answer: func(_ producer, err *kerr.Error) { done(err) },
 	})

@@ -51,7 +51,8 @@
 //   - A transaction is aborted when its timeout ends, and not at the next periodic check.
 //   - InitProducerId with a stale epoch does not abort the transaction of the current producer.
 //   - A retry of InitProducerId is recognized after the coordinator has moved; see lastEpochTag.
-//   - The memory of all IDs is bounded by transactional.ids.max.bytes.
+//   - The memory of all IDs is bounded by transactional.ids.max.bytes, and so is that of all open transactions. The
+//     user who initializes an ID owns it and gets a share of both (memory.go). The record stores the owner.
 //
 // # Goroutines
 //

@@ -9,8 +9,9 @@ import (
 
 // EndTxn handles the EndTxn request (key 26, versions 0-5). It answers when the outcome is committed, before the markers
 // are written. Version 5 bumps the producer's epoch and returns the identity for its next transaction (KIP-890).
-func (s *Service) EndTxn(_ server.Client, req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnResponse)) {
+func (s *Service) EndTxn(c server.Client, req *kmsg.EndTxnRequest, reply func(*kmsg.EndTxnResponse)) {
 	s.submit(req.TransactionalID, &request{
+		user: c.User(),
 		decide: func(m metadata, in inputs) decision {
 			return m.end(producer{req.ProducerID, req.ProducerEpoch}, req.Commit, clientVersion(req.Version >= 5), in)
 		},

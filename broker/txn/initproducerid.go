@@ -1,10 +1,6 @@
 package txn
 
 import (
-	"time"
-
-	"millrace/broker/config"
-	"millrace/broker/coordinator"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +11,7 @@ import (
 //
 // A producer without a transactional ID gets a new producer ID with epoch 0, whatever it had before (KIP-360). Only that
 // case blocks, once in blockSize calls. For a transactional ID, an ongoing transaction is aborted first.
-func (s *Service) InitProducerID(_ server.Client, req *kmsg.InitProducerIDRequest, reply func(*kmsg.InitProducerIDResponse)) {
+func (s *Service) InitProducerID(c server.Client, req *kmsg.InitProducerIDRequest, reply func(*kmsg.InitProducerIDResponse)) {
 	answer := func(p producer, err *kerr.Error) {
 		resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 		resp.ProducerID, resp.ProducerEpoch, resp.ErrorCode = p.id, p.epoch, errorCode(err, req.Version >= 4)
@@ -36,26 +32,8 @@ func (s *Service) InitProducerID(_ server.Client, req *kmsg.InitProducerIDReques
 	case timeoutMs <= 0 || timeoutMs > s.opts.Config.MaxTimeoutMs:
 		answer(noProducer, kerr.InvalidTransactionTimeout)
 	default:
-		id := *req.TransactionalID
-		s.submit(id, &request{answer: answer, decide: func(m metadata, in inputs) decision {
-			if m.state == dead && !s.admit(id) {
-				return refuse(kerr.PolicyViolation)
-			}
+		s.submit(*req.TransactionalID, &request{user: c.User(), answer: answer, decide: func(m metadata, in inputs) decision {
 			return m.initProducer(p, timeoutMs, in)
 		}})
 	}
-}
-
-// admit reports whether there is room for a new ID. IDs whose first record is still in flight are not counted.
-func (s *Service) admit(id string) bool {
-	limit := s.opts.Config.MaxIDBytes
-	if s.idBytes.Load()+idCost(id) <= limit {
-		return true
-	}
-	nowMs, loggedMs := s.opts.Now().UnixMilli(), s.fullLoggedMs.Load()
-	if nowMs-loggedMs >= time.Minute.Milliseconds() && s.fullLoggedMs.CompareAndSwap(loggedMs, nowMs) {
-		s.log.Warn("refusing new transactional IDs; raise "+config.TransactionalIDsMaxBytes+" or lower transactional.id.expiration.ms",
-			"transactional_id", coordinator.TruncateForLog(id), "limit", limit)
-	}
-	return false
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/fair"
 )
 
 // The states of a transactional ID. The package documentation lists the transitions.
@@ -45,6 +47,7 @@ type metadata struct {
 	startMs    int64 // of the latest transaction, or -1
 	updatedMs  int64
 	partitions partitionSet // empty unless a transaction is ongoing or prepared
+	owner      fair.User    // whose share the ID and its transaction use; fair.Node if unknown
 	timeoutMs  int32
 	epoch      int16
 	// lastEpoch is the epoch before the latest bump, if its holder may still ask for the result of that bump. Otherwise

@@ -48,7 +48,15 @@ func (s partitionSet) containsAll(other partitionSet) bool {
 }
 
 func (s partitionSet) union(other partitionSet) partitionSet {
-	return newPartitionSet(slices.Concat(s, other))
+	all := make(partitionSet, 0, len(s)+len(other))
+	for _, p := range other {
+		i, found := slices.BinarySearchFunc(s, p, topicPartition.compare)
+		all, s = append(all, s[:i]...), s[i:]
+		if !found {
+			all = append(all, p)
+		}
+	}
+	return append(all, s...)
 }
 
 // byTopic yields each topic with a new slice of its partitions.

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -18,6 +19,8 @@ const (
 	// memory, and therefore fences a producer that retries InitProducerId after the coordinator has moved.
 	lastEpochTag = 10000
 
+	// ownerTag is likewise, and holds metadata.owner.
+	ownerTag = 10001
 	// maxIDBytes is the length of the longest transactional ID that a key can hold.
 	maxIDBytes = math.MaxInt16
 )
@@ -45,6 +48,9 @@ func encodeRecord(id string, m *metadata, clusterVersion int8) coordinator.Recor
 	}
 	if m.lastEpoch >= 0 {
 		v.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(m.lastEpoch)))
+	}
+	if m.owner != fair.Node {
+		v.UnknownTags.Set(ownerTag, coordinator.EncodeUser(m.owner))
 	}
 	const fixedBytes = 80
 	r.Value = v.AppendTo(make([]byte, 0, fixedBytes+m.partitions.encodedBytes()))
@@ -84,6 +90,7 @@ func decodeRecord(key, value []byte) (string, metadata, error) {
 		}
 		m.partitions = newPartitionSet(m.partitions)
 	}
+	m.owner = coordinator.DecodeUser(taggedField(&v.UnknownTags, ownerTag))
 	v.UnknownTags.Each(func(tag uint32, field []byte) {
 		if tag == lastEpochTag && len(field) == 2 {
 			m.lastEpoch = int16(binary.BigEndian.Uint16(field))

@@ -9,6 +9,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -40,8 +41,8 @@ type Service struct {
 	runtime *coordinator.Runtime[*shard]
 	markers markerSender
 
-	idBytes      atomic.Int64 // memory of the IDs of all shards
-	fullLoggedMs atomic.Int64 // when the refusal of a new ID was last logged
+	// Open transactions have a limit of their own, so that a user who can create no more IDs can still use the others.
+	idBytes, openBytes coordinator.Limit
 
 	commits, aborts, timeouts atomic.Int64
 }
@@ -52,6 +53,8 @@ func New(o Options) *Service {
 		o.ClusterTime = o.Now
 	}
 	s := &Service{opts: o, log: o.Logger}
+	s.idBytes = coordinator.Limit{Name: config.TransactionalIDsMaxBytes, Size: o.Config.MaxIDBytes, Logger: o.Logger}
+	s.openBytes = coordinator.Limit{Name: "the memory for open transactions", Size: max(o.Config.MaxIDBytes, minOpenBytes), Logger: o.Logger}
 	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter, id: rand.Uint64()}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),
@@ -100,7 +103,7 @@ func validID(id string) bool { return id != "" && len(id) <= maxIDBytes }
 
 // lockShard locks and returns the shard of an ID. If the ID cannot be served, lockShard takes no lock and returns the
 // error for the client.
-func (s *Service) lockShard(id string) (*shard, *kerr.Error) {
+func (s *Service) lockShard(u fair.User, id string) (*shard, *kerr.Error) {
 	if !validID(id) {
 		return nil, kerr.InvalidRequest
 	}
@@ -109,7 +112,7 @@ func (s *Service) lockShard(id string) (*shard, *kerr.Error) {
 		return nil, kerr.NotCoordinator
 	}
 	sh := all[coordinator.PartitionFor(id, int32(len(all)))]
-	sh.Lock()
+	sh.LockFor(u)
 	if err := sh.Ready(); err != nil {
 		sh.Unlock()
 		return nil, err
@@ -119,7 +122,7 @@ func (s *Service) lockShard(id string) (*shard, *kerr.Error) {
 
 // lookup returns the committed state of an ID.
 func (s *Service) lookup(id string) (metadata, *kerr.Error) {
-	sh, err := s.lockShard(id)
+	sh, err := s.lockShard(fair.Node, id)
 	if err != nil {
 		return absent, err
 	}
@@ -129,7 +132,7 @@ func (s *Service) lookup(id string) (metadata, *kerr.Error) {
 
 // submit runs a request for an ID, after those that are waiting. It does not block.
 func (s *Service) submit(id string, r *request) {
-	sh, err := s.lockShard(id)
+	sh, err := s.lockShard(r.user, id)
 	if err != nil {
 		r.answer(noProducer, err)
 		return

@@ -255,7 +255,7 @@ func TestTransactionsThatKafkaLeftOpenAreFinished(t *testing.T) {
 
 func TestIDsAreBoundedAndExpire(t *testing.T) {
 	w := newWorld(t, 2)
-	w.s.opts.Config.MaxIDBytes = 2 * idCost("a")
+	w.s.idBytes.Size = 2 * (idOverheadBytes + 1)
 	w.want(w.init("", noProducer), kerr.InvalidRequest)
 	w.want(w.init(strings.Repeat("x", maxIDBytes+1), noProducer), kerr.InvalidRequest)
 	idle := w.begin("a")
@@ -268,7 +268,7 @@ func TestIDsAreBoundedAndExpire(t *testing.T) {
 	w.move()
 	w.want(w.write("a", idle, 0), kerr.InvalidProducerIDMapping)
 	w.want(w.write("b", used, 0), nil)
-	if st := w.s.Stats(); st.IDs != 2 || st.IDBytes != 2*idCost("a") {
+	if st := w.s.Stats(); st.IDs != 2 || st.IDBytes != w.s.idBytes.Size {
 		t.Errorf("%+v", st)
 	}
 }

@@ -14,9 +14,8 @@ type shard struct {
 	*coordinator.Shard
 	svc *Service
 
-	ids     map[string]*metadata    // the committed state of every ID; none is dead
-	idBytes int64                   // this shard's part of Service.idBytes
-	active  map[string]*transaction // the IDs that have an open transaction, a write in flight or a waiting request
+	ids    map[string]*metadata    // the committed state of every ID; none is dead
+	active map[string]*transaction // the IDs that have an open transaction, a write in flight or a waiting request
 
 	// completions holds the records of completed transactions until the shard's next write, or until lingering fires.
 	completions []coordinator.Record
@@ -31,9 +30,6 @@ const (
 	// completionLinger is how long the record of a completed transaction waits for another write to share. No client
 	// waits for that record. If it were written at once, the producer's next transaction would wait for its flush.
 	completionLinger = 50 * time.Millisecond
-
-	// idOverheadBytes is the memory of an idle ID apart from its name: the metadata and a slot of the map.
-	idOverheadBytes = 128
 )
 
 func (s *Service) newShard(base *coordinator.Shard) *shard {
@@ -53,24 +49,15 @@ func (sh *shard) lookup(id string) metadata {
 
 // store sets the committed state of an ID.
 func (sh *shard) store(id string, m metadata) {
+	sh.svc.recount(id, sh.lookup(id), m)
 	switch old := sh.ids[id]; {
-	case old != nil && m.state != dead:
-		*old = m
-	case old != nil:
+	case m.state == dead:
 		delete(sh.ids, id)
-		sh.countBytes(-idCost(id))
-	case m.state != dead:
-		sh.ids[id] = new(metadata)
-		*sh.ids[id] = m
-		sh.countBytes(idCost(id))
+	case old != nil:
+		*old = m
+	default:
+		sh.ids[id] = new(m)
 	}
-}
-
-func idCost(id string) int64 { return idOverheadBytes + int64(len(id)) }
-
-func (sh *shard) countBytes(n int64) {
-	sh.idBytes += n
-	sh.svc.idBytes.Add(n)
 }
 
 // Replay applies one record. As in Kafka, it skips a record that it cannot decode, which a newer release may have written.
@@ -113,7 +100,9 @@ func (sh *shard) Unload(*kerr.Error) {
 	}
 	sh.Disarm(&sh.lingering)
 	sh.Disarm(&sh.expiry)
-	sh.countBytes(-sh.idBytes)
+	for id, m := range sh.ids {
+		sh.svc.recount(id, *m, absent)
+	}
 	sh.ids, sh.active = map[string]*metadata{}, map[string]*transaction{}
 	sh.completions, sh.unreadable = nil, 0
 }

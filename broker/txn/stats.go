@@ -21,7 +21,7 @@ type Stats struct {
 // Stats returns the current counts. It visits every open transaction, but no idle ID.
 func (s *Service) Stats() Stats {
 	st := Stats{
-		IDBytes: s.idBytes.Load(), Commits: s.commits.Load(), Aborts: s.aborts.Load(), Timeouts: s.timeouts.Load(),
+		IDBytes: s.idBytes.Total(), Commits: s.commits.Load(), Aborts: s.aborts.Load(), Timeouts: s.timeouts.Load(),
 		MarkerRetries: s.markers.retries.Load(),
 	}
 	now := s.opts.ClusterTime()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -16,12 +17,16 @@ const (
 	maxWait = 2 * time.Second
 	// maxWaiting bounds the waiting requests of one ID.
 	maxWaiting = 1024
+	// maxCopiedPartitions bounds the work of one pass over the waiting requests of an ID, each of which may copy the
+	// partitions of its transaction.
+	maxCopiedPartitions = 5_000_000
 	// abortRetryInterval is the time between attempts to abort a transaction that has timed out.
 	abortRetryInterval = 500 * time.Millisecond
 )
 
 // request is a client's request to change the state of an ID.
 type request struct {
+	user fair.User
 	// decide may be called several times, under the shard's lock.
 	decide func(metadata, inputs) decision
 	// answer is called once, without the lock. The producer is noProducer if there is an error.
@@ -81,10 +86,19 @@ func (t *transaction) ifCurrent(f func()) {
 // run decides a request, and answers it, writes its record or makes it wait.
 func (t *transaction) run(r *request) {
 	d := t.decide(r)
+	var held reservation
+	if d.next != nil {
+		var err *kerr.Error
+		held, err = t.reserve(r, d.next)
+		if err != nil {
+			d = refuse(err)
+		}
+	}
 	switch {
 	case d.next != nil:
 		t.sh.Disarm(&r.deadline)
 		t.write(d.next, func(err *kerr.Error) {
+			t.sh.svc.release(&held)
 			switch {
 			case err != nil:
 				t.answer(r, refuse(err))
@@ -136,7 +150,11 @@ func (t *transaction) answer(r *request, d decision) {
 
 // wait holds a request until the next advance. The client gets err if the request is still undecided after maxWait.
 func (t *transaction) wait(r *request, err *kerr.Error) {
-	if len(t.waiting) >= maxWaiting {
+	partitions := len(t.sh.lookup(t.id).partitions)
+	if t.pending != nil {
+		partitions = len(t.pending.partitions)
+	}
+	if len(t.waiting) >= maxWaiting || len(t.waiting)*partitions > maxCopiedPartitions {
 		t.answer(r, refuse(err))
 		return
 	}
