@@ -10,9 +10,19 @@ import (
 
 // AlterShareGroupOffsets handles the AlterShareGroupOffsets request (key 91, version 0). It creates the group if
 // necessary. The delivery state of the named partitions is discarded.
-func (s *Service) AlterShareGroupOffsets(_ server.Client, req *kmsg.AlterShareGroupOffsetsRequest, reply func(*kmsg.AlterShareGroupOffsetsResponse)) {
+func (s *Service) AlterShareGroupOffsets(c server.Client, req *kmsg.AlterShareGroupOffsetsRequest, reply func(*kmsg.AlterShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse)
-	s.administerShareGroup(req.GroupID, true, func(g *shareGroup, end func(*kerr.Error)) {
+	s.administerShareGroup(c.User(), req.GroupID, true, func(g *shareGroup, end func(*kerr.Error)) {
+		var growth int64
+		for _, t := range req.Topics {
+			if topic := g.image().Topic(t.Topic); topic != nil {
+				growth += min(g.newStatesBytes(topic), g.statesBytes(len(t.Partitions)))
+			}
+		}
+		if g.grow(c.User(), growth, 0) != nil {
+			end(kerr.GroupMaxSizeReached)
+			return
+		}
 		g.alterOffsets(req, resp, end)
 	}, func(r *refusal) {
 		if r != nil {

@@ -27,7 +27,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		x := all[i%len(all)]
 		req.Group, req.MemberID, req.Generation = x.group, x.id, x.generation
-		if w.s.heartbeat(req) != nil {
+		if w.s.heartbeat(w.client(), req) != nil {
 			b.Fatal("heartbeat refused")
 		}
 	}

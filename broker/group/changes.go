@@ -32,6 +32,7 @@ func (c *changes) pending() bool { return len(c.records) > 0 || c.encode != nil 
 // write queues records for the next flush.
 func (g *group) write(records ...coordinator.Record) {
 	g.persisted = true
+	g.resized()
 	g.changes.records = append(g.changes.records, records...)
 }
 
@@ -97,6 +98,7 @@ func (g *group) isTooLarge(r coordinator.Record) bool {
 }
 
 func (g *group) written(records []coordinator.Record, err *kerr.Error) {
+	g.resized()
 	c := &g.changes
 	if c.failed = err != nil; c.failed {
 		c.records = append(records, c.records...)

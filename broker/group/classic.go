@@ -1,10 +1,12 @@
 package group
 
 import (
+	"container/list"
 	"slices"
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -50,6 +52,10 @@ type classicGroup struct {
 	// writingAssignment is set while the leader's assignment is being written.
 	writingAssignment bool
 
+	// assignmentRoom is the size of the latest assignment of all members. The group keeps it during a rebalance, so that
+	// it can always get an assignment of that size again.
+	assignmentRoom int64
+
 	// subscribed holds the topics that any member subscribes to. It is nil if the subscriptions cannot be decoded.
 	subscribed map[string]struct{}
 }
@@ -57,6 +63,8 @@ type classicGroup struct {
 // pendingMember is a client that was given a member ID and has not yet joined with it.
 type pendingMember struct {
 	id      string
+	user    fair.User
+	element *list.Element // in shard.pendingByAge
 	session coordinator.Timer
 }
 
@@ -158,6 +166,7 @@ func (g *classicGroup) add(m *member) {
 	g.nextSeq++
 	m.session = coordinator.Timer{Fire: func() { g.expireSession(m) }}
 	g.members[m.id] = m
+	g.resized()
 	g.countProtocols(m, 1)
 	if m.instance != nil {
 		g.static[*m.instance] = m.id
@@ -173,6 +182,7 @@ func (g *classicGroup) remove(m *member) {
 	g.answerSyncError(m, kerr.UnknownMemberID)
 	g.sh.Disarm(&m.session)
 	delete(g.members, m.id)
+	g.resized()
 	g.countProtocols(m, -1)
 	delete(g.unsynced, m.id)
 	if m.instance != nil && g.static[*m.instance] == m.id {
@@ -186,6 +196,7 @@ func (g *classicGroup) remove(m *member) {
 func (g *classicGroup) removePending(p *pendingMember) {
 	g.sh.Disarm(&p.session)
 	delete(g.pending, p.id)
+	g.resized()
 	g.sh.untrackPending(p)
 }
 

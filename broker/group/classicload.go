@@ -25,6 +25,7 @@ func (g *classicGroup) install(v *kmsg.GroupMetadataValue) {
 			m.rebalanceMs = m.sessionMs
 		}
 		g.restoreStandby(m)
+		g.assignmentRoom += int64(len(m.assignment))
 		g.add(m)
 	}
 	g.state = Empty

@@ -105,6 +105,10 @@ func (g *consumerGroup) admitClassic(h *heartbeat, s classicSubscription, hasID 
 		}
 		h.epoch = m.epoch // JoinGroup has no generation
 	}
+	r := g.reserve(h, s.topics, func(m *consumerMember) int64 { return s.size() - m.subscription.size() })
+	if r != nil {
+		return nil, r.err
+	}
 	m, _, r := g.admit(h, nil)
 	if r != nil {
 		return nil, r.err

@@ -28,6 +28,10 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 	case len(g.members) == maxSize && !replaces:
 		return next.refuseFull(int32(maxSize))
 	}
+	r := g.grow(h.client.User(), g.upgradeBytes(), 0)
+	if r != nil {
+		return r
+	}
 	next.epoch = max(g.generation, initialEpoch)
 	for _, old := range g.membersInJoinOrder() {
 		if reason := next.adopt(im, old, g.generation); reason != "" {
@@ -35,6 +39,7 @@ func (g *classicGroup) upgrade(h *heartbeat) *refusal {
 		}
 	}
 	next.stale = g.state != Stable // during a rebalance, some partitions have no owner
+	next.size()                    // sets assignmentBytes
 	g.convert(next)
 	next.metadataHash = g.sh.topicHashes.sum(im, next.topics)
 	next.mark(groupPart)
@@ -109,6 +114,9 @@ func (g *consumerGroup) downgrade(rebalance bool) {
 			id: m.id, instance: m.instance, clientID: m.clientID, clientHost: m.clientHost, protocols: m.protocols,
 			sessionMs: int32(m.classicSession.Milliseconds()), rebalanceMs: m.rebalanceMs, assignment: m.classicAssignment(im),
 		})
+	}
+	for _, m := range next.members {
+		next.assignmentRoom += int64(len(m.assignment))
 	}
 	next.protocol = next.selectProtocol()
 	if rebalance {

@@ -36,6 +36,7 @@ func (s *Service) ConsumerGroupHeartbeat(c server.Client, req *kmsg.ConsumerGrou
 		if h.epoch < 0 {
 			return g.leave(h, g.suspend)
 		}
+		req.SubscribedTopicNames = sortedSet(req.SubscribedTopicNames)
 		return g.heartbeat(h, req, resp)
 	}, done)
 }
@@ -72,6 +73,15 @@ func validateConsumerHeartbeat(im *meta.Image, h *heartbeat, req *kmsg.ConsumerG
 // heartbeat handles a heartbeat of a member that joins or stays.
 func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) *refusal {
 	claimed := claim(req.Topics)
+	r := g.reserve(h, req.SubscribedTopicNames, func(m *consumerMember) int64 {
+		if req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil {
+			return 0
+		}
+		return m.subscription.updatedBy(req).size() - m.subscription.size()
+	})
+	if r != nil {
+		return r
+	}
 	m, _, r := g.admit(h, func(m *consumerMember) bool {
 		return !claimed.mayInclude(func(id partitionID) bool { return !m.assigned.has(id) })
 	})
@@ -96,10 +106,10 @@ func (g *consumerGroup) heartbeat(h *heartbeat, req *kmsg.ConsumerGroupHeartbeat
 	return nil
 }
 
-// updatedBy returns s with the fields of the request that are not null.
+// updatedBy returns s with the fields of the request that are not null. Its topics must be a sorted set.
 func (s subscription) updatedBy(req *kmsg.ConsumerGroupHeartbeatRequest) subscription {
 	if req.SubscribedTopicNames != nil {
-		s.topics = sortedSet(req.SubscribedTopicNames)
+		s.topics = req.SubscribedTopicNames
 	}
 	if req.SubscribedTopicRegex != nil {
 		s.regex = *req.SubscribedTopicRegex

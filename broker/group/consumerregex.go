@@ -174,6 +174,9 @@ func (g *consumerGroup) applyMatches(im *meta.Image, matches map[string][]string
 		if r == nil || r.resolved && slices.Equal(r.topics, topics) {
 			continue
 		}
+		if !g.growAsOwner(matchesBytes(topics, r.members) - matchesBytes(r.topics, r.members)) {
+			continue // until the next resolution
+		}
 		g.setMatches(r, topics)
 		g.invalidate()
 		value := appendArray(newValue(), topics, kbin.AppendCompactString)

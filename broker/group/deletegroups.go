@@ -110,7 +110,9 @@ func (g *group) drop() {
 	for _, partitions := range g.offsets {
 		g.sh.offsets -= len(partitions)
 	}
+	for tp := range g.pendingOffsets {
+		g.dropPendingOffsets(tp)
+	}
 	g.offsets, g.pendingOffsets = offsetTable{}, nil
-	g.abandon()
-	delete(g.sh.groups, g.id)
+	g.discard()
 }

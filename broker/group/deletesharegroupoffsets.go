@@ -9,13 +9,13 @@ import (
 )
 
 // DeleteShareGroupOffsets handles the DeleteShareGroupOffsets request (key 92, version 0).
-func (s *Service) DeleteShareGroupOffsets(_ server.Client, req *kmsg.DeleteShareGroupOffsetsRequest, reply func(*kmsg.DeleteShareGroupOffsetsResponse)) {
+func (s *Service) DeleteShareGroupOffsets(c server.Client, req *kmsg.DeleteShareGroupOffsetsRequest, reply func(*kmsg.DeleteShareGroupOffsetsResponse)) {
 	resp := req.ResponseKind().(*kmsg.DeleteShareGroupOffsetsResponse)
 	var names []string
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
-	s.administerShareGroup(req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
+	s.administerShareGroup(c.User(), req.GroupID, false, func(g *shareGroup, end func(*kerr.Error)) {
 		g.deleteShareOffsets(unique(names), resp, end)
 	}, func(r *refusal) {
 		if r != nil {

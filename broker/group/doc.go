@@ -70,6 +70,12 @@
 // WriteMarker has written the transaction's marker. A tombstone deletes the pending offsets of its key too, so deleting
 // an offset, a group or a topic needs no marker.
 //
+// # Limits
+//
+// Each group is charged to one user, the one who last made it grow, and a user gets a share of the number and the memory
+// of all groups (memory.go, size.go). A request that adds nothing is never refused, and a load keeps everything. A
+// record of Millrace's own names the owner (owner.go), so the shares hold after a failover.
+//
 // # Invariants
 //
 //   - A transactional batch is written only if no marker that can end its transaction was queued since the verification

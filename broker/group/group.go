@@ -10,6 +10,7 @@ type group struct {
 	membership membership
 	changes    changes
 
+	usage          usage
 	offsets        offsetTable
 	pendingOffsets pendingOffsets
 	// committing is the number of offset commits that are being written.
@@ -33,25 +34,8 @@ func (sh *shard) ensureGroup(id string) *group {
 		g = &group{sh: sh, id: id, offsets: offsetTable{}}
 		g.membership = offsetsOnly{g}
 		sh.groups[id] = g
-		sh.svc.groupCount.Add(1)
 	}
 	return g
-}
-
-// admitGroup is ensureGroup for a request. It refuses a new group beyond group.max.groups.
-func (sh *shard) admitGroup(id string) (*group, *refusal) {
-	if g := sh.groups[id]; g != nil {
-		return g, nil
-	}
-	s, limit := sh.svc, sh.svc.opts.Config.MaxGroups
-	full := s.groupCount.Load() >= int64(limit)
-	if wasFull := s.full.Swap(full); full && !wasFull {
-		s.log.Warn("refusing new groups because group.max.groups is reached", "limit", limit)
-	}
-	if full {
-		return nil, refuse(kerr.GroupMaxSizeReached, "The coordinator has reached its maximum of %d groups (group.max.groups).", limit)
-	}
-	return sh.ensureGroup(id), nil
 }
 
 func (g *group) isEmpty() bool { return g.membership.summary().state == Empty }
@@ -69,21 +53,21 @@ func (g *group) convert(next membership) {
 	}
 	g.membership.stop(kerr.RebalanceInProgress)
 	g.membership, g.changes.encode = next, nil
+	g.resized()
 }
 
 // removeIfUnused removes a group that has no members, no offsets and no records in the log. Such groups are left by
 // clients that never joined with the member ID they were given, and by failed commits.
 func (g *group) removeIfUnused() {
 	if !g.persisted && len(g.offsets) == 0 && g.committing == 0 && !g.deleting && !g.dead && g.isUnused() {
-		g.abandon()
-		delete(g.sh.groups, g.id)
+		g.discard()
 	}
 }
 
 // abandon stops the timers of a group that the shard drops, and answers all waiting requests with NOT_COORDINATOR.
 func (g *group) abandon() {
 	g.dead = true
-	g.sh.svc.groupCount.Add(-1)
+	g.release()
 	g.membership.stop(kerr.NotCoordinator)
 	idle := g.idleWaiters
 	g.idleWaiters = nil

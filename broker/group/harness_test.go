@@ -41,6 +41,7 @@ type bench struct {
 	clock time.Time
 	conn  uint64
 
+	user    string      // the principal of the next requests; "" without authentication
 	image   *meta.Image // see newImageBench
 	spawned []func()    // see runSpawned
 }
@@ -117,7 +118,11 @@ func (b *bench) advance(d time.Duration) {
 }
 
 func (b *bench) client() server.Client {
-	return server.Client{ID: "c", Host: "127.0.0.1", ConnID: b.conn}
+	c := server.Client{ID: "c", Host: "127.0.0.1", ConnID: b.conn}
+	if b.user != "" {
+		c.Principal = server.Principal{Name: "User:" + b.user, Mechanism: "PLAIN"}
+	}
+	return c
 }
 
 // future is a reply that may be yet to come.

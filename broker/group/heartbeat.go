@@ -8,19 +8,19 @@ import (
 )
 
 // Heartbeat handles the Heartbeat request (key 12, versions 0-4).
-func (s *Service) Heartbeat(_ server.Client, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
+func (s *Service) Heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
-	if err := s.heartbeat(req); err != nil {
+	if err := s.heartbeat(c, req); err != nil {
 		resp.ErrorCode = err.Code
 	}
 	return resp
 }
 
-func (s *Service) heartbeat(req *kmsg.HeartbeatRequest) *kerr.Error {
+func (s *Service) heartbeat(c server.Client, req *kmsg.HeartbeatRequest) *kerr.Error {
 	if req.Group == "" {
 		return kerr.InvalidGroupID
 	}
-	sh, g, err := s.lockClassic(req.Group)
+	sh, g, err := s.lockClassic(c.User(), req.Group)
 	if err == kerr.CoordinatorLoadInProgress {
 		return nil // as in Kafka, a load does not disturb the members
 	}

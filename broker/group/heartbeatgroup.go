@@ -38,6 +38,8 @@ type heartbeatGroup[M protocolMember] struct {
 	metadataHash int64  // of the watched topics at the group epoch
 	hashedAt     int64  // version of the image for which metadataHash was last checked, or notHashed
 
+	assignmentBytes int64 // the part of the group's usage that is for its assignment
+
 	marked        recordPart // the group's own records that have changed
 	markedMembers []M
 }
@@ -49,6 +51,8 @@ type heartbeatRules[M protocolMember] interface {
 	newMember() M
 	// computeTarget sets the target of each member, and marks the targetPart of those whose target has changed.
 	computeTarget(im *meta.Image)
+	// targetBytes returns the size of the assignment that computeTarget would make.
+	targetBytes(im *meta.Image) int64
 	// removed releases the subscriptions and the assignment of a member that is no longer in the table. It also runs
 	// during a load.
 	removed(m M)
@@ -146,6 +150,11 @@ func (g *heartbeatGroup[M]) refreshTarget(im *meta.Image) {
 	if age := start.UnixMilli() - g.assignedAtMs; age >= 0 && age < g.timeouts().AssignmentInterval.Milliseconds() {
 		return
 	}
+	size := g.rules.targetBytes(im)
+	if !g.growAsOwner(size - g.assignmentBytes) {
+		return // the members keep their assignments, and each heartbeat tries again
+	}
+	g.assignmentBytes = max(g.assignmentBytes, size)
 	g.rules.computeTarget(im)
 	end := g.sh.svc.opts.ClusterTime()
 	g.setAssignmentEpoch(end.UnixMilli())

@@ -48,15 +48,16 @@ func (h *heartbeat) validate() *refusal {
 // serveHeartbeat calls handle, under the lock, with the group of type t that h names. A joining member creates the
 // group. done runs once, without the lock, when the group's changes are written or the request has been refused.
 func serveHeartbeat[G membership](s *Service, t Type, h *heartbeat, handle func(G) *refusal, done func(*refusal)) {
-	sh, g, err := s.lockGroup(h.group)
+	sh, err := s.lockShardFor(h.client.User(), h.group)
 	if err != nil {
 		done(refusalOf(err))
 		return
 	}
 	defer sh.Unlock()
+	g := sh.groups[h.group]
 	if h.epoch == joinEpoch {
 		var r *refusal
-		if g, r = sh.admitGroup(h.group); r == nil {
+		if g, r = sh.admitGroup(h.client.User(), h.group); r == nil {
 			defer g.removeIfUnused()
 			r = g.prepareJoin(t, h)
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/coordinator"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,13 +33,13 @@ func (s *Service) JoinGroup(c server.Client, req *kmsg.JoinGroupRequest, reply f
 		j.reject(nil, req.MemberID, kerr.InvalidRequest)
 		return
 	}
-	sh, err := s.lockShard(req.Group)
+	sh, err := s.lockShardFor(c.User(), req.Group)
 	if err != nil {
 		j.reject(nil, req.MemberID, err)
 		return
 	}
 	defer sh.Unlock()
-	g, r := sh.admitGroup(req.Group)
+	g, r := sh.admitGroup(c.User(), req.Group)
 	if r != nil {
 		j.reject(sh, req.MemberID, r.err)
 		return
@@ -76,13 +75,16 @@ func (j *joinOp) route(g *group) {
 // needs a tenth of it.
 const maxMemberDataBytes = 1 << 20
 
+// maxProtocols bounds the protocols of one member, which are compared in pairs. Clients send a few.
+const maxProtocols = 100
+
 // fitsGroupRecord reports whether the joining member can be stored in a group metadata record.
 func fitsGroupRecord(req *kmsg.JoinGroupRequest) bool {
 	metadata := 0
 	for i := range req.Protocols {
 		metadata += len(req.Protocols[i].Metadata)
 	}
-	if metadata > maxMemberDataBytes {
+	if metadata > maxMemberDataBytes || len(req.Protocols) > maxProtocols {
 		return false
 	}
 	return len(req.ProtocolType) <= maxString && (req.InstanceID == nil || len(*req.InstanceID) <= maxString) &&
@@ -121,6 +123,8 @@ func (g *classicGroup) joinClassic(j *joinOp) {
 		j.reject(g.sh, "", kerr.GroupMaxSizeReached)
 	case !g.accepts(req.ProtocolType, req.Protocols):
 		j.reject(g.sh, req.MemberID, kerr.InconsistentGroupProtocol)
+	case g.reserveJoin(j) != nil:
+		j.reject(g.sh, req.MemberID, kerr.GroupMaxSizeReached)
 	case req.MemberID == "":
 		j.joinNew(g)
 	default:
@@ -160,10 +164,10 @@ func (j *joinOp) joinNew(g *classicGroup) {
 	}
 	// KIP-394: a client that disconnects before it learns its ID must not leave a member behind. It therefore gets the
 	// ID first and then joins with it.
-	p := &pendingMember{id: id, session: coordinator.Timer{}}
+	p := &pendingMember{id: id, user: j.client.User()}
 	p.session.Fire = func() { g.expirePending(p) }
 	g.pending[id] = p
-	g.sh.trackPending(g, p)
+	g.sh.trackPending(p)
 	g.sh.Arm(&p.session, ms(req.SessionTimeoutMillis))
 	j.reject(g.sh, id, kerr.MemberIDRequired)
 }

@@ -10,7 +10,7 @@ import (
 // LeaveGroup handles the LeaveGroup request (key 13, versions 0-5). It calls reply once, when the members are removed
 // and any resulting record is written. They are removed even if the write fails. A crash would then bring them back for
 // one session timeout.
-func (s *Service) LeaveGroup(_ server.Client, req *kmsg.LeaveGroupRequest, reply func(*kmsg.LeaveGroupResponse)) {
+func (s *Service) LeaveGroup(c server.Client, req *kmsg.LeaveGroupRequest, reply func(*kmsg.LeaveGroupResponse)) {
 	resp := req.ResponseKind().(*kmsg.LeaveGroupResponse)
 	refuse := func(err *kerr.Error) {
 		resp.ErrorCode = err.Code
@@ -26,7 +26,7 @@ func (s *Service) LeaveGroup(_ server.Client, req *kmsg.LeaveGroupRequest, reply
 		refuse(kerr.InvalidGroupID)
 		return
 	}
-	sh, g, err := s.lockClassic(req.Group)
+	sh, g, err := s.lockClassic(c.User(), req.Group)
 	if err != nil && err != kerr.UnknownMemberID {
 		refuse(err)
 		return

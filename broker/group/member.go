@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -55,6 +56,7 @@ type parkedJoin struct {
 type parkedSync struct {
 	resp  *kmsg.SyncGroupResponse
 	reply func(*kmsg.SyncGroupResponse)
+	user  fair.User
 	conn  uint64
 }
 

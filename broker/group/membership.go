@@ -24,6 +24,8 @@ type membership interface {
 	kind() Type
 	summary() summary
 
+	// size estimates the membership's memory in bytes.
+	size() int64
 	// checkCommit, checkFetch and checkOffsetDelete return the error that rejects a request for the group's offsets.
 	checkCommit(c *commit) *kerr.Error
 	checkFetch(memberID *string, epoch int32) *kerr.Error

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,8 +14,8 @@ import (
 
 // OffsetCommit handles the OffsetCommit request (key 8, versions 2-10; version 10 uses topic IDs). It calls reply once,
 // when the offsets are written and visible or the commit has failed.
-func (s *Service) OffsetCommit(_ server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
-	c := &commit{req: req, reply: reply}
+func (s *Service) OffsetCommit(client server.Client, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse)) {
+	c := &commit{user: client.User(), req: req, reply: reply}
 	if sh := s.beginCommit(c); sh != nil {
 		defer sh.Unlock()
 		sh.commit(c)
@@ -35,7 +36,7 @@ func (s *Service) beginCommit(c *commit) *shard {
 		c.reply(c.resp) // nothing to commit, so do not create the group
 		return nil
 	}
-	sh, err := s.lockShard(c.req.Group)
+	sh, err := s.lockShardFor(c.user, c.req.Group)
 	if err != nil {
 		c.fail(err)
 		c.reply(c.resp)
@@ -54,7 +55,11 @@ func (sh *shard) commit(c *commit) {
 		return
 	}
 	c.prepare(sh.svc)
-	if len(c.offsets) == 0 {
+	err = g.reserveCommit(c)
+	if err != nil {
+		c.fail(err)
+	}
+	if err != nil || len(c.offsets) == 0 {
 		g.removeIfUnused()
 		sh.commits.answer(sh, c)
 		return
@@ -64,6 +69,7 @@ func (sh *shard) commit(c *commit) {
 
 // commit is an OffsetCommit or TxnOffsetCommit request in progress.
 type commit struct {
+	user       fair.User
 	req        *kmsg.OffsetCommitRequest
 	resp       *kmsg.OffsetCommitResponse
 	reply      func(*kmsg.OffsetCommitResponse)
@@ -75,6 +81,9 @@ type commit struct {
 	// deletions is Service.deletions at the time when the topics were resolved. If the count has changed by the time
 	// the commit is written, the topics are looked up again.
 	deletions uint64
+
+	queued coordinator.Holding // of Service.queued
+	growth int64               // added to the group for the offsets
 }
 
 // commitOffset is one partition of a commit that has not failed so far.
@@ -158,7 +167,7 @@ func (sh *shard) checkCommit(c *commit) (*group, *kerr.Error) {
 	case c.req.Generation >= 0:
 		return nil, kerr.IllegalGeneration
 	}
-	g, r := sh.admitGroup(c.req.Group) // a consumer without membership, or an administrator
+	g, r := sh.admitGroup(c.user, c.req.Group) // a consumer without membership, or an administrator
 	if r != nil {
 		return nil, r.err
 	}
@@ -209,6 +218,7 @@ func (sh *shard) writeCommit(g *group, c *commit) {
 	g.latestCommit = c
 	written := func(err *kerr.Error) {
 		g.committing--
+		g.releaseCommit(c)
 		switch {
 		case err == nil:
 			sh.applyCommit(g, c)

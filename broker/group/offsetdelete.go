@@ -13,7 +13,7 @@ import (
 
 // OffsetDelete handles the OffsetDelete request (key 47, version 0). It calls reply once, when the tombstones are
 // written. Offsets of topics that members subscribe to are not deleted.
-func (s *Service) OffsetDelete(_ server.Client, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) {
+func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, reply func(*kmsg.OffsetDeleteResponse)) {
 	resp := req.ResponseKind().(*kmsg.OffsetDeleteResponse)
 	refuse := func(err *kerr.Error) {
 		resp.ErrorCode = err.Code
@@ -42,7 +42,18 @@ func (s *Service) OffsetDelete(_ server.Client, req *kmsg.OffsetDeleteRequest, r
 		return
 	}
 	gone := g.fillOffsetDelete(resp, req)
+	var size int64
+	for _, tp := range gone {
+		size += offsetRecordBytes(g.id, tp.topic)
+	}
+	var held coordinator.Holding
+	err = s.enqueue(&held, c.User(), size)
+	if err != nil {
+		sh.AfterUnlock(func() { refuse(err) })
+		return
+	}
 	g.deleteOffsets(gone, func(err *kerr.Error) {
+		s.queued.Release(&held)
 		if err != nil {
 			sh.AfterUnlock(func() { refuse(err) })
 			return

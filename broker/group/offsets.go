@@ -29,6 +29,9 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 		stored = new(offset)
 		t[partition] = stored
 		g.sh.offsets++
+		g.resized()
+	} else if len(stored.metadata) != len(o.metadata) {
+		g.resized()
 	}
 	*stored = o
 }
@@ -36,14 +39,25 @@ func (g *group) setOffset(topic string, partition int32, o offset) {
 // addPendingOffset applies a transactional commit that is in the log.
 func (g *group) addPendingOffset(tp topicPartition, o pendingOffset) {
 	g.persisted = true
-	if g.pendingOffsets.add(tp, o) {
-		g.sh.transactions[o.producerID] = append(g.sh.transactions[o.producerID], groupPartition{g.id, tp})
+	g.pendingOffsets.add(tp, o)
+	if g.sh.transactions[o.producerID] == nil {
+		g.sh.transactions[o.producerID] = map[groupPartition]struct{}{}
 	}
+	g.sh.transactions[o.producerID][groupPartition{g.id, tp}] = struct{}{}
+	g.resized()
+}
+
+func (g *group) dropPendingOffsets(tp topicPartition) {
+	for _, o := range g.pendingOffsets[tp] {
+		delete(g.sh.transactions[o.producerID], groupPartition{g.id, tp})
+	}
+	delete(g.pendingOffsets, tp)
 }
 
 // dropOffset applies a tombstone, which also deletes the partition's pending offsets.
 func (g *group) dropOffset(topic string, partition int32) {
-	delete(g.pendingOffsets, topicPartition{topic, partition})
+	g.dropPendingOffsets(topicPartition{topic, partition})
+	g.resized()
 	t := g.offsets[topic]
 	before := len(t)
 	delete(t, partition)

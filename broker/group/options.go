@@ -21,6 +21,7 @@ type Config struct {
 	InitialRebalanceDelayMs  int32 // group.initial.rebalance.delay.ms
 	MaxSize                  int32 // group.max.size, members
 	MaxGroups                int32 // group.max.groups
+	MaxBytes                 int64 // group.coordinator.max.bytes; 0 means no limit
 	OffsetsTopicPartitions   int32 // offsets.topic.num.partitions
 	OffsetsTopicSegmentBytes int32 // offsets.topic.segment.bytes
 	OffsetsRetentionMinutes  int32 // offsets.retention.minutes

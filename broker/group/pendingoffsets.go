@@ -16,15 +16,14 @@ type pendingOffset struct {
 	superseded bool
 }
 
-// add appends an entry, and reports whether it is the producer's first for the partition.
-func (ps *pendingOffsets) add(tp topicPartition, o pendingOffset) (first bool) {
+// add appends an entry, which replaces the producer's earlier one for the partition.
+func (ps *pendingOffsets) add(tp topicPartition, o pendingOffset) {
 	if *ps == nil {
 		*ps = pendingOffsets{}
 	}
 	entries := (*ps)[tp]
 	others := slices.DeleteFunc(entries, func(e pendingOffset) bool { return e.producerID == o.producerID })
 	(*ps)[tp] = append(others, o)
-	return len(others) == len(entries)
 }
 
 func (ps pendingOffsets) has(tp topicPartition) bool { return len(ps[tp]) > 0 }

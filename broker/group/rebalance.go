@@ -141,7 +141,7 @@ func (g *classicGroup) electLeader() bool {
 
 // becomeEmpty moves a group that has lost its last member to Empty.
 func (g *classicGroup) becomeEmpty() {
-	g.protocol, g.leader = "", ""
+	g.protocol, g.leader, g.assignmentRoom = "", "", 0
 	g.updateSubscriptions()
 	g.transitionTo(Empty)
 	g.persist(nil, func(*kerr.Error) {}) // losing this record only brings expired members back
@@ -150,7 +150,20 @@ func (g *classicGroup) becomeEmpty() {
 // persist writes the group's metadata record.
 func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Error)) {
 	g.persisted = true
-	g.appendAfterChanges([]coordinator.Record{g.groupRecord(assignments)}, done)
+	g.resized()
+	svc, record := g.sh.svc, g.groupRecord(assignments)
+	var held coordinator.Holding
+	if len(g.members) > 0 { // the record of an empty group is small, and must not be lost
+		refused := svc.enqueue(&held, g.usage.bytes.User, min(int64(len(record.Key)+len(record.Value)), maxWriteBytes))
+		if refused != nil {
+			g.appendAfterChanges(nil, func(*kerr.Error) { done(refused) })
+			return
+		}
+	}
+	g.appendAfterChanges([]coordinator.Record{record}, func(err *kerr.Error) {
+		svc.queued.Release(&held)
+		done(err)
+	})
 }
 
 // beginGeneration answers the waiting JoinGroup requests once the write of the generation has completed. If the write

@@ -117,6 +117,7 @@ const (
 	offsetKind                      // an offset commit
 	groupKind                       // metadata of a classic group
 	heartbeatKind                   // a record of a heartbeat protocol
+	ownerKind                       // the owner of a group
 )
 
 // recordKey is a decoded record key.
@@ -137,6 +138,8 @@ func decodeKey(key []byte) (recordKey, error) {
 	switch {
 	case err != nil || version < 0:
 		return recordKey{}, err
+	case version == ownerKeyVersion:
+		return decodeOwnerKey(key[2:])
 	case version > groupKeyVersion:
 		return decodeHeartbeatKey(version, key[2:])
 	case version == groupKeyVersion:

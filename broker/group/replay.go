@@ -42,6 +42,9 @@ func (sh *shard) replay(key, value []byte) error {
 	switch owner := coordinator.PartitionFor(k.group, sh.Partitions); {
 	case k.kind == otherKind, k.kind == heartbeatKind && owner != sh.Index: // only offsets and classic groups are moved
 		return nil
+	case k.kind == ownerKind:
+		sh.replayOwner(k.group, value)
+		return nil
 	case k.kind == heartbeatKind:
 		return sh.replayHeartbeat(k, value)
 	case owner != sh.Index:

@@ -1,13 +1,16 @@
 package group
 
 import (
+	"cmp"
 	"log/slog"
+	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -21,11 +24,12 @@ type Service struct {
 	parked  parked
 	spawn   func(func()) // runs a function on a new goroutine; tests replace it
 
+	groups, bytes coordinator.Limit // the number and the memory of the groups of all shards
+	queued        coordinator.Limit // see maxQueuedBytes
+
 	migrationMu sync.Mutex // serializes shard.LoadEnded; taken before any shard's lock
 
 	deletions   atomic.Uint64 // counts topic deletions; see commit.deletions
-	groupCount  atomic.Int64  // groups of all shards
-	full        atomic.Bool   // the last new group was refused
 	creations   atomic.Uint64 // counts the calls of TopicsCreated
 	assignments atomic.Int64  // counts computed target assignments
 	promotions  atomic.Int64  // standbys that became the exclusive consumer
@@ -50,6 +54,9 @@ func New(o Options) *Service {
 		o.ExpiryMs = func() int64 { return o.Now().UnixMilli() }
 	}
 	s := &Service{opts: o, log: o.Logger, now: o.Now, stop: make(chan struct{}), spawn: func(f func()) { go f() }}
+	s.groups = coordinator.Limit{Name: "group.max.groups", Size: int64(o.Config.MaxGroups), Logger: o.Logger}
+	s.bytes = coordinator.Limit{Name: "group.coordinator.max.bytes", Size: cmp.Or(o.Config.MaxBytes, math.MaxInt64), Logger: o.Logger}
+	s.queued = coordinator.Limit{Name: "the group coordinator's write queue", Size: maxQueuedBytes, Logger: o.Logger}
 	s.parked.conns = map[uint64]map[any]func(){}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic:      OffsetsTopic,
@@ -92,6 +99,11 @@ func (s *Service) Find(group, listener string) (coordinator.Node, bool) {
 // lockShard locks and returns the shard of a group. If the group cannot be served, lockShard takes no lock and returns
 // the error for the client.
 func (s *Service) lockShard(group string) (*shard, *kerr.Error) {
+	return s.lockShardFor(fair.Node, group)
+}
+
+// lockShardFor is lockShard in the turn of u. The requests that use lockShard share one turn.
+func (s *Service) lockShardFor(u fair.User, group string) (*shard, *kerr.Error) {
 	if len(group) > maxString {
 		return nil, kerr.InvalidGroupID
 	}
@@ -100,7 +112,7 @@ func (s *Service) lockShard(group string) (*shard, *kerr.Error) {
 		return nil, kerr.NotCoordinator
 	}
 	sh := all[coordinator.PartitionFor(group, int32(len(all)))]
-	sh.Lock()
+	sh.LockFor(u)
 	err := sh.Ready()
 	if err == nil && sh.groups[group] == nil && mayBeMisplaced(all, group) {
 		err = kerr.CoordinatorNotAvailable
@@ -123,11 +135,12 @@ func (s *Service) lockGroup(id string) (*shard, *group, *kerr.Error) {
 
 // lockClassic is like lockGroup for a request of a member of the classic protocol. If the group cannot have such a
 // member, the error is UNKNOWN_MEMBER_ID.
-func (s *Service) lockClassic(id string) (*shard, classicServer, *kerr.Error) {
-	sh, g, err := s.lockGroup(id)
+func (s *Service) lockClassic(u fair.User, id string) (*shard, classicServer, *kerr.Error) {
+	sh, err := s.lockShardFor(u, id)
 	if err != nil {
 		return nil, nil, err
 	}
+	g := sh.groups[id]
 	err = kerr.UnknownMemberID
 	if g != nil && g.deleting {
 		err = kerr.CoordinatorNotAvailable

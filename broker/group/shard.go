@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -25,15 +26,17 @@ type shard struct {
 	// misplaced is the groups found in this partition that belong in another. It changes only during a load.
 	misplaced misplacedGroups
 
-	// pendingByAge holds an eviction function for each pending member, oldest first.
-	pendingByAge *list.List
-	pendingElem  map[*pendingMember]*list.Element
+	// pendingByAge holds each user's pending members, oldest first.
+	pendingByAge map[fair.User]*list.List
+
+	loadedOwners map[string]fair.User // by group; empty once the shard is active
+	resized      map[*group]struct{}  // to be measured when measuring fires
+	measuring    coordinator.Timer
 
 	commits commitQueue // offset commits that have not been answered
 
-	// transactions holds, by producer ID, the keys of the pending offsets. A key stays until the marker arrives, even if
-	// a tombstone has deleted its offset.
-	transactions map[int64][]groupPartition
+	// transactions holds, by producer ID, the keys of the pending offsets. A producer stays until its marker arrives.
+	transactions map[int64]map[groupPartition]struct{}
 	// verifying holds, by producer ID, the transactional commits that wait for the transaction coordinator, oldest first.
 	verifying map[int64][]*verification
 	// queuedMarkers counts, by producer ID, the markers of the old protocol that are being written. It outlasts an unload.
@@ -45,13 +48,14 @@ type shard struct {
 	deleted map[string]struct{}
 }
 
-// maxPendingMembers bounds the pending members of a shard. Beyond it the oldest is evicted. Its client then joins with
-// an unknown member ID and starts over.
+// maxPendingMembers bounds the pending members of one user in a shard. Beyond it the oldest is evicted. Its client then
+// joins with an unknown member ID and starts over.
 const maxPendingMembers = 2000
 
 func (s *Service) newShard(base *coordinator.Shard) *shard {
 	sh := &shard{Shard: base, svc: s, deleted: map[string]struct{}{}, queuedMarkers: map[int64]int{}}
 	sh.commits.timer.Fire = sh.expireCommits
+	sh.measuring.Fire = sh.measureResized
 	sh.reset()
 	return sh
 }
@@ -60,14 +64,15 @@ func (s *Service) newShard(base *coordinator.Shard) *shard {
 func (sh *shard) reset() {
 	sh.groups = map[string]*group{}
 	sh.offsets, sh.unreadable = 0, 0
-	sh.transactions, sh.verifying = map[int64][]groupPartition{}, map[int64][]*verification{}
+	sh.transactions, sh.verifying = map[int64]map[groupPartition]struct{}{}, map[int64][]*verification{}
 	sh.misplaced = misplacedGroups{}
-	sh.pendingByAge = list.New()
-	sh.pendingElem = map[*pendingMember]*list.Element{}
+	sh.pendingByAge = map[fair.User]*list.List{}
+	sh.loadedOwners, sh.resized = map[string]fair.User{}, map[*group]struct{}{}
 }
 
 // Activated starts the timers of the loaded groups, and deletes their offsets of topics that no longer exist.
 func (sh *shard) Activated() {
+	sh.countLoaded()
 	deleted := sh.deleted
 	sh.deleted = map[string]struct{}{}
 	for _, g := range sh.groups {
@@ -82,6 +87,7 @@ func (sh *shard) Unload(cause *kerr.Error) {
 		g.abandon()
 	}
 	sh.commits.failAll(sh, cause)
+	sh.Disarm(&sh.measuring)
 	sh.reset()
 	if sh.State() == coordinator.NotLeader {
 		clear(sh.deleted) // another leader may accept commits for new topics of these names
@@ -89,17 +95,22 @@ func (sh *shard) Unload(cause *kerr.Error) {
 }
 
 // trackPending counts a pending member towards maxPendingMembers. The caller must hold the lock.
-func (sh *shard) trackPending(g *classicGroup, p *pendingMember) {
-	type evict = func()
-	sh.pendingElem[p] = sh.pendingByAge.PushBack(evict(func() { g.expirePending(p) }))
-	if sh.pendingByAge.Len() > maxPendingMembers {
-		sh.pendingByAge.Front().Value.(evict)()
+func (sh *shard) trackPending(p *pendingMember) {
+	own := sh.pendingByAge[p.user]
+	if own == nil {
+		own = list.New()
+		sh.pendingByAge[p.user] = own
+	}
+	p.element = own.PushBack(p)
+	if own.Len() > maxPendingMembers {
+		own.Front().Value.(*pendingMember).session.Fire()
 	}
 }
 
 func (sh *shard) untrackPending(p *pendingMember) {
-	if e := sh.pendingElem[p]; e != nil {
-		sh.pendingByAge.Remove(e)
-		delete(sh.pendingElem, p)
+	own := sh.pendingByAge[p.user]
+	own.Remove(p.element)
+	if own.Len() == 0 {
+		delete(sh.pendingByAge, p.user)
 	}
 }

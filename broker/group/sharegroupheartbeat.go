@@ -64,6 +64,15 @@ func (g *shareGroup) heartbeat(h *heartbeat, topics []string, resp *kmsg.ShareGr
 	if h.epoch == joinEpoch && g.operation == administering {
 		return refuse(kerr.CoordinatorLoadInProgress, "The offsets of the group are being changed.")
 	}
+	r := g.reserve(h, topics, func(m *shareMember) int64 {
+		if topics == nil {
+			return 0
+		}
+		return namesBytes(topics) - namesBytes(m.topics)
+	})
+	if r != nil {
+		return r
+	}
 	m, _, r := g.admit(h, nil)
 	if r != nil {
 		return r

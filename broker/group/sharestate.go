@@ -8,6 +8,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/sharestate"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -185,6 +186,8 @@ func (g *shareGroup) uninitialized() (topics []*topicCalls) {
 		}
 		switch {
 		case len(t.calls) == 0:
+		case !g.growAsOwner(g.newStatesBytes(topic)):
+			g.checkedEpoch, g.retryAtMs = 0, g.sh.svc.now().Add(initializeBackoff).UnixMilli()
 		case g.stored.reserve(topic, &room):
 			topics = append(topics, t)
 		default:
@@ -263,7 +266,7 @@ func (g *shareGroup) administer(op func(end func(*kerr.Error)), done func(*refus
 }
 
 // administerShareGroup is shareGroup.administer for the group that a request names. With create, the group need not exist.
-func (s *Service) administerShareGroup(id string, create bool, op func(g *shareGroup, end func(*kerr.Error)), done func(*refusal)) {
+func (s *Service) administerShareGroup(u fair.User, id string, create bool, op func(g *shareGroup, end func(*kerr.Error)), done func(*refusal)) {
 	r := s.checkShareGroups()
 	if r == nil && id == "" {
 		r = refusalOf(kerr.InvalidGroupID)
@@ -280,7 +283,7 @@ func (s *Service) administerShareGroup(id string, create bool, op func(g *shareG
 	defer sh.Unlock()
 	if create && base == nil {
 		var r *refusal
-		if base, r = sh.admitGroup(id); r != nil {
+		if base, r = sh.admitGroup(u, id); r != nil {
 			sh.AfterUnlock(func() { done(r) })
 			return
 		}

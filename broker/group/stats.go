@@ -7,6 +7,7 @@ type Stats struct {
 	Groups       map[State]int        // by state; every state but Dead has an entry
 	Types        [StreamsType + 1]int // groups by Type
 	Assignments  int64                // target assignments computed since the start
+	Bytes        int64                // memory of all groups, as group.coordinator.max.bytes counts it
 	Promotions   int64                // standbys that have become the exclusive consumer since the start
 	Members      int                  // members of all groups
 	Pending      int                  // member IDs that were handed out and not yet used to join
@@ -19,6 +20,7 @@ type Stats struct {
 // Stats returns the current counts. It visits every group, so it is meant for metrics and not for requests.
 func (s *Service) Stats() Stats {
 	st := Stats{Groups: map[State]int{Empty: 0, PreparingRebalance: 0, CompletingRebalance: 0, Stable: 0, Assigning: 0, Reconciling: 0, NotReady: 0}}
+	st.Bytes = s.bytes.Total()
 	st.Assignments, st.Promotions = s.assignments.Load(), s.promotions.Load()
 	for _, sh := range s.runtime.Machines() {
 		sh.Lock()

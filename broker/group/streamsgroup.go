@@ -18,11 +18,12 @@ import (
 type streamsGroup struct {
 	heartbeatGroup[*streamsMember]
 
-	topology *streams.Topology // from the first member; it stays until the group is deleted
-	layout   *streams.Layout   // see currentLayout
-	layoutAt int64             // version of the image for which layout was last checked
-	holders  streams.Holders
-	creation topicCreation
+	topology      *streams.Topology // from the first member; it stays until the group is deleted
+	topologyBytes int64
+	layout        *streams.Layout // see currentLayout
+	layoutAt      int64           // version of the image for which layout was last checked
+	holders       streams.Holders
+	creation      topicCreation
 
 	// validatedEpoch is the topology's epoch if its topics were ready at the group epoch, and otherwise notValidated.
 	validatedEpoch int32
@@ -77,7 +78,9 @@ func (g *streamsGroup) setTopology(t *streams.Topology) {
 	if g.topology != nil {
 		g.watch(g.topology.Topics(), -1)
 	}
+	g.topologyBytes = 0
 	if g.topology, g.layout = t, nil; t != nil {
+		g.topologyBytes = topologyBytes(t, appendTopology(newValue(), t))
 		g.watch(t.Topics(), 1)
 	}
 }

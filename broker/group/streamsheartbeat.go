@@ -118,6 +118,10 @@ func (g *streamsGroup) serve(h *streamsHeartbeat) *refusal {
 	if r := g.checkAgainstTopology(im, h); r != nil {
 		return r
 	}
+	r := g.reserve(&h.heartbeat, nil, func(m *streamsMember) int64 { return g.growth(m, h) })
+	if r != nil {
+		return r
+	}
 	m, _, r := g.admit(&h.heartbeat, func(m *streamsMember) bool { return owned.Within(m.Assigned()) })
 	if r != nil {
 		return r

@@ -12,7 +12,7 @@ import (
 
 // SyncGroup handles the SyncGroup request (key 14, versions 0-5). It calls reply once, as JoinGroup does.
 func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply func(*kmsg.SyncGroupResponse)) {
-	y := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, conn: c.ConnID}
+	y := &parkedSync{resp: req.ResponseKind().(*kmsg.SyncGroupResponse), reply: reply, conn: c.ConnID, user: c.User()}
 	refuse := func(err *kerr.Error) {
 		y.resp.ErrorCode = err.Code
 		reply(y.resp)
@@ -29,7 +29,7 @@ func (s *Service) SyncGroup(c server.Client, req *kmsg.SyncGroupRequest, reply f
 		refuse(kerr.InvalidRequest)
 		return
 	}
-	sh, g, err := s.lockClassic(req.Group)
+	sh, g, err := s.lockClassic(c.User(), req.Group)
 	if err != nil {
 		refuse(err)
 		return
@@ -51,9 +51,21 @@ func (g *classicGroup) syncClassic(req *kmsg.SyncGroupRequest, y *parkedSync) *k
 		g.sh.AfterUnlock(func() { y.reply(y.resp) })
 		return nil
 	}
+	assigns := g.leader == m.id && !g.writingAssignment
+	if assigns {
+		var size int64
+		for _, a := range req.GroupAssignment {
+			size += int64(len(a.MemberAssignment))
+		}
+		r := g.grow(y.user, size-g.assignmentRoom, 0)
+		if r != nil {
+			return r.err
+		}
+		g.assignmentRoom = size
+	}
 	g.synced(m)
 	g.parkSync(m, y)
-	if g.leader == m.id && !g.writingAssignment {
+	if assigns {
 		g.assign(req.GroupAssignment)
 	}
 	return nil

@@ -11,8 +11,9 @@ import (
 // TxnOffsetCommit handles the TxnOffsetCommit request (key 28, versions 0-6; version 5 adds the group's partition of
 // __consumer_offsets to the transaction, and version 6 uses topic IDs). It calls reply once, when the offsets are
 // written or the commit has failed. The offsets are pending until WriteMarker ends the transaction.
-func (s *Service) TxnOffsetCommit(_ server.Client, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
+func (s *Service) TxnOffsetCommit(client server.Client, req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
 	c := &commit{
+		user:     client.User(),
 		req:      asOffsetCommit(req),
 		reply:    func(resp *kmsg.OffsetCommitResponse) { reply(txnOffsetCommitResponse(req, resp)) },
 		producer: &coordinator.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},

@@ -48,11 +48,12 @@ func markerCode(err *kerr.Error) int16 {
 
 // endTransaction applies a marker that is in the log.
 func (sh *shard) endTransaction(producerID int64, commit bool) {
-	for _, k := range sh.transactions[producerID] {
+	for k := range sh.transactions[producerID] {
 		g := sh.groups[k.group]
 		if g == nil {
 			continue // deleted during the transaction
 		}
+		g.resized()
 		if o, takesEffect := g.pendingOffsets.end(k.topicPartition, producerID, commit); takesEffect {
 			g.setOffset(k.topic, k.partition, o)
 		}

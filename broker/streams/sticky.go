@@ -31,6 +31,17 @@ func (l *Layout) Assign(members []*Member, standbyReplicas int) []Tasks {
 	return targets
 }
 
+// CountTasks returns how many tasks Assign gives out if each stateful task gets standbyReplicas standby tasks.
+func (l *Layout) CountTasks(standbyReplicas int) (total int64) {
+	for id, n := range l.tasks {
+		total += int64(n)
+		if len(l.Topology.byID[id].StateChangelogTopics) > 0 {
+			total += int64(n) * int64(standbyReplicas)
+		}
+	}
+	return total
+}
+
 // listTasks returns all tasks and the stateful ones, by partition and then subtopology. A member that has to give up
 // tasks keeps the first in this order, and so a part of every subtopology.
 func (l *Layout) listTasks() (all, stateful []Task) {
@@ -57,6 +68,7 @@ type assignor struct {
 }
 
 type assignee struct {
+	index   int // in process.members
 	process *process
 	target  Tasks
 }
@@ -87,6 +99,7 @@ func newAssignor(members []*Member) *assignor {
 			m.process = &process{index: len(a.processes), least: m, tasks: map[Task]bool{}}
 			byID[c.ProcessID], a.processes = m.process, append(a.processes, m.process)
 		}
+		m.index = len(m.process.members)
 		m.process.members, a.members = append(m.process.members, m), append(a.members, m)
 		for t, g := range c.assigned {
 			a.copies[t] = append(a.copies[t], stateCopy{m, g.Role, c.Offsets[t]})
@@ -184,9 +197,16 @@ func (a *assignor) spread(tasks []Task, role Role) {
 func (m *assignee) add(t Task, role Role) {
 	p := m.process
 	m.target[t], p.tasks[t] = Grant{Role: role}, true
-	if m == p.least {
-		p.least = slices.MinFunc(p.members, func(a, b *assignee) int { return len(a.target) - len(b.target) })
+	if m != p.least {
+		return
 	}
+	for _, next := range p.members[m.index+1:] { // the earlier members have more tasks than m had
+		if len(next.target) < len(m.target) {
+			p.least = next
+			return
+		}
+	}
+	p.least = slices.MinFunc(p.members, func(a, b *assignee) int { return len(a.target) - len(b.target) })
 }
 
 // byLoad is a heap of processes, ordered by the tasks of their least loaded member and then by tasks per member.

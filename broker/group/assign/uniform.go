@@ -12,16 +12,37 @@ import (
 //     in their owner's rack.
 //  3. Stickiness: members keep their current partitions. With equal subscriptions and without racks, no balanced
 //     assignment moves fewer.
+//
+// Many different subscriptions can make the search for these goals take minutes. After maxSteps, Uniform gives the
+// remaining partitions to the subscribers of each topic in turn.
 func Uniform(members []Member, topics []Topic) []Assignment {
+	return uniformWithin(maxSteps, members, topics)
+}
+
+// maxSteps takes a few tenths of a second. With equal subscriptions, 100,000 partitions need less.
+const maxSteps = 20_000_000
+
+func uniformWithin(steps int, members []Member, topics []Topic) []Assignment {
 	g := newGroup(members, topics)
-	u := uniform{group: g, racks: newRacks(g)}
+	u := uniform{group: g, racks: newRacks(g), steps: steps}
 	unowned := u.keepCurrent()
 	u.byLoad = newLoadOrder(g.members)
-	for _, p := range unowned {
-		u.byLoad.add(u.chooseOwner(p), p)
+	for ; len(unowned) > 0 && u.steps > 0; unowned = unowned[1:] {
+		u.byLoad.add(u.chooseOwner(unowned[0]), unowned[0])
+	}
+	if len(unowned) > 0 {
+		subscribers := g.subscribers()
+		for i, p := range unowned {
+			m := subscribers[p.topic][i%len(subscribers[p.topic])]
+			m.assigned = append(m.assigned, p)
+		}
+		return g.result()
 	}
 	u.balance()
-	for u.racks.exchange(g) {
+	for u.steps > 0 && u.racks.exchange(g) {
+		for _, m := range g.members {
+			u.steps -= 10 * m.load()
+		}
 		u.balance()
 	}
 	return g.result()
@@ -31,6 +52,7 @@ type uniform struct {
 	*group
 	racks  racks
 	byLoad loadOrder
+	steps  int // that are left
 }
 
 // keepCurrent assigns the partitions that members may keep. It returns the others that have a subscriber, beginning
@@ -73,6 +95,7 @@ const maxRackCandidates = 64
 // chooseOwner returns one of the least loaded subscribers of p.
 func (u *uniform) chooseOwner(p partition) *member {
 	first := slices.IndexFunc(u.byLoad, func(m *member) bool { return u.subscribes(m, p.topic) })
+	u.steps -= first
 	candidates := u.byLoad[first:min(first+maxRackCandidates, len(u.byLoad))]
 	if u.racks.of(p) == 0 {
 		return candidates[0]
@@ -91,7 +114,8 @@ func (u *uniform) balance() {
 	for moved := true; moved; { // a move can make room for one that was impossible
 		moved = false
 		settled := map[*member]bool{}
-		for i := len(u.byLoad) - 1; i > 0 && u.byLoad[i].load()-u.byLoad[0].load() > 1; i-- {
+		for i := len(u.byLoad) - 1; i > 0 && u.steps > 0 && u.byLoad[i].load()-u.byLoad[0].load() > 1; i-- {
+			u.steps--
 			switch from := u.byLoad[i]; {
 			case settled[from]:
 			case u.moveOne(from):
@@ -110,6 +134,7 @@ func (u *uniform) moveOne(from *member) bool {
 		if from.load()-to.load() < 2 {
 			break
 		}
+		u.steps--
 		if refused[to.subscription] {
 			continue
 		}
@@ -127,6 +152,7 @@ func (u *uniform) moveOne(from *member) bool {
 func (u *uniform) choosePartition(from, to *member) int {
 	first, candidates := -1, 0
 	for i, p := range slices.Backward(from.assigned) {
+		u.steps--
 		if !u.subscribes(to, p.topic) {
 			continue
 		}
