@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/semaphore"
 
 	"millrace/broker/client/produce"
 	"millrace/broker/gateway"
+	"millrace/net/fair"
 )
 
 // timeout bounds the work of a request. It outlasts a failover, and leaves time to answer within limits.Timeout.
@@ -30,7 +30,7 @@ type Options struct {
 
 type api struct {
 	log       *slog.Logger
-	bodyBytes *semaphore.Weighted
+	bodyBytes *fair.Semaphore
 	producer  produce.Producer
 	throttles throttles
 }
@@ -73,7 +73,7 @@ var routes = []route{
 
 // New returns the handler of the paths under /v1/.
 func New(o Options) http.Handler {
-	a := &api{log: o.Logger, bodyBytes: semaphore.NewWeighted(allBodiesBytes)}
+	a := &api{log: o.Logger, bodyBytes: fair.NewSemaphore(allBodiesBytes, allBodiesBytes*3/4)}
 	mux := http.NewServeMux()
 	methods := map[string][]string{}
 	for _, route := range routes {

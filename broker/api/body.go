@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/client/records"
 	"millrace/broker/http/limits"
+	"millrace/net/fair"
 )
 
 const (
@@ -30,6 +31,7 @@ type body struct {
 	text     []byte
 	parser   records.Parser
 	reserved int // of allBodiesBytes
+	user     fair.User
 }
 
 var bodyPool = sync.Pool{New: func() any { return new(body) }}
@@ -40,6 +42,7 @@ func (a *api) readBody(r *request, limit int) (*body, error) {
 		return nil, unsupportedMedia("send the body without Content-Encoding")
 	}
 	b := bodyPool.Get().(*body)
+	b.user = limits.User(r.Context())
 	if err := a.fill(b, r, limit); err != nil {
 		a.release(b)
 		return nil, err
@@ -58,7 +61,7 @@ func (a *api) fill(b *body, r *request, limit int) error {
 	for {
 		if len(b.text) == b.reserved {
 			more := min(max(b.reserved, firstReadBytes), most-b.reserved)
-			if !a.bodyBytes.TryAcquire(int64(more)) {
+			if !a.bodyBytes.TryAcquire(b.user, int64(more)) {
 				return limits.ErrBusy
 			}
 			b.text, b.reserved = slices.Grow(b.text, more), b.reserved+more
@@ -76,7 +79,7 @@ func (a *api) fill(b *body, r *request, limit int) error {
 }
 
 func (a *api) release(b *body) {
-	a.bodyBytes.Release(int64(b.reserved))
+	a.bodyBytes.Release(b.user, int64(b.reserved))
 	if cap(b.text) <= maxPooledBytes {
 		b.text, b.reserved = b.text[:0], 0
 		bodyPool.Put(b)

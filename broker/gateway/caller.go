@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
@@ -19,6 +20,11 @@ type Identity struct {
 
 // Key returns a text that two identities share only if they have the same rights.
 func (id Identity) Key() string { return fmt.Sprintf("%#v %v", id.Principal, id.Host) }
+
+// User returns the party whose share of the node's resources the identity uses.
+func (id Identity) User() fair.User {
+	return server.Client{Principal: id.Principal, Host: id.Host.String()}.User()
+}
 
 // Caller is the sender of one HTTP request.
 type Caller struct {
@@ -71,12 +77,12 @@ func (c *Caller) NewClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	if c.ended {
 		return nil, kgo.ErrClientClosed
 	}
-	if !c.gateway.dedicated.TryAcquire(1) {
+	if !c.gateway.dedicated.TryAcquire(c.User(), 1) {
 		return nil, ErrBusy
 	}
 	client, err := c.gateway.newClient(c.Identity, opts...)
 	if err != nil {
-		c.gateway.dedicated.Release(1)
+		c.gateway.dedicated.Release(c.User(), 1)
 		return nil, err
 	}
 	c.dedicated = append(c.dedicated, client)
@@ -95,6 +101,6 @@ func (c *Caller) end() {
 	}
 	for _, client := range c.dedicated {
 		client.Close()
-		c.gateway.dedicated.Release(1)
+		c.gateway.dedicated.Release(c.User(), 1)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/semaphore"
 
 	"millrace/broker/condition"
+	"millrace/net/fair"
 )
 
 // ClientID is the client ID of the gateway's clients, by which quotas can name them.
@@ -45,15 +45,17 @@ type Gateway struct {
 	opts      Options
 	running   context.Context // ends all clients at Close
 	stop      context.CancelFunc
-	dedicated *semaphore.Weighted
+	dedicated *fair.Semaphore
 
 	mu   sync.Mutex
 	pool map[string]*pooledClient // by the text of the Identity
+	busy fair.Limit               // the pooled clients that requests are using; a user has one for each address
 }
 
 // pooledClient is guarded by the Gateway's mutex, except for client, which never changes.
 type pooledClient struct {
 	client    *kgo.Client
+	user      fair.User
 	key       string
 	users     int
 	idleSince time.Time
@@ -62,7 +64,7 @@ type pooledClient struct {
 
 // New returns a Gateway. It starts nothing until a client is needed.
 func New(o Options) *Gateway {
-	g := &Gateway{opts: o, dedicated: semaphore.NewWeighted(maxDedicated), pool: map[string]*pooledClient{}}
+	g := &Gateway{opts: o, dedicated: fair.NewSemaphore(maxDedicated, maxDedicated*3/4), pool: map[string]*pooledClient{}}
 	g.running, g.stop = context.WithCancel(context.Background())
 	return g
 }
@@ -96,6 +98,10 @@ func (g *Gateway) acquire(id Identity) (*pooledClient, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.pool[key]
+	idle := p == nil || p.users == 0
+	if idle && g.busy.Check(id.User(), 1, maxPooled) != fair.Granted {
+		return nil, ErrBusy
+	}
 	if p == nil {
 		if len(g.pool) >= maxPooled && !g.evictOldest() {
 			return nil, ErrBusy
@@ -105,9 +111,12 @@ func (g *Gateway) acquire(id Identity) (*pooledClient, error) {
 		if err != nil {
 			return nil, err
 		}
-		p = &pooledClient{client: client, key: key}
+		p = &pooledClient{client: client, user: id.User(), key: key}
 		p.expiry = time.AfterFunc(idleTimeout, func() { g.expire(p) })
 		g.pool[key] = p
+	}
+	if idle {
+		g.busy.Add(p.user, 1, maxPooled)
 	}
 	p.users++
 	return p, nil
@@ -116,7 +125,11 @@ func (g *Gateway) acquire(id Identity) (*pooledClient, error) {
 func (g *Gateway) release(p *pooledClient) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if p.users--; p.users == 0 && g.pool[p.key] == p {
+	p.users--
+	if p.users == 0 {
+		g.busy.Release(p.user, 1)
+	}
+	if p.users == 0 && g.pool[p.key] == p {
 		p.idleSince = time.Now()
 		p.expiry.Reset(idleTimeout)
 	}

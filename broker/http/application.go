@@ -13,6 +13,7 @@ import (
 	"millrace/broker/gateway"
 	"millrace/broker/http/limits"
 	"millrace/broker/http/login"
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
@@ -89,7 +90,7 @@ func (a *application) serve(w *response, r *http.Request) (err error) {
 	case a.opts.RequiresLogin && !login.Confidential(r):
 		return login.ErrPlaintext // before the form invites a password
 	case a.public:
-		_, err = a.class.Serve(w, r, from.String(), keepingOpen(a.handler()))
+		_, err = a.class.Serve(w, r, fair.User{Name: from.String()}, keepingOpen(a.handler()))
 		return err
 	case a.opts.RequiresLogin:
 		if l, err = a.opts.logins.Identify(r); err != nil {
@@ -98,8 +99,9 @@ func (a *application) serve(w *response, r *http.Request) (err error) {
 	}
 	ctx, cancel := whileValid(r.Context(), l)
 	defer cancel()
-	w.streamed, err = a.class.Serve(w, r.WithContext(ctx), l.Principal.Name, keepingOpen(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, end := a.opts.Gateway.Begin(r.Context(), gateway.Identity{Principal: l.Principal, Host: from}, l.Session)
+	id := gateway.Identity{Principal: l.Principal, Host: from}
+	w.streamed, err = a.class.Serve(w, r.WithContext(ctx), id.User(), keepingOpen(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, end := a.opts.Gateway.Begin(r.Context(), id, l.Session)
 		defer end()
 		a.handler().ServeHTTP(w, r.WithContext(ctx))
 	})))

@@ -2,13 +2,17 @@
 //
 // A request begins as an ordinary one, which must end within Timeout. A handler that waits for records calls Stream. Its
 // request then counts against a separate limit, so that streams cannot keep pages from being served.
+// So does a request whose client is slow to send or to read. One user gets three quarters of each limit.
 package limits
 
 import (
 	"context"
 	"errors"
 	"net/http"
+	"sync"
 	"time"
+
+	"millrace/net/fair"
 )
 
 // Timeout is how long an ordinary request may take.
@@ -24,55 +28,131 @@ var ErrBusy = errors.New("too many concurrent requests, or the node is stopping;
 
 // Class is a set of requests that share their limits.
 type Class struct {
-	requests, streams *slots
-	bodyBytes         int64
+	requests, streams, slow *fair.Semaphore
+	bodyBytes               int64
+
+	mu       sync.Mutex
+	draining bool
+	ordinary sync.WaitGroup // the requests that are not streams; added to under mu
 }
 
 // NewClass returns a Class with the given numbers of concurrent ordinary requests and streams.
 func NewClass(requests, streams int, bodyBytes int64) *Class {
-	return &Class{newSlots(requests), newSlots(streams), bodyBytes}
+	return &Class{requests: newSlots(requests), streams: newSlots(streams), slow: newSlots(requests), bodyBytes: bodyBytes}
+}
+
+func newSlots(n int) *fair.Semaphore {
+	size := int64(max(n, 1))
+	return fair.NewSemaphore(size, size-size/4)
 }
 
 // Streams returns the number of streams in progress.
-func (c *Class) Streams() int { return c.streams.inUse() }
+func (c *Class) Streams() int {
+	n, _ := c.streams.Usage()
+	return int(n)
+}
 
 // Drain refuses new requests with ErrBusy, and waits until the ordinary ones in progress or ctx have ended.
-func (c *Class) Drain(ctx context.Context) { c.requests.close(ctx) }
+func (c *Class) Drain(ctx context.Context) {
+	c.mu.Lock()
+	c.draining = true
+	c.mu.Unlock()
+	ended := make(chan struct{})
+	go func() {
+		c.ordinary.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-ctx.Done():
+	}
+}
 
-// admission is the state of one request. Only the handler's goroutine uses it.
+// admit takes a slot for an ordinary request, and reports false if there was none within queueTimeout.
+func (c *Class) admit(ctx context.Context, user fair.User) bool {
+	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
+	defer cancel()
+	err := c.requests.Acquire(ctx, user, 1)
+	if err != nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.draining {
+		c.requests.Release(user, 1)
+		return false
+	}
+	c.ordinary.Add(1)
+	return true
+}
+
+// admission is the state of one request.
 type admission struct {
 	class    *Class
-	user     string
-	slot     *slots // of which the request holds one
+	user     fair.User
+	control  *http.ResponseController
 	deadline *time.Timer
+
+	mu       sync.Mutex
+	slot     *fair.Semaphore // of which the request holds one; nil when it has ended
+	patience time.Duration   // what is left of maxClientWait
+}
+
+// moveTo exchanges the request's slot for one of next, and reports false if there is none. The caller must hold mu.
+func (a *admission) moveTo(next *fair.Semaphore) bool {
+	if a.slot == next {
+		return true
+	}
+	if a.slot == nil || next != nil && !next.TryAcquire(a.user, 1) {
+		return false
+	}
+	a.slot.Release(a.user, 1)
+	if a.slot != a.class.streams && next != a.class.slow {
+		a.class.ordinary.Done()
+	}
+	a.slot = next
+	return true
+}
+
+// User returns the user whose share the request with the context ctx uses.
+func User(ctx context.Context) fair.User {
+	a, ok := ctx.Value(admissionKey{}).(*admission)
+	if !ok {
+		return fair.Node
+	}
+	return a.user
 }
 
 type admissionKey struct{}
 
 // Serve calls next within the limits, and reports whether that has called Stream. It returns ErrBusy, and has written
 // nothing, if the request has not got its turn.
-func (c *Class) Serve(w http.ResponseWriter, r *http.Request, user string, next http.Handler) (streamed bool, err error) {
-	if !c.requests.acquire(user, queueTimeout) {
+func (c *Class) Serve(w http.ResponseWriter, r *http.Request, user fair.User, next http.Handler) (streamed bool, err error) {
+	if !c.admit(r.Context(), user) {
 		return false, ErrBusy
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
-	a := &admission{class: c, user: user, slot: c.requests, deadline: time.AfterFunc(Timeout, func() { cancel(context.DeadlineExceeded) })}
+	control := http.NewResponseController(w)
+	a := &admission{class: c, user: user, control: control, slot: c.requests, patience: maxClientWait}
+	a.deadline = time.AfterFunc(Timeout, func() { cancel(context.DeadlineExceeded) })
 	defer func() {
 		a.deadline.Stop()
 		cancel(nil)
-		a.slot.release(user)
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		streamed = a.slot == c.streams
+		a.moveTo(nil)
 	}()
 	// Setting a deadline fails only if the connection is closed, or if w belongs to a test.
-	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(Timeout + writeTimeout))
 	r = r.WithContext(context.WithValue(ctx, admissionKey{}, a))
 	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(Timeout))
-		r.Body = http.MaxBytesReader(w, r.Body, c.bodyBytes)
+		r.Body = http.MaxBytesReader(w, timedBody{r.Body, a}, c.bodyBytes)
 	}
-	next.ServeHTTP(w, r)
+	next.ServeHTTP(timedWriter{w, a}, r)
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // the deadline of a stream's last write may have passed
-	return a.slot == c.streams, nil
+	return false, nil                                          // the deferred function sets streamed
 }
 
 // Writer writes a response that takes long. A write fails if the client does not read it in time.
@@ -85,12 +165,10 @@ type Writer struct {
 // still write a whole response to w. Stream returns ErrBusy if there are too many streams.
 func Stream(w http.ResponseWriter, r *http.Request, d time.Duration) (*Writer, error) {
 	if a, ok := r.Context().Value(admissionKey{}).(*admission); ok {
-		if a.slot != a.class.streams {
-			if !a.class.streams.acquire(a.user, 0) {
-				return nil, ErrBusy
-			}
-			a.slot.release(a.user)
-			a.slot = a.class.streams
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if !a.moveTo(a.class.streams) {
+			return nil, ErrBusy
 		}
 		a.deadline.Reset(d)
 	}
