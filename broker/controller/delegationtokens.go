@@ -2,6 +2,7 @@ package controller
 
 import (
 	"crypto/hmac"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -10,14 +11,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
 // Any user may create tokens, so their number and size are bounded.
 const (
-	maxTokensPerRequester     = 10_000
-	maxTokenNameBytes         = 8 << 10 // of the owner and all renewers
-	maxTokenBytesPerRequester = 4 << 20 // of the memory for those names
+	maxTokensPerRequester = 10_000
+	maxTokenNameBytes     = 8 << 10 // of the owner and all renewers
+	// maxTokenBytes bounds the memory of all tokens, which every node holds. A requester gets a share of it.
+	maxTokenBytes = 16 << 20
 	// maxTokensRemoved bounds the expired tokens that one commit removes.
 	maxTokensRemoved = 1000
 )
@@ -51,7 +54,11 @@ func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.Creat
 		t.Renewers, nameBytes, onlyUsers = append(t.Renewers, name), nameBytes+len(name), onlyUsers && r.PrincipalType+":" == server.UserType
 	}
 	hasRoom := false
-	prepare := func(im *meta.Image) { hasRoom = nameBytes <= maxTokenNameBytes && hasRoomForToken(im, t) }
+	prepare := func(im *meta.Image) {
+		others := func(other *meta.DelegationTokenRecord) bool { return other.Requester != t.Requester }
+		own := len(slices.DeleteFunc(im.DelegationTokens(), others))
+		hasRoom = nameBytes <= maxTokenNameBytes && own < maxTokensPerRequester && hasRoomForToken(im.DelegationTokens(), t)
+	}
 	resp.ErrorCode = c.commitToken(client, "create a delegation token", prepare, func(im *meta.Image) (meta.Change, *kerr.Error) {
 		switch {
 		case !onlyUsers:
@@ -70,21 +77,6 @@ func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.Creat
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = now, t.ExpirationTimestamp, t.MaxTimestamp
 	}
 	return resp
-}
-
-// hasRoomForToken reports whether the tokens of t's requester, with t, are within their limits.
-func hasRoomForToken(im *meta.Image, t *meta.DelegationTokenRecord) bool {
-	count, bytes := 0, 0
-	for _, other := range append(im.DelegationTokens(), t) {
-		if other.Requester != t.Requester {
-			continue
-		}
-		count, bytes = count+1, bytes+len(other.Owner)
-		for _, renewer := range other.Renewers {
-			bytes += listItemBytes + len(renewer)
-		}
-	}
-	return count <= maxTokensPerRequester && bytes <= maxTokenBytesPerRequester
 }
 
 // limitedMs returns the requested period, or limit if the request is larger or not positive.
@@ -183,4 +175,20 @@ func (c *Controller) removeExpiredTokens(t *term) error {
 		}
 		return nil
 	})
+}
+
+// hasRoomForToken reports whether t fits into its requester's share of maxTokenBytes.
+func hasRoomForToken(existing []*meta.DelegationTokenRecord, t *meta.DelegationTokenRecord) bool {
+	size := func(t *meta.DelegationTokenRecord) int64 {
+		n := 256 + len(t.Owner) + len(t.Requester)
+		for _, name := range t.Renewers {
+			n += 16 + len(name)
+		}
+		return int64(n)
+	}
+	var used fair.Limit
+	for _, o := range existing {
+		used.Add(fair.User{Name: o.Requester, Authenticated: true}, size(o), math.MaxInt64)
+	}
+	return used.Check(fair.User{Name: t.Requester, Authenticated: true}, size(t), maxTokenBytes) == fair.Granted
 }

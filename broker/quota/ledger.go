@@ -2,6 +2,7 @@ package quota
 
 import (
 	"container/list"
+	"strings"
 	"sync"
 	"time"
 )
@@ -62,6 +63,7 @@ func (g *ledger) bucket(l limit, now time.Time) *bucket {
 	e := g.buckets[l.owner]
 	if e == nil {
 		g.makeRoom(now)
+		l.owner.user, l.owner.clientID = strings.Clone(l.owner.user), strings.Clone(l.owner.clientID) // may be parts of longer strings
 		e = g.recent.PushFront(&bucket{limit: l, balance: g.capacity(l), at: now})
 		g.buckets[l.owner] = e
 	}

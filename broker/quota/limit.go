@@ -47,13 +47,16 @@ func findLimit(set *meta.QuotaSet, kind Kind, user, clientID string) limit {
 	return limit{}
 }
 
+// maxOwnerBytes bounds the names that a bucket keeps. Longer names share a default quota if they begin alike.
+const maxOwnerBytes = 256
+
 // entityPart returns the part of an entity that matches name, and the corresponding field of the owner.
 func entityPart(kind meta.QuotaNameKind, name string) (_ meta.QuotaName, owner string) {
 	switch kind {
 	case meta.QuotaNamed:
 		return meta.QuotaName{Kind: kind, Name: name}, name
 	case meta.QuotaDefault:
-		return meta.QuotaName{Kind: kind}, name
+		return meta.QuotaName{Kind: kind}, name[:min(len(name), maxOwnerBytes)]
 	}
 	return meta.QuotaName{}, ""
 }

@@ -260,3 +260,10 @@ func TestConnectionsOverTheRateOfTheirAddressAreRefusedAndOthersWait(t *testing.
 		t.Error("the refused connections were charged")
 	}
 }
+
+func TestABucketKeepsOnlyTheBeginningOfALongClientID(t *testing.T) {
+	_, kept := entityPart(meta.QuotaDefault, strings.Repeat("x", 32_000))
+	if len(kept) > maxOwnerBytes {
+		t.Errorf("%d bytes are kept", len(kept))
+	}
+}

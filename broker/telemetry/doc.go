@@ -8,7 +8,8 @@
 //
 // Clients are not trusted, so everything is bounded: the client instances (maxInstances), a push before and after
 // decompression (telemetry.max.bytes), the series of one client (maxSeriesPerInstance) and of all
-// (telemetry.max.series), and the length of a label. Metrics to which nobody has subscribed are dropped.
+// (telemetry.max.series), and the length of a label. Metrics to which nobody has subscribed are dropped. One user
+// gets only a share of the instances and of the series.
 //
 // A Service is safe for concurrent use. Its handlers may block, so event loops must not call them.
 package telemetry

@@ -2,15 +2,19 @@ package telemetry
 
 import (
 	"container/list"
+	"math"
+	"sort"
 	"strings"
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
 const (
-	// maxInstances bounds the client instances, as in Kafka. Beyond it, the one that was heard from longest ago is forgotten.
+	// maxInstances bounds the client instances, as in Kafka. Beyond it, the user with the most instances loses the one that
+	// was heard from longest ago.
 	maxInstances = 16384
 	// maxSeriesPerInstance keeps one client from using up telemetry.max.series.
 	maxSeriesPerInstance = 1000
@@ -23,12 +27,13 @@ const (
 // instance is one run of a client.
 type instance struct {
 	id                 meta.ID
+	owner              fair.User // who was first to use the ID
 	clientID, software string
 	subscription       subscription
 	pacing
 	values  map[Series]float64
 	expires time.Time
-	element *list.Element // in instances.byAge
+	element *list.Element // in instances.byAge[owner]
 }
 
 // pacing holds what decides whether a request is too early. It starts anew when the subscription changes.
@@ -40,10 +45,10 @@ type pacing struct {
 }
 
 type instances struct {
-	byID       map[meta.ID]*instance
-	byAge      list.List // by the time of the last request, oldest first
-	series     int       // of all instances
-	lastExpiry time.Time
+	byID          map[meta.ID]*instance
+	byAge         map[fair.User]*list.List // by the time of the last request, oldest first
+	count, series fair.Limit
+	lastExpiry    time.Time
 }
 
 // touch returns the instance that has sent a request, which it creates if necessary.
@@ -52,16 +57,20 @@ func (t *instances) touch(id meta.ID, c server.Client, s subscription, now time.
 	in := t.byID[id]
 	if in == nil {
 		if len(t.byID) == maxInstances {
-			t.remove(t.byAge.Front().Value.(*instance))
+			t.remove(t.byAge[t.count.Largest()].Front().Value.(*instance))
 		}
-		in = &instance{id: id, clientID: label(c.ID), software: label(c.Software)}
-		t.byID[id], in.element = in, t.byAge.PushBack(in)
+		in = &instance{id: id, owner: c.User(), clientID: label(c.ID), software: label(c.Software)}
+		if t.byAge[in.owner] == nil {
+			t.byAge[in.owner] = list.New()
+		}
+		t.byID[id], in.element = in, t.byAge[in.owner].PushBack(in)
+		t.count.Add(in.owner, 1, math.MaxInt64)
 	}
-	t.byAge.MoveToBack(in.element)
+	t.byAge[in.owner].MoveToBack(in.element)
 	if in.subscription.id != s.id {
 		in.pacing = pacing{}
 		if len(s.prefixes) == 0 {
-			t.setValues(in, nil) // no push will replace them
+			t.dropValues(in) // no push will replace them
 		}
 	}
 	in.subscription, in.expires = s, now.Add(max(3*s.interval, minLifetime))
@@ -86,14 +95,18 @@ func (t *instances) expire(now time.Time) {
 }
 
 func (t *instances) remove(in *instance) {
-	t.setValues(in, nil)
-	t.byAge.Remove(in.element)
+	t.dropValues(in)
+	t.count.Release(in.owner, 1)
+	t.byAge[in.owner].Remove(in.element)
+	if t.byAge[in.owner].Len() == 0 {
+		delete(t.byAge, in.owner)
+	}
 	delete(t.byID, in.id)
 }
 
-func (t *instances) setValues(in *instance, values map[Series]float64) {
-	t.series += len(values) - len(in.values)
-	in.values = values
+func (t *instances) dropValues(in *instance) {
+	t.series.Release(in.owner, int64(len(in.values)))
+	in.values = nil
 }
 
 // record replaces the series of an instance with those of a push, and returns how many points did not fit. Series that
@@ -102,7 +115,10 @@ func (t *instances) record(in *instance, points []point, maxSeries int) (dropped
 	if t.byID[in.id] != in {
 		return len(points) // forgotten while its push was being decoded
 	}
-	room := min(maxSeriesPerInstance, maxSeries-t.series+len(in.values))
+	room := len(in.values) + sort.Search(maxSeriesPerInstance-len(in.values), func(more int) bool {
+		return t.series.Check(in.owner, int64(more+1), int64(maxSeries)) != fair.Granted
+	})
+	room = min(room, maxSeries) // the limit may have been lowered
 	values := make(map[Series]float64, min(len(points), room))
 	for _, known := range []bool{true, false} {
 		for _, p := range points {
@@ -126,6 +142,11 @@ func (t *instances) record(in *instance, points []point, maxSeries int) (dropped
 			values[series] = value
 		}
 	}
-	t.setValues(in, values)
+	if more := int64(len(values) - len(in.values)); more > 0 {
+		t.series.Add(in.owner, more, int64(maxSeries))
+	} else {
+		t.series.Release(in.owner, -more)
+	}
+	in.values = values
 	return dropped
 }

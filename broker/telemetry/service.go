@@ -1,10 +1,12 @@
 package telemetry
 
 import (
+	"container/list"
 	"sync"
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/fair"
 )
 
 // Images provides the latest metadata.
@@ -25,7 +27,7 @@ type Service struct {
 
 // New returns a Service without clients.
 func New(images Images) *Service {
-	return &Service{images: images, instances: instances{byID: map[meta.ID]*instance{}}}
+	return &Service{images: images, instances: instances{byID: map[meta.ID]*instance{}, byAge: map[fair.User]*list.List{}}}
 }
 
 // Stats describes the telemetry that a broker has received.
@@ -40,7 +42,7 @@ func (s *Service) Stats() Stats {
 	defer s.mu.Unlock()
 	s.instances.expire(time.Now())
 	stats := s.counts
-	stats.Instances, stats.Series = int64(len(s.instances.byID)), int64(s.instances.series)
+	stats.Instances, stats.Series = int64(len(s.instances.byID)), s.instances.series.Total()
 	return stats
 }
 
@@ -56,7 +58,7 @@ func (s *Service) Samples() []Sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.instances.expire(time.Now())
-	samples := make([]Sample, 0, s.instances.series)
+	samples := make([]Sample, 0, s.instances.series.Total())
 	for _, in := range s.instances.byID {
 		if len(in.values) == 0 {
 			continue

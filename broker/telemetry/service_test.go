@@ -246,3 +246,14 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestAFloodOfInstancesDoesNotEvictThoseOfAnotherUser(t *testing.T) {
+	run(t, nil, func(f *fixture) {
+		f.subscribe("s", "metrics=*", "interval.ms=100")
+		f.connect("quiet").pushOnTime(gauge("a", 1))
+		for range maxInstances {
+			f.GetTelemetrySubscriptions(server.Client{Host: "10.0.0.2"}, &kmsg.GetTelemetrySubscriptionsRequest{})
+		}
+		f.wantSamples(map[string]float64{"quiet a": 1})
+	})
+}
