@@ -43,6 +43,7 @@ var (
 	ErrSegmentGone = errors.New("segment no longer exists")
 
 	ErrOutOfOrderSequence   = producer.ErrOutOfOrderSequence
+	ErrTooManyProducers     = producer.ErrTooManyProducers
 	ErrInvalidProducerEpoch = producer.ErrInvalidProducerEpoch
 	ErrInvalidTxnState      = producer.ErrInvalidTxnState
 	ErrUnverified           = producer.ErrUnverified

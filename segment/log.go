@@ -147,6 +147,7 @@ func newLog(d *Dir, topic string, partition int32, o LogOptions) *Log {
 	l.changed.L = &l.mu
 	l.tail = tail{pool: d.pool, align: d.align, class: slab.Small, urgent: o.Config.SpacePriority.UsesReserve()}
 	l.producers = producer.New(o.Config.ProducerExpirationMs)
+	l.producers.SetBudget(d.opts.ProducerBudget)
 	l.highWatermark.Store(noHighWatermark)
 	l.publishUnstable(0)
 	l.damagedAt.Store(notDamaged)

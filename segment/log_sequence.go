@@ -15,7 +15,11 @@ func (l *Log) checkProducer(b batch.Batch, rules TxnRules) (dup *producer.Entry,
 			return nil, err
 		}
 	}
-	return l.producers.Check(b)
+	dup, err = l.producers.Check(b)
+	if err == nil {
+		err = l.producers.CheckBudget(b, l.dir.nowMs)
+	}
+	return dup, err
 }
 
 // ExpectRetry records that the caller has refused b for a transient reason, such as ErrWouldBlock. If the log does not

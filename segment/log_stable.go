@@ -33,6 +33,8 @@ func (l *Log) publishUnstable(highWatermark int64) {
 
 // setProducers replaces the producer state. Log.mu must be held.
 func (l *Log) setProducers(s *producer.State) {
+	l.producers.SetBudget(nil)
+	s.SetBudget(l.dir.opts.ProducerBudget)
 	l.producers = s
 	l.publishUnstable(l.knownHighWatermark())
 }

@@ -20,7 +20,12 @@ var lifecycleTransitions = invariant.Transitions[lifecycle]{
 	logClosing:    {logClosed, logAbandoned},
 }
 
-func (l *Log) setLifecycle(next lifecycle) { lifecycleTransitions.Move(&l.lifecycle, next) }
+func (l *Log) setLifecycle(next lifecycle) {
+	lifecycleTransitions.Move(&l.lifecycle, next)
+	if next.closed() {
+		l.producers.SetBudget(nil)
+	}
+}
 
 // closed reports whether the log is closed, cleanly or not.
 func (s lifecycle) closed() bool { return s >= logClosed }

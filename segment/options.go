@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"millrace/segment/producer"
 	"millrace/segment/space"
 )
 
@@ -50,6 +51,8 @@ type DirOptions struct {
 
 	Now      func() time.Time
 	ExpiryMs func() int64 // the clock by which records and producers expire (Now)
+
+	ProducerBudget *producer.Budget // shared by all log dirs of a node (no limit)
 	// AgeMs returns how long ago a timestamp was by that clock; the result is negative for the future (uses ExpiryMs).
 	AgeMs func(ms int64) int64
 	// FileTimeMs converts a file's modification time to the clock of Now (no conversion).

@@ -15,7 +15,7 @@
 //     reason must be retried first (Expect).
 //   - A higher epoch must start at sequence 0. A lower epoch is refused.
 //
-// verification.go has the additional rules for transactions.
+// verification.go has the additional rules for transactions. A Budget bounds the producers of all logs together.
 //
 // # Snapshot
 //

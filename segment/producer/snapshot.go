@@ -270,6 +270,7 @@ func decodeSection(b []byte, list []*producer) (rest []byte, err error) {
 func (s *State) replace(list []*producer, byID map[int64]*producer) {
 	slices.SortStableFunc(list, func(a, b *producer) int { return cmp.Compare(a.lastAppendMs, b.lastAppendMs) })
 	s.producers, s.oldest, s.newest, s.open, s.ended, s.guards = byID, nil, nil, nil, nil, nil
+	s.count(len(s.producers))
 	for _, p := range list {
 		s.pushNewest(p)
 		if p.txnFirstOffset >= 0 {

@@ -41,6 +41,9 @@ type State struct {
 	guards map[int64]*Guard
 	// expected holds the first sequence that is required from unknown producers. See Expect.
 	expected map[int64]expected
+	// budget may be nil. It counts this log with counted producers.
+	budget  *Budget
+	counted int
 }
 
 type expected struct {
@@ -218,11 +221,10 @@ func (s *State) touch(id int64, epoch int16, nowMs int64) *producer {
 	p := s.producers[id]
 	if p == nil {
 		delete(s.expected, id)
-		if len(s.producers) >= maxProducers {
-			s.forgetOldest()
-		}
+		s.makeRoom(nowMs)
 		p = &producer{id: id, epoch: epoch, coordinatorEpoch: -1, lastTimestamp: -1, txnFirstOffset: -1}
 		s.producers[id] = p
+		s.count(len(s.producers))
 		s.pushNewest(p)
 	} else if p != s.newest {
 		s.unlink(p)
@@ -259,6 +261,7 @@ func (s *State) unlink(p *producer) {
 func (s *State) forget(p *producer) {
 	s.unlink(p)
 	delete(s.producers, p.id)
+	s.count(len(s.producers))
 }
 
 // forgetOldest evicts the least recently active producer that has no open transaction.
@@ -272,7 +275,7 @@ func (s *State) forgetOldest() {
 }
 
 // Expire removes the producers that have been idle for the expiration time, except those with an open transaction. It
-// visits only expired producers.
+// visits only expired producers. It also evicts the idle producers that exceed the log's share of the Budget.
 func (s *State) Expire(nowMs int64) {
 	maps.DeleteFunc(s.expected, func(_ int64, e expected) bool { return nowMs-e.atMs >= s.expirationMs })
 	for p := s.oldest; p != nil && nowMs-p.lastAppendMs >= s.expirationMs; {
@@ -281,6 +284,8 @@ func (s *State) Expire(nowMs int64) {
 			s.forget(p)
 		}
 		p = next
+	}
+	for s.evictIdle(nowMs) {
 	}
 }
 

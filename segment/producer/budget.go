@@ -1,0 +1,100 @@
+package producer
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"millrace/segment/batch"
+)
+
+// ErrTooManyProducers means that the node has no memory for another producer of this log.
+var ErrTooManyProducers = errors.New("too many producers")
+
+const (
+	// producerBytes is the memory of one producer in one log.
+	producerBytes = 256
+	// minShare is the number of producers that every log may have, however many logs there are.
+	minShare = 16
+	// minIdleMs is how long a producer must have been idle before it is evicted for the Budget. By default a client stops
+	// retrying a batch after two minutes.
+	minIdleMs = 5 * 60_000
+)
+
+// Budget bounds the producers of all logs of a node, because clients can invent producer IDs in every partition. A log
+// does not know users, so the shares are those of logs: while the Budget is used up, a log with more than an equal
+// share evicts its idle producers, and refuses new ones if none is idle. Any goroutine may use a Budget.
+type Budget struct {
+	size      int64
+	producers atomic.Int64
+	logs      atomic.Int64 // that have producers
+}
+
+// NewBudget returns a Budget of the given memory. For 0 it returns nil, which bounds nothing.
+func NewBudget(bytes int64) *Budget {
+	if bytes == 0 {
+		return nil
+	}
+	return &Budget{size: bytes / producerBytes}
+}
+
+// SetBudget makes the producers count against b instead of the previous Budget. b may be nil.
+func (s *State) SetBudget(b *Budget) {
+	s.count(0)
+	s.budget = b
+	s.count(len(s.producers))
+}
+
+// count tells the Budget that the log has n producers.
+func (s *State) count(n int) {
+	if s.budget != nil {
+		s.budget.producers.Add(int64(n - s.counted))
+		s.budget.logs.Add(int64(min(n, 1) - min(s.counted, 1)))
+	}
+	s.counted = n
+}
+
+// overShare reports whether the log has its share or more, and all logs together have the Budget's size times factor.
+func (s *State) overShare(factor int64) bool {
+	b := s.budget
+	return b != nil && b.producers.Load() >= factor*b.size && int64(len(s.producers)) >= max(b.size/max(b.logs.Load(), 1), minShare)
+}
+
+// oldestIdle returns the producer that may be evicted for the Budget, or nil.
+func (s *State) oldestIdle(nowMs int64) *producer {
+	for p := s.oldest; p != nil && nowMs-p.lastAppendMs >= minIdleMs; p = p.next {
+		if p.txnFirstOffset < 0 {
+			return p
+		}
+	}
+	return nil
+}
+
+// CheckBudget refuses the batch of an unknown producer for which Update could make no room. It reads the clock only then.
+func (s *State) CheckBudget(b batch.Batch, nowMs func() int64) error {
+	if b.ProducerID() < 0 || b.IsControl() || !s.overShare(1) || s.producers[b.ProducerID()] != nil || s.oldestIdle(nowMs()) != nil {
+		return nil
+	}
+	return fmt.Errorf("%w: the node's memory for %d producers is used up, and the partition has %d active ones",
+		ErrTooManyProducers, s.budget.size, len(s.producers))
+}
+
+// evictIdle evicts one idle producer if the log is over its share, and reports whether it did.
+func (s *State) evictIdle(nowMs int64) bool {
+	if !s.overShare(1) {
+		return false
+	}
+	p := s.oldestIdle(nowMs)
+	if p != nil {
+		s.forget(p)
+	}
+	return p != nil
+}
+
+// makeRoom evicts a producer before one is added, if a limit calls for that. A follower or a replay can refuse nothing,
+// and to a replay no producer looks idle. At twice the Budget they therefore evict the oldest producer in any case.
+func (s *State) makeRoom(nowMs int64) {
+	if !s.evictIdle(nowMs) && (len(s.producers) >= maxProducers || s.overShare(2)) {
+		s.forgetOldest()
+	}
+}
