@@ -208,6 +208,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Traffic:            &b.status.Traffic,
 		LogDirs:            len(b.dirs),
 		Metadata:           b.meta,
+		SessionBytes:       b.memory.state.fetchSessions,
 		SessionSlots:       int(cfg.FetchSessionSlots),
 		FetchBudgetBytes:   b.memory.decode,
 		CopyBudgetBytes:    b.memory.output,
@@ -216,8 +217,10 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Now:                time.Now,
 		ClusterTime:        b.clock.Now,
 	})
+	transactions := cfg.Transactions
+	transactions.MaxIDBytes = b.memory.state.transactions
 	b.transactions = txn.New(txn.Options{
-		Config:            cfg.Transactions,
+		Config:            transactions,
 		OffsetsPartitions: cfg.OffsetsTopicPartitions,
 		NodeID:            cfg.NodeID,
 		Listener:          cfg.Cluster.InterBrokerListener,
@@ -234,7 +237,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	b.groups = group.New(group.Options{
 		Topics:   consumedTopics{b.internalTopics(), b.meta},
 		Image:    b.meta.Image,
-		Config:   groupConfig(cfg),
+		Config:   groupConfig(cfg, b.memory.state.groups),
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,
 		Now:      time.Now,

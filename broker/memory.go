@@ -25,6 +25,7 @@ type memoryBudget struct {
 
 	requests *cost.Budget // decoded control requests and their responses
 
+	state      stateBudget
 	partitions int // maximum number of partitions
 }
 
@@ -52,6 +53,7 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 		decode: decodeBudget,
 
 		requests:   cost.NewBudget(limit),
+		state:      newStateBudget(c, limit),
 		partitions: math.MaxInt,
 	}
 	if limit > 0 {

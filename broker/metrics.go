@@ -263,6 +263,7 @@ func groupMetrics(read func() group.Stats) []http.Metric {
 		}},
 		http.Value("group_assignments_total", "Target assignments computed for consumer, share and streams groups.", http.Counter, func() int64 { return read().Assignments }),
 		http.Value("group_exclusive_failovers_total", "Standbys that became the active member of an exclusive group.", http.Counter, func() int64 { return read().Promotions }),
+		http.Value("group_bytes", "Bytes of memory held by groups, which group.coordinator.max.bytes bounds.", http.Gauge, func() int64 { return read().Bytes }),
 		http.Value("group_members", "Members of all groups.", http.Gauge, func() int64 { return int64(read().Members) }),
 		http.Value("committed_offsets", "Committed offsets stored, over all groups and partitions.", http.Gauge, func() int64 { return int64(read().Offsets) }),
 		http.Value("group_open_transactions", "Open transactions that have committed offsets.", http.Gauge, func() int64 { return int64(read().Transactions) }),

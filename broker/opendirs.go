@@ -53,6 +53,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 			Commit:                 b.config.LogCommit,
 			JournalBytes:           b.config.JournalBytes,
 			SlabBytes:              b.memory.slabs,
+			ProducerBudget:         b.memory.state.producers,
 			Now:                    now,
 			ExpiryMs:               b.clock.ExpiryMs,
 			AgeMs:                  b.clock.AgeMs,

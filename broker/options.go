@@ -16,13 +16,14 @@ import (
 )
 
 // groupConfig extracts the group coordinator's settings.
-func groupConfig(c *config.Broker) group.Config {
+func groupConfig(c *config.Broker, memory int64) group.Config {
 	return group.Config{
 		MinSessionTimeoutMs:      c.GroupMinSessionTimeoutMs,
 		MaxSessionTimeoutMs:      c.GroupMaxSessionTimeoutMs,
 		InitialRebalanceDelayMs:  c.GroupInitialRebalanceDelayMs,
 		MaxSize:                  c.GroupMaxSize,
 		MaxGroups:                c.GroupMaxGroups,
+		MaxBytes:                 memory,
 		OffsetsTopicPartitions:   c.OffsetsTopicPartitions,
 		OffsetsTopicSegmentBytes: c.OffsetsTopicSegmentBytes,
 		OffsetsRetentionMinutes:  c.OffsetsRetentionMinutes,

@@ -22,6 +22,7 @@ func (b *Broker) newShareService() *share.Service {
 		Consumed:   b.status.Traffic.Consumed,
 		Image:      b.meta.Image,
 		MayConsume: mayConsume,
+		MaxBytes:   b.memory.state.shareSessions,
 		Leaders:    b.data,
 		Store:      b.shareState,
 		DeadLetters: deadletter.NewWriter(deadletter.Options{

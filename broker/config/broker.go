@@ -38,6 +38,7 @@ type Broker struct {
 	GroupInitialRebalanceDelayMs int32
 	GroupMaxSize                 int32
 	GroupMaxGroups               int32
+	GroupCoordinatorMaxBytes     int64
 	OffsetsTopicPartitions       int32
 	OffsetsTopicSegmentBytes     int32
 	OffsetsRetentionMinutes      int32
@@ -145,6 +146,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	b.GroupMaxSessionTimeoutMs = int32(b.num("group.max.session.timeout.ms"))
 	b.GroupInitialRebalanceDelayMs = int32(b.num("group.initial.rebalance.delay.ms"))
 	b.GroupMaxSize = int32(b.num("group.max.size"))
+	b.GroupCoordinatorMaxBytes = b.num("group.coordinator.max.bytes")
 	b.GroupMaxGroups = int32(b.num("group.max.groups"))
 	b.OffsetsTopicPartitions = int32(b.num("offsets.topic.num.partitions"))
 	b.OffsetsTopicSegmentBytes = int32(b.num("offsets.topic.segment.bytes"))

@@ -14,6 +14,9 @@ var groupTable = []Option{
 		Doc: "The maximum number of members in a group."},
 	{Name: "group.max.groups", Type: Int, Default: "1000000", Bounds: atLeast(1),
 		Doc: "The number of groups of all types at which a broker refuses to create more. Groups that it takes over from another broker are always served. Millrace only."},
+	{Name: "group.coordinator.max.bytes", Type: Long, Default: "1073741824", Bounds: atLeast(1),
+		Doc: "The memory for the groups that one broker coordinates, with their members and offsets. It is at most a sixteenth " +
+			"of the process's memory limit. One user gets three quarters of what the others leave. Millrace only."},
 	{Name: "offsets.topic.num.partitions", Type: Int, Default: "50", Bounds: atLeast(1),
 		Doc: "The number of partitions with which __consumer_offsets is created."},
 	{Name: "offsets.topic.replication.factor", Type: Short, Default: "3", Bounds: atLeast(1),

@@ -26,6 +26,7 @@ var errorCodes = []struct {
 	{replica.ErrLogDirCordoned, kerr.InvalidReplicaAssignment},
 	{segment.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
 	{segment.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
+	{segment.ErrTooManyProducers, kerr.PolicyViolation},
 	{segment.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
 	{segment.ErrInvalidTxnState, kerr.InvalidTxnState},
 	{segment.ErrUnverified, kerr.InvalidTxnState},

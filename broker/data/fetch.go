@@ -144,7 +144,7 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 	s.fetched.requests.Add(1)
 	op.maxBytes = min(int(min(op.req.MaxBytes, s.metadata.Image().Config.FetchMaxBytes)), r.MaxRecordBytes())
 	if op.continues() {
-		if x := s.sessions.use(op.req.SessionID, s.now()); x != nil && !x.enter(op) {
+		if x := s.sessions.use(op.sessionOwner(), op.req.SessionID, s.now()); x != nil && !x.enter(op) {
 			if op.serving == nil {
 				op.refuse(kerr.InvalidFetchSessionEpoch.Code)
 			} else {

@@ -14,7 +14,7 @@ func (r *reference) Release() { r.released++ }
 
 // A fetch waits, a later one of the same session forgets a partition, and then the first finds records of it.
 func TestRecordsOfAForgottenPartitionAreGivenBack(t *testing.T) {
-	x := newSessionCache(1).open(false, time.Now())
+	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
 	kept, forgotten := partitionKey{name: "kept"}, partitionKey{name: "forgotten"}
 	x.set(kept, sessionPartition{name: kept.name})
 	x.set(forgotten, sessionPartition{name: forgotten.name})

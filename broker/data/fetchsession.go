@@ -27,7 +27,7 @@ func (op *fetchOp) openSession() int16 {
 	tooLong := op.hasOverlongName()
 	if !op.continues() {
 		if req.SessionID != 0 {
-			op.s.sessions.close(req.SessionID)
+			op.s.sessions.close(op.sessionOwner(), req.SessionID)
 		}
 		op.full = true
 		if op.budget > 0 { // growing by append would allocate several times as much
@@ -41,8 +41,8 @@ func (op *fetchOp) openSession() int16 {
 			op.entries = append(op.entries, fetchEntry{key: k, fetch: newSessionPartition(k, p)})
 		})
 		if req.SessionEpoch == initialEpoch && !tooLong { // even without partitions, as in Kafka
-			op.session = op.s.sessions.open(op.byID(), op.s.now())
-			if op.session != nil && !op.s.sessions.resize(op.session, len(op.entries)) {
+			op.session = op.s.sessions.open(op.sessionOwner(), op.byID(), op.s.now())
+			if op.session != nil && !op.s.sessions.resize(op.session, op.sessionSize(op.session, len(op.entries))) {
 				op.session = nil
 			}
 			if op.session != nil {
@@ -71,11 +71,11 @@ func (op *fetchOp) openSession() int16 {
 	op.eachRequested(func(k partitionKey, p *wire.FetchPartition) { x.set(k, newSessionPartition(k, p)) })
 	op.eachForgotten(x.forget)
 	x.epoch = nextEpoch(x.epoch)
-	if !op.s.sessions.resize(x, len(x.parts)) {
+	if !op.s.sessions.resize(x, op.sessionSize(x, len(x.parts))) {
 		return kerr.FetchSessionIDNotFound.Code
 	}
 	if len(x.parts) == 0 {
-		op.s.sessions.close(x.id)
+		op.s.sessions.close(x.owner, x.id)
 		op.full = true
 		return 0
 	}
@@ -85,6 +85,19 @@ func (op *fetchOp) openSession() int16 {
 		op.entries = append(op.entries, fetchEntry{key: partitionKey{p.name, p.id, p.index}, fetch: *p})
 	}
 	return 0
+}
+
+func (op *fetchOp) sessionOwner() sessionOwner {
+	return sessionOwner{op.r.Conn.Principal().Name, op.r.Conn.User()}
+}
+
+// sessionSize returns the memory of x once it has the request's topics and the given number of partitions.
+func (op *fetchOp) sessionSize(x *session, partitions int) int64 {
+	unknown := func(t wire.FetchTopic) bool { return op.s.replicas.Topic(t.Name) == nil }
+	if !x.byID && slices.ContainsFunc(op.req.Topics, unknown) {
+		x.nameBytes = unknownNameBytes
+	}
+	return sessionBytes + int64(partitions)*(sessionPartitionBytes+x.nameBytes)
 }
 
 // byID reports whether the request names topics by ID.

@@ -75,8 +75,9 @@ type Options struct {
 	Checker      Checker
 	Transactions Transactions
 	Traffic      Traffic
-	LogDirs      int // number of log dirs, which share the process's file descriptors
-	SessionSlots int // maximum number of fetch sessions
+	LogDirs      int   // number of log dirs, which share the process's file descriptors
+	SessionSlots int   // maximum number of fetch sessions
+	SessionBytes int64 // their memory; 0 means no limit
 	// RaiseHold, if not nil, raises the hold of a leader's log as far towards offset as it can. It blocks.
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
@@ -115,7 +116,7 @@ func New(o Options) *Service {
 		decompressionSlots: o.DecompressionSlots,
 		fetchBudgetBytes:   cmp.Or(o.FetchBudgetBytes, 8<<20),
 		filesPerFetch:      segment.MaxFilesPerReader(o.LogDirs),
-		sessions:           newSessionCache(o.SessionSlots),
+		sessions:           newSessionCache(o.SessionSlots, o.SessionBytes),
 	}
 	if s.decompressionSlots == nil {
 		s.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))

@@ -1,12 +1,15 @@
 package data
 
 import (
+	"cmp"
 	"container/list"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"millrace/broker/meta"
+	"millrace/net/fair"
 )
 
 // In a fetch session (KIP-227) the broker remembers a consumer's partitions and offsets, so that requests and responses
@@ -36,15 +39,23 @@ type partitionKey struct {
 	index int32
 }
 
+// sessionOwner is the client that has opened a session.
+type sessionOwner struct {
+	principal string    // no other may use the session
+	user      fair.User // whose share it uses
+}
+
 // session is one fetch session. A fetch holds mu only while it reads or changes the session, never while it waits.
 type session struct {
 	id int32
 
-	mu    sync.Mutex
-	epoch int32 // the epoch the next request must carry
-	byID  bool
-	order list.List // of *sessionPartition: the order in which they are served
-	parts map[partitionKey]*list.Element
+	owner     sessionOwner
+	mu        sync.Mutex
+	epoch     int32 // the epoch the next request must carry
+	nameBytes int64 // 0 or unknownNameBytes
+	byID      bool
+	order     list.List // of *sessionPartition: the order in which they are served
+	parts     map[partitionKey]*list.Element
 
 	// A fetch in progress holds a copy of the session's partitions. Only one runs at a time, however many the client
 	// pipelines.
@@ -54,7 +65,7 @@ type session struct {
 	// Guarded by sessionCache.mu.
 	lastUsed time.Time
 	lruEntry *list.Element
-	counted  int // the partition count last passed to resize
+	counted  int64 // the size last passed to resize
 }
 
 // enter reports whether op may use the session now. Otherwise op starts when the earlier fetches are answered, as in
@@ -128,36 +139,40 @@ func nextEpoch(e int32) int32 {
 // take its slot (min.incremental.fetch.session.eviction.ms of Kafka).
 const minEvictionAge = 2 * time.Minute
 
-// maxSessionPartitions limits the partitions of all sessions together. They take about 70 MB, or twice that if each
-// belongs to a different topic with a name of maximum length.
-const maxSessionPartitions = 250_000
+// The memory of a session, in bytes.
+const (
+	sessionBytes          = 512
+	sessionPartitionBytes = 280
+	// unknownNameBytes is added for each partition of a session that holds names of topics that do not exist.
+	unknownNameBytes = 256
+)
 
-// sessionCache holds at most slots sessions.
+// sessionCache holds the sessions. Each user gets a share of its slots and of its memory.
 type sessionCache struct {
-	mu         sync.Mutex
-	slots      int
-	partitions int // of all sessions
-	byID       map[int32]*session
-	lru        list.List // of *session, least recently used first
+	slots, maxBytes int64
+
+	mu                   sync.Mutex
+	usedSlots, usedBytes fair.Limit
+	byID                 map[int32]*session
+	lru                  list.List // of *session, least recently used first
 }
 
-func newSessionCache(slots int) *sessionCache {
-	return &sessionCache{slots: slots, byID: map[int32]*session{}}
+// newSessionCache returns an empty cache. A maxBytes of 0 means no limit.
+func newSessionCache(slots int, maxBytes int64) *sessionCache {
+	return &sessionCache{slots: int64(slots), maxBytes: cmp.Or(maxBytes, math.MaxInt64), byID: map[int32]*session{}}
 }
 
-// open creates a session. It returns nil if the cache is full of active sessions, and the fetch is then served without
-// one.
-func (c *sessionCache) open(byID bool, now time.Time) *session {
+// open creates a session. It returns nil if the owner's share is full of active sessions, and the fetch is then served
+// without one.
+func (c *sessionCache) open(owner sessionOwner, byID bool, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.byID) >= c.slots {
-		oldest := c.lru.Front()
-		if oldest == nil || now.Sub(oldest.Value.(*session).lastUsed) < minEvictionAge {
+	for c.usedSlots.Take(owner.user, 1, c.slots) != fair.Granted {
+		if !c.evictIdle(now) {
 			return nil
 		}
-		c.remove(oldest.Value.(*session))
 	}
-	s := &session{epoch: 1, byID: byID, parts: map[partitionKey]*list.Element{}, lastUsed: now}
+	s := &session{owner: owner, epoch: 1, byID: byID, parts: map[partitionKey]*list.Element{}, lastUsed: now}
 	for {
 		s.id = rand.Int32N(1<<31-2) + 1
 		if _, taken := c.byID[s.id]; !taken {
@@ -169,11 +184,30 @@ func (c *sessionCache) open(byID bool, now time.Time) *session {
 	return s
 }
 
-// use returns a session and marks it as recently used. It returns nil for an unknown ID.
-func (c *sessionCache) use(id int32, now time.Time) *session {
+// evictIdle removes the least recently used session if it has been idle for minEvictionAge, and reports whether it did.
+func (c *sessionCache) evictIdle(now time.Time) bool {
+	oldest := c.lru.Front()
+	if oldest == nil || now.Sub(oldest.Value.(*session).lastUsed) < minEvictionAge {
+		return false
+	}
+	c.remove(oldest.Value.(*session))
+	return true
+}
+
+// find returns nil for an unknown ID, and for the session of another principal.
+func (c *sessionCache) find(owner sessionOwner, id int32) *session {
+	s := c.byID[id]
+	if s == nil || s.owner.principal != owner.principal {
+		return nil
+	}
+	return s
+}
+
+// use is like find, and marks the session as recently used.
+func (c *sessionCache) use(owner sessionOwner, id int32, now time.Time) *session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.byID[id]
+	s := c.find(owner, id)
 	if s != nil {
 		s.lastUsed = now
 		c.lru.MoveToBack(s.lruEntry)
@@ -181,27 +215,31 @@ func (c *sessionCache) use(id int32, now time.Time) *session {
 	return s
 }
 
-func (c *sessionCache) close(id int32) {
+func (c *sessionCache) close(owner sessionOwner, id int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.byID[id]; s != nil {
+	if s := c.find(owner, id); s != nil {
 		c.remove(s)
 	}
 }
 
-// resize records that a session has n partitions. If that exceeds maxSessionPartitions, it closes the session and
-// returns false; the client then continues with full fetches.
-func (c *sessionCache) resize(s *session, n int) bool {
+// resize records that a session takes n bytes. If that exceeds its owner's share, it closes the session and returns
+// false; the client then continues with full fetches.
+func (c *sessionCache) resize(s *session, n int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byID[s.id] != s { // already closed
 		return true
 	}
-	if n > s.counted && c.partitions-s.counted+n > maxSessionPartitions {
-		c.remove(s)
-		return false
+	if n < s.counted {
+		c.usedBytes.Release(s.owner.user, s.counted-n)
 	}
-	c.partitions += n - s.counted
+	for n > s.counted && c.usedBytes.Take(s.owner.user, n-s.counted, c.maxBytes) != fair.Granted {
+		if !c.evictIdle(s.lastUsed) {
+			c.remove(s)
+			return false
+		}
+	}
 	s.counted = n
 	return true
 }
@@ -209,7 +247,8 @@ func (c *sessionCache) resize(s *session, n int) bool {
 func (c *sessionCache) remove(s *session) {
 	delete(c.byID, s.id)
 	c.lru.Remove(s.lruEntry)
-	c.partitions -= s.counted
+	c.usedSlots.Release(s.owner.user, 1)
+	c.usedBytes.Release(s.owner.user, s.counted)
 	s.counted = 0
 }
 

@@ -12,47 +12,48 @@ func TestSessionEpochWrapsPastTheReservedOnes(t *testing.T) {
 }
 
 func TestSessionsInUseKeepTheirSlot(t *testing.T) {
-	c, at := newSessionCache(2), time.Now()
-	a, b := c.open(false, at), c.open(false, at)
+	c, at := newSessionCache(2, 0), time.Now()
+	a, b := c.open(sessionOwner{}, false, at), c.open(sessionOwner{}, false, at)
 	if a == nil || b == nil || a.id == b.id {
 		t.Fatal("two slots did not give two sessions")
 	}
-	if x := c.open(false, at.Add(time.Second)); x != nil {
+	if x := c.open(sessionOwner{}, false, at.Add(time.Second)); x != nil {
 		t.Fatal("a session in use lost its slot")
 	}
-	c.use(a.id, at.Add(minEvictionAge))
-	if x := c.open(false, at.Add(minEvictionAge+time.Second)); x == nil {
+	c.use(sessionOwner{}, a.id, at.Add(minEvictionAge))
+	if x := c.open(sessionOwner{}, false, at.Add(minEvictionAge+time.Second)); x == nil {
 		t.Fatal("no session took the slot of one long unused")
 	}
-	if c.use(b.id, at) != nil || c.use(a.id, at) == nil {
+	if c.use(sessionOwner{}, b.id, at) != nil || c.use(sessionOwner{}, a.id, at) == nil {
 		t.Fatal("the wrong session was evicted: the one used last went")
 	}
-	c.close(a.id)
+	c.close(sessionOwner{}, a.id)
 	if c.len() != 1 {
 		t.Fatalf("%d sessions after one was closed", c.len())
 	}
 }
 
 func TestSessionsTogetherRememberABoundedNumberOfPartitions(t *testing.T) {
-	c, at := newSessionCache(10), time.Now()
-	a, b := c.open(false, at), c.open(false, at)
-	if !c.resize(a, maxSessionPartitions-1) || !c.resize(b, 1) {
+	const maxBytes = 1000
+	c, at := newSessionCache(10, maxBytes), time.Now()
+	a, b := c.open(sessionOwner{}, false, at), c.open(sessionOwner{}, false, at)
+	if !c.resize(a, maxBytes-1) || !c.resize(b, 1) {
 		t.Fatal("refused below the bound")
 	}
-	if c.resize(b, 2) || c.use(b.id, at) != nil {
+	if c.resize(b, 2) || c.use(sessionOwner{}, b.id, at) != nil {
 		t.Fatal("a session that grew past the bound was kept")
 	}
 	if !c.resize(b, 5) {
 		t.Fatal("a closed session is not counted")
 	}
-	c.close(a.id)
-	if d := c.open(false, at); !c.resize(d, maxSessionPartitions) {
+	c.close(sessionOwner{}, a.id)
+	if d := c.open(sessionOwner{}, false, at); !c.resize(d, maxBytes) {
 		t.Fatal("closed sessions still count")
 	}
 }
 
 func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
-	x := newSessionCache(1).open(false, time.Now())
+	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
 	k := partitionKey{name: "t", index: 3}
 	x.set(k, sessionPartition{name: "t", index: 3, fetchOffset: 5, maxBytes: 100})
 	e := &fetchEntry{key: k, highWatermark: 5, logStart: 0, preferred: -1}
@@ -85,7 +86,7 @@ func TestAnIncrementalAnswerLeavesOutWhatDidNotChange(t *testing.T) {
 }
 
 func TestPartitionsThatGotDataAreServedLast(t *testing.T) {
-	x := newSessionCache(1).open(false, time.Now())
+	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
 	keys := []partitionKey{{name: "a"}, {name: "b"}, {name: "c"}}
 	for _, k := range keys {
 		x.set(k, sessionPartition{name: k.name})
@@ -102,7 +103,7 @@ func TestPartitionsThatGotDataAreServedLast(t *testing.T) {
 
 // Others wait for the memory that it holds, and the one before it may wait for data as long as it likes.
 func TestAFetchOfManyPartitionsDoesNotWaitForItsSession(t *testing.T) {
-	x := newSessionCache(1).open(false, time.Now())
+	x := newSessionCache(1, 0).open(sessionOwner{}, false, time.Now())
 	if !x.enter(new(fetchOp)) {
 		t.Fatal("the first one waits")
 	}

@@ -18,7 +18,7 @@ func (s *Service) ShareAcknowledge(c server.Client, req *kmsg.ShareAcknowledgeRe
 		refuse(f)
 		return
 	}
-	x, err := s.continueSession(*req.GroupID, *req.MemberID, req.ShareSessionEpoch)
+	x, err := s.continueSession(c, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
 	if err != nil {
 		refuse(failureOf(err))
 		return

@@ -82,14 +82,18 @@ func (f *fetch) begin(req *kmsg.ShareFetchRequest) failure {
 	if refusal := f.s.checkFetch(req); refusal.code != 0 {
 		return refusal
 	}
-	var err *kerr.Error
 	if req.ShareSessionEpoch == initialEpoch {
-		f.session, err = f.s.openSession(*req.GroupID, *req.MemberID, f.r.Conn)
+		x, refusal := f.s.openSession(*req.GroupID, *req.MemberID, f.r.Conn)
+		if refusal.code != 0 {
+			return refusal
+		}
+		f.session = x
 	} else {
-		f.session, err = f.s.continueSession(*req.GroupID, *req.MemberID, req.ShareSessionEpoch)
-	}
-	if err != nil {
-		return failureOf(err)
+		x, err := f.s.continueSession(f.client, *req.GroupID, *req.MemberID, req.ShareSessionEpoch)
+		if err != nil {
+			return failureOf(err)
+		}
+		f.session = x
 	}
 	f.want.Owner = f.session.owner
 	if req.ShareSessionEpoch == finalEpoch {
@@ -97,9 +101,10 @@ func (f *fetch) begin(req *kmsg.ShareFetchRequest) failure {
 		f.s.endSession(f.session)
 		return failure{}
 	}
-	ids, added, err := f.s.updateSession(f.session, req)
-	if err != nil {
-		return failureOf(err)
+	ids, added, refusal := f.s.updateSession(f.session, req)
+	if refusal.code != 0 {
+		f.session = nil // it has ended, which would cut short the wait before the refusal
+		return refusal
 	}
 	if !req.IsRenewAck && len(ids) > 0 {
 		f.entries, f.first = make([]fetchEntry, len(ids)), int(req.ShareSessionEpoch)%len(ids)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/share/deadletter"
 	"millrace/broker/share/window"
@@ -50,8 +51,10 @@ type Options struct {
 	Slots chan struct{}
 	// FilesPerFetch is the number of open files after which a fetch reads no further partitions.
 	FilesPerFetch int
-	Now           func() time.Time // the cluster's time, by which TTLs end
-	Logger        *slog.Logger
+	// MaxBytes bounds the memory of the sessions and the share partitions.
+	MaxBytes int64
+	Now      func() time.Time // the cluster's time, by which TTLs end
+	Logger   *slog.Logger
 }
 
 // Service handles the share requests of one broker.
@@ -59,6 +62,10 @@ type Service struct {
 	opts     Options
 	counters counters
 	stopping chan struct{} // closed by Close
+
+	bytes coordinator.Limit // see Options.MaxBytes
+	// slots counts the sessions. Its size is set under mu, from group.share.max.share.sessions.
+	slots coordinator.Limit
 
 	mu        sync.Mutex
 	groups    map[string]*group
@@ -68,7 +75,7 @@ type Service struct {
 
 // group is what this broker holds for one share group. It exists while it has a session or a share partition.
 type group struct {
-	sessions   map[string]*session // by member ID
+	sessions   map[sessionKey]*session
 	partitions map[partitionID]*partition
 }
 
@@ -83,7 +90,11 @@ func (a partitionID) compare(b partitionID) int {
 
 // New returns a Service that is ready for requests.
 func New(o Options) *Service {
-	return &Service{opts: o, stopping: make(chan struct{}), groups: map[string]*group{}}
+	return &Service{
+		opts: o, stopping: make(chan struct{}), groups: map[string]*group{},
+		bytes: coordinator.Limit{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
+		slots: coordinator.Limit{Name: "group.share.max.share.sessions", Logger: o.Logger},
+	}
 }
 
 // Close answers the requests that wait, and closes all share partitions. It must be called once.
@@ -119,7 +130,14 @@ func (s *Service) find(x *session, id partitionID, load bool) (*partition, error
 	}
 	load = load && p == nil && !x.ended() && !isClosed(s.stopping)
 	if load {
+		var held coordinator.Holding
+		err = s.bytes.Grow(&held, x.user, partitionBytes, 0)
+		if err != nil {
+			s.mu.Unlock()
+			return nil, kerr.CoordinatorNotAvailable // the fetch serves its other partitions, and the next one tries again
+		}
 		p = newPartition(s, x.group, id, replica, epoch)
+		p.held = held
 		g.partitions[id] = p
 	}
 	s.mu.Unlock()
@@ -144,6 +162,7 @@ func (s *Service) remove(p *partition, onlyIfUnused bool) bool {
 		return false
 	}
 	delete(g.partitions, p.id)
+	s.bytes.Release(&p.held)
 	s.removeIfEmpty(p.key.Group, g)
 	return true
 }

@@ -8,7 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/coordinator"
 	"millrace/broker/share/window"
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
@@ -22,9 +24,21 @@ const (
 // broker's metadata may be behind, and the client does not name a partition twice.
 const maxUnknownPartitions = 1000
 
+// Estimates of memory, in bytes.
+const (
+	sessionBytes          = 1024
+	sessionPartitionBytes = 192  // includes the partition's entry in a fetch that waits
+	partitionBytes        = 2048 // a share partition with few records in flight
+)
+
+// sessionKey identifies a session in its group. It includes the principal, so that no other can use or replace it.
+type sessionKey struct{ principal, member string }
+
 // session is the share session of one member.
 type session struct {
-	group, member string
+	group string
+	key   sessionKey
+	user  fair.User
 	// owner holds the member's locks. A session that replaces another inherits it.
 	owner window.Owner
 	done  chan struct{} // closed when the session has ended or was replaced
@@ -32,48 +46,89 @@ type session struct {
 	// Guarded by Service.mu.
 	epoch       int32 // of the next request
 	cancelClose func()
+	slot, bytes coordinator.Holding
 	partitions  []partitionID // replaced, never modified
 }
 
 func (x *session) ended() bool { return isClosed(x.done) }
 
 // openSession starts a session that ends with conn. It replaces an earlier session of the member.
-func (s *Service) openSession(groupID, member string, conn *server.Conn) (*session, *kerr.Error) {
+func (s *Service) openSession(groupID, member string, conn *server.Conn) (*session, failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := &session{group: groupID, member: member, done: make(chan struct{}), epoch: 1}
-	if old := s.session(groupID, member); old != nil {
-		x.owner = old.owner
+	x := &session{group: groupID, key: sessionKey{conn.Principal().Name, member}, user: conn.User(), done: make(chan struct{}), epoch: 1}
+	if old := s.session(groupID, x.key); old != nil {
+		x.owner, x.user = old.owner, old.user
+		x.slot, x.bytes, old.slot, old.bytes = old.slot, old.bytes, x.slot, x.bytes
 		s.detach(old)
-	} else if s.sessions >= int(s.opts.Image().Config.Groups.MaxShareSessions) {
-		s.counters.refusedSessions.Add(1)
-		return nil, kerr.ShareSessionLimitReached
 	} else {
+		err := s.admit(x)
+		if err != nil {
+			s.counters.refusedSessions.Add(1)
+			return nil, newFailure(kerr.ShareSessionLimitReached, err.Error())
+		}
 		s.lastOwner++
 		x.owner = s.lastOwner
 	}
 	if s.groups[groupID] == nil {
-		s.groups[groupID] = &group{sessions: map[string]*session{}, partitions: map[partitionID]*partition{}}
+		s.groups[groupID] = &group{sessions: map[sessionKey]*session{}, partitions: map[partitionID]*partition{}}
 	}
-	s.groups[groupID].sessions[member] = x
+	s.groups[groupID].sessions[x.key] = x
 	s.sessions++
 	x.cancelClose = conn.OnClose(func() { go s.endSession(x) })
-	return x, nil
+	return x, failure{}
+}
+
+// admit counts a new session against its user's shares. Service.mu must be held.
+func (s *Service) admit(x *session) error {
+	s.slots.Size = int64(s.opts.Image().Config.Groups.MaxShareSessions)
+	err := s.slots.Grow(&x.slot, x.user, 1, 0)
+	if err == nil {
+		err = s.bytes.Grow(&x.bytes, x.user, x.size(0), 0)
+	}
+	if err != nil {
+		s.slots.Release(&x.slot)
+	}
+	return err
+}
+
+// size returns the memory of the session with the given number of partitions.
+func (x *session) size(partitions int) int64 {
+	return int64(sessionBytes + len(x.group) + partitions*sessionPartitionBytes)
+}
+
+// setPartitions replaces the partitions of a session, unless its user's share has no room for them.
+func (s *Service) setPartitions(x *session, all []partitionID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if x.ended() {
+		return nil
+	}
+	size := x.size(len(all))
+	if size > x.bytes.Amount {
+		err := s.bytes.Grow(&x.bytes, x.user, size-x.bytes.Amount, 0)
+		if err != nil {
+			return err
+		}
+	}
+	s.bytes.Set(&x.bytes, coordinator.Holding{User: x.user, Amount: size})
+	x.partitions = all
+	return nil
 }
 
 // session returns the session of a member, or nil. Service.mu must be held.
-func (s *Service) session(groupID, member string) *session {
+func (s *Service) session(groupID string, key sessionKey) *session {
 	if g := s.groups[groupID]; g != nil {
-		return g.sessions[member]
+		return g.sessions[key]
 	}
 	return nil
 }
 
 // continueSession checks the epoch of a request that does not open a session.
-func (s *Service) continueSession(groupID, member string, epoch int32) (*session, *kerr.Error) {
+func (s *Service) continueSession(c server.Client, groupID, member string, epoch int32) (*session, *kerr.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.session(groupID, member)
+	x := s.session(groupID, sessionKey{c.Principal.Name, member})
 	switch {
 	case epoch == initialEpoch:
 		return nil, kerr.InvalidShareSessionEpoch
@@ -90,7 +145,9 @@ func (s *Service) continueSession(groupID, member string, epoch int32) (*session
 
 // detach removes a session from its group. Service.mu must be held.
 func (s *Service) detach(x *session) {
-	delete(s.groups[x.group].sessions, x.member)
+	delete(s.groups[x.group].sessions, x.key)
+	s.slots.Release(&x.slot)
+	s.bytes.Release(&x.bytes)
 	s.sessions--
 	x.cancelClose()
 	close(x.done)
@@ -115,7 +172,7 @@ func (s *Service) endSession(x *session) {
 
 // updateSession adds the partitions that req names to the session and removes those that it forgets. It returns the
 // session's partitions, and those among them that are new.
-func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all []partitionID, added map[partitionID]bool, err *kerr.Error) {
+func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all []partitionID, added map[partitionID]bool, refusal failure) {
 	s.mu.Lock()
 	all = x.partitions
 	s.mu.Unlock()
@@ -129,7 +186,7 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all []
 		delete(added, id)
 	}
 	if len(added) == 0 && len(req.ForgottenTopicsData) == 0 {
-		return all, nil, nil
+		return all, nil, failure{}
 	}
 	forgotten := map[partitionID]bool{}
 	for _, t := range req.ForgottenTopicsData {
@@ -142,12 +199,15 @@ func (s *Service) updateSession(x *session, req *kmsg.ShareFetchRequest) (all []
 	slices.SortFunc(all, partitionID.compare)
 	if len(added) > 0 && s.countUnknown(all) > maxUnknownPartitions {
 		s.endSession(x)
-		return nil, nil, kerr.InvalidRequest
+		return nil, nil, failureOf(kerr.InvalidRequest)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	x.partitions = all
-	return all, added, nil
+	err := s.setPartitions(x, all)
+	if err != nil {
+		s.endSession(x)
+		s.counters.refusedSessions.Add(1)
+		return nil, nil, newFailure(kerr.ShareSessionLimitReached, err.Error())
+	}
+	return all, added, failure{}
 }
 
 func (s *Service) countUnknown(ids []partitionID) (n int) {

@@ -1,0 +1,35 @@
+package broker
+
+import (
+	"millrace/broker/config"
+	"millrace/segment/producer"
+)
+
+// stateBudget is the memory, in bytes, for the state that clients can make a broker keep.
+//
+// A coordinator loads all that it takes over from other brokers, whatever its budget. The budgets of the coordinators
+// are therefore small enough that a broker can hold three times as much.
+type stateBudget struct {
+	groups        int64
+	transactions  int64 // for transactional IDs, and as much again for open transactions
+	fetchSessions int64
+	shareSessions int64 // includes the share partitions
+	producers     *producer.Budget
+}
+
+// newStateBudget reduces the configured sizes to fit the memory limit. 0 means no limit.
+func newStateBudget(c *config.Broker, limit int64) stateBudget {
+	within := func(size, divisor int64) int64 {
+		if limit == 0 {
+			return size
+		}
+		return min(size, limit/divisor)
+	}
+	return stateBudget{
+		groups:        within(c.GroupCoordinatorMaxBytes, 16),
+		transactions:  within(c.Transactions.MaxIDBytes, 64),
+		fetchSessions: within(128<<20, 32),
+		shareSessions: within(1<<30, 32),
+		producers:     producer.NewBudget(limit / 16),
+	}
+}
