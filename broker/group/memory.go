@@ -26,7 +26,7 @@ const (
 
 // usage is what a group holds of the service's limits. Its owner is the user who last made it grow.
 type usage struct {
-	count, bytes coordinator.Holding
+	count, bytes fair.Holding
 	inFlight     int64     // the part of bytes for state that is applied only when its write ends
 	storedOwner  fair.User // according to the log
 }
@@ -68,7 +68,7 @@ func (g *group) grow(u fair.User, n, expected int64) *refusal {
 	if err != nil {
 		return refuseOverLimit(err)
 	}
-	s.groups.Set(&g.usage.count, coordinator.Holding{User: u, Amount: 1})
+	s.groups.Set(&g.usage.count, fair.Holding{User: u, Amount: 1})
 	g.storeOwner()
 	g.resized()
 	return nil
@@ -91,7 +91,7 @@ func (g *group) resized() {
 
 func (sh *shard) measureResized() {
 	for g := range sh.resized {
-		sh.svc.bytes.Set(&g.usage.bytes, coordinator.Holding{User: g.usage.bytes.User, Amount: g.size()})
+		sh.svc.bytes.Set(&g.usage.bytes, fair.Holding{User: g.usage.bytes.User, Amount: g.size()})
 	}
 	sh.resized = map[*group]struct{}{}
 }
@@ -113,7 +113,7 @@ func (g *group) discard() {
 }
 
 // enqueue takes room in the write queue for n bytes of records. The caller must release it when the write ends.
-func (s *Service) enqueue(held *coordinator.Holding, u fair.User, n int64) *kerr.Error {
+func (s *Service) enqueue(held *fair.Holding, u fair.User, n int64) *kerr.Error {
 	if n > maxWriteBytes {
 		return kerr.InvalidCommitOffsetSize
 	}

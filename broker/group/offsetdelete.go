@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,7 +47,7 @@ func (s *Service) OffsetDelete(c server.Client, req *kmsg.OffsetDeleteRequest, r
 	for _, tp := range gone {
 		size += offsetRecordBytes(g.id, tp.topic)
 	}
-	var held coordinator.Holding
+	var held fair.Holding
 	err = s.enqueue(&held, c.User(), size)
 	if err != nil {
 		sh.AfterUnlock(func() { refuse(err) })

@@ -66,8 +66,8 @@ func (sh *shard) countLoaded() {
 		owner := sh.loadedOwners[id]
 		delete(sh.loadedOwners, id)
 		g.usage.storedOwner = owner
-		sh.svc.groups.Set(&g.usage.count, coordinator.Holding{User: owner, Amount: 1})
-		sh.svc.bytes.Set(&g.usage.bytes, coordinator.Holding{User: owner, Amount: g.size()})
+		sh.svc.groups.Set(&g.usage.count, fair.Holding{User: owner, Amount: 1})
+		sh.svc.bytes.Set(&g.usage.bytes, fair.Holding{User: owner, Amount: g.size()})
 	}
 	var tombstones []coordinator.Record
 	for id := range sh.loadedOwners {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -152,7 +153,7 @@ func (g *classicGroup) persist(assignments map[string][]byte, done func(*kerr.Er
 	g.persisted = true
 	g.resized()
 	svc, record := g.sh.svc, g.groupRecord(assignments)
-	var held coordinator.Holding
+	var held fair.Holding
 	if len(g.members) > 0 { // the record of an empty group is small, and must not be lost
 		refused := svc.enqueue(&held, g.usage.bytes.User, min(int64(len(record.Key)+len(record.Value)), maxWriteBytes))
 		if refused != nil {

@@ -24,8 +24,8 @@ type Service struct {
 	parked  parked
 	spawn   func(func()) // runs a function on a new goroutine; tests replace it
 
-	groups, bytes coordinator.Limit // the number and the memory of the groups of all shards
-	queued        coordinator.Limit // see maxQueuedBytes
+	groups, bytes fair.Ledger // the number and the memory of the groups of all shards
+	queued        fair.Ledger // see maxQueuedBytes
 
 	migrationMu sync.Mutex // serializes shard.LoadEnded; taken before any shard's lock
 
@@ -54,9 +54,9 @@ func New(o Options) *Service {
 		o.ExpiryMs = func() int64 { return o.Now().UnixMilli() }
 	}
 	s := &Service{opts: o, log: o.Logger, now: o.Now, stop: make(chan struct{}), spawn: func(f func()) { go f() }}
-	s.groups = coordinator.Limit{Name: "group.max.groups", Size: int64(o.Config.MaxGroups), Logger: o.Logger}
-	s.bytes = coordinator.Limit{Name: "group.coordinator.max.bytes", Size: cmp.Or(o.Config.MaxBytes, math.MaxInt64), Logger: o.Logger}
-	s.queued = coordinator.Limit{Name: "the group coordinator's write queue", Size: maxQueuedBytes, Logger: o.Logger}
+	s.groups = fair.Ledger{Name: "group.max.groups", Size: int64(o.Config.MaxGroups), Logger: o.Logger}
+	s.bytes = fair.Ledger{Name: "group.coordinator.max.bytes", Size: cmp.Or(o.Config.MaxBytes, math.MaxInt64), Logger: o.Logger}
+	s.queued = fair.Ledger{Name: "the group coordinator's write queue", Size: maxQueuedBytes, Logger: o.Logger}
 	s.parked.conns = map[uint64]map[any]func(){}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic:      OffsetsTopic,

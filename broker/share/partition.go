@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/share/inspect"
 	"millrace/broker/share/window"
 	"millrace/broker/sharestate"
+	"millrace/net/fair"
 	"millrace/replication"
 )
 
@@ -41,7 +41,7 @@ type partition struct {
 	cancel context.CancelCauseFunc
 	reader reader
 
-	held     coordinator.Holding // of Service.bytes; guarded by Service.mu
+	held     fair.Holding // of Service.bytes; guarded by Service.mu
 	mu       sync.Mutex
 	phase    phase
 	ready    chan struct{} // closed when the present loading or verification has succeeded

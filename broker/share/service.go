@@ -11,11 +11,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/share/deadletter"
 	"millrace/broker/share/window"
 	"millrace/broker/sharestate"
+	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
@@ -63,9 +63,9 @@ type Service struct {
 	counters counters
 	stopping chan struct{} // closed by Close
 
-	bytes coordinator.Limit // see Options.MaxBytes
+	bytes fair.Ledger // see Options.MaxBytes
 	// slots counts the sessions. Its size is set under mu, from group.share.max.share.sessions.
-	slots coordinator.Limit
+	slots fair.Ledger
 
 	mu        sync.Mutex
 	groups    map[string]*group
@@ -92,8 +92,8 @@ func (a partitionID) compare(b partitionID) int {
 func New(o Options) *Service {
 	return &Service{
 		opts: o, stopping: make(chan struct{}), groups: map[string]*group{},
-		bytes: coordinator.Limit{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
-		slots: coordinator.Limit{Name: "group.share.max.share.sessions", Logger: o.Logger},
+		bytes: fair.Ledger{Name: "the memory for share sessions", Size: o.MaxBytes, Logger: o.Logger},
+		slots: fair.Ledger{Name: "group.share.max.share.sessions", Logger: o.Logger},
 	}
 }
 
@@ -130,7 +130,7 @@ func (s *Service) find(x *session, id partitionID, load bool) (*partition, error
 	}
 	load = load && p == nil && !x.ended() && !isClosed(s.stopping)
 	if load {
-		var held coordinator.Holding
+		var held fair.Holding
 		err = s.bytes.Grow(&held, x.user, partitionBytes, 0)
 		if err != nil {
 			s.mu.Unlock()

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/coordinator"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
 	"millrace/net/server"
@@ -46,7 +45,7 @@ type session struct {
 	// Guarded by Service.mu.
 	epoch       int32 // of the next request
 	cancelClose func()
-	slot, bytes coordinator.Holding
+	slot, bytes fair.Holding
 	partitions  []partitionID // replaced, never modified
 }
 
@@ -111,7 +110,7 @@ func (s *Service) setPartitions(x *session, all []partitionID) error {
 			return err
 		}
 	}
-	s.bytes.Set(&x.bytes, coordinator.Holding{User: x.user, Amount: size})
+	s.bytes.Set(&x.bytes, fair.Holding{User: x.user, Amount: size})
 	x.partitions = all
 	return nil
 }

@@ -3,7 +3,7 @@ package txn
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/coordinator"
+	"millrace/net/fair"
 )
 
 // Estimates of memory, in bytes.
@@ -20,19 +20,19 @@ const (
 )
 
 // idHolding returns what an ID in the state m holds of Service.idBytes.
-func idHolding(id string, m metadata) coordinator.Holding {
+func idHolding(id string, m metadata) fair.Holding {
 	if m.state == dead {
-		return coordinator.Holding{}
+		return fair.Holding{}
 	}
-	return coordinator.Holding{User: m.owner, Amount: int64(idOverheadBytes + len(id) + len(m.owner.Name))}
+	return fair.Holding{User: m.owner, Amount: int64(idOverheadBytes + len(id) + len(m.owner.Name))}
 }
 
 // openHolding returns what an ID in the state m holds of Service.openBytes.
-func openHolding(m metadata) coordinator.Holding {
+func openHolding(m metadata) fair.Holding {
 	if !m.open() {
-		return coordinator.Holding{}
+		return fair.Holding{}
 	}
-	return coordinator.Holding{User: m.owner, Amount: int64(transactionBytes + partitionBytes*len(m.partitions) + m.partitions.encodedBytes())}
+	return fair.Holding{User: m.owner, Amount: int64(transactionBytes + partitionBytes*len(m.partitions) + m.partitions.encodedBytes())}
 }
 
 // recount notes that the committed state of an ID has changed. It refuses nothing.
@@ -42,7 +42,7 @@ func (s *Service) recount(id string, old, next metadata) {
 }
 
 // reservation is the memory of a state whose record is being written.
-type reservation struct{ id, open coordinator.Holding }
+type reservation struct{ id, open fair.Holding }
 
 func (s *Service) release(r *reservation) {
 	s.idBytes.Release(&r.id)

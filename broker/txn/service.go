@@ -42,7 +42,7 @@ type Service struct {
 	markers markerSender
 
 	// Open transactions have a limit of their own, so that a user who can create no more IDs can still use the others.
-	idBytes, openBytes coordinator.Limit
+	idBytes, openBytes fair.Ledger
 
 	commits, aborts, timeouts atomic.Int64
 }
@@ -53,8 +53,8 @@ func New(o Options) *Service {
 		o.ClusterTime = o.Now
 	}
 	s := &Service{opts: o, log: o.Logger}
-	s.idBytes = coordinator.Limit{Name: config.TransactionalIDsMaxBytes, Size: o.Config.MaxIDBytes, Logger: o.Logger}
-	s.openBytes = coordinator.Limit{Name: "the memory for open transactions", Size: max(o.Config.MaxIDBytes, minOpenBytes), Logger: o.Logger}
+	s.idBytes = fair.Ledger{Name: config.TransactionalIDsMaxBytes, Size: o.Config.MaxIDBytes, Logger: o.Logger}
+	s.openBytes = fair.Ledger{Name: "the memory for open transactions", Size: max(o.Config.MaxIDBytes, minOpenBytes), Logger: o.Logger}
 	s.markers = markerSender{topics: o.Topics, listener: o.Listener, caller: o.Caller, log: o.Logger, after: runAfter, id: rand.Uint64()}
 	s.runtime = coordinator.NewRuntime(coordinator.Options{
 		Topic: StateTopic, Partitions: o.Config.TopicPartitions, Overrides: o.Config.TopicOverrides(),

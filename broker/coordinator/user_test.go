@@ -1,10 +1,8 @@
 package coordinator
 
 import (
-	"log/slog"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
@@ -12,23 +10,6 @@ import (
 )
 
 var alice, mallory = fair.User{Name: "User:alice", Authenticated: true}, fair.User{Name: "User:mallory", Authenticated: true}
-
-func TestARefusalNamesTheLimitAndIsLoggedOnce(t *testing.T) {
-	var out strings.Builder
-	l := Limit{Name: "some.limit", Size: 100, Logger: slog.New(slog.NewTextHandler(&out, nil))}
-	var own, other Holding
-	l.Set(&own, Holding{mallory, 60})
-	l.Set(&other, Holding{alice, 20})
-	for range 3 {
-		err := l.Grow(&other, mallory, 1, 0)
-		if err == nil || !strings.Contains(err.Error(), "some.limit") || l.Held(alice) != 20 || l.Held(mallory) != 60 {
-			t.Fatalf("%v; the users hold %d and %d", err, l.Held(alice), l.Held(mallory))
-		}
-	}
-	if strings.Count(out.String(), "user=User:mallory") != 1 {
-		t.Errorf("log: %s", &out)
-	}
-}
 
 func TestUsersTakeTurnsAtAShard(t *testing.T) {
 	sh := newShard(nil, 0, 1)
