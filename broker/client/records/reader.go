@@ -7,6 +7,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -65,8 +67,39 @@ type Reader struct {
 	// Range has the offsets that the partitions had at Open.
 	Range Range
 
+	mu      sync.Mutex  // orders the use of the fetcher's batches with idle
+	idle    *time.Timer // nil unless the last page has ended within a large batch
 	fetcher *fetcher
 	search  []byte
+}
+
+// maxIdleLargeBatch is how long a Reader keeps a large batch between two pages. The caller may be writing to a client that
+// does not read, while other Readers wait for largeBatches.
+const maxIdleLargeBatch = 100 * time.Millisecond
+
+// lock begins a use of the fetcher.
+func (r *Reader) lock() {
+	r.mu.Lock()
+	if r.idle != nil {
+		r.idle.Stop()
+		r.idle = nil
+	}
+}
+
+// unlock ends a use of the fetcher.
+func (r *Reader) unlock() {
+	defer r.mu.Unlock()
+	if !r.fetcher.decoder.large {
+		return
+	}
+	r.idle = time.AfterFunc(maxIdleLargeBatch, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.idle != nil { // the next page fetches the batch again
+			r.fetcher.decoder.close()
+			r.fetcher.fetched = nil
+		}
+	})
 }
 
 // Open returns a Reader, which the caller must close. A fetch that waits delays the client's other fetches, so the client
@@ -109,7 +142,11 @@ func Open(ctx context.Context, client *kgo.Client, q Query) (*Reader, error) {
 }
 
 // Close cancels the requests in flight.
-func (r *Reader) Close() { r.fetcher.close() }
+func (r *Reader) Close() {
+	r.lock()
+	defer r.unlock()
+	r.fetcher.close()
+}
 
 // Cursor returns the place after the last record examined.
 func (r *Reader) Cursor() Cursor {
@@ -136,6 +173,8 @@ const (
 )
 
 func (r *Reader) page(ctx context.Context, limits Limits, mode pageMode) (Page, error) {
+	r.lock()
+	defer r.unlock()
 	limits = limits.withDefaults()
 	var p Page
 	var err error
