@@ -146,7 +146,7 @@ func (l *badRequestLog) BatchRejected(r *server.Request, topic string, partition
 		level = slog.LevelInfo
 	}
 	l.log.Log(context.Background(), level, "rejected a produced batch", "client", c.ID, "host", c.Host,
-		"topic", topic, "partition", partition, "code", err.Message, "reason", reason)
+		"topic", topic, "partition", partition, "code", err.Message, "reason", reason, "user", c.Principal.Name)
 }
 
 // transactionalProducer logs a producer that was not told its transaction coordinator.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"millrace/broker/clock"
 	"millrace/broker/cluster"
 	"millrace/broker/config"
+	"millrace/broker/decompress"
 	"millrace/broker/gateway"
 	"millrace/broker/http"
 	"millrace/broker/nodeauth"
@@ -68,7 +68,7 @@ type Broker struct {
 	lost               []lostDir    // log dirs that could not be opened
 	metadata           *segment.Dir // the member of dirs that holds the metadata log
 	wakeups            server.WakeupBatcher
-	decompressionSlots chan struct{} // semaphore: one element per batch being decompressed
+	decompressionSlots *decompress.Slots
 
 	authorizer *auth.Authorizer // nil: everything is allowed
 	audit      *audit.Log       // nil: no events are kept
@@ -145,7 +145,7 @@ func newBroker(o *Options) *Broker {
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = newMemoryBudget(o.Config, o.Memory)
-	b.decompressionSlots = make(chan struct{}, min(cmp.Or(b.memory.decompressions, math.MaxInt), runtime.GOMAXPROCS(0)))
+	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.chargeDecompression)
 	if o.Memory > 0 {
 		b.memory.limitHeap(o.Memory, len(o.Config.LogDirs))
 	}

@@ -197,25 +197,26 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	if b.guard != nil {
 		dataGuard = b.guard
 	}
-	b.delay = delay.New(delay.Options{Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Logger: b.log})
+	b.delay = b.newDelayService()
+	checker := &conform.Checker{MaxDecompressedBytes: b.memory.decompressed, AdmitDelayed: b.delay.Admit, Now: b.clock.Now, Doubt: b.clock.Doubt}
 	b.data = data.New(data.Options{
-		Replicas:           b.replicas,
-		Guard:              dataGuard,
-		Checker:            &conform.Checker{DecompressionSlots: b.decompressionSlots, Now: b.clock.Now, Doubt: b.clock.Doubt},
-		Transactions:       b.router,
-		RaiseHold:          b.delay.RaiseHold,
-		AddToResponse:      addToResponse,
-		Traffic:            &b.status.Traffic,
-		LogDirs:            len(b.dirs),
-		Metadata:           b.meta,
-		SessionBytes:       b.memory.state.fetchSessions,
-		SessionSlots:       int(cfg.FetchSessionSlots),
-		FetchBudgetBytes:   b.memory.decode,
-		CopyBudgetBytes:    b.memory.output,
-		BadRequests:        b.badRequests,
-		DecompressionSlots: b.decompressionSlots,
-		Now:                time.Now,
-		ClusterTime:        b.clock.Now,
+		Replicas:         b.replicas,
+		Guard:            dataGuard,
+		Checker:          checker,
+		Transactions:     b.router,
+		RaiseHold:        b.delay.RaiseHold,
+		Traffic:          &b.status.Traffic,
+		LogDirs:          len(b.dirs),
+		Metadata:         b.meta,
+		SessionSlots:     int(cfg.FetchSessionSlots),
+		FetchBudgetBytes: b.memory.decode,
+		CopyBudgetBytes:  b.memory.output,
+		BadRequests:      b.badRequests,
+		Slots:            b.decompressionSlots,
+		AddToResponse:    addToResponse,
+		SessionBytes:     b.memory.state.fetchSessions,
+		Now:              time.Now,
+		ClusterTime:      b.clock.Now,
 	})
 	transactions := cfg.Transactions
 	transactions.MaxIDBytes = b.memory.state.transactions

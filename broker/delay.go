@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,7 +13,25 @@ import (
 	"millrace/broker/data"
 	"millrace/broker/http"
 	"millrace/broker/queue/delay"
+	"millrace/net/server"
 )
+
+func (b *Broker) newDelayService() *delay.Service {
+	return delay.New(delay.Options{
+		Image: b.meta.Image, Replicas: b.replicas, NowMs: b.clock.NowMs, Logger: b.log,
+		Slots: b.decompressionSlots, IndexBytes: b.memory.waiting, ChargeRepeats: b.chargeRepeats,
+	})
+}
+
+// chargeRepeats charges n bytes of a topic's schedules to producer_byte_rate, and returns the wait. The log does not tell
+// who has produced a schedule, so each topic counts as a user and client ID of its own.
+func (b *Broker) chargeRepeats(topic string, n int) time.Duration {
+	if !b.quotas.Enabled() {
+		return 0
+	}
+	name := "schedules:" + topic
+	return b.quotas.Account(nil, name, name).Produced(time.Now(), n)
+}
 
 // asksForWaiting reports whether a request is one of package waiting.
 func asksForWaiting(req *kmsg.DescribeConfigsRequest) bool {
@@ -21,8 +40,8 @@ func asksForWaiting(req *kmsg.DescribeConfigsRequest) bool {
 }
 
 // answerWaiting lists or cancels delayed messages.
-func (b *Broker) answerWaiting(req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	answer, err := b.waitingAnswer(req)
+func (b *Broker) answerWaiting(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+	answer, err := b.waitingAnswer(c, req)
 	var message string
 	if errors.Is(err, kerr.InvalidTopicException) {
 		message = "the topic is a view; its delayed messages wait in its source"
@@ -30,7 +49,7 @@ func (b *Broker) answerWaiting(req *kmsg.DescribeConfigsRequest) *kmsg.DescribeC
 	return leader.Respond(req, answer, data.ErrorCode(err), message)
 }
 
-func (b *Broker) waitingAnswer(req *kmsg.DescribeConfigsRequest) (any, error) {
+func (b *Broker) waitingAnswer(c server.Client, req *kmsg.DescribeConfigsRequest) (any, error) {
 	var list waiting.ListQuery
 	var cancel waiting.CancelQuery
 	query, partition := any(&list), &list.Partition
@@ -50,9 +69,9 @@ func (b *Broker) waitingAnswer(req *kmsg.DescribeConfigsRequest) (any, error) {
 	case err != nil:
 		return nil, err
 	case cancels:
-		return b.delay.Cancel(replica, cancel)
+		return b.delay.Cancel(c, replica, cancel)
 	}
-	return b.delay.List(replica, list)
+	return b.delay.List(c, replica, list)
 }
 
 func delayMetrics(read func() delay.Stats) []http.Metric {

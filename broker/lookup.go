@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,32 +12,47 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/data"
 	"millrace/broker/http"
-	"millrace/broker/queue/header"
 	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup"
 	"millrace/broker/share"
 	"millrace/net/server"
 	"millrace/replication"
-	"millrace/segment/batch"
 )
 
 // startLookups starts the indexing of topics with the feature index.
 func (b *Broker) startLookups() {
-	b.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Partition: b.replicas.Partition, Logger: b.log})
-	b.lookups = lookup.New(lookup.Options{Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: b.indexes, ShareState: b.shareStateOf, NowMs: b.clock.NowMs})
+	b.indexes = keyindex.Start(keyindex.Options{Image: b.meta.Image, Partition: b.replicas.Partition, Slots: b.decompressionSlots, Logger: b.log})
+	b.lookups = lookup.New(lookup.Options{
+		Image: b.meta.Image, Replica: b.replicas.Lookup, Indexes: b.indexes, ShareState: b.shareStateOf, NowMs: b.clock.NowMs,
+		Slots: b.decompressionSlots, Searched: func(c server.Client, n int64) { b.chargeSearch(c, n) },
+	})
+}
+
+// chargeSearch charges the bytes that a look-up has examined to the client's consumer_byte_rate, and returns the wait.
+func (b *Broker) chargeSearch(c server.Client, n int64) time.Duration {
+	if !b.quotas.Enabled() {
+		return 0
+	}
+	return b.quotas.Account(nil, c.Principal.User(), c.ID).Searched(time.Now(), n)
 }
 
 func asksForLookup(req *kmsg.DescribeConfigsRequest) bool {
 	return len(req.Resources) == 1 && (req.Resources[0].ResourceType == config.FindResourceType || req.Resources[0].ResourceType == config.TraceResourceType)
 }
 
+// maxLookupThrottle bounds the wait after one look-up. The rest of the debt delays later look-ups and fetches.
+const maxLookupThrottle = time.Minute
+
 // answerLookup answers the requests of package trace.
 func (b *Broker) answerLookup(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	answer, err := b.lookUp(c, req)
+	var message string
 	if err != nil {
-		return leader.Respond(req, nil, data.ErrorCode(err), err.Error())
+		message = err.Error()
 	}
-	return leader.Respond(req, answer, 0, "")
+	resp := leader.Respond(req, answer, data.ErrorCode(err), message)
+	resp.ThrottleMillis = int32(min(b.chargeSearch(c, 0), maxLookupThrottle).Milliseconds())
+	return resp
 }
 
 func (b *Broker) lookUp(c server.Client, req *kmsg.DescribeConfigsRequest) (answer any, err error) {
@@ -46,22 +62,22 @@ func (b *Broker) lookUp(c server.Client, req *kmsg.DescribeConfigsRequest) (answ
 		if err != nil {
 			return nil, err
 		}
-		return b.lookups.Find(b.running, topic, q)
+		return b.lookups.Find(c, topic, q)
 	}
 	var q trace.RecordQuery
 	topic, err := leader.Decode(req, &q)
 	if err != nil {
 		return nil, err
 	}
-	return b.lookups.Trace(b.running, topic, q, func(of kmsg.ACLResourceType, name string) bool {
+	return b.lookups.Trace(c, topic, q, func(of kmsg.ACLResourceType, name string) bool {
 		return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, of, name)
 	})
 }
 
-func (b *Broker) shareStateOf(ctx context.Context, group string, p *replication.Partition, offset int64, r *batch.Record) (trace.GroupState, error) {
+func (b *Broker) shareStateOf(ctx context.Context, group string, p *replication.Partition, offset int64, level int8) (trace.GroupState, error) {
 	priority := 0
 	if t := b.meta.Image().TopicByID(p.TopicID); t != nil && t.Config.Features.Has(config.FeaturePriority) {
-		priority = int(header.Read(r).Priority)
+		priority = int(level)
 	}
 	status, err := b.shares.Describe(ctx, group, p, offset, priority)
 	if errors.Is(err, share.ErrNoState) {

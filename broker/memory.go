@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/cost"
+	"millrace/broker/decompress"
 	"millrace/net/server"
 	"millrace/segment"
 )
@@ -14,14 +15,15 @@ import (
 // memoryBudget divides the process's memory among the broker's components. Sizes are in bytes. Configured sizes apply
 // unless the memory limit is too small for them.
 type memoryBudget struct {
-	slabs          int64 // log.slab.bytes of each log dir
-	dedupe         int64 // upper bound on log.cleaner.dedupe.buffer.size, which can change at run time
-	input          int64 // unanswered requests
-	output         int64 // unsent responses, excluding record data
-	queue          int   // queued requests per connection; 0 means the server's default
-	frame          int64 // the largest request
-	decompressions int   // batches decompressed concurrently; 0 means one per processor
-	decode         int64 // the largest control request; large fetches have a budget of the same size
+	slabs        int64 // log.slab.bytes of each log dir
+	dedupe       int64 // upper bound on log.cleaner.dedupe.buffer.size, which can change at run time
+	input        int64 // unanswered requests
+	output       int64 // unsent responses, excluding record data
+	queue        int   // queued requests per connection; 0 means the server's default
+	frame        int64 // the largest request
+	decompressed int   // the largest batch after decompression
+	waiting      int64 // the indexes of delayed messages
+	decode       int64 // the largest control request; large fetches have a budget of the same size
 
 	requests *cost.Budget // decoded control requests and their responses
 
@@ -31,9 +33,6 @@ type memoryBudget struct {
 
 // nonSlabBytes is enough memory for everything except the slabs.
 const nonSlabBytes = 1 << 30
-
-// bytesPerDecompression is the memory required for each concurrent decompression. A small batch can expand to 64 MiB.
-const bytesPerDecompression = 256 << 20
 
 // partitionBytes is the memory of an idle partition, including garbage collector overhead: 100,000 partitions took 350
 // MB.
@@ -55,6 +54,9 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 		requests:   cost.NewBudget(limit),
 		state:      newStateBudget(c, limit),
 		partitions: math.MaxInt,
+
+		decompressed: decompress.MaxBatchBytes(limit),
+		waiting:      1 << 30,
 	}
 	if limit > 0 {
 		m.slabs = min(m.slabs, min(max(limit/4, limit-nonSlabBytes), limit/2)/dirs)
@@ -62,7 +64,7 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 		m.output = min(m.output, limit/16)
 		m.queue = int(min(max(limit/bytesPerQueuedRequest, 16), 1000)) // small responses are not in the output budget
 		m.frame = min(m.frame, limit/16)                               // a growing frame may briefly exist twice
-		m.decompressions = int(max(limit/bytesPerDecompression, 1))
+		m.waiting = limit / 32
 		m.decode = min(m.decode, limit/128)
 		m.partitions = int(limit / 4 / partitionBytes)
 	}

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/segment"
+	"millrace/segment/batch"
 )
 
 // logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
@@ -72,7 +73,7 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 			EmergencyReserve:                true,
 			OnOffline:                       b.logDirOffline,
 			Burst:                           &b.wakeups,
-			DecompressionSlots:              b.decompressionSlots,
+			NewSlot:                         func() batch.Slot { return new(b.decompressionSlots.ForNode(context.Background())) },
 		})
 		if isDiskFailure(err) {
 			b.lost = append(b.lost, lostDir{path, err})

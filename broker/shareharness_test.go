@@ -47,6 +47,11 @@ type shareQueue struct {
 // startShareQueue starts a broker. The group begins at the earliest offset.
 func startShareQueue(t *testing.T, props map[string]string, topicConfigs ...string) *shareQueue {
 	t.Parallel()
+	return newShareQueue(t, props, topicConfigs...)
+}
+
+// newShareQueue is startShareQueue for a test that must run alone.
+func newShareQueue(t *testing.T, props map[string]string, topicConfigs ...string) *shareQueue {
 	all := map[string]string{
 		"share.coordinator.state.topic.num.partitions": "1",
 		"offsets.topic.num.partitions":                 "1",

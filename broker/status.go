@@ -16,7 +16,7 @@ import (
 // describeConfigs also answers the request of package status, which has the form of DescribeConfigs.
 func (b *Broker) describeConfigs(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	if asksForWaiting(req) {
-		return b.answerWaiting(req)
+		return b.answerWaiting(c, req)
 	}
 	if asksForLookup(req) {
 		return b.answerLookup(c, req)

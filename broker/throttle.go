@@ -111,6 +111,13 @@ func (w workTimer) stop() {
 	}
 }
 
+// chargeDecompression charges the time for which a request has held a decompression slot to request_percentage.
+func (b *Broker) chargeDecompression(c server.Client, before, after time.Duration) {
+	if n := quota.UnchargedTime(before, after); n > 0 && b.quotas.Enabled() {
+		b.quotas.Account(nil, c.Principal.User(), c.ID).Computed(time.Now(), n)
+	}
+}
+
 // setThrottle fills in the throttle_time_ms of a response that has its version. A value that is already there comes from
 // the controller, and mutes the connection.
 func setThrottle(r *server.Request, resp kmsg.Response) {

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/segment/backpressure"
+	"millrace/segment/batch"
 	"millrace/segment/checkpointfile"
 	"millrace/segment/deleter"
 	"millrace/segment/dirmeta"
@@ -113,11 +113,10 @@ type Dir struct {
 	stats        dirStats
 
 	// Semaphores.
-	openSlots          chan struct{} // logs that are being opened
-	recoverySlots      chan struct{} // logs whose recovery has much to read
-	fileOpSlots        chan struct{} // file operations that are in a system call
-	truncationSlots    chan struct{} // calls of Truncate and Restart that work on their own files
-	decompressionSlots chan struct{} // lookups by time that decompress a batch
+	openSlots       chan struct{} // logs that are being opened
+	recoverySlots   chan struct{} // logs whose recovery has much to read
+	fileOpSlots     chan struct{} // file operations that are in a system call
+	truncationSlots chan struct{} // calls of Truncate and Restart that work on their own files
 
 	mu   sync.Mutex
 	logs map[topicPartition]*Log // nil while the log is being opened
@@ -194,9 +193,6 @@ func (d *Dir) open() (err error) {
 	d.fileOpSlots = make(chan struct{}, maxFileOps)
 	d.truncationSlots = make(chan struct{}, maxFileOps)
 	d.recoverySlots = make(chan struct{}, d.opts.RecoveryThreads)
-	if d.decompressionSlots = d.opts.DecompressionSlots; d.decompressionSlots == nil {
-		d.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
-	}
 	d.segmentCreator.dir = d
 	d.journalReader.dir = d
 	if d.writer, err = newWriter(d, d.disk.Engine(engine)); err != nil {
@@ -407,3 +403,11 @@ func (d *Dir) Usage() (totalBytes, usableBytes int64) {
 }
 
 func (d *Dir) nowMs() int64 { return d.opts.Now().UnixMilli() }
+
+// NewSlot returns a slot for the node's own work on stored batches.
+func (d *Dir) NewSlot() batch.Slot {
+	if d.opts.NewSlot == nil {
+		return batch.Unlimited{}
+	}
+	return d.opts.NewSlot()
+}

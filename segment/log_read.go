@@ -322,7 +322,11 @@ const readChunk = 1 << 20
 // ReadBatches calls f with each batch from the one containing offset up to upTo, after checking its CRC. The batch is
 // valid only during the call. ReadBatches stops at the first error, and waits for the disk.
 func (l *Log) ReadBatches(offset, upTo int64, f func(batch.Batch) error) error {
-	var r BatchReader
+	return new(BatchReader).ReadAll(l, offset, upTo, f)
+}
+
+// ReadAll is Log.ReadBatches with the memory and the slot of r.
+func (r *BatchReader) ReadAll(l *Log, offset, upTo int64, f func(batch.Batch) error) error {
 	for offset < upTo {
 		next, err := r.Read(l, offset, readChunk, upTo, f)
 		if err != nil || next == offset {
@@ -335,6 +339,8 @@ func (l *Log) ReadBatches(offset, upTo int64, f func(batch.Batch) error) error {
 
 // BatchReader is ReadBatches in steps, with memory that is reused.
 type BatchReader struct {
+	Slot batch.Slot // if not nil, it is held while a large read is in memory
+
 	ranges []Range
 	buf    []byte
 }
@@ -349,6 +355,26 @@ func (r *BatchReader) Read(l *Log, offset int64, maxBytes int, upTo int64, f fun
 	if err != nil || len(r.ranges) == 0 {
 		return offset, err
 	}
+	if r.Slot == nil {
+		return r.readRanges(l, offset, f)
+	}
+	next, held := offset, false
+	err = r.Slot.Hold(int(bytesIn(r.ranges)), func() (err error) {
+		held = true
+		next, err = r.readRanges(l, offset, f)
+		return err
+	})
+	if !held {
+		Trim(r.ranges, 0, 0)
+	}
+	if cap(r.buf) > 2*readChunk {
+		r.buf = nil
+	}
+	return next, err
+}
+
+// readRanges calls f with the batches in r.ranges, and releases the ranges.
+func (r *BatchReader) readRanges(l *Log, offset int64, f func(batch.Batch) error) (next int64, err error) {
 	if r.buf, err = copyRanges(r.buf[:0], r.ranges); err != nil {
 		return offset, err
 	}

@@ -12,9 +12,27 @@ import (
 // errFound ends a walk over batches.
 var errFound = errors.New("found")
 
+// TimeSearch searches a log by time on behalf of the owner of a slot.
+type TimeSearch struct {
+	*Log
+	Slot batch.Slot
+}
+
+func (l TimeSearch) reader() *BatchReader { return &BatchReader{Slot: l.Slot} }
+
+// OffsetForTimestamp is TimeSearch.OffsetForTimestamp for the node itself.
+func (l *Log) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
+	return TimeSearch{l, l.dir.NewSlot()}.OffsetForTimestamp(ts)
+}
+
+// MaxTimestamp is TimeSearch.MaxTimestamp for the node itself.
+func (l *Log) MaxTimestamp() (TimestampOffset, error) {
+	return TimeSearch{l, l.dir.NewSlot()}.MaxTimestamp()
+}
+
 // OffsetForTimestamp finds the first record, in offset order, whose timestamp is at least ts. The offset is -1 if there
 // is none. It waits for the disk.
-func (l *Log) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
+func (l TimeSearch) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
 	for {
 		start := l.start.Load()
 		found, err := l.offsetForTimestamp(ts)
@@ -25,7 +43,7 @@ func (l *Log) OffsetForTimestamp(ts int64) (TimestampOffset, error) {
 	}
 }
 
-func (l *Log) offsetForTimestamp(ts int64) (TimestampOffset, error) {
+func (l TimeSearch) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 	none := TimestampOffset{-1, -1, -1}
 	segments, err := l.segmentTimes()
 	if err != nil {
@@ -51,13 +69,13 @@ func (l *Log) offsetForTimestamp(ts int64) (TimestampOffset, error) {
 
 // searchStart returns the offset of a segment from which to look for timestamp ts. It uses the time index only if the log
 // confirms its entry, because a wrong one would skip records.
-func (l *Log) searchStart(seg *segment, x *indexes, ts int64) int64 {
+func (l TimeSearch) searchStart(seg *segment, x *indexes, ts int64) int64 {
 	entryTs, offset := x.times.Lookup(ts)
 	if entryTs < 0 || offset < l.start.Load() {
 		return seg.baseOffset
 	}
 	matches := false
-	_, err := new(BatchReader).Read(l, offset, 1, l.LogEndOffset(), func(b batch.Batch) error {
+	_, err := l.reader().Read(l.Log, offset, 1, l.LogEndOffset(), func(b batch.Batch) error {
 		matches = b.MaxTimestamp() == entryTs
 		return nil
 	})
@@ -71,7 +89,7 @@ func (l *Log) searchStart(seg *segment, x *indexes, ts int64) int64 {
 }
 
 // MaxTimestamp finds the first record with the largest timestamp in the log. It waits for the disk.
-func (l *Log) MaxTimestamp() (TimestampOffset, error) {
+func (l TimeSearch) MaxTimestamp() (TimestampOffset, error) {
 	for {
 		start := l.start.Load()
 		found, seg, err := l.findMaxTimestamp()
@@ -87,7 +105,7 @@ func (l *Log) MaxTimestamp() (TimestampOffset, error) {
 
 // findMaxTimestamp returns the first record with the largest timestamp, and its segment. The segment is nil if no
 // record has a timestamp.
-func (l *Log) findMaxTimestamp() (TimestampOffset, *segment, error) {
+func (l TimeSearch) findMaxTimestamp() (TimestampOffset, *segment, error) {
 	none := TimestampOffset{-1, -1, -1}
 	segments, err := l.segmentTimes()
 	if err != nil {
@@ -117,9 +135,9 @@ func (l *Log) findMaxTimestamp() (TimestampOffset, *segment, error) {
 }
 
 // maxTimestampFrom returns the largest timestamp of the records in [start, upTo), or -1 if there is none.
-func (l *Log) maxTimestampFrom(start, upTo int64) (ts int64, err error) {
+func (l TimeSearch) maxTimestampFrom(start, upTo int64) (ts int64, err error) {
 	ts = -1
-	err = l.ReadBatches(start, upTo, func(b batch.Batch) error {
+	err = l.reader().ReadAll(l.Log, start, upTo, func(b batch.Batch) error {
 		if b.BaseOffset() >= start || b.IsLogAppendTime() {
 			if b.Count() > 0 {
 				ts = max(ts, b.MaxTimestamp())
@@ -137,17 +155,15 @@ func (l *Log) maxTimestampFrom(start, upTo int64) (ts int64, err error) {
 }
 
 // forEachRecord calls f, which returns nil or errFound, with each record of b. It fails with ErrCorrupt if the records
-// cannot be decoded. A compressed batch waits for a decompression slot, which bounds the memory of concurrent lookups.
-func (l *Log) forEachRecord(b batch.Batch, f func(*batch.Record) error) error {
-	if b.Codec() != batch.None {
-		l.dir.decompressionSlots <- struct{}{}
-		defer func() { <-l.dir.decompressionSlots }()
-	}
-	err := batch.ForEach(b, batch.MaxDecompressedBytes, f)
-	if err != nil && !errors.Is(err, errFound) {
-		return fmt.Errorf("%w: %s: batch at offset %d: %w", ErrCorrupt, l.path, b.BaseOffset(), err)
-	}
-	return err
+// cannot be decoded.
+func (l TimeSearch) forEachRecord(b batch.Batch, f func(*batch.Record) error) error {
+	return l.Slot.Do(b, func(limit int) error {
+		err := batch.ForEach(b, limit, f)
+		if err != nil && !errors.Is(err, errFound) {
+			return fmt.Errorf("%w: %s: batch at offset %d: %w", ErrCorrupt, l.path, b.BaseOffset(), err)
+		}
+		return err
+	})
 }
 
 // segmentTime is a segment with its largest timestamp.
@@ -199,10 +215,10 @@ func (l *Log) trySegmentTimes() ([]segmentTime, error) {
 }
 
 // firstAtOrAfter walks batches in [from, upTo) for the first record with a timestamp of at least ts.
-func (l *Log) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
+func (l TimeSearch) firstAtOrAfter(from, upTo, ts int64) (TimestampOffset, error) {
 	found := TimestampOffset{-1, -1, -1}
 	start := l.start.Load()
-	err := l.ReadBatches(from, upTo, func(b batch.Batch) error {
+	err := l.reader().ReadAll(l.Log, from, upTo, func(b batch.Batch) error {
 		if b.MaxTimestamp() < ts || b.Count() == 0 {
 			return nil
 		}

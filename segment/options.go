@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"millrace/segment/batch"
 	"millrace/segment/producer"
 	"millrace/segment/space"
 )
@@ -39,8 +40,8 @@ type DirOptions struct {
 	Dirs            int // number of log dirs that share the process's limit of open files (1)
 	MaxOpenLogs     int // logs whose active segment may be open at once (derived from that limit)
 	RecoveryThreads int // logs with much to read that are recovered at once (the number of CPUs)
-	// DecompressionSlots is a semaphore that bounds how many batches the process decompresses at once (one per CPU).
-	DecompressionSlots chan struct{}
+	// NewSlot returns a slot for the node's own work on stored batches (batch.Unlimited).
+	NewSlot func() batch.Slot
 
 	RetentionCheckInterval time.Duration // negative disables retention (5 minutes)
 	StallTimeout           time.Duration // time without a completed operation after which the dir is stalled (5 s)

@@ -1,12 +1,14 @@
 package conform
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/decompress"
 	"millrace/broker/queue/header"
 	"millrace/broker/replica"
 	"millrace/net/server"
@@ -21,23 +23,29 @@ const zstdSince = 7
 
 // Checker implements data.Checker.
 type Checker struct {
-	// DecompressionSlots is a semaphore with one slot for each batch that is being decompressed.
-	DecompressionSlots chan struct{}
-	Now                func() time.Time
+	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
+	MaxDecompressedBytes int
+	// AdmitDelayed, if not nil, returns an error if a topic may get no more delayed messages.
+	AdmitDelayed func(topic string) error
+	Now          func() time.Time
 	// Doubt, if not nil, returns how far the right time may be behind Now and ahead of it. A record is refused only if it
 	// is invalid at all those times.
 	Doubt func() (behindMs, aheadMs int64)
 }
 
 // FromClient returns the producer's batch with the timestamp type and codec that the topic requires.
-func (c *Checker) FromClient(t *replica.Topic, records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
-	return c.fromClient(t.Config(), records, r, mayBlock)
+func (c *Checker) FromClient(t *replica.Topic, records []byte, r *server.Request, slot *decompress.Slot) (batch.Batch, []batch.RecordError, error) {
+	b, errs, err := c.fromClient(t.Config(), records, r, slot)
+	if err == nil && c.AdmitDelayed != nil && b.IsDelayed() {
+		err = c.AdmitDelayed(t.Name())
+	}
+	return b, errs, err
 }
 
-func (c *Checker) fromClient(cfg *config.Topic, records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
+func (c *Checker) fromClient(cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot) (batch.Batch, []batch.RecordError, error) {
 	// Queue headers can be slow to check, because of cron expressions and their time zones.
 	checksHeaders := cfg.Features.Has(header.CheckedFeatures)
-	if !mayBlock && (checksHeaders || needsCodec(cfg, records)) {
+	if slot == nil && (checksHeaders || needsCodec(cfg, records)) {
 		return nil, nil, segment.ErrWouldBlock
 	}
 	err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg), CRC32C: r.CRC32C})
@@ -54,19 +62,19 @@ func (c *Checker) fromClient(cfg *config.Topic, records []byte, r *server.Reques
 		return nil, nil, fmt.Errorf("%w: producer ID %d is reserved for the broker", batch.ErrInvalidRecord, batch.BrokerProducerID)
 	case checksHeaders:
 		_, aheadMs := c.doubt()
-		return c.conform(cfg, b, header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs))
+		return c.conform(slot, cfg, b, header.NewChecker(cfg, c.Now().UnixMilli()+aheadMs))
 	}
-	return c.conform(cfg, b, nil)
+	return c.conform(slot, cfg, b, nil)
 }
 
 // FromBroker is like FromClient, but ignores queue headers: a dead letter must not be refused or delayed for the headers
 // of its original.
-func (c *Checker) FromBroker(t *replica.Topic, records []byte) (batch.Batch, error) {
+func (c *Checker) FromBroker(t *replica.Topic, records []byte, slot *decompress.Slot) (batch.Batch, error) {
 	cfg := t.Config()
 	if err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)}); err != nil {
 		return nil, err
 	}
-	b, _, err := c.conform(cfg, records, nil)
+	b, _, err := c.conform(slot, cfg, records, nil)
 	return b, err
 }
 
@@ -82,15 +90,29 @@ func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
 // conform validates the records of a well-formed batch, and gives it the timestamp type and codec of the topic. If
 // headers is not nil, conform also checks the queue headers and marks a batch that has delayed records.
-func (c *Checker) conform(cfg *config.Topic, b batch.Batch, headers *header.Checker) (batch.Batch, []batch.RecordError, error) {
-	if needsCodec(cfg, b) {
-		// The slots bound the memory that decompressed batches take. A slot is held for one batch only, so that a
-		// request with many batches does not delay other connections.
-		c.DecompressionSlots <- struct{}{}
-		defer func() { <-c.DecompressionSlots }()
+func (c *Checker) conform(
+	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, headers *header.Checker,
+) (out batch.Batch, errs []batch.RecordError, err error) {
+	if !needsCodec(cfg, b) {
+		return c.conformWithin(0, cfg, b, headers)
 	}
+	err = slot.Convert(b, func(limit int) (err error) {
+		out, errs, err = c.conformWithin(min(limit, c.maxDecompressed(len(b))), cfg, b, headers)
+		if len(out) > len(b)+maxUncountedBytes {
+			slot.Keep()
+		}
+		return err
+	})
+	return out, errs, err
+}
+
+// maxUncountedBytes is how much a conversion may add to the memory of a request. A batch that has grown more keeps its slot.
+const maxUncountedBytes = 1 << 20
+
+// conformWithin is conform for a batch that may decompress to limit bytes.
+func (c *Checker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, headers *header.Checker) (batch.Batch, []batch.RecordError, error) {
 	nowMs := c.Now().UnixMilli()
-	options := deepOptions(cfg, b, nowMs)
+	options := deepOptions(cfg, limit, nowMs)
 	behindMs, aheadMs := c.doubt()
 	options.BeforeMaxMs += min(behindMs, math.MaxInt64-options.BeforeMaxMs)
 	options.AfterMaxMs += min(aheadMs, math.MaxInt64-options.AfterMaxMs)
@@ -102,7 +124,7 @@ func (c *Checker) conform(cfg *config.Topic, b batch.Batch, headers *header.Chec
 		return nil, errs, err
 	}
 	if to := targetCodec(cfg, b.Codec()); to != b.Codec() {
-		b, err = batch.Recompress(nil, b, to, levelOf(cfg, to), maxDecompressed(len(b)))
+		b, err = batch.Recompress(nil, b, to, levelOf(cfg, to), limit)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -122,18 +144,16 @@ func (c *Checker) conform(cfg *config.Topic, b batch.Batch, headers *header.Chec
 	return b, nil, nil
 }
 
-// Limits on the decompressed size of a batch. Kafka has none, because it holds only one record in memory at a time.
-const (
-	baseDecompressedBytes = 64 << 20 // allowed for a batch of any size
-	maxCompressionRatio   = 100      // allowed beyond baseDecompressedBytes
-)
+// maxCompressionRatio is allowed beyond batch.UsualDecompressedBytes. Kafka has no limit, because it holds only one record
+// in memory at a time.
+const maxCompressionRatio = 100
 
 // maxDecompressed returns the limit on the decompressed size of a batch of size bytes.
-func maxDecompressed(size int) int {
-	return min(max(baseDecompressedBytes, maxCompressionRatio*size), batch.MaxDecompressedBytes)
+func (c *Checker) maxDecompressed(size int) int {
+	return min(max(batch.UsualDecompressedBytes, maxCompressionRatio*size), cmp.Or(c.MaxDecompressedBytes, batch.MaxDecompressedBytes))
 }
 
-func deepOptions(cfg *config.Topic, b batch.Batch, nowMs int64) batch.DeepOptions {
+func deepOptions(cfg *config.Topic, limit int, nowMs int64) batch.DeepOptions {
 	return batch.DeepOptions{
 		NowMs:                nowMs,
 		BeforeMaxMs:          cfg.TimestampBeforeMaxMs,
@@ -141,7 +161,7 @@ func deepOptions(cfg *config.Topic, b batch.Batch, nowMs int64) batch.DeepOption
 		LogAppendTime:        cfg.LogAppendTime,
 		Compacted:            cfg.Compact,
 		MaxRecordBytes:       int(cfg.MaxDecompressedBytes),
-		MaxDecompressedBytes: maxDecompressed(len(b)),
+		MaxDecompressedBytes: limit,
 	}
 }
 

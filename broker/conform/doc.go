@@ -2,5 +2,5 @@
 // sets the timestamp type, converts the codec and marks delayed records. Package data calls it before each append.
 //
 // A Checker is safe for concurrent use. It blocks only to wait for a decompression slot or to load a time zone, and only
-// if its caller allows that.
+// if its caller passes a slot.
 package conform

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"millrace/broker/decompress"
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
 	"millrace/net/server"
@@ -19,6 +20,8 @@ const (
 	// maxScanPasses is the number of passes after which a fetch that has found nothing is answered. The client's next fetch
 	// continues where this one has stopped.
 	maxScanPasses = 16
+	// maxFetchScanBytes also ends the passes. A pass can exceed its limit by one batch, which may be much larger.
+	maxFetchScanBytes = 256 << 20
 )
 
 // hiding is the state of a fetch that concerns topics with hidden records.
@@ -26,6 +29,8 @@ type hiding struct {
 	rules     visible.Rules // of the entry that is being read
 	passes    int           // that ended before they had found a record or the end
 	hasParked bool
+	bytes     int              // scanned in those passes
+	slot      *decompress.Slot // nil until the first scan
 }
 
 // scanned summarizes the search for visible records in one pass over the partitions of a fetch.
@@ -71,9 +76,13 @@ func (op *fetchOp) readVisible(e *fetchEntry, limit int, minOne, block bool) err
 		op.scanned.unfinished = op.scanned.unfinished || room > 0
 		return nil
 	}
+	if op.hiding.slot == nil {
+		op.hiding.slot = new(op.s.slots.For(conn.Context(), op.r.Client()))
+	}
 	ranges, result, err := op.s.visible.Read(op.ranges, visible.Query{
 		Source: source, Offset: offset, End: end, NowMs: op.s.clusterTime().UnixMilli(), MaxBytes: limit, MinOne: minOne,
-		MaxScanBytes: max((passScanBytes-op.scanned.bytes)/scanShares, minScanBytes), MaxCopyBytes: room,
+		MaxScanBytes: max((passScanBytes-op.scanned.bytes)/scanShares, minScanBytes), Slot: op.hiding.slot,
+		Room: func() int { return op.s.copies.room(conn) },
 		Hold: func(n int) interface{ Release() } { return op.s.copies.hold(conn, n) },
 	})
 	op.ranges = ranges
@@ -96,7 +105,8 @@ func (op *fetchOp) scansAgain() bool {
 		return false
 	}
 	op.hiding.passes++
-	op.limited = op.bytes > 0 || op.hiding.passes >= maxScanPasses
+	op.hiding.bytes += op.scanned.bytes
+	op.limited = op.bytes > 0 || op.hiding.passes >= maxScanPasses || op.hiding.bytes >= maxFetchScanBytes || op.r.Conn.Closed()
 	return !op.limited
 }
 

@@ -9,6 +9,7 @@ import (
 	"millrace/replication"
 	"millrace/replication/isr"
 	"millrace/segment"
+	"millrace/segment/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,6 +39,7 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // ListOffsets finds the offsets of records by timestamp. It may wait for the disk, and stops when the client has gone.
 func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+	slot := s.slots.For(c.Context(), c)
 	mentions := map[topicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -56,7 +58,7 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 			if mentions[topicPartition{t.Topic, p.Partition}] > 1 { // the client could not tell two results for one partition apart
 				rp.ErrorCode = kerr.InvalidRequest.Code
 			} else {
-				rp.ErrorCode = ErrorCode(s.listOffset(req, t.Topic, p, &rp))
+				rp.ErrorCode = ErrorCode(s.listOffset(&slot, req, t.Topic, p, &rp))
 			}
 			if rp.ErrorCode == kerr.OffsetNotAvailable.Code && req.Version < offsetNotAvailableSince {
 				rp.ErrorCode = kerr.LeaderNotAvailable.Code
@@ -68,7 +70,9 @@ func (s *Service) ListOffsets(c server.Client, req *kmsg.ListOffsetsRequest) *km
 	return resp
 }
 
-func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
+func (s *Service) listOffset(
+	slot batch.Slot, req *kmsg.ListOffsetsRequest, name string, q kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition,
+) error {
 	p, err := s.replicas.LookupSource(name, q.Partition)
 	if err != nil {
 		return err
@@ -93,7 +97,7 @@ func (s *Service) listOffset(req *kmsg.ListOffsetsRequest, name string, q kmsg.L
 		found.LeaderEpoch = p.Log().EpochForOffset(found.Offset)
 	case latestTieredTimestamp, earliestPendingUpload: // there is no tiered storage
 	default:
-		if found, err = s.searchTimestamp(p, req, q.Timestamp, epoch); err != nil {
+		if found, err = s.searchTimestamp(slot, p, req, q.Timestamp, epoch); err != nil {
 			return err
 		}
 		// A leader that was deposed during the search may have truncated its log.
@@ -138,15 +142,18 @@ const maxCommitWait = 5 * time.Second
 
 // searchTimestamp finds the first record at or after a timestamp, or the one with the largest timestamp. The record may
 // be above the high watermark.
-func (s *Service) searchTimestamp(p *replication.Partition, req *kmsg.ListOffsetsRequest, timestamp int64, epoch int32) (segment.TimestampOffset, error) {
+func (s *Service) searchTimestamp(
+	slot batch.Slot, p *replication.Partition, req *kmsg.ListOffsetsRequest, timestamp int64, epoch int32,
+) (segment.TimestampOffset, error) {
 	if p.Log().Dir().Stalled() {
 		return noOffset, kerr.RequestTimedOut
 	}
+	search := segment.TimeSearch{Log: p.Log(), Slot: slot}
 	if timestamp != maxTimestamp {
-		found, err := p.Log().OffsetForTimestamp(timestamp)
+		found, err := search.OffsetForTimestamp(timestamp)
 		return found, p.ReadError(err)
 	}
-	found, err := p.Log().MaxTimestamp()
+	found, err := search.MaxTimestamp()
 	if err != nil || found.Offset < p.HighWatermark() || req.ReplicaID == debuggingReplica {
 		return found, p.ReadError(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
 	"millrace/net/server"
@@ -42,6 +43,7 @@ type produceOp struct {
 	mayBlock    bool         // the op is running off the event loop
 	timedOutDir *segment.Dir // the log dir in which an append of this request last timed out
 	ackWait     ackWait
+	slot        decompress.Slot // zero on the event loop
 
 	// pending counts the unacknowledged appends, plus one for each goroutine that is working on the op. The goroutine
 	// that brings it to zero sends the response.
@@ -102,6 +104,9 @@ func (s *Service) BeginProduce(r *server.Request, wait bool) bool {
 		r.State = op
 	}
 	op.mayBlock = wait
+	if wait {
+		op.slot = op.newSlot()
+	}
 	if !op.appendAll() {
 		return false
 	}
@@ -267,6 +272,7 @@ func (op *produceOp) acks() isr.Acks {
 
 // checkAndAppend validates and appends one batch, or returns false if that has to wait and the op may not block.
 func (op *produceOp) checkAndAppend(t *replica.Topic, p *replication.Partition, in *wire.ProducePartition, slot int) bool {
+	defer op.slot.Release()
 	res, b := &op.results[slot], op.checked.of(slot)
 	if b == nil {
 		var err error
@@ -394,6 +400,6 @@ func (op *produceOp) free() {
 	clear(op.results)
 	op.results = op.results[:0]
 	op.s, op.r, op.checked, op.timedOutDir = nil, nil, checkedBatch{}, nil
-	op.refusal, op.verifications = nil, nil
+	op.refusal, op.verifications, op.slot = nil, nil, decompress.Slot{}
 	produceOps.Put(op)
 }

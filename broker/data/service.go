@@ -3,9 +3,9 @@ package data
 import (
 	"cmp"
 	"context"
-	"runtime"
 	"time"
 
+	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
@@ -35,9 +35,9 @@ type Service struct {
 	serving    context.Context
 	endServing context.CancelFunc
 
-	decompressionSlots chan struct{} // semaphore: one slot for each batch that is being decompressed
-	ackWaits           ackWaits
-	produced           produceCounters
+	slots    *decompress.Slots
+	ackWaits ackWaits
+	produced produceCounters
 
 	fetchBudget      *semaphore.Weighted // limits the request bytes of large fetches in progress
 	fetchBudgetBytes int64
@@ -82,9 +82,8 @@ type Options struct {
 	RaiseHold func(ctx context.Context, p *replication.Partition, offset int64) error
 	// AddToResponse, if not nil, counts a part of a response towards its limit, and reports whether it fits.
 	AddToResponse func(c server.Client, part any) bool
-	// DecompressionSlots is a semaphore that limits concurrent decompression. If nil, there is one slot for each
-	// processor.
-	DecompressionSlots chan struct{}
+	// Slots bound the batches that are being decompressed. nil means no limit.
+	Slots *decompress.Slots
 	// FetchBudgetBytes limits the total request size of the large fetches in progress. The default is 8 MiB.
 	FetchBudgetBytes int64
 	// CopyBudgetBytes limits the unsent batches that were copied to leave hidden records out. The default is 64 MiB.
@@ -101,27 +100,24 @@ func New(o Options) *Service {
 		o.ClusterTime = o.Now
 	}
 	s := &Service{
-		replicas:           o.Replicas,
-		metadata:           o.Metadata,
-		guard:              o.Guard,
-		checker:            o.Checker,
-		transactions:       o.Transactions,
-		raiseHold:          o.RaiseHold,
-		traffic:            o.Traffic,
-		addToResponse:      o.AddToResponse,
-		badRequests:        o.BadRequests,
-		logDirs:            o.LogDirs,
-		now:                o.Now,
-		clusterTime:        o.ClusterTime,
-		decompressionSlots: o.DecompressionSlots,
-		fetchBudgetBytes:   cmp.Or(o.FetchBudgetBytes, 8<<20),
-		filesPerFetch:      segment.MaxFilesPerReader(o.LogDirs),
-		sessions:           newSessionCache(o.SessionSlots, o.SessionBytes),
+		replicas:         o.Replicas,
+		metadata:         o.Metadata,
+		guard:            o.Guard,
+		checker:          o.Checker,
+		transactions:     o.Transactions,
+		raiseHold:        o.RaiseHold,
+		traffic:          o.Traffic,
+		badRequests:      o.BadRequests,
+		logDirs:          o.LogDirs,
+		now:              o.Now,
+		clusterTime:      o.ClusterTime,
+		slots:            o.Slots,
+		fetchBudgetBytes: cmp.Or(o.FetchBudgetBytes, 8<<20),
+		filesPerFetch:    segment.MaxFilesPerReader(o.LogDirs),
+		sessions:         newSessionCache(o.SessionSlots, o.SessionBytes),
+		addToResponse:    o.AddToResponse,
 	}
-	if s.decompressionSlots == nil {
-		s.decompressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
-	}
-	s.visible = visible.NewReader(s.decompressionSlots)
+	s.visible = new(visible.Reader)
 	s.copies = copyBudget{limit: int(cmp.Or(o.CopyBudgetBytes, 64<<20)), byConn: map[*server.Conn]int{}}
 	s.serving, s.endServing = context.WithCancel(context.Background())
 	s.fetchBudget = semaphore.NewWeighted(s.fetchBudgetBytes)

@@ -83,7 +83,7 @@ func openFixture(t testing.TB, im *meta.Image, disk segment.Disk) *fixture {
 	if err := replicas.Load(im, nil); err != nil {
 		t.Fatal(err)
 	}
-	checker := &conform.Checker{DecompressionSlots: make(chan struct{}, 1), Now: time.Now}
+	checker := &conform.Checker{Now: time.Now}
 	f.Service = New(Options{Checker: checker, Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now})
 	t.Cleanup(f.Close)
 

@@ -52,6 +52,11 @@ func (a *Account) Produced(now time.Time, n int) time.Duration {
 	return a.limiter.impose(Produce, a.produce, a.charge(Produce, a.produce, now, float64(n)))
 }
 
+// Searched charges n bytes that the broker has examined for the client as if it had fetched them, and returns the wait.
+func (a *Account) Searched(now time.Time, n int64) time.Duration {
+	return a.limiter.impose(Consume, a.consume, a.charge(Consume, a.consume, now, float64(n)))
+}
+
 // LimitsFetches reports whether the client has a consumer_byte_rate. Only then may MaxBytes and Charge be called.
 func (a *Account) LimitsFetches() bool { return a.consume.exists() }
 
@@ -90,6 +95,16 @@ func (a *Account) LimitsRequestTime() bool { return a != nil && a.requestTime.ex
 // the response may have been sent already.
 func (a *Account) Worked(start, end time.Time) {
 	a.charge(RequestTime, a.requestTime, end, 100*min(end.Sub(start), maxRequestTime).Seconds())
+}
+
+// UnchargedTime returns how much of a request's processor time between two totals lies beyond what Worked charges.
+func UnchargedTime(before, after time.Duration) time.Duration {
+	return max(after-max(before, maxRequestTime), 0)
+}
+
+// Computed charges processor time in full.
+func (a *Account) Computed(now time.Time, d time.Duration) {
+	a.charge(RequestTime, a.requestTime, now, 100*d.Seconds())
 }
 
 // RequestWait returns the wait for the time that the client's earlier requests have taken.

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/decompress"
 	"millrace/broker/share/window"
 	"millrace/net/server"
 )
@@ -34,6 +35,7 @@ type fetch struct {
 	first    int          // the entry that is read first; it rotates, so that no partition starves
 	deadline time.Time
 	waiter   waiter
+	slot     decompress.Slot
 
 	want               window.Request
 	minBytes, maxBytes int
@@ -62,6 +64,7 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 			MaxRecords: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, RangeRecords: int64(req.BatchSize),
 		},
 	}
+	f.slot = s.opts.Slots.For(f.client.Context(), f.client)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.waiter = waiter{wake: make(chan struct{}, 1), selective: f.minBytes > 1}
 	switch refusal := f.begin(req); refusal.code {

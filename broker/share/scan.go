@@ -30,7 +30,7 @@ type scan struct {
 
 // acquireByScan is acquire for a group or topic with queue features. The caller must have the turn.
 func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err error) {
-	s := scan{Scanner: inspect.NewScanner(), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
+	s := scan{Scanner: inspect.NewScanner(&f.slot), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
 	p.mu.Lock()
 	s.round = p.windows.Begin(p.bound())
 	p.mu.Unlock()
@@ -112,8 +112,6 @@ func (s *scan) read(offset int64) error {
 
 // offer decodes one chunk and takes the records that the fetch acquires of it.
 func (s *scan) offer(offset int64, maxBytes int) error {
-	s.p.s.opts.Slots <- struct{}{}
-	defer func() { <-s.p.s.opts.Slots }()
 	var acquired []window.Delivery
 	chunk, err := s.Decode(offset, &s.plan.rules, s.p.s.opts.Now().UnixMilli(), maxBytes)
 	if err == nil {

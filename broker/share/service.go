@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/broker/share/deadletter"
 	"millrace/broker/share/window"
@@ -47,8 +48,8 @@ type Options struct {
 	Consumed func(topic string, bytes int)
 	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
 	ErrorCode func(error) int16
-	// Slots is a semaphore that bounds the batches that are being decoded.
-	Slots chan struct{}
+	// Slots bound the batches that are being decoded.
+	Slots *decompress.Slots
 	// FilesPerFetch is the number of open files after which a fetch reads no further partitions.
 	FilesPerFetch int
 	// MaxBytes bounds the memory of the sessions and the share partitions.

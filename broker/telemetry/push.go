@@ -41,8 +41,10 @@ func (s *Service) push(c server.Client, req *kmsg.PushTelemetryRequest) *kerr.Er
 		return refusal
 	}
 
-	s.decoding.Lock()
-	defer s.decoding.Unlock()
+	if err := s.decoding.Acquire(c.Context(), c.User(), 1); err != nil {
+		return kerr.RequestTimedOut
+	}
+	defer s.decoding.Release(c.User(), 1)
 	points, dropped, err := decode(batch.Codec(req.CompressionType), req.Metrics, int(im.Config.TelemetryMaxBytes), subscription.wants)
 	switch {
 	case errors.Is(err, batch.ErrBomb):

@@ -17,7 +17,7 @@ type Service struct {
 	images Images
 
 	// decoding admits one push at a time. A decoded message can be a hundred times larger than its bytes.
-	decoding sync.Mutex
+	decoding *fair.Semaphore
 
 	mu            sync.Mutex // guards the fields below and every instance
 	subscriptions subscriptions
@@ -27,7 +27,7 @@ type Service struct {
 
 // New returns a Service without clients.
 func New(images Images) *Service {
-	return &Service{images: images, instances: instances{byID: map[meta.ID]*instance{}, byAge: map[fair.User]*list.List{}}}
+	return &Service{images: images, decoding: fair.NewSemaphore(1, 1), instances: instances{byID: map[meta.ID]*instance{}, byAge: map[fair.User]*list.List{}}}
 }
 
 // Stats describes the telemetry that a broker has received.

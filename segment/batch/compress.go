@@ -162,7 +162,11 @@ func appendZstd(dst []byte, level int, src []byte) ([]byte, error) {
 	speed := zstd.EncoderLevelFromZstd(level)
 	e := &zstdEncoders[speed]
 	e.once.Do(func() {
-		e.enc, e.err = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed), zstd.WithLowerEncoderMem(true))
+		options := []zstd.EOption{zstd.WithEncoderLevel(speed), zstd.WithLowerEncoderMem(true)}
+		if speed == zstd.SpeedBestCompression { // each concurrent use keeps over 40 MiB for good
+			options = append(options, zstd.WithEncoderConcurrency(1))
+		}
+		e.enc, e.err = zstd.NewWriter(nil, options...)
 	})
 	if e.err != nil {
 		return nil, fmt.Errorf("compress zstd: %w", e.err)

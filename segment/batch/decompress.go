@@ -81,11 +81,23 @@ func decompressInto(dst []byte, c Codec, src []byte, limit int) ([]byte, error) 
 	return dst, fmt.Errorf("%w: %d", ErrUnsupportedCodec, c)
 }
 
+// UsualDecompressedBytes is the decompressed size that the broker accepts for a batch of any size, if its memory allows.
+const UsualDecompressedBytes = 64 << 20
+
+// grow returns the size that follows size for a buffer that would like to have wanted bytes. It stops once at
+// UsualDecompressedBytes, because a batch of that size could otherwise take several times as much.
+func grow(size, wanted int) int {
+	if size < UsualDecompressedBytes {
+		return min(wanted, UsualDecompressedBytes)
+	}
+	return wanted
+}
+
 // readAll appends r to dst until EOF. It fails with ErrBomb after more than limit bytes.
 func readAll(dst []byte, r io.Reader, limit int) ([]byte, error) {
 	for {
 		if len(dst) == cap(dst) {
-			dst = append(dst, make([]byte, max(len(dst), 4096))...)[:len(dst)]
+			dst = append(make([]byte, 0, min(grow(len(dst), max(2*len(dst), 4096)), limit)+1), dst...)
 		}
 		n, err := r.Read(dst[len(dst):min(cap(dst), limit+1)])
 		dst = dst[:len(dst)+n]
@@ -251,7 +263,7 @@ func decodeZstdWith(d *zstd.Decoder, dst, src []byte, limit int) ([]byte, error)
 		return dst, ErrBomb
 	}
 	maxSize := min(limit, int(maxExpansion(Zstd, int64(len(src)))))
-	for size := max(cap(dst)-zstdHeadroom, 4*len(src), int(h.FrameContentSize)); ; size = max(4*size, zstdMaxBlock) {
+	for size := max(cap(dst)-zstdHeadroom, 4*len(src), int(h.FrameContentSize)); ; size = grow(size, max(4*size, zstdMaxBlock)) {
 		size = min(size, maxSize)
 		if cap(dst) < size+zstdHeadroom {
 			dst = make([]byte, 0, size+zstdHeadroom)

@@ -22,5 +22,5 @@
 //
 // ValidateRecords, Records, ForEach, Recompress and Retain decompress a compressed batch into a pooled buffer. That
 // takes too long for an event loop. The caller limits the decompressed size, and sizes declared in the input are not
-// trusted.
+// trusted. In a broker the limit comes from a Slot.
 package batch

@@ -9,6 +9,7 @@ type RecordIter struct {
 	rec   Record
 	raw   []byte
 	err   error
+	size  int
 	buf   *[]byte // decompressed bytes, nil if the batch is not compressed
 }
 
@@ -27,7 +28,19 @@ func Records(b Batch, limit int) (*RecordIter, error) {
 		it.Close()
 		return nil, fmt.Errorf("%w: %d records cannot fit in %d bytes", ErrInvalidRecord, b.Count(), len(it.rest))
 	}
+	it.size = len(it.rest)
 	return it, nil
+}
+
+// Size returns the size of all records after decompression.
+func (it *RecordIter) Size() int { return it.size }
+
+// BufferBytes returns the memory that Close releases. It can be megabytes even for a small batch.
+func (it *RecordIter) BufferBytes() int {
+	if it.buf == nil {
+		return 0
+	}
+	return cap(*it.buf)
 }
 
 // Next advances to the next record. It returns false at the end and after an error.

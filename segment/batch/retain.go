@@ -35,6 +35,9 @@ func Retain(dst []byte, b Batch, o RetainOptions) (out Batch, kept int32, err er
 	}
 	rest := getBuffer()
 	defer putBuffer(rest)
+	if len(records) > maxPooledBytes { // growing in steps would leave several times as much garbage
+		*rest = make([]byte, 0, len(records))
+	}
 	r := retention{b: b, newest: math.MinInt64}
 	if *rest, err = r.walk(*rest, records, o.Keep); err != nil {
 		return nil, 0, err

@@ -9,6 +9,7 @@ import (
 
 // candidate is a log that may be compacted.
 type candidate struct {
+	lane   lane
 	log    *segment.Log
 	state  segment.Cleanable // without the segments that min.compaction.lag.ms excludes
 	ratio  float64           // dirty bytes divided by all cleanable bytes
@@ -20,7 +21,7 @@ type candidate struct {
 
 // choose returns the due log with the highest dirty ratio, preferring urgent ones, and marks it as running. It also
 // updates the dirty ratio metric.
-func (c *Cleaner) choose() (best candidate, ok bool) {
+func (c *Cleaner) choose(free [slowLane + 1]bool) (best candidate, ok bool) {
 	logs := c.opts.Logs()
 	present := make(map[*segment.Log]bool, len(logs))
 	largest := 0.0
@@ -34,7 +35,7 @@ func (c *Cleaner) choose() (best candidate, ok bool) {
 		if x.state.Config.Compact {
 			largest = max(largest, x.ratio)
 		}
-		if x.due && c.mayRun(l) && (!ok || x.urgent && !best.urgent || x.urgent == best.urgent && x.ratio > best.ratio) {
+		if x.due && c.mayRun(l) && free[x.lane] && (!ok || x.urgent && !best.urgent || x.urgent == best.urgent && x.ratio > best.ratio) {
 			best, ok = x, true
 		}
 	}
@@ -47,7 +48,7 @@ func (c *Cleaner) choose() (best candidate, ok bool) {
 		}
 	}
 	if ok {
-		c.running[best.log] = true
+		c.running[best.log] = best.lane
 	}
 	return best, ok
 }
@@ -57,7 +58,8 @@ func (c *Cleaner) mayRun(l *segment.Log) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := c.histories[l]
-	return !c.running[l] && (m == nil || !c.opts.Now().Before(m.retryAt))
+	_, runs := c.running[l]
+	return !runs && (m == nil || !c.opts.Now().Before(m.retryAt))
 }
 
 // evaluationFailed treats a log whose indexes or first batches cannot be read like one whose pass failed.
@@ -80,7 +82,7 @@ const beforeAllHorizons = -1
 
 // evaluate computes the dirty ratio of l and whether a pass is due.
 func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
-	x = candidate{log: l, state: l.Cleanable(c.opts.Bound(l))}
+	x = candidate{log: l, state: l.Cleanable(c.opts.Bound(l)), lane: c.laneOf(l)}
 	if len(x.state.Segments) == 0 || !c.mayRun(l) {
 		return x, nil
 	}

@@ -53,7 +53,7 @@ type Cleaner struct {
 	stats    stats
 
 	mu        sync.Mutex
-	running   map[*segment.Log]bool
+	running   map[*segment.Log]lane
 	histories map[*segment.Log]*history
 }
 
@@ -63,13 +63,14 @@ type history struct {
 	failed  error // error of the last pass, if it made the log uncleanable
 	fails   int   // consecutive failed passes
 	retryAt time.Time
+	lane    lane
 }
 
 // Start starts a Cleaner. The caller must close it before closing the log dirs.
 func Start(o Options) *Cleaner {
 	c := &Cleaner{
 		opts: o, wake: make(chan struct{}, 1), done: make(chan struct{}),
-		running: map[*segment.Log]bool{}, histories: map[*segment.Log]*history{},
+		running: map[*segment.Log]lane{}, histories: map[*segment.Log]*history{},
 	}
 	if c.opts.Bound == nil {
 		c.opts.Bound = (*segment.Log).DurableOffset
@@ -106,8 +107,8 @@ func (c *Cleaner) run() {
 	defer passes.Wait()
 	for c.ctx.Err() == nil {
 		cfg := c.opts.Config()
-		for c.hasFreeThread(cfg) {
-			job, ok := c.choose()
+		for free := c.freeLanes(cfg); c.ctx.Err() == nil && (free[usualLane] || free[slowLane]); free = c.freeLanes(cfg) {
+			job, ok := c.choose(free)
 			if !ok {
 				break
 			}
@@ -130,16 +131,10 @@ func (c *Cleaner) run() {
 // minBackoff keeps a backoff of zero from causing a busy loop.
 const minBackoff = 50 * time.Millisecond
 
-func (c *Cleaner) hasFreeThread(cfg Config) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.ctx.Err() == nil && len(c.running) < cfg.Threads
-}
-
 // clean runs one pass over a log that choose has marked as running.
 func (c *Cleaner) clean(j candidate, cfg Config) {
 	began := c.opts.ClusterTime()
-	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: j.expiryMs}
+	p := &pass{cleaner: c, ctx: c.ctx, cfg: cfg, log: j.log, state: j.state, nowMs: began.UnixMilli(), expiryMs: j.expiryMs, lane: j.lane}
 	more, err := p.run()
 	c.mu.Lock()
 	delete(c.running, j.log)
@@ -154,6 +149,8 @@ func (c *Cleaner) clean(j candidate, cfg Config) {
 		c.stats.runs.Add(1)
 		c.stats.lastRun.Store(c.opts.Now().Unix())
 		log.Debug("compacted log", "from", j.state.FirstDirty, "to", p.offsets.latest+1, "more", more)
+	case errors.Is(err, errExpands):
+		log.Info("log is very highly compressed; compacting it on a separate thread")
 	case m.failed != nil && previous == nil:
 		log.Error("failed to compact log; will retry", "err", err)
 	case segment.IsTransient(err):
@@ -173,6 +170,8 @@ func (c *Cleaner) recordResult(m *history, err error) {
 	switch {
 	case err == nil:
 		m.failed, m.fails = nil, 0
+	case errors.Is(err, errExpands):
+		m.lane = slowLane
 	case errors.Is(err, segment.ErrSegmentGone), errors.Is(err, segment.ErrClosed), errors.Is(err, segment.ErrDirOffline),
 		errors.Is(err, context.Canceled):
 		// The log itself is healthy. It is retried if it still exists.

@@ -37,6 +37,11 @@
 // batches but never between segments, so recovery detects a lost segment in a compacted log too. Consumers are not sent
 // these empty batches; see segment.Log.ReadForConsumer.
 //
+// # Highly compressed logs
+//
+// A pass holds a batch.Slot of the log dir for one batch at a time. If its records are hundreds of times their stored
+// size, it ends, and the log is compacted on one extra thread from then on (lane.go).
+//
 // # Failures
 //
 // If a pass fails, for example on a corrupt batch, the remaining segments stay unchanged and the log counts as

@@ -25,10 +25,14 @@ type pass struct {
 	horizonMs int64 // earliest delete horizon of a kept batch
 	buf       []byte
 	pacer     pacer
+	slot      batch.Slot
+	lane      lane
+	expansion int64 // bytes of records processed, less usualRatio times the bytes read
 }
 
 // run performs the pass. more reports that the offset map filled up before the end of the dirty segments.
 func (p *pass) run() (more bool, err error) {
+	p.slot = p.log.Dir().NewSlot()
 	if err := p.log.BeginCompaction(p.state.FirstDirty); err != nil {
 		return false, err
 	}
@@ -61,6 +65,9 @@ func (p *pass) readKeys() (more bool, err error) {
 		records = max(p.state.Segments[n-1].NextOffset-from, 0)
 	}
 	share := p.cfg.DedupeBufferBytes / int64(max(p.cfg.Threads, 1))
+	if p.lane == slowLane {
+		share = min(share, slowDedupeBytes)
+	}
 	if p.offsets, err = newOffsetMap(share, p.cfg.LoadFactor, records); err != nil {
 		p.offsets = &offsetMap{}
 		return false, err
@@ -106,8 +113,8 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) (full bool, err error)
 	}
 	m := p.offsets
 	if !b.IsControl() && v != discardable {
-		err = batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
-			p.pacer.countRecord()
+		err = p.forEach(b, func(r *batch.Record) error {
+			p.countRecord(r)
 			offset := b.BaseOffset() + int64(r.OffsetDelta)
 			if r.Key == nil || offset < p.state.FirstDirty || full {
 				return nil
@@ -125,6 +132,16 @@ func (p *pass) mapKeys(b batch.Batch, txns *transactions) (full bool, err error)
 		m.latest = max(m.latest, b.LastOffset())
 	}
 	return full, nil
+}
+
+func (p *pass) forEach(b batch.Batch, f func(*batch.Record) error) error {
+	return p.slot.Do(b, func(limit int) error { return batch.ForEach(b, limit, f) })
+}
+
+// countRecord counts the work for a record.
+func (p *pass) countRecord(r *batch.Record) {
+	p.expansion += int64(recordCost + len(r.Key) + len(r.Value) + len(r.RawHeaders))
+	p.pacer.countRecord()
 }
 
 // expect adds the aborted transactions of s to txns.
@@ -164,6 +181,9 @@ func (p *pass) groups(end int64) (groups [][]segment.Sealed) {
 func (p *pass) account(read, written int) error {
 	p.cleaner.stats.read.Add(int64(read))
 	p.cleaner.stats.written.Add(int64(written))
+	if p.expansion -= usualRatio * int64(read); p.expansion > maxExpansionBytes && p.lane == usualLane {
+		return errExpands
+	}
 	p.pacer.yield()
 	return p.cleaner.throttle.Take(p.ctx, read+written, func() float64 { return p.cleaner.opts.Config().MaxBytesPerSecond })
 }

@@ -86,14 +86,19 @@ func (g *groupPass) filter(b batch.Batch, v verdict) (batch.Batch, error) {
 	o := batch.RetainOptions{
 		HorizonMs: g.nowMs + min(g.state.Config.DeleteRetentionMs, math.MaxInt64-g.nowMs),
 		Level:     g.level(b.Codec()),
-		Limit:     batch.MaxDecompressedBytes,
 	}
 	if b.IsControl() {
 		o.Keep, o.Expires = func(*batch.Record) bool { return true }, v != needed
 	} else {
 		o.Keep = func(r *batch.Record) bool { return g.keeps(b, r, expired) }
 	}
-	left, kept, err := batch.Retain(g.buf[:0], b, o)
+	var left batch.Batch
+	var kept int32
+	err := g.slot.Do(b, func(limit int) (err error) {
+		o.Limit = limit
+		left, kept, err = batch.Retain(g.buf[:0], b, o)
+		return err
+	})
 	switch {
 	case err != nil:
 		return nil, err
@@ -115,7 +120,7 @@ func (g *groupPass) level(c batch.Codec) int {
 
 // keeps reports whether r is kept. expired is set if the delete horizon of b has passed.
 func (g *groupPass) keeps(b batch.Batch, r *batch.Record, expired bool) bool {
-	g.pacer.countRecord()
+	g.countRecord(r)
 	offset := b.BaseOffset() + int64(r.OffsetDelta)
 	switch {
 	case offset > g.offsets.latest:

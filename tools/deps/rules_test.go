@@ -54,6 +54,8 @@ const rules = `
 
 	# Kafka protocol semantics.
 	replication < broker/config broker/http broker/coordinator;
+	segment/batch net/server < broker/decompress;
+	broker/decompress < broker/conform broker/queue/visible broker/queue/delay broker/queue/keyindex broker/share/deadletter;
 	broker/config < broker/meta;
 	net/fair net/wire < broker/cost;
 	broker/cost < broker/admin broker/group broker/txn;

@@ -11,29 +11,32 @@ import (
 	"millrace/broker/client/waiting"
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
+	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
 
-// explainBytes limits each search of the log for the mark of a message that no longer waits.
+// explainBytes limits each search of the log for the mark of a message that no longer waits, before and after
+// decompression.
 const explainBytes = 64 << 20
 
 // cancellation is one request to cancel messages. Its maps are keyed by original offset.
 type cancellation struct {
 	*partition
+	client   server.Client
 	dueMs    map[int64]int64 // of the messages that do not recur and whose original is in the log
 	open     map[int64]bool  // the messages without an outcome
 	outcomes map[int64]waiting.Outcome
 }
 
 // Cancel cancels messages and returns when that is committed. After an error, some of them may be cancelled.
-func (s *Service) Cancel(replica *replication.Partition, q waiting.CancelQuery) (outcomes []waiting.Outcome, err error) {
+func (s *Service) Cancel(client server.Client, replica *replication.Partition, q waiting.CancelQuery) (outcomes []waiting.Outcome, err error) {
 	if len(q.Offsets) > waiting.MaxCancelled {
 		return nil, kerr.InvalidRequest
 	}
-	c := &cancellation{dueMs: map[int64]int64{}, open: map[int64]bool{}, outcomes: map[int64]waiting.Outcome{}}
-	err = s.serve(replica, func(ctx context.Context, p *partition) error {
+	c := &cancellation{client: client, dueMs: map[int64]int64{}, open: map[int64]bool{}, outcomes: map[int64]waiting.Outcome{}}
+	err = s.serve(client.Context(), replica, func(ctx context.Context, p *partition) error {
 		if c.partition = p; p == nil {
 			return nil
 		}
@@ -59,7 +62,7 @@ func (c *cancellation) run(ctx context.Context, offsets []int64) error {
 		}
 	}
 	var found []due.Entry // most messages still wait in their original
-	err := c.describe(ctx, offsets, func(m *message) {
+	err := c.describe(ctx, c.client, offsets, func(m *message) {
 		if m.Original != m.source {
 			return
 		}
@@ -123,7 +126,7 @@ func (c *cancellation) search(ctx context.Context) (found []due.Entry, err error
 		_, ok := c.dueMs[original]
 		known = known && ok
 	}
-	err = c.withView(ctx, func(v *due.View) error {
+	err = c.withView(ctx, c.client, func(v *due.View) error {
 		if found = nil; !known {
 			return v.Each(0, 0, func(e due.Entry) bool {
 				if c.open[e.Original] {
@@ -152,26 +155,39 @@ func (c *cancellation) search(ctx context.Context) (found []due.Entry, err error
 // produced, and at the end of the log, where a repeated request finds its own marks.
 func (c *cancellation) explain(ctx context.Context) error {
 	const recentOffsets = 100_000
-	return c.read(ctx, func(w *worker) error {
+	return c.read(ctx, c.client, func(w *worker) error {
 		log, end := c.replica.Log(), c.replica.HighWatermark()
 		first := slices.Min(slices.Collect(maps.Keys(c.open)))
 		starts := []int64{first, end - recentOffsets}
 		if dueMs, ok := c.dueMs[first]; ok && dueMs <= c.service.opts.NowMs() {
-			if at, err := log.OffsetForTimestamp(dueMs); err == nil {
+			search := segment.TimeSearch{Log: log, Slot: &w.slot}
+			if at, err := search.OffsetForTimestamp(dueMs); err == nil {
 				starts = slices.Insert(starts, 0, at.Offset)
 			}
 		}
 		for _, offset := range starts {
-			offset = max(offset, first, log.LogStartOffset())
-			for read := 0; read < explainBytes && offset < end && len(c.open) > 0; read += scanBytes {
-				var err error
-				if offset, err = w.reader.Read(log, offset, scanBytes, end, c.noteMarks); err != nil {
-					return ignoreDeleted(err)
-				}
+			if err := c.searchMarks(w, log, max(offset, first, log.LogStartOffset()), end); err != nil {
+				return ignoreDeleted(err)
 			}
 		}
 		return nil
 	})
+}
+
+// searchMarks notes the marks in explainBytes of the log from an offset on.
+func (c *cancellation) searchMarks(w *worker, log *segment.Log, offset, end int64) error {
+	read, workEnd := 0, w.slot.Bytes()+explainBytes
+	err := w.reader.ReadAll(log, offset, end, func(b batch.Batch) error {
+		if read >= explainBytes || w.slot.Bytes() >= workEnd || len(c.open) == 0 {
+			return errLimit
+		}
+		read += len(b)
+		return c.noteMarks(w, b)
+	})
+	if errors.Is(err, errLimit) {
+		return nil
+	}
+	return err
 }
 
 func ignoreDeleted(err error) error {
@@ -181,11 +197,11 @@ func ignoreDeleted(err error) error {
 	return err
 }
 
-func (c *cancellation) noteMarks(b batch.Batch) error {
+func (c *cancellation) noteMarks(w *worker, b batch.Batch) error {
 	if b.ProducerID() != batch.BrokerProducerID {
 		return nil
 	}
-	return batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
+	return w.slot.ForEach(b, func(r *batch.Record) error {
 		m := mark.Read(b, r)
 		if _, waits := m.Waiting(); waits || m.Kind == mark.None || !c.open[m.Original] {
 			return nil

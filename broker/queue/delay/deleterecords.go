@@ -24,7 +24,7 @@ const (
 func (s *Service) RaiseHold(ctx context.Context, replica *replication.Partition, offset int64) error {
 	carrying, cancel := context.WithTimeout(ctx, carryTimeout)
 	defer cancel()
-	return s.serve(replica, func(ctx context.Context, p *partition) error {
+	return s.serve(context.WithoutCancel(ctx), replica, func(ctx context.Context, p *partition) error {
 		if p == nil {
 			return nil
 		}

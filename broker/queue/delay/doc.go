@@ -22,6 +22,12 @@
 // allows that up to the first source of a waiting message, and followers adopt its log start offset. If few messages hold
 // back many records, the leader carries them forward. DeleteRecords is limited in the same way ([Service.RaiseHold]).
 //
+// # Limits
+//
+// A step or a request stops at a limit of decompressed bytes, which it exceeds by at most one batch. A worker that has copied
+// a large message keeps its decompression slot until it has dropped the copy. The memory of the indexes (memory.go) and the
+// rate of recurring messages (repeats.go) are divided among topics, because the log does not name the producer of a message.
+//
 // # Time
 //
 // Messages are due by the cluster's time (package clock). If that is set back, the leader carries the recurring messages

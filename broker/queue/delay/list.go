@@ -7,19 +7,20 @@ import (
 
 	"millrace/broker/client/waiting"
 	"millrace/broker/queue/delay/due"
+	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
 )
 
 // List returns the messages that a query asks for. It waits for the disk.
-func (s *Service) List(replica *replication.Partition, q waiting.ListQuery) (a waiting.ListAnswer, err error) {
-	err = s.serve(replica, func(ctx context.Context, p *partition) error {
+func (s *Service) List(c server.Client, replica *replication.Partition, q waiting.ListQuery) (a waiting.ListAnswer, err error) {
+	err = s.serve(c.Context(), replica, func(ctx context.Context, p *partition) error {
 		if p == nil {
 			return nil
 		}
 		var sources []int64
 		place := map[int64]int{}
-		err := p.withView(ctx, func(v *due.View) error {
+		err := p.withView(ctx, c, func(v *due.View) error {
 			a, sources = waiting.ListAnswer{Waiting: v.Len()}, nil
 			return v.Each(q.DueMs, q.Offset, func(e due.Entry) bool {
 				if len(sources) >= min(q.Limit, waiting.MaxListed) {
@@ -33,7 +34,7 @@ func (s *Service) List(replica *replication.Partition, q waiting.ListQuery) (a w
 		if err != nil {
 			return err
 		}
-		err = p.describe(ctx, sources, func(m *message) { preview(&a.Messages[place[m.source]], m) })
+		err = p.describe(ctx, c, sources, func(m *message) { preview(&a.Messages[place[m.source]], m) })
 		if errors.Is(err, segment.ErrCorrupt) {
 			return nil // such a message is listed without its content
 		}

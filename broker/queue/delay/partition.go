@@ -54,6 +54,7 @@ type partition struct {
 		leads      atomic.Bool
 		start, end atomic.Int64 // of the index
 		waiting    atomic.Int64 // 0 unless the replica leads
+		indexBytes atomic.Int64
 		failing    atomic.Bool  // the replica leads, and its steps fail
 		dueMs      atomic.Int64 // when the next release is or was due; never unless the replica leads
 		stepMs     atomic.Int64 // when the last step began
@@ -113,7 +114,7 @@ func (p *partition) wake() {
 func (p *partition) run() {
 	for p.ctx.Err() == nil {
 		nextMs := never
-		err := p.service.limitsOf(p.replica.Log()).steps.do(p.ctx, func() (err error) {
+		err := p.service.limitsOf(p.replica.Log()).steps.do(p.ctx, userOf(p.replica.Topic), func() (err error) {
 			nextMs, err = p.step()
 			return err
 		})
@@ -160,8 +161,8 @@ func (p *partition) stop() {
 
 // step does a bounded amount of work, and returns when the next step is due. Events may bring that forward.
 func (p *partition) step() (nextMs int64, err error) {
-	w := workers.Get().(*worker)
-	defer workers.Put(w)
+	w := newWorker(p.service.opts.Slots.ForNode(p.ctx))
+	defer w.free()
 	nowMs := p.service.opts.NowMs()
 	p.followTime(nowMs)
 	retries := nowMs >= p.failure.retryMs
@@ -196,7 +197,7 @@ func (p *partition) followRole() {
 	}
 	if p.endTerm(); err == nil {
 		p.failure = failure{}
-		p.term = &term{epoch: epoch, log: log, marksEnd: end, dueMs: never}
+		p.term = &term{epoch: epoch, log: log, marksEnd: end, dueMs: never, roundMessages: maxRoundMessages}
 		p.service.leading.Add(1)
 		p.published.leads.Store(true)
 	}
@@ -238,6 +239,7 @@ func (p *partition) publish() {
 	if p.store != nil {
 		seen.start.Store(p.store.start)
 		seen.end.Store(p.store.index.End)
+		seen.indexBytes.Store(p.store.index.SetBytes())
 		if p.term != nil {
 			// A message that is due when it is produced has not been overdue before.
 			waiting, dueMs = p.store.index.Len(), max(p.term.dueMs, min(seen.dueMs.Load(), p.service.opts.NowMs()))

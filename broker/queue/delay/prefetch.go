@@ -44,11 +44,15 @@ func (p *partition) prefetch(w *worker) (nextMs int64, err error) {
 		*f = prefetch{}
 		return never, nil
 	case len(f.unread) > 0:
+		w.beginLoad(roundBytes)
 		f.unread, _ = w.loadSome(p.store.log, f.unread) // the release reports an error
 	case nowMs >= planMs:
 		maxBytes := min(prefetchBytes/max(int(p.service.leading.Load()), 1), roundBytes)
 		if w.entries, err = dueBy(w.entries[:0], p.store.index, nowMs+prefetchMs, maxBytes); err != nil {
 			return never, err
+		}
+		if n := len(w.entries); n > 0 && int(w.entries[n-1].Size) > maxBytes {
+			w.entries = w.entries[:n-1] // it is read when it is due
 		}
 		f.plan(w, nowMs)
 	default:

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/queue/delay/due"
+	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -30,9 +31,10 @@ type request struct {
 }
 
 // serve calls f with the partition of a replica that leads. The partition is nil if the topic has never had the feature.
-func (s *Service) serve(replica *replication.Partition, f func(context.Context, *partition) error) error {
-	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+func (s *Service) serve(ctx context.Context, replica *replication.Partition, f func(context.Context, *partition) error) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
 	p, t := s.current()[replica], s.opts.Image().TopicByID(replica.TopicID)
 	if err := replica.CheckLeaderEpoch(-1); err != nil {
 		return err
@@ -100,16 +102,19 @@ func (p *partition) serveWrite(w *worker) error {
 }
 
 // withView calls f with a view of the index, on the caller's goroutine. f is called again if its view has expired.
-func (p *partition) withView(ctx context.Context, f func(*due.View) error) error {
+func (p *partition) withView(ctx context.Context, c server.Client, f func(*due.View) error) error {
 	for {
-		var v *due.View
-		err := p.do(ctx, false, func(*worker) (err error) {
-			v, err = p.store.index.View()
-			return err
+		err := p.read(ctx, c, func(*worker) error { // a view can take megabytes
+			var v *due.View
+			err := p.do(ctx, false, func(*worker) (err error) {
+				v, err = p.store.index.View()
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			return f(v)
 		})
-		if err == nil {
-			err = p.read(ctx, func(*worker) error { return f(v) })
-		}
 		if errors.Is(err, due.ErrCorrupt) {
 			cause := err
 			err = p.do(ctx, false, func(*worker) error {
@@ -125,18 +130,18 @@ func (p *partition) withView(ctx context.Context, f func(*due.View) error) error
 }
 
 // read calls f, which reads from the disk for a request.
-func (p *partition) read(ctx context.Context, f func(*worker) error) error {
-	return p.service.limitsOf(p.replica.Log()).requests.do(ctx, func() error {
-		w := workers.Get().(*worker)
-		defer workers.Put(w)
+func (p *partition) read(ctx context.Context, c server.Client, f func(*worker) error) error {
+	return p.service.limitsOf(p.replica.Log()).requests.do(ctx, c.User(), func() error {
+		w := newWorker(p.service.opts.Slots.For(ctx, c))
+		defer w.free()
 		return f(w)
 	})
 }
 
 // describe reads the messages in some sources, and passes each to f. Its content is valid only during the call. A source that
 // has been deleted or holds no message is left out.
-func (p *partition) describe(ctx context.Context, sources []int64, f func(*message)) error {
-	return p.read(ctx, func(w *worker) error {
+func (p *partition) describe(ctx context.Context, c server.Client, sources []int64, f func(*message)) error {
+	return p.read(ctx, c, func(w *worker) error {
 		log := p.replica.Log()
 		var unreadable error
 		for rest := slices.Compact(slices.Sorted(slices.Values(sources))); len(rest) > 0 && ctx.Err() == nil; {
@@ -156,7 +161,7 @@ func (p *partition) describe(ctx context.Context, sources []int64, f func(*messa
 					unreadable = fmt.Errorf("read the delayed message at offset %d: %w", w.messages[i].source, segment.ErrCorrupt)
 				}
 			}
-			if clear(w.messages); ignoreDeleted(err) != nil {
+			if w.unload(); ignoreDeleted(err) != nil {
 				return err
 			}
 			rest = rest[n:]

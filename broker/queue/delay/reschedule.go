@@ -38,7 +38,7 @@ func (p *partition) followTime(nowMs int64) {
 		}
 	}
 	if p.term != nil {
-		p.term.prefetch, p.term.schedules = prefetch{}, scheduleCheck{}
+		p.term.prefetch, p.term.schedules, p.term.postponed = prefetch{}, scheduleCheck{}, postponement{}
 	}
 }
 
@@ -52,6 +52,7 @@ func (p *partition) reschedule(w *worker) error {
 		c.phase = checkDone
 		return nil
 	}
+	defer w.unload()
 	n, _ := p.loadSources(w, c.from, c.to) // a message that cannot be read is reported when it is due
 	if n == 0 {
 		c.phase = checkDone
@@ -67,7 +68,7 @@ func (p *partition) reschedule(w *worker) error {
 	}
 	clear(w.messages[len(stale):])
 	w.messages = stale
-	err := p.copyMessages(w, mark.Carried, func(*message) { p.service.stats.carried.Add(1) })
+	err := p.copyMessages(w, mark.Carried, nil, func(*message) { p.service.stats.carried.Add(1) })
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (p *partition) reschedule(w *worker) error {
 // firstBatchAfter returns an offset below which no batch has a timestamp of ms or later.
 func (w *worker) firstBatchAfter(log *segment.Log, ms int64) (offset int64) {
 	end := log.LogEndOffset()
-	found, err := log.OffsetForTimestamp(ms)
+	found, err := segment.TimeSearch{Log: log, Slot: &w.slot}.OffsetForTimestamp(ms)
 	if err == nil && found.Offset < 0 {
 		return end
 	}

@@ -54,10 +54,11 @@ func (p *partition) serveRetention(w *worker) error {
 
 // carry appends copies of the first messages that wait below an offset.
 func (p *partition) carry(w *worker, below int64) error {
+	defer w.unload()
 	if _, err := p.loadSources(w, 0, below); err != nil {
 		return err
 	}
-	return p.copyMessages(w, mark.Carried, func(*message) { p.service.stats.carried.Add(1) })
+	return p.copyMessages(w, mark.Carried, nil, func(*message) { p.service.stats.carried.Add(1) })
 }
 
 // loadSources sets w.messages to the first n waiting messages whose sources are in [from, to), as many as one round carries.

@@ -7,7 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/decompress"
 	"millrace/broker/meta"
+	"millrace/net/fair"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -27,6 +29,11 @@ type Options struct {
 	Replicas Replicas
 	NowMs    func() int64 // the cluster's time
 	Logger   *slog.Logger
+	Slots    *decompress.Slots
+	// IndexBytes is the memory for the offsets of waiting messages, of which each topic gets a share.
+	IndexBytes int64
+	// ChargeRepeats charges n bytes of a topic's recurring messages to a quota, and returns the wait.
+	ChargeRepeats func(topic string, n int) time.Duration
 }
 
 // Service runs delayed delivery for the replicas of one broker.
@@ -37,6 +44,11 @@ type Service struct {
 	running sync.WaitGroup // the service's goroutine, and the partitions that have not stopped
 	stats   counters
 	leading atomic.Int64 // partitions with a term
+	unsaved atomic.Int64 // entries of all indexes that are only in memory
+
+	fullTopics     atomic.Pointer[map[string]bool] // see Admit
+	repeats        repeatBudget
+	postponedLogMs atomic.Int64 // when a postponed repeat was last logged
 
 	mu         sync.Mutex
 	partitions map[*replication.Partition]*partition // replaced, never modified
@@ -76,6 +88,8 @@ func (s *Service) run() {
 		case <-changed:
 			changed = s.refresh()
 		case <-tick:
+			s.repeats.tick()
+			s.measureIndexes()
 			for _, p := range s.current() {
 				p.tick()
 			}
@@ -131,11 +145,11 @@ func (s *Service) current() map[*replication.Partition]*partition {
 	return s.partitions
 }
 
-// How many steps, saves and requests run at a time in one log dir.
+// How many steps, saves and requests run at a time in one log dir, and how many of them for one topic or user.
 const (
-	stepsPerDir    = 4
-	savesPerDir    = 2
-	requestsPerDir = 16
+	stepsPerDir, stepsPerTopic      = 4, 3
+	savesPerDir                     = 2
+	requestsPerDir, requestsPerUser = 8, 2
 )
 
 // dirLimits are the semaphores of one log dir.
@@ -146,21 +160,23 @@ func (s *Service) limitsOf(l *segment.Log) *dirLimits {
 	defer s.mu.Unlock()
 	d := s.dirs[l.Dir()]
 	if d == nil {
-		d = &dirLimits{make(semaphore, stepsPerDir), make(semaphore, savesPerDir), make(semaphore, requestsPerDir)}
+		d = &dirLimits{
+			steps:    semaphore{fair.NewSemaphore(stepsPerDir, stepsPerTopic)},
+			saves:    semaphore{fair.NewSemaphore(savesPerDir, savesPerDir)},
+			requests: semaphore{fair.NewSemaphore(requestsPerDir, requestsPerUser)},
+		}
 		s.dirs[l.Dir()] = d
 	}
 	return d
 }
 
-type semaphore chan struct{}
+type semaphore struct{ *fair.Semaphore }
 
-// do calls f while it holds the semaphore.
-func (s semaphore) do(ctx context.Context, f func() error) error {
-	select {
-	case s <- struct{}{}:
-		defer func() { <-s }()
-		return f()
-	case <-ctx.Done():
-		return ctx.Err()
+// do calls f while u holds the semaphore.
+func (s semaphore) do(ctx context.Context, u fair.User, f func() error) error {
+	if err := s.Acquire(ctx, u, 1); err != nil {
+		return err
 	}
+	defer s.Release(u, 1)
+	return f()
 }

@@ -2,10 +2,13 @@ package delay
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
+	"millrace/broker/decompress"
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
 	"millrace/segment"
@@ -19,13 +22,19 @@ type message struct {
 	content    batch.Record
 	codec      batch.Codec
 	storedMs   int64
+	repeats    bool // its source is the copy of the previous occurrence
 	loaded     bool
 	unreadable bool // its source is corrupt
 }
 
 // worker is the memory that a step or a request reuses.
 type worker struct {
-	reader   segment.BatchReader
+	slot   decompress.Slot
+	reader segment.BatchReader
+	// A load ends when it has copied room bytes, or when the slot has opened workEnd bytes.
+	room    int
+	workEnd int64
+
 	builder  *batch.Builder
 	built    []byte
 	headers  []byte
@@ -33,6 +42,8 @@ type worker struct {
 	messages []message
 	missing  []*message
 	found    []foundRecord
+
+	oversized bool // a message has made the buffers too large to keep
 }
 
 type foundRecord struct {
@@ -40,15 +51,52 @@ type foundRecord struct {
 	record  batch.Record
 }
 
-var workers = sync.Pool{New: func() any {
-	w := &worker{builder: batch.NewBuilder()}
-	w.builder.ProducerID = batch.BrokerProducerID
+var workers = sync.Pool{New: func() any { return &worker{builder: newBuilder()} }}
+
+func newWorker(slot decompress.Slot) *worker {
+	w := workers.Get().(*worker)
+	w.slot, w.reader.Slot = slot, &w.slot
 	return w
-}}
+}
+
+func (w *worker) free() {
+	w.unload()
+	w.slot = decompress.Slot{}
+	workers.Put(w)
+}
+
+// unload drops the messages and their copies, and releases the slot that large ones have kept.
+func (w *worker) unload() {
+	clear(w.messages)
+	w.messages = w.messages[:0]
+	if w.builder.Reset(); w.oversized {
+		w.builder, w.built, w.headers, w.oversized = newBuilder(), nil, nil, false
+	}
+	w.slot.Release()
+}
+
+func newBuilder() *batch.Builder {
+	b := batch.NewBuilder()
+	b.ProducerID = batch.BrokerProducerID
+	return b
+}
+
+// maxLoadWork is how many bytes one load decompresses before it stops. It may exceed that by one batch.
+const maxLoadWork = 128 << 20
+
+// errLimit ends a read that has done enough for one step.
+var errLimit = errors.New("the read has reached a limit")
+
+// beginLoad sets the limits for the following calls of loadSome.
+func (w *worker) beginLoad(maxBytes int) { w.room, w.workEnd = maxBytes, w.slot.Bytes()+maxLoadWork }
+
+func (w *worker) exhausted() bool { return w.room <= 0 || w.slot.Bytes() >= w.workEnd }
 
 // loadAll loads the messages that are not loaded, and reads each batch once. It goes on after an error, so that an
-// unreadable batch does not hold back the others, and returns the first one.
-func (w *worker) loadAll(log *segment.Log, messages []message) (first error) {
+// unreadable batch does not hold back the others, and returns the first one. The caller has bounded the messages' size,
+// but their batches may be far larger. So loadAll may stop early, and has then tried only n of the messages.
+func (w *worker) loadAll(log *segment.Log, messages []message) (n int, first error) {
+	w.beginLoad(math.MaxInt)
 	w.missing = w.missing[:0]
 	for i := range messages {
 		if !messages[i].loaded {
@@ -57,35 +105,36 @@ func (w *worker) loadAll(log *segment.Log, messages []message) (first error) {
 		}
 	}
 	sortBySource(w.missing)
-	for rest := w.missing; len(rest) > 0; {
+	rest := w.missing
+	for len(rest) > 0 && !w.exhausted() {
 		var err error
 		rest, err = w.loadSome(log, rest)
 		first = cmp.Or(first, err)
 	}
 	clear(w.missing)
-	return first
+	return len(messages) - len(rest), first
 }
 
-// loadUpTo loads the first n of some messages, which are sorted by source. It stops when their size reaches maxBytes.
+// loadUpTo loads the first n of some messages, which are sorted by source. It stops after the batch with which their
+// size reaches maxBytes, or the work reaches maxLoadWork.
 func (w *worker) loadUpTo(log *segment.Log, messages []message, maxBytes int) (n int, err error) {
 	wanted := make([]*message, len(messages))
 	for i := range messages {
 		wanted[i] = &messages[i]
 	}
-	for len(wanted) > 0 && maxBytes > 0 && err == nil {
-		for wanted, err = w.loadSome(log, wanted); n < len(messages)-len(wanted); n++ {
-			maxBytes -= sizeOf(&messages[n].content)
-		}
+	for w.beginLoad(maxBytes); len(wanted) > 0 && !w.exhausted() && err == nil; {
+		wanted, err = w.loadSome(log, wanted)
 	}
-	return n, err
+	return len(messages) - len(wanted), err
 }
 
 func sortBySource(messages []*message) {
 	slices.SortFunc(messages, func(a, b *message) int { return cmp.Compare(a.source, b.source) })
 }
 
-// loadSome loads the first of some messages, which are sorted by source, and those that the same read brings. It returns
-// the others. A message whose source holds none, or cannot be read, stays unloaded. A corrupt source is no error.
+// loadSome loads the first of some messages, which are sorted by source, and those that the same read brings within
+// the limits of beginLoad. It returns the others.
+// A message whose source holds none, or cannot be read, stays unloaded. A corrupt source is no error.
 func (w *worker) loadSome(log *segment.Log, wanted []*message) (rest []*message, err error) {
 	rest = wanted
 	_, err = w.reader.Read(log, wanted[0].source, readSize(wanted), log.LogEndOffset(), func(b batch.Batch) error {
@@ -97,8 +146,15 @@ func (w *worker) loadSome(log *segment.Log, wanted []*message) (rest []*message,
 		if rest = rest[n:]; n == 0 {
 			return nil
 		}
-		return w.extract(b, inBatch)
+		err := w.slot.Open(b, func(it *batch.RecordIter) error { return w.extract(b, it, inBatch) })
+		if err == nil && w.exhausted() {
+			return errLimit
+		}
+		return err
 	})
+	if errors.Is(err, errLimit) {
+		return rest, nil
+	}
 	if len(rest) == len(wanted) {
 		wanted[0].unreadable, rest = isUnreadable(err), rest[1:]
 	}
@@ -125,13 +181,8 @@ func readSize(wanted []*message) int {
 	return n * bytesPerBatch
 }
 
-// extract copies the wanted messages out of their batch, with one allocation.
-func (w *worker) extract(b batch.Batch, wanted []*message) error {
-	it, err := batch.Records(b, batch.MaxDecompressedBytes)
-	if err != nil {
-		return err
-	}
-	defer it.Close()
+// extract copies the wanted messages out of their batch, with one allocation. A large copy keeps the slot until unload.
+func (w *worker) extract(b batch.Batch, it *batch.RecordIter, wanted []*message) error {
 	size := 0
 	for w.found = w.found[:0]; len(wanted) > 0 && it.Next(); {
 		r := it.Record()
@@ -142,6 +193,10 @@ func (w *worker) extract(b batch.Batch, wanted []*message) error {
 			}
 		}
 	}
+	if w.room -= size; size > decompress.SmallBytes {
+		w.slot.Keep()
+	}
+	w.oversized = w.oversized || size > 4*maxBatchBytes
 	memory := make([]byte, 0, size)
 	keep := func(field []byte) []byte {
 		if field == nil {
@@ -156,8 +211,10 @@ func (w *worker) extract(b batch.Batch, wanted []*message) error {
 			m.Message = mark.Message{}
 			continue
 		}
-		w.headers, m.content.HeaderCount = mark.AppendContent(w.headers[:0], r)
-		m.Cron, m.content.Key, m.content.Value, m.content.RawHeaders = keep(m.Cron), keep(r.Key), keep(r.Value), keep(w.headers)
+		m.Cron, m.content.Key, m.content.Value = keep(m.Cron), keep(r.Key), keep(r.Value)
+		start := len(memory)
+		memory, m.content.HeaderCount = mark.AppendContent(memory, r)
+		m.content.RawHeaders, m.repeats = memory[start:], len(m.Cron) > 0 && mark.Read(b, r).Kind == mark.Released
 		m.codec, m.storedMs = b.Codec(), b.MaxTimestamp()
 	}
 	clear(w.found)

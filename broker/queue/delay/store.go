@@ -15,6 +15,11 @@ import (
 const (
 	// scanBytes is how much of the log one step applies. A release waits for that.
 	scanBytes = 1 << 20
+	// A step also ends when it has decompressed scanWork bytes, or within a batch after scanRecords. Evaluating a cron
+	// expression counts as cronRecords.
+	scanWork    = 16 << 20
+	scanRecords = 1 << 16
+	cronRecords = 8
 	// An index is saved when it has saveEntries in memory, or saveIntervalMs after its first change.
 	saveEntries    = 1 << 16
 	saveIntervalMs = 30_000
@@ -32,6 +37,7 @@ type store struct {
 	start   int64 // the index has no source below this offset
 	corrupt error // what a request has found wrong with the index
 	unread  unreadState
+	counted int64 // the index's part of Service.unsaved
 
 	saveMs     int64   // when the next save is due
 	saving     *saving // nil unless one is in progress
@@ -69,6 +75,8 @@ func (s *store) close() {
 		s.saving = nil
 	}
 	s.index.Close()
+	s.service.unsaved.Add(-s.counted)
+	s.counted = 0
 }
 
 // reset empties the index, so that it is rebuilt.
@@ -111,8 +119,8 @@ func (s *store) update(w *worker, highWatermark int64, leads bool) (nextMs int64
 	if err := s.endSave(); err != nil {
 		return never, err
 	}
-	if s.saving != nil && s.index.Unsaved() >= maxUnsavedEntries {
-		return never, nil
+	if s.mustSave() || s.saving != nil && s.index.Unsaved() >= maxUnsavedEntries {
+		return s.awaitSave(), nil
 	}
 	nextMs = s.reread(w)
 	x, nowMs := s.index, s.service.opts.NowMs()
@@ -126,7 +134,8 @@ func (s *store) update(w *worker, highWatermark int64, leads bool) (nextMs int64
 			nextMs = atOnce
 		}
 	}
-	if s.saving == nil && (nowMs >= s.saveMs || x.Unsaved() >= saveEntries && !s.saveFailed) {
+	large := s.mustSave() || x.Unsaved() >= saveEntries
+	if s.saving == nil && (nowMs >= s.saveMs || large && !s.saveFailed) {
 		s.beginSave()
 	}
 	if s.saving == nil {
@@ -135,16 +144,38 @@ func (s *store) update(w *worker, highWatermark int64, leads bool) (nextMs int64
 	return nextMs, nil
 }
 
+// awaitSave starts a save unless one is in progress or has just failed, and returns when to check again.
+func (s *store) awaitSave() (nextMs int64) {
+	if s.saving == nil && (!s.saveFailed || s.service.opts.NowMs() >= s.saveMs) {
+		s.beginSave()
+	}
+	if s.saving != nil {
+		return never
+	}
+	return s.saveMs
+}
+
 // scan applies the next batches, or skips a corrupt range.
 func (s *store) scan(w *worker, highWatermark int64, leads bool) error {
 	x, from := s.index, s.index.End
+	records, workEnd := scanRecords, w.slot.Bytes()+scanWork
 	_, err := w.reader.Read(s.log, from, scanBytes, highWatermark, func(b batch.Batch) error {
-		if err := apply(x, b); err != nil { // every replica has the same bytes
+		if w.slot.Bytes() >= workEnd {
+			return errLimit
+		}
+		switch err := w.apply(x, b, &records); {
+		case err == nil:
+		case errors.Is(err, errLimit), s.ctx.Err() != nil:
+			return err
+		default: // every replica has the same bytes
 			s.logger.Error("skipping a batch whose records cannot be decoded", "offset", b.BaseOffset(), "err", err)
 			x.Position = due.Position{End: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
 		}
 		return nil
 	})
+	if errors.Is(err, errLimit) {
+		return nil
+	}
 	if !isUnreadable(err) {
 		return err
 	}
@@ -158,14 +189,19 @@ func (s *store) scan(w *worker, highWatermark int64, leads bool) error {
 	return cmp.Or(skipErr, err)
 }
 
-// apply applies the records of a committed batch from x.End on.
-func apply(x *due.Index, b batch.Batch) error {
+// apply applies the records of a committed batch from x.End on. It subtracts them from *records, and fails with errLimit
+// if that is used up.
+func (w *worker) apply(x *due.Index, b batch.Batch, records *int) error {
 	if m, ok := b.Marker(); ok {
 		x.EndTransaction(m.ProducerID, m.Commit)
 	} else if b.IsDelayed() || b.ProducerID() == batch.BrokerProducerID {
-		err := batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
-			if offset := b.BaseOffset() + int64(r.OffsetDelta); offset >= x.End {
-				applyRecord(x, b, r, offset)
+		err := w.slot.ForEach(b, func(r *batch.Record) error {
+			switch offset := b.BaseOffset() + int64(r.OffsetDelta); {
+			case offset < x.End:
+			case *records <= 0:
+				return errLimit
+			default:
+				*records -= applyRecord(x, b, r, offset)
 				x.Position = due.Position{End: offset + 1, LeaderEpoch: b.LeaderEpoch()}
 			}
 			return nil
@@ -178,7 +214,8 @@ func apply(x *due.Index, b batch.Batch) error {
 	return nil
 }
 
-func applyRecord(x *due.Index, b batch.Batch, r *batch.Record, offset int64) {
+// applyRecord returns the work that it has done, in records.
+func applyRecord(x *due.Index, b batch.Batch, r *batch.Record, offset int64) int {
 	var m mark.Message
 	var waits bool
 	if read := mark.Read(b, r); read.Kind != mark.None {
@@ -194,6 +231,10 @@ func applyRecord(x *due.Index, b batch.Batch, r *batch.Record, offset int64) {
 	default:
 		x.Add(e)
 	}
+	if len(m.Cron) > 0 {
+		return cronRecords
+	}
+	return 1
 }
 
 func sizeOf(r *batch.Record) int { return len(r.Key) + len(r.Value) + len(r.RawHeaders) }
@@ -204,7 +245,7 @@ func (s *store) beginSave() {
 	s.saving, s.saveMs = job, never
 	go func() {
 		defer cancel()
-		job.done <- s.service.limitsOf(s.log).saves.do(ctx, func() error {
+		job.done <- s.service.limitsOf(s.log).saves.do(ctx, userOf(s.replica.Topic), func() error {
 			if !s.log.Dir().CanSpare(job.MaxBytes()) {
 				return segment.ErrNoSpace
 			}

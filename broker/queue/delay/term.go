@@ -18,6 +18,9 @@ type term struct {
 	prefetch prefetch
 	hold     holdRequest
 
+	roundMessages int // the most messages in the next round of releases
+	postponed     postponement
+
 	schedules scheduleCheck
 }
 
@@ -46,7 +49,7 @@ func (p *partition) lead(w *worker) (nextMs int64, err error) {
 		}
 	}
 	if nextMs, err = p.prefetch(w); x.End >= t.marksEnd { // otherwise the high watermark brings the next step
-		nextMs = min(nextMs, max(t.dueMs, 1))
+		nextMs = min(nextMs, max(t.dueMs, t.postponed.untilMs, 1))
 		if t.schedules.phase != checkDone {
 			nextMs = atOnce
 		}

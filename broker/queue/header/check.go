@@ -25,6 +25,7 @@ type Checker struct {
 
 	delayed   bool
 	validCron string // the latest expression that passed, because a batch tends to repeat one
+	parsed    int    // expressions
 }
 
 // NewChecker returns a Checker for a batch that arrives at the given time.
@@ -77,7 +78,13 @@ func (c *Checker) Check(r batch.Record) error {
 	return nil
 }
 
+// maxExpressions bounds the time that checking a batch takes. A compressed batch can hold a million expressions.
+const maxExpressions = 10_000
+
 func (c *Checker) checkCron(text []byte) error {
+	if c.parsed++; c.parsed > maxExpressions {
+		return fmt.Errorf("header %s may change at most %d times in one batch", Cron, maxExpressions)
+	}
 	schedule, err := ParseCron(text)
 	if err != nil {
 		return fmt.Errorf("header %s is not a valid cron expression: %.200q", Cron, err.Error())

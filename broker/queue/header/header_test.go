@@ -152,3 +152,17 @@ func FuzzCron(f *testing.F) {
 		}
 	})
 }
+
+func TestABatchHasOnlySoManyCronExpressions(t *testing.T) {
+	_, hourly := recordWith(t, Cron, "@hourly")
+	_, daily := recordWith(t, Cron, "@daily")
+	c := NewChecker(allFeatures, nowMs)
+	for i := range 10_000 {
+		if err := c.Check([]batch.Record{hourly, daily}[i%2]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := c.Check(hourly); err == nil || !strings.Contains(err.Error(), "at most 10000 times") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,11 +1,13 @@
 package keyindex
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"math"
 	"slices"
 
+	"millrace/broker/decompress"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -17,7 +19,7 @@ const (
 
 	// One step of a build ends at either of these limits. maxEntries also ends merging, and so bounds the memory.
 	maxEntries   = 1 << 20
-	maxStepBytes = 64 << 20
+	maxStepBytes = 64 << 20 // after decompression
 
 	// maxBatchRecords keeps a file below twice maxEntries: a record has at most three entries.
 	maxBatchRecords = maxEntries / 3
@@ -36,6 +38,7 @@ type summary struct {
 type builder struct {
 	Index
 	files []summary // ascending
+	slots *decompress.Slots
 }
 
 // load reads the heads of the files, and removes those that are invalid.
@@ -111,17 +114,19 @@ type draft struct {
 func (b *builder) read(gap span) (*draft, error) {
 	d, bytes := &draft{span: span{gap.base, min(gap.next, gap.base+math.MaxUint32)}}, 0
 	reached := d.base
-	err := b.Log.ReadBatches(d.base, d.next, func(in batch.Batch) (err error) {
+	slot := b.slots.ForNode(context.Background())
+	reader := segment.BatchReader{Slot: &slot}
+	err := reader.ReadAll(b.Log, d.base, d.next, func(in batch.Batch) (err error) {
 		reached = in.NextOffset()
 		switch bytes += len(in); {
 		case in.IsControl():
 		case in.Count() > maxBatchRecords:
 			d.incomplete = true
 		default:
-			d.entries, err = b.appendEntries(d.entries, d.base, in)
+			d.entries, err = b.appendEntries(d.entries, d.base, in, &slot)
 			d.incomplete = d.incomplete || err != nil
 		}
-		if len(d.entries) >= maxEntries || bytes >= maxStepBytes || d.incomplete {
+		if len(d.entries) >= maxEntries || max(bytes, int(slot.Bytes())) >= maxStepBytes || d.incomplete {
 			d.next = in.NextOffset()
 			return errStepEnded
 		}

@@ -3,6 +3,7 @@ package keyindex
 import (
 	"hash/crc32"
 
+	"millrace/broker/decompress"
 	"millrace/broker/queue/mark"
 	"millrace/segment/batch"
 )
@@ -22,10 +23,10 @@ func OfMarks(original int64) Hash { return Hash(original ^ original>>32) }
 func (h Hash) entry(distance int64) uint64 { return uint64(h)<<32 | uint64(distance) }
 
 // appendEntries appends the entries of a batch for a file that starts at base. It does not allocate for each record.
-func (x Index) appendEntries(dst []uint64, base int64, b batch.Batch) ([]uint64, error) {
+func (x Index) appendEntries(dst []uint64, base int64, b batch.Batch, slot *decompress.Slot) ([]uint64, error) {
 	distance := b.LastOffset() - base
 	names, values := []string{x.Header}, [][]byte{nil}
-	err := batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
+	err := slot.ForEach(b, func(r *batch.Record) error {
 		if r.Key != nil {
 			dst = append(dst, OfKey(r.Key).entry(distance))
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/replication"
 	"millrace/segment"
@@ -24,6 +25,7 @@ type Options struct {
 	Image func() *meta.Image
 	// Partition returns this broker's replica of a partition, or nil.
 	Partition func(topic string, index int32) *replication.Partition
+	Slots     *decompress.Slots
 	Logger    *slog.Logger
 }
 
@@ -166,7 +168,7 @@ func (s *Service) refresh() {
 			x, _ := Of(t, p)
 			r := s.replicas[p]
 			if r == nil || r.Index != x {
-				r = &replica{builder: builder{Index: x}}
+				r = &replica{builder: builder{Index: x, slots: s.opts.Slots}}
 			} else if file, ok := invalid[x]; ok && !x.Log.Dir().Stalled() {
 				s.opts.Logger.Warn("rebuilding an invalid look-up file", "partition", p.String(), "file", file.fileName())
 				s.stats.invalid.Add(1)

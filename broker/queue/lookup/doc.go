@@ -12,5 +12,5 @@
 //
 // # Goroutines
 //
-// A request runs on its connection's goroutine. At most maxSearches read and decompress at a time.
+// A request runs on its connection's goroutine. At most maxSearches read at a time, and maxUserSearches of one user.
 package lookup

@@ -10,18 +10,19 @@ import (
 
 	"millrace/broker/client/trace"
 	"millrace/broker/queue/keyindex"
+	"millrace/net/server"
 	"millrace/segment/batch"
 )
 
 // Find answers a FindQuery. It leaves out the hidden marks of delayed delivery.
-func (s *Service) Find(ctx context.Context, topic string, q trace.FindQuery) (trace.FindAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+func (s *Service) Find(c server.Client, topic string, q trace.FindQuery) (trace.FindAnswer, error) {
+	ctx, cancel := context.WithTimeout(c.Context(), requestTimeout)
 	defer cancel()
 	s.stats.finds.Add(1)
 	if q.Limit < 1 || q.Limit > trace.MaxRecords || len(q.Headers) > trace.MaxHeaders {
 		return trace.FindAnswer{}, fmt.Errorf("ask for 1 to %d records with at most %d headers: %w", trace.MaxRecords, trace.MaxHeaders, kerr.InvalidRequest)
 	}
-	src, err := s.open(topic, q.Partition)
+	src, err := s.open(c, topic, q.Partition)
 	if err != nil {
 		return trace.FindAnswer{}, err
 	}

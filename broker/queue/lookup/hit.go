@@ -20,20 +20,26 @@ type hit struct {
 
 var states = [...]trace.State{visible.Visible: trace.Visible, visible.Mark: trace.Mark, visible.Waiting: trace.Delayed, visible.Expired: trace.Expired}
 
-// describe returns the hit for a record. shown is false if the caller must not learn of the record.
-func (s *source) describe(b batch.Batch, r *batch.Record) (h hit, shown bool, err error) {
-	verdict, _ := s.rules.Record(b, r, s.nowMs)
-	if s.view && verdict != visible.Visible {
-		return h, false, nil
+// shows reports whether the caller may learn of a record.
+func (s *source) shows(b batch.Batch, r *batch.Record) bool {
+	if !s.view {
+		return true
 	}
+	verdict, _ := s.rules.Record(b, r, s.nowMs)
+	return verdict == visible.Visible
+}
+
+// describe returns the hit for a record.
+func (s *source) describe(b batch.Batch, r *batch.Record) (h hit, err error) {
+	verdict, _ := s.rules.Record(b, r, s.nowMs)
 	h.Record = preview(r)
 	h.Partition, h.Offset, h.TimestampMs, h.State = s.Index, b.BaseOffset()+int64(r.OffsetDelta), visible.TimestampOf(b, r), states[verdict]
 	switch aborted, err := s.isAborted(b); {
 	case err != nil:
-		return h, false, err
+		return h, err
 	case aborted:
 		h.State = trace.Aborted
-		return h, true, nil
+		return h, nil
 	case b.IsTransactional() && h.Offset >= s.stable:
 		h.State = trace.Uncommitted
 	}
@@ -51,7 +57,7 @@ func (s *source) describe(b batch.Batch, r *batch.Record) (h hit, shown bool, er
 		}
 		h.delay = waiting
 	}
-	return h, true, nil
+	return h, nil
 }
 
 // preview copies the content of a record, within trace.PreviewBytes. Of too many headers it keeps the last, because those

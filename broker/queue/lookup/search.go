@@ -33,7 +33,7 @@ type search struct {
 	hash        keyindex.Hash
 
 	found        []hit // by descending offset
-	scannedBytes int64
+	scannedBytes int64 // after decompression
 }
 
 // next returns where the search would continue.
@@ -105,14 +105,16 @@ func (s *search) scan(from int64, inTime func() error) error {
 func (s *search) read(from, upTo int64, proceed func() error) error {
 	var hits []hit // the newest so far, ascending
 	room, lowest := s.limit-len(s.found), from
-	err := s.Log().ReadBatches(from, upTo, func(b batch.Batch) error {
-		s.scannedBytes += int64(len(b))
+	reader := segment.BatchReader{Slot: &s.slot}
+	err := reader.ReadAll(s.Log(), from, upTo, func(b batch.Batch) error {
+		before := s.slot.Bytes()
 		lowest = min(lowest, b.BaseOffset())
-		err := s.examine(b, func(h hit) {
+		err := s.examine(b, room, func(h hit) {
 			if hits = append(hits, h); len(hits) > room {
 				hits = hits[1:]
 			}
 		})
+		s.scannedBytes += max(int64(len(b)), s.slot.Bytes()-before)
 		if err != nil {
 			return err
 		}
@@ -133,20 +135,31 @@ func (s *search) read(from, upTo int64, proceed func() error) error {
 	return nil
 }
 
-func (s *search) examine(b batch.Batch, add func(hit)) error {
+// examine adds the last n hits of a batch. It describes no others, because a batch can have millions.
+func (s *search) examine(b batch.Batch, n int, add func(hit)) error {
 	if b.IsControl() || s.onlyMarks && b.ProducerID() != batch.BrokerProducerID {
 		return nil
 	}
-	return batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
-		offset := b.BaseOffset() + int64(r.OffsetDelta)
-		if offset < s.low || offset >= s.cursor || !s.matches(b, r) {
-			return nil
+	return s.slot.Open(b, func(it *batch.RecordIter) error {
+		var last []batch.Record
+		for it.Next() {
+			r := it.Record()
+			offset := b.BaseOffset() + int64(r.OffsetDelta)
+			if offset < s.low || offset >= s.cursor || !s.matches(b, r) || !s.shows(b, r) {
+				continue
+			}
+			if last = append(last, *r); len(last) > n {
+				last = last[1:]
+			}
 		}
-		h, shown, err := s.describe(b, r)
-		if shown {
+		for i := range last {
+			h, err := s.describe(b, &last[i])
+			if err != nil {
+				return err
+			}
 			add(h)
 		}
-		return err
+		return it.Err()
 	})
 }
 

@@ -1,17 +1,20 @@
 package lookup
 
 import (
-	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/client/trace"
+	"millrace/broker/queue/header"
 	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/mark"
 	"millrace/broker/queue/selector"
+	"millrace/broker/queue/visible"
+	"millrace/net/server"
 	"millrace/segment/batch"
 )
 
@@ -19,20 +22,22 @@ import (
 type MayDescribe func(of kmsg.ACLResourceType, name string) bool
 
 // Trace answers a RecordQuery.
-func (s *Service) Trace(ctx context.Context, topic string, q trace.RecordQuery, may MayDescribe) (a trace.RecordAnswer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+func (s *Service) Trace(c server.Client, topic string, q trace.RecordQuery, may MayDescribe) (a trace.RecordAnswer, err error) {
+	ctx, cancel := context.WithTimeout(c.Context(), requestTimeout)
 	defer cancel()
 	s.stats.traces.Add(1)
 	if len(q.ShareGroups) > trace.MaxGroups {
 		return a, fmt.Errorf("ask for at most %d groups: %w", trace.MaxGroups, kerr.InvalidRequest)
 	}
-	src, err := s.open(topic, q.Partition)
+	src, err := s.open(c, topic, q.Partition)
 	if err != nil {
 		return a, err
 	}
-	var content batch.Record // without the value, which share groups do not look at
-	one := &search{source: src, low: q.Offset, cursor: min(q.Offset, src.end) + 1, limit: 1, matches: func(_ batch.Batch, r *batch.Record) bool {
-		content = batch.Record{Key: bytes.Clone(r.Key), HeaderCount: r.HeaderCount, RawHeaders: bytes.Clone(r.RawHeaders)}
+	var content sharing
+	// No share group reads a view, and those of its source are not the caller's concern.
+	groups := slices.DeleteFunc(slices.Clone(q.ShareGroups), func(g string) bool { return src.view || !may(kmsg.ACLResourceTypeGroup, g) })
+	one := &search{source: src, low: q.Offset, cursor: min(q.Offset, src.end) + 1, limit: 1, matches: func(b batch.Batch, r *batch.Record) bool {
+		content = s.sharingOf(b, r, groups)
 		return true
 	}}
 	if err := s.run(ctx, one); err != nil {
@@ -47,12 +52,11 @@ func (s *Service) Trace(ctx context.Context, topic string, q trace.RecordQuery, 
 	if a.Delay, a.Next, err = s.delayOf(ctx, src, q, h); err != nil {
 		return a, err
 	}
-	for _, group := range q.ShareGroups {
-		// No share group reads a view, and those of its source are not the caller's concern.
-		if src.view || !may(kmsg.ACLResourceTypeGroup, group) {
-			return trace.RecordAnswer{}, kerr.GroupAuthorizationFailed
-		}
-		a.Groups = append(a.Groups, s.shareState(ctx, src, group, q.Offset, h, &content, may))
+	if len(groups) < len(q.ShareGroups) {
+		return trace.RecordAnswer{}, kerr.GroupAuthorizationFailed
+	}
+	for _, group := range groups {
+		a.Groups = append(a.Groups, s.shareState(ctx, src, group, q.Offset, content, may))
 	}
 	return a, nil
 }
@@ -86,17 +90,34 @@ func (s *Service) delayOf(ctx context.Context, src *source, q trace.RecordQuery,
 	return d, marks.next(), nil
 }
 
-func (s *Service) shareState(ctx context.Context, src *source, group string, offset int64, h *hit, r *batch.Record, may MayDescribe) trace.GroupState {
-	g, err := s.opts.ShareState(ctx, group, src.Partition, offset, r)
+// sharing is what share groups need to know of a record. It is kept instead of the key and headers, which can be very large.
+type sharing struct {
+	priority int8
+	filtered map[string]bool // by group: its filter does not match
+}
+
+func (s *Service) sharingOf(b batch.Batch, r *batch.Record, groups []string) sharing {
+	out := sharing{priority: header.Read(r).Priority, filtered: map[string]bool{}}
+	for _, group := range groups {
+		text := s.opts.Image().GroupConfig(group).Share.Filter
+		if _, done := out.filtered[group]; done || text == "" {
+			continue
+		}
+		filter, _ := selector.Parse(text) // nil after an error
+		outcome, _ := filter.Evaluate(r, visible.TimestampOf(b, r), 1)
+		out.filtered[group] = outcome == selector.NoMatch
+	}
+	return out
+}
+
+func (s *Service) shareState(ctx context.Context, src *source, group string, offset int64, r sharing, may MayDescribe) trace.GroupState {
+	g, err := s.opts.ShareState(ctx, group, src.Partition, offset, r.priority)
 	if err != nil {
 		return trace.GroupState{Group: group, State: trace.Unknown, Note: err.Error()}
 	}
 	cfg := &s.opts.Image().GroupConfig(group).Share
-	if h != nil && cfg.Filter != "" && (g.State == trace.Undelivered || g.State == trace.Finished) {
-		filter, _ := selector.Parse(cfg.Filter) // nil after an error
-		if outcome, _ := filter.Evaluate(r, h.TimestampMs, 1); outcome == selector.NoMatch {
-			g.State = trace.Filtered
-		}
+	if r.filtered[group] && (g.State == trace.Undelivered || g.State == trace.Finished) {
+		g.State = trace.Filtered
 	}
 	switch {
 	case cfg.DeadLetterTopic == "":

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"millrace/broker/decompress"
 	"millrace/replication"
 	"millrace/segment"
 	"millrace/segment/batch"
@@ -19,18 +20,12 @@ const (
 	rewriteLevel = 1
 )
 
-// Reader reads the visible records of partitions. It is safe for concurrent use.
+// Reader reads the visible records of partitions. The zero Reader is ready, and is safe for concurrent use.
 type Reader struct {
-	decompressionSlots chan struct{}
-	hidden             hiddenRanges
+	hidden hiddenRanges
 
 	scannedBytes, rewrittenBatches atomic.Int64
 	records                        [Expired + 1]atomic.Int64 // by verdict
-}
-
-// NewReader returns a Reader that holds a slot of the semaphore while it works on a compressed batch.
-func NewReader(decompressionSlots chan struct{}) *Reader {
-	return &Reader{decompressionSlots: decompressionSlots}
 }
 
 // Source is a partition as one kind of consumer sees it.
@@ -49,7 +44,9 @@ type Query struct {
 	MinOne      bool // the first visible batch may exceed MaxBytes
 	// The read ends with the batch that reaches one of these limits, so it always examines one.
 	MaxScanBytes int // examined, counted after decompression
-	MaxCopyBytes int // of the result that is not in the log's own memory or files
+	// Room returns how many bytes of the result may be copies, which are not in the log's own memory or files.
+	Room func() int
+	Slot *decompress.Slot
 	// Hold returns the reference for a copy of n bytes.
 	Hold func(n int) interface{ Release() }
 }
@@ -69,7 +66,7 @@ func (r *Reader) Read(dst []segment.Range, q Query) ([]segment.Range, Result, er
 	s := scans.Get().(*scan)
 	defer s.free()
 	s.Query, s.reader, s.key = q, r, keyOf(q.Source)
-	s.next, s.hiddenFrom = q.Offset, q.Offset
+	s.next, s.hiddenFrom, s.maxCopyBytes = q.Offset, q.Offset, q.Room()
 	var err error
 	for size := minChunkBytes; err == nil; size = min(2*size, maxChunkBytes) {
 		if s.next = r.hidden.skip(s.key, s.next); s.next >= q.End {
@@ -102,6 +99,7 @@ type scan struct {
 	next       int64 // the first offset that has not been examined
 	hiddenFrom int64 // no record from here up to next is visible
 
+	maxCopyBytes                           int
 	resultBytes, copiedBytes, scannedBytes int
 	records                                [Expired + 1]int64 // by verdict
 	rewrittenBatches                       int64
@@ -132,17 +130,34 @@ func (s *scan) readChunk(dst []segment.Range, size int) (_ []segment.Range, err 
 		s.ranges, err = s.Partition.Read(s.ranges[:0], s.next, size, s.Isolation, true, true)
 	}
 	s.unchanged, s.changed, s.out = 0, false, s.out[:0]
-	if start := s.next; err == nil {
-		s.in, err = segment.EachBatch(s.in, s.ranges, start, func(b batch.Batch) error { return s.add(b, aborted) })
-		if err == nil && s.next == start {
-			err = errStop
-		}
+	defer s.Slot.Release()
+	if err == nil {
+		err = s.addAll(aborted)
 	}
 	dst = append(dst, segment.Trim(s.ranges, 0, s.unchanged)...)
 	if n := len(s.out); n > 0 {
 		dst = append(dst, segment.Range{Mem: slices.Clone(s.out), Len: n, Ref: s.Hold(n)})
 	}
+	if max(cap(s.in), cap(s.out)) > decompress.SmallBytes { // must not outlast the slot
+		s.in, s.out = nil, nil
+	}
 	return dst, err
+}
+
+// addAll adds the visible records of s.ranges to the result.
+func (s *scan) addAll(aborted []segment.AbortedTxn) error {
+	start, size := s.next, 0
+	for _, r := range s.ranges {
+		size += r.Len
+	}
+	return s.Slot.Hold(size, func() (err error) {
+		s.Slot.Keep()
+		s.in, err = segment.EachBatch(s.in, s.ranges, start, func(b batch.Batch) error { return s.add(b, aborted) })
+		if err == nil && s.next == start {
+			return errStop
+		}
+		return err
+	})
 }
 
 // add adds the visible records of b to the result.
@@ -161,6 +176,9 @@ func (s *scan) add(b batch.Batch, aborted []segment.AbortedTxn) error {
 	if len(kept) > 0 && s.resultBytes+len(kept) > s.MaxBytes && (s.resultBytes > 0 || !s.MinOne) {
 		return errStop
 	}
+	if len(kept) > decompress.SmallBytes && s.Room() <= 0 { // other fetches have taken it while this one waited for its slot
+		return errStop
+	}
 	s.next, s.resultBytes = b.NextOffset(), s.resultBytes+len(kept)
 	if len(kept) > 0 {
 		s.hiddenFrom = s.next
@@ -171,7 +189,7 @@ func (s *scan) add(b batch.Batch, aborted []segment.AbortedTxn) error {
 	} else {
 		s.unchanged += len(b)
 	}
-	if s.scannedBytes >= s.MaxScanBytes || s.copiedBytes >= s.MaxCopyBytes || s.resultBytes > 0 && s.resultBytes >= s.MaxBytes {
+	if s.scannedBytes >= s.MaxScanBytes || s.copiedBytes >= s.maxCopyBytes || s.resultBytes > 0 && s.resultBytes >= s.MaxBytes {
 		return errStop
 	}
 	return nil
@@ -187,14 +205,22 @@ func (s *scan) filter(b batch.Batch) (batch.Batch, error) {
 		s.records[v] += int64(b.Count())
 		return b, nil
 	}
-	if b.Codec() != batch.None {
-		s.reader.decompressionSlots <- struct{}{}
-		defer func() { <-s.reader.decompressionSlots }()
-	}
+	var kept batch.Batch
+	err := s.Slot.Do(b, func(limit int) (err error) {
+		if kept, err = s.retain(b, limit); len(kept) > decompress.SmallBytes {
+			s.Slot.Keep()
+		}
+		return err
+	})
+	return kept, err
+}
+
+// retain is filter for a batch whose records must be examined. It may decompress to limit bytes.
+func (s *scan) retain(b batch.Batch, limit int) (batch.Batch, error) {
 	s.out = slices.Grow(s.out, len(b))
 	firstDelta, expanded := s.Offset-b.BaseOffset(), 0
 	kept, n, err := batch.Retain(s.out[len(s.out):], b, batch.RetainOptions{
-		HorizonMs: batch.NoTimestamp, Level: rewriteLevel, Limit: batch.MaxDecompressedBytes,
+		HorizonMs: batch.NoTimestamp, Level: rewriteLevel, Limit: limit,
 		Keep: func(rec *batch.Record) bool {
 			expanded += minRecordBytes + len(rec.Key) + len(rec.Value) + len(rec.RawHeaders)
 			if int64(rec.OffsetDelta) < firstDelta {

@@ -1,11 +1,14 @@
 package deadletter
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
-	"strings"
 
+	"millrace/broker/decompress"
 	"millrace/broker/queue/header"
 	"millrace/broker/share/window"
 	"millrace/segment"
@@ -20,8 +23,8 @@ const (
 	// maxOffsetsPassed is the distance to the next record up to which a read goes on, instead of a new one beginning. The
 	// records of one priority lie close together without being neighbors.
 	maxOffsetsPassed = 100
-	// The most bytes by which the encoding of a record, and of one of its headers, exceeds the content.
-	recordOverhead, headerOverhead = 36, 10
+	// recordOverhead is the most bytes by which the encoding of a record exceeds its key, value and encoded headers.
+	recordOverhead = 36
 )
 
 // messages holds the values of the header __dlq.errors.message. Applications compare them, so the first two are Kafka's.
@@ -52,11 +55,12 @@ type builder struct {
 	copyHeaders bool
 	nowMs       int64
 
-	ranges  []window.Stored // ranges[0] contains next
-	next    int64           // the offset of the next dead letter
-	full    bool            // the batch is complete
-	err     error           // why the first dead letter cannot be made
-	headers []batch.Header
+	ranges []window.Stored // ranges[0] contains next
+	next   int64           // the offset of the next dead letter
+	full   bool            // the batch is complete
+	err    error           // why the first dead letter cannot be made
+	record batch.Record    // the next dead letter; its headers stay encoded, because a record can have millions
+	slot   decompress.Slot
 }
 
 // build returns a batch of at least one dead letter. Only a compressed batch can exceed maxBytes.
@@ -64,8 +68,9 @@ func (j *job) build(maxBytes int, o oversized) (batch.Batch, error) {
 	cfg := &j.opts.Image().GroupConfig(j.group).Share
 	b := &builder{
 		Builder: batch.NewBuilder(), job: j, maxBytes: maxBytes, oversized: o, copyHeaders: cfg.DeadLetterCopyHeaders,
-		nowMs: j.opts.Now().UnixMilli(), ranges: j.ranges, next: j.ranges[0].First,
+		nowMs: j.opts.Now().UnixMilli(), ranges: j.ranges, next: j.ranges[0].First, slot: j.opts.Slots.ForNode(context.Background()),
 	}
+	defer b.slot.Release()
 	for !b.full {
 		if !cfg.DeadLetterCopyRecord && !cfg.DeadLetterCopyHeaders {
 			b.add(nil)
@@ -87,16 +92,15 @@ func (b *builder) copyFromSource(keyAndValue bool) error {
 	if committed <= from && from < source.LogEndOffset() {
 		return errors.New("the high watermark of the new leader has not reached the record yet")
 	}
-	err := source.Log().ReadBatches(from, committed, func(in batch.Batch) error {
+	reader := segment.BatchReader{Slot: &b.slot}
+	err := reader.ReadAll(source.Log(), from, committed, func(in batch.Batch) error {
 		if b.full || b.next > in.LastOffset()+maxOffsetsPassed {
 			return errStop
 		}
 		if b.next > in.LastOffset() {
 			return nil
 		}
-		b.job.opts.Slots <- struct{}{}
-		defer func() { <-b.job.opts.Slots }()
-		err := batch.ForEach(in, batch.MaxDecompressedBytes, func(r *batch.Record) error {
+		err := b.slot.ForEach(in, func(r *batch.Record) error {
 			offset := in.BaseOffset() + int64(r.OffsetDelta)
 			b.addMissing(offset)
 			if !b.full && offset == b.next {
@@ -133,25 +137,24 @@ func (b *builder) addMissing(end int64) {
 
 // add adds the dead letter for the next offset, or marks the batch as full. content may be nil.
 func (b *builder) add(content *batch.Record) {
-	var key, value []byte
-	b.headers = b.headers[:0]
+	r := &b.record
+	*r = batch.Record{RawHeaders: r.RawHeaders[:0]}
 	if content != nil {
-		key, value = content.Key, content.Value
+		r.Key, r.Value = content.Key, content.Value
 		if b.copyHeaders {
-			b.headers, _ = content.Headers(b.headers) // they were validated when the record was produced
-			renameQueueHeaders(b.headers)
+			b.appendOwnHeaders(content)
 		}
 	}
 	b.appendErrorHeaders()
-	size := max(b.Size(), batch.HeaderSize) + recordOverhead + len(key) + len(value)
-	for _, h := range b.headers {
-		size += headerOverhead + len(h.Key) + len(h.Value)
+	size := max(b.Size(), batch.HeaderSize) + recordOverhead + len(r.Key) + len(r.Value) + len(r.RawHeaders)
+	if size > targetBatchBytes {
+		b.slot.Keep() // the copy is in memory until the batch has been built
 	}
 	switch {
 	case b.Len() > 0 && size > min(b.maxBytes, targetBatchBytes):
 		b.full = true
 	case size > b.maxBytes && content != nil && b.oversized == compressAlone:
-		b.Add(b.nowMs, key, value, b.headers...)
+		b.AddRecord(b.nowMs, r)
 		b.Codec, b.full = batch.Zstd, true
 	case size > b.maxBytes && content != nil && !b.job.mayDrop():
 		b.full, b.err = true, fmt.Errorf("the dead letter of offset %d has %d bytes, and the limit is %d", b.next, size, b.maxBytes)
@@ -160,33 +163,46 @@ func (b *builder) add(content *batch.Record) {
 			"group", b.job.group, "partition", b.job.source, "offset", b.next, "bytes", size)
 		b.add(nil)
 	default:
-		b.Add(b.nowMs, key, value, b.headers...)
+		b.AddRecord(b.nowMs, r)
 		b.step()
 	}
 }
 
-// renameQueueHeaders keeps the headers of the queue features from delaying or expiring a dead letter, and a malformed one
-// from having it refused when it is sent on. A valid priority is harmless, and is wanted if the record is sent back.
-func renameQueueHeaders(headers []batch.Header) {
-	for i, h := range headers {
-		_, valid := header.ParsePriority(h.Value)
-		if strings.HasPrefix(h.Key, header.Prefix) && (h.Key != header.Priority || !valid) {
-			headers[i].Key = "__dlq." + h.Key
+// appendOwnHeaders copies the headers of a record. Renaming those of the queue features keeps them from delaying or
+// expiring a dead letter, and a malformed one from having it refused when it is sent on. A valid priority is harmless, and
+// is wanted if the record is sent back.
+func (b *builder) appendOwnHeaders(content *batch.Record) {
+	r := &b.record
+	r.RawHeaders = slices.Grow(r.RawHeaders, len(content.RawHeaders)+errorHeaderBytes)
+	var renamed []byte
+	for key, value := range content.AllHeaders() {
+		if bytes.HasPrefix(key, []byte(header.Prefix)) {
+			if _, valid := header.ParsePriority(value); string(key) != header.Priority || !valid {
+				renamed = append(append(renamed[:0], "__dlq."...), key...)
+				key = renamed
+			}
 		}
+		r.RawHeaders = batch.AppendHeader(r.RawHeaders, key, value)
+		r.HeaderCount++
 	}
 }
 
+// errorHeaderBytes is enough for the usual result of appendErrorHeaders.
+const errorHeaderBytes = 1 << 10
+
 // appendErrorHeaders puts Kafka's headers after the record's own, because clients return the last header of a name.
 func (b *builder) appendErrorHeaders() {
+	add := func(key, value string) {
+		b.record.RawHeaders = batch.AppendHeader(b.record.RawHeaders, key, []byte(value))
+		b.record.HeaderCount++
+	}
 	r := b.ranges[0]
-	b.headers = append(b.headers,
-		batch.Header{Key: "__dlq.errors.topic", Value: []byte(b.job.source.Topic)},
-		batch.Header{Key: "__dlq.errors.partition", Value: strconv.AppendInt(nil, int64(b.job.source.Index), 10)},
-		batch.Header{Key: "__dlq.errors.offset", Value: strconv.AppendInt(nil, b.next, 10)},
-		batch.Header{Key: "__dlq.errors.group", Value: []byte(b.job.group)},
-		batch.Header{Key: "__dlq.errors.delivery.count", Value: strconv.AppendInt(nil, int64(r.Deliveries), 10)},
-		batch.Header{Key: "__dlq.errors.message", Value: []byte(messages[r.Cause])},
-	)
+	add("__dlq.errors.topic", b.job.source.Topic)
+	add("__dlq.errors.partition", strconv.Itoa(int(b.job.source.Index)))
+	add("__dlq.errors.offset", strconv.FormatInt(b.next, 10))
+	add("__dlq.errors.group", b.job.group)
+	add("__dlq.errors.delivery.count", strconv.Itoa(int(r.Deliveries)))
+	add("__dlq.errors.message", messages[r.Cause])
 }
 
 // step moves to the next offset of the job.

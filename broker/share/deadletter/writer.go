@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/broker/share/window"
 	"millrace/replication"
@@ -40,8 +41,8 @@ type Options struct {
 	Forward func(kmsg.Request) kmsg.Response
 	// AwaitCurrent returns nil when Image has everything that the controller had committed before the call.
 	AwaitCurrent func(context.Context) error
-	// Slots is a semaphore that bounds the batches that are being decompressed.
-	Slots  chan struct{}
+	// Slots bound the batches that are being decompressed.
+	Slots  *decompress.Slots
 	Now    func() time.Time // the cluster's time, for timestamps
 	Logger *slog.Logger
 }

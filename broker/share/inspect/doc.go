@@ -9,6 +9,6 @@
 // A scanner holds one read, one chunk and the response. A chunk ends after chunkBytes of records, or within a batch
 // after maxChunkRecords. No batch of a response is larger than the stored one.
 //
-// The package takes no locks and starts no goroutines. It decompresses and waits for the disk, so an event loop must not
+// The package takes no locks and starts no goroutines. It waits for decompression slots and for the disk, so an event loop must not
 // call it.
 package inspect

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"sync"
 
+	"millrace/broker/decompress"
 	"millrace/broker/queue/header"
 	"millrace/broker/share/window"
 	"millrace/segment"
@@ -18,8 +19,8 @@ const (
 	chunkBytes = 32 << 10
 	// maxChunkRecords bounds the memory for a batch that decompresses to very many records.
 	maxChunkRecords = 1 << 16
-	// maxPooledBytes is the largest buffer that is kept for the next fetch.
-	maxPooledBytes = 8 << 20
+	// chunkBufferBytes also ends a chunk. Each compressed batch has a buffer, which can be far larger than its records.
+	chunkBufferBytes = 4 << 20
 )
 
 // Scanner decodes records for one fetch in one partition, and builds its response.
@@ -27,6 +28,7 @@ type Scanner struct {
 	// Work is the number of bytes read and decoded so far, and Decoded the number of records.
 	Work, Decoded int64
 
+	slot       *decompress.Slot
 	buf        []byte
 	readOffset int64
 	batches    []batch.Batch // of the last read, in buf
@@ -39,8 +41,9 @@ type Scanner struct {
 // chunk is a part of a read that is decoded.
 type chunk struct {
 	window.Range
-	batches []decodedBatch
-	records []record // that are not hidden
+	batches     []decodedBatch
+	records     []record // that are not hidden
+	bufferBytes int      // of the iterators
 }
 
 type decodedBatch struct {
@@ -57,7 +60,11 @@ type record struct {
 var scanners = sync.Pool{New: func() any { return new(Scanner) }}
 
 // NewScanner returns a Scanner, on which the caller must call Finish.
-func NewScanner() *Scanner { return scanners.Get().(*Scanner) }
+func NewScanner(slot *decompress.Slot) *Scanner {
+	s := scanners.Get().(*Scanner)
+	s.slot = slot
+	return s
+}
 
 // Has reports whether the last read covers offset.
 func (s *Scanner) Has(offset int64) bool {
@@ -71,15 +78,32 @@ func (s *Scanner) Load(offset int64, ranges []segment.Range, aborted []segment.A
 	if !block && slices.ContainsFunc(ranges, func(r segment.Range) bool { return r.Mem == nil }) {
 		return segment.ErrWouldBlock
 	}
-	s.buf, err = segment.EachBatch(s.buf, ranges, offset, func(b batch.Batch) error {
-		s.batches = append(s.batches, b)
-		return nil
+	s.endRead()
+	size := 0
+	for _, r := range ranges {
+		size += r.Len
+	}
+	err = s.slot.Hold(size, func() (err error) {
+		s.slot.Keep()
+		s.buf, err = segment.EachBatch(s.buf, ranges, offset, func(b batch.Batch) error {
+			s.batches = append(s.batches, b)
+			return nil
+		})
+		return err
 	})
 	s.Work += int64(len(s.buf))
 	if len(s.batches) > 0 {
 		return nil // the read that begins at a damaged batch reports it
 	}
 	return err
+}
+
+// endRead frees the memory of a large read, and its slot.
+func (s *Scanner) endRead() {
+	if cap(s.buf) > decompress.SmallBytes {
+		s.buf, s.batches = nil, nil
+	}
+	s.slot.Release()
 }
 
 func (s *Scanner) search(offset int64) int {
@@ -96,7 +120,7 @@ func (s *Scanner) Decode(offset int64, rules *Rules, nowMs int64, maxBytes int) 
 	c.Range = window.Range{First: offset, Records: c.Records[:0]}
 	full := s.Work + chunkBytes
 	for i, b := range s.batches[s.search(offset):] {
-		if maxBytes -= len(b); i > 0 && (maxBytes < 0 || s.Work >= full) {
+		if maxBytes -= len(b); i > 0 && (maxBytes < 0 || s.Work >= full || c.bufferBytes >= chunkBufferBytes) {
 			break
 		}
 		c.Last = b.LastOffset()
@@ -112,8 +136,8 @@ func (s *Scanner) Decode(offset int64, rules *Rules, nowMs int64, maxBytes int) 
 			c.add(window.Records{First: max(offset, b.BaseOffset()), Last: c.Last, Kind: kind})
 			c.batches = append(c.batches, decodedBatch{Batch: b})
 		default:
-			if err := s.decodeRecords(b, rules, nowMs); err != nil {
-				return window.Range{}, fmt.Errorf("%w: decode the batch at offset %d: %w", segment.ErrCorrupt, b.BaseOffset(), err)
+			if err := s.decodeBatch(b, rules, nowMs); err != nil {
+				return window.Range{}, err
 			}
 			if c.Last < b.LastOffset() {
 				return c.Range, nil
@@ -123,18 +147,31 @@ func (s *Scanner) Decode(offset int64, rules *Rules, nowMs int64, maxBytes int) 
 	return c.Range, nil
 }
 
+// decodeBatch is decodeRecords within a slot, which is kept until Take.
+func (s *Scanner) decodeBatch(b batch.Batch, rules *Rules, nowMs int64) error {
+	return s.slot.Do(b, func(limit int) error {
+		s.slot.Keep()
+		if err := s.decodeRecords(b, limit, rules, nowMs); err != nil {
+			return fmt.Errorf("%w: decode the batch at offset %d: %w", segment.ErrCorrupt, b.BaseOffset(), err)
+		}
+		return nil
+	})
+}
+
 // decodeRecords adds the records of b to the chunk. It lowers the chunk's last offset if they are too many.
-func (s *Scanner) decodeRecords(b batch.Batch, rules *Rules, nowMs int64) error {
-	it, err := batch.Records(b, batch.MaxDecompressedBytes)
+func (s *Scanner) decodeRecords(b batch.Batch, limit int, rules *Rules, nowMs int64) error {
+	it, err := batch.Records(b, limit)
 	if err != nil {
 		return err
 	}
 	c := &s.chunk
 	c.batches = append(c.batches, decodedBatch{b, it})
+	c.bufferBytes += it.BufferBytes()
+	s.Work += int64(it.Size())
 	for base := b.BaseOffset(); it.Next(); {
 		rec := it.Record()
 		offset := base + int64(rec.OffsetDelta)
-		if s.Work += int64(len(it.Raw())); offset < c.First {
+		if offset < c.First {
 			continue
 		}
 		s.Decoded++
@@ -187,7 +224,10 @@ func (s *Scanner) Take(acquired []window.Delivery) {
 	}
 	clear(c.batches)
 	clear(c.records)
-	c.batches, c.records = c.batches[:0], c.records[:0]
+	c.batches, c.records, c.bufferBytes = c.batches[:0], c.records[:0], 0
+	if len(s.buf) <= decompress.SmallBytes {
+		s.slot.Release()
+	}
 }
 
 // Bytes returns the size of the response so far, which Finish may lower.
@@ -196,9 +236,8 @@ func (s *Scanner) Bytes() int { return s.response.size() }
 // Finish returns the batches of the response, which the caller must release, and ends the use of s.
 func (s *Scanner) Finish() (ranges []segment.Range, bytes int) {
 	ranges, bytes = s.response.finish()
-	if cap(s.buf) <= maxPooledBytes {
-		s.Work, s.Decoded, s.batches, s.aborted = 0, 0, s.batches[:0], nil
-		scanners.Put(s)
-	}
+	s.endRead()
+	s.Work, s.Decoded, s.batches, s.aborted, s.slot = 0, 0, s.batches[:0], nil, nil
+	scanners.Put(s)
 	return ranges, bytes
 }

@@ -133,6 +133,19 @@ func (x *Index) FirstNeeded() int64 { return x.waiting.firstBelow(x.FirstUncommi
 // Unsaved returns the number of entries that are only in memory, apart from those of a Save in progress.
 func (x *Index) Unsaved() int64 { return remaining(x.recent) + int64(len(x.added)) }
 
+// InMemory returns the number of entries that are only in memory, including those of a Save in progress.
+func (x *Index) InMemory() int64 { return x.Unsaved() + remaining(x.saving) }
+
+// SetBytes returns the memory of the sets of offsets.
+func (x *Index) SetBytes() int64 {
+	const chunkBytes = 8 + chunkOffsets/8
+	n := len(x.waiting.chunks) - x.waiting.emptied
+	for _, set := range x.uncommitted {
+		n += len(set.chunks)
+	}
+	return int64(max(n, 0)) * chunkBytes
+}
+
 // Each calls f with the waiting messages in the order of due time and original offset, until f returns false.
 func (x *Index) Each(f func(Entry) bool) error {
 	runs, err := x.runs()

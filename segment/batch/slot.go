@@ -1,0 +1,19 @@
+package batch
+
+// Slot bounds the memory of the batches that a process works on at a time. Its methods may wait, and fail without calling
+// f if the caller no longer wants the result.
+type Slot interface {
+	// Do calls f, which may decompress b to limit bytes. If f fails with ErrBomb, Do may call it again with a higher limit.
+	Do(b Batch, f func(limit int) error) error
+	// Hold calls f, which may copy n bytes of stored batches into memory, and may call Do.
+	Hold(n int, f func() error) error
+}
+
+// Unlimited is a Slot that never waits.
+type Unlimited struct{}
+
+// Do implements Slot.
+func (Unlimited) Do(_ Batch, f func(limit int) error) error { return f(MaxDecompressedBytes) }
+
+// Hold implements Slot.
+func (Unlimited) Hold(_ int, f func() error) error { return f() }
