@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/fair"
 )
 
 // errDisk is the error of a failed disk read.
@@ -70,11 +72,12 @@ func (p *readerPools) close() {
 }
 
 // readers is a small pool of goroutines that load file ranges into the page cache, so that event loops never wait for
-// the disk. Demand reads, at most one per connection, take priority over prefetches.
+// the disk. Demand reads, at most one per connection, take priority over prefetches, and users take turns.
 type readers struct {
 	mu         sync.Mutex
 	nonEmpty   sync.Cond // signalled when a read is queued or the pool stops
-	demand     []coldRead
+	demand     map[fair.User][]coldRead
+	turns      []fair.User // the keys of demand, the least recently served first
 	prefetches []coldRead
 	stop       bool
 	// prefetching counts the goroutines busy with a prefetch. maxPrefetching keeps one goroutine free for demand reads,
@@ -96,7 +99,7 @@ type coldRead struct {
 }
 
 func startReaders(n int) *readers {
-	p := &readers{maxPrefetching: max(n-1, 1)}
+	p := &readers{demand: map[fair.User][]coldRead{}, maxPrefetching: max(n-1, 1)}
 	p.nonEmpty.L = &p.mu
 	for range n {
 		p.wg.Add(1)
@@ -107,8 +110,12 @@ func startReaders(n int) *readers {
 
 // submit queues a demand read: one that a connection is waiting for.
 func (p *readers) submit(job coldRead) {
+	u := job.c.User()
 	p.mu.Lock()
-	p.demand = append(p.demand, job)
+	if len(p.demand[u]) == 0 {
+		p.turns = append(p.turns, u)
+	}
+	p.demand[u] = append(p.demand[u], job)
 	p.mu.Unlock()
 	p.nonEmpty.Signal()
 }
@@ -134,7 +141,7 @@ func (p *readers) next() (job coldRead, ok bool) {
 	for {
 		switch {
 		case len(p.demand) > 0:
-			return pop(&p.demand), true
+			return p.nextDemand(), true
 		case p.stop:
 			return job, false
 		case len(p.prefetches) > 0 && p.prefetching < p.maxPrefetching:
@@ -145,11 +152,24 @@ func (p *readers) next() (job coldRead, ok bool) {
 	}
 }
 
-func pop(queue *[]coldRead) coldRead {
-	job := (*queue)[0]
-	(*queue)[0] = coldRead{}
-	*queue = (*queue)[1:]
+// nextDemand takes the oldest read of the user whose turn it is.
+func (p *readers) nextDemand() coldRead {
+	u := pop(&p.turns)
+	queue := p.demand[u]
+	job := pop(&queue)
+	if len(queue) == 0 {
+		delete(p.demand, u)
+		return job
+	}
+	p.demand[u], p.turns = queue, append(p.turns, u)
 	return job
+}
+
+func pop[T any](queue *[]T) T {
+	first := (*queue)[0]
+	clear((*queue)[:1])
+	*queue = (*queue)[1:]
+	return first
 }
 
 func (p *readers) run() {

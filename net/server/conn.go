@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/netip"
@@ -30,7 +31,9 @@ type Conn struct {
 
 	principal atomic.Pointer[Principal] // nil until the client has authenticated
 
-	ctx    context.Context // ends when the connection closes
+	account atomic.Pointer[account] // nil until the first input; written on the loop
+
+	ctx    context.Context // ends when the client has gone
 	cancel context.CancelFunc
 
 	mute mute
@@ -58,9 +61,13 @@ type Conn struct {
 	login *pendingLogin // nil unless the connection has yet to log in
 	// The queue of requests in arrival order. head is the oldest request whose response has not been sent.
 	head, tail       *Request
-	inFlight         int // length of the queue
-	inBytes          int // bytes charged for unanswered requests
-	queued           int // bytes of unsent in-memory responses
+	inFlight         int        // length of the queue
+	inBytes          int        // bytes charged for unanswered requests
+	queued           int        // bytes of unsent in-memory responses
+	unsent           int        // answered requests in the queue
+	backlog          int        // bytes charged for them; see chargeBacklog
+	mayWait          int        // unanswered requests other than Produce
+	accountOf        *Principal // the value of principal for which account was chosen
 	warm             warmRange
 	cold             *coldStreams // nil until the first page cache miss
 	orphans          *Request     // responses of a closed connection whose file a reader still uses
@@ -107,7 +114,8 @@ func (c *Conn) Listener() *Listener { return c.listener }
 // Closed reports whether the connection is closed. Replies to a closed connection are dropped.
 func (c *Conn) Closed() bool { return c.closed.Load() }
 
-// Context returns a context that ends when the connection closes.
+// Context returns a context that ends when the connection closes. If the client closes a paused connection, the context
+// ends within a second, although requests that the client had sent may still begin.
 func (c *Conn) Context() context.Context { return c.ctx }
 
 // Post schedules t on the connection's loop, even if the connection is closed. It may be called from any goroutine and
@@ -189,6 +197,7 @@ func (c *Conn) clientID(view []byte) string {
 // it returns, no wakeup is needed. frame points into r.frame or r.inline.
 func (c *Conn) begin(r *Request, frame []byte) error {
 	l := c.loop
+	r.account, r.connCharge = c.account.Load(), r.charge
 	err := wire.Guard(func() (err error) {
 		if c.unframed {
 			r.Header, r.Body = wire.RequestHeader{APIKey: keySaslAuthenticate, APIVersion: UnframedVersion}, frame
@@ -200,9 +209,15 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 	if err != nil {
 		l.n.malformed.Add(1)
 		l.s.logBadFrame(c, frame, err.Error())
-		l.s.uncharge(c, r.charge)
+		l.s.uncharge(r)
 		r.unref()
 		return fmt.Errorf("%w: %w", errFrame, err)
+	}
+	if header := len(frame) - len(r.Body); header > max(len(r.Body), minRequestBytes) {
+		r.ReplaceBody(bytes.Clone(r.Body)) // the header is padded with tagged fields
+	}
+	if r.Header.APIKey != wire.KeyProduce {
+		c.mayWait++
 	}
 	c.push(r)
 	l.n.requests.Add(1)
@@ -230,8 +245,10 @@ func (c *Conn) push(r *Request) {
 func (l *loop) reply(r *Request) {
 	c := r.Conn
 	r.ready = true
-	l.s.uncharge(c, r.charge)
-	r.charge = 0
+	l.s.uncharge(r)
+	if r.Header.APIKey != wire.KeyProduce {
+		c.mayWait--
+	}
 	r.freeFrame()
 	if c.closed.Load() {
 		l.drop(r)
@@ -243,6 +260,7 @@ func (l *loop) reply(r *Request) {
 		}
 	}
 	c.queued += r.queued
+	c.unsent++
 	c.lastActive = l.now
 	l.markDirty(c)
 }
@@ -256,6 +274,7 @@ func (c *Conn) pop() {
 		c.tail = nil
 	}
 	c.inFlight--
+	c.unsent--
 	c.queued -= r.queued
 	c.loop.unchargeOutput(r)
 	c.loop.n.inFlight.Add(-1)
@@ -279,6 +298,8 @@ func (l *loop) closed(c *Conn) {
 		c.tls.end(c.fd)
 	}
 	c.in.discard(c)
+	c.unchargeBacklog()
+	s.accounts.leave(c.account.Load())
 	var answered *Request
 	for r := c.head; r != nil; {
 		next := r.next

@@ -77,13 +77,12 @@ func (l *loop) overdue(c *Conn) error {
 		l.s.loginTimeouts.Add(1)
 		return errLoginTimeout
 	case l.shouldShed(c):
-		l.n.shed.Add(1)
-		return errOutputShed
+		return l.shed(c, errOutputShed)
 	case c.armed && l.stalled(c):
 		l.n.slowReaders.Add(1)
 		return errSlowReader
 	case c.paused:
-		return nil
+		return l.checkPaused(c)
 	case !c.in.between():
 		if l.blocksOthers(c) {
 			l.n.slowSenders.Add(1)
@@ -100,11 +99,25 @@ func (l *loop) overdue(c *Conn) error {
 	return nil
 }
 
+// checkPaused ends the context of a paused connection whose client has closed it. The connection stays open, because its
+// unread input may hold records that were sent with acks=0. It is closed if a request still waits at the next sweep.
+func (l *loop) checkPaused(c *Conn) error {
+	switch {
+	case c.ctx.Err() != nil && c.mayWait > 0:
+		return errEOF
+	case l.peerClosed(c):
+		c.cancel()
+	case l.resumable(c): // its user's other connections have freed memory
+		l.requeue(c)
+	}
+	return nil
+}
+
 // blocksOthers reports whether c has stopped in the middle of a request while other connections are paused for the
 // memory that the request holds. Without this check, two clients that lose power during large requests could lock
 // everyone out for an hour.
 func (l *loop) blocksOthers(c *Conn) bool {
-	return c.in.charged > 0 && l.now.Sub(c.lastActive) > l.s.o.FrameTimeout/6 && l.s.inputBytes.Load() >= l.s.inputLow()
+	return c.in.charged > 0 && l.now.Sub(c.lastActive) > l.s.o.FrameTimeout/6 && l.s.userShort(c)
 }
 
 // stalled reports whether c should be closed for reading too slowly. A consumer that is busy processing records may
@@ -114,7 +127,7 @@ func (l *loop) stalled(c *Conn) bool {
 	if !c.stall.slow(l.now, o.SlowReaderTimeout, o.MinByteRate) {
 		return false
 	}
-	return l.now.Sub(c.stall.moved) > o.MaxIdle || l.s.inputBytes.Load() >= l.s.inputLow() || o.MemoryPressure == nil || o.MemoryPressure()
+	return l.now.Sub(c.stall.moved) > o.MaxIdle || l.s.userShort(c) || o.MemoryPressure == nil || o.MemoryPressure()
 }
 
 // tickLoops triggers a sweep on every loop at each tick, until stop is closed.
@@ -128,6 +141,8 @@ func (s *Server) tickLoops() {
 			return
 		case <-t.C:
 		}
+		s.shortage.observe(time.Now(), s.inputUsage(), s.memoryWaiters())
+		s.accounts.prune()
 		s.tick()
 	}
 }

@@ -55,8 +55,9 @@
 //     methods, Fail, Retain, Release, Post, Mute, AwaitOutputBudget, OnClose, Closed and the getters.
 //   - Each Part's reference is released exactly once, when its bytes are sent or the connection closes, and never while
 //     a demand read uses its file. A prefetch holds a reference of its own.
-//   - Request memory is bounded per connection and for the process (inputbudget.go). Past the bound the connection is
-//     not read (pause_linux.go) until enough requests have been answered.
+//   - Request memory is bounded per connection, per user (account.go) and for the process (inputbudget.go). Past the
+//     bound the connection is not read (pause_linux.go) until enough requests have been answered. A handler that makes a
+//     request wait gives its frame back (Request.Hold).
 //   - Response memory is bounded in the same way (outputbudget.go). Handlers that run off the loop wait for budget
 //     before building a response, and clients that do not read are disconnected when memory is short.
 //   - Clients that have not authenticated have a deadline and share a small budget of their own (login.go).

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/net/fair"
 	"millrace/net/tlsconf"
 )
 
@@ -33,8 +34,8 @@ type handshakes struct {
 	running context.Context // ends at shutdown
 	stop    context.CancelCauseFunc
 	// keyExchanges is a semaphore for the costly part of a handshake, so that a flood of them leaves processors for the
-	// event loops.
-	keyExchanges chan struct{}
+	// event loops. Addresses take turns.
+	keyExchanges *fair.Semaphore
 
 	pending, completed, failed atomic.Int64
 	log                        onceAMinute
@@ -50,7 +51,7 @@ type handshake struct {
 	received   int
 	first      []byte // the first bytes received
 	sawHello   bool
-	exchanging bool // holds an element of keyExchanges
+	exchanging bool // holds a unit of keyExchanges
 }
 
 // serveTLS completes the handshake of an accepted connection and hands it to a loop. It runs on a goroutine of its own,
@@ -80,6 +81,7 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	defer keepOpen()
 
 	h := &handshake{Conn: nc, s: s, ctx: ctx}
+	h.memory.user = c.User()
 	h.memory.evict = func() { cancel(errLoginMemory) }
 	h.charge()
 	defer s.logins.set(&h.memory, 0)
@@ -134,9 +136,8 @@ func serverConfig(c *tlsconf.Context) *tls.Config {
 // beginKeyExchange waits for a turn to compute the server's first flight. The turn ends at the next Read or Write, so
 // a client that stalls does not hold it.
 func (h *handshake) beginKeyExchange() error {
-	select {
-	case h.s.handshakes.keyExchanges <- struct{}{}:
-	case <-h.ctx.Done():
+	err := h.s.handshakes.keyExchanges.Acquire(h.ctx, h.memory.user, 1)
+	if err != nil {
 		return context.Cause(h.ctx)
 	}
 	h.sawHello, h.exchanging = true, true
@@ -147,7 +148,7 @@ func (h *handshake) beginKeyExchange() error {
 func (h *handshake) endKeyExchange() {
 	if h.exchanging {
 		h.exchanging = false
-		<-h.s.handshakes.keyExchanges
+		h.s.handshakes.keyExchanges.Release(h.memory.user, 1)
 	}
 }
 

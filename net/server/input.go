@@ -49,11 +49,14 @@ func (in *input) between() bool { return in.need == 0 && in.prefixN == 0 }
 // connection should be closed.
 func (l *loop) consume(c *Conn, data []byte) error {
 	in := &c.in
+	if !in.between() && in.charged == 0 && l.s.overShare(c, controlShare) {
+		return l.shed(c, errShed) // only its length was admitted, and any number of connections can have sent one
+	}
 	for len(data) > 0 {
 		if in.between() {
+			l.bindAccount(c)
 			if l.overBudget(c, data) {
-				in.hold(data)
-				return l.pause(c)
+				return l.hold(c, data)
 			}
 			in.began = l.now
 		}
@@ -96,6 +99,7 @@ func (l *loop) refuse(c *Conn, err error) error {
 	r.state.Store(stateAnswered)
 	r.ready, r.failed, r.reason = true, true, err.Error()
 	c.push(r)
+	c.unsent++
 	c.refused = true
 	return l.pause(c)
 }
@@ -173,7 +177,8 @@ func (l *loop) advance(c *Conn, before int) error {
 		return nil
 	}
 	r := newRequest(c, l.now)
-	r.frame, r.charge = in.frame, in.charged
+	r.frame, r.charge = in.frame, max(in.charged, minRequestBytes)
+	l.s.charge(c, r.charge-in.charged)
 	frame := in.frame.b[:in.need]
 	in.frame, in.charged, in.need, in.fill = nil, 0, 0, 0
 	return c.begin(r, frame)
@@ -195,7 +200,7 @@ func (l *loop) beginCopy(c *Conn, frame []byte) error {
 		r.frame = getBuffer(len(frame))
 		into = r.frame.b
 	}
-	r.charge = max(len(frame), inlineFrame)
+	r.charge = max(len(frame), minRequestBytes)
 	l.s.charge(c, r.charge)
 	return c.begin(r, into[:copy(into, frame)])
 }
@@ -209,13 +214,15 @@ func (l *loop) growFrame(c *Conn, size int) error {
 	want := max(size, frameCapacity(in.need, size))
 	more := want - in.charged
 	l.s.charge(c, more)
-	if l.s.inputBytes.Load()+int64(in.charged) > 2*l.s.o.MaxInputBytes && (in.charged > 0 || want > firstBytes) {
-		// New frames pause at MaxInputBytes, and frames in progress may use as much again. Beyond that, closing this
-		// connection protects the others. A frame counts as in progress once its length has arrived, even though
-		// nothing has been charged for it yet.
-		l.s.uncharge(c, more)
-		l.n.shed.Add(1)
-		return errShed
+	limit := frameShare
+	if in.need <= smallControlBytes {
+		limit = controlShare
+	}
+	if (l.s.inputUsage().free() < int64(in.charged) || l.s.overShare(c, limit)) && (in.charged > 0 || want > firstBytes) {
+		// Frames in progress may use the reserve. Beyond its user's share, closing this connection protects the others.
+		// Pausing it would not do, because partial frames could then wait for each other.
+		l.s.charge(c, -more)
+		return l.shed(c, errShed)
 	}
 	bigger := getBuffer(want)
 	if in.frame != nil {
@@ -288,31 +295,66 @@ func (l *loop) frameFilled(c *Conn, n int) error {
 	return l.advance(c, before)
 }
 
-// hold saves data, at most one gnet read, until the connection is resumed.
-func (in *input) hold(data []byte) {
-	rest := getBuffer(len(data))
-	in.restN = copy(rest.b, data)
-	in.rest.free()
-	in.rest = rest
+// hold pauses c, and adds data, at most one gnet read, to the input that waits until c is resumed. gnet reads before it
+// asks, so the only way to bound the input that a user's many connections hold is to refuse it.
+func (l *loop) hold(c *Conn, data []byte) error {
+	in := &c.in
+	all := getBuffer(in.restN + len(data))
+	old, n := c.takeHeld()
+	if old != nil {
+		copy(all.b, old.b[:n])
+		old.free()
+	}
+	in.rest, in.restN = all, n+copy(all.b[n:], data)
+	c.chargeHeld(1)
+	if in.restN > smallHeld && l.s.overShare(c, frameShare) {
+		return l.shed(c, errShed)
+	}
+	return l.pause(c)
+}
+
+// held returns the input that waits until the connection is resumed.
+func (in *input) held() []byte {
+	if in.rest == nil {
+		return nil
+	}
+	return in.rest.b[:in.restN]
+}
+
+// smallHeld is the size up to which held input is not charged. It is less than the memory of the connection itself.
+const smallHeld = 1 << 10
+
+// chargeHeld adds the held input to the budgets of the user and the process if sign is 1, and subtracts it if sign is -1.
+func (c *Conn) chargeHeld(sign int) {
+	if c.in.restN > smallHeld {
+		a := c.account.Load()
+		c.loop.s.chargeUser(a, &a.held, sign*len(c.in.rest.b))
+	}
+}
+
+// takeHeld removes the held input from the connection and the budgets. The caller frees rest, which may be nil.
+func (c *Conn) takeHeld() (rest *buffer, n int) {
+	c.chargeHeld(-1)
+	rest, n = c.in.rest, c.in.restN
+	c.in.rest, c.in.restN = nil, 0
+	return rest, n
 }
 
 // consumeHeld consumes the data saved by hold.
 func (l *loop) consumeHeld(c *Conn) error {
-	in := &c.in
-	rest := in.rest
+	rest, n := c.takeHeld()
 	if rest == nil {
 		return nil
 	}
-	data := rest.b[:in.restN]
-	in.rest, in.restN = nil, 0
-	err := l.consume(c, data)
+	err := l.consume(c, rest.b[:n])
 	rest.free()
 	return err
 }
 
 // discard frees the partial frame and the held input.
 func (in *input) discard(c *Conn) {
-	c.loop.s.uncharge(c, in.charged)
+	c.loop.s.charge(c, -in.charged)
+	c.chargeHeld(-1)
 	in.frame.free()
 	in.rest.free()
 	*in = input{}

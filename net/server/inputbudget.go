@@ -1,23 +1,48 @@
 package server
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+	"sync/atomic"
+	"time"
+)
 
-// charge adds n bytes of input memory to the budgets of c and of the process.
+// minRequestBytes is the least that a request is charged: the Request itself, and the state of its handler.
+const minRequestBytes = 2 << 10
+
+// charge adds n bytes of input memory, which may be negative, to the budgets of c, of its user and of the process.
 func (s *Server) charge(c *Conn, n int) {
-	c.inBytes += n
-	s.inputBytes.Add(int64(n))
+	if n != 0 {
+		c.inBytes += n
+		a := c.account.Load()
+		s.chargeUser(a, &a.input, n)
+	}
 }
 
-// uncharge subtracts n bytes from the budgets. When usage drops below inputLow, it wakes the loops that have
-// connections waiting for memory.
-func (s *Server) uncharge(c *Conn, n int) {
-	if n == 0 {
+// uncharge subtracts a request from all budgets.
+func (s *Server) uncharge(r *Request) {
+	r.Conn.inBytes -= r.connCharge
+	r.connCharge = 0
+	r.recharge(0)
+}
+
+// recharge changes what r is charged to the budgets of its user and of the process.
+func (r *Request) recharge(n int) {
+	if n != r.charge {
+		r.Conn.loop.s.chargeUser(r.account, &r.account.input, n-r.charge)
+		r.charge = n
+	}
+}
+
+// chargeUser adds n to a counter of a and to the total. If that frees enough memory, it wakes the loops that have
+// connections waiting for it. A user whose share has only grown is noticed at the next tick. Any goroutine may call it.
+func (s *Server) chargeUser(a *account, counter *atomic.Int64, n int) {
+	counter.Add(int64(n))
+	now := s.inputBytes.Add(int64(n))
+	if n > 0 {
 		return
 	}
-	c.inBytes -= n
-	now := s.inputBytes.Add(int64(-n))
-	low := s.inputLow()
-	if now < low && now+int64(n) >= low {
+	if low := s.inputLow(); now < low && now-int64(n) >= low || a.waiters.Load() > 0 && s.readmits(a) {
 		for _, l := range s.loops {
 			if l.numMemoryWaiters.Load() > 0 {
 				l.notify()
@@ -26,32 +51,72 @@ func (s *Server) uncharge(c *Conn, n int) {
 	}
 }
 
-// inputLow is the low-water mark of the process's input budget. Connections paused for memory resume below it.
+// inputLow is the low-water mark of the process's input budget. All connections paused for memory resume below it.
 func (s *Server) inputLow() int64 { return s.o.MaxInputBytes / 4 * 3 }
+
+// readmits reports whether the connections of a that wait for memory may resume. Their held input does not count, because
+// only resuming frees it.
+func (s *Server) readmits(a *account) bool { return s.inputUsage().readmits(a.input.Load()) }
+
+// userShort reports whether request memory is short and the user of c holds much of it. The connections of other users
+// are not closed to free memory.
+func (s *Server) userShort(c *Conn) bool { return !s.readmits(c.account.Load()) }
+
+// overShare reports whether the user of c holds more than a share of the request memory.
+func (s *Server) overShare(c *Conn, limit share) bool {
+	return s.inputUsage().exceeds(c.account.Load().requestMemory(), limit)
+}
+
+// shed counts and logs that c is about to be closed because of err, a lack of memory, and returns err.
+func (l *loop) shed(c *Conn, err error) error {
+	l.n.shed.Add(1)
+	if l.s.shedLog.allow(time.Now()) {
+		a := c.account.Load()
+		l.s.log.Warn("closed a connection: its user holds too much memory", "user", a.user.String(), "remote", c.remote,
+			"request_bytes", a.requestMemory(), "response_bytes", a.output.Load(), "reason", err)
+	}
+	return err
+}
 
 // smallControlBytes is the size limit of isSmallControl.
 const smallControlBytes = 64 << 10
 
-// isSmallControl reports whether next starts a small request other than Produce. Such requests may use twice the
-// process's budget, so that heartbeats and fetches continue while producers wait for a slow disk or send slowly.
+// isSmallControl reports whether next starts a small request other than Produce. Such requests may use the reserve, so
+// that heartbeats and fetches continue while producers wait for a slow disk or send slowly.
 func isSmallControl(next []byte) bool {
 	return len(next) >= prefixBytes+2 && binary.BigEndian.Uint32(next) <= smallControlBytes && !isProduce(next[prefixBytes:])
 }
 
+// isHandover reports whether next starts with a complete request of Options.HandoverAPIKey.
+func (s *Server) isHandover(next []byte) bool {
+	return isSmallControl(next) && int16(binary.BigEndian.Uint16(next[prefixBytes:])) == s.o.HandoverAPIKey &&
+		int(binary.BigEndian.Uint32(next)) <= len(next)-prefixBytes
+}
+
 // overBudget reports whether c must pause before starting another frame. next is the received part of that frame.
 func (l *loop) overBudget(c *Conn, next []byte) bool {
-	o := &l.s.o
-	if l.draining || l.muted(c) || c.inFlight > 0 && c.restricted() {
+	s, o := l.s, &l.s.o
+	if l.draining || l.muted(c) || c.inFlight > 0 && c.restricted() || l.awaitsEarlierRequest(c, next) {
 		return true
 	}
 	if c.inFlight >= o.MaxConnRequests || c.inBytes >= o.MaxConnBytes || c.queued >= o.MaxConnQueued || c.outputBlocked.Load() {
 		return true
 	}
-	if now := l.s.inputBytes.Load(); now >= o.MaxInputBytes && (now >= 2*o.MaxInputBytes || !isSmallControl(next)) {
-		l.waitForMemory(c)
-		return true
+	if s.inputUsage().admits(c.account.Load().input.Load()) || isSmallControl(next) && !s.overShare(c, controlShare) || s.isHandover(next) {
+		return false
 	}
-	return false
+	l.waitForMemory(c)
+	return true
+}
+
+// awaitsEarlierRequest reports whether c must not yet read the frame that next starts. Any request but Produce may wait
+// as long as its client likes, and so would the requests behind it. There is therefore no pipelining behind such a request
+// for a very large frame, or for a user who holds half of the budget. Kafka treats all requests like that.
+func (l *loop) awaitsEarlierRequest(c *Conn, next []byte) bool {
+	if c.mayWait == 0 {
+		return false
+	}
+	return c.account.Load().input.Load() >= l.s.o.MaxInputBytes/2 || len(next) >= prefixBytes && binary.BigEndian.Uint32(next) > eagerBytes
 }
 
 // resumable reports whether the paused connection c may read again. Resuming at half of each budget keeps it from
@@ -59,16 +124,25 @@ func (l *loop) overBudget(c *Conn, next []byte) bool {
 func (l *loop) resumable(c *Conn) bool {
 	o := &l.s.o
 	return !l.draining && !c.waitingForMemory && !c.refused && !c.outputBlocked.Load() && !l.muted(c) &&
-		(c.inFlight == 0 || !c.restricted()) &&
+		(c.inFlight == 0 || !c.restricted()) && !l.awaitsEarlierRequest(c, c.in.held()) &&
 		c.inFlight <= o.MaxConnRequests/2 && c.inBytes <= o.MaxConnBytes/2 && c.queued <= o.MaxConnQueued/2
 }
 
-// waitForMemory records that c is waiting for the process's input budget.
+// waitForMemory records that c is waiting for its user's share of the input budget.
 func (l *loop) waitForMemory(c *Conn) {
-	if !c.waitingForMemory {
-		c.waitingForMemory = true
-		l.memoryWaiters = append(l.memoryWaiters, c)
-		l.numMemoryWaiters.Store(int64(len(l.memoryWaiters)))
+	if c.waitingForMemory {
+		return
+	}
+	if l.memoryWaiters == nil {
+		l.memoryWaiters = map[*account][]*Conn{}
+	}
+	a := c.account.Load()
+	c.waitingForMemory = true
+	l.memoryWaiters[a] = append(l.memoryWaiters[a], c)
+	l.numMemoryWaiters.Add(1)
+	a.waiters.Add(1)
+	if l.s.readmits(a) { // memory was freed before the waiter was visible
+		l.notify()
 	}
 }
 
@@ -77,36 +151,40 @@ func (l *loop) stopWaitingForMemory(c *Conn) {
 	if !c.waitingForMemory {
 		return
 	}
+	a := c.account.Load()
 	c.waitingForMemory = false
-	for i, h := range l.memoryWaiters {
-		if h == c {
-			last := len(l.memoryWaiters) - 1
-			l.memoryWaiters[i] = l.memoryWaiters[last]
-			l.memoryWaiters[last] = nil
-			l.memoryWaiters = l.memoryWaiters[:last]
-			break
-		}
+	l.memoryWaiters[a] = slices.DeleteFunc(l.memoryWaiters[a], func(other *Conn) bool { return other == c })
+	if len(l.memoryWaiters[a]) == 0 {
+		delete(l.memoryWaiters, a)
 	}
-	l.numMemoryWaiters.Store(int64(len(l.memoryWaiters)))
+	l.numMemoryWaiters.Add(-1)
+	a.waiters.Add(-1)
 }
 
-// resumeMemoryWaiters requeues the connections waiting for the process's input budget once usage is low enough. Those
-// that exhaust the budget again go back to waiting.
+// resumeMemoryWaiters requeues the waiting connections of the users who may take memory again. Those that exhaust the
+// budget again go back to waiting.
 func (l *loop) resumeMemoryWaiters() {
-	if !l.canResumeWaiters() {
-		return
+	for a, conns := range l.memoryWaiters {
+		if !l.s.readmits(a) {
+			continue
+		}
+		delete(l.memoryWaiters, a)
+		l.numMemoryWaiters.Add(int64(-len(conns)))
+		a.waiters.Add(int64(-len(conns)))
+		for _, c := range conns {
+			c.waitingForMemory = false
+			l.requeue(c)
+		}
 	}
-	for _, c := range l.memoryWaiters {
-		c.waitingForMemory = false
-		l.requeue(c)
-	}
-	clear(l.memoryWaiters)
-	l.memoryWaiters = l.memoryWaiters[:0]
-	l.numMemoryWaiters.Store(0)
 }
 
 func (l *loop) canResumeWaiters() bool {
-	return len(l.memoryWaiters) > 0 && l.s.inputBytes.Load() < l.s.inputLow()
+	for a := range l.memoryWaiters {
+		if l.s.readmits(a) {
+			return true
+		}
+	}
+	return false
 }
 
 // InputShort reports whether unanswered requests hold more than half of the memory that the process allows them. Any
@@ -114,4 +192,17 @@ func (l *loop) canResumeWaiters() bool {
 func (c *Conn) InputShort() bool {
 	s := c.loop.s
 	return s.inputBytes.Load() > s.o.MaxInputBytes/2
+}
+
+// maxWaitWhenShort is Kafka's default fetch.max.wait.ms.
+const maxWaitWhenShort = 500 * time.Millisecond
+
+// MaxWait returns how long a long poll may wait whose client allows d. That is less while the user's request memory
+// is short.
+func (r *Request) MaxWait(d time.Duration) time.Duration {
+	s := r.Conn.loop.s
+	if d > maxWaitWhenShort && (r.account.input.Load() >= s.o.MaxInputBytes/2 || !s.readmits(r.account)) {
+		return maxWaitWhenShort
+	}
+	return d
 }

@@ -40,7 +40,7 @@ type loop struct {
 	ticked           atomic.Bool
 	pinged           atomic.Bool               // Server.Ping awaits an answer
 	check            atomic.Pointer[loopCheck] // for which Server.StuckLoops waits
-	numMemoryWaiters atomic.Int64              // len(memoryWaiters)
+	numMemoryWaiters atomic.Int64              // connections in memoryWaiters
 	stopped          atomic.Bool               // the loop has exited; see runAfterStop
 	runningAfterStop atomic.Bool               // a goroutine is in runAfterStop
 
@@ -54,11 +54,11 @@ type loop struct {
 	dirty         []*Conn // to be flushed by this pass
 	requeued      []*Conn // to be served by the next round
 	spareRequeued []*Conn // reused as the next requeued
-	memoryWaiters []*Conn // paused for the process's input budget
 	passSent      int     // bytes sent since the round began
 	sweepAt       int     // index in conns of the next connection to sweep
 	draining      bool    // shutting down: no new frames begin
 	gather        gather
+	memoryWaiters map[*account][]*Conn // paused for the process's input budget
 	prober        prober
 	scratch       *tlsScratch // nil until the first TLS connection
 	poll          [1]unix.PollFd
@@ -246,8 +246,7 @@ func (l *loop) consumeAndFlush(c *Conn, data []byte) (err error) {
 // consumeOrHold consumes data unless earlier input is held. gnet may deliver one more read after c was paused.
 func (l *loop) consumeOrHold(c *Conn, data []byte) error {
 	if c.in.rest != nil {
-		c.in.holdMore(data)
-		return nil
+		return l.hold(c, data)
 	}
 	return l.consume(c, data)
 }

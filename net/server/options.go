@@ -48,11 +48,15 @@ type Options struct {
 	// HandshakeRefused, if not nil, is told of each TLS handshake that one side has refused. It must not block.
 	HandshakeRefused func(Client, error)
 
+	// HandoverAPIKey, if not 0, is the key of the requests with which other nodes connect. They never wait for memory that
+	// clients hold, so the handler must end them within Begin, as Request.Detach does.
+	HandoverAPIKey int16
+
 	MaxConnBytes    int   // unanswered request bytes per connection; default 32 MiB; one frame is always admitted
 	MaxConnRequests int   // requests per connection whose response has not been sent; default 1,000
 	MaxConnQueued   int   // unsent in-memory response bytes per connection; default 8 MiB
-	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB; partial frames may use as much again
-	MaxOutputBytes  int64 // total unsent in-memory response bytes, excluding log data; default 256 MiB
+	MaxInputBytes   int64 // total unanswered request bytes; default 256 MiB; as much again is a reserve (account.go)
+	MaxOutputBytes  int64 // total unsent in-memory response bytes, excluding log data; default 256 MiB; has a reserve too
 	MaxFile         int   // connections whose file descriptor is this or higher are refused; default unlimited
 
 	// Limits returns the maximum number of connections, in total and from the given address. It is called for every new

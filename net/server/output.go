@@ -100,6 +100,10 @@ func (l *loop) afterFlush(c *Conn) error {
 	if c.login != nil {
 		l.chargeLogin(c)
 	}
+	c.chargeBacklog()
+	if l.overOutputShare(c) {
+		return l.shed(c, errOutputShed)
+	}
 	if c.paused && l.resumable(c) {
 		l.requeue(c)
 	}

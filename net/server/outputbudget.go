@@ -10,12 +10,15 @@ import (
 // A request of a few bytes can produce a response of a megabyte, so unsent responses are bounded per connection and for
 // the process. Past the bound, handlers that run off the loop wait before building the next response
 // (AwaitOutputBudget), and connections whose clients do not read are closed (shouldShed). A client that reads its
-// responses has little queued and is never delayed.
+// responses has little queued and is never delayed. Each connection may always have one response, and handlers that reply
+// later do not wait, so a user with many connections is bounded by closing them (overOutputShare).
 
 const (
-	// smallOutput is the size up to which a response is not charged. It is smaller than the Request itself, and
-	// MaxConnRequests already bounds those.
+	// smallOutput is the size up to which a response is not charged. It is smaller than the Request itself, for
+	// which chargeBacklog charges.
 	smallOutput = inlineFrame
+	// backlogStep is the number of unsent responses that chargeBacklog charges at a time.
+	backlogStep = 4
 	// shedTimeout is how long a client may read nothing while memory is short.
 	shedTimeout = 5 * time.Second
 	// minFairShare is how many response bytes a connection may always have queued.
@@ -36,7 +39,35 @@ func (r *Request) chargeOutput() {
 	}
 	r.output = n
 	r.Conn.outBytes.Add(int64(n))
+	r.account.output.Add(int64(n))
 	r.Conn.loop.s.outBytes.Add(int64(n))
+}
+
+// chargeBacklog charges the user and the process for the Requests whose responses a flush has left unsent. A response that
+// is sent at once therefore touches no shared counter.
+func (c *Conn) chargeBacklog() { c.setBacklog(c.unsent / backlogStep * backlogStep * minRequestBytes) }
+
+func (c *Conn) unchargeBacklog() { c.setBacklog(0) }
+
+func (c *Conn) setBacklog(n int) {
+	if n != c.backlog {
+		c.account.Load().output.Add(int64(n - c.backlog))
+		c.loop.s.outBytes.Add(int64(n - c.backlog))
+		c.backlog = n
+	}
+}
+
+// overOutputShare reports whether c has responses that cannot be sent now, although its user holds more than its share.
+// The response that is being sent does not count, so that one of any size is possible.
+func (l *loop) overOutputShare(c *Conn) bool {
+	if c.unsent == 0 || c.backlog == 0 && c.outBytes.Load() == 0 {
+		return false
+	}
+	u, own := l.s.outputUsage(), c.account.Load().output.Load()
+	if c.head.ready {
+		u.total, own = u.total-int64(c.head.output), own-int64(c.head.output)
+	}
+	return own > minFairShare && u.exceeds(own, outputShare)
 }
 
 // unchargeOutput undoes chargeOutput and resumes a handler that was waiting for the budget.
@@ -46,6 +77,7 @@ func (l *loop) unchargeOutput(r *Request) {
 	}
 	c := r.Conn
 	l.s.outBytes.Add(int64(-r.output))
+	r.account.output.Add(int64(-r.output))
 	c.outBytes.Add(int64(-r.output))
 	r.output = 0
 	if c.outputBlocked.Load() && c.hasOutputBudget(l.s.o.MaxConnQueued/2) {
@@ -57,7 +89,7 @@ func (l *loop) unchargeOutput(r *Request) {
 // read all of its responses is always served, even if other clients have exhausted the process's budget.
 func (c *Conn) hasOutputBudget(limit int) bool {
 	n, s := c.outBytes.Load(), c.loop.s
-	return n == 0 || n < int64(limit) && s.outBytes.Load() < s.o.MaxOutputBytes
+	return n == 0 || n < int64(limit) && s.outputUsage().admits(c.account.Load().output.Load())
 }
 
 // AwaitOutputBudget reports whether the next response may be built now. If not, t runs once on the loop when the budget
@@ -137,5 +169,5 @@ func (l *loop) exceedsFairShare(c *Conn) bool {
 	if s.outBytes.Load() >= low && c.outBytes.Load() >= max(low/max(s.limits.open.Load(), 1), minFairShare) {
 		return true
 	}
-	return c.outputBlocked.Load() && s.inputBytes.Load() >= s.inputLow()
+	return c.outputBlocked.Load() && s.userShort(c)
 }

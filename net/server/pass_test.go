@@ -63,7 +63,7 @@ func TestTheEndOfAConnectionFeedsTheOthers(t *testing.T) {
 		c := dial(t, s)
 		c.send(requestFrame(0, 1, nil))
 		r := p.take1()
-		c.send(requestFrame(0, 2, make([]byte, budget*3/2))[:budget])
+		c.send(requestFrame(0, 2, make([]byte, budget*5/4))[:budget])
 		eventually(t, "the budget is used up", func() bool { return s.inputBytes.Load() >= budget })
 		hungry.send(requestFrame(0, 3, nil))
 		eventually(t, "somebody is held back", func() bool { return s.loops[0].numMemoryWaiters.Load() > 0 })

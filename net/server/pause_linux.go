@@ -74,13 +74,11 @@ func (l *loop) resume(c *Conn) error {
 	return l.consumeHeld(c)
 }
 
-// holdMore appends data to the held input.
-func (in *input) holdMore(data []byte) {
-	all := getBuffer(in.restN + len(data))
-	n := copy(all.b, in.rest.b[:in.restN])
-	n += copy(all.b[n:], data)
-	in.rest.free()
-	in.rest, in.restN = all, n
+// peerClosed reports whether the client has closed its side. The loop's epoll does not tell while c is paused.
+func (l *loop) peerClosed(c *Conn) bool {
+	l.poll[0] = unix.PollFd{Fd: int32(c.fd), Events: unix.POLLRDHUP}
+	n, err := unix.Poll(l.poll[:], 0)
+	return err == nil && n > 0
 }
 
 // checkTimeout bounds each step of checkPause. It is long so that a busy machine is not mistaken for an incompatible

@@ -47,22 +47,25 @@ type Request struct {
 	// nextReady links the request into loop.answers.
 	nextReady *Request
 
-	// Loop only, except that the replying goroutine writes parts, output, delay, failed, last and reason.
-	next    *Request // the request after this one on the connection
-	frame   *buffer  // nil if the frame is inline or freed
-	charge  int      // bytes charged to the input budgets
-	queued  int      // bytes of memory in parts
-	output  int      // bytes charged to the output budgets
-	parts   []Part
-	part    int           // the part being sent
-	sent    int           // bytes of that part already sent
-	delay   time.Duration // how long the response is held back; see ThrottleMs
-	ready   bool
-	failed  bool
-	last    bool // becomes failed once its parts are sent
-	reason  string
-	inline  [inlineFrame]byte
-	twoPart [2]Part
+	// Loop only, except that the replying goroutine writes parts, output, delay, failed, last and reason, and that frame
+	// and charge belong to the handler until the reply.
+	next       *Request // the request after this one on the connection
+	frame      *buffer  // nil if the frame is inline or freed
+	account    *account
+	charge     int // bytes charged to the input budgets of the user and the process
+	connCharge int // bytes charged to the input budget of the connection
+	queued     int // bytes of memory in parts
+	output     int // bytes charged to the output budgets
+	parts      []Part
+	part       int           // the part being sent
+	sent       int           // bytes of that part already sent
+	delay      time.Duration // how long the response is held back; see ThrottleMs
+	ready      bool
+	failed     bool
+	last       bool // becomes failed once its parts are sent
+	reason     string
+	inline     [inlineFrame]byte
+	twoPart    [2]Part
 }
 
 var requests = sync.Pool{New: func() any { return new(Request) }}
@@ -139,6 +142,27 @@ func (r *Request) Retain() {
 // the reply, because the copy uses memory too.
 func (r *Request) FreeFrame() { r.freeFrame() }
 
+// Hold frees the frame of a request that is about to wait, and charges it for the n bytes that its handler keeps instead.
+// Body becomes invalid, and so does whatever aliases it. Hold must be called before the reply, and does not allocate.
+func (r *Request) Hold(n int) {
+	if r.retained.Load() {
+		return
+	}
+	if r.frame != nil {
+		r.Header.ClientID = r.inline[:copy(r.inline[:], r.Header.ClientID)]
+		r.frame.free()
+		r.frame = nil
+	}
+	r.Body = nil
+	r.recharge(max(n, minRequestBytes))
+}
+
+// ReplaceBody is Hold for a handler that keeps a shorter form of the request. body must not alias the frame.
+func (r *Request) ReplaceBody(body []byte) {
+	r.Hold(len(body))
+	r.Body = body
+}
+
 // Release undoes one call of Retain.
 func (r *Request) Release() { r.unref() }
 
@@ -163,6 +187,7 @@ func (r *Request) complete() {
 	r.EnterAt(PhaseSend, age+r.delay)
 	r.chargeOutput()
 	if r.delay > 0 {
+		r.Hold(0)
 		time.AfterFunc(r.delay, r.publish)
 		return
 	}
@@ -211,6 +236,7 @@ func (r *Request) unref() {
 	}
 	r.Header, r.Body, r.Conn, r.State = wire.RequestHeader{}, nil, nil, nil
 	r.nextReady, r.next, r.frame, r.parts = nil, nil, nil, parts
+	r.account, r.connCharge = nil, 0
 	r.charge, r.queued, r.output, r.part, r.sent = 0, 0, 0, 0, 0
 	r.ready, r.failed, r.last, r.reason = false, false, false, ""
 	r.Meter, r.delay, r.timer = nil, 0, phaseTimer{}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+
+	"millrace/net/fair"
 )
 
 // readBuffer is the size in bytes of each loop's gnet read buffer.
@@ -30,13 +32,15 @@ type Server struct {
 	limits     limits
 	logins     loginBudget
 	handshakes handshakes
+	accounts   accounts
+	shortage   shortageTimes
 
 	stopping   atomic.Bool  // gnet is being stopped
 	inputBytes atomic.Int64 // bytes of memory in unanswered requests
 	outBytes   atomic.Int64 // bytes of memory in unsent responses
 
 	accepted, refused, acceptErrors, loginTimeouts atomic.Int64
-	acceptLog, refuseLog, badFrameLog              onceAMinute
+	acceptLog, refuseLog, badFrameLog, shedLog     onceAMinute
 
 	stop      chan struct{} // closed when shutdown begins
 	stopOnce  sync.Once
@@ -75,8 +79,9 @@ func Start(o Options) (*Server, error) {
 		s.stopAll()
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	s.logins.limit = o.MaxLoginMemory
-	s.handshakes.keyExchanges = make(chan struct{}, max(o.Loops/2, 1))
+	s.logins.limit, s.logins.byUser = o.MaxLoginMemory, map[fair.User]int64{}
+	turns := int64(max(o.Loops/2, 1))
+	s.handshakes.keyExchanges = fair.NewSemaphore(turns, turns)
 	s.handshakes.running, s.handshakes.stop = context.WithCancelCause(context.Background())
 	s.wg.Add(1)
 	go s.tickLoops()

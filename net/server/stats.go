@@ -10,6 +10,7 @@ type Stats struct {
 	Connections int64 // open
 	InFlight    int64 // requests whose response has not been sent
 	Paused      int64 // connections paused by backpressure or by a quota
+	Waiting     int64 // connections paused for request memory
 	InputBytes  int64 // bytes of memory in unanswered requests
 	OutputBytes int64 // bytes of memory in unsent responses
 	Handshakes  int64 // TLS handshakes in progress
@@ -52,6 +53,7 @@ type counters struct {
 func (s *Server) Stats() Stats {
 	st := Stats{
 		Connections:  s.limits.open.Load(),
+		Waiting:      s.memoryWaiters(),
 		InputBytes:   s.inputBytes.Load(),
 		OutputBytes:  s.outBytes.Load(),
 		Accepted:     s.accepted.Load(),

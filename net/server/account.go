@@ -1,0 +1,125 @@
+package server
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"millrace/net/fair"
+)
+
+// account is the memory that one user holds on all of its connections. It has only atomic counters, because every request
+// changes them on its event loop, where a fair.Limit would need a lock that all loops share.
+type account struct {
+	user    fair.User
+	input   atomic.Int64 // bytes of unanswered requests and partial frames
+	held    atomic.Int64 // bytes of input that paused connections have read
+	output  atomic.Int64 // bytes of unsent responses
+	waiters atomic.Int64 // connections paused for request memory
+	conns   int          // guarded by accounts.mu
+}
+
+// requestMemory returns the account's part of Server.inputBytes.
+func (a *account) requestMemory() int64 { return a.input.Load() + a.held.Load() }
+
+// accounts finds the account of a user. Its lock is taken when a connection begins, logs in or closes.
+type accounts struct {
+	mu     sync.Mutex
+	byUser map[fair.User]*account
+}
+
+// join returns the account of u, for one more connection.
+func (s *accounts) join(u fair.User) *account {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.byUser[u]
+	if a == nil {
+		if s.byUser == nil {
+			s.byUser = map[fair.User]*account{}
+		}
+		a = &account{user: u}
+		s.byUser[u] = a
+	}
+	a.conns++
+	return a
+}
+
+// leave undoes join. a may be nil.
+func (s *accounts) leave(a *account) {
+	if a == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a.conns--
+}
+
+// prune forgets the accounts that are not in use. An account outlives its connections while their requests hold memory,
+// or a user could get a new share by reconnecting.
+func (s *accounts) prune() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for u, a := range s.byUser {
+		if a.conns == 0 && a.requestMemory() == 0 && a.output.Load() == 0 {
+			delete(s.byUser, u)
+		}
+	}
+}
+
+// largest returns the user who holds the most request memory, and how many bytes that is.
+func (s *accounts) largest() (u fair.User, bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.byUser {
+		if n := a.requestMemory(); n > bytes {
+			u, bytes = a.user, n
+		}
+	}
+	return u, bytes
+}
+
+// bindAccount points c to the account of its current user. c must have no partial frame and no held input. Requests that
+// have begun stay charged to their own account.
+func (l *loop) bindAccount(c *Conn) {
+	old, principal := c.account.Load(), c.principal.Load()
+	if old != nil && principal == c.accountOf {
+		return
+	}
+	c.unchargeBacklog()
+	c.accountOf = principal
+	c.account.Store(l.s.accounts.join(c.User()))
+	l.s.accounts.leave(old)
+}
+
+// usage is how much of a budget is in use. Request and response memory are divided among users by the same rules:
+//
+//   - Below the budget, anybody may take more. A lone user can therefore use all of it.
+//   - As much again is a reserve. It serves the users who hold little, and work that has already begun.
+//   - No user may hold more than a fixed fraction of what the others leave of both. So the total is bounded, and some
+//     memory is always left for the next user.
+type usage struct {
+	budget, total int64
+}
+
+// free returns what is left of the budget and the reserve.
+func (u usage) free() int64 { return 2*u.budget - u.total }
+
+// admits reports whether a user who holds own bytes may begin more work.
+func (u usage) admits(own int64) bool { return u.total < u.budget || own < u.free()/4 }
+
+// readmits is admits with lower thresholds, so that a paused connection does not resume for every response.
+func (u usage) readmits(own int64) bool { return u.total < u.budget/4*3 || own < u.free()/8 }
+
+// share is a fraction, in sixteenths, of what the other users leave.
+type share int64
+
+const (
+	frameShare   share = 12 // for frames in progress and held input
+	controlShare share = 13 // for small control requests, which must pass while the same user's producers wait
+	outputShare  share = 14
+)
+
+// exceeds reports whether own bytes, which are part of the total, are more than a share.
+func (u usage) exceeds(own int64, s share) bool { return own > (u.free()+own)/16*int64(s) }
+
+func (s *Server) inputUsage() usage  { return usage{s.o.MaxInputBytes, s.inputBytes.Load()} }
+func (s *Server) outputUsage() usage { return usage{s.o.MaxOutputBytes, s.outBytes.Load()} }

@@ -1,0 +1,72 @@
+package server
+
+import (
+	"sync"
+	"time"
+
+	"millrace/net/fair"
+)
+
+// Shortage describes a lack of request memory.
+type Shortage struct {
+	// Waiting is how long some connection has been waiting for request memory, or 0. A user at its share causes that.
+	Waiting time.Duration
+	// Exhausted is how long even the reserve has been used up, or 0. It takes several users to cause that.
+	Exhausted time.Duration
+	User      fair.User // who holds the most; set only during a shortage
+	UserBytes int64
+}
+
+// shortageTimes records when the states of a Shortage began. A time is zero while its state does not hold.
+type shortageTimes struct {
+	mu                 sync.Mutex
+	waiting, exhausted time.Time
+}
+
+// observe records one sample.
+func (s *shortageTimes) observe(now time.Time, u usage, waiters int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiting = holdsSince(s.waiting, now, waiters > 0)
+	s.exhausted = holdsSince(s.exhausted, now, u.free() < u.budget/32)
+}
+
+func holdsSince(since, now time.Time, holds bool) time.Time {
+	switch {
+	case !holds:
+		return time.Time{}
+	case since.IsZero():
+		return now
+	}
+	return since
+}
+
+// at returns the durations of the Shortage.
+func (s *shortageTimes) at(now time.Time) (x Shortage) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.waiting.IsZero() {
+		x.Waiting = now.Sub(s.waiting)
+	}
+	if !s.exhausted.IsZero() {
+		x.Exhausted = now.Sub(s.exhausted)
+	}
+	return x
+}
+
+// Shortage returns the lack of request memory, as sampled at every tick.
+func (s *Server) Shortage() Shortage {
+	x := s.shortage.at(time.Now())
+	if x != (Shortage{}) {
+		x.User, x.UserBytes = s.accounts.largest()
+	}
+	return x
+}
+
+// memoryWaiters returns the number of connections that are paused for request memory.
+func (s *Server) memoryWaiters() (n int64) {
+	for _, l := range s.loops {
+		n += l.numMemoryWaiters.Load()
+	}
+	return n
+}
