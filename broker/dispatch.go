@@ -149,6 +149,7 @@ func (d *dispatcher) run(a *api, r *server.Request) {
 	if a.bound.Work != cost.Defers {
 		defer ticket.Release()
 	}
+	req = withoutPadding(r, req)
 	answer := d.audited(r, req, d.responder(a, r, req, ticket))
 	if answer = d.guard.Admit(a.rule, r.Client(), req, answer); answer != nil {
 		a.control(r, req, answer)

@@ -11,6 +11,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/group"
+	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/segment"
 )
@@ -80,6 +81,7 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		MaxInputBytes:   b.memory.input,
 		MaxConnRequests: b.memory.queue,
 		MaxOutputBytes:  b.memory.output,
+		HandoverAPIKey:  peer.APIKey,
 
 		HandshakeRefused: func(c server.Client, err error) { b.audit.AuthenticationFailed(c, server.MutualTLS, "", err.Error()) },
 	}

@@ -1,13 +1,14 @@
 package data
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"millrace/broker/replica"
+	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication"
@@ -33,7 +34,8 @@ type fetchOp struct {
 	session  *session // nil for a fetch without a session
 	full     bool     // the response lists every partition, not only those that changed
 	deadline time.Time
-	budget   int64 // bytes taken from Service.fetchBudget
+	budget   int64     // bytes taken from Service.fetchBudget
+	holder   fair.User // of budget, and of cold-read slots
 
 	entries []fetchEntry
 	ranges  []segment.Range
@@ -99,10 +101,13 @@ var fetchOps = sync.Pool{New: func() any { return new(fetchOp) }}
 // A partition takes about 30 bytes in a request and ten times as much in a fetchOp. Requests larger than
 // largeFetchBytes therefore share a budget. (Incremental fetches stay small, because they name only what changed.)
 // Because other fetches may be waiting for that budget, a large fetch waits for data no longer than Kafka's default
-// fetch.max.wait.ms.
+// fetch.max.wait.ms, and much less if some are waiting already.
 const (
-	largeFetchBytes     = 16 << 10
-	largeFetchMaxWaitMs = 500
+	largeFetchBytes         = 16 << 10
+	largeFetchMaxWaitMs     = 500
+	contendedFetchMaxWaitMs = 50
+	// partitionRequestBytes is the size of a partition in a request.
+	partitionRequestBytes = 33
 )
 
 // BeginFetch starts a Fetch request. Data in memory or in the page cache is returned at once. A fetch that finds too
@@ -117,9 +122,7 @@ func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
 	case large && !wait:
 		return false
 	case large:
-		n := min(int64(len(r.Body)), s.fetchBudgetBytes)
-		_ = s.fetchBudget.Acquire(context.Background(), n) // cannot fail without a deadline
-		r.Conn.Post(beginFetchTask{s, r, n})
+		s.beginLargeFetch(r)
 	case wait:
 		r.Conn.Post(beginFetchTask{s, r, 0})
 	default:
@@ -128,9 +131,20 @@ func (s *Service) BeginFetch(r *server.Request, wait bool) bool {
 	return true
 }
 
+// beginLargeFetch waits for the fetch budget, and then hands the fetch to its event loop.
+func (s *Service) beginLargeFetch(r *server.Request) {
+	n := min(int64(len(r.Body)), s.fetchBudgetShare)
+	err := s.fetchBudget.Acquire(r.Conn.Context(), r.Conn.User(), n)
+	if err != nil {
+		r.Fail("the client has gone")
+		return
+	}
+	r.Conn.Post(beginFetchTask{s, r, n})
+}
+
 func (s *Service) beginFetch(r *server.Request, budget int64) {
 	op := fetchOps.Get().(*fetchOp)
-	op.s, op.r, op.budget = s, r, budget
+	op.s, op.r, op.budget, op.holder = s, r, budget, r.Conn.User()
 	if err := wire.Guard(func() error { return op.req.Decode(r.Header.APIVersion, r.Body) }); err != nil {
 		s.badRequests.Malformed(r, err)
 		if _, overLimit := errors.AsType[*wire.LimitError](err); overLimit && r.Header.APIVersion >= 7 {
@@ -159,15 +173,40 @@ func (s *Service) beginFetch(r *server.Request, budget int64) {
 // begin reads the partitions for the first time. The wait for data is counted from now.
 func (op *fetchOp) begin(now time.Time) {
 	if op.budget > 0 {
-		op.req.MaxWaitMs = min(op.req.MaxWaitMs, largeFetchMaxWaitMs)
+		op.req.MaxWaitMs = min(op.req.MaxWaitMs, op.s.largeFetchMaxWaitMs())
 	}
-	op.deadline = now.Add(time.Duration(op.req.MaxWaitMs) * time.Millisecond)
+	op.deadline = now.Add(op.r.MaxWait(time.Duration(op.req.MaxWaitMs) * time.Millisecond))
 	if code := op.openSession(); code != 0 {
 		op.refuse(code)
 		return
 	}
 	op.findNearbyBrokers()
+	op.releaseRequest()
 	op.step()
+}
+
+func (s *Service) largeFetchMaxWaitMs() int32 {
+	_, waiting := s.fetchBudget.Usage()
+	if waiting > 0 {
+		return contendedFetchMaxWaitMs
+	}
+	return largeFetchMaxWaitMs
+}
+
+// releaseRequest gives back the frame, and the part of the fetch budget that was taken for padding. From here on the fetch
+// uses only its entries and the numbers in req.
+func (op *fetchOp) releaseRequest() {
+	switch {
+	case op.budget > 0:
+		needed := min(int64(len(op.entries)+1)*partitionRequestBytes, op.budget)
+		op.s.fetchBudget.Release(op.holder, op.budget-needed)
+		op.budget, op.req.Topics, op.req.Forgotten, op.req.RackID, op.req.ClusterID = needed, nil, nil, nil, nil
+		op.r.Hold(int(needed))
+	case op.session != nil: // the session cache bounds its entries
+		op.r.Hold(0)
+	default:
+		op.r.Hold(len(op.entries) * int(unsafe.Sizeof(fetchEntry{})))
+	}
 }
 
 // beginFetchTask starts a fetch that has waited behind other requests of its connection, or for the fetch budget.
@@ -395,7 +434,7 @@ func (op *fetchOp) free() {
 		op.serving.leave()
 	}
 	if op.budget > 0 {
-		op.s.fetchBudget.Release(op.budget)
+		op.s.fetchBudget.Release(op.holder, op.budget)
 		*op = fetchOp{} // not pooled: ordinary fetches do not need such large buffers
 		return
 	}

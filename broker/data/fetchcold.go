@@ -1,10 +1,12 @@
 package data
 
 import (
+	"context"
 	"sync"
 	"time"
 
 	"millrace/broker/queue/visible"
+	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
@@ -13,6 +15,8 @@ import (
 const (
 	// coldReadsPerDir is the number of fetches that may wait for the disk of one log dir at the same time.
 	coldReadsPerDir = 8
+	// coldReadsPerUser is how many of them may belong to one user.
+	coldReadsPerUser = 6
 	// maxColdSlotWait is how long a fetch waits to become one of them before it skips the dir's partitions.
 	maxColdSlotWait = 2 * time.Second
 	// fileRetryInterval is the pause before a fetch that found no free file descriptor tries again.
@@ -26,17 +30,17 @@ type coldReads struct {
 	running sync.WaitGroup
 
 	mu    sync.Mutex
-	slots map[*segment.Dir]chan struct{} // semaphores of coldReadsPerDir
+	slots map[*segment.Dir]*fair.Semaphore // semaphores of coldReadsPerDir
 }
 
-func (c *coldReads) slotsOf(d *segment.Dir) chan struct{} {
+func (c *coldReads) slotsOf(d *segment.Dir) *fair.Semaphore {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.slots[d] == nil {
 		if c.slots == nil {
-			c.slots = map[*segment.Dir]chan struct{}{}
+			c.slots = map[*segment.Dir]*fair.Semaphore{}
 		}
-		c.slots[d] = make(chan struct{}, coldReadsPerDir)
+		c.slots[d] = fair.NewSemaphore(coldReadsPerDir, coldReadsPerUser)
 	}
 	return c.slots[d]
 }
@@ -93,14 +97,14 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 		return nil
 	}
 	slots := op.s.cold.slotsOf(dir)
-	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
+	ctx, cancel := context.WithTimeout(context.Background(), maxColdSlotWait)
+	defer cancel()
+	if slots.Acquire(ctx, op.holder, 1) == nil {
+		defer slots.Release(op.holder, 1)
 		return op.readRanges(e, limit, minOne, true)
-	case <-time.After(maxColdSlotWait):
-		op.skippedDir = dir
-		return nil
 	}
+	op.skippedDir = dir
+	return nil
 }
 
 func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err error) {

@@ -1,8 +1,10 @@
 package data
 
 import (
+	"fmt"
 	"testing"
 
+	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/segment"
@@ -25,15 +27,15 @@ func TestAFetchSkipsALogDirWhoseColdReadsAllHang(t *testing.T) {
 		return op.bytes
 	}
 	occupy := func(d *segment.Dir) {
-		for range coldReadsPerDir {
-			f.cold.slotsOf(d) <- struct{}{}
+		for i := range coldReadsPerDir {
+			f.cold.slotsOf(d).TryAcquire(fair.User{Name: fmt.Sprint(i)}, 1)
 		}
 	}
 	occupy(f.dir)
 	if n := fetch(); n != 0 {
 		t.Errorf("read %d bytes without a slot", n)
 	}
-	<-f.cold.slotsOf(f.dir)
+	f.cold.slotsOf(f.dir).Release(fair.User{Name: "0"}, 1)
 	occupy(new(segment.Dir))
 	if fetch() == 0 {
 		t.Error("the hung reads of another log dir kept the fetch from reading")

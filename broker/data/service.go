@@ -9,11 +9,10 @@ import (
 	"millrace/broker/meta"
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
+	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
-
-	"golang.org/x/sync/semaphore"
 )
 
 // Service handles the data-plane requests of one broker.
@@ -39,8 +38,8 @@ type Service struct {
 	ackWaits ackWaits
 	produced produceCounters
 
-	fetchBudget      *semaphore.Weighted // limits the request bytes of large fetches in progress
-	fetchBudgetBytes int64
+	fetchBudget      *fair.Semaphore // limits the request bytes of large fetches in progress
+	fetchBudgetShare int64           // the part of it that one user may hold
 	// filesPerFetch is the number of open files after which a fetch reads no further partitions.
 	filesPerFetch int
 	sessions      *sessionCache
@@ -100,27 +99,28 @@ func New(o Options) *Service {
 		o.ClusterTime = o.Now
 	}
 	s := &Service{
-		replicas:         o.Replicas,
-		metadata:         o.Metadata,
-		guard:            o.Guard,
-		checker:          o.Checker,
-		transactions:     o.Transactions,
-		raiseHold:        o.RaiseHold,
-		traffic:          o.Traffic,
-		badRequests:      o.BadRequests,
-		logDirs:          o.LogDirs,
-		now:              o.Now,
-		clusterTime:      o.ClusterTime,
-		slots:            o.Slots,
-		fetchBudgetBytes: cmp.Or(o.FetchBudgetBytes, 8<<20),
-		filesPerFetch:    segment.MaxFilesPerReader(o.LogDirs),
-		sessions:         newSessionCache(o.SessionSlots, o.SessionBytes),
-		addToResponse:    o.AddToResponse,
+		replicas:      o.Replicas,
+		metadata:      o.Metadata,
+		guard:         o.Guard,
+		checker:       o.Checker,
+		transactions:  o.Transactions,
+		raiseHold:     o.RaiseHold,
+		traffic:       o.Traffic,
+		badRequests:   o.BadRequests,
+		logDirs:       o.LogDirs,
+		now:           o.Now,
+		clusterTime:   o.ClusterTime,
+		slots:         o.Slots,
+		filesPerFetch: segment.MaxFilesPerReader(o.LogDirs),
+		sessions:      newSessionCache(o.SessionSlots, o.SessionBytes),
+		addToResponse: o.AddToResponse,
 	}
 	s.visible = new(visible.Reader)
 	s.copies = copyBudget{limit: int(cmp.Or(o.CopyBudgetBytes, 64<<20)), byConn: map[*server.Conn]int{}}
 	s.serving, s.endServing = context.WithCancel(context.Background())
-	s.fetchBudget = semaphore.NewWeighted(s.fetchBudgetBytes)
+	fetchBudgetBytes := cmp.Or(o.FetchBudgetBytes, 8<<20)
+	s.fetchBudgetShare = fetchBudgetBytes - fetchBudgetBytes/4
+	s.fetchBudget = fair.NewSemaphore(fetchBudgetBytes, s.fetchBudgetShare)
 	return s
 }
 

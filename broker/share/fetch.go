@@ -25,6 +25,9 @@ const withheldWait = 20 * time.Millisecond
 // loadWait is how long the first fetch of a partition in a session waits for the coordinator, whatever its MaxWaitMs.
 const loadWait = time.Second
 
+// goroutineBytes is the memory of a fetch that waits, apart from what its session accounts for.
+const goroutineBytes = 8 << 10
+
 // fetch is one ShareFetch request in progress.
 type fetch struct {
 	s        *Service
@@ -58,7 +61,7 @@ type fetchEntry struct {
 // ShareFetch handles the ShareFetch request (key 78, versions 1-2) and replies to r.
 func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 	f := &fetch{
-		s: s, r: r, client: r.Client(), deadline: r.Arrived.Add(time.Duration(req.MaxWaitMillis) * time.Millisecond),
+		s: s, r: r, client: r.Client(), deadline: r.Arrived.Add(r.MaxWait(time.Duration(req.MaxWaitMillis) * time.Millisecond)),
 		maxBytes: min(int(max(min(req.MaxBytes, s.opts.Image().Config.FetchMaxBytes), 0)), r.MaxRecordBytes()),
 		want: window.Request{
 			MaxRecords: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, RangeRecords: int64(req.BatchSize),
@@ -67,7 +70,9 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 	f.slot = s.opts.Slots.For(f.client.Context(), f.client)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.waiter = waiter{wake: make(chan struct{}, 1), selective: f.minBytes > 1}
-	switch refusal := f.begin(req); refusal.code {
+	refusal := f.begin(req)
+	r.Hold(goroutineBytes)
+	switch refusal.code {
 	case 0:
 		go f.run()
 	case kerr.ShareSessionLimitReached.Code: // as in Kafka, the wait keeps the client from retrying at once
