@@ -59,6 +59,7 @@ type Broker struct {
 	startDuration time.Duration
 	clock         *clock.Clock
 	memory        memoryBudget
+	memoryWatch   memoryWatch
 	tls           *tlsContexts
 	logins        *logins
 
@@ -156,6 +157,7 @@ func newBroker(o *Options) *Broker {
 const failedStartDrainTimeout = time.Second
 
 func (b *Broker) start(ctx context.Context, o Options) error {
+	go b.watchMemory(o.Memory > 0)
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}

@@ -17,7 +17,7 @@ import (
 	"millrace/net/server"
 )
 
-// readinessConditions returns the conditions of the node's disks and of its membership. Only these checks may find a
+// readinessConditions returns the conditions of the node's disks, memory and membership. Only these checks may find a
 // condition that is condition.Unready. They run for every probe and every page of the console, so they must neither
 // visit partitions nor wait for a disk.
 func (b *Broker) readinessConditions() (l condition.List) {
@@ -27,6 +27,7 @@ func (b *Broker) readinessConditions() (l condition.List) {
 	b.checkDirs(&l)
 	b.checkMetadataLog(&l)
 	b.checkMembership(&l)
+	b.memoryWatch.check(&l)
 	return l
 }
 

@@ -93,6 +93,7 @@ func networkMetrics(read func() server.Stats) []http.Metric {
 		row("connections", "Open connections.", http.Gauge, func(s server.Stats) int64 { return s.Connections }),
 		row("requests_in_flight", "Requests whose response has not been sent yet.", http.Gauge, func(s server.Stats) int64 { return s.InFlight }),
 		row("paused_connections", "Connections that are not being read because of backpressure.", http.Gauge, func(s server.Stats) int64 { return s.Paused }),
+		row("memory_waiting_connections", "Connections that are not being read because their user holds its share of the request memory.", http.Gauge, func(s server.Stats) int64 { return s.Waiting }),
 		row("input_bytes", "Bytes of memory held by unanswered requests.", http.Gauge, func(s server.Stats) int64 { return s.InputBytes }),
 		row("output_bytes", "Bytes of memory held by unsent responses, excluding record data.", http.Gauge, func(s server.Stats) int64 { return s.OutputBytes }),
 		row("login_bytes", "Estimated bytes of memory held by TLS handshakes and by connections that have yet to log in.", http.Gauge, func(s server.Stats) int64 { return s.LoginBytes }),

@@ -1,0 +1,118 @@
+package broker
+
+import (
+	"runtime"
+	"runtime/metrics"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/condition"
+	"millrace/net/server"
+)
+
+const (
+	// shortageLasts is how long memory must be short before the node says so.
+	shortageLasts = 5 * time.Second
+	// memoryLogInterval is the time between log lines about a shortage that continues.
+	memoryLogInterval = time.Minute
+)
+
+// memoryWatch holds the latest conditions of the node's memory. They take samples over time, so probes cannot find them.
+type memoryWatch struct {
+	conditions atomic.Pointer[condition.List]
+}
+
+// check adds the latest conditions to l.
+func (w *memoryWatch) check(l *condition.List) {
+	latest := w.conditions.Load()
+	if latest != nil {
+		*l = append(*l, *latest...)
+	}
+}
+
+// watchMemory samples the node's memory every second until the node stops, and logs what is short. The heap is watched
+// only if the node has a memory limit.
+func (b *Broker) watchMemory(hasLimit bool) {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	var heap heapWatch
+	logged := map[condition.Condition]time.Time{}
+	for {
+		select {
+		case <-b.running.Done():
+			return
+		case <-ticker.C:
+		}
+		var l condition.List
+		now := time.Now()
+		if b.started.Load() && b.server != nil {
+			checkRequestMemory(&l, b.server.Shortage())
+		}
+		if hasLimit {
+			heap.check(&l, now, readHeap())
+			heap.refresh(now)
+		}
+		b.memoryWatch.conditions.Store(&l)
+		for _, c := range l {
+			key := condition.Condition{Kind: c.Kind, Severity: c.Severity}
+			if now.Sub(logged[key]) >= memoryLogInterval {
+				logged[key] = now
+				b.log.Warn("short of memory", "severity", c.Severity, "reason", c.Message)
+			}
+		}
+	}
+}
+
+// checkRequestMemory finds that requests are not being read. Anybody can read the message of an unready node at /readyz,
+// so only the warning names a user.
+func checkRequestMemory(l *condition.List, s server.Shortage) {
+	if s.Waiting < shortageLasts && s.Exhausted < shortageLasts {
+		return
+	}
+	l.Add(condition.New(condition.Warning, condition.RequestMemoryShort,
+		"connections wait for request memory, of which %s holds the most (%d MiB); check that user's clients, and the disks", s.User, s.UserBytes>>20))
+	if s.Exhausted >= shortageLasts {
+		l.Add(condition.New(condition.Unready, condition.RequestMemoryFull,
+			"requests cannot be read, because their memory is used up; the node's log names the user who holds the most"))
+	}
+}
+
+// heapSample is the live heap after the last garbage collection, and the limit that limitHeap has set, in bytes.
+type heapSample struct{ live, limit uint64 }
+
+func readHeap() heapSample {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(samples)
+	return heapSample{samples[0].Value.Uint64(), samples[1].Value.Uint64()}
+}
+
+// heapWatch finds a heap that stays near or above its limit.
+type heapWatch struct {
+	lastLow, lastWithin time.Time // when the heap was last below nine tenths of its limit, and below the limit
+	collected           time.Time // by refresh
+}
+
+func (w *heapWatch) check(l *condition.List, now time.Time, s heapSample) {
+	if s.live < s.limit/10*9 || w.lastLow.IsZero() {
+		w.lastLow = now
+	}
+	if s.live < s.limit || w.lastWithin.IsZero() {
+		w.lastWithin = now
+	}
+	severity := condition.Warning
+	if now.Sub(w.lastWithin) >= 2*shortageLasts {
+		severity = condition.Unready
+	}
+	if now.Sub(w.lastLow) >= 2*shortageLasts {
+		l.Add(condition.New(severity, condition.HeapFull,
+			"the heap holds %d MiB of the %d MiB that the memory limit leaves for it; raise the limit, or move partitions away", s.live>>20, s.limit>>20))
+	}
+}
+
+// refresh collects garbage while the heap seems to be full. An idle process would keep its last sample for two minutes.
+func (w *heapWatch) refresh(now time.Time) {
+	if now.Sub(w.lastLow) >= shortageLasts && now.Sub(w.collected) >= shortageLasts {
+		w.collected = now
+		runtime.GC()
+	}
+}
