@@ -54,6 +54,8 @@ func TestTheLogNamesAUserWhoseConnectionsWaitForMemory(t *testing.T) {
 			}
 		}()
 	}
+	await(t, "the budget is used up", func() bool { return q.Network().InputBytes >= 16<<20 })
+	q.Dial(t).Send(produceRequest(11, -1, "t", 0, records(t, 1, nil)))
 	await(t, "the log names the user", func() bool {
 		return slices.ContainsFunc(q.LogLines(), func(line string) bool {
 			return strings.Contains(line, "short of memory") && strings.Contains(line, "address 127.0.0.1")
