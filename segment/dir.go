@@ -185,7 +185,7 @@ func (d *Dir) open() (err error) {
 	maxOpen, maxReading := fileLimits(d.opts.Dirs)
 	d.loader = pagecache.NewLoader()
 	d.files = filecache.New(min(maxReading, defaultOpenFiles), maxReading, d.loader)
-	d.openLogs = openLogs{limit: maxOpen, logs: map[*Log]struct{}{}}
+	d.openLogs = openLogs{limit: maxOpen, highFile: highFile(), logs: map[*Log]struct{}{}}
 	if d.opts.MaxOpenLogs > 0 {
 		d.openLogs.limit = d.opts.MaxOpenLogs
 	}

@@ -30,6 +30,7 @@ const evictBatchSize = 256
 // openLogs is the set of logs whose active segment is open. Housekeeping visits them every second.
 type openLogs struct {
 	limit      int         // how many logs may be open at once
+	highFile   int         // see filesShort; 0 means that open files are not limited
 	outOfFiles atomic.Bool // the process ran out of file descriptors, even below the limit
 
 	mu    sync.Mutex
@@ -55,6 +56,30 @@ func (o *openLogs) admits(l *Log) bool {
 	defer o.mu.Unlock()
 	_, is := o.logs[l]
 	return is
+}
+
+// filesShort reports whether logs should give up file descriptors although they are within their limit. The shares of
+// logs and connections add up to more than the process may open, and its last descriptors are for other nodes, the
+// metadata log and files that are open briefly. A new descriptor has the lowest free number.
+func (o *openLogs) filesShort() bool {
+	if o.highFile == 0 || o.count.Load() <= minOpenLogs {
+		return false
+	}
+	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
+	if err != nil {
+		return err == unix.EMFILE
+	}
+	_ = unix.Close(fd) // nothing was written
+	return fd >= o.highFile
+}
+
+// highFile returns the value of openLogs.highFile. It is a little below the number at which the broker refuses clients.
+func highFile() int {
+	var r unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &r) != nil || r.Cur >= math.MaxInt32 {
+		return 0
+	}
+	return int(r.Cur - min(r.Cur/7, 600))
 }
 
 // crowded reports whether so many logs are open that none should prepare its next segment file ahead of time.
@@ -115,7 +140,7 @@ func MaxFilesPerReader(dirs int) int {
 // checkOpenLimit returns ErrBusy if the log may not open its active segment because too many logs are open, and asks
 // housekeeping to close some. Log.mu must be held.
 func (l *Log) checkOpenLimit() error {
-	if l.cfg.SpacePriority.UsesReserve() || l.dir.openLogs.admits(l) {
+	if l.cfg.SpacePriority.UsesReserve() || l.dir.openLogs.admits(l) && !l.dir.openLogs.filesShort() {
 		return nil
 	}
 	l.dir.housekeeping.wakeUp()
@@ -133,7 +158,7 @@ func (l *Log) markOpen() {
 // evictIdle closes the least recently appended logs if too many are open.
 func (d *Dir) evictIdle() {
 	logs, limit := d.openLogs.list(), d.openLogs.limit
-	if d.openLogs.outOfFiles.Swap(false) {
+	if d.openLogs.outOfFiles.Swap(false) || d.openLogs.filesShort() {
 		limit = min(limit, len(logs)) // connections hold the remaining descriptors
 		d.files.CloseUnused()
 	}

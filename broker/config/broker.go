@@ -21,6 +21,8 @@ type Broker struct {
 	MaxConnections          int32
 	MaxConnectionsPerIP     int32
 	MaxConnectionsOf        map[netip.Addr]int32 // max.connections.per.ip.overrides
+	MaxConnectionsOn        map[string]int32     // listener.name.NAME.max.connections, by listener
+	ConnectionRateOn        map[string]int32     // listener.name.NAME.max.connection.creation.rate, by listener
 	ConnectionsMaxIdleMs    int64
 	FetchMaxBytes           int32
 	FetchSessionSlots       int32 // max.incremental.fetch.session.cache.slots
@@ -115,6 +117,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 	warnings = append(warnings, more...)
 	b.fillBalance()
 	b.fillQuotas()
+	b.ConnectionRateOn = b.listenerLimits(connectionRateKey)
 	b.fillTransactions()
 	b.fillShareState()
 	if err := b.fillAuthorization(); err != nil {
@@ -126,6 +129,7 @@ func (b *Broker) fill() (warnings []Warning, err error) {
 
 	b.SocketRequestMaxBytes = int32(b.num("socket.request.max.bytes"))
 	b.MaxConnections = int32(b.num("max.connections"))
+	b.MaxConnectionsOn = b.listenerLimits(maxConnectionsKey)
 	b.MaxConnectionsPerIP = int32(b.num("max.connections.per.ip"))
 	if b.MaxConnectionsOf, err = b.connectionOverrides(); err != nil {
 		return nil, err

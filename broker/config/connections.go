@@ -1,10 +1,39 @@
 package config
 
 import (
+	"math"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
+
+// The limits that also exist for each listener, with the prefix listener.name.NAME.
+const (
+	maxConnectionsKey = "max.connections"
+	connectionRateKey = "max.connection.creation.rate"
+)
+
+// listenerLimits returns the values of key by the names of the listeners for which it is set.
+func (b *Broker) listenerLimits(key string) map[string]int32 {
+	limits := map[string]int32{}
+	for _, l := range b.Listeners {
+		text, _, ok := b.Value(listenerPrefix + strings.ToLower(l.Name) + "." + key)
+		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
+		if ok && err == nil {
+			limits[l.Name] = int32(n)
+		}
+	}
+	return limits
+}
+
+// ListenerConnectionLimit returns the maximum number of connections on the named listener.
+func (b *Broker) ListenerConnectionLimit(listener string) int {
+	if n, ok := b.MaxConnectionsOn[listener]; ok {
+		return int(n)
+	}
+	return math.MaxInt32
+}
 
 // ConnectionLimits returns the maximum number of connections in total and from the given address.
 func (b *Broker) ConnectionLimits(from netip.Addr) (all, perIP int) {
@@ -19,6 +48,11 @@ func (b *Broker) ConnectionLimits(from netip.Addr) (all, perIP int) {
 func (b *Broker) checkConnectionLimits() error {
 	if b.MaxConnections == 0 {
 		return b.invalid("max.connections", "no client could connect, not even to change this config")
+	}
+	isOpen := func(l Listener) bool { return b.ListenerConnectionLimit(l.Name) > 0 }
+	if len(b.Listeners) > 0 && !slices.ContainsFunc(b.Listeners, isOpen) {
+		return b.invalid(listenerPrefix+strings.ToLower(b.Listeners[0].Name)+"."+maxConnectionsKey,
+			"no client could connect to any listener, not even to change this config")
 	}
 	most := b.MaxConnectionsPerIP
 	for _, n := range b.MaxConnectionsOf {

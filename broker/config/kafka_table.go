@@ -127,13 +127,16 @@ func prefixedOption(name string) *Option {
 	if !ok {
 		return nil
 	}
-	for range 2 { // skip the listener name, then an optional SASL mechanism
+	for skipped := range 2 { // skip the listener name, then an optional SASL mechanism
 		_, rest, _ = strings.Cut(rest, ".")
 		if base := brokerByName[rest]; base != nil {
 			o := unusedRow(PerBroker, base.Type, name)
 			o.Bounds = base.Bounds
 			if base.Prefixable {
 				o.Prefixable, o.Unused, o.StartupOnly, o.Doc = true, base.Unused, base.StartupOnly, base.Doc
+			}
+			if skipped == 0 && (rest == maxConnectionsKey || rest == connectionRateKey) && name == strings.ToLower(name) {
+				o.Unused, o.Doc = false, "The limit "+rest+" for one listener. The broker's limit applies too."
 			}
 			if base.Dynamic == ClusterWide {
 				o.Dynamic = ClusterWide

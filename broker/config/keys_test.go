@@ -47,7 +47,7 @@ func TestDynamicKeysAreAcceptedAsByKafka(t *testing.T) {
 
 // kafka-configs deletes only the keys that DescribeConfigs returns.
 func TestStoredKeysWithoutEffectAreDescribed(t *testing.T) {
-	stored := map[string]string{"metric.reporters": "com.example.Reporter", "listener.name.plaintext.max.connections": "5"}
+	stored := map[string]string{"metric.reporters": "com.example.Reporter", "listener.name.plaintext.num.network.threads": "5"}
 	b, err := mustLoad(t, nil).WithDynamic(stored, nil)
 	if err != nil {
 		t.Fatal(err)

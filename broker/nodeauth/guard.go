@@ -16,6 +16,7 @@ import (
 	"millrace/broker/audit"
 	"millrace/broker/auth"
 	"millrace/broker/config"
+	"millrace/net/fair"
 	"millrace/net/peer"
 	"millrace/net/sasl"
 	"millrace/net/server"
@@ -128,22 +129,32 @@ func (p *Policy) logIn(authenticator *sasl.Authenticator, a peer.Applicant) (ser
 		case login != nil:
 			return login.Principal, nil
 		}
-		if challenge, login, err = p.step(exchange, response); err != nil {
+		if challenge, login, err = p.step(exchange, response, a.Addr); err != nil {
 			return server.Principal{}, err
 		}
 	}
 }
 
 // step runs one step of a login. A password check may have to queue for CPU time, and stays queued when its connection
-// closes, so the number of queued checks is bounded. Beyond the bound, only logins that never queue succeed: those with
-// SCRAM or with this node's own password.
-func (p *Policy) step(exchange sasl.Exchange, message []byte) ([]byte, *sasl.Login, error) {
-	ctx, cancel := context.WithCancel(p.ctx)
+// closes, so the number of queued checks is bounded, and each address gets a share. Beyond it, only logins that never
+// queue succeed: those with SCRAM or with this node's own password.
+func (p *Policy) step(exchange sasl.Exchange, message []byte, from net.Addr) ([]byte, *sasl.Login, error) {
+	tcp, _ := from.(*net.TCPAddr)
+	source := fair.User{Name: "node at " + tcp.AddrPort().Addr().String()}
+	ctx, cancel := context.WithCancel(sasl.WithSource(p.ctx, source.Name))
 	defer cancel()
-	defer p.steps.Add(-1)
-	if p.steps.Add(1) > peer.MaxHandshakes {
+	p.stepsMu.Lock()
+	verdict := p.steps.Take(source, 1, peer.MaxHandshakes)
+	p.stepsMu.Unlock()
+	if verdict != fair.Granted {
 		cancel()
+		return exchange.Step(ctx, message)
 	}
+	defer func() {
+		p.stepsMu.Lock()
+		defer p.stepsMu.Unlock()
+		p.steps.Release(source, 1)
+	}()
 	return exchange.Step(ctx, message)
 }
 

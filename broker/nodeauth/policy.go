@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -12,6 +13,7 @@ import (
 	"millrace/broker/audit"
 	"millrace/broker/auth"
 	"millrace/broker/config"
+	"millrace/net/fair"
 	"millrace/net/peer"
 	"millrace/net/sasl"
 	"millrace/net/tlsconf"
@@ -33,7 +35,9 @@ type Policy struct {
 	// controller and broker are how this node reaches the two kinds of listener. At least one is not nil.
 	controller, broker *route
 	refusals           atomic.Int64
-	steps              atomic.Int64 // of logins, in progress
+
+	stepsMu sync.Mutex
+	steps   fair.Limit // of logins, in progress
 }
 
 // route is how this node connects to the listeners of one name.

@@ -11,6 +11,7 @@ import (
 type owner struct {
 	user, clientID string
 	address        netip.Addr
+	listener       string
 }
 
 // limit is the quota of one kind that applies to a client. The zero limit means that there is none.

@@ -36,6 +36,7 @@ type rules struct {
 	set       *meta.QuotaSet
 	addresses map[netip.Addr]float64 // see addressRates
 	connects  limit
+	listeners map[string]int32 // connection rates by listener
 }
 
 // NewLimiter returns a Limiter without quotas. throttled is called for every wait and refusal, and must not block.
@@ -62,6 +63,7 @@ func (l *Limiter) Update(im *meta.Image) (changed bool) {
 		next.set, next.addresses = im.Quotas(), addressRates(im.Quotas())
 	}
 	next.connects = limit{rate: float64(im.Config.Quotas.ConnectionRate)}
+	next.listeners = im.Config.ConnectionRateOn
 	l.rules.Store(&next)
 	return changed
 }
@@ -91,6 +93,17 @@ func (l *Limiter) Connect(now time.Time, from netip.Addr) (wait time.Duration, o
 		wait = l.impose(BrokerConnects, r.connects, l.ledgers[BrokerConnects].charge(r.connects, now, 1))
 	}
 	return wait, true
+}
+
+// ConnectTo charges a connection that Connect has accepted to its listener, and returns how long it has to wait for the
+// listener's rate.
+func (l *Limiter) ConnectTo(now time.Time, listener string) time.Duration {
+	rate, ok := l.rules.Load().listeners[listener]
+	if !ok {
+		return 0
+	}
+	q := limit{float64(max(rate, 1)), owner{listener: listener}} // as for the broker's rate, 0 means 1
+	return l.impose(BrokerConnects, q, l.ledgers[BrokerConnects].charge(q, now, 1))
 }
 
 // Stats holds the statistics of one kind of quota.

@@ -267,3 +267,15 @@ func TestABucketKeepsOnlyTheBeginningOfALongClientID(t *testing.T) {
 		t.Errorf("%d bytes are kept", len(kept))
 	}
 }
+
+func TestAListenerHasItsOwnConnectionRate(t *testing.T) {
+	b := newBench(t, map[string]string{
+		"listeners": "PLAINTEXT://localhost:9092", "listener.name.plaintext.max.connection.creation.rate": "10", "quota.window.num": "1",
+	})
+	var wait time.Duration
+	for range 15 {
+		wait = b.ConnectTo(start, "PLAINTEXT")
+		wantWait(t, "another listener", b.ConnectTo(start, "OTHER"), 0)
+	}
+	wantWait(t, "five connections over the rate", wait, 500*time.Millisecond)
+}

@@ -7,6 +7,8 @@
 //   - A Semaphore bounds short pieces of work, such as decompressing one batch. A user who asks while it is exhausted
 //     waits, and the user who holds the least is served first.
 //
+// Before a connection's user is known, a Pending chooses the connection that must make room for a new one.
+//
 // A Limit has no lock, I/O or clock, and its owner guards it. A Ledger is a Limit that many objects share. A Ledger
 // and a Semaphore may be called from any goroutine.
 package fair

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/fair"
 	"millrace/net/tlsconf"
 )
 
@@ -151,29 +152,41 @@ func (a Acceptor) admit(rw io.ReadWriter, applicant Applicant, h hello) error {
 // MaxHandshakes bounds the accepted connections that have not been admitted yet.
 const MaxHandshakes = 256
 
+// HandshakeLimit returns MaxHandshakes, or less if so many connections would take too much of the open file limit.
+func HandshakeLimit() int {
+	var files unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) != nil {
+		return MaxHandshakes
+	}
+	return int(min(max(files.Cur/64, 32), MaxHandshakes))
+}
+
 // Handshakes holds accepted connections until their handshakes end. Any goroutine may use it.
 type Handshakes struct {
 	mu    sync.Mutex
-	conns []*net.TCPConn // oldest first
+	conns fair.Pending[netip.Addr, *net.TCPConn]
 }
 
-// Begin makes room by closing the oldest connection. Refusing the newest would let idle connections keep all nodes out.
-// It does not block. Call end when the handshake is over.
+// Begin makes room by closing an old connection, preferably from an address that has many. It does not block. Call end
+// when the handshake is over.
 func (h *Handshakes) Begin(nc net.Conn) (end func()) {
 	c, ok := nc.(*Conn)
 	if !ok {
 		c = newConn(nc)
 	}
+	from, _ := c.TCP.RemoteAddr().(*net.TCPAddr)
+	limit := HandshakeLimit()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.conns) == MaxHandshakes {
-		go h.conns[0].Close() // Close waits for the reader to notice
-		h.conns = slices.Delete(h.conns, 0, 1)
+	if h.conns.Len() >= limit {
+		victim := h.conns.Victim()
+		h.conns.Remove(victim)
+		go victim.Value.Close() // Close waits for the reader to notice
 	}
-	h.conns = append(h.conns, c.TCP)
+	entry := h.conns.Add(from.AddrPort().Addr(), c.TCP)
 	return func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.conns = slices.DeleteFunc(h.conns, func(other *net.TCPConn) bool { return other == c.TCP })
+		h.conns.Remove(entry)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
@@ -43,7 +44,7 @@ func NewAuthenticator(o Options) (*Authenticator, error) {
 	if o.Credentials == nil {
 		o.Credentials = NewUserList(nil)
 	}
-	a := &Authenticator{o: o, slots: make(cpuSlots, max(1, runtime.GOMAXPROCS(0)/4))}
+	a := &Authenticator{o: o, slots: newCPUSlots(int64(max(1, runtime.GOMAXPROCS(0)/4)))}
 	for _, m := range o.Mechanisms {
 		if !slices.Contains(Supported, m) {
 			return nil, fmt.Errorf("SASL mechanism %s is not supported", m)
@@ -110,17 +111,27 @@ const (
 	reasonCanceled      = "the login was canceled"
 )
 
-// cpuSlots is a semaphore with one element for each expensive computation in progress.
-type cpuSlots chan struct{}
+// cpuSlots has one unit for each expensive computation in progress.
+type cpuSlots struct{ *fair.Semaphore }
+
+func newCPUSlots(n int64) cpuSlots { return cpuSlots{fair.NewSemaphore(n, n)} }
+
+type sourceKey struct{}
+
+// WithSource returns a context for the logins that come from source, such as an address. The sources take turns on the
+// processors, so a flood of logins delays only its own source.
+func WithSource(ctx context.Context, source string) context.Context {
+	return context.WithValue(ctx, sourceKey{}, source)
+}
 
 // run calls f when a slot is free. It returns false, without calling f, if ctx ends first.
 func (s cpuSlots) run(ctx context.Context, f func()) bool {
-	select {
-	case s <- struct{}{}:
-		defer func() { <-s }()
-		f()
-		return true
-	case <-ctx.Done():
+	source, _ := ctx.Value(sourceKey{}).(string)
+	user := fair.User{Name: source}
+	if s.Acquire(ctx, user, 1) != nil {
 		return false
 	}
+	defer s.Release(user, 1)
+	f()
+	return true
 }

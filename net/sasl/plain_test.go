@@ -2,8 +2,11 @@ package sasl
 
 import (
 	"context"
+	"math"
 	"strings"
 	"testing"
+
+	"millrace/net/fair"
 )
 
 func TestPlain(t *testing.T) {
@@ -26,8 +29,8 @@ func TestPlain(t *testing.T) {
 // the user exists (CVE-2021-38153), and the derivations are bounded.
 func TestEveryWrongPasswordWaitsForAProcessor(t *testing.T) {
 	a := newTestAuthenticator(t, "alice")
-	for range cap(a.slots) {
-		a.slots <- struct{}{}
+	if !a.slots.TryAcquire(fair.Node, math.MaxInt) {
+		t.Fatal("the slots are in use")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -36,7 +36,8 @@ type Conn struct {
 	ctx    context.Context // ends when the client has gone
 	cancel context.CancelFunc
 
-	mute mute
+	mute      mute
+	admission admission
 
 	outBytes      atomic.Int64 // bytes of memory in unsent responses
 	outputBlocked atomic.Bool  // outputWaiter is set, and no new requests begin
@@ -75,6 +76,7 @@ type Conn struct {
 	halfClosedAt     time.Time    // when the write side was shut down; zero if it is open
 	stall            stall
 	readProgress     readProgress
+	party            party
 	unframed         bool // see SetUnframed
 	consuming        bool // input is being consumed, and a flush will follow
 	dirty            bool // in loop.dirty
@@ -317,7 +319,7 @@ func (l *loop) closed(c *Conn) {
 		l.discard(answered)
 	}
 	c.runClosers()
-	s.limits.leave(c.remote.Addr())
+	s.limits.leave(c)
 }
 
 // discard releases a list of answered requests of a closed connection.

@@ -26,7 +26,7 @@ func (s *Server) Connect(ln *Listener, from netip.Addr, principal Principal) (ne
 	if err == nil {
 		c := newConn(ln, netip.AddrPortFrom(from, 0))
 		c.SetPrincipal(principal)
-		s.limits.enterWithin(from, unlimited, unlimited)
+		s.limits.open.Add(1)
 		err = s.register(served, c)
 	}
 	if err != nil {

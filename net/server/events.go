@@ -33,7 +33,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		c.lastActive = l.now
 		l.add(c)
 		c.opened.Store(true)
-		if l.draining {
+		if l.draining || c.ctx.Err() != nil {
 			return nil, gnet.Close
 		}
 		if c.restricted() {

@@ -34,7 +34,7 @@ type handshakes struct {
 	running context.Context // ends at shutdown
 	stop    context.CancelCauseFunc
 	// keyExchanges is a semaphore for the costly part of a handshake, so that a flood of them leaves processors for the
-	// event loops. Addresses take turns.
+	// event loops. The addresses on each listener take turns.
 	keyExchanges *fair.Semaphore
 
 	pending, completed, failed atomic.Int64
@@ -47,6 +47,7 @@ type handshake struct {
 	s      *Server
 	ctx    context.Context
 	memory loginCharge
+	user   fair.User // of keyExchanges
 
 	received   int
 	first      []byte // the first bytes received
@@ -61,9 +62,9 @@ func (s *Server) serveTLS(nc net.Conn, c *Conn) {
 	s.handshakes.pending.Add(1)
 	ok := s.handshake(nc, c)
 	s.handshakes.pending.Add(-1)
-	if !ok {
+	if !ok || !s.limits.handshakeDone(c) {
 		_ = nc.Close()
-		s.limits.leave(c.remote.Addr())
+		s.limits.leave(c)
 		return
 	}
 	s.handshakes.completed.Add(1)
@@ -79,9 +80,10 @@ func (s *Server) handshake(nc net.Conn, c *Conn) (ok bool) {
 	defer time.AfterFunc(s.o.LoginTimeout, func() { cancel(errLoginTimeout) }).Stop()
 	keepOpen := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer keepOpen()
+	defer context.AfterFunc(c.ctx, func() { cancel(errOverLimit) })()
 
-	h := &handshake{Conn: nc, s: s, ctx: ctx}
-	h.memory.user = c.User()
+	h := &handshake{Conn: nc, s: s, ctx: ctx, user: fair.User{Name: c.listener.Name + " " + c.host}}
+	h.memory.source = c.source()
 	h.memory.evict = func() { cancel(errLoginMemory) }
 	h.charge()
 	defer s.logins.set(&h.memory, 0)
@@ -112,10 +114,11 @@ func (h *handshake) run(c *Conn) error {
 			return err
 		}
 		if name != "" {
-			c.SetPrincipal(Principal{Name: UserType + name, Mechanism: MutualTLS})
+			c.principal.Store(&Principal{Name: UserType + name, Mechanism: MutualTLS})
 		}
 	}
 	session.socket.Conn, session.received = &session.buffers, h.received
+	session.handshakeBytes = h.received
 	c.tls = session
 	return nil
 }
@@ -136,8 +139,7 @@ func serverConfig(c *tlsconf.Context) *tls.Config {
 // beginKeyExchange waits for a turn to compute the server's first flight. The turn ends at the next Read or Write, so
 // a client that stalls does not hold it.
 func (h *handshake) beginKeyExchange() error {
-	err := h.s.handshakes.keyExchanges.Acquire(h.ctx, h.memory.user, 1)
-	if err != nil {
+	if h.s.handshakes.keyExchanges.Acquire(h.ctx, h.user, 1) != nil {
 		return context.Cause(h.ctx)
 	}
 	h.sawHello, h.exchanging = true, true
@@ -148,7 +150,7 @@ func (h *handshake) beginKeyExchange() error {
 func (h *handshake) endKeyExchange() {
 	if h.exchanging {
 		h.exchanging = false
-		h.s.handshakes.keyExchanges.Release(h.memory.user, 1)
+		h.s.handshakes.keyExchanges.Release(h.user, 1)
 	}
 }
 
@@ -181,7 +183,7 @@ func (h *handshake) Write(b []byte) (int, error) {
 func (h *handshake) report(c *Conn, err error) {
 	s := h.s
 	interrupted := h.ctx.Err() != nil
-	if errors.Is(err, errDrained) || h.received == 0 && !interrupted {
+	if errors.Is(err, errDrained) || errors.Is(err, errOverLimit) || h.received == 0 && !interrupted {
 		return
 	}
 	s.handshakes.failed.Add(1)

@@ -52,10 +52,15 @@ func (l *loop) consume(c *Conn, data []byte) error {
 	if !in.between() && in.charged == 0 && l.s.overShare(c, controlShare) {
 		return l.shed(c, errShed) // only its length was admitted, and any number of connections can have sent one
 	}
+	if c.party == unknownParty && len(data) > 0 {
+		if err := l.identify(c, data); err != nil {
+			return err
+		}
+	}
 	for len(data) > 0 {
 		if in.between() {
 			l.bindAccount(c)
-			if l.overBudget(c, data) {
+			if !c.awaitsHello() && l.overBudget(c, data) {
 				return l.hold(c, data)
 			}
 			in.began = l.now

@@ -5,14 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"net/netip"
 	"os"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"millrace/net/tlsconf"
@@ -115,16 +112,11 @@ func (s *Server) enroll(ln *Listener, nc net.Conn) error {
 		_ = nc.Close()
 		return nil
 	}
-	if s.o.MaxFile > 0 && fileOf(nc) >= s.o.MaxFile || !s.limits.enter(remote.Addr()) {
-		s.refused.Add(1)
-		if s.refuseLog.allow(time.Now()) {
-			s.log.Warn("refused a connection: connection limit or open file limit reached",
-				"remote", remote, "listener", ln.Name, "open", s.limits.open.Load())
-		}
+	c := newConn(ln, remote)
+	if !s.limits.enter(c, fileOf(nc)) {
 		_ = nc.Close()
 		return nil
 	}
-	c := newConn(ln, remote)
 	if ln.tls != nil {
 		s.acceptors.Add(1)
 		go s.serveTLS(nc, c)
@@ -142,7 +134,7 @@ func (s *Server) register(nc net.Conn, c *Conn) error {
 		err = errors.New("register connection with an event loop: the loop did not open it")
 	}
 	if err != nil {
-		s.limits.leave(c.remote.Addr())
+		s.limits.leave(c)
 		return err
 	}
 	s.accepted.Add(1)
@@ -173,51 +165,4 @@ func fileOf(nc net.Conn) (fd int) {
 		_ = raw.Control(func(x uintptr) { fd = int(x) })
 	}
 	return fd
-}
-
-// limits counts connections, in total and per address.
-type limits struct {
-	allowed func(from netip.Addr) (all, perIP int) // nil means no limits
-	open    atomic.Int64
-	empty   chan struct{} // receives a value when the last connection closes
-
-	mu sync.Mutex
-	ip map[netip.Addr]int // guarded by mu
-}
-
-// enter counts a connection from ip. It returns false if that would exceed a limit.
-func (m *limits) enter(ip netip.Addr) bool {
-	all, perIP := unlimited, unlimited
-	if m.allowed != nil {
-		all, perIP = m.allowed(ip)
-	}
-	return m.enterWithin(ip, all, perIP)
-}
-
-const unlimited = math.MaxInt
-
-func (m *limits) enterWithin(ip netip.Addr, all, perIP int) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	n := m.ip[ip]
-	if m.open.Load() >= int64(all) || n >= perIP {
-		return false
-	}
-	m.ip[ip] = n + 1
-	m.open.Add(1)
-	return true
-}
-
-func (m *limits) leave(ip netip.Addr) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.open.Add(-1) == 0 {
-		select {
-		case m.empty <- struct{}{}:
-		default:
-		}
-	}
-	if m.ip[ip]--; m.ip[ip] == 0 {
-		delete(m.ip, ip)
-	}
 }

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"cmp"
-	"container/list"
 	"errors"
 	"sync"
 	"time"
@@ -31,14 +29,8 @@ type pendingLogin struct {
 // awaitLogin starts the deadline of a new connection that must log in.
 func (l *loop) awaitLogin(c *Conn) {
 	c.login = &pendingLogin{deadline: l.now.Add(l.s.o.LoginTimeout)}
-	c.login.memory.user = c.User()
-	c.login.memory.evict = func() {
-		c.Post(taskFunc(func() {
-			if !c.Closed() {
-				l.close(c, errLoginMemory)
-			}
-		}))
-	}
+	c.login.memory.source = c.source()
+	c.login.memory.evict = func() { c.closeSoon(errLoginMemory) }
 }
 
 // chargeLogin updates the memory that c holds before its login, and forgets the login once it is complete.
@@ -63,15 +55,14 @@ func (l *loop) endLogin(c *Conn) {
 
 // loginBudget bounds the memory of all connections that are in a TLS handshake or have yet to log in. When it is
 // exceeded, it closes connections instead of refusing new ones: otherwise a few stalled clients would lock out all
-// others. An address that holds more than a quarter of the budget loses its connections before any other. Apart from
-// that, connections that hold much memory go first, and then those that have made no progress for the longest time.
+// others. Connections that hold much memory go first, then those of an address that has many, and then those that
+// have made no progress for the longest time.
 type loginBudget struct {
 	limit int64
 
 	mu           sync.Mutex
 	used         int64
-	byUser       map[fair.User]int64
-	large, small list.List // of *loginCharge, least recently changed first
+	large, small fair.Pending[source, *loginCharge] // least recently changed first
 	evictions    int64
 }
 
@@ -80,10 +71,10 @@ const largeLogin = 128 << 10
 
 // loginCharge is one connection's share of a loginBudget, whose mutex guards it.
 type loginCharge struct {
-	user    fair.User // the address
-	evict   func()    // closes the connection soon; must not block
+	evict   func() // closes the connection soon; must not block
 	bytes   int
-	element *list.Element // nil while bytes is 0
+	source  source
+	element *fair.Entry[source, *loginCharge] // nil while bytes is 0
 	evicted bool
 }
 
@@ -96,7 +87,11 @@ func (b *loginBudget) set(c *loginCharge, n int) {
 		b.add(c, n)
 	}
 	for b.used > b.limit {
-		victim := b.victim()
+		oldest := b.large.Victim()
+		if oldest == nil {
+			oldest = b.small.Victim()
+		}
+		victim := oldest.Value
 		b.remove(victim)
 		victim.evicted = true
 		b.evictions++
@@ -108,21 +103,7 @@ func (b *loginBudget) set(c *loginCharge, n int) {
 	}
 }
 
-// victim returns the connection to evict next.
-func (b *loginBudget) victim() (first *loginCharge) {
-	for _, l := range []*list.List{&b.large, &b.small} {
-		for e := l.Front(); e != nil; e = e.Next() {
-			c := e.Value.(*loginCharge)
-			if b.byUser[c.user] > b.limit/4 {
-				return c
-			}
-			first = cmp.Or(first, c)
-		}
-	}
-	return first
-}
-
-func (b *loginBudget) listFor(bytes int) *list.List {
+func (b *loginBudget) listFor(bytes int) *fair.Pending[source, *loginCharge] {
 	if bytes > largeLogin {
 		return &b.large
 	}
@@ -131,9 +112,8 @@ func (b *loginBudget) listFor(bytes int) *list.List {
 
 func (b *loginBudget) add(c *loginCharge, n int) {
 	if n > 0 {
-		c.bytes, c.element = n, b.listFor(n).PushBack(c)
+		c.bytes, c.element = n, b.listFor(n).Add(c.source, c)
 		b.used += int64(n)
-		b.byUser[c.user] += int64(n)
 	}
 }
 
@@ -141,10 +121,6 @@ func (b *loginBudget) remove(c *loginCharge) {
 	if c.element != nil {
 		b.listFor(c.bytes).Remove(c.element)
 		b.used -= int64(c.bytes)
-		b.byUser[c.user] -= int64(c.bytes)
-		if b.byUser[c.user] == 0 {
-			delete(b.byUser, c.user)
-		}
 		c.bytes, c.element = 0, nil
 	}
 }

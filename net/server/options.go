@@ -62,6 +62,16 @@ type Options struct {
 	// Limits returns the maximum number of connections, in total and from the given address. It is called for every new
 	// connection. Nil means no limits.
 	Limits func(from netip.Addr) (all, perIP int)
+	// ListenerLimit returns the maximum number of connections on a listener. Nil means no limit.
+	ListenerLimit func(*Listener) int
+	MaxClients    int   // the connections for which there are file descriptors; default unlimited
+	MaxConnMemory int64 // the memory of all connections, apart from requests and responses; default unlimited
+
+	// ServesNodes reports whether other nodes connect to a listener. Their first request has the key NodeAPIKey, and the
+	// handler must detach or fail it. No limit applies to them; see admission.go. Nil means that there are no nodes.
+	ServesNodes func(*Listener) bool
+	NodeAPIKey  int16
+	MaxReserve  int // connections over a limit that may yet turn out to be nodes; default 256
 
 	// Admit limits the rate of new connections, and is called for each. If ok is false the connection is closed.
 	// Otherwise the listener waits before it serves this connection and accepts the next. Nil means no limit.
@@ -116,6 +126,7 @@ func (o *Options) complete() error {
 	setDefault(&o.MaxConnQueued, 8<<20)
 	setDefault(&o.MaxInputBytes, 256<<20)
 	setDefault(&o.MaxOutputBytes, 256<<20)
+	setDefault(&o.MaxReserve, 256)
 	setDefault(&o.MaxLoginBytes, 512<<10)
 	setDefault(&o.MaxLoginMemory, max(o.MaxInputBytes/4, 4<<20))
 	setDefault(&o.LoginTimeout, 10*time.Second)

@@ -39,8 +39,14 @@ func (c *Conn) Principal() Principal {
 	return Anonymous
 }
 
-// SetPrincipal records the identity that the client has proved. It may be called from any goroutine.
-func (c *Conn) SetPrincipal(p Principal) { c.principal.Store(&p) }
+// SetPrincipal records the identity that the client has proved. It closes the connection if that user already has its
+// share of the connections. It may be called from any goroutine.
+func (c *Conn) SetPrincipal(p Principal) {
+	c.principal.Store(&p)
+	if c.opened.Load() {
+		c.loop.s.limits.loggedIn(c)
+	}
+}
 
 // User returns the party whose share of the node's resources the connection uses. It may be called from any goroutine
 // and does not allocate.

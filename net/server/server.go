@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,7 +58,7 @@ func Start(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{o: o, handler: o.Handler, log: o.Logger, stop: make(chan struct{})}
-	s.limits = limits{allowed: o.Limits, empty: make(chan struct{}, 1), ip: map[netip.Addr]int{}}
+	s.limits.init(s)
 	for _, lc := range o.Listeners {
 		ln, err := listen(lc)
 		if err != nil {
@@ -79,9 +78,9 @@ func Start(o Options) (*Server, error) {
 		s.stopAll()
 		return nil, fmt.Errorf("server: %w", err)
 	}
-	s.logins.limit, s.logins.byUser = o.MaxLoginMemory, map[fair.User]int64{}
-	turns := int64(max(o.Loops/2, 1))
-	s.handshakes.keyExchanges = fair.NewSemaphore(turns, turns)
+	s.logins.limit = o.MaxLoginMemory
+	exchanges := int64(max(o.Loops/2, 1))
+	s.handshakes.keyExchanges = fair.NewSemaphore(exchanges, exchanges)
 	s.handshakes.running, s.handshakes.stop = context.WithCancelCause(context.Background())
 	s.wg.Add(1)
 	go s.tickLoops()

@@ -57,8 +57,15 @@ func (l *loop) decryptBuffered(c *Conn) (err error) {
 func (t *tlsSession) read(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		var more int
+		available := len(t.buffers.in)
 		more, err = t.conn.Read(b[n:])
 		n += more
+		t.withoutData += available - len(t.buffers.in)
+		if more > 0 {
+			t.withoutData = 0
+		} else if t.withoutData > maxWithoutData {
+			err = errWithoutData
+		}
 	}
 	switch err {
 	case nil, errNoInput:

@@ -21,6 +21,8 @@ const (
 	// maxCiphertext bounds a connection's unsent ciphertext. Beyond one piece of its responses, that can only be the
 	// answers to key updates from a client that does not read.
 	maxCiphertext = 2 * sealBytes
+	// maxWithoutData is more than the largest record. crypto/tls would keep 256 KiB of an unfinished handshake message.
+	maxWithoutData = recordBytes + 4<<10
 )
 
 // tlsSession is the TLS state of a connection after its handshake. Loop only.
@@ -33,6 +35,9 @@ type tlsSession struct {
 	// as sent only when the socket has all of it, so an empty queue means the same as on a plaintext connection.
 	sealed int
 	held   *buffer // the memory of buffers.out while the socket is full
+
+	handshakeBytes int // received during the handshake
+	withoutData    int // bytes that crypto/tls has taken since it last returned plaintext
 
 	received int  // bytes of ciphertext since the connection was opened
 	ended    bool // the client has sent close_notify
@@ -60,6 +65,7 @@ type memoryConn struct {
 var (
 	// errNoInput is a temporary error, after which crypto/tls keeps a partial record and lets Read be called again.
 	errNoInput        = os.ErrDeadlineExceeded
+	errWithoutData    = errors.New("client sends TLS records without data")
 	errCiphertextFull = errors.New("client requests TLS key updates without reading")
 )
 

@@ -40,7 +40,7 @@ const rules = `
 	tools/invariant < net/wire;
 	net/certs < net/tlsconf;
 	net/wire net/tlsconf < net/server net/peer;
-	net/fair < net/server broker/http/limits;
+	net/fair < net/server net/peer broker/http/limits;
 	net/certs < net/wire; # so that the tests of every package above can make certificates
 	net/server < net/sasl;
 	net/sasl < broker/config;

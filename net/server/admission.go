@@ -1,0 +1,326 @@
+package server
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/net/fair"
+)
+
+// Every connection from a listener counts against the limits of clients: in total, for its listener, for its address,
+// and in memory. The total and the memory are divided among users. A connection belongs to its address until it has a
+// principal.
+//
+// Only the first request tells another node from a client. On a listener that serves nodes, a connection that is over a
+// limit is therefore not refused at once, but takes a place in the reserve. It keeps that place until its first request,
+// at most for LoginTimeout, and a newer connection displaces it when the reserve is full. A client is never served from
+// the reserve.
+
+// The reasons for a refusal. They name the limit for the log.
+var (
+	errMaxConnections = errors.New("max.connections")
+	errListenerLimit  = errors.New("max.connections of the listener")
+	errAddressLimit   = errors.New("max.connections.per.ip")
+	errFileLimit      = errors.New("the open file limit")
+	errMemoryLimit    = errors.New("the memory for connections, which follows from the memory limit")
+)
+
+var errOverLimit = errors.New("connection is over a limit")
+
+// Estimates of an idle connection's memory, including the kernel's. crypto/tls keeps an input buffer of up to two records.
+const (
+	plainConnBytes = 8 << 10
+	tlsConnBytes   = 48 << 10
+	// usualHandshakeBytes is the input of a handshake whose remains tlsConnBytes covers.
+	usualHandshakeBytes = 8 << 10
+)
+
+// maxHelloBytes bounds a frame that counts as the first request of a node.
+const maxHelloBytes = 2 << 10
+
+// place says what a connection counts against.
+type place uint8
+
+const (
+	noPlace      place = iota // nothing: it is new, refused, or from Connect
+	clientPlace               // the limits of clients
+	reservePlace              // the reserve for nodes
+	evictedPlace              // nothing: it has lost its reservePlace, and is being closed
+)
+
+// source is where a connection comes from, as long as its user is unknown.
+type source struct {
+	listener *Listener
+	address  netip.Addr
+}
+
+func (c *Conn) source() source { return source{c.listener, c.remote.Addr()} }
+
+// admission is a connection's part of the limits, whose mutex guards it.
+type admission struct {
+	place place
+	// For clientPlace.
+	user  fair.User
+	bytes int64
+	// For reservePlace.
+	entry   *fair.Entry[source, *Conn]
+	expiry  *time.Timer
+	refusal error // why it has no clientPlace
+}
+
+// limits counts connections.
+type limits struct {
+	s     *Server
+	open  atomic.Int64  // in any place
+	empty chan struct{} // receives a value when the last connection closes
+
+	mu            sync.Mutex
+	byAddress     map[netip.Addr]int
+	byListener    map[*Listener]int
+	count, memory fair.Limit
+	reserve       fair.Pending[source, *Conn]
+}
+
+func (m *limits) init(s *Server) {
+	m.s, m.empty = s, make(chan struct{}, 1)
+	m.byAddress, m.byListener = map[netip.Addr]int{}, map[*Listener]int{}
+}
+
+// enter counts an accepted connection whose file descriptor is fd. It reports false if the connection must be closed.
+func (m *limits) enter(c *Conn, fd int) bool {
+	m.mu.Lock()
+	err := errFileLimit
+	if m.s.o.MaxFile == 0 || fd < m.s.o.MaxFile {
+		err = m.takeClientPlace(c)
+	}
+	entered, displaced := m.fallBack(c, err)
+	if entered {
+		m.open.Add(1)
+	}
+	m.mu.Unlock()
+	m.evict(displaced)
+	if !entered {
+		m.s.refusedConn(c, err)
+	}
+	return entered
+}
+
+// handshakeDone charges c to the user and for the memory that its TLS handshake has revealed. It reports false if c
+// must be closed.
+func (m *limits) handshakeDone(c *Conn) bool {
+	m.mu.Lock()
+	err := m.recharge(c)
+	kept, displaced := m.fallBack(c, err)
+	m.mu.Unlock()
+	m.evict(displaced)
+	if !kept {
+		m.s.refusedConn(c, err)
+	}
+	return kept
+}
+
+// loggedIn charges c to its principal, and closes c if that user's share is used up.
+func (m *limits) loggedIn(c *Conn) {
+	m.mu.Lock()
+	err := m.recharge(c)
+	m.mu.Unlock()
+	if err != nil {
+		m.s.refusedConn(c, err)
+		c.closeSoon(errOverLimit)
+	}
+}
+
+// leaveReserve is called when c turns out to be a client. It reports false if c must be closed.
+func (m *limits) leaveReserve(c *Conn) bool {
+	m.mu.Lock()
+	var err error
+	was := c.admission.place
+	if was == reservePlace {
+		m.release(c)
+		err = errFileLimit
+		if m.s.o.MaxFile == 0 || c.fd < m.s.o.MaxFile {
+			err = m.takeClientPlace(c)
+		}
+	}
+	m.mu.Unlock()
+	if err != nil {
+		m.s.refusedConn(c, err)
+	}
+	return err == nil && was != evictedPlace
+}
+
+// leave is called once for each connection that open counts, when it closes.
+func (m *limits) leave(c *Conn) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.release(c)
+	if m.open.Add(-1) == 0 {
+		select {
+		case m.empty <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// takeClientPlace gives c a clientPlace, or returns the limit that prevents it. m.mu must be held.
+func (m *limits) takeClientPlace(c *Conn) error {
+	o, address := &m.s.o, c.remote.Addr()
+	all, perIP := math.MaxInt, math.MaxInt
+	if o.Limits != nil {
+		all, perIP = o.Limits(address)
+	}
+	total, errTotal := int64(all), errMaxConnections
+	if o.MaxClients > 0 && o.MaxClients < all {
+		total, errTotal = int64(o.MaxClients), errFileLimit
+	}
+	user, bytes := c.User(), c.idleBytes()
+	memory := cmp.Or(o.MaxConnMemory-o.MaxConnMemory/5, math.MaxInt64) // a fair.Limit can be exceeded by a quarter
+	switch {
+	case m.byAddress[address] >= perIP:
+		return errAddressLimit
+	case o.ListenerLimit != nil && m.byListener[c.listener] >= o.ListenerLimit(c.listener):
+		return errListenerLimit
+	case m.count.Check(user, 1, total) != fair.Granted:
+		return errTotal
+	case m.memory.Check(user, bytes, memory) != fair.Granted:
+		return errMemoryLimit
+	}
+	m.byAddress[address]++
+	m.byListener[c.listener]++
+	m.count.Add(user, 1, total)
+	m.memory.Add(user, bytes, memory)
+	c.admission = admission{place: clientPlace, user: user, bytes: bytes}
+	return nil
+}
+
+// recharge brings the user and the memory of a clientPlace up to date. After an error c has no place. m.mu must be held.
+func (m *limits) recharge(c *Conn) error {
+	if a := &c.admission; a.place != clientPlace || a.user == c.User() && a.bytes == c.idleBytes() {
+		return nil
+	}
+	m.release(c)
+	return m.takeClientPlace(c)
+}
+
+// fallBack puts c into the reserve if there is a refusal and c may be a node. ok reports whether c can stay open. The
+// caller must pass displaced to evict. m.mu must be held.
+func (m *limits) fallBack(c *Conn, refusal error) (ok bool, displaced *Conn) {
+	o := &m.s.o
+	if refusal == nil || o.ServesNodes == nil || !o.ServesNodes(c.listener) {
+		return refusal == nil, nil
+	}
+	if m.reserve.Len() >= o.MaxReserve {
+		victim := m.reserve.Victim()
+		m.reserve.Remove(victim)
+		displaced = victim.Value
+	}
+	c.admission = admission{
+		place: reservePlace, refusal: refusal,
+		entry: m.reserve.Add(c.source(), c), expiry: time.AfterFunc(o.LoginTimeout, func() { m.evict(c) }),
+	}
+	return true, displaced
+}
+
+// evict closes c if it is in the reserve. c may be nil.
+func (m *limits) evict(c *Conn) {
+	if c == nil {
+		return
+	}
+	m.mu.Lock()
+	a := c.admission
+	if a.place == reservePlace {
+		m.release(c)
+		c.admission.place = evictedPlace
+	}
+	m.mu.Unlock()
+	if a.place == reservePlace {
+		m.s.refusedConn(c, a.refusal)
+		c.closeSoon(errOverLimit)
+	}
+}
+
+// release frees the place of c. m.mu must be held.
+func (m *limits) release(c *Conn) {
+	switch a, address := &c.admission, c.remote.Addr(); a.place {
+	case clientPlace:
+		m.byListener[c.listener]--
+		m.byAddress[address]--
+		if m.byAddress[address] == 0 {
+			delete(m.byAddress, address)
+		}
+		m.count.Release(a.user, 1)
+		m.memory.Release(a.user, a.bytes)
+	case reservePlace:
+		m.reserve.Remove(a.entry)
+		a.expiry.Stop()
+	case noPlace, evictedPlace:
+	}
+	c.admission = admission{}
+}
+
+// idleBytes estimates the memory of c while it has no request or response.
+func (c *Conn) idleBytes() int64 {
+	switch {
+	case c.listener.tls == nil:
+		return plainConnBytes
+	case c.tls == nil || c.tls.handshakeBytes <= usualHandshakeBytes:
+		return tlsConnBytes
+	}
+	return tlsConnBytes + int64(tlsMemory(c.tls.handshakeBytes))
+}
+
+// closeSoon closes c from any goroutine, also during its TLS handshake and before a loop has opened it.
+func (c *Conn) closeSoon(reason error) {
+	c.cancel() // OnOpen checks the context after it has set opened
+	if !c.opened.Load() {
+		return
+	}
+	c.Post(taskFunc(func() {
+		if !c.Closed() {
+			c.loop.close(c, reason)
+		}
+	}))
+}
+
+// refusedConn counts and logs a connection that is closed because of limit.
+func (s *Server) refusedConn(c *Conn, limit error) {
+	s.refused.Add(1)
+	if s.refuseLog.allow(time.Now()) {
+		s.log.Warn("refused a connection: a connection limit, or the user's share of it, is reached", "limit", limit,
+			"user", c.User().String(), "remote", c.remote, "listener", c.listener.Name, "open", s.limits.open.Load())
+	}
+}
+
+// party says who is at the other end of a connection.
+type party uint8
+
+const (
+	unknownParty party = iota // no input has arrived
+	clientParty
+	nodeParty // so it claims; the handler takes the connection over, or closes it
+)
+
+// identify tells a node from a client by the first input of c. It returns an error if c must be closed. A node sends its
+// first request in one piece.
+func (l *loop) identify(c *Conn, first []byte) error {
+	o := &l.s.o
+	if o.ServesNodes != nil && len(first) >= prefixBytes+2 && binary.BigEndian.Uint32(first) <= maxHelloBytes &&
+		int16(binary.BigEndian.Uint16(first[prefixBytes:])) == o.NodeAPIKey && o.ServesNodes(c.listener) {
+		c.party = nodeParty
+		return nil
+	}
+	c.party = clientParty
+	if !l.s.limits.leaveReserve(c) {
+		return errOverLimit
+	}
+	return nil
+}
+
+// awaitsHello reports whether the next frame is the first request of a node, which does not wait for the memory of clients.
+func (c *Conn) awaitsHello() bool { return c.party == nodeParty && c.inFlight == 0 }
