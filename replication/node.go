@@ -16,6 +16,12 @@ import (
 	"millrace/segment"
 )
 
+// Memory bounds the buffers of replication. The zero Memory is for a process without a memory limit.
+type Memory struct {
+	Streams stream.Memory
+	Repairs int64 // bytes of all patches
+}
+
 // NodeOptions configures a Node. ID and Cluster are required. Propose, Dial and ReportFaults are used only for
 // partitions that have more than one replica.
 type NodeOptions struct {
@@ -39,6 +45,8 @@ type NodeOptions struct {
 	ReportFaults func(context.Context, []election.ReplicaFault) error
 	// Compression is what this broker asks its leaders for; see stream.Options.
 	Compression string
+	// Memory bounds the node's buffers.
+	Memory Memory
 	// Timeouts defaults to isr.DefaultTimeouts.
 	Timeouts isr.Timeouts
 	Logger   *slog.Logger
@@ -80,12 +88,12 @@ func NewNode(o NodeOptions) *Node {
 		// A pause of the leader must not make a follower look slow, even by the stricter limit of SlowFollower/2.
 		clock:      newClock(o.Timeouts.SlowFollower / 4),
 		workers:    workers{queues: map[*segment.Dir]*workQueue{}},
-		repairs:    newRepairs(),
+		repairs:    newRepairs(o.Memory.Repairs),
 		partitions: map[election.PartitionID]*Partition{},
 	}
 	n.timers = startTimers(n.clock)
 	n.transport = stream.New(stream.Options{
-		ID: o.ID, Broker: streamBroker{n}, Dial: o.Dial, Compression: o.Compression, Logger: o.Logger,
+		ID: o.ID, Broker: streamBroker{n}, Dial: o.Dial, Compression: o.Compression, Memory: o.Memory.Streams, Logger: o.Logger,
 	})
 	return n
 }

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ const (
 
 // repairs is what the repairs of a node share.
 type repairs struct {
+	patchBytes int64 // maxPatchBytes, or less under a memory limit
+
 	ctx    context.Context // ends when the node is closed
 	cancel context.CancelFunc
 	slots  *semaphore.Weighted // for patches
@@ -34,8 +37,8 @@ type repairs struct {
 	patched, discarded atomic.Int64
 }
 
-func newRepairs() *repairs {
-	r := &repairs{slots: semaphore.NewWeighted(maxPatches)}
+func newRepairs(memory int64) *repairs {
+	r := &repairs{slots: semaphore.NewWeighted(maxPatches), patchBytes: min(cmp.Or(memory/maxPatches, maxPatchBytes), maxPatchBytes)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -150,7 +153,7 @@ func cannotPatch(err error) bool {
 // patch overwrites one corrupt range with the batches of another broker.
 func (p *Partition) patch(log *segment.Log, r segment.CorruptRange, source int32) error {
 	repairs, size := p.node.repairs, r.To-r.From
-	if size > maxPatchBytes {
+	if size > repairs.patchBytes {
 		return fmt.Errorf("%w: the range has %d bytes", segment.ErrPatchMismatch, size)
 	}
 	if err := repairs.slots.Acquire(repairs.ctx, 1); err != nil {

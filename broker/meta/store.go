@@ -33,6 +33,7 @@ type Options struct {
 	Transport quorum.Transport // may be nil if no other node will ever join
 
 	SnapshotBytes int64            // see quorum.Config
+	RetainedBytes int64            // see quorum.Config
 	RestartWait   time.Duration    // see quorum.Config
 	RolledBack    func()           // see quorum.Options
 	OnHeld        func(held bool)  // see quorum.Options; only a standalone node uses it
@@ -60,8 +61,11 @@ func (o Options) withDefaults() Options {
 func (o Options) quorumOptions() (quorum.Options, *Image) {
 	cfg := o.Config
 	qo := quorum.Options{
-		Config: quorum.Config{NodeID: quorum.NodeID(cfg.NodeID), SnapshotBytes: o.SnapshotBytes, RestartWait: o.RestartWait, Logger: o.Logger},
-		Dir:    o.Dir, Disk: o.Disk, Transport: o.Transport, RolledBack: o.RolledBack,
+		Config: quorum.Config{
+			NodeID: quorum.NodeID(cfg.NodeID), SnapshotBytes: o.SnapshotBytes, RetainedBytes: o.RetainedBytes,
+			RestartWait: o.RestartWait, Logger: o.Logger,
+		},
+		Dir: o.Dir, Disk: o.Disk, Transport: o.Transport, RolledBack: o.RolledBack,
 	}
 	if cfg.Cluster.Standalone() {
 		qo.OnHeld = o.OnHeld

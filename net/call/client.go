@@ -33,6 +33,7 @@ type ClientOptions struct {
 	Local   Handlers      // serves the calls to NodeID
 	Timeout time.Duration // of one call, including the dial
 	Logger  *slog.Logger
+	Window  Window
 }
 
 // Client sends calls. Any goroutine may use it.
@@ -73,7 +74,7 @@ func (c *Client) linkTo(node int32) *link {
 	if old != nil && (old.ctx.Err() == nil || c.ctx.Err() != nil) {
 		return old
 	}
-	l := newLink(c.ctx, node, c.opts.Timeout)
+	l := newLink(c.ctx, node, c.opts.Timeout, c.opts.Window.bytes())
 	c.links[node] = l
 	if node == c.opts.NodeID {
 		l.local = c.opts.Local

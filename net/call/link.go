@@ -39,8 +39,8 @@ type pendingCall struct {
 	timer *time.Timer
 }
 
-func newLink(ctx context.Context, node int32, timeout time.Duration) *link {
-	l := &link{node: node, timeout: timeout, out: newOutbox(), pending: map[uint64]pendingCall{}}
+func newLink(ctx context.Context, node int32, timeout time.Duration, window int) *link {
+	l := &link{node: node, timeout: timeout, out: newOutbox(window), pending: map[uint64]pendingCall{}}
 	l.ctx, l.end = context.WithCancelCause(ctx)
 	context.AfterFunc(l.ctx, l.failAll)
 	return l

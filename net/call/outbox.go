@@ -7,26 +7,26 @@ import (
 )
 
 const (
-	// maxQueuedBytes bounds the frames that wait for the writer of a connection.
-	maxQueuedBytes = 2 * maxFrameBytes
 	// maxKeptBytes is the size of the largest buffer that a writer reuses.
 	maxKeptBytes = 256 << 10
 )
 
 // outbox collects the frames for the next write to a connection.
 type outbox struct {
+	limit int // bytes of frames from which no more are queued
+
 	mu     sync.Mutex
 	frames []byte
 	queued chan struct{} // holds a token if frames may not be empty
 }
 
-func newOutbox() *outbox { return &outbox{queued: make(chan struct{}, 1)} }
+func newOutbox(limit int) *outbox { return &outbox{limit: limit, queued: make(chan struct{}, 1)} }
 
 // add queues a frame. It fails with ErrTooLarge or ErrBusy.
 func (o *outbox) add(id uint64, m message) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(o.frames) >= maxQueuedBytes {
+	if len(o.frames) >= o.limit {
 		return ErrBusy
 	}
 	frames := appendFrame(o.frames, id, m)

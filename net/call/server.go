@@ -23,13 +23,29 @@ type Handler func(from int32, req kmsg.Request, reply func(kmsg.Response))
 // Handlers returns the handler of an API version, or nil if brokers may not call it. It must not block.
 type Handlers func(key, version int16) Handler
 
-// windowBytes bounds the requests in progress from one connection. A request counts as at least a maxCalls-th of it.
-const windowBytes = 2 * maxFrameBytes
+// Window returns the bound, for a new connection, on the bytes of queued frames and again on those of the requests in
+// progress. One frame may exceed it. The result is brought between minWindowBytes and maxWindowBytes. Nil means the most.
+type Window func() int64
+
+const (
+	minWindowBytes = 1 << 20
+	maxWindowBytes = 2 * maxFrameBytes
+)
+
+func (w Window) bytes() int {
+	if w == nil {
+		return maxWindowBytes
+	}
+	return int(min(max(w(), minWindowBytes), maxWindowBytes))
+}
 
 var errReplaced = errors.New("the broker has opened another connection")
 
 // Server serves the calls of other brokers.
 type Server struct {
+	// Window may be set before the first call of Serve.
+	Window Window
+
 	handlers Handlers
 	log      *slog.Logger
 
@@ -54,7 +70,11 @@ func (s *Server) Serve(ctx context.Context, from int32, nc net.Conn) {
 	s.latest[from] = end
 	s.mu.Unlock()
 
-	c := &servedConn{from: from, handlers: s.handlers, out: newOutbox(), window: semaphore.NewWeighted(windowBytes), end: end}
+	size := s.Window.bytes()
+	c := &servedConn{
+		from: from, handlers: s.handlers, out: newOutbox(size),
+		window: semaphore.NewWeighted(int64(size)), size: size, end: end,
+	}
 	go func() { end(c.out.writeTo(ctx, nc)) }()
 	end(c.readRequests(ctx, bufio.NewReaderSize(nc, readBufferBytes)))
 	if err := context.Cause(ctx); isViolation(err) {
@@ -74,6 +94,7 @@ type servedConn struct {
 	handlers Handlers
 	out      *outbox
 	window   *semaphore.Weighted
+	size     int // of window; a request counts as at least a maxCalls-th of it
 	end      context.CancelCauseFunc
 }
 
@@ -92,7 +113,7 @@ func (c *servedConn) readRequests(ctx context.Context, r io.Reader) error {
 		if handle == nil {
 			return fmt.Errorf("%w: %s version %d", ErrUnsupported, kmsg.NameForKey(req.Key()), req.GetVersion())
 		}
-		share := int64(max(len(frame), windowBytes/maxCalls))
+		share := int64(min(max(len(frame), c.size/maxCalls), c.size))
 		if err := c.window.Acquire(ctx, share); err != nil {
 			return err
 		}

@@ -83,6 +83,8 @@ type Config struct {
 	// SnapshotBytes is how many bytes of batches are applied between two snapshots. 0 means 20 MiB, the default of
 	// Kafka's metadata.log.max.record.bytes.between.snapshots.
 	SnapshotBytes int64
+	// RetainedBytes bounds the entries that a leader keeps in memory for a member that is catching up. 0 means 256 MiB.
+	RetainedBytes int64
 	// RestartWait bounds how long a majority of the voters that has no leader after a start waits for the other voters.
 	// 0 means that it does not wait, so that one voter whose disk was rolled back can undo commits.
 	RestartWait time.Duration

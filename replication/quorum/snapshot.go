@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -14,8 +15,8 @@ const (
 	chunkBytes       = 256 << 10
 	chunkRetryTicks  = 15  // without an answer, after which a chunk is sent again
 	transferEndTicks = 500 // without progress, after which a transfer is given up
-	// maxRetainedBytes bounds the entries that a leader keeps in memory for a member that is catching up.
-	maxRetainedBytes = 256 << 20
+
+	defaultRetainedBytes = 256 << 20 // see Config.RetainedBytes
 )
 
 // snapshotTaken stores the snapshot that the StateMachine has made, and drops old entries from memory.
@@ -36,12 +37,13 @@ func (c *Core) neededAfter() uint64 {
 	if c.leader == nil {
 		return needed
 	}
+	limit := cmp.Or(c.cfg.RetainedBytes, defaultRetainedBytes)
 	for id, p := range c.progress() {
 		has := p.Match
 		if t := c.leader.transferTo(id); t != nil {
 			has = max(has, t.snapshot.index)
 		}
-		if has >= c.log.base && c.peers.find(id).present(c.now) && c.log.bytesAfter(has) <= maxRetainedBytes {
+		if has >= c.log.base && c.peers.find(id).present(c.now) && c.log.bytesAfter(has) <= limit {
 			needed = min(needed, has)
 		}
 	}

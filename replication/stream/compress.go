@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
+	"millrace/net/fair"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -58,7 +59,8 @@ var (
 // compressor compresses the frames of one connection. Any goroutine may call compress.
 type compressor struct {
 	setting codec
-	current atomic.Uint32 // the codec in use
+	memory  *fair.Semaphore // of the compressed frames of all connections; nil without a bound
+	current atomic.Uint32   // the codec in use
 
 	// For codecAuto. The durations are those since the last tick.
 	starved, compressing atomic.Int64
@@ -91,6 +93,11 @@ func (c *compressor) compress(r *record, batches []segment.Range) []segment.Rang
 	if use == codecNone || r.size < minCompressBytes || r.size > maxCompressBytes {
 		return batches
 	}
+	memory := reservation{c.memory, bufferBytes(r.size) + bufferBytes(s2.MaxEncodedLen(r.size))}
+	if !memory.tryAcquire() {
+		return batches
+	}
+	defer memory.release()
 	began := time.Now()
 	defer func() { c.compressing.Add(int64(time.Since(began))) }()
 	plain := batches[0].Mem
@@ -115,6 +122,7 @@ func (c *compressor) compress(r *record, batches []segment.Range) []segment.Rang
 		return batches
 	}
 	r.codec, r.wireSize = use, len(packed.bytes)
+	packed.memory, memory = memory, reservation{}
 	return append(release(batches), segment.Range{Mem: packed.bytes, Len: r.wireSize, Ref: packed})
 }
 

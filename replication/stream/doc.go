@@ -24,6 +24,9 @@
 // The leader starts a frame whenever the lane has any credit left, so a batch that is larger than the window gets
 // through. Lanes take turns, and so do the partitions in a lane. The leader holds slabs only while it writes them.
 //
+// With a [Memory], the windows shrink with the number of leaders. Frames beyond a window, and leaders that join later, can
+// still exhaust the memory of a log dir. A reader then waits, and so do the other lanes of its connection.
+//
 // # Throttles
 //
 // Before each catch-up frame the leader asks the replica for a [Throttle]. A subscription that must wait leaves the

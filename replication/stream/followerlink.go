@@ -20,6 +20,8 @@ type followerLink struct {
 	fail       context.CancelCauseFunc
 	window     int64
 
+	memoryOfLane *laneMemory // shared by the two connections of the stream
+
 	mu    sync.Mutex     // guards lanes and their contents
 	lanes []*receiveLane // those that have had a frame
 
@@ -91,7 +93,7 @@ func (l *followerLink) read() error {
 func (l *followerLink) receiveFrame(r *record) (err error) {
 	f := receivedFrame{record: *r}
 	if r.wireSize > 0 {
-		if f.batches, err = l.socket.input.readBatches(r.wireSize); err != nil {
+		if f.batches, err = l.readBatches(r); err != nil {
 			return err
 		}
 	}
@@ -106,6 +108,24 @@ func (l *followerLink) receiveFrame(r *record) (err error) {
 	lane.push(f)
 	lane.wake.raise()
 	return nil
+}
+
+// readBatches waits until the lane's log dir has memory for the batches of r, and reads them.
+func (l *followerLink) readBatches(r *record) (*buffer, error) {
+	c := reservation{l.memoryOfLane[r.lane].Load(), bufferBytes(r.wireSize)}
+	if r.codec != codecNone {
+		c.bytes += int64(r.size)
+	}
+	if err := c.acquire(l.ctx); err != nil {
+		return nil, err
+	}
+	b, err := l.socket.input.readBatches(r.wireSize)
+	if err != nil {
+		c.release()
+		return nil, err
+	}
+	b.memory = c
+	return b, nil
 }
 
 // lane returns a lane, and starts it if it is new. l.mu must be held.
@@ -230,6 +250,7 @@ func (l *followerLink) laneOf(id election.PartitionID) uint8 {
 	}
 	if l.laneOfDir[dir] == noLane {
 		l.laneOfDir[dir] = uint8(len(l.laneOfDir)%math.MaxUint8 + 1)
+		l.memoryOfLane[l.laneOfDir[dir]].Store(l.subscriber.transport.memory.receivedFor(dir))
 	}
 	return l.laneOfDir[dir]
 }

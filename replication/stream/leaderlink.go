@@ -45,6 +45,7 @@ func newLeaderLink(s *leaderStream, sock *socket, queue *sendQueue, hello *recor
 	l := &leaderLink{link: link{socket: sock, wake: newSignal()}, stream: s, queue: queue}
 	queue.wake, queue.window = l.wake, hello.bytes
 	l.compressor.init(hello.codec)
+	l.compressor.memory = s.transport.memory.compressed
 	return l
 }
 

@@ -108,16 +108,18 @@ func (s *subscriber) serve(tailSocket, catchUpSocket *socket) {
 	t := s.transport
 	ctx, fail := context.WithCancelCause(t.ctx)
 	hello := record{typ: helloRecord, streamID: rand.Uint64(), codec: t.compression}
+	memoryOfLane := new(laneMemory)
 	newLink := func(sock *socket, wake signal, window int64) *followerLink {
 		l := &followerLink{link: link{socket: sock, wake: wake}, subscriber: s, ctx: ctx, fail: fail, window: window}
-		l.laneOfDir = make(map[any]uint8)
+		l.laneOfDir, l.memoryOfLane = make(map[any]uint8), memoryOfLane
 		hello.bytes = window
 		l.out.add(&hello, nil)
 		wake.raise()
 		return l
 	}
-	tail := newLink(tailSocket, s.wake, t.limits.tailWindow)
-	catchUp := newLink(catchUpSocket, newSignal(), t.limits.catchUpWindow)
+	tailWindow, catchUpWindow := t.memory.windows(t.limits)
+	tail := newLink(tailSocket, s.wake, tailWindow)
+	catchUp := newLink(catchUpSocket, newSignal(), catchUpWindow)
 	t.opts.Logger.Info("replication stream established", "leader", s.leader)
 	var writers sync.WaitGroup
 	err := t.supervise(ctx, fail, &writers, tail, catchUp)

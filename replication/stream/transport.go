@@ -51,6 +51,7 @@ type Options struct {
 	Dial func(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error)
 	// Compression is what this broker asks its leaders for: "auto" (the default), "none", "s2" or "zstd".
 	Compression string
+	Memory      Memory
 	Logger      *slog.Logger
 }
 
@@ -89,6 +90,7 @@ type Transport struct {
 	limits      limits
 	counters    counters
 	budgets     budgets
+	memory      memory
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc // called under mu, so that no goroutine starts after Close has begun to wait
@@ -115,6 +117,7 @@ func New(opts Options) *Transport {
 		newest:      make(map[isr.BrokerID]*leaderStream),
 		serving:     make(map[isr.BrokerID]*leaderStream),
 	}
+	t.memory.init(opts.Memory)
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	return t
 }

@@ -1,0 +1,91 @@
+package stream
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"millrace/net/fair"
+)
+
+// Memory bounds the buffers of all streams together. Sizes are in bytes. The zero Memory means no bounds.
+type Memory struct {
+	// ReceivedPerDir bounds the frames that wait for one log dir. A larger frame is received when no other one waits.
+	ReceivedPerDir int64
+	// Leaders returns the number of brokers that this one may follow, among which ReceivedPerDir is divided. Nil means 1.
+	Leaders func() int
+	// Compressed bounds the frames that a leader holds in compressed form. Further frames are sent uncompressed.
+	Compressed int64
+}
+
+// minWindow keeps small frames flowing however many leaders there are.
+const minWindow = 128 << 10
+
+// memory applies a Memory.
+type memory struct {
+	Memory
+	compressed *fair.Semaphore // nil without a bound
+
+	mu       sync.Mutex
+	received map[any]*fair.Semaphore // by log dir
+}
+
+func (m *memory) init(bounds Memory) {
+	m.Memory, m.received = bounds, map[any]*fair.Semaphore{}
+	if m.Compressed > 0 {
+		m.compressed = fair.NewSemaphore(m.Compressed, m.Compressed)
+	}
+}
+
+// windows returns the windows of a new stream. They are small enough that a reader seldom has to wait for memory, although
+// a buffer can be twice as large as its frame.
+func (m *memory) windows(l limits) (tail, catchUp int64) {
+	if m.ReceivedPerDir == 0 {
+		return l.tailWindow, l.catchUpWindow
+	}
+	both := m.ReceivedPerDir / 2
+	if m.Leaders != nil {
+		both /= int64(max(m.Leaders(), 1))
+	}
+	return min(l.tailWindow, max(both/3*2, minWindow)), min(l.catchUpWindow, max(both/3, minWindow))
+}
+
+// receivedFor returns the semaphore of the frames that wait for a log dir, or nil if they have no bound.
+func (m *memory) receivedFor(dir any) *fair.Semaphore {
+	if m.ReceivedPerDir == 0 {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.received[dir] == nil {
+		m.received[dir] = fair.NewSemaphore(m.ReceivedPerDir, m.ReceivedPerDir)
+	}
+	return m.received[dir]
+}
+
+// reservation is the part of a bound that a buffer holds. A reservation without a semaphore costs nothing.
+type reservation struct {
+	of    *fair.Semaphore
+	bytes int64
+}
+
+func (c *reservation) acquire(ctx context.Context) error {
+	if c.of == nil {
+		return nil
+	}
+	return c.of.Acquire(ctx, fair.Node, c.bytes)
+}
+
+func (c *reservation) tryAcquire() bool { return c.of == nil || c.of.TryAcquire(fair.Node, c.bytes) }
+
+// release may be called twice.
+func (c *reservation) release() {
+	if c.of != nil {
+		c.of.Release(fair.Node, c.bytes)
+		c.of = nil
+	}
+}
+
+// laneMemory holds the result of receivedFor for each lane of a stream.
+type laneMemory [math.MaxUint8 + 1]atomic.Pointer[fair.Semaphore]
