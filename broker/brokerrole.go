@@ -124,6 +124,7 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt metadataDoubt, starting f
 		Node: replication.NodeOptions{
 			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
 			Compression: b.config.Cluster.ReplicaFetchCompression, Timeouts: timeouts, Logger: b.log,
+			Memory: b.memory.forReplication(len(b.dirs), b.otherBrokers),
 		},
 		Logger:         b.log,
 		OnLoadProgress: starting,
@@ -253,7 +254,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	b.shares = b.newShareService()
 	d.serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
-	options.Admit = d.throttler.accept
+	options.Admit, options.ServesNodes = d.throttler.accept, d.throttler.servesNodes
 	shared := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool { return l.Name == cfg.Cluster.InterBrokerListener })
 	early := b.early.take()
 	options.Listeners[shared].Bound = early

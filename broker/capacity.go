@@ -82,3 +82,7 @@ func (b *Broker) partitionLimits() (out []string) {
 	}
 	return out
 }
+
+// otherBrokers returns the number of brokers among which the buffers between brokers are divided. A cluster that is just
+// being formed counts as one of three.
+func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 2) }

@@ -125,6 +125,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
+		SnapshotBytes: b.memory.metadataLog / 4, RetainedBytes: b.memory.metadataLog,
 		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
 		RestartWait: quorum.DefaultRestartWait, RolledBack: b.recordRollback, OnHeld: b.metadataHeld,
 	}

@@ -22,9 +22,6 @@ import (
 	"millrace/replication/election"
 )
 
-// gatewayMemory bounds the requests of HTTP callers that a broker holds, and again its responses to them.
-const gatewayMemory = 32 << 20
-
 // Gateway returns the source of the Kafka clients that act as the node's HTTP callers.
 func (b *Broker) Gateway() *gateway.Gateway { return b.gateway }
 
@@ -34,11 +31,11 @@ func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listene
 	b.gatewayListener.Store(gateway.NewListener(server.Options{
 		Handler: o.Handler, Logger: o.Logger, MemoryPressure: o.MemoryPressure,
 		Loops:           max(runtime.GOMAXPROCS(0)/4, 1),
-		MaxFrameBytes:   min(o.MaxFrameBytes, gatewayMemory),
+		MaxFrameBytes:   min(o.MaxFrameBytes, int(b.memory.gateway)),
 		MaxControlBytes: o.MaxControlBytes,
 		MaxConnRequests: o.MaxConnRequests,
-		MaxInputBytes:   min(o.MaxInputBytes, gatewayMemory),
-		MaxOutputBytes:  min(o.MaxOutputBytes, gatewayMemory),
+		MaxInputBytes:   min(o.MaxInputBytes, b.memory.gateway),
+		MaxOutputBytes:  min(o.MaxOutputBytes, b.memory.gateway),
 	}, &server.Listener{Name: config.HTTPListener, AdvertisedHost: interBroker.AdvertisedHost, AdvertisedPort: interBroker.AdvertisedPort}))
 }
 
@@ -99,7 +96,7 @@ func (b *Broker) dialForCaller(ctx context.Context, address string, caller gatew
 	if !ok {
 		return nil, fmt.Errorf("no broker has the address %s", address)
 	}
-	return b.gatewayBudget.Dial(func() (net.Conn, error) {
+	return b.gatewayBudget.Dial(caller, func() (net.Conn, error) {
 		if l := b.gatewayListener.Load(); l != nil && broker == b.config.NodeID {
 			return l.Connect(caller)
 		}
@@ -127,7 +124,7 @@ func (b *Broker) serveGateway(c *peer.Conn) error {
 		if l == nil {
 			return nil, errors.New("the broker is starting")
 		}
-		return b.gatewayBudget.Dial(func() (net.Conn, error) { return l.Connect(caller) })
+		return b.gatewayBudget.Dial(caller, func() (net.Conn, error) { return l.Connect(caller) })
 	})
 }
 

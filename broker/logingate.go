@@ -79,7 +79,7 @@ func (g *loginGate) verify(r *server.Request) {
 		}
 		message = req.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(sasl.WithSource(context.Background(), r.Client().Host))
 	forget := r.Conn.OnClose(cancel)
 	go func() {
 		outcome := g.session.Verify(ctx, message)

@@ -8,7 +8,10 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/cost"
 	"millrace/broker/decompress"
+	"millrace/net/call"
 	"millrace/net/server"
+	"millrace/replication"
+	"millrace/replication/stream"
 	"millrace/segment"
 )
 
@@ -24,6 +27,13 @@ type memoryBudget struct {
 	decompressed int   // the largest batch after decompression
 	waiting      int64 // the indexes of delayed messages
 	decode       int64 // the largest control request; large fetches have a budget of the same size
+	gateway      int64 // requests of HTTP callers, and again the responses to them
+
+	// These are 0 without a memory limit.
+	connections int64 // client connections, apart from their requests and responses
+	replication int64 // frames from and for other brokers, and repairs
+	calls       int64 // requests between brokers, and their responses
+	metadataLog int64 // entries of the metadata log that are kept in memory
 
 	requests *cost.Budget // decoded control requests and their responses
 
@@ -41,6 +51,15 @@ const partitionBytes = 4 << 10
 // bytesPerQueuedRequest is the memory required for each request that one connection may queue.
 const bytesPerQueuedRequest = 4 << 20
 
+// Bounds of memoryBudget.gateway. The smaller one has room for the largest body of an HTTP request.
+const (
+	minGatewayBytes = 10 << 20
+	maxGatewayBytes = 32 << 20
+)
+
+// maxMetadataLogBytes is four times the default distance between two snapshots of the metadata.
+const maxMetadataLogBytes = 80 << 20
+
 // newMemoryBudget divides limit, the size at which the kernel kills the process. 0 means no limit.
 func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 	dirs := int64(len(c.LogDirs))
@@ -53,19 +72,25 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 
 		requests:   cost.NewBudget(limit),
 		state:      newStateBudget(c, limit),
+		gateway:    maxGatewayBytes,
 		partitions: math.MaxInt,
 
 		decompressed: decompress.MaxBatchBytes(limit),
 		waiting:      1 << 30,
 	}
 	if limit > 0 {
-		m.slabs = min(m.slabs, min(max(limit/4, limit-nonSlabBytes), limit/2)/dirs)
-		m.dedupe = limit / 8
+		m.slabs = min(m.slabs, min(max(limit/6, limit-nonSlabBytes), limit/2)/dirs)
+		m.dedupe = limit / 16
 		m.output = min(m.output, limit/16)
 		m.queue = int(min(max(limit/bytesPerQueuedRequest, 16), 1000)) // small responses are not in the output budget
 		m.frame = min(m.frame, limit/16)                               // a growing frame may briefly exist twice
 		m.waiting = limit / 32
 		m.decode = min(m.decode, limit/128)
+		m.connections = limit / 8
+		m.replication = limit / 16
+		m.calls = limit / 32
+		m.gateway = min(m.gateway, max(limit/64, minGatewayBytes))
+		m.metadataLog = min(limit/32, maxMetadataLogBytes)
 		m.partitions = int(limit / 4 / partitionBytes)
 	}
 	// A batch counts against the input budget until it is written. At half of the slab budget, reading pauses before
@@ -75,6 +100,22 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 		m.input = min(m.input, limit/8)
 	}
 	return m
+}
+
+// forReplication divides the memory of replication. otherBrokers returns the current number of other brokers.
+func (m *memoryBudget) forReplication(dirs int, otherBrokers func() int) replication.Memory {
+	return replication.Memory{
+		Streams: stream.Memory{ReceivedPerDir: m.replication / 2 / int64(dirs), Leaders: otherBrokers, Compressed: m.replication / 4},
+		Repairs: m.replication / 4,
+	}
+}
+
+// callWindow divides the memory of calls. For each other broker there are two queues, and the requests in progress.
+func (m *memoryBudget) callWindow(otherBrokers func() int) call.Window {
+	if m.calls == 0 {
+		return nil
+	}
+	return func() int64 { return m.calls / 3 / int64(otherBrokers()) }
 }
 
 // warnings describes the settings that were reduced to fit the memory limit.

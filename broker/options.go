@@ -51,6 +51,13 @@ func httpConnections() int {
 	return min(cmp.Or(filesForClients()/12, most), most)
 }
 
+// clientConnections returns the number of connections that the Kafka listeners divide among users, or 0 for no limit. It
+// leaves file descriptors for HTTP, and a part of the rest for the logs.
+func clientConnections() int {
+	files := filesForClients()
+	return files - files/8 - 4*min(httpConnections(), files/12)
+}
+
 // maxIdle converts connections.max.idle.ms. As in Kafka, a negative value disables the timeout.
 func maxIdle(ms int64) time.Duration {
 	const forever = math.MaxInt64
@@ -76,6 +83,11 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		Limits:          func(from netip.Addr) (all, perIP int) { return b.meta.Image().Config.ConnectionLimits(from) },
 		MaxLoginBytes:   c.MaxLoginBytes(),
 		MaxFile:         filesForClients(),
+		MaxClients:      clientConnections(),
+		MaxConnMemory:   b.memory.connections,
+		ListenerLimit:   func(l *server.Listener) int { return b.meta.Image().Config.ListenerConnectionLimit(l.Name) },
+		NodeAPIKey:      peer.APIKey,
+		MaxReserve:      peer.HandshakeLimit(),
 		MaxIdle:         maxIdle(c.ConnectionsMaxIdleMs),
 		MemoryPressure:  func() bool { return slices.ContainsFunc(b.dirs, (*segment.Dir).UnderPressure) },
 		MaxInputBytes:   b.memory.input,

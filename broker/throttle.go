@@ -43,7 +43,17 @@ func (t throttler) accept(l *server.Listener, from netip.Addr) (wait time.Durati
 	if t.servesNodes(l) {
 		return 0, true
 	}
-	return t.limiter.Connect(time.Now(), from)
+	return t.connect(l, from)
+}
+
+// connect applies the connection rates of the address, the broker and the listener.
+func (t throttler) connect(l *server.Listener, from netip.Addr) (wait time.Duration, ok bool) {
+	now := time.Now()
+	wait, ok = t.limiter.Connect(now, from)
+	if !ok {
+		return 0, false
+	}
+	return max(wait, t.limiter.ConnectTo(now, l.Name)), true
 }
 
 // throttleState is a connection's part in the quotas. It may be accessed only on the event loop.
@@ -60,7 +70,7 @@ func (t throttler) admit(s *throttleState, r *server.Request) bool {
 		return true
 	}
 	var wait time.Duration
-	if wait, s.admitted = t.limiter.Connect(time.Now(), r.Conn.RemoteAddr().Addr()); !s.admitted {
+	if wait, s.admitted = t.connect(r.Conn.Listener(), r.Conn.RemoteAddr().Addr()); !s.admitted {
 		r.Fail("the address is over its connection_creation_rate")
 	}
 	r.Conn.Mute(wait)

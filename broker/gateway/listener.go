@@ -4,30 +4,43 @@ import (
 	"context"
 	"net"
 	"sync"
-	"sync/atomic"
 
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
-// Budget bounds the connections that a node has open for the HTTP requests of the whole cluster.
+// Budget bounds the connections that a node has open for the HTTP requests of the whole cluster. Each caller gets a share.
 type Budget struct {
 	limit int64
-	open  atomic.Int64
+
+	mu   sync.Mutex
+	open fair.Limit
 }
 
 // NewBudget returns a Budget of limit connections.
 func NewBudget(limit int) *Budget { return &Budget{limit: int64(limit)} }
 
 // Open returns the number of connections that are open.
-func (b *Budget) Open() int64 { return b.open.Load() }
+func (b *Budget) Open() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.open.Total()
+}
 
-// Dial calls dial if the budget has room, and counts the connection until it is closed.
-func (b *Budget) Dial(dial func() (net.Conn, error)) (net.Conn, error) {
-	release := sync.OnceFunc(func() { b.open.Add(-1) })
-	if b.open.Add(1) > b.limit {
-		release()
+// Dial calls dial if the caller's share has room, and counts the connection until it is closed.
+func (b *Budget) Dial(caller Identity, dial func() (net.Conn, error)) (net.Conn, error) {
+	user := server.Client{Principal: caller.Principal, Host: caller.Host.String()}.User()
+	b.mu.Lock()
+	verdict := b.open.Take(user, 1, b.limit)
+	b.mu.Unlock()
+	if verdict != fair.Granted {
 		return nil, ErrBusy
 	}
+	release := sync.OnceFunc(func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.open.Release(user, 1)
+	})
 	c, err := dial()
 	if err != nil {
 		release()

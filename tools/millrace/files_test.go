@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"syscall"
@@ -61,5 +62,35 @@ func TestWritingLeavesFilesForReaders(t *testing.T) {
 		n = startNode(t, env, "--data-dir", dir)
 		readAll()
 		n.end(t, syscall.SIGKILL)
+	}
+}
+
+// Idle clients and logs each stay within their own limit, and together they must leave descriptors for everybody else.
+func TestIdleClientsAndLogsLeaveFilesForOthers(t *testing.T) {
+	const partitions, limit = 200, 256
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	n := startNode(t, []string{fmt.Sprint("TEST_OPEN_FILES=", limit)}, "--data-dir", t.TempDir())
+	leak := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	for range limit {
+		c, err := leak.DialContext(ctx, "tcp4", n.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+	}
+	producer := client(t, n.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if _, err := kadm.NewClient(producer).CreateTopics(ctx, partitions, 1, nil, "t"); err != nil {
+		t.Fatalf("%v\n%s", err, n.stderr)
+	}
+	var records []*kgo.Record
+	for i := range int32(partitions) {
+		records = append(records, &kgo.Record{Topic: "t", Partition: i, Value: []byte("x")})
+	}
+	if err := producer.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		t.Fatalf("%v\n%s", err, n.stderr)
+	}
+	if log := n.stderr.String(); strings.Contains(log, "too many open files") {
+		t.Errorf("the node ran out of descriptors:\n%s", log)
 	}
 }
