@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 
 	"millrace/tools/millrace/cli"
@@ -27,7 +26,7 @@ func run(args []string) int {
 	case errors.As(err, &status):
 		return int(status)
 	}
-	fmt.Fprintln(os.Stderr, "millrace:", err)
+	cli.PrintError(os.Stderr, err)
 	return 1
 }
 

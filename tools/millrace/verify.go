@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 
+	"millrace/broker/client/display"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/inspect"
 
@@ -27,7 +28,7 @@ func verifyCommand() *cobra.Command {
 				return err
 			}
 			unclean := false
-			r := inspect.Report{Found: func(d inspect.Problem) { fmt.Fprintln(cmd.OutOrStdout(), d) }}
+			r := inspect.Report{Found: func(d inspect.Problem) { display.Fprintf(cmd.OutOrStdout(), "%v\n", d) }}
 			for _, path := range args {
 				unclean = warnIfUnclean(cmd.ErrOrStderr(), path) || unclean
 				before := r.Files

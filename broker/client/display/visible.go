@@ -1,9 +1,11 @@
 package display
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -24,4 +26,37 @@ func Visible(text string) string {
 		text = text[n:]
 	}
 	return b.String()
+}
+
+// Line is like Visible, but also escapes tabs and line feeds, so that text cannot add a column or a row.
+func Line(text string) string { return lineBreaks.Replace(Visible(text)) }
+
+var lineBreaks = strings.NewReplacer("\n", `\n`, "\t", `\t`)
+
+// maxIdentifierBytes is more than the length of any topic name.
+const maxIdentifierBytes = 256
+
+// Identifier returns a name unchanged if it is short and valid UTF-8. Otherwise it returns the name's beginning and a
+// hash of the whole, so that different names stay different.
+func Identifier(name string) string {
+	if len(name) <= maxIdentifierBytes && utf8.ValidString(name) {
+		return name
+	}
+	hash := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%s...%x", strings.ToValidUTF8(name[:min(len(name), maxIdentifierBytes)], "?"), hash[:8])
+}
+
+// VisibleJSON rewrites the characters that Visible would escape as JSON escapes. Valid JSON keeps its meaning.
+func VisibleJSON(text []byte) []byte {
+	out := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		if r == '\t' || r == '\n' || unicode.IsGraphic(r) {
+			out = utf8.AppendRune(out, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			out = fmt.Appendf(out, `\u%04x`, unit)
+		}
+	}
+	return out
 }

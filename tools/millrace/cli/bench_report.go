@@ -87,10 +87,14 @@ func (s *session) report(name string, results []suite.Result) error {
 	err := s.show(results, func() {
 		t := s.table()
 		for _, row := range append([]report.Row{{Name: "FIGURE", Values: report.Labels(results)}}, report.Figures(results)...) {
-			t.row(row.Name + "\t" + strings.Join(row.Values, "\t"))
+			cells := []any{row.Name}
+			for _, v := range row.Values {
+				cells = append(cells, v)
+			}
+			t.row(cells...)
 		}
 		t.flush()
-		s.printf("\n%s", strings.Join(report.Notes(results), "\n"))
+		s.printLines("\n" + strings.Join(report.Notes(results), "\n"))
 	})
 	if err := cmp.Or(os.WriteFile(name+".html", page.Bytes(), 0o644), err); err != nil {
 		return err

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -96,7 +95,10 @@ func (s *session) printHealth(h *health.Report) {
 
 func (s *session) printList(heading string, lines []string) {
 	if len(lines) > 0 {
-		s.printf("\n%s\n  %s", heading, strings.Join(lines, "\n  "))
+		s.printf("\n%s", heading)
+	}
+	for _, line := range lines {
+		s.printf("  %s", line)
 	}
 }
 
@@ -107,7 +109,5 @@ func (s *session) printExposure(h *health.Report) {
 			lines = append(lines, fmt.Sprintf("broker %d: %s", b.ID, listener))
 		}
 	}
-	if len(lines) > 0 {
-		s.printf("\nWARNING: other machines can use these listeners WITHOUT AUTHENTICATION; see `millrace security init`:\n  %s", strings.Join(lines, "\n  "))
-	}
+	s.printList("WARNING: other machines can use these listeners WITHOUT AUTHENTICATION; see `millrace security init`:", lines)
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"millrace/broker/client/display"
 )
 
 // completionTimeout keeps the shell responsive when no broker answers.
@@ -27,7 +29,9 @@ func complete(most int, names func(*session) []string) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer s.client.Close()
-		return slices.Sorted(slices.Values(names(s))), cobra.ShellCompDirectiveNoFileComp
+		// The shell would print such a name, or read its tabs and line feeds as further candidates.
+		printable := slices.DeleteFunc(names(s), func(name string) bool { return display.Line(name) != name })
+		return slices.Sorted(slices.Values(printable)), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 

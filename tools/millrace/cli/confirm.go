@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"millrace/broker/client/display"
 )
 
 // addYesFlag adds the flag that answers session.confirm.
@@ -28,7 +30,7 @@ func (s *session) confirm(action string) error {
 	if !isTerminal(s.in) {
 		return fmt.Errorf("this would %s; add --yes to confirm", action)
 	}
-	fmt.Fprintf(s.errOut, "%s%s? [y/N] ", strings.ToUpper(action[:1]), action[1:])
+	display.Fprintf(s.errOut, "%s%s? [y/N] ", strings.ToUpper(action[:1]), action[1:])
 	answers := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(s.in).ReadString('\n')

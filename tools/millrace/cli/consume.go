@@ -100,6 +100,7 @@ func (v *consume) run(s *session, args []string) error {
 	if err != nil {
 		return err
 	}
+	format = s.forOutput(format, v.format == "json")
 	c := &consumer{s: s, group: v.group, left: v.count, format: format, uncommitted: v.uncommitted, allPartitions: len(v.partitions) == 0}
 	if err := v.plan(s, args[0], c); err != nil {
 		return err

@@ -3,7 +3,8 @@
 //
 // Each verb is one file. It declares a cobra command and passes it to online, which adds the common flags, connects,
 // and calls the verb with a session. Results go to standard output, as text or as JSON. Questions, progress and notes
-// go to standard error. An error is one line that ends with the next step.
+// go to standard error. An error is one line that ends with the next step. Other users choose many of the names that a
+// verb prints, so a verb writes only through the functions in output.go, which escape them.
 //
 // A connection holds the brokers, the TLS settings and the login. It comes from a profile, the environment and the flags.
 // Secrets are never arguments, and are written only to files that their owner alone can read. The verbs that need no

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,7 +10,9 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/client/display"
@@ -20,17 +24,49 @@ func (s *session) show(value any, text func()) error {
 		text()
 		return nil
 	}
-	e := json.NewEncoder(s.out)
+	var encoded bytes.Buffer
+	e := json.NewEncoder(&encoded)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	return e.Encode(value)
+	if err := e.Encode(value); err != nil {
+		return err
+	}
+	output := encoded.Bytes()
+	if isTerminal(s.out) {
+		output = display.VisibleJSON(output)
+	}
+	_, err := s.out.Write(output)
+	return err
 }
 
-// printf prints a line of the result.
-func (s *session) printf(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
+// forOutput returns format, which appends a record's text. For a terminal, it escapes that text.
+func (s *session) forOutput(format func([]byte, *kgo.Record) []byte, isJSON bool) func([]byte, *kgo.Record) []byte {
+	switch {
+	case !isTerminal(s.out):
+		return format
+	case isJSON:
+		return func(b []byte, r *kgo.Record) []byte { return append(b, display.VisibleJSON(format(nil, r))...) }
+	}
+	return func(b []byte, r *kgo.Record) []byte { return append(b, display.Visible(string(format(nil, r)))...) }
+}
+
+// PrintError prints the error of a command as one line.
+func PrintError(w io.Writer, err error) {
+	display.Fprintf(w, "millrace: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
+}
+
+// printf prints a line of the result. It escapes the arguments, including their line feeds.
+func (s *session) printf(format string, args ...any) { display.Fprintf(s.out, format+"\n", args...) }
+
+// printLines prints a result that has several lines of its own.
+func (s *session) printLines(text string) {
+	for line := range strings.SplitSeq(text, "\n") {
+		s.printf("%s", line)
+	}
+}
 
 // notef prints a line that is not part of the result.
-func (s *session) notef(format string, args ...any) { fmt.Fprintf(s.errOut, format+"\n", args...) }
+func (s *session) notef(format string, args ...any) { display.Fprintf(s.errOut, format+"\n", args...) }
 
 // table aligns rows in columns. Nothing is printed before flush.
 type table struct{ w *tabwriter.Writer }
@@ -44,15 +80,19 @@ func (s *session) table(headings ...any) table {
 	return t
 }
 
-// row adds a row. A list of IDs is printed with commas, and an empty cell as a dash.
+// maxColumnWidth keeps one long name from widening all rows. It is more than the length of any topic name.
+const maxColumnWidth = 300
+
+// row adds a row, and escapes its cells. A list of IDs is printed with commas, and an empty cell as a dash.
 func (t table) row(cells ...any) {
 	texts := make([]string, len(cells))
 	for i, cell := range cells {
 		if ids, ok := cell.([]int32); ok {
 			cell = joinIDs(ids)
 		}
-		if texts[i] = fmt.Sprint(cell); texts[i] == "" {
-			texts[i] = "-"
+		texts[i] = cmp.Or(display.Line(fmt.Sprint(cell)), "-")
+		if i < len(cells)-1 && utf8.RuneCountInString(texts[i]) > maxColumnWidth {
+			texts[i] = fmt.Sprintf("%.*s...", maxColumnWidth, texts[i])
 		}
 	}
 	io.WriteString(t.w, strings.Join(texts, "\t")+"\n")

@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"millrace/broker/client/display"
 )
 
 const (
@@ -35,7 +37,7 @@ func (p *progress) update(done, total int64, detail string) {
 		return
 	}
 	p.drawn = time.Now()
-	line := progressLine(p.label, done, total, detail, time.Since(p.started))
+	line := display.Line(progressLine(p.label, done, total, detail, time.Since(p.started)))
 	io.WriteString(p.w, eraseLine+line[:min(len(line), p.width-1)])
 }
 

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"millrace/broker/client/display"
 )
 
 func queueCommand() *cobra.Command {
@@ -47,12 +45,7 @@ func localTime(t time.Time) string { return t.Local().Format(time.RFC3339) }
 func excerpt(data []byte) string {
 	const width = 48
 	if len(data) > width {
-		return cell(string(data[:width])) + "..."
+		return string(data[:width]) + "..."
 	}
-	return cell(string(data))
-}
-
-// cell keeps text that a client has chosen from breaking a table or controlling the terminal.
-func cell(text string) string {
-	return strings.NewReplacer("\n", `\n`, "\t", `\t`).Replace(display.Visible(text))
+	return string(data)
 }

@@ -55,7 +55,7 @@ func (v *queueList) run(s *session, args []string) error {
 	return s.show(all.JSON(records.AsText), func() {
 		table := s.table("MESSAGE", "DUE", "CRON", "KEY", "VALUE")
 		for _, m := range all.Messages {
-			table.row(place{m.Partition, m.Offset}, localTime(m.Timestamp), cell(m.Cron), excerpt(m.Key), excerpt(m.Value))
+			table.row(place{m.Partition, m.Offset}, localTime(m.Timestamp), m.Cron, excerpt(m.Key), excerpt(m.Value))
 		}
 		if table.flush(); q.Cursor != "" {
 			s.notef("These are the first %d of %d. --count shows more.", len(all.Messages), all.Total)

@@ -64,7 +64,7 @@ func (v *queueRedrive) print(s *session, r queues.RedriveReport) {
 	if len(r.Sources) > 0 {
 		t := s.table("TOPIC", "GROUP", "RECORDS")
 		for _, source := range r.Sources {
-			t.row(source.Topic, cell(source.Group), source.Records)
+			t.row(source.Topic, source.Group, source.Records)
 		}
 		t.flush()
 		s.printf("")

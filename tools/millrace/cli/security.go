@@ -130,6 +130,6 @@ func (s *session) showFiles(files []issuedFile, next string) error {
 			t.row(f.Path, expires, f.Holds)
 		}
 		t.flush()
-		s.printf("\n%s", next)
+		s.printLines("\n" + next)
 	})
 }

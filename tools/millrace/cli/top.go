@@ -29,7 +29,7 @@ func topCommand() *cobra.Command {
 			return err
 		}
 		if once || s.json || !isTerminal(s.in) || !isTerminal(s.out) {
-			return s.show(now, func() { s.printf("%s", now.Text()) })
+			return s.show(now, func() { s.printLines(now.Text()) })
 		}
 		return top.Run(s.ctx, source, now, s.in, s.out)
 	})

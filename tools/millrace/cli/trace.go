@@ -96,10 +96,10 @@ func printStory(s *session, story queues.Story) {
 		if !e.Time.IsZero() {
 			at = localTime(e.Time)
 		}
-		t.row(at, cell(e.Group), e.Title+": "+cell(e.Detail))
+		t.row(at, e.Group, e.Title+": "+e.Detail)
 	}
 	t.flush()
 	for _, note := range story.Notes {
-		s.notef("Incomplete: %s.", cell(note))
+		s.notef("Incomplete: %s.", note)
 	}
 }

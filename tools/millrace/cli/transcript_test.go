@@ -94,7 +94,7 @@ func (tr *transcript) execute(ctx context.Context, in io.Reader, out, errOut io.
 	if status, ok := errors.AsType[ExitStatus](err); ok || err == nil {
 		return int(status)
 	}
-	fmt.Fprintln(errOut, "millrace:", err)
+	PrintError(errOut, err)
 	return 1
 }
 

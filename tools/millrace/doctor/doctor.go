@@ -2,9 +2,10 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
+
+	"millrace/broker/client/display"
 )
 
 // Severity says how much a finding matters.
@@ -80,14 +81,14 @@ func Count(findings []Finding, s Severity) int {
 func Write(w io.Writer, findings []Finding) {
 	for i, f := range findings {
 		if i == 0 || f.Subject != findings[i-1].Subject {
-			fmt.Fprintln(w, f.Subject)
+			display.Fprintf(w, "%s\n", f.Subject)
 		}
-		fmt.Fprintf(w, "  %-8s %-14s %s\n", f.Severity, f.Check, f.Detail)
+		display.Fprintf(w, "  %-8s %-14s %s\n", f.Severity, f.Check, f.Detail)
 		for _, line := range f.Fix {
-			fmt.Fprintf(w, "%11s%s\n", "", line)
+			display.Fprintf(w, "%11s%s\n", "", line)
 		}
 	}
-	fmt.Fprintf(w, "\nproblems: %d, warnings: %d\n", Count(findings, Problem), Count(findings, Warning))
+	display.Fprintf(w, "\nproblems: %d, warnings: %d\n", Count(findings, Problem), Count(findings, Warning))
 }
 
 func passed(check, detail string) Finding { return Finding{Check: check, Severity: OK, Detail: detail} }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/broker/client/display"
 	"millrace/segment/checkpointfile"
 )
 
@@ -92,7 +93,7 @@ func readEpochs(path string) ([]epochStart, error) {
 func dumpEpochs(w io.Writer, path string) error {
 	epochs, err := readEpochs(path)
 	for _, e := range epochs {
-		fmt.Fprintf(w, "epoch: %d startOffset: %d\n", e.epoch, e.offset)
+		display.Fprintf(w, "epoch: %d startOffset: %d\n", e.epoch, e.offset)
 	}
 	return err
 }
@@ -129,10 +130,10 @@ func dumpCheckpoint(w io.Writer, path string) error {
 	lines, err := readCheckpoint(path, 3)
 	for _, l := range lines {
 		if l[0][0] == '#' {
-			fmt.Fprintf(w, "%s: %s\n", l[0][1:], l[2])
+			display.Fprintf(w, "%s: %s\n", l[0][1:], l[2])
 			continue
 		}
-		fmt.Fprintf(w, "topic: %s partition: %s offset: %s\n", l[0], l[1], l[2])
+		display.Fprintf(w, "topic: %s partition: %s offset: %s\n", l[0], l[1], l[2])
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"millrace/broker/client/display"
 	"millrace/segment/vfs"
 )
 
@@ -32,7 +33,7 @@ func dumpDir(w io.Writer, dir string, records bool) error {
 			err = dumpDir(w, path, records)
 		} else if k := kindOf(path); k != unknownFile && k != ignoredFile && k != delayIndexFile && k != delayRunFile && k != lookupFile {
 			if err = dumpFile(w, path, records); err != nil {
-				fmt.Fprintln(w, err)
+				display.Fprintf(w, "%v\n", err)
 			}
 		}
 		if first == nil {
@@ -43,7 +44,7 @@ func dumpDir(w io.Writer, dir string, records bool) error {
 }
 
 func dumpFile(w io.Writer, path string, records bool) error {
-	fmt.Fprintf(w, "Dumping %s\n", path)
+	display.Fprintf(w, "Dumping %s\n", path)
 	switch kindOf(path) {
 	case logFile, metadataSnapshotFile:
 		return dumpLog(w, path, records)

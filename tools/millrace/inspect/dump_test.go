@@ -84,6 +84,21 @@ func TestDumpNamesControlRecords(t *testing.T) {
 	}
 }
 
+func TestDumpEscapesHeaderKeys(t *testing.T) {
+	b := batch.NewBuilder()
+	b.Add(1, nil, nil, batch.Header{Key: "\x1b[2J\u202e\n| forged"})
+	built, err := b.Build(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), name(0)+".log")
+	write(t, path, built)
+	var out strings.Builder
+	if err := Dump(&out, path, true); err != nil || !strings.Contains(out.String(), `[\x1b[2J\u{202e}\n| forged]`) {
+		t.Errorf("%q, %v", out.String(), err)
+	}
+}
+
 func FuzzDump(f *testing.F) {
 	b := batch.NewBuilder()
 	b.Add(1, []byte("k"), []byte("v"))

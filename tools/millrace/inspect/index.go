@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"sort"
+
+	"millrace/broker/client/display"
 )
 
 const (
@@ -49,7 +51,7 @@ func dumpOffsetIndex(w io.Writer, path string) error {
 	}
 	base, _ := baseOffset(path)
 	end := eachEntry(b, offsetEntry, func(_ int, e []byte) {
-		fmt.Fprintf(w, "offset: %d position: %d\n", base+int64(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:]))
+		display.Fprintf(w, "offset: %d position: %d\n", base+int64(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:]))
 	})
 	dumpRest(w, len(b), end)
 	return nil
@@ -62,7 +64,7 @@ func dumpTimeIndex(w io.Writer, path string) error {
 	}
 	base, _ := baseOffset(path)
 	end := eachEntry(b, timeEntry, func(_ int, e []byte) {
-		fmt.Fprintf(w, "timestamp: %d offset: %d\n", int64(binary.BigEndian.Uint64(e)), base+int64(binary.BigEndian.Uint32(e[8:])))
+		display.Fprintf(w, "timestamp: %d offset: %d\n", int64(binary.BigEndian.Uint64(e)), base+int64(binary.BigEndian.Uint32(e[8:])))
 	})
 	dumpRest(w, len(b), end)
 	return nil
@@ -70,7 +72,7 @@ func dumpTimeIndex(w io.Writer, path string) error {
 
 func dumpRest(w io.Writer, size, end int) {
 	if size > end {
-		fmt.Fprintf(w, "end at position: %d, %d bytes follow\n", end, size-end)
+		display.Fprintf(w, "end at position: %d, %d bytes follow\n", end, size-end)
 	}
 }
 

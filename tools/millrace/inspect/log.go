@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/broker/client/display"
 	"millrace/broker/meta"
 	"millrace/segment/batch"
 )
@@ -25,7 +26,7 @@ func dumpLog(w io.Writer, path string, records bool) error {
 	}
 	defer r.close()
 	if base, ok := baseOffset(path); ok && kindOf(path) == logFile {
-		fmt.Fprintf(w, "Log starting offset: %d\n", base)
+		display.Fprintf(w, "Log starting offset: %d\n", base)
 	}
 	topic, _, known := partitionDir(absDir(path))
 	if !known {
@@ -38,7 +39,7 @@ func dumpLog(w io.Writer, path string, records bool) error {
 		b, pos, err := r.next()
 		if err == io.EOF {
 			if pos < r.size {
-				fmt.Fprintf(w, "end at position: %d, %d bytes of zeros follow\n", pos, r.size-pos)
+				display.Fprintf(w, "end at position: %d, %d bytes of zeros follow\n", pos, r.size-pos)
 			}
 			return nil
 		}
@@ -54,7 +55,7 @@ func dumpLog(w io.Writer, path string, records bool) error {
 			continue
 		}
 		if err := dumpRecords(w, topic, b); err != nil {
-			fmt.Fprintf(w, "| failed to read the records: %v\n", err)
+			display.Fprintf(w, "| failed to read the records: %v\n", err)
 		}
 	}
 }
@@ -75,7 +76,7 @@ func dumpBatch(w io.Writer, b batch.Batch, pos int64) {
 	if b.HasDeleteHorizon() {
 		horizon = fmt.Sprintf("OptionalLong[%d]", b.BaseTimestamp())
 	}
-	fmt.Fprintf(w, "baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d producerId: %d producerEpoch: %d "+
+	display.Fprintf(w, "baseOffset: %d lastOffset: %d count: %d baseSequence: %d lastSequence: %d producerId: %d producerEpoch: %d "+
 		"partitionLeaderEpoch: %d isTransactional: %t isControl: %t deleteHorizonMs: %s position: %d %s: %d size: %d magic: %d "+
 		"compresscodec: %s crc: %d isvalid: %t\n",
 		b.BaseOffset(), b.LastOffset(), b.Count(), b.BaseSequence(), lastSequence, b.ProducerID(), b.ProducerEpoch(),
@@ -109,12 +110,12 @@ func dumpRecords(w io.Writer, topic string, b batch.Batch) error {
 		for i, h := range headers {
 			keys[i] = h.Key
 		}
-		fmt.Fprintf(w, "| offset: %d %s: %d keySize: %d valueSize: %d sequence: %d headerKeys: [%s]",
+		display.Fprintf(w, "| offset: %d %s: %d keySize: %d valueSize: %d sequence: %d headerKeys: [%s]",
 			b.BaseOffset()+int64(r.OffsetDelta), timestampType(b), timestamp, size(r.Key), size(r.Value), sequence, strings.Join(keys, ","))
 		if b.IsControl() {
-			fmt.Fprintf(w, " %s\n", controlRecord(r.Key, r.Value))
+			display.Fprintf(w, " %s\n", controlRecord(r.Key, r.Value))
 		} else {
-			fmt.Fprintf(w, " %s\n", decode(r.Key, r.Value))
+			display.Fprintf(w, " %s\n", decode(r.Key, r.Value))
 		}
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"millrace/broker/client/display"
 	"millrace/segment/journal"
 	"millrace/segment/manifest"
 )
@@ -20,9 +21,9 @@ func dumpJournal(w io.Writer, path string) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	defer s.Close()
-	fmt.Fprintf(w, "commitGroups: %d entries: %d bytes: %d missingCommitGroups: %d\n", s.Groups, len(s.Entries), s.Bytes, s.Missing)
+	display.Fprintf(w, "commitGroups: %d entries: %d bytes: %d missingCommitGroups: %d\n", s.Groups, len(s.Entries), s.Bytes, s.Missing)
 	for _, e := range s.Entries {
-		fmt.Fprintf(w, "partition: %s topicId: %s segment: %d position: %d size: %d endOffset: %d\n",
+		display.Fprintf(w, "partition: %s topicId: %s segment: %d position: %d size: %d endOffset: %d\n",
 			e.Name, base64.RawURLEncoding.EncodeToString(e.TopicID[:]), e.Segment, e.Position, len(e.Data), e.End)
 	}
 	return nil
@@ -52,7 +53,7 @@ func dumpManifest(w io.Writer, path string) error {
 		for _, s := range l.Segments {
 			size += s.Size
 		}
-		fmt.Fprintf(w, "topic: %s partition: %d topicId: %s segments: %d baseOffset: %d nextOffset: %d bytes: %d\n",
+		display.Fprintf(w, "topic: %s partition: %d topicId: %s segments: %d baseOffset: %d nextOffset: %d bytes: %d\n",
 			l.Topic, l.Partition, base64.RawURLEncoding.EncodeToString(l.TopicID[:]), len(l.Segments),
 			l.Segments[0].BaseOffset, l.NextOffset, size)
 	}

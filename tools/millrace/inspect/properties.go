@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"millrace/broker/client/display"
 	"millrace/broker/config"
 )
 
@@ -29,7 +30,7 @@ func readProperties(path string) (map[string]string, error) {
 func dumpProperties(w io.Writer, path string) error {
 	props, err := readProperties(path)
 	for _, k := range slices.Sorted(maps.Keys(props)) {
-		fmt.Fprintf(w, "%s: %s\n", k, props[k])
+		display.Fprintf(w, "%s: %s\n", k, props[k])
 	}
 	return err
 }
@@ -78,7 +79,7 @@ func readPartitionMetadata(path string) (topicID string, err error) {
 func dumpPartitionMetadata(w io.Writer, path string) error {
 	id, err := readPartitionMetadata(path)
 	if err == nil {
-		fmt.Fprintf(w, "topicId: %s\n", id)
+		display.Fprintf(w, "topicId: %s\n", id)
 	}
 	return err
 }
@@ -91,14 +92,14 @@ func verifyPartitionMetadata(path string, r *Report) error {
 	return nil
 }
 
-// dumpText prints a small text file verbatim.
+// dumpText prints a small text file.
 func dumpText(w io.Writer, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	_, err = io.Copy(w, io.LimitReader(f, 64<<10))
-	fmt.Fprintln(w)
+	content, err := io.ReadAll(io.LimitReader(f, 64<<10))
+	fmt.Fprintln(w, display.Visible(string(content)))
 	return err
 }

@@ -1,10 +1,10 @@
 package inspect
 
 import (
-	"fmt"
 	"io"
 	"math"
 
+	"millrace/broker/client/display"
 	"millrace/segment/producer"
 )
 
@@ -22,7 +22,7 @@ func dumpSnapshot(w io.Writer, path string) error {
 		return err
 	}
 	for _, p := range s.Producers() {
-		fmt.Fprintf(w, "producerId: %d producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: %d lastTimestamp: %d lastSequence: %d\n",
+		display.Fprintf(w, "producerId: %d producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: %d lastTimestamp: %d lastSequence: %d\n",
 			p.ProducerID, p.ProducerEpoch, p.CoordinatorEpoch, p.CurrentTxnStartOffset, p.LastTimestamp, p.LastSequence)
 	}
 	return nil

@@ -3,9 +3,9 @@ package inspect
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 
+	"millrace/broker/client/display"
 	"millrace/index"
 )
 
@@ -16,7 +16,7 @@ func dumpTxnIndex(w io.Writer, path string) error {
 	}
 	end := eachEntry(b, txnEntry, func(_ int, e []byte) {
 		t := decodeAborted(e)
-		fmt.Fprintf(w, "version: %d producerId: %d firstOffset: %d lastOffset: %d lastStableOffset: %d\n", t.version, t.producer, t.first, t.last, t.stable)
+		display.Fprintf(w, "version: %d producerId: %d firstOffset: %d lastOffset: %d lastStableOffset: %d\n", t.version, t.producer, t.first, t.last, t.stable)
 	})
 	dumpRest(w, len(b), end)
 	return nil

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/charmbracelet/x/ansi"
 
@@ -34,21 +33,11 @@ type cell struct {
 
 const maxNameWidth = 40
 
-func text(s string) cell { return cell{text: printable(s)} }
+func text(s string) cell { return cell{text: display.Line(s)} }
 
-func name(s string) cell { return cell{text: ansi.Truncate(printable(s), maxNameWidth, "…")} }
+func name(s string) cell { return cell{text: ansi.Truncate(display.Line(s), maxNameWidth, "…")} }
 
 func id(n int32) cell { return text(fmt.Sprint(n)) }
-
-// printable replaces control characters. Any client chooses the name of its group, and must not control the terminal with it.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, s)
-}
 
 func (c cell) in(style ansi.Style) cell {
 	c.style = style

@@ -56,7 +56,7 @@ func (s screen) shows(patterns ...string) {
 
 func TestTheOverviewHasEverySection(t *testing.T) {
 	newScreen(t, 100, 30).shows(`^healthy +2 brokers, 2 topics`, `In +3MiB/s .*▁█`, `produce +1 +1.2k +2.0ms +8.0ms +500µs +1.5ms .* disk 75%`,
-		`orders +3MiB`, `evil\?\[2J +9k +\+500`, `of 51`, `online +1 +75% .* /data`)
+		`orders +3MiB`, `evil\\x1b\[2J +9k +\+500`, `of 51`, `online +1 +75% .* /data`)
 }
 
 func TestEveryPageFitsEveryTerminal(t *testing.T) {

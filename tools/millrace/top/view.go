@@ -51,7 +51,7 @@ func (m *model) View() tea.View {
 func (m *model) header() []string {
 	lines := m.headline(maxProblems)
 	if m.err != nil {
-		lines = []string{bad.Styled("no broker answers") + ": " + printable(display.NetworkCause(m.err)), "  retrying; these figures are from " + m.updated.Format(time.TimeOnly)}
+		lines = []string{bad.Styled("no broker answers") + ": " + display.Line(display.NetworkCause(m.err)), "  retrying; these figures are from " + m.updated.Format(time.TimeOnly)}
 	}
 	return append(lines, m.totals(m.width)...)
 }
@@ -95,9 +95,9 @@ func (s Snapshot) headline(most int) []string {
 	if h.Metadata == health.Unknown {
 		topics = "topics unknown"
 	}
-	lines := []string{fmt.Sprintf("%s  %s, %s  %s", state, display.Plural(len(s.Status.Nodes), "broker"), topics, faint.Styled("cluster "+printable(s.Status.ID)))}
+	lines := []string{fmt.Sprintf("%s  %s, %s  %s", state, display.Plural(len(s.Status.Nodes), "broker"), topics, faint.Styled("cluster "+display.Line(s.Status.ID)))}
 	for _, p := range problems[:min(len(problems), most)] {
-		lines = append(lines, "  "+warning.Styled(printable(p)))
+		lines = append(lines, "  "+warning.Styled(display.Line(p)))
 	}
 	return lines
 }
