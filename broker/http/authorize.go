@@ -30,6 +30,10 @@ func newLogins(o login.Options) *login.Service {
 // this machine need no login.
 func administrative(next http.HandlerFunc, o Options, trustLocal bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		if err := checkNoLink(r); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
 		if err := checkAdministrator(r, &o, trustLocal); err != nil {
 			askForCredentials(w, err)
 			refuseAsText(w, r, err)

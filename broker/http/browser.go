@@ -33,10 +33,28 @@ func checkOrigin(r *http.Request, knownHost func(name string) bool) error {
 	if !addressedDirectly(r.Host) && (knownHost == nil || !knownHost(strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), "."))) {
 		return errHostName
 	}
-	// Another site cannot read the response to a GET, but could time a search or hold streams open. It may only link here.
-	site := r.Header.Get("Sec-Fetch-Site")
-	if crossOrigin.Check(r) != nil || (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document" {
+	return checkSite(r)
+}
+
+// checkSite refuses a request from a page of another site. That site cannot read the response to a GET, but could time a
+// search or hold streams open. It may only link here.
+func checkSite(r *http.Request) error {
+	if crossOrigin.Check(r) != nil || fromOtherSite(r) && r.Header.Get("Sec-Fetch-Dest") != "document" {
 		return errCrossSite
 	}
 	return nil
+}
+
+// checkNoLink also refuses links, for the paths on which a GET slows the node down. A browser does not name the site for
+// an address that it does not trust, such as http://0.0.0.0, so such a request is refused too.
+func checkNoLink(r *http.Request) error {
+	if fromOtherSite(r) || r.Header.Get("Sec-Fetch-Site") == "" && strings.HasPrefix(r.UserAgent(), "Mozilla/") {
+		return errCrossSite
+	}
+	return nil
+}
+
+func fromOtherSite(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return site == "cross-site" || site == "same-site"
 }

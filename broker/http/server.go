@@ -219,13 +219,17 @@ func probeHandler(check func() error) http.HandlerFunc {
 	}
 }
 
-// guard limits the number and duration of requests. Unless remote is set, it also rejects Host headers that are DNS
-// names, to keep a browser from reaching the loopback port through DNS rebinding.
+// guard limits the number and duration of requests, and refuses those of other sites. Unless remote is set, it also rejects
+// Host headers that are DNS names, to keep a browser from reaching the loopback port through DNS rebinding.
 func guard(next http.Handler, remote bool) http.Handler {
 	slots := make(chan struct{}, maxRequests)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !remote && !addressedDirectly(r.Host) {
 			http.Error(w, "forbidden host name: use localhost or an IP address", http.StatusForbidden)
+			return
+		}
+		if err := checkSite(r); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
 		if r.ContentLength != 0 {
