@@ -5,12 +5,16 @@ import (
 	"slices"
 	"strconv"
 
+	"millrace/broker/client/display"
 	"millrace/broker/grouplag"
 	"millrace/broker/http"
 )
 
 // maxLagSeries bounds the series of group lag on /metrics, whose number clients control.
 const maxLagSeries = 10_000
+
+// maxPartitionLagSeries does the same for /metrics/partitions. A subscription of a few bytes can cover very many partitions.
+const maxPartitionLagSeries = 250_000
 
 func (b *Broker) startLagMonitor() {
 	b.lag = grouplag.Start(grouplag.Options{Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call})
@@ -45,9 +49,10 @@ type lagSeries struct {
 // largestLags returns at most limit of the known lags.
 func largestLags(groups []grouplag.Group, limit int) (series []lagSeries) {
 	for _, g := range groups {
+		label := display.Identifier(g.Name)
 		for _, t := range g.Topics {
 			if t.Lag != grouplag.Unknown {
-				series = append(series, lagSeries{g.Name, t.Name, t.Lag})
+				series = append(series, lagSeries{label, t.Name, t.Lag})
 			}
 		}
 	}
@@ -61,16 +66,32 @@ func largestLags(groups []grouplag.Group, limit int) (series []lagSeries) {
 	return series[:limit]
 }
 
+// smallestGroups returns as many groups as have at most limit partitions in all.
+func smallestGroups(groups []grouplag.Group, limit int) []grouplag.Group {
+	groups = slices.Clone(groups)
+	slices.SortFunc(groups, func(a, b grouplag.Group) int {
+		return cmp.Or(cmp.Compare(a.Partitions, b.Partitions), cmp.Compare(a.Name, b.Name))
+	})
+	for i, g := range groups {
+		limit -= g.Partitions
+		if limit < 0 {
+			return groups[:i]
+		}
+	}
+	return groups
+}
+
 // partitionLagMetric returns the metric of consumer lag on /metrics/partitions.
 func partitionLagMetric(read func() []grouplag.Group) http.Metric {
 	return http.Metric{
 		Name: "group_partition_lag_records", Kind: http.Gauge, Labels: []string{"group", "topic", "partition"},
 		Help: "Records of a partition that a group has yet to commit or acknowledge. Reported by the group's coordinator. Absent while unknown.",
 		Read: func(emit func(float64, ...string)) {
-			for _, g := range read() {
+			for _, g := range smallestGroups(read(), maxPartitionLagSeries) {
+				label := display.Identifier(g.Name)
 				for _, t := range g.Topics {
 					for partition, lag := range t.Partitions() {
-						emit(float64(lag), g.Name, t.Name, strconv.Itoa(int(partition)))
+						emit(float64(lag), label, t.Name, strconv.Itoa(int(partition)))
 					}
 				}
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/client/display"
 	"millrace/broker/status"
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -93,7 +94,7 @@ func (b statusSource) Counters() status.Counters {
 
 func (b statusSource) Lag() (groups []status.Group) {
 	for _, g := range b.lag.Groups() {
-		groups = append(groups, status.Group{Name: g.Name, Lag: g.Lag})
+		groups = append(groups, status.Group{Name: display.Identifier(g.Name), Lag: g.Lag})
 	}
 	return groups
 }

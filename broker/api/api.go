@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/lag"
 	"millrace/broker/client/produce"
 	"millrace/broker/gateway"
 	"millrace/net/fair"
@@ -157,11 +158,23 @@ func (r *request) listing() listing {
 	return listing{r.text("search"), r.text("after"), r.integer("limit", 100, 1, 1000)}
 }
 
-// page returns the selected names in ascending order, and the value of "after" for the next page if there is one.
+// page returns the selected names in ascending order, and the value of "after" for the next page if there is one. It
+// compares abbreviated names, because a client must be able to send that value back.
 func (l listing) page(names []string) (page []string, next string) {
-	names = slices.DeleteFunc(names, func(name string) bool { return l.after != "" && name <= l.after || !strings.Contains(name, l.search) })
-	if slices.Sort(names); len(names) > l.limit {
-		return names[:l.limit], names[l.limit-1]
+	keys := make(map[string]string, len(names))
+	for _, name := range names {
+		keys[name] = lag.ShortID(name)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return l.after != "" && keys[name] <= l.after || !strings.Contains(name, l.search)
+	})
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(keys[a], keys[b]) })
+	limit := l.limit
+	if len(names) > limit && names[limit-1] == "" { // an empty value would end the listing
+		limit++
+	}
+	if len(names) > limit {
+		return names[:limit], keys[names[limit-1]]
 	}
 	return names, ""
 }

@@ -17,6 +17,8 @@ type Group struct {
 	Name   string
 	Lag    int64 // the sum over Topics, or Unknown
 	Topics []Topic
+	// Partitions is the number of partitions of Topics.
+	Partitions int
 }
 
 // Topic is the lag of one group in one topic, in records.

@@ -105,6 +105,7 @@ func (r *round) addGroup(g group.Progress) {
 			}
 		}
 		out.Topics = append(out.Topics, Topic{Name: name, offsets: r.offsetsOf(t), positions: positions})
+		out.Partitions += len(t.Partitions)
 		r.work += 1 + len(positions)
 	}
 	r.groups = append(r.groups, out)

@@ -59,7 +59,7 @@ const rules = `
 	broker/config < broker/meta;
 	net/fair net/wire < broker/cost;
 	broker/cost < broker/admin broker/group broker/txn;
-	broker/meta < broker/audit;
+	broker/meta broker/client/display broker/client/waiting < broker/audit;
 	broker/audit < broker/auth;
 	broker/auth < broker/access;
 	broker/access < broker/data broker/group broker/txn broker/share;
@@ -104,6 +104,7 @@ const rules = `
 	broker/condition < broker/client/health broker/gateway;
 	broker/client/display broker/balance broker/config < broker/client/health;
 	broker/client/display < broker/status broker/client/lag;
+	broker/meta broker/client/namelist < broker/client/lag broker/client/admin;
 	broker/client/lag < broker;
 	broker/config < broker/status;
 	broker/client/health broker/status < broker;

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/client/namelist"
 )
 
 // Ongoing is the state of a transaction whose outcome is not decided.
@@ -40,9 +43,13 @@ func (c *Client) Transactions(ctx context.Context, states []string) (found []kad
 		if err != nil || len(listed) == 0 {
 			return err
 		}
-		described, err := c.admin.DescribeTransactions(ctx, listed.TransactionalIDs()...)
-		if err != nil {
-			return err
+		described := kadm.DescribedTransactions{}
+		for ids := range namelist.Chunks(listed.TransactionalIDs()) {
+			some, err := c.admin.DescribeTransactions(ctx, ids...)
+			if err != nil {
+				return err
+			}
+			maps.Copy(described, some)
 		}
 		for _, d := range described.Sorted() {
 			switch {

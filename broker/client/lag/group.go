@@ -24,11 +24,12 @@ type Group struct {
 	Coordinator int32            `json:"coordinator"`
 	Lag         display.Optional `json:"lag"`
 	Members     []Member         `json:"members"`
-	Partitions  []Partition      `json:"partitions"`
-	Err         error            `json:"-"` // why the description is incomplete
+	Partitions  []Partition      `json:"partitions"` // set only by Find
+	Err         error            `json:"-"`          // why the description is incomplete
 
-	subscribed kadm.TopicsSet // also has the partitions with a position
+	subscribed kadm.TopicsSet // also has the partitions that are assigned or have a position
 	positions  map[string]map[int32]position
+	topics     map[string]*topicOffsets // the existing topics of all groups that were described together
 }
 
 // Member is a member of a group.
@@ -52,10 +53,13 @@ type Partition struct {
 // Topics returns the topics that the group reads or has offsets for, sorted.
 func (g *Group) Topics() []string {
 	topics := []string{}
-	for _, p := range g.Partitions {
-		topics = append(topics, p.Topic)
+	for name := range g.subscribed {
+		if g.Err == nil && (g.topics[name] != nil || g.HasOffsets(name)) {
+			topics = append(topics, name)
+		}
 	}
-	return slices.Compact(topics)
+	slices.Sort(topics)
+	return topics
 }
 
 // HasOffsets reports whether the group has an offset in any partition of a topic.
@@ -63,20 +67,21 @@ func (g *Group) HasOffsets(topic string) bool { return len(g.positions[topic]) >
 
 // Lookup returns a partition whose offsets are unknown if the group does not have it.
 func (g *Group) Lookup(topic string, partition int32) Partition {
-	i, ok := slices.BinarySearchFunc(g.Partitions, partition, func(p Partition, partition int32) int {
-		return cmp.Or(cmp.Compare(p.Topic, topic), cmp.Compare(p.Partition, partition))
-	})
-	if !ok {
+	if _, reads := g.subscribed[topic]; !reads || g.Err != nil {
 		return Partition{Committed: display.None, End: display.None, Lag: display.None}
 	}
-	return g.Partitions[i]
+	return g.partition(topic, partition)
 }
 
-// Find returns a group with its lag. If the coordinator does not know the group, it returns an empty one.
+// Find returns a group with its lag in each partition. If the coordinator does not know the group, it returns an empty one.
 func Find(ctx context.Context, client *kgo.Client, name string) (g *Group, exists bool, err error) {
 	groups, err := Describe(ctx, client, name)
 	if g, exists = groups[name]; !exists {
 		g = &Group{Group: name}
 	}
+	g.listPartitions()
 	return g, exists, cmp.Or(err, g.Err)
 }
+
+// ShortID returns a group ID in a form that fits in a URL and in JSON. Only an unusual ID is changed.
+func ShortID(group string) string { return display.Identifier(group) }

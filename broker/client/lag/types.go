@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/client/display"
+	"millrace/broker/meta"
 )
 
 // The types of groups, as ListGroups names them.
@@ -38,12 +40,15 @@ var groupTypes = []struct {
 
 // describeGroups returns those of the named groups that exist, with their members. It tries each type in turn, because
 // ListGroups, which tells the types, needs an answer from every broker.
-func describeGroups(ctx context.Context, client *kgo.Client, names []string) (map[string]*Group, error) {
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
-	if err != nil {
-		return nil, err
-	}
+func describeGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiVersionsResponse, names []string) (map[string]*Group, error) {
 	found := map[string]*Group{}
+	if len(names) > 1 { // a client may be allowed to list a group, but not to find its coordinator
+		for name, c := range kadm.NewClient(client).FindGroupCoordinators(ctx, names...) {
+			if errors.Is(c.Err, kerr.GroupAuthorizationFailed) {
+				found[name] = newGroup(name, "", -1, c.Err)
+			}
+		}
+	}
 	for _, t := range groupTypes {
 		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return found[name] != nil })
 		supported := slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == t.key.Int16() })
@@ -57,6 +62,7 @@ func describeGroups(ctx context.Context, client *kgo.Client, names []string) (ma
 		for _, g := range groups {
 			// Older brokers describe an unknown group as dead.
 			if g.State != "Dead" && !errors.Is(g.Err, kerr.GroupIDNotFound) && !errors.Is(g.Err, kerr.UnsupportedVersion) {
+				slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 				g.Type, found[g.Group] = t.name, g
 			}
 		}
@@ -71,46 +77,82 @@ func newGroup(name, state string, coordinator int32, err error) *Group {
 	}
 }
 
+// addMember leaves out the names that no topic can have. A member can send any bytes as its subscription or assignment.
 func (g *Group) addMember(id, client, host string, topics []string, assigned kadm.TopicsSet) {
+	invalid := func(topic string) bool { return meta.ValidateTopicName(topic) != nil }
+	maps.DeleteFunc(assigned, func(topic string, _ map[int32]struct{}) bool { return invalid(topic) })
 	g.Members = append(g.Members, Member{id, client, strings.TrimPrefix(host, "/"), assigned})
-	g.subscribed.MergeTopics(topics)
+	g.subscribed.MergeTopics(slices.DeleteFunc(topics, invalid))
 	g.subscribed.Merge(assigned)
 }
 
-func describeClassicGroups(ctx context.Context, client *kgo.Client, names []string) (groups []*Group, err error) {
-	described, err := kadm.NewClient(client).DescribeGroups(ctx, names...)
-	for _, d := range described {
-		g := newGroup(d.Group, d.State, d.Coordinator.NodeID, d.Err)
-		for _, m := range d.Members {
-			one := kadm.DescribedGroup{Members: []kadm.DescribedGroupMember{m}}
-			g.addMember(m.MemberID, m.ClientID, m.ClientHost, one.JoinTopics(), one.AssignedPartitions())
+// askCoordinators calls each with the response of every coordinator. Package kadm would fail all groups for one that the
+// client may not describe, and a member can cause that by its choice of topics.
+func askCoordinators[Resp kmsg.Response](ctx context.Context, client *kgo.Client, req kmsg.Request, each func(coordinator int32, resp Resp)) error {
+	for _, shard := range client.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			return shard.Err
 		}
-		groups = append(groups, g)
+		each(shard.Meta.NodeID, shard.Resp.(Resp))
 	}
+	return nil
+}
+
+func describeClassicGroups(ctx context.Context, client *kgo.Client, names []string) (groups []*Group, err error) {
+	err = askCoordinators(ctx, client, &kmsg.DescribeGroupsRequest{Groups: names}, func(coordinator int32, resp *kmsg.DescribeGroupsResponse) {
+		for _, d := range resp.Groups {
+			g := newGroup(d.Group, d.State, coordinator, kerr.ErrorForCode(d.ErrorCode))
+			for _, m := range d.Members {
+				var subscription kmsg.ConsumerMemberMetadata
+				var assignment kmsg.ConsumerMemberAssignment
+				if d.ProtocolType == "consumer" { // what precedes an error is used, because some clients send too few fields
+					_, _ = subscription.ReadFrom(m.ProtocolMetadata), assignment.ReadFrom(m.MemberAssignment)
+				}
+				assigned := kadm.TopicsSet{}
+				for _, t := range assignment.Topics {
+					assigned.Add(t.Topic, t.Partitions...)
+				}
+				g.addMember(m.MemberID, m.ClientID, m.ClientHost, subscription.Topics, assigned)
+			}
+			groups = append(groups, g)
+		}
+	})
 	return groups, err
 }
 
 func describeConsumerGroups(ctx context.Context, client *kgo.Client, names []string) (groups []*Group, err error) {
-	described, err := kadm.NewClient(client).DescribeConsumerGroups(ctx, names...)
-	for _, d := range described {
-		g := newGroup(d.Group, d.State, d.Coordinator.NodeID, d.Err)
-		for _, m := range d.Members {
-			g.addMember(m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopics, m.Assignment)
+	req := &kmsg.ConsumerGroupDescribeRequest{Groups: names}
+	err = askCoordinators(ctx, client, req, func(coordinator int32, resp *kmsg.ConsumerGroupDescribeResponse) {
+		for _, d := range resp.Groups {
+			g := newGroup(d.Group, d.State, coordinator, kerr.ErrorForCode(d.ErrorCode))
+			for _, m := range d.Members {
+				assigned := kadm.TopicsSet{}
+				for _, t := range m.Assignment.TopicPartitions {
+					assigned.Add(t.Topic, t.Partitions...)
+				}
+				g.addMember(m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopics, assigned)
+			}
+			groups = append(groups, g)
 		}
-		groups = append(groups, g)
-	}
+	})
 	return groups, err
 }
 
 func describeShareGroups(ctx context.Context, client *kgo.Client, names []string) (groups []*Group, err error) {
-	described, err := kadm.NewClient(client).DescribeShareGroups(ctx, names...)
-	for _, d := range described {
-		g := newGroup(d.GroupID, d.GroupState, d.Coordinator.NodeID, d.Err)
-		for _, m := range d.Members {
-			g.addMember(m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopicNames, m.Assignment)
+	req := &kmsg.ShareGroupDescribeRequest{GroupIDs: names}
+	err = askCoordinators(ctx, client, req, func(coordinator int32, resp *kmsg.ShareGroupDescribeResponse) {
+		for _, d := range resp.Groups {
+			g := newGroup(d.GroupID, d.GroupState, coordinator, kerr.ErrorForCode(d.ErrorCode))
+			for _, m := range d.Members {
+				assigned := kadm.TopicsSet{}
+				for _, t := range m.Assignment.TopicPartitions {
+					assigned.Add(t.Topic, t.Partitions...)
+				}
+				g.addMember(m.MemberID, m.ClientID, m.ClientHost, m.SubscribedTopicNames, assigned)
+			}
+			groups = append(groups, g)
 		}
-		groups = append(groups, g)
-	}
+	})
 	return groups, err
 }
 
@@ -130,9 +172,6 @@ func describeStreamsGroups(ctx context.Context, client *kgo.Client, names []stri
 		}
 		for _, d := range resp.Groups {
 			g := newGroup(d.Group, d.State, coordinator, kerr.ErrorForCode(d.ErrorCode))
-			slices.SortFunc(d.Members, func(a, b kmsg.StreamsGroupDescribeResponseGroupMember) int {
-				return cmp.Compare(a.MemberID, b.MemberID)
-			})
 			for _, m := range d.Members {
 				g.addMember(m.MemberID, m.ClientID, m.ClientHost, nil, inputPartitions(d.Topology, m.Assignment.ActiveTasks))
 			}

@@ -43,9 +43,7 @@ func showGroups(r *ui.Request, t topic) (ui.Response, error) {
 		row := groupRow{Group: groups[name]}
 		data.Incomplete = data.Incomplete || row.Err != nil
 		if slices.Contains(row.Topics(), t.Name) {
-			for _, p := range t.Partitions {
-				row.TopicLag = addKnown(row.TopicLag, int64(row.Lookup(t.Name, p.Partition).Lag))
-			}
+			row.TopicLag = int64(row.Group.TopicLag(t.Name))
 			data.Rows = append(data.Rows, row)
 		}
 	}
