@@ -108,6 +108,12 @@ func (d *dispatcher) Begin(r *server.Request) {
 		return
 	}
 	c.control.push(func() {
+		done, admitted := d.awaitAudit(r)
+		if !admitted {
+			r.Fail("the audit log is behind")
+			return
+		}
+		defer done()
 		defer startWork(account).stop()
 		d.run(a, r)
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/access"
+	"millrace/broker/audit"
 	"millrace/broker/cluster"
 	"millrace/net/server"
 )
@@ -55,13 +56,26 @@ type topicCreator struct{ b *Broker }
 func (t topicCreator) AutoCreate(c server.Client, names []string) <-chan struct{} {
 	// The rule of Metadata has not checked a topic that was deleted after it ran.
 	names = slices.DeleteFunc(names, func(name string) bool { return !t.b.guard.MayCreate(c, name) })
+	missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return t.b.meta.Image().Topic(name) != nil })
 	created, opened := t.b.client.AutoCreate(names), make(chan struct{})
 	go func() {
 		defer close(opened)
 		<-created
+		t.auditCreated(c, missing)
 		t.b.replicas.AwaitLogs(t.b.running)
 	}()
 	return opened
+}
+
+// auditCreated reports those of the topics that exist now. The broker would create internal topics for any client.
+func (t topicCreator) auditCreated(c server.Client, names []string) {
+	var created []audit.Resource
+	for _, name := range names {
+		if topic := t.b.meta.Image().Topic(name); topic != nil && !topic.Internal {
+			created = append(created, audit.Resource{Type: kmsg.ACLResourceTypeTopic.String(), Name: name, Outcome: audit.Success})
+		}
+	}
+	t.b.audit.Changed(c, "AutoCreateTopics", created)
 }
 
 // Create creates topics as if the client had sent the request.
@@ -71,6 +85,7 @@ func (t topicCreator) Create(c server.Client, req *kmsg.CreateTopicsRequest) (re
 	if reply := t.b.guard.Admit(access.CreateTopics, c, &own, func(r kmsg.Response) { resp = r.(*kmsg.CreateTopicsResponse) }); reply != nil {
 		reply(t.b.forward(c, &own))
 	}
+	t.b.audit.Answered(c, &own, resp)
 	return resp
 }
 

@@ -44,6 +44,9 @@ func (b *Broker) writeTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersReque
 					finishOne()
 				}
 				p, err := b.replicas.Lookup(t.Topic, partition)
+				if t.Topic == meta.AuditLog { // it has no transactions, so only a client asks for this
+					err = kerr.InvalidTopicException
+				}
 				if err != nil {
 					done(data.ErrorCode(err))
 					continue

@@ -3,14 +3,19 @@ package audit
 import (
 	"slices"
 	"time"
+
+	"millrace/net/fair"
 )
 
 const (
 	// The limits on the kinds of failure in one window.
 	maxKinds          = 5000
 	maxKindsPerSource = 100
-	// maxQueueBytes bounds each of the two queues.
-	maxQueueBytes = 8 << 20
+	// The limits on the events that have not been written yet. Each user gets a share of them.
+	maxFailureBytes = 8 << 20
+	maxChangeBytes  = 96 << 20
+	// admitBelowBytes is the size of a user's unwritten changes at which the user's next request waits.
+	admitBelowBytes = 1 << 20
 
 	withoutDetails = "too many different failures to list"
 )
@@ -18,6 +23,7 @@ const (
 // failure is a kind of failure. Equal failures are aggregated.
 type failure struct {
 	eventType string
+	user      fair.User
 	actor     Actor
 	operation string
 	resource  Resource // zero: none
@@ -25,7 +31,7 @@ type failure struct {
 }
 
 func (f *failure) event(now time.Time, count int64) Event {
-	e := Event{Time: now, Type: f.eventType, Actor: f.actor, Operation: f.operation, Reason: f.reason, Count: count}
+	e := Event{Time: now, Type: f.eventType, Actor: f.actor, Operation: f.operation, Reason: f.reason, Count: count, user: f.user}
 	if f.resource != (Resource{}) {
 		e.Resources = []Resource{f.resource}
 	}
@@ -42,7 +48,8 @@ func (f *failure) source() Actor {
 
 type queue struct {
 	events []Event
-	bytes  int
+	bytes  fair.Limit // also counts the events that have been taken, until they are released
+	limit  int64
 }
 
 // backlog holds the events that have not been handed to the destination. It has neither a lock nor a clock.
@@ -50,34 +57,47 @@ type backlog struct {
 	changes, failures queue
 
 	// repeats counts the occurrences after the first of each kind of failure in this window, and kinds counts those
-	// kinds by source.
-	repeats map[failure]*int64
-	kinds   map[Actor]int
+	// kinds by source. userKinds counts them by user, who may have many addresses.
+	repeats   map[failure]*int64
+	kinds     map[Actor]int
+	userKinds fair.Limit
 
 	dropped, droppedReported int64
 }
 
-func newBacklog() backlog { return backlog{repeats: map[failure]*int64{}, kinds: map[Actor]int{}} }
+func newBacklog() backlog {
+	return backlog{
+		changes: queue{limit: maxChangeBytes}, failures: queue{limit: maxFailureBytes},
+		repeats: map[failure]*int64{}, kinds: map[Actor]int{},
+	}
+}
 
 func (b *backlog) push(q *queue, e Event) {
-	if q.bytes+e.size() > maxQueueBytes {
+	if q.bytes.Take(e.user, e.size(), q.limit) != fair.Granted {
 		b.dropped += e.Count
 		return
 	}
-	q.events, q.bytes = append(q.events, e), q.bytes+e.size()
+	q.events = append(q.events, e)
+}
+
+// release gives back the memory of events that have been written.
+func (q *queue) release(events []Event) {
+	for i := range events {
+		q.bytes.Release(events[i].user, events[i].size())
+	}
 }
 
 // addFailure queues or counts a failure. It copies the strings that it keeps.
 func (b *backlog) addFailure(f failure, now time.Time) {
 	count := b.repeats[f]
 	if count == nil && b.kinds[f.source()] >= maxKindsPerSource {
-		f = failure{eventType: f.eventType, actor: f.source(), reason: withoutDetails}
+		f = failure{eventType: f.eventType, user: f.user, actor: f.source(), reason: withoutDetails}
 		count = b.repeats[f]
 	}
 	switch {
 	case count != nil:
 		*count++
-	case len(b.repeats) >= maxKinds:
+	case b.userKinds.Take(f.user, 1, maxKinds) != fair.Granted:
 		b.dropped++
 	default:
 		own(&f.actor.Principal, &f.actor.Mechanism, &f.actor.ClientID, &f.resource.Name, &f.resource.Detail, &f.reason)
@@ -96,6 +116,7 @@ func (b *backlog) endWindow(now time.Time) {
 	}
 	clear(b.repeats)
 	clear(b.kinds)
+	b.userKinds = fair.Limit{}
 	if n := b.dropped - b.droppedReported; n > 0 {
 		b.failures.events = append(b.failures.events, Event{Time: now, Type: Dropped, Count: n})
 		b.droppedReported = b.dropped
@@ -105,12 +126,12 @@ func (b *backlog) endWindow(now time.Time) {
 // take empties the queues. The lists are each in order of time.
 func (b *backlog) take() (changes, failures []Event) {
 	changes, failures = b.changes.events, b.failures.events
-	b.changes, b.failures = queue{}, queue{}
+	b.changes.events, b.failures.events = nil, nil
 	return changes, failures
 }
 
 func inOrder(changes, failures []Event) []Event {
-	events := append(failures, changes...)
+	events := slices.Concat(failures, changes)
 	slices.SortStableFunc(events, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	return events
 }

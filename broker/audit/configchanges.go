@@ -1,10 +1,12 @@
 package audit
 
 import (
+	"iter"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/config"
 	"millrace/broker/meta"
 )
 
@@ -17,23 +19,48 @@ type configChange struct {
 // configChanges are the changes to the configs of one resource.
 type configChanges []configChange
 
-// result shows values only after a success, because a refused value may be a secret under the wrong key.
+// showsValue reports whether the value of a config belongs in an event. A refused value may be a secret under the wrong
+// key, and so may that of an unknown key if the outcome is open.
+func showsValue(of kmsg.ConfigResourceType, key string, code int16) bool {
+	known := config.TopicOption(key) != nil || config.GroupOption(key) != nil || !meta.IsSecretConfig(meta.BrokerResource, key)
+	return !meta.IsSecretConfig(meta.ResourceType(of), key) && (code == 0 || known && tookEffect(code))
+}
+
 func (changes configChanges) result(of kmsg.ConfigResourceType, name string, code int16) Resource {
-	var parts []string
-	for _, c := range changes[:min(len(changes), maxListed)] {
-		part := c.op.String() + " " + cut(c.key, maxNameBytes)
-		if code == 0 && c.value != nil && !meta.IsSecretConfig(meta.ResourceType(of), c.key) {
-			part += "=" + cut(*c.value, maxNameBytes)
-		}
-		parts = append(parts, part)
+	if !tookEffect(code) {
+		changes = changes[:min(len(changes), maxListed)]
 	}
-	return result(of.String(), name, code, "%s", strings.Join(parts, "; "))
+	var detail strings.Builder
+	for i, c := range changes {
+		if i > 0 {
+			detail.WriteString(separator)
+		}
+		detail.WriteString(c.op.String() + " " + c.key)
+		if c.value != nil && showsValue(of, c.key, code) {
+			detail.WriteString("=" + *c.value)
+		}
+	}
+	return Resource{of.String(), name, detail.String(), outcome(code)}
 }
 
 // take returns the changes of a resource only once, because a request can repeat the resource in a few bytes.
 func take[K comparable](changes map[K]configChanges, resource K) configChanges {
 	defer delete(changes, resource)
 	return changes[resource]
+}
+
+// changedFirst yields the results that took effect, and then the others. A refused repetition of a resource then cannot
+// take its changes.
+func changedFirst[R any](results []R, code func(R) int16) iter.Seq[R] {
+	return func(yield func(R) bool) {
+		for _, changed := range []bool{true, false} {
+			for _, r := range results {
+				if tookEffect(code(r)) == changed && !yield(r) {
+					return
+				}
+			}
+		}
+	}
 }
 
 type configResource struct {
@@ -49,7 +76,7 @@ func alterConfigs(req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse
 			changes[key] = append(changes[key], configChange{kmsg.IncrementalAlterConfigOpSet, c.Name, c.Value})
 		}
 	}
-	for _, r := range resp.Resources {
+	for r := range changedFirst(resp.Resources, func(r kmsg.AlterConfigsResponseResource) int16 { return r.ErrorCode }) {
 		add(take(changes, configResource{r.ResourceType, r.ResourceName}).result(r.ResourceType, r.ResourceName, r.ErrorCode))
 	}
 }
@@ -62,7 +89,7 @@ func incrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest, resp *kms
 			changes[key] = append(changes[key], configChange{c.Op, c.Name, c.Value})
 		}
 	}
-	for _, r := range resp.Resources {
+	for r := range changedFirst(resp.Resources, func(r kmsg.IncrementalAlterConfigsResponseResource) int16 { return r.ErrorCode }) {
 		add(take(changes, configResource{r.ResourceType, r.ResourceName}).result(r.ResourceType, r.ResourceName, r.ErrorCode))
 	}
 }

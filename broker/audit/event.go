@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
@@ -28,6 +29,8 @@ type Event struct {
 	Resources []Resource `json:"resources,omitempty"`
 	Reason    string     `json:"reason,omitempty"`
 	Count     int64      `json:"count"` // the number of occurrences that the event stands for
+
+	user fair.User // whose share of a queue the event takes
 }
 
 // Actor is the client that has caused an event.
@@ -48,11 +51,11 @@ type Resource struct {
 	Outcome string `json:"outcome,omitempty"` // of a change: Success, or the name of an error code
 }
 
-// Clients choose most strings of an event, so their lengths are bounded.
+// Clients choose most strings of an event, so their lengths are bounded. A failure is cut, and a change is split.
 const (
 	maxNameBytes   = 256
 	maxDetailBytes = 2048
-	// maxListed is the number of configs or replicas in the Detail of a resource.
+	// maxListed is the number of configs in the Detail of a refused change.
 	maxListed = 100
 	// maxResources is the number of resources in one event. A larger change becomes several events.
 	maxResources = 50
@@ -84,10 +87,10 @@ func own(texts ...*string) {
 }
 
 // size estimates the memory that the event takes.
-func (e *Event) size() int {
+func (e *Event) size() int64 {
 	n := 256 + len(e.Principal) + len(e.Mechanism) + len(e.ClientID) + len(e.Reason)
 	for _, r := range e.Resources {
 		n += 64 + len(r.Name) + len(r.Detail)
 	}
-	return n
+	return int64(n)
 }

@@ -25,9 +25,16 @@ func alterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.Alter
 		add(result(group, req.GroupID, resp.ErrorCode, ""))
 		return
 	}
+	offsets := requested[topicPartition]{}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			offsets.add(partitionOf(t.Topic, p.Partition), "start_offset=%d", p.StartOffset)
+		}
+	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			add(result(group, req.GroupID, p.ErrorCode, "topic=%.256s partition=%d", t.Topic, p.Partition))
+			offset := offsets.take(partitionOf(t.Topic, p.Partition), p.ErrorCode)
+			add(result(group, req.GroupID, p.ErrorCode, "topic=%.256s partition=%d %s", t.Topic, p.Partition, offset))
 		}
 	}
 }

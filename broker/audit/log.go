@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"millrace/net/fair"
 	"millrace/net/server"
 )
 
@@ -32,8 +32,10 @@ type Log struct {
 	node int32
 	log  *slog.Logger
 
-	mu      sync.Mutex
-	backlog backlog
+	mu       sync.Mutex
+	backlog  backlog
+	running  map[fair.User]int64 // the bytes that Admit expects from requests in progress
+	released chan struct{}       // closed and replaced when a user may have fallen below admitBelowBytes
 
 	reported chan struct{} // wakes the writer
 	closing  chan struct{}
@@ -50,6 +52,7 @@ type Stats struct{ Written, Dropped, WriteErrors int64 }
 // New returns a log that holds its events until Start is called.
 func New(node int32, logger *slog.Logger) *Log {
 	l := &Log{node: node, log: logger, backlog: newBacklog(), reported: make(chan struct{}, 1), closing: make(chan struct{})}
+	l.running, l.released = map[fair.User]int64{}, make(chan struct{})
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
 }
@@ -99,41 +102,73 @@ func (l *Log) AuthenticationFailed(c server.Client, mechanism, user, reason stri
 	if user != "" {
 		c.Principal.Name = server.UserType + cut(user, maxNameBytes)
 	}
-	l.fail(failure{eventType: LoginFailure, actor: actorOf(c), reason: cut(reason, maxNameBytes)})
+	l.failAs(fair.User{Name: c.Host}, failure{eventType: LoginFailure, actor: actorOf(c), reason: cut(reason, maxNameBytes)})
 }
 
 // Denied reports an operation that the client is not authorized for.
 func (l *Log) Denied(c server.Client, operation string, r Resource) {
-	l.fail(failure{eventType: Denial, actor: actorOf(c), operation: operation, resource: r.bounded()})
+	l.fail(c, failure{eventType: Denial, operation: operation, resource: r.bounded()})
 }
 
-// Changed reports the outcome of a request for administrative changes. The resources that were not changed count as
-// failures, because a client needs no rights to send the request.
+// Changed reports the outcome of a request for administrative changes.
 func (l *Log) Changed(c server.Client, request string, resources []Resource) {
 	if l == nil {
 		return
 	}
-	var changed []Resource
+	report := l.newReport(c, request)
 	for _, r := range resources {
-		if r = r.bounded(); r.Outcome != Success {
-			l.fail(failure{eventType: Change, actor: actorOf(c), operation: request, resource: r})
-			continue
-		}
-		own(&r.Name, &r.Detail)
-		changed = append(changed, r)
+		report.add(r)
 	}
-	for part := range slices.Chunk(changed, maxResources) {
-		l.mu.Lock()
-		l.backlog.push(&l.backlog.changes, Event{Time: time.Now(), Type: Change, Actor: actorOf(c), Operation: request, Resources: part, Count: 1})
-		l.mu.Unlock()
-		l.wake()
-	}
+	report.flush()
 }
 
-func (l *Log) fail(f failure) {
+// Admit waits until few of a user's changes are unwritten, so that a flood is slowed down instead of dropped. It returns
+// false if ctx ends first. Otherwise the caller runs a request of the given size, and then calls done.
+func (l *Log) Admit(ctx context.Context, u fair.User, requestBytes int) (done func(), ok bool) {
+	const eventBytesPerRequestByte = 8 // an estimate
+	expected := int64(requestBytes) * eventBytesPerRequestByte
+	l.mu.Lock()
+	for l.backlog.changes.bytes.Held(u)+l.running[u] >= admitBelowBytes {
+		released := l.released
+		l.mu.Unlock()
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return nil, false
+		case <-l.closing:
+			return nil, false
+		}
+		l.mu.Lock()
+	}
+	l.running[u] += expected
+	l.mu.Unlock()
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.running[u] -= expected
+		if l.running[u] == 0 {
+			delete(l.running, u)
+		}
+		l.notifyReleased()
+	}, true
+}
+
+// notifyReleased wakes the callers of Admit. l.mu must be held.
+func (l *Log) notifyReleased() {
+	close(l.released)
+	l.released = make(chan struct{})
+}
+
+func (l *Log) fail(c server.Client, f failure) {
+	f.actor = actorOf(c)
+	l.failAs(c.User(), f)
+}
+
+func (l *Log) failAs(u fair.User, f failure) {
 	if l == nil {
 		return
 	}
+	f.user = u
 	l.mu.Lock()
 	l.backlog.addFailure(f, time.Now())
 	l.mu.Unlock()
@@ -188,6 +223,12 @@ func (l *Log) flush(d Destination, endWindow bool) {
 			encoded, size = nil, 0
 		}
 	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.backlog.changes.release(changes)
+	l.backlog.failures.release(failures)
+	l.notifyReleased()
 }
 
 func (l *Log) write(d Destination, events [][]byte) {

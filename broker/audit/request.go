@@ -2,6 +2,7 @@ package audit
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +23,7 @@ var describers = map[kmsg.Key]describer{
 	kmsg.AlterPartitionAssignments: describe(alterAssignments),
 	kmsg.AlterReplicaLogDirs:       describe(alterLogDirs),
 	kmsg.WriteTxnMarkers:           describe(writeMarkers),
+	kmsg.DescribeConfigs:           describe(cancelMessages),
 
 	kmsg.AlterConfigs:            describe(alterConfigs),
 	kmsg.IncrementalAlterConfigs: describe(incrementalAlterConfigs),
@@ -50,7 +52,7 @@ func describe[Req kmsg.Request, Resp kmsg.Response](f func(Req, Resp, func(Resou
 	return func(req kmsg.Request, resp kmsg.Response, add func(Resource)) { f(req.(Req), resp.(Resp), add) }
 }
 
-// Covers reports whether the requests with an API key are administrative changes.
+// Covers reports whether the requests with an API key can be administrative changes.
 func Covers(key int16) bool { return describers[kmsg.Key(key)] != nil }
 
 // Answered reports the changes that a request has made or failed to make, if it is an administrative one.
@@ -58,14 +60,12 @@ func (l *Log) Answered(c server.Client, req kmsg.Request, resp kmsg.Response) {
 	if l == nil || !Covers(req.Key()) || validatesOnly(req) {
 		return
 	}
-	var part []Resource // all resources at once could take a hundred times the size of the request
-	describers[kmsg.Key(req.Key())](req, resp, func(r Resource) {
-		if part = append(part, r); len(part) == maxResources {
-			l.Changed(c, kmsg.NameForKey(req.Key()), part)
-			part = part[:0]
-		}
-	})
-	l.Changed(c, kmsg.NameForKey(req.Key()), part)
+	report := l.newReport(c, kmsg.NameForKey(req.Key()))
+	if req.Key() == kmsg.DescribeConfigs.Int16() {
+		report.request = "CancelDelayedMessages"
+	}
+	describers[kmsg.Key(req.Key())](req, resp, report.add)
+	report.flush()
 }
 
 func validatesOnly(req kmsg.Request) bool {
@@ -109,4 +109,40 @@ func outcome(code int16) string {
 
 func result(of, name string, code int16, format string, args ...any) Resource {
 	return Resource{of, name, fmt.Sprintf(format, args...), outcome(code)}
+}
+
+// separator stands between the items of a Detail.
+const separator = "; "
+
+// requested holds what a request has asked for each of its resources, as a Detail. A response need not have the order of
+// its request, and a request can name a resource several times.
+type requested[K comparable] map[K]*details
+
+type details struct {
+	list    []string
+	refused bool // a refusal has been reported with a Detail
+}
+
+func (r requested[K]) add(resource K, format string, args ...any) {
+	if r[resource] == nil {
+		r[resource] = new(details)
+	}
+	r[resource].list = append(r[resource].list, fmt.Sprintf(format, args...))
+}
+
+// take returns the Detail for an outcome. It returns it for only one change and one refusal, because a request can repeat
+// a resource in a few bytes. A change gets all that was asked, because the response does not say which repetition it was.
+func (r requested[K]) take(resource K, code int16) string {
+	d := r[resource]
+	switch {
+	case d == nil:
+		return ""
+	case tookEffect(code):
+		delete(r, resource)
+		return strings.Join(d.list, " or ")
+	case d.refused:
+		return ""
+	}
+	d.refused = true
+	return d.list[0]
 }

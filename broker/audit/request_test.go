@@ -31,7 +31,7 @@ func TestChangesAreDescribedWithoutSecrets(t *testing.T) {
 				{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", ErrorCode: 40, ErrorMessage: &secret},
 				{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1"},
 			}},
-			"[{TOPIC t SET ssl.key.password INVALID_CONFIG} {BROKER 1 SET listener.name.a.ssl.key.password; SET custom; SET log.retention.ms=5 OK}]",
+			"[{BROKER 1 SET listener.name.a.ssl.key.password; SET custom; SET log.retention.ms=5 OK} {TOPIC t SET ssl.key.password INVALID_CONFIG}]",
 		},
 		{
 			&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{

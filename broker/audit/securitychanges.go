@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,7 +15,7 @@ func aclResult(a meta.ACL, code int16) Resource {
 	if a.IsMembership() {
 		return result(role, strings.TrimPrefix(a.ResourceName, meta.RolePrefix), code, "member=%q", a.Principal)
 	}
-	return result(a.ResourceType.String(), a.ResourceName, code, "pattern=%v permission=%v operation=%v host=%.256q principal=%q",
+	return result(a.ResourceType.String(), a.ResourceName, code, "pattern=%v permission=%v operation=%v host=%q principal=%q",
 		a.PatternType, a.Permission, a.Operation, a.Host, a.Principal)
 }
 
@@ -66,22 +67,32 @@ func quotaEntity[Part kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClien
 	return strings.Join(names, ",")
 }
 
-func alterQuotas(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse, add func(Resource)) {
-	codes := make(map[string]int16)
-	for _, e := range resp.Entries {
-		codes[quotaEntity(e.Entity)] = e.ErrorCode
+// quotaKey identifies an entity by all of its parts, including those that make it invalid.
+func quotaKey[Part kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClientQuotasResponseEntryEntity](parts []Part) string {
+	var names []string
+	for _, part := range parts {
+		p := kmsg.AlterClientQuotasRequestEntryEntity(part)
+		names = append(names, fmt.Sprintf("%q %t %q", p.Type, p.Name == nil, *cmp.Or(p.Name, new(""))))
 	}
+	slices.Sort(names)
+	return strings.Join(names, ",")
+}
+
+func alterQuotas(req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse, add func(Resource)) {
+	changes := requested[string]{}
 	for _, e := range req.Entries {
 		var ops []string
-		for _, op := range e.Ops[:min(len(e.Ops), maxListed)] {
+		for _, op := range e.Ops {
 			if op.Remove {
 				ops = append(ops, "DELETE "+op.Key)
 			} else {
 				ops = append(ops, fmt.Sprintf("SET %s=%v", op.Key, op.Value))
 			}
 		}
-		name := quotaEntity(e.Entity)
-		add(result(quota, name, codes[name], "%s", strings.Join(ops, "; ")))
+		changes.add(quotaKey(e.Entity), "%s", strings.Join(ops, separator))
+	}
+	for _, e := range resp.Entries {
+		add(result(quota, quotaEntity(e.Entity), e.ErrorCode, "%s", changes.take(quotaKey(e.Entity), e.ErrorCode)))
 	}
 }
 

@@ -2,13 +2,16 @@ package audit
 
 import (
 	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/client/waiting"
+	"millrace/broker/config"
 	"millrace/broker/meta"
 )
-
-// A response need not have the order of its request, so the functions in this file find details by name.
 
 type topicPartition struct {
 	topic     string
@@ -27,7 +30,7 @@ func createTopics(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse
 			configs[t.Topic] = append(configs[t.Topic], configChange{kmsg.IncrementalAlterConfigOpSet, c.Name, c.Value})
 		}
 	}
-	for _, t := range resp.Topics {
+	for t := range changedFirst(resp.Topics, func(t kmsg.CreateTopicsResponseTopic) int16 { return t.ErrorCode }) {
 		add(take(configs, t.Topic).result(kmsg.ConfigResourceTypeTopic, t.Topic, t.ErrorCode))
 	}
 }
@@ -39,19 +42,57 @@ func deleteTopics(_ *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse, 
 }
 
 func createPartitions(req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse, add func(Resource)) {
-	counts := make(map[string]int32)
+	counts := requested[string]{}
 	for _, t := range req.Topics {
-		counts[t.Topic] = t.Count
+		counts.add(t.Topic, "partitions=%d", t.Count)
 	}
 	for _, t := range resp.Topics {
-		add(result(topic, t.Topic, t.ErrorCode, "partitions=%d", counts[t.Topic]))
+		add(result(topic, t.Topic, t.ErrorCode, "%s", counts.take(t.Topic, t.ErrorCode)))
 	}
 }
 
-func deleteRecords(_ *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse, add func(Resource)) {
+func deleteRecords(req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse, add func(Resource)) {
+	offsets := requested[topicPartition]{}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			offsets.add(partitionOf(t.Topic, p.Partition), "before=%d", p.Offset)
+		}
+	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			add(result(topic, t.Topic, p.ErrorCode, "partition=%d start_offset=%d", p.Partition, p.LowWatermark))
+			if p.ErrorCode == 0 {
+				add(result(topic, t.Topic, 0, "partition=%d start_offset=%d", p.Partition, p.LowWatermark))
+			} else {
+				add(result(topic, t.Topic, p.ErrorCode, "partition=%d %s", p.Partition, offsets.take(partitionOf(t.Topic, p.Partition), p.ErrorCode)))
+			}
+		}
+	}
+}
+
+// cancelMessages describes the one request of package waiting that is a change. It reads the response, because
+// authorization removes resources from the request.
+func cancelMessages(_ *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse, add func(Resource)) {
+	for _, r := range resp.Resources {
+		if r.ResourceType != config.CancelWaitingResourceType {
+			continue
+		}
+		name, query, _ := strings.Cut(r.ResourceName, "/")
+		var asked waiting.CancelQuery
+		var outcomes []waiting.Outcome
+		if !tookEffect(r.ErrorCode) || json.Unmarshal([]byte(query), &asked) != nil {
+			add(result(topic, name, r.ErrorCode, ""))
+			continue
+		}
+		if len(r.Configs) == 1 && r.Configs[0].Value != nil && json.Unmarshal([]byte(*r.Configs[0].Value), &outcomes) == nil {
+			asked.Offsets = nil
+			for _, o := range outcomes {
+				if o.State == waiting.Cancelled {
+					asked.Offsets = append(asked.Offsets, o.Offset)
+				}
+			}
+		}
+		if len(asked.Offsets) > 0 {
+			add(result(topic, name, r.ErrorCode, "partition=%d offsets=%v", asked.Partition, asked.Offsets))
 		}
 	}
 }
@@ -73,32 +114,42 @@ func alterAssignments(req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.Alt
 		add(result(cluster, "", resp.ErrorCode, ""))
 		return
 	}
-	replicas := make(map[topicPartition][]int32)
+	replicas := requested[topicPartition]{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			replicas[partitionOf(t.Topic, p.Partition)] = p.Replicas
+			replicas.add(partitionOf(t.Topic, p.Partition), "replicas=%v", p.Replicas)
 		}
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			target := replicas[partitionOf(t.Topic, p.Partition)]
-			add(result(topic, t.Topic, p.ErrorCode, "partition=%d replicas=%v", p.Partition, target[:min(len(target), maxListed)]))
+			add(result(topic, t.Topic, p.ErrorCode, "partition=%d %s", p.Partition, replicas.take(partitionOf(t.Topic, p.Partition), p.ErrorCode)))
 		}
 	}
 }
 
+// alterLogDirs names each log dir once for a partition, because a request can repeat a partition in four bytes.
 func alterLogDirs(req *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.AlterReplicaLogDirsResponse, add func(Resource)) {
-	dirs := make(map[topicPartition]string)
+	dirs := make(map[topicPartition][]string)
 	for _, d := range req.Dirs {
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
-				dirs[partitionOf(t.Topic, p)] = cut(d.Dir, maxNameBytes)
+				key := partitionOf(t.Topic, p)
+				dirs[key] = append(dirs[key], cut(d.Dir, maxNameBytes))
 			}
 		}
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			add(result(topic, t.Topic, p.ErrorCode, "partition=%d dir=%s", p.Partition, dirs[partitionOf(t.Topic, p.Partition)]))
+			key := partitionOf(t.Topic, p.Partition)
+			asked := dirs[key]
+			if tookEffect(p.ErrorCode) {
+				delete(dirs, key)
+				slices.Sort(asked)
+				asked = slices.Compact(asked)
+			} else {
+				asked = asked[:min(len(asked), 1)]
+			}
+			add(result(topic, t.Topic, p.ErrorCode, "partition=%d dir=%s", p.Partition, strings.Join(asked, " or ")))
 		}
 	}
 }

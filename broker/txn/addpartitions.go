@@ -89,7 +89,7 @@ func (s *Service) addOrVerify(u fair.User, t kmsg.AddPartitionsToTxnRequestTrans
 	fromBroker := requestVersion >= firstBrokerVersion
 	invalid := func(p topicPartition) *kerr.Error {
 		switch {
-		case !fromBroker && meta.IsInternal(p.topic):
+		case !fromBroker && meta.IsInternal(p.topic), p.topic == meta.AuditLog:
 			return kerr.TopicAuthorizationFailed
 		case isView(s.opts.Topics, p.topic):
 			return kerr.InvalidTopicException
