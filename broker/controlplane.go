@@ -75,6 +75,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	b.logins.credentials.store.Store(b.meta)
+	b.nodes.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
 		o.InCluster()
 	}
@@ -86,6 +87,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Claimed: b.claimed, Waiting: o.Starting, Logger: b.log,
 		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
 		Clock:      heartbeatClock{b.clock, b.meta},
+		MayForward: b.mayForwardUnsecured,
 	}
 	if b.config.Cluster.IsController {
 		options := controller.Options{FeatureLevel: o.FeatureLevel, Logger: b.log}

@@ -6,14 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"runtime"
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/auth"
 	"millrace/broker/config"
 	"millrace/broker/gateway"
 	"millrace/broker/meta"
@@ -116,7 +112,7 @@ func (b *Broker) dialForCaller(ctx context.Context, address string, caller gatew
 // serveGateway serves a connection that another node has opened for one of its HTTP callers.
 func (b *Broker) serveGateway(c *peer.Conn) error {
 	return gateway.Serve(b.running, c, func(caller gateway.Identity) (net.Conn, error) {
-		caller, err := b.admitCaller(caller, c.TCP.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap())
+		caller, err := b.admitCaller(caller, c)
 		if err != nil {
 			return nil, err
 		}
@@ -128,17 +124,14 @@ func (b *Broker) serveGateway(c *peer.Conn) error {
 	})
 }
 
-// admitCaller returns the identity under which to serve an HTTP caller of the node at the given address.
-//
-// A node that has not authenticated could be anybody who reaches the inter-broker listener. It is believed only if such
-// a client may change the ACLs, and could therefore give itself the rights of any principal.
-func (b *Broker) admitCaller(caller gateway.Identity, node netip.Addr) (gateway.Identity, error) {
-	anonymous := server.Client{Host: node.String(), Principal: server.Anonymous}
+// admitCaller returns the identity under which to serve an HTTP caller of another node. A node that has not authenticated
+// could be anybody. During a migration that is possible even if the inter-broker listener has authentication.
+func (b *Broker) admitCaller(caller gateway.Identity, from *peer.Conn) (gateway.Identity, error) {
+	node := from.RemoteIP()
 	switch {
 	case !caller.Principal.Authenticated() && b.config.HTTPRequiresLogin():
 		return caller, errors.New("it requires a login, but the node that has received the HTTP request has no authentication")
-	case b.config.CanAuthenticate(b.config.Cluster.InterBrokerListener),
-		b.authorizer.Permits(anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, auth.ClusterName):
+	case b.config.CanAuthenticate(b.config.Cluster.InterBrokerListener) && !from.Unsecured, b.believesAnonymous(node):
 		return caller, nil
 	case !caller.Principal.Authenticated():
 		return gateway.Identity{Principal: server.Anonymous, Host: node}, nil

@@ -4,7 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/auth"
 	"millrace/net/peer"
 	"millrace/net/server"
 )
@@ -70,4 +76,31 @@ func (b *Broker) serveControllerWatch(c *peer.Conn) {
 		old.Close()
 	}
 	_, _ = c.Read(make([]byte, 1)) // the controller sends nothing, so Read returns only when the connection ends
+}
+
+// memberAddresses returns the addresses of the voters and of the registered brokers.
+func (b *Broker) memberAddresses() (addresses []string) {
+	members, _ := b.meta.Quorum().Members()
+	for _, v := range members.Contacts {
+		addresses = append(addresses, v.Address)
+	}
+	for _, n := range b.meta.Image().Brokers {
+		for _, e := range n.EndPoints {
+			addresses = append(addresses, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+		}
+	}
+	return addresses
+}
+
+// believesAnonymous reports whether a peer that has not authenticated may name a principal. It may if an anonymous client
+// at its address may change the ACLs, and could therefore give itself the rights of any principal.
+func (b *Broker) believesAnonymous(from netip.Addr) bool {
+	anonymous := server.Client{Host: from.String(), Principal: server.Anonymous}
+	return b.authorizer.Permits(anonymous, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, auth.ClusterName)
+}
+
+// mayForwardUnsecured reports whether a node without TLS and a login may forward its clients' requests. Outside a
+// migration the listener has no authentication, and ClusterAction is enough, as in Kafka.
+func (b *Broker) mayForwardUnsecured(from netip.Addr) bool {
+	return !b.config.Cluster.SecurityMigration || b.believesAnonymous(from)
 }

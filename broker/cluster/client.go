@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -55,6 +56,8 @@ type Options struct {
 	// Handle answers a forwarded Kafka request on the active controller. It may return meta.ErrNotController only if
 	// it has changed nothing. The Listener of a client of another node has only its Name.
 	Handle func(server.Client, kmsg.Request) (kmsg.Response, error)
+	// MayForward, if not nil, decides whether a node without TLS and a login may forward requests.
+	MayForward func(from netip.Addr) bool
 	// Conditions, if not nil, answers the other nodes' AskConditions.
 	Conditions func() json.RawMessage
 	// Claimed, if not nil, is called when a node of another cluster counts this node's address as a member. It may block.

@@ -12,6 +12,9 @@ import (
 // ErrNoAuthorizer is the reason for not forwarding a change of ACLs. ErrorResponse makes SECURITY_DISABLED of it.
 var ErrNoAuthorizer = errors.New("no authorizer is configured")
 
+// errUnsecuredBroker is the reason for not believing that a broker has authorized a request.
+var errUnsecuredBroker = errors.New("the controller accepts no request through a broker that has not authenticated; use a broker that has been migrated")
+
 // ErrorResponse returns the response to a request for which Forward has returned err. Every topic, partition or
 // resource of the request has the error, which is usually REQUEST_TIMED_OUT: the one code that leaves the outcome open.
 // It returns nil for a request that cannot be forwarded.
@@ -22,6 +25,9 @@ func ErrorResponse(req kmsg.Request, err error) kmsg.Response {
 	}
 	if errors.Is(err, ErrNoAuthorizer) {
 		code, message = kerr.SecurityDisabled.Code, kmsg.StringPtr("No Authorizer is configured.")
+	}
+	if errors.Is(err, errUnsecuredBroker) {
+		code = kerr.ClusterAuthorizationFailed.Code
 	}
 	response := req.ResponseKind()
 	switch resp := response.(type) {

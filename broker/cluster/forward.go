@@ -81,9 +81,14 @@ func (*forwardRequest) operation() operation   { return opForward }
 func (*forwardRequest) mayComeFrom(int32) bool { return true }
 
 func (q *forwardRequest) serve(ctx context.Context, s *service, r *reply) (err error) {
-	ctx, cancel := endWith(ctx, q.client.Context())
-	defer cancel(nil)
-	if r.response, err = s.handle(q.client.WithContext(ctx), q.request); err == nil {
+	if from, unsecured := transport.UnsecuredCaller(ctx); unsecured && s.mayForward != nil && !s.mayForward(from) {
+		r.response = ErrorResponse(q.request, errUnsecuredBroker)
+	} else {
+		ctx, cancel := endWith(ctx, q.client.Context())
+		defer cancel(nil)
+		r.response, err = s.handle(q.client.WithContext(ctx), q.request)
+	}
+	if err == nil {
 		r.response.SetVersion(q.Version)
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -97,6 +98,7 @@ type service struct {
 	clock      Clock
 	controller Controller // nil: the node does not have the role
 	handle     func(server.Client, kmsg.Request) (kmsg.Response, error)
+	mayForward func(netip.Addr) bool // may be nil
 	connected  func() []int32
 	conditions func() json.RawMessage // may be nil
 	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
@@ -109,6 +111,7 @@ const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
 	s := &service{store: o.Store, clock: o.Clock, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
+	s.mayForward = o.MayForward
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}

@@ -15,8 +15,9 @@
 // ClusterAction, as in Kafka.
 //
 // Nodes must use the inter-broker or the controller listener. Another listener answers only the inquiry of a joining
-// node, and only if neither it nor the inter-broker listener authenticates. During node.security.migration, every
-// plaintext connection without a login is accepted on a PLAINTEXT listener and on the controller listener.
+// node, and only if neither it nor the inter-broker listener authenticates. During node.security.migration, a
+// plaintext connection without a login is accepted on a PLAINTEXT listener and on the controller listener, if it comes
+// from the address of a member and User:ANONYMOUS is a node by the rule above.
 //
 // Any goroutine may use a Policy.
 package nodeauth

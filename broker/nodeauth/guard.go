@@ -47,27 +47,31 @@ func (p *Policy) Refusals() int64 { return p.refusals.Load() }
 func (p *Policy) admit(listener string, a peer.Applicant) error {
 	cfg := p.opts.Config
 	isController := slices.Contains(cfg.ControllerListenerNames(), listener)
-	if cfg.Cluster.SecurityMigration && a.TLS == nil && a.Mechanism == "" && (isController || cfg.ProtocolOf(listener) == config.Plaintext) {
-		return nil
+	client := server.Client{Listener: &server.Listener{Name: listener}, Principal: server.Anonymous}
+	client.Host, _, _ = net.SplitHostPort(a.Addr.String())
+	if cfg.Cluster.SecurityMigration && a.Unsecured() && (isController || cfg.ProtocolOf(listener) == config.Plaintext) {
+		return p.admitUnmigrated(client)
 	}
 	if interBroker := cfg.Cluster.InterBrokerListener; !isController && listener != interBroker &&
 		(a.Purpose != peer.Inquiry || cfg.CanAuthenticate(listener) || cfg.CanAuthenticate(interBroker)) {
 		return peer.Refusal("nodes must connect to the inter-broker listener, and this is another one")
 	}
-	client := server.Client{Listener: &server.Listener{Name: listener}, Principal: server.Anonymous}
-	client.Host, _, _ = net.SplitHostPort(a.Addr.String())
 	principal, own, err := p.authenticate(listener, a)
 	if err != nil {
 		p.reportFailure(client, a, err)
 		return err
 	}
 	if client.Principal = principal; !own && !p.mayActAsNode(client) {
-		p.opts.Audit.Denied(client, kmsg.ACLOperationClusterAction.String(),
-			audit.Resource{Type: kmsg.ACLResourceTypeCluster.String(), Name: auth.ClusterName})
-		return peer.Refusal(fmt.Sprintf("%.256s is not a node; give all nodes the same principal, or list them in super.users, "+
+		return p.deny(client, fmt.Sprintf("%.256s is not a node; give all nodes the same principal, or list them in super.users, "+
 			"which for SASL users needs an authorizer", principal.Name))
 	}
 	return nil
+}
+
+func (p *Policy) deny(client server.Client, reason string) error {
+	p.opts.Audit.Denied(client, kmsg.ACLOperationClusterAction.String(),
+		audit.Resource{Type: kmsg.ACLResourceTypeCluster.String(), Name: auth.ClusterName})
+	return peer.Refusal(reason)
 }
 
 // reportFailure audits invalid or missing credentials and delays the answer. It ignores a connection that has ended.

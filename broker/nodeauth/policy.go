@@ -35,6 +35,7 @@ type Policy struct {
 	// controller and broker are how this node reaches the two kinds of listener. At least one is not nil.
 	controller, broker *route
 	refusals           atomic.Int64
+	members            memberAddresses
 
 	stepsMu sync.Mutex
 	steps   fair.Limit // of logins, in progress

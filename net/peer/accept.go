@@ -30,6 +30,9 @@ type Applicant struct {
 	Challenge func([]byte) ([]byte, error)
 }
 
+// Unsecured reports whether the node uses neither TLS nor a login.
+func (a *Applicant) Unsecured() bool { return a.TLS == nil && a.Mechanism == "" }
+
 // Guard returns nil to admit a node. It may block.
 type Guard func(Applicant) error
 
@@ -91,8 +94,9 @@ func (a Acceptor) Answer(nc net.Conn, self Identity, apiVersion int16, body []by
 	c := newConn(nc)
 	_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // fails only if c is closed, and then so does the write
 	h, err := parseHello(apiVersion, body)
+	applicant := &Applicant{Addr: c.RemoteAddr(), TLS: c.tlsState()}
 	if err == nil {
-		err = a.answer(c, Applicant{Addr: c.RemoteAddr(), TLS: c.tlsState()}, self, h)
+		err = a.answer(c, applicant, self, h)
 	}
 	if err == nil {
 		err = c.SetDeadline(time.Time{})
@@ -101,12 +105,12 @@ func (a Acceptor) Answer(nc net.Conn, self Identity, apiVersion int16, body []by
 		c.Close()
 		return nil, err
 	}
-	c.Remote, c.Purpose = h.from, h.purpose
+	c.Remote, c.Purpose, c.Unsecured = h.from, h.purpose, applicant.Unsecured()
 	return c, nil
 }
 
 // answer ignores a failure to send the reason for a refusal, because the connection is refused either way.
-func (a Acceptor) answer(rw io.ReadWriter, applicant Applicant, self Identity, h hello) error {
+func (a Acceptor) answer(rw io.ReadWriter, applicant *Applicant, self Identity, h hello) error {
 	if a.BrokerOnly && (h.purpose == Identify || h.purpose == Control) {
 		_, _ = rw.Write(make([]byte, 4))
 		return ErrBrokerListener
@@ -125,7 +129,7 @@ func (a Acceptor) answer(rw io.ReadWriter, applicant Applicant, self Identity, h
 	return h.check(self)
 }
 
-func (a Acceptor) admit(rw io.ReadWriter, applicant Applicant, h hello) error {
+func (a Acceptor) admit(rw io.ReadWriter, applicant *Applicant, h hello) error {
 	applicant.Purpose = h.purpose
 	applicant.Challenge = func(challenge []byte) (response []byte, err error) {
 		if err = writeReply(rw, challengeReply, challenge); err == nil {
@@ -146,7 +150,7 @@ func (a Acceptor) admit(rw io.ReadWriter, applicant Applicant, h hello) error {
 	if a.Guard == nil {
 		return nil
 	}
-	return a.Guard(applicant)
+	return a.Guard(*applicant)
 }
 
 // MaxHandshakes bounds the accepted connections that have not been admitted yet.

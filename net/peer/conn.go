@@ -3,6 +3,7 @@ package peer
 import (
 	"crypto/tls"
 	"net"
+	"net/netip"
 
 	"millrace/net/tlsconf"
 )
@@ -13,6 +14,8 @@ type Conn struct {
 	TCP      *net.TCPConn
 	Remote   Identity
 	Purpose  Purpose
+	// Unsecured means that the handshake had neither TLS nor a login, so nothing proves who is at the other end.
+	Unsecured bool
 }
 
 // newConn takes a TCP connection, or a TLS connection on a tlsconf.Socket that holds one.
@@ -26,6 +29,11 @@ func newConn(nc net.Conn) *Conn {
 // Close does not block. It sends no TLS alert, which could wait for a full socket: every message states its size, so a
 // truncation is noticed without one.
 func (c *Conn) Close() error { return c.TCP.Close() }
+
+// RemoteIP returns the address of the other end.
+func (c *Conn) RemoteIP() netip.Addr {
+	return c.TCP.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+}
 
 // Encrypted reports whether the connection uses TLS.
 func (c *Conn) Encrypted() bool {

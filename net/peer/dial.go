@@ -67,7 +67,7 @@ func (cr Credentials) dial(ctx context.Context, addr string, h hello) (*Conn, er
 	}
 	c := newConn(nc)
 	stop := context.AfterFunc(ctx, func() { c.Close() })
-	c.Purpose = h.purpose
+	c.Purpose, c.Unsecured = h.purpose, cr.TLS == nil && cr.Login == nil
 	c.Remote, err = cr.greet(ctx, c, h)
 	if !stop() {
 		err = ctx.Err()

@@ -107,7 +107,7 @@ func TestThePlaintextHandshakeIsUnchanged(t *testing.T) {
 		t.Errorf("sent %q: %v", dialed.sent.String(), err)
 	}
 	var accepted scripted
-	if err := (Acceptor{}).answer(&accepted, Applicant{}, Identity{"cluster", 1}, testHello); err != nil || accepted.sent.String() != wantReply {
+	if err := (Acceptor{}).answer(&accepted, &Applicant{}, Identity{"cluster", 1}, testHello); err != nil || accepted.sent.String() != wantReply {
 		t.Errorf("replied %q: %v", accepted.sent.String(), err)
 	}
 }
@@ -151,7 +151,7 @@ func FuzzAnswer(f *testing.F) {
 			return
 		}
 		h, err := parseHello(apiVersion, body)
-		if err == nil && (a.answer(s, Applicant{}, Identity{"private cluster", 1}, h) == nil || strings.Contains(s.sent.String(), "private")) {
+		if err == nil && (a.answer(s, &Applicant{}, Identity{"private cluster", 1}, h) == nil || strings.Contains(s.sent.String(), "private")) {
 			t.Errorf("sent %q", s.sent.String())
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"millrace/net/peer"
 	"millrace/replication/quorum"
 )
 
@@ -65,8 +67,19 @@ type pendingCall struct {
 	reply chan []byte
 }
 
+type unsecuredKey struct{}
+
+// UnsecuredCaller takes the context of a Handler. It returns the caller's address if its connection has neither TLS nor a login.
+func UnsecuredCaller(ctx context.Context) (from netip.Addr, unsecured bool) {
+	from, unsecured = ctx.Value(unsecuredKey{}).(netip.Addr)
+	return from, unsecured
+}
+
 func newConn(ctx context.Context, nc net.Conn, node int32, process processID, silence time.Duration) *conn {
 	c := &conn{nc: nc, node: node, process: process, silence: silence, calls: map[uint64]pendingCall{}}
+	if pc, ok := nc.(*peer.Conn); ok && pc.Unsecured {
+		ctx = context.WithValue(ctx, unsecuredKey{}, pc.RemoteIP())
+	}
 	c.ctx, c.close = context.WithCancelCause(ctx)
 	for lane := range CallLanes {
 		c.queues[lane] = make(chan outgoing)
