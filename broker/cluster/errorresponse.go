@@ -13,7 +13,7 @@ import (
 var ErrNoAuthorizer = errors.New("no authorizer is configured")
 
 // errUnsecuredBroker is the reason for not believing that a broker has authorized a request.
-var errUnsecuredBroker = errors.New("the controller accepts no request through a broker that has not authenticated; use a broker that has been migrated")
+var errUnsecuredBroker = errors.New("this broker has not authenticated to the controller; use a broker that has been migrated")
 
 // ErrorResponse returns the response to a request for which Forward has returned err. Every topic, partition or
 // resource of the request has the error, which is usually REQUEST_TIMED_OUT: the one code that leaves the outcome open.
