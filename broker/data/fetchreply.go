@@ -138,6 +138,7 @@ func (op *fetchOp) encode(e *fetchEntry, hints *leaderHints) {
 	}
 	if e.bytes > 0 {
 		op.s.traffic.Consumed(e.partition.Topic, e.bytes)
+		op.r.NoteTopic(e.partition.Topic)
 	}
 	if op.listsAborted(e) {
 		p.AbortedTransactions = noAborted

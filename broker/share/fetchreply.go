@@ -25,6 +25,7 @@ func (f *fetch) respond() {
 		}
 		if e.bytes > 0 && e.partition != nil {
 			f.s.opts.Consumed(e.partition.replica.Topic, e.bytes)
+			f.r.NoteTopic(e.partition.replica.Topic)
 		}
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != e.id.topic {
 			resp.Topics = append(resp.Topics, kmsg.ShareFetchResponseTopic{TopicID: e.id.topic})

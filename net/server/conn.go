@@ -77,6 +77,7 @@ type Conn struct {
 	stall            stall
 	readProgress     readProgress
 	party            party
+	activity         activity
 	unframed         bool // see SetUnframed
 	consuming        bool // input is being consumed, and a flush will follow
 	dirty            bool // in loop.dirty
@@ -223,6 +224,7 @@ func (c *Conn) begin(r *Request, frame []byte) error {
 	}
 	c.push(r)
 	l.n.requests.Add(1)
+	l.countRequest(r)
 	r.state.Store(stateBegin)
 	l.s.handler.Begin(r)
 	if !r.state.CompareAndSwap(stateBegin, stateWaiting) {
@@ -247,6 +249,7 @@ func (c *Conn) push(r *Request) {
 func (l *loop) reply(r *Request) {
 	c := r.Conn
 	r.ready = true
+	l.takeTopics(r)
 	l.s.uncharge(r)
 	if r.Header.APIKey != wire.KeyProduce {
 		c.mayWait--

@@ -16,6 +16,8 @@
 //   - Output (output.go, sendfile_linux.go). gnet's Write is never called. flush sends the answered requests at the
 //     head of a connection's queue with sendmsg and sendfile, about 1 MiB at a time.
 //   - Throttling (mute.go). The handler mutes a connection that has exceeded a quota, and the connection is then not read.
+//   - Inspection (activity.go, inspect.go). The loop counts each connection's recent traffic and topics in plain fields. A
+//     listing reads them on the loop, a few hundred connections at a time.
 //   - Full sockets (writable_linux.go). One goroutine waits in an auxiliary epoll for full sockets to become writable.
 //   - Cold reads (coldread.go, readahead.go). A few reader goroutines load file ranges that are not in the page cache,
 //     and read ahead for clients that consume sequentially.

@@ -30,7 +30,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 		}
 		c.g, c.fd, c.loop, c.out = g, g.Fd(), l, l
 		l.now = time.Now()
-		c.lastActive = l.now
+		c.lastActive, c.activity.opened = l.now, l.now
 		l.add(c)
 		c.opened.Store(true)
 		if l.draining || c.ctx.Err() != nil {

@@ -276,6 +276,7 @@ func (l *loop) readSocket(c *Conn, into []byte) (int, error) {
 			return 0, errEOF
 		}
 		l.n.bytesIn.Add(int64(n))
+		c.activity.window(l.now).bytesIn += int64(n)
 		return n, nil
 	}
 }

@@ -208,6 +208,7 @@ func (l *loop) traffic(c *Conn) gnet.Action {
 	l.now = time.Now()
 	data, _ := c.g.Next(-1)
 	l.n.bytesIn.Add(int64(len(data)))
+	c.activity.window(l.now).bytesIn += int64(len(data))
 	c.lastActive = l.now
 	if l.draining || !c.halfClosedAt.IsZero() {
 		return gnet.None // discard the input; see halfClose

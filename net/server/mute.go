@@ -13,6 +13,7 @@ var clockOrigin = time.Now()
 // requests stay in the socket meanwhile, so they take no memory from other clients.
 type mute struct {
 	until atomic.Int64 // nanoseconds since clockOrigin; 0 if the connection has not been muted
+	total atomic.Int64 // nanoseconds of all mutes, including what is left
 	timer *time.Timer  // wakes the loop at until; loop only
 }
 
@@ -41,7 +42,11 @@ func (c *Conn) Mute(d time.Duration) {
 	until := int64(time.Since(clockOrigin) + d)
 	for {
 		old := c.mute.until.Load()
-		if old >= until || c.mute.until.CompareAndSwap(old, until) {
+		if old >= until {
+			return
+		}
+		if c.mute.until.CompareAndSwap(old, until) {
+			c.mute.total.Add(min(until-old, int64(d)))
 			return
 		}
 	}
@@ -66,6 +71,7 @@ func (s *Server) Unmute() {
 	for _, l := range s.loops {
 		l.post(taskFunc(func() {
 			for _, c := range l.conns {
+				c.mute.total.Add(-int64(c.mute.left(l.now)))
 				if c.mute.until.Swap(0) != 0 {
 					l.markDirty(c)
 				}

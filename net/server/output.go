@@ -245,6 +245,7 @@ func (g *gather) sendmsg(fd, flags int) (int, error) {
 // advanceOutput advances c's queue by n sent bytes and releases the completed parts.
 func (l *loop) advanceOutput(c *Conn, n int) {
 	l.n.bytesOut.Add(int64(n))
+	c.activity.window(l.now).bytesOut += int64(n)
 	l.passSent += n
 	c.stall.sent += n
 	if n > 0 {

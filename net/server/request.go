@@ -44,6 +44,8 @@ type Request struct {
 
 	timer phaseTimer // used by the handler until the reply, and then by the loop
 
+	topics requestTopics // likewise
+
 	// nextReady links the request into loop.answers.
 	nextReady *Request
 

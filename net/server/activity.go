@@ -1,0 +1,129 @@
+package server
+
+import (
+	"time"
+
+	"millrace/net/wire"
+)
+
+const (
+	// RateWindow is the length of the windows in which a connection's traffic is counted. A rate is the mean over the
+	// current window and the previous one.
+	RateWindow = 10 * time.Second
+	// MaxRecentTopics is the number of topics that a connection remembers.
+	MaxRecentTopics = 8
+	// RecentTopicAge is how long after its last use a topic is reported.
+	RecentTopicAge = 5 * time.Minute
+)
+
+// activity is what a connection has done recently. It is loop only, so counting needs neither a lock nor a clock.
+// Its times count from opened.
+type activity struct {
+	opened            time.Time
+	windowStart       time.Duration // a multiple of RateWindow
+	current, previous counts
+	topics            [MaxRecentTopics]topicUse
+}
+
+// counts is the traffic of one window.
+type counts struct{ requests, bytesIn, bytesOut int64 }
+
+// topicUse is the latest use of a topic in one direction. An unused entry has no name.
+type topicUse struct {
+	name     string
+	produced bool // otherwise fetched
+	at       time.Duration
+}
+
+// window returns the counts of the window that contains now.
+func (a *activity) window(now time.Time) *counts {
+	age := now.Sub(a.opened)
+	if age-a.windowStart < RateWindow {
+		return &a.current
+	}
+	a.previous, a.current = a.current, counts{}
+	if age-a.windowStart >= 2*RateWindow {
+		a.previous = counts{}
+	}
+	a.windowStart = age.Truncate(RateWindow)
+	return &a.current
+}
+
+// Rates are amounts per second.
+type Rates struct{ Requests, BytesIn, BytesOut float64 }
+
+func (a *activity) rates(now time.Time) Rates {
+	current := a.window(now)
+	// The first bytes of a new connection would otherwise be a huge rate.
+	seconds := max(now.Sub(a.opened)-max(a.windowStart-RateWindow, 0), time.Second).Seconds()
+	return Rates{
+		Requests: float64(current.requests+a.previous.requests) / seconds,
+		BytesIn:  float64(current.bytesIn+a.previous.bytesIn) / seconds,
+		BytesOut: float64(current.bytesOut+a.previous.bytesOut) / seconds,
+	}
+}
+
+// useTopic records a use of a topic. A new topic replaces the one that was used least recently.
+func (a *activity) useTopic(now time.Time, name string, produced bool) {
+	entry := &a.topics[0]
+	for i := range a.topics {
+		t := &a.topics[i]
+		if t.name == "" || t.name == name && t.produced == produced {
+			entry = t
+			break
+		}
+		if t.at < entry.at {
+			entry = t
+		}
+	}
+	*entry = topicUse{name, produced, now.Sub(a.opened)}
+}
+
+func (a *activity) recentTopics(now time.Time) (produced, fetched []string) {
+	for _, t := range a.topics {
+		switch {
+		case t.name == "" || now.Sub(a.opened)-t.at > RecentTopicAge:
+		case t.produced:
+			produced = append(produced, t.name)
+		default:
+			fetched = append(fetched, t.name)
+		}
+	}
+	return produced, fetched
+}
+
+// requestTopics carries topic names from the owner of a request, which may be any goroutine, to the loop.
+type requestTopics struct {
+	names [MaxRecentTopics]string
+	n     int
+}
+
+// NoteTopic records that the request has stored records in a topic, if it is a Produce request, or else that its response
+// has records of the topic. The connection keeps name, which must not alias the frame. Only the owner of the request may
+// call NoteTopic. It does not allocate.
+func (r *Request) NoteTopic(name string) {
+	t := &r.topics
+	if t.n < len(t.names) && (t.n == 0 || t.names[t.n-1] != name) {
+		t.names[t.n] = name
+		t.n++
+	}
+}
+
+// countRequest is called when a request begins. It also records the client ID, for which a handler may never ask.
+func (l *loop) countRequest(r *Request) {
+	c := r.Conn
+	c.activity.window(l.now).requests++
+	if !c.unframed {
+		c.clientID(r.Header.ClientID)
+	}
+}
+
+// takeTopics moves the topics of an answered request to its connection.
+func (l *loop) takeTopics(r *Request) {
+	names := r.topics.names[:r.topics.n]
+	for _, name := range names {
+		r.Conn.activity.useTopic(l.now, name, r.Header.APIKey == wire.KeyProduce)
+	}
+	clear(names)
+	r.topics.n = 0
+}

@@ -1,0 +1,110 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+// inspectBatch is the number of connections that a loop describes before it serves its sockets again.
+const inspectBatch = 256
+
+var errDisconnected = errors.New("closed by an administrator")
+
+// ConnInfo describes an open connection.
+type ConnInfo struct {
+	Client            // ID is that of the latest request
+	Age, Idle         time.Duration
+	Rates             Rates
+	Produced, Fetched []string      // the recent topics; see Request.NoteTopic
+	Throttled         bool          // the connection was muted within the last RateWindow
+	ThrottledFor      time.Duration // the sum of its mutes
+}
+
+// Connections calls visit, on the caller's goroutine, for each connection that is open throughout the call, and possibly for
+// others. It must not be called on an event loop. It fails only if ctx ends.
+func (s *Server) Connections(ctx context.Context, visit func(ConnInfo)) error {
+	for _, l := range s.loops {
+		conns, err := onLoop(ctx, l, l.copyConns)
+		if err != nil {
+			return err
+		}
+		for batch := range slices.Chunk(conns, inspectBatch) {
+			infos, err := onLoop(ctx, l, func() []ConnInfo { return l.describeOpen(batch) })
+			if err != nil {
+				return err
+			}
+			for _, info := range infos {
+				visit(info)
+			}
+		}
+	}
+	return nil
+}
+
+// Disconnect closes the connection with an ID and discards its unsent responses. It reports whether the connection was open.
+// closed is called on the event loop if it was, even after ctx has ended, and must not block. Disconnect must not be called
+// on an event loop.
+func (s *Server) Disconnect(ctx context.Context, id uint64, closed func(ConnInfo)) (wasOpen bool, err error) {
+	for _, l := range s.loops {
+		conns, err := onLoop(ctx, l, l.copyConns)
+		if err != nil {
+			return false, err
+		}
+		i := slices.IndexFunc(conns, func(c *Conn) bool { return c.id == id })
+		if i < 0 {
+			continue
+		}
+		return onLoop(ctx, l, func() bool {
+			c := conns[i]
+			if c.closed.Load() {
+				return false
+			}
+			closed(l.describe(c))
+			l.close(c, errDisconnected)
+			return true
+		})
+	}
+	return false, nil
+}
+
+// onLoop runs f on a loop and waits for the result. If ctx ends first, f may still run.
+func onLoop[T any](ctx context.Context, l *loop, f func() T) (result T, err error) {
+	done := make(chan T, 1)
+	l.post(taskFunc(func() { done <- f() }))
+	select {
+	case result = <-done:
+		return result, nil
+	case <-ctx.Done():
+		return result, ctx.Err()
+	}
+}
+
+// copyConns returns a list that, unlike conns, keeps its order while connections close.
+func (l *loop) copyConns() []*Conn { return slices.Clone(l.conns) }
+
+func (l *loop) describeOpen(conns []*Conn) []ConnInfo {
+	infos := make([]ConnInfo, 0, len(conns))
+	for _, c := range conns {
+		if !c.closed.Load() {
+			infos = append(infos, l.describe(c))
+		}
+	}
+	return infos
+}
+
+func (l *loop) describe(c *Conn) ConnInfo {
+	info := ConnInfo{
+		Client: Client{Host: c.host, Port: c.remote.Port(), Listener: c.listener, ConnID: c.id, Principal: c.Principal()},
+		Age:    l.now.Sub(c.activity.opened), Idle: l.now.Sub(c.lastActive), Rates: c.activity.rates(l.now),
+	}
+	if id := c.client.Load(); id != nil {
+		info.ID = *id
+	}
+	info.Software, info.SoftwareVersion = c.Software()
+	info.Produced, info.Fetched = c.activity.recentTopics(l.now)
+	info.Throttled = c.mute.left(l.now.Add(-RateWindow)) > 0
+	info.ThrottledFor = max(time.Duration(c.mute.total.Load())-c.mute.left(l.now), 0)
+	return info
+}
