@@ -11,6 +11,7 @@ import (
 	"millrace/broker/admin"
 	"millrace/broker/cluster"
 	"millrace/broker/conform"
+	"millrace/broker/connadmin"
 	"millrace/broker/data"
 	"millrace/broker/gateway"
 	"millrace/broker/group"
@@ -46,6 +47,7 @@ type brokerRole struct {
 	lag                *grouplag.Monitor
 	admin              *admin.Admin
 	status             *status.Recorder
+	connections        *connadmin.Service
 	telemetry          *telemetry.Service
 	transactions       *txn.Service
 	shares             *share.Service
@@ -252,6 +254,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		ShareState:       b.shareState,
 	})
 	b.shares = b.newShareService()
+	b.connections = b.newConnectionAdmin()
 	d.serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
 	options.Admit, options.ServesNodes = d.throttler.accept, d.throttler.servesNodes

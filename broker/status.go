@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/client/display"
+	"millrace/broker/connadmin"
 	"millrace/broker/status"
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -21,6 +22,9 @@ func (b *Broker) describeConfigs(c server.Client, req *kmsg.DescribeConfigsReque
 	}
 	if asksForLookup(req) {
 		return b.answerLookup(c, req)
+	}
+	if connadmin.Asked(req) {
+		return b.connections.Answer(c, req)
 	}
 	if !status.Asked(req) {
 		return b.admin.DescribeConfigs(c, req)

@@ -30,6 +30,7 @@ func configResource(t kmsg.ConfigResourceType, name string) meta.Resource {
 // DescribeConfigs needs DescribeConfigs on each topic or group, and on the cluster for any other resource. A broker's status
 // needs Describe on the cluster. Finding and tracing the records of a topic, and listing its delayed messages, need Read.
 // Cancelling delayed messages needs Delete. Describe on a topic is enough to ask for its queue.features alone.
+// Listing connections needs Describe on the cluster, and closing one needs Alter.
 var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) decision {
 	return eachItem(&req.Resources, func(r kmsg.DescribeConfigsRequestResource) *kerr.Error {
 		if r.ResourceType == config.StatusResourceType {
@@ -38,6 +39,10 @@ var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) deci
 		switch name, _, _ := strings.Cut(r.ResourceName, "/"); r.ResourceType {
 		case config.ListWaitingResourceType, config.FindResourceType, config.TraceResourceType:
 			return c.need(read, topic(name))
+		case config.ListConnectionsResourceType:
+			return c.need(describe, cluster)
+		case config.CloseConnectionResourceType:
+			return c.need(alter, cluster)
 		case config.CancelWaitingResourceType:
 			return c.need(del, topic(name))
 		}

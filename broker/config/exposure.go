@@ -31,6 +31,12 @@ const (
 	TraceResourceType = 105
 )
 
+// The types of resource under which DescribeConfigs lists and closes connections; see package connections.
+const (
+	ListConnectionsResourceType = 120
+	CloseConnectionResourceType = 121
+)
+
 // HTTPUsesTLS reports whether the HTTP server speaks HTTPS.
 func (b *Broker) HTTPUsesTLS() bool { return b.boolean("http.ssl.enable") }
 

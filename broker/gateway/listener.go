@@ -98,6 +98,13 @@ func (l *Listener) Unmute() {
 	}
 }
 
+// Server returns the server of the connections. It is nil before the first connection and after Shutdown.
+func (l *Listener) Server() *server.Server {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.server
+}
+
 // Shutdown is like that of a server.Server.
 func (l *Listener) Shutdown(ctx context.Context) error {
 	l.mu.Lock()

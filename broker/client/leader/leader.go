@@ -85,6 +85,11 @@ func (t *Topic) askOnce(ctx context.Context, partition int32, req *kmsg.Describe
 	if err != nil {
 		return err
 	}
+	return ReadAnswer(resp, answer)
+}
+
+// ReadAnswer decodes a response that Respond has made, or returns its error.
+func ReadAnswer(resp *kmsg.DescribeConfigsResponse, answer any) error {
 	if len(resp.Resources) != 1 {
 		return ErrUnsupported
 	}

@@ -1,0 +1,123 @@
+package connections
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/client/display"
+	"millrace/broker/client/leader"
+	"millrace/broker/config"
+)
+
+// answerTimeout is how long List and Close wait for a broker.
+const answerTimeout = 10 * time.Second
+
+// CloseQuery names the connection to close. Its answer is the Connection.
+type CloseQuery struct {
+	ID string `json:"id"`
+}
+
+type broker = kmsg.DescribeClusterResponseBroker
+
+// List returns the connections of all brokers. A broker that is down, slow or too old is in Unanswered. List needs Describe on
+// the cluster, and omits the topics that the caller may not describe.
+func List(ctx context.Context, client *kgo.Client, q Query) (Listing, error) {
+	brokers, err := findBrokers(ctx, client, q.Node)
+	if err != nil {
+		return Listing{}, err
+	}
+	answers, errs := make([]Listing, len(brokers)), make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, b := range brokers {
+		asking.Go(func() { errs[i] = ask(ctx, client, b, config.ListConnectionsResourceType, q, &answers[i]) })
+	}
+	asking.Wait()
+	// An older broker takes the request for one about configs, and may deny it although the others answer.
+	if !slices.Contains(errs, nil) && errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
+		return Listing{}, kerr.ClusterAuthorizationFailed
+	}
+	all := Listing{Connections: []Connection{}}
+	var summary Summary
+	for i, a := range answers {
+		if errs[i] != nil {
+			all.Unanswered = append(all.Unanswered, Failure{brokers[i].NodeID, cause(errs[i])})
+			continue
+		}
+		all.Total += a.Total
+		all.Connections = Busiest(append(all.Connections, a.Connections...), q.Limit)
+		for _, c := range a.Summary {
+			summary.merge(c)
+		}
+	}
+	all.Summary = summary.Clients()
+	return all, nil
+}
+
+func cause(err error) string {
+	if errors.Is(err, kerr.InvalidRequest) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return "it refused the request; it may need a newer version of Millrace"
+	}
+	return display.NetworkCause(err)
+}
+
+// Close closes a connection and returns what it was. The error wraps kerr.ResourceNotFound if the connection is not open.
+// Close needs Alter on the cluster.
+func Close(ctx context.Context, client *kgo.Client, id string) (closed Connection, err error) {
+	parsed, err := ParseID(id)
+	if err != nil {
+		return closed, err
+	}
+	brokers, err := findBrokers(ctx, client, &parsed.Node)
+	if err != nil {
+		return closed, err
+	}
+	err = ask(ctx, client, brokers[0], config.CloseConnectionResourceType, CloseQuery{id}, &closed)
+	return closed, err
+}
+
+// findBrokers returns all registered brokers in the order of their IDs, or only one.
+func findBrokers(ctx context.Context, client *kgo.Client, only *int32) ([]broker, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	described, err := req.RequestWith(ctx, client.SeedBrokers()[0])
+	if err == nil {
+		err = kerr.ErrorForCode(described.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the brokers: %w", err)
+	}
+	brokers := slices.DeleteFunc(described.Brokers, func(b broker) bool { return only != nil && b.NodeID != *only })
+	if only != nil && len(brokers) == 0 {
+		return nil, &refusal{kerr.ResourceNotFound, fmt.Sprintf("the cluster has no broker %d", *only)}
+	}
+	slices.SortFunc(brokers, func(a, b broker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	return brokers, nil
+}
+
+func ask(ctx context.Context, client *kgo.Client, b broker, kind kmsg.ConfigResourceType, query, answer any) error {
+	if b.IsFenced {
+		return &refusal{kerr.BrokerNotAvailable, "the broker is down or fenced"}
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	text, _ := json.Marshal(query) // numbers and strings cannot fail
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: "/" + string(text)}}
+	resp, err := req.RequestWith(ctx, client.Broker(int(b.NodeID)))
+	if err != nil {
+		return err
+	}
+	return leader.ReadAnswer(resp, answer)
+}
