@@ -54,6 +54,8 @@ var routes = []route{
 	{"GET", "/v1/cluster", "", (*api).cluster},
 	{"GET", "/v1/health", "", (*api).health},
 	{"GET", "/v1/status", "history step group", (*api).status},
+	{"GET", "/v1/connections", "user client_id ip topic node limit", (*api).listConnections},
+	{"DELETE", "/v1/connections/{connection}", "", (*api).closeConnection},
 	{"GET", "/v1/topics", "search after limit internal", (*api).listTopics},
 	{"POST", "/v1/topics", "", (*api).createTopic},
 	{"GET", "/v1/topics/{topic}", "", (*api).topic},

@@ -9,9 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/health"
+	"millrace/broker/api/brokers"
 	"millrace/broker/gateway"
-	"millrace/broker/status"
 )
 
 type clusterInfo struct {
@@ -50,35 +49,15 @@ func (r *request) metadata(topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataRe
 	return req.RequestWith(r.ctx, client.SeedBrokers()[0])
 }
 
-func (a *api) health(r *request) (any, error) {
-	client, err := r.sharedClient()
-	if err != nil {
-		return nil, err
-	}
-	report, err := health.Check(r.ctx, client)
-	if err != nil {
-		return nil, err
-	}
-	report.SetAddresses(gateway.CallerOf(r.ctx).ClientAddresses())
-	return report, nil
-}
+func (a *api) health(r *request) (any, error) { return brokers.Health(r.ctx) }
 
 func (a *api) status(r *request) (any, error) {
 	seconds := func(name string) time.Duration {
-		return time.Duration(r.integer(name, 0, 0, int(status.Retention/time.Second))) * time.Second
+		return time.Duration(r.integer(name, 0, 0, int(brokers.MaxHistory/time.Second))) * time.Second
 	}
-	q := status.Query{History: seconds("history"), Step: seconds("step"), Group: r.text("group")}
-	client, err := r.sharedClient()
-	if err := cmp.Or(r.invalid, err); err != nil {
-		return nil, err
+	history, step, group := seconds("history"), seconds("step"), r.text("group")
+	if r.invalid != nil {
+		return nil, r.invalid
 	}
-	c, err := status.Fetch(r.ctx, client, q)
-	if err != nil {
-		return nil, err
-	}
-	address := gateway.CallerOf(r.ctx).ClientAddresses()
-	for i, n := range c.Nodes {
-		c.Nodes[i].Address = cmp.Or(address(n.ID), n.Address)
-	}
-	return c, nil
+	return brokers.Status(r.ctx, history, step, group)
 }

@@ -110,7 +110,7 @@ func queueProblem(err error, message string) *problem {
 
 func statusOf(code *kerr.Error) int {
 	switch code {
-	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound:
+	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, kerr.ResourceNotFound:
 		return http.StatusNotFound
 	case kerr.TopicAlreadyExists, kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.OffsetOutOfRange,
 		kerr.ProducerFenced:

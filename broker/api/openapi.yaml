@@ -426,6 +426,41 @@ paths:
               schema: {$ref: "#/components/schemas/Status"}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/connections:
+    get:
+      operationId: listConnections
+      tags: [cluster]
+      summary: List the connections of all brokers, the busiest first
+      description: |
+        Needs Describe on the cluster, and omits the topics that the caller may not describe. A filter that ends with * is
+        a prefix.
+      parameters:
+        - $ref: "#/components/parameters/ofUser"
+        - $ref: "#/components/parameters/ofClientID"
+        - $ref: "#/components/parameters/ofIP"
+        - $ref: "#/components/parameters/ofTopic"
+        - $ref: "#/components/parameters/ofNode"
+        - $ref: "#/components/parameters/nameLimit"
+      responses:
+        "200":
+          description: The report of `millrace client list --json`, also if a broker is down.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Connections"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/connections/{connection}:
+    parameters:
+      - $ref: "#/components/parameters/connection"
+    delete:
+      operationId: closeConnection
+      tags: [cluster]
+      summary: Close a connection
+      description: Needs Alter on the cluster. 404 RESOURCE_NOT_FOUND says that the connection is not open.
+      responses:
+        "204": {description: The connection is closed.}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/openapi.yaml:
     get:
       operationId: getDescription
@@ -489,6 +524,12 @@ components:
     step: {name: step, in: query, schema: {type: integer, minimum: 0, maximum: 3600, default: 0},
       description: Merge the samples of this many seconds into one.}
     onlyGroup: {name: group, in: query, schema: {type: string}, description: Report the lag of this group only.}
+    connection: {name: connection, in: path, required: true, schema: {$ref: "#/components/schemas/ConnectionID"}, example: 1-k5xq7mza-417}
+    ofUser: {name: user, in: query, schema: {type: string}, description: Only the connections of this user.}
+    ofClientID: {name: client_id, in: query, schema: {type: string}, description: Only those with this client ID.}
+    ofIP: {name: ip, in: query, schema: {type: string}, description: Only those from this address.}
+    ofTopic: {name: topic, in: query, schema: {type: string}, description: Only those that have carried records of this topic recently.}
+    ofNode: {name: node, in: query, schema: {type: integer, format: int32, minimum: 0}, description: Only those to this broker.}
 
   responses:
     Error:
@@ -786,6 +827,71 @@ components:
               id: {type: integer}
               address: {type: string, description: Of the listener that brokers use among themselves.}
               rack: {type: string}
+    ConnectionID: {type: string, pattern: "^[0-9]+-[a-z0-9]+-[0-9]+$", description: "It never names another connection, even after a restart."}
+    Rate: {type: number, minimum: 0, description: The mean of the last 10 to 20 seconds.}
+    Connections:
+      type: object
+      required: [total, connections, summary]
+      properties:
+        total: {type: integer, description: "The connections that match, including those that are not listed."}
+        connections: {type: array, items: {$ref: "#/components/schemas/Connection"}}
+        summary:
+          type: array
+          description: All connections that match, by user and client ID. The 1,000 rows with most connections, in that order.
+          items: {$ref: "#/components/schemas/ClientSummary"}
+        unanswered:
+          type: array
+          description: The brokers whose connections are missing.
+          items:
+            type: object
+            required: [node, error]
+            properties:
+              node: {type: integer}
+              error: {type: string}
+    Connection:
+      type: object
+      required: [id, node, user, client_id, ip, listener, age_ms, idle_ms, requests_per_second, bytes_in_per_second,
+        bytes_out_per_second, throttled, throttled_ms]
+      properties:
+        id: {$ref: "#/components/schemas/ConnectionID"}
+        node: {type: integer}
+        user: {type: string, description: ANONYMOUS unless the client has authenticated.}
+        client_id: {type: string}
+        ip: {type: string}
+        port: {type: integer, description: Absent for a caller of the console or of this API.}
+        listener: {type: string}
+        software: {type: string}
+        software_version: {type: string}
+        age_ms: {type: integer}
+        idle_ms: {type: integer}
+        produced_topics: {type: array, items: {type: string}, description: "With fetched_topics, the last 8 topics of the last 5 minutes."}
+        fetched_topics: {type: array, items: {type: string}}
+        requests_per_second: {$ref: "#/components/schemas/Rate"}
+        bytes_in_per_second: {$ref: "#/components/schemas/Rate"}
+        bytes_out_per_second: {$ref: "#/components/schemas/Rate"}
+        throttled: {type: boolean, description: A quota has delayed the connection in the last 10 seconds.}
+        throttled_ms: {type: integer, description: The sum of all such delays.}
+    ClientSummary:
+      type: object
+      required: [user, client_id, connections, idle, throttled, requests_per_second, bytes_in_per_second, bytes_out_per_second, addresses]
+      properties:
+        user: {type: string}
+        client_id: {type: string, description: It ends with * in place of a serial number or a UUID.}
+        connections: {type: integer}
+        idle: {type: integer, description: The connections without traffic for a minute.}
+        throttled: {type: integer}
+        requests_per_second: {$ref: "#/components/schemas/Rate"}
+        bytes_in_per_second: {$ref: "#/components/schemas/Rate"}
+        bytes_out_per_second: {$ref: "#/components/schemas/Rate"}
+        addresses:
+          type: array
+          description: The three addresses with most connections.
+          items:
+            type: object
+            required: [ip, connections]
+            properties:
+              ip: {type: string}
+              connections: {type: integer}
     Health:
       type: object
       required: [cluster_id, healthy, problems, brokers]
