@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 
+	"millrace/broker/console/clients"
 	"millrace/broker/console/cluster"
 	"millrace/broker/console/configs"
 	"millrace/broker/console/groups"
@@ -32,6 +33,7 @@ var navigation = []ui.Link{
 	{Label: "Groups", URL: "/groups", Icon: "groups"},
 	{Label: "Transactions", URL: "/transactions", Icon: "transactions"},
 	{Label: "Brokers", URL: "/brokers", Icon: "brokers", Heading: "Cluster"},
+	{Label: "Clients", URL: "/clients", Icon: "clients"},
 	{Label: "Reassignments", URL: "/reassignments", Icon: "reassignments"},
 	{Label: "Configs", URL: "/configs", Icon: "configs"},
 	{Label: "Client settings", URL: "/connect", Icon: "connect"},
@@ -46,6 +48,7 @@ func New(o Options) http.Handler {
 	site := &ui.Site{Navigation: navigation, Version: o.Version, NodeID: o.NodeID, Logger: o.Logger}
 	return site.Handler(slices.Concat(
 		cluster.Routes(),
+		clients.Routes(),
 		groups.Routes(),
 		topics.Routes(),
 		transactions.Routes(),

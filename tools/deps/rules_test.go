@@ -127,13 +127,20 @@ const rules = `
 	broker/config < broker/client/records;
 	broker/client/records < broker/client/produce broker/client/leader;
 	broker/client/leader broker/client/lag < broker/client/trace;
+	broker/client/leader broker/client/display < broker/client/connections;
+	broker/client/connections < broker/connadmin broker/api/brokers broker/console/clients tools/millrace/...;
+	broker/audit < broker/connadmin;
+	broker/console/ui < broker/console/clients;
+	broker/console/clients < broker/console;
+	broker/connadmin < broker;
 	broker/queue/header < broker/client/records;
 	broker/client/records broker/client/display broker/client/waiting broker/client/trace < broker/client/queues;
 	broker/client/queues < broker/api broker/console/topics tools/millrace/...;
 	broker/meta broker/queue/mark < broker/queue/keyindex;
 	broker/client/trace broker/queue/keyindex broker/queue/visible < broker/queue/lookup;
 	broker/client/trace broker/queue/lookup < broker;
-	broker/client/produce broker/client/admin broker/client/lag broker/client/health broker/status < broker/api;
+	broker/gateway broker/client/health broker/status < broker/api/brokers;
+	broker/client/produce broker/client/admin broker/client/lag broker/api/brokers < broker/api;
 	broker/client/records broker/client/display broker/meta < broker/client/admin;
 	broker/client/records broker/client/admin < tools/millrace/...;
 
