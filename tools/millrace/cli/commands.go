@@ -19,6 +19,7 @@ func Commands() []*cobra.Command {
 		traceCommand(),
 		groupCommand(),
 		txnCommand(),
+		clientCommand(),
 		configCommand(),
 		clusterCommand(),
 		topCommand(),

@@ -53,6 +53,7 @@ var verbNeeds = map[string]needs{
 	"group delete":         {groupResource: "delete"},
 	"txn list":             {topicResource: "read"},
 	"txn abort":            {topicResource: "read", txnResource: "write", clusterResource: "alter"},
+	"client close":         {clusterResource: "alter"},
 	"config get":           {topicResource: "describe,describe-configs", groupResource: "describe-configs", clusterResource: "describe-configs"},
 	"config set":           {topicResource: "describe,alter-configs", groupResource: "alter-configs", clusterResource: "alter-configs"},
 	"cluster":              {clusterResource: "alter,alter-configs"},
