@@ -73,12 +73,39 @@ func saturatedMs(ms int64) time.Duration {
 	return time.Duration(min(max(ms, 0), math.MaxInt64/3/int64(time.Millisecond))) * time.Millisecond
 }
 
+// acceptsUnsignedTokens reports whether anybody may log in with OAUTHBEARER as any user. Kafka allows that whenever no
+// validator is named. An omission must not open a listener, so here the config has to ask for it, or the node has to be
+// one for development that admits everybody in any case.
+func (l ListenerConfigs) acceptsUnsignedTokens() bool {
+	if validator := l.String("sasl.server.callback.handler.class"); validator != "" || l.String(jwksKey) != "" {
+		return validator == unsignedValidator
+	}
+	for option := range l.jaas() {
+		if strings.HasPrefix(option, "unsecured") {
+			return true
+		}
+	}
+	return l.b.isOpenBeside(l.name)
+}
+
+// isOpenBeside reports whether a listener is advertised only to this machine, and whoever reaches its address has all
+// rights on another port without a login.
+func (b *Broker) isOpenBeside(listener string) bool {
+	i := slices.IndexFunc(b.Listeners, func(l Listener) bool { return l.Name == listener })
+	if i < 0 || !isLoopback(b.Listeners[i].AdvertisedHost) || b.Authorization.Enabled {
+		return false
+	}
+	return slices.ContainsFunc(b.Listeners, func(other Listener) bool {
+		return !b.mustAuthenticate(other.Name) && (isUnspecified(other.Host) || other.Host == b.Listeners[i].Host)
+	})
+}
+
 func (l ListenerConfigs) oauth() (*sasl.OAuthOptions, error) {
 	const prefix = "sasl.oauthbearer."
 	o := &sasl.OAuthOptions{
 		KeysURL: l.String(jwksKey), KeysRefresh: saturatedMs(l.Int(prefix + "jwks.endpoint.refresh.ms")),
 		KeysTLS:  tlsconf.FromProperties(func(key string) (string, bool) { v, ok := l.jaas()[key]; return v, ok }),
-		Unsigned: l.String("sasl.server.callback.handler.class") == unsignedValidator,
+		Unsigned: l.acceptsUnsignedTokens(),
 		Issuer:   l.String(prefix + "expected.issuer"), Audiences: l.List(prefix + "expected.audience"),
 		SubjectClaim: l.String(prefix + "sub.claim.name"), RolesClaim: l.String(prefix + "roles.claim.name"),
 		ClockSkew: time.Duration(l.Int(prefix+"clock.skew.seconds")) * time.Second,

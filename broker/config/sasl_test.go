@@ -84,7 +84,7 @@ func TestSASLSettingsThatCannotBeHonouredStopTheStart(t *testing.T) {
 		"mechanism GSSAPI":             saslProps(),
 		"is empty":                     saslProps(mechanismsKey, ""),
 		"Java plugins":                 saslProps(mechanismsKey, "PLAIN", "listener.name.sasl_plaintext.plain.sasl.server.callback.handler.class", "com.example.LDAP"),
-		"accept unsigned tokens":       saslProps(mechanismsKey, "OAUTHBEARER"),
+		"accept unsigned tokens":       saslProps(mechanismsKey, "OAUTHBEARER", "listeners", "SASL_PLAINTEXT://127.0.0.1:9092"),
 		"expected.issuer is not set":   saslProps(oauth...),
 		"expected.audience is not set": saslProps(append(oauth, "sasl.oauthbearer.allow.unverified.issuer", "true")...),
 		"entry 1: has no name":         saslProps(mechanismsKey, "PLAIN", initialUsersKey, "SCRAM-SHA-256=[password=x]"),
@@ -101,6 +101,34 @@ func TestUnsignedTokensCauseAWarning(t *testing.T) {
 	_, warnings, err := Load(saslProps(mechanismsKey, "OAUTHBEARER", "sasl.server.callback.handler.class", unsignedValidator))
 	if err != nil || !strings.Contains(fmt.Sprint(warnings), "UNSIGNED") {
 		t.Errorf("got %v and %v", warnings, err)
+	}
+}
+
+func TestUnsignedTokensNeedARequestOrANodeThatIsOpenAnyway(t *testing.T) {
+	const (
+		module    = kafkaSecurity + "oauthbearer.OAuthBearerLoginModule required"
+		unsecured = module + ` unsecuredLoginStringClaim_sub="dev";`
+		secured   = "SASL_PLAINTEXT://127.0.0.1:9092"
+		jaas      = "listener.name.sasl_plaintext.oauthbearer." + jaasKey
+	)
+	development := []string{"listeners", "SASL_PLAINTEXT://:9092,PLAINTEXT://:9094", "advertised.listeners", "SASL_PLAINTEXT://localhost:9092,PLAINTEXT://broker:9094"}
+	for name, c := range map[string]struct {
+		props []string
+		want  string
+	}{
+		"an unsecured option":             {[]string{"listeners", secured, jaas, unsecured}, "UNSIGNED"},
+		"an unsecured option beside keys": {[]string{"listeners", secured, jaas, unsecured, jwksKey, "https://provider/keys"}, "expected.issuer is not set"},
+		"an unsecured option beside a validator": {[]string{"listeners", secured, jaas, unsecured,
+			"sasl.server.callback.handler.class", kafkaSecurity + "oauthbearer.OAuthBearerValidatorCallbackHandler"}, jwksKey + " is not set"},
+		"an open node":                      {development, "UNSIGNED"},
+		"an authorizer":                     {append(development, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), jwksKey + " is not set"},
+		"advertised to other machines":      {append(development, "advertised.listeners", "SASL_PLAINTEXT://example.com:9092,PLAINTEXT://broker:9094"), jwksKey + " is not set"},
+		"the open port is only a local one": {append(development, "listeners", "SASL_PLAINTEXT://:9092,PLAINTEXT://127.0.0.1:9094"), jwksKey + " is not set"},
+	} {
+		_, warnings, err := Load(saslProps(append([]string{mechanismsKey, "OAUTHBEARER", jaas, module + ";"}, c.props...)...))
+		if got := fmt.Sprint(warnings, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %q", name, got, c.want)
+		}
 	}
 }
 
