@@ -38,10 +38,10 @@ func parse(props map[string]string) (*Broker, []Warning, error) {
 		return nil, nil, err
 	}
 	if err := convertUnits(static); err != nil {
-		return nil, nil, err
+		return nil, nil, withPlaceholders(err, props)
 	}
 	if err := check(static); err != nil {
-		return nil, nil, err
+		return nil, nil, withPlaceholders(err, props)
 	}
 	if slices.Contains(splitList(static["log.dirs"]), KafkaLogDir) {
 		warnings = append(warnings, warn("the data is in a temporary directory, which the system may empty: set log.dirs", "dir", KafkaLogDir))

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,8 @@ import (
 
 // maxPropertiesLine is the maximum length of a logical line of a properties file, in bytes.
 const maxPropertiesLine = 1 << 20
+
+var errUnicodeEscape = errors.New(`\u needs four hexadecimal digits; write a backslash twice`)
 
 // ReadProperties reads a properties file.
 func ReadProperties(path string) (map[string]string, error) {
@@ -32,6 +35,18 @@ func ReadProperties(path string) (map[string]string, error) {
 // and \ before any other character are escapes. If a key is repeated, the last value wins.
 func ParseProperties(r io.Reader) (map[string]string, error) {
 	props := map[string]string{}
+	err := scanProperties(r, func(_ int, key, value string) error {
+		props[key] = value
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return props, nil
+}
+
+// scanProperties calls found for each property, with the number of its first line. Its own errors quote nothing.
+func scanProperties(r io.Reader, found func(line int, key, value string) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 0, 4096), maxPropertiesLine)
 	lines.Split(splitAnyNewline)
@@ -49,7 +64,9 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 		if err != nil {
 			return fmt.Errorf("line %d: %w", start, err)
 		}
-		props[k] = v
+		if err := found(start, k, v); err != nil {
+			return fmt.Errorf("line %d: %w", start, err)
+		}
 		return nil
 	}
 	for lines.Scan() {
@@ -66,24 +83,24 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 			line = line[:len(line)-1]
 		}
 		if logical.Len()+len(line) > maxPropertiesLine {
-			return nil, fmt.Errorf("line %d: longer than %d bytes", start, maxPropertiesLine)
+			return fmt.Errorf("line %d: longer than %d bytes", start, maxPropertiesLine)
 		}
 		logical.WriteString(line)
 		if !continued {
 			if err := flush(); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("line %d: %w", number+1, err)
+		return fmt.Errorf("line %d: %w", number+1, err)
 	}
 	if continued && logical.Len() > 0 {
 		if err := flush(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return props, nil
+	return nil
 }
 
 // splitAnyNewline ends lines at \n, \r and \r\n, as Java does.
@@ -174,11 +191,11 @@ func unescape(s string) (string, error) {
 func unicodeEscape(s string) (r rune, used int, err error) {
 	unit := func(s string) (uint64, error) {
 		if len(s) < 4 {
-			return 0, fmt.Errorf(`\u needs four hexadecimal digits`)
+			return 0, errUnicodeEscape
 		}
 		n, err := strconv.ParseUint(s[:4], 16, 16)
 		if err != nil {
-			return 0, fmt.Errorf(`\u%s: needs four hexadecimal digits`, s[:4])
+			return 0, errUnicodeEscape
 		}
 		return n, nil
 	}

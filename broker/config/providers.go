@@ -33,7 +33,12 @@ func resolvePlaceholders(static map[string]string) error {
 		static[name] = placeholder.ReplaceAllStringFunc(static[name], func(text string) string {
 			m := placeholder.FindStringSubmatch(text)
 			value, err := provider{m[1], static}.get(m[2], m[3])
-			if err != nil && failed == nil {
+			switch {
+			case err == nil || failed != nil:
+			case BrokerOption(name).Sensitive() && !slices.Contains(splitList(static[providersKey]), m[1]): // the text may be a password
+				failed = fmt.Errorf("%s contains what looks like a placeholder, ${PROVIDER:KEY}, but that provider is not listed in %s; "+
+					"list it, or, if the text is a part of the secret, change the secret or read it through a provider", name, providersKey)
+			default:
 				failed = fmt.Errorf("resolve %s in %s: %w", text, name, err)
 			}
 			return value
@@ -43,6 +48,14 @@ func resolvePlaceholders(static map[string]string) error {
 		}
 	}
 	return nil
+}
+
+// withPlaceholders makes an error about an invalid value quote what props has. A provider may have returned a secret.
+func withPlaceholders(err error, props map[string]string) error {
+	if invalid, ok := errors.AsType[*InvalidError](err); ok && placeholder.MatchString(props[invalid.Name]) {
+		invalid.Value = props[invalid.Name]
+	}
+	return err
 }
 
 // provider is a config provider as the static configuration declares it under config.providers.NAME.

@@ -14,13 +14,13 @@ var variableSeparators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 // one underscore means a dot, two mean an underscore, and three a dash.
 func KeyOfVariable(name string) string { return strings.ToLower(variableSeparators.Replace(name)) }
 
-// ParseAssignments reads key=value arguments.
+// ParseAssignments reads key=value arguments. An error does not quote the argument, which may be a secret.
 func ParseAssignments(args []string) (map[string]string, error) {
 	props := map[string]string{}
-	for _, a := range args {
+	for i, a := range args {
 		key, value, ok := strings.Cut(a, "=")
-		if key = strings.TrimSpace(key); !ok || key == "" {
-			return nil, fmt.Errorf("%q: must be key=value", a)
+		if key = strings.TrimSpace(key); !ok || key == "" || strings.ContainsAny(key, " :\"") {
+			return nil, fmt.Errorf("number %d must be key=value", i+1)
 		}
 		props[key] = value
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"millrace/net/keystore"
 )
@@ -35,6 +36,8 @@ func readSource(pathKey, path, textKey, text string) (source, error) {
 		return source{}, fmt.Errorf("%s and %s are both set; remove one of them", pathKey, textKey)
 	case text != "":
 		return source{textKey, text}, nil
+	case strings.Contains(path, "-----BEGIN"): // the error of ReadFile would quote the key
+		return source{}, fmt.Errorf("%s must name a file, but has PEM text; set %s instead", pathKey, textKey)
 	case path == "":
 		return source{}, nil
 	}

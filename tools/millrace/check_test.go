@@ -123,3 +123,30 @@ func modificationTimes(t *testing.T, dir string) (times []string) {
 	}
 	return times
 }
+
+func TestMistakesAroundASecretDoNotPrintIt(t *testing.T) {
+	const module = "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required"
+	for lines, want := range map[string]string{
+		module + " user_a= \\ \n\"hunter2\";":                          "lines: 3",
+		"ssl.keystore.key=-----BEGIN\nMIIhunter2+/x\nhunter2==":        "lines: 3,4",
+		"ssl.key.password=\nmy.hunter2":                                "lines: 3",
+		"confluent.license\"hunter2\"":                                 "lines: 2",
+		"ssl.key.password-hunter2":                                     "line 2: unknown security config",
+		"num.partitions=1\\\nssl.key.password = hunter2":               "includes the config ssl.key.password",
+		"ssl.key.password=a${hunter2:hunter2}":                         "ssl.key.password contains what looks like a placeholder",
+		module + ` user_a="${x:hunter2}";`:                             "sasl.jaas.config contains what looks like a placeholder",
+		`ssl.key.password=\uhunter2`:                                   `line 2: \u needs`,
+		"listeners=SSL://:0\nssl.keystore.location=-----BEGIN hunter2": "must name a file",
+		"num.partitions=${env:SECRET}\nconfig.providers=env\n" +
+			"config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider": "Invalid value ${env:SECRET}",
+	} {
+		t.Setenv("SECRET", "hunter2")
+		_, got := checkConfig(t, "log.dirs="+t.TempDir(), lines)
+		wantFindings(t, got, "all", want)
+	}
+	for _, args := range [][]string{{"ssl.key.password", "hunter2"}, {"ssl.key.password:hunter2"}, {"ssl.key.password hunter2=="}} {
+		if status, out := command(t, append([]string{"serve", "--dev", "--set"}, args...)...); status == 0 || strings.Contains(out, "hunter2") {
+			t.Errorf("status %d: %s", status, out)
+		}
+	}
+}

@@ -39,7 +39,7 @@ func serveCommand() *cobra.Command {
 			"  5. --set\n" +
 			"  6. dynamic configs set at run time, for example with kafka-configs",
 		Example: "  millrace serve --dev\n  millrace serve --join 10.0.0.1:9092\n  millrace serve --config /etc/millrace/millrace.properties --set log.retention.hours=24",
-		Args:    cobra.NoArgs,
+		Args:    refuseArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if check {
 				return s.check(cmd.Context(), os.Environ(), cmd.OutOrStdout())
@@ -64,6 +64,14 @@ func serveCommand() *cobra.Command {
 	cmd.Flags().StringVar(&logLevel, "log-level", "info", "minimum log `LEVEL`: debug, info, warn or error")
 	cmd.Flags().DurationVar(&drain, "drain-timeout", 30*time.Second, "how long shutdown waits for requests in progress before it flushes the logs")
 	return cmd
+}
+
+// refuseArguments is cobra.NoArgs without the argument in the error, because it may be the rest of a secret.
+func refuseArguments(_ *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return errors.New("serve takes only flags; give a file with --config FILE, and a config with --set 'KEY=VALUE'")
+	}
+	return nil
 }
 
 // serve runs a node until a signal arrives or the node fails. It returns nil only after a clean shutdown. flush writes

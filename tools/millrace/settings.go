@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
@@ -79,10 +80,14 @@ func (s *settings) resolve(environ []string) (*environment.Result, error) {
 	if s.dev {
 		dev = devProperties
 	}
+	var fileWarnings []config.Warning
 	if s.file != "" {
-		var err error
-		if file, err = config.ReadProperties(s.file); err != nil {
+		text, err := os.ReadFile(s.file)
+		if err != nil {
 			return nil, err
+		}
+		if file, fileWarnings, err = config.ParseNodeProperties(bytes.NewReader(text)); err != nil {
+			return nil, fmt.Errorf("%s: %w", s.file, err)
 		}
 	}
 	flags, err := s.flags()
@@ -118,6 +123,7 @@ func (s *settings) resolve(environ []string) (*environment.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	resolved.Warnings = append(fileWarnings, resolved.Warnings...)
 	if props := resolved.Properties; props["log.dirs"] == "" && props["log.dir"] == "" {
 		switch {
 		case s.join != "":

@@ -53,6 +53,15 @@ func (r *resolver) read(file string) (string, error) {
 	return strings.TrimRight(string(content), "\n"), err
 }
 
+// readPassword is read with an error that lacks the file's name, which may be the password itself by mistake.
+func (r *resolver) readPassword(file string) (string, error) {
+	content, err := r.read(file)
+	if cause := errors.Unwrap(err); cause != nil {
+		err = fmt.Errorf("read the file that it names: %w", cause)
+	}
+	return content, err
+}
+
 // locate returns where a file is that the images of Apache and Bitnami would have copied into their config directory.
 func (r *resolver) locate(file string) string {
 	if !r.InImage {
@@ -100,10 +109,11 @@ func (r *resolver) propertiesFile() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	props, err := config.ParseProperties(strings.NewReader(text))
+	props, warnings, err := config.ParseNodeProperties(strings.NewReader(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.mountedFile, err)
 	}
+	r.Warnings = append(r.Warnings, warnings...)
 	return props, nil
 }
 
@@ -113,7 +123,11 @@ func (r *resolver) readFileVariables() error {
 		if !fileVariable.MatchString(name) || r.vars[name] == "" {
 			continue
 		}
-		value, err := r.read(r.vars[name])
+		read := r.read
+		if strings.Contains(name, "PASSWORD") {
+			read = r.readPassword
+		}
+		value, err := read(r.vars[name])
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}

@@ -1,9 +1,7 @@
 package environment
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"strings"
 )
@@ -35,10 +33,11 @@ func (r *resolver) readSecrets() error {
 		if r.vars[v.name] == "" || r.isOverridden(v.key) || !binding && (isSet || !r.exists(file)) {
 			continue
 		}
-		content, err := r.read(file)
-		if cause, ok := errors.AsType[*fs.PathError](err); ok && v.content {
-			err = cause.Err // the variable may hold the password by mistake
+		read := r.read
+		if v.content {
+			read = r.readPassword
 		}
+		content, err := read(file)
 		if err != nil {
 			return fmt.Errorf("%s: %w; it must name a file in the directory that is mounted at %s", v.name, err, secretsDir)
 		}

@@ -194,3 +194,11 @@ func TestBitnamisCertificatesConfigureTLS(t *testing.T) {
 		"mistyped listener": {env: listeners + "KAFKA_TLS_SLL_CLIENT_AUTH=required", files: jks, refusal: "KAFKA_TLS_SLL_CLIENT_AUTH"},
 	})
 }
+
+func TestAPasswordInTheWrongPlaceIsNotPrinted(t *testing.T) {
+	checkAll(t, map[string]setup{
+		"for the name of its file": {env: "KAFKA_ADVERTISED_LISTENERS=SSL://a:9092\nKAFKA_SSL_KEY_CREDENTIALS=my-secret", refusal: "KAFKA_SSL_KEY_CREDENTIALS"},
+		"in Bitnami's variable":    {env: "KAFKA_CLIENT_PASSWORDS_FILE=my-secret", refusal: "KAFKA_CLIENT_PASSWORDS_FILE"},
+		"on a stray line":          {files: props{"/etc/kafka/server.properties": "ssl.key.password=\nmy-secret"}, warning: "lines 2"},
+	})
+}

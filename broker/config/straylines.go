@@ -1,0 +1,58 @@
+package config
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// dottedName matches what has the form of a config's name. Passwords, tokens and the lines of a PEM text rarely do.
+var dottedName = regexp.MustCompile(`^[a-z][a-z0-9_-]*(\.[\w-]+)+$`)
+
+// ParseNodeProperties is ParseProperties for a node's own file, whose keys and most of whose values may appear in
+// messages. A missing backslash turns a part of a secret into a key, so a line that does not seem to set a config is left
+// out and reported only by its number. An extra backslash makes a secret a part of another value, which is an error.
+func ParseNodeProperties(r io.Reader) (map[string]string, []Warning, error) {
+	props := map[string]string{}
+	var stray []string
+	err := scanProperties(r, func(line int, key, value string) error {
+		switch {
+		case isConfigLine(key, value):
+			props[key] = value
+			return checkHoldsNoSecret(key, value)
+		case CheckSecurityName(key) != nil:
+			return Refusal("unknown security config; write it as KEY=VALUE, or remove it")
+		}
+		stray = append(stray, strconv.Itoa(line))
+		return nil
+	})
+	if err != nil || len(stray) == 0 {
+		return props, nil, err
+	}
+	return props, []Warning{warn("ignoring lines of the properties file that set no config; "+
+		"to continue a value, end the line before with a backslash and nothing after it", "lines", strings.Join(stray, ","))}, nil
+}
+
+// isConfigLine reports whether a key is the name of a config, or seems to be meant as one.
+func isConfigLine(key, value string) bool {
+	if o := BrokerOption(key); o != nil {
+		return !o.Unused || dottedName.MatchString(key) // anything may follow the prefix of a plugin
+	}
+	return dottedName.MatchString(key) && value != "" || topicByName[key] != nil || nearestName(key, brokerRows) != ""
+}
+
+// checkHoldsNoSecret refuses a value that may be shown, if the line of a secret config has become a part of it.
+func checkHoldsNoSecret(key, value string) error {
+	if o := BrokerOption(key); o == nil || o.Sensitive() {
+		return nil
+	}
+	value = strings.Join(strings.Fields(value), "")
+	for _, o := range brokerRows {
+		if o.Sensitive() && strings.Contains(value, o.Name+"=") {
+			return fmt.Errorf("the value of %s includes the config %s; give each config its own line, without a backslash between them", key, o.Name)
+		}
+	}
+	return nil
+}
