@@ -62,7 +62,8 @@ func (t *tlsContexts) addListeners(cfg *config.Broker) error {
 }
 
 // addListener also warns of a certificate that clients or other nodes will refuse. That is no error, because clients may
-// skip the check of the name, and other nodes may have other trust stores.
+// skip the check of the name, and other nodes may have other trust stores. A private authority without any trust store
+// is an error, because this node would refuse the others.
 func (t *tlsContexts) addListener(cfg *config.Broker, name string, bound bool) error {
 	settings := cfg.OnListener(name).TLS()
 	settings.ServesOnly = name != cfg.BrokersListenerName() && !slices.Contains(cfg.ControllerListenerNames(), name)
@@ -77,7 +78,18 @@ func (t *tlsContexts) addListener(cfg *config.Broker, name string, bound bool) e
 		t.log.Warn("the certificate does not name the advertised host, so clients and nodes that check it cannot connect; "+
 			"issue one with that subject alternative name, or change advertised.listeners", "listener", name, "host", host)
 	}
-	if err := c.VerifyOwn(); err != nil && !settings.ServesOnly && !cfg.Cluster.Standalone() {
+	if settings.ServesOnly || cfg.Cluster.Standalone() {
+		return nil
+	}
+	err = c.VerifyOwn()
+	_, isUnknown := errors.AsType[x509.UnknownAuthorityError](err)
+	_, hasNoRoots := errors.AsType[x509.SystemRootsError](err)
+	mayBeAlone := cfg.Cluster.IsBroker && cfg.Cluster.ListsOnly(cfg.NodeID)
+	if (isUnknown || hasNoRoots) && !settings.HasTrustStore() && !mayBeAlone {
+		return fmt.Errorf("nodes connect to each other at listener %s, but there is no trust store, and the system does not know the "+
+			"authority of the certificate; set ssl.truststore.location to a file with that authority", name)
+	}
+	if err != nil {
 		t.log.Warn("other nodes with the same trust store will refuse this node's certificate; check ssl.truststore.location and the certificate's usages",
 			"listener", name, "err", err)
 	}

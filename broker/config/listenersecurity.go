@@ -139,7 +139,7 @@ func (b *Broker) checkListenerConfigs() (warnings []Warning, err error) {
 		rest, prefixed := strings.CutPrefix(key, listenerPrefix)
 		listener, _, _ := strings.Cut(rest, ".")
 		switch {
-		case !BrokerOption(key).Prefixable:
+		case !BrokerOption(key).Prefixable, BrokerOption(key).Unused: // knownProperties reports the unused ones
 		case !usesTLS && strings.HasPrefix(key, "ssl."):
 			warnings = append(warnings, warn("ignoring a TLS config, because no listener has the protocol SSL or SASL_SSL", "key", key))
 		case !prefixed:

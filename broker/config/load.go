@@ -65,7 +65,8 @@ func (b *Broker) checkTogether() (warnings []Warning, problems []error) {
 		warnings = append(warnings, b.replicationWarnings()...)
 	}
 	_, cordonErr := b.cordonedDirs()
-	problems = slices.DeleteFunc([]error{saslErr, listenerErr, cordonErr, b.checkVotersAdmitEachOther()}, func(err error) bool { return err == nil })
+	problems = []error{saslErr, listenerErr, cordonErr, b.checkVotersAdmitEachOther(), b.checkOwnQuorumEntry()}
+	problems = slices.DeleteFunc(problems, func(err error) bool { return err == nil })
 	return slices.Concat(warnings, b.exposureWarnings(), saslWarnings, b.superUserWarnings()), problems
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/broker/config"
 	"millrace/net/certs"
 	"millrace/net/certs/certstest"
 )
@@ -147,6 +148,49 @@ func TestMistakesAroundASecretDoNotPrintIt(t *testing.T) {
 	for _, args := range [][]string{{"ssl.key.password", "hunter2"}, {"ssl.key.password:hunter2"}, {"ssl.key.password hunter2=="}} {
 		if status, out := command(t, append([]string{"serve", "--dev", "--set"}, args...)...); status == 0 || strings.Contains(out, "hunter2") {
 			t.Errorf("status %d: %s", status, out)
+		}
+	}
+}
+
+func TestAnOwnClientPortAmongTheControllersIsRefused(t *testing.T) {
+	const voters, servers = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
+	const combined = "process.roles=broker,controller\nlisteners=PLAINTEXT://:19092,C://:19093\n"
+	for lines, refused := range map[string]string{
+		combined + voters + "=1@a:19092,2@b:19092,3@c:19092":                                  voters,
+		combined + voters + "=1@a:19093,2@b:19092,3@c:19092":                                  "",
+		combined + servers + "=a:19092,b:19092,c:19092":                                       servers,
+		combined + servers + "=b:19092":                                                       "",
+		"process.roles=broker\nlisteners=PLAINTEXT://:19092\n" + servers + "=a:19092":         servers,
+		"process.roles=broker\nlisteners=PLAINTEXT://:19092\n" + servers + "=a:19092,b:19092": "",
+	} {
+		props, _ := config.ParseProperties(strings.NewReader(lines + "\nnode.id=1\ncontroller.listener.names=C\nadvertised.listeners=PLAINTEXT://a:19092"))
+		if _, _, err := config.Load(props); (err == nil) != (refused == "") || err != nil && !strings.Contains(err.Error(), refused) {
+			t.Errorf("%s: got %v", lines, err)
+		}
+	}
+}
+
+func TestNodesWithAPrivateAuthorityNeedATrustStore(t *testing.T) {
+	ca := certstest.New(t)
+	node := []string{
+		"log.dirs=" + t.TempDir(), "node.id=1", "process.roles=broker", "controller.quorum.voters=2@127.0.0.1:1", "controller.listener.names=C",
+		"listeners=SSL://127.0.0.1:0", "inter.broker.listener.name=SSL", "ssl.keystore.location=" + ca.Node("node", "127.0.0.1").File,
+	}
+	_, got := checkConfig(t, node...)
+	wantFindings(t, got, "Must change", "set ssl.truststore.location")
+	if status, got := checkConfig(t, append(node, "ssl.truststore.location="+ca.File)...); status != 0 {
+		t.Error(got["all"])
+	}
+}
+
+func TestCheckListsAnIgnoredSettingOnce(t *testing.T) {
+	t.Setenv("KAFKA_LISTENERS", "PLAINTEXT://127.0.0.1:0")
+	t.Setenv("KAFKA_NUM_IO_THREADS", "8")
+	t.Setenv("KAFKA_NO_SUCH_KEY", "8")
+	_, got := checkConfig(t, "log.dirs="+t.TempDir(), "ssl.protocol=TLSv1.3")
+	for _, key := range []string{"num.io.threads", "no.such.key", "ssl.protocol"} {
+		if n := strings.Count(config.KeyOfVariable(got["Has no effect"]), key); n != 1 {
+			t.Errorf("%s is listed %d times:\n%s", key, n, got["all"])
 		}
 	}
 }

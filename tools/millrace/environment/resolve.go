@@ -93,9 +93,8 @@ func (r *resolver) merge() error {
 	kafka, own = respell(kafka, listeners), respell(own, listeners)
 	r.Properties = config.Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags)
 	for key, s := range kafka {
-		o := config.BrokerOption(key)
-		if value, kept := r.Properties[key]; o != nil && !o.Unused && kept && value == s.value {
-			r.used[s.variable] = true
+		if value, kept := r.Properties[key]; kept && value == s.value {
+			r.used[s.variable] = true // config.Load reports the key if it is unknown or has no effect
 		}
 		if s.value == "" && file[key] != "" && config.AffectsSecurity(key) {
 			r.warn("an EMPTY VARIABLE overrides a security config of the file", "variable", s.variable, "key", key)

@@ -127,8 +127,9 @@ func TestVariablesBecomeConfigs(t *testing.T) {
 			want: props{votersKey: "0@a:9093,1@b:9093"},
 		},
 		"no effect": {
-			env:     "KAFKA_HEAP_OPTS=-Xmx1g\nKAFKA_JMX_PORT=1\nKAFKA_NUM_IO_THREADS=3\nKAFKA_SASL_PASSWORD=secret\nKAFKA_CREATE_TOPICS=secret\nPATH=/bin",
-			warning: "variables KAFKA_CREATE_TOPICS,KAFKA_HEAP_OPTS,KAFKA_JMX_PORT,KAFKA_NUM_IO_THREADS,KAFKA_SASL_PASSWORD]",
+			env: "KAFKA_HEAP_OPTS=-Xmx1g\nKAFKA_JMX_PORT=1\nKAFKA_NUM_IO_THREADS=3\nKAFKA_SASL_PASSWORD=secret\nKAFKA_CREATE_TOPICS=secret\nPATH=/bin",
+			warning: "variables KAFKA_HEAP_OPTS,KAFKA_JMX_PORT,KAFKA_SASL_PASSWORD]} {ignoring unknown config [key create.topics]} " +
+				"{these Kafka configs have no effect in Millrace [keys num.io.threads]",
 		},
 		"services of Kubernetes": {
 			env:  "KAFKA_PORT=tcp://10.0.0.1:9092\nKAFKA_SSL_SERVICE_HOST=10.0.0.1\nKAFKA_SSL_PORT=tcp://10.0.0.1:1\nMILLRACE_SASL_PORT_1_TCP_ADDR=10.0.0.1",

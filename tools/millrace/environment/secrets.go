@@ -30,7 +30,12 @@ func (r *resolver) readSecrets() error {
 		file := path.Join(secretsDir, r.vars[v.name])
 		_, isSet := r.Properties[v.key]
 		binding := advertisesTLS && (asksClients || !v.isTrust)
-		if r.vars[v.name] == "" || r.isOverridden(v.key) || !binding && (isSet || !r.exists(file)) {
+		if r.vars[v.name] == "" || r.isOverridden(v.key) || !binding && isSet {
+			continue
+		}
+		if !binding && !r.exists(file) {
+			r.used[v.name] = true
+			r.warn("ignoring a variable that names a missing file", "variable", v.name, "dir", secretsDir, "key", v.key)
 			continue
 		}
 		read := r.read
