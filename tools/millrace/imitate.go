@@ -1,14 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"syscall"
 
-	"millrace/broker/config"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/healthcheck"
 )
@@ -33,7 +31,7 @@ func imitate(argv []string) int {
 	return 0
 }
 
-// runHealthCheck also asks /readyz if the address is this container's. A node without a plain HTTP port is judged by its
+// runHealthCheck also asks /readyz if the address is this container's. A node without an HTTP port is judged by its
 // listener alone.
 func runHealthCheck(c healthcheck.Check) error {
 	conn, err := net.DialTimeout("tcp", c.Address, readyTimeout)
@@ -44,13 +42,8 @@ func runHealthCheck(c healthcheck.Check) error {
 	if !c.Ready || !conn.LocalAddr().(*net.TCPAddr).IP.Equal(conn.RemoteAddr().(*net.TCPAddr).IP) {
 		return nil
 	}
-	if err := checkReady(httpAddress()); !errors.Is(err, syscall.ECONNREFUSED) {
+	if err := checkOwnNodeReady(); !errors.Is(err, syscall.ECONNREFUSED) {
 		return err
 	}
 	return nil
-}
-
-// httpAddress returns where the node of this environment serves HTTP.
-func httpAddress() string {
-	return cmp.Or(os.Getenv(config.EnvironmentPrefix+"HTTP_LISTEN"), config.BrokerOption("http.listen").Default)
 }
