@@ -89,8 +89,13 @@ func (r *resolver) merge() error {
 		return err
 	}
 	// The names of the listeners decide how a variable's name is read, and any source may give them.
-	listeners := listenerNames(config.Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags))
-	kafka, own = respell(kafka, listeners), respell(own, listeners)
+	r.Properties = config.Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags)
+	if kafka, err = r.respell(kafka); err != nil {
+		return err
+	}
+	if own, err = r.respell(own); err != nil {
+		return err
+	}
 	r.Properties = config.Merge(r.sources.Dev, file, valuesOf(kafka), valuesOf(own), r.sources.Flags)
 	for key, s := range kafka {
 		if value, kept := r.Properties[key]; kept && value == s.value {

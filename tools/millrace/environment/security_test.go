@@ -202,3 +202,23 @@ func TestAPasswordInTheWrongPlaceIsNotPrinted(t *testing.T) {
 		"on a stray line":          {files: props{"/etc/kafka/server.properties": "ssl.key.password=\nmy-secret"}, warning: "lines 2"},
 	})
 }
+
+func TestAVariableThatFitsTwoListeners(t *testing.T) {
+	const users = plainModule + ` required user_a="secret";`
+	listeners := func(first, protocol string) string {
+		return "KAFKA_LISTENERS=" + first + "://:9092,EXT_PLAIN://:9094\nKAFKA_SASL_ENABLED_MECHANISMS=PLAIN\n" +
+			"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=" + first + ":" + protocol + ",EXT_PLAIN:SASL_PLAINTEXT\nKAFKA_LISTENER_NAME_"
+	}
+	both := listeners("EXT", "SASL_PLAINTEXT")
+	checkAll(t, map[string]setup{
+		"is read as in Kafka": {
+			env: both + "EXT_PLAIN_SASL_JAAS_CONFIG=" + users, warning: "fits two listeners",
+			want: props{"listener.name.ext.plain.sasl.jaas.config": users, "listener.name.ext_plain.sasl.jaas.config": ""},
+		},
+		"has a mechanism":       {env: both + "EXT_PLAIN_PLAIN_SASL_JAAS_CONFIG=" + users, want: props{"listener.name.ext_plain.plain.sasl.jaas.config": users}},
+		"is spelled exactly":    {env: both + "EXT__PLAIN_SASL_JAAS_CONFIG=" + users, want: props{"listener.name.ext_plain.sasl.jaas.config": users}},
+		"is not for mechanisms": {env: both + "EXT_PLAIN_SASL_ENABLED_MECHANISMS=SCRAM-SHA-256", want: props{"listener.name.ext_plain.sasl.enabled.mechanisms": "SCRAM-SHA-256"}},
+		"is ignored by Kafka":   {env: listeners("EXT", "PLAINTEXT") + "EXT_PLAIN_SASL_JAAS_CONFIG=" + users, refusal: "may mean"},
+		"may have a dash":       {env: listeners("EXT-PLAIN", "SSL") + "EXT_PLAIN_SSL_CLIENT_AUTH=required", refusal: "___ for a dash"},
+	})
+}
