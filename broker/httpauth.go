@@ -78,6 +78,12 @@ func (b *Broker) logInHTTP(ctx context.Context, from netip.Addr, secret login.Se
 	return login.Login{}, err
 }
 
+// reportRefusedVisitor logs, counts and audits a failed login with the generated password like any other.
+func (b *Broker) reportRefusedVisitor(from netip.Addr, user string) {
+	failure := &sasl.Failure{User: user, Reason: "not the user and password that the node has printed at its start"}
+	b.logins.failed(httpClient(gateway.Identity{Principal: server.Anonymous, Host: from}), sasl.Plain, failure)
+}
+
 // knowsHTTPHost reports whether a DNS name is one of this node's.
 func (b *Broker) knowsHTTPHost(name string) bool {
 	if b.config.HTTPUsesTLS() && b.tls.of(config.HTTPListener).Certificate().VerifyHostname(name) == nil {

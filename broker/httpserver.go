@@ -46,7 +46,7 @@ func (b *Broker) serveHTTP(version string) error {
 		WriteLogin:     writeLogin,
 	}
 	if b.config.HTTPAdmitsVisitors() {
-		o.VisitorPassword = rand.Text()
+		o.VisitorPassword, o.VisitorRefused = rand.Text(), b.reportRefusedVisitor
 	}
 	if b.config.HTTPServesAPI() {
 		o.API = func() nethttp.Handler { return httpapi.New(httpapi.Options{Logger: b.log}) }

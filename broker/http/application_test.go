@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -95,7 +96,10 @@ func TestWithoutAuthenticationOnlyThisMachineIsServed(t *testing.T) {
 }
 
 func TestOtherMachinesLogInWithTheGeneratedPassword(t *testing.T) {
-	s := newSite(t, Options{Remote: true, VisitorPassword: "generated"})
+	var refused []string
+	s := newSite(t, Options{Remote: true, VisitorPassword: "generated", VisitorRefused: func(from netip.Addr, user string) {
+		refused = append(refused, user+" at "+from.String())
+	}})
 	login := s.do(elsewhere, "POST http://localhost/login username=admin&password=generated")
 	session := "Cookie: " + strings.Split(login.Header().Get("Set-Cookie"), ";")[0]
 	s.check(t, []exchange{
@@ -110,7 +114,12 @@ func TestOtherMachinesLogInWithTheGeneratedPassword(t *testing.T) {
 		{elsewhere, "GET http://rebound.example/", session, 403, "host name"},
 		{elsewhere, "POST http://admin:generated@localhost/v1/x", "Sec-Fetch-Site: cross-site", 403, "other sites"},
 		{elsewhere, "GET http://admin:generated@localhost/debug/pprof/", "", 403, ""},
+		{elsewhere, "POST http://localhost/logout", session, 303, ""},
+		{elsewhere, "GET http://localhost/", session, 401, ""},
 	})
+	if got := strings.Join(refused, ", "); got != "admin at 192.0.2.1, alice at 192.0.2.1" {
+		t.Errorf("the reported failures are %q", got)
+	}
 }
 
 func TestWithAuthenticationEveryCallerLogsIn(t *testing.T) {

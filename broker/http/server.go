@@ -65,7 +65,8 @@ type Options struct {
 	// VisitorPassword, if not empty, lets other machines log in as VisitorUser at a node without authentication, also
 	// without TLS. They get the rights of an anonymous client. It replaces Logins.
 	VisitorPassword string
-	KnownHost       func(name string) bool // reports whether a DNS name is one of this node's; may be nil
+	VisitorRefused  func(from netip.Addr, user string) // reports a failed login; required with VisitorPassword
+	KnownHost       func(name string) bool             // reports whether a DNS name is one of this node's; may be nil
 
 	logins *login.Service
 }
@@ -179,7 +180,7 @@ func handler(o Options) (*router, error) {
 		return nil, err
 	}
 	if o.VisitorPassword != "" {
-		o.Logins = visitorLogins(o.VisitorPassword, o.Logins.FailureDelay)
+		o.Logins = visitorLogins(o)
 	}
 	o.logins = newLogins(o.Logins)
 	mux := http.NewServeMux()

@@ -5,7 +5,6 @@ import (
 	"crypto/subtle"
 	"crypto/tls"
 	"net/netip"
-	"time"
 
 	"millrace/broker/http/login"
 	"millrace/net/server"
@@ -14,13 +13,14 @@ import (
 // VisitorUser is the user name that goes with Options.VisitorPassword.
 const VisitorUser = "admin"
 
-// visitorLogins accepts only VisitorUser with the given password.
-func visitorLogins(password string, failureDelay time.Duration) login.Options {
+// visitorLogins accepts only VisitorUser with Options.VisitorPassword.
+func visitorLogins(o Options) login.Options {
 	return login.Options{
-		FailureDelay: failureDelay, AllowsPlaintext: true,
+		FailureDelay: o.Logins.FailureDelay, AllowsPlaintext: true,
 		Certificate: func(tls.ConnectionState) (server.Principal, bool) { return server.Principal{}, false },
-		Check: func(_ context.Context, _ netip.Addr, s login.Secret) (login.Login, error) {
-			if s.User != VisitorUser || subtle.ConstantTimeCompare([]byte(s.Password), []byte(password)) != 1 {
+		Check: func(_ context.Context, from netip.Addr, s login.Secret) (login.Login, error) {
+			if s.User != VisitorUser || subtle.ConstantTimeCompare([]byte(s.Password), []byte(o.VisitorPassword)) != 1 {
+				o.VisitorRefused(from, s.User)
 				return login.Login{}, login.ErrInvalid
 			}
 			return login.Login{Principal: server.Anonymous}, nil

@@ -13,12 +13,19 @@ function toggleTheme() {
   document.dispatchEvent(new Event("themechange"));
 }
 
-// Browsers offer the clipboard only to HTTPS and loopback pages. Elsewhere the text is left selected.
+// Browsers offer the clipboard only to HTTPS and loopback pages. Elsewhere the older command copies a selection. If that
+// fails too, the text is left selected.
 async function copyCommand(button) {
   const code = button.previousElementSibling;
-  if (!navigator.clipboard) return getSelection().selectAllChildren(code);
-  await navigator.clipboard.writeText(code.textContent);
-  button.textContent = "Copied";
+  let copied = true;
+  try {
+    await navigator.clipboard.writeText(code.textContent);
+  } catch {
+    getSelection().selectAllChildren(code);
+    copied = document.execCommand("copy");
+    if (copied) getSelection().removeAllRanges();
+  }
+  button.textContent = copied ? "Copied" : "Press Ctrl+C";
   setTimeout(() => (button.textContent = "Copy"), 1500);
 }
 

@@ -42,9 +42,10 @@ type frame struct {
 
 func (p Page) write(w http.ResponseWriter, r *Request) (err error) {
 	f := frame{Page: p, Site: r.site, Section: r.site.section(r.URL.Path), Theme: theme(r.Request), Flash: takeFlash(w, r.Request)}
-	if caller := r.Caller(); caller.Principal.Authenticated() {
-		f.User, f.CanLogOut = r.User(), caller.Session
+	if r.Caller().Principal.Authenticated() {
+		f.User = r.User()
 	}
+	f.CanLogOut = r.Caller().Session // a session with the generated password is anonymous
 	f.Unready = r.Caller().Unready()
 	if len(p.Live) > 0 && r.Method == http.MethodGet {
 		f.Refresh = "#" + strings.Join(p.Live, ",#") + ",#banner"
