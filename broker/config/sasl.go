@@ -89,14 +89,14 @@ func (l ListenerConfigs) acceptsUnsignedTokens() bool {
 }
 
 // isOpenBeside reports whether a listener is advertised only to this machine, and whoever reaches its address has all
-// rights on another port without a login.
+// rights on a PLAINTEXT port.
 func (b *Broker) isOpenBeside(listener string) bool {
 	i := slices.IndexFunc(b.Listeners, func(l Listener) bool { return l.Name == listener })
 	if i < 0 || !isLoopback(b.Listeners[i].AdvertisedHost) || b.Authorization.Enabled {
 		return false
 	}
 	return slices.ContainsFunc(b.Listeners, func(other Listener) bool {
-		return !b.mustAuthenticate(other.Name) && (isUnspecified(other.Host) || other.Host == b.Listeners[i].Host)
+		return !other.Protocol.UsesSASL() && !other.Protocol.UsesTLS() && (isUnspecified(other.Host) || other.Host == b.Listeners[i].Host)
 	})
 }
 
