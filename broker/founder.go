@@ -28,7 +28,57 @@ import (
 // mayFound reports whether the node is such a controller, and has neither metadata nor partitions.
 func (b *Broker) mayFound() bool {
 	c := b.config.Cluster
-	return len(c.Voters) == 0 && c.ControllerListener != "" && !slices.ContainsFunc(b.config.LogDirs, func(dir string) bool {
+	return len(c.Voters) == 0 && c.ControllerListener != "" && b.holdsNothing()
+}
+
+// listsOnlyItself reports whether the node is the only voter because its bootstrap servers name no other node.
+func (b *Broker) listsOnlyItself() bool {
+	c := b.config.Cluster
+	configured, _ := b.config.Static("controller.quorum.voters")
+	return c.ControllerListener != "" && len(c.Voters) == 1 && configured == ""
+}
+
+// formattedVoters returns the first voters that Kafka's format step has left in the log dirs, if any.
+func (b *Broker) formattedVoters() ([]config.Voter, error) {
+	for _, dir := range b.config.LogDirs {
+		voters, err := meta.FormattedVoters(dir, b.config.Cluster.ControllerListenerName)
+		if err != nil {
+			return nil, fmt.Errorf("find the first voters: %w; format the log dirs again, or empty them", err)
+		}
+		if len(voters) > 0 {
+			return voters, nil
+		}
+	}
+	return nil, nil
+}
+
+// listFormattedVoters keeps a node that lists only itself from founding a cluster alone, if it was formatted with other voters.
+func (b *Broker) listFormattedVoters() error {
+	if !b.listsOnlyItself() || !b.holdsNothing() {
+		return nil
+	}
+	voters, err := b.formattedVoters()
+	if !slices.ContainsFunc(voters, func(v config.Voter) bool { return v.ID != b.config.NodeID }) {
+		return err
+	}
+	cfg, err := b.config.AsMember(b.config.NodeID, voterAddresses(voters), "")
+	if err != nil {
+		return fmt.Errorf("use the first voters of kafka-storage format: %w", err)
+	}
+	b.config = cfg
+	return nil
+}
+
+func voterAddresses(voters []config.Voter) (addresses []string) {
+	for _, v := range voters {
+		addresses = append(addresses, v.Address)
+	}
+	return addresses
+}
+
+// holdsNothing reports whether the log dirs have neither metadata nor partitions.
+func (b *Broker) holdsNothing() bool {
+	return !slices.ContainsFunc(b.config.LogDirs, func(dir string) bool {
 		err := meta.CheckNoPartitions(dir)
 		return meta.HasLog(dir) || err != nil && !errors.Is(err, fs.ErrNotExist)
 	})
@@ -39,6 +89,11 @@ func (b *Broker) mayFound() bool {
 func (b *Broker) foundOrJoin(ctx context.Context, o Options, clusterID string) (a admission, voters []config.Voter, err error) {
 	list := b.config.Cluster.Join
 	candidate := founding.NewCandidate(b.statement(), list)
+	formatted, err := b.formattedVoters()
+	if err != nil {
+		return a, nil, err
+	}
+	candidate.UseFormatted(formatted)
 	former, hasRecord, err := b.record.read()
 	if err != nil {
 		return a, nil, err
@@ -59,7 +114,7 @@ func (b *Broker) foundOrJoin(ctx context.Context, o Options, clusterID string) (
 	// The first line comes late, because nodes that start together need a moment in any case.
 	opened, logged := time.Now(), time.Now().Add(2*time.Second-joinLogInterval)
 	for {
-		d, err := candidacy.Round(ctx, list, time.Since(opened) >= cmp.Or(o.ClaimWait, cluster.FounderClaimWait), locate)
+		d, err := candidacy.Round(ctx, time.Since(opened) >= cmp.Or(o.ClaimWait, cluster.FounderClaimWait), locate)
 		if err != nil {
 			return a, nil, explainRejection(err)
 		}
@@ -206,7 +261,9 @@ func (b *Broker) finishFounding() {
 			return
 		}
 	}
-	a := admission{nodeID: b.config.NodeID, clusterID: b.clusterID, members: b.config.Cluster.Join, ownEntry: b.config.OwnEntry()}
+	addresses := slices.Concat(b.config.Cluster.Join, voterAddresses(b.config.Cluster.Voters))
+	slices.Sort(addresses)
+	a := admission{nodeID: b.config.NodeID, clusterID: b.clusterID, members: slices.Compact(addresses), ownEntry: b.config.OwnEntry()}
 	if err := b.files.write(joinFile, a); err != nil {
 		b.log.Warn("failed to record in the log dirs that the cluster was founded; the next start tries again", "err", err)
 	}

@@ -45,10 +45,13 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 	if err != nil {
 		return "", err
 	}
+	if err := b.listFormattedVoters(); err != nil {
+		return "", err
+	}
 	switch cfg := b.config.Cluster; {
 	case joined:
 		err = b.checkJoinedCluster(ctx, a)
-	case agreed && len(cfg.Voters) == 0:
+	case agreed && (len(cfg.Voters) == 0 || b.listsOnlyItself()):
 		return "", b.becomeFounder(founders)
 	case hadMembers:
 		return former.clusterID, b.rejoin(ctx, former)

@@ -71,7 +71,7 @@ func statementReply(s founding.Statement) []byte {
 type Locator func(ownEntries []string) (addresses, ownNames []string)
 
 // Round asks all nodes once and decides. It fails if every listed address rejects this node in a way that waiting does not cure.
-func (c *Candidacy) Round(ctx context.Context, list []string, listened bool, locate Locator) (founding.Decision, error) {
+func (c *Candidacy) Round(ctx context.Context, listened bool, locate Locator) (founding.Decision, error) {
 	answers := map[string]founding.Answer{}
 	c.mu.Lock()
 	questions := c.candidate.Questions()
@@ -86,7 +86,7 @@ func (c *Candidacy) Round(ctx context.Context, list []string, listened bool, loc
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.candidate.SetAddresses(addresses, ownNames)
-	return c.candidate.Decide(answers, listened), rejectedByAll(list, answers)
+	return c.candidate.Decide(answers, listened), rejectedByAll(c.candidate.Listed(), answers)
 }
 
 func rejectedByAll(list []string, answers map[string]founding.Answer) (err error) {

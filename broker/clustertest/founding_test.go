@@ -2,7 +2,9 @@ package clustertest
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -91,6 +94,56 @@ func (c *Cluster) wipe(nodes ...*Node) {
 	}
 }
 
+const formattedID = "q1Sh-9_ISia_zwGINzRvyQ"
+
+// format does what `kafka-storage format` does with --initial-controllers, or without voters with --no-initial-controllers.
+func (c *Cluster) format(n *Node, voters ...*Node) {
+	log := filepath.Join(n.Dirs[0], "__cluster_metadata-0")
+	content := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=AAAAAAAAAAAAAAAAAAA%dAA\n", n.ID, formattedID, n.ID)
+	must(c.t, os.MkdirAll(n.Dirs[0], 0o755))
+	must(c.t, os.WriteFile(filepath.Join(n.Dirs[0], "meta.properties"), []byte(content), 0o644))
+	if len(voters) == 0 {
+		return
+	}
+	value := kbin.AppendCompactArrayLen([]byte{0, 0}, len(voters))
+	for _, v := range voters {
+		value = kbin.AppendCompactArrayLen(kbin.AppendUuid(kbin.AppendInt32(value, v.ID), [16]byte{}), 1)
+		value = kbin.AppendCompactString(kbin.AppendCompactString(value, "CONTROLLER"), c.host)
+		value = append(kbin.AppendUint16(value, uint16(controllerPorts+v.ID)), 0, 0, 0, 0, 1, 0, 0) // tags, kraft.version, tags
+	}
+	record := kmsg.Record{Key: []byte{0, 0, 0, 6}, Value: append(value, 0)}
+	record.Length = int32(len(record.AppendTo(nil)) - 1)
+	b := (&kmsg.RecordBatch{Magic: 2, Attributes: 0x20, NumRecords: 1, Records: record.AppendTo(nil)}).AppendTo(nil)
+	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
+	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	must(c.t, os.MkdirAll(log, 0o755))
+	must(c.t, os.WriteFile(filepath.Join(log, "00000000000000000000-0000000000.checkpoint"), b, 0o644))
+}
+
+func TestFormattedVotersFoundTheClusterWhateverTheListSays(t *testing.T) {
+	t.Parallel()
+	c := newDynamic(t, Options{})
+	first, second, third := c.Node(1), c.Node(2), c.Node(3)
+	first.Props[config.JoinKey] = c.host + ":1"
+	second.Props[config.JoinKey] = c.addr(second, boundControllerPorts) // only itself
+	c.format(first, first, second)
+	c.format(second, first, second)
+	c.format(third)
+	c.Start(c.Nodes...)
+	c.wantOneCluster(1, 2)
+	c.Crash(c.Nodes...)
+	c.Start(c.Nodes...)
+	c.CreateTopic("t", [][]int32{{1, 2, 3}})
+	c.AwaitISR("t", 0, 1, 2, 3).produce("t", "kept")
+
+	// A container formats its empty volume at each start.
+	c.wipe(third)
+	c.format(third, third)
+	c.Start(third)
+	c.wantOneCluster(1, 2)
+	c.wantValues("t", 0, "kept")
+}
+
 func TestEmptyNodesWithBootstrapServersFormOneCluster(t *testing.T) {
 	t.Parallel()
 	c := newDynamic(t, Options{})
@@ -120,23 +173,16 @@ func TestEmptyNodesWithBootstrapServersFormOneCluster(t *testing.T) {
 
 func TestFormattedControllersAndBrokersWithBootstrapServersFormASecuredCluster(t *testing.T) {
 	t.Parallel()
-	const formatted = "q1Sh-9_ISia_zwGINzRvyQ"
 	c, ca := newDynamic(t, Options{Controllers: 2}), certstest.New(t)
 	for _, n := range c.Nodes {
 		c.secure(n, ca, config.SASLSSL, "SCRAM-SHA-256")
 		if n.ID == 3 || n.ID == 4 {
 			continue // the voter with the lowest ID must take the ID of the other one
 		}
-		content := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=AAAAAAAAAAAAAAAAAAA%dAA\n", n.ID, formatted, n.ID)
-		if err := os.MkdirAll(n.Dirs[0], 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(n.Dirs[0], "meta.properties"), []byte(content), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		c.format(n)
 	}
 	c.Start(c.Nodes...)
-	if id := c.wantOneCluster(4, 5); id != formatted {
+	if id := c.wantOneCluster(4, 5); id != formattedID {
 		t.Errorf("the cluster ID is %s", id)
 	}
 }

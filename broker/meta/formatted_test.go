@@ -3,8 +3,10 @@ package meta
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"millrace/broker/config"
 	"millrace/net/sasl"
 )
 
@@ -31,6 +33,32 @@ func TestTheUsersOfKafkasFormatStepAreRead(t *testing.T) {
 		}
 		if users, err := read(data[:len(data)-1]); err == nil {
 			t.Errorf("%s, truncated: got %v", name, users)
+		}
+	}
+}
+
+// Kafka 4.4 wrote the files, the first one with --standalone.
+func TestTheVotersOfKafkasFormatStepAreRead(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, ClusterMetadata+"-0"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	read := func(content []byte) ([]config.Voter, error) {
+		if err := os.WriteFile(filepath.Join(dir, firstCheckpoint), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return FormattedVoters(dir, "CONTROLLER")
+	}
+	for name, want := range map[string][]config.Voter{"standalone": {{ID: 1, Address: "localhost:19093"}}, "bootstrap": nil} {
+		data, err := os.ReadFile("testdata/formatted/" + name + ".checkpoint")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if voters, err := read(data); err != nil || !slices.Equal(voters, want) {
+			t.Errorf("%s: got %v and %v, want %v", name, voters, err, want)
+		}
+		if voters, err := read(data[:70]); err == nil {
+			t.Errorf("%s, truncated: got %v", name, voters)
 		}
 	}
 }

@@ -86,15 +86,9 @@ func buildBatch(values [][]byte, nowMs int64) batch.Batch {
 // eachRecord validates a batch of the metadata log and calls f with each record value, which aliases b. It skips
 // control batches. Any other batch that buildBatch could not have built is an error.
 func eachRecord(b batch.Batch, f func(value []byte) error) error {
-	if len(b) < batch.HeaderSize || b.Length() < batch.HeaderSize-batch.LogOverhead || b.Size() > len(b) {
-		return fmt.Errorf("batch of %d bytes is truncated", len(b))
-	}
-	b = b[:b.Size()]
-	if b.Magic() != 2 {
-		return fmt.Errorf("batch has magic %d, expected 2", b.Magic())
-	}
-	if got := crc32.Checksum(b[crcStart:], castagnoli); got != b.CRC() {
-		return fmt.Errorf("batch has CRC %#08x, computed %#08x", b.CRC(), got)
+	b, err := firstBatch(b)
+	if err != nil {
+		return err
 	}
 	if b.IsControl() {
 		return nil // written by Kafka's Raft layer, for example at a leader change
@@ -107,7 +101,7 @@ func eachRecord(b batch.Batch, f func(value []byte) error) error {
 	}
 	r := kbin.Reader{Src: b.Records()}
 	for i := range b.Count() {
-		value, ok := recordValue(&r)
+		_, value, ok := readRecord(&r)
 		if !ok {
 			return fmt.Errorf("record %d of %d is malformed", i, b.Count())
 		}
@@ -121,17 +115,31 @@ func eachRecord(b batch.Batch, f func(value []byte) error) error {
 	return nil
 }
 
-// recordValue reads one record and returns its value.
-func recordValue(r *kbin.Reader) ([]byte, bool) {
+// firstBatch returns the batch at the start of b, if it is intact.
+func firstBatch(b batch.Batch) (batch.Batch, error) {
+	if len(b) < batch.HeaderSize || b.Length() < batch.HeaderSize-batch.LogOverhead || b.Size() > len(b) {
+		return nil, fmt.Errorf("batch of %d bytes is truncated", len(b))
+	}
+	b = b[:b.Size()]
+	if b.Magic() != 2 {
+		return nil, fmt.Errorf("batch has magic %d, expected 2", b.Magic())
+	}
+	if got := crc32.Checksum(b[crcStart:], castagnoli); got != b.CRC() {
+		return nil, fmt.Errorf("batch has CRC %#08x, computed %#08x", b.CRC(), got)
+	}
+	return b, nil
+}
+
+// readRecord reads one record, which must have a value.
+func readRecord(r *kbin.Reader) (key, value []byte, ok bool) {
 	size := r.Varint()
 	if size < 0 || !r.Ok() {
-		return nil, false
+		return nil, nil, false
 	}
 	body := kbin.Reader{Src: r.Span(int(size))}
 	body.Int8()    // attributes
 	body.Varlong() // timestamp delta
 	body.Varint()  // offset delta
-	body.VarintBytes()
-	value := body.VarintBytes()
-	return value, r.Ok() && body.Ok() && value != nil
+	key, value = body.VarintBytes(), body.VarintBytes()
+	return key, value, r.Ok() && body.Ok() && value != nil
 }

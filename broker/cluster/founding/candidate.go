@@ -22,6 +22,8 @@ type Statement struct {
 	NodeID    int32    `json:"nodeID"`
 	ClusterID string   `json:"clusterID,omitempty"` // of log dirs that were formatted
 	Addresses []string `json:"addresses"`           // at which it would be a voter and a broker
+	// Formatted has the sorted IDs of the first voters that Kafka's format step has written to the log dirs.
+	Formatted []int32 `json:"formatted,omitempty"`
 	// Voters are those with which the node is ready to found a cluster, by ID. If there are none, Obstacle may say why.
 	Voters   []config.Voter `json:"voters,omitempty"`
 	Obstacle string         `json:"obstacle,omitempty"`
@@ -50,16 +52,35 @@ type Decision struct {
 
 // Candidate is one process of a controller that has no metadata.
 type Candidate struct {
-	self     Statement
-	list     []string
-	ownNames []string
+	self Statement
+	// list has the addresses of the first voters. It equals servers, unless formatted is set.
+	list, servers []string
+	formatted     []config.Voter
+	ownNames      []string
 	// remembered maps the addresses of the members of which the node has heard to the IDs of their clusters.
 	remembered map[string]string
 }
 
 // NewCandidate returns a Candidate that states self, and has the given list of addresses.
 func NewCandidate(self Statement, list []string) *Candidate {
-	return &Candidate{self: self, list: list, remembered: map[string]string{}}
+	return &Candidate{self: self, list: list, servers: list, remembered: map[string]string{}}
+}
+
+// UseFormatted makes the voters of Kafka's format step, if there are any, the first voters in place of the listed nodes.
+func (c *Candidate) UseFormatted(voters []config.Voter) {
+	if len(voters) == 0 {
+		return
+	}
+	c.formatted, c.self.Formatted, c.list = voters, nodeIDs(voters), nil
+	for _, v := range voters {
+		c.list = append(c.list, v.Address)
+	}
+}
+
+// Listed returns the addresses of the first voters, and then the other bootstrap servers.
+func (c *Candidate) Listed() []string {
+	others := slices.DeleteFunc(slices.Clone(c.servers), func(address string) bool { return slices.Contains(c.list, address) })
+	return slices.Concat(c.list, others)
 }
 
 // Statement returns the current answer to other nodes.
@@ -81,7 +102,7 @@ func (c *Candidate) Remember(cluster Cluster) {
 
 // Questions returns the addresses to ask in the next round.
 func (c *Candidate) Questions() []string {
-	addresses := slices.AppendSeq(slices.Clone(c.list), maps.Keys(c.remembered))
+	addresses := slices.AppendSeq(c.Listed(), maps.Keys(c.remembered))
 	slices.Sort(addresses)
 	return slices.Compact(addresses)
 }
@@ -97,9 +118,13 @@ func (c *Candidate) FollowUps(answers map[string]Answer) (addresses []string) {
 	return addresses
 }
 
-// OwnEntries returns the listed addresses that have led to this process.
+// OwnEntries returns the bootstrap servers that have led to this process.
 func (c *Candidate) OwnEntries(answers map[string]Answer) []string {
-	return slices.DeleteFunc(slices.Clone(c.list), func(address string) bool { return !c.isSelf(answers[address]) })
+	return c.ownAmong(c.servers, answers)
+}
+
+func (c *Candidate) ownAmong(addresses []string, answers map[string]Answer) []string {
+	return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool { return !c.isSelf(answers[address]) })
 }
 
 func (c *Candidate) isSelf(a Answer) bool {
@@ -111,8 +136,12 @@ func (c *Candidate) isSelf(a Answer) bool {
 func (c *Candidate) Decide(answers map[string]Answer, listened bool) Decision {
 	c.self.Voters, c.self.Obstacle = nil, ""
 	c.rememberListedClusters(answers)
+	if c.hasRival(answers) {
+		c.list, c.formatted = c.servers, nil
+	}
 	checks := []func(map[string]Answer) Decision{
-		c.findListedCluster, c.findFormerCluster, c.checkAllAnswer, c.checkListed, c.checkIdentities, c.checkFormerMembersGone,
+		c.findListedCluster, c.findFormerCluster, c.checkAllAnswer, c.checkListed, c.checkIdentities, c.checkFormatted,
+		c.checkFormerMembersGone,
 	}
 	for _, check := range checks {
 		if d := check(answers); d.Reason != "" {
@@ -173,11 +202,26 @@ func nodeIDs(voters []config.Voter) (ids []int32) {
 }
 
 func (c *Candidate) rememberListedClusters(answers map[string]Answer) {
-	for _, address := range c.list {
+	for _, address := range c.Listed() {
 		if m := answers[address].Member; m != nil {
 			c.Remember(*m)
 		}
 	}
+}
+
+// hasRival reports whether a bootstrap server is about to found another cluster than that of the formatted voters, as when
+// each of three nodes was formatted with --standalone.
+func (c *Candidate) hasRival(answers map[string]Answer) bool {
+	return c.formatted != nil && slices.ContainsFunc(c.servers, func(address string) bool {
+		s := answers[address].Statement
+		switch {
+		case s == nil:
+			return false
+		case len(s.Formatted) > 0:
+			return !slices.Equal(s.Formatted, c.self.Formatted)
+		}
+		return len(s.Voters) > 0 && !slices.ContainsFunc(c.formatted, func(v config.Voter) bool { return slices.Contains(nodeIDs(s.Voters), v.ID) })
+	})
 }
 
 const noControllerRemedy = "start a majority of that cluster's voters; if they have lost their disks, run millrace recover-quorum on " +
@@ -186,7 +230,7 @@ const noControllerRemedy = "start a majority of that cluster's voters; if they h
 func (c *Candidate) findListedCluster(answers map[string]Answer) Decision {
 	var members []string
 	var id string
-	for _, address := range c.list {
+	for _, address := range c.Listed() {
 		m := answers[address].Member
 		if m == nil {
 			continue
@@ -204,7 +248,7 @@ func (c *Candidate) findListedCluster(answers map[string]Answer) Decision {
 
 // findFormerCluster applies only to a node that could found a cluster. Any other joins nothing but the listed nodes.
 func (c *Candidate) findFormerCluster(answers map[string]Answer) Decision {
-	if len(c.OwnEntries(answers)) == 0 {
+	if len(c.ownAmong(c.Listed(), answers)) == 0 {
 		return Decision{}
 	}
 	for _, address := range slices.Sorted(maps.Keys(c.remembered)) {
@@ -223,6 +267,18 @@ func joinThrough(members []string, clusterID string) Decision {
 	return Decision{Join: members, Reason: reason, Remedy: noControllerRemedy}
 }
 
+const formatRemedy = "kafka-storage format has chosen the first voters, and a new cluster needs all of them; to choose others, " +
+	"format the log dirs again, or empty them so that " + config.JoinKey + " decides"
+
+func (c *Candidate) checkFormatted(answers map[string]Answer) Decision {
+	for _, v := range c.formatted {
+		if id := answers[v.Address].Statement.NodeID; id != v.ID {
+			return Decision{Reason: fmt.Sprintf("the log dirs name the voter %v, but node %d is at that address", v, id), Remedy: formatRemedy}
+		}
+	}
+	return Decision{}
+}
+
 func (c *Candidate) checkAllAnswer(answers map[string]Answer) Decision {
 	var failures []string
 	for _, address := range c.list {
@@ -233,16 +289,21 @@ func (c *Candidate) checkAllAnswer(answers map[string]Answer) Decision {
 	if len(failures) == 0 {
 		return Decision{}
 	}
-	return Decision{
-		Reason: "no listed node belongs to a cluster, and these do not answer: " + strings.Join(failures, ", "),
-		Remedy: "start those nodes, or correct " + config.JoinKey + "; a new cluster needs every controller in that list",
+	remedy := "start those nodes, or correct " + config.JoinKey + "; a new cluster needs every controller in that list"
+	if c.formatted != nil {
+		remedy = "start those nodes; " + formatRemedy
 	}
+	return Decision{Reason: "no listed node belongs to a cluster, and these do not answer: " + strings.Join(failures, ", "), Remedy: remedy}
 }
 
 func (c *Candidate) checkListed(answers map[string]Answer) Decision {
-	own := c.OwnEntries(answers)
+	own := c.ownAmong(c.list, answers)
 	isOwnName := func(address string) bool { return slices.Contains(c.ownNames, address) }
 	switch {
+	case c.formatted != nil && len(own) > 0: // the node IDs show whether each address leads to the right node
+	case c.formatted != nil:
+		return Decision{Reason: fmt.Sprintf("the first voters %v have not formed a cluster yet, and this node is not one of them", c.formatted),
+			Remedy: "see the logs of those nodes; " + formatRemedy}
 	case len(own) == 0:
 		return Decision{
 			Reason: "the listed nodes have not formed a cluster yet, and no listed address leads to this node",

@@ -52,3 +52,31 @@ func TestANodeFoundsAloneUnderItsOwnNameAfterItHasListened(t *testing.T) {
 		t.Errorf("afterwards: %+v", d)
 	}
 }
+
+func TestFormattedVotersFoundAClusterUnlessAnotherExistsOrIsAboutTo(t *testing.T) {
+	self := Statement{Process: "self", NodeID: 1, Formatted: []int32{1}}
+	down := Answer{Err: errors.New("no such host")}
+	other := func(s Statement) Answer { s.Process, s.NodeID = "other", 2; return Answer{Statement: &s} }
+	for name, c := range map[string]struct {
+		formattedID int32
+		b           Answer
+		former      []string
+		want        string // empty: the node founds a cluster
+	}{
+		"absent server":      {1, down, nil, ""},
+		"waiting server":     {1, other(Statement{Voters: []config.Voter{{ID: 1, Address: "a"}, {ID: 2, Address: "b"}}}), nil, ""},
+		"member":             {1, Answer{Member: &Cluster{ID: "x"}}, nil, "the cluster x exists at b"},
+		"former member":      {1, down, []string{"broker"}, "further members"},
+		"standalone too":     {1, other(Statement{Formatted: []int32{2}}), nil, "node 2 at b is not ready"},
+		"founder of another": {1, other(Statement{Voters: []config.Voter{{ID: 2, Address: "b"}}}), nil, "node 2 at b lists [2]"},
+		"other node ID":      {7, down, nil, "name the voter 7@a, but node 1"},
+	} {
+		candidate := NewCandidate(self, []string{"a", "b"})
+		candidate.UseFormatted([]config.Voter{{ID: c.formattedID, Address: "a"}})
+		candidate.Remember(Cluster{"old", c.former})
+		d := candidate.Decide(map[string]Answer{"a": {Statement: new(candidate.Statement())}, "b": c.b, "broker": down}, true)
+		if (len(d.Found) == 1) != (c.want == "") || !strings.Contains(d.Reason, c.want) {
+			t.Errorf("%s: decision %+v, want the reason %q", name, d, c.want)
+		}
+	}
+}

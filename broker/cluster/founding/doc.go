@@ -16,12 +16,18 @@
 //
 // The quorum is then founded like one with a static list, which again needs every voter to be without one.
 //
+// # Formatted voters
+//
+// If Kafka's format step has written first voters to the log dirs, their addresses take the place of the list. The bootstrap
+// servers are still asked, and a cluster among them is joined, but one that does not answer delays nothing. If one of them
+// is about to found a cluster with other voters, the list decides after all.
+//
 // # Invariants
 //
 //   - A node is a founder only with nodes whose lists lead to the same set. Each node has one list, so two sets of
 //     founders that differ have no node in common.
-//   - An address that does not answer is never left out. A majority would not do: two wiped founders out of three would
-//     found a second cluster.
+//   - A first voter that does not answer is never left out. A majority would not do: two wiped founders out of three
+//     would found a second cluster.
 //   - A node that has heard of a cluster states no voters until each member of which it has heard is known to be gone.
 //     This holds back founders that were all wiped while other members live on.
 //   - A node founds a cluster alone only under a name of its own. A load balancer could lead each node to itself.
