@@ -40,6 +40,7 @@ type controlPlane struct {
 	controllerClients atomic.Pointer[controllerClients] // nil until admin clients may use the controller listener
 
 	firstClaim        sync.Once
+	firstIgnoredClaim sync.Once
 	membersFileWriter sync.WaitGroup
 	startCounted      atomic.Bool // set when countStart has begun
 }

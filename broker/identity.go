@@ -24,10 +24,10 @@ import (
 type claimedError struct{ admission }
 
 func (e claimedError) Error() string {
-	return fmt.Sprintf("the cluster %s has its node %d at this node's address, but the log dirs hold another cluster, so they were "+
-		"probably emptied or are not mounted; to join again, empty the log dirs and start the node with --join %s --set node.id=%[2]d, "+
-		"which discards what was written here since; to keep this cluster instead, give it another address or stop the other cluster, "+
-		"and remove %s from each log dir", e.clusterID, e.nodeID, e.members[0], claimFile)
+	return fmt.Sprintf("the cluster %s has its node %d at this node's address, but the log dirs hold another cluster; one of the two was "+
+		"probably founded while disks were empty or not mounted, and both may have records, which millrace dump --records shows; to join "+
+		"that cluster, copy what you need, empty the log dirs and start the node with --join %s --set node.id=%[2]d; to keep the cluster "+
+		"in the log dirs instead, give it another address or stop the other cluster, and remove %s from each log dir", e.clusterID, e.nodeID, e.members[0], claimFile)
 }
 
 // claimed handles a Claim from another cluster. Addresses get reused, so the node stops only if it may have founded its
@@ -35,7 +35,15 @@ func (e claimedError) Error() string {
 func (b *Broker) claimed(c cluster.Claim) {
 	cfg := b.config
 	founder := cfg.Cluster.ListsOnly(cfg.NodeID) || b.files.exists(foundersFile)
-	if !founder || cfg.HasNodeID() && cfg.NodeID != c.NodeID || !c.HasLeader && !b.meta.Members().Alone {
+	if cfg.HasNodeID() && cfg.NodeID != c.NodeID {
+		return
+	}
+	if !founder || !c.HasLeader && !b.meta.Members().Alone {
+		b.firstIgnoredClaim.Do(func() {
+			b.log.Warn("a node of another cluster counts this node as a member; this cluster may have been founded on disks that were empty by mistake",
+				"its_cluster.id", c.ClusterID, "address", c.Others[0],
+				"remedy", "to return to the other cluster, stop this one and see the log of that node; otherwise stop that node")
+		})
 		return
 	}
 	b.firstClaim.Do(func() {

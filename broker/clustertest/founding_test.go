@@ -208,6 +208,20 @@ func TestFoundersThatStopAfterTheirAgreementFoundTheClusterLater(t *testing.T) {
 	c.wantOneCluster(1, 2, 3)
 }
 
+// addSuccessor starts node 4, and makes it the only voter.
+func (c *Cluster) addSuccessor(founders []*Node) *Node {
+	successor := c.addController(c.Node(1).Addr)
+	successor.Props["controller.quorum.auto.join.enable"] = "true"
+	c.Start(successor)
+	c.wantOneCluster(1, 2, 3, 4)
+	for _, n := range founders {
+		c.Await("the founder is no voter", func() bool {
+			return successor.Do(&kmsg.RemoveRaftVoterRequest{VoterID: n.ID}).(*kmsg.RemoveRaftVoterResponse).ErrorCode == kerr.VoterNotFound.Code
+		})
+	}
+	return successor
+}
+
 func TestWipedFoundersDoNotFoundASecondCluster(t *testing.T) {
 	t.Parallel()
 	c := newDynamic(t, Options{})
@@ -217,14 +231,8 @@ func TestWipedFoundersDoNotFoundASecondCluster(t *testing.T) {
 	}
 	c.Start(founders...)
 	id := c.wantOneCluster(1, 2, 3)
-	successor := c.addController(c.Node(1).Addr)
-	successor.Props["controller.quorum.auto.join.enable"] = "true"
-	c.Start(successor)
-	c.wantOneCluster(1, 2, 3, 4)
+	successor := c.addSuccessor(founders)
 	for _, n := range founders {
-		c.Await("the founder is no voter", func() bool {
-			return successor.Do(&kmsg.RemoveRaftVoterRequest{VoterID: n.ID}).(*kmsg.RemoveRaftVoterResponse).ErrorCode == kerr.VoterNotFound.Code
-		})
 		c.Await("the founder has a record of the successor", func() bool {
 			records, _ := filepath.Glob(filepath.Join(n.StateDir, "*.properties"))
 			return slices.ContainsFunc(records, func(path string) bool {

@@ -81,7 +81,9 @@ func (c *Core) receiveHello(f frame, h helloBody, p *peer) {
 }
 
 var refusalReasons = [...]string{
-	refusedOtherQuorum: "the nodes belong to different clusters; correct controller.quorum.voters, or give the refused node empty log dirs; " +
+	refusedOtherQuorum: "the nodes belong to different clusters with the same cluster ID; if the voters have lost their disks and founded " +
+		"a new cluster, the refused node may have the only copy of the old one: to keep it, stop the voters and run millrace recover-quorum " +
+		"on the refused node; otherwise correct controller.quorum.voters, or give the refused node empty log dirs; " +
 		"after recover-quorum on another node, remove only its " + logName,
 	refusedOtherVoters: "the nodes have different controller.quorum.voters; use the same list on all nodes",
 	refusedDuplicate:   "another running node has the same node.id; give each node its own",

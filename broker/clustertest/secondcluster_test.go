@@ -1,0 +1,126 @@
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"millrace/broker"
+	"millrace/broker/config"
+)
+
+const oldRecord, newRecord = "written to the old cluster", "written to the new cluster"
+
+// wantStored checks that a segment file of a stopped node has a value.
+func (c *Cluster) wantStored(n *Node, value string) {
+	c.t.Helper()
+	found := false
+	must(c.t, filepath.WalkDir(n.Dirs[0], func(path string, _ fs.DirEntry, err error) error {
+		if err == nil && strings.HasSuffix(path, ".log") {
+			content, _ := os.ReadFile(path)
+			found = found || bytes.Contains(content, []byte(value))
+		}
+		return err
+	}))
+	if !found {
+		c.t.Fatalf("node %d has lost the record %q", n.ID, value)
+	}
+}
+
+// foundAgain stops all nodes, and starts the founders on new machines. Both clusters get a topic "t" with one record.
+func (c *Cluster) foundAgain(founders []*Node, survivor *Node) {
+	c.CreateTopic("t", [][]int32{{survivor.ID}})
+	c.AwaitISR("t", 0, survivor.ID).produce("t", oldRecord)
+	c.Crash(survivor)
+	c.wipe(founders...)
+	c.Start(founders...)
+	c.CreateTopic("t", [][]int32{{1, 2, 3}})
+	c.AwaitISR("t", 0, 1, 2, 3).produce("t", newRecord)
+}
+
+func TestAnOldBrokerNeitherStopsNorJoinsASecondClusterAndIsRecovered(t *testing.T) {
+	t.Parallel()
+	for name, id := range map[string]string{"another cluster ID": "", "the same cluster ID": formattedID} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newDynamic(t, Options{Props: map[string]string{config.ClusterIDKey: id}})
+			founders := slices.Clone(c.Nodes)
+			c.Start(founders...)
+			old := c.Join(c.Node(1))
+			c.Start(old)
+			c.foundAgain(founders, old)
+
+			ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+			defer cancel()
+			if err := old.TryStart(ctx); err == nil || !strings.Contains(err.Error(), "lost their disks") || !strings.Contains(err.Error(), "millrace recover-quorum") {
+				t.Fatalf("the start of the old broker has returned %v", err)
+			}
+			c.AwaitISR("t", 0, 1, 2, 3).produce("t", "later")
+			c.wantValues("t", 0, newRecord, "later")
+			for _, n := range founders {
+				if len(n.Done()) > 0 {
+					t.Fatalf("the old broker has stopped node %d: %v", n.ID, <-n.Done())
+				}
+			}
+
+			c.Stop(founders...)
+			cfg, _, err := config.Load(old.Props)
+			must(t, err)
+			_, err = broker.RecoverQuorum(ctx, broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, true)
+			must(t, err)
+			c.Start(old)
+			c.wantValues("t", 0, oldRecord)
+		})
+	}
+}
+
+func TestAnOldBrokerWithoutItsMetadataKeepsItsRecordsInASecondCluster(t *testing.T) {
+	t.Parallel()
+	c := newDynamic(t, Options{Props: map[string]string{config.ClusterIDKey: formattedID}})
+	founders := slices.Clone(c.Nodes)
+	c.Start(founders...)
+	old := c.Join(c.Node(1))
+	c.Start(old)
+	c.foundAgain(founders, old)
+	must(t, os.RemoveAll(filepath.Join(old.Dirs[0], "__cluster_metadata-0")))
+	c.Start(old)
+	c.Stop(old)
+	c.wantStored(old, oldRecord)
+	c.wantValues("t", 0, newRecord)
+}
+
+func TestASecondClusterStopsWithItsRecordsWhenTheOldOneHasAController(t *testing.T) {
+	t.Parallel()
+	c := newDynamic(t, Options{Props: map[string]string{config.ClusterIDKey: formattedID}})
+	founders := slices.Clone(c.Nodes)
+	c.Start(founders...)
+	successor := c.addSuccessor(founders)
+	c.foundAgain(founders, successor)
+	c.Start(successor)
+	for _, n := range founders {
+		select {
+		case err := <-n.Done():
+			if !strings.Contains(err.Error(), "both may have records") || !strings.Contains(err.Error(), fmt.Sprint("--set node.id=", n.ID)) {
+				t.Errorf("node %d has stopped with %v", n.ID, err)
+			}
+		case <-time.After(Timeout):
+			t.Fatalf("node %d is still running", n.ID)
+		}
+	}
+	c.Stop(founders...)
+	for _, n := range founders {
+		if err := n.TryStart(t.Context()); err == nil {
+			t.Fatalf("node %d starts again", n.ID)
+		}
+		c.wantStored(n, newRecord)
+	}
+	c.wantValues("t", 0, oldRecord)
+}
