@@ -116,7 +116,7 @@ func (b *Broker) foundOrJoin(ctx context.Context, o Options, clusterID string) (
 	for {
 		d, err := candidacy.Round(ctx, time.Since(opened) >= cmp.Or(o.ClaimWait, cluster.FounderClaimWait), locate)
 		if err != nil {
-			return a, nil, explainRejection(err)
+			return a, nil, b.explainRejection(err)
 		}
 		if d.Found != nil {
 			return admission{ownEntry: ownEntry}, d.Found, nil
@@ -172,6 +172,9 @@ func (b *Broker) listenAsCandidate(c *cluster.Candidacy, clusterID string) (stop
 }
 
 func (b *Broker) reportCandidacy(o Options, d founding.Decision, hasRecord bool) {
+	if d.Refused {
+		d.Remedy += "; " + b.nodes.Remedy()
+	}
 	attrs := []any{"reason", d.Reason, "remedy", d.Remedy}
 	if hasRecord {
 		attrs = append(attrs, "membership_record", b.record.path())

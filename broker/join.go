@@ -149,7 +149,7 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 				return b.acceptAdmission(ctx, d, address)
 			}
 			if errors.Is(err, peer.ErrAuthentication) || errors.Is(err, peer.ErrNotPeer) {
-				return admission{}, explainRejection(err)
+				return admission{}, b.explainRejection(err)
 			}
 			failures = append(failures, err)
 		}
@@ -170,9 +170,10 @@ func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
 }
 
 // explainRejection adds the remedy to peer.ErrAuthentication or peer.ErrNotPeer.
-func explainRejection(err error) error {
+func (b *Broker) explainRejection(err error) error {
 	if errors.Is(err, peer.ErrAuthentication) {
-		return fmt.Errorf("join the cluster: %w; name the inter-broker listener of a member, and use its security settings", err)
+		return fmt.Errorf("join the cluster: %w; name controller listeners or the inter-broker listener of a member in %s, and use their "+
+			"security settings; %s", err, config.JoinKey, b.nodes.Remedy())
 	}
 	return fmt.Errorf("join the cluster: %w; name the client address of a running Millrace node, "+
 		"or its inter-broker listener if that is secured", err)

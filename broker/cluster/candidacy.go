@@ -16,9 +16,18 @@ import (
 // two Claims.
 const FounderClaimWait = searchInterval + ClaimWait
 
-// Candidacy runs a founding.Candidate: it asks the other nodes, and answers them. Any goroutine may use it.
+// rejectionWait is how long a node that all others reject keeps listening. They ask it meanwhile, and so learn of the
+// failed login too.
+const rejectionWait = time.Second
+
+// Candidacy runs a founding.Candidate: it asks the other nodes, and answers them. Any goroutine may use it, but only
+// one may call Round.
 type Candidacy struct {
 	dialer peer.Dialer
+
+	// Round owns these. refusals has the failed logins at the addresses that have not answered since.
+	refusals      map[string]error
+	rejectedSince time.Time // zero unless every listed address rejects this node
 
 	mu        sync.Mutex
 	candidate *founding.Candidate
@@ -26,7 +35,7 @@ type Candidacy struct {
 
 // NewCandidacy takes over the Candidate.
 func NewCandidacy(c *founding.Candidate, dialer peer.Dialer) *Candidacy {
-	return &Candidacy{candidate: c, dialer: dialer}
+	return &Candidacy{candidate: c, dialer: dialer, refusals: map[string]error{}}
 }
 
 // Serve is the transport.Handler of the candidate's controller listener.
@@ -86,7 +95,36 @@ func (c *Candidacy) Round(ctx context.Context, listened bool, locate Locator) (f
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.candidate.SetAddresses(addresses, ownNames)
-	return c.candidate.Decide(answers, listened), rejectedByAll(c.candidate.Listed(), answers)
+	c.keepRefusals(answers)
+	return c.candidate.Decide(answers, listened), c.lastingRejection(answers)
+}
+
+// keepRefusals replaces the silence of a node that has refused a login with that refusal, because of which it may have exited.
+func (c *Candidacy) keepRefusals(answers map[string]founding.Answer) {
+	for _, address := range c.candidate.Listed() {
+		switch err := answers[address].Err; {
+		case err == nil:
+			delete(c.refusals, address)
+		case errors.Is(err, peer.ErrAuthentication):
+			c.refusals[address] = err
+			answers[address] = founding.Answer{Err: err, Refused: true}
+		case c.refusals[address] != nil:
+			answers[address] = founding.Answer{Err: fmt.Errorf("%w; since then: %v", c.refusals[address], err), Refused: true}
+		}
+	}
+}
+
+func (c *Candidacy) lastingRejection(answers map[string]founding.Answer) error {
+	err := rejectedByAll(c.candidate.Listed(), answers)
+	switch {
+	case err == nil:
+		c.rejectedSince = time.Time{}
+	case c.rejectedSince.IsZero():
+		c.rejectedSince = time.Now()
+	case time.Since(c.rejectedSince) >= rejectionWait:
+		return err
+	}
+	return nil
 }
 
 func rejectedByAll(list []string, answers map[string]founding.Answer) (err error) {

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -18,6 +19,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/net/certs/certstest"
+	"millrace/net/peer"
 )
 
 // newDynamic is New, but the nodes know only the controllers' addresses.
@@ -257,4 +259,30 @@ func TestWipedFoundersDoNotFoundASecondCluster(t *testing.T) {
 	if again := c.wantOneCluster(4); again != id {
 		t.Errorf("the cluster ID was %s, and is %s", id, again)
 	}
+}
+
+func TestFoundersThatRefuseEachOtherAllNameTheLoginAndTheKey(t *testing.T) {
+	t.Parallel()
+	const key = "listener.name.controller.plain.sasl.jaas.config"
+	c, ca := newDynamic(t, Options{}), certstest.New(t)
+	for _, n := range c.Nodes {
+		c.secure(n, ca, config.SASLSSL, "PLAIN")
+		for name, value := range n.Props {
+			n.Props[name] = strings.Replace(value, "node-secret", fmt.Sprint("secret-", n.ID), 1)
+		}
+	}
+	first, second, third := c.Node(1), c.Node(2), c.Node(3)
+	third.Props[config.JoinKey] = c.addr(first, controllerPorts)
+	_, abortFirst := c.startWaiting(first)
+	_, abortSecond := c.startWaiting(second)
+	defer abortSecond()
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	defer cancel()
+	if err := third.TryStart(ctx); !errors.Is(err, peer.ErrAuthentication) || !strings.Contains(err.Error(), key) {
+		t.Errorf("the start of a node that all refuse has returned %v", err)
+	}
+	c.awaitLogged(first, "cannot log in at "+c.addr(second, controllerPorts), "credentials are not valid", key)
+	c.awaitLogged(second, "cannot log in at "+c.addr(first, controllerPorts), "credentials are not valid", key)
+	abortFirst()
+	c.awaitLogged(second, "cannot log in at "+c.addr(first, controllerPorts), "since then", key)
 }

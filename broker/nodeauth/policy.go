@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -122,6 +123,23 @@ func (r *route) setKerberosLogin(o kerberos.InitiatorOptions) error {
 // routes returns the routes that the node has, that to the controllers first.
 func (p *Policy) routes() []*route {
 	return slices.DeleteFunc([]*route{p.controller, p.broker}, func(r *route) bool { return r == nil })
+}
+
+// Remedy names the settings that decide whether nodes accept each other's logins.
+func (p *Policy) Remedy() string {
+	cfg, keys := p.opts.Config, []string{"listener.security.protocol.map"}
+	for _, r := range p.routes() {
+		l := cfg.OnListener(r.listener)
+		if login := r.credentials.Login; login != nil {
+			keys = append(keys, l.Key("sasl.enabled.mechanisms"), fmt.Sprintf("the login of %q in listener.name.%s.%s.sasl.jaas.config or the JAAS file",
+				r.credentials.User, strings.ToLower(r.listener), strings.ToLower(login.Name())))
+		}
+		if r.credentials.TLS != nil {
+			keys = append(keys, l.Key("ssl.keystore.location"), l.Key("ssl.truststore.location"))
+		}
+	}
+	slices.Sort(keys)
+	return "on all nodes, check " + strings.Join(slices.Compact(keys), ", ") + "; nodes with different principals must be in super.users"
 }
 
 // ControlDialer connects to a voter, which may have a controller listener or share its inter-broker listener. It never

@@ -35,11 +35,12 @@ type Cluster struct {
 	Members []string
 }
 
-// Answer is the result of asking one address. Exactly one field is set.
+// Answer is the result of asking one address. Exactly one of Statement, Member and Err is set.
 type Answer struct {
 	Statement *Statement
 	Member    *Cluster
 	Err       error
+	Refused   bool // Err says that the node does not accept this one's credentials, or the reverse
 }
 
 // Decision is the result of a round. At most one of Found and Join is set.
@@ -48,6 +49,8 @@ type Decision struct {
 	Join  []string       // ask the members at these addresses for admission
 	// Reason says what is missing, and Remedy what the operator can do. They are set unless Found is.
 	Reason, Remedy string
+	// Refused says that Reason is a refused login. The caller knows the settings that Remedy should name.
+	Refused bool
 }
 
 // Candidate is one process of a controller that has no metadata.
@@ -140,8 +143,8 @@ func (c *Candidate) Decide(answers map[string]Answer, listened bool) Decision {
 		c.list, c.formatted = c.servers, nil
 	}
 	checks := []func(map[string]Answer) Decision{
-		c.findListedCluster, c.findFormerCluster, c.checkAllAnswer, c.checkListed, c.checkIdentities, c.checkFormatted,
-		c.checkFormerMembersGone,
+		c.findListedCluster, c.findFormerCluster, c.checkLogins, c.checkAllAnswer, c.checkListed, c.checkIdentities,
+		c.checkFormatted, c.checkFormerMembersGone,
 	}
 	for _, check := range checks {
 		if d := check(answers); d.Reason != "" {
@@ -277,6 +280,20 @@ func (c *Candidate) checkFormatted(answers map[string]Answer) Decision {
 		}
 	}
 	return Decision{}
+}
+
+// checkLogins covers all bootstrap servers, because one that refuses this node runs, and may belong to a cluster.
+func (c *Candidate) checkLogins(answers map[string]Answer) Decision {
+	var refusals []string
+	for _, address := range c.Listed() {
+		if a := answers[address]; a.Refused {
+			refusals = append(refusals, fmt.Sprintf("%s (%v)", address, a.Err))
+		}
+	}
+	if len(refusals) == 0 {
+		return Decision{}
+	}
+	return Decision{Reason: "this node cannot log in at " + strings.Join(refusals, ", "), Remedy: "correct the security settings", Refused: true}
 }
 
 func (c *Candidate) checkAllAnswer(answers map[string]Answer) Decision {
