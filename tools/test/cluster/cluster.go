@@ -27,6 +27,7 @@ const pollInterval = 200 * time.Millisecond
 
 type cluster struct {
 	topology topology
+	founding []foundingKill // see schedule
 	// program is the one that the nodes start with, and the one that runs commands.
 	program  string
 	network  network
@@ -100,16 +101,21 @@ func (c *cluster) configure(n *node) error {
 
 // memberProperties returns the configs that make a node a member of a cluster that is not grown.
 func (c *cluster) memberProperties(id int32) []string {
-	var voters []string
+	var voters, servers []string
 	for _, voter := range sequence(1, c.topology.voters) {
 		voters = append(voters, fmt.Sprintf("%d@%s", voter, c.network.addresses(voter).publicController))
+		servers = append(servers, c.network.addresses(voter).publicController)
+	}
+	quorum := "controller.quorum.voters=" + strings.Join(voters, ",")
+	if len(c.founding) > 0 {
+		quorum = "controller.quorum.bootstrap.servers=" + strings.Join(servers, ",")
 	}
 	lines := []string{
 		fmt.Sprint("node.id=", id),
 		"process.roles=" + c.topology.roles(id),
 		"listeners=" + strings.Join(c.listeners(id), ","),
 		"controller.listener.names=CONTROLLER",
-		"controller.quorum.voters=" + strings.Join(voters, ","),
+		quorum,
 	}
 	a := c.network.addresses(id)
 	switch {
@@ -150,6 +156,9 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		err = forEach(c.nodes, (*node).start)
 	}
 	if err != nil {
+		return err
+	}
+	if err := c.disturbFounding(ctx); err != nil {
 		return err
 	}
 	if err := c.awaitInSync(ctx); err != nil || c.security == nil {
@@ -244,7 +253,7 @@ func (c *cluster) checkInSync(ctx context.Context, n *node) error {
 	}
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
-			if p.Leader < 0 || len(p.ISR) != replicationFactor || len(p.Replicas) != replicationFactor {
+			if p.Leader < 0 || len(p.ISR) != replicasOf(*t.Topic) || len(p.Replicas) != replicasOf(*t.Topic) {
 				return fmt.Errorf("node %d says that %s-%d has leader %d, replicas %v and ISR %v", n.id, *t.Topic, p.Partition, p.Leader, p.Replicas, p.ISR)
 			}
 		}
@@ -269,6 +278,9 @@ func (c *cluster) observe(ctx context.Context) (l layout, controller int32, err 
 	}
 	l.topology = c.topology
 	for _, t := range m.Topics {
+		if *t.Topic == twoReplicaTopic {
+			continue // no promise of progress covers it
+		}
 		for _, p := range t.Partitions {
 			l.replicas = append(l.replicas, p.Replicas)
 		}

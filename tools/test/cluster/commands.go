@@ -134,7 +134,7 @@ func (in injector) reassign(ctx context.Context, admin *kadm.Client, rng *rand.R
 			brokers := in.cluster.topology.brokers()
 			rng.Shuffle(len(brokers), func(i, j int) { brokers[i], brokers[j] = brokers[j], brokers[i] })
 			if rng.IntN(3) == 0 {
-				want.Assign(t.Topic, p.Partition, brokers[:replicationFactor])
+				want.Assign(t.Topic, p.Partition, brokers[:replicasOf(t.Topic)])
 			}
 		}
 	}

@@ -8,6 +8,8 @@
 // seconds, and those of the others come and go. After each round the cluster must be in sync again. The kinds of fault
 // are listed in schedule.go. A replay injects the same faults at the same times, but the nodes' races may end otherwise.
 //
+// Some clusters are founded from controller.quorum.bootstrap.servers, and their nodes are killed meanwhile (founding.go).
+//
 // A schedule stays within what the cluster promises to survive: only one node's files are damaged until the cluster is in
 // sync again. If that node exits with advice, such as to empty a log dir, the test follows the advice (advice.go). It
 // also starts a node again whose disk has failed or that has been drained. Any other exit is a failure.
@@ -24,6 +26,8 @@
 //   - queue: a share group accepts or dead-letters every record, and only consumed records are deleted.
 //   - membership: no partition has two owners in a consumer group of KIP-848.
 //   - delay: a delayed message is delivered once and not early, and never if it is aborted or cancelled.
+//   - tworeplicas.go in this package: a topic with two replicas and the default min.insync.replicas loses no acknowledged
+//     record, and accepts records after each round. Its schedules damage no files.
 //
 // No node may log a panic, an unclean election or the removal of committed offsets. At the end `millrace verify --cluster`
 // must pass, and three brokers without latent damage must hold the same bytes.

@@ -49,7 +49,8 @@ type generator struct {
 	round round
 }
 
-// draw returns the schedule of a seed. It has one long round, and one or two short ones.
+// draw returns the schedule of a seed. It has one long round, and one or two short ones. Of five consecutive seeds, two
+// found their cluster from bootstrap servers unless it is grown, and two have a topic with two replicas.
 func draw(seed uint64, c choices) schedule {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), choices: c}
 	g.schedule = schedule{seed: seed, topology: oneOf(g, c.topologies...), metadataDisk: g.oneIn(3), consumerProtocol: g.oneIn(2)}
@@ -63,6 +64,9 @@ func draw(seed uint64, c choices) schedule {
 		drawRound()
 		slices.SortStableFunc(g.round, func(a, b fault) int { return cmp.Compare(a.start, b.start) })
 		g.schedule.rounds = append(g.schedule.rounds, g.round)
+	}
+	if seed%5 <= 1 && !g.schedule.topology.grown {
+		g.schedule.founding = g.drawFounding()
 	}
 	return g.schedule
 }
@@ -84,6 +88,9 @@ func (g *generator) drawWorkloads() {
 	others := []string{exactlyOnce, shareGroup, groupMembers, delayedMessages}
 	g.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	g.schedule.workloads = slices.Concat(libraries, others[:1+g.IntN(2)])
+	if class := g.schedule.seed % 5; class == 1 || class == 2 {
+		g.schedule.workloads = append(g.schedule.workloads, twoReplicas)
+	}
 	if len(g.choices.workloads) > 0 {
 		g.schedule.workloads = g.choices.workloads
 	}
@@ -269,10 +276,13 @@ func (g *generator) add(f fault) {
 
 // isSurvivable reports whether the cluster promises to lose nothing if f is added. Only one node's copy may be damaged
 // until the cluster is in sync again, and latent damage may never be repaired. A change of the voters may leave two,
-// of which neither may lose its copy.
+// of which neither may lose its copy. A topic with two replicas may have its only copy on any node.
 func (g *generator) isSurvivable(f fault) bool {
 	if f.damage == undamaged && f.kind != voterChange {
 		return true
+	}
+	if f.damage != undamaged && slices.Contains(g.schedule.workloads, twoReplicas) {
+		return false
 	}
 	if slices.ContainsFunc(slices.Concat(g.schedule.rounds...), func(earlier fault) bool { return earlier.damage.isLatent() }) {
 		return false

@@ -31,6 +31,9 @@ func TestSchedulesDamageOneCopyAtATime(t *testing.T) {
 					damaged |= setOf(f.node())
 				}
 			}
+			if damaged != 0 && slices.Contains(s.workloads, twoReplicas) {
+				t.Fatalf("a topic with two replicas need not survive %v", s)
+			}
 			changesVoters := slices.ContainsFunc(r, func(f fault) bool { return f.kind == voterChange })
 			if damaged.len() > 1 || damaged != 0 && changesVoters || latent && (damaged != 0 || changesVoters) {
 				t.Fatalf("the cluster need not survive %v", s)

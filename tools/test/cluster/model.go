@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// minInSync is min.insync.replicas of every topic.
+// minInSync is min.insync.replicas of every topic but twoReplicaTopic.
 const minInSync = 2
 
 // A layout is where the voters and the replicas were when the cluster was last in sync.

@@ -16,7 +16,9 @@ type schedule struct {
 	workloads    []string
 	// consumerProtocol makes the clients with default settings use the group protocol of KIP-848.
 	consumerProtocol bool
-	rounds           []round
+	// founding is not empty if the nodes know only controller.quorum.bootstrap.servers.
+	founding []foundingKill
+	rounds   []round
 }
 
 // A round is faults that overlap. The cluster is in sync before it and after it.
@@ -210,6 +212,12 @@ func (s schedule) String() string {
 	}
 	if s.consumerProtocol {
 		b.WriteString("; KIP-848")
+	}
+	if len(s.founding) > 0 {
+		b.WriteString("\n  founding from bootstrap servers")
+	}
+	for _, k := range s.founding {
+		fmt.Fprintf(&b, "\n    %v", k)
 	}
 	for i, r := range s.rounds {
 		fmt.Fprintf(&b, "\n  round %d (node 1 stands for the active controller)", i+1)

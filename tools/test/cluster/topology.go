@@ -26,7 +26,7 @@ var topologies = []topology{
 	{name: "grown-five", nodes: 5, voters: 3, firstBroker: 1, grown: true},
 }
 
-// replicationFactor is that of every topic.
+// replicationFactor is that of every topic but twoReplicaTopic.
 const replicationFactor = 3
 
 func (t topology) all() []int32     { return sequence(1, t.nodes) }

@@ -37,7 +37,7 @@ func runTrial(ctx context.Context, o options, j job) (summary string, err error)
 	}
 	t.timeline.Print(t.schedule)
 	t.monitor = newMonitor(t.timeline, time.Now)
-	t.cluster = &cluster{topology: t.schedule.topology, program: cmp.Or(o.oldBinary, j.Binary), timeline: t.timeline, monitor: t.monitor}
+	t.cluster = &cluster{topology: t.schedule.topology, founding: t.schedule.founding, program: cmp.Or(o.oldBinary, j.Binary), timeline: t.timeline, monitor: t.monitor}
 	running, cancel := context.WithCancelCause(ctx)
 	t.cancel = cancel
 	if t.failOn(t.run(running)) != nil || running.Err() != nil {

@@ -23,9 +23,10 @@ const (
 	shareGroup      = "share-group"
 	groupMembers    = "group-members"
 	delayedMessages = "delayed-messages"
+	twoReplicas     = "two-replicas"
 )
 
-var workloadNames = []string{franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages}
+var workloadNames = []string{franzGo, librdkafka, exactlyOnce, shareGroup, groupMembers, delayedMessages, twoReplicas}
 
 const (
 	// recordsTick keeps the load of the rig.Workload light.
@@ -102,6 +103,8 @@ func (t *trial) startWorkload(ctx context.Context, name string) (w workload, err
 		w.clients, err = membership.Start(ctx, bootstrap, c, seed)
 	case delayedMessages:
 		w.clients, err = delay.Start(ctx, bootstrap, c, seed)
+	case twoReplicas:
+		w.clients, err = startTwoReplicaClients(ctx, c, seed)
 	}
 	return w, err
 }
