@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/broker/meta"
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"
 )
@@ -101,7 +102,7 @@ const formattedID = "q1Sh-9_ISia_zwGINzRvyQ"
 // format does what `kafka-storage format` does with --initial-controllers, or without voters with --no-initial-controllers.
 func (c *Cluster) format(n *Node, voters ...*Node) {
 	log := filepath.Join(n.Dirs[0], "__cluster_metadata-0")
-	content := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=AAAAAAAAAAAAAAAAAAA%dAA\n", n.ID, formattedID, n.ID)
+	content := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n", n.ID, formattedID, meta.NewID())
 	must(c.t, os.MkdirAll(n.Dirs[0], 0o755))
 	must(c.t, os.WriteFile(filepath.Join(n.Dirs[0], "meta.properties"), []byte(content), 0o644))
 	if len(voters) == 0 {
