@@ -210,6 +210,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if inLogDirs || b.record.isKept() {
 		b.membersFileWriter.Go(func() { b.keepMembers(inLogDirs) })
 	}
+	b.client.PublishSettings(ctx, b.settings())
 	b.settleVoters()
 	b.started.Store(true)
 	return b.serveHTTP(o.Version)
@@ -300,6 +301,9 @@ func (b *Broker) close(ctx context.Context) error {
 		errs = append(errs, b.http.Shutdown(ctx))
 	}
 	b.clock.Close()
+	if b.logins != nil {
+		b.logins.replays.Close()
+	}
 	for _, d := range b.dirs {
 		err := d.Close()
 		if vfs.IsNoSpace(err) && d.Err() == nil { // the acknowledged records are on disk

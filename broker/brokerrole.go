@@ -279,7 +279,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 // has unfenced it. The replicas in emptied are reported as damaged.
 func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStart, emptied []election.PartitionID) error {
 	info := meta.LocalBrokerInfo(b.config)
-	info.Settings = b.config.SettingsForController()
+	info.Settings = b.settings()
 	for i, l := range b.server.Listeners() {
 		info.EndPoints[i].Port = uint16(l.AdvertisedPort)
 	}

@@ -1,10 +1,12 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,6 +24,7 @@ import (
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/quorum"
+	"millrace/segment"
 )
 
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
@@ -95,6 +98,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	b.logins.credentials.store.Store(b.meta)
+	b.logins.replays.Open(cmp.Or[segment.Disk](o.Disk(b.metadata.Path()), segment.RealDisk{}), b.metadata.Path())
 	b.nodes.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
 		o.InCluster()
@@ -108,7 +112,9 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
 		Clock:      heartbeatClock{b.clock, b.meta},
 		MayForward: b.mayForwardUnsecured,
-		Statement:  b.firstVoterStatement(),
+
+		RecordAuthenticator: b.logins.replays.Serve,
+		Statement:           b.firstVoterStatement(),
 	}
 	if b.config.Cluster.IsController {
 		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Logger: b.log}
@@ -130,6 +136,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.client.CatchUp(ctx); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
+	b.logins.replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image)
 	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b}, b.unreachableBrokers)
@@ -146,6 +153,13 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		}
 	}
 	return b.restoreDirIDs(b.meta.Image())
+}
+
+// settings returns what the other nodes need to know of this node's configuration.
+func (b *Broker) settings() map[string]string {
+	settings := b.config.SettingsForController()
+	maps.Copy(settings, b.logins.replays.Settings())
+	return settings
 }
 
 func (b *Broker) metaOptions(o Options) meta.Options {

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/audit"
 	"millrace/broker/config"
 	"millrace/broker/http"
+	"millrace/broker/replays"
 	"millrace/net/kerberos"
 	"millrace/net/sasl"
 	"millrace/net/server"
@@ -22,6 +23,7 @@ import (
 type logins struct {
 	credentials    *credentials
 	authenticators map[string]*sasl.Authenticator // by listener; immutable
+	replays        *replays.Guard
 	failureDelay   time.Duration
 	audit          *audit.Log
 	badRequests    *badRequestLog
@@ -47,10 +49,10 @@ func (b *Broker) startLogins() error {
 	l := &logins{
 		credentials:    &credentials{initial: sasl.NewUserList(cfg.InitialUsers()), tokenKey: cfg.DelegationTokens().SecretKey, clock: b.clock},
 		authenticators: map[string]*sasl.Authenticator{}, counts: map[loginKind]int64{},
-		failureDelay: cfg.FailedLoginDelay(), audit: b.audit, badRequests: b.badRequests,
+		failureDelay: cfg.FailedLoginDelay(), audit: b.audit, badRequests: b.badRequests, replays: replays.New(b.log),
 	}
 	var errs []error
-	var replays kerberos.ReplayCache // one for all listeners, which may share a principal
+	var seen kerberos.ReplayCache // one for all listeners, which may share a principal
 	for _, name := range cfg.SASLListeners() {
 		o, err := cfg.SASL(name)
 		if err != nil {
@@ -61,13 +63,14 @@ func (b *Broker) startLogins() error {
 			o.OAuth.Logger = b.log.With(slog.String("listener", name))
 		}
 		if o.Kerberos != nil {
-			o.Kerberos.Replays, o.Kerberos.Logger = &replays, b.log.With(slog.String("listener", name))
+			o.Kerberos.Replays, o.Kerberos.Confirm, o.Kerberos.Logger = &seen, l.replays.Confirm, b.log.With(slog.String("listener", name))
 		}
 		if l.authenticators[name], err = sasl.NewAuthenticator(o); err != nil {
 			errs = append(errs, fmt.Errorf("listener %s: %w", name, err))
 			continue
 		}
 		if k := l.authenticators[name].Kerberos(); k != nil {
+			l.replays.AddListener(k.KeyIDs(), cfg.ProtocolOf(name) == config.SASLPlaintext)
 			b.log.Info("listener accepts Kerberos tickets", "listener", name, "principal", k.Principal(), "default_realm", k.DefaultRealm())
 		}
 		for _, mechanism := range o.Mechanisms { // so that the first failure is an increase

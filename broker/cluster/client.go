@@ -37,6 +37,7 @@ type Controller interface {
 	AutoCreate(origin int32, names []string) <-chan struct{}
 	EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error)
 	AdmitNode(wanted int32) (int32, error)
+	StoreSettings(node int32, settings map[string]string) error
 }
 
 // Options configures a Client.
@@ -61,6 +62,8 @@ type Options struct {
 	MayForward func(from netip.Addr) bool
 	// Conditions, if not nil, answers the other nodes' AskConditions.
 	Conditions func() json.RawMessage
+	// RecordAuthenticator, if not nil, answers the other nodes' Client.RecordAuthenticator. It may block.
+	RecordAuthenticator func(context.Context, json.RawMessage) error
 	// Claimed, if not nil, is called when a node of another cluster counts this node's address as a member. It may block.
 	Claimed func(Claim)
 	// Statement, if not nil, is added to the answers to inquiries until this node has a quorum.

@@ -36,6 +36,8 @@ const (
 	opLevel
 	opReach
 	opConditions
+	opAuthenticator
+	opSettings
 )
 
 var operations = [...]struct {
@@ -58,6 +60,8 @@ var operations = [...]struct {
 	opLevel:             {"ask for the supported feature level", transport.BrokerLane, func() request { return new(levelRequest) }},
 	opReach:             {"ask for the connected nodes", transport.BrokerLane, func() request { return new(reachRequest) }},
 	opConditions:        {"ask for the conditions", transport.BrokerLane, func() request { return new(conditionsRequest) }},
+	opAuthenticator:     {"record a Kerberos authenticator", transport.AdminLane, func() request { return new(authenticatorRequest) }},
+	opSettings:          {"store the node's settings", transport.BrokerLane, func() request { return new(settingsRequest) }},
 }
 
 func (op operation) String() string       { return operations[op].name }
@@ -86,6 +90,7 @@ type reply struct {
 	HighestLevel    int16               `json:",omitempty"`
 	Connected       []int32             `json:"connected,omitempty"`
 	Conditions      json.RawMessage     `json:"conditions,omitempty"`
+	Refusal         string              `json:"refusal,omitempty"`
 
 	Clock json.RawMessage `json:"clock,omitempty"`
 
@@ -94,13 +99,14 @@ type reply struct {
 
 // service is the controller's end of the requests.
 type service struct {
-	store      *meta.Store
-	clock      Clock
-	controller Controller // nil: the node does not have the role
-	handle     func(server.Client, kmsg.Request) (kmsg.Response, error)
-	mayForward func(netip.Addr) bool // may be nil
-	connected  func() []int32
-	conditions func() json.RawMessage // may be nil
+	store         *meta.Store
+	clock         Clock
+	controller    Controller // nil: the node does not have the role
+	handle        func(server.Client, kmsg.Request) (kmsg.Response, error)
+	mayForward    func(netip.Addr) bool // may be nil
+	connected     func() []int32
+	conditions    func() json.RawMessage                       // may be nil
+	authenticator func(context.Context, json.RawMessage) error // may be nil
 	// decoding holds, for each lane, the bytes of the large requests from all nodes that are being decoded or served. A
 	// decoded request can take many times the memory of its message.
 	decoding [transport.CallLanes]*semaphore.Weighted
@@ -111,7 +117,7 @@ const smallRequestBytes = 4 << 10
 
 func newService(o Options) *service {
 	s := &service{store: o.Store, clock: o.Clock, controller: o.Controller, handle: o.Handle, connected: o.Transport.Connected, conditions: o.Conditions}
-	s.mayForward = o.MayForward
+	s.mayForward, s.authenticator = o.MayForward, o.RecordAuthenticator
 	for lane := range s.decoding {
 		s.decoding[lane] = semaphore.NewWeighted(transport.MaxRequestBytes)
 	}
@@ -120,7 +126,7 @@ func newService(o Options) *service {
 
 func (s *service) serve(ctx context.Context, req request, r *reply) error {
 	l, _ := s.store.Leadership()
-	anyVoterAnswers := slices.Contains([]operation{opLevel, opReach, opConditions}, req.operation())
+	anyVoterAnswers := slices.Contains([]operation{opLevel, opReach, opConditions, opAuthenticator}, req.operation())
 	if (!l.Active || s.controller == nil) && !anyVoterAnswers {
 		return meta.ErrNotController
 	}

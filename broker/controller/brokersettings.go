@@ -51,6 +51,21 @@ func deletionEnabled(im *meta.Image) bool {
 	return im.Config.DeleteTopicEnable
 }
 
+// StoreSettings replaces the settings of a broker or a voter. See meta.Image.BrokerSetting.
+func (c *Controller) StoreSettings(node int32, settings map[string]string) error {
+	err := c.decide("store a node's settings", func(d *draft) error {
+		if !isNode(d.im, node) {
+			return nil
+		}
+		d.add(d.im.SettingChanges(node, settings)...)
+		return d.settleConfigs()
+	})
+	if err == nil {
+		c.warnOfIgnoredSettings(c.store.Image(), node)
+	}
+	return err
+}
+
 // warnOfIgnoredSettings logs the configs in a broker's file that differ from those in effect.
 func (c *Controller) warnOfIgnoredSettings(im *meta.Image, broker int32) {
 	for _, key := range append([]string{config.MinInSyncReplicas}, config.OnlyOnController...) {

@@ -9,27 +9,39 @@ import (
 	"millrace/broker/config"
 )
 
-// brokerSettings holds BrokerInfo.Settings of the brokers of a cluster, under the keys ID/CONFIG. Type 0 is Kafka's
+// brokerSettings holds BrokerInfo.Settings of the brokers and voters of a cluster, under the keys ID/CONFIG. Type 0 is Kafka's
 // UNKNOWN, which no client can read or alter.
 var brokerSettings = Resource{Name: "broker-settings"}
 
 func settingKey(broker int32, key string) string { return strconv.Itoa(int(broker)) + "/" + key }
 
-// BrokerSetting returns a config from the file of a registered broker; see config.Broker.SettingsForController. A broker of
-// an older version, or one that registered as a single node, has none.
+// BrokerSetting returns a config from the file of a registered broker or a voter; see config.Broker.SettingsForController.
+// A single node has none, and neither may a node of an older version.
 func (im *Image) BrokerSetting(broker int32, key string) (value string, set bool) {
 	value, set = im.Overrides(brokerSettings)[settingKey(broker, key)]
 	return value, set
 }
 
-// SettingChanges returns the changes that replace the settings of a broker, and drop those of unregistered brokers.
+// NodeIDs returns the registered brokers and the voters, in ascending order.
+func (im *Image) NodeIDs() (ids []int32) {
+	for _, b := range im.Brokers {
+		ids = append(ids, b.ID)
+	}
+	for _, v := range im.Voters() {
+		ids = append(ids, int32(v.ID))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// SettingChanges returns the changes that replace the settings of a node, and drop those of nodes that have left.
 func (im *Image) SettingChanges(broker int32, settings map[string]string) (changes []Change) {
-	stored := im.Overrides(brokerSettings)
+	stored, nodes := im.Overrides(brokerSettings), im.NodeIDs()
 	for _, k := range slices.Sorted(maps.Keys(stored)) {
 		number, key, _ := strings.Cut(k, "/")
 		id, _ := strconv.ParseInt(number, 10, 32) // written by settingKey
 		_, kept := settings[key]
-		if int32(id) == broker && !kept || int32(id) != broker && !im.HasBroker(int32(id)) {
+		if int32(id) == broker && !kept || int32(id) != broker && !slices.Contains(nodes, int32(id)) {
 			changes = append(changes, &ConfigRecord{Resource: brokerSettings, Key: k})
 		}
 	}

@@ -2,6 +2,7 @@ package kerberos
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -23,6 +24,9 @@ import (
 // maxTokenBytes has room for the largest ticket of Active Directory, and for a delegated ticket of the same size.
 const maxTokenBytes = 128 << 10
 
+// maxKeyIDs has room for four versions of a key in all encryption types.
+const maxKeyIDs = 16
+
 // Identity says where the keys of a principal are.
 type Identity struct {
 	Principal  string
@@ -37,6 +41,9 @@ type AcceptorOptions struct {
 	Rules Rules
 	// Replays must be the same for all acceptors of a process. nil means a cache of the acceptor's own.
 	Replays *ReplayCache
+	// Confirm, if not nil, can refuse a login without mutual authentication. No message of such a login depends on the
+	// acceptor, so a recording of it is valid in every process that has the key. Confirm may block.
+	Confirm func(ctx context.Context, a Authenticator, clockSkew time.Duration) error
 }
 
 // Acceptor checks the logins at one service principal.
@@ -46,12 +53,13 @@ type Acceptor struct {
 	rules        Rules
 	defaultRealm string
 	replays      *ReplayCache
+	confirm      func(context.Context, Authenticator, time.Duration) error
 	now          func() time.Time
 }
 
 // NewAcceptor reads krb5.conf and the keytab. It fails unless the keytab has a key of the principal.
 func NewAcceptor(o AcceptorOptions) (a *Acceptor, err error) {
-	a = &Acceptor{rules: o.Rules, replays: cmp.Or(o.Replays, &ReplayCache{}), now: time.Now}
+	a = &Acceptor{rules: o.Rules, replays: cmp.Or(o.Replays, &ReplayCache{}), confirm: o.Confirm, now: time.Now}
 	if a.conf, err = loadConf(o.ConfigFile); err != nil {
 		return nil, err
 	}
@@ -64,6 +72,17 @@ func NewAcceptor(o AcceptorOptions) (a *Acceptor, err error) {
 
 // Principal returns the full name of the service.
 func (a *Acceptor) Principal() string { return a.keytab.principal.String() }
+
+// KeyIDs returns short digests of the principal's name and of its keys. Acceptors that accept the same tickets have one in
+// common. The name is not enough, because all names of an account in Active Directory have the same keys.
+func (a *Acceptor) KeyIDs() []string {
+	id := func(b []byte) string { return fmt.Sprintf("%.6x", digest(append([]byte("millrace key ID "), b...))) }
+	ids, ks := []string{id([]byte(a.Principal()))}, a.keytab.current()
+	for _, k := range ks[:min(len(ks), maxKeyIDs)] {
+		ids = append(ids, id(k.KeyValue))
+	}
+	return ids
+}
 
 // DefaultRealm returns the realm to which the rule DEFAULT applies.
 func (a *Acceptor) DefaultRealm() string { return a.defaultRealm }
@@ -93,6 +112,8 @@ type Exchange struct {
 	context securityContext
 	client  string
 	user    string
+	// unconfirmed is set from the first step of a login without mutual authentication until Confirm has succeeded.
+	unconfirmed *Authenticator
 }
 
 // Start begins a login.
@@ -108,6 +129,8 @@ func (x *Exchange) Step(message []byte) (challenge []byte, user string, err erro
 	switch {
 	case len(message) > maxTokenBytes:
 		err = errors.New("the Kerberos token is too large")
+	case x.unconfirmed != nil:
+		err = errors.New("the login was not confirmed")
 	case x.step == awaitRequest:
 		challenge, err = x.accept(message)
 	case x.step == awaitEmpty && len(message) > 0:
@@ -120,6 +143,18 @@ func (x *Exchange) Step(message []byte) (challenge []byte, user string, err erro
 		}
 	}
 	return challenge, user, err
+}
+
+// Confirm must follow each successful Step, before its challenge is sent. Unlike Step, it waits instead of computing.
+func (x *Exchange) Confirm(ctx context.Context) error {
+	if x.unconfirmed == nil {
+		return nil
+	}
+	err := x.a.confirm(ctx, *x.unconfirmed, x.a.conf.clockSkew)
+	if err == nil {
+		x.unconfirmed = nil
+	}
+	return err
 }
 
 // accept checks an AP-REQ as RFC 4120, section 3.2.3, describes. Like Java, it ignores the addresses in a ticket.
@@ -148,7 +183,8 @@ func (x *Exchange) accept(token []byte) (challenge []byte, err error) {
 	if x.user, err = x.a.userOf(client); err != nil {
 		return nil, err
 	}
-	if err := x.a.replays.add(x.client, req.EncryptedAuthenticator.Cipher, created, now.Add(-skew)); err != nil {
+	id := identify(x.client, req.EncryptedAuthenticator.Cipher, created)
+	if err := x.a.replays.Add(id, now.Add(-skew)); err != nil {
 		return nil, err
 	}
 	x.context = securityContext{key: ticket.Key, flags: sentByAcceptor, sequence: uint64(uint32(auth.SeqNumber))}
@@ -158,10 +194,13 @@ func (x *Exchange) accept(token []byte) (challenge []byte, err error) {
 	if err := x.a.conf.checkPermitted(x.context.key.KeyType); err != nil {
 		return nil, err
 	}
-	if binary.LittleEndian.Uint32(auth.Cksum.Checksum[gssFlagsAt:])&gssMutual == 0 {
-		return x.offer()
+	if binary.LittleEndian.Uint32(auth.Cksum.Checksum[gssFlagsAt:])&gssMutual != 0 {
+		return x.reply(auth, ticket.Key)
 	}
-	return x.reply(auth, ticket.Key)
+	if x.a.confirm != nil {
+		x.unconfirmed = &id
+	}
+	return x.offer()
 }
 
 // decryptTicket uses only the keys of the acceptor's principal, although the keytab may hold those of other services.

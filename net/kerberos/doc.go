@@ -10,6 +10,9 @@
 //	                                 ◄───  signed offer: no security layer
 //	signed choice, authorization ID  ───►
 //
+// With mutual authentication, the subkey makes a recorded login useless. Without it, only a memory of the authenticators
+// does: a ReplayCache within the process, and AcceptorOptions.Confirm beyond it.
+//
 // As in Kafka, there is no security layer, and the authorization ID is ignored. A ticket's authorization data, such as
 // the PAC of Active Directory, is never parsed. Only the AES encryption types are accepted.
 //

@@ -36,6 +36,8 @@ type InitiatorOptions struct {
 	Identity           // without a Keytab, the ticket cache says who logs in
 	TicketCache string // "" means the user's default
 	Service     string // the first component of the services' principals
+	// OneWay leaves out mutual authentication, as Kafka's Java client and sarama do. Tests set it.
+	OneWay bool
 }
 
 // Initiator is a franz-go mechanism that logs in at SERVICE/HOST, and makes the service prove its identity too. It keeps
@@ -100,11 +102,17 @@ func (i *Initiator) Authenticate(ctx context.Context, addr string) (_ sasl.Sessi
 		return nil, nil, err
 	}
 	s.auth.Cksum = gssChecksum(gssMutual | gssIntegrity)
+	if i.o.OneWay {
+		s.auth.Cksum, s.context = gssChecksum(gssIntegrity), &securityContext{key: t.sessionKey, sequence: uint64(s.auth.SeqNumber)}
+		accepted()
+	}
 	req, err := messages.NewAPReq(t.Ticket, t.sessionKey, s.auth)
 	if err != nil {
 		return nil, nil, err
 	}
-	types.SetFlag(&req.APOptions, flags.APOptionMutualRequired)
+	if !i.o.OneWay {
+		types.SetFlag(&req.APOptions, flags.APOptionMutualRequired)
+	}
 	message, err := req.Marshal()
 	return s, frameToken(requestPrefix, message), err
 }

@@ -51,9 +51,22 @@ func digest(b []byte) [16]byte {
 	return [16]byte(sum[:])
 }
 
-// add records an authenticator that was made at created. The caller refuses those from before oldest.
-func (c *ReplayCache) add(client string, authenticator []byte, created, oldest time.Time) error {
-	name, s := digest([]byte(client)), seen{created.UnixMicro(), digest(authenticator)}
+// Authenticator identifies the first message of a login. It holds no secret.
+//
+// In a snapshot, one without a Digest stands for all authenticators of its client up to its time. One that has no Client
+// either stands for those of all clients.
+type Authenticator struct {
+	Client, Digest [16]byte
+	TimeUs         int64 // by the client's clock
+}
+
+func identify(client string, encrypted []byte, created time.Time) Authenticator {
+	return Authenticator{digest([]byte(client)), digest(encrypted), created.UnixMicro()}
+}
+
+// Add records an authenticator, or returns ErrReplay. The caller refuses those from before oldest.
+func (c *ReplayCache) Add(a Authenticator, oldest time.Time) error {
+	name, s := a.Client, seen{a.TimeUs, a.Digest}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if oldest.Sub(c.swept).Abs() >= sweepPeriod {
@@ -71,6 +84,44 @@ func (c *ReplayCache) add(client string, authenticator []byte, created, oldest t
 		c.size++
 	}
 	return nil
+}
+
+// Snapshot returns the content of the cache, for Restore.
+func (c *ReplayCache) Snapshot() []Authenticator {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := append(make([]Authenticator, 0, c.size+1), Authenticator{TimeUs: c.expired})
+	for name, h := range c.clients {
+		for _, s := range h.seen {
+			all = append(all, Authenticator{name, s.digest, s.timeUs})
+		}
+		if h.forgotten != 0 {
+			all = append(all, Authenticator{Client: name, TimeUs: h.forgotten})
+		}
+	}
+	return all
+}
+
+// Restore makes the cache refuse an item of a snapshot, or an authenticator that Add has accepted since. It ignores the
+// bound on the size.
+func (c *ReplayCache) Restore(a Authenticator) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.Client == [16]byte{} {
+		c.expired = max(c.expired, a.TimeUs)
+		return
+	}
+	if c.clients == nil {
+		c.clients = map[[16]byte]*history{}
+	}
+	h, s := cmp.Or(c.clients[a.Client], &history{}), seen{a.TimeUs, a.Digest}
+	c.clients[a.Client] = h
+	i, found := slices.BinarySearchFunc(h.seen, s, seen.compare)
+	if a.Digest == [16]byte{} {
+		h.forgotten = max(h.forgotten, a.TimeUs)
+	} else if !found {
+		h.seen, c.size = slices.Insert(h.seen, i, s), c.size+1
+	}
 }
 
 // sweep removes the authenticators from before oldest.

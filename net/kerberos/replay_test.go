@@ -15,7 +15,7 @@ func TestAFloodCannotMakeTheCacheAcceptAReplay(t *testing.T) {
 		var c ReplayCache
 		start := time.Now()
 		add := func(client string, i int) error {
-			return c.add(client, []byte(strconv.Itoa(i)), start.Add(time.Duration(i)*time.Microsecond), start.Add(-time.Minute))
+			return c.Add(identify(client, []byte(strconv.Itoa(i)), start.Add(time.Duration(i)*time.Microsecond)), start.Add(-time.Minute))
 		}
 		const flood = maxSeen + 100
 		if err := add("alice", 0); err != nil {
@@ -23,6 +23,11 @@ func TestAFloodCannotMakeTheCacheAcceptAReplay(t *testing.T) {
 		}
 		for i := 1; i < flood; i++ {
 			_ = add(flooder(i), i)
+		}
+		snapshot := c.Snapshot()
+		c = ReplayCache{} // as after a restart
+		for _, a := range snapshot {
+			c.Restore(a)
 		}
 		if add("alice", 0) == nil || add(flooder(1), 1) == nil || c.size > maxSeen {
 			t.Errorf("after a flood %s, a replay is accepted, or the size is %d", name, c.size)
@@ -39,13 +44,13 @@ func TestAFloodCannotMakeTheCacheAcceptAReplay(t *testing.T) {
 func TestExpiredAuthenticatorsAreRemovedAndStayRefusedIfTheClockIsSetBack(t *testing.T) {
 	var c ReplayCache
 	at := func(minutes time.Duration) time.Time { return time.Unix(1e9, 0).Add(minutes * time.Minute) }
-	if c.add("alice", []byte("a"), at(0), at(-5)) != nil || c.add("bob", []byte("b"), at(10), at(5)) != nil || c.size != 1 || len(c.clients) != 1 {
+	if c.Add(identify("alice", []byte("a"), at(0)), at(-5)) != nil || c.Add(identify("bob", []byte("b"), at(10)), at(5)) != nil || c.size != 1 || len(c.clients) != 1 {
 		t.Fatalf("%d authenticators of %d clients", c.size, len(c.clients))
 	}
-	if c.add("alice", []byte("a"), at(0), at(-4)) == nil {
+	if c.Add(identify("alice", []byte("a"), at(0)), at(-4)) == nil {
 		t.Error("a replay is accepted")
 	}
-	if err := c.add("alice", []byte("c"), at(1), at(-4)); err != nil {
+	if err := c.Add(identify("alice", []byte("c"), at(1)), at(-4)); err != nil {
 		t.Error(err)
 	}
 }

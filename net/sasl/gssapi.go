@@ -3,6 +3,7 @@ package sasl
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"millrace/net/kerberos"
 )
@@ -21,9 +22,13 @@ type gssapiExchange struct {
 
 func (x gssapiExchange) Step(ctx context.Context, message []byte) (challenge []byte, login *Login, err error) {
 	var user string
-	switch {
-	case !x.slots.run(ctx, func() { challenge, user, err = x.Exchange.Step(message) }):
+	if !x.slots.run(ctx, func() { challenge, user, err = x.Exchange.Step(message) }) {
 		return nil, nil, &Failure{x.Client(), reasonCanceled}
+	}
+	if err == nil {
+		err = x.Confirm(ctx)
+	}
+	switch {
 	case err != nil:
 		return nil, nil, &Failure{x.Client(), err.Error()}
 	case user == "":
@@ -36,9 +41,9 @@ func (x gssapiExchange) Step(ctx context.Context, message []byte) (challenge []b
 func (a *Authenticator) Kerberos() *kerberos.Acceptor { return a.kerberos }
 
 // Retriable reports whether a failed login is likely to succeed on a new connection. Clients give up if they are told
-// of a failure, so such a connection is closed without an answer, as in Kafka. A full replay cache may refuse an
-// honest client.
+// of a failure, so such a connection is closed without an answer, as in Kafka. A replay cache that is full, new or
+// out of reach may refuse an honest client.
 func Retriable(err error) bool {
 	f, ok := errors.AsType[*Failure](err)
-	return ok && f.Reason == kerberos.ErrReplay.Error()
+	return ok && strings.HasPrefix(f.Reason, kerberos.ErrReplay.Error())
 }

@@ -70,6 +70,8 @@ const rules = `
 	broker/telemetry < broker;
 	segment/vfs < broker/clock;
 	broker/clock < broker;
+	broker/meta < broker/replays;
+	broker/replays < broker;
 	broker/meta < broker/quota;
 	broker/balance < broker/controller broker/balance/balancetest;
 	broker/balance/balancetest < bench/...;

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+)
+
+// authenticatorRequest asks a voter to record a Kerberos login. Like levelRequest, any voter answers it.
+type authenticatorRequest struct{ Login json.RawMessage }
+
+func (*authenticatorRequest) operation() operation   { return opAuthenticator }
+func (*authenticatorRequest) mayComeFrom(int32) bool { return true }
+
+func (q *authenticatorRequest) serve(ctx context.Context, s *service, r *reply) error {
+	if s.authenticator == nil {
+		return nil
+	}
+	if err := s.authenticator(ctx, q.Login); err != nil {
+		r.Refusal = err.Error()
+	}
+	return nil
+}
+
+// RecordAuthenticator returns the result of another voter's Options.RecordAuthenticator. A voter of an older version counts
+// as having agreed, so that clients can log in during an upgrade.
+func (c *Client) RecordAuthenticator(ctx context.Context, voter int32, login json.RawMessage) error {
+	req := &authenticatorRequest{login}
+	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
+	if err != nil {
+		return err
+	}
+	r, err := decodeReply(req, data)
+	if _, unknownRequest := errors.AsType[*remoteError](err); unknownRequest {
+		return nil
+	}
+	if r.Refusal != "" {
+		return errors.New(r.Refusal)
+	}
+	return err
+}
