@@ -29,7 +29,7 @@ func (l *Lifecycle) Register(ctx context.Context, incarnation meta.ID, info meta
 	}
 	for _, d := range l.opts.Dirs {
 		id, ok := meta.ParseID(d.ID())
-		if !ok {
+		if !ok || id.IsReserved() {
 			return isr.NoBrokerEpoch, fmt.Errorf("log dir %s has the invalid directory.id %q in meta.properties; "+
 				"if other nodes have copies of the partitions, empty the log dir", d.Path(), d.ID())
 		}

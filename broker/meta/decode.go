@@ -2,7 +2,6 @@ package meta
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -132,7 +131,7 @@ func decodeTopic(r *kbin.Reader, _ uint32) Change {
 func directories(r *kbin.Reader) []ID {
 	list := ids(r)
 	for i := range list {
-		if binary.BigEndian.Uint64(list[i][:]) == 0 {
+		if list[i].IsReserved() {
 			list[i] = ID{}
 		}
 	}

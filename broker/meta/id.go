@@ -28,6 +28,9 @@ func NewID() ID {
 // IsZero reports whether id is the zero ID.
 func (id ID) IsZero() bool { return id == ID{} }
 
+// IsReserved reports whether id is below 2^64. Kafka uses such directory IDs for states like "lost", so no log dir may have one.
+func (id ID) IsReserved() bool { return [8]byte(id[:8]) == [8]byte{} }
+
 // ParseID parses an ID in the format of String.
 func ParseID(text string) (id ID, ok bool) {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
