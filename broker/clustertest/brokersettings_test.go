@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -71,6 +72,37 @@ func TestASeparateControllerAppliesTheBrokersDefaults(t *testing.T) {
 	}
 	if !c.Node(4).Logged("has no effect", "broker=2", "unclean.leader.election.enable") {
 		t.Error("the controller did not name the config that it ignores")
+	}
+}
+
+func TestSafetySettingsOfAStandbyControllerApply(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{Controllers: 3})
+	for _, n := range c.Controllers {
+		n.Props["unclean.leader.election.enable"], n.Props["default.replication.factor"] = "true", "1"
+	}
+	c.Start(c.Nodes...)
+	c.CreateTopic("t", [][]int32{{1, 2, 3}})
+	standby := c.Controllers[slices.IndexFunc(c.Controllers, func(n *Node) bool { return n != c.activeController() })]
+	c.Stop(standby)
+	delete(standby.Props, "unclean.leader.election.enable")
+	standby.Props["delete.topic.enable"], standby.Props["default.replication.factor"], standby.Props["min.insync.replicas"] = "false", "2", "3"
+	c.Start(standby)
+	c.Await("the standby's minimum applies", func() bool { return c.Node(1).minISR("t") == "3" })
+	c.Stop(standby) // so that it cannot be the active controller
+	admin := kadm.NewClient(c.Client())
+	c.Await("a topic is created", func() bool {
+		created, err := admin.ValidateCreateTopics(t.Context(), 1, -1, nil, "new")
+		if err == nil && created["new"].Err == nil && created["new"].ReplicationFactor != 2 {
+			t.Errorf("a new topic gets %d replicas", created["new"].ReplicationFactor)
+		}
+		return err == nil && created["new"].Err == nil
+	})
+	if _, err := admin.DeleteTopic(t.Context(), "t"); !errors.Is(err, kerr.TopicDeletionDisabled) {
+		t.Errorf("a deletion: %v", err)
+	}
+	if !slices.ContainsFunc(c.Controllers, func(n *Node) bool { return n.Logged("until all controllers have it") }) {
+		t.Error("no controller has said that unclean elections stay disabled")
 	}
 }
 

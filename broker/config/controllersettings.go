@@ -10,11 +10,17 @@ const (
 	MinInSyncReplicas = "min.insync.replicas"
 	AuthorizerClass   = "authorizer.class.name"
 	LogDirs           = "log.dirs"
+	UncleanElection   = "unclean.leader.election.enable"
+	TokenMaxLifetime  = "delegation.token.max.lifetime.ms"
+	TokenValidity     = "delegation.token.expiry.time.ms"
 	CordonedLogDirs   = "cordoned.log.dirs"
 )
 
 // WorkDirSetting is the key in SettingsForController of the directory to which relative paths refer.
 const WorkDirSetting = "work.dir"
+
+// OnlyCleanElectionsSetting is a key in SettingsForController of a controller whose file does not enable unclean elections.
+const OnlyCleanElectionsSetting = "only.clean.elections"
 
 // AdoptedByController lists the configs that the controller applies, and that it takes from the brokers' files too. Where the
 // controllers are separate nodes, operators usually set them on the brokers.
@@ -22,12 +28,12 @@ var AdoptedByController = []string{
 	"num.partitions", "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
 	"share.coordinator.state.topic.replication.factor", "offsets.topic.num.partitions", "transaction.state.log.num.partitions",
 	"share.coordinator.state.topic.num.partitions", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr",
-	MinInSyncReplicas, "delete.topic.enable", AuthorizerClass,
+	MinInSyncReplicas, "delete.topic.enable", AuthorizerClass, TokenMaxLifetime, TokenValidity,
 }
 
 // OnlyOnController lists the configs that have no effect in the file of a node that is only a broker.
 var OnlyOnController = []string{
-	"log.durability", "unclean.leader.election.enable", "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",
+	"log.durability", UncleanElection, "auto.leader.rebalance.enable", "leader.imbalance.check.interval.seconds",
 }
 
 // Static returns a config from the node's file, environment or flags.
@@ -36,7 +42,7 @@ func (b *Broker) Static(name string) (value string, set bool) {
 	return strings.TrimSpace(value), set
 }
 
-// SettingsForController returns the part of the static config that a broker sends with its registration: what is set of
+// SettingsForController returns the part of the static config that a node keeps in the metadata: what is set of
 // AdoptedByController and OnlyOnController, and the absolute paths of its log dirs and of the cordoned ones.
 func (b *Broker) SettingsForController() map[string]string {
 	settings := map[string]string{}
@@ -44,6 +50,9 @@ func (b *Broker) SettingsForController() map[string]string {
 		if value, set := b.Static(key); set {
 			settings[key] = value
 		}
+	}
+	if b.Cluster.IsController && !strings.EqualFold(settings[UncleanElection], "true") {
+		settings[OnlyCleanElectionsSetting] = "true"
 	}
 	join := func(dirs []string) string {
 		paths := make([]string, len(dirs))

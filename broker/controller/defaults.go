@@ -52,6 +52,10 @@ func replicatesByDefault(im *meta.Image) bool {
 // applies to the topic, and origin the broker that creates it automatically, or noBroker.
 func defaultReplication(im *meta.Image, origin int32, key string) (int, *apiError) {
 	n, set := configuredNumber(im, origin, key)
+	_, setOnOrigin := numberOnBroker(im, origin, key)
+	if highest := highestOnVoters(im, key); highest > n && !setOnOrigin && !isDynamic(im, key) { // a standby can raise it, but not lower it
+		n, set = highest, set || highest > replicatedFactor
+	}
 	switch {
 	case !set && replicatesByDefault(im):
 		n = replicatedFactor

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"testing"
 
+	"millrace/broker/controller"
 	"millrace/broker/meta"
 )
 
@@ -83,6 +84,28 @@ func TestTheHighestMinimumInTheBrokersFilesApplies(t *testing.T) {
 			t.Fatalf("after %+v, a partition with two replicas needs %d", step, s.EffectiveMinISR())
 		}
 	}
+}
+
+func TestTheSaferSettingOfAnotherControllerApplies(t *testing.T) {
+	const unclean, lifetime = "unclean.leader.election.enable", "delegation.token.max.lifetime.ms"
+	c := openCluster(t, 2, map[string]string{unclean: "true"})
+	c.createOn("t", []int32{1, 2})
+	expectUnclean := func(when string, want bool) {
+		if got := c.image().Topic("t").PartitionState(0).UncleanElection; got != want {
+			t.Errorf("%s, unclean elections are allowed: %v", when, got)
+		}
+	}
+	safer := map[string]string{"only.clean.elections": "true", lifetime: "1000"}
+	c.must(c.StoreSettings(2, safer))
+	expectUnclean("while a controller lacks the config", false)
+	if got := controller.TokenLimits(c.image()).MaxLifetime; got.Milliseconds() != 1000 {
+		t.Errorf("tokens live for %v", got)
+	}
+	c.must(c.StoreSettings(2, map[string]string{unclean: "true"}))
+	expectUnclean("when all controllers have the config", true)
+	c.must(c.StoreSettings(2, safer))
+	c.alter(meta.BrokerResource, "", unclean, "true")
+	expectUnclean("after a change at run time", true)
 }
 
 func TestConfiguredReplicationFactorIsNotLoweredInACluster(t *testing.T) {

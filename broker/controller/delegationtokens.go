@@ -42,7 +42,7 @@ func NewTokenResponse(client server.Client, req *kmsg.CreateDelegationTokenReque
 // CreateDelegationToken handles the CreateDelegationToken request (key 38), which the broker has authorized.
 func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.CreateDelegationTokenRequest) *kmsg.CreateDelegationTokenResponse {
 	resp, owner := NewTokenResponse(client, req)
-	cfg, now := c.store.Image().Config.DelegationTokens(), c.nowMs()
+	cfg, now := tokenLimits(c.store.Image()), c.nowMs()
 	t := &meta.DelegationTokenRecord{
 		TokenID: meta.NewID().String(), Owner: owner, Requester: client.Principal.Name,
 		IssueTimestamp: now, MaxTimestamp: now + limitedMs(req.MaxLifetimeMillis, cfg.MaxLifetime),
@@ -90,7 +90,7 @@ func limitedMs(requestedMs int64, limit time.Duration) int64 {
 // RenewDelegationToken handles the RenewDelegationToken request (key 39).
 func (c *Controller) RenewDelegationToken(client server.Client, req *kmsg.RenewDelegationTokenRequest) *kmsg.RenewDelegationTokenResponse {
 	resp := req.ResponseKind().(*kmsg.RenewDelegationTokenResponse)
-	periodMs := limitedMs(req.RenewTimeMillis, c.store.Image().Config.DelegationTokens().Validity)
+	periodMs := limitedMs(req.RenewTimeMillis, tokenLimits(c.store.Image()).Validity)
 	resp.ExpiryTimestamp, resp.ErrorCode = c.setTokenExpiry(client, req.HMAC, periodMs)
 	return resp
 }

@@ -5,3 +5,6 @@ func (c *Controller) AdminRequestsWaiting() int {
 	_, waiting := c.adminTurn.Usage()
 	return waiting
 }
+
+// TokenLimits returns the config that applies to new delegation tokens.
+var TokenLimits = tokenLimits

@@ -90,6 +90,8 @@ func internalTopic(name string, origin int32, im *meta.Image) *newTopic {
 	}
 	if n, set := numberOnBroker(im, origin, prefix+"min.isr"); set {
 		t.overrides[minISRConfig] = strconv.Itoa(n)
+	} else if n := highestOnVoters(im, prefix+"min.isr"); n > int(intConfig(im.Config, prefix+"min.isr", 0)) {
+		t.overrides[minISRConfig] = strconv.Itoa(n)
 	}
 	return t
 }

@@ -133,6 +133,9 @@ func (c *Controller) startTerm(epoch quorum.Epoch) error {
 	}
 	im := c.store.Image()
 	c.log.Log(c.ctx, routineLevel(im), "this node is the active controller", "epoch", epoch, "brokers", len(im.Brokers))
+	for _, node := range im.NodeIDs() {
+		c.warnOfIgnoredSettings(im, node)
+	}
 	return nil
 }
 

@@ -60,3 +60,23 @@ func (im *Image) EnforcesACLs() bool {
 		return class != ""
 	})
 }
+
+func isOnlyCleanElections(storedKey string) bool {
+	return strings.HasSuffix(storedKey, "/"+config.OnlyCleanElectionsSetting)
+}
+
+// OverrulesUncleanElection reports whether this node's file enables unclean elections, but that of a controller does not.
+// Whether records may be lost must not depend on which controller is active.
+func (im *Image) OverrulesUncleanElection() bool {
+	value, source, _ := im.Config.Value(config.UncleanElection)
+	if source != config.StaticBroker || !strings.EqualFold(strings.TrimSpace(value), "true") {
+		return false
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Keys(im.Overrides(brokerSettings))), isOnlyCleanElections)
+}
+
+func (im *Image) resolveUncleanElection(c *config.Topic, overrides map[string]string) {
+	if _, own := overrides[config.UncleanElection]; c.UncleanLeaderElection && !own {
+		c.UncleanLeaderElection = !im.OverrulesUncleanElection()
+	}
+}

@@ -237,7 +237,8 @@ func (r *ConfigRecord) apply(d *draft) error {
 		d.configs[r.Resource] = own
 	}
 	setOverride(own, r)
-	if r.Resource == ChosenDefaults || r.Type == BrokerResource && (r.Name == "" || r.Name == strconv.Itoa(int(d.base.NodeID))) {
+	if r.Resource == brokerSettings && isOnlyCleanElections(r.Key) || r.Resource == ChosenDefaults ||
+		r.Type == BrokerResource && (r.Name == "" || r.Name == strconv.Itoa(int(d.base.NodeID))) {
 		d.brokerConfig = true
 	}
 	return nil

@@ -67,6 +67,7 @@ func (d *draft) resolve(next *Image, static *config.Broker) error {
 			return err
 		}
 		next.resolveMinISR(defaults, nil)
+		next.resolveUncleanElection(defaults, nil)
 		next.defaults = defaults
 	}
 	for _, dt := range d.topics {
@@ -80,6 +81,7 @@ func (d *draft) resolve(next *Image, static *config.Broker) error {
 				return err
 			}
 			next.resolveMinISR(c, dt.topic.Overrides)
+			next.resolveUncleanElection(c, dt.topic.Overrides)
 			dt.topic.Config = c
 		}
 	}
