@@ -23,6 +23,15 @@ func APIBounds() map[int16]cost.Bound {
 	return bounds
 }
 
+// ControllerAPIs returns the keys of the APIs that the controller listener serves, for the same test.
+func ControllerAPIs() (keys []int16) {
+	b := &Broker{config: &config.Broker{Cluster: config.Cluster{IsBroker: true}}}
+	for _, a := range b.controllerTable(nil) {
+		keys = append(keys, a.key)
+	}
+	return keys
+}
+
 // costs declares the bound of a row.
 func (a *api) costs(b cost.Bound) *api {
 	a.bound = b

@@ -169,7 +169,7 @@ const rules = `
 	tools/test/rig < tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/defaults;
 	tools/test/rig broker/client/waiting < tools/test/rig/delay;
 	tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/delay tools/test/rig/defaults < tools/test/cluster;
-	broker tools/test/program tools/test/rig < tools/test/hostile;
+	broker net/kerberos tools/test/program tools/test/rig < tools/test/hostile;
 	tools/invariant < docs/examples/...;
 	tools/test/rig net/certs net/kerberos < tools/test/rig/logins;
 	tools/test/rig/logins < tools/test/clients/... tools/test/conformance/...;

@@ -19,7 +19,8 @@ import (
 
 // attack is one way to load a node.
 type attack struct {
-	name string
+	name   string
+	rounds int // how long it runs alone; 0 means 1
 	// prepare does the work that all connections share. The function that it returns is one connection's part, and ends
 	// with its context. Being refused or disconnected is no error.
 	prepare func() func(ctx context.Context, c *cluster, node int, user string)
@@ -80,14 +81,25 @@ const fresh = "QZQZQZQZ"
 
 var lastFresh atomic.Uint32
 
-// sending returns an attack that sends the frame that build returns.
+// A target connects a user to one of a node's listeners. The connection is closed when ctx ends.
+type target func(ctx context.Context, c *cluster, node int, user string) (net.Conn, error)
+
+func usersListener(ctx context.Context, c *cluster, node int, user string) (net.Conn, error) {
+	return logIn(ctx, quietHost, c.secured[node], user)
+}
+
+// sending returns an attack that sends the frame that build returns to the listener for the users.
 func sending(name string, h habit, build func() []byte) attack {
-	return attack{name, func() func(context.Context, *cluster, int, string) {
+	return sendingTo(usersListener, name, h, build)
+}
+
+func sendingTo(connect target, name string, h habit, build func() []byte) attack {
+	return attack{name: name, prepare: func() func(context.Context, *cluster, int, string) {
 		frame := build()
 		pieces := bytes.Split(frame, []byte(fresh))
 		return func(ctx context.Context, c *cluster, node int, user string) {
 			for sends := 0; sends < maxSends && ctx.Err() == nil; sends++ {
-				conn, err := logIn(ctx, c.secured[node], user)
+				conn, err := connect(ctx, c, node, user)
 				if err != nil {
 					return
 				}
@@ -123,14 +135,52 @@ func send(ctx context.Context, conn net.Conn, h habit, frame []byte, pieces [][]
 	return err
 }
 
-// logIn returns a connection of user, which is closed when ctx ends.
-func logIn(ctx context.Context, addr, user string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+// Until it has logged in, a connection counts for its address. Attacks on logins therefore come from another one.
+var quietHost, hostileHost = net.IPv4(127, 0, 0, 1), net.IPv4(127, 0, 0, 2)
+
+// dial returns a connection that is closed when ctx ends.
+func dial(ctx context.Context, from net.IP, addr string) (net.Conn, error) {
+	var dialer net.Dialer
+	if !from.Equal(quietHost) {
+		dialer.LocalAddr = &net.TCPAddr{IP: from}
+	}
+	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	_ = conn.(*net.TCPConn).SetLinger(0) // otherwise the ports run out
 	context.AfterFunc(ctx, func() { conn.Close() })
+	return conn, nil
+}
+
+// idleConnections is how many connections each part of an attack leaves idle. Together they exceed the limits of a
+// controller listener.
+const idleConnections = 100
+
+// idling returns an attack that opens connections and leaves them as connect does.
+func idling(name string, connect target) attack {
+	return repeating(name, idleConnections, func(ctx context.Context, c *cluster, node int, user string) {
+		_, _ = connect(ctx, c, node, user) // closed when ctx ends
+	})
+}
+
+// repeating returns an attack in which each part calls once up to n times.
+func repeating(name string, n int, once func(context.Context, *cluster, int, string)) attack {
+	return attack{name: name, rounds: 4, prepare: func() func(context.Context, *cluster, int, string) {
+		return func(ctx context.Context, c *cluster, node int, user string) {
+			for i := 0; i < n && ctx.Err() == nil; i++ {
+				once(ctx, c, node, user)
+			}
+		}
+	}}
+}
+
+// logIn returns a connection of user, which is closed when ctx ends.
+func logIn(ctx context.Context, from net.IP, addr, user string) (net.Conn, error) {
+	conn, err := dial(ctx, from, addr)
+	if err != nil {
+		return nil, err
+	}
 	err = rig.RoundTrip(conn, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}, &kmsg.SASLHandshakeResponse{Version: 1})
 	if err != nil {
 		return nil, err

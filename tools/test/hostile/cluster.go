@@ -27,21 +27,25 @@ const (
 type cluster struct {
 	*rig.Cluster
 	secured []string // addresses of the listener for the users
+	realm   *realm   // nil if no listener accepts Kerberos tickets
 	limits  []*memoryLimit
 }
 
-func startCluster(ctx context.Context, binary, dir string) (_ *cluster, err error) {
+func startCluster(ctx context.Context, binary, dir string, withKerberos bool) (_ *cluster, err error) {
 	err = os.RemoveAll(dir)
 	if err != nil {
 		return nil, err
 	}
+	users := "org.apache.kafka.common.security.plain.PlainLoginModule required " +
+		fmt.Sprintf("user_%s=%[4]q user_%[2]s=%[4]q user_%[3]s=%[4]q", tenant, nobody, quiet, password)
 	c := &cluster{}
 	c.Cluster, err = rig.NewCluster(binary, dir, 3, []string{
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:node",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,USERS:SASL_PLAINTEXT,KERBEROS:SASL_PLAINTEXT",
 		"listener.name.users.sasl.enabled.mechanisms=PLAIN",
-		"listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required " +
-			fmt.Sprintf("user_%s=%[4]q user_%[2]s=%[4]q user_%[3]s=%[4]q;", tenant, nobody, quiet, password),
+		"listener.name.users.plain.sasl.jaas.config=" + users + ";",
+		"listener.name.controller.sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
+		"listener.name.controller.plain.sasl.jaas.config=" + users + ` username="node" password="node-secret";`,
 		"delegation.token.secret.key=" + password,
 		"log.retention.check.interval.ms=1000", "log.cleaner.backoff.ms=1000", "group.initial.rebalance.delay.ms=0",
 	})
@@ -56,7 +60,12 @@ func startCluster(ctx context.Context, binary, dir string) (_ *cluster, err erro
 	for i, n := range c.Nodes {
 		c.limits = append(c.limits, limitMemory(n.Process, i))
 	}
-	err = c.start(ctx)
+	if withKerberos {
+		err = c.addKerberos(dir)
+	}
+	if err == nil {
+		err = c.start(ctx)
+	}
 	if err == nil {
 		err = errors.Join(c.allow(ctx, tenant), c.allow(ctx, quiet))
 	}
@@ -201,6 +210,9 @@ func (c *cluster) limitedBy() string {
 
 func (c *cluster) close() error {
 	err := c.Kill()
+	if c.realm != nil {
+		c.realm.kdc.Stop()
+	}
 	for _, l := range c.limits {
 		err = errors.Join(err, l.close())
 	}

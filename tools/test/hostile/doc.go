@@ -2,13 +2,16 @@
 //
 // It starts three nodes with a memory limit of 1 GiB each. Two users then send the costliest well-formed requests that
 // the test can build: a tenant with all rights on one prefix, and a user without any ACL. A third, quiet user produces,
-// fetches and commits all the while.
+// fetches, commits and logs in all the while.
 //
 // The attacks are generated, so that new APIs and routes join the test by themselves:
 //
 //   - requests.go fills the request of every row of the API table in several shapes, up to the row's declared bound and
 //     far beyond it.
 //   - http.go does the same for every route of the HTTP API's description and of the console.
+//   - controller.go sends those requests to the controller listener too, and leaves connections to it idle.
+//   - kerberos.go sends large, malformed, unfinished and very many Kerberos logins. It needs a KDC, so --short leaves it
+//     out unless --only is given.
 //   - tenant.go stores costly records and state for those requests to meet, with every queue feature.
 //
 // The test fails if a node exits or exceeds its limit, if an operation of the quiet user fails or takes too long, if a

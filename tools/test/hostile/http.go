@@ -105,7 +105,7 @@ func calling(r route, stall bool) attack {
 	if stall {
 		name += ", stalled"
 	}
-	return attack{name, func() func(context.Context, *cluster, int, string) {
+	return attack{name: name, prepare: func() func(context.Context, *cluster, int, string) {
 		return func(ctx context.Context, c *cluster, node int, user string) {
 			for sends := 0; sends < maxSends && ctx.Err() == nil; sends++ {
 				var body io.Reader

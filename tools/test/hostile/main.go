@@ -53,7 +53,7 @@ type trial struct {
 
 func run(ctx context.Context, o options) (err error) {
 	t := &trial{options: o}
-	t.cluster, err = startCluster(ctx, o.binary, o.dir)
+	t.cluster, err = startCluster(ctx, o.binary, o.dir, o.short == 0 || o.only != "")
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,9 @@ func (t *trial) run(ctx context.Context) error {
 	fmt.Printf("%d attacks on %d connections; memory limit by %s\n", len(attacks), t.connections, t.cluster.limitedBy())
 	if t.short == 0 {
 		for _, a := range attacks {
-			err := t.observe(ctx, a.name, func() error { return t.attack(ctx, t.round, func() attack { return a }) })
+			err := t.observe(ctx, a.name, func() error {
+				return t.attack(ctx, time.Duration(max(a.rounds, 1))*t.round, func() attack { return a })
+			})
 			if err != nil {
 				return err
 			}
@@ -119,7 +121,7 @@ func (t *trial) prepare(ctx context.Context) ([]attack, error) {
 	if err != nil {
 		return nil, err
 	}
-	attacks := slices.Concat(queueAttacks(data), routes, requestAttacks(data))
+	attacks := slices.Concat(queueAttacks(data), routes, requestAttacks(data), controllerAttacks(data), kerberosAttacks(t.cluster))
 	attacks = slices.DeleteFunc(attacks, func(a attack) bool { return !only.MatchString(a.name) })
 	if len(attacks) == 0 {
 		return nil, fmt.Errorf("no attack matches %q", t.only)

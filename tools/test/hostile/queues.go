@@ -40,7 +40,7 @@ func queueAttacks(d *tenantData) (attacks []attack) {
 	}
 	add("create views with costly filters", inTurn, func() kmsg.Request { return d.createViews() })
 	add("append many items to a config", inTurn, func() kmsg.Request { return d.appendToConfig() })
-	return append(attacks, attack{"queues: reject every record", func() func(context.Context, *cluster, int, string) { return rejectAll }})
+	return append(attacks, attack{name: "queues: reject every record", prepare: func() func(context.Context, *cluster, int, string) { return rejectAll }})
 }
 
 func (d *tenantData) wideFetch() kmsg.Request {

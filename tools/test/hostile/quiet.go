@@ -70,6 +70,9 @@ func (q *quietUser) loop(ctx context.Context) {
 	for turn := int32(0); rig.Sleep(ctx, 5*time.Millisecond) == nil; turn++ {
 		q.running.Lock()
 		q.turn(ctx, turn%quietPartitions)
+		if turn%(4*quietPartitions+1) == 0 {
+			q.logIn(ctx, int(turn)%len(q.cluster.Nodes))
+		}
 		q.running.Unlock()
 		select {
 		case q.turned <- struct{}{}:
@@ -96,6 +99,14 @@ func (q *quietUser) turn(ctx context.Context, partition int32) {
 		q.time(ctx, "commit", func(ctx context.Context) error {
 			return commit(ctx, q.client, fmt.Sprint(quiet, "-", partition), record)
 		})
+	}
+}
+
+// logIn makes new connections to a node's other listeners.
+func (q *quietUser) logIn(ctx context.Context, node int) {
+	q.time(ctx, "request to the controller listener", func(ctx context.Context) error { return askController(ctx, q.cluster, node) })
+	if r := q.cluster.realm; r != nil {
+		q.time(ctx, "Kerberos login", func(ctx context.Context) error { return r.logIn(ctx, quietHost, node, r.oneWay[quiet]) })
 	}
 }
 

@@ -47,11 +47,16 @@ var patterns = []string{
 }
 
 // requestAttacks returns attacks for every row of the API table.
-func requestAttacks(data *tenantData) (attacks []attack) {
+func requestAttacks(data *tenantData) []attack {
+	return apiAttacks(data, usersListener, "", slices.Sorted(maps.Keys(broker.APIBounds())))
+}
+
+// apiAttacks returns attacks for the given APIs of one listener, with names that begin with prefix.
+func apiAttacks(data *tenantData, to target, prefix string, keys []int16) (attacks []attack) {
 	bounds := broker.APIBounds()
-	for _, key := range slices.Sorted(maps.Keys(bounds)) {
+	for _, key := range keys {
 		add := func(what string, h habit, padding int, s shape) {
-			attacks = append(attacks, sending(kmsg.NameForKey(key)+": "+what, h, func() []byte { return frameOf(data.request(key, s), padding) }))
+			attacks = append(attacks, sendingTo(to, prefix+kmsg.NameForKey(key)+": "+what, h, func() []byte { return frameOf(data.request(key, s), padding) }))
 		}
 		add("padded, with the longest wait", inTurn, largeFrame, shape{topic: idleTopic})
 		add("never read", neverRead, 0, shape{})

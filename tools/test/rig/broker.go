@@ -15,6 +15,8 @@ type Broker struct {
 	*Process
 	Addr string // HOST:PORT of the listener
 	HTTP string // HOST:PORT of metrics and profiles; empty if disabled
+	// Controller is HOST:PORT of the controller listener of a node of a Cluster with several.
+	Controller string
 }
 
 // NewBroker prepares a Millrace process with the given data dir and output file. sets are KEY=VALUE settings.

@@ -45,7 +45,7 @@ func NewCluster(binary, dir string, nodes int, sets []string) (*Cluster, error) 
 		for _, s := range append(own, sets...) {
 			command = append(command, "--set", s)
 		}
-		c.Nodes = append(c.Nodes, &Broker{Addr: a.client, HTTP: a.http, Process: NewProcess("broker", c.Data(i)+".log", command...)})
+		c.Nodes = append(c.Nodes, &Broker{Addr: a.client, HTTP: a.http, Controller: a.controller, Process: NewProcess("broker", c.Data(i)+".log", command...)})
 	}
 	return c, nil
 }
