@@ -34,6 +34,11 @@ func parse(props map[string]string) (*Broker, []Warning, error) {
 		return nil, nil, err
 	}
 	static, warnings := knownProperties(props)
+	for _, key := range slices.Sorted(maps.Keys(static)) {
+		if err := checkHoldsNoSecret(key, static[key]); err != nil {
+			return nil, nil, err
+		}
+	}
 	if err := resolvePlaceholders(static); err != nil {
 		return nil, nil, err
 	}

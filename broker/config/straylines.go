@@ -43,10 +43,15 @@ func isConfigLine(key, value string) bool {
 	return dottedName.MatchString(key) && value != "" || topicByName[key] != nil || nearestName(key, brokerRows) != ""
 }
 
+var secretVariable = regexp.MustCompile(`\b(KAFKA_[A-Z0-9_]*(PASSWORDS?|JAAS_CONFIG|_KEY|CREDENTIALS))\s*[=:]`)
+
 // checkHoldsNoSecret refuses a value that may be shown, if the line of a secret config has become a part of it.
 func checkHoldsNoSecret(key, value string) error {
 	if o := BrokerOption(key); o == nil || o.Sensitive() {
 		return nil
+	}
+	if m := secretVariable.FindStringSubmatch(value); m != nil {
+		return fmt.Errorf("the value of %s includes the variable %s; give each variable its own line", key, m[1])
 	}
 	value = strings.Join(strings.Fields(value), "")
 	for _, o := range brokerRows {

@@ -92,7 +92,9 @@ func (r *resolver) setBitnamiUsers() error {
 				case a.isDefault: // it would stay stored after the operator has set a password
 				case strings.Contains(a.user+a.password, `"`):
 					return errors.New("the names and passwords of SCRAM users in KAFKA_*_USERS and KAFKA_*_PASSWORDS must not contain double quotes")
-				case !known || a == node:
+				case known && scramUsers[entry] != a.password:
+					return errTwoPasswords(a.user)
+				default:
 					scramUsers[entry] = a.password
 				}
 			}
@@ -114,18 +116,31 @@ func (r *resolver) setBitnamiUsers() error {
 
 // bitnamiAccounts returns the clients that may log in at l, and the account with which nodes do so with mechanism.
 func (r *resolver) bitnamiAccounts(l listener, mechanism string, useDefaults bool) (clients []account, node account, err error) {
-	if mechanism == r.nodeMechanism(l) {
-		prefix, defaultUser := "KAFKA_INTER_BROKER_", "user"
-		if l.isController {
-			prefix, defaultUser = "KAFKA_CONTROLLER_", "controller_user"
-		}
-		if password := r.password(useDefaults, prefix+"PASSWORD"); password != "" {
-			node = account{cmp.Or(r.take(prefix+"USER"), defaultUser), password, r.vars[prefix+"PASSWORD"] == ""}
-		}
+	prefix, defaultUser := "KAFKA_CONTROLLER_", "controller_user"
+	if !l.isController {
+		prefix, defaultUser = "KAFKA_INTER_BROKER_", "user"
+		clients, err = r.bitnamiClients(useDefaults)
 	}
-	if l.isController {
-		return nil, node, nil
+	if err != nil || mechanism != r.nodeMechanism(l) || r.vars[prefix+"PASSWORD"] == "" && !useDefaults {
+		return clients, node, err
 	}
+	node = account{user: cmp.Or(r.take(prefix+"USER"), defaultUser), isDefault: r.vars[prefix+"PASSWORD"] == ""}
+	// Clients and nodes have the same user by default. The image's password must not replace one that was set.
+	if i := slices.IndexFunc(clients, func(a account) bool { return a.user == node.user && !a.isDefault }); i >= 0 {
+		if password := r.take(prefix + "PASSWORD"); password != "" && password != clients[i].password {
+			return nil, node, errTwoPasswords(node.user)
+		}
+		return clients, clients[i], nil
+	}
+	node.password = r.password(useDefaults, prefix+"PASSWORD")
+	return clients, node, nil
+}
+
+func errTwoPasswords(user string) error {
+	return fmt.Errorf("the variables give the user %s two passwords; give the nodes users of their own with KAFKA_INTER_BROKER_USER and KAFKA_CONTROLLER_USER", user)
+}
+
+func (r *resolver) bitnamiClients(useDefaults bool) (clients []account, err error) {
 	split := func(s string) []string {
 		return strings.FieldsFunc(s, func(c rune) bool { return strings.ContainsRune(",; ", c) })
 	}
@@ -138,12 +153,12 @@ func (r *resolver) bitnamiAccounts(l listener, mechanism string, useDefaults boo
 		users = []string{"user"}
 	}
 	if len(users) != len(passwords) {
-		return nil, node, fmt.Errorf("KAFKA_CLIENT_USERS has %d entries, but KAFKA_CLIENT_PASSWORDS has %d; give each user a password", len(users), len(passwords))
+		return nil, fmt.Errorf("KAFKA_CLIENT_USERS has %d entries, but KAFKA_CLIENT_PASSWORDS has %d; give each user a password", len(users), len(passwords))
 	}
 	for i := range users {
 		clients = append(clients, account{users[i], passwords[i], r.vars["KAFKA_CLIENT_PASSWORDS"]+r.vars["KAFKA_BROKER_PASSWORD"] == ""})
 	}
-	return clients, node, nil
+	return clients, nil
 }
 
 // password returns the first of the variables that is set, or else the image's default if useDefault is set.

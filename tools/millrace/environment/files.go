@@ -131,6 +131,9 @@ func (r *resolver) readFileVariables() error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+		if value == "" && strings.Contains(name, "PASSWORD") { // the default password would apply
+			return fmt.Errorf("%s: the file is empty; put the password into it, or remove the variable", name)
+		}
 		delete(r.vars, name)
 		r.vars[strings.TrimSuffix(name, "_FILE")] = value
 	}

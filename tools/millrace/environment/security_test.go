@@ -148,6 +148,20 @@ func TestBitnamisVariablesCreateUsers(t *testing.T) {
 	setup{env: bitnamiSASL + "KAFKA_CLIENT_USERS=a,b\nKAFKA_CLIENT_PASSWORDS=secret", refusal: "give each user a password"}.check(t)
 }
 
+func TestAPasswordThatWasSetIsNeverReplaced(t *testing.T) {
+	const client = "KAFKA_CLIENT_USERS=user\nKAFKA_CLIENT_PASSWORDS=secret1\nKAFKA_CONTROLLER_PASSWORD=secret2\n"
+	plain := strings.Replace(bitnamiSASL, "INTER_BROKER_PROTOCOL=SCRAM-SHA-512", "INTER_BROKER_PROTOCOL=PLAIN", 1)
+	cfg := setup{env: plain + client}.check(t)
+	wantPasswords(t, cfg, "INTERNAL", props{"user": "secret1"})
+	wantLogin(t, cfg, "INTERNAL", config.NodeLogin{Mechanism: "PLAIN", User: "user", Password: "secret1"})
+	checkAll(t, map[string]setup{
+		"two for PLAIN":             {env: plain + client + "KAFKA_INTER_BROKER_PASSWORD=secret3", refusal: "two passwords"},
+		"two for SCRAM":             {env: bitnamiSASL + client + "KAFKA_INTER_BROKER_PASSWORD=secret3", refusal: "two passwords"},
+		"an empty file":             {env: plain + client + "KAFKA_CLIENT_PASSWORDS_FILE=/run/empty", files: props{"/run/empty": ""}, refusal: "the file is empty"},
+		"a variable inside another": {env: plain + "KAFKA_CFG_SUPER_USERS=User:a KAFKA_CLIENT_PASSWORDS=secret", refusal: "its own line"},
+	})
+}
+
 func TestAControllerGetsItsLoginForTheInterBrokerListener(t *testing.T) {
 	env := strings.NewReplacer("controller,broker", "controller", "CLIENT://:9092,", "", ",INTERNAL://:9094", "").Replace(bitnamiSASL) +
 		"KAFKA_INTER_BROKER_USER=broker\nKAFKA_INTER_BROKER_PASSWORD=secret1\nKAFKA_CONTROLLER_PASSWORD=secret2"
