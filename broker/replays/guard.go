@@ -107,16 +107,21 @@ func (g *Guard) confirm(ctx context.Context, l login) error {
 	}
 	im := c.image()
 	other, shared := g.sharesKey(im)
-	if !shared && !g.plaintext {
+	// The metadata has no keys of a controller that is no voter, so the other nodes would not ask about a replay.
+	unlisted := !slices.Contains(im.NodeIDs(), im.NodeID)
+	if unlisted && shared {
+		return fmt.Errorf("node %d has the same key, and this controller is not a voter; log in at a voter, or give each node its own key", other)
+	}
+	if !shared && !unlisted && !g.plaintext {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	if err := g.cache.add(ctx, l.Authenticator, l.ClockSkew); err != nil || !shared {
+	if err := g.cache.add(ctx, l.Authenticator, l.ClockSkew); err != nil || !shared && !unlisted {
 		return err
 	}
 	if err := g.askVoters(ctx, im, c.ask, l); err != nil {
-		return fmt.Errorf("node %d has the same key, and no majority of the controllers has confirmed the login: %w", other, err)
+		return fmt.Errorf("another node may have the same key, and no majority of the controllers has confirmed the login: %w", err)
 	}
 	return nil
 }
