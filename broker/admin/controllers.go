@@ -13,7 +13,8 @@ import (
 // have such a listener.
 //
 // Clients send most requests to the node that the response names as the controller. That is the quorum's leader, unless
-// the leader has no controller listener. This node then stands in, because it forwards requests to the leader.
+// the leader has no controller listener or is not known. This node then stands in, because it forwards requests to the leader.
+// After an answer without a controller, Kafka's Java client would not ask again until its calls time out.
 func DescribeControllers(req *kmsg.DescribeClusterRequest, im *meta.Image, voters []quorum.Voter, leader quorum.NodeID) *kmsg.DescribeClusterResponse {
 	resp := newClusterResponse(req, endpointControllers)
 	if resp.ErrorCode != 0 {
@@ -25,9 +26,7 @@ func DescribeControllers(req *kmsg.DescribeClusterRequest, im *meta.Image, voter
 	if !slices.ContainsFunc(voters, func(v quorum.Voter) bool { return v.ID == self.ID }) {
 		voters = append(slices.Clip(voters), self)
 	}
-	if leader != quorum.NoNode {
-		resp.ControllerID = im.NodeID
-	}
+	resp.ControllerID = im.NodeID
 	for _, v := range voters {
 		host, port, ok := splitAddress(v.Address)
 		if !ok || isBrokerEndPoint(im, int32(v.ID), host, port) {

@@ -17,7 +17,7 @@ func TestDescribeControllersNamesOnlyControllerListeners(t *testing.T) {
 	node.ID, node.EndPoints = 1, []meta.BrokerEndPoint{{Host: "a", Port: 9092}}
 	im.Brokers = append(im.Brokers, node)
 	voters := []quorum.Voter{{ID: 1, Address: "a:9092"}, {ID: 2, Address: "b:9093"}}
-	for leader, want := range map[quorum.NodeID]int32{1: 3, 2: 2, quorum.NoNode: -1} {
+	for leader, want := range map[quorum.NodeID]int32{1: 3, 2: 2, quorum.NoNode: 3} {
 		resp := DescribeControllers(&kmsg.DescribeClusterRequest{Version: 1, EndpointType: 2}, im, voters, leader)
 		var nodes string
 		for _, n := range resp.Brokers {
