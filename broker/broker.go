@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/gateway"
 	"millrace/broker/http"
+	"millrace/broker/meta"
 	"millrace/broker/nodeauth"
 	"millrace/broker/quota"
 	"millrace/broker/status"
@@ -95,7 +97,12 @@ type Broker struct {
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	files := newNodeFiles(o.withDefaults())
 	wasEmpty := files.allEmpty()
-	b, err := startOnce(ctx, o)
+	first := o
+	if o.ClaimWait == 0 && o.Config.MayReplaceAMember() && !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
+		// The members may still be waiting for a machine that was off, and TCP tries again only after a second.
+		first.ClaimWait = cluster.FounderClaimWait
+	}
+	b, err := startOnce(ctx, first)
 	claim, claimed := errors.AsType[claimedError](err)
 	if !claimed || !wasEmpty {
 		return b, err

@@ -39,6 +39,13 @@ type Cluster struct {
 	ReplicaFetchCompression         string // auto | none | s2 | zstd
 }
 
+// MayReplaceAMember reports whether other machines may know this node's address, or whether it has bootstrap servers.
+func (b *Broker) MayReplaceAMember() bool {
+	return b.str(JoinKey) != "" || slices.ContainsFunc(b.Listeners, func(l Listener) bool {
+		return l.Name == b.Cluster.InterBrokerListener && !isLoopback(l.AdvertisedHost)
+	})
+}
+
 // Voter is one entry of controller.quorum.voters.
 type Voter struct {
 	ID      int32
