@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -78,7 +80,7 @@ func (b *Broker) checkAddresses(r *preflight.Report, dirsInUse bool) {
 		}
 	}
 	for _, l := range cfg.Listeners {
-		check("listeners", l.Name, l.Address(), fmt.Sprintf(", advertised as %s, protocol %s", l.AdvertisedHost, l.Protocol))
+		check("listeners", l.Name, l.Address(), fmt.Sprintf(", advertised as %s, protocol %s", net.JoinHostPort(l.AdvertisedHost, strconv.Itoa(int(l.AdvertisedPort))), l.Protocol))
 	}
 	if c := cfg.Cluster; c.ControllerListenerName != "" && c.ControllerListener != "" {
 		check("listeners", c.ControllerListenerName, c.ControllerListener, ", protocol "+string(cfg.ProtocolOf(c.ControllerListenerName)))

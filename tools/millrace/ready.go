@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -73,6 +74,9 @@ func checkOwnNodeReady() error {
 		if transport.TLSClientConfig.Certificates, err = ownCertificates(cfg); err != nil {
 			return err
 		}
+	}
+	if host, port, err := net.SplitHostPort(address); err == nil && host == "" { // a node that is bound to loopback needs a host
+		address = net.JoinHostPort("127.0.0.1", port)
 	}
 	err = askReady(transport, scheme+address)
 	if errors.Is(err, errNeedsTLS) { // a flag or --config has switched it on
