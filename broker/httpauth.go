@@ -55,7 +55,8 @@ func (b *Broker) mayAdminister(id gateway.Identity) bool {
 	return b.authorizer.Allowed(httpClient(id), kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, auth.ClusterName)
 }
 
-// logInHTTP accepts the passwords and tokens that any of the node's listeners accepts.
+// logInHTTP accepts the passwords and tokens that any of the node's listeners accepts. Unsigned tokens are the exception,
+// because their listener may be protected only by its address.
 func (b *Broker) logInHTTP(ctx context.Context, from netip.Addr, secret login.Secret) (login.Login, error) {
 	mechanism, revoked := sasl.OAuthBearer, func() bool { return false }
 	if secret.Token == "" {
@@ -64,10 +65,13 @@ func (b *Broker) logInHTTP(ctx context.Context, from netip.Addr, secret login.Se
 	var l *sasl.Login
 	var err error = &sasl.Failure{User: secret.User, Reason: "no listener has SASL"}
 	for _, name := range b.config.SASLListeners() {
-		if a := b.logins.authenticator(name); secret.Token != "" {
-			l, err = a.CheckBearer(ctx, secret.Token)
-		} else {
+		switch a := b.logins.authenticator(name); {
+		case secret.Token == "":
 			l, err = a.CheckPassword(ctx, secret.User, secret.Password)
+		case a.AcceptsUnsignedTokens():
+			err = &sasl.Failure{Reason: "unsigned tokens are not accepted over HTTP"}
+		default:
+			l, err = a.CheckBearer(ctx, secret.Token)
 		}
 		if err == nil {
 			b.logins.count(config.HTTPListener, mechanism, loginSucceeded)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -268,4 +269,20 @@ func TestWipedFirstNodeOfASecuredClusterRejoins(t *testing.T) {
 		t.Fatal("node 1 has founded a second cluster")
 	}
 	c.CreateTopic("t", [][]int32{{1, 2}})
+}
+
+func TestAnACLDoesNotMakeAnonymousVotersRefuseEachOther(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{})
+	for _, n := range c.Nodes {
+		n.Props["authorizer.class.name"], n.Props["allow.everyone.if.no.acl.found"] = config.StandardAuthorizer, "true"
+	}
+	c.Start(c.Nodes...)
+	c.CreateTopic("before", [][]int32{{1, 2, 3}})
+	acl := kadm.NewACLs().Allow("User:admin").Clusters().Operations(kadm.OpAll)
+	_, err := kadm.NewClient(c.Client()).CreateACLs(t.Context(), acl)
+	must(t, err)
+	c.Crash(c.Nodes...)
+	c.Start(c.Nodes...)
+	c.CreateTopic("after", [][]int32{{1}})
 }

@@ -77,23 +77,35 @@ func (b *Broker) fillAuthorization() error {
 	return nil
 }
 
-// checkVotersAdmitEachOther refuses an authorizer with which anonymous voters could never form a quorum. An ACL does not
-// help, because it is read from the quorum's log.
-func (b *Broker) checkVotersAdmitEachOther() error {
+// HasAnonymousVoters reports whether the node has an authorizer, and is one of several controllers that are anonymous to each
+// other and no super users. An ACL cannot admit them, because it is read from the quorum's log.
+func (b *Broker) HasAnonymousVoters() bool {
 	c, a := &b.Cluster, &b.Authorization
-	if !a.Enabled || c.ControllerListener == "" || max(len(c.Voters), len(c.Join)) < 2 ||
-		b.CanAuthenticate(c.ControllerListenerName) || slices.Contains(a.SuperUsers, "User:ANONYMOUS") {
-		return nil
-	}
-	return Refusal("authorizer.class.name is set, but the controllers are anonymous on the listener " + c.ControllerListenerName +
-		" and would refuse each other; give that listener SASL or ssl.client.auth=required, or add User:ANONYMOUS to super.users")
+	return a.Enabled && c.ControllerListener != "" && max(len(c.Voters), len(c.Join)) > 1 &&
+		!b.CanAuthenticate(c.ControllerListenerName) && !slices.Contains(a.SuperUsers, anonymousUser)
 }
 
-func (b *Broker) superUserWarnings() []Warning {
-	if !slices.ContainsFunc(b.Authorization.SuperUsers, func(p string) bool { return strings.Contains(strings.ReplaceAll(p, " ", ""), ",User:") }) {
+const anonymousUser = "User:ANONYMOUS"
+
+// checkVotersAdmitEachOther refuses an authorizer with which anonymous voters could never form a quorum.
+func (b *Broker) checkVotersAdmitEachOther() error {
+	if !b.HasAnonymousVoters() || b.Authorization.AllowIfNoACL {
 		return nil
 	}
-	return []Warning{warn("a comma does not separate super users; use a semicolon", "key", "super.users")}
+	return Refusal("authorizer.class.name is set, but the controllers are anonymous on the listener " + b.Cluster.ControllerListenerName +
+		" and would refuse each other; give that listener SASL or ssl.client.auth=required, or add User:ANONYMOUS to super.users, " +
+		"which gives all rights to whoever reaches a listener without a login")
+}
+
+func (b *Broker) superUserWarnings() (warnings []Warning) {
+	if b.HasAnonymousVoters() {
+		warnings = append(warnings, warn("the controllers are anonymous, so no ACL keeps whoever reaches their listener from posing as a node; "+
+			"give it SASL or ssl.client.auth=required", "listener", b.Cluster.ControllerListenerName))
+	}
+	if slices.ContainsFunc(b.Authorization.SuperUsers, func(p string) bool { return strings.Contains(strings.ReplaceAll(p, " ", ""), ",User:") }) {
+		warnings = append(warnings, warn("a comma does not separate super users; use a semicolon", "key", "super.users"))
+	}
+	return warnings
 }
 
 // TopicOverrides returns the topic configs with which __audit_log is created, so that no broker default shortens it.

@@ -1,6 +1,10 @@
 package config
 
-import "slices"
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
 
 // Entry is one config in a DescribeConfigs response.
 type Entry struct {
@@ -140,7 +144,7 @@ func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 		}
 		e := SynonymEntry{Name: name, Source: source}
 		if !BrokerOption(name).Sensitive() {
-			e.Value = &value
+			e.Value = new(withoutCredentials(name, value))
 		}
 		out = append(out, e)
 	}
@@ -165,9 +169,19 @@ func (b *Broker) chain(first string, names []string) (out []SynonymEntry) {
 func entry(o *Option, value string, ok bool, synonyms []SynonymEntry) Entry {
 	e := Entry{Name: o.Name, Type: o.Type, ReadOnly: o.Dynamic == ReadOnly, Sensitive: o.Sensitive(), Doc: o.Doc, Synonyms: synonyms}
 	if ok && !e.Sensitive {
-		e.Value = &value
+		e.Value = new(withoutCredentials(o.Name, value))
 	}
 	return e
+}
+
+// urlCredentials matches the parts of a URL that may hold a password or a key.
+var urlCredentials = regexp.MustCompile(`(//)[^/]*(@)|(\?).+`)
+
+func withoutCredentials(name, value string) string {
+	if !strings.HasSuffix(name, ".url") {
+		return value
+	}
+	return urlCredentials.ReplaceAllString(value, "$1$3[hidden]$2")
 }
 
 // finish sets the entry's source to that of its first synonym.

@@ -96,6 +96,8 @@ func (b *Broker) exposureWarnings() (warnings []Warning) {
 		switch {
 		case name == b.Cluster.ControllerListenerName && (b.Cluster.SecurityMigration || !b.CanAuthenticate(name)):
 			consequence = "anybody who reaches it can pose as a node"
+		case b.Authorization.Enabled && slices.Contains(b.Authorization.SuperUsers, anonymousUser):
+			consequence = "any client is a super user"
 		case b.Authorization.Enabled:
 			consequence = "any client has the rights of User:ANONYMOUS"
 		case name == b.Cluster.ControllerListenerName:

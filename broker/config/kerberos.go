@@ -73,9 +73,19 @@ func (b *Broker) kerberosNodeLogin(listener, mechanismKey string) (NodeLogin, er
 }
 
 // kerberosWarnings names the rules that would map the principals of any realm that the KDC trusts.
-func kerberosWarnings(listener string, o *sasl.KerberosOptions) (warnings []Warning) {
+func (b *Broker) kerberosWarnings(listener string, o *sasl.KerberosOptions) (warnings []Warning) {
 	if o == nil {
 		return nil
+	}
+	name, _, _ := strings.Cut(o.Principal, "@")
+	service, host, hasHost := strings.Cut(name, "/")
+	if i := slices.IndexFunc(b.Listeners, func(l Listener) bool { return l.Name == listener }); i >= 0 && hasHost && !strings.EqualFold(host, b.Listeners[i].AdvertisedHost) {
+		warnings = append(warnings, warn("the Kerberos principal does not name the advertised host, so only clients that map the one to the other can log in",
+			"listener", listener, "principal", o.Principal, "host", b.Listeners[i].AdvertisedHost))
+	}
+	if configured, _ := b.OnListener(listener).WithMechanism(sasl.GSSAPI).kerberosService(o.Principal); hasHost && configured != service {
+		warnings = append(warnings, warn("the Kerberos service name differs from the principal's, which clients must use",
+			"listener", listener, "principal", o.Principal, "service", configured))
 	}
 	for _, rule := range o.Rules.IgnoringRealm() {
 		warnings = append(warnings, warn("a rule of "+kerberosRulesKey+" ignores the realm: a principal of any trusted realm gets the rights of the local user",

@@ -43,3 +43,15 @@ func TestAKerberosRuleThatIgnoresTheRealmCausesAWarning(t *testing.T) {
 		t.Errorf("got %v and %v", warnings, err)
 	}
 }
+
+func TestAPrincipalThatClientsWillNotAskForCausesAWarning(t *testing.T) {
+	for want, pairs := range map[string][]string{
+		"does not name the advertised host": {"advertised.listeners", "SASL_PLAINTEXT://other:9092"},
+		"service name differs":              {"advertised.listeners", "SASL_PLAINTEXT://host:9092", kerberosServiceKey, "broker"},
+	} {
+		_, warnings, err := Load(kerberosProps(keytabOptions, pairs...))
+		if got := fmt.Sprint(warnings); err != nil || !strings.Contains(got, want) || strings.Count(got, "Kerberos") != 1 {
+			t.Errorf("got %v and %v, want %q", warnings, err, want)
+		}
+	}
+}

@@ -80,12 +80,14 @@ func (l ListenerConfigs) acceptsUnsignedTokens() bool {
 	if validator := l.String("sasl.server.callback.handler.class"); validator != "" || l.String(jwksKey) != "" {
 		return validator == unsignedValidator
 	}
-	for option := range l.jaas() {
-		if strings.HasPrefix(option, "unsecured") {
-			return true
-		}
-	}
-	return l.b.isOpenBeside(l.name)
+	return !l.hasJAASOption(strimziOptions) && (l.hasJAASOption("unsecured") || l.b.isOpenBeside(l.name))
+}
+
+// strimziOptions is the prefix of the JAAS options of Strimzi's validator, beside which an unsecured option is only a filler.
+const strimziOptions = "oauth."
+
+func (l ListenerConfigs) hasJAASOption(prefix string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(l.jaas())), func(option string) bool { return strings.HasPrefix(option, prefix) })
 }
 
 // isOpenBeside reports whether a listener is advertised only to this machine, and whoever reaches its address has all
@@ -118,6 +120,8 @@ func (l ListenerConfigs) oauth() (*sasl.OAuthOptions, error) {
 		}
 		skewMs, _ := strconv.ParseInt(jaas["unsecuredValidatorAllowableClockSkewMs"], 10, 64)
 		o.SubjectClaim, o.ClockSkew = cmp.Or(jaas["unsecuredValidatorPrincipalClaimName"], o.SubjectClaim), saturatedMs(skewMs)
+	case o.KeysURL == "" && l.hasJAASOption(strimziOptions):
+		return nil, Refusal("the oauth.* options of Strimzi's validator have no effect; set " + jwksKey + ", " + prefix + "expected.issuer and " + prefix + "expected.audience")
 	case o.KeysURL == "":
 		return nil, Refusal(jwksKey + " is not set. Kafka would accept unsigned tokens; for that, set sasl.server.callback.handler.class to " + unsignedValidator)
 	case o.Issuer == "" && !l.Bool(prefix+"allow.unverified.issuer"):
@@ -229,7 +233,7 @@ func (b *Broker) checkSASL() (warnings []Warning, err error) {
 		case strings.HasPrefix(o.OAuth.KeysURL, "http:"):
 			warnings = append(warnings, warn("the OAuth keys are read without TLS: whoever can alter that traffic can log in as any user", "listener", name))
 		}
-		warnings = append(warnings, kerberosWarnings(name, o.Kerberos)...)
+		warnings = append(warnings, b.kerberosWarnings(name, o.Kerberos)...)
 	}
 	dialsWithSASL := slices.ContainsFunc(b.ControllerListenerNames(), func(name string) bool { return b.ProtocolOf(name).UsesSASL() })
 	if len(listeners) > 0 || dialsWithSASL || !b.Cluster.IsBroker {

@@ -120,10 +120,11 @@ func TestUnsignedTokensNeedARequestOrANodeThatIsOpenAnyway(t *testing.T) {
 		"an unsecured option beside keys": {[]string{"listeners", secured, jaas, unsecured, jwksKey, "https://provider/keys"}, "expected.issuer is not set"},
 		"an unsecured option beside a validator": {[]string{"listeners", secured, jaas, unsecured,
 			"sasl.server.callback.handler.class", kafkaSecurity + "oauthbearer.OAuthBearerValidatorCallbackHandler"}, jwksKey + " is not set"},
-		"an open node":                      {development, "UNSIGNED"},
-		"an authorizer":                     {append(development, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), jwksKey + " is not set"},
-		"advertised to other machines":      {append(development, "advertised.listeners", "SASL_PLAINTEXT://example.com:9092,PLAINTEXT://broker:9094"), jwksKey + " is not set"},
-		"the open port is only a local one": {append(development, "listeners", "SASL_PLAINTEXT://:9092,PLAINTEXT://127.0.0.1:9094"), jwksKey + " is not set"},
+		"an unsecured option beside Strimzi's": {[]string{"listeners", secured, jaas, module + ` oauth.jwks.endpoint.uri="https://provider" unsecuredLoginStringClaim_sub="unused";`}, "Strimzi's validator"},
+		"an open node":                         {development, "UNSIGNED"},
+		"an authorizer":                        {append(development, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), jwksKey + " is not set"},
+		"advertised to other machines":         {append(development, "advertised.listeners", "SASL_PLAINTEXT://example.com:9092,PLAINTEXT://broker:9094"), jwksKey + " is not set"},
+		"the open port is only a local one":    {append(development, "listeners", "SASL_PLAINTEXT://:9092,PLAINTEXT://127.0.0.1:9094"), jwksKey + " is not set"},
 	} {
 		_, warnings, err := Load(saslProps(append([]string{mechanismsKey, "OAUTHBEARER", jaas, module + ";"}, c.props...)...))
 		if got := fmt.Sprint(warnings, err); !strings.Contains(got, c.want) {
@@ -141,5 +142,16 @@ func TestSASLConfigsCannotBeAlteredByClients(t *testing.T) {
 				t.Errorf("%s is accepted", prefix+key)
 			}
 		}
+	}
+}
+
+func TestTheKeySetURLIsDescribedWithoutItsCredentials(t *testing.T) {
+	b, _, err := Load(map[string]string{jwksKey: "https://user:secret@provider/keys?key=secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := entry(BrokerOption(jwksKey), b.str(jwksKey), true, b.chain(jwksKey, []string{jwksKey}))
+	if want := "https://[hidden]@provider/keys?[hidden]"; *e.Value != want || *e.Synonyms[0].Value != want {
+		t.Errorf("got %s and %s", *e.Value, *e.Synonyms[0].Value)
 	}
 }

@@ -74,6 +74,9 @@ func parseBearerMessage(message string) (authorizationID, token string, ok bool)
 	return "", "", false
 }
 
+// AcceptsUnsignedTokens reports whether anybody can log in with OAUTHBEARER as any user.
+func (a *Authenticator) AcceptsUnsignedTokens() bool { return a.oauth != nil && a.oauth.o.Unsigned }
+
 // CheckBearer checks a JSON web token. It fails if OAUTHBEARER is not enabled.
 func (a *Authenticator) CheckBearer(ctx context.Context, token string) (*Login, error) {
 	switch {
