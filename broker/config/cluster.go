@@ -39,9 +39,9 @@ type Cluster struct {
 	ReplicaFetchCompression         string // auto | none | s2 | zstd
 }
 
-// MayReplaceAMember reports whether other machines may know this node's address, or whether it has bootstrap servers.
+// MayReplaceAMember reports whether other machines may know this node's address, or whether it is its own bootstrap server.
 func (b *Broker) MayReplaceAMember() bool {
-	return b.str(JoinKey) != "" || slices.ContainsFunc(b.Listeners, func(l Listener) bool {
+	return b.Cluster.listsItself || slices.ContainsFunc(b.Listeners, func(l Listener) bool {
 		return l.Name == b.Cluster.InterBrokerListener && !isLoopback(l.AdvertisedHost)
 	})
 }

@@ -199,3 +199,18 @@ func TestBadDynamicQuorumSettingsAreExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichNodesMayReplaceAMember(t *testing.T) {
+	for name, c := range map[string]struct {
+		props map[string]string
+		want  bool
+	}{
+		"on loopback":            {map[string]string{"listeners": "PLAINTEXT://127.0.0.1:9092"}, false},
+		"advertised to others":   {map[string]string{"listeners": "PLAINTEXT://:9092", "advertised.listeners": "PLAINTEXT://kafka:9092"}, true},
+		"its own bootstrap list": {map[string]string{"listeners": "PLAINTEXT://127.0.0.1:9092,C://127.0.0.1:9093", "controller.listener.names": "C", JoinKey: "127.0.0.1:9093"}, true},
+	} {
+		if b, _, err := Load(c.props); err != nil || b.MayReplaceAMember() != c.want {
+			t.Errorf("%s: want %v, with the error %v", name, c.want, err)
+		}
+	}
+}

@@ -118,6 +118,7 @@ func (l ListenerConfigs) oauth() (*sasl.OAuthOptions, error) {
 		if jaas["unsecuredValidatorRequiredScope"] != "" {
 			return nil, Refusal("Millrace does not support unsecuredValidatorRequiredScope")
 		}
+		o.Issuer, o.Audiences = "", nil // as in Kafka; they prove nothing without a signature
 		skewMs, _ := strconv.ParseInt(jaas["unsecuredValidatorAllowableClockSkewMs"], 10, 64)
 		o.SubjectClaim, o.ClockSkew = cmp.Or(jaas["unsecuredValidatorPrincipalClaimName"], o.SubjectClaim), saturatedMs(skewMs)
 	case o.KeysURL == "" && l.hasJAASOption(strimziOptions):
