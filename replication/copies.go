@@ -15,7 +15,7 @@ import (
 
 // A connection with the purpose peer.Repair reads another broker's copy of a partition, whatever the role of that
 // replica. It carries one copyRequest at a time. Each is answered with a copyReply, and then a size(4) and that many
-// bytes: batches, or the text of an error.
+// bytes: batches, or the text of an error. The fields are sent in the order of their declaration.
 
 const (
 	// copyChunkBytes is roughly how much of a log one request reads.
@@ -26,7 +26,8 @@ const (
 
 // copyRequest asks a replica to read and verify its batches from Offset to End, as far as it has them.
 type copyRequest struct {
-	Partition   election.PartitionID
+	Topic       election.UUID
+	Partition   int32
 	Offset, End int64
 	WantBatches bool
 }
@@ -61,7 +62,7 @@ func (n *Node) serveCopies(c *peer.Conn) {
 }
 
 func (n *Node) readCopy(q copyRequest) (batches []byte, next int64, err error) {
-	p := n.lookup(q.Partition)
+	p := n.lookup(election.PartitionID{Topic: q.Topic, Index: q.Partition})
 	if p == nil {
 		return nil, 0, errors.New("the broker has no such replica")
 	}
@@ -83,7 +84,7 @@ func (p *Partition) readReplica(ctx context.Context, broker int32, offset, end i
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	for offset < end {
-		batches, next, err := requestCopy(c, copyRequest{p.ID(), offset, end, each != nil})
+		batches, next, err := requestCopy(c, copyRequest{p.ID().Topic, p.ID().Index, offset, end, each != nil})
 		if err == nil && each != nil {
 			err = each(batches)
 		}

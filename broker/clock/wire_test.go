@@ -16,4 +16,5 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	wiretest.CheckJSON(g, "verdict, unopposed", Verdict{Basis: unopposed})
 	wiretest.CheckJSON(g, "verdict, undecided", Verdict{Basis: undecided})
 	wiretest.RequireFieldsSet(t, []any{report, verdict})
+	wiretest.RequireTags(t, report, verdict)
 }

@@ -7,7 +7,9 @@ import (
 )
 
 // authenticatorRequest asks a voter to record a Kerberos login. Like levelRequest, any voter answers it.
-type authenticatorRequest struct{ Login json.RawMessage }
+type authenticatorRequest struct {
+	Login json.RawMessage `json:"Login,omitempty"`
+}
 
 func (*authenticatorRequest) operation() operation   { return opAuthenticator }
 func (*authenticatorRequest) mayComeFrom(int32) bool { return true }

@@ -172,7 +172,7 @@ func (c *Client) AssignDirectories(ctx context.Context, assignments []election.A
 		return err
 	}
 	for batch := range slices.Chunk(assignments, maxBatchItems) {
-		if _, err := c.callAndAwait(ctx, &assignRequest{self, batch}, c.opts.Store.AwaitApplied); err != nil {
+		if _, err := c.callAndAwait(ctx, &assignRequest{member(self), convertAll(batch, newAssignment)}, c.opts.Store.AwaitApplied); err != nil {
 			return err
 		}
 	}
@@ -189,7 +189,7 @@ func (c *Client) ReportFaults(ctx context.Context, faults []election.ReplicaFaul
 		return err
 	}
 	for batch := range slices.Chunk(faults, maxBatchItems) {
-		if _, err := c.callAndAwait(ctx, &faultsRequest{self, batch}, c.opts.Store.AwaitPublished); err != nil {
+		if _, err := c.callAndAwait(ctx, &faultsRequest{member(self), convertAll(batch, newReplicaFault)}, c.opts.Store.AwaitPublished); err != nil {
 			return err
 		}
 	}
@@ -205,7 +205,7 @@ func (c *Client) AllocateProducerIDs(n, used int64) (first int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	r, err := c.callForClient(ctx, &producerIDsRequest{self, n, used})
+	r, err := c.callForClient(ctx, &producerIDsRequest{member(self), n, used})
 	return r.FirstProducerID, err
 }
 

@@ -21,12 +21,12 @@ type Clock interface {
 // attemptWithClock is attempt, but a heartbeat also compares this node's clock with the others. Each attempt has its own
 // report, because an old one would look like a clock that is behind.
 func (c *Client) attemptWithClock(ctx context.Context, l quorum.Leadership, req request) (reply, error) {
-	heartbeat, ok := req.(*heartbeatRequest)
+	original, ok := req.(*heartbeatRequest)
 	if !ok || c.opts.Clock == nil {
 		return c.attempt(ctx, l, req)
 	}
 	report, answered := c.opts.Clock.Report()
-	timed := *heartbeat // an abandoned direct call may still read the previous copy
+	timed := *original // an abandoned direct call may still read the previous copy
 	timed.Clock = report
 	r, err := c.attempt(ctx, l, &timed)
 	if err == nil {

@@ -141,9 +141,9 @@ var sentinels = map[string]error{
 
 // remoteError is an error of the controller on another node.
 type remoteError struct {
-	Message   string
-	Sentinels []string `json:",omitempty"`
-	KafkaCode int16    `json:",omitempty"`
+	Message   string   `json:"Message"`
+	Sentinels []string `json:"Sentinels,omitempty"`
+	KafkaCode int16    `json:"KafkaCode,omitempty"`
 }
 
 func newRemoteError(err error) *remoteError {

@@ -19,32 +19,31 @@ import (
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/replication/election"
-	"millrace/replication/isr"
 )
 
 // sampleRequests returns one request of each kind, from node 1.
 func sampleRequests() []request {
-	self, partition := isr.Member{ID: 1, Epoch: 5}, election.PartitionID{Topic: election.UUID{7}, Index: 3}
+	self, partition := member{ID: 1, Epoch: 5}, partitionID{Topic: election.UUID{7}, Index: 3}
 	alice := server.Principal{Name: "User:alice", Roles: []string{"operators"}, Mechanism: "SCRAM-SHA-256", Delegated: true}
 	return []request{
 		&catchUpRequest{},
 		&registerRequest{
-			election.Registration{ID: 1, LogDirs: []election.UUID{{1}}, Damaged: []election.PartitionID{partition}},
-			meta.BrokerInfo{Rack: "a", EndPoints: []meta.BrokerEndPoint{{Name: "PLAINTEXT", Port: 9092}}},
+			registration{ID: 1, LogDirs: []election.UUID{{1}}, Damaged: []partitionID{partition}},
+			brokerInfo{Rack: "a", EndPoints: []endPoint{{Name: "PLAINTEXT", Port: 9092}}},
 		},
-		&heartbeatRequest{Heartbeat: election.Heartbeat{ID: 1, NextMetadataOffset: 1<<62 + 1}, UnwritableDirs: []election.UUID{{2}}},
-		&alterRequest{[]election.Proposal{{Partition: partition, AlterPartition: isr.AlterPartition{Leader: self, ISR: []isr.Member{self}}}}},
-		&assignRequest{self, []election.Assignment{{Partition: partition, Dir: election.UUID{1}}}},
-		&reportRequest{[]election.LogReport{{LogQuery: election.LogQuery{Broker: 1, Partition: partition, LeaderEpoch: 2}, Summary: isr.Summary{LastEpoch: 1, Committed: &isr.Position{Epoch: 1, End: 7}}}}},
+		&heartbeatRequest{Heartbeat: heartbeat{ID: 1, NextMetadataOffset: 1<<62 + 1}, UnwritableDirs: []election.UUID{{2}}},
+		&alterRequest{[]proposal{{Partition: partition, Leader: self, ISR: []member{self}}}},
+		&assignRequest{self, []assignment{{Partition: partition, Dir: election.UUID{1}}}},
+		&reportRequest{[]logReport{{logQuery: logQuery{Broker: 1, Partition: partition, LeaderEpoch: 2}, LastEpoch: 1, Committed: &position{Epoch: 1, End: 7}}}},
 		&producerIDsRequest{self, 1000, -1},
 		&internalTopicRequest{meta.ConsumerOffsets, 50, map[string]string{"cleanup.policy": "compact"}},
 		&autoCreateRequest{Names: []string{"orders"}},
 		&forwardRequest{
-			Key: int16(kmsg.CreateTopics), Version: 7, ClientID: "admin", Host: "10.0.0.7", Listener: "PLAINTEXT", Principal: alice,
+			Key: int16(kmsg.CreateTopics), Version: 7, ClientID: "admin", Host: "10.0.0.7", Listener: "PLAINTEXT", Principal: principal(alice),
 			client:  server.Client{ID: "admin", Host: "10.0.0.7", Listener: &server.Listener{Name: "PLAINTEXT"}, Principal: alice},
 			request: createRequest("orders", 1),
 		},
-		&faultsRequest{self, []election.ReplicaFault{{Partition: partition, Damaged: true}}},
+		&faultsRequest{self, []replicaFault{{Partition: partition, Damaged: true}}},
 	}
 }
 
@@ -144,7 +143,7 @@ func FuzzDecode(f *testing.F) {
 	for _, req := range sampleRequests() {
 		f.Add(encodeRequest(req))
 	}
-	f.Add(encodeReply(reply{Queries: make([]election.LogQuery, 1), response: &kmsg.CreateTopicsResponse{Version: 7}}, nil))
+	f.Add(encodeReply(reply{Queries: make([]logQuery, 1), response: &kmsg.CreateTopicsResponse{Version: 7}}, nil))
 	f.Add(encodeReply(reply{}, meta.ErrNotController))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if _, err := decodeReply(sampleRequests()[opForward], data); err != nil {
@@ -163,9 +162,9 @@ func FuzzDecode(f *testing.F) {
 // FuzzServe checks that no request makes a real controller panic or lose its metadata log.
 func FuzzServe(f *testing.F) {
 	for _, req := range append(sampleRequests(),
-		&registerRequest{Registration: election.Registration{ID: 1, Damaged: []election.PartitionID{{Index: -1}}}},
-		&alterRequest{[]election.Proposal{{Partition: election.PartitionID{Index: -1}, AlterPartition: isr.AlterPartition{Leader: isr.Member{ID: 1}}}}},
-		&reportRequest{[]election.LogReport{{LogQuery: election.LogQuery{Broker: 1, Partition: election.PartitionID{Index: math.MaxInt32}}}}},
+		&registerRequest{Registration: registration{ID: 1, Damaged: []partitionID{{Index: -1}}}},
+		&alterRequest{[]proposal{{Partition: partitionID{Index: -1}, Leader: member{ID: 1}}}},
+		&reportRequest{[]logReport{{logQuery: logQuery{Broker: 1, Partition: partitionID{Index: math.MaxInt32}}}}},
 		&internalTopicRequest{Topic: meta.ConsumerOffsets, Partitions: math.MaxInt32},
 		&internalTopicRequest{Topic: meta.ConsumerOffsets, Partitions: math.MinInt32},
 		&internalTopicRequest{Topic: "../outside", Partitions: 1, Overrides: map[string]string{"": ""}},

@@ -29,26 +29,33 @@ const NewNodeID = -1
 
 // Description is what a node tells an outsider about its cluster.
 type Description struct {
-	ClusterID string `json:"-"`
-	Voters    []quorum.Voter
-	Recorded  bool  // see quorum.Members
-	Offset    int64 // Voters is at least as recent as the metadata log up to here
-	NodeID    int32 // set by Join
+	ClusterID string  `json:"-"`
+	Voters    []Voter `json:"Voters"`
+	Recorded  bool    `json:"Recorded"` // see quorum.Members
+	Offset    int64   `json:"Offset"`   // Voters is at least as recent as the metadata log up to here
+	NodeID    int32   `json:"NodeID"`   // set by Join
 	// Registered is set by Join to the address of a broker that is registered with NodeID.
-	Registered string         `json:",omitempty"`
+	Registered string         `json:"Registered,omitempty"`
 	History    quorum.History `json:"history"`
 	Members    []Member       `json:"members"`
 }
 
+// Voter is a quorum.Voter in a Description.
+type Voter struct {
+	ID        quorum.NodeID `json:"ID"`
+	Address   string        `json:"Address"`
+	Directory [16]byte      `json:"Directory"`
+}
+
 // inquiry is a request that any node answers, also to a node that is not a member.
 type inquiry struct {
-	Admit *admitRequest `json:",omitempty"`
+	Admit *admitRequest `json:"Admit,omitempty"`
 	Claim *Claim        `json:"claim,omitempty"`
 }
 
 type inquiryReply struct {
 	Description
-	Error string `json:",omitempty"`
+	Error string `json:"Error,omitempty"`
 	// Statement is set by a controller that has no quorum yet.
 	Statement *founding.Statement `json:"statement,omitempty"`
 }
@@ -119,13 +126,16 @@ func (c *Client) answerInquiry(ctx context.Context, data []byte) (d Description,
 		d.Registered, _, _ = c.brokerAddress(c.opts.Store.Image(), d.NodeID) // there is usually none
 	}
 	status := c.opts.Store.Quorum().Status()
-	d.Voters, d.Offset, d.Recorded = status.Listed, status.AppliedOffset, c.opts.Store.Members().Recorded
+	d.Voters = convertAll(status.Listed, func(v quorum.Voter) Voter { return Voter(v) })
+	d.Offset, d.Recorded = status.AppliedOffset, c.opts.Store.Members().Recorded
 	d.History, d.Members = status.History, c.members(status.Listed, c.opts.Store.Image())
 	return d, nil
 }
 
 // admitRequest may be repeated: an ID that was reserved in vain stays unused.
-type admitRequest struct{ NodeID int32 }
+type admitRequest struct {
+	NodeID int32 `json:"NodeID"`
+}
 
 func (*admitRequest) operation() operation   { return opAdmitNode }
 func (*admitRequest) mayComeFrom(int32) bool { return true }
@@ -182,7 +192,7 @@ func (c *Client) askForVoters() {
 			}
 			// A list that is not recorded is only the other node's configuration, which does not override this node's.
 			if len(d.Voters) > 0 && (d.Recorded || len(c.opts.Transport.Config().Voters) == 0) {
-				c.opts.Store.Quorum().Suggest(d.Voters, d.Offset)
+				c.opts.Store.Quorum().Suggest(convertAll(d.Voters, func(v Voter) quorum.Voter { return quorum.Voter(v) }), d.Offset)
 			}
 		})
 	}

@@ -16,7 +16,7 @@
 //
 // A [Client] sends each request to the node that the local Store knows as the leader of the quorum. If that is this
 // node, the request is a direct call. Otherwise it is JSON on the control connection. The Client gives up a pending
-// call when the leadership changes.
+// call when the leadership changes. Messages have their own types (wire.go), and golden bytes in testdata.
 //
 // A request that was not sent, or that met an inactive controller, is sent again. So is a request whose outcome is
 // unknown, except a Kafka request that changes something: its client is told that it has timed out.

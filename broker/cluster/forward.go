@@ -22,7 +22,7 @@ func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Req
 	ctx, cancel := endWith(ctx, c.ctx)
 	defer cancel(nil)
 	f := &forwardRequest{Key: req.Key(), Version: req.GetVersion(), ClientID: client.ID, Host: client.Host,
-		Principal: client.Principal, client: client, request: req}
+		Principal: principal(client.Principal), client: client, request: req}
 	if client.Listener != nil {
 		f.Listener = client.Listener.Name
 	}
@@ -69,9 +69,12 @@ func readOnly(req kmsg.Request) bool {
 }
 
 type forwardRequest struct {
-	Key, Version             int16
-	ClientID, Host, Listener string
-	Principal                server.Principal // empty from a version without authentication
+	Key       int16     `json:"Key"`
+	Version   int16     `json:"Version"`
+	ClientID  string    `json:"ClientID"`
+	Host      string    `json:"Host"`
+	Listener  string    `json:"Listener"`
+	Principal principal `json:"Principal"` // empty from a version without authentication
 
 	client  server.Client
 	request kmsg.Request
@@ -99,7 +102,7 @@ func (q *forwardRequest) decodeBody(body []byte) error {
 	if !forwardable(q.Key) {
 		return fmt.Errorf("%w: API key %d cannot be forwarded", errMalformed, q.Key)
 	}
-	q.client = server.Client{ID: q.ClientID, Host: q.Host, Listener: &server.Listener{Name: q.Listener}, Principal: q.Principal}
+	q.client = server.Client{ID: q.ClientID, Host: q.Host, Listener: &server.Listener{Name: q.Listener}, Principal: server.Principal(q.Principal)}
 	if q.Principal.Name == "" {
 		q.client.Principal = server.Anonymous
 	}

@@ -46,8 +46,9 @@ func (l *Lifecycle) sendHeartbeat(h election.Heartbeat) error {
 	defer cancel()
 	h.FailedLogDirs = convertIDs[election.UUID](l.opts.FailedDirs())
 	h.Condition = election.Condition{Unreachable: l.Unreachable(), MetadataLag: c.lease.metadataLag()}
+	h.Condition.UnwritableDirs = convertIDs[election.UUID](l.opts.UnwritableDirs())
 	sent := time.Now()
-	r, err := c.call(ctx, &heartbeatRequest{Heartbeat: h, UnwritableDirs: convertIDs[election.UUID](l.opts.UnwritableDirs())})
+	r, err := c.call(ctx, newHeartbeatRequest(h))
 	if err != nil {
 		// A process whose place was taken while it was paused is refused by the voters, and hears of nothing else.
 		if errors.Is(err, election.ErrStaleBrokerEpoch) || errors.Is(c.opts.Transport.Refused(), transport.ErrDuplicateNode) {
@@ -82,8 +83,8 @@ func (l *Lifecycle) answerQueries() {
 		if c.opts.Store.AwaitPublished(l.ctx, r.Version) != nil {
 			return
 		}
-		for batch := range slices.Chunk(l.opts.ReportLogs(r.Queries), maxBatchItems) {
-			if _, err := c.call(l.ctx, &reportRequest{batch}); err != nil && l.ctx.Err() == nil {
+		for batch := range slices.Chunk(l.opts.ReportLogs(convertAll(r.Queries, logQuery.value)), maxBatchItems) {
+			if _, err := c.call(l.ctx, &reportRequest{convertAll(batch, newLogReport)}); err != nil && l.ctx.Err() == nil {
 				c.log.Warn("the controller refused log reports", "count", len(batch), "err", err)
 			}
 		}

@@ -45,7 +45,7 @@ func (c *Client) sendProposals() {
 			return
 		}
 		for batch := range slices.Chunk(c.proposals.take(), maxBatchItems) {
-			if _, err := c.call(c.ctx, &alterRequest{batch}); err != nil && c.ctx.Err() == nil {
+			if _, err := c.call(c.ctx, &alterRequest{convertAll(batch, newProposal)}); err != nil && c.ctx.Err() == nil {
 				c.log.Warn("the controller refused ISR changes", "count", len(batch), "err", err)
 			}
 		}

@@ -24,8 +24,8 @@ func (l *Lifecycle) Register(ctx context.Context, incarnation meta.ID, info meta
 	ctx, cancel := c.whileStarting(ctx)
 	defer cancel(nil)
 	req := registerRequest{
-		Registration: election.Registration{ID: c.opts.NodeID, Incarnation: incarnation, Damaged: damaged},
-		Info:         withListenerFirst(info, c.opts.Transport.Config().InterBrokerListener),
+		Registration: newRegistration(election.Registration{ID: c.opts.NodeID, Incarnation: incarnation, Damaged: damaged}),
+		Info:         newBrokerInfo(withListenerFirst(info, c.opts.Transport.Config().InterBrokerListener)),
 	}
 	for _, d := range l.opts.Dirs {
 		id, ok := meta.ParseID(d.ID())

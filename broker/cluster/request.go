@@ -67,7 +67,7 @@ var operations = [...]struct {
 func (op operation) String() string       { return operations[op].name }
 func (op operation) lane() transport.Lane { return operations[op].lane }
 
-// request is a request to the active controller. Its exported fields are sent as JSON.
+// request is a request to the active controller. Its exported fields are sent as JSON; see wire.go.
 type request interface {
 	operation() operation
 	// mayComeFrom reports whether the request speaks for no other node than the given one.
@@ -79,18 +79,18 @@ type request interface {
 // reply is the answer to any request. Each request sets only its own fields.
 type reply struct {
 	// Version is that of the controller's image after the request.
-	Version         int64
-	Error           *remoteError        `json:",omitempty"`
-	BrokerEpoch     isr.BrokerEpoch     `json:",omitempty"`
-	Status          election.Status     `json:",omitempty"`
-	Queries         []election.LogQuery `json:",omitempty"`
-	FirstProducerID int64               `json:",omitempty"`
-	Partitions      int32               `json:",omitempty"`
-	NodeID          int32               `json:",omitempty"`
-	HighestLevel    int16               `json:",omitempty"`
-	Connected       []int32             `json:"connected,omitempty"`
-	Conditions      json.RawMessage     `json:"conditions,omitempty"`
-	Refusal         string              `json:"refusal,omitempty"`
+	Version         int64           `json:"Version"`
+	Error           *remoteError    `json:"Error,omitempty"`
+	BrokerEpoch     isr.BrokerEpoch `json:"BrokerEpoch,omitempty"`
+	Status          election.Status `json:"Status,omitempty"`
+	Queries         []logQuery      `json:"Queries,omitempty"`
+	FirstProducerID int64           `json:"FirstProducerID,omitempty"`
+	Partitions      int32           `json:"Partitions,omitempty"`
+	NodeID          int32           `json:"NodeID,omitempty"`
+	HighestLevel    int16           `json:"HighestLevel,omitempty"`
+	Connected       []int32         `json:"connected,omitempty"`
+	Conditions      json.RawMessage `json:"conditions,omitempty"`
+	Refusal         string          `json:"refusal,omitempty"`
 
 	Clock json.RawMessage `json:"clock,omitempty"`
 
@@ -158,7 +158,7 @@ func (s *service) serveRemote(ctx context.Context, from int32, data []byte) []by
 
 // catchUpRequest is the first request of every node, with or without the broker role.
 type catchUpRequest struct {
-	HighestLevel int16 // 0 from the versions that know no feature levels
+	HighestLevel int16 `json:"HighestLevel"` // 0 from the versions that know no feature levels
 }
 
 func (*catchUpRequest) operation() operation   { return opCatchUp }
@@ -180,32 +180,31 @@ func (q *catchUpRequest) serve(ctx context.Context, s *service, _ *reply) error 
 }
 
 type registerRequest struct {
-	Registration election.Registration
-	Info         meta.BrokerInfo
+	Registration registration `json:"Registration"`
+	Info         brokerInfo   `json:"Info"`
 }
 
 func (*registerRequest) operation() operation          { return opRegister }
 func (q *registerRequest) mayComeFrom(node int32) bool { return q.Registration.ID == node }
 
 func (q *registerRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	r.BrokerEpoch, err = s.controller.RegisterBroker(q.Registration, q.Info)
+	r.BrokerEpoch, err = s.controller.RegisterBroker(q.Registration.value(), q.Info.value())
 	return err
 }
 
 type heartbeatRequest struct {
-	Heartbeat      election.Heartbeat
-	UnwritableDirs list[election.UUID] `json:",omitempty"`
+	Heartbeat      heartbeat           `json:"Heartbeat"`
+	UnwritableDirs list[election.UUID] `json:"UnwritableDirs,omitempty"`
 	Clock          json.RawMessage     `json:"clock,omitempty"`
 }
 
 func (*heartbeatRequest) operation() operation          { return opHeartbeat }
 func (q *heartbeatRequest) mayComeFrom(node int32) bool { return q.Heartbeat.ID == node }
 
-func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) (err error) {
+func (q *heartbeatRequest) serve(_ context.Context, s *service, r *reply) error {
 	r.Clock = s.compareClock(q.Heartbeat.ID, q.Clock)
-	h := q.Heartbeat
-	h.Condition.UnwritableDirs = q.UnwritableDirs
-	r.Status, r.Queries, err = s.controller.BrokerHeartbeat(h)
+	status, queries, err := s.controller.BrokerHeartbeat(q.value())
+	r.Status, r.Queries = status, convertAll(queries, newLogQuery)
 	return err
 }
 
@@ -216,71 +215,76 @@ func convertIDs[To, From ~[16]byte](ids []From) (converted []To) {
 	return converted
 }
 
-type alterRequest struct{ Proposals list[election.Proposal] }
+type alterRequest struct {
+	Proposals list[proposal] `json:"Proposals"`
+}
 
 func (*alterRequest) operation() operation { return opAlterPartitions }
 
 func (q *alterRequest) mayComeFrom(node int32) bool {
-	return !slices.ContainsFunc(q.Proposals, func(p election.Proposal) bool { return p.Leader.ID != node })
+	return !slices.ContainsFunc(q.Proposals, func(p proposal) bool { return p.Leader.ID != node })
 }
 
 func (q *alterRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.AlterPartitions(q.Proposals)
+	return s.controller.AlterPartitions(convertAll(q.Proposals, proposal.value))
 }
 
 type assignRequest struct {
-	Broker      isr.Member
-	Assignments list[election.Assignment]
+	Broker      member           `json:"Broker"`
+	Assignments list[assignment] `json:"Assignments"`
 }
 
 func (*assignRequest) operation() operation          { return opAssignDirectories }
 func (q *assignRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
 
 func (q *assignRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.AssignDirectories(q.Broker, q.Assignments)
+	return s.controller.AssignDirectories(isr.Member(q.Broker), convertAll(q.Assignments, assignment.value))
 }
 
-type reportRequest struct{ Reports list[election.LogReport] }
+type reportRequest struct {
+	Reports list[logReport] `json:"Reports"`
+}
 
 func (*reportRequest) operation() operation { return opReportLogs }
 
 func (q *reportRequest) mayComeFrom(node int32) bool {
-	return !slices.ContainsFunc(q.Reports, func(r election.LogReport) bool { return r.Broker != node })
+	return !slices.ContainsFunc(q.Reports, func(r logReport) bool { return r.Broker != node })
 }
 
 func (q *reportRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.ReportLogs(q.Reports)
+	return s.controller.ReportLogs(convertAll(q.Reports, logReport.value))
 }
 
 type faultsRequest struct {
-	Broker isr.Member
-	Faults list[election.ReplicaFault]
+	Broker member             `json:"Broker"`
+	Faults list[replicaFault] `json:"Faults"`
 }
 
 func (*faultsRequest) operation() operation          { return opReportFaults }
 func (q *faultsRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
 
 func (q *faultsRequest) serve(_ context.Context, s *service, _ *reply) error {
-	return s.controller.ReportFaults(q.Broker, q.Faults)
+	return s.controller.ReportFaults(isr.Member(q.Broker), convertAll(q.Faults, replicaFault.value))
 }
 
 type producerIDsRequest struct {
-	Broker      isr.Member
-	Count, Used int64
+	Broker member `json:"Broker"`
+	Count  int64  `json:"Count"`
+	Used   int64  `json:"Used"`
 }
 
 func (*producerIDsRequest) operation() operation          { return opProducerIDs }
 func (q *producerIDsRequest) mayComeFrom(node int32) bool { return q.Broker.ID == node }
 
 func (q *producerIDsRequest) serve(_ context.Context, s *service, r *reply) (err error) {
-	r.FirstProducerID, err = s.controller.AllocateProducerIDs(q.Broker, q.Count, q.Used)
+	r.FirstProducerID, err = s.controller.AllocateProducerIDs(isr.Member(q.Broker), q.Count, q.Used)
 	return err
 }
 
 type internalTopicRequest struct {
-	Topic      string
-	Partitions int32
-	Overrides  map[string]string
+	Topic      string            `json:"Topic"`
+	Partitions int32             `json:"Partitions"`
+	Overrides  map[string]string `json:"Overrides"`
 }
 
 func (*internalTopicRequest) operation() operation   { return opInternalTopic }
@@ -292,8 +296,8 @@ func (q *internalTopicRequest) serve(_ context.Context, s *service, r *reply) (e
 }
 
 type autoCreateRequest struct {
-	Names  list[string]
-	Origin *int32 `json:"origin,omitempty"` // the broker; nil from an older version
+	Names  list[string] `json:"Names"`
+	Origin *int32       `json:"origin,omitempty"` // the broker; nil from an older version
 }
 
 func (*autoCreateRequest) operation() operation   { return opAutoCreate }

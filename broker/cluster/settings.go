@@ -14,8 +14,8 @@ const (
 
 // settingsRequest carries meta.BrokerInfo.Settings apart from a registration.
 type settingsRequest struct {
-	NodeID   int32
-	Settings map[string]string
+	NodeID   int32             `json:"NodeID"`
+	Settings map[string]string `json:"Settings"`
 }
 
 func (*settingsRequest) operation() operation          { return opSettings }

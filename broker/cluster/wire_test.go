@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -58,15 +59,15 @@ func goldenRequests() map[string]request {
 	forwarded := &kmsg.UnregisterBrokerRequest{BrokerID: 41}
 	return map[string]request{
 		"catch up":              &catchUpRequest{HighestLevel: 42},
-		"register":              &registerRequest{goldenRegistration, goldenInfo},
-		"register, zero items":  &registerRequest{election.Registration{Damaged: make([]election.PartitionID, 1)}, meta.BrokerInfo{EndPoints: make([]meta.BrokerEndPoint, 1), Features: make([]meta.BrokerFeature, 1)}},
-		"register, empty lists": &registerRequest{election.Registration{Damaged: []election.PartitionID{}}, meta.BrokerInfo{EndPoints: []meta.BrokerEndPoint{}}},
+		"register":              &registerRequest{newRegistration(goldenRegistration), newBrokerInfo(goldenInfo)},
+		"register, zero items":  &registerRequest{registration{Damaged: []partitionID{{}}}, brokerInfo{EndPoints: []endPoint{{}}, Features: []feature{{}}}},
+		"register, empty lists": &registerRequest{newRegistration(election.Registration{Damaged: []election.PartitionID{}}), newBrokerInfo(meta.BrokerInfo{EndPoints: []meta.BrokerEndPoint{}})},
 		"heartbeat":             timedHeartbeat(goldenHeartbeat, `{"wall_ms":43}`),
-		"alter":                 &alterRequest{[]election.Proposal{goldenProposal, {}}},
-		"assign":                &assignRequest{goldenMember, []election.Assignment{goldenAssignment, {}}},
-		"report":                &reportRequest{[]election.LogReport{goldenReport, {}, {Summary: isr.Summary{Committed: &isr.Position{}}}}},
-		"faults":                &faultsRequest{goldenMember, goldenFaults},
-		"producer IDs":          &producerIDsRequest{Broker: goldenMember, Count: 44, Used: 45},
+		"alter":                 &alterRequest{[]proposal{newProposal(goldenProposal), {}}},
+		"assign":                &assignRequest{member(goldenMember), []assignment{newAssignment(goldenAssignment), {}}},
+		"report":                &reportRequest{[]logReport{newLogReport(goldenReport), {}, {Committed: &position{}}}},
+		"faults":                &faultsRequest{member(goldenMember), convertAll(goldenFaults, newReplicaFault)},
+		"producer IDs":          &producerIDsRequest{Broker: member(goldenMember), Count: 44, Used: 45},
 		"internal topic":        &internalTopicRequest{Topic: "topic", Partitions: 46, Overrides: map[string]string{"key": "value"}},
 		"auto-create":           &autoCreateRequest{Names: []string{"orders"}, Origin: new(int32(47))},
 		"auto-create, origin 0": &autoCreateRequest{Origin: new(int32(0))},
@@ -74,8 +75,10 @@ func goldenRequests() map[string]request {
 		"level":                 &levelRequest{},
 		"reach":                 &reachRequest{},
 		"conditions":            &conditionsRequest{},
+		"authenticator":         &authenticatorRequest{json.RawMessage(`{"ClockSkew":72}`)},
+		"settings":              &settingsRequest{NodeID: 73, Settings: map[string]string{"key": "value"}},
 		"forward": &forwardRequest{
-			Key: int16(kmsg.DeleteTopics), Version: 3, ClientID: "admin", Host: "10.0.0.7", Listener: "CLIENTS", Principal: goldenPrincipal,
+			Key: int16(kmsg.DeleteTopics), Version: 3, ClientID: "admin", Host: "10.0.0.7", Listener: "CLIENTS", Principal: principal(goldenPrincipal),
 			client:  server.Client{ID: "admin", Host: "10.0.0.7", Listener: &server.Listener{Name: "CLIENTS"}, Principal: goldenPrincipal},
 			request: &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: []string{"orders"}, TimeoutMillis: 49},
 		},
@@ -84,19 +87,20 @@ func goldenRequests() map[string]request {
 }
 
 func timedHeartbeat(h election.Heartbeat, clock string) *heartbeatRequest {
-	q := &heartbeatRequest{Heartbeat: h, UnwritableDirs: h.Condition.UnwritableDirs, Clock: json.RawMessage(clock)}
-	q.Heartbeat.Condition.UnwritableDirs = nil
+	q := newHeartbeatRequest(h)
+	q.Clock = json.RawMessage(clock)
 	return q
 }
 
 func goldenReplies() map[string]reply {
 	return map[string]reply{
 		"all fields": {
-			Version: 50, BrokerEpoch: 51, Status: election.Fenced, Queries: []election.LogQuery{goldenQuery, {}},
+			Version: 50, BrokerEpoch: 51, Status: election.Fenced, Queries: []logQuery{newLogQuery(goldenQuery), {}},
 			FirstProducerID: 52, Partitions: 53, NodeID: 54, HighestLevel: 55, Connected: []int32{56},
 			Conditions: json.RawMessage(`{"node":57}`), Clock: json.RawMessage(`{"time_ms":58}`),
 		},
 		"zero":        {},
+		"refusal":     {Refusal: "refusal"},
 		"active":      {Status: election.Active},
 		"stopping":    {Status: election.Stopping},
 		"stopped":     {Status: election.Stopped},
@@ -118,15 +122,16 @@ func goldenInquiries() map[string]inquiry {
 func goldenAnswers() map[string]inquiryReply {
 	return map[string]inquiryReply{
 		"description": {Description: Description{
-			Voters: []quorum.Voter{{ID: 65, Address: "a:1", Directory: [16]byte{66}}, {}}, Recorded: true, Offset: 67, NodeID: 68,
+			Voters: []Voter{{ID: 65, Address: "a:1", Directory: [16]byte{66}}, {}}, Recorded: true, Offset: 67, NodeID: 68,
 			Registered: "b:2", History: goldenHistory, Members: []Member{{ID: 69, Address: "c:3"}, {}},
 		}},
 		"statement": {Error: "error", Statement: &founding.Statement{
 			Process: "process", NodeID: 70, ClusterID: "cluster", Addresses: []string{"a:1"},
 			Voters: []config.Voter{{ID: 71, Address: "b:2"}, {}}, Obstacle: "obstacle",
 		}},
-		"statement, zero": {Statement: &founding.Statement{}},
-		"zero":            {},
+		"statement, formatted": {Statement: &founding.Statement{Formatted: []int32{74}}},
+		"statement, zero":      {Statement: &founding.Statement{}},
+		"zero":                 {},
 	}
 }
 
@@ -187,7 +192,38 @@ func TestGoldenMessagesCoverEveryOperationAndField(t *testing.T) {
 			t.Errorf("no golden request to %s", op)
 		}
 	}
-	wiretest.RequireFieldsSet(t, goldenMessages(), "cluster.forwardRequest.client", "cluster.Description.ClusterID", "election.Condition.UnwritableDirs")
+	wiretest.RequireFieldsSet(t, goldenMessages(), "cluster.forwardRequest.client", "cluster.Description.ClusterID")
+}
+
+func TestEveryFieldOfAMessageHasAnExplicitName(t *testing.T) {
+	messages := []any{reply{}, inquiry{}, inquiryReply{}}
+	for _, o := range operations {
+		messages = append(messages, o.empty())
+	}
+	wiretest.RequireTags(t, messages...)
+}
+
+// checkConversion fails if a state machine's type has a field that is not sent.
+func checkConversion[T, Wire any](t *testing.T, toWire func(T) Wire, fromWire func(Wire) T, values ...T) {
+	t.Helper()
+	wiretest.RequireFieldsSet(t, values)
+	var zero T
+	for _, want := range append(values, zero) {
+		if got := fromWire(toWire(want)); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestConversionsKeepEveryField(t *testing.T) {
+	checkConversion(t, newRegistration, registration.value, goldenRegistration)
+	checkConversion(t, newBrokerInfo, brokerInfo.value, goldenInfo)
+	checkConversion(t, newHeartbeatRequest, (*heartbeatRequest).value, goldenHeartbeat)
+	checkConversion(t, newProposal, proposal.value, goldenProposal)
+	checkConversion(t, newAssignment, assignment.value, goldenAssignment)
+	checkConversion(t, newReplicaFault, replicaFault.value, goldenFaults...)
+	checkConversion(t, newLogQuery, logQuery.value, goldenQuery)
+	checkConversion(t, newLogReport, logReport.value, goldenReport)
 }
 
 // The answers hold the version of a running controller, so they have no golden bytes.

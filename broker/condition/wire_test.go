@@ -58,4 +58,5 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 	wiretest.Check(g, "response", report, encodeResponse, decodeResponse)
 	wiretest.Check(g, "response, zero", &Report{}, encodeResponse, decodeResponse)
 	wiretest.RequireFieldsSet(t, []any{report})
+	wiretest.RequireTags(t, report)
 }

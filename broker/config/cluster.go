@@ -46,10 +46,10 @@ func (b *Broker) MayReplaceAMember() bool {
 	})
 }
 
-// Voter is one entry of controller.quorum.voters.
+// Voter is one entry of controller.quorum.voters. It is sent to other nodes in a founding.Statement.
 type Voter struct {
-	ID      int32
-	Address string // HOST:PORT of the voter's controller listener
+	ID      int32  `json:"ID"`
+	Address string `json:"Address"` // HOST:PORT of the voter's controller listener
 }
 
 // String returns the entry as ID@HOST:PORT.

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"time"
 
 	"millrace/net/peer"
+	"millrace/net/server"
 )
 
 const (
@@ -18,11 +20,25 @@ const (
 	introductionTimeout = 5 * time.Second
 )
 
+// introduction is an Identity as it is sent.
+type introduction struct {
+	Principal principal  `json:"Principal"`
+	Host      netip.Addr `json:"Host"`
+}
+
+// principal is a server.Principal as it is sent.
+type principal struct {
+	Name      string   `json:"Name"`
+	Roles     []string `json:"Roles"`
+	Mechanism string   `json:"Mechanism"`
+	Delegated bool     `json:"Delegated"`
+}
+
 // Introduce tells the node at the other end of c for whom the connection is. On error it closes c.
 func Introduce(c net.Conn, id Identity) error {
 	_ = c.SetDeadline(time.Now().Add(introductionTimeout)) // fails only if c is closed, and then so does the write
 	var refusal []byte
-	message, err := json.Marshal(id)
+	message, err := json.Marshal(introduction{principal(id.Principal), id.Host})
 	if err == nil {
 		err = writeFrame(c, message)
 	}
@@ -49,10 +65,11 @@ func Serve(ctx context.Context, c net.Conn, connect func(Identity) (net.Conn, er
 	if err != nil {
 		return err
 	}
-	var id Identity
-	if err := json.Unmarshal(message, &id); err != nil {
+	var caller introduction
+	if err := json.Unmarshal(message, &caller); err != nil {
 		return fmt.Errorf("decode the identity of an HTTP caller: %w", err)
 	}
+	id := Identity{Principal: server.Principal(caller.Principal), Host: caller.Host}
 	if id.Principal.Name == "" || !id.Host.IsValid() {
 		return errors.New("the identity of an HTTP caller is incomplete")
 	}

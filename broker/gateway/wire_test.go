@@ -32,6 +32,7 @@ func TestMessagesMatchTheGoldenBytes(t *testing.T) {
 		Host:      netip.MustParseAddr("10.0.0.7"),
 	}
 	wiretest.RequireFieldsSet(t, []any{alice})
+	wiretest.RequireTags(t, introduction{})
 
 	sent, _ := introduce(Identity{}, nil)
 	if _, answer := serve(g.Bytes("identity, zero", sent), nil); answer != nil {

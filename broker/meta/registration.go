@@ -121,7 +121,7 @@ type BrokerInfo struct {
 	EndPoints []BrokerEndPoint
 	Features  []BrokerFeature
 	// Settings is config.Broker.SettingsForController. It is stored apart from the registration; see Image.BrokerSetting.
-	Settings map[string]string `json:"settings,omitempty"`
+	Settings map[string]string
 }
 
 // securityProtocols maps each security protocol to its number in Kafka.

@@ -50,8 +50,8 @@ type cluster struct {
 
 // login is the request to a voter.
 type login struct {
-	Authenticator kerberos.Authenticator
-	ClockSkew     time.Duration
+	Authenticator kerberos.Authenticator `json:"Authenticator"`
+	ClockSkew     time.Duration          `json:"ClockSkew"`
 }
 
 // New returns a Guard without listeners.

@@ -56,8 +56,9 @@ func digest(b []byte) [16]byte {
 // In a snapshot, one without a Digest stands for all authenticators of its client up to its time. One that has no Client
 // either stands for those of all clients.
 type Authenticator struct {
-	Client, Digest [16]byte
-	TimeUs         int64 // by the client's clock
+	Client [16]byte `json:"Client"`
+	Digest [16]byte `json:"Digest"`
+	TimeUs int64    `json:"TimeUs"` // by the client's clock
 }
 
 func identify(client string, encrypted []byte, created time.Time) Authenticator {

@@ -152,8 +152,8 @@ type Heartbeat struct {
 	// NextMetadataOffset is the offset after the last record of the metadata log that the broker has applied.
 	NextMetadataOffset int64
 	WantShutdown       bool
-	FailedLogDirs      []UUID    // all that have failed in this process (KIP-858)
-	Condition          Condition `json:"condition,omitzero"`
+	FailedLogDirs      []UUID // all that have failed in this process (KIP-858)
+	Condition          Condition
 }
 
 // Heartbeat renews a broker's session and returns its new status, or ErrStaleBrokerEpoch.

@@ -11,12 +11,12 @@ import (
 
 // Condition is what a running broker reports about itself in each heartbeat. The zero value is healthy.
 type Condition struct {
-	// UnwritableDirs lists the log dirs that are stalled, slow or full. The heartbeat request has a field of its own for them.
-	UnwritableDirs []UUID `json:"-"`
+	// UnwritableDirs lists the log dirs that are stalled, slow or full.
+	UnwritableDirs []UUID
 	// Unreachable lists the active brokers to which the broker cannot connect, or from which it gets no answer.
-	Unreachable []isr.BrokerID `json:"unreachable,omitzero"`
+	Unreachable []isr.BrokerID
 	// MetadataLag is from isr.Lease.
-	MetadataLag time.Duration `json:"metadataLagNs,omitzero"`
+	MetadataLag time.Duration
 }
 
 // link is a pair of brokers, the lower ID first. Reports have a direction, but either one makes the link unusable:

@@ -2,8 +2,8 @@ package isr
 
 // Position identifies a prefix of a log. Two logs that contain the same Position have the same records below it.
 type Position struct {
-	Epoch LeaderEpoch `json:"epoch"` // of the record before End, or NoLeaderEpoch if the log does not have that record
-	End   int64       `json:"end"`
+	Epoch LeaderEpoch // of the record before End, or NoLeaderEpoch if the log does not have that record
+	End   int64
 }
 
 func (r *Replica) positionAt(end int64) Position {
@@ -25,10 +25,10 @@ type Summary struct {
 	EndOffset int64
 	// StoredOffset is the offset below which the replica has all records, as the durability policy defines it. It is 0
 	// if the log is damaged or corrupt.
-	StoredOffset  int64 `json:"storedOffset,omitzero"`
-	HighWatermark int64 `json:"highWatermark,omitzero"`
+	StoredOffset  int64
+	HighWatermark int64
 	// Committed is set by the replica that was the last leader. The records after it are known not to be committed.
-	Committed *Position `json:"committed,omitzero"`
+	Committed *Position
 }
 
 // Summary describes the log for an election in the given epoch, in which the partition has no leader.
