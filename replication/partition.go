@@ -9,7 +9,7 @@ import (
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // Partition is this broker's replica of one partition.

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"millrace/segment/epoch"
+	"millrace/segment/invariant"
 	"millrace/segment/vfs"
-	"millrace/tools/invariant"
 )
 
 const epochFileName = "leader-epoch-checkpoint"

@@ -1,8 +1,8 @@
 package segment
 
 import (
+	"millrace/segment/invariant"
 	"millrace/segment/space"
-	"millrace/tools/invariant"
 )
 
 // Event loops take Log.mu, so no goroutine may call the file system while it holds Log.mu: one hung disk would stop

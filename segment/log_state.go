@@ -1,6 +1,6 @@
 package segment
 
-import "millrace/tools/invariant"
+import "millrace/segment/invariant"
 
 // lifecycle is the state of a log as a whole. Guarded by Log.mu.
 type lifecycle uint8

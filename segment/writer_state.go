@@ -1,6 +1,6 @@
 package segment
 
-import "millrace/tools/invariant"
+import "millrace/segment/invariant"
 
 // opState is the progress of a log's commit or write-back. A log has at most one of each at a time.
 type opState uint8

@@ -12,7 +12,7 @@ import (
 
 	"millrace/bench/internal/launch"
 	"millrace/bench/internal/proc"
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 )
 
 // options holds the command-line flags.

@@ -11,7 +11,7 @@ import (
 
 	"millrace/bench/internal/launch"
 	"millrace/bench/internal/proc"
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 )
 
 func main() {

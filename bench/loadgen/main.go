@@ -10,7 +10,7 @@ import (
 
 	"millrace/bench/internal/measure"
 	"millrace/bench/load"
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 )
 
 func main() {

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"millrace/bench/internal/launch"
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 )
 
 func main() {

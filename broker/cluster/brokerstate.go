@@ -6,7 +6,7 @@ import (
 	"millrace/broker/meta"
 	"millrace/replication/election"
 	"millrace/replication/isr"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // phase is where a broker process is in its life.

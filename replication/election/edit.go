@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"millrace/replication/isr"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // edit is a change to one partition that is being made. Its slices are replaced, never modified.

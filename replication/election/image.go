@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"millrace/replication/isr"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // Image is a State in memory. Its Apply method defines what the records mean. Look-ups take linear time, so it is for

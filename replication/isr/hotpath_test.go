@@ -3,7 +3,7 @@ package isr
 import (
 	"testing"
 
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // leaderCycle is all that a leader does for one batch: the append, its flush, two frames and two reports.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // Role is the part that a replica plays in its partition.

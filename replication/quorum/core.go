@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 type phase uint8

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"millrace/segment/batch"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // Raft's own entries are stored as a batch with one NoOpRecord, which Kafka's tools can read. The value of the record

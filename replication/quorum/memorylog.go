@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"millrace/segment/batch"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // memoryLog is the raft library's view of storage, and maps indexes to offsets. It keeps the latest snapshot and the

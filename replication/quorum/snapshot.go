@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"millrace/segment/batch"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 type writeKind uint8

@@ -3,7 +3,7 @@ package stream
 import (
 	"millrace/replication/election"
 	"millrace/replication/isr"
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // senderState says what a Sender is waiting for.

@@ -3,7 +3,7 @@ package backpressure
 import (
 	"sync/atomic"
 
-	"millrace/tools/invariant"
+	"millrace/segment/invariant"
 )
 
 // StallLevel says which logs wait for room when the journal is full. The others write directly to their segments. The

@@ -9,9 +9,9 @@ package deps
 // and which nothing else imports. Every package must be listed.
 const rules = `
 	# Storage and replication.
-	tools/invariant < index segment/batch segment/slab segment/pagecache segment/uring segment/journal segment/segmenttest;
+	segment/invariant < index segment/batch segment/slab segment/pagecache segment/uring segment/journal segment/segmenttest;
 	segment/moment < segment/pagecache segment;
-	tools/invariant < segment/backpressure;
+	segment/invariant < segment/backpressure;
 	segment/backpressure < segment;
 	segment/uring < segment/vfs;
 	segment/vfs < segment/space segment/checkpointfile segment/deleter;
@@ -30,14 +30,14 @@ const rules = `
 	index segment/batch segment/producer segment/slab segment/pagecache segment/uring segment/journal < segment;
 	segment/throttle < segment segment/compact broker/replica;
 	segment < segment/compact replication;
-	tools/invariant segment/epoch < replication/isr;
+	segment/invariant segment/epoch < replication/isr;
 	replication/isr < replication/election;
 	replication/election < replication;
 	segment < replication/quorum;
 	replication/quorum < broker/meta;
 
 	# Networking. These packages know frames, not topics.
-	tools/invariant < net/wire;
+	segment/invariant < net/wire;
 	net/certs net/javaregexp net/keystore < net/tlsconf;
 	net/javaregexp net/kerberos/kdctest < net/kerberos;
 	net/kerberos < net/sasl;
@@ -160,17 +160,17 @@ const rules = `
 
 	# Programs and tools.
 	broker < broker/brokertest;
-	tools/test/program tools/test/rig/logins < tools/test/browser;
+	bench/program tools/test/rig/logins < tools/test/browser;
 	broker/brokertest < tools/test/authorization tools/test/httpapi;
 	broker/brokertest < broker/clustertest broker/console/consoletest;
-	tools/test/program < tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
+	bench/program < tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
 	tools/test/rig/history < tools/test/rig;
-	tools/test/program tools/test/rig < tools/test/monitoring;
+	bench/program tools/test/rig < tools/test/monitoring;
 	tools/test/rig < tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/defaults;
 	tools/test/rig broker/client/waiting < tools/test/rig/delay;
 	tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/delay tools/test/rig/defaults < tools/test/cluster;
-	broker net/kerberos tools/test/program tools/test/rig < tools/test/hostile;
-	tools/invariant < docs/examples/...;
+	broker net/kerberos bench/program tools/test/rig < tools/test/hostile;
+	segment/invariant < docs/examples/...;
 	tools/test/rig net/certs net/kerberos < tools/test/rig/logins;
 	tools/test/rig/logins < tools/test/clients/... tools/test/conformance/...;
 	tools/test/rig tools/test/rig/history < tools/test/clients/... tools/test/conformance/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions;

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 )
 
 type options struct {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 	"os"
 	"path/filepath"
 	"time"

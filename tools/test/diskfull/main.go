@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 

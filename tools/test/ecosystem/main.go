@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 )
 
 // An application is one test. install.sh knows it by the same name.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 )
 
 type options struct {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 

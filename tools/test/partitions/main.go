@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 

@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"millrace/tools/test/program"
+	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 
