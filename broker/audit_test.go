@@ -13,7 +13,8 @@ import (
 
 	"millrace/broker/audit"
 	"millrace/broker/brokertest"
-	"millrace/broker/client/waiting"
+	"millrace/broker/client/queues"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/meta"
 )
 
@@ -64,7 +65,7 @@ func TestChangesThatTravelAsReadsAreAudited(t *testing.T) {
 	if err := client.ProduceSync(t.Context(), delayed, &kgo.Record{Topic: "automatic"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if outcomes, err := waiting.Cancel(t.Context(), client, "jobs", 0, delayed.Offset); err != nil || outcomes[0].State != waiting.Cancelled {
+	if outcomes, err := queues.CancelOffsets(t.Context(), client, "jobs", 0, delayed.Offset); err != nil || outcomes[0].State != waiting.Cancelled {
 		t.Fatal(outcomes, err)
 	}
 	n.Stop(t)

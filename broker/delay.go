@@ -7,10 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/leader"
-	"millrace/broker/client/waiting"
-	"millrace/broker/config"
 	"millrace/broker/data"
+	"millrace/broker/extension"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/http"
 	"millrace/broker/queue/delay"
 	"millrace/net/server"
@@ -36,7 +35,7 @@ func (b *Broker) chargeRepeats(topic string, n int) time.Duration {
 // asksForWaiting reports whether a request is one of package waiting.
 func asksForWaiting(req *kmsg.DescribeConfigsRequest) bool {
 	return len(req.Resources) == 1 &&
-		(req.Resources[0].ResourceType == config.ListWaitingResourceType || req.Resources[0].ResourceType == config.CancelWaitingResourceType)
+		(req.Resources[0].ResourceType == extension.ListWaitingResourceType || req.Resources[0].ResourceType == extension.CancelWaitingResourceType)
 }
 
 // answerWaiting lists or cancels delayed messages.
@@ -46,18 +45,18 @@ func (b *Broker) answerWaiting(c server.Client, req *kmsg.DescribeConfigsRequest
 	if errors.Is(err, kerr.InvalidTopicException) {
 		message = "the topic is a view; its delayed messages wait in its source"
 	}
-	return leader.Respond(req, answer, data.ErrorCode(err), message)
+	return extension.Respond(req, answer, data.ErrorCode(err), message)
 }
 
 func (b *Broker) waitingAnswer(c server.Client, req *kmsg.DescribeConfigsRequest) (any, error) {
 	var list waiting.ListQuery
 	var cancel waiting.CancelQuery
 	query, partition := any(&list), &list.Partition
-	cancels := req.Resources[0].ResourceType == config.CancelWaitingResourceType
+	cancels := req.Resources[0].ResourceType == extension.CancelWaitingResourceType
 	if cancels {
 		query, partition = &cancel, &cancel.Partition
 	}
-	topic, err := leader.Decode(req, query)
+	topic, err := extension.Decode(req, query)
 	if err != nil {
 		return nil, err
 	}

@@ -20,9 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/queues"
 	recordreader "millrace/broker/client/records"
-	"millrace/broker/client/trace"
-	"millrace/broker/client/waiting"
 	"millrace/broker/queue/header"
 	"millrace/segment/batch"
 )
@@ -93,10 +92,10 @@ func (q *shareQueue) hasLogged(text string) bool {
 }
 
 // awaitWaiting returns the first page of the waiting messages once there are n.
-func (q *shareQueue) awaitWaiting(client *kgo.Client, n int64, limit int) (page waiting.Page) {
+func (q *shareQueue) awaitWaiting(client *kgo.Client, n int64, limit int) (page queues.WaitingMessages) {
 	q.await(fmt.Sprint(n, " messages wait"), func() bool {
 		var err error
-		page, err = waiting.List(q.ctx, client, "t", waiting.Options{Limit: limit})
+		page, err = queues.AskWaiting(q.ctx, client, "t", queues.WaitingOptions{Limit: limit})
 		return err == nil && page.Counts[0].Waiting == n
 	})
 	return page
@@ -297,7 +296,7 @@ func TestLookupsCountAgainstTheConsumerQuotaAfterDecompression(t *testing.T) {
 	client := q.client(kgo.WithHooks(throttles))
 	q.setDefaultUserQuota(kadm.NewClient(client), "consumer_byte_rate", 100_000)
 	q.await("a look-up is throttled", func() bool {
-		page, err := trace.Find(q.ctx, client, trace.Query{Topic: "t", Key: []byte("bomb")})
+		page, err := queues.SearchRecords(q.ctx, client, queues.Search{Topic: "t", Key: []byte("bomb")})
 		if q.must(err); len(page.Records) != 1 || page.ScannedBytes < bombBytes {
 			t.Fatalf("%d records in %d bytes", len(page.Records), page.ScannedBytes)
 		}

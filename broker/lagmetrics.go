@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strconv"
 
-	"millrace/broker/client/display"
 	"millrace/broker/grouplag"
 	"millrace/broker/http"
+	"millrace/net/wire"
 )
 
 // maxLagSeries bounds the series of group lag on /metrics, whose number clients control.
@@ -49,7 +49,7 @@ type lagSeries struct {
 // largestLags returns at most limit of the known lags.
 func largestLags(groups []grouplag.Group, limit int) (series []lagSeries) {
 	for _, g := range groups {
-		label := display.Identifier(g.Name)
+		label := wire.Identifier(g.Name)
 		for _, t := range g.Topics {
 			if t.Lag != grouplag.Unknown {
 				series = append(series, lagSeries{label, t.Name, t.Lag})
@@ -88,7 +88,7 @@ func partitionLagMetric(read func() []grouplag.Group) http.Metric {
 		Help: "Records of a partition that a group has yet to commit or acknowledge. Reported by the group's coordinator. Absent while unknown.",
 		Read: func(emit func(float64, ...string)) {
 			for _, g := range smallestGroups(read(), maxPartitionLagSeries) {
-				label := display.Identifier(g.Name)
+				label := wire.Identifier(g.Name)
 				for _, t := range g.Topics {
 					for partition, lag := range t.Partitions() {
 						emit(float64(lag), label, t.Name, strconv.Itoa(int(partition)))

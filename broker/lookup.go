@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/leader"
-	"millrace/broker/client/trace"
 	"millrace/broker/config"
 	"millrace/broker/data"
+	"millrace/broker/extension"
+	"millrace/broker/extension/trace"
 	"millrace/broker/http"
 	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup"
@@ -36,7 +36,7 @@ func (b *Broker) chargeSearch(c server.Client, n int64) time.Duration {
 }
 
 func asksForLookup(req *kmsg.DescribeConfigsRequest) bool {
-	return len(req.Resources) == 1 && (req.Resources[0].ResourceType == config.FindResourceType || req.Resources[0].ResourceType == config.TraceResourceType)
+	return len(req.Resources) == 1 && (req.Resources[0].ResourceType == extension.FindResourceType || req.Resources[0].ResourceType == extension.TraceResourceType)
 }
 
 // maxLookupThrottle bounds the wait after one look-up. The rest of the debt delays later look-ups and fetches.
@@ -49,22 +49,22 @@ func (b *Broker) answerLookup(c server.Client, req *kmsg.DescribeConfigsRequest)
 	if err != nil {
 		message = err.Error()
 	}
-	resp := leader.Respond(req, answer, data.ErrorCode(err), message)
+	resp := extension.Respond(req, answer, data.ErrorCode(err), message)
 	resp.ThrottleMillis = int32(min(b.chargeSearch(c, 0), maxLookupThrottle).Milliseconds())
 	return resp
 }
 
 func (b *Broker) lookUp(c server.Client, req *kmsg.DescribeConfigsRequest) (answer any, err error) {
-	if req.Resources[0].ResourceType == config.FindResourceType {
+	if req.Resources[0].ResourceType == extension.FindResourceType {
 		var q trace.FindQuery
-		topic, err := leader.Decode(req, &q)
+		topic, err := extension.Decode(req, &q)
 		if err != nil {
 			return nil, err
 		}
 		return b.lookups.Find(queueCaller{c, b}, topic, q)
 	}
 	var q trace.RecordQuery
-	topic, err := leader.Decode(req, &q)
+	topic, err := extension.Decode(req, &q)
 	if err != nil {
 		return nil, err
 	}

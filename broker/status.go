@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/display"
 	"millrace/broker/connadmin"
 	"millrace/broker/status"
 	"millrace/net/server"
@@ -98,7 +97,7 @@ func (b statusSource) Counters() status.Counters {
 
 func (b statusSource) Lag() (groups []status.Group) {
 	for _, g := range b.lag.Groups() {
-		groups = append(groups, status.Group{Name: display.Identifier(g.Name), Lag: g.Lag})
+		groups = append(groups, status.Group{Name: wire.Identifier(g.Name), Lag: g.Lag})
 	}
 	return groups
 }

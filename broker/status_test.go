@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
+	"millrace/broker/client/health"
 	"millrace/broker/config"
 	"millrace/broker/gateway"
 	"millrace/broker/status"
@@ -26,7 +27,7 @@ func TestTheStatusNeedsDescribeAndHidesOtherTopics(t *testing.T) {
 		return client
 	}
 	admin, alice := clientOf("User:ANONYMOUS"), clientOf("User:alice")
-	if _, err := status.Fetch(t.Context(), alice, status.Query{}); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if _, err := health.FetchStatus(t.Context(), alice, status.Query{}); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		t.Fatalf("without rights: %v", err)
 	}
 	n.Dial(t).CreateTopic("orders", 1)
@@ -39,10 +40,10 @@ func TestTheStatusNeedsDescribeAndHidesOtherTopics(t *testing.T) {
 		if err := admin.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "salaries"}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		if all, err := status.Fetch(t.Context(), admin, status.Query{}); err != nil || len(all.Topics()) < 2 {
+		if all, err := health.FetchStatus(t.Context(), admin, status.Query{}); err != nil || len(all.Topics()) < 2 {
 			continue
 		}
-		if own, err := status.Fetch(t.Context(), alice, status.Query{}); err != nil || len(own.Topics()) != 1 || own.Topics()[0].Name != "orders" {
+		if own, err := health.FetchStatus(t.Context(), alice, status.Query{}); err != nil || len(own.Topics()) != 1 || own.Topics()[0].Name != "orders" {
 			t.Errorf("alice sees %+v, %v", own, err)
 		}
 		return

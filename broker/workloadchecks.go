@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/client/display"
 	"millrace/broker/condition"
 	"millrace/broker/coordinator"
 	"millrace/broker/replica"
@@ -122,7 +121,7 @@ func (b *Broker) checkCoordinators(l *condition.List) {
 	if n > 0 {
 		l.Add(condition.New(condition.Problem, condition.TransactionNotEnded,
 			"%s cannot end, so producers and read_committed consumers wait; check the links to the partitions' leaders, and see `millrace txn list`",
-			display.Plural(n, "transaction")).IfLasting())
+			condition.Plural(n, "transaction")).IfLasting())
 	}
 }
 
@@ -131,7 +130,7 @@ func (b *Broker) checkDelayedMessages(l *condition.List) {
 	overdue := time.Duration(stats.OverdueMs) * time.Millisecond
 	if stats.Failing > 0 { // without its index, a partition does not know what is due
 		l.Add(condition.New(condition.Problem, condition.DelayOverdue,
-			"the release of delayed messages fails in %s; the broker's log says why", display.Plural(stats.Failing, "partition")).IfLasting())
+			"the release of delayed messages fails in %s; the broker's log says why", condition.Plural(stats.Failing, "partition")).IfLasting())
 	} else if overdue >= longWait {
 		l.Add(condition.New(condition.Problem, condition.DelayOverdue,
 			"delayed messages have been due for %s without being released; the broker's log says why", overdue.Round(time.Second)).IfLasting())

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
+	"millrace/broker/extension"
 	"millrace/broker/meta"
 )
 
@@ -33,17 +34,17 @@ func configResource(t kmsg.ConfigResourceType, name string) meta.Resource {
 // Listing connections needs Describe on the cluster, and closing one needs Alter.
 var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) decision {
 	return eachItem(&req.Resources, func(r kmsg.DescribeConfigsRequestResource) *kerr.Error {
-		if r.ResourceType == config.StatusResourceType {
+		if r.ResourceType == extension.StatusResourceType {
 			return c.need(describe, cluster)
 		}
 		switch name, _, _ := strings.Cut(r.ResourceName, "/"); r.ResourceType {
-		case config.ListWaitingResourceType, config.FindResourceType, config.TraceResourceType:
+		case extension.ListWaitingResourceType, extension.FindResourceType, extension.TraceResourceType:
 			return c.need(read, topic(name))
-		case config.ListConnectionsResourceType:
+		case extension.ListConnectionsResourceType:
 			return c.need(describe, cluster)
-		case config.CloseConnectionResourceType:
+		case extension.CloseConnectionResourceType:
 			return c.need(alter, cluster)
-		case config.CancelWaitingResourceType:
+		case extension.CancelWaitingResourceType:
 			return c.need(del, topic(name))
 		}
 		// A producer must be able to learn whether its delay would be ignored.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/display"
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 // inEffect holds the outcomes with which a change has taken effect, or may have. A client can cause some of the errors on
@@ -57,7 +57,7 @@ func (c *changeReport) add(r Resource) {
 	}
 	name, isNew := r.Name, r.Name != c.name
 	if isNew {
-		c.name, c.written = name, strings.Clone(display.Identifier(name))
+		c.name, c.written = name, strings.Clone(wire.Identifier(name))
 	}
 	r.Name = c.written
 	if isNew && r.Name != name {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/waiting"
-	"millrace/broker/config"
+	"millrace/broker/extension"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/meta"
 )
 
@@ -73,7 +73,7 @@ func deleteRecords(req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsRespo
 // authorization removes resources from the request.
 func cancelMessages(_ *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse, add func(Resource)) {
 	for _, r := range resp.Resources {
-		if r.ResourceType != config.CancelWaitingResourceType {
+		if r.ResourceType != extension.CancelWaitingResourceType {
 			continue
 		}
 		name, query, _ := strings.Cut(r.ResourceName, "/")

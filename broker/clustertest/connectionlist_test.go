@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/client/connections"
+	"millrace/broker/client/admin"
 	"millrace/broker/config"
+	"millrace/broker/extension"
+	"millrace/broker/extension/connections"
 	"millrace/broker/gateway"
 )
 
@@ -23,7 +25,7 @@ func awaitConnections(c *Cluster, client *kgo.Client, q connections.Query, ok fu
 	q.Limit = 100
 	c.Await(fmt.Sprintf("the listing of %+v is as expected", q), func() bool {
 		var err error
-		found, err = connections.List(c.t.Context(), client, q)
+		found, err = admin.ListConnections(c.t.Context(), client, q)
 		return err == nil && ok(found)
 	})
 	return found
@@ -71,7 +73,7 @@ func TestConnectionsOfAllBrokersAreListed(t *testing.T) {
 		t.Errorf("an ID from before the restart: %v", err)
 	}
 	closeItself := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: config.CloseConnectionResourceType, ResourceName: `/{"id":"` + fresh.ID + `"}`},
+		{ResourceType: extension.CloseConnectionResourceType, ResourceName: `/{"id":"` + fresh.ID + `"}`},
 	}}
 	if code := conn.Do(closeItself).(*kmsg.DescribeConfigsResponse).Resources[0].ErrorCode; code != kerr.InvalidRequest.Code {
 		t.Errorf("a connection that closes itself gets the error %d", code)
@@ -85,7 +87,7 @@ func TestConnectionsOfAllBrokersAreListed(t *testing.T) {
 // closeConnection waits while the broker is fenced or unknown to the client.
 func closeConnection(c *Cluster, client *kgo.Client, id string) (err error) {
 	c.Await("the broker of "+id+" answers", func() bool {
-		_, err = connections.Close(c.t.Context(), client, id)
+		_, err = admin.CloseConnection(c.t.Context(), client, id)
 		code, answered := errors.AsType[*kerr.Error](err)
 		return err == nil || answered && code != kerr.BrokerNotAvailable
 	})
@@ -110,7 +112,7 @@ func TestListingAndClosingConnectionsNeedRights(t *testing.T) {
 	if !slices.ContainsFunc(secret, func(x connections.Connection) bool { return len(x.Fetched) == 1 && x.Produced == nil }) {
 		t.Errorf("no consumer among %+v", secret)
 	}
-	if _, err := connections.List(t.Context(), alice, connections.Query{}); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if _, err := admin.ListConnections(t.Context(), alice, connections.Query{}); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		t.Errorf("list without rights: %v", err)
 	}
 	awaitConnections(c, root, connections.Query{User: "alice"}, func(l connections.Listing) bool {
@@ -122,7 +124,7 @@ func TestListingAndClosingConnectionsNeedRights(t *testing.T) {
 	if producer.ClientID != "etl" || producer.Topics() != "orders" {
 		t.Errorf("alice sees %+v", producer)
 	}
-	if found, err := connections.List(t.Context(), alice, connections.Query{Topic: "sal*"}); err != nil || found.Total != 0 {
+	if found, err := admin.ListConnections(t.Context(), alice, connections.Query{Topic: "sal*"}); err != nil || found.Total != 0 {
 		t.Errorf("alice finds %+v, %v", found, err)
 	}
 	if err := closeConnection(c, alice, producer.ID); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
@@ -130,7 +132,7 @@ func TestListingAndClosingConnectionsNeedRights(t *testing.T) {
 	}
 
 	allow(kadm.NewACLs().Operations(kadm.OpAlter))
-	closed, err := connections.Close(t.Context(), alice, producer.ID)
+	closed, err := admin.CloseConnection(t.Context(), alice, producer.ID)
 	if err != nil || closed.ID != producer.ID || closed.Topics() != "" {
 		t.Errorf("closed %+v, %v", closed, err)
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/client/waiting"
+	"millrace/broker/client/queues"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/queue/header"
 	"millrace/broker/queue/mark"
 )
@@ -129,7 +130,7 @@ func (c *delayCluster) wantWaiting(want ...string) (messages []waiting.Message) 
 	c.t.Helper()
 	var got []string
 	for from := (&waiting.Position{}); from != nil; {
-		page, err := waiting.List(c.t.Context(), c.client, "t", waiting.Options{From: *from, Limit: 2})
+		page, err := queues.AskWaiting(c.t.Context(), c.client, "t", queues.WaitingOptions{From: *from, Limit: 2})
 		must(c.t, err)
 		for _, m := range page.Messages {
 			got, messages = append(got, string(m.Value)), append(messages, m)
@@ -144,7 +145,7 @@ func (c *delayCluster) wantWaiting(want ...string) (messages []waiting.Message) 
 
 func (c *delayCluster) cancel(offset int64, want waiting.State) waiting.Outcome {
 	c.t.Helper()
-	outcomes, err := waiting.Cancel(c.t.Context(), c.client, "t", 0, offset)
+	outcomes, err := queues.CancelOffsets(c.t.Context(), c.client, "t", 0, offset)
 	if must(c.t, err); outcomes[0].State != want {
 		c.t.Fatalf("cancelling offset %d: %+v, want %s", offset, outcomes[0], want)
 	}
@@ -322,7 +323,7 @@ func TestEitherTheCancellationOrTheReleaseOfAMessageWins(t *testing.T) {
 		for _, r := range some {
 			offsets = append(offsets, r.Offset)
 		}
-		outcomes, err := waiting.Cancel(t.Context(), c.client, "t", 0, offsets...)
+		outcomes, err := queues.CancelOffsets(t.Context(), c.client, "t", 0, offsets...)
 		must(t, err)
 		for i, o := range outcomes {
 			if o.State == waiting.Released {
@@ -448,8 +449,8 @@ func TestListingWaitingMessagesNeedsReadAndCancellingNeedsDelete(t *testing.T) {
 		acl.Operation = step.grant
 		n.createACLs(acl)
 		c.wantWaiting("late")
-		_, listErr := waiting.List(t.Context(), alice, "t", waiting.Options{})
-		_, cancelErr := waiting.Cancel(t.Context(), alice, "t", 0, 0)
+		_, listErr := queues.AskWaiting(t.Context(), alice, "t", queues.WaitingOptions{})
+		_, cancelErr := queues.CancelOffsets(t.Context(), alice, "t", 0, 0)
 		if !errors.Is(listErr, step.list) || !errors.Is(cancelErr, step.cancel) {
 			t.Fatalf("with %v: list: %v; cancel: %v", step.grant, listErr, cancelErr)
 		}

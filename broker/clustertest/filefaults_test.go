@@ -19,8 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/client/health"
-	"millrace/broker/client/trace"
-	"millrace/broker/client/waiting"
+	"millrace/broker/client/queues"
 	"millrace/segment/segmenttest"
 )
 
@@ -213,7 +212,7 @@ func (w *faultWorkload) check(topic string) error {
 	}
 	client := w.Client()
 	defer client.Close()
-	page, err := waiting.List(w.t.Context(), client, topic, waiting.Options{Limit: 100})
+	page, err := queues.AskWaiting(w.t.Context(), client, topic, queues.WaitingOptions{Limit: 100})
 	got = nil
 	for _, m := range page.Messages {
 		got = append(got, string(m.Value))
@@ -221,7 +220,7 @@ func (w *faultWorkload) check(topic string) error {
 	if err != nil || !slices.Equal(got, w.waiting) {
 		return fmt.Errorf("%q wait, %v; want %q", got, err, w.waiting)
 	}
-	found, _ := findAll(w.t.(*testing.T), client, trace.Query{Topic: topic, Key: []byte("first")})
+	found, _ := findAll(w.t.(*testing.T), client, queues.Search{Topic: topic, Key: []byte("first")})
 	if strings.Count(found, "0:0:") != 1 {
 		return fmt.Errorf("the look-up finds %q", found)
 	}

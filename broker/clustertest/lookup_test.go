@@ -18,10 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/client/leader"
-	"millrace/broker/client/trace"
-	"millrace/broker/client/waiting"
-	"millrace/broker/config"
+	"millrace/broker/client/queues"
+	"millrace/broker/extension"
+	"millrace/broker/extension/trace"
 )
 
 // keyed returns a record for partition 0 of the topic "t". headers alternates names and values.
@@ -34,10 +33,10 @@ func keyed(key string, headers ...string) *kgo.Record {
 }
 
 // findAll pages through a look-up, and returns each record as partition:offset:state, and the bytes that were read.
-func findAll(t *testing.T, client *kgo.Client, q trace.Query) (found string, scannedBytes int64) {
+func findAll(t *testing.T, client *kgo.Client, q queues.Search) (found string, scannedBytes int64) {
 	t.Helper()
 	for {
-		page, err := trace.Find(t.Context(), client, q)
+		page, err := queues.SearchRecords(t.Context(), client, q)
 		must(t, err)
 		for _, r := range page.Records {
 			found += fmt.Sprintf(" %d:%d:%s", r.Partition, r.Offset, r.State)
@@ -49,7 +48,7 @@ func findAll(t *testing.T, client *kgo.Client, q trace.Query) (found string, sca
 	}
 }
 
-func wantFound(t *testing.T, client *kgo.Client, q trace.Query, want string) (scannedBytes int64) {
+func wantFound(t *testing.T, client *kgo.Client, q queues.Search, want string) (scannedBytes int64) {
 	t.Helper()
 	got, scannedBytes := findAll(t, client, q)
 	if got != want {
@@ -83,11 +82,11 @@ func TestLookUpUsesTheIndexOnTheNextLeader(t *testing.T) {
 
 	c.Crash(c.Node(1))
 	for _, limit := range []int{1, 2, 100} {
-		wantFound(t, client, trace.Query{Topic: "t", Key: []byte("k5"), Limit: limit},
+		wantFound(t, client, queues.Search{Topic: "t", Key: []byte("k5"), Limit: limit},
 			"0:20004:uncommitted 0:20002:visible 0:20000:aborted 1:0:visible 0:14005:visible 0:7005:visible 0:5:visible")
 	}
-	indexed := wantFound(t, client, trace.Query{Topic: "t", Headers: []trace.Header{{Key: "order", Value: []byte("77")}}}, "0:77:visible")
-	scanned := wantFound(t, client, trace.Query{Topic: "t", Headers: []trace.Header{{Key: "other", Value: []byte("77")}}}, "0:77:visible")
+	indexed := wantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: "order", Value: []byte("77")}}}, "0:77:visible")
+	scanned := wantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: "other", Value: []byte("77")}}}, "0:77:visible")
 	if indexed > scanned/3 {
 		t.Errorf("read %d bytes with the index and %d without", indexed, scanned)
 	}
@@ -127,7 +126,7 @@ func TestTheIndexFollowsDamageMovesAndConfigs(t *testing.T) {
 	awaitIndexed := func(header string) { // every answer on the way must be right too
 		t.Helper()
 		await("header "+header+" is found by the index", func() bool {
-			return wantFound(t, client, trace.Query{Topic: "t", Headers: []trace.Header{{Key: header, Value: []byte("77")}}}, "0:77:visible") < 100<<10
+			return wantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: header, Value: []byte("77")}}}, "0:77:visible") < 100<<10
 		})
 	}
 	set := func(name, value string) {
@@ -181,24 +180,24 @@ func TestLookUpAndTraceShowOnlyWhatTheCallerMayRead(t *testing.T) {
 	}
 	alice, bob := as("alice"), as("bob")
 
-	wantFound(t, alice, trace.Query{Topic: "t", Key: []byte("k")}, "0:2:delayed 0:1:visible 0:0:visible")
+	wantFound(t, alice, queues.Search{Topic: "t", Key: []byte("k")}, "0:2:delayed 0:1:visible 0:0:visible")
 	c.awaitStory(alice, 0, "visible; open committed")
 	c.awaitStory(alice, 1, "visible; open not_committed")
 
-	wantFound(t, bob, trace.Query{Topic: "eu", Key: []byte("k")}, "0:0:visible")
+	wantFound(t, bob, queues.Search{Topic: "eu", Key: []byte("k")}, "0:0:visible")
 	for offset, want := range []error{nil, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange} {
-		if _, err := trace.Trace(t.Context(), bob, "eu", 0, int64(offset)); !errors.Is(err, want) {
+		if _, err := queues.AskFacts(t.Context(), bob, "eu", 0, int64(offset)); !errors.Is(err, want) {
 			t.Errorf("trace of offset %d in the view: %v, want %v", offset, err, want)
 		}
 	}
-	_, findErr := trace.Find(t.Context(), bob, trace.Query{Topic: "t", Key: []byte("k")})
-	_, traceErr := trace.Trace(t.Context(), bob, "t", 0, 0)
+	_, findErr := queues.SearchRecords(t.Context(), bob, queues.Search{Topic: "t", Key: []byte("k")})
+	_, traceErr := queues.AskFacts(t.Context(), bob, "t", 0, 0)
 	if !errors.Is(findErr, kerr.TopicAuthorizationFailed) || !errors.Is(traceErr, kerr.TopicAuthorizationFailed) {
 		t.Errorf("without Read: %v, and %v", findErr, traceErr)
 	}
-	sharing, err := leader.Of(t.Context(), alice, "t")
+	sharing, err := queues.LeadersOf(t.Context(), alice, "t")
 	must(t, err)
-	err = sharing.Ask(t.Context(), 0, config.TraceResourceType, trace.RecordQuery{ShareGroups: []string{"secret"}}, &trace.RecordAnswer{})
+	err = sharing.Ask(t.Context(), 0, extension.TraceResourceType, trace.RecordQuery{ShareGroups: []string{"secret"}}, &trace.RecordAnswer{})
 	if !errors.Is(err, kerr.GroupAuthorizationFailed) {
 		t.Errorf("asking the leader about a forbidden group: %v", err)
 	}
@@ -216,7 +215,7 @@ func (c *Cluster) awaitStory(client *kgo.Client, offset int64, want string) {
 	c.t.Helper()
 	var last string
 	c.Await(fmt.Sprintf("the story of offset %d is %q", offset, want), func() bool {
-		s, err := trace.Trace(c.t.Context(), client, "t", 0, offset)
+		s, err := queues.AskFacts(c.t.Context(), client, "t", 0, offset)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = summarizeStory(s)
@@ -229,7 +228,7 @@ func (c *Cluster) awaitStory(client *kgo.Client, offset int64, want string) {
 	})
 }
 
-func summarizeStory(s *trace.Story) string {
+func summarizeStory(s *queues.Facts) string {
 	text := "deleted"
 	if s.Record != nil {
 		text = string(s.Record.State)
@@ -259,7 +258,7 @@ func TestTraceFollowsADelayedMessageAcrossAFailover(t *testing.T) {
 		keyed("expires", "millrace.ttl.ms", "1")).FirstErr())
 	must(t, client.ProduceSync(t.Context(), keyed("released", "millrace.delay.ms", "1")).FirstErr())
 	c.awaitStory(client, 3, "delayed; 3 released as 4")
-	_, err := waiting.Cancel(t.Context(), client, "t", 0, 1)
+	_, err := queues.CancelOffsets(t.Context(), client, "t", 0, 1)
 	must(t, err)
 	commitForTrace(t, client, "g", 4)
 
@@ -270,8 +269,8 @@ func TestTraceFollowsADelayedMessageAcrossAFailover(t *testing.T) {
 	c.awaitStory(client, 2, "expired; g committed")
 	c.awaitStory(client, 3, "delayed; 3 released as 4; g not_committed")
 	c.awaitStory(client, 4, "visible; 3 released as 4; g not_committed")
-	wantFound(t, client, trace.Query{Topic: "t", Key: []byte("cancelled")}, "0:1:delayed")
-	wantFound(t, client, trace.Query{Topic: "t", Key: []byte("released")}, "0:4:visible 0:3:delayed")
+	wantFound(t, client, queues.Search{Topic: "t", Key: []byte("cancelled")}, "0:1:delayed")
+	wantFound(t, client, queues.Search{Topic: "t", Key: []byte("released")}, "0:4:visible 0:3:delayed")
 }
 
 func TestTraceShowsTheStatesInAShareGroup(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/health"
 	"millrace/broker/status"
 )
 
@@ -23,7 +24,7 @@ func TestTheStatusShowsTrafficLagAndADeadNode(t *testing.T) {
 	var cluster *status.Cluster
 	fetch := func() bool {
 		var err error
-		cluster, err = status.Fetch(t.Context(), client, status.Query{History: time.Minute})
+		cluster, err = health.FetchStatus(t.Context(), client, status.Query{History: time.Minute})
 		return err == nil && len(cluster.Nodes) == 3
 	}
 	c.Await("traffic on the leader", func() bool {

@@ -148,3 +148,11 @@ func summarize(omitted List) Condition {
 	}
 	return sum
 }
+
+// Plural returns "1 topic" or "2 topics".
+func Plural[N int | int16 | int32 | int64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"millrace/broker/client/connections"
+	"millrace/broker/extension/connections"
 	"millrace/net/server"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/client/connections"
+	"millrace/broker/extension/connections"
 	"millrace/net/server"
 )
 

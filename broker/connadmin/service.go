@@ -14,9 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/audit"
-	"millrace/broker/client/connections"
-	"millrace/broker/client/leader"
-	"millrace/broker/config"
+	"millrace/broker/extension"
+	"millrace/broker/extension/connections"
 	"millrace/net/fair"
 	"millrace/net/server"
 )
@@ -54,7 +53,7 @@ func New(o Options) *Service {
 // Asked reports whether a request is one of package connections.
 func Asked(req *kmsg.DescribeConfigsRequest) bool {
 	return len(req.Resources) == 1 &&
-		(req.Resources[0].ResourceType == config.ListConnectionsResourceType || req.Resources[0].ResourceType == config.CloseConnectionResourceType)
+		(req.Resources[0].ResourceType == extension.ListConnectionsResourceType || req.Resources[0].ResourceType == extension.CloseConnectionResourceType)
 }
 
 var (
@@ -69,25 +68,25 @@ func (s *Service) Answer(caller server.Client, req *kmsg.DescribeConfigsRequest)
 	answer, err := s.answer(ctx, caller, req)
 	switch {
 	case err == nil:
-		return leader.Respond(req, answer, 0, "")
+		return extension.Respond(req, answer, 0, "")
 	case errors.Is(err, errNotOpen):
-		return leader.Respond(req, nil, kerr.ResourceNotFound.Code, err.Error())
+		return extension.Respond(req, nil, kerr.ResourceNotFound.Code, err.Error())
 	case errors.Is(err, ctx.Err()):
-		return leader.Respond(req, nil, kerr.RequestTimedOut.Code, "the broker is too busy to answer")
+		return extension.Respond(req, nil, kerr.RequestTimedOut.Code, "the broker is too busy to answer")
 	}
-	return leader.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
+	return extension.Respond(req, nil, kerr.InvalidRequest.Code, err.Error())
 }
 
 func (s *Service) answer(ctx context.Context, caller server.Client, req *kmsg.DescribeConfigsRequest) (any, error) {
-	if req.Resources[0].ResourceType == config.ListConnectionsResourceType {
+	if req.Resources[0].ResourceType == extension.ListConnectionsResourceType {
 		var q connections.Query
-		if _, err := leader.Decode(req, &q); err != nil {
+		if _, err := extension.Decode(req, &q); err != nil {
 			return nil, err
 		}
 		return s.list(ctx, caller, q)
 	}
 	var q connections.CloseQuery
-	if _, err := leader.Decode(req, &q); err != nil {
+	if _, err := extension.Decode(req, &q); err != nil {
 		return nil, err
 	}
 	return s.close(ctx, caller, q.ID)

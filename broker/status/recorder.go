@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
+	"millrace/broker/extension"
 )
 
 // Source is the node that a Recorder samples.
@@ -79,13 +79,13 @@ func (r *Recorder) sample() {
 
 // Asked reports whether a request is one for the status.
 func Asked(req *kmsg.DescribeConfigsRequest) bool {
-	return len(req.Resources) == 1 && req.Resources[0].ResourceType == config.StatusResourceType
+	return len(req.Resources) == 1 && req.Resources[0].ResourceType == extension.StatusResourceType
 }
 
 // Answer responds to a request for which Asked is true. visible reports whether the client may describe a topic or a group.
 func (r *Recorder) Answer(req *kmsg.DescribeConfigsRequest, visible func(kmsg.ACLResourceType, string) bool) *kmsg.DescribeConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-	resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: config.StatusResourceType, ResourceName: req.Resources[0].ResourceName}}
+	resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: extension.StatusResourceType, ResourceName: req.Resources[0].ResourceName}}
 	var q Query
 	if err := json.Unmarshal([]byte(req.Resources[0].ResourceName), &q); err != nil || req.Version < firstVersion {
 		resp.Resources[0].ErrorCode = kerr.InvalidRequest.Code

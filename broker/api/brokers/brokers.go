@@ -38,7 +38,7 @@ func Status(ctx context.Context, history, step time.Duration, group string) (*st
 	if err != nil {
 		return nil, err
 	}
-	c, err := status.Fetch(ctx, client, status.Query{History: history, Step: step, Group: group})
+	c, err := health.FetchStatus(ctx, client, status.Query{History: history, Step: step, Group: group})
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,8 @@ package brokers
 import (
 	"context"
 
-	"millrace/broker/client/connections"
+	"millrace/broker/client/admin"
+	"millrace/broker/extension/connections"
 	"millrace/broker/gateway"
 )
 
@@ -16,7 +17,7 @@ func Connections(ctx context.Context, q ConnectionQuery) (connections.Listing, e
 	if err != nil {
 		return connections.Listing{}, err
 	}
-	return connections.List(ctx, client, q)
+	return admin.ListConnections(ctx, client, q)
 }
 
 // CloseConnection closes a connection that Connections has listed.
@@ -25,6 +26,6 @@ func CloseConnection(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	_, err = connections.Close(ctx, client, id)
+	_, err = admin.CloseConnection(ctx, client, id)
 	return err
 }

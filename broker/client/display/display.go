@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"millrace/broker/condition"
 )
 
 // Size is a number of bytes. It has a unit in text, and is a plain number in JSON. A negative one is unknown, as for Optional.
@@ -57,12 +59,7 @@ func (o Optional) MarshalJSON() ([]byte, error) {
 }
 
 // Plural returns "1 topic" or "2 topics".
-func Plural[N int | int16 | int32 | int64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func Plural[N int | int16 | int32 | int64](n N, noun string) string { return condition.Plural(n, noun) }
 
 // NetworkCause describes a failed connection in a few words.
 func NetworkCause(err error) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/client/display"
+	"millrace/net/wire"
 )
 
 // Group describes a group of any type.
@@ -84,4 +85,4 @@ func Find(ctx context.Context, client *kgo.Client, name string) (g *Group, exist
 }
 
 // ShortID returns a group ID in a form that fits in a URL and in JSON. Only an unusual ID is changed.
-func ShortID(group string) string { return display.Identifier(group) }
+func ShortID(group string) string { return wire.Identifier(group) }

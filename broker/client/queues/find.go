@@ -9,14 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/client/records"
-	"millrace/broker/client/trace"
+	"millrace/broker/extension/trace"
 )
 
 // MaxFoundPage is the most records in a FoundPage.
 const MaxFoundPage = trace.MaxRecords
-
-// ErrInvalidQuery is wrapped by the errors for a FindQuery that is wrong whatever the topic holds.
-var ErrInvalidQuery = trace.ErrInvalidQuery
 
 // FindQuery selects records by their key, by headers, or by both.
 type FindQuery struct {
@@ -45,12 +42,12 @@ type Found struct {
 }
 
 func newFound(topic string, r *trace.Record) Found {
-	return Found{r.AsKafka(topic), string(r.State), r.Original, r.ValueBytes, r.Truncated}
+	return Found{kafkaRecord(r, topic), string(r.State), r.Original, r.ValueBytes, r.Truncated}
 }
 
 // Find needs the right to read the topic.
 func Find(ctx context.Context, client *kgo.Client, q FindQuery) (FoundPage, error) {
-	query := trace.Query{Topic: q.Topic, Key: q.Key, Partitions: q.Partitions, Cursor: q.Cursor, Limit: q.Limit}
+	query := Search{Topic: q.Topic, Key: q.Key, Partitions: q.Partitions, Cursor: q.Cursor, Limit: q.Limit}
 	for _, text := range q.Headers {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok {
@@ -58,7 +55,7 @@ func Find(ctx context.Context, client *kgo.Client, q FindQuery) (FoundPage, erro
 		}
 		query.Headers = append(query.Headers, trace.Header{Key: name, Value: []byte(value)})
 	}
-	found, err := trace.Find(ctx, client, query)
+	found, err := SearchRecords(ctx, client, query)
 	page := FoundPage{Cursor: found.Cursor, Indexed: found.Indexed}
 	for i := range found.Records {
 		page.Records = append(page.Records, newFound(q.Topic, &found.Records[i]))

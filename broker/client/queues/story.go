@@ -13,12 +13,12 @@ import (
 
 	"millrace/broker/client/display"
 	"millrace/broker/client/records"
-	"millrace/broker/client/trace"
+	"millrace/broker/extension/trace"
 )
 
 // Story is what has happened to a record.
 type Story struct {
-	*trace.Story
+	*Facts
 	Found  *Found // nil if retention has deleted the record
 	Events []Event
 }
@@ -46,15 +46,15 @@ const (
 // Trace needs the right to read the topic. It shows the groups that the caller may describe. The error wraps
 // kerr.OffsetOutOfRange if the partition has no such record.
 func Trace(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) (Story, error) {
-	traced, err := trace.Trace(ctx, client, topic, partition, offset)
+	traced, err := AskFacts(ctx, client, topic, partition, offset)
 	if err != nil {
 		return Story{}, err
 	}
 	return newStory(traced), nil
 }
 
-func newStory(traced *trace.Story) Story {
-	s := Story{Story: traced}
+func newStory(traced *Facts) Story {
+	s := Story{Facts: traced}
 	if traced.Record != nil {
 		s.Found = new(newFound(s.Topic, traced.Record))
 	}
@@ -81,9 +81,9 @@ func (s Story) JSON(e records.Encoding) any {
 		record = s.Found.json(e)
 	}
 	return struct {
-		*trace.Story
+		*Facts
 		Record json.RawMessage `json:"record"`
-	}{s.Story, record}
+	}{s.Facts, record}
 }
 
 // at returns the record at another offset of the story's partition, or nil for the story's own.

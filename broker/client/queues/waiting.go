@@ -12,7 +12,7 @@ import (
 
 	"millrace/broker/client/display"
 	"millrace/broker/client/records"
-	"millrace/broker/client/waiting"
+	"millrace/broker/extension/waiting"
 )
 
 // MaxWaitingPage is the most messages in a WaitingPage.
@@ -45,7 +45,7 @@ const cursorFormat = "%d_%d_%d"
 
 // ListWaiting needs the right to read the topic.
 func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (WaitingPage, error) {
-	o := waiting.Options{Partitions: slices.Compact(slices.Sorted(slices.Values(q.Partitions))), Limit: q.Limit}
+	o := WaitingOptions{Partitions: slices.Compact(slices.Sorted(slices.Values(q.Partitions))), Limit: q.Limit}
 	if q.Cursor != "" {
 		if _, err := fmt.Sscanf(q.Cursor, cursorFormat, &o.From.DueMs, &o.From.Partition, &o.From.Offset); err != nil {
 			return WaitingPage{}, records.ErrCursor
@@ -54,7 +54,7 @@ func ListWaiting(ctx context.Context, client *kgo.Client, q WaitingQuery) (Waiti
 	if err := checkPartitions(ctx, client, q.Topic, o.Partitions...); err != nil {
 		return WaitingPage{}, err
 	}
-	listed, err := waiting.List(ctx, client, q.Topic, o)
+	listed, err := AskWaiting(ctx, client, q.Topic, o)
 	if err != nil {
 		return WaitingPage{}, fmt.Errorf("list the waiting messages of topic %s: %w", q.Topic, err)
 	}
@@ -129,7 +129,7 @@ func Cancel(ctx context.Context, client *kgo.Client, topic string, partition int
 	if err := checkPartitions(ctx, client, topic, partition); err != nil {
 		return err
 	}
-	outcomes, err := waiting.Cancel(ctx, client, topic, partition, offset)
+	outcomes, err := CancelOffsets(ctx, client, topic, partition, offset)
 	switch {
 	case err != nil:
 		return fmt.Errorf("cancel a message of topic %s: %w", topic, err)

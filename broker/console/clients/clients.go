@@ -14,8 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/connections"
+	"millrace/broker/client/admin"
 	"millrace/broker/console/ui"
+	"millrace/broker/extension/connections"
 )
 
 //go:embed templates
@@ -102,7 +103,7 @@ func (p *listPage) load(r *ui.Request) error {
 	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	p.Listing, err = connections.List(ctx, client, q)
+	p.Listing, err = admin.ListConnections(ctx, client, q)
 	if errors.Is(err, kerr.ResourceNotFound) {
 		f.Fail("node", "No such broker.")
 		return nil
@@ -119,7 +120,7 @@ func closeConnection(r *ui.Request) (ui.Response, error) {
 		return nil, err
 	}
 	back := "/clients?" + filters(r).Encode()
-	c, err := connections.Close(r.Context(), client, r.FormValue("id"))
+	c, err := admin.CloseConnection(r.Context(), client, r.FormValue("id"))
 	if errors.Is(err, kerr.ResourceNotFound) {
 		return ui.Redirect{URL: back, Flash: "That connection has closed meanwhile. Nothing was changed."}, nil
 	}

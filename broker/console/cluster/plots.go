@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/broker/client/health"
 	"millrace/broker/console/ui"
 	"millrace/broker/status"
 )
@@ -61,7 +62,7 @@ func clusterPlots(r *ui.Request) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := status.Fetch(r.Context(), client, historyQuery(r))
+	nodes, err := health.FetchStatus(r.Context(), client, historyQuery(r))
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +93,7 @@ func brokerPlots(r *ui.Request) (ui.Response, error) {
 	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	node, err := status.FetchNode(ctx, client.Broker(int(id)), historyQuery(r))
+	node, err := health.FetchNodeStatus(ctx, client.Broker(int(id)), historyQuery(r))
 	if err != nil {
 		return nil, err
 	}

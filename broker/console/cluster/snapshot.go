@@ -120,7 +120,7 @@ func (c *reportCache) snapshot(r *ui.Request) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := status.Fetch(r.Context(), client, status.Query{}) // also checks that the caller may still see a report
+	nodes, err := health.FetchStatus(r.Context(), client, status.Query{}) // also checks that the caller may still see a report
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/client/display"
+	"millrace/broker/client/health"
 	"millrace/broker/client/lag"
 	"millrace/broker/console/ui"
 	"millrace/broker/status"
@@ -65,7 +66,7 @@ func plots(r *ui.Request) (ui.Response, error) {
 		return nil, err
 	}
 	name, period := r.FormValue("group"), r.Period()
-	nodes, err := status.Fetch(r.Context(), client, status.Query{History: period.Length, Step: period.Step, Group: name})
+	nodes, err := health.FetchStatus(r.Context(), client, status.Query{History: period.Length, Step: period.Step, Group: name})
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/waiting"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
 	"millrace/replication"

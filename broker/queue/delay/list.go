@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"millrace/broker/client/waiting"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/queue/delay/due"
 	"millrace/replication"
 	"millrace/segment"

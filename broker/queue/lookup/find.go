@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/trace"
+	"millrace/broker/extension/trace"
 	"millrace/broker/queue/keyindex"
 	"millrace/segment/batch"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/client/trace"
+	"millrace/broker/extension/trace"
 	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup/describe"
 	"millrace/segment"

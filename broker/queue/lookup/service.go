@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/trace"
 	"millrace/broker/decompress"
+	"millrace/broker/extension/trace"
 	"millrace/broker/meta"
 	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup/describe"

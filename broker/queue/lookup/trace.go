@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/trace"
+	"millrace/broker/extension/trace"
 	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup/describe"
 	"millrace/segment/batch"

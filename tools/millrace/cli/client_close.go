@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/connections"
+	"millrace/broker/client/admin"
+	"millrace/broker/extension/connections"
 )
 
 func clientCloseCommand() *cobra.Command {
@@ -42,7 +43,7 @@ func selectConnections(s *session, args []string) (ids []string, err error) {
 		return nil, err
 	}
 	q.Limit = connections.MaxListed
-	found, err := connections.List(s.ctx, s.client, q)
+	found, err := admin.ListConnections(s.ctx, s.client, q)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +72,7 @@ func closeConnections(s *session, args []string) error {
 	}
 	closed := []connections.Connection{}
 	for _, id := range ids {
-		c, err := connections.Close(s.ctx, s.client, id)
+		c, err := admin.CloseConnection(s.ctx, s.client, id)
 		if errors.Is(err, kerr.ResourceNotFound) {
 			s.notef("Connection %s is not open.", id)
 			continue

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/connections"
+	"millrace/broker/client/admin"
+	"millrace/broker/extension/connections"
 )
 
 func clientListCommand() *cobra.Command {
@@ -41,7 +42,7 @@ func clientListCommand() *cobra.Command {
 		if !summary {
 			q.Limit = count
 		}
-		found, err := connections.List(s.ctx, s.client, q)
+		found, err := admin.ListConnections(s.ctx, s.client, q)
 		if err != nil {
 			return err
 		}

@@ -185,7 +185,7 @@ func (s *session) clusterParts(node int32, noBroker error) []profile.Part {
 			return health.Check(ctx, s.client)
 		}),
 		part("status.json", "Throughput, latency and lag of all brokers in the last hour.", func(ctx context.Context) (any, error) {
-			return status.Fetch(ctx, s.client, status.Query{History: status.Retention, Step: status.LagInterval})
+			return health.FetchStatus(ctx, s.client, status.Query{History: status.Retention, Step: status.LagInterval})
 		}),
 	}
 }

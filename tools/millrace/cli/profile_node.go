@@ -15,18 +15,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/client/health"
 	"millrace/broker/status"
 	"millrace/tools/millrace/profile"
 )
 
 // findNode asks a broker for the address of its HTTP port. An id of -1 means the broker that the session is connected to.
 func (s *session) findNode(id int32) (*profile.Node, error) {
-	cluster, err := status.Fetch(s.ctx, s.client, status.Query{})
+	cluster, err := health.FetchStatus(s.ctx, s.client, status.Query{})
 	if err != nil {
 		return nil, err
 	}
 	if id < 0 {
-		seed, err := status.FetchNode(s.ctx, s.client.SeedBrokers()[0], status.Query{})
+		seed, err := health.FetchNodeStatus(s.ctx, s.client.SeedBrokers()[0], status.Query{})
 		if err != nil {
 			return nil, fmt.Errorf("broker %s: %w", s.brokers[0], err)
 		}

@@ -44,7 +44,7 @@ func (s *Source) current() *kgo.Client {
 // Status tries each known broker once. It must not be called concurrently with itself.
 func (s *Source) Status(ctx context.Context) (c *status.Cluster, err error) {
 	for range s.addresses {
-		if c, err = status.Fetch(ctx, s.current(), status.Query{History: historyShown}); err == nil {
+		if c, err = health.FetchStatus(ctx, s.current(), status.Query{History: historyShown}); err == nil {
 			s.learn(c)
 			return c, nil
 		}

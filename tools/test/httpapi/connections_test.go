@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/connections"
+	"millrace/broker/extension/connections"
 )
 
 func TestListAndCloseAConnection(t *testing.T) {

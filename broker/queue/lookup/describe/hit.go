@@ -3,7 +3,7 @@ package describe
 import (
 	"bytes"
 
-	"millrace/broker/client/trace"
+	"millrace/broker/extension/trace"
 	"millrace/broker/meta"
 	"millrace/broker/queue/mark"
 	"millrace/broker/queue/visible"

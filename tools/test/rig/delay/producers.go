@@ -11,7 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/waiting"
+	"millrace/broker/client/queues"
+	"millrace/broker/extension/waiting"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )
@@ -146,7 +147,7 @@ func (t *topic) cancel(ctx context.Context, partition int32, messages []history.
 		offsets = append(offsets, m.Offset)
 		t.history.Settle(history.Unsettled, m.ID)
 	}
-	outcomes, err := waiting.Cancel(ctx, t.admin, t.name, partition, offsets...)
+	outcomes, err := queues.CancelOffsets(ctx, t.admin, t.name, partition, offsets...)
 	for i, outcome := range outcomes {
 		switch m := messages[i]; {
 		case outcome.State == waiting.Cancelled:

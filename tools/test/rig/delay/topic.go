@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/waiting"
+	"millrace/broker/client/queues"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )
@@ -112,7 +112,7 @@ func (t *topic) drain(ctx context.Context) error {
 	}
 	err := rig.Eventually(ctx, t.nodes, func(ctx context.Context) error {
 		time.Sleep(tick)
-		page, err := waiting.List(ctx, t.admin, t.name, waiting.Options{Limit: 1})
+		page, err := queues.AskWaiting(ctx, t.admin, t.name, queues.WaitingOptions{Limit: 1})
 		if err == nil && len(page.Messages) > 0 {
 			m := page.Messages[0]
 			return fmt.Errorf("%w: offset %d of partition %d still waits; it is due at %d", rig.ErrAnomaly, m.Offset, m.Partition, m.DueMs)

@@ -31,7 +31,7 @@ func TestMergedSummariesAddUp(t *testing.T) {
 			s.Add(&Connection{User: "alice", ClientID: fmt.Sprint("producer-", i), IP: "10.0.0.7", IdleMs: IdleAfterMs})
 		}
 		for _, c := range s.Clients() {
-			cluster.merge(c)
+			cluster.Merge(c)
 		}
 	}
 	const want = "[{alice producer-* 303 0 300 0 {0 0 0} [{10.0.0.7 300} {10.0.1.0 1} {10.0.1.1 1}]} {bob etl 3 0 0 3 {0.3 3000 30} [{10.0.0.1 3}]}]"

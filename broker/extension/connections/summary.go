@@ -73,24 +73,24 @@ func (s *Summary) Add(c *Connection) {
 	if c.Throttled {
 		one.Throttled = 1
 	}
-	s.merge(one)
+	s.Merge(one)
 }
 
 // AddClosed counts n connections that have closed. c has their user, client ID and address, and the sum of their traffic.
 func (s *Summary) AddClosed(c *Connection, n int) {
-	s.merge(Client{User: c.User, ClientID: commonID(c.ClientID), Closed: n, Traffic: c.Traffic, Sources: []Source{{c.IP, n}}})
+	s.Merge(Client{User: c.User, ClientID: commonID(c.ClientID), Closed: n, Traffic: c.Traffic, Sources: []Source{{c.IP, n}}})
 }
 
-// mergeUsers counts rows of another summary, each for all client IDs of its user.
-func (s *Summary) mergeUsers(rows []Client) {
+// MergeUsers counts rows of another summary, each for all client IDs of its user.
+func (s *Summary) MergeUsers(rows []Client) {
 	for _, c := range rows {
 		c.ClientID = "*"
-		s.merge(c)
+		s.Merge(c)
 	}
 }
 
-// merge counts a row of another summary.
-func (s *Summary) merge(c Client) {
+// Merge counts a row of another summary.
+func (s *Summary) Merge(c Client) {
 	if s.clients == nil {
 		s.clients, s.sources = map[clientKey]*Client{}, map[sourceKey]int{}
 	}
@@ -121,7 +121,7 @@ func (s *Summary) Clients() []Client {
 // Users is Clients with one row for each user, whose ClientID is *. It also counts the rows that Clients leaves out.
 func (s *Summary) Users() []Client {
 	var users Summary
-	users.mergeUsers(s.rows())
+	users.MergeUsers(s.rows())
 	return users.Clients()
 }
 

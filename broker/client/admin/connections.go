@@ -1,4 +1,4 @@
-package connections
+package admin
 
 import (
 	"cmp"
@@ -15,69 +15,64 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/client/display"
-	"millrace/broker/client/leader"
-	"millrace/broker/config"
+	"millrace/broker/extension"
+	"millrace/broker/extension/connections"
 )
 
 // answerTimeout is how long List and Close wait for a broker.
 const answerTimeout = 10 * time.Second
 
-// CloseQuery names the connection to close. Its answer is the Connection.
-type CloseQuery struct {
-	ID string `json:"id"`
-}
+type describedBroker = kmsg.DescribeClusterResponseBroker
 
-type broker = kmsg.DescribeClusterResponseBroker
-
-// List returns the connections of all brokers. A broker that is down, slow or too old is in Unanswered. List needs Describe on
+// ListConnections returns the connections of all brokers. A broker that is down, slow or too old is in Unanswered. List needs Describe on
 // the cluster, and omits the topics that the caller may not describe.
-func List(ctx context.Context, client *kgo.Client, q Query) (Listing, error) {
+func ListConnections(ctx context.Context, client *kgo.Client, q connections.Query) (connections.Listing, error) {
 	brokers, err := findBrokers(ctx, client, q.Node)
 	if err != nil {
-		return Listing{}, err
+		return connections.Listing{}, err
 	}
-	answers, errs := make([]Listing, len(brokers)), make([]error, len(brokers))
+	answers, errs := make([]connections.Listing, len(brokers)), make([]error, len(brokers))
 	var asking sync.WaitGroup
 	for i, b := range brokers {
-		asking.Go(func() { errs[i] = ask(ctx, client, b, config.ListConnectionsResourceType, q, &answers[i]) })
+		asking.Go(func() { errs[i] = askBroker(ctx, client, b, extension.ListConnectionsResourceType, q, &answers[i]) })
 	}
 	asking.Wait()
 	// An older broker takes the request for one about configs, and may deny it although the others answer.
 	if !slices.Contains(errs, nil) && errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
-		return Listing{}, kerr.ClusterAuthorizationFailed
+		return connections.Listing{}, kerr.ClusterAuthorizationFailed
 	}
-	all := Listing{Connections: []Connection{}}
-	var summary, users Summary
+	all := connections.Listing{Connections: []connections.Connection{}}
+	var summary, users connections.Summary
 	for i, a := range answers {
 		if errs[i] != nil {
-			all.Unanswered = append(all.Unanswered, Failure{brokers[i].NodeID, cause(errs[i])})
+			all.Unanswered = append(all.Unanswered, connections.Failure{Node: brokers[i].NodeID, Error: unansweredCause(errs[i])})
 			continue
 		}
 		all.Total += a.Total
-		all.Connections = Busiest(append(all.Connections, a.Connections...), q.Limit)
+		all.Connections = connections.Busiest(append(all.Connections, a.Connections...), q.Limit)
 		for _, c := range a.Summary {
-			summary.merge(c)
+			summary.Merge(c)
 		}
 		if a.Users == nil { // an older broker
 			a.Users = a.Summary
 		}
-		users.mergeUsers(a.Users)
+		users.MergeUsers(a.Users)
 	}
 	all.Summary, all.Users = summary.Clients(), users.Clients()
 	return all, nil
 }
 
-func cause(err error) string {
+func unansweredCause(err error) string {
 	if errors.Is(err, kerr.InvalidRequest) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return "it refused the request; it may need a newer version of Millrace"
 	}
 	return display.NetworkCause(err)
 }
 
-// Close closes a connection and returns what it was. The error wraps kerr.ResourceNotFound if the connection is not open.
-// Close needs Alter on the cluster.
-func Close(ctx context.Context, client *kgo.Client, id string) (closed Connection, err error) {
-	parsed, err := ParseID(id)
+// CloseConnection closes a connection and returns what it was. The error wraps kerr.ResourceNotFound if the connection is not open.
+// CloseConnection needs Alter on the cluster.
+func CloseConnection(ctx context.Context, client *kgo.Client, id string) (closed connections.Connection, err error) {
+	parsed, err := connections.ParseID(id)
 	if err != nil {
 		return closed, err
 	}
@@ -85,12 +80,12 @@ func Close(ctx context.Context, client *kgo.Client, id string) (closed Connectio
 	if err != nil {
 		return closed, err
 	}
-	err = ask(ctx, client, brokers[0], config.CloseConnectionResourceType, CloseQuery{id}, &closed)
+	err = askBroker(ctx, client, brokers[0], extension.CloseConnectionResourceType, connections.CloseQuery{ID: id}, &closed)
 	return closed, err
 }
 
 // findBrokers returns all registered brokers in the order of their IDs, or only one.
-func findBrokers(ctx context.Context, client *kgo.Client, only *int32) ([]broker, error) {
+func findBrokers(ctx context.Context, client *kgo.Client, only *int32) ([]describedBroker, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	req := kmsg.NewPtrDescribeClusterRequest()
@@ -102,17 +97,17 @@ func findBrokers(ctx context.Context, client *kgo.Client, only *int32) ([]broker
 	if err != nil {
 		return nil, fmt.Errorf("list the brokers: %w", err)
 	}
-	brokers := slices.DeleteFunc(described.Brokers, func(b broker) bool { return only != nil && b.NodeID != *only })
+	brokers := slices.DeleteFunc(described.Brokers, func(b describedBroker) bool { return only != nil && b.NodeID != *only })
 	if only != nil && len(brokers) == 0 {
-		return nil, &refusal{kerr.ResourceNotFound, fmt.Sprintf("the cluster has no broker %d", *only)}
+		return nil, WithMessage(kerr.ResourceNotFound, fmt.Sprintf("the cluster has no broker %d", *only))
 	}
-	slices.SortFunc(brokers, func(a, b broker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	slices.SortFunc(brokers, func(a, b describedBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return brokers, nil
 }
 
-func ask(ctx context.Context, client *kgo.Client, b broker, kind kmsg.ConfigResourceType, query, answer any) error {
+func askBroker(ctx context.Context, client *kgo.Client, b describedBroker, kind kmsg.ConfigResourceType, query, answer any) error {
 	if b.IsFenced {
-		return &refusal{kerr.BrokerNotAvailable, "the broker is down or fenced"}
+		return WithMessage(kerr.BrokerNotAvailable, "the broker is down or fenced")
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -123,5 +118,5 @@ func ask(ctx context.Context, client *kgo.Client, b broker, kind kmsg.ConfigReso
 	if err != nil {
 		return err
 	}
-	return leader.ReadAnswer(resp, answer)
+	return extension.ReadAnswer(resp, answer)
 }

@@ -1,4 +1,4 @@
-package status
+package health
 
 import (
 	"cmp"
@@ -17,32 +17,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/client/display"
-	"millrace/broker/config"
+	"millrace/broker/extension"
+	"millrace/broker/status"
 )
 
 // answerTimeout is how long Fetch waits for a broker.
 const answerTimeout = 2 * time.Second
 
-var errUnsupported = errors.New("this broker's version reports no status")
+var errNoStatus = errors.New("this broker's version reports no status")
 
-// Fetch asks the client's first seed broker for the list of brokers, and then each of them for its status. A broker that is
+// FetchStatus asks the client's first seed broker for the list of brokers, and then each of them for its status. A broker that is
 // down, slow or too old has only an Error. Fetch fails if the seed broker does, or if the caller may not describe the cluster.
-func Fetch(ctx context.Context, client *kgo.Client, q Query) (*Cluster, error) {
+func FetchStatus(ctx context.Context, client *kgo.Client, q status.Query) (*status.Cluster, error) {
 	described, err := describeCluster(ctx, client.SeedBrokers()[0])
 	if err != nil {
 		return nil, fmt.Errorf("list the brokers: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	c := &Cluster{ID: described.ClusterID, Nodes: make([]Node, len(described.Brokers))}
+	c := &status.Cluster{ID: described.ClusterID, Nodes: make([]status.Node, len(described.Brokers))}
 	errs := make([]error, len(c.Nodes))
 	var asking sync.WaitGroup
 	for i, b := range described.Brokers {
 		asking.Go(func() {
-			n := Node{Error: "the broker is down or fenced"}
+			n := status.Node{Error: "the broker is down or fenced"}
 			if !b.IsFenced {
-				if n, errs[i] = FetchNode(ctx, client.Broker(int(b.NodeID)), q); errs[i] != nil {
-					n = Node{Error: display.NetworkCause(errs[i])}
+				if n, errs[i] = FetchNodeStatus(ctx, client.Broker(int(b.NodeID)), q); errs[i] != nil {
+					n = status.Node{Error: display.NetworkCause(errs[i])}
 				}
 			}
 			n.ID, n.Address = b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
@@ -53,7 +54,7 @@ func Fetch(ctx context.Context, client *kgo.Client, q Query) (*Cluster, error) {
 	if errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
 		return nil, kerr.ClusterAuthorizationFailed
 	}
-	slices.SortFunc(c.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(c.Nodes, func(a, b status.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return c, nil
 }
 
@@ -69,21 +70,21 @@ func describeCluster(ctx context.Context, seed kmsg.Requestor) (*kmsg.DescribeCl
 	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// FetchNode returns the status of one broker, without its Address.
-func FetchNode(ctx context.Context, broker kmsg.Requestor, q Query) (n Node, err error) {
+// FetchNodeStatus returns the status of one broker, without its Address.
+func FetchNodeStatus(ctx context.Context, broker kmsg.Requestor, q status.Query) (n status.Node, err error) {
 	query, _ := json.Marshal(q) // numbers and strings cannot fail
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: config.StatusResourceType, ResourceName: string(query)}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: extension.StatusResourceType, ResourceName: string(query)}}
 	resp, err := req.RequestWith(ctx, broker)
 	switch {
 	case err != nil:
 		return n, err
 	case len(resp.Resources) != 1:
-		return n, errUnsupported
+		return n, errNoStatus
 	case resp.Resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code:
 		return n, kerr.ClusterAuthorizationFailed
 	case len(resp.Resources[0].Configs) != 1 || resp.Resources[0].Configs[0].Value == nil:
-		return n, errUnsupported
+		return n, errNoStatus
 	}
 	err = json.Unmarshal([]byte(*resp.Resources[0].Configs[0].Value), &n)
 	return n, err

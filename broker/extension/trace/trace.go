@@ -1,12 +1,6 @@
-// Package trace finds records by key or header, and puts together a record's story, as a Kafka client. It also defines
-// the two requests, which package leader carries and package lookup answers.
+// Package trace defines the requests that find records by key or header, and that report what has become of a record.
+// Package lookup answers them.
 package trace
-
-import (
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-)
 
 // The limits of a request.
 const (
@@ -54,15 +48,6 @@ type Record struct {
 	Truncated   bool     `json:"truncated,omitempty"` // the key, the value or the headers exceed PreviewBytes
 	// Original is the offset of the delayed message that the broker has written this record for.
 	Original *int64 `json:"original_offset,omitempty"`
-}
-
-// AsKafka returns the record in the form that package records formats.
-func (r *Record) AsKafka(topic string) *kgo.Record {
-	k := &kgo.Record{Topic: topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.TimestampMs), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		k.Headers = append(k.Headers, kgo.RecordHeader(h))
-	}
-	return k
 }
 
 // FindQuery asks a partition for its newest records below an offset that have the key, unless it is nil, and all the headers.

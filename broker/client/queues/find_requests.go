@@ -1,4 +1,4 @@
-package trace
+package queues
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"millrace/broker/client/leader"
-	"millrace/broker/config"
+	"millrace/broker/extension"
+	"millrace/broker/extension/trace"
 )
 
 const (
@@ -25,22 +25,22 @@ const (
 	maxInFlight = 8
 )
 
-// ErrInvalidQuery is wrapped by the errors for a Query that is wrong whatever the topic holds.
+// ErrInvalidQuery is wrapped by the errors for a FindQuery or Search that is wrong whatever the topic holds.
 var ErrInvalidQuery = errors.New("invalid look-up")
 
-// Query selects records. It needs a key or a header.
-type Query struct {
+// Search selects records. It needs a key or a header.
+type Search struct {
 	Topic      string
-	Key        []byte   // nil: any
-	Headers    []Header // all must match
-	Partitions []int32  // empty: all
-	Cursor     string   // Page.Cursor of the previous page; replaces Partitions
-	Limit      int      // 0: 20. At most MaxRecords.
+	Key        []byte         // nil: any
+	Headers    []trace.Header // all must match
+	Partitions []int32        // empty: all
+	Cursor     string         // Page.Cursor of the previous page; replaces Partitions
+	Limit      int            // 0: 20. At most MaxRecords.
 }
 
-// Page has records from the newest to the oldest: by offset within a partition, and by timestamp between partitions.
-type Page struct {
-	Records []Record `json:"records"`
+// SearchPage has records from the newest to the oldest: by offset within a partition, and by timestamp between partitions.
+type SearchPage struct {
+	Records []trace.Record `json:"records"`
 	// Cursor is empty on the last page. A page that has run out of time has a cursor, but may have no records.
 	Cursor string `json:"cursor,omitempty"`
 	// Indexed is false if the records had to be scanned, because the topic has no index for the query.
@@ -48,20 +48,20 @@ type Page struct {
 	ScannedBytes int64 `json:"scanned_bytes"`
 }
 
-// Find returns a page of the records that match. It needs Read on the topic.
-func Find(ctx context.Context, client *kgo.Client, q Query) (Page, error) {
-	if q.Key == nil && len(q.Headers) == 0 || len(q.Headers) > MaxHeaders {
-		return Page{}, fmt.Errorf("%w: give a key, or 1 to %d headers", ErrInvalidQuery, MaxHeaders)
+// SearchRecords returns a page of the records that match. It needs Read on the topic.
+func SearchRecords(ctx context.Context, client *kgo.Client, q Search) (SearchPage, error) {
+	if q.Key == nil && len(q.Headers) == 0 || len(q.Headers) > trace.MaxHeaders {
+		return SearchPage{}, fmt.Errorf("%w: give a key, or 1 to %d headers", ErrInvalidQuery, trace.MaxHeaders)
 	}
-	t, err := leader.Of(ctx, client, q.Topic)
+	t, err := LeadersOf(ctx, client, q.Topic)
 	if err != nil {
-		return Page{}, err
+		return SearchPage{}, err
 	}
 	from, err := q.start(t)
 	if err != nil {
-		return Page{}, err
+		return SearchPage{}, err
 	}
-	m := merger{limit: min(max(cmp.Or(q.Limit, 20), 1), MaxRecords), next: maps.Clone(from), page: Page{Records: []Record{}, Indexed: true}}
+	m := merger{limit: min(max(cmp.Or(q.Limit, 20), 1), trace.MaxRecords), next: maps.Clone(from), page: SearchPage{Records: []trace.Record{}, Indexed: true}}
 	deadline := time.Now().Add(searchFor)
 	asking, ctx := errgroup.WithContext(ctx)
 	asking.SetLimit(maxInFlight)
@@ -70,8 +70,8 @@ func Find(ctx context.Context, client *kgo.Client, q Query) (Page, error) {
 			if time.Now().After(deadline) {
 				return nil // the cursor keeps the partition
 			}
-			var a FindAnswer
-			err := t.Ask(ctx, partition, config.FindResourceType, FindQuery{partition, q.Key, q.Headers, before, m.limit}, &a)
+			var a trace.FindAnswer
+			err := t.Ask(ctx, partition, extension.FindResourceType, trace.FindQuery{Partition: partition, Key: q.Key, Headers: q.Headers, Before: before, Limit: m.limit}, &a)
 			if err == nil {
 				m.add(partition, a)
 			}
@@ -79,7 +79,7 @@ func Find(ctx context.Context, client *kgo.Client, q Query) (Page, error) {
 		})
 	}
 	if err := asking.Wait(); err != nil {
-		return Page{}, err
+		return SearchPage{}, err
 	}
 	m.page.Cursor = m.next.String()
 	return m.page, nil
@@ -89,21 +89,21 @@ func Find(ctx context.Context, client *kgo.Client, q Query) (Page, error) {
 type merger struct {
 	limit int
 	mu    sync.Mutex
-	page  Page
-	next  cursor
+	page  SearchPage
+	next  searchCursor
 }
 
-func (m *merger) add(partition int32, a FindAnswer) {
+func (m *merger) add(partition int32, a trace.FindAnswer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.page.Indexed = m.page.Indexed && a.Indexed
 	m.page.ScannedBytes += a.ScannedBytes
-	if m.next[partition] = a.Next; a.Next == Done {
+	if m.next[partition] = a.Next; a.Next == trace.Done {
 		delete(m.next, partition)
 	}
 	// Not a sort, which could put a partition's records out of the order of their offsets.
 	kept, added := m.page.Records, a.Records
-	merged := make([]Record, 0, m.limit)
+	merged := make([]trace.Record, 0, m.limit)
 	for len(merged) < m.limit && len(kept)+len(added) > 0 {
 		if len(added) == 0 || len(kept) > 0 && kept[0].TimestampMs >= added[0].TimestampMs {
 			merged, kept = append(merged, kept[0]), kept[1:]
@@ -117,10 +117,10 @@ func (m *merger) add(partition int32, a FindAnswer) {
 	m.page.Records = merged
 }
 
-// cursor has, for each partition that is not finished, the offset below which the search continues.
-type cursor map[int32]int64
+// searchCursor has, for each partition that is not finished, the offset below which the search continues.
+type searchCursor map[int32]int64
 
-func (c cursor) String() string {
+func (c searchCursor) String() string {
 	var parts []string
 	for _, partition := range slices.Sorted(maps.Keys(c)) {
 		parts = append(parts, fmt.Sprintf("%d:%d", partition, c[partition]))
@@ -128,14 +128,14 @@ func (c cursor) String() string {
 	return strings.Join(parts, ",")
 }
 
-func (q Query) start(t *leader.Topic) (cursor, error) {
-	c := cursor{}
+func (q Search) start(t *Leaders) (searchCursor, error) {
+	c := searchCursor{}
 	if q.Cursor == "" {
 		if len(q.Partitions) == 0 {
 			q.Partitions = t.Partitions()
 		}
 		for _, partition := range q.Partitions {
-			c[partition] = Newest
+			c[partition] = trace.Newest
 		}
 		return c, nil
 	}
@@ -148,4 +148,13 @@ func (q Query) start(t *leader.Topic) (cursor, error) {
 		c[partition] = before
 	}
 	return c, nil
+}
+
+// kafkaRecord returns the record in the form that package records formats.
+func kafkaRecord(r *trace.Record, topic string) *kgo.Record {
+	k := &kgo.Record{Topic: topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.TimestampMs), Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		k.Headers = append(k.Headers, kgo.RecordHeader(h))
+	}
+	return k
 }

@@ -106,3 +106,8 @@ func Busiest(all []Connection, limit int) []Connection {
 	})
 	return all[:min(len(all), max(limit, 0), MaxListed)]
 }
+
+// CloseQuery names the connection to close. Its answer is the Connection.
+type CloseQuery struct {
+	ID string `json:"id"`
+}

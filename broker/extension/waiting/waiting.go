@@ -1,11 +1,5 @@
-// Package waiting lists and cancels the delayed messages of a topic, as a Kafka client. It also defines the two requests,
-// which package leader carries.
+// Package waiting defines the requests that list and cancel the delayed messages of a partition.
 package waiting
-
-import (
-	"cmp"
-	"math"
-)
 
 // Limits of a request.
 const (
@@ -44,27 +38,12 @@ type Position struct {
 // Position returns the message's place in a listing.
 func (m Message) Position() Position { return Position{m.DueMs, m.Partition, m.Offset} }
 
-func compareMessages(a, b Message) int {
-	return cmp.Or(cmp.Compare(a.DueMs, b.DueMs), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
-}
-
 // ListQuery asks a partition for its first Limit messages whose due time and offset are not below DueMs and Offset.
 type ListQuery struct {
 	Partition int32 `json:"partition"`
 	DueMs     int64 `json:"due_ms"`
 	Offset    int64 `json:"offset"`
 	Limit     int   `json:"limit"`
-}
-
-// query returns the ListQuery for the messages of a partition from p on.
-func (p Position) query(partition int32, limit int) ListQuery {
-	q := ListQuery{partition, p.DueMs, p.Offset, limit}
-	if partition < p.Partition {
-		q.Offset = math.MaxInt64
-	} else if partition > p.Partition {
-		q.Offset = 0
-	}
-	return q
 }
 
 // ListAnswer answers a ListQuery.
