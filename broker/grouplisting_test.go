@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 	"millrace/broker/config"
 	"millrace/broker/gateway"
 )
@@ -28,19 +28,19 @@ func TestAGroupOrTopicThatIsDeniedFailsNoOtherGroup(t *testing.T) {
 	member, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.ConsumerGroup("g-reads-hidden"), kgo.ConsumeTopics("hidden"), kgo.MetadataMinAge(50e6))
 	must(nil, err)
 	defer member.Close()
-	admin := kadm.NewClient(member)
-	must(admin.CreateTopics(t.Context(), 1, 1, nil, "hidden", "orders"))
+	setup := kadm.NewClient(member)
+	must(setup.CreateTopics(t.Context(), 1, 1, nil, "hidden", "orders"))
 	must(nil, member.ProduceSync(t.Context(), &kgo.Record{Topic: "hidden"}, &kgo.Record{Topic: "orders"}).FirstErr())
 	must(nil, member.PollFetches(t.Context()).Err())
 	for _, group := range []string{"g-plain", "denied"} {
-		must(nil, admin.CommitAllOffsets(t.Context(), group, kadm.Offsets{"orders": {0: {Topic: "orders", LeaderEpoch: -1}}}))
+		must(nil, setup.CommitAllOffsets(t.Context(), group, kadm.Offsets{"orders": {0: {Topic: "orders", LeaderEpoch: -1}}}))
 	}
-	must(admin.CreateACLs(t.Context(),
+	must(setup.CreateACLs(t.Context(),
 		kadm.NewACLs().Allow("User:viewer").Groups("g-").Topics("orders").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpDescribe)))
 
 	viewer, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, "User:viewer")).Client()
 	must(nil, err)
-	groups, err := lag.Describe(t.Context(), viewer, "denied", "g-plain", "g-reads-hidden")
+	groups, err := admin.DescribeGroups(t.Context(), viewer, "denied", "g-plain", "g-reads-hidden")
 	must(nil, err)
 	if g := groups["g-plain"]; g.Err != nil || g.Lag != 1 || !errors.Is(groups["denied"].Err, kerr.GroupAuthorizationFailed) {
 		t.Errorf("%+v and %+v", g, groups["denied"])

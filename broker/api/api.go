@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/lag"
-	"millrace/broker/client/produce"
+	"millrace/broker/client/admin"
+	"millrace/broker/client/records"
 	"millrace/broker/gateway"
 	"millrace/net/fair"
 )
@@ -32,7 +32,7 @@ type Options struct {
 type api struct {
 	log       *slog.Logger
 	bodyBytes *fair.Semaphore
-	producer  produce.Producer
+	producer  records.Producer
 	throttles throttles
 }
 
@@ -165,7 +165,7 @@ func (r *request) listing() listing {
 func (l listing) page(names []string) (page []string, next string) {
 	keys := make(map[string]string, len(names))
 	for _, name := range names {
-		keys[name] = lag.ShortID(name)
+		keys[name] = admin.ShortID(name)
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return l.after != "" && keys[name] <= l.after || !strings.Contains(name, l.search)

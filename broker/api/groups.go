@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/client/admin"
-	"millrace/broker/client/lag"
 	"millrace/broker/client/records"
 )
 
@@ -43,7 +42,7 @@ func (a *api) listGroups(r *request) (any, error) {
 	if len(names) == 0 {
 		return list, nil
 	}
-	groups, err := lag.Describe(r.ctx, client, names...)
+	groups, err := admin.DescribeGroups(r.ctx, client, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -65,14 +64,14 @@ func (a *api) group(r *request) (any, error) {
 	if err := cmp.Or(r.invalid, err); err != nil {
 		return nil, err
 	}
-	g, exists, err := lag.Find(r.ctx, client, name)
+	g, exists, err := admin.FindPartition(r.ctx, client, name)
 	if err == nil && !exists {
 		err = kerr.GroupIDNotFound
 	}
 	if err != nil {
 		return nil, fmt.Errorf("describe group %s: %w", name, err)
 	}
-	g.Members, g.Partitions = append([]lag.Member{}, g.Members...), append([]lag.Partition{}, g.Partitions...) // not null
+	g.Members, g.Partitions = append([]admin.GroupMember{}, g.Members...), append([]admin.GroupPartition{}, g.Partitions...) // not null
 	return g, nil
 }
 

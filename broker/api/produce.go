@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/produce"
 	"millrace/broker/client/queues"
 	"millrace/broker/client/records"
 )
@@ -29,7 +28,7 @@ var secretHeaders = []string{"authorization", "proxy-authorization", "cookie"}
 
 // recordDefaults returns a record with what the query says about all records.
 func (r *request) recordDefaults() kgo.Record {
-	record := kgo.Record{Topic: r.name("topic"), Partition: int32(r.integer("partition", produce.AnyPartition, 0, math.MaxInt32))}
+	record := kgo.Record{Topic: r.name("topic"), Partition: int32(r.integer("partition", records.AnyPartition, 0, math.MaxInt32))}
 	if r.values.Has("key") {
 		record.Key = []byte(r.text("key"))
 	}
@@ -126,11 +125,11 @@ func (a *api) produce(r *request, topic string, batch []kgo.Record, needed recor
 
 // summarize returns nil if all records were written. An unknown outcome takes precedence, because a caller that repeats
 // the request must know of it.
-func (a *api) summarize(r *request, results []produce.Result) *problem {
-	var counts [produce.Unknown + 1]int
+func (a *api) summarize(r *request, results []records.Result) *problem {
+	var counts [records.Unknown + 1]int
 	first := -1
 	for i, result := range results {
-		if counts[result.Outcome]++; result.Outcome != produce.Written && (first < 0 || result.Outcome > results[first].Outcome) {
+		if counts[result.Outcome]++; result.Outcome != records.Written && (first < 0 || result.Outcome > results[first].Outcome) {
 			first = i
 		}
 	}
@@ -138,24 +137,24 @@ func (a *api) summarize(r *request, results []produce.Result) *problem {
 		return nil
 	}
 	p := *a.explain(r, results[first].Err)
-	if counts[produce.Unknown] > 0 {
+	if counts[records.Unknown] > 0 {
 		p.status, p.Code = http.StatusGatewayTimeout, "OUTCOME_UNKNOWN"
 	}
 	p.Message = fmt.Sprintf("%d written, %d refused, %d unknown; partition %d: %s",
-		counts[produce.Written], counts[produce.Refused], counts[produce.Unknown], results[first].Partition, p.Message)
+		counts[records.Written], counts[records.Refused], counts[records.Unknown], results[first].Partition, p.Message)
 	return &p
 }
 
-func appendResults(b []byte, results []produce.Result) []byte {
+func appendResults(b []byte, results []records.Result) []byte {
 	b = append(b, `"records":[`...)
 	for _, r := range results {
 		b = strconv.AppendInt(append(b, `{"partition":`...), int64(r.Partition), 10)
 		switch r.Outcome {
-		case produce.Written:
+		case records.Written:
 			b = strconv.AppendInt(append(b, `,"offset":`...), r.Offset, 10)
-		case produce.Refused:
+		case records.Refused:
 			b = fmt.Appendf(b, `,"outcome":"refused","code":%q`, codeOf(r.Err))
-		case produce.Unknown:
+		case records.Unknown:
 			b = fmt.Appendf(b, `,"outcome":"unknown","code":%q`, codeOf(r.Err))
 		}
 		b = append(b, "},"...)

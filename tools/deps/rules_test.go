@@ -109,9 +109,9 @@ const rules = `
 	# Clients of a cluster.
 	broker/condition < broker/client/health broker/gateway;
 	broker/client/display broker/balance broker/config < broker/client/health;
-	broker/client/display < broker/status broker/client/lag;
-	broker/meta broker/client/namelist < broker/client/lag broker/client/admin;
-	broker/client/lag < broker;
+	broker/client/display < broker/status broker/client/admin;
+	broker/meta broker/client/admin < broker/client/admin broker/client/admin;
+	broker/client/admin < broker;
 	broker/config < broker/status;
 	broker/client/health broker/status < broker;
 	# HTTP. The API and the console reach the cluster only as Kafka clients.
@@ -121,18 +121,18 @@ const rules = `
 	broker/gateway broker/http/limits < broker/http broker/api broker/console;
 	broker/gateway broker/http/limits broker/client/display broker/console/assets < broker/console/ui;
 	broker/console/ui broker/status broker/client/health < broker/console/cluster;
-	broker/console/ui broker/status broker/client/lag broker/client/records < broker/console/groups;
+	broker/console/ui broker/status broker/client/admin broker/client/records < broker/console/groups;
 	broker/client/admin < broker/console/ui;
 	broker/console/ui < broker/console/configs broker/console/security broker/console/transactions;
-	broker/console/configs broker/client/lag broker/client/produce < broker/console/topics;
+	broker/console/configs broker/client/admin broker/client/records < broker/console/topics;
 	broker/console/topics broker/console/security broker/console/transactions < broker/console;
 	broker/console/cluster broker/console/groups < broker/console;
 	broker/api broker/console < broker;
 
 	# Kafka clients.
 	net/fair broker/config < broker/client/records;
-	broker/client/records < broker/client/produce broker/client/leader;
-	broker/client/leader broker/client/lag < broker/extension/trace;
+	broker/client/records < broker/client/records broker/client/leader;
+	broker/client/leader broker/client/admin < broker/extension/trace;
 	broker/client/leader broker/client/display < broker/extension/connections;
 	broker/extension/connections < broker/connadmin broker/api/brokers broker/console/clients tools/millrace/...;
 	broker/audit < broker/connadmin;
@@ -147,7 +147,7 @@ const rules = `
 	broker/queue/keyindex broker/queue/lookup/describe < broker/queue/lookup;
 	broker/extension/trace broker/queue/lookup < broker;
 	broker/gateway broker/client/health broker/status < broker/api/brokers;
-	broker/client/produce broker/client/admin broker/client/lag broker/api/brokers < broker/api;
+	broker/client/records broker/client/admin broker/client/admin broker/api/brokers < broker/api;
 	broker/client/records broker/client/display broker/meta < broker/client/admin;
 	broker/client/records broker/client/admin < tools/millrace/...;
 

@@ -9,4 +9,11 @@
 //     sees it at any broker.
 //
 // A Client has no state of its own, and may be used by several goroutines.
+//
+// # Groups
+//
+// [DescribeGroups] reads groups of every type with their members and lag.
+//
+// For the requests that read groups, franz-go keeps using a coordinator that it can no longer connect to. A caller that
+// must survive the failure of a broker therefore uses a new client for each attempt.
 package admin

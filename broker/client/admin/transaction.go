@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/client/namelist"
 )
 
 // Ongoing is the state of a transaction whose outcome is not decided.
@@ -44,7 +42,7 @@ func (c *Client) Transactions(ctx context.Context, states []string) (found []kad
 			return err
 		}
 		described := kadm.DescribedTransactions{}
-		for ids := range namelist.Chunks(listed.TransactionalIDs()) {
+		for ids := range nameChunks(listed.TransactionalIDs()) {
 			some, err := c.admin.DescribeTransactions(ctx, ids...)
 			if err != nil {
 				return err

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/admin"
 	"millrace/broker/client/display"
-	"millrace/broker/client/lag"
 	"millrace/broker/extension"
 	"millrace/broker/extension/trace"
 )
@@ -77,7 +77,7 @@ type tracer struct {
 func (t tracer) addGroups(ctx context.Context) {
 	s := t.story
 	listed, err := kadm.NewClient(t.client).ListGroups(ctx)
-	groups, describeErr := lag.Describe(ctx, t.client, listed.Groups()...)
+	groups, describeErr := admin.DescribeGroups(ctx, t.client, listed.Groups()...)
 	if err := cmp.Or(err, describeErr); err != nil {
 		s.Notes = append(s.Notes, "groups may be missing: "+err.Error())
 	}
@@ -92,7 +92,7 @@ func (t tracer) addGroups(ctx context.Context) {
 		case g.Err != nil:
 			s.Notes = append(s.Notes, "group "+name+" could not be read: "+g.Err.Error())
 		case !slices.Contains(g.Topics(), s.Topic):
-		case g.Type == lag.Share:
+		case g.Type == admin.ShareGroup:
 			sharing = append(sharing, state)
 		default:
 			if state.Position != nil && *state.Position > t.offset {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 	"millrace/broker/client/records"
 	"millrace/broker/clustertest"
 	"millrace/broker/config"
@@ -50,16 +50,16 @@ func (o orders) must(err error) {
 // create makes a group with the given offset in both partitions.
 func (o orders) create(name, groupType string, offset int64) {
 	o.t.Helper()
-	g := &lag.Group{Group: name, Type: groupType}
+	g := &admin.Group{Group: name, Type: groupType}
 	o.must(records.Retry(o.t.Context(), func() error {
-		return g.Seek(o.t.Context(), o.client, []lag.Move{{Topic: "orders", New: offset}, {Topic: "orders", Partition: 1, New: offset}})
+		return g.Seek(o.t.Context(), o.client, []admin.OffsetMove{{Topic: "orders", New: offset}, {Topic: "orders", Partition: 1, New: offset}})
 	}))
 }
 
 func TestResetAndDelete(t *testing.T) {
 	o := startOrders(t, nil)
 	o.Get("/groups").Want(200, "No groups yet", "millrace consume")
-	o.create("billing", lag.Classic, 4)
+	o.create("billing", admin.ClassicGroup, 4)
 	o.Get("/groups").Want(200, "billing Empty classic orders 0 12")
 	for query, want := range map[string]string{
 		"to=earliest":                       "read 8 records again and skip 0",
@@ -83,15 +83,15 @@ func TestResetAndDelete(t *testing.T) {
 
 func TestGroupsWithMembersAreShownButNotChanged(t *testing.T) {
 	o := startOrders(t, map[string]string{"group.streams.initial.rebalance.delay.ms": "0"})
-	for _, groupType := range []string{lag.Classic, lag.Consumer, lag.Share, lag.Streams} {
+	for _, groupType := range []string{admin.ClassicGroup, admin.ConsumerGroup, admin.ShareGroup, admin.StreamsGroup} {
 		o.create(groupType, groupType, 4)
 	}
 	consume := []kgo.Opt{kgo.ClientID("app"), kgo.ConsumeTopics("orders")}
-	o.cluster.Client(append(consume, kgo.ConsumerGroup(lag.Classic), kgo.DisableAutoCommit())...)
-	o.cluster.Client(append(consume, kgo.ConsumerGroup(lag.Consumer), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())...)
-	worker := o.cluster.Client(append(consume, kgo.ShareGroup(lag.Share))...)
+	o.cluster.Client(append(consume, kgo.ConsumerGroup(admin.ClassicGroup), kgo.DisableAutoCommit())...)
+	o.cluster.Client(append(consume, kgo.ConsumerGroup(admin.ConsumerGroup), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())...)
+	worker := o.cluster.Client(append(consume, kgo.ShareGroup(admin.ShareGroup))...)
 	join := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	join.Group, join.MemberID, join.RebalanceTimeoutMillis, join.ProcessID = lag.Streams, "member", 60_000, new("process")
+	join.Group, join.MemberID, join.RebalanceTimeoutMillis, join.ProcessID = admin.StreamsGroup, "member", 60_000, new("process")
 	join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	join.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"orders"}}},
@@ -100,7 +100,7 @@ func TestGroupsWithMembersAreShownButNotChanged(t *testing.T) {
 	o.must(err)
 	o.must(kerr.ErrorForCode(joined.ErrorCode))
 
-	for _, name := range []string{lag.Classic, lag.Consumer, lag.Share, lag.Streams} {
+	for _, name := range []string{admin.ClassicGroup, admin.ConsumerGroup, admin.ShareGroup, admin.StreamsGroup} {
 		o.Await("/groups/view?tab=members&group="+name, "Members 1 ", "orders: 0, 1")
 		o.Await("/groups?type="+name, "Lag "+name+" Stable "+name+" orders 1 12")
 		o.Get("/groups/reset?to=latest&group="+name).Want(200, "The group is active", "Preview")
@@ -115,7 +115,7 @@ func TestGroupsWithMembersAreShownButNotChanged(t *testing.T) {
 func TestHostileNamesAreShownAsText(t *testing.T) {
 	const name, clientID = `../"><script>alert(1)</script>&group=#`, `<img src=x onerror=alert(2)>`
 	o := startOrders(t, nil)
-	o.create(name, lag.Classic, 4)
+	o.create(name, admin.ClassicGroup, 4)
 	member := o.cluster.Client(kgo.ClientID(clientID), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup(name), kgo.DisableAutoCommit())
 	query := "?group=" + url.QueryEscape(name)
 	pages := []consoletest.Page{
@@ -137,7 +137,7 @@ func TestHostileNamesAreShownAsText(t *testing.T) {
 func TestManyGroupsArePagedAndSearched(t *testing.T) {
 	o := startOrders(t, nil)
 	for i := range 60 {
-		o.create(fmt.Sprintf("g%02d", i), lag.Classic, int64(i%10))
+		o.create(fmt.Sprintf("g%02d", i), admin.ClassicGroup, int64(i%10))
 	}
 	o.Get("/groups?page=2").Want(200, "Lag g50 Empty classic orders 0 20", "51–60 of 60")
 	o.Get("/groups?q=G57").Want(200, "Lag g57 Empty classic orders 0 6 1–1 of 1")
@@ -145,8 +145,8 @@ func TestManyGroupsArePagedAndSearched(t *testing.T) {
 
 func TestUserWhoMayOnlyDescribeIsToldTheMissingRight(t *testing.T) {
 	o := startOrders(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS"})
-	o.create("billing", lag.Classic, 4)
-	o.create("secret", lag.Classic, 4)
+	o.create("billing", admin.ClassicGroup, 4)
+	o.create("secret", admin.ClassicGroup, 4)
 	_, err := kadm.NewClient(o.client).CreateACLs(t.Context(), kadm.NewACLs().Allow("User:alice").Groups("billing").Topics("orders").
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpDescribe))
 	o.must(err)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"millrace/broker/client/admin"
-	"millrace/broker/client/lag"
 	"millrace/broker/console/ui"
 )
 
@@ -14,11 +13,11 @@ type delivery struct {
 	Backoff, Multiplier, MaxBackoff string
 	DeadLetterTopic                 string
 	Exclusive                       bool
-	Active                          lag.Member // of an exclusive group
+	Active                          admin.GroupMember // of an exclusive group
 }
 
 // readDelivery returns nil if the group uses no queue feature, or the caller may not read its configs.
-func readDelivery(r *ui.Request, g *lag.Group) *delivery {
+func readDelivery(r *ui.Request, g *admin.Group) *delivery {
 	manage, err := r.Manage()
 	if err != nil {
 		return nil
@@ -33,7 +32,7 @@ func readDelivery(r *ui.Request, g *lag.Group) *delivery {
 		}
 	}
 	d := delivery{Exclusive: set["exclusive"] == "true"}
-	if g.Type == lag.Share {
+	if g.Type == admin.ShareGroup {
 		d.Filter, d.Backoff, d.DeadLetterTopic = set["share.filter"], set["share.retry.backoff.ms"], set["errors.deadletterqueue.topic.name"]
 	}
 	if !d.Exclusive && d.Filter == "" && d.Backoff == "" && d.DeadLetterTopic == "" {

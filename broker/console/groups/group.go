@@ -11,36 +11,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/admin"
 	"millrace/broker/client/display"
 	"millrace/broker/client/health"
-	"millrace/broker/client/lag"
 	"millrace/broker/console/ui"
 	"millrace/broker/status"
 )
 
 type groupPage struct {
-	*lag.Group
+	*admin.Group
 	Name          string
 	Period        ui.Period
 	Tabs          []ui.Link
 	Tab           string
 	List          ui.List
-	PartitionRows []lag.Partition
-	MemberRows    []lag.Member
+	PartitionRows []admin.GroupPartition
+	MemberRows    []admin.GroupMember
 	MostLag       display.Optional
 	Clients       map[string]string // the client ID of each member
 	Delivery      *delivery
 }
 
-func show(r *ui.Request, _ *kgo.Client, g *lag.Group) (ui.Response, error) {
+func show(r *ui.Request, _ *kgo.Client, g *admin.Group) (ui.Response, error) {
 	p := groupPage{Group: g, Name: g.Group, Period: r.Period(), Clients: map[string]string{}, Delivery: readDelivery(r, g)}
 	p.Tabs = []ui.Link{{Label: "Partitions", URL: groupURL(g.Group)}, {Label: "Members", URL: groupURL(g.Group) + "&tab=members"}}
 	if r.FormValue("tab") == "members" {
 		p.Tab = "Members"
-		p.MemberRows, p.List = ui.Paginate(r, g.Members, func(m lag.Member) string { return m.ID + " " + m.Client + " " + m.Host })
+		p.MemberRows, p.List = ui.Paginate(r, g.Members, func(m admin.GroupMember) string { return m.ID + " " + m.Client + " " + m.Host })
 	} else {
 		p.Tab = "Partitions"
-		p.PartitionRows, p.List = ui.Paginate(r, g.Partitions, func(p lag.Partition) string { return fmt.Sprint(p.Topic, "-", p.Partition) })
+		p.PartitionRows, p.List = ui.Paginate(r, g.Partitions, func(p admin.GroupPartition) string { return fmt.Sprint(p.Topic, "-", p.Partition) })
 	}
 	for _, m := range g.Members {
 		p.Clients[m.ID] = m.Client
@@ -52,7 +52,7 @@ func show(r *ui.Request, _ *kgo.Client, g *lag.Group) (ui.Response, error) {
 }
 
 // Assignment returns a line for each topic of a member, such as "orders: 0, 3".
-func (groupPage) Assignment(m lag.Member) (lines []string) {
+func (groupPage) Assignment(m admin.GroupMember) (lines []string) {
 	for _, topic := range slices.Sorted(maps.Keys(m.Assigned)) {
 		numbers := fmt.Sprint(slices.Sorted(maps.Keys(m.Assigned[topic])))
 		lines = append(lines, topic+": "+strings.ReplaceAll(strings.Trim(numbers, "[]"), " ", ", "))

@@ -8,16 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 	"millrace/broker/console/ui"
 )
 
 var typeTabs = []ui.Link{
 	{Label: "All", URL: "/groups"},
-	{Label: "Classic", URL: "/groups?type=" + lag.Classic},
-	{Label: "Consumer", URL: "/groups?type=" + lag.Consumer},
-	{Label: "Share", URL: "/groups?type=" + lag.Share},
-	{Label: "Streams", URL: "/groups?type=" + lag.Streams},
+	{Label: "Classic", URL: "/groups?type=" + admin.ClassicGroup},
+	{Label: "Consumer", URL: "/groups?type=" + admin.ConsumerGroup},
+	{Label: "Share", URL: "/groups?type=" + admin.ShareGroup},
+	{Label: "Streams", URL: "/groups?type=" + admin.StreamsGroup},
 }
 
 type groupList struct {
@@ -30,7 +30,7 @@ type groupList struct {
 
 type listedGroup struct {
 	Name, Type, State string
-	Details           *lag.Group // nil if the group could not be read
+	Details           *admin.Group // nil if the group could not be read
 }
 
 func list(r *ui.Request) (ui.Response, error) {
@@ -67,7 +67,7 @@ func addDetails(r *ui.Request, client *kgo.Client, rows []listedGroup) error {
 	}
 	ctx, cancel := r.Briefly()
 	defer cancel()
-	described, err := lag.Describe(ctx, client, names...)
+	described, err := admin.DescribeGroups(ctx, client, names...)
 	for i := range rows {
 		if g := described[rows[i].Name]; g != nil && g.Err == nil {
 			rows[i].Details = g

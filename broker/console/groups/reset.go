@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/admin"
 	"millrace/broker/client/display"
-	"millrace/broker/client/lag"
 	"millrace/broker/client/records"
 	"millrace/broker/console/ui"
 )
@@ -23,13 +23,13 @@ import (
 const resetTimeout = 15 * time.Second
 
 type resetPage struct {
-	*lag.Group
+	*admin.Group
 	Name   string
 	Active *ui.Problem // nil if the group has no members
 	Form   *ui.Form
 
 	// The preview, if the form is complete.
-	Moves             []lag.Move
+	Moves             []admin.OffsetMove
 	List              ui.List
 	Repeated, Skipped int64 // records, over all partitions
 }
@@ -40,14 +40,14 @@ func (resetPage) Fields() []string {
 }
 
 // reset shows the form and a preview for GET, and applies the same form for POST.
-func reset(r *ui.Request, client *kgo.Client, g *lag.Group) (ui.Response, error) {
+func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (ui.Response, error) {
 	form, err := r.Submitted()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), resetTimeout)
 	defer cancel()
-	var moves []lag.Move
+	var moves []admin.OffsetMove
 	if form.Get("to") != "" {
 		if moves, err = plan(ctx, client, g, form); err != nil {
 			return nil, err
@@ -66,7 +66,7 @@ func reset(r *ui.Request, client *kgo.Client, g *lag.Group) (ui.Response, error)
 			p.Repeated, p.Skipped = p.Repeated+max(-distance, 0), p.Skipped+max(distance, 0)
 		}
 	}
-	p.Moves, p.List = ui.Paginate(r, moves, func(m lag.Move) string { return m.Topic })
+	p.Moves, p.List = ui.Paginate(r, moves, func(m admin.OffsetMove) string { return m.Topic })
 	page := ui.Page{Title: "Reset offsets", Breadcrumbs: []ui.Link{allGroups, {Label: display.Visible(g.Group), URL: groupURL(g.Group)}}, View: views.View("reset.html"), Data: p}
 	if !form.Valid() {
 		page.Status = http.StatusUnprocessableEntity
@@ -74,11 +74,11 @@ func reset(r *ui.Request, client *kgo.Client, g *lag.Group) (ui.Response, error)
 	return page, nil
 }
 
-func activeDuringReset(g *lag.Group) *ui.Problem {
+func activeDuringReset(g *admin.Group) *ui.Problem {
 	return stillActive(g.Group, "they would overwrite the new offsets")
 }
 
-func apply(ctx context.Context, client *kgo.Client, g *lag.Group, moves []lag.Move) (ui.Response, error) {
+func apply(ctx context.Context, client *kgo.Client, g *admin.Group, moves []admin.OffsetMove) (ui.Response, error) {
 	// The coordinator refuses a group with members, also one that has joined since the group was read.
 	err := g.Seek(ctx, client, moves)
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.RebalanceInProgress) {
@@ -91,7 +91,7 @@ func apply(ctx context.Context, client *kgo.Client, g *lag.Group, moves []lag.Mo
 }
 
 // plan returns no moves if the form has errors.
-func plan(ctx context.Context, client *kgo.Client, g *lag.Group, form *ui.Form) (moves []lag.Move, err error) {
+func plan(ctx context.Context, client *kgo.Client, g *admin.Group, form *ui.Form) (moves []admin.OffsetMove, err error) {
 	to, queries := position(form), selection(g, form)
 	if !form.Valid() {
 		return nil, nil
@@ -134,7 +134,7 @@ func position(form *ui.Form) records.Position {
 }
 
 // selection returns those of the group's partitions that the form selects, by topic.
-func selection(g *lag.Group, form *ui.Form) (queries []records.OffsetQuery) {
+func selection(g *admin.Group, form *ui.Form) (queries []records.OffsetQuery) {
 	topic, wanted := form.Get("topic"), strings.Fields(strings.ReplaceAll(form.Get("partitions"), ",", " "))
 	missing := slices.Clone(wanted)
 	for _, p := range g.Partitions {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"millrace/broker/client/admin"
 	"millrace/broker/client/display"
-	"millrace/broker/client/lag"
 	"millrace/broker/console/ui"
 )
 
@@ -35,7 +35,7 @@ func Routes() []ui.Route {
 }
 
 // withGroup returns a handler that passes the requested group to page, with the client that has found its coordinator.
-func withGroup(page func(*ui.Request, *kgo.Client, *lag.Group) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
+func withGroup(page func(*ui.Request, *kgo.Client, *admin.Group) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
 	return func(r *ui.Request) (ui.Response, error) {
 		client, err := r.Caller().NewClient() // package lag says why the shared client will not do
 		if err != nil {
@@ -43,7 +43,7 @@ func withGroup(page func(*ui.Request, *kgo.Client, *lag.Group) (ui.Response, err
 		}
 		ctx, cancel := r.Briefly()
 		defer cancel()
-		g, exists, err := lag.Find(ctx, client, r.FormValue("group"))
+		g, exists, err := admin.FindPartition(ctx, client, r.FormValue("group"))
 		if err != nil {
 			return nil, err
 		}

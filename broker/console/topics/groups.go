@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 	"millrace/broker/console/ui"
 )
 
@@ -18,7 +18,7 @@ type groupsPage struct {
 }
 
 type groupRow struct {
-	*lag.Group
+	*admin.Group
 	TopicLag int64
 }
 
@@ -33,9 +33,9 @@ func showGroups(r *ui.Request, t topic) (ui.Response, error) {
 		return nil, err
 	}
 	data := groupsPage{Incomplete: err != nil}
-	var groups map[string]*lag.Group
+	var groups map[string]*admin.Group
 	if len(listed) > 0 {
-		if groups, err = lag.Describe(r.Context(), client, listed.Groups()...); err != nil {
+		if groups, err = admin.DescribeGroups(r.Context(), client, listed.Groups()...); err != nil {
 			return nil, err
 		}
 	}

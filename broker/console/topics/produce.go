@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/produce"
 	"millrace/broker/client/queues"
 	"millrace/broker/client/records"
 	"millrace/broker/console/ui"
@@ -34,7 +33,7 @@ func produceRecord(r *ui.Request, t topic) (ui.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	record := kgo.Record{Topic: t.Name, Partition: produce.AnyPartition, Value: parseValue(form), Headers: parseHeaders(form)}
+	record := kgo.Record{Topic: t.Name, Partition: records.AnyPartition, Value: parseValue(form), Headers: parseHeaders(form)}
 	if key := form.Get("key"); key != "" {
 		record.Key = []byte(key)
 	}
@@ -81,12 +80,12 @@ func write(r *ui.Request, record *kgo.Record, needed records.Features) error {
 	} else if err != nil {
 		return err
 	}
-	report, err := new(produce.Producer).Produce(ctx, client, record.Topic, []kgo.Record{*record})
+	report, err := new(records.Producer).Produce(ctx, client, record.Topic, []kgo.Record{*record})
 	if err != nil {
 		return err
 	}
 	result := report.Results[0]
-	if result.Outcome == produce.Unknown {
+	if result.Outcome == records.Unknown {
 		text := "The brokers have not confirmed it. Look at the topic's records before you send it again. " + ui.Sentence(result.Err)
 		return &ui.Problem{Status: http.StatusServiceUnavailable, Title: "The record may have been stored", Text: text}
 	}

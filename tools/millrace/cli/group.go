@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 	"millrace/broker/client/records"
 )
 
@@ -35,9 +35,9 @@ func (s *session) retryAtCoordinator(request func(*session) error) error {
 }
 
 // findGroup returns a group with its lag. If the coordinator does not know the group, it returns an empty one.
-func (s *session) findGroup(name string) (g *lag.Group, exists bool, err error) {
+func (s *session) findGroup(name string) (g *admin.Group, exists bool, err error) {
 	err = s.retryAtCoordinator(func(s *session) (err error) {
-		g, exists, err = lag.Find(s.ctx, s.client, name)
+		g, exists, err = admin.FindPartition(s.ctx, s.client, name)
 		return err
 	})
 	if err != nil {
@@ -47,7 +47,7 @@ func (s *session) findGroup(name string) (g *lag.Group, exists bool, err error) 
 }
 
 // group returns an existing group with its lag.
-func (s *session) group(name string) (*lag.Group, error) {
+func (s *session) group(name string) (*admin.Group, error) {
 	g, exists, err := s.findGroup(name)
 	if err == nil && !exists {
 		err = unknown("group", name, s.groupNames(), "list the groups with `millrace group list`")
@@ -55,7 +55,7 @@ func (s *session) group(name string) (*lag.Group, error) {
 	return g, err
 }
 
-func requireNoMembers(g *lag.Group) error {
+func requireNoMembers(g *admin.Group) error {
 	if len(g.Members) == 0 {
 		return nil
 	}

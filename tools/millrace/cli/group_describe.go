@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 )
 
 func groupDescribeCommand() *cobra.Command {
@@ -26,7 +26,7 @@ func describeGroup(s *session, args []string) error {
 	return s.show(g, func() { printGroup(s, g) })
 }
 
-func printGroup(s *session, g *lag.Group) {
+func printGroup(s *session, g *admin.Group) {
 	t := s.table("GROUP", "TYPE", "STATE", "COORDINATOR", "MEMBERS", "LAG")
 	t.row(g.Group, g.Type, g.State, g.Coordinator, len(g.Members), g.Lag)
 	t.flush()
@@ -41,7 +41,7 @@ func printGroup(s *session, g *lag.Group) {
 	if len(g.Partitions) > 0 {
 		s.printf("")
 		position, member := "COMMITTED", "MEMBER"
-		if g.Type == lag.Share {
+		if g.Type == admin.ShareGroup {
 			position, member = "START", "MEMBERS"
 		}
 		t = s.table("TOPIC", "PARTITION", position, "END", "LAG", member)

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 )
 
 type listedGroup struct {
@@ -38,7 +38,7 @@ func listGroups(s *session, _ []string) error {
 	if err != nil {
 		return fmt.Errorf("list groups: %w", err)
 	}
-	described, err := lag.Describe(s.ctx, s.client, groups.Groups()...)
+	described, err := admin.DescribeGroups(s.ctx, s.client, groups.Groups()...)
 	if err != nil {
 		return fmt.Errorf("describe groups: %w", err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 	"millrace/broker/client/records"
 )
 
@@ -19,9 +19,9 @@ type groupSeek struct {
 }
 
 type movedGroup struct {
-	Group     string     `json:"group"`
-	Offsets   []lag.Move `json:"offsets"`
-	Committed bool       `json:"committed"`
+	Group     string             `json:"group"`
+	Offsets   []admin.OffsetMove `json:"offsets"`
+	Committed bool               `json:"committed"`
 }
 
 func groupSeekCommand() *cobra.Command {
@@ -56,7 +56,7 @@ func (v *groupSeek) run(s *session, args []string) error {
 	if err := requireNoMembers(g); err != nil {
 		return err
 	}
-	if v.share && exists && g.Type != lag.Share {
+	if v.share && exists && g.Type != admin.ShareGroup {
 		return fmt.Errorf("group %s is a %s group; leave out --share", name, g.Type)
 	}
 	if len(v.topics) == 0 {
@@ -73,7 +73,7 @@ func (v *groupSeek) run(s *session, args []string) error {
 	}
 	if !v.dryRun {
 		if v.share {
-			g.Type = lag.Share
+			g.Type = admin.ShareGroup
 		}
 		if err := s.retry(func() error { return g.Seek(s.ctx, s.client, result.Offsets) }); err != nil {
 			return fmt.Errorf("move the offsets of group %s: %w", name, err)
@@ -93,7 +93,7 @@ func (v *groupSeek) run(s *session, args []string) error {
 	})
 }
 
-func (v *groupSeek) plan(s *session, g *lag.Group) (moves []lag.Move, err error) {
+func (v *groupSeek) plan(s *session, g *admin.Group) (moves []admin.OffsetMove, err error) {
 	for _, topic := range v.topics {
 		r, err := s.logRangeOf(topic, v.partitions)
 		if err != nil {

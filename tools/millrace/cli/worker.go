@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/lag"
+	"millrace/broker/client/admin"
 )
 
 // workerRecords is how many records a worker holds at a time. Other workers cannot get them meanwhile.
@@ -48,7 +48,7 @@ func (w *worker) start(from offsets, explicit bool) error {
 	if err != nil {
 		return err
 	}
-	if exists && g.Type != lag.Share {
+	if exists && g.Type != admin.ShareGroup {
 		return fmt.Errorf("group %s is a %s group; give --share another name", w.group, g.Type)
 	}
 	var starts kadm.Offsets
@@ -68,7 +68,7 @@ func (w *worker) start(from offsets, explicit bool) error {
 			w.group, w.topic)
 		return nil
 	}
-	err = w.s.retry(func() error { return lag.SetStartOffsets(w.s.ctx, w.s.client, w.group, starts) })
+	err = w.s.retry(func() error { return admin.SetStartOffsets(w.s.ctx, w.s.client, w.group, starts) })
 	if errors.Is(err, kerr.NonEmptyGroup) { // another worker was faster
 		return nil
 	}

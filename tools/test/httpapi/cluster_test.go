@@ -16,7 +16,6 @@ import (
 	"millrace/broker/api"
 	"millrace/broker/brokertest"
 	"millrace/broker/client/health"
-	"millrace/broker/client/produce"
 	"millrace/broker/client/records"
 	"millrace/broker/clustertest"
 	"millrace/broker/config"
@@ -89,21 +88,21 @@ func TestAnUnacknowledgedRecordIsUnknownAndTheLaterOnesAreRefused(t *testing.T) 
 	cluster := clustertest.Start(t, clustertest.Options{})
 	cluster.CreateTopic("t", [][]int32{{1, 2, 3}}, "min.insync.replicas", "3")
 	leader := cluster.AwaitISR("t", 0, 1, 2, 3)
-	var producer produce.Producer
+	var producer records.Producer
 	k := cluster.Client()
-	send := func(ctx context.Context) (outcomes []produce.Outcome) {
+	send := func(ctx context.Context) (outcomes []records.Outcome) {
 		record := kgo.Record{Value: make([]byte, 600_000)} // a batch for each
 		report, err := producer.Produce(ctx, k, "t", []kgo.Record{record, record})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return []produce.Outcome{report.Results[0].Outcome, report.Results[1].Outcome}
+		return []records.Outcome{report.Results[0].Outcome, report.Results[1].Outcome}
 	}
 	send(t.Context())
 	cluster.Cut(cluster.Node(3), leader)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if got := send(ctx); !slices.Equal(got, []produce.Outcome{produce.Unknown, produce.Refused}) {
+	if got := send(ctx); !slices.Equal(got, []records.Outcome{records.Unknown, records.Refused}) {
 		t.Errorf("got the outcomes %v", got)
 	}
 }

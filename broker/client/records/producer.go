@@ -1,4 +1,4 @@
-package produce
+package records
 
 import (
 	"context"
@@ -11,8 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/client/records"
 )
 
 // AnyPartition as the partition of a record selects one by the key, as Kafka's Java client does. The records of a call
@@ -49,42 +47,42 @@ type Report struct {
 // Producer keeps the producer IDs that are not in use. The zero Producer is ready, and safe for concurrent use.
 type Producer struct {
 	mu   sync.Mutex
-	free []identity
+	free []producerIdentity
 }
 
-// identity is a producer ID with the last epoch that was used.
-type identity struct {
+// producerIdentity is a producer ID with the last epoch that was used.
+type producerIdentity struct {
 	id    int64
 	epoch int16
 }
 
 // exhausted is an identity that must be replaced before its next use.
-var exhausted = identity{epoch: math.MaxInt16 - 1}
+var exhausted = producerIdentity{epoch: math.MaxInt16 - 1}
 
 // Produce writes records to a topic, and retries until ctx ends. With an error, nothing was written. A record with the
 // zero time gets the current one.
 func (p *Producer) Produce(ctx context.Context, client *kgo.Client, topic string, rs []kgo.Record) (Report, error) {
-	t, err := records.LookUp(ctx, client, topic, metadataAge)
+	t, err := LookUp(ctx, client, topic, metadataAge)
 	if err != nil {
 		return Report{}, err
 	}
 	queues, err := assign(t, rs)
 	if err != nil { // the partition may be new
-		if t, err = records.LookUp(ctx, client, topic, 0); err == nil {
+		if t, err = LookUp(ctx, client, topic, 0); err == nil {
 			queues, err = assign(t, rs)
 		}
 	}
 	if err != nil {
 		return Report{}, err
 	}
-	c := call{client: client, topic: t, identity: p.take(), records: rs, queues: queues, now: time.Now()}
+	c := produceCall{client: client, topic: t, identity: p.take(), records: rs, queues: queues, now: time.Now()}
 	c.Results = make([]Result, len(rs))
 	c.run(ctx)
 	p.put(c.identity)
 	return c.Report, nil
 }
 
-func (p *Producer) take() identity {
+func (p *Producer) take() producerIdentity {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.free) == 0 {
@@ -95,7 +93,7 @@ func (p *Producer) take() identity {
 	return id
 }
 
-func (p *Producer) put(id identity) {
+func (p *Producer) put(id producerIdentity) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if id != exhausted {
@@ -104,12 +102,12 @@ func (p *Producer) put(id identity) {
 }
 
 // advance moves to the next epoch, or to a new producer ID.
-func (i *identity) advance(ctx context.Context, client *kgo.Client) error {
+func (i *producerIdentity) advance(ctx context.Context, client *kgo.Client) error {
 	if i.epoch < exhausted.epoch {
 		i.epoch++
 		return nil
 	}
-	return records.Retry(ctx, func() error {
+	return Retry(ctx, func() error {
 		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, client)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
@@ -119,7 +117,7 @@ func (i *identity) advance(ctx context.Context, client *kgo.Client) error {
 		} else if err != nil {
 			return fmt.Errorf("get a producer ID: %w", err)
 		}
-		*i = identity{resp.ProducerID, resp.ProducerEpoch}
+		*i = producerIdentity{resp.ProducerID, resp.ProducerEpoch}
 		return nil
 	})
 }
@@ -128,12 +126,12 @@ func (i *identity) advance(ctx context.Context, client *kgo.Client) error {
 var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
 
 // assign returns a queue for each partition that gets records.
-func assign(t records.Topic, rs []kgo.Record) (map[int32]*queue, error) {
+func assign(t Topic, rs []kgo.Record) (map[int32]*produceQueue, error) {
 	if err := t.Check(0); err != nil {
 		return nil, err
 	}
 	keyless := availablePartition(t)
-	queues := map[int32]*queue{}
+	queues := map[int32]*produceQueue{}
 	for i := range rs {
 		partition := rs[i].Partition
 		if partition == AnyPartition && rs[i].Key == nil {
@@ -146,7 +144,7 @@ func assign(t records.Topic, rs []kgo.Record) (map[int32]*queue, error) {
 			if err := t.Check(partition); err != nil {
 				return nil, err
 			}
-			q = &queue{partition: partition, maxRecords: len(rs)}
+			q = &produceQueue{partition: partition, maxRecords: len(rs)}
 			queues[partition] = q
 		}
 		q.waiting = append(q.waiting, i)
@@ -155,7 +153,7 @@ func assign(t records.Topic, rs []kgo.Record) (map[int32]*queue, error) {
 }
 
 // availablePartition returns a random partition, which has a leader if any has.
-func availablePartition(t records.Topic) int32 {
+func availablePartition(t Topic) int32 {
 	p := rand.IntN(len(t.Leaders))
 	for tries := len(t.Leaders); tries > 0 && t.Leaders[p] < 0; tries-- {
 		p = (p + 1) % len(t.Leaders)

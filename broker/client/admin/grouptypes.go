@@ -1,4 +1,4 @@
-package lag
+package admin
 
 import (
 	"cmp"
@@ -19,10 +19,10 @@ import (
 
 // The types of groups, as ListGroups names them.
 const (
-	Classic  = "classic"
-	Consumer = "consumer"
-	Share    = "share"
-	Streams  = "streams"
+	ClassicGroup  = "classic"
+	ConsumerGroup = "consumer"
+	ShareGroup    = "share"
+	StreamsGroup  = "streams"
 )
 
 // groupTypes has the request that describes each type of group. A coordinator answers it with GROUP_ID_NOT_FOUND for a
@@ -32,15 +32,15 @@ var groupTypes = []struct {
 	key      kmsg.Key
 	describe func(context.Context, *kgo.Client, []string) ([]*Group, error)
 }{
-	{Classic, kmsg.DescribeGroups, describeClassicGroups},
-	{Consumer, kmsg.ConsumerGroupDescribe, describeConsumerGroups},
-	{Share, kmsg.ShareGroupDescribe, describeShareGroups},
-	{Streams, kmsg.StreamsGroupDescribe, describeStreamsGroups},
+	{ClassicGroup, kmsg.DescribeGroups, describeClassicGroups},
+	{ConsumerGroup, kmsg.ConsumerGroupDescribe, describeConsumerGroups},
+	{ShareGroup, kmsg.ShareGroupDescribe, describeShareGroups},
+	{StreamsGroup, kmsg.StreamsGroupDescribe, describeStreamsGroups},
 }
 
-// describeGroups returns those of the named groups that exist, with their members. It tries each type in turn, because
+// describeByType returns those of the named groups that exist, with their members. It tries each type in turn, because
 // ListGroups, which tells the types, needs an answer from every broker.
-func describeGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiVersionsResponse, names []string) (map[string]*Group, error) {
+func describeByType(ctx context.Context, client *kgo.Client, versions *kmsg.ApiVersionsResponse, names []string) (map[string]*Group, error) {
 	found := map[string]*Group{}
 	if len(names) > 1 { // a client may be allowed to list a group, but not to find its coordinator
 		for name, c := range kadm.NewClient(client).FindGroupCoordinators(ctx, names...) {
@@ -62,7 +62,7 @@ func describeGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiV
 		for _, g := range groups {
 			// Older brokers describe an unknown group as dead.
 			if g.State != "Dead" && !errors.Is(g.Err, kerr.GroupIDNotFound) && !errors.Is(g.Err, kerr.UnsupportedVersion) {
-				slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+				slices.SortFunc(g.Members, func(a, b GroupMember) int { return cmp.Compare(a.ID, b.ID) })
 				g.Type, found[g.Group] = t.name, g
 			}
 		}
@@ -72,7 +72,7 @@ func describeGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiV
 
 func newGroup(name, state string, coordinator int32, err error) *Group {
 	return &Group{
-		Group: name, State: state, Coordinator: coordinator, Lag: display.None, Members: []Member{}, Partitions: []Partition{},
+		Group: name, State: state, Coordinator: coordinator, Lag: display.None, Members: []GroupMember{}, Partitions: []GroupPartition{},
 		subscribed: kadm.TopicsSet{}, Err: err,
 	}
 }
@@ -81,7 +81,7 @@ func newGroup(name, state string, coordinator int32, err error) *Group {
 func (g *Group) addMember(id, client, host string, topics []string, assigned kadm.TopicsSet) {
 	invalid := func(topic string) bool { return meta.ValidateTopicName(topic) != nil }
 	maps.DeleteFunc(assigned, func(topic string, _ map[int32]struct{}) bool { return invalid(topic) })
-	g.Members = append(g.Members, Member{id, client, strings.TrimPrefix(host, "/"), assigned})
+	g.Members = append(g.Members, GroupMember{id, client, strings.TrimPrefix(host, "/"), assigned})
 	g.subscribed.MergeTopics(slices.DeleteFunc(topics, invalid))
 	g.subscribed.Merge(assigned)
 }

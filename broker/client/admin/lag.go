@@ -1,4 +1,4 @@
-package lag
+package admin
 
 import (
 	"cmp"
@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/client/display"
-	"millrace/broker/client/namelist"
 )
 
 // position is a group's committed offset in one partition, or a share group's start offset.
@@ -23,15 +22,15 @@ type position struct {
 	lag    display.Optional // known only for a share group, whose records above the start offset may be finished
 }
 
-// Describe returns those of the named groups that exist. A group that could not be read has an error, and does not affect
+// DescribeGroups returns those of the named groups that exist. A group that could not be read has an error, and does not affect
 // the others. It lists no partitions, because a subscription of a few bytes can cover very many.
-func Describe(ctx context.Context, client *kgo.Client, names ...string) (map[string]*Group, error) {
+func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) (map[string]*Group, error) {
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
 	if err != nil {
 		return nil, err
 	}
 	groups := map[string]*Group{}
-	for some := range namelist.Chunks(names) {
+	for some := range nameChunks(names) {
 		if err := readGroups(ctx, client, versions, some, groups); err != nil {
 			return nil, err
 		}
@@ -55,7 +54,7 @@ func Describe(ctx context.Context, client *kgo.Client, names ...string) (map[str
 
 // readGroups adds the named groups to all. If a response is too large, it asks for each half separately.
 func readGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiVersionsResponse, names []string, all map[string]*Group) error {
-	groups, err := describeGroups(ctx, client, versions, names)
+	groups, err := describeByType(ctx, client, versions, names)
 	if err == nil {
 		err = addPositions(ctx, client, groups)
 	}
@@ -91,7 +90,7 @@ func addPositions(ctx context.Context, client *kgo.Client, groups map[string]*Gr
 	for name, g := range groups {
 		switch {
 		case g.Err != nil:
-		case g.Type == Share:
+		case g.Type == ShareGroup:
 			sharing = append(sharing, name)
 		default:
 			committing = append(committing, name)
@@ -201,8 +200,8 @@ func (g *Group) listPartitions() {
 }
 
 // partition leaves Members empty.
-func (g *Group) partition(topic string, partition int32) Partition {
-	p := Partition{Topic: topic, Partition: partition, Committed: display.None, End: display.None, Lag: display.None}
+func (g *Group) partition(topic string, partition int32) GroupPartition {
+	p := GroupPartition{Topic: topic, Partition: partition, Committed: display.None, End: display.None, Lag: display.None}
 	at, ok := g.positions[topic][partition]
 	if ok {
 		p.Committed = display.Optional(at.offset)

@@ -1,4 +1,4 @@
-package lag
+package admin
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 	"millrace/broker/client/display"
 )
 
-// Move is the change of a group's offset in one partition.
-type Move struct {
+// OffsetMove is the change of a group's offset in one partition.
+type OffsetMove struct {
 	Topic     string           `json:"topic"`
 	Partition int32            `json:"partition"`
 	Old       display.Optional `json:"old_offset"`
@@ -24,21 +24,21 @@ type Move struct {
 }
 
 // Plan returns the moves to the target offsets in one topic, whose partitions have the given end offsets.
-func (g *Group) Plan(topic string, targets, ends map[int32]int64) (moves []Move) {
+func (g *Group) Plan(topic string, targets, ends map[int32]int64) (moves []OffsetMove) {
 	for _, p := range slices.Sorted(maps.Keys(targets)) {
-		moves = append(moves, Move{topic, p, g.Lookup(topic, p).Committed, targets[p], ends[p] - targets[p]})
+		moves = append(moves, OffsetMove{topic, p, g.Lookup(topic, p).Committed, targets[p], ends[p] - targets[p]})
 	}
 	return moves
 }
 
 // Seek applies moves to a group without members, and creates the group with its Type if it does not exist. A share group
 // forgets its acknowledgements and delivery counts.
-func (g *Group) Seek(ctx context.Context, client *kgo.Client, moves []Move) error {
+func (g *Group) Seek(ctx context.Context, client *kgo.Client, moves []OffsetMove) error {
 	var offsets kadm.Offsets
 	for _, m := range moves {
 		offsets.AddOffset(m.Topic, m.Partition, m.New, -1)
 	}
-	if g.Type != Share {
+	if g.Type != ShareGroup {
 		return kadm.NewClient(client).CommitAllOffsets(ctx, g.Group, offsets)
 	}
 	return SetStartOffsets(ctx, client, g.Group, offsets)

@@ -1,9 +1,4 @@
-// Package lag reads groups of every type with their members and lag, and moves their offsets, as a Kafka client. The
-// command line, the console and the HTTP API share it.
-//
-// For the requests that read groups, franz-go keeps using a coordinator that it can no longer connect to. A caller that
-// must survive the failure of a broker therefore uses a new client for each attempt.
-package lag
+package admin
 
 import (
 	"cmp"
@@ -24,8 +19,8 @@ type Group struct {
 	State       string           `json:"state"`
 	Coordinator int32            `json:"coordinator"`
 	Lag         display.Optional `json:"lag"`
-	Members     []Member         `json:"members"`
-	Partitions  []Partition      `json:"partitions"` // set only by Find
+	Members     []GroupMember    `json:"members"`
+	Partitions  []GroupPartition `json:"partitions"` // set only by Find
 	Err         error            `json:"-"`          // why the description is incomplete
 
 	subscribed kadm.TopicsSet // also has the partitions that are assigned or have a position
@@ -33,16 +28,16 @@ type Group struct {
 	topics     map[string]*topicOffsets // the existing topics of all groups that were described together
 }
 
-// Member is a member of a group.
-type Member struct {
+// GroupMember is a member of a group.
+type GroupMember struct {
 	ID       string         `json:"id"`
 	Client   string         `json:"client_id"`
 	Host     string         `json:"host"`
 	Assigned kadm.TopicsSet `json:"-"`
 }
 
-// Partition is the progress of a group in one partition.
-type Partition struct {
+// GroupPartition is the progress of a group in one partition.
+type GroupPartition struct {
 	Topic     string           `json:"topic"`
 	Partition int32            `json:"partition"`
 	Committed display.Optional `json:"committed_offset"` // the start offset of a share group
@@ -67,16 +62,16 @@ func (g *Group) Topics() []string {
 func (g *Group) HasOffsets(topic string) bool { return len(g.positions[topic]) > 0 }
 
 // Lookup returns a partition whose offsets are unknown if the group does not have it.
-func (g *Group) Lookup(topic string, partition int32) Partition {
+func (g *Group) Lookup(topic string, partition int32) GroupPartition {
 	if _, reads := g.subscribed[topic]; !reads || g.Err != nil {
-		return Partition{Committed: display.None, End: display.None, Lag: display.None}
+		return GroupPartition{Committed: display.None, End: display.None, Lag: display.None}
 	}
 	return g.partition(topic, partition)
 }
 
-// Find returns a group with its lag in each partition. If the coordinator does not know the group, it returns an empty one.
-func Find(ctx context.Context, client *kgo.Client, name string) (g *Group, exists bool, err error) {
-	groups, err := Describe(ctx, client, name)
+// FindPartition returns a group with its lag in each partition. If the coordinator does not know the group, it returns an empty one.
+func FindPartition(ctx context.Context, client *kgo.Client, name string) (g *Group, exists bool, err error) {
+	groups, err := DescribeGroups(ctx, client, name)
 	if g, exists = groups[name]; !exists {
 		g = &Group{Group: name}
 	}

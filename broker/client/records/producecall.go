@@ -1,4 +1,4 @@
-package produce
+package records
 
 import (
 	"cmp"
@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/records"
 	"millrace/segment/batch"
 )
 
@@ -21,12 +20,12 @@ const (
 	// maxBatchBytes is within the default max.message.bytes. A batch that a topic refuses as too large is halved.
 	maxBatchBytes = 1 << 20
 	// replicationTimeout is how long a leader waits for its followers before the batch is sent again.
-	replicationTimeout = 10 * time.Second
-	retryInterval      = 100 * time.Millisecond
+	replicationTimeout   = 10 * time.Second
+	produceRetryInterval = 100 * time.Millisecond
 )
 
-// queue has the records of one partition that have no result yet.
-type queue struct {
+// produceQueue has the records of one partition that have no result yet.
+type produceQueue struct {
 	partition  int32
 	waiting    []int // indexes of records
 	maxRecords int   // of a batch
@@ -36,15 +35,15 @@ type queue struct {
 	err   error       // of the last attempt
 }
 
-// call is one run of Produce.
-type call struct {
+// produceCall is one run of Produce.
+type produceCall struct {
 	Report
 	client   *kgo.Client
-	topic    records.Topic
-	identity identity
+	topic    Topic
+	identity producerIdentity
 	now      time.Time
 	records  []kgo.Record
-	queues   map[int32]*queue
+	queues   map[int32]*produceQueue
 	buffers  *buffers
 }
 
@@ -57,7 +56,7 @@ type buffers struct {
 var bufferPool = sync.Pool{New: func() any { return &buffers{builder: batch.NewBuilder()} }}
 
 // run returns when every record has a result.
-func (c *call) run(ctx context.Context) {
+func (c *produceCall) run(ctx context.Context) {
 	c.buffers = bufferPool.Get().(*buffers)
 	c.buffers.batches = c.buffers.batches[:0]
 	var err error
@@ -79,7 +78,7 @@ func (c *call) run(ctx context.Context) {
 }
 
 // round sends one batch of each queue. An error ends the call.
-func (c *call) round(ctx context.Context) error {
+func (c *produceCall) round(ctx context.Context) error {
 	if err := cmp.Or(ctx.Err(), c.identity.advance(ctx, c.client)); err != nil {
 		return err
 	}
@@ -114,15 +113,15 @@ func (c *call) round(ctx context.Context) error {
 	return nil
 }
 
-func (c *call) findLeaders(ctx context.Context) error {
+func (c *produceCall) findLeaders(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(retryInterval):
+	case <-time.After(produceRetryInterval):
 	}
-	t, err := records.LookUp(ctx, c.client, c.topic.Name, 0)
+	t, err := LookUp(ctx, c.client, c.topic.Name, 0)
 	switch {
-	case records.IsTemporary(err) && !errors.Is(err, kerr.UnknownTopicOrPartition):
+	case IsTemporary(err) && !errors.Is(err, kerr.UnknownTopicOrPartition):
 		return nil
 	case err != nil:
 		return err
@@ -133,7 +132,7 @@ func (c *call) findLeaders(ctx context.Context) error {
 	return nil
 }
 
-func (c *call) build(q *queue) {
+func (c *produceCall) build(q *produceQueue) {
 	b := c.buffers
 	b.builder.Reset()
 	b.builder.ProducerID, b.builder.ProducerEpoch, b.builder.BaseSequence = c.identity.id, c.identity.epoch, 0
@@ -158,12 +157,12 @@ func (c *call) build(q *queue) {
 
 // exchange is a request to one leader and its response.
 type exchange struct {
-	queues []*queue
+	queues []*produceQueue
 	resp   *kmsg.ProduceResponse
 	err    error
 }
 
-func (e *exchange) send(ctx context.Context, leader *kgo.Broker, t records.Topic) {
+func (e *exchange) send(ctx context.Context, leader *kgo.Broker, t Topic) {
 	topic := kmsg.ProduceRequestTopic{Topic: t.Name, TopicID: t.ID}
 	for _, q := range e.queues {
 		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: q.partition, Records: q.batch})
@@ -173,7 +172,7 @@ func (e *exchange) send(ctx context.Context, leader *kgo.Broker, t records.Topic
 	e.resp, e.err = req.RequestWith(ctx, leader)
 }
 
-func (c *call) receive(e *exchange) {
+func (c *produceCall) receive(e *exchange) {
 	if e.err != nil {
 		op, _ := errors.AsType[*net.OpError](e.err)
 		for _, q := range e.queues {
@@ -191,7 +190,7 @@ func (c *call) receive(e *exchange) {
 	}
 }
 
-func (c *call) receivePartition(q *queue, p *kmsg.ProduceResponseTopicPartition) {
+func (c *produceCall) receivePartition(q *produceQueue, p *kmsg.ProduceResponseTopicPartition) {
 	count := int(q.batch.Count())
 	code := kerr.ErrorForCode(p.ErrorCode)
 	switch q.err = withMessage(code, p); code {
@@ -230,7 +229,7 @@ func withMessage(code error, p *kmsg.ProduceResponseTopicPartition) error {
 }
 
 // fail gives a result to all records of a queue.
-func (c *call) fail(q *queue, err error) {
+func (c *produceCall) fail(q *produceQueue, err error) {
 	for n, i := range q.waiting {
 		r := Result{Outcome: Refused, Partition: q.partition, Err: err}
 		if q.batch != nil && n >= int(q.batch.Count()) {
