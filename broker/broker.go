@@ -35,6 +35,7 @@ type Options struct {
 	Config   *config.Broker
 	Logger   *slog.Logger
 	Version  string
+	Web      Web
 	Disk     func(dir string) segment.Disk // for tests: the disk of a log dir; nil or a nil result is the real disk
 	Cores    int                           // event loops, unless net.event.loops is set; 0 means GOMAXPROCS
 	Memory   int64                         // memory limit of the process in bytes; 0 means none
@@ -220,7 +221,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	b.client.PublishSettings(ctx, b.settings())
 	b.settleVoters()
 	b.started.Store(true)
-	return b.serveHTTP(o.Version)
+	return b.serveHTTP(o.Version, o.Web)
 }
 
 // startControllerOnly takes the place of startBrokerRole on a node that is only a controller.

@@ -64,7 +64,12 @@ func TestUnsignedTokensOfAListenerDoNotOpenTheHTTPPort(t *testing.T) {
 	}
 	req.Header.Set("Authorization", "Bearer "+encode(`{"alg":"none"}`)+encode(`{"sub":"admin","exp":4102444800}`))
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.ClientConfig(), DisableKeepAlives: true}}
-	if got := statusOfResponse(t)(client.Do(req)); got != http.StatusUnauthorized {
-		t.Errorf("got the status %d", got)
+	resp, err := client.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusUnauthorized {
+		t.Errorf("got the status %d", resp.StatusCode)
 	}
 }

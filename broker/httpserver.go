@@ -3,21 +3,34 @@ package broker
 import (
 	"crypto/rand"
 	"errors"
+	"log/slog"
 	"net"
 	nethttp "net/http"
 	"net/netip"
 	"strconv"
 	"syscall"
 
-	httpapi "millrace/broker/api"
 	"millrace/broker/config"
-	"millrace/broker/console"
-	"millrace/broker/console/ui"
 	"millrace/broker/http"
 )
 
+// Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
+// server; see tools/web. Without them the port serves metrics, health checks and profiles.
+type Web struct {
+	API, Console func(WebNode) nethttp.Handler
+	WriteLogin   func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page http.LoginPage) // required with Console
+}
+
+// WebNode is what an application knows about its node.
+type WebNode struct {
+	Logger    *slog.Logger
+	Version   string
+	ID        int32
+	ClusterID string
+}
+
 // serveHTTP starts the HTTP server, if an address is configured.
-func (b *Broker) serveHTTP(version string) error {
+func (b *Broker) serveHTTP(version string, web Web) error {
 	if b.config.HTTPAddr == "" {
 		return nil
 	}
@@ -43,16 +56,17 @@ func (b *Broker) serveHTTP(version string) error {
 		MayAdminister:  b.mayAdminister,
 		KnownHost:      b.knowsHTTPHost,
 		MaxConnections: httpConnections(),
-		WriteLogin:     writeLogin,
+		WriteLogin:     web.WriteLogin,
 	}
 	if b.config.HTTPAdmitsVisitors() {
 		o.VisitorPassword, o.VisitorRefused = rand.Text(), b.reportRefusedVisitor
 	}
-	if b.config.HTTPServesAPI() {
-		o.API = func() nethttp.Handler { return httpapi.New(httpapi.Options{Logger: b.log}) }
+	node := WebNode{Logger: b.log, Version: version, ID: b.config.NodeID, ClusterID: b.clusterID}
+	if b.config.HTTPServesAPI() && web.API != nil {
+		o.API = func() nethttp.Handler { return web.API(node) }
 	}
-	if b.config.HTTPServesConsole() {
-		o.Console = func() nethttp.Handler { return b.newConsole(version) }
+	if b.config.HTTPServesConsole() && web.Console != nil {
+		o.Console = func() nethttp.Handler { return web.Console(node) }
 	}
 	s, err := http.Start(o)
 	if errors.Is(err, syscall.EADDRINUSE) && !b.meta.Alone() && b.config.HTTPAddrIsDefault() {
@@ -65,14 +79,6 @@ func (b *Broker) serveHTTP(version string) error {
 	}
 	b.http = s
 	return nil
-}
-
-func (b *Broker) newConsole(version string) nethttp.Handler {
-	return console.New(console.Options{Logger: b.log, Version: version, NodeID: b.config.NodeID, ClusterID: b.clusterID})
-}
-
-func writeLogin(w nethttp.ResponseWriter, r *nethttp.Request, status int, page http.LoginPage) {
-	ui.WriteLogin(w, r, status, ui.Login{Next: page.Next, User: page.User, Error: page.Error, Visitor: page.Visitor})
 }
 
 func (b *Broker) gatewayMetrics() []http.Metric {

@@ -46,6 +46,15 @@ func Start(t testing.TB, props map[string]string) *Node {
 	return n
 }
 
+// StartWeb is like Start, for a broker with the applications of the HTTP port.
+func StartWeb(t testing.TB, web broker.Web, props map[string]string) *Node {
+	t.Helper()
+	n := New(t, []string{t.TempDir()}, props)
+	n.Options.Web = web
+	n.start(t)
+	return n
+}
+
 // New prepares a broker on the given log dirs without starting it; call Restart or TryStart to do so. The broker is
 // shut down when the test ends.
 func New(t testing.TB, dirs []string, props map[string]string) *Node {

@@ -16,6 +16,7 @@ import (
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
 	"millrace/segment"
+	"millrace/tools/web"
 )
 
 // Node is one node of a Cluster. A test may change Dirs and Props while the node is not running.
@@ -63,7 +64,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 	n.Broker, err = broker.Start(ctx, broker.Options{
 		Config: cfg, Version: "test", FeatureLevel: n.cluster.featureLevel, Cores: 1, Logger: slog.New(slog.NewTextHandler(&n.log, nil)),
 		Disk:      func(dir string) segment.Disk { return n.Disks[slices.Index(n.Dirs, dir)] },
-		ClaimWait: n.ClaimWait, StateDir: n.StateDir,
+		ClaimWait: n.ClaimWait, StateDir: n.StateDir, Web: web.Applications(),
 
 		ClockOffset: func() time.Duration { return time.Duration(n.clockOffset.Load()) },
 	})

@@ -15,13 +15,14 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/net/certs/certstest"
+	"millrace/tools/web"
 )
 
 func TestDocumentsAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 	t.Parallel()
 	// Some metrics have no series until there is a certificate, a partition, an error, a refusal and the lag of a group.
 	ca := certstest.New(t)
-	n := brokertest.Start(t, map[string]string{
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"http.listen": "127.0.0.1:0", "listeners": "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
 		"ssl.keystore.location": ca.Node("node").File, "ssl.truststore.location": ca.File,
 	})

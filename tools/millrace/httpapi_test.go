@@ -9,6 +9,7 @@ import (
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
 	"millrace/net/certs/certstest"
+	"millrace/tools/web"
 )
 
 // runExamples runs the shell blocks of a text as one script. Each must print the block that follows it, if there is one.
@@ -39,13 +40,13 @@ func TestTheExamplesOfTheHTTPAPIPrintWhatTheDocumentSays(t *testing.T) {
 	secured := regexp.MustCompile(`(?s)\n## Use a secured cluster\n.*?\n##`).FindString(string(document))
 
 	t.Run("open", func(t *testing.T) {
-		n := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0"})
+		n := brokertest.StartWeb(t, web.Applications(), map[string]string{"http.listen": "127.0.0.1:0"})
 		text := strings.Replace(string(document), secured, "", 1)
 		runExamples(t, newShell(t), strings.ReplaceAll(text, "127.0.0.1:9644", n.Report().HTTP))
 	})
 	t.Run("secured", func(t *testing.T) {
 		ca := certstest.New(t)
-		n := brokertest.Start(t, map[string]string{
+		n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 			"listeners": "SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
 			"sasl.scram.initial.credentials": "SCRAM-SHA-512=[name=admin,password=secret]",
 			"authorizer.class.name":          config.StandardAuthorizer, "super.users": "User:admin",

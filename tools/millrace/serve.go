@@ -14,6 +14,7 @@ import (
 	"millrace/broker"
 	"millrace/broker/config"
 	"millrace/tools/millrace/service"
+	"millrace/tools/web"
 
 	"github.com/spf13/cobra"
 )
@@ -97,6 +98,7 @@ func serve(ctx context.Context, cfg *config.Broker, log *slog.Logger, flush func
 		Starting:  systemd.Starting,
 		InCluster: cancelOnSignal,
 		StateDir:  stateDir(),
+		Web:       web.Applications(),
 	})
 	if errors.Is(err, context.Canceled) {
 		log.Info("stopped before the node had joined its cluster")

@@ -28,6 +28,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/tools/web"
 )
 
 // hostileText has C0 and C1 controls, a bidirectional override, a column and a row, and a byte that is not UTF-8.
@@ -181,7 +182,7 @@ func TestVerbsPrintOnlyThroughTheFunctionsThatEscape(t *testing.T) {
 
 func TestOneUsersGroupsNeitherFailNorBloatAListing(t *testing.T) {
 	t.Parallel()
-	n := brokertest.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "http.listen": "127.0.0.1:0"})
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{"group.initial.rebalance.delay.ms": "0", "http.listen": "127.0.0.1:0"})
 	tr, client := newTranscript(t, n.Addr), clientOf(t, n)
 	tr.must("", "topic create orders")
 	tr.must("a\nb\nc\n", "produce orders")

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
+	"millrace/tools/web"
 )
 
 // client calls the API of one node.
@@ -38,7 +39,7 @@ type reply struct {
 }
 
 func start(t testing.TB, topics ...string) (client, *brokertest.Node) {
-	n := brokertest.Start(t, map[string]string{
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"http.listen": "127.0.0.1:0", "transaction.state.log.num.partitions": "1", "log.cleaner.backoff.ms": "20", "log.retention.check.interval.ms": "20",
 	})
 	c := client{t, "http://" + n.Report().HTTP + "/v1"}

@@ -1,4 +1,4 @@
-package broker_test
+package web_test
 
 import (
 	"fmt"
@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
+	"millrace/broker/gateway"
+	"millrace/tools/web"
 )
 
 // statusOfResponse returns a function that takes the results of an HTTP request and returns the status.
@@ -34,11 +36,15 @@ func statusOfResponse(t *testing.T) func(*http.Response, error) int {
 
 func TestHTTPLoginsEndWithTheirPassword(t *testing.T) {
 	auditLog := filepath.Join(t.TempDir(), "audit")
-	n := brokertest.Start(t, map[string]string{
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
 		"http.listen": "127.0.0.1:0", "audit.log.file": auditLog,
 	})
-	admin, status := httpAdmin(t, n), statusOfResponse(t)
+	client, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, "User:admin")).Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	admin, status := kadm.NewClient(client), statusOfResponse(t)
 	alter := func(remove []kadm.DeleteSCRAM, set ...kadm.UpsertSCRAM) {
 		if altered, err := admin.AlterUserSCRAMs(t.Context(), remove, set); err != nil || altered.Error() != nil {
 			t.Fatal(err, altered)
@@ -69,7 +75,7 @@ func TestHTTPLoginsEndWithTheirPassword(t *testing.T) {
 
 func TestTheConsoleAndTheAPICanBeSwitchedOff(t *testing.T) {
 	for key, want := range map[string][2]int{"http.console.enable": {404, 200}, "http.api.enable": {200, 404}} {
-		n, status := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0", key: "false"}), statusOfResponse(t)
+		n, status := brokertest.StartWeb(t, web.Applications(), map[string]string{"http.listen": "127.0.0.1:0", key: "false"}), statusOfResponse(t)
 		root := "http://" + n.Report().HTTP
 		if got := [2]int{status(http.Get(root + "/groups")), status(http.Get(root + "/v1/topics"))}; got != want {
 			t.Errorf("%s=false: the console and the API answer %v", key, got)
@@ -78,7 +84,7 @@ func TestTheConsoleAndTheAPICanBeSwitchedOff(t *testing.T) {
 }
 
 func TestHostileHTTPClientsLeaveKafkaClientsAndHealthChecksAlone(t *testing.T) {
-	n := brokertest.Start(t, map[string]string{"http.listen": "127.0.0.1:0", "max.connections": "10"})
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{"http.listen": "127.0.0.1:0", "max.connections": "10"})
 	n.Dial(t).CreateTopic("t", 1)
 	exchangeRecord := func(attack string, value []byte) {
 		client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.ConsumeTopics("t"), kgo.RecordDeliveryTimeout(time.Minute))
@@ -123,7 +129,16 @@ func TestHostileHTTPClientsLeaveKafkaClientsAndHealthChecksAlone(t *testing.T) {
 			}
 		}
 	}
-	_, metrics := page(t, n, "/metrics")
+	resp, err := http.Get("http://" + n.Report().HTTP + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	metrics := string(text)
 	if strings.Contains(metrics, "millrace_http_dropped_connections_total 0") || strings.Contains(metrics, `millrace_http_streams{handler="api"} 0`) {
 		t.Error("the attacks have not reached the limit on connections, or have opened no stream")
 	}

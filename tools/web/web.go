@@ -1,0 +1,24 @@
+package web
+
+import (
+	nethttp "net/http"
+
+	"millrace/broker"
+	"millrace/broker/api"
+	"millrace/broker/console"
+	"millrace/broker/console/ui"
+	"millrace/broker/http"
+)
+
+// Applications returns the value for broker.Options.Web.
+func Applications() broker.Web {
+	return broker.Web{
+		API: func(n broker.WebNode) nethttp.Handler { return api.New(api.Options{Logger: n.Logger}) },
+		Console: func(n broker.WebNode) nethttp.Handler {
+			return console.New(console.Options{Logger: n.Logger, Version: n.Version, NodeID: n.ID, ClusterID: n.ClusterID})
+		},
+		WriteLogin: func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page http.LoginPage) {
+			ui.WriteLogin(w, r, status, ui.Login{Next: page.Next, User: page.User, Error: page.Error, Visitor: page.Visitor})
+		},
+	}
+}
