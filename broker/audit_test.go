@@ -13,7 +13,7 @@ import (
 
 	"millrace/broker/audit"
 	"millrace/broker/brokertest"
-	"millrace/broker/client/queues"
+	"millrace/broker/extension"
 	"millrace/broker/extension/waiting"
 	"millrace/broker/meta"
 )
@@ -65,7 +65,9 @@ func TestChangesThatTravelAsReadsAreAudited(t *testing.T) {
 	if err := client.ProduceSync(t.Context(), delayed, &kgo.Record{Topic: "automatic"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if outcomes, err := queues.CancelOffsets(t.Context(), client, "jobs", 0, delayed.Offset); err != nil || outcomes[0].State != waiting.Cancelled {
+	outcomes, err := brokertest.Ask[[]waiting.Outcome](t.Context(), client.Broker(1), extension.CancelWaitingResourceType, "jobs",
+		waiting.CancelQuery{Offsets: []int64{delayed.Offset}})
+	if err != nil || outcomes[0].State != waiting.Cancelled {
 		t.Fatal(outcomes, err)
 	}
 	n.Stop(t)

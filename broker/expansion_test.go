@@ -20,8 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/queues"
-	recordreader "millrace/broker/client/records"
+	"millrace/broker/brokertest"
+	"millrace/broker/extension"
+	"millrace/broker/extension/trace"
+	"millrace/broker/extension/waiting"
 	"millrace/broker/queue/header"
 	"millrace/segment/batch"
 )
@@ -92,11 +94,11 @@ func (q *shareQueue) hasLogged(text string) bool {
 }
 
 // awaitWaiting returns the first page of the waiting messages once there are n.
-func (q *shareQueue) awaitWaiting(client *kgo.Client, n int64, limit int) (page queues.WaitingMessages) {
+func (q *shareQueue) awaitWaiting(client *kgo.Client, n int64, limit int) (page waiting.ListAnswer) {
 	q.await(fmt.Sprint(n, " messages wait"), func() bool {
 		var err error
-		page, err = queues.AskWaiting(q.ctx, client, "t", queues.WaitingOptions{Limit: limit})
-		return err == nil && page.Counts[0].Waiting == n
+		page, err = brokertest.Ask[waiting.ListAnswer](q.ctx, client.Broker(1), extension.ListWaitingResourceType, "t", waiting.ListQuery{Limit: limit + 1})
+		return err == nil && page.Waiting == n
 	})
 	return page
 }
@@ -296,35 +298,11 @@ func TestLookupsCountAgainstTheConsumerQuotaAfterDecompression(t *testing.T) {
 	client := q.client(kgo.WithHooks(throttles))
 	q.setDefaultUserQuota(kadm.NewClient(client), "consumer_byte_rate", 100_000)
 	q.await("a look-up is throttled", func() bool {
-		page, err := queues.SearchRecords(q.ctx, client, queues.Search{Topic: "t", Key: []byte("bomb")})
+		page, err := brokertest.Ask[trace.FindAnswer](q.ctx, client.Broker(1), extension.FindResourceType, "t",
+			trace.FindQuery{Key: []byte("bomb"), Before: trace.Newest, Limit: 20})
 		if q.must(err); len(page.Records) != 1 || page.ScannedBytes < bombBytes {
 			t.Fatalf("%d records in %d bytes", len(page.Records), page.ScannedBytes)
 		}
 		return len(throttles) > 0
 	})
-}
-
-// The HTTP API does not ask for the next page while its client does not read.
-func TestIdleReadersOfALargeBatchHoldNoOtherUp(t *testing.T) {
-	q := startShareQueue(t, nil)
-	b := batch.NewBuilder()
-	b.Codec = batch.Zstd
-	b.Add(time.Now().UnixMilli(), nil, []byte("first"))
-	b.Add(time.Now().UnixMilli(), nil, make([]byte, 3<<20))
-	q.append(b)
-	var readers []*recordreader.Reader
-	for range 6 {
-		r, err := recordreader.Open(q.ctx, q.client(), recordreader.Query{Topic: "t"})
-		q.must(err)
-		defer r.Close()
-		readers = append(readers, r)
-	}
-	for offset := range int64(2) {
-		for i, r := range readers {
-			page, err := r.Read(q.ctx, recordreader.Limits{Records: 1})
-			if q.must(err); len(page.Records) != 1 || page.Records[0].Offset != offset {
-				t.Fatalf("reader %d got %d records instead of offset %d", i, len(page.Records), offset)
-			}
-		}
-	}
 }

@@ -12,6 +12,14 @@ import (
 // ErrUnsupported means that the broker does not know the request.
 var ErrUnsupported = errors.New("the broker does not support this request; it needs a newer version of Millrace")
 
+// NewRequest returns a request of the given type. The query must hold only numbers, strings and bytes.
+func NewRequest(kind kmsg.ConfigResourceType, topic string, query any) *kmsg.DescribeConfigsRequest {
+	text, _ := json.Marshal(query) // cannot fail for such values
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: topic + "/" + string(text)}}
+	return req
+}
+
 // ReadAnswer decodes a response that Respond has made, or returns its error.
 func ReadAnswer(resp *kmsg.DescribeConfigsResponse, answer any) error {
 	if len(resp.Resources) != 1 {

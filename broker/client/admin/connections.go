@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -111,10 +110,7 @@ func askBroker(ctx context.Context, client *kgo.Client, b describedBroker, kind 
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	text, _ := json.Marshal(query) // numbers and strings cannot fail
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: "/" + string(text)}}
-	resp, err := req.RequestWith(ctx, client.Broker(int(b.NodeID)))
+	resp, err := extension.NewRequest(kind, "", query).RequestWith(ctx, client.Broker(int(b.NodeID)))
 	if err != nil {
 		return err
 	}

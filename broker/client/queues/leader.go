@@ -2,7 +2,6 @@ package queues
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -47,15 +46,10 @@ func (t *Leaders) Ask(ctx context.Context, partition int32, kind kmsg.ConfigReso
 	if err := topic.Check(partition); err != nil {
 		return err
 	}
-	text, err := json.Marshal(query)
-	if err != nil {
-		return err
-	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: topic.Name + "/" + string(text)}}
+	req := extension.NewRequest(kind, topic.Name, query)
 	ctx, cancel := context.WithTimeout(ctx, retryFor)
 	defer cancel()
-	err = records.Retry(ctx, func() error {
+	err := records.Retry(ctx, func() error {
 		err := t.askOnce(ctx, partition, req, answer)
 		if records.IsTemporary(err) {
 			_ = t.refresh(ctx, topic.Name) // after a failure the next attempt uses the old leader

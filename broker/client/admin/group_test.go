@@ -1,4 +1,4 @@
-package broker_test
+package admin_test
 
 import (
 	"errors"
@@ -28,14 +28,14 @@ func TestAGroupOrTopicThatIsDeniedFailsNoOtherGroup(t *testing.T) {
 	member, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.ConsumerGroup("g-reads-hidden"), kgo.ConsumeTopics("hidden"), kgo.MetadataMinAge(50e6))
 	must(nil, err)
 	defer member.Close()
-	setup := kadm.NewClient(member)
-	must(setup.CreateTopics(t.Context(), 1, 1, nil, "hidden", "orders"))
+	root := kadm.NewClient(member)
+	must(root.CreateTopics(t.Context(), 1, 1, nil, "hidden", "orders"))
 	must(nil, member.ProduceSync(t.Context(), &kgo.Record{Topic: "hidden"}, &kgo.Record{Topic: "orders"}).FirstErr())
 	must(nil, member.PollFetches(t.Context()).Err())
 	for _, group := range []string{"g-plain", "denied"} {
-		must(nil, setup.CommitAllOffsets(t.Context(), group, kadm.Offsets{"orders": {0: {Topic: "orders", LeaderEpoch: -1}}}))
+		must(nil, root.CommitAllOffsets(t.Context(), group, kadm.Offsets{"orders": {0: {Topic: "orders", LeaderEpoch: -1}}}))
 	}
-	must(setup.CreateACLs(t.Context(),
+	must(root.CreateACLs(t.Context(),
 		kadm.NewACLs().Allow("User:viewer").Groups("g-").Topics("orders").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpDescribe)))
 
 	viewer, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, "User:viewer")).Client()

@@ -1,4 +1,4 @@
-package broker_test
+package health_test
 
 import (
 	"errors"
