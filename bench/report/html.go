@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"millrace/bench/suite"
-	"millrace/broker/client/display"
-	"millrace/broker/console/assets"
+	"millrace/tools/client/display"
+	"millrace/tools/web/console/assets"
 )
 
 // MaxResults is the number of colors in report.css.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"millrace/bench/suite"
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // Row is a line of a table, with one value for each result.

@@ -14,11 +14,11 @@ import (
 // mayCompilePatterns lists the files of a node that compile a regular expression which is not a literal.
 var mayCompilePatterns = []string{
 	"broker/pattern/pattern.go",
-	"broker/config/providers.go",                // from the config file
-	"broker/config/exposure.go",                 // from constants
-	"net/javaregexp/regexp.go",                  // from the config file
-	"segment/dirname/dirname.go",                // from constants
-	"broker/console/consoletest/consoletest.go", // from tests
+	"broker/config/providers.go",                   // from the config file
+	"broker/config/exposure.go",                    // from constants
+	"net/javaregexp/regexp.go",                     // from the config file
+	"segment/dirname/dirname.go",                   // from constants
+	"tools/web/console/consoletest/consoletest.go", // from tests
 }
 
 func TestOnlyPackagePatternCompilesThePatternsOfClients(t *testing.T) {

@@ -61,7 +61,7 @@ const rules = `
 	broker/config < broker/meta;
 	net/fair net/wire < broker/cost;
 	broker/cost < broker/admin broker/txn;
-	broker/meta broker/client/display broker/extension/waiting < broker/audit;
+	broker/meta tools/client/display broker/extension/waiting < broker/audit;
 	broker/audit < broker/auth;
 	broker/auth < broker/access;
 	broker/access < broker/data broker/group broker/txn broker/share;
@@ -96,73 +96,73 @@ const rules = `
 	broker/queue/header < broker/queue/visible;
 	broker/queue/visible < broker/data broker/share;
 	broker/queue/header < broker/queue/mark;
-	broker/client/leader < broker/extension/waiting;
+	tools/client/leader < broker/extension/waiting;
 	segment < broker/queue/delay/due;
 	broker/meta broker/queue/mark broker/queue/delay/due broker/extension/waiting < broker/queue/delay;
 	broker/queue/delay < broker;
-	broker/queue/mark broker/extension/waiting < broker broker/api broker/console/topics;
+	broker/queue/mark broker/extension/waiting < broker tools/web/api tools/web/console/topics;
 	broker/group < broker/grouplag;
 	broker/grouplag < broker;
 	broker/auth net/sasl < broker/nodeauth;
 	broker/nodeauth broker/preflight < broker;
 
 	# Clients of a cluster.
-	broker/condition < broker/client/health broker/gateway;
-	broker/client/display broker/balance broker/config < broker/client/health;
-	broker/client/display < broker/status broker/client/admin;
-	broker/meta broker/client/admin < broker/client/admin broker/client/admin;
-	broker/client/admin < broker;
+	broker/condition < tools/client/health broker/gateway;
+	tools/client/display broker/balance broker/config < tools/client/health;
+	tools/client/display < broker/status tools/client/admin;
+	broker/meta tools/client/admin < tools/client/admin tools/client/admin;
+	tools/client/admin < broker;
 	broker/config < broker/status;
-	broker/client/health broker/status < broker;
+	tools/client/health broker/status < broker;
 	# HTTP. The API and the console reach the cluster only as Kafka clients.
 	net/server net/peer < broker/gateway;
 	net/server < broker/http/login;
 	broker/http/login < broker/http;
-	broker/gateway broker/http/limits < broker/http broker/api broker/console;
-	broker/gateway broker/http/limits broker/client/display broker/console/assets < broker/console/ui;
-	broker/console/ui broker/status broker/client/health < broker/console/cluster;
-	broker/console/ui broker/status broker/client/admin broker/client/records < broker/console/groups;
-	broker/client/admin < broker/console/ui;
-	broker/console/ui < broker/console/configs broker/console/security broker/console/transactions;
-	broker/console/configs broker/client/admin broker/client/records < broker/console/topics;
-	broker/console/topics broker/console/security broker/console/transactions < broker/console;
-	broker/console/cluster broker/console/groups < broker/console;
-	broker/api broker/console < broker;
+	broker/gateway broker/http/limits < broker/http tools/web/api tools/web/console;
+	broker/gateway broker/http/limits tools/client/display tools/web/console/assets < tools/web/console/ui;
+	tools/web/console/ui broker/status tools/client/health < tools/web/console/cluster;
+	tools/web/console/ui broker/status tools/client/admin tools/client/records < tools/web/console/groups;
+	tools/client/admin < tools/web/console/ui;
+	tools/web/console/ui < tools/web/console/configs tools/web/console/security tools/web/console/transactions;
+	tools/web/console/configs tools/client/admin tools/client/records < tools/web/console/topics;
+	tools/web/console/topics tools/web/console/security tools/web/console/transactions < tools/web/console;
+	tools/web/console/cluster tools/web/console/groups < tools/web/console;
+	tools/web/api tools/web/console < broker;
 
 	# Kafka clients.
-	net/fair broker/config < broker/client/records;
-	broker/client/records < broker/client/records broker/client/leader;
-	broker/client/leader broker/client/admin < broker/extension/trace;
-	broker/client/leader broker/client/display < broker/extension/connections;
-	broker/extension/connections < broker/connadmin broker/api/brokers broker/console/clients tools/millrace/...;
+	net/fair broker/config < tools/client/records;
+	tools/client/records < tools/client/records tools/client/leader;
+	tools/client/leader tools/client/admin < broker/extension/trace;
+	tools/client/leader tools/client/display < broker/extension/connections;
+	broker/extension/connections < broker/connadmin tools/web/api/brokers tools/web/console/clients tools/millrace/...;
 	broker/audit < broker/connadmin;
-	broker/console/ui < broker/console/clients;
-	broker/console/clients < broker/console;
+	tools/web/console/ui < tools/web/console/clients;
+	tools/web/console/clients < tools/web/console;
 	broker/connadmin < broker;
-	broker/queue/header < broker/client/records;
-	broker/client/records broker/client/display broker/extension/waiting broker/extension/trace < broker/client/queues;
-	broker/client/queues < broker/api broker/console/topics tools/millrace/...;
+	broker/queue/header < tools/client/records;
+	tools/client/records tools/client/display broker/extension/waiting broker/extension/trace < tools/client/queues;
+	tools/client/queues < tools/web/api tools/web/console/topics tools/millrace/...;
 	broker/meta broker/queue/mark < broker/queue/keyindex;
 	broker/extension/trace broker/queue/mark broker/queue/visible < broker/queue/lookup/describe;
 	broker/queue/keyindex broker/queue/lookup/describe < broker/queue/lookup;
 	broker/extension/trace broker/queue/lookup < broker;
-	broker/gateway broker/client/health broker/status < broker/api/brokers;
-	broker/client/records broker/client/admin broker/client/admin broker/api/brokers < broker/api;
-	broker/client/records broker/client/display broker/meta < broker/client/admin;
-	broker/client/records broker/client/admin < tools/millrace/...;
+	broker/gateway tools/client/health broker/status < tools/web/api/brokers;
+	tools/client/records tools/client/admin tools/client/admin tools/web/api/brokers < tools/web/api;
+	tools/client/records tools/client/display broker/meta < tools/client/admin;
+	tools/client/records tools/client/admin < tools/millrace/...;
 
 	# The benchmark in the installed binary.
 	bench/internal/histogram bench/internal/proc bench/internal/result < bench/internal/measure;
 	bench/internal/measure bench/internal/pace bench/internal/payload bench/internal/priority < bench/load;
 	bench/load broker/meta < bench/suite;
-	bench/suite broker/client/display broker/console/assets < bench/report;
+	bench/suite tools/client/display tools/web/console/assets < bench/report;
 	bench/report < tools/millrace/... bench/...;
 
 	# Programs and tools.
 	broker < broker/brokertest;
 	bench/program tools/test/rig/logins < tools/test/browser;
 	broker/brokertest < tools/test/authorization tools/test/httpapi;
-	broker/brokertest < broker/clustertest broker/console/consoletest;
+	broker/brokertest < tools/test/clustertest tools/web/console/consoletest;
 	bench/program < tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
 	tools/test/rig/history < tools/test/rig;
 	bench/program tools/test/rig < tools/test/monitoring;
@@ -179,13 +179,13 @@ const rules = `
 
 // testSupport maps each test-only package to the package that it builds on.
 var testSupport = map[string]string{
-	"broker/meta/metatest":         "broker/meta",
-	"replication/replicationtest":  "replication",
-	"broker/brokertest":            "broker",
-	"broker/console/consoletest":   "broker",
-	"broker/clustertest":           "broker",
-	"segment/segmenttest":          "segment",
-	"net/certs/certstest":          "net/certs",
-	"segment/crashimages":          "segment",
-	"broker/coordinator/coordtest": "broker/coordinator",
+	"broker/meta/metatest":          "broker/meta",
+	"replication/replicationtest":   "replication",
+	"broker/brokertest":             "broker",
+	"tools/web/console/consoletest": "broker",
+	"tools/test/clustertest":        "broker",
+	"segment/segmenttest":           "segment",
+	"net/certs/certstest":           "net/certs",
+	"segment/crashimages":           "segment",
+	"broker/coordinator/coordtest":  "broker/coordinator",
 }

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 	"millrace/tools/millrace/cli"
 	"millrace/tools/millrace/inspect"
 

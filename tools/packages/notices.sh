@@ -20,6 +20,6 @@ go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}} {{.Dir}
 		fi
 		notice "$module $version" "${files[@]}"
 	done
-find broker/console -type f -iname '*LICENSE*' | sort | while read -r file; do
+find tools/web/console -type f -iname '*LICENSE*' | sort | while read -r file; do
 	notice "Scripts of the console: $(basename "$file")" "$file"
 done

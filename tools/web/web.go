@@ -4,10 +4,10 @@ import (
 	nethttp "net/http"
 
 	"millrace/broker"
-	"millrace/broker/api"
-	"millrace/broker/console"
-	"millrace/broker/console/ui"
 	"millrace/broker/http"
+	"millrace/tools/web/api"
+	"millrace/tools/web/console"
+	"millrace/tools/web/console/ui"
 )
 
 // Applications returns the value for broker.Options.Web.

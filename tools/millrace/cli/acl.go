@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 func aclCommand() *cobra.Command {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/display"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
 )
 
 func aclDeleteCommand() *cobra.Command {

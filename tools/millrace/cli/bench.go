@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"millrace/bench/suite"
-	"millrace/broker/client/admin"
-	"millrace/broker/client/display"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/admin"
 	"millrace/broker/extension/connections"
+	"millrace/tools/client/admin"
 )
 
 func clientCloseCommand() *cobra.Command {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
 	"millrace/broker/extension/connections"
+	"millrace/tools/client/admin"
 )
 
 func clientListCommand() *cobra.Command {

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/balance"
-	"millrace/broker/client/health"
 	"millrace/broker/config"
+	"millrace/tools/client/health"
 )
 
 func clusterDrainCommand() *cobra.Command {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/health"
+	"millrace/tools/client/health"
 )
 
 // listedPartitions is the number of partitions in the text output. JSON has all of them.

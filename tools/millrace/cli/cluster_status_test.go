@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/clustertest"
+	"millrace/tools/test/clustertest"
 )
 
 func (tr *transcript) maskMachine() {

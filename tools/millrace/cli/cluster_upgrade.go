@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker/meta"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 func clusterUpgradeCommand() *cobra.Command {

@@ -3,8 +3,8 @@ package cli
 import (
 	"testing"
 
-	"millrace/broker/clustertest"
 	"millrace/broker/meta"
+	"millrace/tools/test/clustertest"
 )
 
 func TestClusterUpgrade(t *testing.T) {

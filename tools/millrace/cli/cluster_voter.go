@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 // silentMember is how long a member may have been silent before it is shown as down.

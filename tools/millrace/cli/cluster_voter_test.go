@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"millrace/broker/clustertest"
+	"millrace/tools/test/clustertest"
 )
 
 func TestClusterVoter(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // completionTimeout keeps the shell responsive when no broker answers.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
 	"millrace/broker/config"
+	"millrace/tools/client/admin"
 )
 
 func configCommand() *cobra.Command {

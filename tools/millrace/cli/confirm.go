@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // addYesFlag adds the flag that answers session.confirm.

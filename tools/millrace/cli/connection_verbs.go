@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // listedProfile is a profile without its secrets.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/records"
+	"millrace/tools/client/records"
 )
 
 type consume struct {

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/display"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // diagnose explains why the first request to a broker failed. A broker answers most mistakes by closing the connection,

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/admin"
 	"millrace/broker/config"
+	"millrace/tools/client/admin"
 )
 
 // ExitStatus is an error that ends the program with the given status and prints no message.

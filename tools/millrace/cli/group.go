@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/records"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/records"
 )
 
 func groupCommand() *cobra.Command {

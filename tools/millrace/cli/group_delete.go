@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 func groupDeleteCommand() *cobra.Command {

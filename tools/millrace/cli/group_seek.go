@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/records"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/records"
 )
 
 type groupSeek struct {

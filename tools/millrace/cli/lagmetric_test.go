@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clustertest"
+	"millrace/tools/test/clustertest"
 )
 
 func TestLagMetricsEqualWhatGroupDescribeShows(t *testing.T) {

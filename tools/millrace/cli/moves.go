@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"millrace/broker/balance"
-	"millrace/broker/client/health"
+	"millrace/tools/client/health"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 // moveFlags are the flags of the verbs that move replicas.

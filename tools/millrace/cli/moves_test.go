@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/clustertest"
+	"millrace/tools/test/clustertest"
 )
 
 // threeBrokers starts a cluster whose brokers are not voters, with a topic that has 1 KiB in each partition.

@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 
-	"millrace/broker/client/records"
+	"millrace/tools/client/records"
 )
 
 type offsets = records.Offsets

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // show prints a verb's result: value if --json is given, and otherwise whatever text prints.

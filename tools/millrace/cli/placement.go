@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/balance"
-	"millrace/broker/client/health"
 	"millrace/broker/config"
+	"millrace/tools/client/health"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 // placementInterval is how often a verb that waits for moves looks at the cluster.

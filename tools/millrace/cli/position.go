@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/client/records"
+	"millrace/tools/client/records"
 )
 
 const positionHelp = "A POSITION is one of:\n" +

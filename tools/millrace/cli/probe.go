@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/records"
+	"millrace/tools/client/records"
 )
 
 // hasRecords reports whether a partition has a record at or after offset and before end that c would print.

@@ -17,11 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/display"
-	"millrace/broker/client/queues"
-	"millrace/broker/client/records"
 	"millrace/broker/queue/header"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
+	"millrace/tools/client/queues"
+	"millrace/tools/client/records"
 )
 
 type produce struct {

@@ -11,7 +11,7 @@ import (
 	"testing/iotest"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/clustertest"
+	"millrace/tools/test/clustertest"
 )
 
 func TestProduce(t *testing.T) {

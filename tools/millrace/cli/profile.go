@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/display"
-	"millrace/broker/client/health"
 	"millrace/broker/status"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
+	"millrace/tools/client/health"
 	"millrace/tools/millrace/profile"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/client/health"
 	"millrace/broker/status"
+	"millrace/tools/client/health"
 	"millrace/tools/millrace/profile"
 )
 

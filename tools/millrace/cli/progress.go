@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/queues"
+	"millrace/tools/client/queues"
 )
 
 type cancelledMessage struct {

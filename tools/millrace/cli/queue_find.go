@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/queues"
-	"millrace/broker/client/records"
+	"millrace/tools/client/queues"
+	"millrace/tools/client/records"
 )
 
 // search has the flags that select records by key or header.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/queues"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 )
 
 type queueRedrive struct{ queues.RedriveRequest }

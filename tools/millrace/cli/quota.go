@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 func quotaCommand() *cobra.Command {

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/display"
 	"millrace/net/certs"
 	"millrace/net/sasl"
+	"millrace/tools/client/display"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 func securityInitCommand() *cobra.Command {

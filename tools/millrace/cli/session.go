@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 const (

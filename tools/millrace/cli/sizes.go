@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/display"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
 )
 
 // reportTimeout bounds each part of a report. Reports are needed most while a broker is down, so they show what they

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 type topicAlter struct {

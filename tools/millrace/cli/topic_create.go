@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/queues"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 )
 
 type topicCreate struct {

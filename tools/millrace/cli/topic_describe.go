@@ -6,9 +6,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/queues"
-	"millrace/broker/client/records"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
+	"millrace/tools/client/records"
 )
 
 type describedTopic struct {

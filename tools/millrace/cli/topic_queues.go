@@ -3,8 +3,8 @@ package cli
 import (
 	"strings"
 
-	"millrace/broker/client/admin"
-	"millrace/broker/client/queues"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
 )
 
 // topicQueue is what `topic list` and `topic describe` show of the queue features.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/records"
+	"millrace/tools/client/records"
 )
 
 type topicTrim struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 func txnCommand() *cobra.Command {

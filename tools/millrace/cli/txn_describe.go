@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 type describedTxn struct {

@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 func txnListCommand() *cobra.Command {

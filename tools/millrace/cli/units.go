@@ -3,8 +3,8 @@ package cli
 import (
 	"time"
 
-	"millrace/broker/client/display"
 	"millrace/broker/config"
+	"millrace/tools/client/display"
 )
 
 // size is a number of bytes. It has a unit as a flag and in text, and is a plain number in JSON.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 const newPasswordHelp = "The password is asked for, or read from --new-password-file. With only --save, it is generated.\n" +

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 func userDeleteCommand() *cobra.Command {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/client/display"
 	"millrace/segment/batch"
+	"millrace/tools/client/display"
 )
 
 // difference is a range of offsets at which a replica is not like the others.

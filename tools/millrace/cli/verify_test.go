@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/clustertest"
 	"millrace/index"
 	"millrace/segment/batch"
+	"millrace/tools/test/clustertest"
 )
 
 // replaceValue changes a record in the first segment of orders-0 on a stopped node. With fixCRC the broker cannot notice.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/admin"
+	"millrace/tools/client/admin"
 )
 
 // workerRecords is how many records a worker holds at a time. Other workers cannot get them meanwhile.

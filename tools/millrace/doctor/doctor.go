@@ -5,7 +5,7 @@ import (
 	"io"
 	"slices"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // Severity says how much a finding matters.

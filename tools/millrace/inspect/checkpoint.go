@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/client/display"
 	"millrace/segment/checkpointfile"
+	"millrace/tools/client/display"
 )
 
 // readCheckpoint reads Kafka's checkpoint format: a version, a count, and that many lines of fields. An empty file has

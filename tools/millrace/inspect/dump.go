@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"millrace/broker/client/display"
 	"millrace/segment/vfs"
+	"millrace/tools/client/display"
 )
 
 // Dump prints a file, or every known file under a directory. If records is set, it also prints the records of each

@@ -7,7 +7,7 @@ import (
 	"os"
 	"sort"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 const (

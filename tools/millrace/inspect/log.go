@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/broker/client/display"
 	"millrace/broker/meta"
 	"millrace/segment/batch"
+	"millrace/tools/client/display"
 )
 
 // maxRecordsBytes bounds the decompressed size of one batch.

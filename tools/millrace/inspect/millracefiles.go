@@ -8,9 +8,9 @@ import (
 	"io"
 	"slices"
 
-	"millrace/broker/client/display"
 	"millrace/segment/journal"
 	"millrace/segment/manifest"
+	"millrace/tools/client/display"
 )
 
 // This file handles the files that Kafka does not have: the journal and the clean-shutdown manifest.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/client/display"
 	"millrace/broker/config"
+	"millrace/tools/client/display"
 )
 
 func readProperties(path string) (map[string]string, error) {

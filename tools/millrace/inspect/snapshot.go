@@ -4,8 +4,8 @@ import (
 	"io"
 	"math"
 
-	"millrace/broker/client/display"
 	"millrace/segment/producer"
+	"millrace/tools/client/display"
 )
 
 func readSnapshot(path string) (*producer.State, error) {

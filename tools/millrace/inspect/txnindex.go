@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io"
 
-	"millrace/broker/client/display"
 	"millrace/index"
+	"millrace/tools/client/display"
 )
 
 func dumpTxnIndex(w io.Writer, path string) error {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"millrace/broker/client/display"
+	"millrace/tools/client/display"
 )
 
 // The styles use the terminal's own 16 colors, so they suit light and dark backgrounds.

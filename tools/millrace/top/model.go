@@ -9,8 +9,8 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"millrace/broker/client/health"
 	"millrace/broker/status"
+	"millrace/tools/client/health"
 )
 
 const (

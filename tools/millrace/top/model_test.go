@@ -11,8 +11,8 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
 
-	"millrace/broker/client/health"
 	"millrace/broker/status"
+	"millrace/tools/client/health"
 )
 
 func cluster() *status.Cluster {

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/health"
 	"millrace/broker/status"
+	"millrace/tools/client/health"
 )
 
 // historyShown is the time that the sparklines can cover.

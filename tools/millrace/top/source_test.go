@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/clustertest"
+	"millrace/tools/test/clustertest"
 )
 
 func TestTheSourceOutlivesTheBrokerThatItWasGiven(t *testing.T) {

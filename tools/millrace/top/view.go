@@ -10,9 +10,9 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
 
-	"millrace/broker/client/display"
-	"millrace/broker/client/health"
 	"millrace/broker/status"
+	"millrace/tools/client/display"
+	"millrace/tools/client/health"
 )
 
 const (

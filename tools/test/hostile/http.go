@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"millrace/broker/console"
+	"millrace/tools/web/console"
 )
 
 // route is a method and a path with placeholders, and the costliest query for them.

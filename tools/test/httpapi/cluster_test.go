@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/api"
 	"millrace/broker/brokertest"
-	"millrace/broker/client/health"
-	"millrace/broker/client/records"
-	"millrace/broker/clustertest"
 	"millrace/broker/config"
+	"millrace/tools/client/health"
+	"millrace/tools/client/records"
+	"millrace/tools/test/clustertest"
+	"millrace/tools/web/api"
 )
 
 func TestRecordsAreWrittenAndStreamedOnceThroughACrash(t *testing.T) {

@@ -1,3 +1,3 @@
-// Package httpapi tests the HTTP API, and the packages under broker/client that read and write for it, against running
+// Package httpapi tests the HTTP API, and the packages under tools/client that read and write for it, against running
 // nodes. run.sh tests it against its OpenAPI description.
 package httpapi

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/queues"
 	"millrace/broker/extension/waiting"
+	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/client/queues"
+	"millrace/tools/client/queues"
 	"millrace/tools/test/rig"
 	"millrace/tools/test/rig/history"
 )

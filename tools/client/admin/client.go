@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/records"
+)
+
+const (
+	// retryInterval is the pause before a request is repeated.
+	retryInterval = 50 * time.Millisecond
+	// propagationTimeout bounds the wait for a broker that is slow to learn of a change.
+	propagationTimeout = 3 * time.Second
+)
+
+// Client administers the cluster of a Kafka client.
+type Client struct {
+	kafka   *kgo.Client
+	admin   *kadm.Client
+	timeout time.Duration
+}
+
+// New returns a client that retries each request for at most timeout. The caller closes kafka.
+func New(kafka *kgo.Client, timeout time.Duration) *Client {
+	admin := kadm.NewClient(kafka)
+	admin.SetTimeoutMillis(int32(min(timeout, time.Hour).Milliseconds()))
+	return &Client{kafka, admin, timeout}
+}
+
+// Retry repeats a request while its error is temporary, as it is during an election or a coordinator's start.
+func (c *Client) Retry(ctx context.Context, request func() error) error {
+	deadline := time.Now().Add(c.timeout)
+	for {
+		if err := request(); !records.IsTemporary(err) || time.Now().After(deadline) {
+			return err
+		}
+		if err := pause(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func pause(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(retryInterval):
+		return nil
+	}
+}
+
+// seed returns the broker that answers the requests that any broker can answer. franz-go would send some of them to the
+// controller, which may be down.
+func (c *Client) seed() kmsg.Requestor { return c.kafka.SeedBrokers()[0] }
+
+// awaitBrokers waits until applied reports that each broker knows a change. The change is committed, so an error only
+// ends the wait.
+func (c *Client) awaitBrokers(ctx context.Context, applied func(ctx context.Context, broker kmsg.Requestor) (bool, error)) {
+	ctx, cancel := context.WithTimeout(ctx, min(propagationTimeout, c.timeout))
+	defer cancel()
+	brokers, _ := c.admin.ListBrokers(ctx)
+	var wg sync.WaitGroup
+	for _, id := range brokers.NodeIDs() {
+		wg.Go(func() {
+			for {
+				if ok, err := applied(ctx, c.kafka.Broker(int(id))); ok || err != nil || pause(ctx) != nil {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+}

@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wire"
+	"millrace/tools/client/display"
+)
+
+// Group describes a group of any type.
+type Group struct {
+	Group       string           `json:"group"`
+	Type        string           `json:"type"`
+	State       string           `json:"state"`
+	Coordinator int32            `json:"coordinator"`
+	Lag         display.Optional `json:"lag"`
+	Members     []GroupMember    `json:"members"`
+	Partitions  []GroupPartition `json:"partitions"` // set only by Find
+	Err         error            `json:"-"`          // why the description is incomplete
+
+	subscribed kadm.TopicsSet // also has the partitions that are assigned or have a position
+	positions  map[string]map[int32]position
+	topics     map[string]*topicOffsets // the existing topics of all groups that were described together
+}
+
+// GroupMember is a member of a group.
+type GroupMember struct {
+	ID       string         `json:"id"`
+	Client   string         `json:"client_id"`
+	Host     string         `json:"host"`
+	Assigned kadm.TopicsSet `json:"-"`
+}
+
+// GroupPartition is the progress of a group in one partition.
+type GroupPartition struct {
+	Topic     string           `json:"topic"`
+	Partition int32            `json:"partition"`
+	Committed display.Optional `json:"committed_offset"` // the start offset of a share group
+	End       display.Optional `json:"end_offset"`
+	Lag       display.Optional `json:"lag"`
+	Members   []string         `json:"members,omitempty"` // at most one, except in a share group
+}
+
+// Topics returns the topics that the group reads or has offsets for, sorted.
+func (g *Group) Topics() []string {
+	topics := []string{}
+	for name := range g.subscribed {
+		if g.Err == nil && (g.topics[name] != nil || g.HasOffsets(name)) {
+			topics = append(topics, name)
+		}
+	}
+	slices.Sort(topics)
+	return topics
+}
+
+// HasOffsets reports whether the group has an offset in any partition of a topic.
+func (g *Group) HasOffsets(topic string) bool { return len(g.positions[topic]) > 0 }
+
+// Lookup returns a partition whose offsets are unknown if the group does not have it.
+func (g *Group) Lookup(topic string, partition int32) GroupPartition {
+	if _, reads := g.subscribed[topic]; !reads || g.Err != nil {
+		return GroupPartition{Committed: display.None, End: display.None, Lag: display.None}
+	}
+	return g.partition(topic, partition)
+}
+
+// FindPartition returns a group with its lag in each partition. If the coordinator does not know the group, it returns an empty one.
+func FindPartition(ctx context.Context, client *kgo.Client, name string) (g *Group, exists bool, err error) {
+	groups, err := DescribeGroups(ctx, client, name)
+	if g, exists = groups[name]; !exists {
+		g = &Group{Group: name}
+	}
+	g.listPartitions()
+	return g, exists, cmp.Or(err, g.Err)
+}
+
+// ShortID returns a group ID in a form that fits in a URL and in JSON. Only an unusual ID is changed.
+func ShortID(group string) string { return wire.Identifier(group) }

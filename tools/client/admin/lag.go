@@ -1,0 +1,221 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/display"
+)
+
+// position is a group's committed offset in one partition, or a share group's start offset.
+type position struct {
+	offset int64
+	lag    display.Optional // known only for a share group, whose records above the start offset may be finished
+}
+
+// DescribeGroups returns those of the named groups that exist. A group that could not be read has an error, and does not affect
+// the others. It lists no partitions, because a subscription of a few bytes can cover very many.
+func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) (map[string]*Group, error) {
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	groups := map[string]*Group{}
+	for some := range nameChunks(names) {
+		if err := readGroups(ctx, client, versions, some, groups); err != nil {
+			return nil, err
+		}
+	}
+	read := kadm.TopicsSet{}
+	for _, g := range groups {
+		read.MergeTopics(g.subscribed.Topics())
+	}
+	topics, err := readTopics(ctx, client, read.Topics())
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groups {
+		g.topics = topics
+		if g.Err == nil {
+			g.addLag()
+		}
+	}
+	return groups, nil
+}
+
+// readGroups adds the named groups to all. If a response is too large, it asks for each half separately.
+func readGroups(ctx context.Context, client *kgo.Client, versions *kmsg.ApiVersionsResponse, names []string, all map[string]*Group) error {
+	groups, err := describeByType(ctx, client, versions, names)
+	if err == nil {
+		err = addPositions(ctx, client, groups)
+	}
+	if err != nil && !tooLarge(err) {
+		return err
+	}
+	split := err != nil
+	for _, g := range groups {
+		split = split || tooLarge(g.Err)
+	}
+	switch half := len(names) / 2; {
+	case split && half > 0:
+		if err := readGroups(ctx, client, versions, names[:half], all); err != nil {
+			return err
+		}
+		return readGroups(ctx, client, versions, names[half:], all)
+	case err != nil:
+		all[names[0]] = newGroup(names[0], "", -1, err)
+	default:
+		maps.Copy(all, groups)
+	}
+	return nil
+}
+
+// tooLarge reports whether the broker or the client has refused a response for its size. franz-go does not export its error.
+func tooLarge(err error) bool {
+	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.PolicyViolation) || errors.Is(err, kerr.InvalidRequest) ||
+		err != nil && strings.Contains(err.Error(), "invalid large response size")
+}
+
+func addPositions(ctx context.Context, client *kgo.Client, groups map[string]*Group) error {
+	var committing, sharing []string
+	for name, g := range groups {
+		switch {
+		case g.Err != nil:
+		case g.Type == ShareGroup:
+			sharing = append(sharing, name)
+		default:
+			committing = append(committing, name)
+		}
+	}
+	addCommittedOffsets(ctx, client, groups, committing)
+	return addStartOffsets(ctx, client, groups, sharing)
+}
+
+func (g *Group) addPosition(topic string, partition int32, p position, err error) {
+	if g.Err = cmp.Or(g.Err, err); err != nil || p.offset < 0 {
+		return
+	}
+	if g.positions == nil {
+		g.positions = map[string]map[int32]position{}
+	}
+	if g.positions[topic] == nil {
+		g.positions[topic] = map[int32]position{}
+	}
+	g.positions[topic][partition] = p
+	g.subscribed.Add(topic, partition)
+}
+
+func addCommittedOffsets(ctx context.Context, client *kgo.Client, groups map[string]*Group, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	for name, r := range kadm.NewClient(client).FetchManyOffsets(ctx, names...) {
+		g := groups[name]
+		g.Err = r.Err
+		r.Fetched.Each(func(o kadm.OffsetResponse) { g.addPosition(o.Topic, o.Partition, position{o.At, display.None}, o.Err) })
+	}
+}
+
+func addStartOffsets(ctx context.Context, client *kgo.Client, groups map[string]*Group, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	described, err := kadm.NewClient(client).DescribeShareGroupOffsets(ctx, names...)
+	for name, d := range described {
+		g := groups[name]
+		g.Err = d.Err
+		d.Offsets.Each(func(o kadm.ShareOffset) {
+			g.addPosition(o.Topic, o.Partition, position{o.StartOffset, display.Optional(o.Lag)}, o.Err)
+		})
+	}
+	return err
+}
+
+// addLag sets the total lag, which is unknown if that of any partition of an existing topic is.
+func (g *Group) addLag() {
+	g.Lag = 0
+	for topic := range g.subscribed {
+		g.Lag = sum(g.Lag, g.TopicLag(topic))
+	}
+}
+
+// TopicLag returns the group's lag in one topic. Its time does not depend on the partitions that the group has no part in.
+func (g *Group) TopicLag(topic string) display.Optional {
+	t := g.topics[topic]
+	if t == nil {
+		return 0
+	}
+	total := t.retained
+	for partition := range g.subscribed[topic] {
+		if total == display.None || !t.has(partition) {
+			continue
+		}
+		lag := g.partition(topic, partition).Lag
+		if lag == display.None {
+			return display.None
+		}
+		total += lag - t.lag(partition, 0)
+	}
+	return total
+}
+
+func sum(a, b display.Optional) display.Optional {
+	if a == display.None || b == display.None {
+		return display.None
+	}
+	return a + b
+}
+
+// listPartitions sets Partitions. An assignment is whatever a member has sent, so only existing partitions are taken from it.
+func (g *Group) listPartitions() {
+	for _, topic := range g.Topics() {
+		partitions := slices.Collect(maps.Keys(g.positions[topic]))
+		if t := g.topics[topic]; t != nil {
+			partitions = slices.AppendSeq(slices.AppendSeq(partitions, maps.Keys(g.subscribed[topic])), maps.Keys(t.ends))
+			partitions = slices.DeleteFunc(partitions, func(p int32) bool {
+				_, positioned := g.positions[topic][p]
+				return !t.has(p) && !positioned
+			})
+		}
+		slices.Sort(partitions)
+		for _, partition := range slices.Compact(partitions) {
+			p := g.partition(topic, partition)
+			for _, m := range g.Members {
+				if m.Assigned.Lookup(topic, partition) {
+					p.Members = append(p.Members, m.ID)
+				}
+			}
+			g.Partitions = append(g.Partitions, p)
+		}
+	}
+}
+
+// partition leaves Members empty.
+func (g *Group) partition(topic string, partition int32) GroupPartition {
+	p := GroupPartition{Topic: topic, Partition: partition, Committed: display.None, End: display.None, Lag: display.None}
+	at, ok := g.positions[topic][partition]
+	if ok {
+		p.Committed = display.Optional(at.offset)
+	}
+	t := g.topics[topic]
+	if t == nil {
+		return p
+	}
+	if p.Lag = t.lag(partition, at.offset); p.Lag == display.None {
+		return p
+	}
+	p.End = display.Optional(t.ends[partition].Offset)
+	if ok && at.lag >= 0 {
+		p.Lag = min(p.Lag, at.lag)
+	}
+	return p
+}

@@ -1,0 +1,91 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/extension"
+	"millrace/broker/status"
+	"millrace/tools/client/display"
+)
+
+// answerTimeout is how long Fetch waits for a broker.
+const answerTimeout = 2 * time.Second
+
+var errNoStatus = errors.New("this broker's version reports no status")
+
+// FetchStatus asks the client's first seed broker for the list of brokers, and then each of them for its status. A broker that is
+// down, slow or too old has only an Error. Fetch fails if the seed broker does, or if the caller may not describe the cluster.
+func FetchStatus(ctx context.Context, client *kgo.Client, q status.Query) (*status.Cluster, error) {
+	described, err := describeCluster(ctx, client.SeedBrokers()[0])
+	if err != nil {
+		return nil, fmt.Errorf("list the brokers: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	c := &status.Cluster{ID: described.ClusterID, Nodes: make([]status.Node, len(described.Brokers))}
+	errs := make([]error, len(c.Nodes))
+	var asking sync.WaitGroup
+	for i, b := range described.Brokers {
+		asking.Go(func() {
+			n := status.Node{Error: "the broker is down or fenced"}
+			if !b.IsFenced {
+				if n, errs[i] = FetchNodeStatus(ctx, client.Broker(int(b.NodeID)), q); errs[i] != nil {
+					n = status.Node{Error: display.NetworkCause(errs[i])}
+				}
+			}
+			n.ID, n.Address = b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+			c.Nodes[i] = n
+		})
+	}
+	asking.Wait()
+	if errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
+		return nil, kerr.ClusterAuthorizationFailed
+	}
+	slices.SortFunc(c.Nodes, func(a, b status.Node) int { return cmp.Compare(a.ID, b.ID) })
+	return c, nil
+}
+
+func describeCluster(ctx context.Context, seed kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	resp, err := req.RequestWith(ctx, seed)
+	if err != nil {
+		return nil, err
+	}
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// FetchNodeStatus returns the status of one broker, without its Address.
+func FetchNodeStatus(ctx context.Context, broker kmsg.Requestor, q status.Query) (n status.Node, err error) {
+	query, _ := json.Marshal(q) // numbers and strings cannot fail
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: extension.StatusResourceType, ResourceName: string(query)}}
+	resp, err := req.RequestWith(ctx, broker)
+	switch {
+	case err != nil:
+		return n, err
+	case len(resp.Resources) != 1:
+		return n, errNoStatus
+	case resp.Resources[0].ErrorCode == kerr.ClusterAuthorizationFailed.Code:
+		return n, kerr.ClusterAuthorizationFailed
+	case len(resp.Resources[0].Configs) != 1 || resp.Resources[0].Configs[0].Value == nil:
+		return n, errNoStatus
+	}
+	err = json.Unmarshal([]byte(*resp.Resources[0].Configs[0].Value), &n)
+	return n, err
+}

@@ -1,0 +1,56 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/display"
+)
+
+// addWarnings adds what makes a cluster fragile or uneven. A single broker has no alternative to any of that.
+func (h *Report) addWarnings(o *observation) {
+	if len(h.Brokers) < 2 || h.Metadata != Current {
+		return
+	}
+	if len(h.Voters) < 3 {
+		h.warnf("the quorum has %s, so one failure leaves the cluster without a controller; get three with `millrace cluster voter add NODE`",
+			display.Plural(len(h.Voters), "voter"))
+	}
+	h.warnOfSingleReplicas(o.metadata)
+	h.warnOfUnevenLeaders()
+}
+
+func (h *Report) warnf(format string, args ...any) {
+	h.Warnings = append(h.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (h *Report) warnOfSingleReplicas(m *kmsg.MetadataResponse) {
+	var names []string
+	for _, t := range m.Topics {
+		if slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.Replicas) == 1 }) {
+			names = append(names, *t.Topic)
+		}
+	}
+	replicas := min(len(h.Brokers), 3)
+	switch {
+	case len(names) == 1:
+		h.warnf("topic %s has one replica, so it fails with one broker; run `millrace topic alter %[1]s --replicas %d`", names[0], replicas)
+	case len(names) > 1:
+		h.warnf("%d topics, such as %s, have one replica, so they fail with one broker; run `millrace topic alter --all --replicas %d`", len(names), slices.Min(names), replicas)
+	}
+}
+
+// warnOfUnevenLeaders says nothing while a broker is not serving, because a balance would leave that one out.
+func (h *Report) warnOfUnevenLeaders() {
+	if len(h.Attention) > 0 || slices.ContainsFunc(h.Brokers, func(b Broker) bool { return b.State != "up" }) {
+		return
+	}
+	byLeaders := func(a, b Broker) int { return cmp.Compare(a.Leaders, b.Leaders) }
+	least, most := slices.MinFunc(h.Brokers, byLeaders), slices.MaxFunc(h.Brokers, byLeaders)
+	if int(most.Leaders-least.Leaders) > max(2, h.Partitions/len(h.Brokers)/2) {
+		h.warnf("the leaders are uneven: broker %d has %d and broker %d has %d; run `millrace cluster balance`", most.ID, most.Leaders, least.ID, least.Leaders)
+	}
+}

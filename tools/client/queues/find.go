@@ -1,0 +1,87 @@
+package queues
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/extension/trace"
+	"millrace/tools/client/records"
+)
+
+// MaxFoundPage is the most records in a FoundPage.
+const MaxFoundPage = trace.MaxRecords
+
+// FindQuery selects records by their key, by headers, or by both.
+type FindQuery struct {
+	Topic      string
+	Key        []byte   // nil for any
+	Headers    []string // NAME=VALUE
+	Partitions []int32  // all if empty
+	Cursor     string   // of the previous page
+	Limit      int
+}
+
+// FoundPage has records from the newest to the oldest. It may be empty although it has a cursor.
+type FoundPage struct {
+	Records []Found
+	Cursor  string // empty on the last page
+	Indexed bool   // false if the topic has no index for the query
+}
+
+// Found is a stored record, which consumers may or may not get.
+type Found struct {
+	*kgo.Record
+	State      string
+	Original   *int64 // the offset of the delayed message that a broker has written the record for
+	ValueBytes int
+	Truncated  bool
+}
+
+func newFound(topic string, r *trace.Record) Found {
+	return Found{kafkaRecord(r, topic), string(r.State), r.Original, r.ValueBytes, r.Truncated}
+}
+
+// Find needs the right to read the topic.
+func Find(ctx context.Context, client *kgo.Client, q FindQuery) (FoundPage, error) {
+	query := Search{Topic: q.Topic, Key: q.Key, Partitions: q.Partitions, Cursor: q.Cursor, Limit: q.Limit}
+	for _, text := range q.Headers {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok {
+			return FoundPage{}, fmt.Errorf("%w: write a header as NAME=VALUE", ErrInvalidQuery)
+		}
+		query.Headers = append(query.Headers, trace.Header{Key: name, Value: []byte(value)})
+	}
+	found, err := SearchRecords(ctx, client, query)
+	page := FoundPage{Cursor: found.Cursor, Indexed: found.Indexed}
+	for i := range found.Records {
+		page.Records = append(page.Records, newFound(q.Topic, &found.Records[i]))
+	}
+	return page, err
+}
+
+// JSON returns the page as an object.
+func (p FoundPage) JSON(e records.Encoding) any {
+	all := []json.RawMessage{}
+	for _, r := range p.Records {
+		all = append(all, r.json(e))
+	}
+	return struct {
+		Records []json.RawMessage `json:"records"`
+		Cursor  string            `json:"cursor,omitempty"`
+		Indexed bool              `json:"indexed"`
+	}{all, p.Cursor, p.Indexed}
+}
+
+// json returns the usual form of a record with further fields.
+func (f Found) json(e records.Encoding) json.RawMessage {
+	b := e.Append(nil, f.Record)
+	b = fmt.Appendf(b[:len(b)-1], `,"state":%q,"truncated":%t`, f.State, f.Truncated)
+	if f.Original != nil {
+		b = fmt.Appendf(b, `,"original_offset":%d`, *f.Original)
+	}
+	return append(b, '}')
+}

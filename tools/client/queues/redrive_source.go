@@ -1,0 +1,116 @@
+package queues
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/records"
+)
+
+// sources makes the records to send from dead letters and from the topics that they name.
+type sources struct {
+	client      *kgo.Client
+	deadLetters string
+	writable    map[string]records.Topic
+	unreadable  map[string]error
+	// page has consecutive records of one partition, from pageStart on. Neighbouring dead letters mostly stand for
+	// neighbouring records.
+	page      []*kgo.Record
+	pageStart Origin
+}
+
+// obstacle is why a dead letter can never be sent back.
+type obstacle struct{ error }
+
+func obstaclef(format string, args ...any) error { return obstacle{fmt.Errorf(format, args...)} }
+
+// restore returns the record that a dead letter stands for. It prefers the source unless the dead letter is complete,
+// because by default a dead letter has lost the record's headers.
+func (s *sources) restore(ctx context.Context, letter *kgo.Record, o Origin) (*kgo.Record, error) {
+	if err := s.checkDestination(ctx, o); err != nil {
+		return nil, err
+	}
+	from, hasContent := letter, letter.Key != nil || letter.Value != nil
+	if !hasContent || !hasOwnHeaders(letter) {
+		original, err := s.read(ctx, o)
+		_, denied := errors.AsType[*Denial](err)
+		switch {
+		case err != nil && !(denied && hasContent):
+			return nil, err
+		case original == nil && !hasContent:
+			return nil, obstaclef("it has no copy of the record, and offset %d of %s-%d is deleted or expired", o.Offset, o.Topic, o.Partition)
+		case original != nil && (!hasContent || bytes.Equal(original.Key, letter.Key) && bytes.Equal(original.Value, letter.Value)):
+			from = original
+		}
+	}
+	return &kgo.Record{Topic: o.Topic, Partition: o.Partition, Key: from.Key, Value: from.Value, Headers: keptHeaders(from)}, nil
+}
+
+func (s *sources) checkDestination(ctx context.Context, o Origin) error {
+	if strings.HasPrefix(o.Topic, "__") || o.Topic == s.deadLetters {
+		return obstaclef("it names topic %s, from which no dead letters come", o.Topic)
+	}
+	t, known := s.writable[o.Topic]
+	if !known {
+		var err error
+		t, err = records.LookUpFor(ctx, s.client, o.Topic, kmsg.ACLOperationWrite)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
+			return obstaclef("its topic %s does not exist", o.Topic)
+		} else if err != nil {
+			return asDenial(err, "write", "topic", o.Topic)
+		}
+		s.writable[o.Topic] = t
+	}
+	if !t.Has(o.Partition) {
+		return obstaclef("its topic %s has no partition %d", o.Topic, o.Partition)
+	}
+	return nil
+}
+
+// read returns nil if consumers no longer get the record.
+func (s *sources) read(ctx context.Context, o Origin) (*kgo.Record, error) {
+	if err := s.unreadable[o.Topic]; err != nil {
+		return nil, err
+	}
+	samePartition := s.pageStart.Topic == o.Topic && s.pageStart.Partition == o.Partition
+	if !samePartition || o.Offset < s.pageStart.Offset || len(s.page) == 0 || o.Offset > s.page[len(s.page)-1].Offset {
+		page, err := s.readPage(ctx, o)
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
+			err = asDenial(err, "read", "topic", o.Topic)
+			s.unreadable[o.Topic] = err
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.page, s.pageStart = page, o
+	}
+	if i, ok := slices.BinarySearchFunc(s.page, o.Offset, func(r *kgo.Record, offset int64) int { return cmp.Compare(r.Offset, offset) }); ok {
+		return s.page[i], nil
+	}
+	return nil, nil
+}
+
+// readPage includes uncommitted records, as share groups do by default.
+func (s *sources) readPage(ctx context.Context, o Origin) ([]*kgo.Record, error) {
+	reader, err := records.Open(ctx, s.client, records.Query{
+		Topic: o.Topic, Partitions: []int32{o.Partition}, From: records.Position{Kind: records.AtOffset, Value: o.Offset}, Uncommitted: true,
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer reader.Close()
+	page, err := reader.Read(ctx, records.Limits{Records: stepRecords, Bytes: stepBytes})
+	if page.Stop == records.TimeLimit && len(page.Records) == 0 {
+		return nil, fmt.Errorf("read %s-%d: %w", o.Topic, o.Partition, context.DeadlineExceeded)
+	}
+	return page.Records, err
+}

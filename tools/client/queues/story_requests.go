@@ -1,0 +1,169 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/extension"
+	"millrace/broker/extension/trace"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
+)
+
+// Facts is what has happened to a record.
+type Facts struct {
+	Topic     string        `json:"topic"`
+	Partition int32         `json:"partition"`
+	Offset    int64         `json:"offset"`
+	Record    *trace.Record `json:"record"`          // nil if retention has deleted it
+	Delay     *trace.Delay  `json:"delay,omitempty"` // for a delayed message and for its copies
+	// Groups has the groups that read the partition and that the caller may describe. For a delayed message they are about
+	// its released copy, and empty until there is one.
+	Groups []trace.GroupState `json:"groups"`
+	Notes  []string           `json:"notes,omitempty"` // what is missing from the story, and why
+}
+
+// AskFacts returns the story of a record. It needs Read on the topic. The error wraps kerr.OffsetOutOfRange if the partition
+// has not reached the offset, if no record has it, or if the topic is a view that does not show the record.
+func AskFacts(ctx context.Context, client *kgo.Client, topic string, partition int32, offset int64) (*Facts, error) {
+	t, err := LeadersOf(ctx, client, topic)
+	if err != nil {
+		return nil, err
+	}
+	a := trace.RecordAnswer{Next: trace.Newest}
+	for deadline := time.Now().Add(searchFor); a.Next != trace.Done && time.Now().Before(deadline); {
+		q := trace.RecordQuery{Partition: partition, Offset: offset, Before: a.Next}
+		a = trace.RecordAnswer{}
+		if err := t.Ask(ctx, partition, extension.TraceResourceType, q, &a); err != nil {
+			return nil, err
+		}
+	}
+	s := &Facts{Topic: topic, Partition: partition, Offset: offset, Record: a.Record, Delay: a.Delay, Groups: []trace.GroupState{}}
+	if a.Next != trace.Done {
+		s.Notes = append(s.Notes, "the search for a release or a cancellation ran out of time; the feature index makes it fast")
+	}
+	if delivered, ok := s.deliveredOffset(); ok {
+		tracer{client, t, s, delivered}.addGroups(ctx)
+	}
+	return s, ctx.Err()
+}
+
+// deliveredOffset returns the offset at which groups get the record, if they do.
+func (s *Facts) deliveredOffset() (int64, bool) {
+	switch {
+	case s.Delay == nil:
+		return s.Offset, true
+	case s.Delay.Copy == nil:
+		return 0, false
+	}
+	return *s.Delay.Copy, true
+}
+
+// tracer adds the groups to a story. A failure leaves a note.
+type tracer struct {
+	client *kgo.Client
+	topic  *Leaders
+	story  *Facts
+	offset int64
+}
+
+func (t tracer) addGroups(ctx context.Context) {
+	s := t.story
+	listed, err := kadm.NewClient(t.client).ListGroups(ctx)
+	groups, describeErr := admin.DescribeGroups(ctx, t.client, listed.Groups()...)
+	if err := cmp.Or(err, describeErr); err != nil {
+		s.Notes = append(s.Notes, "groups may be missing: "+err.Error())
+	}
+	var sharing []trace.GroupState
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		g := groups[name]
+		state := trace.GroupState{Group: name, Type: g.Type, State: trace.NotCommitted}
+		if committed := g.Lookup(s.Topic, s.Partition).Committed; committed != display.None {
+			state.Position = new(int64(committed))
+		}
+		switch {
+		case g.Err != nil:
+			s.Notes = append(s.Notes, "group "+name+" could not be read: "+g.Err.Error())
+		case !slices.Contains(g.Topics(), s.Topic):
+		case g.Type == admin.ShareGroup:
+			sharing = append(sharing, state)
+		default:
+			if state.Position != nil && *state.Position > t.offset {
+				state.State = trace.Committed
+			}
+			s.Groups = append(s.Groups, state)
+		}
+	}
+	deadline := time.Now().Add(searchFor)
+	for some := range slices.Chunk(sharing, trace.MaxGroups) {
+		for _, g := range t.askShareGroups(ctx, some) {
+			if g.DeadLetterTopic != "" && (g.State == trace.Finished || g.State == trace.Filtered) {
+				t.findDeadLetter(ctx, &g, deadline)
+			}
+			s.Groups = append(s.Groups, g)
+		}
+	}
+}
+
+// askShareGroups completes the states of share groups, which the partition's leader has.
+func (t tracer) askShareGroups(ctx context.Context, groups []trace.GroupState) []trace.GroupState {
+	q := trace.RecordQuery{Partition: t.story.Partition, Offset: t.offset}
+	for _, g := range groups {
+		q.ShareGroups = append(q.ShareGroups, g.Group)
+	}
+	var a trace.RecordAnswer
+	err := t.topic.Ask(ctx, q.Partition, extension.TraceResourceType, q, &a)
+	if err == nil && len(a.Groups) != len(groups) {
+		err = extension.ErrUnsupported
+	}
+	for i, g := range groups {
+		if err != nil {
+			groups[i].State, groups[i].Note = trace.Unknown, err.Error()
+			continue
+		}
+		groups[i] = a.Groups[i]
+		groups[i].Type, groups[i].Position = g.Type, g.Position
+	}
+	return groups
+}
+
+func (t tracer) findDeadLetter(ctx context.Context, g *trace.GroupState, deadline time.Time) {
+	const prefix = "__dlq.errors."
+	q := Search{Topic: g.DeadLetterTopic, Limit: 1, Headers: []trace.Header{
+		{Key: prefix + "offset", Value: strconv.AppendInt(nil, t.offset, 10)},
+		{Key: prefix + "partition", Value: strconv.AppendInt(nil, int64(t.story.Partition), 10)},
+		{Key: prefix + "topic", Value: []byte(t.story.Topic)},
+		{Key: prefix + "group", Value: []byte(g.Group)},
+	}}
+	for time.Now().Before(deadline) {
+		page, err := SearchRecords(ctx, t.client, q)
+		if err != nil {
+			g.Note = "unknown whether it was dead-lettered: " + err.Error()
+			return
+		}
+		if len(page.Records) > 0 {
+			r := page.Records[0]
+			g.State, g.DeadLetter = trace.DeadLettered, &trace.DeadLetter{Topic: q.Topic, Partition: r.Partition, Offset: r.Offset, TimestampMs: r.TimestampMs}
+			for _, h := range r.Headers {
+				switch h.Key {
+				case prefix + "message":
+					g.DeadLetter.Reason = string(h.Value)
+				case prefix + "delivery.count":
+					g.Deliveries, _ = strconv.Atoi(string(h.Value))
+				}
+			}
+			return
+		}
+		if q.Cursor = page.Cursor; q.Cursor == "" {
+			return
+		}
+	}
+	g.Note = "unknown whether it was dead-lettered: the search of " + q.Topic + " ran out of time"
+}

@@ -1,0 +1,309 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"millrace/broker/brokertest"
+	"millrace/broker/extension"
+	"millrace/broker/extension/trace"
+	"millrace/tools/client/queues"
+)
+
+// keyed returns a record for partition 0 of the topic "t". headers alternates names and values.
+func keyed(key string, headers ...string) *kgo.Record {
+	r := &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("value of " + key)}
+	for pair := range slices.Chunk(headers, 2) {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: pair[0], Value: []byte(pair[1])})
+	}
+	return r
+}
+
+// findAll pages through a look-up, and returns each record as partition:offset:state, and the bytes that were read.
+func findAll(t *testing.T, client *kgo.Client, q queues.Search) (found string, scannedBytes int64) {
+	t.Helper()
+	for {
+		page, err := queues.SearchRecords(t.Context(), client, q)
+		must(t, err)
+		for _, r := range page.Records {
+			found += fmt.Sprintf(" %d:%d:%s", r.Partition, r.Offset, r.State)
+		}
+		scannedBytes += page.ScannedBytes
+		if q.Cursor = page.Cursor; q.Cursor == "" {
+			return strings.TrimSpace(found), scannedBytes
+		}
+	}
+}
+
+func wantFound(t *testing.T, client *kgo.Client, q queues.Search, want string) (scannedBytes int64) {
+	t.Helper()
+	got, scannedBytes := findAll(t, client, q)
+	if got != want {
+		t.Errorf("key %q, headers %q in %s: found %q, want %q", q.Key, q.Headers, q.Topic, got, want)
+	}
+	return scannedBytes
+}
+
+func TestLookUpUsesTheIndexOnTheNextLeader(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", [][]int32{{1, 2}, {3, 2}}, "queue.features", "index", "queue.index.header", "order", "min.insync.replicas", "1")
+	var all []*kgo.Record
+	for i := range 20_000 {
+		all = append(all, keyed(fmt.Sprint("k", i%7000), "order", fmt.Sprint(i), "other", fmt.Sprint(i)))
+	}
+	client := c.Client(kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	must(t, client.ProduceSync(t.Context(), all...).FirstErr())
+	elsewhere := keyed("k5")
+	elsewhere.Partition = 1
+	must(t, client.ProduceSync(t.Context(), elsewhere).FirstErr())
+	transactional := c.Client(kgo.TransactionalID("x"))
+	for _, outcome := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+		must(t, transactional.BeginTransaction())
+		must(t, transactional.ProduceSync(t.Context(), keyed("k5")).FirstErr())
+		must(t, transactional.EndTransaction(t.Context(), outcome))
+	}
+	must(t, transactional.BeginTransaction())
+	must(t, transactional.ProduceSync(t.Context(), keyed("k5")).FirstErr())
+	c.Await("the follower has an index", func() bool { return c.Node(2).Metric("lookup_index_bytes") > 0 })
+
+	c.Crash(c.Node(1))
+	for _, limit := range []int{1, 2, 100} {
+		wantFound(t, client, queues.Search{Topic: "t", Key: []byte("k5"), Limit: limit},
+			"0:20004:uncommitted 0:20002:visible 0:20000:aborted 1:0:visible 0:14005:visible 0:7005:visible 0:5:visible")
+	}
+	indexed := wantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: "order", Value: []byte("77")}}}, "0:77:visible")
+	scanned := wantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: "other", Value: []byte("77")}}}, "0:77:visible")
+	if indexed > scanned/3 {
+		t.Errorf("read %d bytes with the index and %d without", indexed, scanned)
+	}
+	if c.Node(2).Metric("lookup_scanned_bytes_total") < float64(scanned)/2 {
+		t.Error("the metric lacks the scanned bytes")
+	}
+}
+
+func TestTheIndexFollowsDamageMovesAndConfigs(t *testing.T) {
+	t.Parallel()
+	dirs := []string{t.TempDir(), t.TempDir()}
+	n := brokertest.New(t, dirs, nil)
+	must(t, n.TryStart(t))
+	n.Dial(t).CreateTopic("t", 1, "queue.features", "index", "queue.index.header", "a")
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr), kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	must(t, err)
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	var all []*kgo.Record
+	for i := range 17_000 {
+		all = append(all, keyed("k", "a", fmt.Sprint(i), "b", fmt.Sprint(i)))
+	}
+	must(t, client.ProduceSync(t.Context(), all...).FirstErr())
+
+	files := func(dir string) []string {
+		found, _ := filepath.Glob(filepath.Join(dir, "t-0", "*.lookup"))
+		return found
+	}
+	await := func(what string, done func() bool) {
+		t.Helper()
+		for deadline := time.Now().Add(Timeout); !done(); time.Sleep(20 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("timed out waiting until %s", what)
+			}
+		}
+	}
+	awaitIndexed := func(header string) { // every answer on the way must be right too
+		t.Helper()
+		await("header "+header+" is found by the index", func() bool {
+			return wantFound(t, client, queues.Search{Topic: "t", Headers: []trace.Header{{Key: header, Value: []byte("77")}}}, "0:77:visible") < 100<<10
+		})
+	}
+	set := func(name, value string) {
+		t.Helper()
+		resp, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, "t")
+		must(t, err)
+		must(t, resp[0].Err)
+	}
+	awaitIndexed("a")
+	if len(files(dirs[0])) == 0 {
+		slices.Reverse(dirs)
+	}
+	must(t, os.Truncate(files(dirs[0])[0], 100))
+	awaitIndexed("a")
+	set("queue.index.header", "b")
+	awaitIndexed("b")
+	_, err = admin.AlterAllReplicaLogDirs(t.Context(), kadm.AlterReplicaLogDirsReq{dirs[1]: {"t": {0: {}}}})
+	must(t, err)
+	await("the other log dir has the index", func() bool { return len(files(dirs[1])) > 0 })
+	awaitIndexed("b")
+	set("queue.index.header", "")
+	set("queue.features", "")
+	await("the index is removed", func() bool { return len(files(dirs[1])) == 0 })
+}
+
+func (n *Node) allow(user string, op kmsg.ACLOperation, of kmsg.ACLResourceType, name string) {
+	acl := writeACL(kmsg.ACLPermissionTypeAllow, "User:"+user, name)
+	acl.Operation, acl.ResourceType = op, of
+	n.createACLs(acl)
+}
+
+func TestLookUpAndTraceShowOnlyWhatTheCallerMayRead(t *testing.T) {
+	t.Parallel()
+	c := startWithUsers(t, Options{Single: true, Props: map[string]string{"offsets.topic.num.partitions": "1"}})
+	n, admin := c.Node(1), c.Client()
+	c.CreateTopic("t", [][]int32{{1}}, "queue.features", "index,delay")
+	view := kmsg.CreateTopicsRequestTopic{Topic: "eu", NumPartitions: -1, ReplicationFactor: -1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
+		{Name: "view.source", Value: new("t")}, {Name: "view.filter", Value: new("region = 'eu'")},
+	}}
+	created := n.Do(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{view}})
+	wantCode(t, "create the view", created.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil)
+	must(t, admin.ProduceSync(t.Context(), keyed("k", "region", "eu"), keyed("k", "region", "us"), keyed("k", "region", "us", "millrace.delay.ms", "3600000")).FirstErr())
+	commitForTrace(t, admin, "open", 1)
+	commitForTrace(t, admin, "secret", 1)
+	n.allow("alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "t")
+	n.allow("alice", kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, "open")
+	n.allow("bob", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "eu")
+	n.allow("bob", kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, "t")
+	as := func(user string) *kgo.Client {
+		return c.Client(kgo.SeedBrokers(n.usersAddr()), kgo.SASL(plain.Auth{User: user, Pass: user}.AsMechanism()))
+	}
+	alice, bob := as("alice"), as("bob")
+
+	wantFound(t, alice, queues.Search{Topic: "t", Key: []byte("k")}, "0:2:delayed 0:1:visible 0:0:visible")
+	c.awaitStory(alice, 0, "visible; open committed")
+	c.awaitStory(alice, 1, "visible; open not_committed")
+
+	wantFound(t, bob, queues.Search{Topic: "eu", Key: []byte("k")}, "0:0:visible")
+	for offset, want := range []error{nil, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange, kerr.OffsetOutOfRange} {
+		if _, err := queues.AskFacts(t.Context(), bob, "eu", 0, int64(offset)); !errors.Is(err, want) {
+			t.Errorf("trace of offset %d in the view: %v, want %v", offset, err, want)
+		}
+	}
+	_, findErr := queues.SearchRecords(t.Context(), bob, queues.Search{Topic: "t", Key: []byte("k")})
+	_, traceErr := queues.AskFacts(t.Context(), bob, "t", 0, 0)
+	if !errors.Is(findErr, kerr.TopicAuthorizationFailed) || !errors.Is(traceErr, kerr.TopicAuthorizationFailed) {
+		t.Errorf("without Read: %v, and %v", findErr, traceErr)
+	}
+	sharing, err := queues.LeadersOf(t.Context(), alice, "t")
+	must(t, err)
+	err = sharing.Ask(t.Context(), 0, extension.TraceResourceType, trace.RecordQuery{ShareGroups: []string{"secret"}}, &trace.RecordAnswer{})
+	if !errors.Is(err, kerr.GroupAuthorizationFailed) {
+		t.Errorf("asking the leader about a forbidden group: %v", err)
+	}
+}
+
+func commitForTrace(t *testing.T, client *kgo.Client, group string, offset int64) {
+	t.Helper()
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, offset, -1)
+	must(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), group, offsets))
+}
+
+// awaitStory waits until the story of a record in partition 0 of "t" has the given summary.
+func (c *Cluster) awaitStory(client *kgo.Client, offset int64, want string) {
+	c.t.Helper()
+	var last string
+	c.Await(fmt.Sprintf("the story of offset %d is %q", offset, want), func() bool {
+		s, err := queues.AskFacts(c.t.Context(), client, "t", 0, offset)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = summarizeStory(s)
+		}
+		if got != want && got != last {
+			c.t.Logf("offset %d: %s", offset, got)
+		}
+		last = got
+		return got == want
+	})
+}
+
+func summarizeStory(s *queues.Facts) string {
+	text := "deleted"
+	if s.Record != nil {
+		text = string(s.Record.State)
+	}
+	if d := s.Delay; d != nil {
+		if text += fmt.Sprintf("; %d %s", d.Original, d.State); d.Copy != nil {
+			text += fmt.Sprint(" as ", *d.Copy)
+		}
+	}
+	for _, g := range s.Groups {
+		if text += "; " + g.Group + " " + g.State + g.Note; g.Deliveries > 0 {
+			text += fmt.Sprint(" after ", g.Deliveries)
+		}
+		if d := g.DeadLetter; d != nil {
+			text += fmt.Sprintf(" to %s %d:%d: %s", d.Topic, d.Partition, d.Offset, d.Reason)
+		}
+	}
+	return text + strings.Join(s.Notes, "")
+}
+
+func TestTraceFollowsADelayedMessageAcrossAFailover(t *testing.T) {
+	t.Parallel()
+	c := Start(t, Options{Controllers: 1, Props: map[string]string{"offsets.topic.num.partitions": "1"}})
+	c.CreateTopic("t", [][]int32{{1, 2, 3}}, "queue.features", "delay,ttl,index")
+	client := c.Client()
+	must(t, client.ProduceSync(t.Context(), keyed("waits", "millrace.delay.ms", "3600000"), keyed("cancelled", "millrace.delay.ms", "3600000"),
+		keyed("expires", "millrace.ttl.ms", "1")).FirstErr())
+	must(t, client.ProduceSync(t.Context(), keyed("released", "millrace.delay.ms", "1")).FirstErr())
+	c.awaitStory(client, 3, "delayed; 3 released as 4")
+	_, err := queues.CancelOffsets(t.Context(), client, "t", 0, 1)
+	must(t, err)
+	commitForTrace(t, client, "g", 4)
+
+	c.Crash(c.Node(1))
+	client = c.Client()
+	c.awaitStory(client, 0, "delayed; 0 waiting")
+	c.awaitStory(client, 1, "delayed; 1 cancelled")
+	c.awaitStory(client, 2, "expired; g committed")
+	c.awaitStory(client, 3, "delayed; 3 released as 4; g not_committed")
+	c.awaitStory(client, 4, "visible; 3 released as 4; g not_committed")
+	wantFound(t, client, queues.Search{Topic: "t", Key: []byte("cancelled")}, "0:1:delayed")
+	wantFound(t, client, queues.Search{Topic: "t", Key: []byte("released")}, "0:4:visible 0:3:delayed")
+}
+
+func TestTraceShowsTheStatesInAShareGroup(t *testing.T) {
+	c := startForShareFetch(t)
+	c.CreateTopic("t", [][]int32{{1, 2, 3}})
+	c.CreateTopic("dlq.t", [][]int32{{3}}, "errors.deadletterqueue.group.enable", "true")
+	altered := c.Node(1).Do(&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.filter", Value: new("KEY <> 'filtered'")}, {Name: "share.retry.backoff.ms", Value: new("600000")},
+		},
+	}}})
+	wantCode(t, "set the group's configs", altered.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil)
+	client := c.Client()
+	must(t, client.ProduceSync(t.Context(), keyed("held"), keyed("accepted"), keyed("rejected"), keyed("released"), keyed("filtered")).FirstErr())
+	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
+	defer cancel()
+	consumer := c.Client(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+	got := consumer.PollFetches(ctx).Records()
+	if len(got) != 4 {
+		t.Fatalf("got %d records", len(got))
+	}
+	consumer.MarkAcks(kgo.AckAccept, got[1])
+	consumer.MarkAcks(kgo.AckReject, got[2])
+	consumer.MarkAcks(kgo.AckRelease, got[3])
+	must(t, consumer.FlushAcks(ctx))
+
+	deadLetter := "visible; g dead_lettered after 1 to dlq.t 0:0: Offset rejected by client."
+	for offset, want := range []string{"visible; g acquired after 1", "visible; g finished", deadLetter, "visible; g backoff after 1", "visible; g filtered"} {
+		c.awaitStory(client, int64(offset), want)
+	}
+	c.Crash(c.Node(1))
+	client = c.Client()
+	c.awaitStory(client, 1, "visible; g finished")
+	c.awaitStory(client, 2, deadLetter)
+}

@@ -1,0 +1,95 @@
+package clustertest
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/client/health"
+)
+
+func TestALeaderRepairsASegmentThatIsRemovedWhileItRuns(t *testing.T) {
+	t.Parallel()
+	values := largeValues(7, "k")
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", onAll, "segment.bytes", smallestSegmentBytes)
+	leader := c.Node(1)
+	leader.produce("t", values...)
+	for _, n := range c.Brokers { // closes the files, and returns the leadership to node 1
+		c.Stop(n)
+		c.Start(n)
+		c.AwaitISR("t", 0, 1, 2, 3)
+	}
+	c.awaitLeader("t", 1)
+	must(t, os.Remove(leader.segmentWith("t", values[3])))
+	if !slices.Equal(c.consume(len(values)), values) {
+		t.Fatal("the consumer got other records")
+	}
+	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
+	leader.awaitRepaired(values[3])
+	c.AwaitISR("t", 0, 1, 2, 3)
+	c.wantValues("t", 0, values...)
+}
+
+func TestASingleNodeReportsASegmentThatIsLostWhileItRuns(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(path string, size int64) error{
+		"removed":   func(path string, _ int64) error { return os.Remove(path) },
+		"cut short": func(path string, size int64) error { return os.Truncate(path, size-100) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			values := largeValues(7, "k")
+			c := Start(t, Options{Single: true, Props: map[string]string{"log.scrub.bytes.per.second": "0"}})
+			c.CreateTopic("t", [][]int32{{1}}, "segment.bytes", smallestSegmentBytes)
+			n := c.Node(1)
+			n.produce("t", values...)
+			c.Stop(n)
+			c.Start(n)
+			c.awaitLeader("t", 1)
+			path := n.segmentWith("t", values[3])
+			info, err := os.Stat(path)
+			must(t, err)
+			must(t, lose(path, info.Size()))
+			client := c.Client(kgo.ConsumeTopics("t"))
+			defer client.Close()
+			go func() {
+				for !client.PollFetches(t.Context()).IsClientClosed() && t.Context().Err() == nil {
+				}
+			}()
+			n.awaitHealth(func(h *health.Report) []string { return h.Problems }, "t-0 are corrupt")
+			wantCode(t, "fetch", n.fetch(fetchRequest("t", 3)).ErrorCode, kerr.CorruptMessage)
+			if !bytes.Contains(n.fetch(fetchRequest("t", 6)).RecordBatches, []byte(values[6])) {
+				t.Error("the last record is not served")
+			}
+		})
+	}
+}
+
+func TestALookupByTimeInALostSegmentIsRetriable(t *testing.T) {
+	t.Parallel()
+	values := largeValues(3, "k")
+	c := Start(t, Options{Controllers: 1})
+	c.CreateTopic("t", [][]int32{{1, 2}}, "min.insync.replicas", "1", "segment.bytes", smallestSegmentBytes)
+	leader := c.Node(1)
+	leader.produce("t", values...)
+	c.Stop(c.Node(2))
+	c.Stop(leader)
+	c.Start(leader)
+	c.Await("lookups are served", func() bool { return leader.listOffset("t", latest).ErrorCode == 0 })
+	must(t, os.Remove(leader.segmentWith("t", values[0])))
+	wantCode(t, "lookup", leader.listOffset("t", 0).ErrorCode, kerr.KafkaStorageError)
+	c.awaitLogged(leader, "ERROR", "failed to open a segment file")
+	c.Start(c.Node(2))
+	leader.awaitRepaired(values[0])
+	c.Await("the lookup succeeds", func() bool { // a damaged leader may have handed over
+		return slices.ContainsFunc([]*Node{leader, c.Node(2)}, func(n *Node) bool {
+			found := n.listOffset("t", 0)
+			return found.ErrorCode == 0 && found.Offset == 0
+		})
+	})
+}

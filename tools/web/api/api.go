@@ -1,0 +1,182 @@
+package api
+
+import (
+	"context"
+	_ "embed"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/gateway"
+	"millrace/net/fair"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/records"
+)
+
+// timeout bounds the work of a request. It outlasts a failover, and leaves time to answer within limits.Timeout.
+const timeout = 20 * time.Second
+
+//go:embed openapi.yaml
+var description []byte
+
+// Options configures the API.
+type Options struct {
+	Logger *slog.Logger
+}
+
+type api struct {
+	log       *slog.Logger
+	bodyBytes *fair.Semaphore
+	producer  records.Producer
+	throttles throttles
+}
+
+// route is one operation.
+type route struct {
+	method, path string
+	parameters   string // of the query, separated by spaces
+	// handle returns nil and no error if it has written the response.
+	handle func(*api, *request) (any, error)
+}
+
+const (
+	readParameters  = "from partition cursor group search isolation encoding"
+	writeParameters = "key partition delay deliver_at cron ttl priority"
+)
+
+var routes = []route{
+	{"GET", "/v1/openapi.yaml", "", (*api).describe},
+	{"GET", "/v1/cluster", "", (*api).cluster},
+	{"GET", "/v1/health", "", (*api).health},
+	{"GET", "/v1/status", "history step group", (*api).status},
+	{"GET", "/v1/connections", "user client_id ip topic node limit", (*api).listConnections},
+	{"DELETE", "/v1/connections/{connection}", "", (*api).closeConnection},
+	{"GET", "/v1/topics", "search after limit internal", (*api).listTopics},
+	{"POST", "/v1/topics", "", (*api).createTopic},
+	{"GET", "/v1/topics/{topic}", "", (*api).topic},
+	{"DELETE", "/v1/topics/{topic}", "", (*api).deleteTopic},
+	{"POST", "/v1/topics/{topic}/records", writeParameters, (*api).produceRecords},
+	{"POST", "/v1/topics/{topic}/raw", writeParameters + " key_header header", (*api).produceRaw},
+	{"GET", "/v1/topics/{topic}/records", readParameters + " limit wait", (*api).consume},
+	{"GET", "/v1/topics/{topic}/events", readParameters, (*api).events},
+	{"GET", "/v1/topics/{topic}/waiting", "partition cursor limit encoding", (*api).listWaiting},
+	{"DELETE", "/v1/topics/{topic}/waiting/{partition}/{offset}", "", (*api).cancelWaiting},
+	{"GET", "/v1/topics/{topic}/lookup", "key header partition cursor limit encoding", (*api).lookUp},
+	{"GET", "/v1/topics/{topic}/trace/{partition}/{offset}", "encoding", (*api).trace},
+	{"POST", "/v1/topics/{topic}/redrive", "", (*api).redrive},
+	{"GET", "/v1/groups", "search after limit", (*api).listGroups},
+	{"GET", "/v1/groups/{group}", "", (*api).group},
+	{"POST", "/v1/groups/{group}/offsets", "", (*api).commit},
+}
+
+// New returns the handler of the paths under /v1/.
+func New(o Options) http.Handler {
+	a := &api{log: o.Logger, bodyBytes: fair.NewSemaphore(allBodiesBytes, allBodiesBytes*3/4)}
+	mux := http.NewServeMux()
+	methods := map[string][]string{}
+	for _, route := range routes {
+		mux.HandleFunc(route.method+" "+route.path, func(w http.ResponseWriter, r *http.Request) { a.serve(route, w, r) })
+		methods[route.path] = append(methods[route.path], route.method)
+	}
+	for path, allowed := range methods {
+		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Allow", strings.Join(allowed, ", "))
+			writeError(w, http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "use "+strings.Join(allowed, " or "))
+		})
+	}
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		writeError(w, http.StatusNotFound, "NOT_FOUND", "there is no such operation; see /v1/openapi.yaml")
+	})
+	return mux
+}
+
+// request is a request with what its handler needs.
+type request struct {
+	*http.Request
+	parameters
+	w      http.ResponseWriter
+	ctx    context.Context // ends after timeout
+	status int             // of a success
+}
+
+func (a *api) serve(route route, w http.ResponseWriter, hr *http.Request) {
+	ctx, cancel := context.WithTimeout(hr.Context(), timeout)
+	defer cancel()
+	r := &request{Request: hr, parameters: parseParameters(hr.URL.RawQuery, route.parameters), w: w, ctx: ctx, status: http.StatusOK}
+	w.Header().Set("Cache-Control", "no-store")
+	var result any
+	err := r.invalid
+	if err == nil {
+		result, err = route.handle(a, r)
+	}
+	if err != nil {
+		a.explain(r, err).write(w)
+	} else if result != nil {
+		writeJSON(w, r.status, result)
+	}
+}
+
+// sharedClient returns the client that the caller's requests share.
+func (r *request) sharedClient() (*kgo.Client, error) { return gateway.CallerOf(r.ctx).Client() }
+
+// ownClient returns a client for requests that wait, and for those to a coordinator, which a client remembers even after
+// its failure.
+func (r *request) ownClient() (*kgo.Client, error) { return gateway.CallerOf(r.ctx).NewClient() }
+
+func (a *api) describe(r *request) (any, error) {
+	write(r.w, http.StatusOK, "application/yaml", description)
+	return nil, nil
+}
+
+func writeJSON(w http.ResponseWriter, status int, value any) {
+	body, err := json.Marshal(value)
+	if err != nil {
+		writeError(w, http.StatusInternalServerError, codeInternal, err.Error())
+		return
+	}
+	write(w, status, jsonType, append(body, '\n'))
+}
+
+const jsonType = "application/json"
+
+func write(w http.ResponseWriter, status int, contentType string, body []byte) {
+	w.Header().Set("Content-Type", contentType)
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // it fails only if the client is gone
+}
+
+// listing selects one page of a list of names.
+type listing struct {
+	search, after string
+	limit         int
+}
+
+func (r *request) listing() listing {
+	return listing{r.text("search"), r.text("after"), r.integer("limit", 100, 1, 1000)}
+}
+
+// page returns the selected names in ascending order, and the value of "after" for the next page if there is one. It
+// compares abbreviated names, because a client must be able to send that value back.
+func (l listing) page(names []string) (page []string, next string) {
+	keys := make(map[string]string, len(names))
+	for _, name := range names {
+		keys[name] = admin.ShortID(name)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return l.after != "" && keys[name] <= l.after || !strings.Contains(name, l.search)
+	})
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(keys[a], keys[b]) })
+	limit := l.limit
+	if len(names) > limit && names[limit-1] == "" { // an empty value would end the listing
+		limit++
+	}
+	if len(names) > limit {
+		return names[:limit], keys[names[limit-1]]
+	}
+	return names, ""
+}

@@ -1,0 +1,112 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/client/records"
+)
+
+type groupSummary struct {
+	Group   string   `json:"group"`
+	Type    string   `json:"type"`
+	State   string   `json:"state"`
+	Members int      `json:"members"`
+	Lag     *int64   `json:"lag"`
+	Error   *problem `json:"error,omitempty"` // why the other fields are incomplete
+}
+
+type groupList struct {
+	Groups []groupSummary `json:"groups"`
+	Next   string         `json:"next,omitempty"`
+}
+
+func (a *api) listGroups(r *request) (any, error) {
+	listing := r.listing()
+	client, err := r.ownClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	listed, err := kadm.NewClient(client).ListGroups(r.ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the groups: %w", err)
+	}
+	names, next := listing.page(listed.Groups())
+	list := groupList{Groups: []groupSummary{}, Next: next}
+	if len(names) == 0 {
+		return list, nil
+	}
+	groups, err := admin.DescribeGroups(r.ctx, client, names...)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if g := groups[name]; g != nil {
+			summary := groupSummary{Group: name, Type: g.Type, State: g.State, Members: len(g.Members), Lag: known(g.Lag)}
+			if g.Err != nil {
+				summary.Error = problemOf(g.Err)
+			}
+			list.Groups = append(list.Groups, summary)
+		}
+	}
+	return list, nil
+}
+
+func (a *api) group(r *request) (any, error) {
+	name := r.name("group")
+	client, err := r.ownClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	g, exists, err := admin.FindPartition(r.ctx, client, name)
+	if err == nil && !exists {
+		err = kerr.GroupIDNotFound
+	}
+	if err != nil {
+		return nil, fmt.Errorf("describe group %s: %w", name, err)
+	}
+	g.Members, g.Partitions = append([]admin.GroupMember{}, g.Members...), append([]admin.GroupPartition{}, g.Partitions...) // not null
+	return g, nil
+}
+
+// commit stores the offsets of a cursor for a group that has no members.
+func (a *api) commit(r *request) (any, error) {
+	var body struct {
+		Topic  string `json:"topic"`
+		Cursor string `json:"cursor"`
+	}
+	if err := a.readDocument(r, &body); err != nil {
+		return nil, err
+	}
+	group, topic := r.name("group"), r.checkText("topic", body.Topic)
+	client, err := r.ownClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	t, err := records.LookUp(r.ctx, client, topic, 0)
+	if err != nil {
+		return nil, err
+	}
+	cursor, err := records.ParseCursor(body.Cursor, t)
+	if err != nil {
+		return nil, err
+	}
+	var offsets kadm.Offsets
+	for partition, offset := range cursor.Next {
+		offsets.AddOffset(topic, partition, offset, -1)
+	}
+	err = records.Retry(r.ctx, func() error { return kadm.NewClient(client).CommitAllOffsets(r.ctx, group, offsets) })
+	if errors.Is(err, kerr.UnknownMemberID) {
+		return nil, admin.WithMessage(err, "group "+group+" has members, which commit its offsets themselves")
+	} else if err != nil {
+		return nil, fmt.Errorf("commit the offsets of group %s: %w", group, err)
+	}
+	r.w.WriteHeader(http.StatusNoContent)
+	return nil, nil
+}

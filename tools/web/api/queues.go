@@ -1,0 +1,140 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/gateway"
+	"millrace/tools/client/queues"
+	"millrace/tools/client/records"
+)
+
+// redriveTime is how long a redrive takes further dead letters. The rest of the timeout is for storing them.
+const redriveTime = timeout / 2
+
+func (a *api) listWaiting(r *request) (any, error) {
+	q := queues.WaitingQuery{Topic: r.name("topic"), Partitions: r.partitions(), Cursor: r.text("cursor"), Limit: r.integer("limit", 100, 1, queues.MaxWaitingPage)}
+	encoding := r.encoding()
+	client, err := r.ownClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	page, err := queues.ListWaiting(r.ctx, client, q)
+	if err != nil {
+		return nil, err
+	}
+	return page.JSON(encoding), nil
+}
+
+// place returns the record that the path names, without its content.
+func (r *request) place() kgo.Record {
+	return kgo.Record{
+		Topic:     r.name("topic"),
+		Partition: int32(r.parseInteger("partition", r.PathValue("partition"), 0, math.MaxInt32)),
+		Offset:    int64(r.parseInteger("offset", r.PathValue("offset"), 0, math.MaxInt)),
+	}
+}
+
+func (a *api) cancelWaiting(r *request) (any, error) {
+	at := r.place()
+	client, err := r.ownClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	if err := queues.Cancel(r.ctx, client, at.Topic, at.Partition, at.Offset); err != nil {
+		return nil, err
+	}
+	r.w.WriteHeader(http.StatusNoContent)
+	return nil, nil
+}
+
+// redriven is the answer to a redrive. One that has failed may have sent records before.
+type redriven struct {
+	Error *problem `json:"error,omitempty"`
+	queues.RedriveReport
+}
+
+func (a *api) redrive(r *request) (any, error) {
+	var body struct {
+		queues.Source
+		Count  *int64 `json:"count"`
+		Skip   bool   `json:"skip"`
+		DryRun bool   `json:"dry_run"`
+	}
+	if err := a.readDocument(r, &body); err != nil {
+		return nil, err
+	}
+	req := queues.RedriveRequest{
+		Topic: r.name("topic"), Selection: body.Source, Count: *cmp.Or(body.Count, new(int64(math.MaxInt64))), Skip: body.Skip, DryRun: body.DryRun,
+		Timeout: timeout, Until: time.Now().Add(redriveTime),
+	}
+	if req.Count < 1 {
+		r.refuse("count must be at least 1")
+	}
+	if r.invalid != nil {
+		return nil, r.invalid
+	}
+	report, err := queues.Redrive(r.ctx, gateway.CallerOf(r.ctx).NewClient, req)
+	result := redriven{RedriveReport: report}
+	if err != nil {
+		result.Error = a.explain(r, err)
+		result.Error.advise(r.w)
+		r.status = result.Error.status
+	}
+	return result, nil
+}
+
+// setDelivery gives a record the delivery fields of the query, and returns the features that they need.
+func (r *request) setDelivery(record *kgo.Record) (needed records.Features) {
+	for _, f := range records.DeliveryFields {
+		if !r.values.Has(f.Name) {
+			continue
+		}
+		if err := f.Set(record, r.text(f.Name), time.UTC); err != nil {
+			r.refuse("invalid %s: %v", f.Name, err)
+		}
+		needed |= f.Feature
+	}
+	return needed
+}
+
+func (a *api) lookUp(r *request) (any, error) {
+	q := queues.FindQuery{Topic: r.name("topic"), Partitions: r.partitions(), Cursor: r.single("cursor"), Limit: r.integer("limit", 20, 1, queues.MaxFoundPage)}
+	if r.values.Has("key") {
+		q.Key = []byte(r.text("key"))
+	}
+	for _, header := range r.values["header"] {
+		q.Headers = append(q.Headers, r.checkText("header", header))
+	}
+	encoding := r.encoding()
+	client, err := r.ownClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	page, err := queues.Find(r.ctx, client, q)
+	if err != nil {
+		return nil, err
+	}
+	return page.JSON(encoding), nil
+}
+
+func (a *api) trace(r *request) (any, error) {
+	at, encoding := r.place(), r.encoding()
+	client, err := r.ownClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	story, err := queues.Trace(r.ctx, client, at.Topic, at.Partition, at.Offset)
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return nil, &problem{http.StatusNotFound, kerr.OffsetOutOfRange.Message, err.Error()}
+	} else if err != nil {
+		return nil, err
+	}
+	return story.JSON(encoding), nil
+}

@@ -1,0 +1,192 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
+	"millrace/tools/client/records"
+)
+
+// offsetsTime is how long the description of a topic waits for leaders. Their offsets are null after it.
+const offsetsTime = 3 * time.Second
+
+type topicSummary struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+	Replicas   int    `json:"replicas"`
+	Internal   bool   `json:"internal"`
+}
+
+type topicList struct {
+	Topics []topicSummary `json:"topics"`
+	Next   string         `json:"next,omitempty"`
+}
+
+func (a *api) listTopics(r *request) (any, error) {
+	listing, internal := r.listing(), r.choice("internal", "false", "true") == 1
+	resp, err := r.metadata(nil)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	byName := map[string]*kmsg.MetadataResponseTopic{}
+	for i, t := range resp.Topics {
+		if t.Topic != nil && len(t.Partitions) > 0 && (internal || !t.IsInternal) {
+			names, byName[*t.Topic] = append(names, *t.Topic), &resp.Topics[i]
+		}
+	}
+	list := topicList{Topics: []topicSummary{}}
+	names, list.Next = listing.page(names)
+	for _, name := range names {
+		t := byName[name]
+		list.Topics = append(list.Topics, topicSummary{name, len(t.Partitions), len(t.Partitions[0].Replicas), t.IsInternal})
+	}
+	return list, nil
+}
+
+type topicInfo struct {
+	Name     string `json:"name"`
+	Internal bool   `json:"internal"`
+	queues.Settings
+	Partitions []partitionInfo `json:"partitions"`
+}
+
+type partitionInfo struct {
+	Partition int32   `json:"partition"`
+	Leader    *int64  `json:"leader"`
+	Replicas  []int32 `json:"replicas"`
+	InSync    []int32 `json:"in_sync"`
+	Start     *int64  `json:"start_offset"`
+	End       *int64  `json:"end_offset"`
+}
+
+func (a *api) topic(r *request) (any, error) {
+	name := r.name("topic")
+	resp, err := r.metadata([]kmsg.MetadataRequestTopic{{Topic: &name}})
+	if err != nil {
+		return nil, err
+	}
+	t := resp.Topics[0]
+	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+		return nil, fmt.Errorf("look up topic %s: %w", name, err)
+	}
+	q := records.OffsetQuery{Topic: name}
+	for _, p := range t.Partitions {
+		if p.Leader >= 0 {
+			q.Partitions = append(q.Partitions, p.Partition)
+		}
+	}
+	start, end := r.offsets(q, records.Earliest), r.offsets(q, records.Latest)
+	info := topicInfo{Name: name, Internal: t.IsInternal}
+	if info.Settings, err = r.settings(name); err != nil {
+		return nil, err
+	}
+	for _, p := range t.Partitions {
+		info.Partitions = append(info.Partitions, partitionInfo{
+			p.Partition, known(p.Leader), p.Replicas, append([]int32{}, p.ISR...), start(p.Partition), end(p.Partition),
+		})
+	}
+	slices.SortFunc(info.Partitions, func(a, b partitionInfo) int { return cmp.Compare(a.Partition, b.Partition) })
+	return info, nil
+}
+
+func (r *request) settings(topic string) (queues.Settings, error) {
+	client, err := r.sharedClient()
+	if err != nil {
+		return queues.Settings{}, err
+	}
+	all, err := queues.Describe(r.ctx, client, topic)
+	return all[topic], err
+}
+
+// known returns nil for a negative number, which stands for one that is unknown.
+func known[N ~int32 | ~int64](n N) *int64 {
+	if n < 0 {
+		return nil
+	}
+	return new(int64(n))
+}
+
+// offsets returns a function that gives the offset of a partition, if its leader has answered in time.
+func (r *request) offsets(q records.OffsetQuery, timestamp int64) func(partition int32) *int64 {
+	ctx, cancel := context.WithTimeout(r.ctx, offsetsTime)
+	defer cancel()
+	var found records.Offsets
+	if client, err := r.sharedClient(); err == nil {
+		found, _ = records.ListOffsets(ctx, client, q, timestamp)
+	}
+	return func(partition int32) *int64 {
+		if offset, ok := found[partition]; ok {
+			return known(offset)
+		}
+		return nil
+	}
+}
+
+type newTopic struct {
+	Name       string            `json:"name"`
+	Partitions *int32            `json:"partitions"`
+	Replicas   *int16            `json:"replicas"`
+	Configs    map[string]string `json:"configs"`
+}
+
+func (a *api) createTopic(r *request) (any, error) {
+	var body newTopic
+	if err := a.readDocument(r, &body); err != nil {
+		return nil, err
+	}
+	t := admin.NewTopic{
+		Name:       r.checkText("name", body.Name),
+		Partitions: *cmp.Or(body.Partitions, new(int32(admin.BrokerDefault))),
+		Replicas:   *cmp.Or(body.Replicas, new(int16(admin.BrokerDefault))),
+	}
+	for name, value := range body.Configs {
+		if len(name)+len(value) > math.MaxInt16 {
+			r.refuse("the config %.40q is too long", name)
+		}
+		t.Configs = append(t.Configs, name+"="+value)
+	}
+	if t.Name == "" {
+		r.refuse("the topic has no name")
+	} else if _, err := (admin.Scope{Topic: t.Name}).ParseChanges(t.Configs, nil); err != nil {
+		r.refuse("%v", err)
+	}
+	client, err := r.sharedClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	partitions, replicas, err := admin.New(client, timeout).CreateTopic(r.ctx, t, false)
+	if err != nil {
+		return nil, err
+	}
+	r.status = http.StatusCreated
+	r.w.Header().Set("Location", "/v1/topics/"+t.Name)
+	return topicSummary{Name: t.Name, Partitions: int(partitions), Replicas: int(replicas)}, nil
+}
+
+func (a *api) deleteTopic(r *request) (any, error) {
+	name := r.name("topic")
+	client, err := r.sharedClient()
+	if err := cmp.Or(r.invalid, err); err != nil {
+		return nil, err
+	}
+	// The client would retry the deletion of an unknown topic for seconds.
+	if _, err := records.LookUp(r.ctx, client, name, 0); err != nil {
+		return nil, err
+	}
+	if err := admin.New(client, timeout).DeleteTopics(r.ctx, name); err != nil {
+		return nil, err
+	}
+	r.w.WriteHeader(http.StatusNoContent)
+	return nil, nil
+}

@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/health"
+	"millrace/tools/web/console/ui"
+)
+
+// reassignment is a partition whose replicas are changing.
+type reassignment struct {
+	Topic            string
+	Partition        int32
+	From, To, Adding []int32
+	// The bytes of all new replicas. Total is 0 if it is unknown.
+	Copied, Total int64
+	Waits         string // why the move makes no progress, if that is known
+}
+
+func (m reassignment) Percent() int64 { return 100 * m.Copied / m.Total }
+
+type reassignmentList struct {
+	Rows  []reassignment
+	List  ui.List
+	Waits []string // why moves, a balance or a drain make no progress
+}
+
+func (c *reportCache) listReassignments(r *ui.Request) (ui.Response, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := r.Briefly()
+	defer cancel()
+	listed, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, client.SeedBrokers()[0])
+	if err == nil {
+		err = kerr.ErrorForCode(listed.ErrorCode)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var l reassignmentList
+	l.Rows, l.List = ui.Paginate(r, reassignmentsOf(listed), func(m reassignment) string { return m.Topic })
+	var shown kadm.TopicsSet
+	for _, m := range l.Rows {
+		shown.Add(m.Topic, m.Partition)
+	}
+	if len(shown) > 0 { // an empty set means all partitions
+		// A broker that does not answer only leaves its replicas out of the progress.
+		dirs, _ := kadm.NewClient(client).DescribeAllLogDirs(ctx, shown)
+		for i := range l.Rows {
+			l.Rows[i].measure(dirs)
+		}
+	}
+	s, err := c.snapshot(r)
+	if err == nil { // the page is useful without the reasons
+		l.explain(s.Report)
+	}
+	return ui.Page{Title: "Reassignments", View: views.View("reassignments.html"), Data: l, Live: []string{"results"}}, nil
+}
+
+func (l *reassignmentList) explain(report *health.Report) {
+	l.Waits = report.Waits
+	for i := range l.Rows {
+		m := &l.Rows[i]
+		at := slices.IndexFunc(report.Attention, func(p health.Partition) bool { return p.Topic == m.Topic && p.Partition == m.Partition })
+		if at >= 0 {
+			m.Waits = report.Attention[at].Waits
+		}
+	}
+}
+
+func reassignmentsOf(listed *kmsg.ListPartitionReassignmentsResponse) (all []reassignment) {
+	without := func(replicas, omitted []int32) []int32 {
+		return slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return slices.Contains(omitted, id) })
+	}
+	for _, t := range listed.Topics {
+		for _, p := range t.Partitions {
+			all = append(all, reassignment{
+				Topic: t.Topic, Partition: p.Partition, Adding: p.AddingReplicas,
+				From: without(p.Replicas, p.AddingReplicas), To: without(p.Replicas, p.RemovingReplicas),
+			})
+		}
+	}
+	slices.SortFunc(all, func(a, b reassignment) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
+}
+
+// measure compares the new replicas with the largest of the old ones.
+func (m *reassignment) measure(dirs kadm.DescribedAllLogDirs) {
+	sizeOn := func(broker int32) int64 {
+		replica, _ := dirs[broker].LookupPartition(m.Topic, m.Partition)
+		return replica.Size
+	}
+	var size int64
+	for _, id := range m.From {
+		size = max(size, sizeOn(id))
+	}
+	for _, id := range m.Adding {
+		m.Copied, m.Total = m.Copied+min(sizeOn(id), size), m.Total+size
+	}
+}

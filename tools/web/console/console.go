@@ -1,0 +1,63 @@
+// Package console serves the web console. Each section is a package that exports its routes, and package ui renders them.
+// The pages read and change the cluster only as Kafka clients of the user (package gateway), so the console has no rights of
+// its own.
+package console
+
+import (
+	"log/slog"
+	"net/http"
+	"slices"
+
+	"millrace/tools/web/console/clients"
+	"millrace/tools/web/console/cluster"
+	"millrace/tools/web/console/configs"
+	"millrace/tools/web/console/groups"
+	"millrace/tools/web/console/security"
+	"millrace/tools/web/console/topics"
+	"millrace/tools/web/console/transactions"
+	"millrace/tools/web/console/ui"
+)
+
+// Options configures the console.
+type Options struct {
+	Logger    *slog.Logger
+	Version   string
+	NodeID    int32
+	ClusterID string
+}
+
+// navigation is the sidebar.
+var navigation = []ui.Link{
+	{Label: "Overview", URL: "/", Icon: "overview"},
+	{Label: "Topics", URL: "/topics", Icon: "topics", Heading: "Data"},
+	{Label: "Groups", URL: "/groups", Icon: "groups"},
+	{Label: "Transactions", URL: "/transactions", Icon: "transactions"},
+	{Label: "Brokers", URL: "/brokers", Icon: "brokers", Heading: "Cluster"},
+	{Label: "Clients", URL: "/clients", Icon: "clients"},
+	{Label: "Reassignments", URL: "/reassignments", Icon: "reassignments"},
+	{Label: "Configs", URL: "/configs", Icon: "configs"},
+	{Label: "Client settings", URL: "/connect", Icon: "connect"},
+	{Label: "Users", URL: "/users", Icon: "user", Heading: "Access"},
+	{Label: "Roles", URL: "/roles", Icon: "roles"},
+	{Label: "ACLs", URL: "/acls", Icon: "acls"},
+	{Label: "Quotas", URL: "/quotas", Icon: "quotas"},
+}
+
+// New returns the handler of the console's pages.
+func New(o Options) http.Handler {
+	site := &ui.Site{Navigation: navigation, Version: o.Version, NodeID: o.NodeID, Logger: o.Logger}
+	return site.Handler(Routes())
+}
+
+// Routes returns the routes of all pages.
+func Routes() []ui.Route {
+	return slices.Concat(
+		cluster.Routes(),
+		clients.Routes(),
+		groups.Routes(),
+		topics.Routes(),
+		transactions.Routes(),
+		configs.Routes(),
+		security.Routes(),
+	)
+}

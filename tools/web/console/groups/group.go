@@ -1,0 +1,104 @@
+package groups
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/broker/status"
+	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
+	"millrace/tools/client/health"
+	"millrace/tools/web/console/ui"
+)
+
+type groupPage struct {
+	*admin.Group
+	Name          string
+	Period        ui.Period
+	Tabs          []ui.Link
+	Tab           string
+	List          ui.List
+	PartitionRows []admin.GroupPartition
+	MemberRows    []admin.GroupMember
+	MostLag       display.Optional
+	Clients       map[string]string // the client ID of each member
+	Delivery      *delivery
+}
+
+func show(r *ui.Request, _ *kgo.Client, g *admin.Group) (ui.Response, error) {
+	p := groupPage{Group: g, Name: g.Group, Period: r.Period(), Clients: map[string]string{}, Delivery: readDelivery(r, g)}
+	p.Tabs = []ui.Link{{Label: "Partitions", URL: groupURL(g.Group)}, {Label: "Members", URL: groupURL(g.Group) + "&tab=members"}}
+	if r.FormValue("tab") == "members" {
+		p.Tab = "Members"
+		p.MemberRows, p.List = ui.Paginate(r, g.Members, func(m admin.GroupMember) string { return m.ID + " " + m.Client + " " + m.Host })
+	} else {
+		p.Tab = "Partitions"
+		p.PartitionRows, p.List = ui.Paginate(r, g.Partitions, func(p admin.GroupPartition) string { return fmt.Sprint(p.Topic, "-", p.Partition) })
+	}
+	for _, m := range g.Members {
+		p.Clients[m.ID] = m.Client
+	}
+	for _, partition := range g.Partitions {
+		p.MostLag = max(p.MostLag, partition.Lag)
+	}
+	return ui.Page{Title: display.Visible(g.Group), Breadcrumbs: []ui.Link{allGroups}, View: views.View("group.html"), Data: p, Live: []string{"summary", "results"}}, nil
+}
+
+// Assignment returns a line for each topic of a member, such as "orders: 0, 3".
+func (groupPage) Assignment(m admin.GroupMember) (lines []string) {
+	for _, topic := range slices.Sorted(maps.Keys(m.Assigned)) {
+		numbers := fmt.Sprint(slices.Sorted(maps.Keys(m.Assigned[topic])))
+		lines = append(lines, topic+": "+strings.ReplaceAll(strings.Trim(numbers, "[]"), " ", ", "))
+	}
+	return lines
+}
+
+func plots(r *ui.Request) (ui.Response, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	name, period := r.FormValue("group"), r.Period()
+	nodes, err := health.FetchStatus(r.Context(), client, status.Query{History: period.Length, Step: period.Step, Group: name})
+	if err != nil {
+		return nil, err
+	}
+	plot, lags := ui.Plot{Unit: ui.Count}, ui.Series{Name: "Records"}
+	for _, g := range nodes.Groups() {
+		for _, point := range g.History {
+			if g.Name == name && point.Lag >= 0 {
+				plot.Times, lags.Values = append(plot.Times, point.Time), append(lags.Values, float64(point.Lag))
+			}
+		}
+	}
+	plot.Series = []ui.Series{lags}
+	if len(plot.Times) == 0 {
+		plot.Note = "A broker with very many groups keeps a history only for those with most lag"
+	}
+	return ui.JSON{Value: ui.Plots{"lag": plot}}, nil
+}
+
+func remove(r *ui.Request) (ui.Response, error) {
+	client, err := r.Caller().NewClient()
+	if err != nil {
+		return nil, err
+	}
+	name := r.FormValue("group")
+	_, err = kadm.NewClient(client).DeleteGroup(r.Context(), name)
+	switch {
+	case errors.Is(err, kerr.NonEmptyGroup):
+		return nil, stillActive(name, "only an empty group can be deleted")
+	case errors.Is(err, kerr.GroupIDNotFound):
+		return nil, unknownGroup(name)
+	case err != nil:
+		return nil, err
+	}
+	return ui.Redirect{URL: allGroups.URL, Flash: "Deleted group " + name + "."}, nil
+}

@@ -1,0 +1,59 @@
+package topics
+
+import (
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/web/console/ui"
+)
+
+// unknown is a figure that a broker has not given in time, or that the caller may not see.
+const unknown = -1
+
+// figures has the offsets and sizes of some partitions.
+type figures struct {
+	starts, ends kadm.ListedOffsets
+	sizes        admin.Sizes
+}
+
+func addOnline(set *kadm.TopicsSet, topic string, partitions []partition) {
+	for _, p := range partitions {
+		if p.Leader >= 0 {
+			set.Add(topic, p.Partition)
+		}
+	}
+}
+
+// readFigures ignores errors, because a page is useful without its figures.
+func readFigures(r *ui.Request, partitions kadm.TopicsSet) (f figures) {
+	client, err := r.Admin()
+	if err != nil || len(partitions) == 0 { // an empty set would mean all topics
+		return f
+	}
+	manage, _ := r.Manage() // it has the same client
+	ctx, cancel := r.Briefly()
+	defer cancel()
+	var wg sync.WaitGroup
+	wg.Go(func() { f.starts, _ = client.ListStartOffsets(ctx, partitions.Topics()...) })
+	wg.Go(func() { f.ends, _ = client.ListEndOffsets(ctx, partitions.Topics()...) })
+	wg.Go(func() { f.sizes, _ = manage.Sizes(ctx, partitions) })
+	wg.Wait()
+	return f
+}
+
+type partitionFigures struct{ Start, End, Records, Bytes int64 }
+
+func (f figures) of(topic string, partition int32) partitionFigures {
+	p := partitionFigures{unknown, unknown, unknown, unknown}
+	start, hasStart := f.starts.Lookup(topic, partition)
+	end, hasEnd := f.ends.Lookup(topic, partition)
+	if hasStart && hasEnd && start.Err == nil && end.Err == nil {
+		p.Start, p.End, p.Records = start.Offset, end.Offset, max(end.Offset-start.Offset, 0)
+	}
+	if bytes, ok := f.sizes[topic][partition]; ok {
+		p.Bytes = bytes
+	}
+	return p
+}

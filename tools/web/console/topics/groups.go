@@ -1,0 +1,52 @@
+package topics
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/web/console/ui"
+)
+
+type groupsPage struct {
+	Rows       []groupRow
+	List       ui.List
+	Incomplete bool
+}
+
+type groupRow struct {
+	*admin.Group
+	TopicLag int64
+}
+
+// showGroups describes every group, because the protocol cannot ask for those of a topic.
+func showGroups(r *ui.Request, t topic) (ui.Response, error) {
+	client, err := r.Caller().NewClient() // see package lag
+	if err != nil {
+		return nil, err
+	}
+	listed, err := kadm.NewClient(client).ListGroups(r.Context())
+	if err != nil && len(listed) == 0 {
+		return nil, err
+	}
+	data := groupsPage{Incomplete: err != nil}
+	var groups map[string]*admin.Group
+	if len(listed) > 0 {
+		if groups, err = admin.DescribeGroups(r.Context(), client, listed.Groups()...); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		row := groupRow{Group: groups[name]}
+		data.Incomplete = data.Incomplete || row.Err != nil
+		if slices.Contains(row.Topics(), t.Name) {
+			row.TopicLag = int64(row.Group.TopicLag(t.Name))
+			data.Rows = append(data.Rows, row)
+		}
+	}
+	data.Rows, data.List = ui.Paginate(r, data.Rows, func(g groupRow) string { return g.Group.Group })
+	return t.page("Groups", "groups.html", http.StatusOK, data), nil
+}

@@ -1,0 +1,70 @@
+package topics
+
+import (
+	"errors"
+	"strings"
+
+	"millrace/tools/client/queues"
+	"millrace/tools/web/console/ui"
+)
+
+type lookupPage struct {
+	Form        *ui.Form
+	Searched    bool
+	Indexed     bool
+	Rows        []foundRow
+	First, Next string
+}
+
+type foundRow struct {
+	shownRecord
+	State      health
+	ValueBytes int
+}
+
+// recordStates has the badges that say whether consumers get a record.
+var recordStates = map[string]health{
+	"visible": {"ok", "Visible"}, "delayed": {"info", "Delayed"}, "expired": {"warn", "Expired"},
+	"aborted": {"bad", "Aborted"}, "uncommitted": {"warn", "Uncommitted"}, "mark": {"neutral", "Broker's mark"},
+}
+
+func showFound(f queues.Found) foundRow {
+	return foundRow{show(f.Record, "", inTable), recordStates[f.State], f.ValueBytes}
+}
+
+func lookUp(r *ui.Request, t topic) (ui.Response, error) {
+	form, err := r.Submitted()
+	if err != nil {
+		return nil, err
+	}
+	p, q := lookupPage{Form: form}, queues.FindQuery{Topic: t.Name, Cursor: form.Get("cursor"), Limit: ui.PageRows}
+	if key := form.Get("key"); key != "" {
+		q.Key = []byte(key)
+	}
+	if header := form.Get("header"); header != "" {
+		if q.Headers = []string{header}; !strings.Contains(header, "=") {
+			form.Fail("header", "Write the header as NAME=VALUE.")
+		}
+	}
+	if p.Searched = form.Valid() && (q.Key != nil || q.Headers != nil); p.Searched {
+		form.Refusal = r.Explain(p.find(r, q))
+	}
+	return t.page("Look-up", "lookup.html", form.Status(), p), nil
+}
+
+func (p *lookupPage) find(r *ui.Request, q queues.FindQuery) error {
+	client, err := r.Caller().NewClient()
+	if err != nil {
+		return err
+	}
+	found, err := queues.Find(r.Context(), client, q)
+	if errors.Is(err, queues.ErrInvalidQuery) {
+		return ui.Invalid(ui.Sentence(err))
+	}
+	for _, f := range found.Records {
+		p.Rows = append(p.Rows, showFound(f))
+	}
+	p.First, p.Next = pageLinks(r, q.Cursor, found.Cursor)
+	p.Indexed = found.Indexed
+	return err
+}

@@ -1,0 +1,60 @@
+package topics
+
+import (
+	"fmt"
+	"strconv"
+
+	"millrace/tools/web/console/ui"
+)
+
+func showManage(_ *ui.Request, t topic) (ui.Response, error) { return managePage(t, ui.NewForm()), nil }
+
+func managePage(t topic, form *ui.Form) ui.Page {
+	if !form.Values.Has("partitions") {
+		form.Values.Set("partitions", strconv.Itoa(len(t.Partitions)))
+	}
+	return t.page("Manage", "manage.html", form.Status(), form)
+}
+
+// addPartitions takes the new total, so that a form that is sent twice adds only once.
+func addPartitions(r *ui.Request, t topic) (ui.Response, error) {
+	form, err := r.Submitted()
+	if err != nil {
+		return nil, err
+	}
+	total := positive(form, "partitions", 31, 0)
+	if total <= len(t.Partitions) {
+		form.Fail("partitions", fmt.Sprintf("Enter a number above %d.", len(t.Partitions)))
+		return managePage(t, form), nil
+	}
+	client, err := r.Manage()
+	if err != nil {
+		return nil, err
+	}
+	if form.Refusal = r.Explain(client.GrowTopic(r.Context(), t.Name, total, false)); form.Refusal != nil {
+		return managePage(t, form), nil
+	}
+	return ui.Redirect{URL: t.URL() + "/partitions", Flash: fmt.Sprintf("Topic %s now has %d partitions.", t.Name, total)}, nil
+}
+
+func deleteTopic(r *ui.Request, t topic) (ui.Response, error) {
+	form, err := r.Submitted()
+	if err != nil {
+		return nil, err
+	}
+	if t.Internal {
+		return nil, ui.Invalid("Topic " + t.Name + " is internal, and the brokers need it.")
+	}
+	if form.Get("confirm") != t.Name {
+		form.Fail("confirm", "This is not the name of the topic.")
+		return managePage(t, form), nil
+	}
+	client, err := r.Manage()
+	if err != nil {
+		return nil, err
+	}
+	if form.Refusal = r.Explain(client.DeleteTopics(r.Context(), t.Name)); form.Refusal != nil {
+		return managePage(t, form), nil
+	}
+	return ui.Redirect{URL: "/topics", Flash: "Deleted topic " + t.Name + "."}, nil
+}

@@ -1,0 +1,59 @@
+package topics
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"millrace/tools/client/queues"
+	"millrace/tools/web/console/ui"
+)
+
+// A redrive takes dead letters for redriveTime, and then has redriveTimeout to store them.
+const (
+	redriveTime    = 10 * time.Second
+	redriveTimeout = 15 * time.Second
+)
+
+type redrivePage struct {
+	Form   *ui.Form
+	Report *queues.RedriveReport // nil before the first preview
+	Group  string
+}
+
+// Fields returns the fields that the preview passes on to the run.
+func (redrivePage) Fields() []string { return []string{"source", "group", "count", "skip"} }
+
+// redrive previews for a GET with the field preview, and sends for a POST.
+func redrive(r *ui.Request, t topic) (ui.Response, error) {
+	form, err := r.Submitted()
+	if err != nil {
+		return nil, err
+	}
+	p := redrivePage{Form: form, Group: queues.RedriveGroup(t.Name)}
+	req := queues.RedriveRequest{
+		Topic: t.Name, Selection: queues.Source{Topic: strings.TrimSpace(form.Get("source")), Group: form.Get("group")},
+		Count: int64(positive(form, "count", 31, 0)), Skip: form.Get("skip") != "", DryRun: r.Method != http.MethodPost,
+		Timeout: redriveTimeout, Until: time.Now().Add(redriveTime),
+	}
+	if form.Valid() && (!req.DryRun || form.Values.Has("preview")) {
+		report, err := queues.Redrive(r.Context(), r.Caller().NewClient, req)
+		if form.Refusal = explainRedrive(r, err); err == nil || report.Sent > 0 || len(report.Unusable) > 0 {
+			p.Report = &report
+		}
+	}
+	return t.page("Redrive", "redrive.html", form.Status(), p), nil
+}
+
+func explainRedrive(r *ui.Request, err error) *ui.Problem {
+	if denial, ok := errors.AsType[*queues.Denial](err); ok {
+		text := ui.Sentence(err) + " An administrator can grant it with this command."
+		return &ui.Problem{Status: http.StatusForbidden, Title: "Permission denied", Text: text, Command: denial.Command(r.User())}
+	}
+	if _, ok := errors.AsType[queues.Unusable](err); ok {
+		text := ui.Sentence(err) + " Choose to skip such dead letters to continue without it."
+		return &ui.Problem{Status: http.StatusUnprocessableEntity, Title: "The redrive stops at a dead letter", Text: text}
+	}
+	return r.Explain(err)
+}

@@ -1,0 +1,201 @@
+// Package topics has the console's pages for topics and their records.
+//
+// Keys, values and headers are untrusted. They reach a template only as the pieces that content.go makes, which have a
+// bounded size and no invisible characters.
+package topics
+
+import (
+	"embed"
+	"errors"
+	"html/template"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/client/queues"
+	"millrace/tools/web/console/configs"
+	"millrace/tools/web/console/ui"
+)
+
+//go:embed templates
+var templates embed.FS
+
+var views = ui.NewViews(templates, nil)
+
+// Routes returns the section's routes. No topic's name has a tilde.
+func Routes() []ui.Route {
+	needs := func(operations string) ui.Needs { return ui.Needs{Topic: operations} }
+	return []ui.Route{
+		{Pattern: "GET /topics", Handle: list},
+		{Pattern: "GET /topics/~new", Handle: showCreate},
+		{Pattern: "POST /topics/~new", Handle: create, Needs: needs("create")},
+		{Pattern: "GET /topics/{topic}", Handle: ofTopic(browse), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/records/{partition}/{offset}", Handle: ofTopic(showRecord), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/records/{partition}/{offset}/{part}", Handle: ofTopic(download), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/tail", Handle: ofTopic(showTail), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/tail/records", Handle: pollTail, Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/produce", Handle: ofTopic(showProduce), Needs: needs("write")},
+		{Pattern: "POST /topics/{topic}/produce", Handle: ofTopic(produceRecord), Needs: needs("write")},
+		{Pattern: "GET /topics/{topic}/waiting", Handle: ofTopic(showWaiting), Needs: needs("read")},
+		{Pattern: "POST /topics/{topic}/waiting/{partition}/{offset}/cancel", Handle: ofTopic(cancelWaiting), Needs: needs("delete")},
+		{Pattern: "GET /topics/{topic}/lookup", Handle: ofTopic(lookUp), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/trace/{partition}/{offset}", Handle: ofTopic(showTrace), Needs: needs("read")},
+		{Pattern: "GET /topics/{topic}/redrive", Handle: ofTopic(redrive)},
+		{Pattern: "POST /topics/{topic}/redrive", Handle: ofTopic(redrive), Needs: needs("write")},
+		{Pattern: "GET /topics/{topic}/partitions", Handle: ofTopic(showPartitions)},
+		{Pattern: "GET /topics/{topic}/groups", Handle: ofTopic(showGroups)},
+		{Pattern: "GET /topics/{topic}/configs", Handle: ofTopic(editConfigs), Needs: needs("describe-configs")},
+		{Pattern: "POST /topics/{topic}/configs", Handle: ofTopic(editConfigs), Needs: needs("alter-configs")},
+		{Pattern: "GET /topics/{topic}/manage", Handle: ofTopic(showManage)},
+		{Pattern: "POST /topics/{topic}/add-partitions", Handle: ofTopic(addPartitions), Needs: needs("alter")},
+		{Pattern: "POST /topics/{topic}/delete", Handle: ofTopic(deleteTopic), Needs: needs("delete")},
+	}
+}
+
+// topic is the metadata of a topic.
+type topic struct {
+	Name       string
+	Internal   bool
+	Partitions []partition // in ascending order, once ofTopic has sorted them
+	queues.Settings
+	outdated bool // this node is not ready, so the leaders and the ISRs may have changed
+}
+
+type partition = kmsg.MetadataResponseTopicPartition
+
+func newTopic(t kmsg.MetadataResponseTopic, outdated bool) topic {
+	return topic{Name: *t.Topic, Internal: t.IsInternal, Partitions: t.Partitions, outdated: outdated}
+}
+
+func isOutdated(r *ui.Request) bool { return len(r.Caller().Unready()) > 0 }
+
+// addSettings ignores errors, because a page is useful without its badges.
+func addSettings(r *ui.Request, topics []topic) {
+	client, err := r.Client()
+	if err != nil {
+		return
+	}
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	all, _ := queues.Describe(r.Context(), client, names...)
+	for i := range topics {
+		topics[i].Settings = all[topics[i].Name]
+	}
+}
+
+// metadata asks this node about the wanted topics, or about all that the caller may see. It avoids kadm and the client's
+// cache, which would both copy the partitions of every topic.
+func metadata(r *ui.Request, wanted ...kmsg.MetadataRequestTopic) ([]kmsg.MetadataResponseTopic, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	resp, err := client.SeedBrokers()[0].RetriableRequest(r.Context(), &kmsg.MetadataRequest{Topics: wanted})
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*kmsg.MetadataResponse).Topics, nil
+}
+
+// ofTopic calls handle with the existing topic that the path names.
+func ofTopic(handle func(*ui.Request, topic) (ui.Response, error)) func(*ui.Request) (ui.Response, error) {
+	return func(r *ui.Request) (ui.Response, error) {
+		name := r.PathValue("topic")
+		found, err := metadata(r, kmsg.MetadataRequestTopic{Topic: &name})
+		if err == nil && len(found) == 1 {
+			err = kerr.ErrorForCode(found[0].ErrorCode)
+		}
+		if err == nil && len(found) != 1 || errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
+			return nil, ui.NotFound("Topic not found", "There is no topic "+name+". It may have been deleted.")
+		}
+		if err != nil {
+			return nil, err
+		}
+		topics := []topic{newTopic(found[0], isOutdated(r))}
+		addSettings(r, topics)
+		t := topics[0]
+		slices.SortFunc(t.Partitions, func(a, b partition) int { return int(a.Partition - b.Partition) })
+		return handle(r, t)
+	}
+}
+
+// URL returns the path of the topic's first page.
+func (t topic) URL() string { return "/topics/" + t.Name }
+
+// Replicas returns the replication factor. A partition that is being moved has more replicas than the others.
+func (t topic) Replicas() int {
+	if len(t.Partitions) == 0 {
+		return 0
+	}
+	return len(slices.MinFunc(t.Partitions, func(a, b partition) int { return len(a.Replicas) - len(b.Replicas) }).Replicas)
+}
+
+// health is the argument of a badge.
+type health struct{ Tone, Text string }
+
+var (
+	healthy         = health{"ok", "Healthy"}
+	underReplicated = health{"warn", "Under-replicated"}
+	offline         = health{"bad", "Offline"}
+	unknownHealth   = health{"neutral", "Unknown"}
+)
+
+func (t topic) healthOf(partitions ...partition) health {
+	if t.outdated {
+		return unknownHealth
+	}
+	h := healthy
+	for _, p := range partitions {
+		if p.Leader < 0 {
+			return offline
+		}
+		if len(p.ISR) < len(p.Replicas) {
+			h = underReplicated
+		}
+	}
+	return h
+}
+
+// Health returns that of the worst partition.
+func (t topic) Health() health { return t.healthOf(t.Partitions...) }
+
+// Tabs returns the topic's pages.
+func (t topic) Tabs() (tabs []ui.Link) {
+	add := func(label, path string, shown bool) {
+		if shown {
+			tabs = append(tabs, ui.Link{Label: label, URL: t.URL() + path})
+		}
+	}
+	add("Records", "", true)
+	add("Live tail", "/tail", true)
+	add("Look-up", "/lookup", true)
+	add("Waiting", "/waiting", t.MayHaveWaiting())
+	add("Redrive", "/redrive", t.DeadLetters)
+	add("Produce", "/produce", t.ViewOf == "")
+	add("Partitions", "/partitions", true)
+	add("Groups", "/groups", true)
+	add("Configs", "/configs", true)
+	add("Manage", "/manage", true)
+	return tabs
+}
+
+// tab is the dot of a topic's page.
+type tab struct {
+	Topic topic
+	Label string
+	Data  any
+}
+
+var breadcrumbs = []ui.Link{{Label: "Topics", URL: "/topics"}}
+
+func (t topic) page(label, view string, status int, data any) ui.Page {
+	return ui.Page{Title: t.Name + " · " + label, Breadcrumbs: breadcrumbs, View: views.View(view), Status: status, Data: tab{t, label, data}}
+}
+
+func editConfigs(r *ui.Request, t topic) (ui.Response, error) {
+	return configs.Edit(r, admin.Scope{Topic: t.Name}, func(table template.HTML) ui.Page { return t.page("Configs", "configs", 0, table) })
+}

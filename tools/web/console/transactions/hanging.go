@@ -1,0 +1,79 @@
+package transactions
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"millrace/tools/web/console/ui"
+)
+
+type hanging struct{ kadm.DescribedProducer }
+
+// Idle returns the time since the timestamp of the producer's last record.
+func (h hanging) Idle() time.Duration { return since(h.LastTimestamp) }
+
+type hangingPage struct {
+	Tabs []ui.Link
+	Tab  string
+	Form *ui.Form
+	Rows []hanging
+	List ui.List
+}
+
+// listHanging looks in one topic, or in all. The latter needs the right to read each topic that the caller can see.
+func listHanging(r *ui.Request) (ui.Response, error) {
+	client, err := r.Manage()
+	if err != nil {
+		return nil, err
+	}
+	p := hangingPage{Tabs: tabs, Tab: "Hanging", Form: ui.NewForm("topic", r.FormValue("topic"))}
+	var partitions kadm.TopicsSet
+	if name := p.Form.Get("topic"); name != "" {
+		partitions, err = partitionsOf(r, name)
+	}
+	var found []kadm.DescribedProducer
+	if err == nil {
+		found, err = client.Hanging(r.Context(), partitions)
+	}
+	p.Form.Refusal = r.Explain(err)
+	for _, producer := range found {
+		p.Rows = append(p.Rows, hanging{producer})
+	}
+	p.Rows, p.List = ui.Paginate(r, p.Rows, func(h hanging) string { return h.Topic })
+	return ui.Page{Title: "Hanging transactions", View: views.View("hanging.html"), Data: p, Status: p.Form.Status()}, nil
+}
+
+func partitionsOf(r *ui.Request, topic string) (kadm.TopicsSet, error) {
+	client, err := r.Admin()
+	if err != nil {
+		return nil, err
+	}
+	topics, err := client.ListTopicsWithInternal(r.Context(), topic)
+	return topics.TopicsSet(), cmp.Or(err, topics.Error())
+}
+
+func abortHanging(r *ui.Request) (ui.Response, error) {
+	partition, partitionErr := strconv.ParseUint(r.FormValue("partition"), 10, 31)
+	offset, offsetErr := strconv.ParseInt(r.FormValue("offset"), 10, 64)
+	if cmp.Or(partitionErr, offsetErr) != nil {
+		return nil, ui.Invalid("The request names no partition or offset.")
+	}
+	client, err := r.Manage()
+	if err != nil {
+		return nil, err
+	}
+	chosen := kadm.DescribedProducer{Topic: r.FormValue("topic"), Partition: int32(partition), CurrentTxnStartOffset: offset}
+	aborted, err := client.AbortHanging(r.Context(), []kadm.DescribedProducer{chosen})
+	if err != nil {
+		return nil, err
+	}
+	done := ui.Redirect{URL: "/transactions/hanging", Flash: "That transaction is no longer hanging. Nothing was changed."}
+	if len(aborted) > 0 {
+		done.Flash = fmt.Sprintf("Aborted the transaction at offset %d of %s-%d.", offset, chosen.Topic, partition)
+	}
+	return done, nil
+}

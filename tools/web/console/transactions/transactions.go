@@ -1,0 +1,179 @@
+// Package transactions has the console's pages for open and hanging transactions.
+package transactions
+
+import (
+	"embed"
+	"errors"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"millrace/tools/client/admin"
+	"millrace/tools/web/console/ui"
+)
+
+//go:embed templates
+var templates embed.FS
+
+var views = ui.NewViews(templates, nil)
+
+// Routes returns the section's routes. A transactional ID may be any text, so it is not part of a path.
+func Routes() []ui.Route {
+	return []ui.Route{
+		{Pattern: "GET /transactions", Handle: list},
+		{Pattern: "GET /transactions/view", Handle: show, Needs: ui.Needs{Topic: "read"}},
+		{Pattern: "POST /transactions/abort", Handle: abort, Needs: ui.Needs{TransactionalID: "write"}},
+		{Pattern: "GET /transactions/hanging", Handle: listHanging, Needs: ui.Needs{Topic: "read"}},
+		{Pattern: "POST /transactions/hanging/abort", Handle: abortHanging, Needs: ui.Needs{Topic: "read", Cluster: "alter"}},
+	}
+}
+
+var tabs = []ui.Link{
+	{Label: "Open", URL: "/transactions"},
+	{Label: "All transactional IDs", URL: "/transactions?show=all"},
+	{Label: "Hanging", URL: "/transactions/hanging"},
+}
+
+// transaction is the coordinator's view of a transactional ID.
+type transaction struct{ kadm.DescribedTransaction }
+
+func (t transaction) URL() string {
+	return "/transactions/view?transactional-id=" + url.QueryEscape(t.TxnID)
+}
+
+func (t transaction) Abortable() bool { return t.State == admin.Ongoing }
+
+func (t transaction) Tone() string {
+	switch {
+	case t.State == admin.Ongoing:
+		return "info"
+	case slices.Contains(admin.OpenStates, t.State):
+		return "warn"
+	}
+	return "neutral"
+}
+
+// Age is negative unless a transaction is open.
+func (t transaction) Age() time.Duration {
+	if !slices.Contains(admin.OpenStates, t.State) {
+		return -time.Second
+	}
+	return since(t.StartTimestamp)
+}
+
+func since(timestampMs int64) time.Duration {
+	if timestampMs < 0 {
+		return -time.Second
+	}
+	return max(0, time.Since(time.UnixMilli(timestampMs)))
+}
+
+func (t transaction) Timeout() time.Duration {
+	return time.Duration(t.TimeoutMillis) * time.Millisecond
+}
+
+func (t transaction) TopicNames() string {
+	return strings.Join(slices.Sorted(slices.Values(t.Topics.Topics())), ", ")
+}
+
+type listPage struct {
+	Tabs []ui.Link
+	Tab  string
+	Rows []transaction
+	List ui.List
+}
+
+func list(r *ui.Request) (ui.Response, error) {
+	client, err := r.Manage()
+	if err != nil {
+		return nil, err
+	}
+	p, states := listPage{Tabs: tabs, Tab: tabs[0].Label}, admin.OpenStates
+	if r.FormValue("show") == "all" {
+		p.Tab, states = tabs[1].Label, nil
+	}
+	found, err := client.Transactions(r.Context(), states)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range found {
+		p.Rows = append(p.Rows, transaction{d})
+	}
+	p.Rows, p.List = ui.Paginate(r, p.Rows, func(t transaction) string { return t.TxnID + " " + t.State + " " + t.TopicNames() })
+	return ui.Page{Title: "Transactions", View: views.View("list.html"), Data: p}, nil
+}
+
+// find returns the transactional ID that the request names.
+func find(r *ui.Request) (*admin.Client, transaction, error) {
+	client, err := r.Manage()
+	if err != nil {
+		return nil, transaction{}, err
+	}
+	id := r.FormValue("transactional-id")
+	if id == "" {
+		return nil, transaction{}, ui.Invalid("The request names no transactional ID.")
+	}
+	d, err := client.Transaction(r.Context(), id)
+	if errors.Is(err, kerr.TransactionalIDNotFound) {
+		err = ui.NotFound("Transactional ID not found", "No coordinator knows "+id+". An ID that is not used expires.")
+	}
+	return client, transaction{d}, err
+}
+
+type transactionPage struct {
+	transaction
+	Partitions []partition
+	List       ui.List
+	Unknown    *ui.Problem // why the first offsets are unknown
+}
+
+type partition struct {
+	Topic       string
+	Partition   int32
+	FirstOffset int64 // negative before the first record and after the marker
+}
+
+func show(r *ui.Request) (ui.Response, error) {
+	client, t, err := find(r)
+	if err != nil {
+		return nil, err
+	}
+	p := transactionPage{transaction: t}
+	for _, topic := range t.Topics.Sorted() {
+		for _, index := range topic.Partitions {
+			p.Partitions = append(p.Partitions, partition{topic.Topic, index, -1})
+		}
+	}
+	if p.Partitions, p.List = ui.Paginate(r, p.Partitions, func(p partition) string { return p.Topic }); len(p.Partitions) > 0 {
+		ctx, cancel := r.Briefly()
+		defer cancel()
+		open, err := client.OpenInPartitions(ctx, t.Topics)
+		p.Unknown = r.Explain(err)
+		for _, o := range open {
+			if i := slices.Index(p.Partitions, partition{o.Topic, o.Partition, -1}); i >= 0 && o.ProducerID == t.ProducerID {
+				p.Partitions[i].FirstOffset = o.CurrentTxnStartOffset
+			}
+		}
+	}
+	return ui.Page{Title: "Transaction", Breadcrumbs: []ui.Link{{Label: "Transactions", URL: "/transactions"}}, View: views.View("transaction.html"), Data: p}, nil
+}
+
+func abort(r *ui.Request) (ui.Response, error) {
+	client, t, err := find(r)
+	if err != nil {
+		return nil, err
+	}
+	// The producer may have moved on since the page was shown, and must then not be fenced.
+	if !t.Abortable() || r.FormValue("started") != strconv.FormatInt(t.StartTimestamp, 10) {
+		return ui.Redirect{URL: t.URL(), Flash: "That transaction has ended meanwhile. Nothing was changed."}, nil
+	}
+	if err := client.FenceProducer(r.Context(), t.DescribedTransaction); err != nil {
+		return nil, err
+	}
+	return ui.Redirect{URL: t.URL(), Flash: "Fenced the producer, and aborted its transaction."}, nil
+}

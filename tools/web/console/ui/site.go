@@ -1,0 +1,120 @@
+package ui
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+
+	"millrace/broker/gateway"
+	"millrace/tools/client/admin"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	briefTimeout = 3 * time.Second
+	retryTimeout = 10 * time.Second // outlasts the election of a controller
+)
+
+// Route is one page or action.
+type Route struct {
+	Pattern string // as http.ServeMux takes it, with a method
+	Handle  func(*Request) (Response, error)
+	Needs   Needs
+}
+
+// Link is an entry of the sidebar, a tab or a breadcrumb.
+type Link struct {
+	Label, URL string
+	Icon       string // in the sidebar, a name from templates/icons.html
+	Heading    string // in the sidebar, starts a new group of links
+}
+
+// Site is what all pages have in common.
+type Site struct {
+	Navigation []Link
+	Version    string
+	NodeID     int32
+	Logger     *slog.Logger
+}
+
+// Handler serves the routes and the static files.
+func (s *Site) Handler(routes []Route) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /static/{hash}/{file...}", serveAsset)
+	mux.Handle("GET /", s.serve(Route{Handle: func(r *Request) (Response, error) {
+		return nil, NotFound("Page not found", "The console has no page at "+r.URL.Path+".")
+	}}))
+	for _, route := range routes {
+		mux.Handle(route.Pattern, s.serve(route))
+	}
+	return mux
+}
+
+func (s *Site) serve(route Route) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		r := &Request{Request: req, site: s, needs: route.Needs}
+		response, err := route.Handle(r)
+		if err != nil {
+			response = r.Explain(err)
+		}
+		w.Header().Set("Cache-Control", "no-store")
+		if err := response.write(w, r); err != nil {
+			s.Logger.Error("failed to render a console page", "route", route.Pattern, "err", err)
+			http.Error(w, "The page could not be rendered. The node's log has the reason.", http.StatusInternalServerError)
+		}
+	}
+}
+
+// section returns the URL of the sidebar's link that a path belongs to.
+func (s *Site) section(path string) string {
+	for _, l := range s.Navigation {
+		if path == l.URL || strings.HasPrefix(path, l.URL+"/") {
+			return l.URL
+		}
+	}
+	return ""
+}
+
+// Request is a request to a route.
+type Request struct {
+	*http.Request
+	site  *Site
+	needs Needs
+}
+
+// Caller returns the user who sent the request.
+func (r *Request) Caller() *gateway.Caller { return gateway.CallerOf(r.Context()) }
+
+// User returns the caller's name, as `millrace acl allow` takes it.
+func (r *Request) User() string { return strings.TrimPrefix(r.Caller().Principal.Name, "User:") }
+
+// Client returns a client that acts as the caller. It is shared, and must not be closed.
+func (r *Request) Client() (*kgo.Client, error) { return r.Caller().Client() }
+
+// Admin is Client for kadm.
+func (r *Request) Admin() (*kadm.Client, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	return kadm.NewClient(client), nil
+}
+
+// Manage is Client for the changes and listings that the command line makes too.
+func (r *Request) Manage() (*admin.Client, error) {
+	client, err := r.Client()
+	if err != nil {
+		return nil, err
+	}
+	return admin.New(client, retryTimeout), nil
+}
+
+// Briefly returns a context for reading from every broker. Pages are needed most while a broker is down, so they show
+// what they have when it ends.
+func (r *Request) Briefly() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.Context(), briefTimeout)
+}
