@@ -263,15 +263,15 @@ bench-plot: build
 
 ## bench-conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit
 bench-conns: build
-	go run ./bench/conns $(ARGS)
+	go run ./tools/test/scale/conns $(ARGS)
 
 ## bench-partitions: measure startup time, memory and open files with 100,000 mostly empty and with 4,096 written partitions
 bench-partitions: build
-	go run ./tools/test/partitions $(ARGS)
+	go run ./tools/test/scale/partitions $(ARGS)
 
 ## bench-compaction: compact 50 million records (5 GB) in 1 GB of memory and verify them (ARGS="--records N --gb X")
 bench-compaction: build
-	go run ./bench/compaction $(ARGS)
+	go run ./tools/test/scale/compaction $(ARGS)
 
 ## conformance: run the franz-go test suite and compare responses with Apache Kafka's
 conformance: build

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/histogram"
+	"millrace/bench/load/histogram"
 )
 
 // commit commits offsets back to back on each connection. The groups take turns, and have no members. Group i is named

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/measure"
+	"millrace/bench/load/measure"
 )
 
 func (o *Options) consumerOptions() []kgo.Opt {

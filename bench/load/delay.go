@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/measure"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/measure"
 )
 
 // scatterStep permutes the due times of a backlog. It is a prime larger than any backlog.

@@ -1,5 +1,5 @@
 // Package load drives any Kafka-compatible broker with franz-go. It reports throughput, latency quantiles, and the broker's
-// CPU time and memory for each phase. bench/loadgen runs it for bench/run, and bench/suite for `millrace bench`.
+// CPU time and memory for each phase. bench/loadgen runs it for bench/run, and tools/millrace/bench/suite for `millrace bench`.
 //
 // A megabyte is 10^6 bytes of record values. A record's latency starts when it is passed to the client or, if a rate is
 // set and the client is late, when it was due. Produce latency ends at the acknowledgement, and end-to-end latency when

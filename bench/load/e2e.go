@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/pace"
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/pace"
+	"millrace/bench/load/payload"
 )
 
 // arrival is how long consumers may take for the remaining records after the last acknowledgement.

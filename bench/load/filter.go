@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/measure"
+	"millrace/bench/load/measure"
 )
 
 // Record i has the amount i modulo amounts, and one of four regions. The selector keeps those with keptAmount.

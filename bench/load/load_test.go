@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/payload"
 )
 
 func TestSeveralTopicsAreNumbered(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/payload"
 )
 
 // sendNumbered sends records that carry their number and the headers for that number, until all are sent or sending is

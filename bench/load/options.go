@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/payload"
 )
 
 // Options describes a load. Start from Defaults. The flags of bench/loadgen explain the fields that have no comment, and

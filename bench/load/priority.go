@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/priority"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/priority"
 )
 
 // priority measures how a partition is filled with records of mixed priorities, and then how a share group accepts them.

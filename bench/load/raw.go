@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/payload"
 )
 
 // rawVersion is the newest Produce version without tagged fields that all measured brokers support. Its response is as

@@ -3,9 +3,9 @@ package load
 import (
 	"context"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/result"
 )
 
 // Result is the outcome of a phase.

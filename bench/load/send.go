@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/pace"
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/pace"
+	"millrace/bench/load/payload"
 )
 
 // keyStep spreads keys over the records; it shares no factor with usual numbers of keys.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/measure"
+	"millrace/bench/load/measure"
 )
 
 // share fills an empty partition, and measures how a share group accepts its records. The clock runs from the first

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/payload"
 )
 
 // transactions is the state that the producers of the transact phase share.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // startFloor runs bench/floor, the smallest server there is to drive.

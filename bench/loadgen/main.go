@@ -8,8 +8,8 @@ import (
 	"io"
 	"os"
 
-	"millrace/bench/internal/measure"
 	"millrace/bench/load"
+	"millrace/bench/load/measure"
 	"millrace/bench/program"
 )
 

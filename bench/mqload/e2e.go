@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/pace"
-	"millrace/bench/internal/payload"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/pace"
+	"millrace/bench/load/payload"
+	"millrace/bench/load/result"
 )
 
 // queue is a newly created queue or stream with one producer and one consumer.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/bench/internal/measure"
+	"millrace/bench/load/measure"
 )
 
 // options holds the command-line flags.

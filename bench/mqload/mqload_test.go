@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/bench/internal/payload"
+	"millrace/bench/load/payload"
 )
 
 // loop is a queue that hands every message to its consumer and confirms it, but refuses

@@ -9,10 +9,10 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/payload"
-	"millrace/bench/internal/priority"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/payload"
+	"millrace/bench/load/priority"
+	"millrace/bench/load/result"
 )
 
 const (

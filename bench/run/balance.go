@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/launch"
+	"millrace/bench/load/launch"
 	"millrace/broker/balance"
 	"millrace/broker/balance/balancetest"
 )

@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/bench/internal/payload"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/payload"
+	"millrace/bench/load/result"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 func TestClusterProduceVerdict(t *testing.T) {

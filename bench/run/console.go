@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // consoleSuite measures what the console, the metrics and the HTTP API cost on one Millrace node.

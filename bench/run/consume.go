@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // consumeSuite measures reads at the tail of the log and from disk.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/launch"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/launch"
+	"millrace/bench/load/result"
 )
 
 const (

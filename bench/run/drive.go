@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // buildClients compiles the load clients that the contenders need.

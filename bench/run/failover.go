@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // Settings of the failover cases: the role of the partition's leader.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // groupsSuite measures share groups and the group coordinator on one node.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // openingAtOnce is the number of handshakes that are begun concurrently. It stays below Kafka's listen backlog of 50.

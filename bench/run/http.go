@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"millrace/bench/internal/launch"
+	"millrace/bench/load/launch"
 )
 
 // httpClient keeps a connection open for each concurrent request.

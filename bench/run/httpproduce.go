@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/payload"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/payload"
+	"millrace/bench/load/result"
 )
 
 const (

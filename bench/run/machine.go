@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/bench/internal/pace"
-	"millrace/bench/internal/proc"
+	"millrace/bench/load/pace"
+	"millrace/bench/load/proc"
 )
 
 // describeMachine returns a one-line description of the machine and of the disk that holds dir, and that disk's

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"millrace/bench/internal/launch"
+	"millrace/bench/load/launch"
 	"millrace/bench/program"
 )
 

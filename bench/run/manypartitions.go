@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/result"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // trial is a sequence of phases on new topics. Each contender runs it once per round.

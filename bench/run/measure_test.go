@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // recorder is a bench whose load client is a script that notes how it is called.

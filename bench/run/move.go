@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // Settings of the produce cases of the move scenario.

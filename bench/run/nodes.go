@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/bench/internal/launch"
-	"millrace/bench/internal/proc"
+	"millrace/bench/load/launch"
+	"millrace/bench/load/proc"
 )
 
 const (

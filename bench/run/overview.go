@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // overview is the default suite: idle memory, short and sustained produce runs, consuming, and latency.

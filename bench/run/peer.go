@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"millrace/bench/internal/launch"
-	"millrace/bench/internal/proc"
+	"millrace/bench/load/launch"
+	"millrace/bench/load/proc"
 )
 
 // portsPerPeer is the distance between the ports of two brokers, which leaves room for their other listeners. Kafka's

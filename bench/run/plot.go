@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/result"
-	"millrace/bench/internal/svg"
-	benchsuite "millrace/bench/suite"
+	"millrace/bench/load"
+	"millrace/bench/load/result"
+	"millrace/bench/run/svg"
 )
 
 // plotSuite measures and draws the plot of the README.
@@ -123,7 +123,7 @@ func brokerName(ctx context.Context, p *peer) (string, error) {
 		return "", err
 	}
 	defer client.Close()
-	cluster, err := benchsuite.Describe(ctx, client)
+	cluster, err := load.Describe(ctx, client)
 	return cluster.Name(), err
 }
 

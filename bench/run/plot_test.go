@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 func TestThePlotShowsTheMediansAndConditionsOfASavedFile(t *testing.T) {

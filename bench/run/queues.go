@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // queuesSuite measures delayed delivery, priority and filters on one node, and their cost to topics without them.

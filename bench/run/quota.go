@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // quotaMBPerS is the tenant's producer_byte_rate. It counts whole requests, which are about 1 % larger than their values.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // row is one phase of one contender in one round.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 func TestSpread(t *testing.T) {

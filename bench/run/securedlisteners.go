@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"millrace/bench/internal/launch"
+	"millrace/bench/load/launch"
 	"millrace/net/certs"
 )
 

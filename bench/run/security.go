@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // securitySuite measures the cost of TLS and ACLs, and how well one node protects a client from others.

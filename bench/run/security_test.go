@@ -9,7 +9,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 func TestAQuotaIsMissedInBothDirections(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // rowsOf makes one row for each figure of MB/s.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/bench/internal/result"
+	"millrace/bench/load/result"
 )
 
 // transactionsSuite measures transactions on one node (RF 1) and on three (RF 3).

@@ -152,18 +152,18 @@ const rules = `
 	tools/client/records tools/client/admin < tools/millrace/...;
 
 	# The benchmark in the installed binary.
-	bench/internal/histogram bench/internal/proc bench/internal/result < bench/internal/measure;
-	bench/internal/measure bench/internal/pace bench/internal/payload bench/internal/priority < bench/load;
-	bench/load broker/meta < bench/suite;
-	bench/suite tools/client/display tools/web/console/assets < bench/report;
-	bench/report < tools/millrace/... bench/...;
+	bench/load/histogram bench/load/proc bench/load/result < bench/load/measure;
+	bench/load/measure bench/load/pace bench/load/payload bench/load/priority < bench/load;
+	bench/load broker/meta < tools/millrace/bench/suite;
+	tools/millrace/bench/suite tools/client/display tools/web/console/assets < tools/millrace/bench/report;
+	tools/millrace/bench/report < tools/millrace/... bench/...;
 
 	# Programs and tools.
 	broker < broker/brokertest;
 	bench/program tools/test/rig/logins < tools/test/browser;
 	broker/brokertest < tools/test/authorization tools/test/httpapi;
 	broker/brokertest < tools/test/clustertest tools/web/console/consoletest;
-	bench/program < tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions bench/...;
+	bench/program < tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/scale/partitions bench/...;
 	tools/test/rig/history < tools/test/rig;
 	bench/program tools/test/rig < tools/test/monitoring;
 	tools/test/rig < tools/test/rig/exactlyonce tools/test/rig/queue tools/test/rig/membership tools/test/rig/defaults;
@@ -173,8 +173,8 @@ const rules = `
 	segment/invariant < docs/examples/...;
 	tools/test/rig net/certs net/kerberos < tools/test/rig/logins;
 	tools/test/rig/logins < tools/test/clients/... tools/test/conformance/...;
-	tools/test/rig tools/test/rig/history < tools/test/clients/... tools/test/conformance/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions;
-	broker < tools/millrace/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/partitions tools/test/conformance/... tools/test/clients/... tools/systemd tools/deps bench/...;
+	tools/test/rig tools/test/rig/history < tools/test/clients/... tools/test/conformance/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/scale/partitions;
+	broker < tools/millrace/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/scale/partitions tools/test/conformance/... tools/test/clients/... tools/systemd tools/deps bench/...;
 `
 
 // testSupport maps each test-only package to the package that it builds on.

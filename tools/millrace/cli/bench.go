@@ -11,9 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/bench/suite"
+	"millrace/bench/load"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
+	"millrace/tools/millrace/bench/suite"
 )
 
 const (
@@ -163,7 +164,7 @@ func (v *bench) prepare(sessions []*session) (targets []suite.Target, err error)
 		return nil, errors.New("there are more labels than clusters; give --label once for each")
 	}
 	for i, s := range sessions {
-		c, err := suite.Describe(s.ctx, s.client)
+		c, err := load.Describe(s.ctx, s.client)
 		if err != nil {
 			return nil, err
 		}

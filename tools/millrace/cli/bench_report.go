@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"millrace/bench/report"
-	"millrace/bench/suite"
+	"millrace/tools/millrace/bench/report"
+	"millrace/tools/millrace/bench/suite"
 )
 
 func benchReportCommand() *cobra.Command {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/bench/suite"
 	"millrace/broker/brokertest"
+	"millrace/tools/millrace/bench/suite"
 )
 
 // lightBench ends by its limit on bytes, so that it does not depend on the machine's speed.

@@ -7,5 +7,5 @@
 // The latency test comes first, because a broker that acknowledges before it writes is still busy with the disk long
 // after the produce test.
 //
-// A Result is also the format of the saved files, which bench/report reads.
+// A Result is also the format of the saved files, which tools/millrace/bench/report reads.
 package suite

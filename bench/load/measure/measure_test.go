@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/result"
 )
 
 func TestResultHasThroughputLatencyAndTheUseOfTheBroker(t *testing.T) {

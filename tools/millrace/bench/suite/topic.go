@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/bench/load"
 )
 
 // TopicPrefix begins the name of every topic that a run creates.
@@ -32,7 +34,7 @@ func newTopic(client *kgo.Client) *topic {
 	return &topic{client: client, name: TopicPrefix + strings.ToLower(rand.Text()[:12])}
 }
 
-// create returns the durabilityConfigs of the new topic. It ignores a cancellation, because a deletion could overtake an
+// create returns the DurabilityConfigs of the new topic. It ignores a cancellation, because a deletion could overtake an
 // abandoned request.
 func (t *topic) create(ctx context.Context, p Plan) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminTime)
@@ -51,7 +53,7 @@ func (t *topic) create(ctx context.Context, p Plan) (map[string]string, error) {
 		return nil, fmt.Errorf("create topic %s: %w", t.name, err)
 	}
 	found := map[string]string{}
-	for _, name := range durabilityConfigs {
+	for _, name := range load.DurabilityConfigs {
 		if value := r.Configs[name].Value; value != nil {
 			found[name] = *value
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/bench/internal/histogram"
+	"millrace/bench/load/histogram"
 )
 
 func TestNoPlanWritesMoreThanItsLimit(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"millrace/bench/internal/payload"
 	"millrace/bench/load"
+	"millrace/bench/load/payload"
 )
 
 // The names of the tests.

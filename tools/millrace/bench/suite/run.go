@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/bench/internal/measure"
-	"millrace/bench/internal/proc"
 	"millrace/bench/load"
+	"millrace/bench/load/measure"
+	"millrace/bench/load/proc"
 )
 
 const (
@@ -35,7 +35,7 @@ type Progress struct {
 // Target is a cluster to measure.
 type Target struct {
 	Label   string
-	Cluster Cluster
+	Cluster load.Cluster
 	// Client creates and deletes the topic.
 	Client *kgo.Client
 	// Seeds and Login connect the producers and consumers.

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/bench/suite"
+	"millrace/bench/load"
+	"millrace/tools/millrace/bench/suite"
 )
 
 const (
@@ -26,7 +27,7 @@ func Notes(results []suite.Result) (notes []string) {
 	}
 	notes = append(notes, "Durability differs between brokers and configs, and a flush takes time. "+strings.Join(durability, " "))
 	var different []string
-	for _, row := range load(results) {
+	for _, row := range loadRows(results) {
 		if row.Differs() {
 			different = append(different, strings.ToLower(row.Name))
 		}
@@ -40,7 +41,7 @@ func Notes(results []suite.Result) (notes []string) {
 	if slices.ContainsFunc(results, func(r suite.Result) bool { return r.Plan.ProduceRate > 0 && r.Test(suite.Produce).Name != "" }) {
 		notes = append(notes, "The produce test was limited by --produce-rate, so it does not show the highest throughput.")
 	}
-	if slices.ContainsFunc(results, func(r suite.Result) bool { return r.Cluster.Kind == suite.Kafka }) {
+	if slices.ContainsFunc(results, func(r suite.Result) bool { return r.Cluster.Kind == load.Kafka }) {
 		notes = append(notes, "Kafka is slow until its JVM has warmed up. If the brokers had just started, run the benchmark again.")
 	}
 	for i, r := range results {

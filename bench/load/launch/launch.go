@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/bench/internal/proc"
+	"millrace/bench/load/proc"
 )
 
 // Script is the path of the script that starts and stops brokers.

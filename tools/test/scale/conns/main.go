@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"millrace/bench/internal/launch"
-	"millrace/bench/internal/proc"
+	"millrace/bench/load/launch"
+	"millrace/bench/load/proc"
 	"millrace/bench/program"
 )
 

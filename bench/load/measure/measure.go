@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/proc"
-	"millrace/bench/internal/result"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/proc"
+	"millrace/bench/load/result"
 )
 
 // Stretch is the measurement of a running phase. Any goroutine may count records and errors. Only the goroutine that

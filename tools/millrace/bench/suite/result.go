@@ -8,7 +8,8 @@ import (
 	"math"
 	"time"
 
-	"millrace/bench/internal/histogram"
+	"millrace/bench/load"
+	"millrace/bench/load/histogram"
 )
 
 // format is the version of Result's JSON.
@@ -16,13 +17,13 @@ const format = 1
 
 // Result is the outcome of a run against one cluster. MB is 10^6 bytes of record values.
 type Result struct {
-	Format  int       `json:"format"`
-	Label   string    `json:"label"`
-	Time    time.Time `json:"time"`
-	Plan    Plan      `json:"plan"`
-	Cluster Cluster   `json:"cluster"`
-	Client  Client    `json:"client"`
-	Tests   []Test    `json:"tests"`
+	Format  int          `json:"format"`
+	Label   string       `json:"label"`
+	Time    time.Time    `json:"time"`
+	Plan    Plan         `json:"plan"`
+	Cluster load.Cluster `json:"cluster"`
+	Client  Client       `json:"client"`
+	Tests   []Test       `json:"tests"`
 }
 
 // Client describes the side that made the load.

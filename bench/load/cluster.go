@@ -1,4 +1,4 @@
-package suite
+package load
 
 import (
 	"context"
@@ -110,8 +110,8 @@ func leastFreeBytes(ctx context.Context, client *kgo.Client) (least int64) {
 // Name returns the kind with the version, if that is known.
 func (c Cluster) Name() string { return strings.TrimSpace(c.Kind + " " + c.Version) }
 
-// durabilityConfigs are kept in Cluster.TopicConfig.
-var durabilityConfigs = []string{"durability", "flush.messages", "write.caching", "min.insync.replicas"}
+// DurabilityConfigs are kept in Cluster.TopicConfig.
+var DurabilityConfigs = []string{"durability", "flush.messages", "write.caching", "min.insync.replicas"}
 
 // Durability says whether the brokers flush a record before they acknowledge it, and which config decides that.
 func (c Cluster) Durability() string {

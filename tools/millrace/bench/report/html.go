@@ -10,8 +10,8 @@ import (
 	"math"
 	"slices"
 
-	"millrace/bench/suite"
 	"millrace/tools/client/display"
+	"millrace/tools/millrace/bench/suite"
 	"millrace/tools/web/console/assets"
 )
 
@@ -84,7 +84,7 @@ func WriteHTML(w io.Writer, results []suite.Result) error {
 
 // describeLoad returns the load in one line, or nothing if the results do not share it.
 func describeLoad(results []suite.Result) string {
-	if slices.ContainsFunc(load(results), Row.Differs) {
+	if slices.ContainsFunc(loadRows(results), Row.Differs) {
 		return ""
 	}
 	p := results[0].Plan

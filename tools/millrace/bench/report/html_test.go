@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"millrace/bench/suite"
+	"millrace/tools/millrace/bench/suite"
 )
 
 func TestThroughputIsPlottedForEachInterval(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"millrace/bench/suite"
 	"millrace/tools/client/display"
+	"millrace/tools/millrace/bench/suite"
 )
 
 // Row is a line of a table, with one value for each result.
@@ -114,8 +114,8 @@ func Labels(results []suite.Result) (labels []string) {
 	return labels
 }
 
-// load returns the conditions that must be equal for results to be comparable.
-func load(results []suite.Result) []Row {
+// loadRows returns the conditions that must be equal for results to be comparable.
+func loadRows(results []suite.Result) []Row {
 	of := func(name string, value func(suite.Plan) string) Row {
 		return row(results, name, func(r suite.Result) string { return value(r.Plan) })
 	}
@@ -153,7 +153,7 @@ func conditions(results []suite.Result) []Row {
 		}),
 		row(results, "Durability", func(r suite.Result) string { return r.Cluster.Durability() }),
 		row(results, "Topic configs", topicConfigs),
-	}, load(results), []Row{
+	}, loadRows(results), []Row{
 		row(results, "Client", func(r suite.Result) string { return r.Client.Version }),
 		row(results, "Time", func(r suite.Result) string { return r.Time.UTC().Format("2006-01-02 15:04:05 UTC") }),
 	})

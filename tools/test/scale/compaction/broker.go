@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"millrace/bench/internal/histogram"
-	"millrace/bench/internal/pace"
+	"millrace/bench/load/histogram"
+	"millrace/bench/load/pace"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
