@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/brokertest"
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
 	"millrace/net/wire"
 )
 

@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"millrace/broker/access"
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
+	"millrace/broker/security/access"
 	"millrace/net/sasl"
 	"millrace/net/server"
 

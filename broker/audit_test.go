@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/audit"
 	"millrace/broker/brokertest"
 	"millrace/broker/extension"
 	"millrace/broker/extension/waiting"
 	"millrace/broker/meta"
+	"millrace/broker/security/audit"
 )
 
 // notAudited gives the reason for each API that has side effects, but causes no event of the type change.

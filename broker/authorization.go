@@ -7,11 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/audit"
-	"millrace/broker/auth"
 	"millrace/broker/cluster"
 	"millrace/broker/http"
 	"millrace/broker/meta"
+	"millrace/broker/security/audit"
+	"millrace/broker/security/auth"
 	"millrace/net/server"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
 	"millrace/broker/group"
 	"millrace/broker/http"
 	"millrace/net/server"

@@ -7,24 +7,24 @@ import (
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/admin/connadmin"
 	"millrace/broker/cluster"
 	"millrace/broker/conform"
-	"millrace/broker/connadmin"
 	"millrace/broker/data"
-	"millrace/broker/gateway"
 	"millrace/broker/group"
-	"millrace/broker/grouplag"
+	"millrace/broker/group/grouplag"
+	"millrace/broker/http/gateway"
 	"millrace/broker/meta"
-	"millrace/broker/queue"
+	"millrace/broker/metrics/status"
+	"millrace/broker/metrics/telemetry"
+	"millrace/broker/queue/consumed"
 	"millrace/broker/queue/delay"
-	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup"
+	"millrace/broker/queue/lookup/keyindex"
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
 	"millrace/broker/share"
-	"millrace/broker/sharestate"
-	"millrace/broker/status"
-	"millrace/broker/telemetry"
+	"millrace/broker/share/sharestate"
 	"millrace/broker/txn"
 	"millrace/net/call"
 	"millrace/net/peer"
@@ -54,7 +54,7 @@ type brokerRole struct {
 	calls              *call.Client
 	callServer         *call.Server
 	router             *txn.Router
-	queues             *queue.Service
+	queues             *consumed.Service
 	delay              *delay.Service
 	indexes            *keyindex.Service
 	lookups            *lookup.Service

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"millrace/broker/http"
-	"millrace/broker/telemetry"
+	"millrace/broker/metrics/telemetry"
 )
 
 // clientMetrics returns the metrics that clients have pushed, and those about their pushes. A client's name for a metric

@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"time"
 
-	"millrace/broker/clock"
-	"millrace/broker/condition"
+	"millrace/broker/cluster/clock"
 	"millrace/broker/http"
 	"millrace/broker/meta"
+	"millrace/broker/metrics/condition"
 	"millrace/replication/isr"
 	"millrace/segment"
 )

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
-	"millrace/broker/condition"
 	"millrace/broker/http"
 	"millrace/broker/meta"
+	"millrace/broker/metrics/condition"
+	"millrace/broker/security/auth"
 	"millrace/net/server"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/condition"
 	"millrace/broker/config"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
+	"millrace/broker/metrics/condition"
 )
 
 func clientOf(t *testing.T, n *brokertest.Node, principal string) *kgo.Client {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/connadmin"
+	"millrace/broker/admin/connadmin"
 	"millrace/net/server"
 )
 

@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/access"
 	"millrace/broker/admin"
-	"millrace/broker/auth"
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
 	"millrace/broker/http"
+	"millrace/broker/security/access"
+	"millrace/broker/security/auth"
 	"millrace/net/peer"
 	"millrace/net/server"
 )

@@ -14,13 +14,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/access"
 	"millrace/broker/admin"
 	"millrace/broker/cluster"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/controller"
 	"millrace/broker/meta"
-	"millrace/broker/nodeauth"
+	"millrace/broker/security/access"
+	"millrace/broker/security/nodeauth"
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/quorum"

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"millrace/broker/access"
-	"millrace/broker/audit"
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
 	"millrace/broker/meta"
+	"millrace/broker/security/access"
+	"millrace/broker/security/audit"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/net/wire"

@@ -3,7 +3,7 @@ package broker
 import (
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
-	"millrace/broker/sharestate"
+	"millrace/broker/share/sharestate"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -7,9 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/access"
-	"millrace/broker/audit"
 	"millrace/broker/cluster"
+	"millrace/broker/security/access"
+	"millrace/broker/security/audit"
 	"millrace/net/server"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"millrace/broker/config"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/net/server"

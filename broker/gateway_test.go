@@ -11,7 +11,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/net/peer"
 	"millrace/net/server"
 )

@@ -10,10 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
 	"millrace/broker/config"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
+	"millrace/broker/security/auth"
 	"millrace/net/sasl"
 	"millrace/net/server"
 )

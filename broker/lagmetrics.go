@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"millrace/broker/grouplag"
+	"millrace/broker/group/grouplag"
 	"millrace/broker/http"
 	"millrace/net/wire"
 )

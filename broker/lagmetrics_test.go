@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"millrace/broker/grouplag"
+	"millrace/broker/group/grouplag"
 )
 
 func TestOnlyTheLargestKnownLagsAreExported(t *testing.T) {

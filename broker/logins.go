@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/audit"
 	"millrace/broker/config"
 	"millrace/broker/http"
-	"millrace/broker/replays"
+	"millrace/broker/security/audit"
+	"millrace/broker/security/replays"
 	"millrace/net/kerberos"
 	"millrace/net/sasl"
 	"millrace/net/server"

@@ -6,8 +6,8 @@ import (
 	"runtime/debug"
 
 	"millrace/broker/config"
-	"millrace/broker/cost"
 	"millrace/broker/decompress"
+	"millrace/broker/dispatch/cost"
 	"millrace/net/call"
 	"millrace/net/server"
 	"millrace/replication"

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"millrace/broker/condition"
+	"millrace/broker/metrics/condition"
 	"millrace/net/server"
 	"millrace/segment/batch"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"millrace/broker/condition"
+	"millrace/broker/metrics/condition"
 	"millrace/net/fair"
 	"millrace/net/server"
 )

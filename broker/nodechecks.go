@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/condition"
 	"millrace/broker/meta"
+	"millrace/broker/metrics/condition"
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/isr"

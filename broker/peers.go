@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/auth"
+	"millrace/broker/security/auth"
 	"millrace/net/peer"
 	"millrace/net/server"
 )

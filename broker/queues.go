@@ -2,18 +2,18 @@ package broker
 
 import (
 	"millrace/broker/http"
-	"millrace/broker/queue"
+	"millrace/broker/queue/consumed"
 )
 
 // startQueues starts the deletion of acknowledged records.
 func (b *Broker) startQueues() {
-	b.queues = queue.Start(queue.Options{
+	b.queues = consumed.Start(consumed.Options{
 		Image: b.meta.Image, Partition: b.replicas.Partition, MayDelete: b.mayDelete, Caller: b.calls, Logger: b.log,
 	})
 }
 
 func (b *Broker) queueMetrics() []http.Metric {
-	type s = queue.Stats
+	type s = consumed.Stats
 	row := statsMetric("queue_", b.queues.Stats)
 	return []http.Metric{
 		row("partitions", "Partitions with retention.consumed.groups that this broker leads.", http.Gauge, func(s s) int64 { return s.Partitions }),

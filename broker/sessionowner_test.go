@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/condition"
+	"millrace/broker/metrics/condition"
 )
 
 func TestAFetchSessionServesOnlyItsPrincipalAndUsesItsShare(t *testing.T) {

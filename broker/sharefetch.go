@@ -3,9 +3,9 @@ package broker
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/access"
 	"millrace/broker/data"
 	"millrace/broker/http"
+	"millrace/broker/security/access"
 	"millrace/broker/share"
 	"millrace/broker/share/deadletter"
 	"millrace/broker/share/inspect"

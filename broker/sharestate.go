@@ -5,7 +5,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/http"
-	"millrace/broker/sharestate"
+	"millrace/broker/share/sharestate"
 )
 
 // prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/connadmin"
-	"millrace/broker/status"
+	"millrace/broker/admin/connadmin"
+	"millrace/broker/metrics/status"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/segment"

@@ -8,7 +8,7 @@ import (
 
 	"millrace/broker/http"
 	"millrace/broker/meta"
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/net/server"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/condition"
 	"millrace/broker/coordinator"
+	"millrace/broker/metrics/condition"
 	"millrace/broker/replica"
 	"millrace/replication"
 	"millrace/replication/isr"

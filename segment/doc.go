@@ -17,8 +17,8 @@
 //	.millrace_join         written by package broker on a node that has joined a cluster: its ID and some addresses
 //	.millrace_members      likewise on a node that others have joined; broker/nodefiles.go lists four rarer files
 //	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the node
-//	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/clock
-//	.millrace_kerberos     recent Kerberos logins, to refuse their replay; see package broker/replays
+//	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/cluster/clock
+//	.millrace_kerberos     recent Kerberos logins, to refuse their replay; see package broker/security/replays
 //	.millrace_replayed     how far the journal had acknowledged each log; exists only while recovering a corrupt one
 //	.millrace_ends         how far each log is on disk, which shows after a crash that its end was lost (dir_ends.go)
 //	.millrace_damaged      the first damaged offset of each log that may have lost records

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/bench/load/launch"
-	"millrace/broker/balance"
-	"millrace/broker/balance/balancetest"
+	"millrace/broker/controller/balance"
+	"millrace/broker/controller/balance/balancetest"
 )
 
 // limit is a line of the cluster suite's table whose target is a fixed upper bound. Kafka has no such figure.

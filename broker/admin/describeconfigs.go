@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/config"
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
 )

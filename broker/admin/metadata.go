@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
 	"millrace/broker/meta"
 	"millrace/net/server"
 )

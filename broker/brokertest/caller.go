@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"millrace/broker"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/net/server"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/pattern"
+	"millrace/broker/config/pattern"
 )
 
 // clientMetricsRows are the configs of a client metrics subscription (KIP-714).

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/queue/selector"
+	"millrace/broker/selector"
 )
 
 // Features is the value of queue.features, as a set.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/queue/selector"
+	"millrace/broker/selector"
 )
 
 // Topic is the resolved configuration of one topic. It is immutable.

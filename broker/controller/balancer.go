@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/balance"
 	"millrace/broker/config"
+	"millrace/broker/controller/balance"
 	"millrace/broker/meta"
 	"millrace/replication/election"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"millrace/broker/meta"
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/net/fair"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/net/fair"
 	"millrace/net/server"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/net/server"
 )
 

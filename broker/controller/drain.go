@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/balance"
 	"millrace/broker/config"
+	"millrace/broker/controller/balance"
 	"millrace/broker/meta"
 	"millrace/replication/quorum"
 )

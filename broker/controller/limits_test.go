@@ -14,7 +14,7 @@ import (
 	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/net/server"
 )
 

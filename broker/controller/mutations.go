@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/net/server"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
-	"millrace/broker/quota"
+	"millrace/broker/security/quota"
 	"millrace/net/fair"
 )
 

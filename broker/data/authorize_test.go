@@ -5,10 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/access"
-	"millrace/broker/auth"
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/security/access"
+	"millrace/broker/security/auth"
 	"millrace/net/server"
 	"millrace/net/wire"
 )

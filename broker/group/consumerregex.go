@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"millrace/broker/config/pattern"
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
-	"millrace/broker/pattern"
 	"millrace/net/fair"
 	"millrace/net/server"
 

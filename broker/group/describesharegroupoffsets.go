@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/sharestate"
+	"millrace/broker/share/sharestate"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,7 +10,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/broker/group/assign"
 	"millrace/broker/meta"
-	"millrace/broker/sharestate"
+	"millrace/broker/share/sharestate"
 	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"

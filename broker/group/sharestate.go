@@ -7,7 +7,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
-	"millrace/broker/sharestate"
+	"millrace/broker/share/sharestate"
 	"millrace/net/fair"
 
 	"github.com/twmb/franz-go/pkg/kerr"

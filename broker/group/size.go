@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 
 	"millrace/broker/group/assign"
+	"millrace/broker/group/streams"
 	"millrace/broker/meta"
-	"millrace/broker/streams"
 )
 
 // This file estimates the memory of a group. Where each of many records repeats the group's ID, the ID counts each

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/streams"
+	"millrace/broker/group/streams"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/group/streams"
 	"millrace/broker/meta"
-	"millrace/broker/streams"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/streams"
+	"millrace/broker/group/streams"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -7,8 +7,8 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/coordinator"
+	"millrace/broker/group/streams"
 	"millrace/broker/meta"
-	"millrace/broker/streams"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"

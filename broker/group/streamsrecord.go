@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"millrace/broker/streams"
+	"millrace/broker/group/streams"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"millrace/broker/streams"
+	"millrace/broker/group/streams"
 )
 
 // kafkaStreamsRecords holds keys and values that the classes of Kafka 4.4.0 have encoded: the topology, the group, the

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
-	"millrace/broker/streams"
+	"millrace/broker/group/streams"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"

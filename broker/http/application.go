@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/broker/http/limits"
 	"millrace/broker/http/login"
 	"millrace/net/fair"

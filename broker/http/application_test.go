@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 )
 
 // withApplications completes o with an API and a console that both are h.

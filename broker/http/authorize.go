@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/netip"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
 )
 

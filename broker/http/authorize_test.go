@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/broker/http/login"
 	"millrace/net/server"
 )

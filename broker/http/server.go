@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/broker/http/limits"
 	"millrace/broker/http/login"
 )

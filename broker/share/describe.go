@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
-	"millrace/broker/sharestate"
 	"millrace/replication"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/share/inspect"
+	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
-	"millrace/broker/sharestate"
 )
 
 // The bounds of Service.searches.

@@ -14,8 +14,8 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/share/inspect"
+	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
-	"millrace/broker/sharestate"
 	"millrace/net/fair"
 	"millrace/net/server"
 	"millrace/net/wire"

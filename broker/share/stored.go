@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
-	"millrace/broker/sharestate"
 )
 
 // storedWindows returns the state of one window, or of each level if priority is set or the levels are still separate.

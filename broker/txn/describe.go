@@ -1,7 +1,7 @@
 package txn
 
 import (
-	"millrace/broker/cost"
+	"millrace/broker/dispatch/cost"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"

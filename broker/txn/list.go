@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"millrace/broker/pattern"
+	"millrace/broker/config/pattern"
 	"millrace/net/server"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -164,7 +164,7 @@ func TestImportRulesEnforceTheLayers(t *testing.T) {
 		{"net/server", "segment", false},
 		{"replication", "net/server", true},
 		{"broker/meta", "broker/config", true},
-		{"broker/audit", "broker/auth", false},
+		{"broker/security/audit", "broker/security/auth", false},
 		{"broker/group", "broker/coordinator", true},
 		{"broker/group", "broker/txn", false},
 		{"broker/data", "broker/controller", false},

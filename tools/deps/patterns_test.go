@@ -13,7 +13,7 @@ import (
 
 // mayCompilePatterns lists the files of a node that compile a regular expression which is not a literal.
 var mayCompilePatterns = []string{
-	"broker/pattern/pattern.go",
+	"broker/config/pattern/pattern.go",
 	"broker/config/providers.go",                   // from the config file
 	"broker/config/exposure.go",                    // from constants
 	"net/javaregexp/regexp.go",                     // from the config file
@@ -34,7 +34,7 @@ func TestOnlyPackagePatternCompilesThePatternsOfClients(t *testing.T) {
 		}
 		for n := range ast.Preorder(file) {
 			if call, ok := n.(*ast.CallExpr); ok && compilesVariable(call) {
-				t.Errorf("%s compiles a regular expression that is not a literal; use package broker/pattern", path)
+				t.Errorf("%s compiles a regular expression that is not a literal; use package broker/config/pattern", path)
 			}
 		}
 		return nil

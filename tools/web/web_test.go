@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/tools/web"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/extension/trace"
-	"millrace/broker/queue/keyindex"
+	"millrace/broker/queue/lookup/keyindex"
 	"millrace/segment/batch"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"millrace/broker/extension/trace"
-	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup/describe"
+	"millrace/broker/queue/lookup/keyindex"
 	"millrace/segment"
 	"millrace/segment/batch"
 )

@@ -10,8 +10,8 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/extension/trace"
 	"millrace/broker/meta"
-	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup/describe"
+	"millrace/broker/queue/lookup/keyindex"
 	"millrace/net/fair"
 	"millrace/replication"
 )

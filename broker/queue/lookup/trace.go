@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/extension/trace"
-	"millrace/broker/queue/keyindex"
 	"millrace/broker/queue/lookup/describe"
+	"millrace/broker/queue/lookup/keyindex"
 	"millrace/segment/batch"
 )
 

@@ -3,7 +3,7 @@ package visible
 import (
 	"millrace/broker/config"
 	"millrace/broker/queue/header"
-	"millrace/broker/queue/selector"
+	"millrace/broker/selector"
 	"millrace/segment/batch"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/queue/header"
-	"millrace/broker/queue/selector"
+	"millrace/broker/selector"
 	"millrace/segment/batch"
 )
 

@@ -2,8 +2,8 @@ package inspect
 
 import (
 	"millrace/broker/config"
-	"millrace/broker/queue/selector"
 	"millrace/broker/queue/visible"
+	"millrace/broker/selector"
 	"millrace/broker/share/window"
 	"millrace/segment/batch"
 )

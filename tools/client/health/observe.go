@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/balance"
-	"millrace/broker/condition"
 	"millrace/broker/config"
+	"millrace/broker/controller/balance"
+	"millrace/broker/metrics/condition"
 )
 
 // timeout bounds a check. A report is needed most while a broker hangs, so it shows what it has instead of waiting.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/balance"
-	"millrace/broker/condition"
+	"millrace/broker/controller/balance"
+	"millrace/broker/metrics/condition"
 	"millrace/tools/client/display"
 )
 

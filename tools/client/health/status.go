@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/extension"
-	"millrace/broker/status"
+	"millrace/broker/metrics/status"
 	"millrace/tools/client/display"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
-	"millrace/broker/gateway"
-	"millrace/broker/status"
+	"millrace/broker/http/gateway"
+	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/balance"
-	"millrace/broker/condition"
+	"millrace/broker/controller/balance"
+	"millrace/broker/metrics/condition"
 	"millrace/tools/client/display"
 )
 

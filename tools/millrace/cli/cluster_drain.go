@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/balance"
 	"millrace/broker/config"
+	"millrace/broker/controller/balance"
 	"millrace/tools/client/health"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/balance"
 	"millrace/broker/config"
+	"millrace/broker/controller/balance"
 )
 
 type maintenanceReport struct {

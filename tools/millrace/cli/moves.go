@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"millrace/broker/balance"
+	"millrace/broker/controller/balance"
 	"millrace/tools/client/health"
 
 	"millrace/tools/client/admin"

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"millrace/broker/condition"
+	"millrace/broker/metrics/condition"
 )
 
 // reportsOutages is the annotation of a verb whose own output says that the cluster has no controller.

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/balance"
 	"millrace/broker/config"
+	"millrace/broker/controller/balance"
 	"millrace/tools/client/health"
 
 	"millrace/tools/client/admin"

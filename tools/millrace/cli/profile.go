@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"millrace/broker/status"
+	"millrace/broker/metrics/status"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/display"
 	"millrace/tools/client/health"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/status"
+	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
 	"millrace/tools/millrace/profile"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"millrace/broker/balance"
+	"millrace/broker/controller/balance"
 )
 
 // metadataLag is how long a broker may take to show that a move has ended.

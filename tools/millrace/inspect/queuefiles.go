@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"millrace/broker/queue/delay/due"
-	"millrace/broker/queue/keyindex"
+	"millrace/broker/queue/lookup/keyindex"
 	"millrace/segment/dirmeta"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/status"
+	"millrace/broker/metrics/status"
 )
 
 // Archive is the result of a collection.

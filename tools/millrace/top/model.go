@@ -9,7 +9,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"millrace/broker/status"
+	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
 )
 

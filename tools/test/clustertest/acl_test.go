@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"millrace/broker/audit"
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/security/audit"
 )
 
 const userPorts = 29800

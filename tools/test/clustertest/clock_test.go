@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/clock"
+	"millrace/broker/cluster/clock"
 	"millrace/broker/queue/header"
 )
 

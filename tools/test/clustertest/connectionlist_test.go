@@ -15,7 +15,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/extension"
 	"millrace/broker/extension/connections"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/tools/client/admin"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 )
 
 // httpCaller returns the client with which the node serves the HTTP requests of a principal.

@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"
 	"millrace/net/server"

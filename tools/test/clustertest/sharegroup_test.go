@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
-	"millrace/broker/sharestate"
+	"millrace/broker/share/sharestate"
 )
 
 // shareGroup sends the requests of the share group "g" to its present coordinators.

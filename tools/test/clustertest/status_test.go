@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/status"
+	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
 )
 

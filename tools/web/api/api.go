@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/net/fair"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"

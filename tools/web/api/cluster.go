@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/tools/web/api/brokers"
 )
 

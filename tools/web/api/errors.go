@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/broker/http/limits"
 	"millrace/net/fair"
 	"millrace/tools/client/admin"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )

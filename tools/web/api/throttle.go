@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 )
 
 // maxThrottleWait is the longest time for which a producer over its quota is made to wait. It is refused for the rest, so

@@ -3,8 +3,8 @@ package describe
 import (
 	"millrace/broker/meta"
 	"millrace/broker/queue/header"
-	"millrace/broker/queue/selector"
 	"millrace/broker/queue/visible"
+	"millrace/broker/selector"
 	"millrace/segment/batch"
 )
 

@@ -8,8 +8,8 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/gateway"
-	"millrace/broker/status"
+	"millrace/broker/http/gateway"
+	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"millrace/broker/extension/connections"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/tools/client/admin"
 )
 

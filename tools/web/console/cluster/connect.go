@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"millrace/broker/config"
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/tools/web/console/ui"
 )
 

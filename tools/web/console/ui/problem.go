@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/net/fair"
 	"millrace/tools/client/display"
 	"millrace/tools/client/records"

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strings"
 
-	"millrace/broker/condition"
+	"millrace/broker/metrics/condition"
 )
 
 // Response is a Page, a Fragment, a Redirect, JSON or a Stream.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/tools/client/admin"
 
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/gateway"
+	"millrace/broker/http/gateway"
 	"millrace/net/server"
 )
 

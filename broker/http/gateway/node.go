@@ -1,0 +1,44 @@
+package gateway
+
+import (
+	"millrace/broker/metrics/condition"
+)
+
+// ClientListener is one listener name of a cluster, as Kafka clients use it.
+type ClientListener struct {
+	Name, Protocol string
+	Mechanisms     []string         // of SASL, as the node that describes the listener is configured
+	BetweenNodes   bool             // it is the inter-broker listener
+	Addresses      map[int32]string // by broker
+}
+
+// Unready returns why the node that has received the request is not ready. It needs no rights, because /readyz tells
+// anybody the same.
+func (c *Caller) Unready() condition.List {
+	if c.gateway.opts.Unready == nil {
+		return nil
+	}
+	return c.gateway.opts.Unready()
+}
+
+// Listeners returns the listeners of the brokers. The one between nodes comes last.
+func (c *Caller) Listeners() []ClientListener {
+	if c.gateway.opts.Listeners == nil {
+		return nil
+	}
+	return c.gateway.opts.Listeners()
+}
+
+// ClientAddresses returns a function from a broker to the address for Kafka clients, or to "" for an unknown broker. The
+// Caller's own clients know a broker by its inter-broker listener, which may be closed to all but nodes.
+func (c *Caller) ClientAddresses() func(broker int32) string {
+	listeners := c.Listeners()
+	return func(broker int32) string {
+		for _, l := range listeners {
+			if l.Addresses[broker] != "" {
+				return l.Addresses[broker]
+			}
+		}
+		return ""
+	}
+}

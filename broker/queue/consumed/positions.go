@@ -1,0 +1,125 @@
+package consumed
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/coordinator"
+	"millrace/broker/meta"
+)
+
+// Caller sends requests to brokers, including this one. Call does not block, and calls done once on another goroutine.
+type Caller interface {
+	Call(node int32, req kmsg.Request, done func(kmsg.Response, error))
+}
+
+var errMalformed = errors.New("the response does not describe one group")
+
+type partitionID struct {
+	topic meta.ID
+	index int32
+}
+
+// positions has a group's position in each partition in which it has one.
+type positions map[partitionID]position
+
+// query asks a coordinator for the positions of one group.
+type query struct {
+	caller Caller
+	image  *meta.Image
+	group  string
+	topics map[*meta.Topic][]int32
+}
+
+// send calls done once, on another goroutine. It asks for committed offsets first. The group may be a share group only
+// if there are none.
+func (q *query) send(done func(positions, error)) {
+	offsets := q.image.Topic(meta.ConsumerOffsets)
+	if offsets == nil { // no group exists
+		go done(nil, nil)
+		return
+	}
+	node := offsets.Partitions[coordinator.PartitionFor(q.group, int32(len(offsets.Partitions)))].Leader
+	if node < 0 {
+		go done(nil, kerr.CoordinatorNotAvailable)
+		return
+	}
+	q.caller.Call(node, q.offsetFetch(), func(resp kmsg.Response, err error) {
+		var found positions
+		if err == nil {
+			found, err = committedOffsets(resp.(*kmsg.OffsetFetchResponse))
+		}
+		if err != nil || len(found) > 0 || q.image.ShareVersion() == 0 {
+			done(found, err)
+			return
+		}
+		q.caller.Call(node, q.describeShareOffsets(), func(resp kmsg.Response, err error) {
+			if err == nil {
+				found, err = shareStartOffsets(resp.(*kmsg.DescribeShareGroupOffsetsResponse))
+			}
+			done(found, err)
+		})
+	})
+}
+
+// offsetFetch names topics by ID. It does not require stable offsets, because the last committed offset is also correct
+// while a transaction is about to replace it.
+func (q *query) offsetFetch() kmsg.Request {
+	g := kmsg.NewOffsetFetchRequestGroup()
+	g.Group = q.group
+	for t, partitions := range q.topics {
+		g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{TopicID: t.ID, Partitions: partitions})
+	}
+	return &kmsg.OffsetFetchRequest{Version: 10, Groups: []kmsg.OffsetFetchRequestGroup{g}}
+}
+
+// describeShareOffsets uses version 0, which has no lag.
+func (q *query) describeShareOffsets() kmsg.Request {
+	g := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: q.group}
+	for t, partitions := range q.topics {
+		g.Topics = append(g.Topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Name, Partitions: partitions})
+	}
+	return &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{g}}
+}
+
+func committedOffsets(resp *kmsg.OffsetFetchResponse) (positions, error) {
+	if len(resp.Groups) != 1 {
+		return nil, errMalformed
+	}
+	found, err := positions{}, failure(resp.Groups[0].ErrorCode)
+	for _, t := range resp.Groups[0].Topics {
+		for _, p := range t.Partitions {
+			if err = cmp.Or(err, failure(p.ErrorCode)); p.ErrorCode == 0 && p.Offset >= 0 {
+				found[partitionID{t.TopicID, p.Partition}] = position{p.Offset, p.LeaderEpoch}
+			}
+		}
+	}
+	return found, err
+}
+
+// shareStartOffsets ignores the response's leader epochs, which are those of leaders and not of records.
+func shareStartOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse) (positions, error) {
+	if len(resp.Groups) != 1 {
+		return nil, errMalformed
+	}
+	found, err := positions{}, failure(resp.Groups[0].ErrorCode)
+	for _, t := range resp.Groups[0].Topics {
+		for _, p := range t.Partitions {
+			if err = cmp.Or(err, failure(p.ErrorCode)); p.ErrorCode == 0 && p.StartOffset >= 0 {
+				found[partitionID{t.TopicID, p.Partition}] = position{p.StartOffset, -1}
+			}
+		}
+	}
+	return found, err
+}
+
+// failure returns the error of a code. A group that does not exist, or has another type, only has no positions.
+func failure(code int16) error {
+	if code == kerr.GroupIDNotFound.Code {
+		return nil
+	}
+	return kerr.ErrorForCode(code)
+}

@@ -1,0 +1,236 @@
+package consumed
+
+import (
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"millrace/broker/coordinator"
+	"millrace/broker/meta"
+	"millrace/replication"
+	"millrace/replication/isr"
+	"millrace/segment"
+)
+
+// checkInterval is how often positions are requested.
+const checkInterval = 500 * time.Millisecond
+
+// Options configures a Service.
+type Options struct {
+	Image func() *meta.Image
+	// Partition returns this broker's replica of a partition, or nil.
+	Partition func(topic string, index int32) *replication.Partition
+	// MayDelete reports whether Image is known to be current.
+	MayDelete func() bool
+	Caller    Caller
+	Logger    *slog.Logger
+}
+
+// Stats are the gauges of a Service, and its counters since startup.
+type Stats struct {
+	Partitions     int64 // gauge: led partitions with retention.consumed.groups
+	Held           int64 // gauge: those of them in which a named group has no trusted position
+	DeletedRecords int64
+	FailedQueries  int64
+}
+
+// Service deletes the acknowledged records of the partitions that this broker leads.
+type Service struct {
+	opts    Options
+	results chan func() // run by the service's goroutine
+	stop    chan struct{}
+	running sync.WaitGroup
+
+	stats struct{ partitions, held, deletedRecords, failedQueries atomic.Int64 }
+
+	// Owned by the service's goroutine.
+	image      *meta.Image
+	topics     map[meta.ID]*meta.Topic // the topics of image that name groups
+	partitions map[partitionID]*partition
+	asking     map[string]bool // groups with a query in flight
+	failing    map[string]bool // groups whose last query failed
+}
+
+// Start starts a Service.
+func Start(o Options) *Service {
+	s := &Service{
+		opts: o, results: make(chan func()), stop: make(chan struct{}),
+		topics: map[meta.ID]*meta.Topic{}, asking: map[string]bool{}, failing: map[string]bool{},
+	}
+	s.running.Go(s.run)
+	return s
+}
+
+// Close stops the service and waits for the deletions in progress.
+func (s *Service) Close() {
+	close(s.stop)
+	s.running.Wait()
+}
+
+// Stats returns the current values.
+func (s *Service) Stats() Stats {
+	return Stats{s.stats.partitions.Load(), s.stats.held.Load(), s.stats.deletedRecords.Load(), s.stats.failedQueries.Load()}
+}
+
+func (s *Service) run() {
+	tick := time.NewTicker(checkInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			s.check()
+		case result := <-s.results:
+			result()
+		case <-s.stop:
+			return
+		}
+	}
+}
+
+// report has the service's goroutine call result, unless the service is closed.
+func (s *Service) report(result func()) {
+	select {
+	case s.results <- result:
+	case <-s.stop:
+	}
+}
+
+// check sends a query for each named group that has none in flight.
+func (s *Service) check() {
+	s.refreshTopics()
+	s.refreshPartitions()
+	byGroup, held := map[string][]*partition{}, 0
+	for id, p := range s.partitions {
+		groups := s.groupsOf(id.topic)
+		for _, group := range groups {
+			byGroup[group] = append(byGroup[group], p)
+		}
+		if _, ok := p.acknowledged(groups); !ok {
+			held++
+		}
+	}
+	s.stats.partitions.Store(int64(len(s.partitions)))
+	s.stats.held.Store(int64(held))
+	for group, partitions := range byGroup {
+		if !s.asking[group] {
+			s.ask(group, partitions)
+		}
+	}
+}
+
+func (s *Service) refreshTopics() {
+	prev := s.image
+	s.image = s.opts.Image()
+	s.image.EachChanged(prev, func(old, now *meta.Topic) {
+		if old != nil {
+			delete(s.topics, old.ID)
+		}
+		if now != nil && !now.Internal && len(now.Config.ConsumedGroups) > 0 {
+			s.topics[now.ID] = now
+		}
+	})
+}
+
+func (s *Service) groupsOf(topic meta.ID) []string {
+	if t := s.topics[topic]; t != nil {
+		return t.Config.ConsumedGroups
+	}
+	return nil
+}
+
+// refreshPartitions keeps the state of a partition as long as the same replica leads in the same epoch.
+func (s *Service) refreshPartitions() {
+	led := make(map[partitionID]*partition, len(s.partitions))
+	for _, t := range s.topics {
+		for i := range t.Partitions {
+			replica := s.opts.Partition(t.Name, int32(i))
+			if replica == nil || replica.TopicID != t.ID || replica.Role() != isr.Leader {
+				continue
+			}
+			p, epoch := s.partitions[partitionID{t.ID, int32(i)}], replica.LeaderEpoch()
+			if p == nil || p.Partition != replica || p.epoch != epoch {
+				p = &partition{Partition: replica, epoch: epoch, cursors: map[string]*cursor{}}
+			}
+			p.keepCursorsOf(t.Config.ConsumedGroups)
+			led[p.id()] = p
+		}
+	}
+	s.partitions = led
+}
+
+func (s *Service) ask(group string, partitions []*partition) {
+	q := &query{caller: s.opts.Caller, image: s.image, group: group, topics: map[*meta.Topic][]int32{}}
+	for _, p := range partitions {
+		t := s.topics[p.TopicID]
+		q.topics[t] = append(q.topics[t], p.Index)
+	}
+	s.asking[group] = true
+	q.send(func(found positions, err error) {
+		s.report(func() { s.answered(group, partitions, found, err) })
+	})
+}
+
+func (s *Service) answered(group string, partitions []*partition, found positions, err error) {
+	delete(s.asking, group)
+	if err != nil {
+		s.stats.failedQueries.Add(1)
+		if !s.failing[group] {
+			s.opts.Logger.Info("failed to read the position of a group in retention.consumed.groups; will retry",
+				"group", coordinator.TruncateForLog(group), "err", err)
+		}
+		s.failing[group] = true
+		return
+	}
+	delete(s.failing, group)
+	s.refreshTopics() // a group may have been added to a list
+	for _, p := range partitions {
+		at, ok := found[p.id()]
+		if !ok {
+			at = noPosition
+		}
+		if c, changed := p.observe(group, at); changed {
+			s.logVerdict(p, group, c)
+		}
+		s.deleteAcknowledged(p)
+	}
+}
+
+func (s *Service) logVerdict(p *partition, group string, c *cursor) {
+	log := s.opts.Logger.With("partition", p.String(), "group", coordinator.TruncateForLog(group))
+	switch {
+	case c.verdict == missing:
+		log.Info("keeping all records, because a group in retention.consumed.groups has no position")
+	case c.verdict == beyondEnd:
+		log.Warn("keeping all records, because the position of a group is beyond the log end", "position", c.offset, "end_offset", p.LogEndOffset())
+	case c.verdict == unproven && c.offset > p.LogStartOffset():
+		log.Info("keeping records until a group confirms its position from before the leader change", "position", c.offset)
+	}
+}
+
+// deleteAcknowledged starts a deletion if one is due. The deletions of one log dir share writes of its checkpoint file.
+func (s *Service) deleteAcknowledged(p *partition) {
+	offset, ok := p.acknowledged(s.groupsOf(p.TopicID))
+	start := p.LogStartOffset()
+	if !ok {
+		return
+	}
+	offset = p.Log().LimitToHold(offset) // a group passes over the delayed messages that still wait
+	if offset <= start || p.deleting || p.Log().Dir().Stalled() || !s.opts.MayDelete() {
+		return
+	}
+	p.deleting = true
+	s.running.Go(func() {
+		err := p.AdvanceLogStart(offset, p.epoch)
+		if err == nil {
+			s.stats.deletedRecords.Add(offset - start)
+		}
+		s.report(func() {
+			if err != nil && !p.failing && p.CheckLeaderEpoch(p.epoch) == nil && !errors.Is(err, segment.ErrClosed) {
+				s.opts.Logger.Warn("failed to delete acknowledged records; will retry", "partition", p.String(), "below", offset, "err", err)
+			}
+			p.deleting, p.failing = false, err != nil
+		})
+	})
+}
