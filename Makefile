@@ -49,13 +49,13 @@ install:
 	@if test -n "$$SUDO_USER" -a -x bin/millrace; then echo "installing the existing bin/millrace"; \
 		elif command -v go >/dev/null; then $(MAKE) --no-print-directory build; \
 		else test -x bin/millrace || { echo "go is not in PATH and bin/millrace does not exist: run make build first"; exit 1; }; fi
-	stage=$$(mktemp -d) && trap 'rm -rf $$stage' EXIT && tools/packages/stage.sh bin/millrace $$stage && \
+	stage=$$(mktemp -d) && trap 'rm -rf $$stage' EXIT && tools/release/packages/stage.sh bin/millrace $$stage && \
 		PREFIX=$(PREFIX) DESTDIR=$(DESTDIR) $$stage/install.sh
 
 ## dist: build tarballs, debs and rpms for amd64 and arm64 in dist/ (VERSION=1.2.0 overrides git; ARCHES=amd64 builds one)
 .PHONY: dist
 dist:
-	tools/packages/dist.sh
+	tools/release/packages/dist.sh
 
 ## image: build the container image millrace (CONTAINER=podman uses Podman)
 .PHONY: image image-files
@@ -63,8 +63,8 @@ image: image-files
 	BUILDAH_FORMAT=docker $(CONTAINER) build -f Containerfile -t millrace .
 
 image-files: build
-	tools/packages/notices.sh >bin/THIRD-PARTY-NOTICES
-	tools/packages/imageroot.sh bin/image-root
+	tools/release/packages/notices.sh >bin/THIRD-PARTY-NOTICES
+	tools/release/packages/imageroot.sh bin/image-root
 
 ## test-packages: install the packages under a real systemd and run compose.yaml, in a sandbox; needs root
 .PHONY: test-packages
@@ -79,7 +79,7 @@ test: test-go test-clients test-crash test-diskfull
 
 ## test-go: run the Go tests, with the invariant checks and the io_uring and pwritev2 engines
 test-go:
-	tools/deps/install
+	tools/test/deps/install
 	go test -count=1 -timeout 20m -tags=uring,invariants ./...
 	cd bench/mqload && GOFLAGS= go test ./...
 	GOFLAGS= go test -count=1 ./segment/uring ./segment/vfs
@@ -94,7 +94,7 @@ test-no-uring:
 test-clients: build
 	tools/test/clients/install.sh
 	tools/test/clients/run.sh
-	tools/deps/install
+	tools/test/deps/install
 	tools/test/clients/run.sh --security tls,mtls,scram,oauth,kerberos --only confluent-kafka --phases write,read,access
 
 ## test-clients-secure: run the clients over TLS, mutual TLS, SCRAM, OAUTHBEARER and Kerberos with ACLs, and Apache Kafka's security tools
@@ -124,7 +124,7 @@ test-hostile: build
 
 ## test-cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")
 test-cluster:
-	tools/deps/install
+	tools/test/deps/install
 	tools/test/clients/install.sh
 	go run ./tools/test/cluster $(ARGS)
 
@@ -151,7 +151,7 @@ test-grow: build
 ## test-console: use the web console in headless Chromium against three nodes (installs Debian's chromium)
 .PHONY: test-console
 test-console: build
-	tools/deps/install chromium
+	tools/test/deps/install chromium
 	go run ./tools/test/browser $(ARGS)
 
 ## test-monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three nodes

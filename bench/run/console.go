@@ -74,7 +74,7 @@ func (s *consoleSuite) measure(ctx context.Context, b *bench) error {
 func (s *consoleSuite) measureFootprint(ctx context.Context, n *nodes) error {
 	release := n.b.o.program("millrace-release")
 	defer os.Remove(release)
-	// tools/packages/dist.sh links with the same flags.
+	// tools/release/packages/dist.sh links with the same flags.
 	if err := command(ctx, "go", "build", "-trimpath", "-tags=uring", "-ldflags=-checklinkname=0 -w", "-o", release, "./tools/millrace"); err != nil {
 		return err
 	}

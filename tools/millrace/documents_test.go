@@ -43,7 +43,7 @@ func TestDocumentsAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 		served = scrape(t, n, "/metrics") + scrape(t, n, "/metrics/partitions")
 	}
 	metric, part := regexp.MustCompile(`\.?\b(millrace|process)_[a-z_]+`), regexp.MustCompile(`_(bucket|sum|count)$`)
-	for _, path := range []string{"OPERATIONS.md", "docs/cluster.md", "docs/quotas.md", "tools/monitoring/alerts.yml", "tools/monitoring/dashboard.json"} {
+	for _, path := range []string{"OPERATIONS.md", "docs/cluster.md", "docs/quotas.md", "tools/release/monitoring/alerts.yml", "tools/release/monitoring/dashboard.json"} {
 		document, err := os.ReadFile("../../" + path)
 		if err != nil {
 			t.Fatal(err)

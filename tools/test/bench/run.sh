@@ -14,7 +14,7 @@ stop() {
 	rm -rf "$dir/chromium"
 }
 
-tools/deps/install chromium
+tools/test/deps/install chromium
 mkdir -p "$dir"
 rm -f "$dir"/report.*
 trap stop EXIT

@@ -13,7 +13,7 @@ import (
 )
 
 // filesDir has the files under test.
-const filesDir = "tools/monitoring"
+const filesDir = "tools/release/monitoring"
 
 type options struct {
 	binary string

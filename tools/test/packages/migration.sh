@@ -5,8 +5,8 @@ deb=$(echo dist/*_"$arch".deb)
 unit=/usr/local/lib/systemd/system/millrace.service
 
 dpkg-deb --fsys-tarfile "$deb" | tar -x -C /usr/local --strip-components 2 ./usr/bin/millrace
-install -D -m 0644 tools/systemd/millrace.properties /etc/millrace/millrace.properties
-sed 's/^Group=.*/DynamicUser=yes/; /^WatchdogSec=/d' tools/systemd/millrace.service | install -D -m 0644 /dev/stdin $unit
+install -D -m 0644 tools/release/systemd/millrace.properties /etc/millrace/millrace.properties
+sed 's/^Group=.*/DynamicUser=yes/; /^WatchdogSec=/d' tools/release/systemd/millrace.service | install -D -m 0644 /dev/stdin $unit
 systemctl daemon-reload
 check "the earlier service starts" systemctl enable --now --quiet millrace
 check "it takes records" write_records

@@ -174,7 +174,7 @@ const rules = `
 	tools/test/rig net/certs net/kerberos < tools/test/rig/logins;
 	tools/test/rig/logins < tools/test/clients/... tools/test/conformance/...;
 	tools/test/rig tools/test/rig/history < tools/test/clients/... tools/test/conformance/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/scale/partitions;
-	broker < tools/millrace/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/scale/partitions tools/test/conformance/... tools/test/clients/... tools/systemd tools/deps bench/...;
+	broker < tools/millrace/... tools/test/cluster tools/test/ecosystem tools/test/grow tools/test/crash/... tools/test/diskfull/... tools/test/soak/... tools/test/scale/partitions tools/test/conformance/... tools/test/clients/... tools/release/systemd tools/test/deps bench/...;
 `
 
 // testSupport maps each test-only package to the package that it builds on.

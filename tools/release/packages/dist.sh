@@ -3,11 +3,11 @@
 # which sets the build tags.
 set -euo pipefail
 umask 022
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 max_program_bytes=60000000
-VERSION=${VERSION:-$(tools/packages/version.sh)}
+VERSION=${VERSION:-$(tools/release/packages/version.sh)}
 VERSION=${VERSION#v}
 if [[ ! $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?(\+[0-9A-Za-z.]+)?$ ]]; then
 	echo "$0: VERSION must look like 1.2.0 or 1.2.0-rc.1, not $VERSION" >&2
@@ -48,9 +48,9 @@ package() {
 
 host=$(go env GOHOSTARCH)
 build "$host"
-tools/packages/stage.sh "$work/millrace-$host" "$work/stage"
-tools/packages/notices.sh >"$work/stage/share/doc/millrace/THIRD-PARTY-NOTICES"
-cp -r tools/packages/nfpm.yaml tools/packages/scripts "$work"
+tools/release/packages/stage.sh "$work/millrace-$host" "$work/stage"
+tools/release/packages/notices.sh >"$work/stage/share/doc/millrace/THIRD-PARTY-NOTICES"
+cp -r tools/release/packages/nfpm.yaml tools/release/packages/scripts "$work"
 
 rm -rf dist
 mkdir dist

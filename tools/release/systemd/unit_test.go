@@ -12,7 +12,7 @@ import (
 	"millrace/broker/config"
 )
 
-// systemd reads the unit without a complaint. tools/deps/install provides systemd-analyze.
+// systemd reads the unit without a complaint. tools/test/deps/install provides systemd-analyze.
 func TestSystemdAcceptsTheUnit(t *testing.T) {
 	unit, err := os.ReadFile("millrace.service")
 	if err != nil {

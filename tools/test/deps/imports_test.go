@@ -120,7 +120,7 @@ func TestImportsPointDown(t *testing.T) {
 		}
 		from := o.place(p)
 		if from == "" {
-			t.Errorf("%s is missing from the import rules (tools/deps/rules_test.go)", p)
+			t.Errorf("%s is missing from the import rules (tools/test/deps/rules_test.go)", p)
 			continue
 		}
 		for _, imported := range fields[1:] {

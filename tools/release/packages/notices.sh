@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the licenses and notices of the code that others wrote and bin/millrace contains. Fails if a module has none.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 
 # notice TITLE FILES...
 notice() {

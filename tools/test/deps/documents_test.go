@@ -16,7 +16,7 @@ import (
 	"unicode/utf8"
 )
 
-const root = "../.."
+const root = "../../.."
 
 func readDocument(t *testing.T, name string) string {
 	t.Helper()

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Creates the files of the container image, apart from the program and its licenses.
-#   tools/packages/imageroot.sh DIR
+#   tools/release/packages/imageroot.sh DIR
 set -euo pipefail
 umask 022
 rm -rf "${1:?}"

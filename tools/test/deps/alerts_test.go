@@ -10,8 +10,8 @@ import (
 // `make test-monitoring` runs the unit tests of the alerts.
 func TestEveryAlertHasARunbookAndATestThatFiresIt(t *testing.T) {
 	sections := anchors(readDocument(t, "OPERATIONS.md"))
-	tests := readDocument(t, "tools/monitoring/alerts_test.yml")
-	alerts := strings.Split(readDocument(t, "tools/monitoring/alerts.yml"), "- alert: ")[1:]
+	tests := readDocument(t, "tools/release/monitoring/alerts_test.yml")
+	alerts := strings.Split(readDocument(t, "tools/release/monitoring/alerts.yml"), "- alert: ")[1:]
 	if len(alerts) == 0 {
 		t.Fatal("no alerts")
 	}

@@ -22,7 +22,7 @@ var mayCompilePatterns = []string{
 }
 
 func TestOnlyPackagePatternCompilesThePatternsOfClients(t *testing.T) {
-	const root = "../../"
+	const root = "../../../"
 	visit := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") ||
 			slices.Contains(mayCompilePatterns, strings.TrimPrefix(path, root)) {
