@@ -48,7 +48,8 @@ func limitHeapGrowth(t *testing.T, limit int64) {
 	t.Cleanup(func() {
 		sampling.Wait()
 		debug.SetGCPercent(percent)
-		if t.Logf("the heap grew by %d MiB", peak>>20); peak > limit {
+		t.Logf("the heap grew by %d MiB", peak>>20)
+		if peak > limit {
 			t.Errorf("want at most %d MiB", limit>>20)
 		}
 	})
@@ -300,7 +301,8 @@ func TestLookupsCountAgainstTheConsumerQuotaAfterDecompression(t *testing.T) {
 	q.await("a look-up is throttled", func() bool {
 		page, err := brokertest.Ask[trace.FindAnswer](q.ctx, client.Broker(1), extension.FindResourceType, "t",
 			trace.FindQuery{Key: []byte("bomb"), Before: trace.Newest, Limit: 20})
-		if q.must(err); len(page.Records) != 1 || page.ScannedBytes < bombBytes {
+		q.must(err)
+		if len(page.Records) != 1 || page.ScannedBytes < bombBytes {
 			t.Fatalf("%d records in %d bytes", len(page.Records), page.ScannedBytes)
 		}
 		return len(throttles) > 0

@@ -90,7 +90,8 @@ func (m *shareMember) fetchBacklog(limit func(*kmsg.ShareFetchRequest)) (counts 
 func (m *shareMember) skipEpochs(n int) {
 	for i := range n {
 		req := m.request()
-		if req.Topics, req.MaxRecords = nil, 0; i%2 == 0 {
+		req.Topics, req.MaxRecords = nil, 0
+		if i%2 == 0 {
 			ack := &kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: req.GroupID, MemberID: req.MemberID, ShareSessionEpoch: req.ShareSessionEpoch}
 			m.q.must(kerr.ErrorForCode(m.Do(ack).(*kmsg.ShareAcknowledgeResponse).ErrorCode))
 		} else {
@@ -121,7 +122,8 @@ func TestShareFetchServesPartitionsInTurnWhateverIsSentBetweenFetches(t *testing
 				for seed := range uint64(7) {
 					// The first patterns repeat one number of requests between fetches, and the others a random sequence.
 					pattern := []int{int(seed)}
-					if random := rand.New(rand.NewPCG(seed, 0)); seed >= fairPartitions {
+					random := rand.New(rand.NewPCG(seed, 0))
+					if seed >= fairPartitions {
 						pattern = []int{random.IntN(4), random.IntN(4), random.IntN(4)}
 					}
 					members := []*shareMember{q.member(fmt.Sprint("a", by, seed)), q.member(fmt.Sprint("b", by, seed))}
@@ -264,7 +266,8 @@ func TestTheLimitOnCopiesStarvesNoPartition(t *testing.T) {
 	}
 	second := map[int32]bool{}
 	noteServed(t, second, c.Do(req).(*kmsg.FetchResponse))
-	if maps.Copy(second, first); len(first) == partitions || len(second) < partitions {
+	maps.Copy(second, first)
+	if len(first) == partitions || len(second) < partitions {
 		t.Errorf("the first fetch got records from %v, and both from %v", first, second)
 	}
 }

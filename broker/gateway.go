@@ -78,7 +78,8 @@ func (b *Broker) gatewaySeed() string {
 func brokerAt(im *meta.Image, address string) (id int32, ok bool) {
 	for _, n := range im.Brokers {
 		if address == anyBroker || address == gatewayAddress(im, n.ID) {
-			if id, ok = n.ID, true; n.Status == election.Active {
+			id, ok = n.ID, true
+			if n.Status == election.Active {
 				break
 			}
 		}

@@ -44,7 +44,8 @@ func TestProfilesAndLogsNeedAUserWhoMayAlterTheCluster(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if resp.Body.Close(); resp.StatusCode != c.want {
+			resp.Body.Close()
+			if resp.StatusCode != c.want {
 				t.Errorf("%s: login %q with %d certificates: status %d, want %d", path, c.login, len(c.certificate), resp.StatusCode, c.want)
 			}
 		}

@@ -59,7 +59,8 @@ func (b *Broker) startLogins() error {
 			errs = append(errs, err)
 			continue
 		}
-		if o.Credentials = l.credentials; o.OAuth != nil {
+		o.Credentials = l.credentials
+		if o.OAuth != nil {
 			o.OAuth.Logger = b.log.With(slog.String("listener", name))
 		}
 		if o.Kerberos != nil {

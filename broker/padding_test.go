@@ -24,13 +24,15 @@ func fetchAll(t *testing.T, c *brokertest.Conn, topic string, maxBytes int32) (o
 			if err != nil {
 				break // the response may end inside a batch
 			}
-			if offset = b.NextOffset(); b.Count() > 0 {
+			offset = b.NextOffset()
+			if b.Count() > 0 {
 				offsets = append(offsets, b.BaseOffset())
 			} else {
 				empty = append(empty, fmt.Sprintf("fetch at %d: empty batch at %d", from, b.BaseOffset()))
 			}
 		}
-		if end = p.HighWatermark; offset == from {
+		end = p.HighWatermark
+		if offset == from {
 			t.Fatalf("fetch at %d of %d: no batch, error %d", from, end, p.ErrorCode)
 		}
 	}

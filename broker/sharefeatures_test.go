@@ -187,7 +187,8 @@ func TestPriorityIsTurnedOnAndOffUnderALiveGroup(t *testing.T) {
 
 	decoded := q.ShareStats().Decoded
 	q.producePriorities("09")
-	if a.want(a.waiting(), "10-11:1"); q.ShareStats().Decoded != decoded {
+	a.want(a.waiting(), "10-11:1")
+	if q.ShareStats().Decoded != decoded {
 		t.Error("records are still decoded")
 	}
 }

@@ -87,7 +87,8 @@ func TestClientsGetTheirByteRateWhetherOrNotTheyWait(t *testing.T) {
 					if f, ok := resp.(*kmsg.FetchResponse); ok && len(f.Topics[0].Partitions[0].RecordBatches) == 0 {
 						t.Fatal("a fetch after the wait has no records")
 					}
-					if done++; throttleOf(resp) > perBatch*11/10 {
+					done++
+					if throttleOf(resp) > perBatch*11/10 {
 						t.Errorf("the throttle is %v for a batch that takes %v", throttleOf(resp), perBatch)
 					}
 					if waits {
@@ -149,7 +150,8 @@ func TestPipelinedProducesWaitUntilTheQuotaIsRemoved(t *testing.T) {
 				t.Error("the metrics do not count one throttle")
 			}
 			setQuota(t, admin, "producer_byte_rate", 0)
-			if awaitRecord(1); awaitRecord(2) != 3 {
+			awaitRecord(1)
+			if awaitRecord(2) != 3 {
 				t.Error("the connection stays muted without a quota")
 			}
 		})
@@ -206,7 +208,8 @@ func TestResponsesOfVersionsBeforeKIP219AreDelayed(t *testing.T) {
 	fetch.Version = 7
 	for _, req := range []kmsg.Request{produceRequest(5, 1, "t", 0, throttledBatch(t)), fetch} {
 		sent := time.Now()
-		if c.Do(req); time.Since(sent) < 190*time.Millisecond {
+		c.Do(req)
+		if time.Since(sent) < 190*time.Millisecond {
 			t.Errorf("%s was answered after %v", kmsg.NameForKey(req.Key()), time.Since(sent))
 		}
 	}
@@ -309,7 +312,8 @@ func TestConnectionRatesRefuseAnAddressAndDelayTheRest(t *testing.T) {
 			t.Fatal("no connection was refused")
 		}
 	}
-	if setQuota(t, admin, "connection_creation_rate", 0); !served(t, n) {
+	setQuota(t, admin, "connection_creation_rate", 0)
+	if !served(t, n) {
 		t.Error("a connection was refused without a quota")
 	}
 }

@@ -295,7 +295,8 @@ func TestAppendsWaitForASwapAndElectionsDoNot(t *testing.T) {
 	p.Update(ledBy(1, 1, 1))
 	must(t, p.CheckLeaderEpoch(1))
 	_, err = p.AppendAsLeader(record(t, "b"), isr.AcksAll, nil, 0)
-	if wantErr(t, err, segment.ErrWouldBlock); p.Await(err, time.Millisecond) {
+	wantErr(t, err, segment.ErrWouldBlock)
+	if p.Await(err, time.Millisecond) {
 		t.Error("the wait ended during the swap")
 	}
 	_, err = swap.Finish(target, logConfig(isr.Flush))

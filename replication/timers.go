@@ -38,7 +38,8 @@ func (t *timers) close() {
 func (t *timers) set(p *Partition, at time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if p.timer.at = at; p.timer.position == 0 {
+	p.timer.at = at
+	if p.timer.position == 0 {
 		heap.Push(&t.heap, p)
 	} else {
 		heap.Fix(&t.heap, p.timer.position-1)

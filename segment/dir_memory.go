@@ -85,7 +85,8 @@ func (l *Log) AwaitMemory(timeout time.Duration) bool {
 	for {
 		available := d.memoryWaiters.wait()
 		// Memory may have been freed before this waiter was registered.
-		if d.memoryWaiters.wakeIfAvailable(d.memoryFull); !d.memoryFull() || d.offline() != nil {
+		d.memoryWaiters.wakeIfAvailable(d.memoryFull)
+		if !d.memoryFull() || d.offline() != nil {
 			return true
 		}
 		if available == nil {

@@ -6,18 +6,21 @@ import "testing"
 func TestOnlyALongShortageSendsEverybodyAway(t *testing.T) {
 	var r memoryWaiters
 	coming := r.wait()
-	if r.giveUp(); coming == nil || r.wait() != coming {
+	r.giveUp()
+	if coming == nil || r.wait() != coming {
 		t.Error("one who had little time has ended the waiting of all")
 	}
 	r.since = r.since.Add(-memoryWaitTimeout)
-	if r.giveUp(); r.wait() != nil {
+	r.giveUp()
+	if r.wait() != nil {
 		t.Error("others still wait")
 	}
 	r.wakeIfAvailable(func() bool { return false })
 	if _, open := <-coming; open || r.timedOut {
 		t.Error("there is memory, and nobody is told")
 	}
-	if r.giveUp(); r.wait() == nil {
+	r.giveUp()
+	if r.wait() == nil {
 		t.Error("one who gave up when there was memory again has ended the waiting of others")
 	}
 }

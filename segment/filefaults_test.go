@@ -50,7 +50,8 @@ func (m *writtenLog) endTxn(l *watched, producer int64, commit bool) {
 // appendRandom appends n batches: plain ones, and the interleaved transactions of two producers.
 func (m *writtenLog) appendRandom(l *watched, rnd *rand.Rand, n int) {
 	for range n {
-		if m.ms += 1000; rnd.IntN(12) == 0 {
+		m.ms += 1000
+		if rnd.IntN(12) == 0 {
 			m.epoch++
 		}
 		producer, size := int64(7+rnd.IntN(3)), 20+rnd.IntN(700)
@@ -178,7 +179,8 @@ func (m *writtenLog) checkStart(h *harness, fault segmenttest.FileFault, crashed
 			defer d.Close()
 			l, err = h.tryLog(d, "t")
 		}
-		if name := filepath.Base(fault.Name); err != nil {
+		name := filepath.Base(fault.Name)
+		if err != nil {
 			if slices.Contains([]string{"meta.properties", "partition.metadata"}, name) && strings.Contains(err.Error(), name) {
 				return nil // these say whose data it is
 			}

@@ -7,7 +7,8 @@ func TestFlushMsDoesNotReleaseAcksThatFlushMessagesBlocks(t *testing.T) {
 	l := &Log{cfg: LogConfig{Durability: Async, FlushMessages: 3}, async: asyncState{flushTarget: 2, unflushedRecords: 3}}
 	l.durable.Store(2)
 	l.end.Store(5)
-	if l.requestFlush(); l.acknowledgeable() != 2 {
+	l.requestFlush()
+	if l.acknowledgeable() != 2 {
 		t.Errorf("acknowledged up to %d, flushed up to 2", l.acknowledgeable())
 	}
 }

@@ -63,7 +63,8 @@ func TestDamageIsRememberedUntilItIsDiscarded(t *testing.T) {
 			l.wantOffsets(0, c.offset)
 			must(d.Close())
 			l = h.log(h.open(), "t")
-			if l.wantOffsets(0, c.offset); l.Damaged() {
+			l.wantOffsets(0, c.offset)
+			if l.Damaged() {
 				t.Error("the log is still damaged")
 			}
 			l.appendRange(h.placed(c.offset, 1, 0))

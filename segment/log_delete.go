@@ -87,7 +87,8 @@ func (d *Dir) delete(list []*deletion) {
 	byDelay := map[time.Duration][]string{}
 	for _, x := range list {
 		*x.err = err
-		if delay := x.log.deleteDelay(); x.renamedTo != "" {
+		delay := x.log.deleteDelay()
+		if x.renamedTo != "" {
 			byDelay[delay] = append(byDelay[delay], x.renamedTo)
 		}
 	}

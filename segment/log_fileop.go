@@ -39,7 +39,8 @@ type appendNeeds struct {
 // from a marker, since producers keep failing on a full disk.
 func (s *fileOpState) request(needs appendNeeds) error {
 	err := s.err
-	if s.err = nil; err != nil && (s.errMarker || !needs.marker) {
+	s.err = nil
+	if err != nil && (s.errMarker || !needs.marker) {
 		return err
 	}
 	if needs.marker || !s.wanted.marker {

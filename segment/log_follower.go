@@ -104,10 +104,12 @@ func (l *Log) appendChecked(batches []byte) (rest []byte, err error) {
 			if next, err = l.appendAt(stored); err != nil {
 				break
 			}
-			if wake = wake || next.wakeWriter; next.durable {
+			wake = wake || next.wakeWriter
+			if next.durable {
 				acknowledged = stored.NextOffset()
 			}
-			if copied += len(stored); stored.NextOffset() == b.NextOffset() {
+			copied += len(stored)
+			if stored.NextOffset() == b.NextOffset() {
 				batches = batches[len(b):]
 			}
 		}

@@ -239,7 +239,8 @@ func (l *Log) deactivate(seg *segment) error {
 		seg.setState(segmentActive)
 		return err
 	}
-	if x.release(); sealed { // otherwise the entries exist only in memory
+	x.release()
+	if sealed { // otherwise the entries exist only in memory
 		seg.indexes.Store(nil)
 	}
 	seg.closeOut()

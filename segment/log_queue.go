@@ -50,7 +50,8 @@ func (l *Log) locateStart() {
 	p, err := l.locate(start, true)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.trim.locating = false; err == nil {
+	l.trim.locating = false
+	if err == nil {
 		l.trim.position = startPosition{start, p.seg, p.pos}
 	}
 }

@@ -94,7 +94,8 @@ func TestAPatchMustBeTheLostBatches(t *testing.T) {
 	if err := l.DiscardDamaged(); err != nil {
 		t.Fatal(err)
 	}
-	if l.wantOffsets(0, 2); l.Corrupt() || l.Damaged() {
+	l.wantOffsets(0, 2)
+	if l.Corrupt() || l.Damaged() {
 		t.Errorf("corrupt %v, damaged %v", l.Corrupt(), l.Damaged())
 	}
 }

@@ -354,8 +354,11 @@ func (l *Log) dropSegments(n int) error {
 	}
 	if len(l.segments) > 0 {
 		l.dropEpochsBelow(l.segments[0].baseOffset)
-	} else if l.dropEpochsBelow(start); !l.lifecycle.closed() {
-		l.storeStartOffset(start) // or the next start would take the missing segments for lost
+	} else {
+		l.dropEpochsBelow(start)
+		if !l.lifecycle.closed() {
+			l.storeStartOffset(start) // or the next start would take the missing segments for lost
+		}
 	}
 	l.startAdvanced(before)
 	l.dir.stats.segmentsDeleted.Add(int64(n))

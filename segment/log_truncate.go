@@ -163,7 +163,8 @@ func (l *Log) evictFromJournal() (err error) {
 		if l.lifecycle.stopping() {
 			return ErrClosed
 		}
-		if l.submit(); l.write.journalGeneration < l.dir.journal.Live() {
+		l.submit()
+		if l.write.journalGeneration < l.dir.journal.Live() {
 			l.changed.Wait()
 			continue
 		}
@@ -323,7 +324,8 @@ func (l *Log) detachSegments(n int, kept *segment) {
 		f.Release()
 	}
 	for _, s := range detached {
-		if s.handle.Close(); s == kept {
+		s.handle.Close()
+		if s == kept {
 			s.closeIndexes()
 		} else {
 			s.forgetIndexes()

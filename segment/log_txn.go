@@ -172,7 +172,8 @@ func (l *Log) Aborted(dst []AbortedTxn, from, upTo int64, block bool) ([]Aborted
 			continue
 		}
 		seg.aborts.usedMs = now
-		if found, complete = seg.aborts.txns.Collect(found, from, upTo); i == len(l.segments)-1 {
+		found, complete = seg.aborts.txns.Collect(found, from, upTo)
+		if i == len(l.segments)-1 {
 			break
 		}
 		from = l.segments[i+1].baseOffset

@@ -87,7 +87,8 @@ func Trim(ranges []Range, from, to int) []Range {
 			r.Ref.Release()
 			continue
 		}
-		if r.Len = hi - lo; r.Mem != nil {
+		r.Len = hi - lo
+		if r.Mem != nil {
 			r.Mem = r.Mem[lo:hi]
 		} else {
 			r.Off += int64(lo)

@@ -66,7 +66,8 @@ func replicate(t *testing.T, leader, follower *watched, maxBytes int) {
 		if len(b) > max(maxBytes, batch.Batch(b).Size()) {
 			t.Fatalf("read %d bytes, at most %d were wanted", len(b), maxBytes)
 		}
-		if follower.appendRange(b); follower.LogEndOffset() != next {
+		follower.appendRange(b)
+		if follower.LogEndOffset() != next {
 			t.Fatalf("the batches end at %d, the read said %d", follower.LogEndOffset(), next)
 		}
 	}
@@ -292,7 +293,8 @@ func TestRestartMovesALogInEitherDirection(t *testing.T) {
 		l.restart(7)
 		h.crash()
 		l = h.log(h.open(), "t")
-		if l.wantOffsets(7, 7); l.Damaged() {
+		l.wantOffsets(7, 7)
+		if l.Damaged() {
 			t.Error("the log is damaged")
 		}
 	})
@@ -374,7 +376,8 @@ func TestATornBatchAroundTheStartOffsetIsNoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = h.log(h.open(), "t")
-	if l.wantOffsets(51, 51); l.Damaged() {
+	l.wantOffsets(51, 51)
+	if l.Damaged() {
 		t.Error("the log counts as damaged")
 	}
 }

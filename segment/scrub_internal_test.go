@@ -75,7 +75,8 @@ func TestMissingDiskDoesNotMarkSmallSegmentsCorrupt(t *testing.T) {
 	}
 	preadFile = func(int, []byte, int64) (int, error) { return 0, unix.EIO }
 	defer func() { preadFile = unix.Pread }()
-	if d.scrubber.scrub(l, l.sealedSegments()[0]); d.Stats().CorruptRanges != 0 {
+	d.scrubber.scrub(l, l.sealedSegments()[0])
+	if d.Stats().CorruptRanges != 0 {
 		t.Errorf("%d damaged ranges", d.Stats().CorruptRanges)
 	}
 }

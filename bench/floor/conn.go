@@ -107,7 +107,8 @@ func parseHeader(frame []byte) (request, error) {
 	}
 	r.body = r.body[client:]
 	if req := kmsg.RequestForKey(r.key); req != nil {
-		if req.SetVersion(r.version); req.IsFlexible() {
+		req.SetVersion(r.version)
+		if req.IsFlexible() {
 			if len(r.body) == 0 || r.body[0] != 0 {
 				return r, errors.New("tagged fields in request headers are not supported")
 			}

@@ -57,7 +57,8 @@ func (o *Options) settle(ctx context.Context, emit func(Result) error) error {
 		running.Go(func() error { return m.run(stay) })
 	}
 	for !settled(members, o.Partitions) {
-		if time.Sleep(settleCheck); healthy.Err() != nil {
+		time.Sleep(settleCheck)
+		if healthy.Err() != nil {
 			return fmt.Errorf("wait for the group to settle: %w", errors.Join(ctx.Err(), running.Wait()))
 		}
 	}

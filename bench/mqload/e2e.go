@@ -66,7 +66,8 @@ func (o *options) endToEnd(ctx context.Context, w io.Writer) error {
 		return fmt.Errorf("open %s queue at %s: %w", o.kind, o.broker, err)
 	}
 	x, err := l.run(ctx, q)
-	if closed := q.close(); err == nil {
+	closed := q.close()
+	if err == nil {
 		err = closed
 	}
 	if err != nil {

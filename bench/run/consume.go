@@ -126,7 +126,8 @@ func (s *consumeSuite) disturb(ctx context.Context, b *bench, p *peer, round int
 	}
 	err = b.o.load(ctx, p, cold, read, keep("cold beside", true))
 	_ = producing.stop.Close()
-	if waited := producing.wait(keep("produce during", true)); err == nil {
+	waited := producing.wait(keep("produce during", true))
+	if err == nil {
 		err = waited
 	}
 	if err != nil {

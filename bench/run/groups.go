@@ -75,7 +75,8 @@ func (s *groupsSuite) check(_ *options, quick bool) error {
 func (s *groupsSuite) contenders() []contender {
 	cs := the(ours, rival, rivalFlushed, rabbit)
 	for i := range cs {
-		if cs[i].clustered = true; cs[i].client == kafkaClient {
+		cs[i].clustered = true
+		if cs[i].client == kafkaClient {
 			cs[i].sets = slices.Concat(cs[i].sets, quickHeartbeats)
 		}
 	}

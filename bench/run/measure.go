@@ -166,7 +166,8 @@ func brief(x result.Phase) string {
 	if slices.Contains([]string{"share", "commit", "settle", "release", "view"}, x.Phase) {
 		text = fmt.Sprintf("%s %d in %.2f s, %.2f broker CPU s", x.Phase, x.Records, x.Seconds, x.BrokerCPUS)
 	}
-	if ms := x.LatencyMs; x.Phase == "lateness" {
+	if x.Phase == "lateness" {
+		ms := x.LatencyMs
 		text = fmt.Sprintf("%s p50 %.1f ms, p99 %.1f, %d early, RSS %.0f MiB", x.Phase, ms["p50"], ms["p99"], x.Early, x.BrokerRSSMiB)
 	}
 	if x.LongestGapMs > 0 {

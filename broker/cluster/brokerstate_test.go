@@ -38,10 +38,12 @@ func TestBrokerStateStopsOnlyWhenTheControllerAgrees(t *testing.T) {
 	var s brokerState
 	s.start(isr.Member{ID: 1, Epoch: 5})
 	s.shutDown()
-	if s.answered(election.Stopping); !s.heartbeat().WantShutdown {
+	s.answered(election.Stopping)
+	if !s.heartbeat().WantShutdown {
 		t.Fatal("the broker no longer asks to shut down")
 	}
-	if s.answered(election.Stopped); s.phase != phaseStopped {
+	s.answered(election.Stopped)
+	if s.phase != phaseStopped {
 		t.Errorf("phase %d", s.phase)
 	}
 }

@@ -106,7 +106,8 @@ func errorCodes(v reflect.Value) (codes []int16) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for field, value := range v.Fields() {
-			if codes = append(codes, errorCodes(value)...); field.Name == "ErrorCode" {
+			codes = append(codes, errorCodes(value)...)
+			if field.Name == "ErrorCode" {
 				codes = append(codes, int16(value.Int()))
 			}
 		}

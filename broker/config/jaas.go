@@ -32,7 +32,8 @@ func ParseJAAS(text string) (map[string]string, error) {
 		if m == nil {
 			return nil, errors.New("a quote is not closed, or a value with a slash is not quoted")
 		}
-		if text = text[len(m[0]):]; m[1] != "" {
+		text = text[len(m[0]):]
+		if m[1] != "" {
 			tokens = append(tokens, m[1])
 		}
 	}

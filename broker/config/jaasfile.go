@@ -40,7 +40,8 @@ func ParseJAASFile(text string) (map[string][]LoginModule, error) {
 			line := 1 + strings.Count(text[:len(text)-len(rest)], "\n")
 			return nil, fmt.Errorf("line %d: a quote is not closed, or a value with a slash is not quoted", line)
 		}
-		if rest = rest[len(m[0]):]; m[1] != "" {
+		rest = rest[len(m[0]):]
+		if m[1] != "" {
 			tokens = append(tokens, m[1])
 		}
 	}

@@ -195,7 +195,8 @@ func TestDynamicConfigs(t *testing.T) {
 		{"log.cleaner.max.compaction.lag.ms", "x", true, "Invalid value x for configuration log.cleaner.max.compaction.lag.ms: Not a number of type LONG"},
 	} {
 		err := b.ValidateDynamic(map[string]string{c.name: c.value}, c.perBroker)
-		if got := ""; err != nil {
+		got := ""
+		if err != nil {
 			if got = err.Error(); got != c.want {
 				t.Errorf("%s=%s: got %q, want %q", c.name, c.value, got, c.want)
 			}

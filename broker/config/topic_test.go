@@ -94,7 +94,8 @@ func TestEveryTopicConfigRoundTrips(t *testing.T) {
 				t.Errorf("%s=%s: %s is described as an override", o.Name, v[0], e.Name)
 			}
 		}
-		if overrides[o.Name] = v[1]; ValidateTopic(b, overrides) != nil {
+		overrides[o.Name] = v[1]
+		if ValidateTopic(b, overrides) != nil {
 			t.Errorf("%s=%s: what is shown is not accepted", o.Name, v[1])
 		}
 	}

@@ -26,7 +26,8 @@ func (c *Controller) UpdateFeatures(client server.Client, req *kmsg.UpdateFeatur
 	var refused *apiError
 	byVoters := c.checkVoterLevels(req)
 	failed := c.commitFor(client, "update features", func(im *meta.Image) (changes []meta.Change) {
-		if changes, refused = featureChanges(im, req, byVoters); req.ValidateOnly {
+		changes, refused = featureChanges(im, req, byVoters)
+		if req.ValidateOnly {
 			return nil
 		}
 		return changes
@@ -34,7 +35,8 @@ func (c *Controller) UpdateFeatures(client server.Client, req *kmsg.UpdateFeatur
 	if failed == nil {
 		failed = refused
 	}
-	if resp.ErrorCode, resp.ErrorMessage = failed.result(); failed != nil {
+	resp.ErrorCode, resp.ErrorMessage = failed.result()
+	if failed != nil {
 		return resp
 	}
 	for _, u := range req.FeatureUpdates {
@@ -53,7 +55,8 @@ func featureChanges(im *meta.Image, req *kmsg.UpdateFeaturesRequest, byVoters st
 		}
 		seen[u.Feature] = true
 		if req.Version == 0 {
-			if u.UpgradeType = upgrade; u.AllowDowngrade {
+			u.UpgradeType = upgrade
+			if u.AllowDowngrade {
 				u.UpgradeType = safeDowngrade
 			}
 		}

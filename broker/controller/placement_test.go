@@ -60,7 +60,8 @@ func checkPlacement(t *testing.T, im *meta.Image, replication int) {
 			if len(brokers) != replication || len(racks) != min(replication, len(inRack)) || p.Leader != p.Replicas[0] {
 				t.Fatalf("partition is %+v", p)
 			}
-			if leaders[p.Leader]++; p.Leader == 1 {
+			leaders[p.Leader]++
+			if p.Leader == 1 {
 				successors[p.Replicas[1]]++
 			}
 		}

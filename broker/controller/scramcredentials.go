@@ -40,7 +40,8 @@ func (c *Controller) AlterUserScramCredentials(client server.Client, req *kmsg.A
 	resp := req.ResponseKind().(*kmsg.AlterUserSCRAMCredentialsResponse)
 	for _, u := range changes {
 		r := kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.user}
-		if r.ErrorCode, r.ErrorMessage = u.refusal.result(); u.refusal == nil {
+		r.ErrorCode, r.ErrorMessage = u.refusal.result()
+		if u.refusal == nil {
 			r.ErrorCode, r.ErrorMessage = failure.result()
 		}
 		resp.Results = append(resp.Results, r)
@@ -152,7 +153,8 @@ func (c *Controller) storeInitialUsers(t *term) error {
 		}
 		return nil
 	})
-	if t.checkedInitialUsers = err == nil; err == nil {
+	t.checkedInitialUsers = err == nil
+	if err == nil {
 		c.log.Info("stored the initial SCRAM credentials; sasl.scram.initial.credentials can now be removed", "credentials", len(users))
 	}
 	return err

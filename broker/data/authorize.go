@@ -67,7 +67,8 @@ func (op *fetchOp) authorize(k partitionKey) error {
 	if op.s.guard == nil {
 		return nil
 	}
-	if k.index = 0; !op.verdict.known || op.verdict.topic != k {
+	k.index = 0
+	if !op.verdict.known || op.verdict.topic != k {
 		op.verdict = topicVerdict{true, k, op.decide(k)}
 	}
 	return op.verdict.err

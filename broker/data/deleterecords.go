@@ -37,7 +37,8 @@ func (s *Service) DeleteRecords(c server.Client, req *kmsg.DeleteRecordsRequest)
 	defer context.AfterFunc(c.Context(), cancel)() // the followers go on without a client that waits
 	for rp, partition := range advanced {
 		low, err := partition.AwaitLowWatermark(ctx, rp.LowWatermark)
-		if rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err); err != nil {
+		rp.LowWatermark, rp.ErrorCode = low, ErrorCode(err)
+		if err != nil {
 			rp.LowWatermark = -1
 		}
 	}

@@ -93,7 +93,8 @@ func TestADelayedRecordIsHiddenBeforeTheBrokerKnowsOfTheFeature(t *testing.T) {
 				return nil
 			})
 		})
-		if op.release(); err != nil || !slices.Equal(values, []string{"now"}) {
+		op.release()
+		if err != nil || !slices.Equal(values, []string{"now"}) {
 			t.Errorf("isolation level %d: got %q, %v", isolation, values, err)
 		}
 	}

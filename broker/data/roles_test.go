@@ -183,11 +183,13 @@ func TestFetchFromAFollower(t *testing.T) {
 func TestAWaitingFetchEndsWhenTheRoleChanges(t *testing.T) {
 	f, _ := leaderWithUncommitted(t)
 	op := f.newFetch(12, -1, 1, -1)
-	if _ = op.collect(true); op.roleChanged {
+	_ = op.collect(true)
+	if op.roleChanged {
 		t.Fatal("the fetch ends without a change")
 	}
 	f.elect(t, 2, 1, 2)()
-	if _ = op.collect(true); !op.roleChanged || op.failed {
+	_ = op.collect(true)
+	if !op.roleChanged || op.failed {
 		t.Errorf("ends %v, error %d", op.roleChanged, op.entries[0].err)
 	}
 }

@@ -60,7 +60,8 @@ func BenchmarkOffsetCommit(b *testing.B) {
 	n := 0
 	for b.Loop() {
 		w.s.OffsetCommit(w.client(), req, func(*kmsg.OffsetCommitResponse) { n++ })
-		if w.disk.complete(); len(w.disk.partitions[0].batches) > 1000 {
+		w.disk.complete()
+		if len(w.disk.partitions[0].batches) > 1000 {
 			w.disk.partitions[0].batches = nil
 		}
 	}

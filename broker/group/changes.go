@@ -109,7 +109,8 @@ func (g *group) written(records []coordinator.Record, err *kerr.Error) {
 		c.waiters, c.covered = c.waiters[1:], max(c.covered-1, 0)
 		done(err)
 	}
-	if c.writing = false; len(c.waiters) == 0 {
+	c.writing = false
+	if len(c.waiters) == 0 {
 		c.waiters = nil
 	}
 	if !c.failed {

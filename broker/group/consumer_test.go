@@ -308,7 +308,8 @@ func TestConsumerLearnsNothingThatIsNotWritten(t *testing.T) {
 
 	b.disk.hold = true
 	join := b.consumerBeatAsync(b.consumer("c", "t1").request())
-	if b.settle(); join.done() {
+	b.settle()
+	if join.done() {
 		t.Fatal("the join was answered before it was written")
 	}
 	b.elect(false)

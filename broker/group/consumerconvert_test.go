@@ -143,7 +143,8 @@ func TestAClassicMemberGetsItsIDBeforeItsSubscriptionIsChecked(t *testing.T) {
 	r := cooperativeJoin("")
 	r.InstanceID, r.Protocols[0].Metadata = nil, nil
 	first := b.join(r)
-	if wantCode(t, "first JoinGroup", first.ErrorCode, kerr.MemberIDRequired.Code); first.MemberID == "" {
+	wantCode(t, "first JoinGroup", first.ErrorCode, kerr.MemberIDRequired.Code)
+	if first.MemberID == "" {
 		t.Fatal("the response has no member ID")
 	}
 	r.MemberID = first.MemberID

@@ -57,7 +57,8 @@ func (m *consumerMember) describe(im *meta.Image) kmsg.ConsumerGroupDescribeResp
 	x.SubscribedTopics, x.SubscribedTopicRegex = m.topics, kmsg.StringPtr(m.regex)
 	owned := slices.Concat(m.assigned, m.revoking).sorted() // the member consumes a partition until it has revoked it
 	x.Assignment, x.TargetAssignment = describeAssignment(im, owned.assignment()), describeAssignment(im, m.target)
-	if x.MemberType = consumerMemberType; m.isClassic() {
+	x.MemberType = consumerMemberType
+	if m.isClassic() {
 		x.MemberType = classicMemberType
 	}
 	return x

@@ -57,7 +57,8 @@ func (c *consumer) accept(r *kmsg.ConsumerGroupHeartbeatResponse) {
 	if r.ErrorCode != 0 {
 		return
 	}
-	if c.epoch = r.MemberEpoch; r.Assignment != nil {
+	c.epoch = r.MemberEpoch
+	if r.Assignment != nil {
 		c.owned = claim{}
 		for _, t := range r.Assignment.Topics {
 			c.owned = append(c.owned, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})

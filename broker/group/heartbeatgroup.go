@@ -98,7 +98,8 @@ func (g *heartbeatGroup[M]) logInfo(message string, args ...any) {
 func (g *heartbeatGroup[M]) watch(topics []string, n int) {
 	for _, name := range topics {
 		before := len(g.topics)
-		if g.topics.add(name, n); len(g.topics) != before {
+		g.topics.add(name, n)
+		if len(g.topics) != before {
 			g.hashedAt = notHashed
 		}
 	}

@@ -189,7 +189,8 @@ func (g *heartbeatGroup[M]) setInstance(m M, instance *string) {
 	if b.instance != nil && g.static[*b.instance] == m {
 		delete(g.static, *b.instance)
 	}
-	if b.instance = instance; instance == nil {
+	b.instance = instance
+	if instance == nil {
 		return
 	}
 	if g.static == nil {
@@ -204,7 +205,8 @@ func (g *heartbeatGroup[M]) advance(m M, epoch int32, state memberState) {
 	b := m.base()
 	b.previousEpoch, b.epoch, b.state = b.reportedEpoch, epoch, state
 	g.markMember(m, currentPart)
-	if g.sh.Disarm(b.rebalance); state == memberUnrevoked {
+	g.sh.Disarm(b.rebalance)
+	if state == memberUnrevoked {
 		g.armRebalance(m)
 	}
 }

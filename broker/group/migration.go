@@ -191,7 +191,8 @@ func (m misplacedGroups) add(owner int32, k recordKey, value []byte) error {
 		hs = histories{}
 	}
 	err := hs.add(k, value)
-	if m[owner] = hs; len(hs) == 0 {
+	m[owner] = hs
+	if len(hs) == 0 {
 		delete(m, owner)
 	}
 	return err

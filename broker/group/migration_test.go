@@ -87,7 +87,8 @@ func (b *bench) summary() string {
 func (b *bench) liveKeys(partition int32) int {
 	live := map[string]bool{}
 	err := coordinator.Load(b.disk.Partition(OffsetsTopic, partition), func(key, value []byte) error {
-		if live[string(key)] = true; value == nil {
+		live[string(key)] = true
+		if value == nil {
 			delete(live, string(key))
 		}
 		return nil

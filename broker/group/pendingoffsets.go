@@ -42,7 +42,8 @@ func (ps pendingOffsets) end(tp topicPartition, producerID int64, commit bool) (
 	if takesEffect {
 		markSuperseded(entries[:i])
 	}
-	if ps[tp] = slices.Delete(entries, i, i+1); len(entries) == 1 {
+	ps[tp] = slices.Delete(entries, i, i+1)
+	if len(entries) == 1 {
 		delete(ps, tp)
 	}
 	return o, takesEffect

@@ -122,7 +122,8 @@ func appendAssignment(b []byte, a assign.Assignment) []byte {
 func readAssignment(r *kbin.Reader) (a assign.Assignment) {
 	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
 		id, partitions := r.Uuid(), readArray(r, (*kbin.Reader).Int32)
-		if readTag(r); len(partitions) == 0 {
+		readTag(r)
+		if len(partitions) == 0 {
 			continue
 		}
 		if a == nil {

@@ -92,7 +92,8 @@ func (c *liveClient) work(commits int) error {
 		if err != nil {
 			return err
 		}
-		if id = join.MemberID; join.ErrorCode != 0 {
+		id = join.MemberID
+		if join.ErrorCode != 0 {
 			continue
 		}
 		sync := kmsg.NewPtrSyncGroupRequest()

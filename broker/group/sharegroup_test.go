@@ -59,7 +59,8 @@ func (b *shareBench) answer(results ...*kerr.Error) {
 	b.t.Helper()
 	b.settle()
 	calls := b.calls
-	if b.calls = nil; len(calls) != len(results) {
+	b.calls = nil
+	if len(calls) != len(results) {
 		b.t.Fatalf("%d calls to share coordinators, want %d", len(calls), len(results))
 	}
 	for i, end := range calls {

@@ -54,7 +54,8 @@ func (g *shareGroup) replay(k recordKey, value []byte) error {
 	if k.part != extraPart {
 		return g.heartbeatGroup.replay(k, value)
 	}
-	if g.stored = (storedTopics{}); value == nil {
+	g.stored = (storedTopics{})
+	if value == nil {
 		return nil
 	}
 	return readValue(value, g.stored.decode)

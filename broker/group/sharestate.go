@@ -211,7 +211,8 @@ func (g *shareGroup) initialized(topics []*topicCalls, err *kerr.Error) {
 				c.err = nil
 			}
 		}
-		if failure = cmp.Or(failure, t.err()); err == nil && t.err() == nil {
+		failure = cmp.Or(failure, t.err())
+		if err == nil && t.err() == nil {
 			g.stored.complete(t.topic.ID, t.succeeded())
 			partitions += len(t.calls)
 		}

@@ -65,12 +65,14 @@ func TestStreamsGroupWaitsForItsTopics(t *testing.T) {
 	if detail := c.beat().last.Status[0].StatusDetail; !strings.HasSuffix(detail, "failed to create changelog: bad config") {
 		t.Fatalf("the status says %q", detail)
 	}
-	if b.runSpawned(); len(asked) != 1 || asked[0].Topic != "changelog" || asked[0].NumPartitions != 2 || asked[0].ReplicationFactor != -1 {
+	b.runSpawned()
+	if len(asked) != 1 || asked[0].Topic != "changelog" || asked[0].NumPartitions != 2 || asked[0].ReplicationFactor != -1 {
 		t.Fatalf("asked to create %+v", asked)
 	}
 	b.advance(creationRetryDelay)
 	c.beat()
-	if b.runSpawned(); len(asked) != 2 {
+	b.runSpawned()
+	if len(asked) != 2 {
 		t.Fatalf("%d attempts after the pause", len(asked))
 	}
 	b.createTopic("changelog", [16]byte{5}, 2)
@@ -244,7 +246,8 @@ func TestAStreamsMemberLearnsAtOnceThatItMayNotCreateATopic(t *testing.T) {
 	}
 	allowed = true
 	c.beat()
-	if b.runSpawned(); attempts != 1 {
+	b.runSpawned()
+	if attempts != 1 {
 		t.Fatalf("%d attempts to create the topic, want one as soon as it is allowed", attempts)
 	}
 }

@@ -79,7 +79,8 @@ func (g *streamsGroup) setTopology(t *streams.Topology) {
 		g.watch(g.topology.Topics(), -1)
 	}
 	g.topologyBytes = 0
-	if g.topology, g.layout = t, nil; t != nil {
+	g.topology, g.layout = t, nil
+	if t != nil {
 		g.topologyBytes = topologyBytes(t, appendTopology(newValue(), t))
 		g.watch(t.Topics(), 1)
 	}
@@ -120,7 +121,8 @@ func (g *streamsGroup) refreshStreams(im *meta.Image) *streams.Status {
 	if g.sh.svc.now().Before(g.delayedUntil) {
 		return streams.NewStatus(streams.AssignmentDelayed, "The assignment waits for the initial rebalance delay.")
 	}
-	if g.refreshTarget(im); g.assignmentEpoch < g.epoch {
+	g.refreshTarget(im)
+	if g.assignmentEpoch < g.epoch {
 		return streams.NewStatus(streams.AssignmentDelayed, "The assignment waits for the assignment interval.")
 	}
 	return nil

@@ -72,7 +72,8 @@ func (g *streamsGroup) replay(k recordKey, value []byte) error {
 	if k.part != extraPart {
 		return g.heartbeatGroup.replay(k, value)
 	}
-	if g.setTopology(nil); value == nil {
+	g.setTopology(nil)
+	if value == nil {
 		return nil
 	}
 	var t *streams.Topology

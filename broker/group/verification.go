@@ -79,7 +79,8 @@ func (sh *shard) commitVerified(producerID int64) {
 			sh.commit(v.commit)
 		}
 	}
-	if sh.verifying[producerID] = queue; len(queue) == 0 {
+	sh.verifying[producerID] = queue
+	if len(queue) == 0 {
 		delete(sh.verifying, producerID)
 	}
 }

@@ -53,7 +53,8 @@ func TestProfilesNeedCredentialsFromAnotherMachine(t *testing.T) {
 		if password, ok := r.URL.User.Password(); ok {
 			r.SetBasicAuth(r.URL.User.Username(), password)
 		}
-		if h.ServeHTTP(w, r); w.Code != c.want {
+		h.ServeHTTP(w, r)
+		if w.Code != c.want {
 			t.Errorf("%+v: status %d", c, w.Code)
 		}
 	}

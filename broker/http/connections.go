@@ -94,7 +94,8 @@ func (c *conn) Close() error {
 func (c *conn) setServed(served bool) {
 	c.listener.mu.Lock()
 	defer c.listener.mu.Unlock()
-	if c.served = served; c.element != nil {
+	c.served = served
+	if c.element != nil {
 		c.listener.conns.MoveToBack(c.element)
 	}
 }

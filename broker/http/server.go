@@ -99,7 +99,8 @@ func Start(o Options) (*Server, error) {
 		l.Close()
 		return nil, fmt.Errorf("http metrics: %w", err)
 	}
-	if l = bounded; o.TLS != nil {
+	l = bounded
+	if o.TLS != nil {
 		l = tls.NewListener(l, o.TLS)
 	}
 	ctx, end := context.WithCancel(context.Background())

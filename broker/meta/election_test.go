@@ -30,7 +30,8 @@ func TestCommittedDecisionsMeanWhatTheElectionsExpect(t *testing.T) {
 		model.Apply(election.RegisterBroker{Broker: b})
 	}
 	p, _ := state().Partition(election.PartitionID{Topic: id})
-	if model.SetPartition(p); p.MinISR != 2 || p.Durability != isr.Replicated {
+	model.SetPartition(p)
+	if p.MinISR != 2 || p.Durability != isr.Replicated {
 		t.Errorf("partition is %+v", p)
 	}
 	decide := func(d election.Decision, leader int32, offline ...int32) {

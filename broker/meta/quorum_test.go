@@ -126,7 +126,8 @@ func (v *voters) converged(leader int32) map[int32]*meta.Image {
 			v.t.Fatal(err)
 		}
 		im := n.store.Load().Image()
-		if images[id] = im; describe(im.ElectionState()) != describe(want.ElectionState()) || !reflect.DeepEqual(im.Removed(), want.Removed()) {
+		images[id] = im
+		if describe(im.ElectionState()) != describe(want.ElectionState()) || !reflect.DeepEqual(im.Removed(), want.Removed()) {
 			v.t.Errorf("node %d differs from node %d", id, leader)
 		}
 	}

@@ -105,7 +105,8 @@ func (r *ClientQuotaRecord) apply(d *draft) error {
 	edit, hash := editOnce(&d.security.quotas, &d.base.Quotas().byEntity), r.Entity.hash()
 	values := make(map[string]float64)
 	maps.Copy(values, edit.next.at(hash)[r.Entity])
-	if values[r.Key] = r.Value; r.Remove {
+	values[r.Key] = r.Value
+	if r.Remove {
 		delete(values, r.Key)
 	}
 	if len(values) == 0 {

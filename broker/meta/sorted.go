@@ -85,7 +85,8 @@ func (s *sortedState) merge(im *Image) []*Topic {
 	for _, name := range slices.Compact(names) {
 		i, found := slices.BinarySearchFunc(list, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
 		out = append(out, list[:i]...)
-		if list = list[i:]; found {
+		list = list[i:]
+		if found {
 			list = list[1:]
 		}
 		if t := im.Topic(name); t != nil {

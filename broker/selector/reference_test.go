@@ -60,7 +60,8 @@ func (g *generator) anyText() string { return pick(g, pick(g, referenceNumbers, 
 func (g *generator) record(t *testing.T) *batch.Record {
 	g.fields, g.timestamp = map[string]any{}, pick[int64](g, -1, 0, 7, 1_800_000_000_000)
 	value := func(field string) []byte {
-		if g.fields[field] = nil; g.IntN(8) == 0 {
+		g.fields[field] = nil
+		if g.IntN(8) == 0 {
 			return nil
 		}
 		text := g.anyText()
@@ -133,7 +134,8 @@ func referenceArithmetic(operator string, a, b any) any {
 	}
 	i, firstExact := a.(*big.Int)
 	j, secondExact := b.(*big.Int)
-	if r := new(big.Int); firstExact && secondExact && operator != "/" {
+	if firstExact && secondExact && operator != "/" {
+		r := new(big.Int)
 		if !map[string]func(x, y *big.Int) *big.Int{"+": r.Add, "-": r.Sub, "*": r.Mul, "%": r.Rem}[operator](i, j).IsInt64() {
 			return nil
 		}

@@ -37,7 +37,8 @@ func (s *Service) Describe(ctx context.Context, group string, replica *replicati
 	lookup := func(w *window.Set) {
 		var state window.State
 		state, status.Deliveries, status.Until = w.Lookup(offset, priority)
-		if status.State = stateNames[state]; state == window.Available && status.Deliveries == 0 {
+		status.State = stateNames[state]
+		if state == window.Available && status.Deliveries == 0 {
 			status.State = "undelivered"
 		}
 	}

@@ -203,7 +203,8 @@ func (f *fetch) findPartitions() (found bool) {
 			continue
 		}
 		p, err := f.s.find(f.session, e.id, true)
-		if e.partition = p; err != nil {
+		e.partition = p
+		if err != nil {
 			f.fail(e, err)
 		} else if e.added {
 			p.verify()

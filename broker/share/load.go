@@ -50,7 +50,8 @@ func (p *partition) restore(state sharestate.State) {
 		return
 	}
 	p.windows, p.store.stateEpoch, p.store.start = w, state.StateEpoch, state.StartOffset
-	if p.configure(); p.phase == closed {
+	p.configure()
+	if p.phase == closed {
 		return
 	}
 	// A new start offset is stored before any record is delivered. Otherwise the next leader could choose a later one.

@@ -92,7 +92,8 @@ func (p *partition) err() error { return context.Cause(p.life) }
 func (p *partition) update(f func(*window.Set)) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.configure(); p.windows == nil || p.phase == closed {
+	p.configure()
+	if p.windows == nil || p.phase == closed {
 		return false
 	}
 	f(p.windows)
@@ -121,7 +122,8 @@ func (p *partition) configure() {
 
 func (p *partition) configureReads(im *meta.Image) error {
 	cfg := &im.GroupConfig(p.key.Group).Share
-	if p.plan.isolation = replication.ReadUncommitted; cfg.ReadCommitted {
+	p.plan.isolation = replication.ReadUncommitted
+	if cfg.ReadCommitted {
 		p.plan.isolation = replication.ReadCommitted
 	}
 	t := im.TopicByID(p.id.topic)
@@ -213,7 +215,8 @@ func (p *partition) wakeWaiter() {
 	for len(p.waiters) > 0 {
 		w := p.waiters[0]
 		p.waiters = slices.Delete(p.waiters, 0, 1)
-		if w.signal(); !w.selective {
+		w.signal()
+		if !w.selective {
 			return
 		}
 	}
@@ -259,7 +262,8 @@ func (p *partition) armExpiry() {
 		return
 	}
 	p.expiryAt = at
-	if wait := max(time.Until(at), minExpiryWait); p.expiry == nil {
+	wait := max(time.Until(at), minExpiryWait)
+	if p.expiry == nil {
 		p.expiry = time.AfterFunc(wait, p.expire)
 	} else {
 		p.expiry.Reset(wait)

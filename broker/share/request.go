@@ -152,7 +152,8 @@ func (s *Service) acknowledge(c server.Client, x *session, id partitionID, batch
 	}) && p.err() != nil {
 		err = p.err()
 	}
-	if result.failure = s.failure(err); err == nil {
+	result.failure = s.failure(err)
+	if err == nil {
 		for _, a := range acks {
 			s.counters.acknowledged[a.Type].Add(a.Last - a.First + 1)
 		}

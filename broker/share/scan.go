@@ -72,7 +72,8 @@ func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err err
 	readable, err := s.run()
 	f.want.Exact = exact
 	p.mu.Lock()
-	if s.round.End(); p.phase != closed {
+	s.round.End()
+	if p.phase != closed {
 		p.settle()
 	}
 	p.mu.Unlock()
@@ -103,7 +104,8 @@ func (s *scan) run() (readable bool, err error) {
 	for !f.want.Done() && !f.want.Withheld && s.Work < maxScanWork && s.Bytes() < maxScanResponseBytes {
 		var offset int64
 		ok := false
-		if s.locked(func() { offset, ok = s.round.Next() }); !ok {
+		s.locked(func() { offset, ok = s.round.Next() })
+		if !ok {
 			break
 		}
 		if !s.Has(offset) {
@@ -149,7 +151,8 @@ func (s *scan) finish() ([]segment.Range, int) {
 func (s *scan) locked(do func()) {
 	s.p.mu.Lock()
 	defer s.p.mu.Unlock()
-	if s.p.configure(); s.p.phase == active && s.p.plan == s.plan && !s.f.session.ended() {
+	s.p.configure()
+	if s.p.phase == active && s.p.plan == s.plan && !s.f.session.ended() {
 		do()
 	}
 }

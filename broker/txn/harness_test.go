@@ -293,7 +293,8 @@ func (w *world) write(id string, p producer, partition int32, onEnd ...func(comm
 	w.s.AddPartitionsToTxn(server.Client{}, req, func(resp *kmsg.AddPartitionsToTxnResponse) {
 		code := resp.Transactions[0].Topics[0].Partitions[0].ErrorCode
 		if code == 0 {
-			if r.outcome = "open"; !w.partition(topicPartition{"t", partition}).append(p, ended) {
+			r.outcome = "open"
+			if !w.partition(topicPartition{"t", partition}).append(p, ended) {
 				code, r.outcome = kerr.InvalidProducerEpoch.Code, ""
 			}
 		}

@@ -131,7 +131,8 @@ func (m *model) fail(in *instance, err error) {
 	if !in.replaced && (m.bumps || m.clock.Sub(in.txn.began) < testTimeout) {
 		m.t.Fatalf("the only producer of %s, %v, got %v", in.id, in.producer, err)
 	}
-	if in.stopped = true; !in.replaced {
+	in.stopped = true
+	if !in.replaced {
 		m.start(in.id)
 	}
 }
@@ -143,13 +144,15 @@ func (m *model) stepProducer(in *instance) {
 		in.pending = in.send()
 		m.results = append(m.results, in.pending)
 		// The old protocol cannot tell a late request from a new one, and neither protocol a late first InitProducerId.
-		if send := in.send; m.bumps && in.producer != noProducer && m.rng.IntN(5) == 0 {
+		if m.bumps && in.producer != noProducer && m.rng.IntN(5) == 0 {
+			send := in.send
 			m.late = append(m.late, func() { m.results = append(m.results, send()) })
 		}
 	case m.rng.IntN(8) == 0: // the answer is lost
 		in.pending = nil
 	case r.answers > 0:
-		if in.pending = nil; !kerr.IsRetriable(r.err) && r.err != kerr.ConcurrentTransactions {
+		in.pending = nil
+		if !kerr.IsRetriable(r.err) && r.err != kerr.ConcurrentTransactions {
 			in.answer(r)
 		}
 	}
@@ -168,7 +171,8 @@ func (m *model) stepStateWrite() {
 }
 
 func (m *model) stepMarkers() {
-	if m.sendMarkers(); len(m.calls) == 0 {
+	m.sendMarkers()
+	if len(m.calls) == 0 {
 		return
 	}
 	i := m.rng.IntN(len(m.calls))

@@ -43,7 +43,8 @@ func TestEveryPartitionGetsACodeIfTheCoordinatorGivesNone(t *testing.T) {
 		"adding is never off":  {leader: -1, props: unverified, want: kerr.CoordinatorNotAvailable},
 	} {
 		store, _ := metatest.Open(t, c.props)
-		if id := meta.NewID(); c.leader != noTopic {
+		id := meta.NewID()
+		if c.leader != noTopic {
 			err := store.Commit(func(*meta.Image) ([]meta.Change, error) {
 				return []meta.Change{
 					&meta.TopicRecord{Name: meta.TransactionState, ID: id},

@@ -296,7 +296,8 @@ func TestListTransactionsAppliesAllFilters(t *testing.T) {
 		for _, s := range resp.TransactionStates {
 			got += s.TransactionalID + " "
 		}
-		if got += fmt.Sprint(resp.UnknownStateFilters); resp.ErrorCode != 0 {
+		got += fmt.Sprint(resp.UnknownStateFilters)
+		if resp.ErrorCode != 0 {
 			got += fmt.Sprint(" with the code ", resp.ErrorCode)
 		}
 		if got != want {
@@ -329,7 +330,8 @@ func TestProducersGetKafkasCodesForAddPartitions(t *testing.T) {
 				}
 			}
 		})
-		if w.settle(); !slices.Equal(got, c.want) || w.s.Stats().Open != 0 {
+		w.settle()
+		if !slices.Equal(got, c.want) || w.s.Stats().Open != 0 {
 			t.Errorf("version %d: got %v and %+v, want %v and no transaction", c.version, got, w.s.Stats(), c.want)
 		}
 	}

@@ -45,7 +45,8 @@ func newPair(t *testing.T) *pair {
 var errRefused = errors.New("connection refused")
 
 func (p *pair) dial(context.Context, int32) (net.Conn, error) {
-	if p.dials.Add(1); p.refuse.Load() {
+	p.dials.Add(1)
+	if p.refuse.Load() {
 		return nil, errRefused
 	}
 	near, far := net.Pipe()
@@ -83,7 +84,8 @@ func (p *pair) start(node int32, text string) chan result {
 // expect checks that a call has ended exactly once, without the passing of time.
 func expect(t *testing.T, c chan result, echo string, err error) {
 	t.Helper()
-	if synctest.Wait(); len(c) != 1 {
+	synctest.Wait()
+	if len(c) != 1 {
 		t.Fatalf("the call has ended %d times", len(c))
 	}
 	if got := <-c; got.echo != echo || !errors.Is(got.err, err) {
@@ -121,7 +123,8 @@ func TestALateResponseIsDropped(t *testing.T) {
 		synctest.Wait()
 		answerSlow()
 		expect(t, slow, "", ErrTimeout)
-		if p.roundTrip(t, node); p.dials.Load() > 1 {
+		p.roundTrip(t, node)
+		if p.dials.Load() > 1 {
 			t.Error("a connection that answers was replaced")
 		}
 	})
@@ -159,7 +162,8 @@ func TestASilentConnectionIsReplaced(t *testing.T) {
 		c, _ := p.start(other, "a"), <-p.held
 		time.Sleep(timeout)
 		expect(t, c, "", ErrTimeout)
-		if p.roundTrip(t, other); p.dials.Load() != 2 {
+		p.roundTrip(t, other)
+		if p.dials.Load() != 2 {
 			t.Errorf("%d dials, want 2", p.dials.Load())
 		}
 	})

@@ -41,7 +41,8 @@ func TestALoneAddressGetsTheWholeLimitAndDoesNotLockOthersOut(t *testing.T) {
 	if v := fill(&l, near, 1600); v != Exhausted || l.Held(near) != 1600 {
 		t.Fatalf("the first address holds %d with verdict %d", l.Held(near), v)
 	}
-	if fill(&l, far, 1600); l.Held(far) != 300 {
+	fill(&l, far, 1600)
+	if l.Held(far) != 300 {
 		t.Fatalf("the second address holds %d", l.Held(far))
 	}
 }

@@ -64,7 +64,8 @@ func TestAFloodOfTLSHandshakesDisplacesOnlyItself(t *testing.T) {
 	for holder, i := flood, 0; i < MaxHandshakes; i++ {
 		queue.processors.Release(holder, 1)
 		r := <-results
-		if holder = r.source; r.err != nil {
+		holder = r.source
+		if r.err != nil {
 			t.Fatalf("waiter %d: %+v", i, r)
 		}
 	}

@@ -169,7 +169,8 @@ func TestScramRefusesBadFirstMessages(t *testing.T) {
 	} {
 		x, _ := a.Start(ScramSHA256)
 		_, _, err := x.Step(t.Context(), []byte(message))
-		if wantFailure(t, err, reason); err != nil && strings.Contains(err.Error(), "secret") {
+		wantFailure(t, err, reason)
+		if err != nil && strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q quotes the message", err)
 		}
 	}

@@ -15,7 +15,8 @@ func TestTheTasksOfOneUserDoNotDelayThoseOfAnother(t *testing.T) {
 		if string(r.Body) == "flood" {
 			for range slowTasks {
 				r.Conn.Post(taskFunc(func() {
-					if ran.Add(1); !over.Load() {
+					ran.Add(1)
+					if !over.Load() {
 						time.Sleep(100 * time.Microsecond)
 					}
 				}))

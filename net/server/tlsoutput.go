@@ -86,7 +86,8 @@ func (t *tlsSession) seal(g *gather, scratch *tlsScratch) error {
 				record = append(record, full...)
 				full = record
 			}
-			if b = b[n:]; len(full) < recordBytes {
+			b = b[n:]
+			if len(full) < recordBytes {
 				break
 			}
 			if _, err := t.conn.Write(full); err != nil {

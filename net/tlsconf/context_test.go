@@ -147,7 +147,8 @@ func TestReloadKeepsTheOldFilesUntilTheNewOnesAreUsable(t *testing.T) {
 	node := next.Node("node")
 	bundle := string(node.Bundle())
 	for _, broken := range []string{"", bundle[:len(bundle)-40], bundle + "-----BEGIN CERT", string(node.CertPEM) + string(old.Node("other").KeyPEM), "removed"} {
-		if write(t, s.Keystore.Location, broken); broken == "removed" {
+		write(t, s.Keystore.Location, broken)
+		if broken == "removed" {
 			_ = os.Remove(s.Keystore.Location)
 		}
 		if changed, err := server.Reload(); changed || err == nil || !strings.Contains(err.Error(), s.Keystore.Location) {

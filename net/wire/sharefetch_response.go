@@ -27,7 +27,8 @@ func AppendShareFetchResponse(dst []byte, correlationID int32, resp *kmsg.ShareF
 			b = appendInt32(b, p.CurrentLeader.LeaderID)
 			b = appendInt32(b, p.CurrentLeader.LeaderEpoch)
 			b = append(b, 0)
-			if b = appendLength(b, n, true); n > 0 {
+			b = appendLength(b, n, true)
+			if n > 0 {
 				splits = append(splits, Split{At: len(b), N: n})
 			}
 			b = appendCount(b, len(p.AcquiredRecords), true)

@@ -74,7 +74,8 @@ func (d *draft) electEligible(e *edit, mayLose bool) {
 }
 
 func (d *draft) lackSafeLeader(e *edit, mayLose bool) {
-	if p := d.pendingFor(e); mayLose {
+	p := d.pendingFor(e)
+	if mayLose {
 		d.electLongest(e, reasonUnclean)
 	} else if !p.blocked {
 		p.blocked = true

@@ -30,7 +30,8 @@ func followerCycle(f *fixture) {
 	f.step(frame(1, end-1, end))
 	f.log.end = end
 	f.done()
-	if f.grow(end, end); len(f.actions) != 1 {
+	f.grow(end, end)
+	if len(f.actions) != 1 {
 		f.t.Fatal("no report")
 	}
 }

@@ -208,7 +208,8 @@ func TestTheLeaderIgnoresStaleMessages(t *testing.T) {
 		{Kind: Unsubscribe, Subscription: subscription(0)},
 	} {
 		m.From = 3
-		if f.step(m); len(f.actions) > 0 {
+		f.step(m)
+		if len(f.actions) > 0 {
 			t.Errorf("%+v caused %+v", m, f.actions)
 		}
 	}

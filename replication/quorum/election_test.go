@@ -129,7 +129,8 @@ func TestALeaderWhoseDiskStandsStillHandsOverAndDoesNotWinAgain(t *testing.T) {
 	c.reportClosed(second)
 	waiting := len(sick.core.writes.waiting)
 	for range 500 {
-		if c.run(1); sick.core.leader != nil {
+		c.run(1)
+		if sick.core.leader != nil {
 			t.Fatal("the node with the frozen disk leads again")
 		}
 	}

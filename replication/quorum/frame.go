@@ -172,7 +172,8 @@ func Sender(data []byte) NodeID {
 	d := decoder{Reader: kbin.Reader{Src: data}}
 	d.Int8()
 	d.optionalID()
-	if from := d.id(); d.Ok() {
+	from := d.id()
+	if d.Ok() {
 		return from.node()
 	}
 	return NoNode

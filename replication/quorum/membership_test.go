@@ -159,7 +159,8 @@ func TestALearnerGetsASnapshotThatListsItAndNeverLeads(t *testing.T) {
 		t.Errorf("the learner restored %d snapshots:\n%s", learner.ledger.restores, c.describe())
 	}
 	c.crash(c.nodes[:2]...)
-	if c.run(300); c.leader() != nil {
+	c.run(300)
+	if c.leader() != nil {
 		t.Error("one voter and a learner have a leader")
 	}
 }

@@ -123,7 +123,8 @@ func (r *rig) leader() (id NodeID) {
 	r.t.Helper()
 	r.await("elect", func() bool {
 		for i, m := range r.members {
-			if id = NodeID(i); m.node.Load() != nil && m.ledger.leader().Active {
+			id = NodeID(i)
+			if m.node.Load() != nil && m.ledger.leader().Active {
 				return true
 			}
 		}
@@ -263,7 +264,8 @@ func TestAQuorumOfOneStopsItsClockUntilAWriteIsUnderWay(t *testing.T) {
 	var before, after ticks
 	n.call(func() { before = n.core.now })
 	time.Sleep(3 * TickInterval) // no event shows that nothing happens
-	if n.call(func() { after = n.core.now }); after != before {
+	n.call(func() { after = n.core.now })
+	if after != before {
 		t.Errorf("an idle node ticked %d times", after-before)
 	}
 	m.disk.Hold()

@@ -77,7 +77,8 @@ func (t *peerTable) heard(f frame, now ticks, members membership, stored [2]runM
 	p := t.find(f.from)
 	if p == nil {
 		p = &peer{id: f.from, firstHeardAt: now, marks: stored}
-		if i, _ := t.search(f.from); len(*t) < 2*maxMembers || members.isMember(f.from) {
+		i, _ := t.search(f.from)
+		if len(*t) < 2*maxMembers || members.isMember(f.from) {
 			*t = slices.Insert(*t, i, p)
 		}
 	}

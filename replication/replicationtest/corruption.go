@@ -131,7 +131,8 @@ func (r *replica) reportCorruption(applied func()) {
 	r.reportedUntil = r.now + longestReplay
 	c.request(r.id, func() election.Decision {
 		d, err := c.active.ReplicaFaulted(&c.image, r.now, self, fault)
-		if c.carryOut(d); err == nil {
+		c.carryOut(d)
+		if err == nil {
 			entries := len(c.log)
 			c.reply(r.process, func() {
 				r.applyMetadata(entries)

@@ -118,7 +118,8 @@ func (r *replica) flush() {
 		delay *= 20
 	}
 	r.after(max(delay, r.diskStalledUntil-r.now), func() {
-		if r.flushing = false; r.log.cuts == cuts {
+		r.flushing = false
+		if r.log.cuts == cuts {
 			r.log.durable = max(r.log.durable, end)
 		}
 		r.flush()

@@ -96,7 +96,8 @@ func (s *script) execute(words []string) {
 	case "elect-unclean":
 		c := &w.controller
 		d, err := c.active.ElectUnclean(&c.image, w.now, partitionID(0))
-		if c.carryOut(d); err != nil {
+		c.carryOut(d)
+		if err != nil {
 			s.printf("error: %v", err)
 		}
 	default:

@@ -24,7 +24,8 @@ func TestCodecsCompressOnlyUncompressedBatches(t *testing.T) {
 			p := newPair(t, c.setting)
 			l, f := p.add(0)
 			for i := range 12 {
-				if l.append(c.batch); i == 6 {
+				l.append(c.batch)
+				if i == 6 {
 					l.moveToFile(t)
 				}
 			}

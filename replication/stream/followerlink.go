@@ -145,7 +145,8 @@ func (l *followerLink) requestCredit(id uint8) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	lane := l.lane(id)
-	if lane.requested = lane.received; lane.returned < lane.processed {
+	lane.requested = lane.received
+	if lane.returned < lane.processed {
 		l.wake.raise()
 	}
 }
@@ -218,7 +219,8 @@ func (l *followerLink) write() error {
 			l.addMessages()
 		}
 		l.addCredit()
-		if l.addKeepAlive(&l.out); l.out.empty() {
+		l.addKeepAlive(&l.out)
+		if l.out.empty() {
 			continue
 		}
 		if starved := time.Duration(l.socket.reader.starvation.total.Swap(0)); starved > 0 {

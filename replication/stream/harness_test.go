@@ -200,7 +200,8 @@ type testLeader struct {
 func (l *testLeader) update(change func(*Offsets)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if change(&l.offsets); l.sender != nil {
+	change(&l.offsets)
+	if l.sender != nil {
 		l.sender.Notify(l.offsets)
 	}
 }
@@ -349,7 +350,8 @@ func (f *testFollower) Step(m isr.Message, batches []byte) {
 	if m.Subscription != f.subscription {
 		return
 	}
-	if f.last = m; m.Kind != isr.Frame {
+	f.last = m
+	if m.Kind != isr.Frame {
 		return
 	}
 	if m.Offset != f.end || f.appending || m.From != leaderID || m.To != followerID {

@@ -86,7 +86,8 @@ func (l *leaderLink) write() error {
 			l.startCatchUpFrames()
 		}
 		l.stream.scheduler.addCreditRequests(l.queue, &l.out)
-		if l.addKeepAlive(&l.out); l.out.empty() {
+		l.addKeepAlive(&l.out)
+		if l.out.empty() {
 			continue
 		}
 		l.writeMu.Lock()
@@ -141,7 +142,8 @@ func (l *leaderLink) sendCatchUpFrame(t turn) {
 	}
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
-	if l.commit(&f, &l.coldOut); !l.coldOut.empty() {
+	l.commit(&f, &l.coldOut)
+	if !l.coldOut.empty() {
 		if err := l.socket.flush(&l.coldOut); err != nil {
 			l.stream.fail(err)
 		}
@@ -188,7 +190,8 @@ type frame struct {
 }
 
 func (f *frame) read(block bool) {
-	if f.end = f.offset; f.offset >= f.logEndOffset {
+	f.end = f.offset
+	if f.offset >= f.logEndOffset {
 		return
 	}
 	var err error

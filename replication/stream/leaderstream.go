@@ -71,7 +71,8 @@ func (t *Transport) attach(sock *socket, hello *record) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.newest[follower]
-	if previous := s; s == nil || s.id != hello.streamID {
+	previous := s
+	if s == nil || s.id != hello.streamID {
 		s = &leaderStream{transport: t, follower: follower, id: hello.streamID, complete: make(chan struct{}), done: make(chan struct{})}
 		s.ctx, s.fail = context.WithCancelCause(t.ctx)
 		t.newest[follower] = s

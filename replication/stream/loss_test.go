@@ -68,7 +68,8 @@ func TestPauseOfThisProcessIsOneTick(t *testing.T) {
 	if m.tick() != 1 {
 		t.Fatal("a new wait continues the count")
 	}
-	if m.end(); m.tick() != 0 {
+	m.end()
+	if m.tick() != 0 {
 		t.Fatal("a reader that is busy counts as silence")
 	}
 }

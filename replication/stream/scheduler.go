@@ -81,7 +81,8 @@ func (c *scheduler) add(s *Sender) {
 func (c *scheduler) notify(s *Sender, now Offsets) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.leader = now; s.state == idle || s.state == delayed {
+	s.leader = now
+	if s.state == idle || s.state == delayed {
 		c.schedule(s)
 	}
 }

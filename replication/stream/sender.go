@@ -93,7 +93,8 @@ type backlog struct {
 }
 
 func (b *backlog) sent(bytes int, offset, logEndOffset int64) {
-	if b.bytes += bytes; offset >= b.target {
+	b.bytes += bytes
+	if offset >= b.target {
 		*b = backlog{target: logEndOffset}
 	}
 }

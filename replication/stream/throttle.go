@@ -129,7 +129,8 @@ func (l *leaderLink) readThrottled(f *frame) bool {
 	}
 	f.read(true)
 	budgets.settle(paid, f.size())
-	if s.exemption.frameOffsets = f.end - f.offset; exempt {
+	s.exemption.frameOffsets = f.end - f.offset
+	if exempt {
 		s.exemption.usedUpTo += s.exemption.frameOffsets
 	}
 	return true

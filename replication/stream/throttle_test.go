@@ -26,7 +26,8 @@ func TestThrottledSubscriptionsShareTheirRates(t *testing.T) {
 					continue
 				}
 				paid, wait := all.take(start.Add(now), isr.BrokerID(i%2), c.throttle)
-				if due[i] = now + wait; wait == 0 {
+				due[i] = now + wait
+				if wait == 0 {
 					all.settle(paid, frameBytes/2)
 					sent += frameBytes / 2
 				}

@@ -43,7 +43,8 @@ func TestFramesStayInOrderWhileSendersChangeConnections(t *testing.T) {
 	for i := range leaders {
 		p.awaitCopy(leaders[i], followers[i])
 	}
-	if p.requireNoLoss(); coldReads.Load() == 0 {
+	p.requireNoLoss()
+	if coldReads.Load() == 0 {
 		t.Fatal("no sender used the catch-up connection")
 	}
 }
@@ -269,7 +270,8 @@ func TestOutboxKeepsTheNewestMessageOfEachPartition(t *testing.T) {
 	if got := o.take(nil); len(got) != 2 || got[0].message.Offset != 98 || got[1].message.Offset != 99 {
 		t.Fatalf("took %+v", got)
 	}
-	if o.put(partitionID(1), isr.Message{}); len(o.take(nil)) != 1 {
+	o.put(partitionID(1), isr.Message{})
+	if len(o.take(nil)) != 1 {
 		t.Fatal("a message after take was lost")
 	}
 }

@@ -141,7 +141,8 @@ func TestPolicy(t *testing.T) {
 				e(d)
 			}
 			got := decision{pace: d.Pace(d.now), stalled: d.Stalled(), level: d.stall.level}
-			if got.deferred = d.DeferWriteback(d.now); got != c.want {
+			got.deferred = d.DeferWriteback(d.now)
+			if got != c.want {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
 		})

@@ -112,7 +112,8 @@ func (c *Cleaner) evaluate(l *segment.Log) (x candidate, err error) {
 	x.urgent = dirty > 0 && (late || more)
 	// Expired tombstones are removed at once from a log with no dirty segments. Otherwise they wait for the dirty
 	// ratio, up to maxOverdueMs, so that the whole log is not rewritten each time a delete horizon passes.
-	if x.expiryMs = nowMs; c.opts.KeepsTombstones != nil && c.opts.KeepsTombstones(l) {
+	x.expiryMs = nowMs
+	if c.opts.KeepsTombstones != nil && c.opts.KeepsTombstones(l) {
 		x.expiryMs = beforeAllHorizons
 	}
 	expired := dirty == 0 && x.state.HorizonMs <= x.expiryMs || x.state.HorizonMs <= x.expiryMs-maxOverdueMs

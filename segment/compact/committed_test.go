@@ -136,7 +136,8 @@ func (m *committedModel) kill(*rapid.T) {
 func (m *committedModel) lastStable() int64 {
 	open := map[int64]int64{-1: m.highWatermark} // first offsets by producer
 	for offset, b := range m.batches[:m.highWatermark] {
-		if _, ok := open[b.producer]; b.marker {
+		_, ok := open[b.producer]
+		if b.marker {
 			delete(open, b.producer)
 		} else if !ok {
 			open[b.producer] = int64(offset)

@@ -74,7 +74,8 @@ func TestAbortedTransactionsBehindPaddingAreReported(t *testing.T) {
 		h.append(h.marker(7, false))
 		h.settle()
 		for deadline := time.Now().Add(10 * time.Second); len(h.log.Cleanable(math.MaxInt64).Segments) < 4; {
-			if time.Sleep(time.Millisecond); time.Now().After(deadline) {
+			time.Sleep(time.Millisecond)
+			if time.Now().After(deadline) {
 				t.Fatal("the segments are not sealed")
 			}
 		}

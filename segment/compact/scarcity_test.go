@@ -114,7 +114,8 @@ func (l *scarceLog) check(t *testing.T, from *segment.Log, end int64) {
 	}
 	have := map[int64]bool{}
 	for _, r := range committed(t, found) {
-		if have[r.offset] = true; r != l.records[r.offset] {
+		have[r.offset] = true
+		if r != l.records[r.offset] {
 			t.Errorf("%s: offset %d has another record", from.Topic(), r.offset)
 		}
 	}

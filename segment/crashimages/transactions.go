@@ -88,7 +88,8 @@ func (m *txnModel) check(l *segment.Log) error {
 	open := map[int64]int64{}
 	for _, p := range l.Producers() {
 		if first := p.CurrentTxnStartOffset; first >= 0 {
-			if open[p.ProducerID] = first; first < l.FirstUnstableOffset() {
+			open[p.ProducerID] = first
+			if first < l.FirstUnstableOffset() {
 				return fmt.Errorf("first unstable offset %d, but a transaction is open from %d", l.FirstUnstableOffset(), first)
 			}
 		}

@@ -32,10 +32,12 @@ func TestAJournalGrowsWithItsLoadAndNotWithItsAge(t *testing.T) {
 		}
 		write(2, time.Second)
 		x.j.Rotate(true) // as a truncation does
-		if write(200, time.Second); largest != 1<<20 {
+		write(200, time.Second)
+		if largest != 1<<20 {
 			t.Errorf("30 KB/s: a file of %d bytes", largest)
 		}
-		if write(200, time.Millisecond); largest != limit {
+		write(200, time.Millisecond)
+		if largest != limit {
 			t.Errorf("30 MB/s after that: files of %d bytes at most, want %d", largest, limit)
 		}
 	})

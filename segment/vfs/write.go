@@ -29,7 +29,8 @@ func syncPath(fs FS, path string, flags int) error {
 		return err
 	}
 	err = fs.Fsync(fd)
-	if cerr := unix.Close(fd); err == nil {
+	cerr := unix.Close(fd)
+	if err == nil {
 		err = cerr
 	}
 	return err
@@ -68,7 +69,8 @@ func Create(fs FS, path string, content []byte, sync bool) error {
 	if err == nil && sync {
 		err = fs.Fsync(fd)
 	}
-	if cerr := unix.Close(fd); err == nil {
+	cerr := unix.Close(fd)
+	if err == nil {
 		err = cerr
 	}
 	if err != nil {

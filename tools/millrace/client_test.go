@@ -171,13 +171,15 @@ func TestCtrlCLosesNoCompleteLineAndCommitsWhatWasPrinted(t *testing.T) {
 	printed := sh.start(consumer)
 	io.WriteString(input, "one\ntwo\nunfinis")
 	for _, want := range []string{"one", "two"} {
-		if printed.Scan(); printed.Text() != want {
+		printed.Scan()
+		if printed.Text() != want {
 			t.Fatalf("got %q, want %q", printed.Text(), want)
 		}
 	}
 	for cmd, want := range map[*exec.Cmd]int{producer: 130, consumer: 0} {
 		cmd.Cancel()
-		if cmd.Wait(); cmd.ProcessState.ExitCode() != want {
+		cmd.Wait()
+		if cmd.ProcessState.ExitCode() != want {
 			t.Errorf("%s: %v, want exit status %d", cmd, cmd.ProcessState, want)
 		}
 	}

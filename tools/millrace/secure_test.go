@@ -55,7 +55,8 @@ func (c *secureCluster) startNode(id int, command string) {
 	node.Stderr = &log
 	c.started = append(c.started, c.start(node))
 	c.t.Cleanup(func() {
-		if node.Wait(); c.t.Failed() || strings.Contains(log.String(), "WITHOUT AUTHENTICATION") {
+		node.Wait()
+		if c.t.Failed() || strings.Contains(log.String(), "WITHOUT AUTHENTICATION") {
 			c.t.Errorf("the log of node %d:\n%s", id, &log)
 		}
 	})
@@ -88,7 +89,8 @@ func (c *secureCluster) checkConsole() {
 			c.t.Fatal(err)
 		}
 		page, _ := io.ReadAll(resp.Body)
-		if resp.Body.Close(); !strings.Contains(string(page), want) {
+		resp.Body.Close()
+		if !strings.Contains(string(page), want) {
 			c.t.Errorf("the console's overview lacks %q:\n%s", want, page)
 		}
 	}

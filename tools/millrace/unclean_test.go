@@ -29,7 +29,8 @@ func TestWarnIfUnclean(t *testing.T) {
 		t.Fatal(err)
 	}
 	var said strings.Builder
-	if warnIfUnclean(&said, file); said.Len() > 0 {
+	warnIfUnclean(&said, file)
+	if said.Len() > 0 {
 		t.Errorf("after a clean stop: %q", &said)
 	}
 }

@@ -72,8 +72,11 @@ func newLayout(c *Cluster) *layout {
 		b := newBroker(info)
 		if rack, known := racks[info.Rack]; known && info.Status != Unregistered {
 			b.rack = rack
-		} else if b.rack = len(brokers); info.Status != Unregistered {
-			racks[info.Rack] = b.rack
+		} else {
+			b.rack = len(brokers)
+			if info.Status != Unregistered {
+				racks[info.Rack] = b.rack
+			}
 		}
 		if info.TakesReplicas() {
 			b.index, l.serving = len(l.serving), append(l.serving, b)

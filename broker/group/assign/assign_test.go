@@ -32,7 +32,8 @@ func forEachChange(t *testing.T, assignor Func, check func(*rapid.T, *scenario, 
 			slices.Reverse(members)
 			slices.Reverse(topics)
 			reversed := assignor(members, topics)
-			if slices.Reverse(reversed); !slices.EqualFunc(got, reversed, Assignment.Equal) {
+			slices.Reverse(reversed)
+			if !slices.EqualFunc(got, reversed, Assignment.Equal) {
 				t.Fatalf("the order of the input changes %v to %v", got, reversed)
 			}
 			for i := range s.members {
@@ -170,7 +171,8 @@ func (s *scenario) checkFewestMoves(t *rapid.T, got []Assignment) {
 	s.eachPartition(got, func(topic Topic, number int32, owners []int) {
 		for i, m := range s.members {
 			if slices.Contains(m.Current[topic.ID], number) {
-				if had[i]++; owners[0] == i {
+				had[i]++
+				if owners[0] == i {
 					kept++
 				}
 			}
@@ -178,7 +180,8 @@ func (s *scenario) checkFewestMoves(t *rapid.T, got []Assignment) {
 	})
 	quota, extra, want := size(got...)/len(got), size(got...)%len(got), 0
 	for _, n := range had {
-		if want += min(n, quota); n > quota && extra > 0 {
+		want += min(n, quota)
+		if n > quota && extra > 0 {
 			want, extra = want+1, extra-1
 		}
 	}

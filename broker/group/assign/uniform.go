@@ -66,7 +66,8 @@ func (u *uniform) keepCurrent() (unowned []partition) {
 	owned := make([][]bool, len(u.topics))
 	for i, s := range u.subscriptions {
 		for _, topic := range s {
-			if subscribers[topic] += users[i]; owned[topic] == nil {
+			subscribers[topic] += users[i]
+			if owned[topic] == nil {
 				owned[topic] = make([]bool, u.topics[topic].Partitions)
 			}
 		}

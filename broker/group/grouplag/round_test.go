@@ -47,7 +47,8 @@ func newCluster(t *testing.T, groups ...group.Progress) *cluster {
 }
 
 func (c *cluster) call(node int32, req kmsg.Request, done func(kmsg.Response, error)) {
-	if c.calls++; node == 2 && c.answer != nil {
+	c.calls++
+	if node == 2 && c.answer != nil {
 		c.answer(done)
 		return
 	}
@@ -135,7 +136,8 @@ func TestAFormerCoordinatorReportsNothing(t *testing.T) {
 
 func TestABrokerWithoutGroupsSendsNoRequest(t *testing.T) {
 	c := newCluster(t)
-	if c.monitor(t); c.calls > 0 {
+	c.monitor(t)
+	if c.calls > 0 {
 		t.Errorf("%d requests", c.calls)
 	}
 }

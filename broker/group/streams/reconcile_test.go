@@ -40,7 +40,8 @@ func TestNoTaskRunsTwiceAndEveryMemberReachesItsTarget(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"join": join,
 			"leave": func(t *rapid.T) {
-				if i := pick(t); len(members) > 1 {
+				i := pick(t)
+				if len(members) > 1 {
 					holders.Set(&members[i].Member, nil, nil)
 					members = append(members[:i], members[i+1:]...)
 					assign()

@@ -25,7 +25,8 @@ type checker struct {
 func newChecker() *checker {
 	c := &checker{}
 	c.Service = New(Options{Check: func(_ context.Context, _ netip.Addr, s Secret) (Login, error) {
-		if c.checks++; s.Password != "right" {
+		c.checks++
+		if s.Password != "right" {
 			return Login{}, errors.New("wrong password")
 		}
 		return Login{Principal: server.Principal{Name: s.User}, Expires: c.expires}, nil
@@ -88,7 +89,8 @@ func TestGuessingIsThrottled(t *testing.T) {
 		for i := range 500 {
 			guesses.Go(func() { _ = c.basic(fmt.Sprintf("[2001:db8::%x]", i), "alice", fmt.Sprint(i)) })
 		}
-		if guesses.Wait(); c.checks != 1+userRate.burst {
+		guesses.Wait()
+		if c.checks != 1+userRate.burst {
 			t.Errorf("%d checks", c.checks)
 		}
 		expect("[2001:db8::1]", "alice", ErrThrottled) // although the login is remembered
@@ -110,13 +112,16 @@ func TestSessionsEnd(t *testing.T) {
 		idle, busy, started := c.logIn(t, "alice"), c.logIn(t, "alice"), time.Now()
 		c.expires = started.Add(time.Minute)
 		token := c.logIn(t, "bob")
-		if time.Sleep(time.Minute); token() {
+		time.Sleep(time.Minute)
+		if token() {
 			t.Error("a session outlasts its token")
 		}
-		if time.Sleep(sessionIdle / 2); !busy() {
+		time.Sleep(sessionIdle / 2)
+		if !busy() {
 			t.Error("a session has ended early")
 		}
-		if time.Sleep(sessionIdle / 2); idle() {
+		time.Sleep(sessionIdle / 2)
+		if idle() {
 			t.Error("an idle session continues")
 		}
 		for busy() {

@@ -25,7 +25,8 @@ func (l *RecentLog) Write(line []byte) (int, error) {
 	if len(l.newer)+len(kept) > recentLogBytes/2 {
 		l.older, l.newer = l.newer, l.older[:0]
 	}
-	if l.newer = append(l.newer, kept...); len(kept) < len(line) {
+	l.newer = append(l.newer, kept...)
+	if len(kept) < len(line) {
 		l.newer[len(l.newer)-1] = '\n'
 	}
 	return len(line), nil

@@ -132,7 +132,8 @@ func (t *instances) record(in *instance, points []point, maxSeries int) (dropped
 				dropped++
 				continue
 			}
-			if values[p.Series] = p.value; p.delta {
+			values[p.Series] = p.value
+			if p.delta {
 				values[p.Series] += previous
 			}
 		}

@@ -19,7 +19,8 @@ func (s *Service) PushTelemetry(c server.Client, req *kmsg.PushTelemetryRequest)
 	refusal := s.push(c, req)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.counts.Pushes++; refusal != nil {
+	s.counts.Pushes++
+	if refusal != nil {
 		s.counts.RejectedPushes++
 		resp.ErrorCode = refusal.Code
 	}

@@ -83,7 +83,8 @@ func (f *fixture) wantError(code int16, want error) {
 func (c *client) get(want error) {
 	c.t.Helper()
 	resp := c.GetTelemetrySubscriptions(c.Client, &kmsg.GetTelemetrySubscriptionsRequest{ClientInstanceID: c.got.ClientInstanceID})
-	if c.wantError(resp.ErrorCode, want); want == nil {
+	c.wantError(resp.ErrorCode, want)
+	if want == nil {
 		c.got = *resp
 	}
 }

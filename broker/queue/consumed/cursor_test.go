@@ -38,7 +38,8 @@ func TestCursor(t *testing.T) {
 	} {
 		var c cursor
 		for i, s := range steps {
-			if c.observe(position{s.offset, s.epoch}, s.log); c.verdict != s.want {
+			c.observe(position{s.offset, s.epoch}, s.log)
+			if c.verdict != s.want {
 				t.Errorf("%s: step %d: verdict %d, want %d", name, i, c.verdict, s.want)
 			}
 		}

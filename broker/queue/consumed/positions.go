@@ -92,7 +92,8 @@ func committedOffsets(resp *kmsg.OffsetFetchResponse) (positions, error) {
 	found, err := positions{}, failure(resp.Groups[0].ErrorCode)
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
-			if err = cmp.Or(err, failure(p.ErrorCode)); p.ErrorCode == 0 && p.Offset >= 0 {
+			err = cmp.Or(err, failure(p.ErrorCode))
+			if p.ErrorCode == 0 && p.Offset >= 0 {
 				found[partitionID{t.TopicID, p.Partition}] = position{p.Offset, p.LeaderEpoch}
 			}
 		}
@@ -108,7 +109,8 @@ func shareStartOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse) (positions,
 	found, err := positions{}, failure(resp.Groups[0].ErrorCode)
 	for _, t := range resp.Groups[0].Topics {
 		for _, p := range t.Partitions {
-			if err = cmp.Or(err, failure(p.ErrorCode)); p.ErrorCode == 0 && p.StartOffset >= 0 {
+			err = cmp.Or(err, failure(p.ErrorCode))
+			if p.ErrorCode == 0 && p.StartOffset >= 0 {
 				found[partitionID{t.TopicID, p.Partition}] = position{p.StartOffset, -1}
 			}
 		}

@@ -36,7 +36,8 @@ func (s *Service) Cancel(client Caller, replica *replication.Partition, q waitin
 	}
 	c := &cancellation{client: client, dueMs: map[int64]int64{}, open: map[int64]bool{}, outcomes: map[int64]waiting.Outcome{}}
 	err = s.serve(client.Context(), replica, func(ctx context.Context, p *partition) error {
-		if c.partition = p; p == nil {
+		c.partition = p
+		if p == nil {
 			return nil
 		}
 		return c.run(ctx, q.Offsets)
@@ -46,7 +47,8 @@ func (s *Service) Cancel(client Caller, replica *replication.Partition, q waitin
 	}
 	for _, offset := range q.Offsets {
 		o, ok := c.outcomes[offset]
-		if o.Partition, o.Offset = q.Partition, offset; !ok {
+		o.Partition, o.Offset = q.Partition, offset
+		if !ok {
 			o.State = waiting.NotWaiting
 		}
 		outcomes = append(outcomes, o)
@@ -126,7 +128,8 @@ func (c *cancellation) search(ctx context.Context) (found []due.Entry, err error
 		known = known && ok
 	}
 	err = c.withView(ctx, c.client, func(v *due.View) error {
-		if found = nil; !known {
+		found = nil
+		if !known {
 			return v.Each(0, 0, func(e due.Entry) bool {
 				if c.open[e.Original] {
 					found = append(found, e)

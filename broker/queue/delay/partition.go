@@ -194,7 +194,8 @@ func (p *partition) followRole() {
 	if t := p.term; t != nil && err == nil && t.epoch == epoch && t.log == log {
 		return
 	}
-	if p.endTerm(); err == nil {
+	p.endTerm()
+	if err == nil {
 		p.failure = failure{}
 		p.term = &term{epoch: epoch, log: log, marksEnd: end, dueMs: never, roundMessages: maxRoundMessages}
 		p.service.leading.Add(1)

@@ -72,7 +72,8 @@ func (f *prefetch) plan(w *worker, nowMs int64) {
 		f.validMs = (e.DueMs - nowMs) / 2
 		messages = append(messages, old.take(e.Source))
 		m := &messages[len(messages)-1]
-		if f.messages[e.Source] = m; !m.loaded {
+		f.messages[e.Source] = m
+		if !m.loaded {
 			f.unread = append(f.unread, m)
 		}
 	}

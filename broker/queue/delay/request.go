@@ -160,7 +160,8 @@ func (p *partition) describe(ctx context.Context, c Caller, sources []int64, f f
 					unreadable = fmt.Errorf("read the delayed message at offset %d: %w", w.messages[i].source, segment.ErrCorrupt)
 				}
 			}
-			if w.unload(); ignoreDeleted(err) != nil {
+			w.unload()
+			if ignoreDeleted(err) != nil {
 				return err
 			}
 			rest = rest[n:]

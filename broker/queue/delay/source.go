@@ -69,7 +69,8 @@ func (w *worker) free() {
 func (w *worker) unload() {
 	clear(w.messages)
 	w.messages = w.messages[:0]
-	if w.builder.Reset(); w.oversized {
+	w.builder.Reset()
+	if w.oversized {
 		w.builder, w.built, w.headers, w.oversized = newBuilder(), nil, nil, false
 	}
 	w.slot.Release()
@@ -143,7 +144,8 @@ func (w *worker) loadSome(log *segment.Log, wanted []*message) (rest []*message,
 			n++
 		}
 		inBatch := rest[:n]
-		if rest = rest[n:]; n == 0 {
+		rest = rest[n:]
+		if n == 0 {
 			return nil
 		}
 		err := w.slot.Open(b, func(it *batch.RecordIter) error { return w.extract(b, it, inBatch) })
@@ -193,7 +195,8 @@ func (w *worker) extract(b batch.Batch, it *batch.RecordIter, wanted []*message)
 			}
 		}
 	}
-	if w.room -= size; size > decompress.SmallBytes {
+	w.room -= size
+	if size > decompress.SmallBytes {
 		w.slot.Keep()
 	}
 	w.oversized = w.oversized || size > 4*maxBatchBytes

@@ -262,7 +262,8 @@ func (s *store) endSave() error {
 	}
 	err := <-s.saving.done
 	s.index.EndSave(s.saving.Save)
-	if s.saving = nil; errors.Is(err, due.ErrCorrupt) {
+	s.saving = nil
+	if errors.Is(err, due.ErrCorrupt) {
 		return err
 	}
 	if err != nil {

@@ -48,7 +48,8 @@ func (p *partition) lead(w *worker) (nextMs int64, err error) {
 			return never, err
 		}
 	}
-	if nextMs, err = p.prefetch(w); x.End >= t.marksEnd { // otherwise the high watermark brings the next step
+	nextMs, err = p.prefetch(w)
+	if x.End >= t.marksEnd { // otherwise the high watermark brings the next step
 		nextMs = min(nextMs, max(t.dueMs, t.postponed.untilMs, 1))
 		if t.schedules.phase != checkDone {
 			nextMs = atOnce
@@ -83,7 +84,8 @@ func (p *partition) appendMarks(w *worker, kind mark.Kind, messages []message, a
 		if err != nil {
 			return err
 		}
-		if w.built = b; kind != mark.Released {
+		w.built = b
+		if kind != mark.Released {
 			b.SetDelayed(nowMs)
 		}
 		info, err := p.replica.AppendInEpoch(b, segment.TxnRules{}, p.term.epoch, nil, 0)

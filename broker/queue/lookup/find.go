@@ -51,7 +51,8 @@ func matcher(q trace.FindQuery) func(batch.Batch, *batch.Record) bool {
 		}
 		for _, h := range q.Headers {
 			names[0], values[0] = h.Key, nil
-			if r.HeaderValues(names, values); values[0] == nil || !bytes.Equal(values[0], h.Value) {
+			r.HeaderValues(names, values)
+			if values[0] == nil || !bytes.Equal(values[0], h.Value) {
 				return false
 			}
 		}

@@ -128,7 +128,8 @@ func (s *search) read(from, upTo int64, proceed func() error) error {
 	if err != nil && err != errOneBatch {
 		return err
 	}
-	if s.cursor = lowest; len(hits) == room {
+	s.cursor = lowest
+	if len(hits) == room {
 		s.cursor = hits[0].Offset
 	}
 	slices.Reverse(hits)

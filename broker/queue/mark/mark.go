@@ -79,7 +79,8 @@ func Read(b batch.Batch, r *batch.Record) Mark {
 	for key, value := range r.AllHeaders() {
 		switch string(key) {
 		case KindHeader:
-			if m.Kind = Carried; string(value) == Cancelled.String() {
+			m.Kind = Carried
+			if string(value) == Cancelled.String() {
 				m.Kind = Cancelled
 			}
 		case OriginalHeader:

@@ -29,7 +29,8 @@ func appendLines(f *os.File, events [][]byte) error {
 	for _, e := range events {
 		lines = append(append(lines, e...), '\n')
 	}
-	if _, err = f.Write(lines); !before.Mode().IsRegular() { // such as /dev/stdout
+	_, err = f.Write(lines)
+	if !before.Mode().IsRegular() { // such as /dev/stdout
 		return err
 	}
 	if err != nil {

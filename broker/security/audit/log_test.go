@@ -125,7 +125,8 @@ func TestEventsThatCannotBeWrittenAtShutdownGoToTheServerLog(t *testing.T) {
 		l.Denied(from("mallory", "10.0.0.1"), "READ", Resource{Type: topic, Name: "t"})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if l.Close(ctx); !strings.Contains(logged.String(), "User:mallory") {
+		l.Close(ctx)
+		if !strings.Contains(logged.String(), "User:mallory") {
 			t.Error(logged.String())
 		}
 	})

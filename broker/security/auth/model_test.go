@@ -139,7 +139,8 @@ func TestTheAuthorizerAgreesWithAModelOn100000Sets(t *testing.T) {
 				}
 			}
 			f.apply(m.change(r)...)
-			if m.compare(t, r, f); t.Failed() {
+			m.compare(t, r, f)
+			if t.Failed() {
 				for _, a := range m.acls {
 					t.Log(a.ACL)
 				}

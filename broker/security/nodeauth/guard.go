@@ -63,7 +63,8 @@ func (p *Policy) admit(listener string, a peer.Applicant) error {
 	}
 	// In Kafka, the first ACL on the cluster makes such voters refuse each other, and nobody can then remove it.
 	own = own || isController && cfg.HasAnonymousVoters() && cfg.Authorization.AllowIfNoACL
-	if client.Principal = principal; !own && !p.mayActAsNode(client) {
+	client.Principal = principal
+	if !own && !p.mayActAsNode(client) {
 		return p.deny(client, fmt.Sprintf("%.256s is not a node; give all nodes the same principal, or list them in super.users, "+
 			"which for users with a password needs an authorizer", principal.Name))
 	}

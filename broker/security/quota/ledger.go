@@ -89,7 +89,8 @@ func (g *ledger) makeRoom(now time.Time) {
 	for range min(2, len(g.buckets)) {
 		oldest := g.recent.Back()
 		b := oldest.Value.(*bucket)
-		if g.refill(b, now); b.balance < g.capacity(b.limit) && len(g.buckets) < maxBuckets {
+		g.refill(b, now)
+		if b.balance < g.capacity(b.limit) && len(g.buckets) < maxBuckets {
 			return
 		}
 		g.recent.Remove(oldest)

@@ -34,7 +34,8 @@ func newBench(t *testing.T, props map[string]string) *bench {
 func entity(text string) (e meta.QuotaEntity) {
 	for part := range strings.FieldsSeq(text) {
 		entityType, name, _ := strings.Cut(part, "=")
-		if *e.Part(entityType) = meta.NewQuotaName(&name); name == "*" {
+		*e.Part(entityType) = meta.NewQuotaName(&name)
+		if name == "*" {
 			*e.Part(entityType) = meta.NewQuotaName(nil)
 		}
 	}
@@ -180,7 +181,8 @@ func TestAFloodOfClientIDsTakesBoundedMemoryAndForgivesNoActiveClient(t *testing
 	active := b.Account(nil, "u", "active")
 	active.Produced(start, 10_500)
 	for i := range 3 * maxBuckets {
-		if b.Account(nil, "u", strconv.Itoa(i)).Produced(start, 1000); i%1000 == 0 {
+		b.Account(nil, "u", strconv.Itoa(i)).Produced(start, 1000)
+		if i%1000 == 0 {
 			wantWait(t, "the active client", active.Produced(start, 0), 10*time.Second)
 		}
 	}
@@ -253,7 +255,8 @@ func TestConnectionsOverTheRateOfTheirAddressAreRefusedAndOthersWait(t *testing.
 		}
 	}
 	n, wait := connect("::1", 11)
-	if wantWait(t, "the broker's 15th connection", wait, 500*time.Millisecond); n != 11 {
+	wantWait(t, "the broker's 15th connection", wait, 500*time.Millisecond)
+	if n != 11 {
 		t.Errorf("an address with a rate of its own opened %d connections", n)
 	}
 	if _, ok := b.Connect(start.Add(time.Second), netip.MustParseAddr("10.0.0.1")); !ok {

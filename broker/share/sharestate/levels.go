@@ -69,7 +69,8 @@ func (s *State) finishedInAllLevels() (n int64) {
 			if !ok {
 				return n
 			}
-			if first = max(first, from); i == 0 || to < last {
+			first = max(first, from)
+			if i == 0 || to < last {
 				last = to
 			}
 		}

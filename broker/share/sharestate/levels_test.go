@@ -46,7 +46,8 @@ func TestWritesOfLevelsCommuteAndSurviveTheirEncoding(t *testing.T) {
 			for i := range model {
 				level := s.Level(i)
 				first, _, ok := level.nextFinished(o)
-				if all = all && model[i][o]; model[i][o] != (ok && first <= o) {
+				all = all && model[i][o]
+				if model[i][o] != (ok && first <= o) {
 					t.Fatalf("seed %d: offset %d of level %d is wrong in %+v", seed, o, i, s)
 				}
 			}
@@ -57,7 +58,8 @@ func TestWritesOfLevelsCommuteAndSurviveTheirEncoding(t *testing.T) {
 		if n := s.completeCount(); n > everywhere || len(s.Batches) == 0 && n != everywhere {
 			t.Fatalf("seed %d: %d offsets count as finished, want %d in %+v", seed, n, everywhere, s)
 		}
-		if s.apply(State{StartOffset: offsets}); s.Levels != nil {
+		s.apply(State{StartOffset: offsets})
+		if s.Levels != nil {
 			t.Fatalf("seed %d: levels remain in %+v", seed, s)
 		}
 	}

@@ -43,7 +43,8 @@ func TestWindowAgreesWithAModelOfEachRecord(t *testing.T) {
 		events := []func(){m.fetch, m.fetch, m.acknowledge, m.acknowledge, m.acknowledge, m.passTime, m.skip, m.archive, m.store, m.rare}
 		for step := range 400 {
 			events[m.rng.IntN(len(events))]()
-			if m.compare(); t.Failed() {
+			m.compare()
+			if t.Failed() {
 				t.Fatalf("seed %d, step %d: %+v", seed, step, m.w)
 			}
 		}
@@ -194,7 +195,8 @@ func (m *model) store() {
 	m.storedStart = u.Start
 	for _, s := range u.Ranges {
 		for o := s.First; o <= s.Last; o++ {
-			if m.stored[o] = (record{state: s.State}); s.State != Archived {
+			m.stored[o] = (record{state: s.State})
+			if s.State != Archived {
 				m.stored[o].deliveries = s.Deliveries
 			}
 		}
@@ -224,7 +226,8 @@ func (m *model) rare() {
 		var ranges []Stored
 		for i, r := range m.stored {
 			o := int64(i)
-			if m.records[o] = r; o < m.storedStart {
+			m.records[o] = r
+			if o < m.storedStart {
 				m.records[o] = record{state: Archived}
 			} else if r != (record{}) {
 				ranges = append(ranges, Stored{First: o, Last: o, State: r.state, Deliveries: r.deliveries})

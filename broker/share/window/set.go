@@ -33,7 +33,8 @@ func RestoreSet(stored []Update) *Set {
 // Configure applies the configs. It reports false if the set must be restored from the store with a window for each
 // level: a single window does not know the levels of its unfinished records.
 func (s *Set) Configure(limits Limits, priority bool) bool {
-	if w := s.windows[0]; priority && len(s.windows) == 1 {
+	if priority && len(s.windows) == 1 {
+		w := s.windows[0]
 		if len(w.runs) > 0 {
 			return false
 		}

@@ -86,7 +86,8 @@ func TestSummaryStaysSmallAndNeverHidesALevel(t *testing.T) {
 	var s summary
 	const ranges = 100_000
 	for i := range int64(ranges) {
-		if s.add(10*i, 10*i+9, 1<<(i%2)|levelSet(i%25_000/24_999)<<9); len(s.entries) > maxSummaryEntries {
+		s.add(10*i, 10*i+9, 1<<(i%2)|levelSet(i%25_000/24_999)<<9)
+		if len(s.entries) > maxSummaryEntries {
 			t.Fatalf("%d entries", len(s.entries))
 		}
 	}

@@ -55,11 +55,13 @@ func TestSetDeliversByPriorityAndLosesNothing(t *testing.T) {
 		m.configure()
 		events := []func(){m.produce, m.fetch, m.fetch, m.fetch, m.acknowledge, m.acknowledge, m.passTime, m.store, m.rare}
 		for step := range 200 {
-			if events[m.rng.IntN(len(events))](); m.compare() {
+			events[m.rng.IntN(len(events))]()
+			if m.compare() {
 				t.Fatalf("seed %d, step %d", seed, step)
 			}
 		}
-		if m.drain(); t.Failed() {
+		m.drain()
+		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
@@ -102,7 +104,8 @@ func (m *setModel) fetch() {
 		if !ok {
 			break
 		}
-		if r.Offer(req, m.read(offset), m.now); reads > Levels*len(m.log) {
+		r.Offer(req, m.read(offset), m.now)
+		if reads > Levels*len(m.log) {
 			m.t.Fatalf("no progress at offset %d", offset)
 		}
 	}
@@ -125,7 +128,8 @@ func (m *setModel) fetch() {
 		}
 		// When the records that are not for the group are given up is the Set's choice.
 		if state, _, _ := m.s.Lookup(int64(o), int(e.level)); e.state == Available && !e.wanted() && !e.hidden {
-			if e.state = state; state == Archived && e.kind == PastTTL && m.limits.DeadLetterExpired {
+			e.state = state
+			if state == Archived && e.kind == PastTTL && m.limits.DeadLetterExpired {
 				m.t.Errorf("offset %d has expired without a dead letter", o)
 			}
 		}
@@ -193,7 +197,8 @@ func (m *setModel) store() {
 	updates := m.s.TakeUpdates()
 	for level := range m.stored {
 		u, stored := updates[min(level, len(updates)-1)], &m.stored[level]
-		if stored.start = max(stored.start, u.Start); stored.offsets == nil {
+		stored.start = max(stored.start, u.Start)
+		if stored.offsets == nil {
 			stored.offsets = map[int64]Stored{}
 		}
 		for _, r := range u.Ranges {
@@ -214,7 +219,8 @@ func (m *setModel) store() {
 	}
 	for o := range m.log {
 		e := &m.log[o]
-		if e.durable = (record{state: e.state, deliveries: e.deliveries}); e.state == Acquired {
+		e.durable = (record{state: e.state, deliveries: e.deliveries})
+		if e.state == Acquired {
 			e.durable = record{state: Available, deliveries: e.deliveries - 1}
 		} else if e.state == BackingOff {
 			e.durable.state = Available
@@ -240,7 +246,8 @@ func (m *setModel) failOver() {
 				continue
 			}
 			// Having passed over a filtered record may be forgotten.
-			if e.record = e.durable; e.kind == Filtered && int64(o) >= u.Start && stored.offsets[int64(o)] == (Stored{}) && e.state == Archived {
+			e.record = e.durable
+			if e.kind == Filtered && int64(o) >= u.Start && stored.offsets[int64(o)] == (Stored{}) && e.state == Archived {
 				e.record, e.durable = record{}, record{}
 			}
 		}
@@ -293,7 +300,8 @@ func (m *setModel) drain() {
 		m.fetch()
 		m.acknowledge()
 		m.passTime()
-		if m.store(); m.compare() || rounds > 5000 {
+		m.store()
+		if m.compare() || rounds > 5000 {
 			m.t.Errorf("the start offset is %d of %d", m.s.Start(), end)
 			return
 		}
@@ -301,7 +309,8 @@ func (m *setModel) drain() {
 	if slices.ContainsFunc(m.stored[:], func(s storedLevel) bool { return s.start != end }) {
 		m.t.Errorf("stored %+v, with the end at %d", m.stored, end)
 	}
-	if m.s.Configure(m.limits, false); m.s.Single() == nil {
+	m.s.Configure(m.limits, false)
+	if m.s.Single() == nil {
 		m.t.Error("the levels stay separate without priority")
 	}
 }

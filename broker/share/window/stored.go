@@ -55,7 +55,8 @@ func (w *Window) TakeUpdate() Update {
 	slices.SortFunc(w.changed, func(a, b span) int { return cmp.Compare(a.first, b.first) })
 	next := u.Start
 	for _, s := range w.changed {
-		if s.first = max(s.first, next); s.len() > 0 {
+		s.first = max(s.first, next)
+		if s.len() > 0 {
 			s = w.widen(s)
 			w.describe(&u, s)
 			next = s.last + 1

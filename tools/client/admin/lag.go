@@ -101,7 +101,8 @@ func addPositions(ctx context.Context, client *kgo.Client, groups map[string]*Gr
 }
 
 func (g *Group) addPosition(topic string, partition int32, p position, err error) {
-	if g.Err = cmp.Or(g.Err, err); err != nil || p.offset < 0 {
+	g.Err = cmp.Or(g.Err, err)
+	if err != nil || p.offset < 0 {
 		return
 	}
 	if g.positions == nil {

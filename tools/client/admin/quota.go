@@ -69,7 +69,8 @@ type Entity map[string]*string
 
 // Set adds a part. The name * stands for the default.
 func (e Entity) Set(kind, name string) {
-	if e[kind] = &name; name == "*" {
+	e[kind] = &name
+	if name == "*" {
 		e[kind] = nil
 	}
 }
@@ -155,7 +156,8 @@ func (c *Client) AlterQuota(ctx context.Context, q Quota, changes []kadm.AlterCl
 		return fmt.Errorf("change the quota of %s: %w", q.Entity, err)
 	}
 	for _, change := range changes {
-		if q.Limits[change.Key] = change.Value; change.Remove {
+		q.Limits[change.Key] = change.Value
+		if change.Remove {
 			delete(q.Limits, change.Key)
 		}
 	}

@@ -22,7 +22,8 @@ var OpenStates = []string{Ongoing, "PrepareCommit", "PrepareAbort", "PrepareEpoc
 func (c *Client) Transaction(ctx context.Context, id string) (d kadm.DescribedTransaction, err error) {
 	err = c.Retry(ctx, func() error {
 		described, err := c.admin.DescribeTransactions(ctx, id)
-		if d = described[id]; err != nil {
+		d = described[id]
+		if err != nil {
 			return err
 		}
 		return d.Err

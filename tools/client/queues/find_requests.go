@@ -98,7 +98,8 @@ func (m *merger) add(partition int32, a trace.FindAnswer) {
 	defer m.mu.Unlock()
 	m.page.Indexed = m.page.Indexed && a.Indexed
 	m.page.ScannedBytes += a.ScannedBytes
-	if m.next[partition] = a.Next; a.Next == trace.Done {
+	m.next[partition] = a.Next
+	if a.Next == trace.Done {
 		delete(m.next, partition)
 	}
 	// Not a sort, which could put a partition's records out of the order of their offsets.

@@ -110,7 +110,8 @@ func (r *redrive) start(ctx context.Context, newClient NewClient) (_ records.Ran
 	}
 	for _, partition := range t.Partitions() {
 		p := r.progress[partition]
-		if r.progress[partition] = p; len(p.advance(r.Selection, math.MaxInt64).metadata()) > maxMetadataBytes {
+		r.progress[partition] = p
+		if len(p.advance(r.Selection, math.MaxInt64).metadata()) > maxMetadataBytes {
 			return records.Range{}, ErrSelections
 		}
 	}
@@ -148,14 +149,16 @@ func (r *redrive) readPartition(ctx context.Context, partition int32, end int64)
 	for next < end && !r.report.More {
 		reading, cancel := context.WithTimeout(ctx, r.Timeout)
 		page, err := reader.Read(reading, records.Limits{Records: stepRecords, Bytes: stepBytes})
-		if cancel(); err == nil && page.Cursor.Next[partition] == next {
+		cancel()
+		if err == nil && page.Cursor.Next[partition] == next {
 			err = fmt.Errorf("read %s-%d: %w", r.Topic, partition, context.DeadlineExceeded)
 		}
 		if err != nil {
 			return err
 		}
 		next, err = r.takeAll(ctx, page.Records, min(page.Cursor.Next[partition], end))
-		if r.advance(partition, next); err != nil {
+		r.advance(partition, next)
+		if err != nil {
 			return err
 		}
 	}

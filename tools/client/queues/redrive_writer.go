@@ -47,7 +47,8 @@ func newWriter(ctx context.Context, newClient NewClient, topic records.Topic) (*
 	if err == nil && !denied {
 		return &writer{client, topic, true}, nil
 	}
-	if client.Close(); err != nil {
+	client.Close()
+	if err != nil {
 		return nil, fmt.Errorf("start the transactions of %s: %w", RedriveGroup(topic.Name), err)
 	}
 	client, err = newClient(opts...)

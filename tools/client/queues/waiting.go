@@ -109,7 +109,8 @@ func (p WaitingPage) JSON(e records.Encoding) json.RawMessage {
 		}
 		b = fmt.Appendf(e.AppendContent(b, m.Record), `,"truncated":%t}`, m.Truncated)
 	}
-	if b = append(b, ']'); p.Next != "" {
+	b = append(b, ']')
+	if p.Next != "" {
 		b = fmt.Appendf(b, `,"cursor":%q`, p.Next)
 	}
 	return append(b, '}')

@@ -40,7 +40,8 @@ type Parser struct {
 func ParseJSON(r *kgo.Record) (Features, error) {
 	const expected = `write {"key": ..., "value": ...}, or leave out --format json to send each line as it is`
 	var p Parser
-	if p.start(r.Value); p.err != nil {
+	p.start(r.Value)
+	if p.err != nil {
 		return 0, p.err
 	}
 	if p.atEnd() {
@@ -48,7 +49,8 @@ func ParseJSON(r *kgo.Record) (Features, error) {
 	}
 	partition := r.Partition
 	p.record(r)
-	if r.Partition = partition; p.err != nil {
+	r.Partition = partition
+	if p.err != nil {
 		return 0, fmt.Errorf("%w; %s", p.err, expected)
 	}
 	if !p.atEnd() {
@@ -100,7 +102,8 @@ func (p *Parser) add(defaults *kgo.Record, limit int) {
 		return
 	}
 	p.records = append(p.records, *defaults)
-	if p.record(&p.records[len(p.records)-1]); p.err != nil {
+	p.record(&p.records[len(p.records)-1])
+	if p.err != nil {
 		p.err = fmt.Errorf("record %d: %w", len(p.records), p.err)
 	}
 }

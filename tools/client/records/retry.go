@@ -38,7 +38,8 @@ func Retry(ctx context.Context, request func() error) error {
 			return err
 		}
 		last = err
-		if pause(ctx); ctx.Err() == context.Canceled {
+		pause(ctx)
+		if ctx.Err() == context.Canceled {
 			return ctx.Err()
 		} else if ctx.Err() != nil {
 			return last

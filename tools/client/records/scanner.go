@@ -54,7 +54,8 @@ func (s *scanner) accept(c byte) bool {
 }
 
 func (s *scanner) require(c byte) {
-	if s.peek(); !s.accept(c) {
+	s.peek()
+	if !s.accept(c) {
 		s.expected(strconv.QuoteRune(rune(c)))
 	}
 }
@@ -77,7 +78,8 @@ func (s *scanner) first(opening, closing byte) bool {
 
 // more reports whether another element follows. If not, it ends the object or the array.
 func (s *scanner) more(closing byte) bool {
-	if s.peek(); s.accept(',') {
+	s.peek()
+	if s.accept(',') {
 		return true
 	}
 	s.require(closing)
@@ -86,7 +88,8 @@ func (s *scanner) more(closing byte) bool {
 
 func (s *scanner) skipString() {
 	for s.require('"'); s.err == nil; s.escape() {
-		if s.at += plainPrefix(s.text[s.at:]); s.accept('"') {
+		s.at += plainPrefix(s.text[s.at:])
+		if s.accept('"') {
 			return
 		}
 	}
@@ -148,7 +151,8 @@ func (s *scanner) appendString(dst []byte) []byte {
 		s.at, dst = s.at+read, dst[:len(dst)+written]
 		n := plainPrefix(s.text[s.at:])
 		dst = append(dst, s.text[s.at:s.at+n]...)
-		if s.at += n; s.accept('"') {
+		s.at += n
+		if s.accept('"') {
 			return dst
 		}
 		r, size := s.escape()
@@ -172,7 +176,8 @@ func unescapeShort(dst, src []byte) (read, written int) {
 		w := binary.LittleEndian.Uint64(src[read:])
 		binary.LittleEndian.PutUint64(dst[written:], w)
 		n := firstSpecial(w)
-		if read, written = read+n, written+n; n == 8 {
+		read, written = read+n, written+n
+		if n == 8 {
 			continue
 		}
 		c := escapes[src[read+1]]
@@ -213,7 +218,8 @@ func (s *scanner) value(depth int) []byte {
 }
 
 func (s *scanner) number() {
-	if s.accept('-'); !s.accept('0') {
+	s.accept('-')
+	if !s.accept('0') {
 		s.digits()
 	}
 	if s.accept('.') {

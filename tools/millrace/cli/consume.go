@@ -159,7 +159,8 @@ func (v *consume) plan(s *session, topic string, c *consumer) error {
 		s.notef("Group %s continues at its committed offsets. To move them, use `millrace group seek`.", v.group)
 	}
 	for p, offset := range committed {
-		if c.next[p] = offset; offset > r.Ends[p] && !v.follow {
+		c.next[p] = offset
+		if offset > r.Ends[p] && !v.follow {
 			s.notef("Group %s has offset %d in %s-%d, which ends at %d. To correct it, use `millrace group seek`.", v.group, offset, topic, p, r.Ends[p])
 		}
 	}

@@ -204,7 +204,8 @@ func (c *consumer) printPartition(p kgo.FetchPartition) error {
 				return err
 			}
 		}
-		if last = r; !r.Attrs.IsControl() {
+		last = r
+		if !r.Attrs.IsControl() {
 			c.buf = c.format(c.buf, r)
 			c.left--
 		}

@@ -52,8 +52,11 @@ func cancelMessages(s *session, args []string) (err error) {
 			s.notef("Not cancelled: %v.", err)
 		} else if err != nil {
 			return err
-		} else if r.Cancelled = true; !s.json {
-			s.printf("Cancelled message %s of topic %s.", r.place, t.Topic)
+		} else {
+			r.Cancelled = true
+			if !s.json {
+				s.printf("Cancelled message %s of topic %s.", r.place, t.Topic)
+			}
 		}
 	}
 	if err := s.show(results, func() {}); err != nil || missed == 0 {

@@ -57,7 +57,8 @@ func (v *queueList) run(s *session, args []string) error {
 		for _, m := range all.Messages {
 			table.row(place{m.Partition, m.Offset}, localTime(m.Timestamp), m.Cron, excerpt(m.Key), excerpt(m.Value))
 		}
-		if table.flush(); q.Cursor != "" {
+		table.flush()
+		if q.Cursor != "" {
 			s.notef("These are the first %d of %d. --count shows more.", len(all.Messages), all.Total)
 		}
 	})

@@ -93,7 +93,8 @@ func TestRedrivesThatOverlapOrFailSendEachRecordOnce(t *testing.T) {
 	var want []string
 	for i := range 5000 {
 		want = append(want, fmt.Sprint(i))
-		if letters.WriteString(deadLetter("jobs", 0, fmt.Sprint(i))); i == 4500 {
+		letters.WriteString(deadLetter("jobs", 0, fmt.Sprint(i)))
+		if i == 4500 {
 			letters.WriteString(deadLetter("small", 0, `"too large for its topic, which refuses the step that it is in"`))
 		}
 	}

@@ -81,7 +81,8 @@ func verifyCluster(s *session, topics []string) error {
 		})
 	}
 	err = group.Wait()
-	if bar.clear(); err != nil {
+	bar.clear()
+	if err != nil {
 		return err
 	}
 	slices.SortFunc(result.Differences, func(a, b difference) int {

@@ -24,7 +24,8 @@ func replaceValue(t *testing.T, n *clustertest.Node, old, replacement string, fi
 	data, err := os.ReadFile(path)
 	for b := range batch.All(data) {
 		if i := bytes.Index(b, []byte(old)); i >= 0 {
-			if copy(b[i:], replacement); fixCRC {
+			copy(b[i:], replacement)
+			if fixCRC {
 				b.FixCRC()
 			}
 		}

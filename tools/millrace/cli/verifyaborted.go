@@ -46,10 +46,12 @@ func (c *abortCheck) add(b batch.Batch) {
 	id := b.ProducerID()
 	t, open := c.open[id]
 	if m, isMarker := b.Marker(); isMarker {
-		if t.committed = m.Commit; m.Commit && t.dropped || !m.Commit && t.visible {
+		t.committed = m.Commit
+		if m.Commit && t.dropped || !m.Commit && t.visible {
 			c.wrong = append(c.wrong, t)
 		}
-		if delete(c.open, id); !m.Commit {
+		delete(c.open, id)
+		if !m.Commit {
 			delete(c.aborting, id)
 		}
 		return

@@ -62,7 +62,8 @@ func TestWorkersShareAQueueAndEmptyIt(t *testing.T) {
 	}
 	got := strings.Fields(<-outputs + <-outputs + <-outputs)
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		t.Errorf("the workers have printed %d words for %d records; the last are %q", len(got), len(want), got[max(len(got)-20, 0):])
 	}
 	tr.await("topic describe jobs --json", `"start_offset": 3000`)

@@ -49,7 +49,8 @@ func testWrites(ctx context.Context, dir string, measure bool) (t writeTest) {
 		if _, t.writeErr = unix.Pwritev2(fd, [][]byte{block}, i*vfs.BlockSize, unix.RWF_DSYNC); t.writeErr != nil || !measure {
 			break
 		}
-		if t.flushes = append(t.flushes, time.Since(began)); ctx.Err() != nil {
+		t.flushes = append(t.flushes, time.Since(began))
+		if ctx.Err() != nil {
 			break
 		}
 	}

@@ -115,7 +115,8 @@ func verifyPartition(path string, entries []os.DirEntry, r *Report) (end int64, 
 			}
 			epochs.check(log, r)
 			txns.check(log, r)
-			if end = log.next(); !log.whole {
+			end = log.next()
+			if !log.whole {
 				end = math.MaxInt64
 			}
 		}

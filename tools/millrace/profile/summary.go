@@ -40,7 +40,8 @@ func (a *Archive) CPU() (CPU, error) {
 	own := map[string]float64{}
 	for _, s := range p.Sample {
 		nanoseconds := float64(s.Value[len(s.Value)-1])
-		if total += nanoseconds; len(s.Location) > 0 && len(s.Location[0].Line) > 0 {
+		total += nanoseconds
+		if len(s.Location) > 0 && len(s.Location[0].Line) > 0 {
 			own[s.Location[0].Line[0].Function.Name] += nanoseconds
 		}
 	}

@@ -113,7 +113,8 @@ func sparkline(values []float64, width int) string {
 	values = values[max(len(values)-width, 0):]
 	line := make([]rune, len(values))
 	for i, v := range values {
-		if line[i] = levels[0]; v > 0 {
+		line[i] = levels[0]
+		if v > 0 {
 			line[i] = levels[int(math.Ceil(v/slices.Max(values)*float64(len(levels)-1)))]
 		}
 	}

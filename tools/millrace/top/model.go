@@ -76,7 +76,8 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case statusAnswer:
 		return m, tea.Batch(m.askStatus, m.setStatus(msg))
 	case healthAnswer:
-		if m.checking = false; msg.report != nil {
+		m.checking = false
+		if msg.report != nil {
 			m.Health = msg.report
 		}
 	}
@@ -85,7 +86,8 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // setStatus returns a health check if one is due. A broker that fails or returns makes it due at once.
 func (m *model) setStatus(a statusAnswer) tea.Cmd {
-	if m.err = a.err; a.err != nil {
+	m.err = a.err
+	if a.err != nil {
 		return nil
 	}
 	if !slices.EqualFunc(m.Status.Nodes, a.cluster.Nodes, func(a, b status.Node) bool { return a.Error == b.Error }) {

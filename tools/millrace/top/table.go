@@ -53,7 +53,8 @@ func (t table) sorted(column int) table {
 func (t table) lines(first, n, width int) []string {
 	headings := make([]cell, len(t.headings))
 	for i, h := range t.headings {
-		if headings[i] = (cell{text: h, numeric: t.isNumeric(i), style: bold}); i > 0 && i == t.sortedBy {
+		headings[i] = (cell{text: h, numeric: t.isNumeric(i), style: bold})
+		if i > 0 && i == t.sortedBy {
 			headings[i].style = selected
 		}
 	}
@@ -102,7 +103,8 @@ func align(row []cell, widths []int) string {
 	texts := make([]string, len(row))
 	for i, c := range row {
 		text, padding := c.style.Styled(c.text), strings.Repeat(" ", max(widths[i]-ansi.StringWidth(c.text), 0))
-		if texts[i] = text + padding; c.numeric {
+		texts[i] = text + padding
+		if c.numeric {
 			texts[i] = padding + text
 		}
 	}

@@ -65,7 +65,8 @@ func (m *model) footer() string {
 		names = append(names, s.name)
 	}
 	for i, name := range names {
-		if names[i] = fmt.Sprintf("%d %s", i+1, name); i == m.page {
+		names[i] = fmt.Sprintf("%d %s", i+1, name)
+		if i == m.page {
 			names[i] = selected.Styled(names[i])
 		}
 	}

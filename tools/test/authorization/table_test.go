@@ -98,7 +98,8 @@ func (b *target) creations(user, acls string) (out []kmsg.CreateACLsRequestCreat
 			if c.PermissionType.UnmarshalText([]byte(words[0])) != nil || c.Operation.UnmarshalText([]byte(words[1])) != nil || c.ResourceType.UnmarshalText([]byte(kind)) != nil {
 				b.t.Fatalf("malformed ACL %q", acl)
 			}
-			if prefix, ok := strings.CutSuffix(c.ResourceName, "*"); kind == "cluster" {
+			prefix, ok := strings.CutSuffix(c.ResourceName, "*")
+			if kind == "cluster" {
 				c.ResourceName = "kafka-cluster"
 			} else if ok && prefix != "" {
 				c.ResourceName, c.ResourcePatternType = prefix, kmsg.ACLResourcePatternTypePrefixed

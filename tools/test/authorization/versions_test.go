@@ -29,7 +29,8 @@ func TestEveryVersionOfEveryAPIIsDenied(t *testing.T) {
 			want := "AUTHORIZATION_FAILED"
 			switch req := req.(type) {
 			case *kmsg.ProduceRequest:
-				if req.Acks = 1; version < 3 {
+				req.Acks = 1
+				if version < 3 {
 					continue // announced but not served
 				}
 			case *kmsg.DeleteTopicsRequest:

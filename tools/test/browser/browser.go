@@ -169,8 +169,11 @@ func (t *tab) await(selector, wanted string, ok func(text string) bool) {
 		text := evaluate[string](t, fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.innerText).join("\n")`, selector))
 		if t.err != nil {
 			t.err = fmt.Errorf("%s shows %q, want %s: %w", selector, last, wanted, t.err)
-		} else if last = text; ok(text) {
-			return
+		} else {
+			last = text
+			if ok(text) {
+				return
+			}
 		}
 	}
 }

@@ -100,7 +100,8 @@ func run(ctx context.Context, o options) (err error) {
 		started := time.Now()
 		tab, cancel := browser.tab()
 		err := errors.Join(step.run(t, tab), tab.err, browser.complaints())
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return fmt.Errorf("%s: %w", step.name, errors.Join(err, browser.screenshot(filepath.Join(t.dir, "failure.png"))))
 		}
 		fmt.Printf("ok  %-50s %5.1f s\n", step.name, time.Since(started).Seconds())

@@ -42,7 +42,8 @@ func (t *test) useQueue(b *tab) error {
 }
 
 func (t *test) redrive(b *tab) error {
-	if t.createWith(b, deadLetters, "dead_letters"); b.err != nil {
+	t.createWith(b, deadLetters, "dead_letters")
+	if b.err != nil {
 		return nil
 	}
 	letter := &kgo.Record{Topic: deadLetters, Value: []byte("again")}

@@ -166,7 +166,8 @@ func (g *generator) drawOutage(k kind) {
 	if g.oneIn(2) {
 		f.victims[1].end = start + lateRestart
 	}
-	if last := f.victims[len(f.victims)-1]; slices.Contains(g.choices.kinds, stop) && g.oneIn(3) {
+	last := f.victims[len(f.victims)-1]
+	if slices.Contains(g.choices.kinds, stop) && g.oneIn(3) {
 		f.victims = f.victims[:len(f.victims)-1]
 		g.add(fault{kind: stop, start: start - g.between(200*time.Millisecond, time.Second), victims: []victim{last}})
 	}

@@ -210,7 +210,8 @@ func endProcess(ctx context.Context, n *node, k kind) error {
 func (in injector) damage(f fault, rng *rand.Rand) error {
 	n := in.cluster.node(f.node())
 	n.damaged.Store(true)
-	if e := (effect{sick: []int32{n.id}}); f.damage.isLatent() {
+	e := (effect{sick: []int32{n.id}})
+	if f.damage.isLatent() {
 		in.monitor.add(e)
 	} else {
 		e.down = true

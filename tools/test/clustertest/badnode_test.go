@@ -138,7 +138,8 @@ func wantUnharmed(t *testing.T, c *clustertest.Cluster) {
 	for _, n := range c.Brokers {
 		want = append(want, n.Addr)
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("the brokers are %v, want %v", got, want)
 	}
 }

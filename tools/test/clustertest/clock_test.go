@@ -154,7 +154,8 @@ func (k clockCase) run(t *testing.T, offset time.Duration) {
 		consumer := c.Client(kgo.ConsumeTopics("stamped"))
 		for n := 0; n < len(plain); {
 			for _, r := range consumer.PollFetches(t.Context()).Records() {
-				if n++; r.Timestamp.Before(began.Add(-time.Minute)) || time.Until(r.Timestamp) > time.Minute {
+				n++
+				if r.Timestamp.Before(began.Add(-time.Minute)) || time.Until(r.Timestamp) > time.Minute {
 					t.Fatalf("%q has the timestamp %v", r.Value, r.Timestamp)
 				}
 			}

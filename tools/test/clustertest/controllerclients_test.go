@@ -119,7 +119,8 @@ func TestControllersServeAdminClientsWhileEveryBrokerIsDown(t *testing.T) {
 	}
 	for _, k := range versions.ApiKeys {
 		req := kmsg.RequestForKey(k.ApiKey)
-		if req.SetVersion(k.MaxVersion); k.ApiKey == kmsg.Metadata.Int16() || k.ApiKey == kmsg.Produce.Int16() {
+		req.SetVersion(k.MaxVersion)
+		if k.ApiKey == kmsg.Metadata.Int16() || k.ApiKey == kmsg.Produce.Int16() {
 			t.Fatalf("a controller offers %s", kmsg.NameForKey(k.ApiKey))
 		}
 		conn.Do(req)

@@ -146,7 +146,8 @@ func (c *delayCluster) wantWaiting(want ...string) (messages []waiting.Message) 
 func (c *delayCluster) cancel(offset int64, want waiting.State) waiting.Outcome {
 	c.t.Helper()
 	outcomes, err := queues.CancelOffsets(c.t.Context(), c.client, "t", 0, offset)
-	if must(c.t, err); outcomes[0].State != want {
+	must(c.t, err)
+	if outcomes[0].State != want {
 		c.t.Fatalf("cancelling offset %d: %+v, want %s", offset, outcomes[0], want)
 	}
 	return outcomes[0]
@@ -220,7 +221,8 @@ func TestAnIndexOfDelayedMessagesIsLoadedOrRebuiltAtARestart(t *testing.T) {
 	c.Await("the index is saved", func() bool { _, err := os.Stat(checkpoint); return err == nil })
 	c.cancel(1, waiting.Cancelled)
 	for rebuilds := range 2 {
-		if c.Stop(n); rebuilds > 0 {
+		c.Stop(n)
+		if rebuilds > 0 {
 			runs, _ := filepath.Glob(filepath.Join(n.Dirs[0], "t-0", "delay.*.run"))
 			must(t, os.WriteFile(runs[0], make([]byte, 1<<20), 0o644))
 		}

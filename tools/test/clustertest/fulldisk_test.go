@@ -74,7 +74,8 @@ func TestASingleNodeThatCannotWriteItsMetadataStartsAndFreesSpace(t *testing.T) 
 	c.Start(n)
 	c.wantConsumed(append(values, "last"))
 	topics, err := admin.ListTopics(t.Context())
-	if must(t, err); topics.Has("deleted") || topics.Has("refused") || n.topicConfig("expiring", "retention.ms") != "1" {
+	must(t, err)
+	if topics.Has("deleted") || topics.Has("refused") || n.topicConfig("expiring", "retention.ms") != "1" {
 		t.Errorf("the topics are %v, or the retention was not stored", topics.Names())
 	}
 }

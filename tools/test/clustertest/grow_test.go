@@ -101,7 +101,8 @@ func TestNodesThatJoinAtOnceGetDifferentIDs(t *testing.T) {
 	for _, n := range joining {
 		ids = append(ids, n.Config().NodeID)
 	}
-	if slices.Sort(ids); !slices.Equal(ids, []int32{2, 3, 4}) {
+	slices.Sort(ids)
+	if !slices.Equal(ids, []int32{2, 3, 4}) {
 		t.Errorf("the nodes have the IDs %v", ids)
 	}
 }

@@ -46,7 +46,8 @@ func wantPolled(t *testing.T, consumer *kgo.Client, want ...string) {
 		fetches.EachError(func(topic string, partition int32, err error) { t.Errorf("poll %s-%d: %v", topic, partition, err) })
 		fetches.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Fatalf("polled %q, want %q", got, want)
 	}
 }

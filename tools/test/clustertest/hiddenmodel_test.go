@@ -70,11 +70,13 @@ func writeRandomLog(c *Cluster, rng *rand.Rand) (log []*modelRecord) {
 			}
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "shown", Value: fmt.Append(nil, !m.filtered)})
 			p.Produce(c.t.Context(), r, func(r *kgo.Record, err error) {
-				if m.offset = r.Offset; err != nil {
+				m.offset = r.Offset
+				if err != nil {
 					c.t.Error(err)
 				}
 			})
-			if log = append(log, m); p.transactional {
+			log = append(log, m)
+			if p.transactional {
 				p.open = append(p.open, m)
 			}
 		}

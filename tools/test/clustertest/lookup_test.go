@@ -234,12 +234,14 @@ func summarizeStory(s *queues.Facts) string {
 		text = string(s.Record.State)
 	}
 	if d := s.Delay; d != nil {
-		if text += fmt.Sprintf("; %d %s", d.Original, d.State); d.Copy != nil {
+		text += fmt.Sprintf("; %d %s", d.Original, d.State)
+		if d.Copy != nil {
 			text += fmt.Sprint(" as ", *d.Copy)
 		}
 	}
 	for _, g := range s.Groups {
-		if text += "; " + g.Group + " " + g.State + g.Note; g.Deliveries > 0 {
+		text += "; " + g.Group + " " + g.State + g.Note
+		if g.Deliveries > 0 {
 			text += fmt.Sprint(" after ", g.Deliveries)
 		}
 		if d := g.DeadLetter; d != nil {

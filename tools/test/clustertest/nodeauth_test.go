@@ -173,7 +173,8 @@ func TestNodesJoinASecuredNodeOnlyWithItsLogin(t *testing.T) {
 	c, ca := startSecured(t, Options{Single: true}, config.SASLSSL, "PLAIN")
 	// Without an authorizer any client could set the password of a super user.
 	root := plainLogin("root", "root-secret")
-	if root.TLS = withTLS(ca); c.pose(root, internalPorts, peer.Inquiry) == nil {
+	root.TLS = withTLS(ca)
+	if c.pose(root, internalPorts, peer.Inquiry) == nil {
 		t.Error("a login other than the node's was accepted without an authorizer")
 	}
 

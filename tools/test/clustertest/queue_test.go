@@ -135,7 +135,8 @@ func TestAShareGroupEmptiesAQueueUpToItsOldestUnfinishedRecord(t *testing.T) {
 		}
 		var got []string
 		for _, r := range records {
-			if got = append(got, string(r.Value)); string(r.Value) != keep {
+			got = append(got, string(r.Value))
+			if string(r.Value) != keep {
 				r.Ack(kgo.AckAccept)
 			}
 		}

@@ -80,7 +80,8 @@ func (w *shareWorker) wantDeadLetters(want ...string) {
 			got = append(got, string(r.Value)+" "+string(r.Headers[4].Value)+" "+string(r.Headers[5].Value))
 		})
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		w.c.t.Errorf("dead letters: %q, want %q", got, want)
 	}
 }

@@ -60,7 +60,8 @@ func TestGroupsFollowAViewThroughFailoverReassignmentAndGrowth(t *testing.T) {
 	c.send(inRegion(0, "us 0"), expired, inRegion(0, "eu 1"), inRegion(1, "eu 2"), inRegion(1, "us 3"))
 	wantAll("eu 1", "eu 2")
 	committed, err := admin.FetchOffsets(t.Context(), "next")
-	if must(t, err); len(committed) != 1 || committed["eu"][0].At != 3 {
+	must(t, err)
+	if len(committed) != 1 || committed["eu"][0].At != 3 {
 		t.Errorf("committed %+v, want offset 3 of eu-0 and nothing of t", committed)
 	}
 	c.Await("the lag is measured", func() bool {
@@ -75,7 +76,8 @@ func TestGroupsFollowAViewThroughFailoverReassignmentAndGrowth(t *testing.T) {
 	c.send(inRegion(0, "us 4"), inRegion(0, "eu 5"))
 	wantAll("eu 5")
 	epochs, err := admin.OffsetForLeaderEpoch(t.Context(), kadm.OffsetForLeaderEpochRequest{"eu": {0: 0}})
-	if must(t, err); epochs["eu"][0].EndOffset != 3 {
+	must(t, err)
+	if epochs["eu"][0].EndOffset != 3 {
 		t.Errorf("the first epoch of the view is %+v, want the end offset 3", epochs["eu"][0])
 	}
 
@@ -105,7 +107,8 @@ func TestTheHTTPReaderOfAnotherNodePassesAHiddenTail(t *testing.T) {
 	defer reader.Close()
 	check := func(page records.Page, err error) {
 		t.Helper()
-		if must(t, err); page.Stop != records.End || len(page.Records) != 1 || page.Records[0].Offset != 1 {
+		must(t, err)
+		if page.Stop != records.End || len(page.Records) != 1 || page.Records[0].Offset != 1 {
 			t.Errorf("got the page %+v, want the record at offset 1 and the end", page)
 		}
 	}
@@ -152,7 +155,8 @@ func TestAViewIsReadOnlyAndKeepsItsSource(t *testing.T) {
 		t.Errorf("the view has the partitions %+v", partitions)
 	}
 	report, err := health.Check(ctx, client)
-	if must(t, err); report.Brokers[0].Replicas != 1 {
+	must(t, err)
+	if report.Brokers[0].Replicas != 1 {
 		t.Errorf("the health report counts %d replicas, want only that of the source", report.Brokers[0].Replicas)
 	}
 

@@ -35,7 +35,8 @@ func imports(t *testing.T, fields ...string) map[string][]string {
 	}
 	all := map[string][]string{}
 	for line := range strings.Lines(string(out)) {
-		if paths := strings.Fields(line); strings.HasPrefix(line, "millrace/") {
+		paths := strings.Fields(line)
+		if strings.HasPrefix(line, "millrace/") {
 			all[paths[0]] = paths[1:]
 		}
 	}

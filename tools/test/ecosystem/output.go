@@ -56,7 +56,8 @@ func (o *output) poll(ctx context.Context) error {
 // awaitRecords waits until n records have been read in all.
 func (o *output) awaitRecords(ctx context.Context, n int) error {
 	return o.cluster.env.await(ctx, "records in "+o.topic, func(ctx context.Context) error {
-		if err := o.poll(ctx); len(o.lines) < n {
+		err := o.poll(ctx)
+		if len(o.lines) < n {
 			return errors.Join(fmt.Errorf("read %d of %d", len(o.lines), n), err)
 		}
 		return nil

@@ -134,7 +134,8 @@ func TestAUserWithoutRightsIsRefusedEverywhere(t *testing.T) {
 		r := httptest.NewRequestWithContext(brokertest.CallerContext(t, n.Broker, "User:mallory"), method, "/v1"+path, strings.NewReader(c.body))
 		r.Header.Set("Content-Type", "application/json")
 		w := httptest.NewRecorder()
-		if handler.ServeHTTP(w, r); w.Code != c.want || c.want == 200 && strings.Contains(w.Body.String(), "secret") {
+		handler.ServeHTTP(w, r)
+		if w.Code != c.want || c.want == 200 && strings.Contains(w.Body.String(), "secret") {
 			t.Errorf("%s: got %d %s", c.request, w.Code, w.Body)
 		}
 	}

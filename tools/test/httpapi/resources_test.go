@@ -30,7 +30,8 @@ func TestAStoppingNodeFinishesTheWritesInProgress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body, _ := io.ReadAll(resp.Body); resp.StatusCode != want {
+		body, _ := io.ReadAll(resp.Body)
+		if resp.StatusCode != want {
 			t.Fatalf("got %d %s; want %d", resp.StatusCode, body, want)
 		}
 	}

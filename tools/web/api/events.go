@@ -45,7 +45,8 @@ func (a *api) events(r *request) (any, error) {
 		before := reader.Cursor()
 		ctx, cancel := context.WithTimeout(r.Context(), keepAliveInterval)
 		page, err := reader.Poll(ctx, records.Limits{Bytes: 256 << 10})
-		if cancel(); r.Context().Err() != nil {
+		cancel()
+		if r.Context().Err() != nil {
 			break
 		} else if err != nil {
 			text, _ := json.Marshal(map[string]*problem{"error": a.explain(r, err)}) // cannot fail for strings

@@ -31,7 +31,8 @@ func TestRoutesAndDescriptionAgree(t *testing.T) {
 	for _, r := range routes {
 		operation := r.method + " " + r.path
 		parameters, ok := described[operation]
-		if slices.Sort(parameters); !ok || !slices.Equal(parameters, slices.Sorted(strings.FieldsSeq(r.parameters))) {
+		slices.Sort(parameters)
+		if !ok || !slices.Equal(parameters, slices.Sorted(strings.FieldsSeq(r.parameters))) {
 			t.Errorf("%s has the parameters %q; described: %t, with %q", operation, r.parameters, ok, parameters)
 		}
 		delete(described, operation)

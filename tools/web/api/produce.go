@@ -129,7 +129,8 @@ func (a *api) summarize(r *request, results []records.Result) *problem {
 	var counts [records.Unknown + 1]int
 	first := -1
 	for i, result := range results {
-		if counts[result.Outcome]++; result.Outcome != records.Written && (first < 0 || result.Outcome > results[first].Outcome) {
+		counts[result.Outcome]++
+		if result.Outcome != records.Written && (first < 0 || result.Outcome > results[first].Outcome) {
 			first = i
 		}
 	}

@@ -51,7 +51,8 @@ func awkwardCluster(seed int) *Cluster {
 
 func forAwkwardClusters(t *testing.T, test func(t *testing.T, c *Cluster, r *rand.Rand)) {
 	for seed := range 600 {
-		if test(t, awkwardCluster(seed), random(seed)); t.Failed() {
+		test(t, awkwardCluster(seed), random(seed))
+		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}

@@ -193,7 +193,8 @@ func TestABlockedDrainSaysWhyAndResumes(t *testing.T) {
 	s := newSimulation(t, Shape{Brokers: 4, Empty: 1, Partitions: 20, Replicas: 3})
 	s.SetMode(Draining, 1)
 	s.Broker(4).Disks[0].FreeBytes = 0
-	if s.run(5); !errors.Is(s.executor.Obstacle(), ErrDiskFull) || s.copied > 0 {
+	s.run(5)
+	if !errors.Is(s.executor.Obstacle(), ErrDiskFull) || s.copied > 0 {
 		t.Errorf("copied %d bytes, and the obstacle is %v", s.copied, s.executor.Obstacle())
 	}
 	wait := s.executor.Wait()
@@ -209,7 +210,8 @@ func TestAnOperatorsStalledMoveIsNeitherCancelledNorAwaited(t *testing.T) {
 	p := &s.Partitions[0]
 	p.Replicas, p.Adding = append(p.Replicas, Replica{Broker: 6}), []int32{6}
 	s.Broker(6).Status, s.goals.Balance = Down, true
-	if s.runUntil("the balance has ended", func() bool { return !s.goals.Balance }); !p.Moving() {
+	s.runUntil("the balance has ended", func() bool { return !s.goals.Balance })
+	if !p.Moving() {
 		t.Error("the move was cancelled")
 	}
 }
@@ -218,14 +220,16 @@ func TestAutomaticBalanceWaitsUntilAllBrokersServe(t *testing.T) {
 	s := newSimulation(t, grown)
 	s.goals.Auto = true
 	s.SetMode(Maintenance, 1)
-	if s.run(200); s.copied > 0 {
+	s.run(200)
+	if s.copied > 0 {
 		t.Error("replicas have moved during maintenance")
 	}
 	s.SetMode(Serving, 1)
 	s.run(400)
 	s.wantEven()
 	before := s.copied
-	if s.run(400); s.copied != before {
+	s.run(400)
+	if s.copied != before {
 		t.Error("replicas have moved in an even cluster")
 	}
 }

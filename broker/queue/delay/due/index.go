@@ -51,7 +51,8 @@ func (x *Index) Add(e Entry) {
 func (x *Index) AddInTransaction(producerID int64, e Entry) {
 	set := x.uncommitted[producerID]
 	if set == nil {
-		if set = new(offsetSet); x.uncommitted == nil {
+		set = new(offsetSet)
+		if x.uncommitted == nil {
 			x.uncommitted = map[int64]*offsetSet{}
 		}
 		x.uncommitted[producerID] = set
@@ -76,7 +77,8 @@ func (x *Index) Remove(source int64) { x.waiting.remove(source) }
 // RemoveBelow removes the messages whose source is below offset, and returns how many of them were waiting.
 func (x *Index) RemoveBelow(offset int64) int64 {
 	for id, set := range x.uncommitted {
-		if set.removeBelow(offset); set.len == 0 {
+		set.removeBelow(offset)
+		if set.len == 0 {
 			delete(x.uncommitted, id)
 		}
 	}

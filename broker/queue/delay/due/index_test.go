@@ -116,7 +116,8 @@ func (w *world) change(step int64) {
 	case 4: // cancel or carry forward
 		for _, e := range entries {
 			if n := w.rnd.IntN(6); n < 2 {
-				if w.remove(e.Source); n == 0 {
+				w.remove(e.Source)
+				if n == 0 {
 					w.add(e, -1)
 				}
 			}
@@ -200,7 +201,8 @@ func TestAnIndexAgreesWithItsModelAcrossSavesAndRestarts(t *testing.T) {
 		empty := model{waiting: map[int64]Entry{}, uncommitted: map[int64]int64{}}
 		w := &world{T: t, rnd: rand.New(rand.NewPCG(seed, 0)), dir: tempDir(t), x: new(Index), now: empty.clone(), saved: empty}
 		for step := range int64(300) {
-			if w.change(step); w.rnd.IntN(3) > 0 {
+			w.change(step)
+			if w.rnd.IntN(3) > 0 {
 				w.check()
 			}
 		}

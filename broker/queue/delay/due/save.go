@@ -90,7 +90,8 @@ func (x *Index) EndSave(s *Save) {
 	x.files = slices.DeleteFunc(x.files, func(r run) bool {
 		return slices.ContainsFunc(s.inputs, func(input run) bool { return input.file == r.file })
 	})
-	if x.saving = nil; s.output.file != nil {
+	x.saving = nil
+	if s.output.file != nil {
 		x.files = append(x.files, s.output)
 	}
 	closeFiles(s.inputs)

@@ -30,7 +30,8 @@ func (x Index) appendEntries(dst []uint64, base int64, b batch.Batch, slot *deco
 		if r.Key != nil {
 			dst = append(dst, OfKey(r.Key).entry(distance))
 		}
-		if values[0] = nil; x.Header != "" {
+		values[0] = nil
+		if x.Header != "" {
 			r.HeaderValues(names, values)
 		}
 		if values[0] != nil {

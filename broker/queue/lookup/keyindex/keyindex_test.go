@@ -201,7 +201,8 @@ func TestRecordsAfterACorruptBatchAreIndexed(t *testing.T) {
 	must(t, err)
 	l.add(0)
 	for end := time.Now().Add(10 * time.Second); len(l.files) < 2; time.Sleep(time.Millisecond) {
-		if _, err := l.step(l); time.Now().After(end) { // it fails until the range has been scrubbed
+		_, err := l.step(l)
+		if time.Now().After(end) { // it fails until the range has been scrubbed
 			t.Fatal(err)
 		}
 	}

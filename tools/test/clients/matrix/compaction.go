@@ -144,7 +144,8 @@ func (m *matrix) countRecords(ctx context.Context, topics compactedTopics) (map[
 			return nil, err
 		}
 		for r := range fetches.RecordsAll() {
-			if counts[r.Topic]++; r.Offset == int64(len(topics[r.Topic])-1) {
+			counts[r.Topic]++
+			if r.Offset == int64(len(topics[r.Topic])-1) {
 				left--
 			}
 		}

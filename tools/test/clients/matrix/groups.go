@@ -44,7 +44,8 @@ func (m *matrix) groups(ctx context.Context) error {
 	var topics []string
 	for _, c := range m.clients {
 		for _, protocol := range []string{"classic", "consumer"} {
-			if name := "g-" + slug(c.name) + "-" + protocol; protocol == "classic" || c.consumerProtocol {
+			if protocol == "classic" || c.consumerProtocol {
+				name := "g-" + slug(c.name) + "-" + protocol
 				sessions[c.name] = append(sessions[c.name], &session{client: c, protocol: protocol, group: name, topic: name, committed: map[int32]int64{}})
 				topics = append(topics, name)
 			}

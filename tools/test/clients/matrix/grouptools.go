@@ -110,7 +110,8 @@ func (m *matrix) heartbeatEachProtocol(ctx context.Context, epoch int32) error {
 	consumer.Group, consumer.MemberID, consumer.MemberEpoch = "tools-consumer", "the-member", epoch
 	share.GroupID, share.MemberID, share.MemberEpoch = "tools-share", "the-member", epoch
 	streams.Group, streams.MemberID, streams.MemberEpoch = "tools-streams", "the-member", epoch
-	if topics := []string{"tools"}; epoch == 0 {
+	topics := []string{"tools"}
+	if epoch == 0 {
 		consumer.SubscribedTopicNames, consumer.RebalanceTimeoutMillis, consumer.Topics = topics, 60000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		share.SubscribedTopicNames = topics
 		streams.ProcessID, streams.RebalanceTimeoutMillis = new("the-process"), 60000
@@ -195,7 +196,8 @@ func (m *matrix) metricsPages() (pages string, err error) {
 			return "", err
 		}
 		page, err := io.ReadAll(resp.Body)
-		if resp.Body.Close(); err != nil {
+		resp.Body.Close()
+		if err != nil {
 			return "", err
 		}
 		pages += string(page)

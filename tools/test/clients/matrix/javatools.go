@@ -95,7 +95,8 @@ func (m *matrix) verifiable(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if slices.Sort(want); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+	slices.Sort(want)
+	if !slices.Equal(slices.Sorted(slices.Values(got)), want) {
 		return fmt.Errorf("verifiable consumer read %d records that differ from the %d acknowledged", len(got), len(want))
 	}
 	committed, err := m.committed(ctx, "g-verifiable", "t-verifiable")

@@ -167,7 +167,8 @@ func compareRecords(reader client, records []record, offsets []int, ownTimestamp
 		if have.String() == want.String() && have.key == want.key && have.value == want.value && slices.Equal(have.headers, want.headers) {
 			continue
 		}
-		if wrong++; first == "" {
+		wrong++
+		if first == "" {
 			first = fmt.Sprintf("\n  got  %v\n  want %v", have, want)
 		}
 	}

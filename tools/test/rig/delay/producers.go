@@ -81,7 +81,8 @@ func (t *topic) transact(stop, alive context.Context, rng *rand.Rand) {
 		for err == nil && stop.Err() == nil {
 			err = t.transaction(alive, cl, rng)
 		}
-		if cl.Close(); err == nil {
+		cl.Close()
+		if err == nil {
 			return
 		}
 		time.Sleep(tick) // errors are normal during a fault

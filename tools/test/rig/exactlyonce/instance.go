@@ -167,7 +167,8 @@ func (in *instance) produce(ctx context.Context, s *kgo.GroupTransactSession, a 
 		if err := s.ProduceSync(ctx, records[i*half:][:half]...).FirstErr(); err != nil {
 			return kgo.TryAbort, err
 		}
-		if in.reach(a, after); a.incident.step == after && a.incident.fate == aborts {
+		in.reach(a, after)
+		if a.incident.step == after && a.incident.fate == aborts {
 			return kgo.TryAbort, nil
 		}
 	}
@@ -225,7 +226,8 @@ func (in *instance) admit(r request) bool {
 			in.w.fail(fmt.Errorf("%s uses the wrong protocol: EndTxn has version %d", in.name, r.version()))
 		}
 		if r.commits() {
-			if in.reach(a, offsetsSent); in.alive.Err() != nil {
+			in.reach(a, offsetsSent)
+			if in.alive.Err() != nil {
 				return false
 			}
 			in.w.history.Set(a.Transaction, history.InDoubt)

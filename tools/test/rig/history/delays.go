@@ -83,7 +83,8 @@ func (h *Delays) Settle(fate Fate, ids ...int) {
 	defer h.mu.Unlock()
 	for _, id := range ids {
 		m := &h.messages[id]
-		if m.fate = fate; fate == Cancelled && m.deliveredAt != notYet {
+		m.fate = fate
+		if fate == Cancelled && m.deliveredAt != notYet {
 			h.found[m.partition].add(NotCancelled, "message %d from offset %d was delivered at offset %d, and then cancelled", id, m.stored, m.deliveredAt)
 		}
 	}
@@ -215,7 +216,8 @@ func (h *Delays) AddCounts(n *DelayCounts) {
 	for _, m := range h.messages {
 		switch {
 		case m.deliveredAt != notYet:
-			if n.Delivered++; m.outlived {
+			n.Delivered++
+			if m.outlived {
 				n.Outlived++
 			}
 		case m.fate == Uncommitted:

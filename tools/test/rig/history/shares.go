@@ -132,7 +132,8 @@ func (h *Shares) Refuse(d Delivery, v Verdict) { h.countAccepts(d, v, -1) }
 func (h *Shares) countAccepts(d Delivery, v Verdict, n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if _, r := h.of(d.Partition, d.Offset); v == Accept {
+	_, r := h.of(d.Partition, d.Offset)
+	if v == Accept {
 		r.accepts += n
 	}
 }

@@ -44,7 +44,8 @@ type member struct {
 
 func (m *member) run(ctx context.Context) {
 	for range m.rng.IntN(mostRounds) {
-		if time.Sleep(pause); ctx.Err() != nil {
+		time.Sleep(pause)
+		if ctx.Err() != nil {
 			return
 		}
 		if err := m.round(ctx); err != nil { // errors are normal during a fault
@@ -64,7 +65,8 @@ func (m *member) run(ctx context.Context) {
 		}
 	default:
 		m.w.owners.Leave(m.id)
-		if m.epoch = leaveEpoch; m.instance != nil {
+		m.epoch = leaveEpoch
+		if m.instance != nil {
 			m.epoch = staticLeaveEpoch
 		}
 		_, _ = m.request().RequestWith(ctx, m.coordinator) // a failure is like a kill
@@ -112,7 +114,8 @@ func (m *member) heartbeat(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	if m.epoch = resp.MemberEpoch; resp.Assignment == nil {
+	m.epoch = resp.MemberEpoch
+	if resp.Assignment == nil {
 		return nil
 	}
 	if m.rng.IntN(3) == 0 {
@@ -151,7 +154,8 @@ func (m *member) count(ctx context.Context) error {
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if err = errors.Join(err, kerr.ErrorForCode(p.ErrorCode)); p.ErrorCode == 0 {
+			err = errors.Join(err, kerr.ErrorForCode(p.ErrorCode))
+			if p.ErrorCode == 0 {
 				m.w.owners.Confirm(counts[p.Partition], next[p.Partition])
 				m.w.commits.Add(1)
 			}

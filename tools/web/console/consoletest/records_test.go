@@ -29,7 +29,8 @@ func (n node) allPages(path string) (found []string) {
 	n.t.Helper()
 	for {
 		p := n.Get(path).Want(200)
-		if found = append(found, keysOf(p)...); !strings.Contains(p.HTML, `rel="next"`) {
+		found = append(found, keysOf(p)...)
+		if !strings.Contains(p.HTML, `rel="next"`) {
 			return found
 		}
 		path = p.Find(`rel="next" href="([^"]*)"`)
@@ -45,7 +46,8 @@ func (n node) numbered(timestamp func(i int) time.Time) (all, red []string) {
 		if i%10 == 0 {
 			r.Partition = 1
 		}
-		if all = append(all, key); i%3 == 0 {
+		all = append(all, key)
+		if i%3 == 0 {
 			r.Value, red = []byte("red"), append(red, key)
 		}
 		records = append(records, r)

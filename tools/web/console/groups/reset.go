@@ -62,7 +62,8 @@ func reset(r *ui.Request, client *kgo.Client, g *admin.Group) (ui.Response, erro
 		p.Active = activeDuringReset(g)
 	}
 	for _, m := range moves {
-		if distance := m.New - int64(m.Old); m.Old != display.None {
+		distance := m.New - int64(m.Old)
+		if m.Old != display.None {
 			p.Repeated, p.Skipped = p.Repeated+max(-distance, 0), p.Skipped+max(distance, 0)
 		}
 	}

@@ -41,7 +41,8 @@ func browse(r *ui.Request, t topic) (ui.Response, error) {
 	p := browsePage{Form: form}
 	q := parseFilter(form, t)
 	q.From = parseStart(form)
-	if p.Backward = q.From.Kind == records.NoPosition; form.Valid() {
+	p.Backward = q.From.Kind == records.NoPosition
+	if form.Valid() {
 		form.Refusal = explainRead(r, p.read(r, q))
 	}
 	return t.page("Records", "browse.html", form.Status(), p), nil
@@ -153,7 +154,8 @@ func (p *browsePage) read(r *ui.Request, q records.Query) error {
 func (p *browsePage) measure(r records.Range, c records.Cursor) {
 	for partition, end := range r.Ends {
 		start, next := r.Starts[partition], c.Next[partition]
-		if p.Total += end - start; p.Backward {
+		p.Total += end - start
+		if p.Backward {
 			p.Left += max(next-start, 0)
 		} else {
 			p.Left += max(end-next, 0)
@@ -163,7 +165,8 @@ func (p *browsePage) measure(r records.Range, c records.Cursor) {
 
 func withCursor(u *url.URL, cursor string) string {
 	query := u.Query()
-	if query.Set("cursor", cursor); cursor == "" {
+	query.Set("cursor", cursor)
+	if cursor == "" {
 		query.Del("cursor")
 	}
 	return (&url.URL{Path: u.Path, RawQuery: query.Encode()}).String()

@@ -124,7 +124,8 @@ func indent(data []byte, limit int) (pieces []piece, truncated bool) {
 		case ':':
 			p.Text += " "
 		case '"':
-			if p.Class = "json-string"; data[0] == ':' {
+			p.Class = "json-string"
+			if data[0] == ':' {
 				p.Class = "json-name"
 			}
 		default:

@@ -42,7 +42,8 @@ func lookUp(r *ui.Request, t topic) (ui.Response, error) {
 		q.Key = []byte(key)
 	}
 	if header := form.Get("header"); header != "" {
-		if q.Headers = []string{header}; !strings.Contains(header, "=") {
+		q.Headers = []string{header}
+		if !strings.Contains(header, "=") {
 			form.Fail("header", "Write the header as NAME=VALUE.")
 		}
 	}

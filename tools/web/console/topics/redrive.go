@@ -39,7 +39,8 @@ func redrive(r *ui.Request, t topic) (ui.Response, error) {
 	}
 	if form.Valid() && (!req.DryRun || form.Values.Has("preview")) {
 		report, err := queues.Redrive(r.Context(), r.Caller().NewClient, req)
-		if form.Refusal = explainRedrive(r, err); err == nil || report.Sent > 0 || len(report.Unusable) > 0 {
+		form.Refusal = explainRedrive(r, err)
+		if err == nil || report.Sent > 0 || len(report.Unusable) > 0 {
 			p.Report = &report
 		}
 	}

@@ -23,7 +23,8 @@ func showTail(r *ui.Request, t topic) (ui.Response, error) {
 	}
 	p := tailPage{Form: form}
 	q := parseFilter(form, t)
-	if q.From.Kind = records.AtEnd; form.Valid() {
+	q.From.Kind = records.AtEnd
+	if form.Valid() {
 		form.Refusal = explainRead(r, p.read(r, q))
 	}
 	return t.page("Live tail", "tail.html", form.Status(), p), nil
