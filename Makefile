@@ -292,9 +292,10 @@ conformance-secure: build
 record-authorization:
 	go test ./tools/test/authorization -count=1 -run TestEveryAPIIsAuthorizedAsInKafka -record
 
-## lint: run gofmt, go vet, staticcheck, and golangci-lint if it is installed
+## lint: run gofmt, the rules for imports, style and documents, go vet, staticcheck, and golangci-lint if it is installed
 lint:
 	@unformatted=$$(gofmt -l $$(go list -f '{{.Dir}}' ./...)); test -z "$$unformatted" || { echo "$$unformatted"; echo "run make fmt"; exit 1; }
+	go test -count=1 ./tools/test/deps
 	go vet ./...
 	GOFLAGS= go vet ./segment/... ./tools/millrace/...
 	cd bench/mqload && GOFLAGS= go vet ./...
