@@ -153,7 +153,7 @@ func newBroker(o *Options) *Broker {
 	b.badRequests = newBadRequestLog(o.Logger, time.Now)
 	b.tls = newTLSContexts(b.running, o.Logger)
 	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.throttled)
-	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners})
+	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners, NewClients: o.Web.NewClients})
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = newMemoryBudget(o.Config, o.Memory)

@@ -12,17 +12,8 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
-	"millrace/broker/http/gateway"
 	"millrace/broker/metrics/condition"
 )
-
-func clientOf(t *testing.T, n *brokertest.Node, principal string) *kgo.Client {
-	client, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, principal)).Client()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return client
-}
 
 func conditionsSeenBy(t *testing.T, client *kgo.Client) condition.List {
 	a, err := condition.Ask(t.Context(), client.SeedBrokers()[0], condition.Node)

@@ -18,7 +18,7 @@ import (
 	"millrace/replication/election"
 )
 
-// Gateway returns the source of the Kafka clients that act as the node's HTTP callers.
+// Gateway returns the source of the Kafka connections that act as the node's HTTP callers.
 func (b *Broker) Gateway() *gateway.Gateway { return b.gateway }
 
 // listenForGateways prepares the broker's end of the connections of all nodes' gateways. o holds the options of the Kafka

@@ -1,13 +1,16 @@
 package broker_test
 
 import (
-	"errors"
+	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
@@ -16,13 +19,20 @@ import (
 	"millrace/net/server"
 )
 
-// httpAdmin returns the client with which the node serves the HTTP requests of the user admin.
-func httpAdmin(t *testing.T, n *brokertest.Node) *kadm.Client {
-	client, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, "User:admin")).Client()
+// clientOf returns a client whose connections are those that the node makes for the HTTP requests of a principal.
+func clientOf(t *testing.T, n *brokertest.Node, principal string) *kgo.Client {
+	caller := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, principal))
+	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return caller.Dial(ctx, address) }
+	client, err := kgo.NewClient(kgo.SeedBrokers(caller.Seed()), kgo.Dialer(dial), kgo.DisableClientMetrics(), kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return kadm.NewClient(client)
+	t.Cleanup(client.Close)
+	return client
+}
+
+func httpAdmin(t *testing.T, n *brokertest.Node) *kadm.Client {
+	return kadm.NewClient(clientOf(t, n, "User:admin"))
 }
 
 func TestAnUnauthenticatedNodeGainsNoRightsByNamingAUser(t *testing.T) {
@@ -61,31 +71,4 @@ func TestAnUnauthenticatedNodeGainsNoRightsByNamingAUser(t *testing.T) {
 	allow(kadm.OpAlter)
 	try(0, superUser, "<nil>")
 	try(1, superUser, "must connect to the inter-broker listener")
-}
-
-func TestTheClientsOfHTTPCallersAreSharedAndBounded(t *testing.T) {
-	n := brokertest.Start(t, nil)
-	if _, err := httpAdmin(t, n).BrokerMetadata(t.Context()); err != nil || n.Connections() != 0 {
-		t.Fatalf("%v, with %d connections counted for Kafka clients", err, n.Connections())
-	}
-	open := func(user int) (end func(), err error) {
-		ctx, end := n.Gateway().Begin(t.Context(), gateway.Identity{Principal: server.Principal{Name: fmt.Sprint("User:", user)}}, false)
-		t.Cleanup(end)
-		_, err = gateway.CallerOf(ctx).Client()
-		return end, err
-	}
-	endFirst, err := open(0)
-	for user := 1; err == nil && user < 1000; user++ {
-		_, err = open(user)
-	}
-	if !errors.Is(err, gateway.ErrBusy) {
-		t.Fatalf("a thousand users at once: %v", err)
-	}
-	if _, err := open(1); err != nil {
-		t.Errorf("another request of a user who has a client: %v", err)
-	}
-	endFirst()
-	if _, err := open(1000); err != nil {
-		t.Errorf("a new user while a client is idle: %v", err)
-	}
 }

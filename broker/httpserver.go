@@ -12,12 +12,14 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/http"
+	"millrace/broker/http/gateway"
 )
 
 // Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
 // server; see tools/web. Without them the port serves metrics, health checks and profiles.
 type Web struct {
 	API, Console func(WebNode) nethttp.Handler
+	NewClients   func() gateway.Clients                                                              // required with either
 	WriteLogin   func(w nethttp.ResponseWriter, r *nethttp.Request, status int, page http.LoginPage) // required with Console
 }
 

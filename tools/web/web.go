@@ -5,15 +5,18 @@ import (
 
 	"millrace/broker"
 	"millrace/broker/http"
+	"millrace/broker/http/gateway"
 	"millrace/tools/web/api"
 	"millrace/tools/web/console"
 	"millrace/tools/web/console/ui"
+	"millrace/tools/web/pool"
 )
 
 // Applications returns the value for broker.Options.Web.
 func Applications() broker.Web {
 	return broker.Web{
-		API: func(n broker.WebNode) nethttp.Handler { return api.New(api.Options{Logger: n.Logger}) },
+		NewClients: func() gateway.Clients { return pool.New() },
+		API:        func(n broker.WebNode) nethttp.Handler { return api.New(api.Options{Logger: n.Logger}) },
 		Console: func(n broker.WebNode) nethttp.Handler {
 			return console.New(console.Options{Logger: n.Logger, Version: n.Version, NodeID: n.ID, ClusterID: n.ClusterID})
 		},

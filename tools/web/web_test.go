@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/http/gateway"
 	"millrace/tools/web"
+	"millrace/tools/web/pool"
 )
 
 // statusOfResponse returns a function that takes the results of an HTTP request and returns the status.
@@ -40,7 +40,7 @@ func TestHTTPLoginsEndWithTheirPassword(t *testing.T) {
 		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
 		"http.listen": "127.0.0.1:0", "audit.log.file": auditLog,
 	})
-	client, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, "User:admin")).Client()
+	client, err := pool.CallerOf(brokertest.CallerContext(t, n.Broker, "User:admin")).Client()
 	if err != nil {
 		t.Fatal(err)
 	}

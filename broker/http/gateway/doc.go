@@ -1,19 +1,11 @@
-// Package gateway gives an HTTP handler Kafka clients that act as the sender of its request. The console and the HTTP API
-// reach the cluster in no other way, so they have no rights of their own: ACLs, quotas and the audit log apply to them
-// as to any client.
+// Package gateway gives an HTTP handler Kafka connections that act as the sender of its request. The console and the HTTP
+// API reach the cluster in no other way, so they have no rights of their own: ACLs, quotas and the audit log apply to
+// them as to any client. The Kafka clients on these connections belong to tools/web/pool.
 //
-//	handler -> kgo.Client -+-> socket pair ---------------------------------> Listener of this node
-//	                       +-> net/peer connection -> Serve -> socket pair -> Listener of another node
+//	Caller.Dial -+-> socket pair ---------------------------------> Listener of this node
+//	             +-> net/peer connection -> Serve -> socket pair -> Listener of another node
 //
-// # Clients
-//
-// A Gateway keeps one client for each recent Identity, and closes it when it has been idle for a while. A consumer needs
-// options of its own, so a handler can also open a client that lasts as long as its request. Both kinds are bounded in
-// number, and so are their buffers.
-//
-// # Connections
-//
-// A Listener serves the connections of these clients with the broker's handler, but on event loops and with memory
+// A Listener serves these connections with the broker's handler, but on event loops and with memory
 // budgets of its own, so that HTTP traffic cannot use up those of the Kafka listeners. It starts at the first connection.
 //
 // To reach another node, a client connects as a node (peer.Gateway) and sends one frame with its Identity as JSON. The

@@ -28,7 +28,7 @@ func (b *Budget) Open() int64 {
 
 // Dial calls dial if the caller's share has room, and counts the connection until it is closed.
 func (b *Budget) Dial(caller Identity, dial func() (net.Conn, error)) (net.Conn, error) {
-	user := server.Client{Principal: caller.Principal, Host: caller.Host.String()}.User()
+	user := caller.User()
 	b.mu.Lock()
 	verdict := b.open.Take(user, 1, b.limit)
 	b.mu.Unlock()

@@ -10,12 +10,13 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
-	"millrace/broker/http/gateway"
 	"millrace/tools/client/admin"
+	"millrace/tools/web"
+	"millrace/tools/web/pool"
 )
 
 func TestAGroupOrTopicThatIsDeniedFailsNoOtherGroup(t *testing.T) {
-	n := brokertest.Start(t, map[string]string{
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS", "group.initial.rebalance.delay.ms": "0",
 		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
 	})
@@ -38,7 +39,7 @@ func TestAGroupOrTopicThatIsDeniedFailsNoOtherGroup(t *testing.T) {
 	must(root.CreateACLs(t.Context(),
 		kadm.NewACLs().Allow("User:viewer").Groups("g-").Topics("orders").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpDescribe)))
 
-	viewer, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, "User:viewer")).Client()
+	viewer, err := pool.CallerOf(brokertest.CallerContext(t, n.Broker, "User:viewer")).Client()
 	must(nil, err)
 	groups, err := admin.DescribeGroups(t.Context(), viewer, "denied", "g-plain", "g-reads-hidden")
 	must(nil, err)

@@ -11,16 +11,17 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
-	"millrace/broker/http/gateway"
 	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
+	"millrace/tools/web"
+	"millrace/tools/web/pool"
 )
 
 func TestTheStatusNeedsDescribeAndHidesOtherTopics(t *testing.T) {
 	t.Parallel()
-	n := brokertest.Start(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS"})
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS"})
 	clientOf := func(principal string) *kgo.Client {
-		client, err := gateway.CallerOf(brokertest.CallerContext(t, n.Broker, principal)).Client()
+		client, err := pool.CallerOf(brokertest.CallerContext(t, n.Broker, principal)).Client()
 		if err != nil {
 			t.Fatal(err)
 		}

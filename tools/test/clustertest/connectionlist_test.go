@@ -15,8 +15,8 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/extension"
 	"millrace/broker/extension/connections"
-	"millrace/broker/http/gateway"
 	"millrace/tools/client/admin"
+	"millrace/tools/web/pool"
 )
 
 // awaitConnections returns the first listing for which ok is true.
@@ -100,7 +100,7 @@ func TestListingAndClosingConnectionsNeedRights(t *testing.T) {
 	c.CreateTopic("orders", [][]int32{{1}})
 	c.CreateTopic("salaries", [][]int32{{1}})
 	root, etl := c.Client(), c.Client(kgo.ClientID("etl"), kgo.ConsumeTopics("salaries"))
-	alice, err := gateway.CallerOf(brokertest.CallerContext(t, c.Node(1).Broker, "User:alice")).Client()
+	alice, err := pool.CallerOf(brokertest.CallerContext(t, c.Node(1).Broker, "User:alice")).Client()
 	must(t, err)
 	allow := func(acls *kadm.ACLBuilder) {
 		_, err := kadm.NewClient(root).CreateACLs(t.Context(), acls.Allow("User:alice").Clusters().ResourcePatternType(kadm.ACLPatternLiteral))

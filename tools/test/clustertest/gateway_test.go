@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
-	"millrace/broker/http/gateway"
+	"millrace/tools/web/pool"
 )
 
 // httpCaller returns the client with which the node serves the HTTP requests of a principal.
 func (n *Node) httpCaller(principal string, opts ...kgo.Opt) *kgo.Client {
-	client, err := gateway.CallerOf(brokertest.CallerContext(n.cluster.t, n.Broker, principal)).NewClient(opts...)
+	client, err := pool.CallerOf(brokertest.CallerContext(n.cluster.t, n.Broker, principal)).NewClient(opts...)
 	must(n.cluster.t, err)
 	return client
 }

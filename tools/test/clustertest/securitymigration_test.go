@@ -14,6 +14,7 @@ import (
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"
 	"millrace/net/server"
+	"millrace/tools/web/pool"
 )
 
 // The controller and one broker have been migrated. The other brokers have not, and anonymous clients may only act as nodes.
@@ -30,7 +31,7 @@ func TestAnUnauthenticatedNodeNamesNoPrincipalDuringAMigration(t *testing.T) {
 		}
 	}
 	c.Start(c.Nodes...)
-	client, err := gateway.CallerOf(brokertest.CallerContext(t, migrated.Broker, "User:admin")).Client()
+	client, err := pool.CallerOf(brokertest.CallerContext(t, migrated.Broker, "User:admin")).Client()
 	must(t, err)
 	c.Await("the ACL exists", func() bool {
 		acl := kadm.NewACLs().Allow(server.Anonymous.Name).Clusters().Operations(kadm.OpClusterAction)

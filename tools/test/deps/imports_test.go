@@ -11,7 +11,9 @@ import (
 var folders = []string{"net", "index", "segment", "replication", "broker", "bench", "tools", "docs"}
 
 // kafkaClients are the libraries that send requests to a broker.
-var kafkaClients = []string{"github.com/twmb/franz-go/pkg/kadm", "github.com/IBM/sarama", "github.com/segmentio/kafka-go"}
+var kafkaClients = []string{
+	"github.com/twmb/franz-go/pkg/kgo", "github.com/twmb/franz-go/pkg/kadm", "github.com/IBM/sarama", "github.com/segmentio/kafka-go",
+}
 
 // level returns the place in folders of a package, or -1 for one of another module.
 func level(path string) int {

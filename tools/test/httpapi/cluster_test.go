@@ -18,6 +18,7 @@ import (
 	"millrace/tools/client/health"
 	"millrace/tools/client/records"
 	"millrace/tools/test/clustertest"
+	"millrace/tools/web"
 	"millrace/tools/web/api"
 )
 
@@ -108,7 +109,7 @@ func TestAnUnacknowledgedRecordIsUnknownAndTheLaterOnesAreRefused(t *testing.T) 
 }
 
 func TestAUserWithoutRightsIsRefusedEverywhere(t *testing.T) {
-	n := brokertest.Start(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS"})
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS"})
 	n.Dial(t).CreateTopic("secret", 1)
 	handler := api.New(api.Options{})
 	for _, c := range []struct {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/http/gateway"
 	"millrace/net/fair"
 	"millrace/tools/client/admin"
 	"millrace/tools/client/records"
+	"millrace/tools/web/pool"
 )
 
 // timeout bounds the work of a request. It outlasts a failover, and leaves time to answer within limits.Timeout.
@@ -122,11 +122,11 @@ func (a *api) serve(route route, w http.ResponseWriter, hr *http.Request) {
 }
 
 // sharedClient returns the client that the caller's requests share.
-func (r *request) sharedClient() (*kgo.Client, error) { return gateway.CallerOf(r.ctx).Client() }
+func (r *request) sharedClient() (*kgo.Client, error) { return pool.CallerOf(r.ctx).Client() }
 
 // ownClient returns a client for requests that wait, and for those to a coordinator, which a client remembers even after
 // its failure.
-func (r *request) ownClient() (*kgo.Client, error) { return gateway.CallerOf(r.ctx).NewClient() }
+func (r *request) ownClient() (*kgo.Client, error) { return pool.CallerOf(r.ctx).NewClient() }
 
 func (a *api) describe(r *request) (any, error) {
 	write(r.w, http.StatusOK, "application/yaml", description)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/http/gateway"
 	"millrace/tools/web/api/brokers"
+	"millrace/tools/web/pool"
 )
 
 type clusterInfo struct {
@@ -30,7 +30,7 @@ func (a *api) cluster(r *request) (any, error) {
 		return nil, err
 	}
 	c := clusterInfo{ID: *cmp.Or(resp.ClusterID, new("")), Brokers: []brokerInfo{}}
-	address := gateway.CallerOf(r.ctx).ClientAddresses()
+	address := pool.CallerOf(r.ctx).ClientAddresses()
 	for _, b := range resp.Brokers {
 		c.Brokers = append(c.Brokers, brokerInfo{b.NodeID, cmp.Or(address(b.NodeID), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))), b.Rack})
 	}

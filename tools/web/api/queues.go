@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"millrace/broker/http/gateway"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
+	"millrace/tools/web/pool"
 )
 
 // redriveTime is how long a redrive takes further dead letters. The rest of the timeout is for storing them.
@@ -80,7 +80,7 @@ func (a *api) redrive(r *request) (any, error) {
 	if r.invalid != nil {
 		return nil, r.invalid
 	}
-	report, err := queues.Redrive(r.ctx, gateway.CallerOf(r.ctx).NewClient, req)
+	report, err := queues.Redrive(r.ctx, pool.CallerOf(r.ctx).NewClient, req)
 	result := redriven{RedriveReport: report}
 	if err != nil {
 		result.Error = a.explain(r, err)

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"millrace/broker/http/gateway"
+	"millrace/tools/web/pool"
 )
 
 // maxThrottleWait is the longest time for which a producer over its quota is made to wait. It is refused for the rest, so
@@ -31,13 +31,13 @@ func (t *throttles) note(r *request, throttle time.Duration) {
 	}
 	now := time.Now()
 	maps.DeleteFunc(t.until, func(_ string, until time.Time) bool { return until.Before(now) })
-	t.until[gateway.CallerOf(r.ctx).Principal.Name] = now.Add(throttle)
+	t.until[pool.CallerOf(r.ctx).Principal.Name] = now.Add(throttle)
 }
 
 // check returns an error, and sets Retry-After, if the caller must come back later.
 func (t *throttles) check(r *request) error {
 	t.mu.Lock()
-	wait := time.Until(t.until[gateway.CallerOf(r.ctx).Principal.Name])
+	wait := time.Until(t.until[pool.CallerOf(r.ctx).Principal.Name])
 	t.mu.Unlock()
 	if wait <= maxThrottleWait {
 		return nil

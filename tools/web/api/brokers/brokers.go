@@ -8,9 +8,9 @@ import (
 	"context"
 	"time"
 
-	"millrace/broker/http/gateway"
 	"millrace/broker/metrics/status"
 	"millrace/tools/client/health"
+	"millrace/tools/web/pool"
 )
 
 // MaxHistory is the longest history of a status.
@@ -18,7 +18,7 @@ const MaxHistory = status.Retention
 
 // Health checks the brokers, the quorum, the disks and the partitions.
 func Health(ctx context.Context) (*health.Report, error) {
-	caller := gateway.CallerOf(ctx)
+	caller := pool.CallerOf(ctx)
 	client, err := caller.Client()
 	if err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func Health(ctx context.Context) (*health.Report, error) {
 
 // Status returns the status of each broker. The arguments are the fields of a status.Query.
 func Status(ctx context.Context, history, step time.Duration, group string) (*status.Cluster, error) {
-	caller := gateway.CallerOf(ctx)
+	caller := pool.CallerOf(ctx)
 	client, err := caller.Client()
 	if err != nil {
 		return nil, err

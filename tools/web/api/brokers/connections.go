@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"millrace/broker/extension/connections"
-	"millrace/broker/http/gateway"
 	"millrace/tools/client/admin"
+	"millrace/tools/web/pool"
 )
 
 // ConnectionQuery selects connections.
@@ -13,7 +13,7 @@ type ConnectionQuery = connections.Query
 
 // Connections lists the connections of the brokers' clients.
 func Connections(ctx context.Context, q ConnectionQuery) (connections.Listing, error) {
-	client, err := gateway.CallerOf(ctx).Client()
+	client, err := pool.CallerOf(ctx).Client()
 	if err != nil {
 		return connections.Listing{}, err
 	}
@@ -22,7 +22,7 @@ func Connections(ctx context.Context, q ConnectionQuery) (connections.Listing, e
 
 // CloseConnection closes a connection that Connections has listed.
 func CloseConnection(ctx context.Context, id string) error {
-	client, err := gateway.CallerOf(ctx).Client()
+	client, err := pool.CallerOf(ctx).Client()
 	if err != nil {
 		return err
 	}

@@ -7,12 +7,13 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"
 )
 
 func TestClientsAreShownAsTextAndCanBeClosed(t *testing.T) {
 	t.Parallel()
-	node := brokertest.Start(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:root"})
+	node := brokertest.StartWeb(t, web.Applications(), map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:root"})
 	root, alice := consoletest.Visit(t, node.Broker, "User:root"), consoletest.Visit(t, node.Broker, "User:alice")
 	conn, req := node.Dial(t), &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "probe", ClientSoftwareVersion: "1.2"}
 	conn.SendRaw(kmsg.NewRequestFormatter(kmsg.FormatterClientID("<b>\u202e&-7")).AppendRequest(nil, req, 1))

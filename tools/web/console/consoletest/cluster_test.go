@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/tools/test/clustertest"
+	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"
 )
 
@@ -104,7 +105,7 @@ func TestEveryPageSaysThatThereIsNoController(t *testing.T) {
 
 func TestPagesShowTheAddressesForClients(t *testing.T) {
 	t.Parallel()
-	n := brokertest.Start(t, map[string]string{
+	n := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"listeners": "NODES://127.0.0.1:0,APPS://127.0.0.1:0", "advertised.listeners": "NODES://127.0.0.1:0,APPS://kafka.example.com:9092",
 		"listener.security.protocol.map": "NODES:PLAINTEXT,APPS:PLAINTEXT", "inter.broker.listener.name": "NODES",
 	})

@@ -5,11 +5,12 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"
 )
 
 func TestConfigsOfTheClusterABrokerAndAGroup(t *testing.T) {
-	node := brokertest.Start(t, map[string]string{
+	node := brokertest.StartWeb(t, web.Applications(), map[string]string{
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:root", "ssl.key.password": "open-sesame",
 	})
 	root := consoletest.Visit(t, node.Broker, "User:root")

@@ -6,12 +6,13 @@ import (
 
 	"millrace/broker/brokertest"
 	"millrace/broker/config"
+	"millrace/tools/web"
 	"millrace/tools/web/console/consoletest"
 )
 
 func startSecured(t *testing.T) (root, alice *consoletest.Visitor) {
 	t.Parallel()
-	node := brokertest.Start(t, map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:root"})
+	node := brokertest.StartWeb(t, web.Applications(), map[string]string{"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:root"})
 	return consoletest.Visit(t, node.Broker, "User:root"), consoletest.Visit(t, node.Broker, "User:alice")
 }
 
@@ -83,7 +84,7 @@ func TestReadOnlyUserCannotChangeAccess(t *testing.T) {
 
 func TestPagesSayThatThereIsNoAuthorizer(t *testing.T) {
 	t.Parallel()
-	v := consoletest.Visit(t, brokertest.Start(t, nil).Broker, "User:ANONYMOUS")
+	v := consoletest.Visit(t, brokertest.StartWeb(t, web.Applications(), nil).Broker, "User:ANONYMOUS")
 	v.Get("/acls").Want(200, "No authorizer is configured", "authorizer.class.name")
 	v.Post("/roles", "role", "admins", "user", "alice").Want(409, "No authorizer is configured")
 	v.Get("/users").Want(200, "No users")

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"millrace/broker/http/gateway"
 	"millrace/tools/client/admin"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/web/pool"
 )
 
 const (
@@ -87,7 +88,7 @@ type Request struct {
 }
 
 // Caller returns the user who sent the request.
-func (r *Request) Caller() *gateway.Caller { return gateway.CallerOf(r.Context()) }
+func (r *Request) Caller() *pool.Caller { return pool.CallerOf(r.Context()) }
 
 // User returns the caller's name, as `millrace acl allow` takes it.
 func (r *Request) User() string { return strings.TrimPrefix(r.Caller().Principal.Name, "User:") }

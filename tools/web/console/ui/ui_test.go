@@ -18,11 +18,12 @@ import (
 
 	"millrace/broker/http/gateway"
 	"millrace/net/server"
+	"millrace/tools/web/pool"
 )
 
 // get requests a path as alice from a site with one route.
 func get(t *testing.T, route Route, path string, cookies ...*http.Cookie) *httptest.ResponseRecorder {
-	ctx, end := gateway.New(gateway.Options{}).Begin(t.Context(), gateway.Identity{Principal: server.Principal{Name: "User:alice", Mechanism: "PLAIN"}}, true)
+	ctx, end := gateway.New(gateway.Options{NewClients: func() gateway.Clients { return pool.New() }}).Begin(t.Context(), gateway.Identity{Principal: server.Principal{Name: "User:alice", Mechanism: "PLAIN"}}, true)
 	defer end()
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil)
 	for _, c := range cookies {

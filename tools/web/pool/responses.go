@@ -1,4 +1,4 @@
-package gateway
+package pool
 
 import (
 	"context"
@@ -10,9 +10,8 @@ import (
 )
 
 const (
-	// Bounds on the memory of all requests: for the Kafka responses of their own clients, and for their pages of records.
+	// allResponseBytes bounds the memory for the Kafka responses of the clients that requests have opened.
 	allResponseBytes = 64 << 20
-	allPageBytes     = 128 << 20
 	// freeResponseBytes is the size of a response that needs no reservation.
 	freeResponseBytes = 64 << 10
 )
