@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -12,12 +13,8 @@ import (
 	"millrace/tools/client/records"
 )
 
-const (
-	// retryInterval is the pause before a request is repeated.
-	retryInterval = 50 * time.Millisecond
-	// propagationTimeout bounds the wait for a broker that is slow to learn of a change.
-	propagationTimeout = 3 * time.Second
-)
+// propagationTimeout bounds the wait for a broker that is slow to learn of a change.
+const propagationTimeout = 3 * time.Second
 
 // Client administers the cluster of a Kafka client.
 type Client struct {
@@ -33,26 +30,15 @@ func New(kafka *kgo.Client, timeout time.Duration) *Client {
 	return &Client{kafka, admin, timeout}
 }
 
-// Retry repeats a request while its error is temporary, as it is during an election or a coordinator's start.
-func (c *Client) Retry(ctx context.Context, request func() error) error {
-	deadline := time.Now().Add(c.timeout)
-	for {
-		if err := request(); !records.IsTemporary(err) || time.Now().After(deadline) {
-			return err
-		}
-		if err := pause(ctx); err != nil {
-			return err
-		}
+// Retry is records.Retry for at most the client's timeout. The timeout does not interrupt a request.
+func (c *Client) Retry(ctx context.Context, request func() error) (last error) {
+	retrying, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	_ = records.Retry(retrying, func() error { last = request(); return last })
+	if records.IsTemporary(last) {
+		return cmp.Or(ctx.Err(), last)
 	}
-}
-
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(retryInterval):
-		return nil
-	}
+	return last
 }
 
 // seed returns the broker that answers the requests that any broker can answer. franz-go would send some of them to the
@@ -69,7 +55,7 @@ func (c *Client) awaitBrokers(ctx context.Context, applied func(ctx context.Cont
 	for _, id := range brokers.NodeIDs() {
 		wg.Go(func() {
 			for {
-				if ok, err := applied(ctx, c.kafka.Broker(int(id))); ok || err != nil || pause(ctx) != nil {
+				if ok, err := applied(ctx, c.kafka.Broker(int(id))); ok || err != nil || records.Pause(ctx) != nil {
 					return
 				}
 			}

@@ -160,7 +160,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	f.send()
 	if len(f.busy) == 0 { // no partition has a leader
-		pause(ctx)
+		_ = Pause(ctx)
 		return ctx.Err()
 	}
 	// The nearest leader would fill every page if the others were not awaited.
@@ -310,6 +310,6 @@ func (f *fetcher) failed(ctx context.Context, err error) error {
 		return err
 	}
 	f.lookedUp = time.Time{}
-	pause(ctx)
+	_ = Pause(ctx)
 	return nil
 }

@@ -38,18 +38,20 @@ func Retry(ctx context.Context, request func() error) error {
 			return err
 		}
 		last = err
-		pause(ctx)
-		if ctx.Err() == context.Canceled {
-			return ctx.Err()
-		} else if ctx.Err() != nil {
+		switch Pause(ctx) {
+		case context.Canceled:
+			return context.Canceled
+		case context.DeadlineExceeded:
 			return last
 		}
 	}
 }
 
-func pause(ctx context.Context) {
+// Pause waits before a request is repeated, and returns the error of ctx.
+func Pause(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case <-time.After(retryInterval):
 	}
+	return ctx.Err()
 }
