@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 )
@@ -13,4 +14,17 @@ func ShellWord(text string) string {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// AllowCommand returns the command that allows a principal some operations. Each resource is a ResourceFlag.
+func AllowCommand(principal, operations string, resources ...string) string {
+	return strings.Join(append([]string{"millrace acl allow", ShellWord(principal), operations}, resources...), " ")
+}
+
+// ResourceFlag returns the flag of `millrace acl allow` for a resource. An empty name becomes a placeholder.
+func ResourceFlag(kind, name string) string {
+	if kind == "cluster" {
+		return "--cluster"
+	}
+	return "--" + kind + " " + ShellWord(cmp.Or(name, strings.ToUpper(kind)))
 }

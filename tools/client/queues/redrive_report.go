@@ -60,7 +60,7 @@ func (d *Denial) Error() string {
 
 // Command returns the command that gives a principal the right.
 func (d *Denial) Command(principal string) string {
-	return fmt.Sprintf("millrace acl allow %s %s --%s %s", display.ShellWord(principal), d.Operation, d.Kind, display.ShellWord(d.Name))
+	return display.AllowCommand(principal, d.Operation, display.ResourceFlag(d.Kind, d.Name))
 }
 
 func (d *Denial) Unwrap() error { return d.cause }

@@ -220,8 +220,8 @@ func (v *bench) measure(s *session, t suite.Target) (suite.Result, error) {
 	}
 	switch {
 	case isDenial(err):
-		return r, fmt.Errorf("%s: permission denied; an administrator can allow this with `millrace acl allow %s create,write,read,delete,describe-configs --topic '%s*'`",
-			t.Label, display.ShellWord(s.connection.principal()), suite.TopicPrefix)
+		allow := display.AllowCommand(s.connection.principal(), "create,write,read,delete,describe-configs", display.ResourceFlag("topic", suite.TopicPrefix+"*"))
+		return r, fmt.Errorf("%s: %s", t.Label, deniedUnless(allow))
 	case err != nil:
 		return r, fmt.Errorf("%s: %w", t.Label, err)
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -95,21 +94,19 @@ func (s *session) explainDenial(cmd *cobra.Command, args []string, err error) er
 		denied = topicResource
 	}
 	operations := cmp.Or(n[denied], "describe")
-	command := fmt.Sprintf("millrace acl allow %s %s", display.ShellWord(s.connection.principal()), operations)
+	var flags []string
 	for _, kind := range admin.ResourceKinds {
 		names := resourceNames(cmd, args, kind)
 		switch {
-		case kind.Type == denied && kind.Type == clusterResource:
-			command += " --cluster"
-		case kind.Type == denied && len(names) == 0:
-			command += " --" + kind.Name + " " + strings.ToUpper(kind.Name)
+		case kind.Type == denied && (kind.Type == clusterResource || len(names) == 0):
+			flags = append(flags, display.ResourceFlag(kind.Name, ""))
 		case kind.Type == denied || n[kind.Type] == operations:
 			for _, name := range names {
-				command += " --" + kind.Name + " " + display.ShellWord(name)
+				flags = append(flags, display.ResourceFlag(kind.Name, name))
 			}
 		}
 	}
-	return &admin.Error{Code: err, Message: deniedUnless(command)}
+	return &admin.Error{Code: err, Message: deniedUnless(display.AllowCommand(s.connection.principal(), operations, flags...))}
 }
 
 func deniedUnless(command string) string {

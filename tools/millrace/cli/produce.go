@@ -343,8 +343,8 @@ func (v *produce) tooLarge(record, need, limit int, topic string) error {
 	}
 	if v.deniedFor != "" {
 		return fmt.Errorf("record %d has %s, and records above %s need the right to read the topic's limit; "+
-			"an administrator can allow this with `millrace acl allow %s describe-configs --topic %s`",
-			record, size(need), size(limit), display.ShellWord(v.deniedFor), topic)
+			"an administrator can allow this with `%s`",
+			record, size(need), size(limit), display.AllowCommand(v.deniedFor, "describe-configs", display.ResourceFlag("topic", topic)))
 	}
 	return fmt.Errorf("record %d has %s, and the topic's limit is %s; raise it with `millrace topic alter %s --set max.message.bytes=%dMiB`",
 		record, size(need), size(limit), topic, need>>20+1)

@@ -86,17 +86,15 @@ func (r *Request) Explain(err error) *Problem {
 
 func (r *Request) denied(kind, operations string) *Problem {
 	user, operations := r.User(), cmp.Or(operations, "describe")
-	resource, flag := "the cluster", "--cluster"
-	if name := cmp.Or(r.PathValue(strings.ReplaceAll(kind, "-", "_")), r.FormValue(kind)); name != "" && kind != "cluster" {
-		resource, flag = kind+" "+name, "--"+kind+" "+display.ShellWord(name)
-	} else if kind != "cluster" {
-		resource, flag = "the "+kind, "--"+kind+" "+strings.ToUpper(kind)
+	resource, name := "the "+kind, cmp.Or(r.PathValue(strings.ReplaceAll(kind, "-", "_")), r.FormValue(kind))
+	if name != "" && kind != "cluster" {
+		resource = kind + " " + name
 	}
 	return &Problem{
 		Status:  http.StatusForbidden,
 		Title:   "Permission denied",
 		Text:    fmt.Sprintf("%s needs the right “%s” on %s. An administrator can grant it with this command.", user, operations, resource),
-		Command: fmt.Sprintf("millrace acl allow %s %s %s", display.ShellWord(user), operations, flag),
+		Command: display.AllowCommand(user, operations, display.ResourceFlag(kind, name)),
 	}
 }
 
