@@ -33,10 +33,3 @@ func (s *session) logRangeOf(topic string, wanted []int32) (records.Range, error
 	}
 	return s.logRange(records.OffsetQuery{Topic: topic, Partitions: partitions})
 }
-
-func offsetOf(o offsets, partition int32) optional {
-	if offset, ok := o[partition]; ok {
-		return optional(offset)
-	}
-	return none
-}

@@ -8,7 +8,6 @@ import (
 
 	"millrace/tools/client/admin"
 	"millrace/tools/client/queues"
-	"millrace/tools/client/records"
 )
 
 type describedTopic struct {
@@ -22,13 +21,8 @@ type describedTopic struct {
 }
 
 type describedPartition struct {
-	Partition int32    `json:"partition"`
-	Leader    optional `json:"leader"`
-	Replicas  []int32  `json:"replicas"`
-	InSync    []int32  `json:"in_sync"`
-	Start     optional `json:"start_offset"`
-	End       optional `json:"end_offset"`
-	Size      size     `json:"size_bytes"`
+	admin.PartitionState
+	Size size `json:"size_bytes"`
 }
 
 func topicDescribeCommand() *cobra.Command {
@@ -94,30 +88,23 @@ func (d *describedTopic) sumSizes() {
 }
 
 func describePartitions(s *session, t kadm.TopicDetail) (described []describedPartition) {
-	q := records.OffsetQuery{Topic: t.Topic}
+	var states []admin.PartitionState
 	for _, p := range t.Partitions {
-		if p.Leader >= 0 {
-			q.Partitions = append(q.Partitions, p.Partition)
+		states = append(states, admin.PartitionState{Partition: p.Partition, Leader: optional(p.Leader), Replicas: p.Replicas, InSync: sortedIDs(p.ISR)})
+	}
+	s.manage.AddOffsets(s.ctx, t.Topic, states, min(reportTimeout, s.timeout))
+	var answering kadm.TopicsSet
+	for _, p := range states {
+		if p.Start >= 0 {
+			answering.Add(t.Topic, p.Partition)
 		}
 	}
-	list := func(timestamp int64) offsets {
-		brief, cancel := s.briefly()
-		defer cancel()
-		found, _ := brief.listOffsets(q, timestamp) // a missing offset is shown as unknown
-		return found
-	}
-	starts := list(records.Earliest)
-	q.Partitions = starts.Partitions()
 	var sizes admin.Sizes
-	if len(q.Partitions) > 0 {
-		sizes = s.partitionSizes(kadm.TopicsList{{Topic: t.Topic, Partitions: q.Partitions}}.IntoSet())
+	if len(answering) > 0 {
+		sizes = s.partitionSizes(answering)
 	}
-	ends := list(records.Latest)
-	for _, p := range t.Partitions.Sorted() {
-		described = append(described, describedPartition{
-			Partition: p.Partition, Leader: optional(p.Leader), Replicas: p.Replicas, InSync: sortedIDs(p.ISR),
-			Start: offsetOf(starts, p.Partition), End: offsetOf(ends, p.Partition), Size: sizeOf(sizes, t.Topic, p.Partition),
-		})
+	for _, p := range states {
+		described = append(described, describedPartition{p, sizeOf(sizes, t.Topic, p.Partition)})
 	}
 	return described
 }

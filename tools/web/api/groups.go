@@ -10,16 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
 	"millrace/tools/client/records"
 )
 
 type groupSummary struct {
-	Group   string   `json:"group"`
-	Type    string   `json:"type"`
-	State   string   `json:"state"`
-	Members int      `json:"members"`
-	Lag     *int64   `json:"lag"`
-	Error   *problem `json:"error,omitempty"` // why the other fields are incomplete
+	Group   string           `json:"group"`
+	Type    string           `json:"type"`
+	State   string           `json:"state"`
+	Members int              `json:"members"`
+	Lag     display.Optional `json:"lag"`
+	Error   *problem         `json:"error,omitempty"` // why the other fields are incomplete
 }
 
 type groupList struct {
@@ -48,7 +49,7 @@ func (a *api) listGroups(r *request) (any, error) {
 	}
 	for _, name := range names {
 		if g := groups[name]; g != nil {
-			summary := groupSummary{Group: name, Type: g.Type, State: g.State, Members: len(g.Members), Lag: known(g.Lag)}
+			summary := groupSummary{Group: name, Type: g.Type, State: g.State, Members: len(g.Members), Lag: display.Optional(g.Lag)}
 			if g.Err != nil {
 				summary.Error = problemOf(g.Err)
 			}

@@ -2,17 +2,16 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"math"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/tools/client/admin"
+	"millrace/tools/client/display"
 	"millrace/tools/client/queues"
 	"millrace/tools/client/records"
 )
@@ -58,16 +57,7 @@ type topicInfo struct {
 	Name     string `json:"name"`
 	Internal bool   `json:"internal"`
 	queues.Settings
-	Partitions []partitionInfo `json:"partitions"`
-}
-
-type partitionInfo struct {
-	Partition int32   `json:"partition"`
-	Leader    *int64  `json:"leader"`
-	Replicas  []int32 `json:"replicas"`
-	InSync    []int32 `json:"in_sync"`
-	Start     *int64  `json:"start_offset"`
-	End       *int64  `json:"end_offset"`
+	Partitions []admin.PartitionState `json:"partitions"`
 }
 
 func (a *api) topic(r *request) (any, error) {
@@ -80,57 +70,23 @@ func (a *api) topic(r *request) (any, error) {
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 		return nil, fmt.Errorf("look up topic %s: %w", name, err)
 	}
-	q := records.OffsetQuery{Topic: name}
-	for _, p := range t.Partitions {
-		if p.Leader >= 0 {
-			q.Partitions = append(q.Partitions, p.Partition)
-		}
-	}
-	start, end := r.offsets(q, records.Earliest), r.offsets(q, records.Latest)
-	info := topicInfo{Name: name, Internal: t.IsInternal}
-	if info.Settings, err = r.settings(name); err != nil {
-		return nil, err
-	}
-	for _, p := range t.Partitions {
-		info.Partitions = append(info.Partitions, partitionInfo{
-			p.Partition, known(p.Leader), p.Replicas, append([]int32{}, p.ISR...), start(p.Partition), end(p.Partition),
-		})
-	}
-	slices.SortFunc(info.Partitions, func(a, b partitionInfo) int { return cmp.Compare(a.Partition, b.Partition) })
-	return info, nil
-}
-
-func (r *request) settings(topic string) (queues.Settings, error) {
 	client, err := r.sharedClient()
 	if err != nil {
-		return queues.Settings{}, err
+		return nil, err
 	}
-	all, err := queues.Describe(r.ctx, client, topic)
-	return all[topic], err
-}
-
-// known returns nil for a negative number, which stands for one that is unknown.
-func known[N ~int32 | ~int64](n N) *int64 {
-	if n < 0 {
-		return nil
+	info := topicInfo{Name: name, Internal: t.IsInternal}
+	for _, p := range t.Partitions {
+		info.Partitions = append(info.Partitions, admin.PartitionState{
+			Partition: p.Partition, Leader: display.Optional(p.Leader), Replicas: p.Replicas, InSync: append([]int32{}, p.ISR...),
+		})
 	}
-	return new(int64(n))
-}
-
-// offsets returns a function that gives the offset of a partition, if its leader has answered in time.
-func (r *request) offsets(q records.OffsetQuery, timestamp int64) func(partition int32) *int64 {
-	ctx, cancel := context.WithTimeout(r.ctx, offsetsTime)
-	defer cancel()
-	var found records.Offsets
-	if client, err := r.sharedClient(); err == nil {
-		found, _ = records.ListOffsets(ctx, client, q, timestamp)
+	admin.New(client, timeout).AddOffsets(r.ctx, name, info.Partitions, offsetsTime)
+	settings, err := queues.Describe(r.ctx, client, name)
+	if err != nil {
+		return nil, err
 	}
-	return func(partition int32) *int64 {
-		if offset, ok := found[partition]; ok {
-			return known(offset)
-		}
-		return nil
-	}
+	info.Settings = settings[name]
+	return info, nil
 }
 
 type newTopic struct {
