@@ -1,7 +1,6 @@
 package display
 
 import (
-	"cmp"
 	"regexp"
 	"strings"
 )
@@ -21,10 +20,10 @@ func AllowCommand(principal, operations string, resources ...string) string {
 	return strings.Join(append([]string{"millrace acl allow", ShellWord(principal), operations}, resources...), " ")
 }
 
-// ResourceFlag returns the flag of `millrace acl allow` for a resource. An empty name becomes a placeholder.
+// ResourceFlag returns the flag of `millrace acl allow` for a resource. The cluster has no name.
 func ResourceFlag(kind, name string) string {
 	if kind == "cluster" {
 		return "--cluster"
 	}
-	return "--" + kind + " " + ShellWord(cmp.Or(name, strings.ToUpper(kind)))
+	return "--" + kind + " " + ShellWord(name)
 }

@@ -160,8 +160,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	f.send()
 	if len(f.busy) == 0 { // no partition has a leader
-		_ = Pause(ctx)
-		return ctx.Err()
+		return Pause(ctx)
 	}
 	// The nearest leader would fill every page if the others were not awaited.
 	var deadline <-chan time.Time

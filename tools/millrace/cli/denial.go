@@ -99,7 +99,7 @@ func (s *session) explainDenial(cmd *cobra.Command, args []string, err error) er
 		names := resourceNames(cmd, args, kind)
 		switch {
 		case kind.Type == denied && (kind.Type == clusterResource || len(names) == 0):
-			flags = append(flags, display.ResourceFlag(kind.Name, ""))
+			flags = append(flags, display.ResourceFlag(kind.Name, strings.ToUpper(kind.Name)))
 		case kind.Type == denied || n[kind.Type] == operations:
 			for _, name := range names {
 				flags = append(flags, display.ResourceFlag(kind.Name, name))

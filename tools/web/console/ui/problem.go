@@ -94,7 +94,7 @@ func (r *Request) denied(kind, operations string) *Problem {
 		Status:  http.StatusForbidden,
 		Title:   "Permission denied",
 		Text:    fmt.Sprintf("%s needs the right “%s” on %s. An administrator can grant it with this command.", user, operations, resource),
-		Command: display.AllowCommand(user, operations, display.ResourceFlag(kind, name)),
+		Command: display.AllowCommand(user, operations, display.ResourceFlag(kind, cmp.Or(name, strings.ToUpper(kind)))),
 	}
 }
 
