@@ -173,11 +173,11 @@ func (b *Broker) costMetrics() []http.Metric {
 		},
 	},
 		http.Value("request_budget_bytes", "Memory charged to users for large decoded requests and their responses.", http.Gauge, func() int64 {
-			bytes, _ := b.memory.requests.Usage()
+			bytes, _ := b.memory.Requests.Usage()
 			return bytes
 		}),
 		http.Value("request_budget_waiting", "Large requests that wait for their user's share of that memory.", http.Gauge, func() int64 {
-			_, waiting := b.memory.requests.Usage()
+			_, waiting := b.memory.Requests.Usage()
 			return int64(waiting)
 		}),
 	}

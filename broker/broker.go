@@ -159,7 +159,7 @@ func newBroker(o *Options) *Broker {
 	b.memory = newMemoryBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.chargeDecompression)
 	if o.Memory > 0 {
-		b.memory.limitHeap(o.Memory, len(o.Config.LogDirs))
+		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))
 	}
 	return b
 }
@@ -168,7 +168,7 @@ func newBroker(o *Options) *Broker {
 const failedStartDrainTimeout = time.Second
 
 func (b *Broker) start(ctx context.Context, o Options) error {
-	go b.watchMemory(o.Memory > 0)
+	go b.memoryWatch.Run(b.running, o.Memory > 0, b.log)
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}
@@ -221,6 +221,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	b.client.PublishSettings(ctx, b.settings())
 	b.settleVoters()
 	b.started.Store(true)
+	b.memoryWatch.WatchServer(b.server)
 	return b.serveHTTP(o.Version, o.Web)
 }
 

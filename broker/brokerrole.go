@@ -125,7 +125,7 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt metadataDoubt, starting f
 		Node: replication.NodeOptions{
 			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
 			Compression: b.config.Cluster.ReplicaFetchCompression, Timeouts: timeouts, Logger: b.log,
-			Memory: b.memory.forReplication(len(b.dirs), b.otherBrokers),
+			Memory: b.memory.ForReplication(len(b.dirs), b.otherBrokers),
 		},
 		Logger:         b.log,
 		OnLoadProgress: starting,
@@ -197,7 +197,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	}
 	b.delay = b.newDelayService()
 	checker := &conform.Checker{
-		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.decompressed,
+		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
 		AdmitDelayed: b.delay.Admit, Now: b.clock.Now, Doubt: b.clock.Doubt,
 	}
 	b.data = data.New(data.Options{
@@ -210,18 +210,18 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		LogDirs:          len(b.dirs),
 		Metadata:         b.meta,
 		SessionSlots:     int(cfg.FetchSessionSlots),
-		FetchBudgetBytes: b.memory.decode,
-		CopyBudgetBytes:  b.memory.output,
+		FetchBudgetBytes: b.memory.Decode,
+		CopyBudgetBytes:  b.memory.Output,
 		BadRequests:      b.badRequests,
 		NewSlot:          func(c server.Client) batch.Slot { return new(b.decompressionSlots.For(c.Context(), c)) },
 		Visible:          &visible.Reader{Slots: b.decompressionSlots},
 		AddToResponse:    addToResponse,
-		SessionBytes:     b.memory.state.fetchSessions,
+		SessionBytes:     b.memory.State.FetchSessions,
 		Now:              time.Now,
 		ClusterTime:      b.clock.Now,
 	})
 	transactions := cfg.Transactions
-	transactions.MaxIDBytes = b.memory.state.transactions
+	transactions.MaxIDBytes = b.memory.State.Transactions
 	b.transactions = txn.New(txn.Options{
 		Config:            transactions,
 		OffsetsPartitions: cfg.OffsetsTopicPartitions,
@@ -239,7 +239,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	b.groups = group.New(group.Options{
 		Topics:   consumedTopics{b.internalTopics(), b.meta},
 		Image:    b.meta.Image,
-		Config:   groupConfig(cfg, b.memory.state.groups),
+		Config:   groupConfig(cfg, b.memory.State.Groups),
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,
 		Now:      time.Now,

@@ -27,7 +27,7 @@ var (
 // prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked betweenBrokers.
 func (b *Broker) prepareCalls(d *dispatcher) {
 	b.callServer = call.NewServer(d.callHandler, b.log)
-	window := b.memory.callWindow(b.otherBrokers)
+	window := b.memory.CallWindow(b.otherBrokers)
 	b.callServer.Window = window
 	b.calls = call.NewClient(call.ClientOptions{
 		NodeID: b.config.NodeID, Dial: b.dialForCalls, Local: d.callHandler, Timeout: callTimeout, Logger: b.log, Window: window,

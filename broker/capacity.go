@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"millrace/broker/controller"
 	"millrace/broker/meta"
 	"millrace/segment"
 )
@@ -42,8 +41,8 @@ func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string
 	if maxOpen == math.MaxInt32 {
 		partitions = math.MaxInt
 	}
-	if b.memory.partitions < partitions {
-		partitions = b.memory.partitions
+	if b.memory.Partitions < partitions {
+		partitions = b.memory.Partitions
 		limit = "partitions may use a quarter of the memory limit; raise MemoryMax or the container's memory limit"
 	}
 	inodes, counted := uint64(0), false
@@ -61,12 +60,6 @@ func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string
 		partitions, limit = n, fmt.Sprintf("the log dirs have %d free inodes, and a partition needs up to %d", inodes, inodesPerPartition)
 	}
 	return partitions, limit
-}
-
-// configCapacity returns the memory for the configs of topics and groups: a quarter of that for partitions.
-func (b *Broker) configCapacity() int {
-	const perPartition = partitionBytes / 4
-	return min(b.memory.partitions, controller.DefaultMaxConfigBytes/perPartition) * perPartition
 }
 
 // partitionLimits describes the resource limits that are too low for the existing partitions, and how to raise them.

@@ -42,7 +42,7 @@ func (b *Broker) startCleaner() {
 		},
 		Config: func() compact.Config {
 			c := cleanerConfig(b.meta.Image().Config)
-			c.DedupeBufferBytes = min(c.DedupeBufferBytes, b.memory.dedupe)
+			c.DedupeBufferBytes = min(c.DedupeBufferBytes, b.memory.Dedupe)
 			return c
 		},
 		Now:         time.Now,

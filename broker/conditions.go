@@ -27,7 +27,7 @@ func (b *Broker) readinessConditions() (l condition.List) {
 	b.checkDirs(&l)
 	b.checkMetadataLog(&l)
 	b.checkMembership(&l)
-	b.memoryWatch.check(&l)
+	b.memoryWatch.Check(&l)
 	return l
 }
 

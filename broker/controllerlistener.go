@@ -78,7 +78,7 @@ func (b *Broker) serveControllerClients() {
 	o := b.serverOptions(b.config, 1, d)
 	o.Listeners, o.Loops, o.Wakeups, o.HandoverAPIKey = nil, 1, nil, 0
 	o.MaxFrameBytes = o.MaxControlBytes
-	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.gateway), min(o.MaxOutputBytes, b.memory.gateway)
+	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.Gateway), min(o.MaxOutputBytes, b.memory.Gateway)
 	o.MaxClients, o.MaxConnMemory, o.MaxSocketBytes = o.MaxClients/8, o.MaxConnMemory/8, o.MaxSocketBytes/8
 	clients := &controllerClients{server.NewOnDemand(o), server.ExternalListener(server.ListenerConfig{
 		Name: name, TLS: b.tls.of(name), RequiresLogin: b.config.ProtocolOf(name).UsesSASL(),

@@ -121,7 +121,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		if b.config.Cluster.IsBroker {
 			options.Capacity = b.partitionCapacity
 		}
-		options.Quotas, options.MaxConfigBytes = b.quotas, b.configCapacity()
+		options.Quotas, options.MaxConfigBytes = b.quotas, b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
 		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
 		b.controller = controller.New(b.meta, options)
 		link.Controller = b.controller
@@ -164,7 +164,7 @@ func (b *Broker) settings() map[string]string {
 
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
-		SnapshotBytes: b.memory.metadataLog / 4, RetainedBytes: b.memory.metadataLog,
+		SnapshotBytes: b.memory.MetadataLog / 4, RetainedBytes: b.memory.MetadataLog,
 		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
 		RestartWait: quorum.DefaultRestartWait, RolledBack: b.recordRollback, OnHeld: b.metadataHeld,
 	}

@@ -49,7 +49,7 @@ type dispatcher struct {
 func newDispatcher(clusterID string, nodeID int32, memory *memoryBudget, disconnected func(uint64), log *badRequestLog) *dispatcher {
 	return &dispatcher{
 		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, badRequests: log,
-		budget: memory.requests, decodeBytes: memory.decode, opened: make(chan struct{}),
+		budget: memory.Requests, decodeBytes: memory.Decode, opened: make(chan struct{}),
 	}
 }
 
@@ -143,9 +143,6 @@ func (d *dispatcher) connection(conn *server.Conn) *connection {
 	}
 	return c
 }
-
-// decodeBudget is the size of the largest request other than Produce. Package cost bounds what such requests turn into.
-const decodeBudget = 8 << 20
 
 // newRequest returns an empty request for an API key. Tests replace it to inject a faulty decoder.
 var newRequest = kmsg.RequestForKey

@@ -27,11 +27,11 @@ func (b *Broker) listenForGateways(o server.Options, interBroker *server.Listene
 	b.gatewayListener.Store(gateway.NewListener(server.Options{
 		Handler: o.Handler, Logger: o.Logger, MemoryPressure: o.MemoryPressure,
 		Loops:           max(runtime.GOMAXPROCS(0)/4, 1),
-		MaxFrameBytes:   min(o.MaxFrameBytes, int(b.memory.gateway)),
+		MaxFrameBytes:   min(o.MaxFrameBytes, int(b.memory.Gateway)),
 		MaxControlBytes: o.MaxControlBytes,
 		MaxConnRequests: o.MaxConnRequests,
-		MaxInputBytes:   min(o.MaxInputBytes, b.memory.gateway),
-		MaxOutputBytes:  min(o.MaxOutputBytes, b.memory.gateway),
+		MaxInputBytes:   min(o.MaxInputBytes, b.memory.Gateway),
+		MaxOutputBytes:  min(o.MaxOutputBytes, b.memory.Gateway),
 	}, &server.Listener{Name: config.HTTPListener, AdvertisedHost: interBroker.AdvertisedHost, AdvertisedPort: interBroker.AdvertisedPort}))
 }
 

@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"runtime/metrics"
 	"sync/atomic"
@@ -22,44 +24,48 @@ const (
 // memoryWatch holds the latest conditions of the node's memory. They take samples over time, so probes cannot find them.
 type memoryWatch struct {
 	conditions atomic.Pointer[condition.List]
+	server     atomic.Pointer[server.Server]
 }
 
-// check adds the latest conditions to l.
-func (w *memoryWatch) check(l *condition.List) {
+// WatchServer adds the request memory of s to what is watched.
+func (w *memoryWatch) WatchServer(s *server.Server) { w.server.Store(s) }
+
+// Check adds the latest conditions to l.
+func (w *memoryWatch) Check(l *condition.List) {
 	latest := w.conditions.Load()
 	if latest != nil {
 		*l = append(*l, *latest...)
 	}
 }
 
-// watchMemory samples the node's memory every second until the node stops, and logs what is short. The heap is watched
+// Run samples the node's memory every second until ctx ends, and logs what is short. The heap is watched
 // only if the node has a memory limit.
-func (b *Broker) watchMemory(hasLimit bool) {
+func (w *memoryWatch) Run(ctx context.Context, hasLimit bool, log *slog.Logger) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	var heap heapWatch
 	logged := map[condition.Condition]time.Time{}
 	for {
 		select {
-		case <-b.running.Done():
+		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
 		var l condition.List
 		now := time.Now()
-		if b.started.Load() && b.server != nil {
-			checkRequestMemory(&l, b.server.Shortage())
+		if s := w.server.Load(); s != nil {
+			checkRequestMemory(&l, s.Shortage())
 		}
 		if hasLimit {
 			heap.check(&l, now, readHeap())
 			heap.refresh(now)
 		}
-		b.memoryWatch.conditions.Store(&l)
+		w.conditions.Store(&l)
 		for _, c := range l {
 			key := condition.Condition{Kind: c.Kind, Severity: c.Severity}
 			if now.Sub(logged[key]) >= memoryLogInterval {
 				logged[key] = now
-				b.log.Warn("short of memory", "severity", c.Severity, "reason", c.Message)
+				log.Warn("short of memory", "severity", c.Severity, "reason", c.Message)
 			}
 		}
 	}
@@ -79,7 +85,7 @@ func checkRequestMemory(l *condition.List, s server.Shortage) {
 	}
 }
 
-// heapSample is the live heap after the last garbage collection, and the limit that limitHeap has set, in bytes.
+// heapSample is the live heap after the last garbage collection, and the limit that LimitHeap has set, in bytes.
 type heapSample struct{ live, limit uint64 }
 
 func readHeap() heapSample {

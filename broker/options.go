@@ -67,10 +67,6 @@ func maxIdle(ms int64) time.Duration {
 	return max(time.Duration(ms)*time.Millisecond, 1) // 0 would select the server's default
 }
 
-// maxOutputBytes bounds the memory of unsent responses, excluding record data. Clients that read promptly use little of
-// it.
-const maxOutputBytes = 128 << 20
-
 // serverOptions returns the settings of the network server.
 func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) server.Options {
 	o := server.Options{
@@ -78,22 +74,22 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		Logger:          b.log,
 		Wakeups:         &b.wakeups,
 		Loops:           cmp.Or(c.EventLoops, cores),
-		MaxFrameBytes:   int(b.memory.frame),
-		MaxControlBytes: int(min(b.memory.decode, b.memory.frame)),
+		MaxFrameBytes:   int(b.memory.Frame),
+		MaxControlBytes: int(min(b.memory.Decode, b.memory.Frame)),
 		Limits:          func(from netip.Addr) (all, perIP int) { return b.meta.Image().Config.ConnectionLimits(from) },
 		MaxLoginBytes:   c.MaxLoginBytes(),
 		MaxFile:         filesForClients(),
 		MaxClients:      clientConnections(),
-		MaxConnMemory:   b.memory.connections,
-		MaxSocketBytes:  b.memory.sockets,
+		MaxConnMemory:   b.memory.Connections,
+		MaxSocketBytes:  b.memory.Sockets,
 		ListenerLimit:   func(l *server.Listener) int { return b.meta.Image().Config.ListenerConnectionLimit(l.Name) },
 		NodeAPIKey:      peer.APIKey,
 		MaxReserve:      peer.HandshakeLimit(),
 		MaxIdle:         maxIdle(c.ConnectionsMaxIdleMs),
 		MemoryPressure:  func() bool { return slices.ContainsFunc(b.dirs, (*segment.Dir).UnderPressure) },
-		MaxInputBytes:   b.memory.input,
-		MaxConnRequests: b.memory.queue,
-		MaxOutputBytes:  b.memory.output,
+		MaxInputBytes:   b.memory.Input,
+		MaxConnRequests: b.memory.Queue,
+		MaxOutputBytes:  b.memory.Output,
 		HandoverAPIKey:  peer.APIKey,
 
 		HandshakeRefused: func(c server.Client, err error) { b.audit.AuthenticationFailed(c, server.MutualTLS, "", err.Error()) },

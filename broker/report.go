@@ -28,7 +28,7 @@ type Report struct {
 
 // Report describes the running node.
 func (b *Broker) Report() Report {
-	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Limits: append(b.partitionLimits(), b.memory.warnings(b.config)...)}
+	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Limits: append(b.partitionLimits(), b.memory.Warnings(b.config)...)}
 	if t, err := b.meta.Image().Config.ResolveTopic(nil); err == nil {
 		r.Durability = t.Durability
 	}

@@ -11,7 +11,7 @@ import (
 // prepareShareState creates the share coordinator, and the client by which this broker reaches all share coordinators.
 func (b *Broker) prepareShareState(cfg *config.Broker) {
 	topics, stateConfig := b.internalTopics(), cfg.ShareState
-	stateConfig.MaxBytes = b.memory.state.shareState
+	stateConfig.MaxBytes = b.memory.State.ShareState
 	b.shareCoordinator = sharestate.New(sharestate.Options{
 		Config: stateConfig, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
 		Replica: func(partition int32) sharestate.Replica {

@@ -10,14 +10,14 @@ import (
 // A coordinator loads all that it takes over from other brokers, whatever its budget. The budgets of the coordinators
 // are therefore small enough that a broker can hold three times as much.
 type stateBudget struct {
-	groups        int64
-	transactions  int64 // for transactional IDs, and as much again for open transactions
-	fetchSessions int64
-	shareSessions int64 // includes the share partitions
-	shareState    int64
-	deadLetters   int64 // for the batches that are being written
-	producers     *producer.Budget
-	segments      int64 // a number of segments; see segment.DirOptions.MaxSegments
+	Groups        int64
+	Transactions  int64 // for transactional IDs, and as much again for open transactions
+	FetchSessions int64
+	ShareSessions int64 // includes the share partitions
+	ShareState    int64
+	DeadLetters   int64 // for the batches that are being written
+	Producers     *producer.Budget
+	Segments      int64 // a number of segments; see segment.DirOptions.MaxSegments
 }
 
 // segmentBytes is the memory of a segment whose files are closed.
@@ -32,13 +32,13 @@ func newStateBudget(c *config.Broker, limit int64) stateBudget {
 		return min(size, limit/divisor)
 	}
 	return stateBudget{
-		groups:        within(c.GroupCoordinatorMaxBytes, 16),
-		transactions:  within(c.Transactions.MaxIDBytes, 64),
-		fetchSessions: within(128<<20, 32),
-		shareSessions: within(1<<30, 32),
-		shareState:    within(c.ShareState.MaxBytes, 32),
-		deadLetters:   within(64<<20, 64),
-		producers:     producer.NewBudget(limit / 16),
-		segments:      within(8<<30, 16) / segmentBytes,
+		Groups:        within(c.GroupCoordinatorMaxBytes, 16),
+		Transactions:  within(c.Transactions.MaxIDBytes, 64),
+		FetchSessions: within(128<<20, 32),
+		ShareSessions: within(1<<30, 32),
+		ShareState:    within(c.ShareState.MaxBytes, 32),
+		DeadLetters:   within(64<<20, 64),
+		Producers:     producer.NewBudget(limit / 16),
+		Segments:      within(8<<30, 16) / segmentBytes,
 	}
 }
