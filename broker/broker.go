@@ -19,6 +19,7 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
+	"millrace/broker/memory"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/status"
 	"millrace/broker/security/audit"
@@ -62,8 +63,8 @@ type Broker struct {
 	quotas        *quota.Limiter
 	startDuration time.Duration
 	clock         *clock.Clock
-	memory        memoryBudget
-	memoryWatch   memoryWatch
+	memory        memory.Budget
+	memoryWatch   memory.Watch
 	tls           *tlsContexts
 	logins        *logins
 	checkOnly     bool // set by Check: checkNodeFiles and startSecurity must write nothing
@@ -156,7 +157,7 @@ func newBroker(o *Options) *Broker {
 	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners, NewClients: o.Web.NewClients})
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
-	b.memory = newMemoryBudget(o.Config, o.Memory)
+	b.memory = memory.NewBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.chargeDecompression)
 	if o.Memory > 0 {
 		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))

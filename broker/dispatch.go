@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"millrace/broker/dispatch/cost"
+	"millrace/broker/memory"
 	"millrace/broker/meta"
 	"millrace/broker/security/access"
 	"millrace/broker/security/audit"
@@ -46,7 +47,7 @@ type dispatcher struct {
 }
 
 // newDispatcher returns a dispatcher with an empty API table.
-func newDispatcher(clusterID string, nodeID int32, memory *memoryBudget, disconnected func(uint64), log *badRequestLog) *dispatcher {
+func newDispatcher(clusterID string, nodeID int32, memory *memory.Budget, disconnected func(uint64), log *badRequestLog) *dispatcher {
 	return &dispatcher{
 		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, badRequests: log,
 		budget: memory.Requests, decodeBytes: memory.Decode, opened: make(chan struct{}),

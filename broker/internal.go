@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/memory"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
 	"millrace/replication"
@@ -161,7 +162,7 @@ func (p internalPartition) AwaitCommitted(done func(error)) {
 func (p internalPartition) ReadAll(f func(batch.Batch) error) error {
 	log, end := p.Partition.Log(), p.HighWatermark()
 	start := log.LogStartOffset()
-	f = whileHeapHasRoom(f)
+	f = memory.WhileHeapHasRoom(f)
 	err := log.ReadBatches(start, end, f)
 	unreadable := errors.Is(err, unix.EIO)
 	if !unreadable && !errors.Is(err, segment.ErrCorrupt) {

@@ -1,4 +1,4 @@
-package broker
+package memory
 
 import (
 	"context"
@@ -21,17 +21,17 @@ const (
 	memoryLogInterval = time.Minute
 )
 
-// memoryWatch holds the latest conditions of the node's memory. They take samples over time, so probes cannot find them.
-type memoryWatch struct {
+// Watch holds the latest conditions of the node's memory. They take samples over time, so probes cannot find them.
+type Watch struct {
 	conditions atomic.Pointer[condition.List]
 	server     atomic.Pointer[server.Server]
 }
 
 // WatchServer adds the request memory of s to what is watched.
-func (w *memoryWatch) WatchServer(s *server.Server) { w.server.Store(s) }
+func (w *Watch) WatchServer(s *server.Server) { w.server.Store(s) }
 
 // Check adds the latest conditions to l.
-func (w *memoryWatch) Check(l *condition.List) {
+func (w *Watch) Check(l *condition.List) {
 	latest := w.conditions.Load()
 	if latest != nil {
 		*l = append(*l, *latest...)
@@ -40,7 +40,7 @@ func (w *memoryWatch) Check(l *condition.List) {
 
 // Run samples the node's memory every second until ctx ends, and logs what is short. The heap is watched
 // only if the node has a memory limit.
-func (w *memoryWatch) Run(ctx context.Context, hasLimit bool, log *slog.Logger) {
+func (w *Watch) Run(ctx context.Context, hasLimit bool, log *slog.Logger) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	var heap heapWatch
@@ -97,10 +97,10 @@ func readHeap() heapSample {
 // heapCheckBytes is how much a coordinator loads between two checks of the heap. A smaller partition is always loaded.
 const heapCheckBytes = 256 << 10
 
-// whileHeapHasRoom returns a function that calls load, and fails once the live heap is above three quarters of its limit.
+// WhileHeapHasRoom returns a function that calls load, and fails once the live heap is above three quarters of its limit.
 // A larger node may have accepted more state than this one can hold. It is better that some groups have no coordinator
 // than that the kernel ends the node at every start.
-func whileHeapHasRoom(load func(batch.Batch) error) func(batch.Batch) error {
+func WhileHeapHasRoom(load func(batch.Batch) error) func(batch.Batch) error {
 	unchecked := 0
 	return func(b batch.Batch) error {
 		if unchecked += len(b); unchecked < heapCheckBytes {

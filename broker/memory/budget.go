@@ -1,4 +1,4 @@
-package broker
+package memory
 
 import (
 	"fmt"
@@ -15,9 +15,9 @@ import (
 	"millrace/segment"
 )
 
-// memoryBudget divides the process's memory among the broker's components. Sizes are in bytes. Configured sizes apply
+// Budget divides the process's memory among the broker's components. Sizes are in bytes. Configured sizes apply
 // unless the memory limit is too small for them.
-type memoryBudget struct {
+type Budget struct {
 	Slabs        int64 // log.slab.bytes of each log dir
 	Dedupe       int64 // upper bound on log.cleaner.dedupe.buffer.size, which can change at run time
 	Input        int64 // unanswered requests
@@ -38,7 +38,7 @@ type memoryBudget struct {
 
 	Requests *cost.Budget // decoded control requests and their responses
 
-	State      stateBudget
+	State      StateBudget
 	Partitions int // maximum number of partitions
 }
 
@@ -68,10 +68,10 @@ const (
 // maxMetadataLogBytes is four times the default distance between two snapshots of the metadata.
 const maxMetadataLogBytes = 80 << 20
 
-// newMemoryBudget divides limit, the size at which the kernel kills the process. 0 means no limit.
-func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
+// NewBudget divides limit, the size at which the kernel kills the process. 0 means no limit.
+func NewBudget(c *config.Broker, limit int64) Budget {
 	dirs := int64(len(c.LogDirs))
-	m := memoryBudget{
+	m := Budget{
 		Slabs:  c.SlabBytes,
 		Dedupe: math.MaxInt64,
 		Output: maxOutputBytes,
@@ -112,7 +112,7 @@ func newMemoryBudget(c *config.Broker, limit int64) memoryBudget {
 }
 
 // ForReplication divides the memory of replication. otherBrokers returns the current number of other brokers.
-func (m *memoryBudget) ForReplication(dirs int, otherBrokers func() int) replication.Memory {
+func (m *Budget) ForReplication(dirs int, otherBrokers func() int) replication.Memory {
 	return replication.Memory{
 		Streams: stream.Memory{ReceivedPerDir: m.replication / 2 / int64(dirs), Leaders: otherBrokers, Compressed: m.replication / 4},
 		Repairs: m.replication / 4,
@@ -120,7 +120,7 @@ func (m *memoryBudget) ForReplication(dirs int, otherBrokers func() int) replica
 }
 
 // CallWindow divides the memory of calls. For each other broker there are two queues, and the requests in progress.
-func (m *memoryBudget) CallWindow(otherBrokers func() int) call.Window {
+func (m *Budget) CallWindow(otherBrokers func() int) call.Window {
 	if m.calls == 0 {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (m *memoryBudget) CallWindow(otherBrokers func() int) call.Window {
 }
 
 // Warnings describes the settings that were reduced to fit the memory limit.
-func (m *memoryBudget) Warnings(c *config.Broker) []string {
+func (m *Budget) Warnings(c *config.Broker) []string {
 	if m.Slabs >= c.SlabBytes && m.Frame >= int64(c.SocketRequestMaxBytes) {
 		return nil
 	}
@@ -143,14 +143,14 @@ const programBytes = 24 << 20
 // LimitHeap sets Go's soft memory limit, so that garbage is collected before the process reaches limit and not only
 // when the heap has doubled. It leaves space for memory outside the Go heap: slabs and their overdraft, one file of
 // each journal, the executable, thread stacks and kernel memory.
-func (m *memoryBudget) LimitHeap(limit int64, dirs int) {
+func (m *Budget) LimitHeap(limit int64, dirs int) {
 	server.MaxFreeBufferBytes = min(server.MaxFreeBufferBytes, int(limit/32))
 	others := (m.Slabs/4*5+segment.LoadBytes(m.Slabs))*int64(dirs) + programBytes + limit/8
 	debug.SetMemoryLimit(max(limit-others, limit/4))
 }
 
 // ForConfigs returns the memory for the configs of topics and groups: a quarter of that for partitions, and at most limit.
-func (m *memoryBudget) ForConfigs(limit int) int {
+func (m *Budget) ForConfigs(limit int) int {
 	const perPartition = partitionBytes / 4
 	return min(m.Partitions, limit/perPartition) * perPartition
 }

@@ -1,15 +1,15 @@
-package broker
+package memory
 
 import (
 	"millrace/broker/config"
 	"millrace/segment/producer"
 )
 
-// stateBudget is the memory, in bytes, for the state that clients can make a broker keep.
+// StateBudget is the memory, in bytes, for the state that clients can make a broker keep.
 //
 // A coordinator loads all that it takes over from other brokers, whatever its budget. The budgets of the coordinators
 // are therefore small enough that a broker can hold three times as much.
-type stateBudget struct {
+type StateBudget struct {
 	Groups        int64
 	Transactions  int64 // for transactional IDs, and as much again for open transactions
 	FetchSessions int64
@@ -24,14 +24,14 @@ type stateBudget struct {
 const segmentBytes = 1 << 10
 
 // newStateBudget reduces the configured sizes to fit the memory limit. 0 means no limit.
-func newStateBudget(c *config.Broker, limit int64) stateBudget {
+func newStateBudget(c *config.Broker, limit int64) StateBudget {
 	within := func(size, divisor int64) int64 {
 		if limit == 0 {
 			return size
 		}
 		return min(size, limit/divisor)
 	}
-	return stateBudget{
+	return StateBudget{
 		Groups:        within(c.GroupCoordinatorMaxBytes, 16),
 		Transactions:  within(c.Transactions.MaxIDBytes, 64),
 		FetchSessions: within(128<<20, 32),
