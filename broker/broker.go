@@ -1,14 +1,13 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +27,6 @@ import (
 	"millrace/broker/security/quota"
 	"millrace/net/server"
 	"millrace/segment"
-	"millrace/segment/vfs"
 )
 
 // Options configures a broker.
@@ -71,9 +69,7 @@ type Broker struct {
 
 	files              nodeFiles
 	record             memberRecord
-	dirs               []*segment.Dir
-	lost               []lostDir    // log dirs that could not be opened
-	metadata           *segment.Dir // the member of dirs that holds the metadata log
+	dirs               *dirSet
 	wakeups            server.WakeupBatcher
 	decompressionSlots *decompress.Slots
 
@@ -97,8 +93,8 @@ type Broker struct {
 // Start opens and recovers the log dirs, joins the cluster and starts the listeners. It returns once the node answers
 // requests, and waits for other nodes until ctx ends. On error it closes everything that it opened.
 func Start(ctx context.Context, o Options) (*Broker, error) {
-	files := newNodeFiles(o.withDefaults())
-	wasEmpty := files.allEmpty()
+	files := o.files()
+	wasEmpty := files.AllEmpty()
 	first := o
 	if o.ClaimWait == 0 && o.Config.MayReplaceAMember() && !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
 		// The members may still be waiting for a machine that was off, and TCP tries again only after a second.
@@ -142,10 +138,15 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
+func (o Options) files() nodeFiles { return nodeFiles{dirFiles{Dirs: o.Config.LogDirs, Disk: o.Disk}} }
+
+// logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
+var logClock func() time.Time
+
 // newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
-	b := &Broker{config: o.Config, files: newNodeFiles(*o), record: newMemberRecord(*o), failed: make(chan error, 1)}
+	b := &Broker{config: o.Config, files: o.files(), record: newMemberRecord(*o), failed: make(chan error, 1)}
 	b.process = rand.Text()
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil)))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
@@ -159,6 +160,9 @@ func newBroker(o *Options) *Broker {
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = memory.NewBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.chargeDecompression)
+	b.dirs = newDirSet(dirOptions{
+		Files: o.files().dirFiles, Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
+	})
 	if o.Memory > 0 {
 		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))
 	}
@@ -189,8 +193,8 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.openDirs(ctx, o); err != nil {
 		return err
 	}
-	for _, d := range b.dirs {
-		b.clock.SaveIn(cmp.Or[segment.Disk](o.Disk(d.Path()), segment.RealDisk{}), d.Path(), d.Err)
+	for _, d := range b.dirs.Opened {
+		b.clock.SaveIn(b.files.DiskOf(d.Path()), d.Path(), d.Err)
 	}
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
@@ -200,7 +204,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	}
 	b.warnOfListenersWithoutUsers()
 	b.warnOfReplacedInitialUsers()
-	start, err := b.countStart()
+	start, err := b.dirs.CountStart(b.meta)
 	if err != nil {
 		return err
 	}
@@ -212,7 +216,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(b.files.remove(rollbackFile), b.files.remove(undoneFile)); err != nil {
+	if err := b.dirs.FinishStart(); err != nil {
 		return err
 	}
 	inLogDirs := o.Config.Cluster.ListsOnly(b.config.NodeID)
@@ -224,6 +228,28 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	b.started.Store(true)
 	b.memoryWatch.WatchServer(b.server)
 	return b.serveHTTP(o.Version, o.Web)
+}
+
+// openDirs opens the controller listener, finds the cluster ID, and opens the log dirs under that ID.
+func (b *Broker) openDirs(ctx context.Context, o Options) error {
+	paths, err := distinctDirs(b.config.LogDirs)
+	if err != nil {
+		return err
+	}
+	newCluster := false
+	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths, o.Starting); err != nil {
+		return err
+	}
+	if err := b.config.CheckClusterID(b.clusterID, "the other nodes form"); err != nil {
+		return err
+	}
+	if err := b.dirs.Open(paths, b.config, b.clusterID); err != nil {
+		return err
+	}
+	if newCluster {
+		b.log.Info("log dirs are empty; creating a new cluster", "dirs", strings.Join(paths, ","))
+	}
+	return nil
 }
 
 // startControllerOnly takes the place of startBrokerRole on a node that is only a controller.
@@ -247,17 +273,6 @@ func (b *Broker) startSecurity(ctx context.Context) (err error) {
 
 // Config returns the node's static configuration, with the ID that it was given if it has joined a cluster.
 func (b *Broker) Config() *config.Broker { return b.config }
-
-// logDirOffline is called when a log dir fails, and stops the node if that was the last one. watchMembership handles
-// the failure of the dir with the metadata log.
-func (b *Broker) logDirOffline(err error) {
-	for _, d := range b.dirs {
-		if d.Err() == nil {
-			return
-		}
-	}
-	b.fail(fmt.Errorf("all log dirs are offline: %w", err))
-}
 
 // fail reports err through Done, unless an earlier failure is waiting there.
 func (b *Broker) fail(err error) {
@@ -305,7 +320,7 @@ func (b *Broker) close(ctx context.Context) error {
 	b.controlPlane.close()
 	var errs []error
 	if b.meta != nil {
-		errs = append(errs, b.recordUndone())
+		errs = append(errs, b.dirs.RecordUndone(b.meta.Quorum().Err()))
 	}
 	if b.http != nil {
 		errs = append(errs, b.http.Shutdown(ctx))
@@ -314,13 +329,5 @@ func (b *Broker) close(ctx context.Context) error {
 	if b.logins != nil {
 		b.logins.replays.Close()
 	}
-	for _, d := range b.dirs {
-		err := d.Close()
-		if vfs.IsNoSpace(err) && d.Err() == nil { // the acknowledged records are on disk
-			b.log.Warn("the disk is full; the next start recovers the log dir as it does after a crash", "err", err)
-			continue
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, b.dirs.Close())...)
 }

@@ -34,7 +34,6 @@ import (
 	"millrace/replication/isr"
 	"millrace/segment/batch"
 	"millrace/segment/compact"
-	"millrace/segment/dirmeta"
 )
 
 // brokerRole holds the components that only a node with the broker role has. They are nil until they are started.
@@ -60,7 +59,6 @@ type brokerRole struct {
 	lookups            *lookup.Service
 	markers            markerLimit
 	markerFilter       txn.MarkerFilter
-	serving            atomic.Bool      // set once the partitions have their roles and the cluster's time is known
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
 	gatewayListener    atomic.Pointer[gateway.Listener]
@@ -74,8 +72,8 @@ type brokerRole struct {
 func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart) error {
 	image := b.meta.Image()
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
-	b.warnOfEmptiedDirs(image)
-	doubt := b.metadataDoubt()
+	b.dirs.WarnIfEmptied(image)
+	doubt := b.dirs.Doubt(b.meta.Quorum().Status())
 	if err := b.loadReplicas(image, doubt, o.Starting); err != nil {
 		return err
 	}
@@ -93,15 +91,15 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart
 		return err
 	}
 	b.serveControllerClients()
-	if err := b.register(ctx, image, start, doubt.emptied(image)); err != nil {
+	if err := b.register(ctx, image, start, doubt.Emptied(image)); err != nil {
 		return err
 	}
 	if err := b.lifecycle.AwaitClock(ctx); err != nil {
 		return err
 	}
-	b.serving.Store(true)
+	b.dirs.AllowDeletion(b.client)
 	b.startLookups()
-	b.startCleaner()
+	b.cleaner = b.dirs.StartCleaner()
 	b.startQueues()
 	b.delay.Start()
 	b.startAuditTopic()
@@ -118,66 +116,23 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt metadataDoubt, starting f
 	timeouts := isr.DefaultTimeouts()
 	timeouts.MaxLag = b.config.Cluster.ReplicaLagTimeMax
 	b.replicas = replica.New(replica.Options{
-		Dirs:       b.dirs,
-		LostDirs:   b.lostPaths(),
+		Dirs:       b.dirs.Opened,
+		LostDirs:   b.dirs.LostPaths(),
 		Metadata:   b.meta,
 		Controller: b.client,
 		Node: replication.NodeOptions{
 			ID: b.config.NodeID, Propose: b.client.Propose, Dial: b.client.DialBroker,
 			Compression: b.config.Cluster.ReplicaFetchCompression, Timeouts: timeouts, Logger: b.log,
-			Memory: b.memory.ForReplication(len(b.dirs), b.otherBrokers),
+			Memory: b.memory.ForReplication(len(b.dirs.Opened), b.otherBrokers),
 		},
 		Logger:         b.log,
 		OnLoadProgress: starting,
 	})
-	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
-	removed := image.Removed()
-	if err := b.setOrphansAside(image, removed, doubt); err != nil {
+	if err := b.dirs.Load(b.meta, b.replicas, image, doubt); err != nil {
 		return err
-	}
-	if err := b.replicas.Load(image, removed); err != nil {
-		return err
-	}
-	for _, d := range b.dirs {
-		d.ForgetGone()
 	}
 	if b.controller != nil {
 		b.controller.SetPlacer(b.replicas)
-	}
-	return nil
-}
-
-// setOrphansAside renames partition directories that the metadata log does not list. Only the metadata log decides
-// which topics exist, but an unlisted directory is never deleted. It also renames those that doubt names.
-//
-// A directory that has the name of a live topic and a missing topic ID, a corrupt one, or that of another live topic
-// stays in place, and fails to open until an operator repairs it. Renaming it would silently replace it with an empty
-// log.
-//
-// Directories of topics that the metadata log records as deleted are removed. They are left over from a crash, or from
-// a log dir that was offline during the deletion.
-func (b *Broker) setOrphansAside(image *meta.Image, removed map[meta.ID]string, doubt metadataDoubt) error {
-	if doubt == metadataUndone {
-		b.log.Warn("the cluster has lost metadata that this node had, so the node's replicas may have committed records that no other has; " +
-			"setting them aside; read them with millrace dump --records, and delete them when they are no longer needed")
-	}
-	for _, d := range b.dirs {
-		_, err := d.Orphans(func(topic string, partition int32, id [16]byte) bool {
-			if topic == meta.ClusterMetadata {
-				return true
-			}
-			t := image.Topic(topic)
-			if t == nil || int(partition) >= len(t.Partitions) || doubt.setsAside(&t.Partitions[partition], image.NodeID) {
-				return false
-			}
-			return id == [16]byte{} || t.ID == meta.ID(id) || dirmeta.CorruptTopicID(id, t.ID) || image.TopicByID(id) != nil
-		}, func(id [16]byte) bool {
-			_, ok := removed[id]
-			return ok
-		})
-		if err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -207,7 +162,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Transactions:     b.router,
 		RaiseHold:        b.delay.RaiseHold,
 		Traffic:          &b.status.Traffic,
-		LogDirs:          len(b.dirs),
+		LogDirs:          len(b.dirs.Opened),
 		Metadata:         b.meta,
 		SessionSlots:     int(cfg.FetchSessionSlots),
 		FetchBudgetBytes: b.memory.Decode,
@@ -234,7 +189,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		Logger:            b.log,
 		Now:               time.Now,
 		ClusterTime:       b.clock.Now,
-		ExpiryMs:          b.expiryMs,
+		ExpiryMs:          b.dirs.ExpiryMs,
 	})
 	b.groups = group.New(group.Options{
 		Topics:   consumedTopics{b.internalTopics(), b.meta},
@@ -243,7 +198,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 		NodeID:   cfg.NodeID,
 		Logger:   b.log,
 		Now:      time.Now,
-		ExpiryMs: b.expiryMs,
+		ExpiryMs: b.dirs.ExpiryMs,
 
 		ClusterTime:      b.clock.Now,
 		AddToTransaction: b.router.AddToTransaction,
@@ -284,18 +239,18 @@ func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStar
 		info.EndPoints[i].Port = uint16(l.AdvertisedPort)
 	}
 	var dirs []cluster.LogDir
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		dirs = append(dirs, d)
 	}
 	b.lifecycle = cluster.NewLifecycle(b.client, cluster.LifecycleOptions{
 		Dirs: dirs, FailedDirs: b.replicas.FailedDirs, UnwritableDirs: b.replicas.UnwritableDirs, ReportLogs: b.replicas.ReportLogs,
 		OnStanding: b.replicas.Node().StandingChanged, OnUnreachable: func(id int32) { b.calls.Disconnect(id, errUnreachable) },
 	})
-	epoch, err := b.lifecycle.Register(ctx, start.incarnation(), info, append(b.replicas.Damaged(start.restored), emptied...))
+	epoch, err := b.lifecycle.Register(ctx, start.Incarnation(), info, append(b.replicas.Damaged(start.Restored), emptied...))
 	if err != nil {
 		return fmt.Errorf("register with the controller: %w", err)
 	}
-	b.recordStart(start.restored, start.number, nil)
+	b.dirs.CountRestored(start)
 	registered := b.meta.Image().Version
 	b.replicas.Activate(epoch)
 	b.meta.Subscribe(image, b.replicas.Apply)
@@ -398,3 +353,7 @@ func (r *brokerRole) close() {
 		r.data.Close()
 	}
 }
+
+// otherBrokers returns the number of brokers among which the buffers between brokers are divided. A cluster that is just
+// being formed counts as one of three.
+func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 2) }

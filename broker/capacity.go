@@ -32,21 +32,21 @@ func hostedPartitions(im *meta.Image) (n int) {
 	return n
 }
 
-// partitionCapacity returns the total number of partitions that this machine can hold, and describes the limiting
+// PartitionCapacity returns the total number of partitions that this machine can hold, and describes the limiting
 // resource.
-func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string) {
+func (s *dirSet) PartitionCapacity(im *meta.Image) (partitions int, limit string) {
 	maxOpen := segment.MaxOpenLogs(1)
 	partitions = maxOpen * partitionsPerOpenLog
 	limit = fmt.Sprintf("the open file limit allows writing to %d partitions at a time; raise LimitNOFILE or ulimit -n", maxOpen)
 	if maxOpen == math.MaxInt32 {
 		partitions = math.MaxInt
 	}
-	if b.memory.Partitions < partitions {
-		partitions = b.memory.Partitions
+	if s.opts.Memory.Partitions < partitions {
+		partitions = s.opts.Memory.Partitions
 		limit = "partitions may use a quarter of the memory limit; raise MemoryMax or the container's memory limit"
 	}
 	inodes, counted := uint64(0), false
-	for _, d := range b.dirs {
+	for _, d := range s.Opened {
 		var st unix.Statfs_t
 		if d.Err() != nil || unix.Statfs(d.Path(), &st) != nil {
 			continue
@@ -62,20 +62,15 @@ func (b *Broker) partitionCapacity(im *meta.Image) (partitions int, limit string
 	return partitions, limit
 }
 
-// partitionLimits describes the resource limits that are too low for the existing partitions, and how to raise them.
-func (b *Broker) partitionLimits() (out []string) {
-	im := b.meta.Image()
+// PartitionLimits describes the resource limits that are too low for the existing partitions, and how to raise them.
+func (s *dirSet) PartitionLimits(im *meta.Image) (out []string) {
 	hosted := hostedPartitions(im)
 	if maxOpen := segment.MaxOpenLogs(1); hosted > maxOpen {
 		out = append(out, fmt.Sprintf("open files: only %d of %d partitions can be open for writing at a time; "+
 			"set LimitNOFILE=1048576 in the systemd unit, or raise ulimit -n", maxOpen, hosted))
 	}
-	if most, why := b.partitionCapacity(im); hosted > most-most/10 {
+	if most, why := s.PartitionCapacity(im); hosted > most-most/10 {
 		out = append(out, fmt.Sprintf("%d partitions of at most %d: %s", hosted, most, why))
 	}
 	return out
 }
-
-// otherBrokers returns the number of brokers among which the buffers between brokers are divided. A cluster that is just
-// being formed counts as one of three.
-func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 2) }

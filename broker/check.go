@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +12,6 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/preflight"
-	"millrace/segment"
-	"millrace/segment/dirmeta"
 )
 
 // Check runs the steps of Start that only read, and records the findings in r. It writes and locks nothing, and contacts
@@ -37,31 +34,8 @@ func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 		b.config = cfg
 	}
 	r.MustChange(b.checkAdvertisedHost(ctx))
-	inUse := b.checkLogDirs(r)
+	inUse := checkLogDirs(b.config, r)
 	b.checkAddresses(r, inUse)
-}
-
-// checkLogDirs reports whether a running broker has locked one of the log dirs.
-func (b *Broker) checkLogDirs(r *preflight.Report) (inUse bool) {
-	paths, err := distinctDirs(b.config.LogDirs)
-	r.MustChange(err)
-	clusterID, _, idErr := storedClusterID(paths)
-	r.MustChange(idErr)
-	for _, path := range paths {
-		locked, err := dirmeta.IsLocked(path)
-		if locked {
-			inUse = true
-			b.log.Warn("the log dir is in use; stop its broker before you start this node", "dir", path)
-		}
-		if err := cmp.Or(preflight.CanWriteDir(path), err); err != nil {
-			r.MustChange(fmt.Errorf("log.dirs: %w; run as the owner of the log dir, or name another directory", err))
-			continue
-		}
-		if idErr == nil && !r.MustChange(segment.CheckIdentity(path, clusterID, b.config.NodeID)) {
-			r.Works("log dir %s", path)
-		}
-	}
-	return inUse
 }
 
 // checkAddresses tries the node's addresses. If the log dirs are in use, their broker is expected to have the ports.

@@ -1,68 +1,9 @@
 package broker
 
 import (
-	"time"
-
-	"millrace/broker/config"
 	"millrace/broker/http"
-	"millrace/segment"
 	"millrace/segment/compact"
 )
-
-// startCleaner starts log compaction, unless it is disabled. Interrupted replica moves must be resumed first, because
-// they exclude the logs that they copy from compaction.
-func (b *Broker) startCleaner() {
-	if !b.config.CleanerEnable {
-		return
-	}
-	b.cleaner = compact.Start(compact.Options{
-		Logs: func() (logs []*segment.Log) {
-			for _, d := range b.dirs {
-				logs = append(logs, d.Logs()...)
-			}
-			return logs
-		},
-		Bound: func(l *segment.Log) int64 {
-			p := b.replicas.Partition(l.Topic(), l.Partition())
-			if p == nil || p.Log() != l {
-				return 0 // the log is being opened, moved or deleted
-			}
-			if !b.mayDelete() {
-				return 0
-			}
-			return p.LastStableOffset() // in any role: only committed records are safe from truncation
-		},
-		KeepsTombstones: func(l *segment.Log) bool {
-			p := b.replicas.Partition(l.Topic(), l.Partition())
-			if p == nil {
-				return true
-			}
-			s := p.State()
-			return len(s.ISR) < len(s.Replicas)
-		},
-		Config: func() compact.Config {
-			c := cleanerConfig(b.meta.Image().Config)
-			c.DedupeBufferBytes = min(c.DedupeBufferBytes, b.memory.Dedupe)
-			return c
-		},
-		Now:         time.Now,
-		ClusterTime: b.clock.Now,
-		ExpiryMs:    b.expiryMs,
-		Logger:      b.log,
-	})
-}
-
-// cleanerConfig extracts the compaction settings that can change at run time.
-func cleanerConfig(c *config.Broker) compact.Config {
-	return compact.Config{
-		Threads:           int(c.CleanerThreads),
-		DedupeBufferBytes: c.CleanerDedupeBytes,
-		LoadFactor:        min(max(c.CleanerLoadFactor, 0.01), 1),
-		IOBufferBytes:     int(c.CleanerIOBufferBytes),
-		MaxBytesPerSecond: c.CleanerBytesPerSecond,
-		BackoffMs:         c.CleanerBackoffMs,
-	}
-}
 
 // cleanerMetrics returns the compaction metrics. They are zero if compaction is disabled.
 func (b *Broker) cleanerMetrics() []http.Metric {

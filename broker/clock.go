@@ -8,8 +8,6 @@ import (
 	"millrace/broker/http"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/condition"
-	"millrace/replication/isr"
-	"millrace/segment"
 )
 
 // heartbeatClock implements cluster.Clock.
@@ -42,38 +40,6 @@ func (c heartbeatClock) Compare(broker int32, text json.RawMessage) json.RawMess
 	}
 	answer, _ := json.Marshal(verdict) // it has only numbers and a string
 	return answer
-}
-
-// mayDelete reports whether this broker may delete data by a policy. One that has lost the controller may not, because
-// the policy may have changed.
-func (b *Broker) mayDelete() bool { return b.serving.Load() && b.client.IsCurrent() }
-
-// expiryMs returns the time by which coordinators and compaction delete, or 0 while they may not.
-func (b *Broker) expiryMs() int64 {
-	if !b.mayDelete() {
-		return 0
-	}
-	return b.clock.ExpiryMs()
-}
-
-// mustFreeSpace reports whether retention goes on in a log dir without a controller. Full disks keep a controller from being
-// elected, so waiting for one would never end. No broker may know of newer metadata, and most must be in reach.
-func (b *Broker) mustFreeSpace(d *segment.Dir) bool {
-	if !b.serving.Load() || b.client.Standing() != isr.Unconfirmed {
-		return false
-	}
-	return d.Full() || d == b.metadata && b.meta.Quorum().NoSpace() != nil
-}
-
-// retentionScope leaves the deletion by age to a partition's leader, whose log start offset the followers adopt.
-func (b *Broker) retentionScope(l *segment.Log) segment.RetentionScope {
-	if !b.mayDelete() && !b.mustFreeSpace(l.Dir()) {
-		return segment.RetentionSuspended
-	}
-	if p := b.replicas.Partition(l.Topic(), l.Partition()); p == nil || p.Log() != l || p.Role() != isr.Leader {
-		return segment.RetentionBySize
-	}
-	return segment.RetentionBySizeAndAge
 }
 
 func clockMetrics(read func() clock.Status) []http.Metric {

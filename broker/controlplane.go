@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,7 +23,6 @@ import (
 	"millrace/net/server"
 	"millrace/replication/election"
 	"millrace/replication/quorum"
-	"millrace/segment"
 )
 
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
@@ -45,7 +43,6 @@ type controlPlane struct {
 	firstClaim        sync.Once
 	firstIgnoredClaim sync.Once
 	membersFileWriter sync.WaitGroup
-	startCounted      atomic.Bool // set when countStart has begun
 }
 
 // findClusterID opens the controller listener and returns the cluster ID: that of the log dirs or of the cluster that
@@ -90,7 +87,7 @@ func (b *Broker) transportOptions(clusterID string, waiting func()) transport.Op
 // joinQuorum opens the metadata log and starts the controller, if the node has that role. It returns when the image is
 // up to date, and waits for a majority of the voters until ctx ends.
 func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
-	if b.metadata, err = b.metadataDir(); err != nil {
+	if err := b.dirs.FindMetadata(); err != nil {
 		return err
 	}
 	formattedUsers := b.formattedUsers() // opening the metadata log may replace their file
@@ -98,7 +95,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	b.logins.credentials.store.Store(b.meta)
-	b.logins.replays.Open(cmp.Or[segment.Disk](o.Disk(b.metadata.Path()), segment.RealDisk{}), b.metadata.Path())
+	b.logins.replays.Open(b.files.DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
 	b.nodes.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
 		o.InCluster()
@@ -119,7 +116,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if b.config.Cluster.IsController {
 		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Logger: b.log}
 		if b.config.Cluster.IsBroker {
-			options.Capacity = b.partitionCapacity
+			options.Capacity = b.dirs.PartitionCapacity
 		}
 		options.Quotas, options.MaxConfigBytes = b.quotas, b.memory.ForConfigs(controller.DefaultMaxConfigBytes)
 		options.NowMs, options.ExpiryMs = b.clock.NowMs, b.clock.ExpiryMs
@@ -139,20 +136,13 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	b.logins.replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image)
-	b.admin = admin.New(b.meta, topicCreator{b}, logDirs{b}, b.unreachableBrokers)
+	b.admin = admin.New(b.meta, topicCreator{b}, b.dirs, b.unreachableBrokers)
 	isSelf := func(v quorum.Voter) bool { return int32(v.ID) == b.config.NodeID }
 	if !b.config.Cluster.IsController && slices.ContainsFunc(b.meta.Members().Voters, isSelf) {
 		return fmt.Errorf("node %d is a voter, but process.roles lacks controller; add that role, or remove the node from the voters", b.config.NodeID)
 	}
-	for _, d := range b.dirs {
-		if d == b.metadata {
-			continue
-		}
-		if err := d.SetMetadataDir(b.metadata.Path()); err != nil {
-			b.log.Warn("failed to record the location of the metadata log in a log dir; a missing metadata log may go unnoticed", "dir", d.Path(), "err", err)
-		}
-	}
-	return b.restoreDirIDs(b.meta.Image())
+	b.dirs.RecordMetadataDir()
+	return b.dirs.RestoreIDs(b.meta.Image())
 }
 
 // settings returns what the other nodes need to know of this node's configuration.
@@ -165,21 +155,8 @@ func (b *Broker) settings() map[string]string {
 func (b *Broker) metaOptions(o Options) meta.Options {
 	return meta.Options{
 		SnapshotBytes: b.memory.MetadataLog / 4, RetainedBytes: b.memory.MetadataLog,
-		Dir: b.metadata, Disk: o.Disk(b.metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
-		RestartWait: quorum.DefaultRestartWait, RolledBack: b.recordRollback, OnHeld: b.metadataHeld,
-	}
-}
-
-// metadataHeld keeps all logs from growing while a crash would undo the leader epochs of their records. After a start, no
-// log has room for a record.
-func (b *Broker) metadataHeld(held bool) {
-	for _, d := range b.dirs {
-		d.PauseGrowth(held)
-	}
-	if held {
-		b.log.Warn("the metadata log has no space; the node serves reads, deletes topics and applies retention, but accepts no records", "dir", b.metadata.Path())
-	} else {
-		b.log.Info("the metadata log has space again", "dir", b.metadata.Path())
+		Dir: b.dirs.Metadata, Disk: o.Disk(b.dirs.Metadata.Path()), Config: b.config, ClusterID: b.clusterID, Transport: b.transport, Logger: b.log,
+		RestartWait: quorum.DefaultRestartWait, RolledBack: b.dirs.RecordRollback, OnHeld: b.dirs.MetadataHeld,
 	}
 }
 

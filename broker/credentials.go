@@ -128,7 +128,7 @@ func (c *credentials) Token(id string) (sasl.Token, bool) {
 
 // formattedUsers returns the users that Kafka's format step has left in the log dirs.
 func (b *Broker) formattedUsers() (users []*meta.UserScramCredentialRecord) {
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		found, err := meta.FormattedUsers(d.Path())
 		if err != nil {
 			b.log.Warn("failed to read the users of kafka-storage format; a new cluster starts without them", "err", err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +33,7 @@ func (e claimedError) Error() string {
 // cluster by mistake. A cluster that others have joined does not give way to the remains of one without a controller.
 func (b *Broker) claimed(c cluster.Claim) {
 	cfg := b.config
-	founder := cfg.Cluster.ListsOnly(cfg.NodeID) || b.files.exists(foundersFile)
+	founder := cfg.Cluster.ListsOnly(cfg.NodeID) || b.files.Exists(foundersFile)
 	if cfg.HasNodeID() && cfg.NodeID != c.NodeID {
 		return
 	}
@@ -80,21 +79,13 @@ func (b *Broker) awaitClaims(ctx context.Context, wait time.Duration) error {
 // joinInstead undoes a start that has founded a cluster in empty log dirs and has served no request. The next start joins
 // the cluster that has claimed the node. After a crash, claimFile keeps the node from starting.
 func (f nodeFiles) joinInstead(a admission) error {
-	for _, dir := range f.dirs {
-		entries, err := os.ReadDir(dir)
-		for _, e := range entries {
-			if e.Name() != claimFile && e.Name() != lostAndFound {
-				err = errors.Join(err, f.remove(e.Name()))
-			}
-		}
-		if err != nil {
-			return err
-		}
+	if err := f.RemoveAllExcept(claimFile); err != nil {
+		return err
 	}
 	if err := f.write(joinFile, a); err != nil {
 		return err
 	}
-	return f.remove(claimFile)
+	return f.Remove(claimFile)
 }
 
 // checkNodeFiles refuses to start a node that an earlier run has found not to belong where it is.
@@ -118,7 +109,7 @@ func (b *Broker) checkNodeFiles() error {
 	if b.checkOnly {
 		return nil
 	}
-	return b.files.remove(drainedFile)
+	return b.files.Remove(drainedFile)
 }
 
 // otherMembers returns this node's identity with the addresses of the other voters and brokers.
@@ -164,7 +155,7 @@ func (b *Broker) keepMembers(inLogDirs bool) {
 		}
 		_ = b.meta.AwaitApplied(b.running, version+1) // the loop's condition covers its errors
 	}
-	if b.files.exists(drainedFile) {
+	if b.files.Exists(drainedFile) {
 		b.storeMemberRecord(admission{})
 	}
 }

@@ -2,19 +2,18 @@ package broker
 
 import (
 	"slices"
+	"strings"
 
 	"millrace/broker/admin"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
+	"millrace/segment"
 )
 
-// logDirs describes the log dirs of this node for DescribeLogDirs.
-type logDirs struct{ b *Broker }
-
 // OnlineDirs returns the IDs of the log dirs that are online.
-func (l logDirs) OnlineDirs() []meta.ID {
-	ids := make([]meta.ID, 0, len(l.b.dirs))
-	for _, d := range l.b.dirs {
+func (s *dirSet) OnlineDirs() []meta.ID {
+	ids := make([]meta.ID, 0, len(s.Opened))
+	for _, d := range s.Opened {
 		if id, ok := meta.ParseID(d.ID()); ok && d.Err() == nil {
 			ids = append(ids, id)
 		}
@@ -23,16 +22,16 @@ func (l logDirs) OnlineDirs() []meta.ID {
 }
 
 // LogDirs returns each log dir with the sizes of its replicas, including future replicas being moved to it.
-func (l logDirs) LogDirs() []admin.LogDir {
-	cordoned := replica.CordonedDirs(l.b.meta.Image())
-	out := make([]admin.LogDir, 0, len(l.b.dirs)+len(l.b.lost))
-	for _, d := range l.b.dirs {
+func (s *dirSet) LogDirs() []admin.LogDir {
+	cordoned := replica.CordonedDirs(s.store.Image())
+	out := make([]admin.LogDir, 0, len(s.Opened)+len(s.Lost))
+	for _, d := range s.Opened {
 		x := admin.LogDir{Path: d.Path(), Offline: d.Err() != nil, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path())}
 		if !x.Offline {
 			if !d.Stalled() { // its file system may not answer
 				x.TotalBytes, x.UsableBytes = d.Usage()
 			}
-			for _, p := range l.b.replicas.PartitionsIn(d) {
+			for _, p := range s.replicas.PartitionsIn(d) {
 				x.Partitions = append(x.Partitions, admin.PartitionSize{
 					Topic:     p.Topic,
 					Partition: p.Index,
@@ -40,7 +39,7 @@ func (l logDirs) LogDirs() []admin.LogDir {
 					OffsetLag: max(0, p.HighWatermark()-p.LogEndOffset()),
 				})
 			}
-			for _, m := range l.b.replicas.MovesTo(d) {
+			for _, m := range s.replicas.MovesTo(d) {
 				x.Partitions = append(x.Partitions, admin.PartitionSize{
 					Topic: m.Topic, Partition: m.Partition, Size: m.Size, OffsetLag: m.OffsetLag, Future: true,
 				})
@@ -48,8 +47,19 @@ func (l logDirs) LogDirs() []admin.LogDir {
 		}
 		out = append(out, x)
 	}
-	for _, d := range l.b.lost {
-		out = append(out, admin.LogDir{Path: d.path, Offline: true, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.path)})
+	for _, d := range s.Lost {
+		out = append(out, admin.LogDir{Path: d.Path, Offline: true, TotalBytes: -1, UsableBytes: -1, Cordoned: slices.Contains(cordoned, d.Path)})
 	}
 	return out
+}
+
+// Describe joins the descriptions of the log dirs, omitting those that repeat the first.
+func (s *dirSet) Describe(describe func(*segment.Dir) string) string {
+	var texts []string
+	for _, d := range s.Opened {
+		if text := describe(d); len(texts) == 0 || texts[0] != text {
+			texts = append(texts, text)
+		}
+	}
+	return strings.Join(texts, ", ")
 }

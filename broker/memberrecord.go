@@ -12,7 +12,6 @@ import (
 
 	"millrace/broker/cluster"
 	"millrace/broker/config"
-	"millrace/segment/vfs"
 )
 
 // memberRecord is a copy of membersFile in Options.StateDir. It outlasts the log dirs, so a node whose log dirs were
@@ -39,7 +38,7 @@ func newMemberRecord(o Options) memberRecord {
 	}
 	slices.Sort(dirs)
 	sum := sha256.Sum256([]byte(strings.Join(dirs, "\x00")))
-	files := nodeFiles{[]string{o.StateDir}, func(string) vfs.FS { return vfs.OS{} }}
+	files := nodeFiles{dirFiles{Dirs: []string{o.StateDir}}}
 	return memberRecord{files, fmt.Sprintf("member-%d-%x.properties", port, sum[:6])}
 }
 
@@ -56,7 +55,7 @@ func interBrokerPort(cfg *config.Broker) int32 {
 
 func (r memberRecord) isKept() bool { return r.name != "" }
 
-func (r memberRecord) path() string { return filepath.Join(r.files.dirs[0], r.name) }
+func (r memberRecord) path() string { return filepath.Join(r.files.Dirs[0], r.name) }
 
 func (r memberRecord) read() (a admission, found bool, err error) { return r.files.read(r.name) }
 

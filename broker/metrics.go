@@ -18,12 +18,12 @@ import (
 // live is the liveness check. It fails when every log dir is offline.
 func (b *Broker) live() error {
 	var errs []error
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		if err := d.Err(); err != nil {
 			errs = append(errs, fmt.Errorf("log dir %s: %w", d.Path(), err))
 		}
 	}
-	if len(errs) < len(b.dirs) {
+	if len(errs) < len(b.dirs.Opened) {
 		return nil
 	}
 	return errors.Join(errs...)
@@ -160,26 +160,26 @@ func dataMetrics(read func() data.Stats) []http.Metric {
 func (b *Broker) storageMetrics() []http.Metric {
 	row := func(name, help string, kind http.Kind, f func(segment.DirStats) int64) http.Metric {
 		return http.Metric{Name: "log_" + name, Help: help, Kind: kind, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				emit(float64(f(d.Stats())), d.Path())
 			}
 		}}
 	}
 	return []http.Metric{
 		{Name: "log_dir_offline", Help: "1 if the log dir is offline, otherwise 0.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				offline := 0.0
 				if d.Err() != nil {
 					offline = 1
 				}
 				emit(offline, d.Path())
 			}
-			for _, l := range b.lost {
-				emit(1, l.path)
+			for _, l := range b.dirs.Lost {
+				emit(1, l.Path)
 			}
 		}},
 		{Name: "log_dir_stalled", Help: "1 while the log dir's disk completes none of its pending operations, otherwise 0.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				stalled := 0.0
 				if d.Stalled() {
 					stalled = 1
@@ -189,19 +189,19 @@ func (b *Broker) storageMetrics() []http.Metric {
 		}},
 		row("dir_stalls_total", "Times that the log dir became stalled.", http.Counter, func(s segment.DirStats) int64 { return s.Stalls }),
 		{Name: "log_dir_usable_bytes", Help: "Free space of the log dir's file system.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				_, usable := d.Usage()
 				emit(float64(usable), d.Path())
 			}
 		}},
 		{Name: "log_dir_size_bytes", Help: "Size of the log dir's file system.", Kind: http.Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				size, _ := d.Usage()
 				emit(float64(size), d.Path())
 			}
 		}},
 		{Name: "log_write_duration_seconds", Help: "Latency of disk writes.", Labels: []string{"dir"}, ReadHistogram: func(emit func(http.Histogram, ...string)) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				emit(writeDurations(d.Stats()), d.Path())
 			}
 		}},

@@ -23,7 +23,7 @@ func (b *Broker) checkDirs(l *condition.List) {
 	offline := func(path string, err error) {
 		l.Add(condition.New(condition.Problem, condition.DirOffline, "log dir %s is offline (%v); repair or replace its disk, and restart the node", path, err).About(path))
 	}
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		left, hasSpace := d.HasSpaceAgain()
 		switch path := d.Path(); {
 		case d.Err() != nil:
@@ -39,17 +39,17 @@ func (b *Broker) checkDirs(l *condition.List) {
 				"log dir %s was full and has space again; wait %v, until elections and moves stop avoiding it", path, left.Truncate(time.Second)+time.Second).About(path))
 		}
 	}
-	for _, d := range b.lost {
-		offline(d.path, d.err)
+	for _, d := range b.dirs.Lost {
+		offline(d.Path, d.Err)
 	}
 }
 
 // checkMetadataLog finds a metadata log that cannot be written. A standalone broker then still serves its partitions, but
 // eventually runs out of producer IDs.
 func (b *Broker) checkMetadataLog(l *condition.List) {
-	q, path := b.meta.Quorum(), b.metadata.Path()
+	q, path := b.meta.Quorum(), b.dirs.Metadata.Path()
 	switch {
-	case b.metadata.Err() != nil || q.Err() != nil:
+	case b.dirs.Metadata.Err() != nil || q.Err() != nil:
 		l.Add(condition.New(condition.Unready, condition.MetadataLogFailed,
 			"the metadata log in %s is offline: topic changes, config changes and new producers are refused; the node's log says why, and a restart ends it", path))
 	case q.NoSpace() != nil || q.Held() != nil:

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -18,77 +17,58 @@ import (
 	"millrace/segment/batch"
 )
 
-// logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
-var logClock func() time.Time
-
-// lostDir is a log dir that could not be opened.
-type lostDir struct {
-	path string
-	err  error
-}
-
-// openDirs opens every log dir under one cluster ID. From here on a dir is known by its absolute path, which clients
-// see in DescribeLogDirs. As in Kafka, a dir on a failed disk is skipped: its partitions are offline and the other dirs
-// are served. A dir that belongs to another node or cluster, or is listed twice, is a configuration error and fails the
-// start.
-func (b *Broker) openDirs(ctx context.Context, o Options) error {
-	paths, err := distinctDirs(b.config.LogDirs)
-	if err != nil {
-		return err
-	}
-	newCluster := false
-	if b.clusterID, newCluster, err = b.findClusterID(ctx, paths, o.Starting); err != nil {
-		return err
-	}
-	if err := b.config.CheckClusterID(b.clusterID, "the other nodes form"); err != nil {
-		return err
-	}
-	ids, now := map[string]string{}, b.clock.Now
-	if logClock != nil {
-		now = logClock
+// Open opens the log dirs under one cluster ID. paths is the result of distinctDirs: from here on a dir is known by its
+// absolute path, which clients see in DescribeLogDirs. As in Kafka, a dir on a failed disk is skipped: its partitions are
+// offline and the other dirs are served. A dir that belongs to another node or cluster is a configuration error and fails
+// the start.
+func (s *dirSet) Open(paths []string, cfg *config.Broker, clusterID string) error {
+	s.config, s.clusterID = cfg, clusterID
+	ids, now := map[string]string{}, s.opts.Clock.Now
+	if s.opts.Now != nil {
+		now = s.opts.Now
 	}
 	for _, path := range paths {
 		d, err := segment.OpenDir(segment.DirOptions{
 			Path:                   path,
-			NodeID:                 b.config.NodeID,
-			ClusterID:              b.clusterID,
-			Engine:                 b.config.LogEngine,
-			IO:                     b.config.LogIO,
-			Commit:                 b.config.LogCommit,
-			JournalBytes:           b.config.JournalBytes,
-			SlabBytes:              b.memory.Slabs,
-			ProducerBudget:         b.memory.State.Producers,
-			MaxSegments:            b.memory.State.Segments / int64(len(paths)),
+			NodeID:                 s.config.NodeID,
+			ClusterID:              s.clusterID,
+			Engine:                 s.config.LogEngine,
+			IO:                     s.config.LogIO,
+			Commit:                 s.config.LogCommit,
+			JournalBytes:           s.config.JournalBytes,
+			SlabBytes:              s.opts.Memory.Slabs,
+			ProducerBudget:         s.opts.Memory.State.Producers,
+			MaxSegments:            s.opts.Memory.State.Segments / int64(len(paths)),
 			Now:                    now,
-			ExpiryMs:               b.clock.ExpiryMs,
-			AgeMs:                  b.clock.AgeMs,
-			FileTimeMs:             b.clock.FileTimeMs,
-			RetentionScope:         b.retentionScope,
-			Logger:                 b.log,
-			RetentionCheckInterval: time.Duration(b.config.LogRetentionCheckIntervalMs) * time.Millisecond,
-			ScrubBytesPerSecond:    b.config.ScrubBytesPerSecond,
-			ScrubInterval:          time.Duration(b.config.ScrubIntervalMs) * time.Millisecond,
-			StallTimeout:           time.Duration(b.config.StallTimeoutMs) * time.Millisecond,
-			RecoveryThreads:        int(b.config.RecoveryThreads),
+			ExpiryMs:               s.opts.Clock.ExpiryMs,
+			AgeMs:                  s.opts.Clock.AgeMs,
+			FileTimeMs:             s.opts.Clock.FileTimeMs,
+			RetentionScope:         s.retentionScope,
+			Logger:                 s.log,
+			RetentionCheckInterval: time.Duration(s.config.LogRetentionCheckIntervalMs) * time.Millisecond,
+			ScrubBytesPerSecond:    s.config.ScrubBytesPerSecond,
+			ScrubInterval:          time.Duration(s.config.ScrubIntervalMs) * time.Millisecond,
+			StallTimeout:           time.Duration(s.config.StallTimeoutMs) * time.Millisecond,
+			RecoveryThreads:        int(s.config.RecoveryThreads),
 
-			HighWatermarkCheckpointInterval: b.config.Cluster.HighWatermarkCheckpointInterval,
-			Disk:                            o.Disk(path),
+			HighWatermarkCheckpointInterval: s.config.Cluster.HighWatermarkCheckpointInterval,
+			Disk:                            s.opts.Files.injectedDisk(path),
 			Dirs:                            len(paths),
 			EmergencyReserve:                true,
-			OnOffline:                       b.logDirOffline,
-			Burst:                           &b.wakeups,
-			NewSlot:                         func() batch.Slot { return new(b.decompressionSlots.ForNode(context.Background())) },
+			OnOffline:                       s.onOffline,
+			Burst:                           s.opts.Wakeups,
+			NewSlot:                         func() batch.Slot { return new(s.opts.Slots.ForNode(context.Background())) },
 		})
 		if isDiskFailure(err) {
-			b.lost = append(b.lost, lostDir{path, err})
+			s.Lost = append(s.Lost, lostDir{path, err})
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		b.dirs = append(b.dirs, d)
+		s.Opened = append(s.Opened, d)
 		if owner := foreignOwner(path); owner >= 0 {
-			b.log.Warn("running as root in a log dir owned by another user, who will be unable to open new files; run as that user", "dir", path, "uid", owner)
+			s.log.Warn("running as root in a log dir owned by another user, who will be unable to open new files; run as that user", "dir", path, "uid", owner)
 		}
 		if other, taken := ids[d.ID()]; taken {
 			return fmt.Errorf("log dirs %s and %s have the same directory.id %s in meta.properties: "+
@@ -96,14 +76,11 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 		}
 		ids[d.ID()] = path
 	}
-	for _, l := range b.lost {
-		if len(b.dirs) == 0 {
-			return l.err
+	for _, l := range s.Lost {
+		if len(s.Opened) == 0 {
+			return l.Err
 		}
-		b.log.Error("failed to open log dir; its partitions are offline", "dir", l.path, "err", l.err)
-	}
-	if newCluster {
-		b.log.Info("log dirs are empty; creating a new cluster", "dirs", strings.Join(paths, ","))
+		s.log.Error("failed to open log dir; its partitions are offline", "dir", l.Path, "err", l.Err)
 	}
 	return nil
 }
@@ -119,13 +96,6 @@ func foreignOwner(dir string) int {
 		return int(st.Uid)
 	}
 	return -1
-}
-
-func (b *Broker) lostPaths() (paths []string) {
-	for _, l := range b.lost {
-		paths = append(paths, l.path)
-	}
-	return paths
 }
 
 // isDiskFailure reports whether err means that a log dir's disk is failing, read-only or missing, as opposed to a
@@ -200,52 +170,17 @@ func storedClusterID(dirs []string) (id string, stored bool, err error) {
 	return "", false, nil
 }
 
-// metadataDir returns the log dir that holds the metadata log. A new node uses the first dir and keeps it even if
-// log.dirs is reordered. If the log is missing but there is evidence that one existed, metadataDir fails unless other
-// nodes have the log: an empty metadata log would make every topic disappear.
-func (b *Broker) metadataDir() (*segment.Dir, error) {
-	var found *segment.Dir
-	for _, d := range b.dirs {
-		switch {
-		case !meta.HasLog(d.Path()):
-		case found != nil:
-			return nil, fmt.Errorf("log dirs %s and %s both hold a metadata log", found.Path(), d.Path())
-		default:
-			found = d
-		}
-	}
-	if found != nil {
-		return found, nil
-	}
-	if len(b.lost) > 0 {
-		return nil, fmt.Errorf("the metadata log is not in any usable log dir: %w", b.lost[0].err)
-	}
-	if c := b.config.Cluster; !c.IsController || len(c.Voters) != 1 {
-		return b.dirs[0], nil
-	}
-	for _, d := range b.dirs {
-		if path := d.MetadataDir(); path != "" {
-			return nil, fmt.Errorf("log dir %s records that the metadata log is in %s, but it was not found: "+
-				"is the disk mounted, and is that dir listed in log.dirs?", d.Path(), path)
-		}
-		if err := meta.CheckNoPartitions(d.Path()); err != nil {
-			return nil, err
-		}
-	}
-	return b.dirs[0], nil
-}
-
-// restoreDirIDs restores the directory.id of log dirs that lost their meta.properties. The metadata assigns partitions
+// RestoreIDs restores the directory.id of log dirs that lost their meta.properties. The metadata assigns partitions
 // to dirs by that ID, so under a new ID all of a dir's partitions would be offline.
-func (b *Broker) restoreDirIDs(im *meta.Image) error {
-	for _, d := range b.dirs {
+func (s *dirSet) RestoreIDs(im *meta.Image) error {
+	for _, d := range s.Opened {
 		if !d.MissingID() {
 			continue
 		}
-		id, was := d.ID(), b.formerID(d, im)
+		id, was := d.ID(), s.formerID(d, im)
 		if !was.IsZero() {
 			id = was.String()
-			b.log.Warn("meta.properties was missing; restored the directory ID from the partitions in the log dir", "dir", d.Path(), "directory.id", id, "cluster.id", b.clusterID)
+			s.log.Warn("meta.properties was missing; restored the directory ID from the partitions in the log dir", "dir", d.Path(), "directory.id", id, "cluster.id", s.clusterID)
 		}
 		if err := d.SetID(id); err != nil {
 			return fmt.Errorf("log dir %s: %w", d.Path(), err)
@@ -256,9 +191,9 @@ func (b *Broker) restoreDirIDs(im *meta.Image) error {
 
 // formerID returns the directory.id to which the metadata assigns most of the partitions found in d, ignoring IDs of
 // other open dirs. It returns zero if there is none.
-func (b *Broker) formerID(d *segment.Dir, im *meta.Image) (former meta.ID) {
+func (s *dirSet) formerID(d *segment.Dir, im *meta.Image) (former meta.ID) {
 	taken := map[meta.ID]bool{{}: true}
-	for _, other := range b.dirs {
+	for _, other := range s.Opened {
 		if id, ok := meta.ParseID(other.ID()); ok {
 			taken[id] = true
 		}
@@ -276,32 +211,4 @@ func (b *Broker) formerID(d *segment.Dir, im *meta.Image) (former meta.ID) {
 		}
 	}
 	return former
-}
-
-// warnOfEmptiedDirs warns if new log dirs have taken the place of some that the metadata knows. The node cannot tell a
-// replaced disk from one that is not mounted.
-func (b *Broker) warnOfEmptiedDirs(im *meta.Image) {
-	self, _ := im.Broker(im.NodeID)
-	missing := map[meta.ID]bool{}
-	for _, id := range self.LogDirs {
-		missing[id] = true
-	}
-	for _, t := range im.Topics() { // a log dir that has failed is no longer in the registration
-		for i := range t.Partitions {
-			missing[t.Partitions[i].Directory(im.NodeID)] = true
-		}
-	}
-	delete(missing, meta.ID{})
-	var empty []string
-	for _, d := range b.dirs {
-		id, _ := meta.ParseID(d.ID())
-		if !missing[id] {
-			empty = append(empty, d.Path())
-		}
-		delete(missing, id)
-	}
-	if len(empty) > 0 && len(missing) > len(b.lost) {
-		b.log.Warn("log dirs were empty although the cluster knows this node; unless a disk was replaced, stop the node and check that the disks are mounted",
-			"dirs", strings.Join(empty, ","))
-	}
 }

@@ -86,7 +86,7 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		NodeAPIKey:      peer.APIKey,
 		MaxReserve:      peer.HandshakeLimit(),
 		MaxIdle:         maxIdle(c.ConnectionsMaxIdleMs),
-		MemoryPressure:  func() bool { return slices.ContainsFunc(b.dirs, (*segment.Dir).UnderPressure) },
+		MemoryPressure:  func() bool { return slices.ContainsFunc(b.dirs.Opened, (*segment.Dir).UnderPressure) },
 		MaxInputBytes:   b.memory.Input,
 		MaxConnRequests: b.memory.Queue,
 		MaxOutputBytes:  b.memory.Output,

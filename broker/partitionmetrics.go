@@ -14,7 +14,7 @@ func (b *Broker) partitionMetrics() []http.Metric {
 	}
 	row := func(name, help string, f func(*replication.Partition) int64) http.Metric {
 		return http.Metric{Name: "partition_" + name, Help: help, Kind: http.Gauge, Labels: []string{"topic", "partition"}, Read: func(emit func(float64, ...string)) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				for _, l := range d.Logs() {
 					// Skip future replicas and the metadata log.
 					if p := b.replicas.Partition(l.Topic(), l.Partition()); p != nil && p.Log() == l {

@@ -24,7 +24,7 @@ func (b *Broker) Ping() Liveness {
 	if b.server != nil {
 		l.LoopsAnswered = b.server.Ping()
 	}
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		if d.Err() == nil {
 			l.Writers = append(l.Writers, WriterLiveness{Dir: d.Path(), Answered: d.PingWriter(), Stalled: d.Stalled()})
 		}

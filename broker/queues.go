@@ -8,7 +8,7 @@ import (
 // startQueues starts the deletion of acknowledged records.
 func (b *Broker) startQueues() {
 	b.queues = consumed.Start(consumed.Options{
-		Image: b.meta.Image, Partition: b.replicas.Partition, MayDelete: b.mayDelete, Caller: b.calls, Logger: b.log,
+		Image: b.meta.Image, Partition: b.replicas.Partition, MayDelete: b.dirs.MayDelete, Caller: b.calls, Logger: b.log,
 	})
 }
 
@@ -22,7 +22,7 @@ func (b *Broker) queueMetrics() []http.Metric {
 		row("deleted_records_total", "Offsets deleted because all named groups had acknowledged them.", http.Counter, func(s s) int64 { return s.DeletedRecords }),
 		row("failed_queries_total", "Requests for the position of a group that failed.", http.Counter, func(s s) int64 { return s.FailedQueries }),
 		http.Value("queue_full_batches_total", "Produced batches that were refused because of queue.max.bytes.", http.Counter, func() (n int64) {
-			for _, d := range b.dirs {
+			for _, d := range b.dirs.Opened {
 				n += d.Stats().QueueFull
 			}
 			return n

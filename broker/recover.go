@@ -47,7 +47,7 @@ func RecoverQuorum(ctx context.Context, o Options, commit bool) (s Survivor, err
 	if err := b.openDirs(ctx, o); err != nil {
 		return s, err
 	}
-	if b.metadata, err = b.metadataDir(); err != nil {
+	if err := b.dirs.FindMetadata(); err != nil {
 		return s, err
 	}
 	err = meta.Recover(b.metaOptions(o), func(end quorum.LogEnd, voters []quorum.Voter, im *meta.Image) error {

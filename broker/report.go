@@ -28,7 +28,7 @@ type Report struct {
 
 // Report describes the running node.
 func (b *Broker) Report() Report {
-	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Limits: append(b.partitionLimits(), b.memory.Warnings(b.config)...)}
+	r := Report{StartMs: b.startDuration.Milliseconds(), Durability: "flush", Limits: append(b.dirs.PartitionLimits(b.meta.Image()), b.memory.Warnings(b.config)...)}
 	if t, err := b.meta.Image().Config.ResolveTopic(nil); err == nil {
 		r.Durability = t.Durability
 	}
@@ -44,8 +44,8 @@ func (b *Broker) Report() Report {
 	if b.http != nil {
 		r.HTTP, r.Console, r.Password = b.http.Addr(), b.consoleURL(), b.http.VisitorPassword()
 	}
-	r.Engine = b.describeDirs((*segment.Dir).Engine)
-	r.IO = b.describeDirs((*segment.Dir).IO)
+	r.Engine = b.dirs.Describe((*segment.Dir).Engine)
+	r.IO = b.dirs.Describe((*segment.Dir).IO)
 	return r
 }
 
@@ -73,17 +73,6 @@ func (b *Broker) describeRoles() string {
 	}
 	return fmt.Sprintf("%s; this node is a %s; the active controller is node %d",
 		b.clusterID, strings.Join(roles, " and a "), b.meta.Quorum().Status().Leader)
-}
-
-// describeDirs joins the descriptions of the log dirs, omitting those that repeat the first.
-func (b *Broker) describeDirs(describe func(*segment.Dir) string) string {
-	var texts []string
-	for _, d := range b.dirs {
-		if text := describe(d); len(texts) == 0 || texts[0] != text {
-			texts = append(texts, text)
-		}
-	}
-	return strings.Join(texts, ", ")
 }
 
 // ParkedFetches returns the number of fetches that are waiting for data.

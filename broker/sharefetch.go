@@ -41,7 +41,7 @@ func (b *Broker) newShareService() *share.Service {
 			return inspect.NewDecoder(b.decompressionSlots.For(c.Context(), c))
 		},
 		ErrorCode:     data.ErrorCode,
-		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs)),
+		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs.Opened)),
 		Now:           b.clock.Now,
 		Logger:        b.log,
 	})

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -25,68 +26,76 @@ type startWitness struct {
 	dirs  []string // directory IDs
 }
 
-// nodeStart is the outcome of countStart.
+// nodeStart is the outcome of CountStart.
 type nodeStart struct {
-	number int64 // 0 unless every log dir, apart from those in restored, has it on disk
-	// restored lists the log dirs whose count the operator has removed, so that an older copy is accepted, or all of them
-	// after recordRollback. They get a count only when the controller knows that their replicas may lack records.
-	restored []*segment.Dir
+	number int64 // 0 unless every log dir, apart from those in Restored, has it on disk
+	// Restored lists the log dirs whose count the operator has removed, so that an older copy is accepted, or all of them
+	// after RecordRollback. They get a count only when the controller knows that their replicas may lack records.
+	Restored []*segment.Dir
 }
 
-// countStart rejects a log dir that is an older copy, and records this start. The metadata must be up to date.
-func (b *Broker) countStart() (s nodeStart, err error) {
-	b.startCounted.Store(true)
-	if len(b.dirs) < 2 && b.meta.Alone() {
-		return s, nil // a copy of the only dir includes all witnesses
+// CountStart rejects a log dir that is an older copy, and records this start. The metadata must be up to date.
+func (s *dirSet) CountStart(store *meta.Store) (start nodeStart, err error) {
+	s.startCounted.Store(true)
+	if len(s.Opened) < 2 && store.Alone() {
+		return start, nil // a copy of the only dir includes all witnesses
 	}
-	witnesses := b.startWitnesses()
+	witnesses := s.startWitnesses(store.Image())
 	for _, w := range witnesses {
-		s.number = max(s.number, w.start+1)
+		start.number = max(start.number, w.start+1)
 	}
-	rolledBack := b.files.exists(rollbackFile)
+	rolledBack := s.opts.Files.Exists(rollbackFile)
 	var current []*segment.Dir
-	for _, d := range b.dirs {
+	for _, d := range s.Opened {
 		n, _ := d.Starts()
 		i := slices.IndexFunc(witnesses, func(w startWitness) bool { return w.start > n && slices.Contains(w.dirs, d.ID()) })
 		switch {
 		case i < 0 && !rolledBack:
 			current = append(current, d)
 		case i >= 0 && n > 0:
-			return s, b.olderCopyError(d, n, witnesses[i])
-		case b.meta.Alone() || !b.config.Cluster.IsBroker: // no other replica can be preferred
+			return start, s.olderCopyError(d, n, witnesses[i], store.Alone())
+		case store.Alone() || !s.config.Cluster.IsBroker: // no other replica can be preferred
 			current = append(current, d)
 		default:
-			b.log.Warn("log dir may be an older copy; its replicas must catch up before they can lead", "dir", d.Path(), "metadata_log_rolled_back", rolledBack)
-			s.restored = append(s.restored, d)
+			s.log.Warn("log dir may be an older copy; its replicas must catch up before they can lead", "dir", d.Path(), "metadata_log_rolled_back", rolledBack)
+			start.Restored = append(start.Restored, d)
 		}
 	}
-	written := b.recordStart(current, s.number, nil)
-	if len(b.dirs) > 1 {
-		b.recordStart(written, s.number, dirIDs(written))
+	written := s.recordStart(current, start.number, nil)
+	if len(s.Opened) > 1 {
+		s.recordStart(written, start.number, dirIDs(written))
 	}
 	if len(written) < len(current) {
-		s.number = 0
+		start.number = 0
 	}
-	return s, nil
+	return start, nil
 }
 
-// recordRollback is called when the metadata log turns out to be older than it was. The whole machine may have been rolled
-// back, so countStart must treat every log dir as restored, also after a crash.
-func (b *Broker) recordRollback() {
-	if b.startCounted.Load() {
+// RecordRollback is called when the metadata log turns out to be older than it was. The whole machine may have been rolled
+// back, so CountStart must treat every log dir as restored, also after a crash.
+func (s *dirSet) RecordRollback() {
+	if s.startCounted.Load() {
 		return
 	}
-	if err := b.files.writeText(rollbackFile, "\n"); err != nil {
-		b.fail(fmt.Errorf("the log dirs are an older copy; empty them: %w", err))
+	if err := s.opts.Files.Write(rollbackFile, "\n"); err != nil {
+		s.opts.Fail(fmt.Errorf("the log dirs are an older copy; empty them: %w", err))
 	}
 }
 
-func (b *Broker) startWitnesses() (witnesses []startWitness) {
-	for _, d := range b.dirs {
+// CountRestored records the start in the restored log dirs. The controller must have accepted the registration.
+func (s *dirSet) CountRestored(start nodeStart) { s.recordStart(start.Restored, start.number, nil) }
+
+// FinishStart forgets a rollback and undone metadata. The controller must know of their consequences.
+func (s *dirSet) FinishStart() error {
+	return errors.Join(s.opts.Files.Remove(rollbackFile), s.opts.Files.Remove(undoneFile))
+}
+
+func (s *dirSet) startWitnesses(im *meta.Image) (witnesses []startWitness) {
+	for _, d := range s.Opened {
 		n, dirs := d.Starts()
 		witnesses = append(witnesses, startWitness{d.Path(), n, dirs})
 	}
-	if self, ok := b.meta.Image().Broker(b.config.NodeID); ok {
+	if self, ok := im.Broker(s.config.NodeID); ok {
 		w := startWitness{name: "the cluster's metadata", start: startOf(self.Incarnation)}
 		for _, id := range self.LogDirs {
 			w.dirs = append(w.dirs, id.String())
@@ -96,10 +105,10 @@ func (b *Broker) startWitnesses() (witnesses []startWitness) {
 	return witnesses
 }
 
-func (b *Broker) olderCopyError(d *segment.Dir, start int64, w startWitness) error {
+func (s *dirSet) olderCopyError(d *segment.Dir, start int64, w startWitness, alone bool) error {
 	remedy := "Empty the log dir, and the node copies its partitions from the other replicas. If this copy has records " +
 		"that no other replica has, remove only " + d.StartsFile() + " instead"
-	if b.meta.Alone() {
+	if alone {
 		remedy = "Restore all log dirs from the same backup, or remove " + d.StartsFile() + " to continue without those records"
 	}
 	return fmt.Errorf("log dir %s is an older copy: it was last used at start %d of this node, but %s records it as present "+
@@ -107,10 +116,10 @@ func (b *Broker) olderCopyError(d *segment.Dir, start int64, w startWitness) err
 }
 
 // recordStart writes the number of this start to dirs, and returns those that have it on disk.
-func (b *Broker) recordStart(dirs []*segment.Dir, number int64, present []string) (written []*segment.Dir) {
+func (s *dirSet) recordStart(dirs []*segment.Dir, number int64, present []string) (written []*segment.Dir) {
 	for _, d := range dirs {
 		if err := d.RecordStart(number, present); err != nil {
-			b.log.Warn("failed to record the start count in a log dir; restoring an older copy would go unnoticed", "dir", d.Path(), "err", err)
+			s.log.Warn("failed to record the start count in a log dir; restoring an older copy would go unnoticed", "dir", d.Path(), "err", err)
 			continue
 		}
 		written = append(written, d)
@@ -128,11 +137,11 @@ func dirIDs(dirs []*segment.Dir) (ids []string) {
 // customUUID is the version of a UUID with a layout of its own (RFC 9562). Kafka's incarnation IDs have version 4.
 const customUUID = 8
 
-// incarnation returns a new incarnation ID whose first four bytes are the number of the start. The registration thus
+// Incarnation returns a new incarnation ID whose first four bytes are the number of the start. The registration thus
 // carries the number without a field that Kafka would not know.
-func (s nodeStart) incarnation() meta.ID {
+func (start nodeStart) Incarnation() meta.ID {
 	id := meta.NewID()
-	binary.BigEndian.PutUint32(id[:], uint32(s.number))
+	binary.BigEndian.PutUint32(id[:], uint32(start.number))
 	id[6] = id[6]&0x0f | customUUID<<4
 	return id
 }

@@ -48,10 +48,10 @@ func (b *Broker) startStatus() {
 
 func (b *Broker) identity(version string) status.Identity {
 	id := status.Identity{
-		ClusterID: b.clusterID, NodeID: b.config.NodeID, Version: version, Engine: b.describeDirs((*segment.Dir).Engine),
+		ClusterID: b.clusterID, NodeID: b.config.NodeID, Version: version, Engine: b.dirs.Describe((*segment.Dir).Engine),
 		PID: os.Getpid(), PIDNamespace: status.PIDNamespace(),
 	}
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		if path, err := filepath.Abs(d.Path()); err == nil {
 			id.LogDirs = append(id.LogDirs, path)
 		}
@@ -87,7 +87,7 @@ func (b statusSource) Counters() status.Counters {
 		}
 		*phases[key.Phase] = convert(d)
 	}
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		s := d.Stats()
 		writes := status.Histogram{FirstBound: segment.LatencyBound(0), Buckets: s.WriteLatency[:], Sum: time.Duration(s.WriteLatencySumNs)}
 		c.Disks = append(c.Disks, status.DiskCounters{WrittenBytes: s.WrittenBytes, Writes: writes})
@@ -103,7 +103,7 @@ func (b statusSource) Lag() (groups []status.Group) {
 }
 
 func (b statusSource) Disks() (disks []status.Disk) {
-	for _, d := range b.dirs {
+	for _, d := range b.dirs.Opened {
 		disk := status.Disk{Path: d.Path(), State: "online"}
 		switch {
 		case d.Err() != nil:
@@ -115,8 +115,8 @@ func (b statusSource) Disks() (disks []status.Disk) {
 		}
 		disks = append(disks, disk)
 	}
-	for _, l := range b.lost {
-		disks = append(disks, status.Disk{Path: l.path, State: "offline"})
+	for _, l := range b.dirs.Lost {
+		disks = append(disks, status.Disk{Path: l.Path, State: "offline"})
 	}
 	return disks
 }

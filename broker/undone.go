@@ -25,11 +25,12 @@ const (
 	metadataUndone
 )
 
-func (b *Broker) metadataDoubt() metadataDoubt {
+// Doubt returns what the log dirs and the quorum q know about lost metadata.
+func (s *dirSet) Doubt(q quorum.Status) metadataDoubt {
 	switch {
-	case b.files.exists(undoneFile):
+	case s.opts.Files.Exists(undoneFile):
 		return metadataUndone
-	case b.meta.Quorum().Status().MayLackCommits:
+	case q.MayLackCommits:
 		return metadataMayBeUndone
 	}
 	return metadataTrusted
@@ -43,8 +44,8 @@ func (d metadataDoubt) setsAside(p *meta.Partition, node int32) bool {
 	return d == metadataUndone && p.Leader >= 0 && !slices.Contains(p.ISR, node)
 }
 
-// emptied returns the replicas of this node that begin empty because of setsAside. They must not be elected.
-func (d metadataDoubt) emptied(im *meta.Image) (ids []election.PartitionID) {
+// Emptied returns the replicas of this node that begin empty because of setsAside. They must not be elected.
+func (d metadataDoubt) Emptied(im *meta.Image) (ids []election.PartitionID) {
 	if d != metadataUndone {
 		return nil
 	}
@@ -59,12 +60,11 @@ func (d metadataDoubt) emptied(im *meta.Image) (ids []election.PartitionID) {
 	return ids
 }
 
-// recordUndone writes undoneFile if the quorum has stopped because the cluster lacks this node's metadata. The operator
+// RecordUndone writes undoneFile if the quorum has stopped with err because the cluster lacks this node's metadata. The operator
 // will remove the metadata log, which is the only other evidence.
-func (b *Broker) recordUndone() error {
-	err := b.meta.Quorum().Err()
+func (s *dirSet) RecordUndone(err error) error {
 	if !errors.Is(err, quorum.ErrCommitsLost) && !errors.Is(err, quorum.ErrSuperseded) {
 		return nil
 	}
-	return b.files.writeText(undoneFile, "\n")
+	return s.opts.Files.Write(undoneFile, "\n")
 }

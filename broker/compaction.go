@@ -1,0 +1,64 @@
+package broker
+
+import (
+	"time"
+
+	"millrace/broker/config"
+	"millrace/segment"
+	"millrace/segment/compact"
+)
+
+// StartCleaner starts log compaction, or returns nil if it is disabled. Interrupted replica moves must be resumed first, because
+// they exclude the logs that they copy from compaction.
+func (s *dirSet) StartCleaner() *compact.Cleaner {
+	if !s.config.CleanerEnable {
+		return nil
+	}
+	return compact.Start(compact.Options{
+		Logs: func() (logs []*segment.Log) {
+			for _, d := range s.Opened {
+				logs = append(logs, d.Logs()...)
+			}
+			return logs
+		},
+		Bound: func(l *segment.Log) int64 {
+			p := s.replicas.Partition(l.Topic(), l.Partition())
+			if p == nil || p.Log() != l {
+				return 0 // the log is being opened, moved or deleted
+			}
+			if !s.MayDelete() {
+				return 0
+			}
+			return p.LastStableOffset() // in any role: only committed records are safe from truncation
+		},
+		KeepsTombstones: func(l *segment.Log) bool {
+			p := s.replicas.Partition(l.Topic(), l.Partition())
+			if p == nil {
+				return true
+			}
+			state := p.State()
+			return len(state.ISR) < len(state.Replicas)
+		},
+		Config: func() compact.Config {
+			c := cleanerConfig(s.store.Image().Config)
+			c.DedupeBufferBytes = min(c.DedupeBufferBytes, s.opts.Memory.Dedupe)
+			return c
+		},
+		Now:         time.Now,
+		ClusterTime: s.opts.Clock.Now,
+		ExpiryMs:    s.ExpiryMs,
+		Logger:      s.log,
+	})
+}
+
+// cleanerConfig extracts the compaction settings that can change at run time.
+func cleanerConfig(c *config.Broker) compact.Config {
+	return compact.Config{
+		Threads:           int(c.CleanerThreads),
+		DedupeBufferBytes: c.CleanerDedupeBytes,
+		LoadFactor:        min(max(c.CleanerLoadFactor, 0.01), 1),
+		IOBufferBytes:     int(c.CleanerIOBufferBytes),
+		MaxBytesPerSecond: c.CleanerBytesPerSecond,
+		BackoffMs:         c.CleanerBackoffMs,
+	}
+}
