@@ -18,6 +18,7 @@ import (
 	"millrace/broker/decompress"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
+	"millrace/broker/logdirs"
 	"millrace/broker/memory"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/status"
@@ -69,7 +70,7 @@ type Broker struct {
 
 	files              nodeFiles
 	record             memberRecord
-	dirs               *dirSet
+	dirs               *logdirs.Dirs
 	wakeups            server.WakeupBatcher
 	decompressionSlots *decompress.Slots
 
@@ -138,7 +139,9 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func (o Options) files() nodeFiles { return nodeFiles{dirFiles{Dirs: o.Config.LogDirs, Disk: o.Disk}} }
+func (o Options) files() nodeFiles {
+	return nodeFiles{logdirs.Files{Dirs: o.Config.LogDirs, Disk: o.Disk}}
+}
 
 // logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
 var logClock func() time.Time
@@ -160,8 +163,8 @@ func newBroker(o *Options) *Broker {
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
 	b.memory = memory.NewBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.chargeDecompression)
-	b.dirs = newDirSet(dirOptions{
-		Files: o.files().dirFiles, Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
+	b.dirs = logdirs.New(logdirs.Options{
+		Files: o.files().Files, Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
 	})
 	if o.Memory > 0 {
 		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))
@@ -232,7 +235,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 
 // openDirs opens the controller listener, finds the cluster ID, and opens the log dirs under that ID.
 func (b *Broker) openDirs(ctx context.Context, o Options) error {
-	paths, err := distinctDirs(b.config.LogDirs)
+	paths, err := logdirs.Distinct(b.config.LogDirs)
 	if err != nil {
 		return err
 	}

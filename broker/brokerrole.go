@@ -14,6 +14,7 @@ import (
 	"millrace/broker/group"
 	"millrace/broker/group/grouplag"
 	"millrace/broker/http/gateway"
+	"millrace/broker/logdirs"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/status"
 	"millrace/broker/metrics/telemetry"
@@ -69,7 +70,7 @@ type brokerRole struct {
 
 // startBrokerRole opens the partitions, registers the broker and returns when it serves clients. The metadata must be up
 // to date.
-func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart) error {
+func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.Start) error {
 	image := b.meta.Image()
 	b.status = status.NewRecorder(b.config.NodeID, o.Version, statusSource{b})
 	b.dirs.WarnIfEmptied(image)
@@ -112,7 +113,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start nodeStart
 }
 
 // loadReplicas opens the partitions that image assigns to this broker. starting may be nil.
-func (b *Broker) loadReplicas(image *meta.Image, doubt metadataDoubt, starting func()) error {
+func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, starting func()) error {
 	timeouts := isr.DefaultTimeouts()
 	timeouts.MaxLag = b.config.Cluster.ReplicaLagTimeMax
 	b.replicas = replica.New(replica.Options{
@@ -232,7 +233,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 
 // register registers the broker, lets its components follow the metadata from image on, and waits until the controller
 // has unfenced it. The replicas in emptied are reported as damaged.
-func (b *Broker) register(ctx context.Context, image *meta.Image, start nodeStart, emptied []election.PartitionID) error {
+func (b *Broker) register(ctx context.Context, image *meta.Image, start logdirs.Start, emptied []election.PartitionID) error {
 	info := meta.LocalBrokerInfo(b.config)
 	info.Settings = b.settings()
 	for i, l := range b.server.Listeners() {

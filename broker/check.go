@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/logdirs"
 	"millrace/broker/preflight"
 )
 
@@ -34,7 +35,7 @@ func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 		b.config = cfg
 	}
 	r.MustChange(b.checkAdvertisedHost(ctx))
-	inUse := checkLogDirs(b.config, r)
+	inUse := logdirs.Check(b.config, r)
 	b.checkAddresses(r, inUse)
 }
 

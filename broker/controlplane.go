@@ -17,6 +17,7 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/controller"
+	"millrace/broker/logdirs"
 	"millrace/broker/meta"
 	"millrace/broker/security/access"
 	"millrace/broker/security/nodeauth"
@@ -48,7 +49,7 @@ type controlPlane struct {
 // findClusterID opens the controller listener and returns the cluster ID: that of the log dirs or of the cluster that
 // the node has joined, or else the one that the voters agree on. It waits for other nodes until ctx ends.
 func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func()) (id string, isNew bool, err error) {
-	id, stored, err := storedClusterID(dirs)
+	id, stored, err := logdirs.StoredClusterID(dirs)
 	if err != nil {
 		return "", false, err
 	}

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/config"
+	"millrace/broker/logdirs"
 	"millrace/broker/meta"
 	"millrace/net/peer"
 	"millrace/segment"
@@ -33,7 +34,7 @@ func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID st
 	if err != nil {
 		return "", err
 	}
-	stored, hasID, err := storedClusterID(b.config.LogDirs)
+	stored, hasID, err := logdirs.StoredClusterID(b.config.LogDirs)
 	if err != nil {
 		return "", err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/cluster"
 	"millrace/broker/config"
+	"millrace/broker/logdirs"
 )
 
 // memberRecord is a copy of membersFile in Options.StateDir. It outlasts the log dirs, so a node whose log dirs were
@@ -38,7 +39,7 @@ func newMemberRecord(o Options) memberRecord {
 	}
 	slices.Sort(dirs)
 	sum := sha256.Sum256([]byte(strings.Join(dirs, "\x00")))
-	files := nodeFiles{dirFiles{Dirs: []string{o.StateDir}}}
+	files := nodeFiles{logdirs.Files{Dirs: []string{o.StateDir}}}
 	return memberRecord{files, fmt.Sprintf("member-%d-%x.properties", port, sum[:6])}
 }
 

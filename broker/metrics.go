@@ -10,6 +10,7 @@ import (
 	"millrace/broker/data"
 	"millrace/broker/group"
 	"millrace/broker/http"
+	"millrace/broker/logdirs"
 	"millrace/net/server"
 	"millrace/replication"
 	"millrace/segment"
@@ -55,7 +56,7 @@ func (b *Broker) metrics(version string) []http.Metric {
 	rows = append(rows, networkMetrics(b.server.Stats)...)
 	rows = append(rows, b.requestMetrics()...)
 	rows = append(rows, http.Value("offline_partitions", "Partitions that could not be opened because their log dir is offline or their files are corrupt.",
-		http.Gauge, func() int64 { return max(int64(hostedPartitions(b.meta.Image()))-b.data.Stats().Partitions, 0) }))
+		http.Gauge, func() int64 { return max(int64(logdirs.HostedPartitions(b.meta.Image()))-b.data.Stats().Partitions, 0) }))
 	rows = append(rows, oncePerScrape(b.data.Stats, dataMetrics)...)
 	rows = append(rows, oncePerScrape(b.replicas.Node().Stats, func(read func() replication.Stats) []http.Metric {
 		return append(replicationMetrics(read), lastStableMetrics(read, b.clock.Now, b.config.Transactions.MaxTimeoutMs)...)

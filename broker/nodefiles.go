@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"millrace/broker/config"
+	"millrace/broker/logdirs"
 )
 
 // These files record a node's relation to its cluster. Each log dir has a copy, so they outlast the loss of the metadata
@@ -33,7 +34,7 @@ type admission struct {
 }
 
 // nodeFiles reads and writes admissions in all log dirs.
-type nodeFiles struct{ dirFiles }
+type nodeFiles struct{ logdirs.Files }
 
 // read returns the content of the first copy of a file. It fails if the file exists and no copy can be read.
 func (f nodeFiles) read(name string) (a admission, found bool, err error) {

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"time"
@@ -10,7 +10,7 @@ import (
 
 // StartCleaner starts log compaction, or returns nil if it is disabled. Interrupted replica moves must be resumed first, because
 // they exclude the logs that they copy from compaction.
-func (s *dirSet) StartCleaner() *compact.Cleaner {
+func (s *Dirs) StartCleaner() *compact.Cleaner {
 	if !s.config.CleanerEnable {
 		return nil
 	}

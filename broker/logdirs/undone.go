@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"errors"
@@ -14,11 +14,11 @@ import (
 // cluster no longer assigns to it, or under leader epochs that the cluster has used again. Such a replica must be neither
 // deleted nor reconciled with its leader, so it is set aside.
 
-// metadataDoubt says what a node knows about such a loss.
-type metadataDoubt uint8
+// Doubt says what a node knows about such a loss.
+type Doubt uint8
 
 const (
-	metadataTrusted metadataDoubt = iota
+	metadataTrusted Doubt = iota
 	// metadataMayBeUndone: see quorum.Status.MayLackCommits.
 	metadataMayBeUndone
 	// metadataUndone: this node had committed metadata that the cluster has given up.
@@ -26,7 +26,7 @@ const (
 )
 
 // Doubt returns what the log dirs and the quorum q know about lost metadata.
-func (s *dirSet) Doubt(q quorum.Status) metadataDoubt {
+func (s *Dirs) Doubt(q quorum.Status) Doubt {
 	switch {
 	case s.opts.Files.Exists(undoneFile):
 		return metadataUndone
@@ -37,7 +37,7 @@ func (s *dirSet) Doubt(q quorum.Status) metadataDoubt {
 }
 
 // setsAside reports whether the directory that a node has of a partition must be set aside.
-func (d metadataDoubt) setsAside(p *meta.Partition, node int32) bool {
+func (d Doubt) setsAside(p *meta.Partition, node int32) bool {
 	if !slices.Contains(p.Replicas, node) {
 		return d != metadataTrusted
 	}
@@ -45,7 +45,7 @@ func (d metadataDoubt) setsAside(p *meta.Partition, node int32) bool {
 }
 
 // Emptied returns the replicas of this node that begin empty because of setsAside. They must not be elected.
-func (d metadataDoubt) Emptied(im *meta.Image) (ids []election.PartitionID) {
+func (d Doubt) Emptied(im *meta.Image) (ids []election.PartitionID) {
 	if d != metadataUndone {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (d metadataDoubt) Emptied(im *meta.Image) (ids []election.PartitionID) {
 
 // RecordUndone writes undoneFile if the quorum has stopped with err because the cluster lacks this node's metadata. The operator
 // will remove the metadata log, which is the only other evidence.
-func (s *dirSet) RecordUndone(err error) error {
+func (s *Dirs) RecordUndone(err error) error {
 	if !errors.Is(err, quorum.ErrCommitsLost) && !errors.Is(err, quorum.ErrSuperseded) {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"fmt"
@@ -20,8 +20,8 @@ const (
 	partitionsPerOpenLog = 22
 )
 
-// hostedPartitions returns the number of partitions that have a replica on this node.
-func hostedPartitions(im *meta.Image) (n int) {
+// HostedPartitions returns the number of partitions that have a replica on this node.
+func HostedPartitions(im *meta.Image) (n int) {
 	for _, t := range im.Topics() {
 		for i := range t.Partitions {
 			if slices.Contains(t.Partitions[i].Replicas, im.NodeID) {
@@ -34,7 +34,7 @@ func hostedPartitions(im *meta.Image) (n int) {
 
 // PartitionCapacity returns the total number of partitions that this machine can hold, and describes the limiting
 // resource.
-func (s *dirSet) PartitionCapacity(im *meta.Image) (partitions int, limit string) {
+func (s *Dirs) PartitionCapacity(im *meta.Image) (partitions int, limit string) {
 	maxOpen := segment.MaxOpenLogs(1)
 	partitions = maxOpen * partitionsPerOpenLog
 	limit = fmt.Sprintf("the open file limit allows writing to %d partitions at a time; raise LimitNOFILE or ulimit -n", maxOpen)
@@ -56,15 +56,15 @@ func (s *dirSet) PartitionCapacity(im *meta.Image) (partitions int, limit string
 		}
 		inodes, counted = inodes+st.Ffree, true
 	}
-	if n := hostedPartitions(im) + int(min(inodes/inodesPerPartition, math.MaxInt32)); counted && n < partitions {
+	if n := HostedPartitions(im) + int(min(inodes/inodesPerPartition, math.MaxInt32)); counted && n < partitions {
 		partitions, limit = n, fmt.Sprintf("the log dirs have %d free inodes, and a partition needs up to %d", inodes, inodesPerPartition)
 	}
 	return partitions, limit
 }
 
 // PartitionLimits describes the resource limits that are too low for the existing partitions, and how to raise them.
-func (s *dirSet) PartitionLimits(im *meta.Image) (out []string) {
-	hosted := hostedPartitions(im)
+func (s *Dirs) PartitionLimits(im *meta.Image) (out []string) {
+	hosted := HostedPartitions(im)
 	if maxOpen := segment.MaxOpenLogs(1); hosted > maxOpen {
 		out = append(out, fmt.Sprintf("open files: only %d of %d partitions can be open for writing at a time; "+
 			"set LimitNOFILE=1048576 in the systemd unit, or raise ulimit -n", maxOpen, hosted))

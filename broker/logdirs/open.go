@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 // absolute path, which clients see in DescribeLogDirs. As in Kafka, a dir on a failed disk is skipped: its partitions are
 // offline and the other dirs are served. A dir that belongs to another node or cluster is a configuration error and fails
 // the start.
-func (s *dirSet) Open(paths []string, cfg *config.Broker, clusterID string) error {
+func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string) error {
 	s.config, s.clusterID = cfg, clusterID
 	ids, now := map[string]string{}, s.opts.Clock.Now
 	if s.opts.Now != nil {
@@ -60,7 +60,7 @@ func (s *dirSet) Open(paths []string, cfg *config.Broker, clusterID string) erro
 			NewSlot:                         func() batch.Slot { return new(s.opts.Slots.ForNode(context.Background())) },
 		})
 		if isDiskFailure(err) {
-			s.Lost = append(s.Lost, lostDir{path, err})
+			s.Lost = append(s.Lost, Lost{path, err})
 			continue
 		}
 		if err != nil {
@@ -114,9 +114,9 @@ func isDiskFailure(err error) bool {
 	return false
 }
 
-// distinctDirs returns the absolute paths of dirs. It rejects two paths to the same directory (through a symbolic link
+// Distinct returns the absolute paths of dirs. It rejects two paths to the same directory (through a symbolic link
 // or a second mount), and a log dir that another log dir would mistake for one of its partitions.
-func distinctDirs(dirs []string) ([]string, error) {
+func Distinct(dirs []string) ([]string, error) {
 	var paths []string
 	var seen []fs.FileInfo
 	for _, dir := range dirs {
@@ -144,8 +144,8 @@ func distinctDirs(dirs []string) ([]string, error) {
 	return paths, nil
 }
 
-// storedClusterID returns the cluster ID from the meta.properties files of the log dirs, if one of them has it.
-func storedClusterID(dirs []string) (id string, stored bool, err error) {
+// StoredClusterID returns the cluster ID from the meta.properties files of the log dirs, if one of them has it.
+func StoredClusterID(dirs []string) (id string, stored bool, err error) {
 	for _, dir := range dirs {
 		f, err := os.Open(filepath.Join(dir, "meta.properties"))
 		if err != nil {
@@ -172,7 +172,7 @@ func storedClusterID(dirs []string) (id string, stored bool, err error) {
 
 // RestoreIDs restores the directory.id of log dirs that lost their meta.properties. The metadata assigns partitions
 // to dirs by that ID, so under a new ID all of a dir's partitions would be offline.
-func (s *dirSet) RestoreIDs(im *meta.Image) error {
+func (s *Dirs) RestoreIDs(im *meta.Image) error {
 	for _, d := range s.Opened {
 		if !d.MissingID() {
 			continue
@@ -191,7 +191,7 @@ func (s *dirSet) RestoreIDs(im *meta.Image) error {
 
 // formerID returns the directory.id to which the metadata assigns most of the partitions found in d, ignoring IDs of
 // other open dirs. It returns zero if there is none.
-func (s *dirSet) formerID(d *segment.Dir, im *meta.Image) (former meta.ID) {
+func (s *Dirs) formerID(d *segment.Dir, im *meta.Image) (former meta.ID) {
 	taken := map[meta.ID]bool{{}: true}
 	for _, other := range s.Opened {
 		if id, ok := meta.ParseID(other.ID()); ok {

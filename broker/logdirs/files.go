@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"cmp"
@@ -23,19 +23,19 @@ const (
 	undoneFile = ".millrace_undone"
 )
 
-// dirFiles reads and writes small files of which each log dir has a copy, whether or not the log dirs are open.
-type dirFiles struct {
+// Files reads and writes small files of which each log dir has a copy, whether or not the log dirs are open.
+type Files struct {
 	Dirs []string
 	// Disk returns the disk of a log dir. If it is nil or returns nil, the real disk is used.
 	Disk func(dir string) segment.Disk
 }
 
 // DiskOf returns the disk of a log dir.
-func (f dirFiles) DiskOf(dir string) segment.Disk {
+func (f Files) DiskOf(dir string) segment.Disk {
 	return cmp.Or[segment.Disk](f.injectedDisk(dir), segment.RealDisk{})
 }
 
-func (f dirFiles) injectedDisk(dir string) segment.Disk {
+func (f Files) injectedDisk(dir string) segment.Disk {
 	if f.Disk == nil {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (f dirFiles) injectedDisk(dir string) segment.Disk {
 }
 
 // Read returns the path and content of the first copy of a file, or no path. It fails if the file exists and no copy can be read.
-func (f dirFiles) Read(name string) (path, content string, unreadable error) {
+func (f Files) Read(name string) (path, content string, unreadable error) {
 	for _, dir := range f.Dirs {
 		path := filepath.Join(dir, name)
 		content, err := os.ReadFile(path)
@@ -59,7 +59,7 @@ func (f dirFiles) Read(name string) (path, content string, unreadable error) {
 
 // Write stores content in the log dirs that lack it. It fails only if no log dir has it afterwards, because a node
 // starts without its failed log dirs.
-func (f dirFiles) Write(name, content string) error {
+func (f Files) Write(name, content string) error {
 	var failures []error
 	for _, dir := range f.Dirs {
 		if err := f.writeIn(dir, name, content); err != nil {
@@ -72,7 +72,7 @@ func (f dirFiles) Write(name, content string) error {
 	return nil
 }
 
-func (f dirFiles) writeIn(dir, name, content string) error {
+func (f Files) writeIn(dir, name, content string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (f dirFiles) writeIn(dir, name, content string) error {
 }
 
 // Exists reports whether any log dir has the file.
-func (f dirFiles) Exists(name string) bool {
+func (f Files) Exists(name string) bool {
 	return slices.ContainsFunc(f.Dirs, func(dir string) bool { return hasEntry(dir, name) })
 }
 
@@ -99,7 +99,7 @@ func hasEntry(dir, name string) bool {
 }
 
 // Remove durably removes all copies of a file or directory.
-func (f dirFiles) Remove(name string) error {
+func (f Files) Remove(name string) error {
 	var errs []error
 	for _, dir := range f.Dirs {
 		dir, err := filepath.Abs(dir)
@@ -114,7 +114,7 @@ func (f dirFiles) Remove(name string) error {
 const lostAndFound = "lost+found"
 
 // AllEmpty reports whether every log dir is known to be empty or missing.
-func (f dirFiles) AllEmpty() bool {
+func (f Files) AllEmpty() bool {
 	return !slices.ContainsFunc(f.Dirs, func(dir string) bool { return !isEmpty(dir) })
 }
 
@@ -129,7 +129,7 @@ func isEmpty(dir string) bool {
 }
 
 // RemoveAllExcept durably removes everything from the log dirs but one file.
-func (f dirFiles) RemoveAllExcept(name string) error {
+func (f Files) RemoveAllExcept(name string) error {
 	for _, dir := range f.Dirs {
 		entries, err := os.ReadDir(dir)
 		for _, e := range entries {

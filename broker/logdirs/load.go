@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 )
 
 // Load opens the partitions that image assigns to this broker. From then on the log dirs can be described.
-func (s *dirSet) Load(store *meta.Store, replicas *replica.Manager, image *meta.Image, doubt metadataDoubt) error {
+func (s *Dirs) Load(store *meta.Store, replicas *replica.Manager, image *meta.Image, doubt Doubt) error {
 	s.store, s.replicas = store, replicas
 	// This must precede opening the partitions: a deleted topic's directory may have the name of a newer topic.
 	removed := image.Removed()
@@ -34,7 +34,7 @@ func (s *dirSet) Load(store *meta.Store, replicas *replica.Manager, image *meta.
 //
 // Directories of topics that the metadata log records as deleted are removed. They are left over from a crash, or from
 // a log dir that was offline during the deletion.
-func (s *dirSet) setOrphansAside(image *meta.Image, removed map[meta.ID]string, doubt metadataDoubt) error {
+func (s *Dirs) setOrphansAside(image *meta.Image, removed map[meta.ID]string, doubt Doubt) error {
 	if doubt == metadataUndone {
 		s.log.Warn("the cluster has lost metadata that this node had, so the node's replicas may have committed records that no other has; " +
 			"setting them aside; read them with millrace dump --records, and delete them when they are no longer needed")
@@ -62,7 +62,7 @@ func (s *dirSet) setOrphansAside(image *meta.Image, removed map[meta.ID]string, 
 
 // WarnIfEmptied warns if new log dirs have taken the place of some that the metadata knows. The node cannot tell a
 // replaced disk from one that is not mounted.
-func (s *dirSet) WarnIfEmptied(im *meta.Image) {
+func (s *Dirs) WarnIfEmptied(im *meta.Image) {
 	self, _ := im.Broker(im.NodeID)
 	missing := map[meta.ID]bool{}
 	for _, id := range self.LogDirs {

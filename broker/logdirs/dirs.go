@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"errors"
@@ -19,9 +19,9 @@ import (
 	"millrace/segment/vfs"
 )
 
-// dirOptions configures dirSet.
-type dirOptions struct {
-	Files   dirFiles
+// Options configures dirSet.
+type Options struct {
+	Files   Files
 	Memory  *memory.Budget
 	Clock   *clock.Clock
 	Now     func() time.Time // for tests: replaces Clock.Now in appends; may be nil
@@ -31,13 +31,13 @@ type dirOptions struct {
 	Logger  *slog.Logger
 }
 
-// dirSet is the log dirs of a node. Its exported fields are written only by Open and FindMetadata.
-type dirSet struct {
+// Dirs is the log dirs of a node. Its exported fields are written only by Open and FindMetadata.
+type Dirs struct {
 	Opened   []*segment.Dir // includes those that have failed since
-	Lost     []lostDir
+	Lost     []Lost
 	Metadata *segment.Dir // the member of Opened that holds the metadata log
 
-	opts         dirOptions
+	opts         Options
 	log          *slog.Logger
 	startCounted atomic.Bool // set when CountStart has begun
 
@@ -54,17 +54,17 @@ type dirSet struct {
 	serving atomic.Bool
 }
 
-// lostDir is a log dir that could not be opened.
-type lostDir struct {
+// Lost is a log dir that could not be opened.
+type Lost struct {
 	Path string
 	Err  error
 }
 
-// newDirSet returns log dirs of which none is open yet.
-func newDirSet(o dirOptions) *dirSet { return &dirSet{opts: o, log: o.Logger} }
+// New returns log dirs of which none is open yet.
+func New(o Options) *Dirs { return &Dirs{opts: o, log: o.Logger} }
 
 // LostPaths returns the paths of Lost.
-func (s *dirSet) LostPaths() (paths []string) {
+func (s *Dirs) LostPaths() (paths []string) {
 	for _, l := range s.Lost {
 		paths = append(paths, l.Path)
 	}
@@ -73,7 +73,7 @@ func (s *dirSet) LostPaths() (paths []string) {
 
 // onOffline is called when a log dir fails, and stops the node if that was the last one. Package broker handles
 // the failure of the dir with the metadata log.
-func (s *dirSet) onOffline(err error) {
+func (s *Dirs) onOffline(err error) {
 	for _, d := range s.Opened {
 		if d.Err() == nil {
 			return
@@ -83,7 +83,7 @@ func (s *dirSet) onOffline(err error) {
 }
 
 // Close flushes the logs, and marks the log dirs as cleanly shut down.
-func (s *dirSet) Close() error {
+func (s *Dirs) Close() error {
 	var errs []error
 	for _, d := range s.Opened {
 		err := d.Close()

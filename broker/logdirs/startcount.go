@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"encoding/binary"
@@ -26,8 +26,8 @@ type startWitness struct {
 	dirs  []string // directory IDs
 }
 
-// nodeStart is the outcome of CountStart.
-type nodeStart struct {
+// Start is the outcome of CountStart.
+type Start struct {
 	number int64 // 0 unless every log dir, apart from those in Restored, has it on disk
 	// Restored lists the log dirs whose count the operator has removed, so that an older copy is accepted, or all of them
 	// after RecordRollback. They get a count only when the controller knows that their replicas may lack records.
@@ -35,7 +35,7 @@ type nodeStart struct {
 }
 
 // CountStart rejects a log dir that is an older copy, and records this start. The metadata must be up to date.
-func (s *dirSet) CountStart(store *meta.Store) (start nodeStart, err error) {
+func (s *Dirs) CountStart(store *meta.Store) (start Start, err error) {
 	s.startCounted.Store(true)
 	if len(s.Opened) < 2 && store.Alone() {
 		return start, nil // a copy of the only dir includes all witnesses
@@ -73,7 +73,7 @@ func (s *dirSet) CountStart(store *meta.Store) (start nodeStart, err error) {
 
 // RecordRollback is called when the metadata log turns out to be older than it was. The whole machine may have been rolled
 // back, so CountStart must treat every log dir as restored, also after a crash.
-func (s *dirSet) RecordRollback() {
+func (s *Dirs) RecordRollback() {
 	if s.startCounted.Load() {
 		return
 	}
@@ -83,14 +83,14 @@ func (s *dirSet) RecordRollback() {
 }
 
 // CountRestored records the start in the restored log dirs. The controller must have accepted the registration.
-func (s *dirSet) CountRestored(start nodeStart) { s.recordStart(start.Restored, start.number, nil) }
+func (s *Dirs) CountRestored(start Start) { s.recordStart(start.Restored, start.number, nil) }
 
 // FinishStart forgets a rollback and undone metadata. The controller must know of their consequences.
-func (s *dirSet) FinishStart() error {
+func (s *Dirs) FinishStart() error {
 	return errors.Join(s.opts.Files.Remove(rollbackFile), s.opts.Files.Remove(undoneFile))
 }
 
-func (s *dirSet) startWitnesses(im *meta.Image) (witnesses []startWitness) {
+func (s *Dirs) startWitnesses(im *meta.Image) (witnesses []startWitness) {
 	for _, d := range s.Opened {
 		n, dirs := d.Starts()
 		witnesses = append(witnesses, startWitness{d.Path(), n, dirs})
@@ -105,7 +105,7 @@ func (s *dirSet) startWitnesses(im *meta.Image) (witnesses []startWitness) {
 	return witnesses
 }
 
-func (s *dirSet) olderCopyError(d *segment.Dir, start int64, w startWitness, alone bool) error {
+func (s *Dirs) olderCopyError(d *segment.Dir, start int64, w startWitness, alone bool) error {
 	remedy := "Empty the log dir, and the node copies its partitions from the other replicas. If this copy has records " +
 		"that no other replica has, remove only " + d.StartsFile() + " instead"
 	if alone {
@@ -116,7 +116,7 @@ func (s *dirSet) olderCopyError(d *segment.Dir, start int64, w startWitness, alo
 }
 
 // recordStart writes the number of this start to dirs, and returns those that have it on disk.
-func (s *dirSet) recordStart(dirs []*segment.Dir, number int64, present []string) (written []*segment.Dir) {
+func (s *Dirs) recordStart(dirs []*segment.Dir, number int64, present []string) (written []*segment.Dir) {
 	for _, d := range dirs {
 		if err := d.RecordStart(number, present); err != nil {
 			s.log.Warn("failed to record the start count in a log dir; restoring an older copy would go unnoticed", "dir", d.Path(), "err", err)
@@ -139,7 +139,7 @@ const customUUID = 8
 
 // Incarnation returns a new incarnation ID whose first four bytes are the number of the start. The registration thus
 // carries the number without a field that Kafka would not know.
-func (start nodeStart) Incarnation() meta.ID {
+func (start Start) Incarnation() meta.ID {
 	id := meta.NewID()
 	binary.BigEndian.PutUint32(id[:], uint32(start.number))
 	id[6] = id[6]&0x0f | customUUID<<4

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 )
 
 // FindMetadata sets Metadata.
-func (s *dirSet) FindMetadata() (err error) {
+func (s *Dirs) FindMetadata() (err error) {
 	s.Metadata, err = s.findMetadata()
 	return err
 }
@@ -16,7 +16,7 @@ func (s *dirSet) FindMetadata() (err error) {
 // findMetadata returns the log dir that holds the metadata log. A new node uses the first dir and keeps it even if
 // log.dirs is reordered. If the log is missing but there is evidence that one existed, findMetadata fails unless other
 // nodes have the log: an empty metadata log would make every topic disappear.
-func (s *dirSet) findMetadata() (*segment.Dir, error) {
+func (s *Dirs) findMetadata() (*segment.Dir, error) {
 	var found *segment.Dir
 	for _, d := range s.Opened {
 		switch {
@@ -49,7 +49,7 @@ func (s *dirSet) findMetadata() (*segment.Dir, error) {
 }
 
 // RecordMetadataDir tells the other log dirs where the metadata log is.
-func (s *dirSet) RecordMetadataDir() {
+func (s *Dirs) RecordMetadataDir() {
 	for _, d := range s.Opened {
 		if d == s.Metadata {
 			continue
@@ -62,7 +62,7 @@ func (s *dirSet) RecordMetadataDir() {
 
 // MetadataHeld keeps all logs from growing while a crash would undo the leader epochs of their records. After a start, no
 // log has room for a record.
-func (s *dirSet) MetadataHeld(held bool) {
+func (s *Dirs) MetadataHeld(held bool) {
 	for _, d := range s.Opened {
 		d.PauseGrowth(held)
 	}

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"millrace/broker/cluster"
@@ -8,17 +8,17 @@ import (
 
 // AllowDeletion lets retention, compaction and the coordinators delete by their policies. It must be called once, when the
 // partitions have their roles and the cluster's time is known.
-func (s *dirSet) AllowDeletion(client *cluster.Client) {
+func (s *Dirs) AllowDeletion(client *cluster.Client) {
 	s.client = client
 	s.serving.Store(true)
 }
 
 // MayDelete reports whether this broker may delete data by a policy. One that has lost the controller may not, because
 // the policy may have changed.
-func (s *dirSet) MayDelete() bool { return s.serving.Load() && s.client.IsCurrent() }
+func (s *Dirs) MayDelete() bool { return s.serving.Load() && s.client.IsCurrent() }
 
 // ExpiryMs returns the time by which coordinators and compaction delete, or 0 while they may not.
-func (s *dirSet) ExpiryMs() int64 {
+func (s *Dirs) ExpiryMs() int64 {
 	if !s.MayDelete() {
 		return 0
 	}
@@ -27,7 +27,7 @@ func (s *dirSet) ExpiryMs() int64 {
 
 // mustFreeSpace reports whether retention goes on in a log dir without a controller. Full disks keep a controller from being
 // elected, so waiting for one would never end. No broker may know of newer metadata, and most must be in reach.
-func (s *dirSet) mustFreeSpace(d *segment.Dir) bool {
+func (s *Dirs) mustFreeSpace(d *segment.Dir) bool {
 	if !s.serving.Load() || s.client.Standing() != isr.Unconfirmed {
 		return false
 	}
@@ -35,7 +35,7 @@ func (s *dirSet) mustFreeSpace(d *segment.Dir) bool {
 }
 
 // retentionScope leaves the deletion by age to a partition's leader, whose log start offset the followers adopt.
-func (s *dirSet) retentionScope(l *segment.Log) segment.RetentionScope {
+func (s *Dirs) retentionScope(l *segment.Log) segment.RetentionScope {
 	if !s.MayDelete() && !s.mustFreeSpace(l.Dir()) {
 		return segment.RetentionSuspended
 	}

@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"cmp"
@@ -10,11 +10,11 @@ import (
 	"millrace/segment/dirmeta"
 )
 
-// checkLogDirs records in r whether Open could succeed, and reports whether a running broker has locked a log dir. It only reads.
-func checkLogDirs(cfg *config.Broker, r *preflight.Report) (inUse bool) {
-	paths, err := distinctDirs(cfg.LogDirs)
+// Check records in r whether Open could succeed, and reports whether a running broker has locked a log dir. It only reads.
+func Check(cfg *config.Broker, r *preflight.Report) (inUse bool) {
+	paths, err := Distinct(cfg.LogDirs)
 	r.MustChange(err)
-	clusterID, _, idErr := storedClusterID(paths)
+	clusterID, _, idErr := StoredClusterID(paths)
 	r.MustChange(idErr)
 	for _, path := range paths {
 		locked, err := dirmeta.IsLocked(path)

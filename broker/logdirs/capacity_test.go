@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"math"
@@ -23,14 +23,14 @@ func TestFewOpenFilesAllowFewPartitions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Setrlimit(unix.RLIMIT_NOFILE, &was)
-	n, limit := newDirSet(dirOptions{Memory: new(memory.NewBudget(&config.Broker{}, 0))}).PartitionCapacity(meta.NewImage(nil, ""))
+	n, limit := New(Options{Memory: new(memory.NewBudget(&config.Broker{}, 0))}).PartitionCapacity(meta.NewImage(nil, ""))
 	if n <= 0 || n >= math.MaxInt32 || n > 500*partitionsPerOpenLog || !strings.Contains(limit, "LimitNOFILE") {
 		t.Errorf("capacity of %d partitions by %q", n, limit)
 	}
 }
 
 func TestALittleMemoryAllowsFewPartitions(t *testing.T) {
-	n, limit := newDirSet(dirOptions{Memory: new(memory.NewBudget(&config.Broker{LogDirs: []string{"a"}}, 128<<20))}).PartitionCapacity(meta.NewImage(nil, ""))
+	n, limit := New(Options{Memory: new(memory.NewBudget(&config.Broker{LogDirs: []string{"a"}}, 128<<20))}).PartitionCapacity(meta.NewImage(nil, ""))
 	if n != 8192 || !strings.Contains(limit, "MemoryMax") {
 		t.Errorf("capacity of %d partitions by %q", n, limit)
 	}

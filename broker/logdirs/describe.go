@@ -1,4 +1,4 @@
-package broker
+package logdirs
 
 import (
 	"slices"
@@ -11,7 +11,7 @@ import (
 )
 
 // OnlineDirs returns the IDs of the log dirs that are online.
-func (s *dirSet) OnlineDirs() []meta.ID {
+func (s *Dirs) OnlineDirs() []meta.ID {
 	ids := make([]meta.ID, 0, len(s.Opened))
 	for _, d := range s.Opened {
 		if id, ok := meta.ParseID(d.ID()); ok && d.Err() == nil {
@@ -22,7 +22,7 @@ func (s *dirSet) OnlineDirs() []meta.ID {
 }
 
 // LogDirs returns each log dir with the sizes of its replicas, including future replicas being moved to it.
-func (s *dirSet) LogDirs() []admin.LogDir {
+func (s *Dirs) LogDirs() []admin.LogDir {
 	cordoned := replica.CordonedDirs(s.store.Image())
 	out := make([]admin.LogDir, 0, len(s.Opened)+len(s.Lost))
 	for _, d := range s.Opened {
@@ -54,7 +54,7 @@ func (s *dirSet) LogDirs() []admin.LogDir {
 }
 
 // Describe joins the descriptions of the log dirs, omitting those that repeat the first.
-func (s *dirSet) Describe(describe func(*segment.Dir) string) string {
+func (s *Dirs) Describe(describe func(*segment.Dir) string) string {
 	var texts []string
 	for _, d := range s.Opened {
 		if text := describe(d); len(texts) == 0 || texts[0] != text {
