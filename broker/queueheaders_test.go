@@ -84,7 +84,7 @@ func TestClientsCannotForgeTheMarksOfTheBroker(t *testing.T) {
 	c.CreateTopic("jobs", 1, "queue.features", "delay")
 	c.CreateTopic("plain", 1)
 	marked := batch.Batch(records(t, 1, nil))
-	marked.SetDelayed(0)
+	marked.SetHidden(0)
 	for name, forged := range map[string][]byte{
 		"attribute":   marked,
 		"producer ID": records(t, 1, func(b *batch.Builder) { b.ProducerID = batch.BrokerProducerID }),

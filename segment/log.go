@@ -36,7 +36,7 @@ type Log struct {
 	markerEnd   atomic.Int64 // the offset after the last marker appended since the log was opened; set before end
 	// mayBeCorrupt is set whenever Corrupt would return true. Written under mu.
 	mayBeCorrupt atomic.Bool
-	tookDelayed  atomic.Bool // see TookDelayed
+	tookHidden   atomic.Bool // see TookHidden
 	endChanged   atomic.Bool // the log is queued in Dir.ends
 
 	// mu guards all fields below, unless a field says otherwise.

@@ -72,7 +72,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 	if err := l.producers.CheckTxn(b, rules); err != nil {
 		return info, next, err
 	}
-	// The release of a delayed record has no producer that could react to a refusal, and it lets a full queue drain.
+	// The broker's own batch has no producer that could react to a refusal, and may be what lets the log start offset advance.
 	fromBroker := b.ProducerID() == batch.BrokerProducerID
 	if len(b) > int(l.cfg.SegmentBytes) && !fromBroker {
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
@@ -185,8 +185,8 @@ func (l *Log) recordAppend(seg *segment, b batch.Batch, base, last int64, leader
 	if b.IsControl() {
 		l.markerEnd.Store(last + 1)
 	}
-	if b.IsDelayed() {
-		l.tookDelayed.Store(true)
+	if b.HasHidden() {
+		l.tookHidden.Store(true)
 	}
 	l.write.marks.add(mark{seg, seg.size, last + 1})
 	l.end.Store(last + 1)
@@ -261,11 +261,15 @@ func (l *Log) segmentFor(b batch.Batch, last int64, leaderEpoch int32, now int64
 	return seg, nil
 }
 
-// maxReservedMarksBytes is the size of the largest batch of cancelled or carried messages that may use the space reserve.
-const maxReservedMarksBytes = 256 << 10
+// maxReservedHiddenBytes is the size of the largest hidden batch of the broker that may use the space reserve.
+const maxReservedHiddenBytes = 256 << 10
 
-// hasMarkerPriority reports whether b has the priority space.Marker. Besides transaction markers, that is a small batch
-// that cancels delayed messages or carries them forward, because no space can be freed beyond a waiting message.
+// hasMarkerPriority reports whether b has the priority space.Marker. Besides transaction markers, that is a small hidden
+// batch of the broker, which may have to be appended before a hold can be raised and space be freed.
 func hasMarkerPriority(b batch.Batch) bool {
-	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID && b.IsDelayed() && len(b) <= maxReservedMarksBytes
+	return b.IsControl() || b.ProducerID() == batch.BrokerProducerID && b.HasHidden() && len(b) <= maxReservedHiddenBytes
 }
+
+// TookHidden reports whether a batch with hidden records has been appended since the log was opened. It is true before
+// such a batch can be read, and does not block.
+func (l *Log) TookHidden() bool { return l.tookHidden.Load() }

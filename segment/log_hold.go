@@ -19,10 +19,6 @@ func (l *Log) held() int64 {
 	return max(l.hold.offset, l.start.Load())
 }
 
-// TookDelayed reports whether a batch that IsDelayed has been appended since the log was opened. It is true before such a
-// batch can be read, and does not block.
-func (l *Log) TookDelayed() bool { return l.tookDelayed.Load() }
-
 // Hold returns the offset from which a log with LogConfig.Held keeps its records, and the offset below which it would
 // delete them otherwise.
 func (l *Log) Hold() (held, wanted int64) {

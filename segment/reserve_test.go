@@ -213,7 +213,7 @@ func TestAFewDelayedMessagesCanBeCancelledOrCarriedOnAFullDisk(t *testing.T) {
 		w.Add(h.nowMs(), nil, make([]byte, size))
 		b, err := w.Build(nil)
 		if err == nil {
-			b.SetDelayed(h.nowMs())
+			b.SetHidden(h.nowMs())
 			_, err = l.Append(b, 0)
 		}
 		return err

@@ -120,7 +120,7 @@ func (c *Checker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, hea
 		b.ClearLogAppendTime()
 	}
 	if headers != nil && headers.Delayed() {
-		b.SetDelayed(nowMs)
+		b.SetHidden(nowMs)
 	}
 	return b, nil, nil
 }

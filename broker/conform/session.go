@@ -32,7 +32,7 @@ func (s *Session) FromClient(t *replica.Topic, records []byte, r *server.Request
 		slot = &s.slot
 	}
 	b, errs, err := s.checker.fromClient(t.Config(), records, r, slot)
-	if err == nil && s.checker.AdmitDelayed != nil && b.IsDelayed() {
+	if err == nil && s.checker.AdmitDelayed != nil && b.HasHidden() {
 		err = s.checker.AdmitDelayed(t.Name())
 	}
 	return b, errs, err

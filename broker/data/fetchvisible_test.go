@@ -79,7 +79,7 @@ func TestADelayedRecordIsHiddenBeforeTheBrokerKnowsOfTheFeature(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.SetDelayed(1)
+	b.SetHidden(1)
 	appendUnchecked(t, f, "t", b)
 
 	for _, isolation := range []int8{0, 1} {

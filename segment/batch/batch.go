@@ -32,7 +32,7 @@ const (
 	attrTransactional = 0x10
 	attrControl       = 0x20
 	attrDeleteHorizon = 0x40
-	attrDelayed       = 0x4000 // Millrace's own; see IsDelayed
+	attrHidden        = 0x4000 // Millrace's own; see HasHidden
 )
 
 // NoTimestamp, NoProducerID, NoProducerEpoch and NoSequence mean that a field is not set.

@@ -1,23 +1,23 @@
 package batch
 
-// BrokerProducerID is the producer ID of the batches that a partition's leader appends for delayed delivery. Producer
+// BrokerProducerID is the producer ID of the batches that a partition's leader appends by itself. Producer
 // state and clients treat it like NoProducerID, because it is negative. Produce refuses it.
 const BrokerProducerID int64 = -2
 
-// IsDelayed reports whether the leader has marked b as holding records that consumers must not see: those with a delay
-// header, or all of them if b has the BrokerProducerID. Validate refuses the attribute, so clients cannot set it.
-func (b Batch) IsDelayed() bool { return b.Attributes()&attrDelayed != 0 }
+// HasHidden reports whether the leader has marked b as holding records that consumers must not see. The broker knows
+// which ones; with the BrokerProducerID it is all of them. Validate refuses the attribute, so clients cannot set it.
+func (b Batch) HasHidden() bool { return b.Attributes()&attrHidden != 0 }
 
-// SetDelayed marks b, raises its max timestamp to the broker's time nowMs, and recomputes the CRC. Relative delays count
-// from the max timestamp, so a producer with a slow clock cannot make them end early.
-func (b Batch) SetDelayed(nowMs int64) {
-	b[posAttributes] |= attrDelayed >> 8
+// SetHidden marks b, raises its max timestamp to the broker's time nowMs, and recomputes the CRC. The broker may count
+// how long a record stays hidden from the max timestamp, which a producer with a slow clock then cannot shorten.
+func (b Batch) SetHidden(nowMs int64) {
+	b[posAttributes] |= attrHidden >> 8
 	b.SetMaxTimestamp(max(b.MaxTimestamp(), nowMs))
 	b.FixCRC()
 }
 
-// ClearDelayed removes the mark from a copy that is sent to a client, and recomputes the CRC.
-func (b Batch) ClearDelayed() {
-	b[posAttributes] &^= attrDelayed >> 8
+// ClearHidden removes the mark from a copy that is sent to a client, and recomputes the CRC.
+func (b Batch) ClearHidden() {
+	b[posAttributes] &^= attrHidden >> 8
 	b.FixCRC()
 }

@@ -139,7 +139,7 @@ func AppendSubset(dst []byte, b Batch, records [][]byte) []byte {
 		dst = append(dst, r...)
 	}
 	out := Batch(dst[start:])
-	binary.BigEndian.PutUint16(out[posAttributes:], uint16(b.Attributes()&^(codecMask|attrDelayed)))
+	binary.BigEndian.PutUint16(out[posAttributes:], uint16(b.Attributes()&^(codecMask|attrHidden)))
 	binary.BigEndian.PutUint32(out[posCount:], uint32(len(records)))
 	out.finish()
 	return dst

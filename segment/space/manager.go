@@ -30,7 +30,7 @@ type Priority uint8
 
 const (
 	Data     Priority = iota // records of ordinary topics
-	Marker                   // transaction markers in ordinary topics, and a few cancelled or carried delayed messages
+	Marker                   // transaction markers in ordinary topics, and small hidden batches of the broker
 	Internal                 // internal topics, such as __consumer_offsets
 	Metadata                 // the metadata log, without which no topic can be deleted
 )

@@ -86,7 +86,7 @@ func (p *partition) appendMarks(w *worker, kind mark.Kind, messages []message, a
 		}
 		w.built = b
 		if kind != mark.Released {
-			b.SetDelayed(nowMs)
+			b.SetHidden(nowMs)
 		}
 		info, err := p.replica.AppendInEpoch(b, segment.TxnRules{}, p.term.epoch, nil, 0)
 		if err != nil {

@@ -5,7 +5,7 @@
 // have been stored before its topic had the feature.
 //
 // A relative delay counts from the max timestamp of the record's batch. The leader raises that field to its own time
-// when it accepts a batch with a delayed record; see batch.Batch.SetDelayed. The due time is therefore in
+// when it accepts a batch with a delayed record; see batch.Batch.SetHidden. The due time is therefore in
 // the log, is the same on every replica, and is not early when the producer's clock is behind. The records, including
 // their timestamps, stay unchanged.
 //

@@ -46,7 +46,7 @@ func (s *Service) Find(c Caller, topic string, q trace.FindQuery) (trace.FindAns
 func matcher(q trace.FindQuery) func(batch.Batch, *batch.Record) bool {
 	names, values := make([]string, 1), make([][]byte, 1)
 	return func(b batch.Batch, r *batch.Record) bool {
-		if q.Key != nil && (r.Key == nil || !bytes.Equal(r.Key, q.Key)) || b.IsDelayed() && b.ProducerID() == batch.BrokerProducerID {
+		if q.Key != nil && (r.Key == nil || !bytes.Equal(r.Key, q.Key)) || b.HasHidden() && b.ProducerID() == batch.BrokerProducerID {
 			return false
 		}
 		for _, h := range q.Headers {

@@ -7,7 +7,7 @@
 //	Carried    a hidden copy, which is the new source. It lets retention delete the old one.
 //	Cancelled  a hidden record without content.
 //
-// A record is a mark only in a batch with batch.BrokerProducerID. Hidden marks are in batches that are IsDelayed. The
+// A record is a mark only in a batch with batch.BrokerProducerID. Hidden marks are in batches for which HasHidden is true. The
 // fields of a mark are record headers with decimal text.
 package mark
 
@@ -124,7 +124,7 @@ func Waiting(b batch.Batch, r *batch.Record) (Message, bool) {
 	if b.ProducerID() == batch.BrokerProducerID {
 		return Read(b, r).Waiting()
 	}
-	if !b.IsDelayed() {
+	if !b.HasHidden() {
 		return Message{}, false
 	}
 	v := header.Read(r)

@@ -252,8 +252,8 @@ func (s *scan) retain(b batch.Batch, limit int) (batch.Batch, error) {
 	s.scannedBytes += max(expanded-len(b), 0)
 	if n > 0 && n < b.Count() {
 		s.rewrittenBatches++
-		if kept.IsDelayed() {
-			kept.ClearDelayed()
+		if kept.HasHidden() {
+			kept.ClearHidden()
 		}
 	}
 	return kept, err

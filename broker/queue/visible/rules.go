@@ -53,7 +53,7 @@ func (r Rules) Batch(b batch.Batch, nowMs int64) (v Verdict, whole bool) {
 		return Visible, true
 	case isMarks(b):
 		return Mark, true
-	case b.IsDelayed() || r.filter != nil:
+	case b.HasHidden() || r.filter != nil:
 		return Visible, false
 	case expired(b.MaxTimestamp(), r.ttlMs, nowMs):
 		return Expired, true
@@ -70,7 +70,7 @@ func (r Rules) Record(b batch.Batch, rec *batch.Record, nowMs int64) (v Verdict,
 		return Visible, 0
 	case isMarks(b):
 		return Mark, 0
-	case b.IsDelayed() && header.Read(rec).Delayed():
+	case b.HasHidden() && header.Read(rec).Delayed():
 		return Waiting, 0
 	}
 	timestampMs := TimestampOf(b, rec)
@@ -103,7 +103,7 @@ func TimestampOf(b batch.Batch, rec *batch.Record) int64 {
 }
 
 // isMarks reports whether the broker wrote b to keep track of delayed delivery.
-func isMarks(b batch.Batch) bool { return b.IsDelayed() && b.ProducerID() == batch.BrokerProducerID }
+func isMarks(b batch.Batch) bool { return b.HasHidden() && b.ProducerID() == batch.BrokerProducerID }
 
 // expired reports whether the TTL has passed. A record without a timestamp or without a TTL never expires.
 func expired(timestampMs, ttlMs, nowMs int64) bool {

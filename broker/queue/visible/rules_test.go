@@ -50,7 +50,7 @@ func TestVerdicts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.delayed {
-			b.SetDelayed(createdMs)
+			b.SetHidden(createdMs)
 		}
 		if got, whole := c.rules.Batch(b, createdMs+c.ageMs); whole && got != c.want {
 			t.Errorf("%s: the batch is %v, want %v", c.name, got, c.want)

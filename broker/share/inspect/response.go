@@ -44,8 +44,8 @@ func (r *response) begin() int {
 func (r *response) addWhole(b batch.Batch) {
 	from := r.begin()
 	r.buf.B = append(r.buf.B, b...)
-	if b.IsDelayed() {
-		batch.Batch(r.buf.B[from:]).ClearDelayed()
+	if b.HasHidden() {
+		batch.Batch(r.buf.B[from:]).ClearHidden()
 	}
 	r.pieces = append(r.pieces, piece{b.BaseOffset(), from, len(r.buf.B), true})
 }

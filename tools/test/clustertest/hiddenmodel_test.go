@@ -149,7 +149,7 @@ func takeBatches(t *testing.T, what string, data []byte, asked *kmsg.FetchReques
 	}
 	for b, err := range batch.All(data) {
 		must(t, err)
-		if !b.ValidCRC() || b.IsDelayed() || b.IsControl() || b.Count() == 0 && (!knowsEmpty || b.NextOffset() != end) {
+		if !b.ValidCRC() || b.HasHidden() || b.IsControl() || b.Count() == 0 && (!knowsEmpty || b.NextOffset() != end) {
 			t.Fatalf("%s: got a batch with the header %x", what, []byte(b[:batch.HeaderSize]))
 		}
 		must(t, batch.ForEach(b, batch.MaxDecompressedBytes, func(r *batch.Record) error {
