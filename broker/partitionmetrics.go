@@ -28,7 +28,7 @@ func (b *Broker) partitionMetrics() []http.Metric {
 		row("start_offset", "The log start offset: the first offset that can be read.", (*replication.Partition).LogStartOffset),
 		row("end_offset", "The high watermark: the offset after the last record that consumers can read.", (*replication.Partition).HighWatermark),
 		row("bytes", "Size of the partition's segments in bytes.", func(p *replication.Partition) int64 { return p.Log().Size() }),
-		row("queued_bytes", "Size of the records from the log start offset on, which queue.max.bytes limits.", func(p *replication.Partition) int64 { return p.Log().QueuedBytes() }),
+		row("queued_bytes", "Size of the records from the log start offset on, which queue.max.bytes limits.", func(p *replication.Partition) int64 { return p.Log().LiveBytes() }),
 		{Name: "group_offset", Help: "The offset committed by a group.", Kind: http.Gauge,
 			Labels: []string{"group", "topic", "partition"}, Read: func(emit func(float64, ...string)) {
 				b.groups.EachOffset(func(group, topic string, partition int32, offset int64) {

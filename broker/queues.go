@@ -23,7 +23,7 @@ func (b *Broker) queueMetrics() []http.Metric {
 		row("failed_queries_total", "Requests for the position of a group that failed.", http.Counter, func(s s) int64 { return s.FailedQueries }),
 		http.Value("queue_full_batches_total", "Produced batches that were refused because of queue.max.bytes.", http.Counter, func() (n int64) {
 			for _, d := range b.dirs.Opened {
-				n += d.Stats().QueueFull
+				n += d.Stats().OverLimit
 			}
 			return n
 		}),

@@ -35,7 +35,7 @@ type dirStats struct {
 	segmentsCreated, rolls, idleCloses       atomic.Int64
 	lastNoSpace                              atomic.Pointer[time.Time] // see Dir.Full
 	spaceSince                               atomic.Pointer[time.Time] // lastNoSpace, if space was seen since then
-	segmentsDeleted, noSpace, queueFull      atomic.Int64
+	segmentsDeleted, noSpace, overLimit      atomic.Int64
 	slabReadBytes, fileReadBytes             atomic.Int64
 	corruptReads, corruptRanges              atomic.Int64
 	recoveredBytes, replayedBytes            atomic.Int64
@@ -65,7 +65,7 @@ type DirStats struct {
 	SegmentRolls     int64
 	SegmentsDeleted  int64
 	NoSpace          int64 // allocations refused by a full disk
-	QueueFull        int64 // batches refused with ErrQueueFull
+	OverLimit        int64 // batches refused because of an AppendLimit
 	Stalls           int64 // times that the log dir became stalled
 	SlabReadBytes    int64 // read from memory
 	FileReadBytes    int64 // returned as file ranges
@@ -105,7 +105,7 @@ func (d *Dir) Stats() DirStats {
 		SegmentRolls:     s.rolls.Load(),
 		SegmentsDeleted:  s.segmentsDeleted.Load(),
 		NoSpace:          s.noSpace.Load(),
-		QueueFull:        s.queueFull.Load(),
+		OverLimit:        s.overLimit.Load(),
 		Stalls:           s.stalls.Load(),
 		SlabReadBytes:    s.slabReadBytes.Load(),
 		FileReadBytes:    s.fileReadBytes.Load(),

@@ -24,8 +24,6 @@ var (
 	// ErrNoSpace means that the disk is full. A retry succeeds once there is space.
 	ErrNoSpace = errors.New("no space in log dir")
 	ErrClosed  = errors.New("log closed")
-	// ErrQueueFull means that the log has reached QueueMaxBytes. A retry succeeds once its start offset has advanced.
-	ErrQueueFull = errors.New("the queue is full")
 	// ErrBusy means that batches waiting for the disk use up the slab budget, or other logs use up the open files. A
 	// later retry succeeds.
 	ErrBusy = errors.New("write buffers exhausted")

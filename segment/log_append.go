@@ -78,7 +78,7 @@ func (l *Log) append(b batch.Batch, leaderEpoch int32, rules TxnRules) (info App
 		return info, next, fmt.Errorf("%w: %d of %d bytes", ErrBatchTooLarge, len(b), l.cfg.SegmentBytes)
 	}
 	now := l.dir.nowMs()
-	if err := l.checkQueueLimit(b.IsControl() || fromBroker); err != nil {
+	if err := l.checkAppendLimit(b.IsControl() || fromBroker); err != nil {
 		l.producers.Expect(b, now)
 		return info, next, err
 	}

@@ -7,19 +7,20 @@ import (
 	"millrace/segment"
 )
 
-func TestQueueLimitCountsOnlyRecordsFromTheLogStartOn(t *testing.T) {
+func TestAppendLimitCountsOnlyRecordsFromTheLogStartOn(t *testing.T) {
 	h := inMemory(t)
 	b := build(t, 1, 1000, h.nowMs())
 	size := int64(len(b))
-	h.cfg.QueueMaxBytes = 3 * size
+	errFull := errors.New("full")
+	h.cfg.AppendLimit = segment.AppendLimit{Bytes: 3 * size, Name: "the limit", Err: errFull}
 	l := h.log(h.open(), "t")
 	fill := func(room int) {
 		t.Helper()
 		for range room {
 			l.append(b)
 		}
-		if _, err := l.Append(b, 0); !errors.Is(err, segment.ErrQueueFull) {
-			t.Fatalf("append to a full queue: %v", err)
+		if _, err := l.Append(b, 0); !errors.Is(err, errFull) {
+			t.Fatalf("append to a full log: %v", err)
 		}
 	}
 	fill(3)
@@ -27,7 +28,7 @@ func TestQueueLimitCountsOnlyRecordsFromTheLogStartOn(t *testing.T) {
 		if err := l.AdvanceStartOffset(step.start); err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, func() bool { return l.QueuedBytes() == step.left*size })
+		waitFor(t, func() bool { return l.LiveBytes() == step.left*size })
 		fill(3 - int(step.left))
 	}
 }

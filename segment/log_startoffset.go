@@ -7,7 +7,7 @@ type trimState struct {
 	mu        sync.Mutex // serializes AdvanceStartOffset; taken before Log.mu
 	deletedTo int64      // highest start offset that was requested, and published, since the log was opened
 
-	// For queuedBytes. Guarded by Log.mu.
+	// For liveBytes. Guarded by Log.mu.
 	position startPosition
 	locating bool // locateStart is queued or running
 }
@@ -51,7 +51,7 @@ func (l *Log) AdvanceStartOffset(offset int64) error {
 	l.trim.deletedTo = max(l.trim.deletedTo, offset)
 	l.startAdvanced(l.start.Swap(max(l.start.Load(), offset)))
 	l.dropEpochsBelow(offset)
-	l.queuedBytes() // locates the new offset before a producer needs it
+	l.liveBytes() // locates the new offset before a producer needs it
 	l.dir.fileWorker.Submit(l.retentionJob)
 	return nil
 }

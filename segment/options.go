@@ -135,7 +135,6 @@ type LogConfig struct {
 	LookupFiles          bool  // see LookupSuffix
 	RetentionMs          int64 // -1: no limit
 	RetentionBytes       int64 // -1: no limit
-	QueueMaxBytes        int64 // appends are refused while QueuedBytes is at least this; 0 or less: no limit
 	DeleteByRetention    bool  // cleanup.policy includes delete
 	Compact              bool  // cleanup.policy includes compact; package compact uses the next five fields
 	MinDirtyRatio        float64
@@ -152,7 +151,8 @@ type LogConfig struct {
 	ProducerExpirationMs int64
 	// Recreated is set if the topic replaces a deleted one of the same name. Producers that were running then continue
 	// their sequences, so the first batch of an empty log need not have sequence 0.
-	Recreated bool
+	Recreated   bool
+	AppendLimit AppendLimit
 	// Held is set if retention may delete only what RaiseHold has allowed. AdvanceStartOffset is not limited.
 	Held bool
 }

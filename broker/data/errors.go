@@ -35,7 +35,7 @@ var errorCodes = []struct {
 	{segment.ErrInvalidBatch, kerr.CorruptMessage},
 	{segment.ErrBatchTooLarge, kerr.RecordListTooLarge},
 	{segment.ErrNoSpace, kerr.KafkaStorageError},
-	{segment.ErrQueueFull, kerr.NotEnoughReplicas}, // every client retries it, and knows that nothing was appended
+	{replica.ErrQueueFull, kerr.NotEnoughReplicas}, // every client retries it, and knows that nothing was appended
 	{segment.ErrDirOffline, kerr.KafkaStorageError},
 	{segment.ErrCorrupt, kerr.CorruptMessage}, // the partition has no other replica
 	{replication.ErrRepairing, kerr.KafkaStorageError},

@@ -29,7 +29,7 @@ var clientErrors = map[string]struct {
 	"segment.ErrBusy":                             {segment.ErrBusy, kerr.RequestTimedOut},
 	"segment.ErrDirOffline":                       {segment.ErrDirOffline, kerr.KafkaStorageError},
 	"segment.ErrNoSpace":                          {segment.ErrNoSpace, kerr.KafkaStorageError},
-	"segment.ErrQueueFull":                        {segment.ErrQueueFull, kerr.NotEnoughReplicas},
+	"replica.ErrQueueFull":                        {replica.ErrQueueFull, kerr.NotEnoughReplicas},
 	"segment.ErrClosed":                           {segment.ErrClosed, kerr.NotLeaderForPartition},
 	"segment.ErrCorrupt":                          {segment.ErrCorrupt, kerr.CorruptMessage},
 	"segment.ErrBatchTooLarge":                    {segment.ErrBatchTooLarge, kerr.RecordListTooLarge},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/replica"
 	"millrace/segment"
 )
 
@@ -22,7 +23,7 @@ type rejectionReason struct {
 // rejectionReasons is searched in order. The last row takes what no other matches.
 var rejectionReasons = [...]rejectionReason{
 	{name: "disk full", cause: segment.ErrNoSpace},
-	{name: "queue full", cause: segment.ErrQueueFull},
+	{name: "queue full", cause: replica.ErrQueueFull},
 	{name: "memory full", cause: segment.ErrBusy},
 	{name: "storage error", codes: []*kerr.Error{kerr.KafkaStorageError}},
 	{name: "timed out", codes: []*kerr.Error{kerr.RequestTimedOut}},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/replica"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -14,7 +15,7 @@ import (
 func TestRejectionsWithOneErrorCodeAreToldApart(t *testing.T) {
 	for reason, cause := range map[string]error{
 		"disk full": segment.ErrNoSpace, "storage error": segment.ErrDirOffline,
-		"queue full": segment.ErrQueueFull, "not enough replicas": isr.ErrNotEnoughReplicas,
+		"queue full": replica.ErrQueueFull, "not enough replicas": isr.ErrNotEnoughReplicas,
 		"memory full": segment.ErrBusy, "timed out": segment.ErrWouldBlock,
 		"other": kerr.InvalidRequiredAcks,
 	} {

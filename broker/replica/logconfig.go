@@ -1,12 +1,17 @@
 package replica
 
 import (
+	"errors"
+
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/space"
 )
+
+// ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once its log start offset has advanced.
+var ErrQueueFull = errors.New("the queue is full")
 
 // logConfig returns the part of a topic's configuration that applies to its logs.
 func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
@@ -30,7 +35,7 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		IndexIntervalBytes:   t.IndexIntervalBytes,
 		RetentionMs:          t.RetentionMs,
 		RetentionBytes:       t.RetentionBytes,
-		QueueMaxBytes:        t.QueueMaxBytes,
+		AppendLimit:          segment.AppendLimit{Bytes: t.QueueMaxBytes, Name: "queue.max.bytes", Err: ErrQueueFull},
 		Held:                 t.DelayUsed,
 		DeleteByRetention:    t.Delete,
 		Compact:              t.Compact,

@@ -3,8 +3,8 @@ package delay
 import (
 	"fmt"
 
+	"millrace/broker/replica"
 	"millrace/net/fair"
-	"millrace/segment"
 )
 
 const (
@@ -24,7 +24,7 @@ func (s *Service) Admit(topic string) error {
 		return nil
 	}
 	return fmt.Errorf("%w: the topic has its share of the node's %d MiB for the index of waiting messages",
-		segment.ErrQueueFull, s.opts.IndexBytes>>20)
+		replica.ErrQueueFull, s.opts.IndexBytes>>20)
 }
 
 // measureIndexes finds the topics that Admit refuses.
