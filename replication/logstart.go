@@ -12,7 +12,7 @@ import (
 )
 
 // DeleteRecords advances the leader's log start offset to offset, or to the high watermark if offset is -1, but not
-// beyond the log's hold. It returns the new log start offset once that is durable on this broker. See AwaitLowWatermark
+// beyond the log's holds. It returns the new log start offset once that is durable on this broker. See AwaitLowWatermark
 // for the followers.
 func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if offset == -1 {
@@ -21,7 +21,7 @@ func (p *Partition) DeleteRecords(offset int64) (int64, error) {
 	if offset > p.HighWatermark() {
 		return -1, cmp.Or(p.CheckLeaderEpoch(-1), segment.ErrOffsetOutOfRange)
 	}
-	held, _ := p.Log().Hold()
+	held, _ := p.Log().Held("")
 	offset = min(offset, held)
 	oldStart := p.LogStartOffset()
 	if err := p.AdvanceLogStart(offset, -1); err != nil {

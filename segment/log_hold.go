@@ -1,49 +1,68 @@
 package segment
 
-// holdState limits the deletion of records in a log with LogConfig.Held. Guarded by Log.mu.
+import "strings"
+
+// A hold keeps retention from deleting records that its owner still needs. LogConfig.Holds names the holds of a log. Each
+// begins at the log start offset whenever the log is opened or truncated, and its owner raises it from there.
+// AdvanceStartOffset is not limited; its callers use Held or LimitToHolds.
+
+// holdState is guarded by Log.mu.
 type holdState struct {
+	raised    map[string]raisedHold
+	expired   int64 // where retention would have moved the log start offset in its last pass
+	requested int64 // the last argument of LimitToHolds
+}
+
+type raisedHold struct {
 	offset      int64 // records from here on are kept
 	truncations int64 // offset is void after a later truncation, since other records may then lie below it
-	expired     int64 // where retention would have moved the log start offset in its last pass
-	requested   int64 // the last argument of LimitToHold
 }
 
-// held returns the offset from which records are kept. Log.mu must be held.
-func (l *Log) held() int64 {
-	switch {
-	case !l.cfg.Held:
-		return l.end.Load()
-	case l.hold.truncations != l.truncations.Load():
-		return l.start.Load()
+// held returns the offset from which the named hold keeps records, or any hold if name is empty. Without such a hold that is
+// the log end offset. Log.mu must be held.
+func (l *Log) held(name string) int64 {
+	lowest := l.end.Load()
+	for hold := range strings.FieldsSeq(l.cfg.Holds) {
+		if name != "" && hold != name {
+			continue
+		}
+		offset := l.start.Load()
+		if h := l.hold.raised[hold]; h.truncations == l.truncations.Load() {
+			offset = max(offset, h.offset)
+		}
+		lowest = min(lowest, offset)
 	}
-	return max(l.hold.offset, l.start.Load())
+	return lowest
 }
 
-// Hold returns the offset from which a log with LogConfig.Held keeps its records, and the offset below which it would
-// delete them otherwise.
-func (l *Log) Hold() (held, wanted int64) {
+// Held returns the offset from which the named hold keeps records, or any hold if name is empty, and the offset below which
+// the log would delete them otherwise.
+func (l *Log) Held(name string) (held, wanted int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.held(), min(max(l.hold.expired, l.hold.requested), l.end.Load())
+	return l.held(name), min(max(l.hold.expired, l.hold.requested), l.end.Load())
 }
 
-// RaiseHold allows the deletion of the records below offset. The permission is not stored.
-func (l *Log) RaiseHold(offset int64) {
+// RaiseHold lets the named hold allow the deletion of the records below offset. The permission is not stored.
+func (l *Log) RaiseHold(name string, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.held()
-	l.hold.offset, l.hold.truncations = max(before, offset), l.truncations.Load()
+	if l.hold.raised == nil {
+		l.hold.raised = map[string]raisedHold{}
+	}
+	before := l.held(name)
+	l.hold.raised[name] = raisedHold{max(before, offset), l.truncations.Load()}
 	if offset > before && l.hold.expired > before && !l.lifecycle.closed() {
 		l.dir.fileWorker.Submit(l.retentionJob)
 	}
 }
 
-// LimitToHold returns how far towards offset the caller may advance the log start offset, and records that it wants to.
-func (l *Log) LimitToHold(offset int64) int64 {
+// LimitToHolds returns how far towards offset the caller may advance the log start offset, and records that it wants to.
+func (l *Log) LimitToHolds(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.hold.requested = offset
-	return min(offset, l.held())
+	return min(offset, l.held(""))
 }
 
 // noteExpired records how far retention would go from segment n on, given the bytes in excess of retention.bytes.

@@ -20,7 +20,7 @@ const (
 )
 
 // ApplyRetention deletes the oldest segments that are below the log start offset or exceed the retention limits, and
-// returns their number. The limits apply only to segments that end at or below the high watermark and the hold. It rolls the
+// returns their number. The limits apply only to segments that end at or below the high watermark and the holds. It rolls the
 // active segment if all of it has expired or retention.bytes is 0. It waits for the disk.
 func (l *Log) ApplyRetention() (segments int, err error) {
 	now := l.dir.nowMs()
@@ -194,7 +194,7 @@ func (l *Log) countExpired(n int, ages fileAges, scope RetentionScope, now int64
 			}
 			return n, l.rollExpired(s, now) // the next pass deletes it
 		}
-		if s.nextOffset > l.held() {
+		if s.nextOffset > l.held("") {
 			l.noteExpired(n, excess, ages)
 			break
 		}

@@ -153,8 +153,7 @@ type LogConfig struct {
 	// their sequences, so the first batch of an empty log need not have sequence 0.
 	Recreated   bool
 	AppendLimit AppendLimit
-	// Held is set if retention may delete only what RaiseHold has allowed. AdvanceStartOffset is not limited.
-	Held bool
+	Holds       string // names of the holds on retention, separated by spaces; see Log.RaiseHold
 }
 
 // LogOptions configures one log.

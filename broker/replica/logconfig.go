@@ -10,6 +10,9 @@ import (
 	"millrace/segment/space"
 )
 
+// DelayHold names the hold that keeps retention from deleting delayed messages that still wait.
+const DelayHold = "delay"
+
 // ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once its log start offset has advanced.
 var ErrQueueFull = errors.New("the queue is full")
 
@@ -26,7 +29,7 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 	if t.Compact {
 		segmentMs = min(segmentMs, t.MaxCompactionLagMs) // the active segment is never compacted
 	}
-	return segment.LogConfig{
+	c := segment.LogConfig{
 		SegmentBytes:         t.SegmentBytes,
 		SegmentMs:            segmentMs,
 		SegmentJitterMs:      t.SegmentJitterMs,
@@ -36,7 +39,6 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		RetentionMs:          t.RetentionMs,
 		RetentionBytes:       t.RetentionBytes,
 		AppendLimit:          segment.AppendLimit{Bytes: t.QueueMaxBytes, Name: "queue.max.bytes", Err: ErrQueueFull},
-		Held:                 t.DelayUsed,
 		DeleteByRetention:    t.Delete,
 		Compact:              t.Compact,
 		MinDirtyRatio:        t.MinCleanableDirtyRatio,
@@ -51,6 +53,10 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		Durability:           d,
 		ProducerExpirationMs: b.ProducerIDExpirationMs,
 	}
+	if t.DelayUsed {
+		c.Holds = DelayHold
+	}
+	return c
 }
 
 // logConfigOf is like logConfig, but also applies the rules for internal topics.

@@ -216,7 +216,7 @@ func (s *Service) deleteAcknowledged(p *partition) {
 	if !ok {
 		return
 	}
-	offset = p.Log().LimitToHold(offset) // a group passes over the delayed messages that still wait
+	offset = p.Log().LimitToHolds(offset) // a group passes over the delayed messages that still wait
 	if offset <= start || p.deleting || p.Log().Dir().Stalled() || !s.opts.MayDelete() {
 		return
 	}

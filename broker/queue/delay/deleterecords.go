@@ -90,7 +90,7 @@ func (p *partition) raiseHold(ctx context.Context) error {
 		if p.term != t {
 			return errNotLeader
 		}
-		t.log.RaiseHold(h.offset)
+		t.log.RaiseHold(holdName, h.offset)
 		return nil
 	})
 }

@@ -18,7 +18,7 @@
 //
 // # Retention
 //
-// The log of a topic that has had the feature deletes nothing until it is allowed to (segment.LogConfig.Held). The leader
+// The log of a topic that has had the feature deletes nothing until it is allowed to (segment.LogConfig.Holds). The leader
 // allows that up to the first source of a waiting message, and followers adopt its log start offset. If few messages hold
 // back many records, the leader carries them forward. DeleteRecords is limited in the same way ([Service.RaiseHold]).
 //

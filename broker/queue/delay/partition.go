@@ -88,7 +88,7 @@ func (p *partition) Advanced(*replication.Partition) {
 func (p *partition) tick() {
 	seen, r, nowMs := &p.published, p.replica, p.service.opts.NowMs()
 	leads := r.IsLeader()
-	if held, wanted := r.Log().Hold(); leads && wanted > held {
+	if held, wanted := r.Log().Held(holdName); leads && wanted > held {
 		p.ticked.Store(true)
 	} else if leads == seen.leads.Load() && r.HighWatermark() == seen.end.Load() && r.LogStartOffset() == seen.start.Load() &&
 		nowMs < seen.dueMs.Load() && seen.stepMs.Load()-nowMs < minStepBackMs {

@@ -80,7 +80,7 @@ func (p *partition) repeatLimits() repeatLimits {
 		return repeatLimits{}
 	}
 	// A repeat whose source is due for deletion only replaces that source, and the queue cannot drain without it.
-	_, wanted := log.Hold()
+	_, wanted := log.Held(holdName)
 	return repeatLimits{"the partition has reached queue.max.bytes", wanted}
 }
 

@@ -3,7 +3,11 @@ package delay
 import (
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/mark"
+	"millrace/broker/replica"
 )
+
+// holdName is the name of this package's hold on the retention of a log.
+const holdName = replica.DelayHold
 
 // carryRatio is how many offsets a carried message must free. It bounds the copies to a fraction of what is appended, so
 // that a log that consists of waiting messages is not rewritten again and again.
@@ -35,12 +39,12 @@ func (p *partition) serveRetention(w *worker) error {
 		return nil
 	}
 	log, x, h := p.store.log, p.store.index, &p.term.hold
-	held, wanted := log.Hold()
+	held, wanted := log.Held(holdName)
 	if h.offset <= held {
 		*h = holdRequest{p.store.firstNeeded(), x.End}
 	}
 	if log.DurableOffset() >= h.end {
-		log.RaiseHold(h.offset)
+		log.RaiseHold(holdName, h.offset)
 	} else if h.offset > held {
 		log.RequestFlush()
 	}
