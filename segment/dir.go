@@ -381,9 +381,6 @@ func (d *Dir) Engine() string { return d.engineName }
 // IO returns "direct" or "buffered", followed by the reason if that is a fallback.
 func (d *Dir) IO() string { return d.ioName }
 
-// Disk returns the file system through which the files of the log dir must be changed.
-func (d *Dir) Disk() Disk { return d.disk }
-
 // Path returns the path of the log dir.
 func (d *Dir) Path() string { return d.opts.Path }
 

@@ -132,7 +132,6 @@ type LogConfig struct {
 	SegmentJitterMs      int64
 	SegmentIndexBytes    int32
 	IndexIntervalBytes   int32
-	LookupFiles          bool  // see LookupSuffix
 	RetentionMs          int64 // -1: no limit
 	RetentionBytes       int64 // -1: no limit
 	DeleteByRetention    bool  // cleanup.policy includes delete
@@ -151,9 +150,10 @@ type LogConfig struct {
 	ProducerExpirationMs int64
 	// Recreated is set if the topic replaces a deleted one of the same name. Producers that were running then continue
 	// their sequences, so the first batch of an empty log need not have sequence 0.
-	Recreated   bool
-	AppendLimit AppendLimit
-	Holds       string // names of the holds on retention, separated by spaces; see Log.RaiseHold
+	Recreated       bool
+	AppendLimit     AppendLimit
+	UnusedSideFiles string // a suffix; recovery removes the side files that have it
+	Holds           string // names of the holds on retention, separated by spaces; see Log.RaiseHold
 }
 
 // LogOptions configures one log.

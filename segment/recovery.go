@@ -169,7 +169,7 @@ func (l *Log) cleanDirectory() (bases []int64, err error) {
 	for _, e := range entries {
 		name := e.Name()
 		if strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix) ||
-			strings.HasSuffix(name, LookupSuffix) && !l.cfg.LookupFiles {
+			l.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, l.cfg.UnusedSideFiles) {
 			_ = l.dir.disk.Remove(filepath.Join(l.path, name))
 		}
 	}

@@ -13,6 +13,9 @@ import (
 // DelayHold names the hold that keeps retention from deleting delayed messages that still wait.
 const DelayHold = "delay"
 
+// LookupSuffix ends the names of the side files of the look-up index.
+const LookupSuffix = ".lookup"
+
 // ErrQueueFull means that a partition has reached queue.max.bytes. A retry succeeds once its log start offset has advanced.
 var ErrQueueFull = errors.New("the queue is full")
 
@@ -34,7 +37,6 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		SegmentMs:            segmentMs,
 		SegmentJitterMs:      t.SegmentJitterMs,
 		SegmentIndexBytes:    t.SegmentIndexBytes,
-		LookupFiles:          t.Features.Has(config.FeatureIndex),
 		IndexIntervalBytes:   t.IndexIntervalBytes,
 		RetentionMs:          t.RetentionMs,
 		RetentionBytes:       t.RetentionBytes,
@@ -52,6 +54,9 @@ func logConfig(t *config.Topic, b *config.Broker) segment.LogConfig {
 		Preallocate:          t.Preallocate,
 		Durability:           d,
 		ProducerExpirationMs: b.ProducerIDExpirationMs,
+	}
+	if !t.Features.Has(config.FeatureIndex) {
+		c.UnusedSideFiles = LookupSuffix
 	}
 	if t.DelayUsed {
 		c.Holds = DelayHold

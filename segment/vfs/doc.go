@@ -1,5 +1,6 @@
 // Package vfs is the interface through which the storage engine changes files, and the small durable operations that
-// are built on it: syncing files and directories, replacing a file atomically, and probing for direct I/O.
+// are built on it: syncing files and directories, replacing a file atomically, and probing for direct I/O. A [Dir] offers
+// them for the files of one directory.
 //
 // Tests substitute an FS that injects faults or records every change (package segmenttest), so code that changes a log
 // dir must use its FS and not package os.

@@ -54,7 +54,7 @@ type saving struct {
 
 func openStore(p *partition, log *segment.Log) (*store, error) {
 	s := &store{owner: &p.owner, log: log, index: new(due.Index), saveMs: never, onSaved: p.wake}
-	if index, err := due.Load(s.dir(), p.replica.TopicID); err == nil {
+	if index, err := due.Load(s.log.SideFiles(), p.replica.TopicID); err == nil {
 		s.index = index
 	} else if errors.Is(err, segment.ErrClosed) || errors.Is(err, segment.ErrDirOffline) {
 		return nil, err
@@ -64,8 +64,6 @@ func openStore(p *partition, log *segment.Log) (*store, error) {
 	s.trim()
 	return s, nil
 }
-
-func (s *store) dir() due.Dir { return due.Dir{FS: s.log.Dir().Disk(), Path: s.log.SideFilePath} }
 
 func (s *store) close() {
 	if s.saving != nil {
@@ -249,7 +247,7 @@ func (s *store) beginSave() {
 			if !s.log.Dir().CanSpare(job.MaxBytes()) {
 				return segment.ErrNoSpace
 			}
-			return job.Write(ctx, s.dir(), s.replica.TopicID)
+			return job.Write(ctx, s.log.SideFiles(), s.replica.TopicID)
 		})
 		s.onSaved()
 	}()

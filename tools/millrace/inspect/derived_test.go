@@ -33,7 +33,7 @@ func partitionWithDerivedFiles(t *testing.T) string {
 	x.End = 1
 	save := x.BeginSave()
 	defer x.EndSave(save)
-	files := due.Dir{FS: vfs.OS{}, Path: func(name string) (string, error) { return filepath.Join(dir, name), nil }}
+	files := vfs.DirAt(vfs.OS{}, dir)
 	if err := errors.Join(err, save.Write(t.Context(), files, [16]byte{15: 1})); err != nil {
 		t.Fatal(err)
 	}

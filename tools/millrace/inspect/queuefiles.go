@@ -9,6 +9,7 @@ import (
 	"millrace/broker/queue/delay/due"
 	"millrace/broker/queue/lookup/keyindex"
 	"millrace/segment/dirmeta"
+	"millrace/segment/vfs"
 )
 
 // verifyDelayIndex checks delay.checkpoint, and the run files that it names.
@@ -20,7 +21,7 @@ func verifyDelayIndex(path string, r *Report) error {
 		r.problem(path, -1, "not checked, because the topic ID is unknown: %v", err)
 		return nil
 	}
-	err = due.Verify(due.Dir{Path: func(name string) (string, error) { return filepath.Join(dir, name), nil }}, id)
+	err = due.Verify(vfs.DirAt(nil, dir), id)
 	if errors.Is(err, due.ErrCorrupt) {
 		r.problem(path, -1, "%v; the broker rebuilds it", err)
 		return nil

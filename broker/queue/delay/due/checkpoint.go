@@ -17,8 +17,8 @@ const (
 )
 
 // Load returns the index that the last Save has written to dir. The error is fs.ErrNotExist if there is none.
-func Load(dir Dir, topicID [16]byte) (*Index, error) {
-	b, err := dir.readFile(checkpointName)
+func Load(dir vfs.Dir, topicID [16]byte) (*Index, error) {
+	b, err := dir.ReadFile(checkpointName)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func Load(dir Dir, topicID [16]byte) (*Index, error) {
 		return nil, err
 	}
 	for i, r := range s.files {
-		if r.file.File, err = dir.open(runName(r.file.id)); err != nil {
+		if r.file.File, err = dir.Open(runName(r.file.id)); err != nil {
 			closeFiles(s.files[:i])
 			return nil, fmt.Errorf("%w: %v", ErrCorrupt, err)
 		}
@@ -36,22 +36,13 @@ func Load(dir Dir, topicID [16]byte) (*Index, error) {
 }
 
 // Verify reads all files of the index in dir. The error is fs.ErrNotExist if there is none.
-func Verify(dir Dir, topicID [16]byte) error {
+func Verify(dir vfs.Dir, topicID [16]byte) error {
 	x, err := Load(dir, topicID)
 	if err != nil {
 		return err
 	}
 	defer x.Close()
 	return x.Each(func(Entry) bool { return true })
-}
-
-// writeCheckpoint does not sync the directory. If a crash loses the new name, the old checkpoint serves, or the log.
-func writeCheckpoint(dir Dir, content []byte) error {
-	path, err := dir.Path(checkpointName)
-	if err != nil {
-		return err
-	}
-	return vfs.Replace(dir.FS, path, content, true)
 }
 
 func (s *state) encode(topicID [16]byte) []byte {

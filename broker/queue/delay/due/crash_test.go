@@ -29,7 +29,7 @@ func TestEveryCrashImageIsASavedIndexOrIsRefused(t *testing.T) {
 			x.Remove(x.End / 3)
 			x.End++
 		}
-		save(t, x, dirAt(disk, root))
+		save(t, x, vfs.DirAt(disk, root))
 		saved[x.End], err = list(x)
 		must(t, err)
 	}
@@ -39,7 +39,7 @@ func TestEveryCrashImageIsASavedIndexOrIsRefused(t *testing.T) {
 		for _, choice := range crash.Choices(1, true) {
 			path := filepath.Join(images, "image")
 			must(t, errors.Join(os.RemoveAll(path), os.Mkdir(path, 0o755), crash.Image(choice).WriteTo(path)))
-			x, err := Load(dirAt(vfs.OS{}, path), testTopic)
+			x, err := Load(vfs.DirAt(vfs.OS{}, path), testTopic)
 			var entries []Entry
 			if err == nil {
 				entries, err = list(x)

@@ -26,19 +26,15 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func dirAt(disk vfs.FS, path string) Dir {
-	return Dir{disk, func(name string) (string, error) { return filepath.Join(path, name), nil }}
-}
+func tempDir(t testing.TB) vfs.Dir { return vfs.DirAt(vfs.OS{}, t.TempDir()) }
 
-func tempDir(t testing.TB) Dir { return dirAt(vfs.OS{}, t.TempDir()) }
-
-func (d Dir) glob(pattern string) []string {
+func glob(d vfs.Dir, pattern string) []string {
 	pattern, _ = d.Path(pattern)
 	paths, _ := filepath.Glob(pattern)
 	return paths
 }
 
-func save(t testing.TB, x *Index, dir Dir) {
+func save(t testing.TB, x *Index, dir vfs.Dir) {
 	s := x.BeginSave()
 	must(t, s.Write(t.Context(), dir, testTopic))
 	x.EndSave(s)
@@ -77,7 +73,7 @@ func (m model) sorted() (entries []Entry) {
 type world struct {
 	*testing.T
 	rnd        *rand.Rand
-	dir        Dir
+	dir        vfs.Dir
 	x          *Index
 	now, saved model
 	save       *Save
@@ -211,7 +207,7 @@ func TestAnIndexAgreesWithItsModelAcrossSavesAndRestarts(t *testing.T) {
 }
 
 // fill adds n messages with random due times, and saves them as the broker would.
-func fill(t testing.TB, x *Index, dir Dir, n int64) {
+func fill(t testing.TB, x *Index, dir vfs.Dir, n int64) {
 	for range n {
 		x.Add(Entry{DueMs: rand.Int64N(1 << 30), Original: x.End, Source: x.End})
 		if x.End++; x.End%(1<<16) == 0 {
@@ -235,12 +231,12 @@ func TestSavedMessagesTakeLessThanAByteOfMemoryAndFewFiles(t *testing.T) {
 	if used := heap() - before; used > n {
 		t.Errorf("%d messages take %d bytes", x.Len(), used)
 	}
-	if names := dir.glob("*"); len(names) > 5 {
+	if names := glob(dir, "*"); len(names) > 5 {
 		t.Errorf("the files are %q", names)
 	}
 	x.RemoveBelow(n)
 	save(t, x, dir)
-	if names := dir.glob("*.run"); len(names) > 0 {
+	if names := glob(dir, "*.run"); len(names) > 0 {
 		t.Errorf("an empty index keeps %q", names)
 	}
 }
@@ -261,7 +257,7 @@ func TestDamageToAnyFileIsNoticed(t *testing.T) {
 	if err := readAll([16]byte{2}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("the index of another topic: %v", err)
 	}
-	names := dir.glob("*")
+	names := glob(dir, "*")
 	for _, name := range names {
 		good, err := os.ReadFile(name)
 		must(t, err)
@@ -286,7 +282,7 @@ func FuzzCheckpoint(f *testing.F) {
 	x.End++
 	fill(f, x, dir, 600)
 	x.Close()
-	seed, err := dir.readFile(checkpointName)
+	seed, err := dir.ReadFile(checkpointName)
 	must(f, err)
 	f.Add(seed[:len(seed)-checksumBytes])
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -9,6 +9,8 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"os"
+
+	"millrace/segment/vfs"
 )
 
 // ErrCorrupt means that a file of the index is unusable. The index must be rebuilt.
@@ -60,9 +62,9 @@ func (f *runFile) readBlock(number, count int64) ([]Entry, error) {
 }
 
 // writeRun merges the kept entries of runs into a new, synced file.
-func writeRun(ctx context.Context, dir Dir, runs []run, keep func(int64) bool) (run, error) {
+func writeRun(ctx context.Context, dir vfs.Dir, runs []run, keep func(int64) bool) (run, error) {
 	id := rand.Int64()
-	file, writer, err := dir.create(runName(id))
+	file, writer, err := dir.Create(runName(id))
 	if err != nil {
 		return run{}, err
 	}
@@ -83,7 +85,7 @@ func writeRun(ctx context.Context, dir Dir, runs []run, keep func(int64) bool) (
 		endBlock()
 	}
 	if err = errors.Join(err, w.Flush(), ctx.Err()); err == nil {
-		err = dir.FS.Fsync(writer.fd)
+		err = writer.Sync()
 	}
 	if err != nil {
 		return run{}, errors.Join(err, out.file.discard(dir))
@@ -91,8 +93,8 @@ func writeRun(ctx context.Context, dir Dir, runs []run, keep func(int64) bool) (
 	return out, nil
 }
 
-func (f *runFile) discard(dir Dir) error {
-	return errors.Join(f.Close(), dir.remove(runName(f.id)))
+func (f *runFile) discard(dir vfs.Dir) error {
+	return errors.Join(f.Close(), dir.Remove(runName(f.id)))
 }
 
 func appendInts(b []byte, values ...int64) []byte {

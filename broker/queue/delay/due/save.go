@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"millrace/segment/vfs"
 )
 
 // fileRatio is the ratio of mergeFrom for files.
@@ -49,7 +51,7 @@ func (s *Save) MaxBytes() int64 {
 }
 
 // Write writes the run file and the checkpoint, and deletes the files of earlier checkpoints.
-func (s *Save) Write(ctx context.Context, dir Dir, topicID [16]byte) (err error) {
+func (s *Save) Write(ctx context.Context, dir vfs.Dir, topicID [16]byte) (err error) {
 	var output run
 	found := false
 	if err := merge(s.inputs, s.known, func(Entry) bool { found = true; return false }); err != nil {
@@ -61,7 +63,8 @@ func (s *Save) Write(ctx context.Context, dir Dir, topicID [16]byte) (err error)
 		}
 		s.files = append(s.files, output)
 	}
-	if err := writeCheckpoint(dir, s.encode(topicID)); err != nil {
+	// The directory is not synced. If a crash loses the new name, the old checkpoint serves, or the log.
+	if err := dir.Replace(checkpointName, s.encode(topicID), true); err != nil {
 		if output.file != nil {
 			err = errors.Join(err, output.file.discard(dir))
 		}
@@ -73,10 +76,11 @@ func (s *Save) Write(ctx context.Context, dir Dir, topicID [16]byte) (err error)
 }
 
 // removeOtherFiles leaves the files that it cannot remove to the next Save.
-func (s *Save) removeOtherFiles(dir Dir) {
-	for _, name := range dir.runNames() {
+func (s *Save) removeOtherFiles(dir vfs.Dir) {
+	names, _ := dir.List(filePrefix + "*.run")
+	for _, name := range names {
 		if !slices.ContainsFunc(s.files, func(r run) bool { return runName(r.file.id) == name }) {
-			_ = dir.remove(name)
+			_ = dir.Remove(name)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (b *builder) load() error {
 
 func (x Index) remove(spans ...span) error {
 	for _, s := range spans {
-		if err := x.Log.RemoveSideFile(s.fileName()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := x.Log.SideFiles().Remove(s.fileName()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -211,7 +211,11 @@ func (b *builder) write(d *draft, identity uint32, position int) error {
 	if d.incomplete {
 		flags, d.entries = flagIncomplete, nil
 	}
-	if err := b.Log.WriteSideFile(d.fileName(), encode(identity, flags, d.entries)); err != nil {
+	content := encode(identity, flags, d.entries)
+	if !b.Log.Dir().CanSpare(int64(len(content))) {
+		return segment.ErrNoSpace
+	}
+	if err := b.Log.SideFiles().Replace(d.fileName(), content, false); err != nil {
 		return err
 	}
 	for _, f := range b.files[position-d.absorbed : position] {

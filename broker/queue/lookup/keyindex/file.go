@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sort"
 
+	"millrace/broker/replica"
 	"millrace/segment"
 )
 
@@ -35,13 +36,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type span struct{ base, next int64 }
 
 func (s span) fileName() string {
-	return fmt.Sprintf("%020d.%020d%s", s.base, s.next, segment.LookupSuffix)
+	return fmt.Sprintf("%020d.%020d%s", s.base, s.next, replica.LookupSuffix)
 }
 
 // listSpans returns the spans of a log's files in ascending order, and apart from them those that overlap an earlier or
 // larger one. A merge leaves such files for a moment, and for longer if the process dies.
 func listSpans(log *segment.Log) (spans, overlapping []span, err error) {
-	names, err := log.SideFiles(segment.LookupSuffix)
+	names, err := log.SideFiles().List("*" + replica.LookupSuffix)
 	if errors.Is(err, fs.ErrNotExist) { // a log without records may have no directory yet
 		return nil, nil, nil
 	}
@@ -110,7 +111,7 @@ func (x Index) open(s span) (*file, error) {
 	if s.next > x.Log.LogEndOffset() {
 		return nil, errInvalid
 	}
-	handle, err := x.Log.OpenSideFile(s.fileName())
+	handle, err := x.Log.SideFiles().Open(s.fileName())
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ const batchRecords = 256
 
 // testLog is a log with an index, and the last offsets of the batches that have each key.
 type testLog struct {
-	replica
+	indexer
 	t           *testing.T
 	path        string
 	truncations uint64
@@ -208,7 +208,7 @@ func TestRecordsAfterACorruptBatchAreIndexed(t *testing.T) {
 	}
 	l.check()
 	for _, file := range l.files {
-		f, err := l.Log.OpenSideFile(file.fileName())
+		f, err := l.Log.SideFiles().Open(file.fileName())
 		must(t, err)
 		must(t, errors.Join(Verify(f), f.Close()))
 	}

@@ -50,11 +50,11 @@ type Service struct {
 	// Owned by the service's goroutine.
 	image    *meta.Image
 	topics   map[meta.ID]*meta.Topic // those with the feature
-	replicas map[*replication.Partition]*replica
+	replicas map[*replication.Partition]*indexer
 }
 
-// replica is the state of one replica's index.
-type replica struct {
+// indexer is the state of one replica's index.
+type indexer struct {
 	builder
 	loaded      bool
 	truncations uint64    // of the replica when the files were loaded
@@ -126,7 +126,7 @@ func (s *Service) pass(ctx context.Context) (behind bool) {
 	return behind
 }
 
-func (s *Service) noteResult(p *replication.Partition, r *replica, err error) {
+func (s *Service) noteResult(p *replication.Partition, r *indexer, err error) {
 	r.loaded = r.loaded && err == nil
 	switch {
 	case err == nil:
@@ -158,7 +158,7 @@ func (s *Service) refresh() {
 	s.invalid = map[Index]span{}
 	s.mu.Unlock()
 
-	indexed := make(map[*replication.Partition]*replica, len(s.replicas))
+	indexed := make(map[*replication.Partition]*indexer, len(s.replicas))
 	for _, t := range s.topics {
 		for i := range t.Partitions {
 			p := s.opts.Partition(t.Name, int32(i))
@@ -168,7 +168,7 @@ func (s *Service) refresh() {
 			x, _ := Of(t, p)
 			r := s.replicas[p]
 			if r == nil || r.Index != x {
-				r = &replica{builder: builder{Index: x, slots: s.opts.Slots}}
+				r = &indexer{builder: builder{Index: x, slots: s.opts.Slots}}
 			} else if file, ok := invalid[x]; ok && !x.Log.Dir().Stalled() {
 				s.opts.Logger.Warn("rebuilding an invalid look-up file", "partition", p.String(), "file", file.fileName())
 				s.stats.invalid.Add(1)
@@ -195,7 +195,7 @@ type progress interface {
 }
 
 // step removes obsolete files and makes at most one. more means that a limit has ended the file early.
-func (r *replica) step(p progress) (more bool, err error) {
+func (r *indexer) step(p progress) (more bool, err error) {
 	if truncations := p.Truncations(); !r.loaded || r.truncations != truncations {
 		if err := r.load(); err != nil {
 			return false, err
