@@ -182,7 +182,7 @@ func plotOf(r *rows) (f svg.Figure, err error) {
 			rateText(int(latency.Rate)), latency.Seconds, caseText(latency.Partitions, "")),
 		fmt.Sprintf("A broker that flushes has a record on disk before it acknowledges it; Kafka does so with log.flush.interval.messages=1. "+
 			"Bars are medians and lines are ranges. Rounds after a warm-up: %d.", len(r.of(produce.cell()))),
-		fmt.Sprintf("%s. Measured on %s with make bench-plot.", produce.Machine, produce.Time.Format(time.DateOnly)),
+		fmt.Sprintf("%s. Measured on %s with make bench SUITE=plot.", produce.Machine, produce.Time.Format(time.DateOnly)),
 	}
 	if shared, stolen := r.disturbed(); shared+stolen > 0 {
 		f.Notes = append(f.Notes, fmt.Sprintf("The machine was not quiet: of %d phases, the hypervisor disturbed %d and other processes %d.", len(r.all), stolen, shared))

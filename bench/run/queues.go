@@ -66,7 +66,7 @@ func (s *queuesSuite) flags(f *flag.FlagSet, o *options) {
 	f.DurationVar(&s.window, "window", 20*time.Second, "measured time of the lateness scenario")
 	f.Int64Var(&s.manyWaiting, "many-waiting", 10_000_000, "waiting messages in the memory scenario")
 	f.Float64Var(&s.gb, "gb", 1, "GB of record values in a round of the ordinary scenario")
-	f.StringVar(&s.before, "before", "bin/millrace-before-queues", "the build of Millrace that the ordinary scenario compares with")
+	f.StringVar(&s.before, "before", "bin/millrace-old", "the build of Millrace that the ordinary scenario compares with")
 }
 
 func (s *queuesSuite) check(_ *options, quick bool) error {

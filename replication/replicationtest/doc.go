@@ -1,8 +1,8 @@
 // Package replicationtest simulates clusters that run the real state machines of packages isr and election. A run uses
 // one goroutine and simulated time, and depends only on its seed.
 //
-//	make simulate                    10,000 seeds
-//	make simulate SEEDS=1 SEED=42    one seed, with a trace
+//	make test SUITE=simulate                             10,000 seeds
+//	make test SUITE=simulate ARGS="-seed 42 -seeds 1"    one seed, with a trace
 //
 // The seed selects the number of brokers and replicas, min.insync.replicas, the durability and the kinds of fault. For
 // ten seconds, producers write to every broker that believes it is the leader, while messages are lost, delayed and

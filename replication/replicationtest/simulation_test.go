@@ -24,7 +24,7 @@ func TestSimulation(t *testing.T) {
 	for seed := *first; seed < *first+*seeds && failures < 5; seed++ {
 		if err := Run(seed, &stats, nil); err != nil {
 			failures++
-			t.Errorf("%v\nto replay: make simulate SEEDS=1 SEED=%d", err, seed)
+			t.Errorf("%v\nto replay: make test SUITE=simulate ARGS='-seed %d -seeds 1'", err, seed)
 		}
 	}
 	t.Logf("%d seeds: %+v", *seeds, stats)

@@ -72,7 +72,7 @@ func (d *failingFlush) Syncfs(fd int) error {
 // Whichever flush fails, once: nothing is acknowledged that relies on it, so that a loss of power costs nothing. Nor after the
 // restart that follows, which finds in the page cache what the disk never got.
 //
-// It tries a sample of the flushes, and `make crash-images` all of them.
+// It tries a sample of the flushes, and `make test SUITE=crash-images` all of them.
 func TestAFlushThatFailsOnceLosesNothing(t *testing.T) {
 	t.Logf("again: -flush-stride %d -flush-phase %d", *flushStride, *flushPhase)
 	for i, s := range scenarios {

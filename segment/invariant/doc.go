@@ -1,5 +1,5 @@
 // Package invariant holds assertions that are too expensive for production. The build tag "invariants", which
-// `make race` sets, compiles them in; without the tag they cost nothing.
+// `make test` sets, compiles them in; without the tag they cost nothing.
 //
 //	if invariant.Enabled {
 //		invariant.Check(highWatermark <= logEndOffset, "high watermark %d passed log end offset %d", highWatermark, logEndOffset)

@@ -245,7 +245,7 @@ func TestEveryAPIIsAuthorizedAsInKafka(t *testing.T) {
 	}
 	for _, name := range b.announcedAPIs() {
 		if !covered[name] {
-			t.Errorf("%s has no case for %s; add one and run make record-authorization", answersFile, name)
+			t.Errorf("%s has no case for %s; add one and run make test SUITE=authorization ARGS=-record", answersFile, name)
 		}
 	}
 }

@@ -54,4 +54,4 @@ fi
 ln -sfn "$lib" "$cache/kafka-lib"
 
 # ---- Go ------------------------------------------------------------------------------------
-(cd "$here/go" && GOFLAGS="" CGO_ENABLED=0 go build -o "$cache/go-clients" . 9>&-)
+(cd "$here/go" && GOFLAGS=-trimpath CGO_ENABLED=0 go build -o "$cache/go-clients" . 9>&-)

@@ -1,5 +1,5 @@
 // Command cluster runs Millrace processes through random schedules of faults, and checks that nothing is lost, that the
-// clients go on, and that the status tells the truth. `make test-cluster` runs it.
+// clients go on, and that the status tells the truth. `make test SUITE=cluster` runs it.
 //
 // # Schedules
 //
@@ -61,7 +61,7 @@
 // and no partition may change its leader more than twice (busy.go). That needs root.
 //
 // With --upgrade-from, three nodes start with an older program, and the checks of records and offsets run during a
-// rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). `make test-upgrade` does that.
+// rolling upgrade, a roll-back and the raising of the feature level (upgrade.go). `make test SUITE=upgrade` does that.
 //
 // With --benchmark, three Millrace nodes and three Kafka nodes get the same single faults, and the program prints how long
 // librdkafka's clients stand still (benchmark.go). That needs root. bench/README.md has the method and the results.

@@ -138,7 +138,7 @@ func (d *driver) replayCommand(j job) string {
 	if !j.Namespaces && d.options.network == "auto" {
 		args = append(args, "--network=proxy")
 	}
-	return fmt.Sprintf("make test-cluster ARGS=%q", strings.Join(args, " "))
+	return fmt.Sprintf("make test SUITE=cluster ARGS=%q", strings.Join(args, " "))
 }
 
 func (d *driver) verdict() error {

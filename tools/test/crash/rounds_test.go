@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// shortRounds is the default number of kills. MILLRACE_CRASH_ROUNDS overrides it; run.sh does more.
+// shortRounds is the default number of kills. MILLRACE_CRASH_ROUNDS overrides it; the suite does more.
 const shortRounds = 3
 
 func TestNothingAcknowledgedIsLostWhenTheBrokerIsKilled(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// `make test-monitoring` runs the unit tests of the alerts.
+// `make test SUITE=monitoring` runs the unit tests of the alerts.
 func TestEveryAlertHasARunbookAndATestThatFiresIt(t *testing.T) {
 	sections := anchors(readDocument(t, "OPERATIONS.md"))
 	tests := readDocument(t, "tools/release/monitoring/alerts_test.yml")

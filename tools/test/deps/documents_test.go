@@ -117,7 +117,8 @@ func receiver(e ast.Expr) string {
 
 var (
 	target  = regexp.MustCompile(`(?m)^([a-z][a-z-]*):`)
-	command = regexp.MustCompile(`\bmake ([a-z][a-z-]*)`)
+	suite   = regexp.MustCompile(`(?m)^(?:define )?([a-z]+)\.([a-z-]+)(?: =|$)`)
+	command = regexp.MustCompile(`\bmake ([a-z][a-z-]*(?: SUITE=[a-z-]+)?)`)
 	folder  = regexp.MustCompile("(?m)^\\| `([a-z/]+)/` +\\|")
 )
 
@@ -125,6 +126,9 @@ func TestDocumentsNameTargetsOfTheMakefile(t *testing.T) {
 	targets := map[string]bool{}
 	for _, m := range target.FindAllStringSubmatch(readDocument(t, "Makefile"), -1) {
 		targets[m[1]] = true
+	}
+	for _, m := range suite.FindAllStringSubmatch(readDocument(t, "Makefile"), -1) {
+		targets[m[1]+" SUITE="+m[2]] = true
 	}
 	for _, want := range []string{"run", "build", "install", "test", "race", "fuzz", "bench", "conformance", "lint", "fmt", "check"} {
 		if !targets[want] {

@@ -1,4 +1,4 @@
-// Command grow runs the section "Grow it" of the README with real processes under load. `make test-grow` runs it from the
+// Command grow runs the section "Grow it" of the README with real processes under load. `make test SUITE=grow` runs it from the
 // root of the repository.
 //
 // It starts the node of `make run` and a rig.Workload, and then executes the README's commands one by one. Only the ports

@@ -1,4 +1,4 @@
-// Command monitoring checks the files in tools/release/monitoring with a real Prometheus. `make test-monitoring` runs it from the
+// Command monitoring checks the files in tools/release/monitoring with a real Prometheus. `make test SUITE=monitoring` runs it from the
 // root of the repository.
 //
 // It runs promtool's checks and the unit tests of the alerts. Then Prometheus scrapes three nodes, with the example

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The description is read by its indentation. `make test-http-api` checks that it is valid, and the responses against it.
+// The description is read by its indentation. `make test SUITE=http-api` checks that it is valid, and the responses against it.
 func TestRoutesAndDescriptionAgree(t *testing.T) {
 	paths, components, _ := strings.Cut(string(description), "\ncomponents:\n")
 	inQuery := map[string]string{}
