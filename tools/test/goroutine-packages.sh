@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Lists the packages of the server that start goroutines or timers, for the race detector.
+# Lists the packages of the server, the console and its client libraries that start goroutines or timers, for the race detector.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # Package crashimages is a test program. Its goroutines share nothing, and it would take most of the time. Package
 # clustertest takes ten minutes with the race detector, so it is left to `make race`.
-grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=crashimages --exclude-dir=clustertest '^\s*go [[:alpha:]]|\.Go\(|AfterFunc\(' \
-	./index ./segment ./net ./replication ./broker | xargs -n1 dirname | sort -u
+grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=crashimages '^\s*go [[:alpha:]]|\.Go\(|AfterFunc\(' \
+	./index ./segment ./net ./replication ./broker ./tools/client ./tools/web | xargs -n1 dirname | sort -u
