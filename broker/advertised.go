@@ -8,26 +8,26 @@ import (
 	"time"
 )
 
-// resolveTimeout bounds the lookups of checkAdvertisedHost.
+// resolveTimeout bounds the lookups of CheckAdvertisedHost.
 const resolveTimeout = 2 * time.Second
 
-// checkAdvertisedHost rejects an inter-broker listener that is advertised as localhost or 0.0.0.0 although a voter runs
+// CheckAdvertisedHost rejects an inter-broker listener that is advertised as localhost or 0.0.0.0 although a voter runs
 // on another machine. The broker would register, but no other node could replicate from it.
-func (b *Broker) checkAdvertisedHost(ctx context.Context) error {
-	for _, l := range b.config.Listeners {
-		if l.Name != b.config.Cluster.InterBrokerListener || !l.AdvertisedLocally() {
+func (n *memberNode) CheckAdvertisedHost(ctx context.Context) error {
+	for _, l := range n.config.Listeners {
+		if l.Name != n.config.Cluster.InterBrokerListener || !l.AdvertisedLocally() {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 		defer cancel()
-		for _, v := range b.config.Cluster.Voters {
-			if v.ID != b.config.NodeID && onOtherMachine(ctx, v.Address) {
+		for _, v := range n.config.Cluster.Voters {
+			if v.ID != n.config.NodeID && onOtherMachine(ctx, v.Address) {
 				return fmt.Errorf("listener %s is advertised as %s, which node %d at %s cannot reach from its machine; set "+
 					"listeners and advertised.listeners to an address of this machine that the other nodes can reach",
 					l.Name, l.AdvertisedHost, v.ID, v.Address)
 			}
 		}
-		for _, address := range b.config.Cluster.Join {
+		for _, address := range n.config.Cluster.Join {
 			if onOtherMachine(ctx, address) {
 				return fmt.Errorf("listener %s is advertised as %s, which the node at %s cannot reach from its machine; set --listen, "+
 					"or listeners and advertised.listeners, to an address of this machine that the other nodes can reach",

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"log/slog"
 	"runtime"
@@ -66,10 +65,8 @@ type Broker struct {
 	memoryWatch   memory.Watch
 	tls           *tlsContexts
 	logins        *logins
-	checkOnly     bool // set by Check: checkNodeFiles and startSecurity must write nothing
+	checkOnly     bool // set by Check: startSecurity must write nothing
 
-	files              nodeFiles
-	record             memberRecord
 	dirs               *logdirs.Dirs
 	wakeups            server.WakeupBatcher
 	decompressionSlots *decompress.Slots
@@ -106,9 +103,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if !claimed || !wasEmpty {
 		return b, err
 	}
-	o.Logger.Warn("a running cluster has a member at this node's address; joining that cluster instead of creating one",
-		"cluster.id", claim.clusterID, "node.id", claim.nodeID, "through", claim.members[0])
-	if undoErr := files.joinInstead(claim.admission); undoErr != nil {
+	if undoErr := claim.JoinInstead(files, o.Logger); undoErr != nil {
 		return nil, errors.Join(err, undoErr)
 	}
 	return startOnce(ctx, o)
@@ -139,9 +134,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func (o Options) files() nodeFiles {
-	return nodeFiles{logdirs.Files{Dirs: o.Config.LogDirs, Disk: o.Disk}}
-}
+func (o Options) files() logdirs.Files { return logdirs.Files{Dirs: o.Config.LogDirs, Disk: o.Disk} }
 
 // logClock, if not nil, replaces the clock of the log dirs. Tests set it to run code inside an append.
 var logClock func() time.Time
@@ -149,8 +142,7 @@ var logClock func() time.Time
 // newBroker fills in the defaults of o, and returns a node of which nothing is open yet.
 func newBroker(o *Options) *Broker {
 	*o = o.withDefaults()
-	b := &Broker{config: o.Config, files: o.files(), record: newMemberRecord(*o), failed: make(chan error, 1)}
-	b.process = rand.Text()
+	b := &Broker{config: o.Config, failed: make(chan error, 1)}
 	o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.recentLog, nil)))
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log = o.Logger
@@ -164,7 +156,11 @@ func newBroker(o *Options) *Broker {
 	b.memory = memory.NewBudget(o.Config, o.Memory)
 	b.decompressionSlots = decompress.New(o.Memory, runtime.GOMAXPROCS(0), b.chargeDecompression)
 	b.dirs = logdirs.New(logdirs.Options{
-		Files: o.files().Files, Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
+		Files: o.files(), Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
+	})
+	b.member = newMemberNode(memberOptions{
+		Config: o.Config, Files: o.files(), StateDir: o.StateDir, ClaimWait: o.ClaimWait, InCluster: o.InCluster, Starting: o.Starting,
+		ControllerAcceptor: b.controllerAcceptor, Fail: b.fail, Logger: b.log,
 	})
 	if o.Memory > 0 {
 		b.memory.LimitHeap(o.Memory, len(o.Config.LogDirs))
@@ -180,29 +176,28 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
 	}
-	if err := b.checkNodeFiles(); err != nil {
+	if err := b.member.CheckFiles(false); err != nil {
 		return err
 	}
 	if err := b.startSecurity(ctx); err != nil {
 		return err
 	}
-	if err := b.checkAdvertisedHost(ctx); err != nil {
+	if err := b.member.CheckAdvertisedHost(ctx); err != nil {
 		return err
 	}
-	var err error
-	if b.clusterID, err = b.resolveMembership(ctx, o); err != nil {
+	if err := b.resolveMembership(ctx); err != nil {
 		return err
 	}
 	if err := b.openDirs(ctx, o); err != nil {
 		return err
 	}
 	for _, d := range b.dirs.Opened {
-		b.clock.SaveIn(b.files.DiskOf(d.Path()), d.Path(), d.Err)
+		b.clock.SaveIn(o.files().DiskOf(d.Path()), d.Path(), d.Err)
 	}
 	if err := b.joinQuorum(ctx, o); err != nil {
 		return err
 	}
-	if err := b.checkMemberRecord(); err != nil {
+	if err := b.member.CheckRecord(); err != nil {
 		return err
 	}
 	b.warnOfListenersWithoutUsers()
@@ -214,7 +209,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if b.config.Cluster.IsBroker {
 		err = b.startBrokerRole(ctx, o, start)
 	} else {
-		err = b.startControllerOnly(ctx, o)
+		err = b.startControllerOnly(ctx)
 	}
 	if err != nil {
 		return err
@@ -222,15 +217,19 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.dirs.FinishStart(); err != nil {
 		return err
 	}
-	inLogDirs := o.Config.Cluster.ListsOnly(b.config.NodeID)
-	if inLogDirs || b.record.isKept() {
-		b.membersFileWriter.Go(func() { b.keepMembers(inLogDirs) })
-	}
+	b.member.KeepMembers(b.running)
 	b.client.PublishSettings(ctx, b.settings())
-	b.settleVoters()
+	b.member.SettleVoters(b.running, b.audit.Answered)
 	b.started.Store(true)
 	b.memoryWatch.WatchServer(b.server)
 	return b.serveHTTP(o.Version, o.Web)
+}
+
+// resolveMembership gives the node its ID and its cluster's, if it joins a cluster now or has joined one before.
+func (b *Broker) resolveMembership(ctx context.Context) (err error) {
+	b.clusterID, err = b.member.Resolve(ctx, b.nodes)
+	b.config = b.member.Config()
+	return err
 }
 
 // openDirs opens the controller listener, finds the cluster ID, and opens the log dirs under that ID.
@@ -256,8 +255,8 @@ func (b *Broker) openDirs(ctx context.Context, o Options) error {
 }
 
 // startControllerOnly takes the place of startBrokerRole on a node that is only a controller.
-func (b *Broker) startControllerOnly(ctx context.Context, o Options) error {
-	if err := b.checkIdentity(ctx, o.ClaimWait); err != nil {
+func (b *Broker) startControllerOnly(ctx context.Context) error {
+	if err := b.member.CheckIdentity(ctx, b.failed); err != nil {
 		return err
 	}
 	b.serveControllerClients()

@@ -85,7 +85,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 		return err
 	}
 	defer d.open()
-	if err := b.checkIdentity(ctx, o.ClaimWait); err != nil {
+	if err := b.member.CheckIdentity(ctx, b.failed); err != nil {
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
 		_ = b.server.Shutdown(ended) // the waiting clients must not hear of this cluster

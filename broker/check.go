@@ -21,20 +21,15 @@ func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 	b := newBroker(&Options{Config: cfg, Logger: r.Logger()})
 	b.checkOnly = true
 	defer b.stop()
-	r.MustChange(b.checkNodeFiles())
+	r.MustChange(b.member.CheckFiles(true))
 	r.MustChange(b.startSecurity(ctx))
 	if cfg.HTTPAddr != "" {
 		_, err := b.httpTLS()
 		r.MustChange(err)
 	}
-	a, joined, err := b.files.read(joinFile)
-	if joined {
-		cfg, err = a.complete(cfg)
-	}
-	if !r.MustChange(err) {
-		b.config = cfg
-	}
-	r.MustChange(b.checkAdvertisedHost(ctx))
+	r.MustChange(b.member.ReadAdmission())
+	b.config = b.member.Config()
+	r.MustChange(b.member.CheckAdvertisedHost(ctx))
 	inUse := logdirs.Check(b.config, r)
 	b.checkAddresses(r, inUse)
 }

@@ -41,8 +41,7 @@ type controllerClients struct {
 }
 
 // controllerAcceptor returns the rules for the nodes and the clients that connect to the controller listener.
-func (b *Broker) controllerAcceptor() peer.Acceptor {
-	name := b.config.Cluster.ControllerListenerName
+func (b *Broker) controllerAcceptor(name string) peer.Acceptor {
 	a := b.nodes.Acceptor(name)
 	a.TLSRefused = func(from net.Addr, err error) {
 		c := server.Client{Listener: &server.Listener{Name: name}}

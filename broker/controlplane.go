@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,21 +28,17 @@ import (
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
 // controller.
 type controlPlane struct {
+	member     *memberNode
 	nodes      *nodeauth.Policy
 	transport  *transport.Transport
 	meta       *meta.Store
 	controller *controller.Controller // nil unless the node has the controller role
 	client     *cluster.Client
 	early      earlyListener
-	process    string        // see founding.Statement
 	guard      *access.Guard // nil without an authorizer
 	admin      *admin.Admin
 
 	controllerClients atomic.Pointer[controllerClients] // nil until admin clients may use the controller listener
-
-	firstClaim        sync.Once
-	firstIgnoredClaim sync.Once
-	membersFileWriter sync.WaitGroup
 }
 
 // findClusterID opens the controller listener and returns the cluster ID: that of the log dirs or of the cluster that
@@ -62,8 +57,8 @@ func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func(
 	if b.clusterID != "" {
 		id, stored = b.clusterID, true
 	}
-	options := b.transportOptions(id, waiting)
-	if s := b.firstVoterStatement(); s != nil {
+	options := b.member.TransportOptions(id, waiting)
+	if s := b.member.FirstVoterStatement(); s != nil {
 		options.BeforeStart = cluster.ServeStatement(*s)
 	}
 	if c := b.config.Cluster; !c.Standalone() && len(c.Voters) > 0 {
@@ -78,13 +73,6 @@ func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func(
 	return b.transport.FindClusterID(ctx)
 }
 
-func (b *Broker) transportOptions(clusterID string, waiting func()) transport.Options {
-	return transport.Options{
-		NodeID: b.config.NodeID, ClusterID: clusterID, NewClusterID: b.config.ClusterID(), Cluster: b.config.Cluster, Waiting: waiting, Logger: b.log,
-		Acceptor: b.controllerAcceptor(), Dialer: b.nodes.ControlDialer(),
-	}
-}
-
 // joinQuorum opens the metadata log and starts the controller, if the node has that role. It returns when the image is
 // up to date, and waits for a majority of the voters until ctx ends.
 func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
@@ -96,7 +84,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	b.logins.credentials.store.Store(b.meta)
-	b.logins.replays.Open(b.files.DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
+	b.logins.replays.Open(o.files().DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
 	b.nodes.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
 		o.InCluster()
@@ -106,13 +94,12 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	}
 	link := cluster.Options{
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
-		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Claimed: b.claimed, Waiting: o.Starting, Logger: b.log,
+		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
 		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
 		Clock:      heartbeatClock{b.clock, b.meta},
 		MayForward: b.mayForwardUnsecured,
 
 		RecordAuthenticator: b.logins.replays.Serve,
-		Statement:           b.firstVoterStatement(),
 	}
 	if b.config.Cluster.IsController {
 		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Logger: b.log}
@@ -124,7 +111,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		b.controller = controller.New(b.meta, options)
 		link.Controller = b.controller
 	}
-	b.client = cluster.NewClient(link)
+	b.client = b.member.Connect(link)
 	if b.controller != nil {
 		b.controller.SetAskLevel(b.client.AskLevel)
 	}
@@ -192,7 +179,7 @@ func (b *Broker) watchMembership() {
 			b.fail(fmt.Errorf("the metadata log has failed: %w", b.meta.Quorum().Err()))
 		case err := <-replaced:
 			if errors.Is(err, ErrDrained) {
-				b.recordDrained()
+				b.member.RecordDrained()
 			}
 			b.fail(err)
 		}
@@ -236,7 +223,7 @@ func (c *controlPlane) close() {
 	if l := c.early.take(); l != nil {
 		l.Close()
 	}
-	c.membersFileWriter.Wait()
+	c.member.Wait()
 	if c.client != nil {
 		c.client.Close()
 	}

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/logdirs"
 	"millrace/broker/meta"
+	"millrace/broker/security/nodeauth"
 	"millrace/net/peer"
 	"millrace/segment"
 )
@@ -27,84 +28,98 @@ const (
 	describeTimeout = 2 * time.Second
 )
 
-// resolveMembership completes b.config for a node that joins a cluster now or has joined one before. It returns that
+// Resolve completes the configuration of a node that joins a cluster now or has joined one before. It returns that
 // cluster's ID, or "" for any other node. It waits for a member until ctx ends.
-func (b *Broker) resolveMembership(ctx context.Context, o Options) (clusterID string, err error) {
-	a, joined, err := b.files.read(joinFile)
+func (n *memberNode) Resolve(ctx context.Context, nodes *nodeauth.Policy) (clusterID string, err error) {
+	n.nodes = nodes
+	a, joined, err := n.files.read(joinFile)
 	if err != nil {
 		return "", err
 	}
-	stored, hasID, err := logdirs.StoredClusterID(b.config.LogDirs)
+	stored, hasID, err := logdirs.StoredClusterID(n.config.LogDirs)
 	if err != nil {
 		return "", err
 	}
-	former, hadMembers, err := b.formerMembers()
+	former, hadMembers, err := n.formerMembers()
 	if err != nil {
 		return "", err
 	}
-	founders, agreed, err := b.files.read(foundersFile)
+	founders, agreed, err := n.files.read(foundersFile)
 	if err != nil {
 		return "", err
 	}
-	if err := b.listFormattedVoters(); err != nil {
+	if err := n.listFormattedVoters(); err != nil {
 		return "", err
 	}
-	switch cfg := b.config.Cluster; {
+	switch cfg := n.config.Cluster; {
 	case joined:
-		err = b.checkJoinedCluster(ctx, a)
-	case agreed && (len(cfg.Voters) == 0 || b.listsOnlyItself()):
-		return "", b.becomeFounder(founders)
+		err = n.checkJoinedCluster(ctx, a)
+	case agreed && (len(cfg.Voters) == 0 || n.listsOnlyItself()):
+		return "", n.becomeFounder(founders)
 	case hadMembers:
-		return former.clusterID, b.rejoin(ctx, former)
-	case hasID && !cfg.JoinsOnlyVoters() && len(cfg.Voters) > 0 && !slices.ContainsFunc(b.config.LogDirs, meta.HasLog):
-		return stored, b.rejoin(ctx, admission{nodeID: b.config.NodeID, clusterID: stored})
+		return former.clusterID, n.rejoin(ctx, former)
+	case hasID && !cfg.JoinsOnlyVoters() && len(cfg.Voters) > 0 && !slices.ContainsFunc(n.config.LogDirs, meta.HasLog):
+		return stored, n.rejoin(ctx, admission{nodeID: n.config.NodeID, clusterID: stored})
 	case len(cfg.Voters) > 0 && hasID:
 		return "", nil
 	case len(cfg.Voters) > 0 && cfg.JoinsOnlyVoters():
-		a, joined, err = b.recallMembership(ctx)
+		a, joined, err = n.recallMembership(ctx)
 		if !joined {
 			return "", err
 		}
-	case b.mayFound():
+	case n.mayFound():
 		var voters []config.Voter
-		a, voters, err = b.foundOrJoin(ctx, o, stored)
+		a, voters, err = n.foundOrJoin(ctx, stored)
 		if len(voters) > 0 {
-			return "", b.recordAgreement(a.ownEntry, voters)
+			return "", n.recordAgreement(a.ownEntry, voters)
 		}
 		if err == nil && hasID && stored != a.clusterID {
 			err = otherClusterError(a.members[len(a.members)-1], a.clusterID, stored)
 		}
 	case hasID:
-		return "", b.checkJoinedCluster(ctx, admission{clusterID: stored})
+		return "", n.checkJoinedCluster(ctx, admission{clusterID: stored})
 	default:
-		a, err = b.join(ctx, o)
+		a, err = n.join(ctx)
 	}
 	if err != nil {
 		return "", err
 	}
-	if b.config, err = a.complete(b.config); err != nil {
+	if n.config, err = a.complete(n.config); err != nil {
 		return "", err
 	}
-	if err := b.checkAdvertisedHost(ctx); err != nil {
+	if err := n.CheckAdvertisedHost(ctx); err != nil {
 		return "", err
 	}
 	if hasID && stored != a.clusterID {
 		return "", fmt.Errorf("%s names the cluster %s, but meta.properties names %s; check log.dirs; %s",
 			joinFile, a.clusterID, stored, segment.DamagedMetaAdvice)
 	}
-	if err := b.config.CheckClusterID(a.clusterID, "this node has been admitted to"); err != nil {
+	if err := n.config.CheckClusterID(a.clusterID, "this node has been admitted to"); err != nil {
 		return "", err
 	}
-	return a.clusterID, b.files.write(joinFile, a)
+	return a.clusterID, n.files.write(joinFile, a)
+}
+
+// ReadAdmission completes the configuration of a node that has joined a cluster before. It writes nothing and asks no other node.
+func (n *memberNode) ReadAdmission() error {
+	a, joined, err := n.files.read(joinFile)
+	if !joined {
+		return err
+	}
+	cfg, err := a.complete(n.config)
+	if err == nil {
+		n.config = cfg
+	}
+	return err
 }
 
 // rejoin makes a node that has lost its metadata log ignore the configured voters for this run. They might found a second
 // quorum.
-func (b *Broker) rejoin(ctx context.Context, a admission) (err error) {
-	if err := b.checkJoinedCluster(ctx, a); err != nil {
+func (n *memberNode) rejoin(ctx context.Context, a admission) (err error) {
+	if err := n.checkJoinedCluster(ctx, a); err != nil {
 		return err
 	}
-	b.config, err = b.config.AsMember(b.config.NodeID, a.members, "")
+	n.config, err = n.config.AsMember(n.config.NodeID, a.members, "")
 	return err
 }
 
@@ -139,80 +154,80 @@ func ownHostTowards(addresses []string) string {
 }
 
 // join asks the configured members in turn until one has this node admitted.
-func (b *Broker) join(ctx context.Context, o Options) (admission, error) {
-	o.InCluster()
+func (n *memberNode) join(ctx context.Context) (admission, error) {
+	n.opts.InCluster()
 	var logged time.Time
 	for {
 		var failures []error
-		for _, address := range b.config.Cluster.Join {
-			d, err := b.askToJoin(ctx, address)
+		for _, address := range n.config.Cluster.Join {
+			d, err := n.askToJoin(ctx, address)
 			if err == nil {
-				return b.acceptAdmission(ctx, d, address)
+				return n.acceptAdmission(ctx, d, address)
 			}
 			if errors.Is(err, peer.ErrAuthentication) || errors.Is(err, peer.ErrNotPeer) {
-				return admission{}, b.explainRejection(err)
+				return admission{}, n.explainRejection(err)
 			}
 			failures = append(failures, err)
 		}
 		if time.Since(logged) >= joinLogInterval && ctx.Err() == nil {
 			logged = time.Now()
-			b.log.Info("waiting for a member of the cluster to admit this node", "addresses", b.config.Cluster.Join, "err", errors.Join(failures...),
+			n.log.Info("waiting for a member of the cluster to admit this node", "addresses", n.config.Cluster.Join, "err", errors.Join(failures...),
 				"remedy", "start those nodes, or correct "+config.JoinKey+"; only controllers with a controller listener found a new cluster")
-			if o.Starting != nil {
-				o.Starting()
+			if n.opts.Starting != nil {
+				n.opts.Starting()
 			}
 		}
 		select {
 		case <-time.After(joinRetryInterval):
 		case <-ctx.Done():
-			return admission{}, fmt.Errorf("join the cluster at %s: %w", strings.Join(b.config.Cluster.Join, ","), context.Cause(ctx))
+			return admission{}, fmt.Errorf("join the cluster at %s: %w", strings.Join(n.config.Cluster.Join, ","), context.Cause(ctx))
 		}
 	}
 }
 
 // explainRejection adds the remedy to peer.ErrAuthentication or peer.ErrNotPeer.
-func (b *Broker) explainRejection(err error) error {
+func (n *memberNode) explainRejection(err error) error {
 	if errors.Is(err, peer.ErrAuthentication) {
 		return fmt.Errorf("join the cluster: %w; name controller listeners or the inter-broker listener of a member in %s, and use their "+
-			"security settings; %s", err, config.JoinKey, b.nodes.Remedy())
+			"security settings; %s", err, config.JoinKey, n.nodes.Remedy())
 	}
 	return fmt.Errorf("join the cluster: %w; name the client address of a running Millrace node, "+
 		"or its inter-broker listener if that is secured", err)
 }
 
 // acceptAdmission checks the result of askToJoin.
-func (b *Broker) acceptAdmission(ctx context.Context, d cluster.Description, address string) (admission, error) {
-	if err := b.checkNotRunning(ctx, d); err != nil {
+func (n *memberNode) acceptAdmission(ctx context.Context, d cluster.Description, address string) (admission, error) {
+	if err := n.checkNotRunning(ctx, d); err != nil {
 		return admission{}, err
 	}
-	b.log.Info("joining the cluster", "cluster.id", d.ClusterID, "node.id", d.NodeID, "through", address)
+	n.log.Info("joining the cluster", "cluster.id", d.ClusterID, "node.id", d.NodeID, "through", address)
 	return newAdmission(d, address), nil
 }
 
 // askToJoin has the member at address admit this node.
-func (b *Broker) askToJoin(ctx context.Context, address string) (cluster.Description, error) {
-	d, err := cluster.Describe(ctx, b.nodes.Inquirer(), address)
+func (n *memberNode) askToJoin(ctx context.Context, address string) (cluster.Description, error) {
+	d, err := cluster.Describe(ctx, n.nodes.Inquirer(), address)
 	if err != nil {
 		return d, err
 	}
-	d.NodeID = b.wantedNodeID(d, address)
+	d.NodeID = n.wantedNodeID(d, address)
 	if len(d.Voters) == 1 && int32(d.Voters[0].ID) == d.NodeID {
 		return d, nil // no controller can answer, and a later step of the start says what to do
 	}
-	return cluster.Join(ctx, b.nodes.Inquirer(), address, d.NodeID)
+	return cluster.Join(ctx, n.nodes.Inquirer(), address, d.NodeID)
 }
 
 // wantedNodeID returns node.id, or else the ID of the member at this node's address, whose log dirs must have been emptied.
-func (b *Broker) wantedNodeID(d cluster.Description, member string) int32 {
-	if b.config.HasNodeID() {
-		return b.config.NodeID
+func (n *memberNode) wantedNodeID(d cluster.Description, member string) int32 {
+	if n.config.HasNodeID() {
+		return n.config.NodeID
 	}
 	members := d.Members
 	for _, v := range d.Voters { // an older version names only these
 		members = append(members, cluster.Member{ID: int32(v.ID), Address: v.Address})
 	}
-	addresses := nodeAddresses(b.config)
-	joined, err := newAdmission(d, member).complete(b.config) // it may advertise another host
+	addresses := nodeAddresses(n.config)
+	joined, err := newAdmission(d, member).complete(n.config) // it may advertise another host
 	if err == nil {
 		addresses = append(addresses, nodeAddresses(joined)...)
 	}
@@ -240,7 +255,7 @@ func nodeAddresses(cfg *config.Broker) (addresses []string) {
 
 // checkNotRunning fails if the node was admitted with the ID of a running node. The voters would refuse it too, but only
 // after the log dirs have taken the ID, and not if it is that of the only voter.
-func (b *Broker) checkNotRunning(ctx context.Context, d cluster.Description) error {
+func (n *memberNode) checkNotRunning(ctx context.Context, d cluster.Description) error {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	address := d.Registered
@@ -252,7 +267,7 @@ func (b *Broker) checkNotRunning(ctx context.Context, d cluster.Description) err
 	if address == "" {
 		return nil
 	}
-	pc, err := b.nodes.Inquirer().Dial(ctx, address, peer.Identity{}, d.NodeID, peer.Inquiry)
+	pc, err := n.nodes.Inquirer().Dial(ctx, address, peer.Identity{}, d.NodeID, peer.Inquiry)
 	if err != nil {
 		return nil
 	}
@@ -273,15 +288,15 @@ func newAdmission(d cluster.Description, member string) admission {
 
 // checkJoinedCluster fails if the member that the node is told to join belongs to another cluster than its log dirs. That
 // member may be gone, so no answer is no error. Neither is the answer of a known member, which must have lost its disks.
-func (b *Broker) checkJoinedCluster(ctx context.Context, a admission) error {
+func (n *memberNode) checkJoinedCluster(ctx context.Context, a admission) error {
 	own := a.clusterID
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
-	for _, address := range b.config.Cluster.Join {
+	for _, address := range n.config.Cluster.Join {
 		if slices.Contains(a.members, address) {
 			continue
 		}
-		switch d, err := cluster.Describe(ctx, b.nodes.Inquirer(), address); {
+		switch d, err := cluster.Describe(ctx, n.nodes.Inquirer(), address); {
 		case err != nil:
 		case d.ClusterID == own:
 			return nil

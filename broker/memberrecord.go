@@ -15,7 +15,7 @@ import (
 	"millrace/broker/logdirs"
 )
 
-// memberRecord is a copy of membersFile in Options.StateDir. It outlasts the log dirs, so a node whose log dirs were
+// memberRecord is a copy of membersFile in the state dir. It outlasts the log dirs, so a node whose log dirs were
 // emptied, are not mounted or were restored knows that it is a member even if no other node reaches it. It exists only
 // while the node is one of several. The zero value keeps nothing.
 type memberRecord struct {
@@ -24,7 +24,7 @@ type memberRecord struct {
 }
 
 // newMemberRecord names the record after the log dirs and the port, which tell the nodes of one machine apart.
-func newMemberRecord(o Options) memberRecord {
+func newMemberRecord(o memberOptions) memberRecord {
 	cfg := o.Config
 	port := interBrokerPort(cfg)
 	// With any other list of voters, a node cannot found a cluster by itself.
@@ -34,7 +34,7 @@ func newMemberRecord(o Options) memberRecord {
 	}
 	var dirs []string
 	for _, dir := range cfg.LogDirs {
-		path, _ := filepath.Abs(dir) // openDirs reports the error
+		path, _ := filepath.Abs(dir) // opening the log dirs reports the error
 		dirs = append(dirs, path)
 	}
 	slices.Sort(dirs)
@@ -77,8 +77,8 @@ func (r memberRecord) refusal(a admission, finding string) error {
 
 // recallMembership is for a node that is about to found a cluster in empty log dirs. If the record shows that the node
 // is a member of one, it returns that membership, or an error unless another member confirms it.
-func (b *Broker) recallMembership(ctx context.Context) (a admission, found bool, err error) {
-	a, found, err = b.record.read()
+func (n *memberNode) recallMembership(ctx context.Context) (a admission, found bool, err error) {
+	a, found, err = n.record.read()
 	if !found {
 		return a, false, err
 	}
@@ -88,7 +88,7 @@ func (b *Broker) recallMembership(ctx context.Context) (a admission, found bool,
 	var asked sync.WaitGroup
 	for _, address := range a.members {
 		asked.Go(func() {
-			d, err := cluster.Describe(ctx, b.nodes.Inquirer(), address)
+			d, err := cluster.Describe(ctx, n.nodes.Inquirer(), address)
 			if err == nil && d.ClusterID == a.clusterID && slices.ContainsFunc(d.Members, func(m cluster.Member) bool { return m.ID == a.nodeID }) {
 				confirmed.Store(true)
 				cancel()
@@ -96,22 +96,22 @@ func (b *Broker) recallMembership(ctx context.Context) (a admission, found bool,
 		})
 	}
 	asked.Wait()
-	if !confirmed.Load() || b.config.HasNodeID() && b.config.NodeID != a.nodeID {
-		return a, false, b.record.refusal(a, "they are empty, and no other node confirms that this node is still that member")
+	if !confirmed.Load() || n.config.HasNodeID() && n.config.NodeID != a.nodeID {
+		return a, false, n.record.refusal(a, "they are empty, and no other node confirms that this node is still that member")
 	}
-	b.log.Warn("the log dirs are empty, but this machine has run a member of a cluster with them; joining that cluster instead of creating one",
+	n.log.Warn("the log dirs are empty, but this machine has run a member of a cluster with them; joining that cluster instead of creating one",
 		"cluster.id", a.clusterID, "node.id", a.nodeID)
 	return a, true, nil
 }
 
-// checkMemberRecord fails if the node is alone by its metadata, but not by the record. The image must be up to date.
-func (b *Broker) checkMemberRecord() error {
-	if len(b.otherMembers().members) > 0 {
+// CheckRecord fails if the node is alone by its metadata, but not by the record. The image must be up to date.
+func (n *memberNode) CheckRecord() error {
+	if len(n.otherMembers().members) > 0 {
 		return nil
 	}
-	a, found, err := b.record.read()
+	a, found, err := n.record.read()
 	if found {
-		return b.record.refusal(a, "they now hold a single node, so they are probably an old copy")
+		return n.record.refusal(a, "they now hold a single node, so they are probably an old copy")
 	}
 	return err
 }

@@ -27,35 +27,14 @@ type Survivor struct {
 // errInspected ends a recovery before anything is written.
 var errInspected = errors.New("the metadata log was only inspected")
 
-// RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.
-// Unless commit is set, it only describes the node's log. It fails if a node of the cluster is running. See meta.Recover.
-func RecoverQuorum(ctx context.Context, o Options, commit bool) (s Survivor, err error) {
-	if !o.Config.Cluster.IsController {
-		return s, errors.New("the node cannot be a voter, because process.roles lacks controller; add that role")
-	}
-	if !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
-		return s, errors.New("the log dirs hold no metadata log; use the same configuration as for millrace serve")
-	}
-	b := newBroker(&o)
-	defer func() { err = errors.Join(err, b.close(ctx)) }()
-	if err := b.startSecurity(ctx); err != nil {
-		return s, err
-	}
-	if b.clusterID, err = b.resolveMembership(ctx, o); err != nil {
-		return s, err
-	}
-	if err := b.openDirs(ctx, o); err != nil {
-		return s, err
-	}
-	if err := b.dirs.FindMetadata(); err != nil {
-		return s, err
-	}
-	err = meta.Recover(b.metaOptions(o), func(end quorum.LogEnd, voters []quorum.Voter, im *meta.Image) error {
+// Recover makes the node the only voter of its cluster, or only describes its metadata log unless commit is set.
+func (n *memberNode) Recover(ctx context.Context, o meta.Options, commit bool) (s Survivor, err error) {
+	err = meta.Recover(o, func(end quorum.LogEnd, voters []quorum.Voter, im *meta.Image) error {
 		s = Survivor{NodeID: im.NodeID, End: end, Partitions: im.PartitionCount, Replicated: replicatedPartitions(im)}
 		if !commit {
 			return errInspected
 		}
-		return b.checkAllStopped(ctx, voters, im)
+		return n.checkAllStopped(ctx, voters, im)
 	})
 	if errors.Is(err, errInspected) {
 		return s, nil
@@ -75,7 +54,7 @@ func replicatedPartitions(im *meta.Image) (n int) {
 }
 
 // checkAllStopped fails if a node of the cluster answers. It might have a quorum, or still lead partitions.
-func (b *Broker) checkAllStopped(ctx context.Context, voters []quorum.Voter, im *meta.Image) error {
+func (n *memberNode) checkAllStopped(ctx context.Context, voters []quorum.Voter, im *meta.Image) error {
 	addresses := slices.Clone(im.Config.Cluster.Join)
 	for _, v := range voters {
 		addresses = append(addresses, v.Address)
@@ -83,8 +62,8 @@ func (b *Broker) checkAllStopped(ctx context.Context, voters []quorum.Voter, im 
 	for _, v := range im.Config.Cluster.Voters {
 		addresses = append(addresses, v.Address)
 	}
-	for _, n := range im.Brokers {
-		for _, e := range n.EndPoints {
+	for _, broker := range im.Brokers {
+		for _, e := range broker.EndPoints {
 			addresses = append(addresses, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
 		}
 	}
@@ -93,7 +72,7 @@ func (b *Broker) checkAllStopped(ctx context.Context, voters []quorum.Voter, im 
 	var asked errgroup.Group
 	for _, address := range addresses {
 		asked.Go(func() error {
-			d, err := cluster.Describe(ctx, b.nodes.Inquirer(), address)
+			d, err := cluster.Describe(ctx, n.nodes.Inquirer(), address)
 			if errors.Is(err, peer.ErrAuthentication) {
 				return fmt.Errorf("a node is running at %s, which may belong to the cluster; stop all nodes first: %w", address, err)
 			}

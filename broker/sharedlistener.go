@@ -2,12 +2,8 @@ package broker
 
 import (
 	"cmp"
-	"fmt"
 	"net"
-	"slices"
 	"strconv"
-
-	"millrace/broker/config"
 )
 
 // earlyListener is the inter-broker listener before the server takes it over. A voter without a controller listener must
@@ -30,15 +26,6 @@ func (b *Broker) listenEarly() error {
 	b.early = earlyListener{tcp, b.transport.Borrow(tcp, b.nodes.Acceptor(l.Name))}
 	b.announce(l.AdvertisedHost, cmp.Or(l.AdvertisedPort, int32(tcp.Addr().(*net.TCPAddr).Port)))
 	return nil
-}
-
-func bindInterBrokerListener(cfg *config.Broker) (config.Listener, *net.TCPListener, error) {
-	l := cfg.Listeners[slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return l.Name == cfg.Cluster.InterBrokerListener })]
-	ln, err := net.Listen("tcp", l.Address())
-	if err != nil {
-		return l, nil, fmt.Errorf("listener %s: failed to listen on %s (set by listeners or --listen): %w", l.Name, l.Address(), err)
-	}
-	return l, ln.(*net.TCPListener), nil
 }
 
 // announce tells the quorum where this node accepts control connections.

@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"crypto/rand"
+	"log/slog"
+	"sync"
+	"time"
+
+	"millrace/broker/cluster"
+	"millrace/broker/cluster/transport"
+	"millrace/broker/config"
+	"millrace/broker/logdirs"
+	"millrace/broker/meta"
+	"millrace/broker/security/nodeauth"
+	"millrace/net/peer"
+)
+
+// memberOptions configures a memberNode.
+type memberOptions struct {
+	Config    *config.Broker
+	Files     logdirs.Files
+	StateDir  string        // a directory outside the log dirs for the member record; "" means none
+	ClaimWait time.Duration // how long a node that could found a cluster listens first; 0 means the default of package cluster
+	InCluster func()        // called when the node begins to wait for other nodes
+	Starting  func()        // called periodically during that wait; may be nil
+	// ControllerAcceptor returns the rules of the controller listener, whose name can change when the node joins.
+	ControllerAcceptor func(listener string) peer.Acceptor
+	Fail               func(error) // stops the node
+	Logger             *slog.Logger
+}
+
+// memberNode is one node's knowledge of the cluster to which it belongs.
+type memberNode struct {
+	opts    memberOptions
+	log     *slog.Logger
+	files   nodeFiles
+	record  memberRecord
+	process string // see founding.Statement
+
+	// Set by Resolve.
+	config *config.Broker // opts.Config, completed
+	nodes  *nodeauth.Policy
+
+	// Set by Connect.
+	clusterID string
+	meta      *meta.Store
+	client    *cluster.Client
+
+	firstClaim        sync.Once
+	firstIgnoredClaim sync.Once
+	writers           sync.WaitGroup
+}
+
+// newMemberNode reads and writes nothing.
+func newMemberNode(o memberOptions) *memberNode {
+	return &memberNode{opts: o, log: o.Logger, config: o.Config, files: nodeFiles{o.Files}, record: newMemberRecord(o), process: rand.Text()}
+}
+
+// Config returns the node's configuration, as far as it has been completed.
+func (n *memberNode) Config() *config.Broker { return n.config }
+
+// TransportOptions returns the settings of the node's controller listener and control connections.
+func (n *memberNode) TransportOptions(clusterID string, waiting func()) transport.Options {
+	return transport.Options{
+		NodeID: n.config.NodeID, ClusterID: clusterID, NewClusterID: n.config.ClusterID(), Cluster: n.config.Cluster, Waiting: waiting, Logger: n.log,
+		Acceptor: n.opts.ControllerAcceptor(n.config.Cluster.ControllerListenerName), Dialer: n.nodes.ControlDialer(),
+	}
+}
+
+// Connect creates the node's connection to the active controller, on which the node also receives claims.
+func (n *memberNode) Connect(o cluster.Options) *cluster.Client {
+	n.clusterID, n.meta = o.ClusterID, o.Store
+	o.Claimed, o.Statement = n.claimed, n.FirstVoterStatement()
+	n.client = cluster.NewClient(o)
+	return n.client
+}
+
+// Wait returns when the goroutines of KeepMembers and SettleVoters have ended. Their context must have ended.
+func (n *memberNode) Wait() { n.writers.Wait() }

@@ -1,0 +1,35 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"millrace/broker/meta"
+)
+
+// RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.
+// Unless commit is set, it only describes the node's log. It fails if a node of the cluster is running. See meta.Recover.
+func RecoverQuorum(ctx context.Context, o Options, commit bool) (s Survivor, err error) {
+	if !o.Config.Cluster.IsController {
+		return s, errors.New("the node cannot be a voter, because process.roles lacks controller; add that role")
+	}
+	if !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
+		return s, errors.New("the log dirs hold no metadata log; use the same configuration as for millrace serve")
+	}
+	b := newBroker(&o)
+	defer func() { err = errors.Join(err, b.close(ctx)) }()
+	if err := b.startSecurity(ctx); err != nil {
+		return s, err
+	}
+	if err := b.resolveMembership(ctx); err != nil {
+		return s, err
+	}
+	if err := b.openDirs(ctx, o); err != nil {
+		return s, err
+	}
+	if err := b.dirs.FindMetadata(); err != nil {
+		return s, err
+	}
+	return b.member.Recover(ctx, b.metaOptions(o), commit)
+}
