@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/cluster"
 	"millrace/broker/cluster/clock"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
 	"millrace/broker/decompress"
 	"millrace/broker/http"
@@ -99,7 +100,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		first.ClaimWait = cluster.FounderClaimWait
 	}
 	b, err := startOnce(ctx, first)
-	claim, claimed := errors.AsType[claimedError](err)
+	claim, claimed := errors.AsType[membership.ClaimedError](err)
 	if !claimed || !wasEmpty {
 		return b, err
 	}
@@ -158,7 +159,7 @@ func newBroker(o *Options) *Broker {
 	b.dirs = logdirs.New(logdirs.Options{
 		Files: o.files(), Memory: &b.memory, Clock: b.clock, Now: logClock, Slots: b.decompressionSlots, Wakeups: &b.wakeups, Fail: b.fail, Logger: b.log,
 	})
-	b.member = newMemberNode(memberOptions{
+	b.member = membership.New(membership.Options{
 		Config: o.Config, Files: o.files(), StateDir: o.StateDir, ClaimWait: o.ClaimWait, InCluster: o.InCluster, Starting: o.Starting,
 		ControllerAcceptor: b.controllerAcceptor, Fail: b.fail, Logger: b.log,
 	})

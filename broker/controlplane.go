@@ -14,6 +14,7 @@ import (
 
 	"millrace/broker/admin"
 	"millrace/broker/cluster"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/controller"
 	"millrace/broker/logdirs"
@@ -28,7 +29,7 @@ import (
 // controlPlane is the part of a node that every role has: its copy of the metadata and its connection to the active
 // controller.
 type controlPlane struct {
-	member     *memberNode
+	member     *membership.Node
 	nodes      *nodeauth.Policy
 	transport  *transport.Transport
 	meta       *meta.Store

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"slices"
 
+	"millrace/broker/cluster/membership"
 	"millrace/broker/meta"
 )
 
 // RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.
 // Unless commit is set, it only describes the node's log. It fails if a node of the cluster is running. See meta.Recover.
-func RecoverQuorum(ctx context.Context, o Options, commit bool) (s Survivor, err error) {
+func RecoverQuorum(ctx context.Context, o Options, commit bool) (s membership.Survivor, err error) {
 	if !o.Config.Cluster.IsController {
 		return s, errors.New("the node cannot be a voter, because process.roles lacks controller; add that role")
 	}

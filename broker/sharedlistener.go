@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net"
 	"strconv"
+
+	"millrace/broker/cluster/transport"
 )
 
 // earlyListener is the inter-broker listener before the server takes it over. A voter without a controller listener must
@@ -19,7 +21,7 @@ func (b *Broker) listenEarly() error {
 	if !cfg.Cluster.SharesListener() || b.meta.Alone() {
 		return nil
 	}
-	l, tcp, err := bindInterBrokerListener(cfg)
+	l, tcp, err := transport.BindInterBrokerListener(cfg)
 	if err != nil {
 		return err
 	}

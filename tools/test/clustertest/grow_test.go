@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker"
+	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/tools/test/clustertest"
@@ -224,10 +225,10 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 	awaitVoters(c, 4, 5, 7)
 }
 
-func recoverQuorum(ctx context.Context, n *clustertest.Node, commit bool) (broker.Survivor, error) {
+func recoverQuorum(ctx context.Context, n *clustertest.Node, commit bool) (membership.Survivor, error) {
 	cfg, _, err := config.Load(n.Props)
 	if err != nil {
-		return broker.Survivor{}, err
+		return membership.Survivor{}, err
 	}
 	return broker.RecoverQuorum(ctx, broker.Options{Config: cfg, Logger: slog.New(slog.DiscardHandler)}, commit)
 }

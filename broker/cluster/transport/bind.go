@@ -1,4 +1,4 @@
-package broker
+package transport
 
 import (
 	"fmt"
@@ -8,8 +8,8 @@ import (
 	"millrace/broker/config"
 )
 
-// bindInterBrokerListener opens the port of the inter-broker listener, for Transport.Borrow.
-func bindInterBrokerListener(cfg *config.Broker) (config.Listener, *net.TCPListener, error) {
+// BindInterBrokerListener opens the port of the inter-broker listener, for Transport.Borrow.
+func BindInterBrokerListener(cfg *config.Broker) (config.Listener, *net.TCPListener, error) {
 	l := cfg.Listeners[slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return l.Name == cfg.Cluster.InterBrokerListener })]
 	ln, err := net.Listen("tcp", l.Address())
 	if err != nil {

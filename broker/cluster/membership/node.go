@@ -1,4 +1,4 @@
-package broker
+package membership
 
 import (
 	"crypto/rand"
@@ -15,8 +15,8 @@ import (
 	"millrace/net/peer"
 )
 
-// memberOptions configures a memberNode.
-type memberOptions struct {
+// Options configures a memberNode.
+type Options struct {
 	Config    *config.Broker
 	Files     logdirs.Files
 	StateDir  string        // a directory outside the log dirs for the member record; "" means none
@@ -29,9 +29,9 @@ type memberOptions struct {
 	Logger             *slog.Logger
 }
 
-// memberNode is one node's knowledge of the cluster to which it belongs.
-type memberNode struct {
-	opts    memberOptions
+// Node is one node's knowledge of the cluster to which it belongs.
+type Node struct {
+	opts    Options
 	log     *slog.Logger
 	files   nodeFiles
 	record  memberRecord
@@ -51,16 +51,16 @@ type memberNode struct {
 	writers           sync.WaitGroup
 }
 
-// newMemberNode reads and writes nothing.
-func newMemberNode(o memberOptions) *memberNode {
-	return &memberNode{opts: o, log: o.Logger, config: o.Config, files: nodeFiles{o.Files}, record: newMemberRecord(o), process: rand.Text()}
+// New reads and writes nothing.
+func New(o Options) *Node {
+	return &Node{opts: o, log: o.Logger, config: o.Config, files: nodeFiles{o.Files}, record: newMemberRecord(o), process: rand.Text()}
 }
 
 // Config returns the node's configuration, as far as it has been completed.
-func (n *memberNode) Config() *config.Broker { return n.config }
+func (n *Node) Config() *config.Broker { return n.config }
 
 // TransportOptions returns the settings of the node's controller listener and control connections.
-func (n *memberNode) TransportOptions(clusterID string, waiting func()) transport.Options {
+func (n *Node) TransportOptions(clusterID string, waiting func()) transport.Options {
 	return transport.Options{
 		NodeID: n.config.NodeID, ClusterID: clusterID, NewClusterID: n.config.ClusterID(), Cluster: n.config.Cluster, Waiting: waiting, Logger: n.log,
 		Acceptor: n.opts.ControllerAcceptor(n.config.Cluster.ControllerListenerName), Dialer: n.nodes.ControlDialer(),
@@ -68,7 +68,7 @@ func (n *memberNode) TransportOptions(clusterID string, waiting func()) transpor
 }
 
 // Connect creates the node's connection to the active controller, on which the node also receives claims.
-func (n *memberNode) Connect(o cluster.Options) *cluster.Client {
+func (n *Node) Connect(o cluster.Options) *cluster.Client {
 	n.clusterID, n.meta = o.ClusterID, o.Store
 	o.Claimed, o.Statement = n.claimed, n.FirstVoterStatement()
 	n.client = cluster.NewClient(o)
@@ -76,4 +76,4 @@ func (n *memberNode) Connect(o cluster.Options) *cluster.Client {
 }
 
 // Wait returns when the goroutines of KeepMembers and SettleVoters have ended. Their context must have ended.
-func (n *memberNode) Wait() { n.writers.Wait() }
+func (n *Node) Wait() { n.writers.Wait() }

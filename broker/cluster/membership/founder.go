@@ -1,4 +1,4 @@
-package broker
+package membership
 
 import (
 	"cmp"
@@ -28,20 +28,20 @@ import (
 // voters. It then writes joinFile, and is a member like any other.
 
 // mayFound reports whether the node is such a controller, and has neither metadata nor partitions.
-func (n *memberNode) mayFound() bool {
+func (n *Node) mayFound() bool {
 	c := n.config.Cluster
 	return len(c.Voters) == 0 && c.ControllerListener != "" && n.holdsNothing()
 }
 
 // listsOnlyItself reports whether the node is the only voter because its bootstrap servers name no other node.
-func (n *memberNode) listsOnlyItself() bool {
+func (n *Node) listsOnlyItself() bool {
 	c := n.config.Cluster
 	configured, _ := n.config.Static("controller.quorum.voters")
 	return c.ControllerListener != "" && len(c.Voters) == 1 && configured == ""
 }
 
 // formattedVoters returns the first voters that Kafka's format step has left in the log dirs, if any.
-func (n *memberNode) formattedVoters() ([]config.Voter, error) {
+func (n *Node) formattedVoters() ([]config.Voter, error) {
 	for _, dir := range n.config.LogDirs {
 		voters, err := meta.FormattedVoters(dir, n.config.Cluster.ControllerListenerName)
 		if err != nil {
@@ -55,7 +55,7 @@ func (n *memberNode) formattedVoters() ([]config.Voter, error) {
 }
 
 // listFormattedVoters keeps a node that lists only itself from founding a cluster alone, if it was formatted with other voters.
-func (n *memberNode) listFormattedVoters() error {
+func (n *Node) listFormattedVoters() error {
 	if !n.listsOnlyItself() || !n.holdsNothing() {
 		return nil
 	}
@@ -79,7 +79,7 @@ func voterAddresses(voters []config.Voter) (addresses []string) {
 }
 
 // holdsNothing reports whether the log dirs have neither metadata nor partitions.
-func (n *memberNode) holdsNothing() bool {
+func (n *Node) holdsNothing() bool {
 	return !slices.ContainsFunc(n.config.LogDirs, func(dir string) bool {
 		err := meta.CheckNoPartitions(dir)
 		return meta.HasLog(dir) || err != nil && !errors.Is(err, fs.ErrNotExist)
@@ -88,7 +88,7 @@ func (n *memberNode) holdsNothing() bool {
 
 // foundOrJoin returns the node's admission to an existing cluster, or else the first voters of a new one. clusterID is that
 // of formatted log dirs. It waits for other nodes until ctx ends.
-func (n *memberNode) foundOrJoin(ctx context.Context, clusterID string) (a admission, voters []config.Voter, err error) {
+func (n *Node) foundOrJoin(ctx context.Context, clusterID string) (a admission, voters []config.Voter, err error) {
 	list := n.config.Cluster.Join
 	candidate := founding.NewCandidate(n.statement(), list)
 	formatted, err := n.formattedVoters()
@@ -145,7 +145,7 @@ func (n *memberNode) foundOrJoin(ctx context.Context, clusterID string) (a admis
 }
 
 // listenAsCandidate opens the listeners at which other nodes ask and claim this one. stop may be called twice.
-func (n *memberNode) listenAsCandidate(c *cluster.Candidacy, clusterID string) (stop func(), err error) {
+func (n *Node) listenAsCandidate(c *cluster.Candidacy, clusterID string) (stop func(), err error) {
 	options := n.TransportOptions(clusterID, nil)
 	options.BeforeStart = c.Serve
 	controller, err := transport.Listen(options)
@@ -155,7 +155,7 @@ func (n *memberNode) listenAsCandidate(c *cluster.Candidacy, clusterID string) (
 	if !n.config.Cluster.IsBroker {
 		return controller.Close, nil
 	}
-	l, tcp, err := bindInterBrokerListener(n.config)
+	l, tcp, err := transport.BindInterBrokerListener(n.config)
 	if err != nil {
 		controller.Close()
 		return nil, err
@@ -173,7 +173,7 @@ func (n *memberNode) listenAsCandidate(c *cluster.Candidacy, clusterID string) (
 	}), nil
 }
 
-func (n *memberNode) reportCandidacy(d founding.Decision, hasRecord bool) {
+func (n *Node) reportCandidacy(d founding.Decision, hasRecord bool) {
 	if d.Refused {
 		d.Remedy += "; " + n.nodes.Remedy()
 	}
@@ -188,7 +188,7 @@ func (n *memberNode) reportCandidacy(d founding.Decision, hasRecord bool) {
 }
 
 // locate is the cluster.Locator.
-func (n *memberNode) locate(ctx context.Context, ownEntry string, entries []string) (addresses, ownNames []string) {
+func (n *Node) locate(ctx context.Context, ownEntry string, entries []string) (addresses, ownNames []string) {
 	cfg, err := n.config.WithOwnEntry(ownEntry).AsMember(n.config.NodeID, nil, "")
 	if err != nil {
 		cfg = n.config // the start reports the error later
@@ -204,7 +204,7 @@ func (n *memberNode) locate(ctx context.Context, ownEntry string, entries []stri
 }
 
 // statement returns what this process tells candidates while it has no quorum.
-func (n *memberNode) statement() founding.Statement {
+func (n *Node) statement() founding.Statement {
 	s := founding.Statement{Process: n.process, NodeID: n.config.NodeID, Addresses: nodeAddresses(n.config), Voters: n.config.Cluster.Voters}
 	if !n.config.HasNodeID() && len(s.Voters) == 0 {
 		s.NodeID = founding.NoNodeID
@@ -213,7 +213,7 @@ func (n *memberNode) statement() founding.Statement {
 }
 
 // FirstVoterStatement returns the statement of a node that needs other voters to found its quorum, and otherwise nil.
-func (n *memberNode) FirstVoterStatement() *founding.Statement {
+func (n *Node) FirstVoterStatement() *founding.Statement {
 	c := n.config.Cluster
 	if !c.IsController || len(c.Voters) < 2 || slices.ContainsFunc(n.config.LogDirs, quorum.HasJoined) {
 		return nil
@@ -222,7 +222,7 @@ func (n *memberNode) FirstVoterStatement() *founding.Statement {
 }
 
 // recordAgreement makes the node a founder, durably.
-func (n *memberNode) recordAgreement(ownEntry string, voters []config.Voter) error {
+func (n *Node) recordAgreement(ownEntry string, voters []config.Voter) error {
 	f := admission{nodeID: n.config.NodeID, ownEntry: ownEntry}
 	for _, v := range voters {
 		f.members = append(f.members, v.String())
@@ -232,7 +232,7 @@ func (n *memberNode) recordAgreement(ownEntry string, voters []config.Voter) err
 }
 
 // becomeFounder makes the voters in f, which is the content of foundersFile, the node's configuration.
-func (n *memberNode) becomeFounder(f admission) error {
+func (n *Node) becomeFounder(f admission) error {
 	if n.config.NodeID != f.nodeID {
 		return f.otherNodeError(n.config.NodeID)
 	}
@@ -246,7 +246,7 @@ func (n *memberNode) becomeFounder(f admission) error {
 
 // SettleVoters does what is left to do for a node without configured voters once it has started. answered is told of
 // its requests to become a voter.
-func (n *memberNode) SettleVoters(running context.Context, answered func(server.Client, kmsg.Request, kmsg.Response)) {
+func (n *Node) SettleVoters(running context.Context, answered func(server.Client, kmsg.Request, kmsg.Response)) {
 	c := n.config.Cluster
 	if c.Founding {
 		n.writers.Go(func() { n.finishFounding(running) })
@@ -259,7 +259,7 @@ func (n *memberNode) SettleVoters(running context.Context, answered func(server.
 }
 
 // finishFounding writes joinFile as soon as the metadata log has the voters.
-func (n *memberNode) finishFounding(running context.Context) {
+func (n *Node) finishFounding(running context.Context) {
 	for members, changed := n.meta.Quorum().Members(); !members.Recorded; members, changed = n.meta.Quorum().Members() {
 		select {
 		case <-changed:

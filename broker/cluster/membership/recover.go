@@ -1,4 +1,4 @@
-package broker
+package membership
 
 import (
 	"context"
@@ -28,7 +28,7 @@ type Survivor struct {
 var errInspected = errors.New("the metadata log was only inspected")
 
 // Recover makes the node the only voter of its cluster, or only describes its metadata log unless commit is set.
-func (n *memberNode) Recover(ctx context.Context, o meta.Options, commit bool) (s Survivor, err error) {
+func (n *Node) Recover(ctx context.Context, o meta.Options, commit bool) (s Survivor, err error) {
 	err = meta.Recover(o, func(end quorum.LogEnd, voters []quorum.Voter, im *meta.Image) error {
 		s = Survivor{NodeID: im.NodeID, End: end, Partitions: im.PartitionCount, Replicated: replicatedPartitions(im)}
 		if !commit {
@@ -54,7 +54,7 @@ func replicatedPartitions(im *meta.Image) (n int) {
 }
 
 // checkAllStopped fails if a node of the cluster answers. It might have a quorum, or still lead partitions.
-func (n *memberNode) checkAllStopped(ctx context.Context, voters []quorum.Voter, im *meta.Image) error {
+func (n *Node) checkAllStopped(ctx context.Context, voters []quorum.Voter, im *meta.Image) error {
 	addresses := slices.Clone(im.Config.Cluster.Join)
 	for _, v := range voters {
 		addresses = append(addresses, v.Address)

@@ -1,4 +1,4 @@
-package broker
+package membership
 
 import (
 	"context"
@@ -13,7 +13,7 @@ const resolveTimeout = 2 * time.Second
 
 // CheckAdvertisedHost rejects an inter-broker listener that is advertised as localhost or 0.0.0.0 although a voter runs
 // on another machine. The broker would register, but no other node could replicate from it.
-func (n *memberNode) CheckAdvertisedHost(ctx context.Context) error {
+func (n *Node) CheckAdvertisedHost(ctx context.Context) error {
 	for _, l := range n.config.Listeners {
 		if l.Name != n.config.Cluster.InterBrokerListener || !l.AdvertisedLocally() {
 			continue

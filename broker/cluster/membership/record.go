@@ -1,4 +1,4 @@
-package broker
+package membership
 
 import (
 	"context"
@@ -24,7 +24,7 @@ type memberRecord struct {
 }
 
 // newMemberRecord names the record after the log dirs and the port, which tell the nodes of one machine apart.
-func newMemberRecord(o memberOptions) memberRecord {
+func newMemberRecord(o Options) memberRecord {
 	cfg := o.Config
 	port := interBrokerPort(cfg)
 	// With any other list of voters, a node cannot found a cluster by itself.
@@ -77,7 +77,7 @@ func (r memberRecord) refusal(a admission, finding string) error {
 
 // recallMembership is for a node that is about to found a cluster in empty log dirs. If the record shows that the node
 // is a member of one, it returns that membership, or an error unless another member confirms it.
-func (n *memberNode) recallMembership(ctx context.Context) (a admission, found bool, err error) {
+func (n *Node) recallMembership(ctx context.Context) (a admission, found bool, err error) {
 	a, found, err = n.record.read()
 	if !found {
 		return a, false, err
@@ -105,7 +105,7 @@ func (n *memberNode) recallMembership(ctx context.Context) (a admission, found b
 }
 
 // CheckRecord fails if the node is alone by its metadata, but not by the record. The image must be up to date.
-func (n *memberNode) CheckRecord() error {
+func (n *Node) CheckRecord() error {
 	if len(n.otherMembers().members) > 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package membership
 
 import (
 	"cmp"
@@ -21,10 +21,10 @@ import (
 // In case it loses the machine, the other nodes keep telling its address that it is a member (cluster.Claim), so it listens
 // for a moment before it serves.
 
-// claimedError stops a node that another cluster counts as a member.
-type claimedError struct{ admission }
+// ClaimedError stops a node that another cluster counts as a member.
+type ClaimedError struct{ admission }
 
-func (e claimedError) Error() string {
+func (e ClaimedError) Error() string {
 	return fmt.Sprintf("the cluster %s has its node %d at this node's address, but the log dirs hold another cluster; one of the two was "+
 		"probably founded while disks were empty or not mounted, and both may have records, which millrace dump --records shows; to join "+
 		"that cluster, copy what you need, empty the log dirs and start the node with --join %s --set node.id=%[2]d; to keep the cluster "+
@@ -33,7 +33,7 @@ func (e claimedError) Error() string {
 
 // claimed handles a Claim from another cluster. Addresses get reused, so the node stops only if it may have founded its
 // cluster by mistake. A cluster that others have joined does not give way to the remains of one without a controller.
-func (n *memberNode) claimed(c cluster.Claim) {
+func (n *Node) claimed(c cluster.Claim) {
 	cfg := n.config
 	founder := cfg.Cluster.ListsOnly(cfg.NodeID) || n.files.Exists(foundersFile)
 	if cfg.HasNodeID() && cfg.NodeID != c.NodeID {
@@ -49,13 +49,13 @@ func (n *memberNode) claimed(c cluster.Claim) {
 	}
 	n.firstClaim.Do(func() {
 		a := admission{nodeID: c.NodeID, clusterID: c.ClusterID, members: c.Others}
-		n.opts.Fail(errors.Join(claimedError{a}, n.files.write(claimFile, a)))
+		n.opts.Fail(errors.Join(ClaimedError{a}, n.files.write(claimFile, a)))
 	})
 }
 
 // CheckIdentity fails if another node knows that this one must not serve. It gives the others the time to find a node that
 // votes alone, and returns any error that arrives on failed meanwhile. The node's port must be open.
-func (n *memberNode) CheckIdentity(ctx context.Context, failed <-chan error) error {
+func (n *Node) CheckIdentity(ctx context.Context, failed <-chan error) error {
 	if err := n.client.CompareHistories(ctx); err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (n *memberNode) CheckIdentity(ctx context.Context, failed <-chan error) err
 
 // JoinInstead undoes a start that has founded a cluster in empty log dirs and has served no request. The next start joins
 // the cluster that has claimed the node. After a crash, claimFile keeps the node from starting.
-func (e claimedError) JoinInstead(files logdirs.Files, log *slog.Logger) error {
+func (e ClaimedError) JoinInstead(files logdirs.Files, log *slog.Logger) error {
 	log.Warn("a running cluster has a member at this node's address; joining that cluster instead of creating one",
 		"cluster.id", e.clusterID, "node.id", e.nodeID, "through", e.members[0])
 	f := nodeFiles{files}
@@ -90,10 +90,10 @@ func (e claimedError) JoinInstead(files logdirs.Files, log *slog.Logger) error {
 }
 
 // CheckFiles refuses to start a node that an earlier run has found not to belong where it is.
-func (n *memberNode) CheckFiles(readOnly bool) error {
+func (n *Node) CheckFiles(readOnly bool) error {
 	a, claimed, err := n.files.read(claimFile)
 	if claimed {
-		return claimedError{a}
+		return ClaimedError{a}
 	}
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (n *memberNode) CheckFiles(readOnly bool) error {
 }
 
 // otherMembers returns this node's identity with the addresses of the other voters and brokers.
-func (n *memberNode) otherMembers() admission {
+func (n *Node) otherMembers() admission {
 	a := admission{nodeID: n.config.NodeID, clusterID: n.clusterID}
 	for _, m := range n.client.Members() {
 		if m.ID != a.nodeID {
@@ -125,7 +125,7 @@ func (n *memberNode) otherMembers() admission {
 }
 
 // RecordDrained notes in the log dirs that a drain has removed the node from its cluster.
-func (n *memberNode) RecordDrained() {
+func (n *Node) RecordDrained() {
 	a := n.otherMembers()
 	if len(a.members) == 0 {
 		return
@@ -140,14 +140,14 @@ const membersRetryInterval = 10 * time.Second
 
 // KeepMembers starts to keep the memberRecord and membersFile up to date, if the node needs them, until running ends. The
 // image must be up to date.
-func (n *memberNode) KeepMembers(running context.Context) {
+func (n *Node) KeepMembers(running context.Context) {
 	inLogDirs := n.opts.Config.Cluster.ListsOnly(n.config.NodeID)
 	if inLogDirs || n.record.isKept() {
 		n.writers.Go(func() { n.keepMembers(running, inLogDirs) })
 	}
 }
 
-func (n *memberNode) keepMembers(running context.Context, inLogDirs bool) {
+func (n *Node) keepMembers(running context.Context, inLogDirs bool) {
 	var stored *admission
 	for running.Err() == nil && n.meta.Quorum().Err() == nil {
 		version, a := n.meta.Image().Version, n.otherMembers()
@@ -169,7 +169,7 @@ func (n *memberNode) keepMembers(running context.Context, inLogDirs bool) {
 	}
 }
 
-func (n *memberNode) storeMembers(a admission, inLogDirs bool) error {
+func (n *Node) storeMembers(a admission, inLogDirs bool) error {
 	n.storeMemberRecord(a)
 	if !inLogDirs {
 		return nil
@@ -178,14 +178,14 @@ func (n *memberNode) storeMembers(a admission, inLogDirs bool) error {
 }
 
 // storeMemberRecord does not retry, because many containers have no writable directory apart from the log dirs.
-func (n *memberNode) storeMemberRecord(a admission) {
+func (n *Node) storeMemberRecord(a admission) {
 	if err := n.record.store(a); err != nil {
 		n.log.Info("failed to record the node's membership outside the log dirs; set XDG_STATE_HOME to a writable directory", "err", err)
 	}
 }
 
 // formerMembers returns the content of membersFile, if the node is no longer a member of any quorum by its metadata log.
-func (n *memberNode) formerMembers() (a admission, found bool, err error) {
+func (n *Node) formerMembers() (a admission, found bool, err error) {
 	if slices.ContainsFunc(n.config.LogDirs, quorum.HasJoined) {
 		return a, false, nil
 	}

@@ -1,4 +1,4 @@
-package broker
+package membership
 
 import (
 	"context"
@@ -30,7 +30,7 @@ const (
 
 // Resolve completes the configuration of a node that joins a cluster now or has joined one before. It returns that
 // cluster's ID, or "" for any other node. It waits for a member until ctx ends.
-func (n *memberNode) Resolve(ctx context.Context, nodes *nodeauth.Policy) (clusterID string, err error) {
+func (n *Node) Resolve(ctx context.Context, nodes *nodeauth.Policy) (clusterID string, err error) {
 	n.nodes = nodes
 	a, joined, err := n.files.read(joinFile)
 	if err != nil {
@@ -101,7 +101,7 @@ func (n *memberNode) Resolve(ctx context.Context, nodes *nodeauth.Policy) (clust
 }
 
 // ReadAdmission completes the configuration of a node that has joined a cluster before. It writes nothing and asks no other node.
-func (n *memberNode) ReadAdmission() error {
+func (n *Node) ReadAdmission() error {
 	a, joined, err := n.files.read(joinFile)
 	if !joined {
 		return err
@@ -115,7 +115,7 @@ func (n *memberNode) ReadAdmission() error {
 
 // rejoin makes a node that has lost its metadata log ignore the configured voters for this run. They might found a second
 // quorum.
-func (n *memberNode) rejoin(ctx context.Context, a admission) (err error) {
+func (n *Node) rejoin(ctx context.Context, a admission) (err error) {
 	if err := n.checkJoinedCluster(ctx, a); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func ownHostTowards(addresses []string) string {
 }
 
 // join asks the configured members in turn until one has this node admitted.
-func (n *memberNode) join(ctx context.Context) (admission, error) {
+func (n *Node) join(ctx context.Context) (admission, error) {
 	n.opts.InCluster()
 	var logged time.Time
 	for {
@@ -186,7 +186,7 @@ func (n *memberNode) join(ctx context.Context) (admission, error) {
 }
 
 // explainRejection adds the remedy to peer.ErrAuthentication or peer.ErrNotPeer.
-func (n *memberNode) explainRejection(err error) error {
+func (n *Node) explainRejection(err error) error {
 	if errors.Is(err, peer.ErrAuthentication) {
 		return fmt.Errorf("join the cluster: %w; name controller listeners or the inter-broker listener of a member in %s, and use their "+
 			"security settings; %s", err, config.JoinKey, n.nodes.Remedy())
@@ -196,7 +196,7 @@ func (n *memberNode) explainRejection(err error) error {
 }
 
 // acceptAdmission checks the result of askToJoin.
-func (n *memberNode) acceptAdmission(ctx context.Context, d cluster.Description, address string) (admission, error) {
+func (n *Node) acceptAdmission(ctx context.Context, d cluster.Description, address string) (admission, error) {
 	if err := n.checkNotRunning(ctx, d); err != nil {
 		return admission{}, err
 	}
@@ -205,7 +205,7 @@ func (n *memberNode) acceptAdmission(ctx context.Context, d cluster.Description,
 }
 
 // askToJoin has the member at address admit this node.
-func (n *memberNode) askToJoin(ctx context.Context, address string) (cluster.Description, error) {
+func (n *Node) askToJoin(ctx context.Context, address string) (cluster.Description, error) {
 	d, err := cluster.Describe(ctx, n.nodes.Inquirer(), address)
 	if err != nil {
 		return d, err
@@ -218,7 +218,7 @@ func (n *memberNode) askToJoin(ctx context.Context, address string) (cluster.Des
 }
 
 // wantedNodeID returns node.id, or else the ID of the member at this node's address, whose log dirs must have been emptied.
-func (n *memberNode) wantedNodeID(d cluster.Description, member string) int32 {
+func (n *Node) wantedNodeID(d cluster.Description, member string) int32 {
 	if n.config.HasNodeID() {
 		return n.config.NodeID
 	}
@@ -255,7 +255,7 @@ func nodeAddresses(cfg *config.Broker) (addresses []string) {
 
 // checkNotRunning fails if the node was admitted with the ID of a running node. The voters would refuse it too, but only
 // after the log dirs have taken the ID, and not if it is that of the only voter.
-func (n *memberNode) checkNotRunning(ctx context.Context, d cluster.Description) error {
+func (n *Node) checkNotRunning(ctx context.Context, d cluster.Description) error {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	address := d.Registered
@@ -288,7 +288,7 @@ func newAdmission(d cluster.Description, member string) admission {
 
 // checkJoinedCluster fails if the member that the node is told to join belongs to another cluster than its log dirs. That
 // member may be gone, so no answer is no error. Neither is the answer of a known member, which must have lost its disks.
-func (n *memberNode) checkJoinedCluster(ctx context.Context, a admission) error {
+func (n *Node) checkJoinedCluster(ctx context.Context, a admission) error {
 	own := a.clusterID
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
