@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/cluster"
-	"millrace/broker/http"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
@@ -94,16 +93,4 @@ func (b *Broker) alterACLs(c server.Client, req kmsg.Request) kmsg.Response {
 		return cluster.ErrorResponse(req, cluster.ErrNoAuthorizer)
 	}
 	return b.forward(c, req)
-}
-
-func (b *Broker) authorizationMetrics() []http.Metric {
-	type s = audit.Stats
-	row := statsMetric("audit_", b.audit.Stats)
-	return []http.Metric{
-		http.Value("acls", "ACLs in this node's metadata, including role memberships.", http.Gauge, func() int64 { return int64(b.meta.Image().ACLs().Len()) }),
-		http.Value("authorization_denials_total", "Operations that the authorizer has denied.", http.Counter, b.authorizer.Denials),
-		row("events_total", "Audit events written.", http.Counter, func(s s) int64 { return s.Written }),
-		row("dropped_events_total", "Audit events dropped because too many were waiting.", http.Counter, func(s s) int64 { return s.Dropped }),
-		row("write_errors_total", "Attempts to write audit events that failed and were repeated.", http.Counter, func(s s) int64 { return s.WriteErrors }),
-	}
 }

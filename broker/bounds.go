@@ -9,7 +9,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/dispatch/cost"
 	"millrace/broker/group"
-	"millrace/broker/http"
+	"millrace/broker/metrics"
 	"millrace/net/server"
 	"millrace/net/wire"
 )
@@ -162,9 +162,9 @@ func replyCharged(r *server.Request, resp kmsg.Response, size int, ticket *cost.
 }
 
 // costMetrics returns the metrics of the limits on requests.
-func (b *Broker) costMetrics() []http.Metric {
-	return []http.Metric{{
-		Name: "requests_over_limit_total", Kind: http.Counter, Labels: []string{"api", "limit"},
+func (b *Broker) costMetrics() []metrics.Metric {
+	return []metrics.Metric{{
+		Name: "requests_over_limit_total", Kind: metrics.Counter, Labels: []string{"api", "limit"},
 		Help: "Requests that were refused because they exceeded a limit, by API and limit. The log names the users.",
 		Read: func(emit func(float64, ...string)) {
 			for k, n := range b.badRequests.overLimitCounts() {
@@ -172,11 +172,11 @@ func (b *Broker) costMetrics() []http.Metric {
 			}
 		},
 	},
-		http.Value("request_budget_bytes", "Memory charged to users for large decoded requests and their responses.", http.Gauge, func() int64 {
+		metrics.Value("request_budget_bytes", "Memory charged to users for large decoded requests and their responses.", metrics.Gauge, func() int64 {
 			bytes, _ := b.memory.Requests.Usage()
 			return bytes
 		}),
-		http.Value("request_budget_waiting", "Large requests that wait for their user's share of that memory.", http.Gauge, func() int64 {
+		metrics.Value("request_budget_waiting", "Large requests that wait for their user's share of that memory.", metrics.Gauge, func() int64 {
 			_, waiting := b.memory.Requests.Usage()
 			return int64(waiting)
 		}),

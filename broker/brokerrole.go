@@ -358,3 +358,7 @@ func (r *brokerRole) close() {
 // otherBrokers returns the number of brokers among which the buffers between brokers are divided. A cluster that is just
 // being formed counts as one of three.
 func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 2) }
+
+func (b *Broker) startLagMonitor() {
+	b.lag = grouplag.Start(grouplag.Options{Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call})
+}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"millrace/broker/cluster/clock"
-	"millrace/broker/http"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/condition"
 )
@@ -40,21 +39,6 @@ func (c heartbeatClock) Compare(broker int32, text json.RawMessage) json.RawMess
 	}
 	answer, _ := json.Marshal(verdict) // it has only numbers and a string
 	return answer
-}
-
-func clockMetrics(read func() clock.Status) []http.Metric {
-	return []http.Metric{
-		{
-			Name: "clock_offset_seconds", Help: "How far the system clock is ahead of the cluster's time.", Kind: http.Gauge,
-			Read: func(emit func(float64, ...string)) { emit(read().Offset.Seconds()) },
-		},
-		http.Value("clock_untrusted", "1 if the system clock has jumped or differs from those of other nodes.", http.Gauge, func() int64 {
-			if trust := read().Trust; trust == clock.Wrong || trust == clock.Disputed {
-				return 1
-			}
-			return 0
-		}),
-	}
 }
 
 // checkClock adds a warning, because the other nodes make up for a wrong clock.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/http"
 	"millrace/broker/meta"
+	"millrace/broker/metrics"
 	"millrace/broker/metrics/condition"
 	"millrace/broker/security/auth"
 	"millrace/net/server"
@@ -147,9 +147,9 @@ func (b *Broker) askControllers() []condition.Report {
 	return reports
 }
 
-func (b *Broker) conditionMetric() http.Metric {
-	return http.Metric{
-		Name: "conditions", Kind: http.Gauge, Labels: []string{"kind", "severity"},
+func (b *Broker) conditionMetric() metrics.Metric {
+	return metrics.Metric{
+		Name: "conditions", Kind: metrics.Gauge, Labels: []string{"kind", "severity"},
 		Help: "What is wrong with this node. The severity is warning, problem or unready. `millrace cluster status` has the messages.",
 		Read: func(emit func(float64, ...string)) {
 			counts := map[[2]string]float64{{string(condition.NoController), string(condition.Unready)}: 0} // so that the metric always exists

@@ -10,7 +10,7 @@ import (
 
 	"millrace/broker/admin"
 	"millrace/broker/dispatch/cost"
-	"millrace/broker/http"
+	"millrace/broker/metrics"
 	"millrace/broker/security/access"
 	"millrace/broker/security/auth"
 	"millrace/net/peer"
@@ -155,16 +155,16 @@ func (c *controllerClients) running() *server.Server {
 	return c.Server()
 }
 
-func (c *controllerClients) metrics() []http.Metric {
-	row := statsMetric("controller_listener_", func() server.Stats {
+func (c *controllerClients) metrics() []metrics.Metric {
+	row := metrics.Fields("controller_listener_", func() server.Stats {
 		if s := c.running(); s != nil {
 			return s.Stats()
 		}
 		return server.Stats{}
 	})
-	return []http.Metric{
-		row("connections", "Open connections of admin clients to the controller listener.", http.Gauge, func(s server.Stats) int64 { return s.Connections }),
-		row("refused_total", "Connections of admin clients that were refused because of a connection limit.", http.Counter, func(s server.Stats) int64 { return s.Refused }),
-		row("requests_total", "Requests that admin clients have sent to the controller listener.", http.Counter, func(s server.Stats) int64 { return s.Requests }),
+	return []metrics.Metric{
+		row("connections", "Open connections of admin clients to the controller listener.", metrics.Gauge, func(s server.Stats) int64 { return s.Connections }),
+		row("refused_total", "Connections of admin clients that were refused because of a connection limit.", metrics.Counter, func(s server.Stats) int64 { return s.Refused }),
+		row("requests_total", "Requests that admin clients have sent to the controller listener.", metrics.Counter, func(s server.Stats) int64 { return s.Requests }),
 	}
 }

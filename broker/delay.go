@@ -10,7 +10,6 @@ import (
 	"millrace/broker/data"
 	"millrace/broker/extension"
 	"millrace/broker/extension/waiting"
-	"millrace/broker/http"
 	"millrace/broker/queue/delay"
 	"millrace/net/server"
 )
@@ -71,34 +70,4 @@ func (b *Broker) waitingAnswer(c server.Client, req *kmsg.DescribeConfigsRequest
 		return b.delay.Cancel(queueCaller{c, b}, replica, cancel)
 	}
 	return b.delay.List(queueCaller{c, b}, replica, list)
-}
-
-func delayMetrics(read func() delay.Stats) []http.Metric {
-	type s = delay.Stats
-	row := statsMetric("delay_", read)
-	return []http.Metric{
-		row("waiting_messages", "Delayed messages that wait in the partitions that this broker leads.", http.Gauge, func(s s) int64 { return s.Waiting }),
-		row("overdue_seconds", "The longest time for which a delayed message has been due without being released.", http.Gauge,
-			func(s s) int64 { return s.OverdueMs / 1000 }),
-		row("released_total", "Delayed messages released.", http.Counter, func(s s) int64 { return s.Released }),
-		row("cancelled_total", "Delayed messages cancelled.", http.Counter, func(s s) int64 { return s.Cancelled }),
-		row("carried_total", "Waiting messages copied to the end of their log, so that retention can go on.", http.Counter, func(s s) int64 { return s.Carried }),
-		row("index_rebuilds_total", "Indexes of delayed messages that were corrupt or out of date, and were rebuilt from the log.", http.Counter,
-			func(s s) int64 { return s.Rebuilds }),
-		row("unreadable_total", "Delayed messages and ranges of the log that were skipped because they are corrupt.", http.Counter,
-			func(s s) int64 { return s.Unreadable }),
-		{
-			Name: "delay_lateness_seconds", Help: "Time from when a delayed message was due until its release began.",
-			ReadHistogram: func(emit func(http.Histogram, ...string)) {
-				stats := read()
-				h := http.Histogram{Count: uint64(stats.Released), Sum: float64(stats.LatenessSumMs) / 1000, Buckets: map[float64]uint64{}}
-				var below int64
-				for i, boundMs := range delay.LatenessBoundsMs {
-					below += stats.Lateness[i]
-					h.Buckets[float64(boundMs)/1000] = uint64(below)
-				}
-				emit(h)
-			},
-		},
-	}
 }

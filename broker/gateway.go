@@ -13,6 +13,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/http/gateway"
 	"millrace/broker/meta"
+	"millrace/broker/metrics"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/replication/election"
@@ -60,7 +61,9 @@ func (b *Broker) clientListeners() (listeners []gateway.ClientListener) {
 			listeners[i].Addresses[n.ID] = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 		}
 	}
-	slices.SortStableFunc(listeners, func(x, y gateway.ClientListener) int { return int(oneIf(x.BetweenNodes) - oneIf(y.BetweenNodes)) })
+	slices.SortStableFunc(listeners, func(x, y gateway.ClientListener) int {
+		return int(metrics.OneIf(x.BetweenNodes) - metrics.OneIf(y.BetweenNodes))
+	})
 	return listeners
 }
 

@@ -13,6 +13,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
+	"millrace/broker/metrics"
 )
 
 // Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
@@ -83,10 +84,10 @@ func (b *Broker) serveHTTP(version string, web Web) error {
 	return nil
 }
 
-func (b *Broker) gatewayMetrics() []http.Metric {
-	return []http.Metric{
-		http.Value("http_gateway_clients", "Pairs of a principal and an address for whose HTTP requests a Kafka client is kept.", http.Gauge, b.gateway.PooledClients),
-		http.Value("http_gateway_connections", "Kafka connections for the HTTP requests to this node and to others.", http.Gauge, b.gatewayBudget.Open),
+func (b *Broker) gatewayMetrics() []metrics.Metric {
+	return []metrics.Metric{
+		metrics.Value("http_gateway_clients", "Pairs of a principal and an address for whose HTTP requests a Kafka client is kept.", metrics.Gauge, b.gateway.PooledClients),
+		metrics.Value("http_gateway_connections", "Kafka connections for the HTTP requests to this node and to others.", metrics.Gauge, b.gatewayBudget.Open),
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/http"
+	"millrace/broker/metrics"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/replays"
 	"millrace/net/kerberos"
@@ -120,9 +120,9 @@ func (l *logins) count(listener, mechanism, result string) {
 	l.counts[loginKind{listener, mechanism, result}]++
 }
 
-func (l *logins) metric() http.Metric {
-	return http.Metric{
-		Name: "sasl_logins_total", Help: "SASL logins of clients, and sessions that expired without one.", Kind: http.Counter,
+func (l *logins) metric() metrics.Metric {
+	return metrics.Metric{
+		Name: "sasl_logins_total", Help: "SASL logins of clients, and sessions that expired without one.", Kind: metrics.Counter,
 		Labels: []string{"listener", "mechanism", "result"},
 		Read: func(emit func(float64, ...string)) {
 			l.mu.Lock()

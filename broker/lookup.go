@@ -11,7 +11,6 @@ import (
 	"millrace/broker/data"
 	"millrace/broker/extension"
 	"millrace/broker/extension/trace"
-	"millrace/broker/http"
 	"millrace/broker/queue/lookup"
 	"millrace/broker/queue/lookup/keyindex"
 	"millrace/broker/share"
@@ -87,20 +86,4 @@ func (b *Broker) shareStateOf(ctx context.Context, group string, p *replication.
 		g.UntilMs = status.Until.UnixMilli()
 	}
 	return g, err
-}
-
-func (b *Broker) lookupMetrics() []http.Metric {
-	type i = keyindex.Stats
-	type l = lookup.Stats
-	index, row := statsMetric("lookup_index_", b.indexes.Stats), statsMetric("lookup_", b.lookups.Stats)
-	return []http.Metric{
-		index("bytes", "Size of the look-up files of this broker's replicas.", http.Gauge, func(s i) int64 { return s.Bytes }),
-		index("pending_offsets", "Committed offsets of indexed topics that no look-up file covers.", http.Gauge, func(s i) int64 { return s.UnindexedOffsets }),
-		index("invalid_files_total", "Look-up files that a search refused, and that were rebuilt.", http.Counter, func(s i) int64 { return s.InvalidFiles }),
-		index("failures_total", "Attempts to update a look-up index that failed.", http.Counter, func(s i) int64 { return s.Failures }),
-		row("finds_total", "Requests to find records in a partition.", http.Counter, func(s l) int64 { return s.Finds }),
-		row("traces_total", "Requests to trace a record.", http.Counter, func(s l) int64 { return s.Traces }),
-		row("scanned_bytes_total", "Bytes of batches that look-ups and traces have read.", http.Counter, func(s l) int64 { return s.ScannedBytes }),
-		row("timeouts_total", "Searches that ran out of time and returned a cursor.", http.Counter, func(s l) int64 { return s.TimedOut }),
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/http"
 	"millrace/broker/share/sharestate"
 )
 
@@ -28,18 +27,4 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 			return node.ID, ok
 		},
 	})
-}
-
-func shareStateMetrics(read func() sharestate.Stats, retries func() int64) []http.Metric {
-	type s = sharestate.Stats
-	row := statsMetric("share_state_", read)
-	return []http.Metric{
-		row("partitions", "Share partitions whose state this broker stores.", http.Gauge, func(s s) int64 { return int64(s.Partitions) }),
-		row("bytes", "Bytes of memory held by share state, which share.coordinator.state.max.bytes bounds.", http.Gauge, func(s s) int64 { return s.Bytes }),
-		row("loading_partitions", "Partitions of __share_group_state that are being loaded.", http.Gauge, func(s s) int64 { return int64(s.Loading) }),
-		row("writes_total", "Changes of share state that this broker has accepted as their coordinator.", http.Counter, func(s s) int64 { return s.Writes }),
-		row("fenced_total", "Requests for share state that were refused because of their leader epoch or state epoch.", http.Counter, func(s s) int64 { return s.Fenced }),
-		row("prunings_total", "Deletions of old records from a partition of __share_group_state.", http.Counter, func(s s) int64 { return s.Prunings }),
-		http.Value("share_state_retries_total", "Calls to a share coordinator that failed and were repeated.", http.Counter, retries),
-	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/http"
 	"millrace/broker/meta"
 	"millrace/broker/security/quota"
 	"millrace/net/server"
@@ -164,24 +163,5 @@ func (l *badRequestLog) throttled(t quota.Throttle) {
 	if l.admit(t.Kind.String(), c, t.User) {
 		l.log.Info("quota exceeded", "quota", t.Kind.String(), "limit", t.Rate,
 			"user", t.User, "client_id", t.ClientID, "ip", c.Host, "wait", t.Wait.Round(time.Millisecond))
-	}
-}
-
-// quotaMetrics returns the metrics of quotas. Clients choose their IDs, so names appear in the log and not in labels.
-func quotaMetrics(read func() []quota.Stats) []http.Metric {
-	row := func(name, help string, kind http.Kind, value func(quota.Stats) float64) http.Metric {
-		return http.Metric{Name: "quota_" + name, Help: help, Kind: kind, Labels: []string{"quota"}, Read: func(emit func(float64, ...string)) {
-			for _, s := range read() {
-				emit(value(s), s.Kind.String())
-			}
-		}}
-	}
-	return []http.Metric{
-		row("throttles_total", "Requests and connections that a quota has delayed or refused.", http.Counter,
-			func(s quota.Stats) float64 { return float64(s.Throttles) }),
-		row("wait_seconds_total", "The sum of the waits that a quota has imposed.", http.Counter,
-			func(s quota.Stats) float64 { return s.Waited.Seconds() }),
-		row("buckets", "Users, client IDs and addresses whose use of a quota is tracked.", http.Gauge,
-			func(s quota.Stats) float64 { return float64(s.Buckets) }),
 	}
 }

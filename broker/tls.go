@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/http"
+	"millrace/broker/metrics"
 	"millrace/broker/preflight"
 	"millrace/net/tlsconf"
 )
@@ -161,9 +161,9 @@ func (l *listenerTLS) reload() {
 	l.log.Info("reloaded TLS certificates", attrs...)
 }
 
-func (t *tlsContexts) metrics() []http.Metric {
-	row := func(name, help string, kind http.Kind, read func(*listenerTLS) (value int64, ok bool)) http.Metric {
-		return http.Metric{Name: "tls_" + name, Help: help, Kind: kind, Labels: []string{"listener"}, Read: func(emit func(float64, ...string)) {
+func (t *tlsContexts) metrics() []metrics.Metric {
+	row := func(name, help string, kind metrics.Kind, read func(*listenerTLS) (value int64, ok bool)) metrics.Metric {
+		return metrics.Metric{Name: "tls_" + name, Help: help, Kind: kind, Labels: []string{"listener"}, Read: func(emit func(float64, ...string)) {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			for _, listener := range slices.Sorted(maps.Keys(t.byName)) {
@@ -173,15 +173,15 @@ func (t *tlsContexts) metrics() []http.Metric {
 			}
 		}}
 	}
-	return []http.Metric{
-		row("certificate_expiry_timestamp_seconds", "When the certificate in use expires.", http.Gauge,
+	return []metrics.Metric{
+		row("certificate_expiry_timestamp_seconds", "When the certificate in use expires.", metrics.Gauge,
 			func(l *listenerTLS) (int64, bool) { return firstExpiry(l.Certificate()) }),
-		row("authority_expiry_timestamp_seconds", "When the first certificate of the trust store expires.", http.Gauge,
+		row("authority_expiry_timestamp_seconds", "When the first certificate of the trust store expires.", metrics.Gauge,
 			func(l *listenerTLS) (int64, bool) { return firstExpiry(l.Authorities()...) }),
-		row("reloads_total", "Changes of the key store or the trust store that were put into use.", http.Counter,
+		row("reloads_total", "Changes of the key store or the trust store that were put into use.", metrics.Counter,
 			func(l *listenerTLS) (int64, bool) { return l.reloads.Load(), true }),
-		row("reload_failing", "1 if the files of the key store or the trust store are unusable, so that older ones are in use.", http.Gauge,
-			func(l *listenerTLS) (int64, bool) { return oneIf(l.failure.Load() != nil), true }),
+		row("reload_failing", "1 if the files of the key store or the trust store are unusable, so that older ones are in use.", metrics.Gauge,
+			func(l *listenerTLS) (int64, bool) { return metrics.OneIf(l.failure.Load() != nil), true }),
 	}
 }
 

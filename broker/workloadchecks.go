@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/metrics"
 	"millrace/broker/metrics/condition"
 	"millrace/broker/replica"
 	"millrace/replication"
@@ -90,7 +91,7 @@ func (b *Broker) checkLeader(l *condition.List, p *replication.Partition) {
 		}
 	}
 	idleSinceMs, open := p.Log().IdleTxnSinceMs()
-	if open && idleSinceMs < b.clock.Now().Add(-lateTransactionMargin).UnixMilli()-int64(b.config.Transactions.MaxTimeoutMs) {
+	if open && idleSinceMs < b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli()-int64(b.config.Transactions.MaxTimeoutMs) {
 		l.Add(condition.New(condition.Problem, condition.TransactionHanging,
 			"a transaction that should have timed out holds back the read_committed consumers of %s; run `millrace txn list --hanging`", p).AboutPartition(p.Topic, p.Index))
 	}

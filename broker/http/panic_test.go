@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"millrace/broker/metrics"
 )
 
 // The callbacks take the broker's locks, so net/http and the Prometheus client must not recover their panics.
@@ -17,7 +19,7 @@ func TestAPanicInACallbackEndsTheProcess(t *testing.T) {
 			if os.Getenv(childEnv) != "" {
 				s, err := Start(Options{
 					Addr: "127.0.0.1:0", Logger: slog.Default(),
-					Metrics: []Metric{Value("groups", "Groups.", Gauge, func() int64 { panic("injected") })},
+					Metrics: []metrics.Metric{metrics.Value("groups", "Groups.", metrics.Gauge, func() int64 { panic("injected") })},
 					Ready:   func() error { panic("injected") },
 				})
 				if err != nil {

@@ -21,6 +21,7 @@ import (
 	"millrace/broker/http/gateway"
 	"millrace/broker/http/limits"
 	"millrace/broker/http/login"
+	"millrace/broker/metrics"
 )
 
 const (
@@ -48,9 +49,9 @@ type Options struct {
 	Node          any           // served as JSON at /debug/node
 	RecentLog     func() []byte // served at /debug/logs; may be nil
 
-	Metrics []Metric
+	Metrics []metrics.Metric
 	// Partitions are the metrics with a series per partition. They have their own path because there can be many.
-	Partitions []Metric
+	Partitions []metrics.Metric
 	Live       func() error // returns an error if the process cannot continue
 	Ready      func() error // returns an error if clients are not fully served
 	Logger     *slog.Logger
@@ -92,8 +93,8 @@ func Start(o Options) (*Server, error) {
 	}
 	bounded := newBoundedListener(l, cmp.Or(o.MaxConnections, math.MaxInt))
 	o.Metrics = append(slices.Clip(o.Metrics),
-		Value("http_connections", "Open connections to the HTTP port.", Gauge, bounded.open),
-		Value("http_dropped_connections_total", "HTTP connections that were closed because there were too many.", Counter, bounded.dropped.Load))
+		metrics.Value("http_connections", "Open connections to the HTTP port.", metrics.Gauge, bounded.open),
+		metrics.Value("http_dropped_connections_total", "HTTP connections that were closed because there were too many.", metrics.Counter, bounded.dropped.Load))
 	handler, err := handler(o)
 	if err != nil {
 		l.Close()

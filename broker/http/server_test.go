@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"millrace/broker/metrics"
 )
 
 func start(t *testing.T, o Options) *Server {
@@ -56,14 +58,14 @@ func get(t *testing.T, s *Server, method, path, host, body string) (int, string)
 
 func TestMetricsAreReadWhenAsked(t *testing.T) {
 	var requests atomic.Int64
-	s := start(t, Options{Metrics: []Metric{
-		Value("requests_total", "Requests.", Counter, requests.Load),
-		{Name: "topic_bytes", Help: "Bytes.", Kind: Gauge, Labels: []string{"topic"}, Read: func(emit func(float64, ...string)) {
+	s := start(t, Options{Metrics: []metrics.Metric{
+		metrics.Value("requests_total", "Requests.", metrics.Counter, requests.Load),
+		{Name: "topic_bytes", Help: "Bytes.", Kind: metrics.Gauge, Labels: []string{"topic"}, Read: func(emit func(float64, ...string)) {
 			emit(1, "a")
 			emit(2, "b\"\n")
 		}},
-		{Name: "wait_seconds", Help: "Waits.", ReadHistogram: func(emit func(Histogram, ...string)) {
-			emit(Histogram{Count: 3, Sum: 12.5, Buckets: map[float64]uint64{10: 2, 0.5: 1}})
+		{Name: "wait_seconds", Help: "Waits.", ReadHistogram: func(emit func(metrics.Histogram, ...string)) {
+			emit(metrics.Histogram{Count: 3, Sum: 12.5, Buckets: map[float64]uint64{10: 2, 0.5: 1}})
 		}},
 	}})
 	requests.Store(41)
@@ -83,9 +85,9 @@ func TestMetricsAreReadWhenAsked(t *testing.T) {
 }
 
 func TestABadRowDoesNotHideTheOthers(t *testing.T) {
-	s := start(t, Options{Metrics: []Metric{
-		{Name: "bad", Help: "Bad.", Kind: Gauge, Labels: []string{"topic"}, Read: func(emit func(float64, ...string)) { emit(1) }},
-		Value("good", "Good.", Gauge, func() int64 { return 5 }),
+	s := start(t, Options{Metrics: []metrics.Metric{
+		{Name: "bad", Help: "Bad.", Kind: metrics.Gauge, Labels: []string{"topic"}, Read: func(emit func(float64, ...string)) { emit(1) }},
+		metrics.Value("good", "Good.", metrics.Gauge, func() int64 { return 5 }),
 	}})
 	if status, body := get(t, s, "GET", "/metrics", "", ""); status != 200 || !strings.Contains(body, "millrace_good 5") {
 		t.Errorf("status %d\n%s", status, body)

@@ -1,4 +1,4 @@
-package broker
+package metrics
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 
 func TestAScrapeVisitsThePartitionsOnce(t *testing.T) {
 	visits := 0
-	rows := oncePerScrape(func() replication.Stats {
+	rows := OncePerScrape(func() replication.Stats {
 		visits++
 		return replication.Stats{Leaders: visits, Followers: visits}
 	}, replicationMetrics)

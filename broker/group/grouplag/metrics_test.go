@@ -1,18 +1,16 @@
-package broker
+package grouplag
 
 import (
 	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
-
-	"millrace/broker/group/grouplag"
 )
 
 func TestOnlyTheLargestKnownLagsAreExported(t *testing.T) {
-	groups := []grouplag.Group{
-		{Name: "b", Topics: []grouplag.Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: grouplag.Unknown}}},
-		{Name: "a", Topics: []grouplag.Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: 9}}},
+	groups := []Group{
+		{Name: "b", Topics: []Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: Unknown}}},
+		{Name: "a", Topics: []Topic{{Name: "t", Lag: 5}, {Name: "u", Lag: 9}}},
 	}
 	if got := largestLags(groups, 2); !slices.Equal(got, []lagSeries{{"a", "u", 9}, {"a", "t", 5}}) {
 		t.Errorf("series %v", got)
@@ -24,9 +22,9 @@ func TestOnlyTheLargestKnownLagsAreExported(t *testing.T) {
 
 func TestOneGroupDoesNotBloatTheLagMetrics(t *testing.T) {
 	long := strings.Repeat("x", 30_000)
-	var groups []grouplag.Group
+	var groups []Group
 	for i, name := range []string{long + "a", long + "b", "\xff", "plain"} {
-		groups = append(groups, grouplag.Group{Name: name, Topics: []grouplag.Topic{{Name: "t"}}, Partitions: 100 - i})
+		groups = append(groups, Group{Name: name, Topics: []Topic{{Name: "t"}}, Partitions: 100 - i})
 	}
 	labels := map[string]bool{}
 	for _, s := range largestLags(groups, 10) {

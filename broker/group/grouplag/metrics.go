@@ -1,12 +1,11 @@
-package broker
+package grouplag
 
 import (
 	"cmp"
 	"slices"
 	"strconv"
 
-	"millrace/broker/group/grouplag"
-	"millrace/broker/http"
+	"millrace/broker/metrics"
 	"millrace/net/wire"
 )
 
@@ -16,14 +15,12 @@ const maxLagSeries = 10_000
 // maxPartitionLagSeries does the same for /metrics/partitions. A subscription of a few bytes can cover very many partitions.
 const maxPartitionLagSeries = 250_000
 
-func (b *Broker) startLagMonitor() {
-	b.lag = grouplag.Start(grouplag.Options{Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call})
-}
+// Metrics returns the metrics of consumer lag on /metrics.
+func (m *Monitor) Metrics() []metrics.Metric { return metrics.OncePerScrape(m.Groups, metricRows) }
 
-// lagMetrics returns the metrics of consumer lag on /metrics.
-func lagMetrics(read func() []grouplag.Group) []http.Metric {
-	return []http.Metric{{
-		Name: "group_lag_records", Kind: http.Gauge, Labels: []string{"group", "topic"},
+func metricRows(read func() []Group) []metrics.Metric {
+	return []metrics.Metric{{
+		Name: "group_lag_records", Kind: metrics.Gauge, Labels: []string{"group", "topic"},
 		Help: "Records of a topic that a group has yet to commit or acknowledge. Reported by the group's coordinator, " +
 			"for its 10,000 largest values. Absent while unknown.",
 		Read: func(emit func(float64, ...string)) {
@@ -31,10 +28,10 @@ func lagMetrics(read func() []grouplag.Group) []http.Metric {
 				emit(float64(s.lag), s.group, s.topic)
 			}
 		},
-	}, http.Value("groups_with_unknown_lag", "Groups whose lag is unknown, because a partition's leader or a share coordinator did not answer.",
-		http.Gauge, func() (n int64) {
+	}, metrics.Value("groups_with_unknown_lag", "Groups whose lag is unknown, because a partition's leader or a share coordinator did not answer.",
+		metrics.Gauge, func() (n int64) {
 			for _, g := range read() {
-				n += oneIf(g.Lag == grouplag.Unknown)
+				n += metrics.OneIf(g.Lag == Unknown)
 			}
 			return n
 		}),
@@ -47,11 +44,11 @@ type lagSeries struct {
 }
 
 // largestLags returns at most limit of the known lags.
-func largestLags(groups []grouplag.Group, limit int) (series []lagSeries) {
+func largestLags(groups []Group, limit int) (series []lagSeries) {
 	for _, g := range groups {
 		label := wire.Identifier(g.Name)
 		for _, t := range g.Topics {
-			if t.Lag != grouplag.Unknown {
+			if t.Lag != Unknown {
 				series = append(series, lagSeries{label, t.Name, t.Lag})
 			}
 		}
@@ -67,9 +64,9 @@ func largestLags(groups []grouplag.Group, limit int) (series []lagSeries) {
 }
 
 // smallestGroups returns as many groups as have at most limit partitions in all.
-func smallestGroups(groups []grouplag.Group, limit int) []grouplag.Group {
+func smallestGroups(groups []Group, limit int) []Group {
 	groups = slices.Clone(groups)
-	slices.SortFunc(groups, func(a, b grouplag.Group) int {
+	slices.SortFunc(groups, func(a, b Group) int {
 		return cmp.Or(cmp.Compare(a.Partitions, b.Partitions), cmp.Compare(a.Name, b.Name))
 	})
 	for i, g := range groups {
@@ -81,13 +78,13 @@ func smallestGroups(groups []grouplag.Group, limit int) []grouplag.Group {
 	return groups
 }
 
-// partitionLagMetric returns the metric of consumer lag on /metrics/partitions.
-func partitionLagMetric(read func() []grouplag.Group) http.Metric {
-	return http.Metric{
-		Name: "group_partition_lag_records", Kind: http.Gauge, Labels: []string{"group", "topic", "partition"},
+// PartitionMetric returns the metric of consumer lag on /metrics/partitions.
+func (m *Monitor) PartitionMetric() metrics.Metric {
+	return metrics.Metric{
+		Name: "group_partition_lag_records", Kind: metrics.Gauge, Labels: []string{"group", "topic", "partition"},
 		Help: "Records of a partition that a group has yet to commit or acknowledge. Reported by the group's coordinator. Absent while unknown.",
 		Read: func(emit func(float64, ...string)) {
-			for _, g := range smallestGroups(read(), maxPartitionLagSeries) {
+			for _, g := range smallestGroups(m.Groups(), maxPartitionLagSeries) {
 				label := wire.Identifier(g.Name)
 				for _, t := range g.Topics {
 					for partition, lag := range t.Partitions() {

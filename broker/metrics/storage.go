@@ -1,0 +1,123 @@
+package metrics
+
+import (
+	"time"
+
+	"millrace/segment"
+	"millrace/segment/compact"
+)
+
+// Storage returns the metrics that are labelled by log dir. lost has the paths of those that could not be opened.
+func Storage(dirs []*segment.Dir, lost []string) []Metric {
+	row := func(name, help string, kind Kind, f func(segment.DirStats) int64) Metric {
+		return Metric{Name: "log_" + name, Help: help, Kind: kind, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
+			for _, d := range dirs {
+				emit(float64(f(d.Stats())), d.Path())
+			}
+		}}
+	}
+	return []Metric{
+		{Name: "log_dir_offline", Help: "1 if the log dir is offline, otherwise 0.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
+			for _, d := range dirs {
+				emit(float64(OneIf(d.Err() != nil)), d.Path())
+			}
+			for _, path := range lost {
+				emit(1, path)
+			}
+		}},
+		{Name: "log_dir_stalled", Help: "1 while the log dir's disk completes none of its pending operations, otherwise 0.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
+			for _, d := range dirs {
+				emit(float64(OneIf(d.Stalled())), d.Path())
+			}
+		}},
+		row("dir_stalls_total", "Times that the log dir became stalled.", Counter, func(s segment.DirStats) int64 { return s.Stalls }),
+		{Name: "log_dir_usable_bytes", Help: "Free space of the log dir's file system.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
+			for _, d := range dirs {
+				_, usable := d.Usage()
+				emit(float64(usable), d.Path())
+			}
+		}},
+		{Name: "log_dir_size_bytes", Help: "Size of the log dir's file system.", Kind: Gauge, Labels: []string{"dir"}, Read: func(emit func(float64, ...string)) {
+			for _, d := range dirs {
+				size, _ := d.Usage()
+				emit(float64(size), d.Path())
+			}
+		}},
+		{Name: "log_write_duration_seconds", Help: "Latency of disk writes.", Labels: []string{"dir"}, ReadHistogram: func(emit func(Histogram, ...string)) {
+			for _, d := range dirs {
+				s := d.Stats()
+				emit(NewHistogram(time.Duration(s.WriteLatencySumNs), s.WriteLatency[:], segment.LatencyBound), d.Path())
+			}
+		}},
+		row("appended_batches_total", "Batches appended.", Counter, func(s segment.DirStats) int64 { return s.AppendedBatches }),
+		row("appended_bytes_total", "Bytes appended.", Counter, func(s segment.DirStats) int64 { return s.AppendedBytes }),
+		row("writes_total", "Disk writes.", Counter, func(s segment.DirStats) int64 { return s.Writes }),
+		row("written_bytes_total", "Bytes written to disk, including rewrites of partial blocks.", Counter, func(s segment.DirStats) int64 { return s.WrittenBytes }),
+		row("flushes_total", "Disk writes that were durable on completion.", Counter, func(s segment.DirStats) int64 { return s.Flushes }),
+		row("queued_logs", "Logs waiting for the log dir's writer.", Gauge, func(s segment.DirStats) int64 { return s.QueuedLogs }),
+		row("writes_in_flight", "Disk writes in progress.", Gauge, func(s segment.DirStats) int64 { return s.InFlight }),
+		row("segment_rolls_total", "Segments created.", Counter, func(s segment.DirStats) int64 { return s.SegmentRolls }),
+		row("segments_deleted_total", "Segments deleted.", Counter, func(s segment.DirStats) int64 { return s.SegmentsDeleted }),
+		row("no_space_total", "Space allocations that failed because the disk was full.", Counter, func(s segment.DirStats) int64 { return s.NoSpace }),
+		row("slab_read_bytes_total", "Bytes served from memory.", Counter, func(s segment.DirStats) int64 { return s.SlabReadBytes }),
+		row("file_read_bytes_total", "Bytes served as file ranges.", Counter, func(s segment.DirStats) int64 { return s.FileReadBytes }),
+		row("journal_writes_total", "Group commits written to the journal (the write-ahead log).", Counter, func(s segment.DirStats) int64 { return s.JournalWrites }),
+		row("journal_logs_total", "Logs included in journal writes, summed over all writes.", Counter, func(s segment.DirStats) int64 { return s.JournalLogs }),
+		row("journal_bytes_total", "Bytes written to the journal.", Counter, func(s segment.DirStats) int64 { return s.JournalBytes }),
+		row("direct_commits_total", "Commits written directly to a segment, bypassing the journal.", Counter, func(s segment.DirStats) int64 { return s.DirectCommits }),
+		row("writebacks_total", "Background writes to segments, of journaled data or with durability=async.", Counter, func(s segment.DirStats) int64 { return s.Writebacks }),
+		row("writeback_bytes_total", "Bytes of background writes to segments.", Counter, func(s segment.DirStats) int64 { return s.WritebackBytes }),
+		row("journal_read_bytes_total", "Bytes read back from the journal for write-back to segments.", Counter, func(s segment.DirStats) int64 { return s.JournalReadBytes }),
+		row("checkpoints_total", "Checkpoints of the log dir.", Counter, func(s segment.DirStats) int64 { return s.Checkpoints }),
+		row("replayed_bytes_total", "Bytes replayed from the journal at startup.", Counter, func(s segment.DirStats) int64 { return s.ReplayedBytes }),
+		row("recovered_bytes_total", "Bytes read by log recovery at startup.", Counter, func(s segment.DirStats) int64 { return s.RecoveredBytes }),
+		row("corrupt_reads_total", "Reads that encountered corrupt data.", Counter, func(s segment.DirStats) int64 { return s.CorruptReads }),
+		row("corrupt_ranges_total", "Corrupt ranges found by recovery and scrubbing.", Counter, func(s segment.DirStats) int64 { return s.CorruptRanges }),
+		row("scrubbed_bytes_total", "Bytes of closed segments verified by scrubbing.", Counter, func(s segment.DirStats) int64 { return s.ScrubbedBytes }),
+		row("scrub_passes_total", "Completed scrub passes over all closed segments.", Counter, func(s segment.DirStats) int64 { return s.ScrubPasses }),
+		row("scrub_last_pass_timestamp_seconds", "Unix time at which the last scrub pass completed, or 0 if none has.", Gauge, func(s segment.DirStats) int64 { return s.ScrubPassEndMs / 1000 }),
+		row("slab_mapped_bytes", "Bytes of memory mapped for slabs, the buffers that hold the log tails.", Gauge, func(s segment.DirStats) int64 { return s.Slabs.Mapped }),
+		row("slab_used_bytes", "Bytes of slab memory in use.", Gauge, func(s segment.DirStats) int64 { return s.Slabs.InUse }),
+		row("slab_refused_total", "Appends delayed or refused for lack of slab memory.", Counter, func(s segment.DirStats) int64 { return s.Slabs.Refused }),
+	}
+}
+
+// Cleaner returns the compaction  They are zero if c is nil.
+func Cleaner(c *compact.Cleaner) []Metric {
+	read := func() compact.Stats {
+		if c == nil {
+			return compact.Stats{}
+		}
+		return c.Stats()
+	}
+	row := Fields("log_cleaner_", read)
+	return []Metric{
+		row("runs_total", "Compaction runs, each over one partition.", Counter, func(s compact.Stats) int64 { return s.Runs }),
+		row("failures_total", "Compaction runs that failed and marked their partition uncleanable.", Counter, func(s compact.Stats) int64 { return s.Failures }),
+		row("no_space_total", "Compaction runs aborted because the disk was full.", Counter, func(s compact.Stats) int64 { return s.NoSpace }),
+		row("read_bytes_total", "Bytes of batches read by compaction.", Counter, func(s compact.Stats) int64 { return s.ReadBytes }),
+		row("written_bytes_total", "Bytes of batches written by compaction.", Counter, func(s compact.Stats) int64 { return s.WrittenBytes }),
+		row("active", "Partitions being compacted.", Gauge, func(s compact.Stats) int64 { return int64(s.Active) }),
+		row("uncleanable_partitions", "Partitions whose last compaction failed. They are retried.", Gauge, func(s compact.Stats) int64 { return int64(s.Uncleanable) }),
+		row("last_run_timestamp_seconds", "Unix time at which the last compaction run ended, or 0 if none has since startup.", Gauge, func(s compact.Stats) int64 {
+			if s.LastRun.IsZero() {
+				return 0
+			}
+			return s.LastRun.Unix()
+		}),
+		{
+			Name: "log_cleaner_max_dirty_ratio", Help: "Highest fraction of not yet compacted bytes in any compacted partition.", Kind: Gauge,
+			Read: func(emit func(float64, ...string)) { emit(read().MaxDirtyRatio) },
+		},
+	}
+}
+
+// QueueFull returns the metric of the batches that the logs have refused.
+func QueueFull(dirs []*segment.Dir) Metric {
+	return Value("queue_full_batches_total", "Produced batches that were refused because of queue.max.bytes.", Counter, func() (n int64) {
+		for _, d := range dirs {
+			n += d.Stats().OverLimit
+		}
+		return n
+	})
+}

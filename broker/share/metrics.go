@@ -1,0 +1,38 @@
+package share
+
+import "millrace/broker/metrics"
+
+// Metrics returns the metrics of share sessions and share partitions.
+func (s *Service) Metrics() []metrics.Metric { return metrics.OncePerScrape(s.Stats, metricRows) }
+
+func metricRows(read func() Stats) []metrics.Metric {
+	row := metrics.Fields("share_", read)
+	return []metrics.Metric{
+		row("sessions", "Share sessions, which group.share.max.share.sessions bounds.", metrics.Gauge, func(s Stats) int64 { return s.Sessions }),
+		row("refused_sessions_total", "Share sessions refused because of that limit.", metrics.Counter, func(s Stats) int64 { return s.RefusedSessions }),
+		row("partitions", "Share partitions that this broker has loaded: one for each group and partition.", metrics.Gauge, func(s Stats) int64 { return s.Partitions }),
+		row("full_partitions", "Share partitions whose unfinished records have reached share.partition.max.record.locks, or the limit of records in back-off.", metrics.Gauge, func(s Stats) int64 { return s.FullWindows }),
+		row("waiting_fetches", "ShareFetch requests that wait for records.", metrics.Gauge, func(s Stats) int64 { return s.WaitingFetches }),
+		row("locked_records", "Records that are acquired and not yet acknowledged.", metrics.Gauge, func(s Stats) int64 { return s.Locked }),
+		row("backoff_records", "Records that wait for their next delivery because of share.retry.backoff.ms.", metrics.Gauge, func(s Stats) int64 { return s.BackingOff }),
+		row("archiving_records", "Records that wait for their dead letters to be written.", metrics.Gauge, func(s Stats) int64 { return s.Archiving }),
+		row("fetched_bytes_total", "Bytes of record batches sent to share consumers.", metrics.Counter, func(s Stats) int64 { return s.FetchedBytes }),
+		row("acquired_records_total", "Records delivered to share consumers, including redeliveries.", metrics.Counter, func(s Stats) int64 { return s.Acquired }),
+		row("accepted_records_total", "Records that share consumers accepted.", metrics.Counter, func(s Stats) int64 { return s.Accepted }),
+		row("released_records_total", "Records that share consumers released.", metrics.Counter, func(s Stats) int64 { return s.Released }),
+		row("rejected_records_total", "Records that share consumers rejected.", metrics.Counter, func(s Stats) int64 { return s.Rejected }),
+		row("renewed_records_total", "Record locks that share consumers renewed.", metrics.Counter, func(s Stats) int64 { return s.Renewed }),
+		row("expired_records_total", "Record locks that timed out.", metrics.Counter, func(s Stats) int64 { return s.Expired }),
+		row("decoded_records_total", "Records decoded because of a delay, TTL, filter or priority. A record may be decoded several times.", metrics.Counter, func(s Stats) int64 { return s.Decoded }),
+		row("filtered_records_total", "Records passed over because of share.filter.", metrics.Counter, func(s Stats) int64 { return s.Filtered }),
+		row("past_ttl_records_total", "Records given up because their TTL had passed.", metrics.Counter, func(s Stats) int64 { return s.PastTTL }),
+		row("mixed_priority_responses_total", "Responses that were filled up with lower priorities, because higher ones kept arriving.", metrics.Counter, func(s Stats) int64 { return s.MixedResponses }),
+		row("failed_acknowledgements_total", "Acknowledgements for a partition that were answered with an error.", metrics.Counter, func(s Stats) int64 { return s.FailedAcks }),
+		row("partition_loads_total", "Share partitions loaded from their coordinator.", metrics.Counter, func(s Stats) int64 { return s.Loads }),
+		row("partition_writes_total", "Writes that share partitions sent to their coordinator.", metrics.Counter, func(s Stats) int64 { return s.Writes }),
+		row("partition_failures_total", "Share partitions closed because their coordinator fenced them or failed.", metrics.Counter, func(s Stats) int64 { return s.StoreFailures }),
+		row("dead_letters_total", "Dead letters written.", metrics.Counter, func(s Stats) int64 { return s.DeadLetters }),
+		row("dropped_dead_letters_total", "Dead letters dropped because their topic is missing or must not be used.", metrics.Counter, func(s Stats) int64 { return s.DroppedDeadLetters }),
+		row("dead_letter_retries_total", "Attempts to write dead letters that failed and were repeated.", metrics.Counter, func(s Stats) int64 { return s.DeadLetterRetries }),
+	}
+}
