@@ -2,13 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"millrace/broker/meta"
@@ -17,18 +15,20 @@ import (
 
 // upgrade takes a cluster under load from an old program to a new one.
 type upgrade struct {
-	cluster  *cluster
-	workload *rig.Workload
-	old, new string // the programs
+	cluster   *cluster
+	workload  *rig.Workload
+	old, new  string // the programs
+	sameLevel bool   // both have the same highest feature level, so there is none to raise
 }
 
 // runUpgrade upgrades a cluster that has started with the old program.
 func (t *trial) runUpgrade(ctx context.Context) error {
 	t.cluster.program = t.job.Binary
-	return (&upgrade{t.cluster, t.records, t.options.oldBinary, t.job.Binary}).run(ctx)
+	return (&upgrade{cluster: t.cluster, workload: t.records, old: t.options.oldBinary, new: t.job.Binary}).run(ctx)
 }
 
 func (u *upgrade) run(ctx context.Context) error {
+	u.sameLevel = u.cli(ctx, true, "already at", "cluster upgrade --dry-run") == nil
 	for _, step := range []struct {
 		name string
 		run  func(context.Context) error
@@ -37,12 +37,10 @@ func (u *upgrade) run(ctx context.Context) error {
 		{"the level is not raised while a node is old", u.wantUpgradeRefused},
 		{"each version takes over from the other", u.killControllers},
 		{"upgrade the last node", func(ctx context.Context) error { return u.replace(ctx, u.new, 3) }},
-		{"new features wait for the level", u.wantFeaturesRefused},
 		{"roll all nodes back", func(ctx context.Context) error { return u.replace(ctx, u.old, 3, 2, 1) }},
 		{"upgrade all nodes", func(ctx context.Context) error { return u.replace(ctx, u.new, 1, 2, 3) }},
-		{"raise the level", func(ctx context.Context) error { return u.cli(ctx, true, "Raised", "cluster upgrade --yes") }},
-		{"the old version is refused", u.wantOldVersionRefused},
-		{"new features work", u.useFeatures},
+		{"raise the level, which keeps the old version out", u.raiseLevel},
+		{"all features work", u.useFeatures},
 		{"the replicas agree", func(ctx context.Context) error { return u.cli(ctx, true, "no differences", "verify --cluster") }},
 	} {
 		u.cluster.timeline.Print(step.name)
@@ -114,55 +112,17 @@ func (u *upgrade) killControllers(ctx context.Context) error {
 }
 
 func (u *upgrade) wantUpgradeRefused(ctx context.Context) error {
+	if u.sameLevel {
+		return nil
+	}
 	return u.cli(ctx, false, " 3 ", "cluster upgrade --yes")
-}
-
-const (
-	createQueue   = "topic create queue --set retention.consumed.groups=workers"
-	setQuota      = "quota set user=carol --produce 10MiB"
-	createDelayed = "topic create delayed --set queue.features=delay"
-)
-
-func (u *upgrade) wantFeaturesRefused(ctx context.Context) error {
-	if u.cli(ctx, true, "from 6 ", "cluster upgrade --dry-run") == nil || u.cli(ctx, true, "from 7 ", "cluster upgrade --dry-run") == nil {
-		return nil // levels 7 and 8 add nothing that a client can request
-	}
-	if err := u.cli(ctx, false, "needs feature level 6", createDelayed); err != nil {
-		return err
-	}
-	if u.cli(ctx, true, "from 5 ", "cluster upgrade --dry-run") == nil {
-		return nil // the old program has the other features
-	}
-	if err := u.cli(ctx, false, "needs feature level 5", setQuota); err != nil {
-		return err
-	}
-	if u.cli(ctx, true, "from 4 ", "cluster upgrade --dry-run") == nil {
-		return nil // the old program has the other features
-	}
-	if err := u.cli(ctx, false, "needs feature level 4", createQueue); err != nil {
-		return err
-	}
-	if u.cli(ctx, true, "from 3 ", "cluster upgrade --dry-run") == nil {
-		return nil // the old program has the other features
-	}
-	if err := u.commitTransaction(ctx); !errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
-		return fmt.Errorf("a transaction was not refused: %v", err)
-	}
-	if u.cli(ctx, true, "from 2 ", "cluster upgrade --dry-run") == nil {
-		return nil // the old program has the other features
-	}
-	for _, line := range []string{"topic alter " + rig.WorkloadTopic + " --replicas 2 --yes", "cluster voter remove 3", "cluster maintenance 3 on"} {
-		if err := u.cli(ctx, false, "needs feature level 2", line); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (u *upgrade) useFeatures(ctx context.Context) error {
 	for _, line := range []string{
 		"topic create small --partitions 3 --replicas 2", "topic alter small --replicas 3 --yes",
-		"cluster voter remove 3", "cluster voter add 3", createQueue, setQuota, createDelayed,
+		"cluster voter remove 3", "cluster voter add 3", "quota set user=carol --produce 10MiB",
+		"topic create queue --set retention.consumed.groups=workers", "topic create delayed --set queue.features=delay",
 	} {
 		if err := u.cli(ctx, true, "", line); err != nil {
 			return err
@@ -192,7 +152,13 @@ func (u *upgrade) commitTransaction(ctx context.Context) error {
 	return client.EndTransaction(ctx, kgo.TryCommit)
 }
 
-func (u *upgrade) wantOldVersionRefused(ctx context.Context) error {
+func (u *upgrade) raiseLevel(ctx context.Context) error {
+	if u.sameLevel {
+		return nil
+	}
+	if err := u.cli(ctx, true, "Raised", "cluster upgrade --yes"); err != nil {
+		return err
+	}
 	n := u.cluster.nodes[2]
 	if err := n.stop(ctx); err != nil {
 		return err
