@@ -1,12 +1,13 @@
 package broker
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"millrace/broker/dispatch/cost"
+	"millrace/broker/security"
 	"millrace/broker/security/access"
 	"millrace/net/sasl"
 	"millrace/net/server"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // maxAPIKey is the highest API key that the table can hold.
@@ -85,6 +86,7 @@ func hotAPI(key kmsg.Key, min, max int16, f func(*server.Request, bool) bool) *a
 // table lists every API that the broker supports. ApiVersions advertises exactly these.
 func (b *Broker) table(d *dispatcher) []*api {
 	directions := b.directions()
+	tokens := security.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forward}
 	return []*api{
 		b.produceAPI(3, 13).costs(cost.Records),
 		hotAPI(kmsg.Fetch, 4, 18, b.data.BeginFetch).costs(cost.Partitions),
@@ -122,10 +124,10 @@ func (b *Broker) table(d *dispatcher) []*api {
 		readOnly(syncAPI(kmsg.DescribeLogDirs, 1, 5, access.DescribeLogDirs, b.admin.DescribeLogDirs)).costs(cost.Partitions.Collecting()),
 		syncAPI(kmsg.SASLAuthenticate, 0, sasl.MaxAuthenticateVersion, access.Public, lateAuthenticate).costs(cost.Opaque),
 		b.forwardedAPI(kmsg.CreatePartitions, 0, 3, access.CreatePartitions).costs(cost.Topics.That(cost.Waits)),
-		syncAPI(kmsg.CreateDelegationToken, 1, 3, access.CreateDelegationToken, b.createDelegationToken).costs(cost.Entities.That(cost.Waits)),
-		syncAPI(kmsg.RenewDelegationToken, 1, 2, access.Public, b.renewDelegationToken).costs(cost.Single.That(cost.Waits)),
-		syncAPI(kmsg.ExpireDelegationToken, 1, 2, access.Public, b.expireDelegationToken).costs(cost.Single.That(cost.Waits)),
-		readOnly(syncAPI(kmsg.DescribeDelegationToken, 1, 3, access.DescribeDelegationToken, b.describeDelegationToken)).costs(cost.Filter.That(cost.Lists)),
+		syncAPI(kmsg.CreateDelegationToken, 1, 3, access.CreateDelegationToken, tokens.Create).costs(cost.Entities.That(cost.Waits)),
+		syncAPI(kmsg.RenewDelegationToken, 1, 2, access.Public, tokens.Renew).costs(cost.Single.That(cost.Waits)),
+		syncAPI(kmsg.ExpireDelegationToken, 1, 2, access.Public, tokens.Expire).costs(cost.Single.That(cost.Waits)),
+		readOnly(syncAPI(kmsg.DescribeDelegationToken, 1, 3, access.DescribeDelegationToken, tokens.Describe)).costs(cost.Filter.That(cost.Lists)),
 		asyncAPI(kmsg.DeleteGroups, 0, 3, access.DeleteGroups, b.groups.DeleteGroups).costs(cost.Entities.That(cost.Defers)),
 		b.forwardedAPI(kmsg.ElectLeaders, 0, 2, access.ElectLeaders).costs(cost.Partitions.Collecting()),
 		b.forwardedAPI(kmsg.IncrementalAlterConfigs, 0, 1, access.IncrementalAlterConfigs).costs(cost.Topics.That(cost.Waits)),

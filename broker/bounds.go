@@ -9,7 +9,6 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/dispatch/cost"
 	"millrace/broker/group"
-	"millrace/broker/metrics"
 	"millrace/net/server"
 	"millrace/net/wire"
 )
@@ -159,26 +158,4 @@ func replyCharged(r *server.Request, resp kmsg.Response, size int, ticket *cost.
 	const headerBytes = 9
 	b := appendResponse(make([]byte, 0, headerBytes+size), r, resp)
 	r.ReplyBytes(b, ticket.Keep(cap(b)))
-}
-
-// costMetrics returns the metrics of the limits on requests.
-func (b *Broker) costMetrics() []metrics.Metric {
-	return []metrics.Metric{{
-		Name: "requests_over_limit_total", Kind: metrics.Counter, Labels: []string{"api", "limit"},
-		Help: "Requests that were refused because they exceeded a limit, by API and limit. The log names the users.",
-		Read: func(emit func(float64, ...string)) {
-			for k, n := range b.badRequests.overLimitCounts() {
-				emit(float64(n), kmsg.NameForKey(k.key), k.limit)
-			}
-		},
-	},
-		metrics.Value("request_budget_bytes", "Memory charged to users for large decoded requests and their responses.", metrics.Gauge, func() int64 {
-			bytes, _ := b.memory.Requests.Usage()
-			return bytes
-		}),
-		metrics.Value("request_budget_waiting", "Large requests that wait for their user's share of that memory.", metrics.Gauge, func() int64 {
-			_, waiting := b.memory.Requests.Usage()
-			return int64(waiting)
-		}),
-	}
 }

@@ -16,12 +16,14 @@ import (
 	"millrace/broker/cluster/membership"
 	"millrace/broker/config"
 	"millrace/broker/decompress"
+	"millrace/broker/dispatch/badrequest"
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/broker/logdirs"
 	"millrace/broker/memory"
 	"millrace/broker/meta"
 	"millrace/broker/metrics/status"
+	"millrace/broker/security"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
 	"millrace/broker/security/nodeauth"
@@ -58,14 +60,14 @@ type Broker struct {
 	clusterID     string
 	log           *slog.Logger
 	recentLog     status.RecentLog // has the lines of log from level info on
-	badRequests   *badRequestLog
+	badRequests   *badrequest.Log
 	quotas        *quota.Limiter
 	startDuration time.Duration
 	clock         *clock.Clock
 	memory        memory.Budget
 	memoryWatch   memory.Watch
-	tls           *tlsContexts
-	logins        *logins
+	tls           *security.TLS
+	logins        *security.Logins
 	checkOnly     bool // set by Check: startSecurity must write nothing
 
 	dirs               *logdirs.Dirs
@@ -148,9 +150,9 @@ func newBroker(o *Options) *Broker {
 	o.Logger = segment.LimitDiskFaults(o.Logger)
 	b.log = o.Logger
 	b.running, b.stop = context.WithCancel(context.Background())
-	b.badRequests = newBadRequestLog(o.Logger, time.Now)
-	b.tls = newTLSContexts(b.running, o.Logger)
-	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.throttled)
+	b.badRequests = badrequest.NewLog(o.Logger, time.Now)
+	b.tls = security.NewTLS(b.running, o.Logger)
+	b.quotas = quota.NewLimiter(o.Config.Quotas, b.badRequests.Throttled)
 	b.gateway = gateway.New(gateway.Options{Seed: b.gatewaySeed, Dial: b.dialForCaller, Unready: b.unready, Listeners: b.clientListeners, NewClients: o.Web.NewClients})
 	b.gatewayBudget = gateway.NewBudget(httpConnections())
 	b.clock = clock.New(clock.Options{Dirs: o.Config.LogDirs, Offset: o.ClockOffset, Logger: o.Logger})
@@ -201,8 +203,7 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	if err := b.member.CheckRecord(); err != nil {
 		return err
 	}
-	b.warnOfListenersWithoutUsers()
-	b.warnOfReplacedInitialUsers()
+	b.logins.WarnOfUsers(b.config)
 	start, err := b.dirs.CountStart(b.meta)
 	if err != nil {
 		return err
@@ -267,9 +268,11 @@ func (b *Broker) startControllerOnly(ctx context.Context) error {
 // startSecurity loads the credentials and rules that the node needs before it talks to any other.
 // It continues after an error, so that Check finds all problems.
 func (b *Broker) startSecurity(ctx context.Context) (err error) {
-	earlier := errors.Join(b.tls.addListeners(b.config), b.startAuthorization(ctx), b.startLogins())
+	earlier := errors.Join(b.tls.AddListeners(b.config), b.startAuthorization(ctx))
+	b.logins, err = security.NewLogins(b.config, b.clock, b.audit, b.badRequests, b.log)
+	earlier = errors.Join(earlier, err)
 	b.nodes, err = nodeauth.New(b.running, nodeauth.Options{
-		Config: b.config, TLS: b.tls.of, SASL: b.logins.authenticator, Authorizer: b.authorizer, Audit: b.audit, Logger: b.log,
+		Config: b.config, TLS: b.tls.Of, SASL: b.logins.Authenticator, Authorizer: b.authorizer, Audit: b.audit, Logger: b.log,
 	})
 	return errors.Join(earlier, err)
 }
@@ -330,7 +333,7 @@ func (b *Broker) close(ctx context.Context) error {
 	}
 	b.clock.Close()
 	if b.logins != nil {
-		b.logins.replays.Close()
+		b.logins.Replays.Close()
 	}
 	return errors.Join(append(errs, b.dirs.Close())...)
 }

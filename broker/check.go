@@ -24,7 +24,7 @@ func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 	r.MustChange(b.member.CheckFiles(true))
 	r.MustChange(b.startSecurity(ctx))
 	if cfg.HTTPAddr != "" {
-		_, err := b.httpTLS()
+		_, err := b.tls.AddHTTP(b.config)
 		r.MustChange(err)
 	}
 	r.MustChange(b.member.ReadAdmission())
@@ -64,14 +64,14 @@ func (b *Broker) checkAddresses(r *preflight.Report, dirsInUse bool) {
 func (b *Broker) isSecuredAsConfigured(listener string) bool {
 	protocol := b.config.ProtocolOf(listener)
 	usesTLS := protocol.UsesTLS() || listener == config.HTTPListener && b.config.HTTPUsesTLS()
-	return usesTLS == (b.tls.of(listener) != nil) && protocol.UsesSASL() == (b.logins.authenticator(listener) != nil)
+	return usesTLS == (b.tls.Of(listener) != nil) && protocol.UsesSASL() == (b.logins.Authenticator(listener) != nil)
 }
 
 func (b *Broker) describeSecurity(listener string) (text string) {
 	if b.config.ProtocolOf(listener).UsesSASL() {
 		text = ", mechanisms " + strings.Join(b.config.OnListener(listener).List("sasl.enabled.mechanisms"), " ")
 	}
-	if c := b.tls.of(listener); c != nil && c.Certificate() != nil {
+	if c := b.tls.Of(listener); c != nil && c.Certificate() != nil {
 		text += fmt.Sprintf(", certificate %s valid until %s, trusted certificates: %d",
 			c.Certificate().Subject, c.Certificate().NotAfter.Format(time.DateOnly), len(c.Authorities()))
 	}

@@ -39,7 +39,7 @@ func (b *Broker) conditions() condition.List {
 	}
 	checkOpenFiles(&l)
 	checkClock(&l, b.clock.Status())
-	b.tls.check(&l, time.Now())
+	b.tls.Check(&l, time.Now())
 	if b.controller != nil {
 		b.checkElections(&l)
 		b.checkMoves(&l)

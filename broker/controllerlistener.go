@@ -80,7 +80,7 @@ func (b *Broker) serveControllerClients() {
 	o.MaxInputBytes, o.MaxOutputBytes = min(o.MaxInputBytes, b.memory.Gateway), min(o.MaxOutputBytes, b.memory.Gateway)
 	o.MaxClients, o.MaxConnMemory, o.MaxSocketBytes = o.MaxClients/8, o.MaxConnMemory/8, o.MaxSocketBytes/8
 	clients := &controllerClients{server.NewOnDemand(o), server.ExternalListener(server.ListenerConfig{
-		Name: name, TLS: b.tls.of(name), RequiresLogin: b.config.ProtocolOf(name).UsesSASL(),
+		Name: name, TLS: b.tls.Of(name), RequiresLogin: b.config.ProtocolOf(name).UsesSASL(),
 	})}
 	b.controllerClients.Store(clients)
 	if !b.config.Cluster.IsBroker {
@@ -128,7 +128,7 @@ func (b *Broker) guardUnenforcedACLs(table []*api) {
 			}
 			if reply != nil {
 				handle(r, req, reply)
-			} else if b.badRequests.admit("unenforced ACLs", c, c.Principal.Name) {
+			} else if b.badRequests.Admit("unenforced ACLs", c, c.Principal.Name) {
 				b.log.Warn("refused a request on the controller listener, because the cluster enforces ACLs and this node has no authorizer; "+
 					"set authorizer.class.name", "host", c.Host, "principal", c.Principal.Name)
 			}

@@ -54,7 +54,7 @@ func (b *Broker) findClusterID(ctx context.Context, dirs []string, waiting func(
 			return "", false, err
 		}
 	}
-	b.logins.credentials.restarted.Store(stored)
+	b.logins.SetRestarted(stored)
 	if b.clusterID != "" {
 		id, stored = b.clusterID, true
 	}
@@ -84,8 +84,8 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if b.meta, err = meta.Open(b.metaOptions(o)); err != nil {
 		return err
 	}
-	b.logins.credentials.store.Store(b.meta)
-	b.logins.replays.Open(o.files().DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
+	b.logins.UseMetadata(b.meta)
+	b.logins.Replays.Open(o.files().DiskOf(b.dirs.Metadata.Path()), b.dirs.Metadata.Path())
 	b.nodes.SetMembers(b.memberAddresses)
 	if !b.meta.Alone() {
 		o.InCluster()
@@ -100,7 +100,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		Clock:      heartbeatClock{b.clock, b.meta},
 		MayForward: b.mayForwardUnsecured,
 
-		RecordAuthenticator: b.logins.replays.Serve,
+		RecordAuthenticator: b.logins.Replays.Serve,
 	}
 	if b.config.Cluster.IsController {
 		options := controller.Options{FeatureLevel: o.FeatureLevel, FormattedUsers: formattedUsers, Logger: b.log}
@@ -122,7 +122,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 	if err := b.client.CatchUp(ctx); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
-	b.logins.replays.Join(b.meta.Image, b.client.RecordAuthenticator)
+	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)
 	b.loadACLs()
 	b.guard = access.NewGuard(b.authorizer, b.meta.Image)
 	b.admin = admin.New(b.meta, topicCreator{b}, b.dirs, b.unreachableBrokers)
@@ -137,7 +137,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 // settings returns what the other nodes need to know of this node's configuration.
 func (b *Broker) settings() map[string]string {
 	settings := b.config.SettingsForController()
-	maps.Copy(settings, b.logins.replays.Settings())
+	maps.Copy(settings, b.logins.Replays.Settings())
 	return settings
 }
 
@@ -237,4 +237,16 @@ func (c *controlPlane) close() {
 	if c.transport != nil {
 		c.transport.Close()
 	}
+}
+
+// formattedUsers returns the users that Kafka's format step has left in the log dirs.
+func (b *Broker) formattedUsers() (users []*meta.UserScramCredentialRecord) {
+	for _, d := range b.dirs.Opened {
+		found, err := meta.FormattedUsers(d.Path())
+		if err != nil {
+			b.log.Warn("failed to read the users of kafka-storage format; a new cluster starts without them", "err", err)
+		}
+		users = append(users, found...)
+	}
+	return users
 }

@@ -4,17 +4,19 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/valyala/bytebufferpool"
+
+	"millrace/broker/dispatch/badrequest"
 	"millrace/broker/dispatch/cost"
 	"millrace/broker/memory"
 	"millrace/broker/meta"
+	"millrace/broker/security"
 	"millrace/broker/security/access"
 	"millrace/broker/security/audit"
 	"millrace/net/peer"
 	"millrace/net/server"
 	"millrace/net/wire"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/valyala/bytebufferpool"
 )
 
 // connection is the dispatcher's per-connection state, stored in server.Conn.State.
@@ -32,8 +34,8 @@ type dispatcher struct {
 	nodeID      int32
 	budget      *cost.Budget
 	decodeBytes int64 // the largest control request
-	badRequests *badRequestLog
-	logins      *logins
+	badRequests *badrequest.Log
+	logins      *security.Logins
 	audit       *audit.Log
 	guard       *access.Guard
 	throttler   throttler
@@ -47,7 +49,7 @@ type dispatcher struct {
 }
 
 // newDispatcher returns a dispatcher with an empty API table.
-func newDispatcher(clusterID string, nodeID int32, memory *memory.Budget, disconnected func(uint64), log *badRequestLog) *dispatcher {
+func newDispatcher(clusterID string, nodeID int32, memory *memory.Budget, disconnected func(uint64), log *badrequest.Log) *dispatcher {
 	return &dispatcher{
 		clusterID: clusterID, nodeID: nodeID, disconnected: disconnected, badRequests: log,
 		budget: memory.Requests, decodeBytes: memory.Decode, opened: make(chan struct{}),
@@ -133,7 +135,7 @@ func (d *dispatcher) connection(conn *server.Conn) *connection {
 	if c, ok := conn.State.(*connection); ok {
 		return c
 	}
-	c := &connection{login: d.logins.gate(conn), control: serial{budget: conn}, opened: time.Now()}
+	c := &connection{login: newLoginGate(d.logins, conn), control: serial{budget: conn}, opened: time.Now()}
 	conn.State = c
 	id := conn.ID()
 	conn.OnClose(func() { d.disconnected(id) })
@@ -197,13 +199,13 @@ func appendResponse(b []byte, r *server.Request, resp kmsg.Response) []byte {
 func (d *dispatcher) unsupported(r *server.Request, a *api) {
 	switch {
 	case a == nil:
-		d.badRequests.unsupportedAPI(r)
+		d.badRequests.UnsupportedAPI(r)
 		r.Fail("unsupported API")
 	case a.key == kmsg.ApiVersions.Int16():
 		r.Header.APIVersion = 0
 		reply(r, unsupportedAPIVersions(a))
 	default:
-		d.badRequests.unsupportedVersion(r, a)
+		d.badRequests.UnsupportedVersion(r, a.min, a.max)
 		r.Fail("unsupported API version")
 	}
 }

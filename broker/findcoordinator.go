@@ -65,7 +65,7 @@ func (b *Broker) coordinatorOf(c server.Client, keyType int8, key string) (node 
 		node, found = b.groups.Find(key, c.Listener.Name)
 	case keyTxn:
 		if reason := b.meta.Image().LevelRefusal(meta.LevelTransactions, "Using transactions"); reason != "" {
-			b.badRequests.transactionalProducer(c, key, reason)
+			b.badRequests.TransactionalProducer(c, key, reason)
 			// This is the only error that makes every client fail at once instead of retrying.
 			return node, kerr.TransactionalIDAuthorizationFailed, reason
 		}

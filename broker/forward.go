@@ -37,7 +37,7 @@ func (b *Broker) forward(c server.Client, req kmsg.Request) kmsg.Response {
 	resp, err := b.client.Forward(ctx, c, req)
 	if err != nil {
 		if c.Context().Err() == nil {
-			b.badRequests.notForwarded(c, req.Key(), err)
+			b.badRequests.NotForwarded(c, req.Key(), err)
 		}
 		return cluster.ErrorResponse(req, err)
 	}

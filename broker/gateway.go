@@ -52,7 +52,7 @@ func (b *Broker) clientListeners() (listeners []gateway.ClientListener) {
 			i := slices.IndexFunc(listeners, func(l gateway.ClientListener) bool { return l.Name == e.Name })
 			if i < 0 {
 				l := gateway.ClientListener{Name: e.Name, Protocol: string(e.Protocol()), BetweenNodes: position == 0, Addresses: map[int32]string{}}
-				logins := b.logins.authenticator(e.Name)
+				logins := b.logins.Authenticator(e.Name)
 				if logins != nil {
 					l.Mechanisms = logins.Mechanisms()
 				}

@@ -14,6 +14,7 @@ import (
 	"millrace/broker/http"
 	"millrace/broker/http/gateway"
 	"millrace/broker/metrics"
+	"millrace/broker/security"
 )
 
 // Web has the applications of the HTTP port. They reach the cluster only as Kafka clients, so they are not part of the
@@ -37,10 +38,11 @@ func (b *Broker) serveHTTP(version string, web Web) error {
 	if b.config.HTTPAddr == "" {
 		return nil
 	}
-	secure, err := b.httpTLS()
+	secure, err := b.tls.AddHTTP(b.config)
 	if err != nil {
 		return err
 	}
+	callers := security.HTTP{Config: b.config, TLS: b.tls, Logins: b.logins, Authorizer: b.authorizer}
 	o := http.Options{
 		TLS:        secure,
 		Addr:       b.config.HTTPAddr,
@@ -55,14 +57,14 @@ func (b *Broker) serveHTTP(version string, web Web) error {
 
 		Gateway:        b.gateway,
 		RequiresLogin:  b.config.HTTPRequiresLogin(),
-		Logins:         b.httpLogins(),
-		MayAdminister:  b.mayAdminister,
-		KnownHost:      b.knowsHTTPHost,
+		Logins:         callers.LoginOptions(),
+		MayAdminister:  callers.MayAdminister,
+		KnownHost:      callers.KnownHost,
 		MaxConnections: httpConnections(),
 		WriteLogin:     web.WriteLogin,
 	}
 	if b.config.HTTPAdmitsVisitors() {
-		o.VisitorPassword, o.VisitorRefused = rand.Text(), b.reportRefusedVisitor
+		o.VisitorPassword, o.VisitorRefused = rand.Text(), callers.VisitorRefused
 	}
 	node := WebNode{Logger: b.log, Version: version, ID: b.config.NodeID, ClusterID: b.clusterID}
 	if b.config.HTTPServesAPI() && web.API != nil {
@@ -103,7 +105,7 @@ func (b *Broker) consoleURL() string {
 	}
 	if b.config.HTTPUsesTLS() {
 		scheme = "https"
-		if c := b.tls.of(config.HTTPListener).Certificate(); c.VerifyHostname(host) != nil && len(c.DNSNames) > 0 && !bound.Addr().IsLoopback() {
+		if c := b.tls.Of(config.HTTPListener).Certificate(); c.VerifyHostname(host) != nil && len(c.DNSNames) > 0 && !bound.Addr().IsLoopback() {
 			host = c.DNSNames[0]
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/security"
 	"millrace/net/sasl"
 	"millrace/net/server"
 	"millrace/net/wire"
@@ -16,13 +17,13 @@ import (
 // loginGate runs the sasl.Session of one connection, and keeps requests from their handlers unless the session admits
 // them. It is used only on the connection's event loop.
 type loginGate struct {
-	logins  *logins
+	logins  *security.Logins
 	session *sasl.Session
 }
 
-// gate returns the gate of a new connection, or nil if its listener does not use SASL.
-func (l *logins) gate(c *server.Conn) *loginGate {
-	a := l.authenticator(c.Listener().Name)
+// newLoginGate returns the gate of a new connection, or nil if its listener does not use SASL.
+func newLoginGate(l *security.Logins, c *server.Conn) *loginGate {
+	a := l.Authenticator(c.Listener().Name)
 	if a == nil {
 		return nil
 	}
@@ -42,7 +43,7 @@ func (g *loginGate) admit(r *server.Request) bool {
 	case sasl.Verify:
 		g.verify(r)
 	case sasl.Expired:
-		g.logins.expired(r.Client())
+		g.logins.Expired(r.Client())
 		r.Fail("the session has expired")
 	case sasl.Refuse:
 		g.fail(r, illegalState(r.Header), &sasl.Failure{Reason: "unexpected " + kmsg.NameForKey(r.Header.APIKey) + " request before the end of a SASL login"})
@@ -112,10 +113,7 @@ type loopTask func()
 func (t loopTask) Run() { t() }
 
 func (g *loginGate) conclude(r *server.Request, outcome sasl.Outcome) {
-	unframed, result := r.Header.APIVersion == server.UnframedVersion, loginSucceeded
-	if g.session.Principal().Authenticated() {
-		result = loginRepeated
-	}
+	unframed, repeated := r.Header.APIVersion == server.UnframedVersion, g.session.Principal().Authenticated()
 	resp, done, err := g.session.Conclude(outcome, time.Now())
 	switch {
 	case err != nil && unframed, sasl.Retriable(err): // the unframed protocol has no way to report an error
@@ -125,7 +123,7 @@ func (g *loginGate) conclude(r *server.Request, outcome sasl.Outcome) {
 		g.fail(r, resp, err)
 		return
 	case done:
-		g.logins.count(r.Conn.Listener().Name, g.session.Mechanism(), result)
+		g.logins.Succeeded(r.Conn.Listener().Name, g.session.Mechanism(), repeated)
 		r.Conn.SetUnframed(false)
 		r.Conn.SetPrincipal(g.session.Principal())
 	}
@@ -141,7 +139,7 @@ func (g *loginGate) conclude(r *server.Request, outcome sasl.Outcome) {
 
 // fail reports a failed login, and refuses the request.
 func (g *loginGate) fail(r *server.Request, resp kmsg.Response, err error) {
-	g.logins.failed(r.Client(), g.session.Mechanism(), err)
+	g.logins.Failed(r.Client(), g.session.Mechanism(), err)
 	g.refuse(r, resp)
 }
 
@@ -156,7 +154,7 @@ func (g *loginGate) refuse(r *server.Request, resp kmsg.Response) {
 		wire.FinishResponse(frame, 0)
 	}
 	r.FreeFrame()
-	time.AfterFunc(g.logins.failureDelay, func() { r.ReplyAndClose(frame, "authentication failed") })
+	time.AfterFunc(g.logins.FailureDelay, func() { r.ReplyAndClose(frame, "authentication failed") })
 }
 
 // lateHandshake answers a SaslHandshake request on a listener without SASL, or in a session that does not expire.

@@ -31,17 +31,18 @@ func (b *Broker) metrics(version string) []metrics.Metric {
 			Read: func(emit func(float64, ...string)) { emit(1, version) },
 		},
 		b.conditionMetric(),
-		b.logins.metric(),
+		b.badRequests.Metric(),
+		b.logins.Metric(),
 		metrics.Value("node_authentication_failures_total", "Connections that claimed to come from a node and were refused.", metrics.Counter, b.nodes.Refusals),
 	},
 		metrics.Storage(b.dirs.Opened, b.dirs.LostPaths()),
 		metrics.Quorum(b.meta.Quorum().Status),
 		b.authorizer.Metrics(b.meta.Image),
 		b.audit.Metrics(),
-		b.tls.metrics(),
+		b.tls.Metrics(),
 		b.clock.Metrics(),
 		b.quotas.Metrics(),
-		b.costMetrics(),
+		b.memory.Requests.Metrics(),
 	)
 	if b.controller != nil {
 		rows = append(rows, b.controller.Metrics()...)

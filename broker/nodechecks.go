@@ -1,10 +1,8 @@
 package broker
 
 import (
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -129,36 +127,6 @@ func (b *Broker) checkStateLimits(l *condition.List) {
 				"requests of %.256s are refused, because its share of %s is used up; delete what it no longer needs, or raise that limit or the memory limit",
 				last.User, last.Limit).About(last.Limit))
 		}
-	}
-}
-
-// certificateNotice is how long before its end a certificate causes a warning. The alert rules use the same time.
-const certificateNotice = 14 * 24 * time.Hour
-
-// check finds the certificates that have expired or soon will, and the files that could not be reloaded.
-func (t *tlsContexts) check(l *condition.List, now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, name := range slices.Sorted(maps.Keys(t.byName)) {
-		listener := t.byName[name]
-		checkExpiry(l, now, condition.Problem, "the certificate of listener "+name, "run `millrace security renew`, or replace its file", listener.Certificate())
-		// Clients may not use the authority that has expired.
-		checkExpiry(l, now, condition.Warning, "an authority that listener "+name+" trusts", "replace it in the trust store", listener.Authorities()...)
-		reason := listener.failure.Load()
-		if reason != nil {
-			l.Add(condition.New(condition.Warning, condition.CertificateReload, "listener %s cannot use its new certificate files (%s); correct them", name, *reason).About(name))
-		}
-	}
-}
-
-func checkExpiry(l *condition.List, now time.Time, onceExpired condition.Severity, what, advice string, certs ...*x509.Certificate) {
-	seconds, ok := firstExpiry(certs...)
-	switch end := time.Unix(seconds, 0).UTC(); {
-	case !ok:
-	case now.After(end):
-		l.Add(condition.New(onceExpired, condition.CertificateExpiry, "%s expired on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
-	case end.Sub(now) < certificateNotice:
-		l.Add(condition.New(condition.Warning, condition.CertificateExpiry, "%s expires on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
 	}
 }
 

@@ -98,7 +98,7 @@ func (b *Broker) serverOptions(c *config.Broker, cores int, h server.Handler) se
 		o.Listeners = append(o.Listeners, server.ListenerConfig{
 			Name: l.Name, Host: l.Host, Port: int(l.Port),
 			AdvertisedHost: l.AdvertisedHost, AdvertisedPort: l.AdvertisedPort,
-			TLS: b.tls.of(l.Name), RequiresLogin: l.Protocol.UsesSASL(),
+			TLS: b.tls.Of(l.Name), RequiresLogin: l.Protocol.UsesSASL(),
 		})
 	}
 	return o

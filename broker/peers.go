@@ -24,7 +24,7 @@ func (b *Broker) acceptPeer(d *dispatcher, r *server.Request) {
 	client, version, hello := r.Client(), r.Header.APIVersion, bytes.Clone(r.Body)
 	nc, err := r.Detach()
 	if err != nil {
-		b.badRequests.refusedPeer(client, err)
+		b.badRequests.RefusedPeer(client, err)
 		return
 	}
 	handshakes := &b.peerHandshakes
@@ -39,7 +39,7 @@ func (b *Broker) acceptPeer(d *dispatcher, r *server.Request) {
 		endHandshake()
 		switch {
 		case err != nil:
-			b.badRequests.refusedPeer(client, err)
+			b.badRequests.RefusedPeer(client, err)
 		case c.Purpose == peer.Identify, c.Purpose == peer.Control, c.Purpose == peer.Inquiry:
 			b.transport.Accept(c)
 		case c.Purpose == peer.Watch:
@@ -50,12 +50,12 @@ func (b *Broker) acceptPeer(d *dispatcher, r *server.Request) {
 			}
 		case c.Purpose == peer.Gateway:
 			if err := b.serveGateway(c); err != nil {
-				b.badRequests.refusedPeer(client, err)
+				b.badRequests.RefusedPeer(client, err)
 			}
 		case !b.meta.Image().HasBroker(c.Remote.NodeID):
 			// These connections do not count towards max.connections, so invented node IDs could open any number of
 			// them. A new broker whose registration has not reached this node yet will reconnect.
-			b.badRequests.refusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
+			b.badRequests.RefusedPeer(client, fmt.Errorf("node %d is not a registered broker", c.Remote.NodeID))
 			c.Close()
 		case c.Purpose == peer.Probe:
 			b.client.AnswerProbes(c)

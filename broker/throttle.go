@@ -153,15 +153,3 @@ func setThrottle(r *server.Request, resp kmsg.Response) {
 func (b *Broker) describeClientQuotas(_ server.Client, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
 	return quota.Describe(b.meta.Image().Quotas(), req)
 }
-
-// throttled logs that a client has exceeded a quota, at most once a minute for each.
-func (l *badRequestLog) throttled(t quota.Throttle) {
-	c := server.Client{ID: t.ClientID}
-	if t.Address.IsValid() {
-		c.Host = t.Address.String()
-	}
-	if l.admit(t.Kind.String(), c, t.User) {
-		l.log.Info("quota exceeded", "quota", t.Kind.String(), "limit", t.Rate,
-			"user", t.User, "client_id", t.ClientID, "ip", c.Host, "wait", t.Wait.Round(time.Millisecond))
-	}
-}

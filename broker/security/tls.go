@@ -1,7 +1,8 @@
-package broker
+package security
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/metrics"
+	"millrace/broker/metrics/condition"
 	"millrace/broker/preflight"
 	"millrace/net/tlsconf"
 )
@@ -23,8 +25,8 @@ import (
 // way of replacing a file, including the symbolic links that Kubernetes swaps.
 const tlsReloadInterval = time.Second
 
-// tlsContexts holds the TLS material of a node's listeners, and reloads it while the node runs.
-type tlsContexts struct {
+// TLS holds the TLS material of a node's listeners, and reloads it while the node runs.
+type TLS struct {
 	running context.Context
 	log     *slog.Logger
 
@@ -39,12 +41,13 @@ type listenerTLS struct {
 	failure atomic.Pointer[string] // why the files are not in use; nil if they are
 }
 
-func newTLSContexts(running context.Context, log *slog.Logger) *tlsContexts {
-	return &tlsContexts{running: running, log: log, byName: map[string]*listenerTLS{}}
+// NewTLS returns a TLS without listeners. It watches their files until running ends.
+func NewTLS(running context.Context, log *slog.Logger) *TLS {
+	return &TLS{running: running, log: log, byName: map[string]*listenerTLS{}}
 }
 
-// addListeners loads the material of the listeners that the node binds, and of the one at which it reaches controllers.
-func (t *tlsContexts) addListeners(cfg *config.Broker) error {
+// AddListeners loads the material of the listeners that the node binds, and of the one at which it reaches controllers.
+func (t *TLS) AddListeners(cfg *config.Broker) error {
 	isBound := map[string]bool{}
 	for _, name := range cfg.ControllerListenerNames() {
 		isBound[name] = name == cfg.Cluster.ControllerListenerName
@@ -64,7 +67,7 @@ func (t *tlsContexts) addListeners(cfg *config.Broker) error {
 // addListener also warns of a certificate that clients or other nodes will refuse. That is no error, because clients may
 // skip the check of the name, and other nodes may have other trust stores. A private authority without any trust store
 // is an error, because this node would refuse the others.
-func (t *tlsContexts) addListener(cfg *config.Broker, name string, bound bool) error {
+func (t *TLS) addListener(cfg *config.Broker, name string, bound bool) error {
 	settings := cfg.OnListener(name).TLS()
 	settings.ServesOnly = name != cfg.BrokersListenerName() && !slices.Contains(cfg.ControllerListenerNames(), name)
 	if bound && !settings.HasCertificate() {
@@ -97,7 +100,7 @@ func (t *tlsContexts) addListener(cfg *config.Broker, name string, bound bool) e
 }
 
 // add loads the material of one listener and starts to watch its files.
-func (t *tlsContexts) add(name string, settings tlsconf.Settings) (*tlsconf.Context, error) {
+func (t *TLS) add(name string, settings tlsconf.Settings) (*tlsconf.Context, error) {
 	c, err := tlsconf.Load(settings)
 	if err != nil {
 		var errs []error
@@ -115,8 +118,8 @@ func (t *tlsContexts) add(name string, settings tlsconf.Settings) (*tlsconf.Cont
 	return c, nil
 }
 
-// of returns the context of a listener, or nil if the listener does not use TLS.
-func (t *tlsContexts) of(name string) *tlsconf.Context {
+// Of returns the context of a listener, or nil if the listener does not use TLS.
+func (t *TLS) Of(name string) *tlsconf.Context {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if l := t.byName[strings.ToUpper(name)]; l != nil {
@@ -161,7 +164,8 @@ func (l *listenerTLS) reload() {
 	l.log.Info("reloaded TLS certificates", attrs...)
 }
 
-func (t *tlsContexts) metrics() []metrics.Metric {
+// Metrics returns the metrics of the certificates, by listener.
+func (t *TLS) Metrics() []metrics.Metric {
 	row := func(name, help string, kind metrics.Kind, read func(*listenerTLS) (value int64, ok bool)) metrics.Metric {
 		return metrics.Metric{Name: "tls_" + name, Help: help, Kind: kind, Labels: []string{"listener"}, Read: func(emit func(float64, ...string)) {
 			t.mu.Lock()
@@ -193,4 +197,51 @@ func firstExpiry(certs ...*x509.Certificate) (seconds int64, ok bool) {
 		}
 	}
 	return seconds, ok
+}
+
+// certificateNotice is how long before its end a certificate causes a warning. The alert rules use the same time.
+const certificateNotice = 14 * 24 * time.Hour
+
+// Check adds the conditions of certificates that expire or cannot be reloaded.
+func (t *TLS) Check(l *condition.List, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(t.byName)) {
+		listener := t.byName[name]
+		checkExpiry(l, now, condition.Problem, "the certificate of listener "+name, "run `millrace security renew`, or replace its file", listener.Certificate())
+		// Clients may not use the authority that has expired.
+		checkExpiry(l, now, condition.Warning, "an authority that listener "+name+" trusts", "replace it in the trust store", listener.Authorities()...)
+		reason := listener.failure.Load()
+		if reason != nil {
+			l.Add(condition.New(condition.Warning, condition.CertificateReload, "listener %s cannot use its new certificate files (%s); correct them", name, *reason).About(name))
+		}
+	}
+}
+
+func checkExpiry(l *condition.List, now time.Time, onceExpired condition.Severity, what, advice string, certs ...*x509.Certificate) {
+	seconds, ok := firstExpiry(certs...)
+	switch end := time.Unix(seconds, 0).UTC(); {
+	case !ok:
+	case now.After(end):
+		l.Add(condition.New(onceExpired, condition.CertificateExpiry, "%s expired on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
+	case end.Sub(now) < certificateNotice:
+		l.Add(condition.New(condition.Warning, condition.CertificateExpiry, "%s expires on %s; %s", what, end.Format(time.DateOnly), advice).About(what))
+	}
+}
+
+// AddHTTP loads the material of the HTTP server, and returns its configuration, or nil if it does not use TLS.
+func (t *TLS) AddHTTP(cfg *config.Broker) (*tls.Config, error) {
+	if !cfg.HTTPUsesTLS() {
+		return nil, nil
+	}
+	settings := cfg.OnListener(config.HTTPListener).TLS()
+	if !settings.HasCertificate() {
+		return nil, errors.New("http.ssl.enable needs a certificate: set ssl.keystore.location")
+	}
+	settings.ServesOnly = true
+	c, err := t.add(config.HTTPListener, settings)
+	if err != nil {
+		return nil, err
+	}
+	return c.Server(), nil
 }

@@ -1,4 +1,4 @@
-package broker
+package badrequest
 
 import (
 	"context"
@@ -9,26 +9,28 @@ import (
 	"sync"
 	"time"
 
-	"millrace/net/server"
-	"millrace/net/wire"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/metrics"
+	"millrace/broker/security/quota"
+	"millrace/net/server"
+	"millrace/net/wire"
 )
 
 const (
-	// badRequestInterval is how long a repeated refusal stays out of the log.
-	badRequestInterval = time.Minute
+	// interval is how long a repeated refusal stays out of the log.
+	interval = time.Minute
 	// maxLinesPerKind bounds the lines per interval for one kind of refusal, however many clients and topics cause it.
 	maxLinesPerKind = 20
-	// maxNameBytes truncates names that clients choose. It is longer than any legal topic name.
-	maxNameBytes = 256
+	// MaxNameBytes truncates names that clients choose. It is longer than any legal topic name.
+	MaxNameBytes = 256
 )
 
-// badRequestLog tells the operator why clients are refused. In each interval it logs a refusal once per client and
+// Log tells the operator why clients are refused. In each interval it logs a refusal once per client and
 // subject, and at most maxLinesPerKind times in all, so one kind of refusal can neither fill the log nor hide another.
 // Its methods may be called from any goroutine, including event loops.
-type badRequestLog struct {
+type Log struct {
 	log *slog.Logger
 	now func() time.Time
 
@@ -51,15 +53,16 @@ type cause struct {
 	subject        string // an API, a topic or a transactional ID
 }
 
-func newBadRequestLog(log *slog.Logger, now func() time.Time) *badRequestLog {
-	return &badRequestLog{log: log, now: now, logged: map[string]map[cause]bool{}, overLimit: map[apiLimit]int64{}}
+// NewLog returns a Log that writes to log.
+func NewLog(log *slog.Logger, now func() time.Time) *Log {
+	return &Log{log: log, now: now, logged: map[string]map[cause]bool{}, overLimit: map[apiLimit]int64{}}
 }
 
-// admit reports whether a refusal should be logged, and records it if so. Kinds must come from a bounded set.
-func (l *badRequestLog) admit(kind string, c server.Client, subject string) bool {
+// Admit reports whether a refusal should be logged, and records it if so. Kinds must come from a bounded set.
+func (l *Log) Admit(kind string, c server.Client, subject string) bool {
 	key, now := cause{c.ID, c.Host, subject}, l.now()
 	l.mu.Lock()
-	if now.Sub(l.start) >= badRequestInterval {
+	if now.Sub(l.start) >= interval {
 		l.start = now
 		clear(l.logged)
 	}
@@ -81,61 +84,54 @@ func (l *badRequestLog) admit(kind string, c server.Client, subject string) bool
 	return !overLimit
 }
 
-// unsupportedAPI logs a request for an API that the broker does not implement.
-func (l *badRequestLog) unsupportedAPI(r *server.Request) {
+// UnsupportedAPI logs a request for an API that the broker does not implement.
+func (l *Log) UnsupportedAPI(r *server.Request) {
 	c, name := r.Client(), kmsg.NameForKey(r.Header.APIKey)
-	if l.admit("unsupported API", c, name) {
+	if l.Admit("unsupported API", c, name) {
 		l.log.Warn("unsupported API; closing the connection", "client", c.ID, "host", c.Host, "listener", c.Listener.Name,
 			"api", name, "api_key", r.Header.APIKey, "version", r.Header.APIVersion)
 	}
 }
 
-// unsupportedVersion logs a request whose version is outside the range of a.
-func (l *badRequestLog) unsupportedVersion(r *server.Request, a *api) {
-	c, name := r.Client(), kmsg.NameForKey(a.key)
-	if l.admit("unsupported API version", c, name) {
+// UnsupportedVersion logs a request whose version is outside the supported range.
+func (l *Log) UnsupportedVersion(r *server.Request, min, max int16) {
+	c, name := r.Client(), kmsg.NameForKey(r.Header.APIKey)
+	if l.Admit("unsupported API version", c, name) {
 		l.log.Warn("unsupported API version; closing the connection", "client", c.ID, "host", c.Host,
-			"api", name, "version", r.Header.APIVersion, "supported_versions", fmt.Sprintf("%d-%d", a.min, a.max))
+			"api", name, "version", r.Header.APIVersion, "supported_versions", fmt.Sprintf("%d-%d", min, max))
 	}
 }
 
 // OverLimit counts and logs a request that was refused because of a limit. limit is the limit's name, which becomes the
 // label of a metric, and size is its value. Each user gets one line per interval for each API and limit.
-func (l *badRequestLog) OverLimit(c server.Client, key int16, limit string, size int64) {
+func (l *Log) OverLimit(c server.Client, key int16, limit string, size int64) {
 	l.mu.Lock()
 	l.overLimit[apiLimit{key, limit}]++
 	l.mu.Unlock()
 	user, name := c.User().String(), kmsg.NameForKey(key)
-	if l.admit("over limit "+limit, server.Client{ID: user}, name) {
+	if l.Admit("over limit "+limit, server.Client{ID: user}, name) {
 		l.log.Warn("refused a request that exceeds a limit", "user", user, "client", c.ID, "host", c.Host, "api", name, "limit", limit, "max", size)
 	}
 }
 
-// overLimitCounts returns how often OverLimit was called.
-func (l *badRequestLog) overLimitCounts() map[apiLimit]int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return maps.Clone(l.overLimit)
-}
-
 // Malformed logs a request that could not be decoded.
-func (l *badRequestLog) Malformed(r *server.Request, err error) {
+func (l *Log) Malformed(r *server.Request, err error) {
 	if e, ok := errors.AsType[*wire.LimitError](err); ok {
 		l.OverLimit(r.Client(), r.Header.APIKey, e.Limit, int64(e.Max))
 		return
 	}
 	c, name := r.Client(), kmsg.NameForKey(r.Header.APIKey)
-	if l.admit("malformed request", c, name) {
+	if l.Admit("malformed request", c, name) {
 		l.log.Warn("malformed request; closing the connection", "client", c.ID, "host", c.Host,
 			"api", name, "version", r.Header.APIVersion, "err", err)
 	}
 }
 
 // BatchRejected logs a produced batch that was answered with an error code. reason may be empty.
-func (l *badRequestLog) BatchRejected(r *server.Request, topic string, partition int32, code int16, reason string) {
+func (l *Log) BatchRejected(r *server.Request, topic string, partition int32, code int16, reason string) {
 	c, err := r.Client(), kerr.TypedErrorForCode(code)
 	topic = truncateName(topic)
-	if !l.admit(err.Message, c, topic) {
+	if !l.Admit(err.Message, c, topic) {
 		return
 	}
 	if reason == "" {
@@ -149,33 +145,61 @@ func (l *badRequestLog) BatchRejected(r *server.Request, topic string, partition
 		"topic", topic, "partition", partition, "code", err.Message, "reason", reason, "user", c.Principal.Name)
 }
 
-// transactionalProducer logs a producer that was not told its transaction coordinator.
-func (l *badRequestLog) transactionalProducer(c server.Client, transactionalID, reason string) {
+// TransactionalProducer logs a producer that was not told its transaction coordinator.
+func (l *Log) TransactionalProducer(c server.Client, transactionalID, reason string) {
 	transactionalID = truncateName(transactionalID)
-	if l.admit("transactional producer", c, transactionalID) {
+	if l.Admit("transactional producer", c, transactionalID) {
 		l.log.Warn("refused a transactional producer", "client", c.ID, "host", c.Host,
 			"transactional_id", transactionalID, "reason", reason)
 	}
 }
 
-// notForwarded logs a request that the active controller has not answered.
-func (l *badRequestLog) notForwarded(c server.Client, key int16, err error) {
+// NotForwarded logs a request that the active controller has not answered.
+func (l *Log) NotForwarded(c server.Client, key int16, err error) {
 	name := kmsg.NameForKey(key)
-	if l.admit("not forwarded", c, name) {
+	if l.Admit("not forwarded", c, name) {
 		l.log.Warn("failed to forward a request to the controller", "client", c.ID, "host", c.Host, "api", name, "err", err)
 	}
 }
 
-// refusedPeer logs a node whose connection to the inter-broker listener was not accepted.
-func (l *badRequestLog) refusedPeer(c server.Client, err error) {
-	if l.admit("refused node", c, "") {
+// RefusedPeer logs a node whose connection to the inter-broker listener was not accepted.
+func (l *Log) RefusedPeer(c server.Client, err error) {
+	if l.Admit("refused node", c, "") {
 		l.log.Warn("refused a connection from another node", "host", c.Host, "err", err)
 	}
 }
 
 func truncateName(name string) string {
-	if len(name) > maxNameBytes {
-		return name[:maxNameBytes] + "..."
+	if len(name) > MaxNameBytes {
+		return name[:MaxNameBytes] + "..."
 	}
 	return name
+}
+
+// Throttled logs that a client has exceeded a quota, at most once a minute for each.
+func (l *Log) Throttled(t quota.Throttle) {
+	c := server.Client{ID: t.ClientID}
+	if t.Address.IsValid() {
+		c.Host = t.Address.String()
+	}
+	if l.Admit(t.Kind.String(), c, t.User) {
+		l.log.Info("quota exceeded", "quota", t.Kind.String(), "limit", t.Rate,
+			"user", t.User, "client_id", t.ClientID, "ip", c.Host, "wait", t.Wait.Round(time.Millisecond))
+	}
+}
+
+// Metric returns the count of the requests that exceeded a limit.
+func (l *Log) Metric() metrics.Metric {
+	return metrics.Metric{
+		Name: "requests_over_limit_total", Kind: metrics.Counter, Labels: []string{"api", "limit"},
+		Help: "Requests that were refused because they exceeded a limit, by API and limit. The log names the users.",
+		Read: func(emit func(float64, ...string)) {
+			l.mu.Lock()
+			counts := maps.Clone(l.overLimit)
+			l.mu.Unlock()
+			for k, n := range counts {
+				emit(float64(n), kmsg.NameForKey(k.key), k.limit)
+			}
+		},
+	}
 }

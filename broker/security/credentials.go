@@ -1,4 +1,4 @@
-package broker
+package security
 
 import (
 	"crypto/sha256"
@@ -124,16 +124,4 @@ func (c *credentials) Token(id string) (sasl.Token, bool) {
 	// Logins compare with the system clock, so the expiry is converted to that.
 	expires := time.Now().Add(time.UnixMilli(r.ExpirationTimestamp).Sub(c.clock.Now()))
 	return sasl.Token{Owner: r.Owner, HMAC: sasl.TokenHMAC(c.tokenKey, id), Expires: expires}, true
-}
-
-// formattedUsers returns the users that Kafka's format step has left in the log dirs.
-func (b *Broker) formattedUsers() (users []*meta.UserScramCredentialRecord) {
-	for _, d := range b.dirs.Opened {
-		found, err := meta.FormattedUsers(d.Path())
-		if err != nil {
-			b.log.Warn("failed to read the users of kafka-storage format; a new cluster starts without them", "err", err)
-		}
-		users = append(users, found...)
-	}
-	return users
 }
