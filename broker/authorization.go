@@ -66,26 +66,6 @@ func (b *Broker) startAuditTopic() {
 	}})
 }
 
-// awaitAudit delays a request that may be audited while many events of its user are unwritten. See audit.Log.Admit.
-func (d *dispatcher) awaitAudit(r *server.Request) (done func(), admitted bool) {
-	if d.audit == nil || !audit.Covers(r.Header.APIKey) {
-		return func() {}, true
-	}
-	return d.audit.Admit(r.Conn.Context(), r.Conn.User(), len(r.Body))
-}
-
-// audited returns a function that reports an administrative change to the audit log, and then calls reply.
-func (d *dispatcher) audited(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) func(kmsg.Response) {
-	if d.audit == nil || !audit.Covers(req.Key()) {
-		return reply
-	}
-	client := r.Client()
-	return func(resp kmsg.Response) {
-		d.audit.Answered(client, req, resp)
-		reply(resp)
-	}
-}
-
 // alterACLs handles CreateAcls and DeleteAcls. A broker without an authorizer cannot tell who may change ACLs, so it
 // does not forward them.
 func (b *Broker) alterACLs(c server.Client, req kmsg.Request) kmsg.Response {

@@ -11,6 +11,8 @@ import (
 	"millrace/broker/cluster"
 	"millrace/broker/conform"
 	"millrace/broker/data"
+	"millrace/broker/dispatch"
+	"millrace/broker/dispatch/cost"
 	"millrace/broker/group"
 	"millrace/broker/group/grouplag"
 	"millrace/broker/http/gateway"
@@ -84,7 +86,7 @@ func (b *Broker) startBrokerRole(ctx context.Context, o Options, start logdirs.S
 	if err != nil {
 		return err
 	}
-	defer d.open()
+	defer d.Open()
 	if err := b.member.CheckIdentity(ctx, b.failed); err != nil {
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
@@ -139,10 +141,13 @@ func (b *Broker) loadReplicas(image *meta.Image, doubt logdirs.Doubt, starting f
 }
 
 // listen creates the request handlers and binds the listeners. Requests wait until the dispatcher is opened.
-func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error) {
+func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, err error) {
 	cfg := image.Config
-	d = b.newClientDispatcher(image, func(conn uint64) { b.groups.Disconnected(conn) })
-	d.throttler = b.newThrottler(image)
+	servesNodes := func(l *server.Listener) bool {
+		return l.Name == b.config.Cluster.InterBrokerListener && !b.meta.Alone()
+	}
+	d = b.newDispatcher(image, servesNodes, func(conn uint64) { b.groups.Disconnected(conn) })
+	b.quotas.Update(image)
 	b.telemetry = telemetry.New(b.meta)
 	b.prepareCalls(d)
 	b.prepareShareState(cfg)
@@ -211,9 +216,9 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatcher, err error)
 	})
 	b.shares = b.newShareService()
 	b.connections = b.newConnectionAdmin()
-	d.serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
+	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
 	options := b.serverOptions(cfg, cores, d)
-	options.Admit, options.ServesNodes = d.throttler.accept, d.throttler.servesNodes
+	options.Admit, options.ServesNodes = d.Accept, servesNodes
 	shared := slices.IndexFunc(options.Listeners, func(l server.ListenerConfig) bool { return l.Name == cfg.Cluster.InterBrokerListener })
 	early := b.early.take()
 	options.Listeners[shared].Bound = early
@@ -361,4 +366,16 @@ func (b *Broker) otherBrokers() int { return max(len(b.meta.Image().Brokers)-1, 
 
 func (b *Broker) startLagMonitor() {
 	b.lag = grouplag.Start(grouplag.Options{Image: b.meta.Image, Progress: b.groups.Progress, Peek: b.shareState.Peek, Call: b.calls.Call})
+}
+
+// addToResponse is cost.Ticket.Add for the request of a client.
+func addToResponse(c server.Client, part any) bool { return cost.TicketOf(c.Context()).Add(part) }
+
+// groupTicket implements group.Options.TicketOf.
+func groupTicket(c server.Client) group.Ticket {
+	t := cost.TicketOf(c.Context())
+	if t == nil {
+		return nil
+	}
+	return t
 }

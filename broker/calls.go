@@ -6,12 +6,10 @@ import (
 	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"millrace/broker/dispatch"
 	"millrace/broker/meta"
 	"millrace/net/call"
 	"millrace/net/peer"
-	"millrace/net/server"
 	"millrace/replication/election"
 )
 
@@ -24,13 +22,13 @@ var (
 	errUnreachable = errors.New("the broker does not answer probes")
 )
 
-// prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked betweenBrokers.
-func (b *Broker) prepareCalls(d *dispatcher) {
-	b.callServer = call.NewServer(d.callHandler, b.log)
+// prepareCalls creates both ends of the calls between brokers. They serve the rows of d that are marked BetweenBrokers.
+func (b *Broker) prepareCalls(d *dispatch.Dispatcher) {
+	b.callServer = call.NewServer(d.CallHandler, b.log)
 	window := b.memory.CallWindow(b.otherBrokers)
 	b.callServer.Window = window
 	b.calls = call.NewClient(call.ClientOptions{
-		NodeID: b.config.NodeID, Dial: b.dialForCalls, Local: d.callHandler, Timeout: callTimeout, Logger: b.log, Window: window,
+		NodeID: b.config.NodeID, Dial: b.dialForCalls, Local: d.CallHandler, Timeout: callTimeout, Logger: b.log, Window: window,
 	})
 }
 
@@ -49,17 +47,5 @@ func (b *Broker) disconnectFenced(prev, next *meta.Image) {
 		if now, ok := next.Broker(was.ID); was.Status != election.Fenced && (!ok || now.Status == election.Fenced) {
 			b.calls.Disconnect(was.ID, errFenced)
 		}
-	}
-}
-
-// callHandler implements call.Handlers with the API table.
-func (d *dispatcher) callHandler(key, version int16) call.Handler {
-	a := d.api(key)
-	if a == nil || !a.betweenBrokers || version < a.min || version > a.max {
-		return nil
-	}
-	return func(_ int32, req kmsg.Request, reply func(kmsg.Response)) {
-		<-d.opened
-		a.async(server.Client{ID: "millrace-broker"}, req, reply)
 	}
 }

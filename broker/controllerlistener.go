@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/admin"
+	"millrace/broker/dispatch"
 	"millrace/broker/dispatch/cost"
 	"millrace/broker/metrics"
 	"millrace/broker/security/access"
@@ -67,11 +68,10 @@ func (b *Broker) serveControllerClients() {
 	if name == "" {
 		return
 	}
-	d := b.newClientDispatcher(image, func(uint64) {})
 	// Waiting before a connection is served would keep it among the handshakes of nodes.
-	d.throttler = throttler{b.quotas, func(*server.Listener) bool { return true }}
-	d.serve(b.controllerTable(d), func(r *server.Request) { r.Fail("a node's hello follows a client's request") })
-	d.open()
+	d := b.newDispatcher(image, func(*server.Listener) bool { return true }, func(uint64) {})
+	d.Serve(b.controllerTable(d), func(r *server.Request) { r.Fail("a node's hello follows a client's request") })
+	d.Open()
 
 	// Admin requests are few, so this server gets a small part of what a broker's has.
 	o := b.serverOptions(b.config, 1, d)
@@ -90,18 +90,18 @@ func (b *Broker) serveControllerClients() {
 }
 
 // controllerTable lists the APIs of the controller listener.
-func (b *Broker) controllerTable(d *dispatcher) []*api {
+func (b *Broker) controllerTable(d *dispatch.Dispatcher) []*dispatch.API {
 	describeCluster := func(_ server.Client, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 		leadership, _ := b.meta.Leadership()
 		return admin.DescribeControllers(req, b.meta.Image(), b.meta.Members().Voters, leadership.Leader)
 	}
-	var table []*api
+	var table []*dispatch.API
 	for _, a := range b.table(d) {
-		switch key := kmsg.Key(a.key); {
+		switch key := kmsg.Key(a.Key); {
 		case key == kmsg.DescribeCluster:
-			table = append(table, readOnly(syncAPI(key, a.min, a.max, access.DescribeControllers, describeCluster)).costs(cost.Single))
+			table = append(table, dispatch.Sync(key, a.Min, a.Max, access.DescribeControllers, describeCluster).ReadOnly().Costs(cost.Single))
 		case key == kmsg.DescribeConfigs: // without the resource types that Millrace adds on brokers
-			table = append(table, readOnly(syncAPI(key, a.min, a.max, a.rule, b.admin.DescribeConfigs)).costs(a.bound))
+			table = append(table, dispatch.Sync(key, a.Min, a.Max, a.Rule, b.admin.DescribeConfigs).ReadOnly().Costs(a.Bound))
 		case slices.Contains(controllerAPIs, key):
 			table = append(table, a)
 		}
@@ -115,16 +115,16 @@ func (b *Broker) controllerTable(d *dispatcher) []*api {
 // guardUnenforcedACLs makes the rows serve only super users while the cluster enforces ACLs. Brokers authorize what they
 // forward, so a cluster can enforce ACLs although its controllers have no authorizer. Their listener would then be a way
 // around the ACLs.
-func (b *Broker) guardUnenforcedACLs(table []*api) {
+func (b *Broker) guardUnenforcedACLs(table []*dispatch.API) {
 	settings := b.config.Authorization
 	settings.Enabled = true
 	onlySuperUsers := access.NewGuard(auth.New(settings, b.audit), b.meta.Image) // its authorizer never loads the ACLs
 	for _, a := range table {
-		handle := a.control
-		a.control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
+		handle := a.Control
+		a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
 			c := r.Client() // a refusal recycles r
 			if b.meta.Image().EnforcesACLs() {
-				reply = onlySuperUsers.Admit(a.rule, c, req, reply)
+				reply = onlySuperUsers.Admit(a.Rule, c, req, reply)
 			}
 			if reply != nil {
 				handle(r, req, reply)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/cluster"
+	"millrace/broker/dispatch"
 	"millrace/broker/security/access"
 	"millrace/broker/security/audit"
 	"millrace/net/server"
@@ -21,8 +22,8 @@ const (
 )
 
 // forwardedAPI returns the API table entry for a request that this broker forwards to the active controller.
-func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16, rule access.Rule) *api {
-	return syncAPI(key, min, max, rule, b.forward)
+func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16, rule access.Rule) *dispatch.API {
+	return dispatch.Sync(key, min, max, rule, b.forward)
 }
 
 // forward sends req to the active controller and returns the response. It first waits, up to the timeout, until this

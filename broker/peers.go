@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/dispatch"
 	"millrace/broker/security/auth"
 	"millrace/net/peer"
 	"millrace/net/server"
@@ -20,7 +21,7 @@ import (
 // authenticates the node, whether or not the connection has logged in as a client.
 //
 // acceptPeer is called on the event loop.
-func (b *Broker) acceptPeer(d *dispatcher, r *server.Request) {
+func (b *Broker) acceptPeer(d *dispatch.Dispatcher, r *server.Request) {
 	client, version, hello := r.Client(), r.Header.APIVersion, bytes.Clone(r.Body)
 	nc, err := r.Detach()
 	if err != nil {
@@ -45,7 +46,7 @@ func (b *Broker) acceptPeer(d *dispatcher, r *server.Request) {
 		case c.Purpose == peer.Watch:
 			b.serveControllerWatch(c)
 		case c.Purpose == peer.Ask:
-			if err := b.serveAsk(d, c); err != nil {
+			if err := d.ServeAsk(b.running, c); err != nil {
 				b.log.Debug("failed to answer the controller's request", "node", c.Remote.NodeID, "err", err)
 			}
 		case c.Purpose == peer.Gateway:

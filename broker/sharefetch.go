@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/data"
+	"millrace/broker/dispatch"
 	"millrace/broker/security/access"
 	"millrace/broker/share"
 	"millrace/broker/share/deadletter"
@@ -47,15 +48,8 @@ func (b *Broker) newShareService() *share.Service {
 }
 
 // shareFetchAPI returns the row of ShareFetch, whose handler encodes the response itself so as not to copy the records.
-func (b *Broker) shareFetchAPI(min, max int16) *api {
-	return connectionAPI(kmsg.ShareFetch, min, max, access.ShareFetch, func(r *server.Request, req kmsg.Request, _ func(kmsg.Response)) {
+func (b *Broker) shareFetchAPI(min, max int16) *dispatch.API {
+	return dispatch.OnConnection(kmsg.ShareFetch, min, max, access.ShareFetch, func(r *server.Request, req kmsg.Request, _ func(kmsg.Response)) {
 		b.shares.ShareFetch(r, req.(*kmsg.ShareFetchRequest))
 	})
-}
-
-// produceAPI returns the row of Produce. Brokers call it to write dead letters and audit events.
-func (b *Broker) produceAPI(min, max int16) *api {
-	a := hotAPI(kmsg.Produce, min, max, b.data.BeginProduce)
-	a.async = asyncAPI(kmsg.Produce, min, max, a.rule, b.data.ProduceForBroker).async
-	return betweenBrokers(a)
 }

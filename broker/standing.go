@@ -11,6 +11,7 @@ import (
 	"millrace/broker/admin"
 	"millrace/broker/config"
 	"millrace/broker/coordinator"
+	"millrace/broker/dispatch"
 	"millrace/broker/replica"
 	"millrace/net/server"
 	"millrace/replication/isr"
@@ -42,12 +43,12 @@ const (
 )
 
 // guard makes the row of a request that any broker may answer close the connection if the client must ask elsewhere.
-func (d directions) guard(a *api) *api {
+func (d directions) guard(a *dispatch.API) *dispatch.API {
 	const reason = "the broker's metadata is out of date"
-	answer := a.control
-	a.control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
+	answer := a.Control
+	a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
 		standing := d.standing()
-		established := time.Since(r.Conn.State.(*connection).opened) > bootstrapPeriod
+		established := dispatch.ConnectionAge(r) > bootstrapPeriod
 		switch {
 		case standing < isr.Isolated || !established || r.Conn.Listener().Name == config.HTTPListener:
 			answer(r, req, reply)

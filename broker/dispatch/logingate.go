@@ -1,4 +1,4 @@
-package broker
+package dispatch
 
 import (
 	"context"
@@ -157,13 +157,13 @@ func (g *loginGate) refuse(r *server.Request, resp kmsg.Response) {
 	time.AfterFunc(g.logins.FailureDelay, func() { r.ReplyAndClose(frame, "authentication failed") })
 }
 
-// lateHandshake answers a SaslHandshake request on a listener without SASL, or in a session that does not expire.
-func lateHandshake(_ server.Client, req *kmsg.SASLHandshakeRequest) *kmsg.SASLHandshakeResponse {
+// LateHandshake answers a SaslHandshake request on a listener without SASL, or in a session that does not expire.
+func LateHandshake(_ server.Client, req *kmsg.SASLHandshakeRequest) *kmsg.SASLHandshakeResponse {
 	return &kmsg.SASLHandshakeResponse{Version: req.Version, ErrorCode: kerr.IllegalSaslState.Code}
 }
 
-// lateAuthenticate answers a SaslAuthenticate request outside a login.
-func lateAuthenticate(_ server.Client, req *kmsg.SASLAuthenticateRequest) *kmsg.SASLAuthenticateResponse {
+// LateAuthenticate answers a SaslAuthenticate request outside a login.
+func LateAuthenticate(_ server.Client, req *kmsg.SASLAuthenticateRequest) *kmsg.SASLAuthenticateResponse {
 	return &kmsg.SASLAuthenticateResponse{
 		Version: req.Version, ErrorCode: kerr.IllegalSaslState.Code,
 		ErrorMessage: kmsg.StringPtr("SaslAuthenticate request received after successful authentication"),

@@ -1,4 +1,4 @@
-package broker
+package dispatch
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ func withoutPadding(r *server.Request, req kmsg.Request) kmsg.Request {
 		return req
 	}
 	// The byte slices of req alias the frame, so the request is decoded again.
-	body, compact := bytes.Clone(b.B), newRequest(req.Key())
+	body, compact := bytes.Clone(b.B), kmsg.RequestForKey(req.Key())
 	compact.SetVersion(req.GetVersion())
 	err := wire.Guard(func() error { return compact.ReadFrom(body) })
 	if err != nil {
