@@ -90,10 +90,10 @@ test: $(if $(SUITE),build)
 	$(call suite,$(call steps,$(TEST_STEPS)))
 
 ##   go: the Go tests, with the invariant checks, on the io_uring and pwritev2 engines
-# The longest package starts first. It mostly waits, and the others are compiled meanwhile.
+# The longest package starts first. The long packages mostly wait, so one more runs than there are processors.
 define test.go
 tools/test/deps/install
-$(GO_TEST) -timeout 20m ./tools/test/clustertest ./...
+$(GO_TEST) -timeout 20m -p $$(($$(nproc) + 1)) ./tools/test/clustertest ./...
 $(NO_URING) go test -C bench/mqload ./...
 $(NO_URING) go test -count=1 ./segment/uring ./segment/vfs
 endef
