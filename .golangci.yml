@@ -26,7 +26,7 @@ linters:
   exclusions:
     rules:
       # Texts that clients see are Kafka's, capitals and full stops included.
-      - path: ^broker/
+      - path: ^(broker|tools/client|tools/web)/
         linters: [staticcheck]
         text: "ST1005"
 formatters:

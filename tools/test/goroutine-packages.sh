@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lists the packages of the server, the console and its client libraries that start goroutines or timers, for the race detector.
+# Lists for the race detector the packages of the server, the console and the clients that start goroutines or timers.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # Package crashimages is a test program. Its goroutines share nothing, and it would take most of the time. Package

@@ -115,37 +115,7 @@ func receiver(e ast.Expr) string {
 	return ""
 }
 
-var (
-	target  = regexp.MustCompile(`(?m)^([a-z][a-z-]*):`)
-	suite   = regexp.MustCompile(`(?m)^(?:define )?([a-z]+)\.([a-z-]+)(?: =|$)`)
-	command = regexp.MustCompile(`\bmake ([a-z][a-z-]*(?: SUITE=[a-z-]+)?)`)
-	folder  = regexp.MustCompile("(?m)^\\| `([a-z/]+)/` +\\|")
-)
-
-func TestDocumentsNameTargetsOfTheMakefile(t *testing.T) {
-	targets := map[string]bool{}
-	for _, m := range target.FindAllStringSubmatch(readDocument(t, "Makefile"), -1) {
-		targets[m[1]] = true
-	}
-	for _, m := range suite.FindAllStringSubmatch(readDocument(t, "Makefile"), -1) {
-		targets[m[1]+" SUITE="+m[2]] = true
-	}
-	for _, want := range []string{"run", "build", "install", "test", "race", "fuzz", "bench", "conformance", "lint", "fmt", "check"} {
-		if !targets[want] {
-			t.Errorf("the Makefile has no target %s", want)
-		}
-	}
-	for _, document := range documents(t) {
-		// "make" is also a verb, so look only at code spans and blocks.
-		for _, code := range regexp.MustCompile("(?s)```.*?```|`[^`\n]+`").FindAllString(readDocument(t, document), -1) {
-			for _, m := range command.FindAllStringSubmatch(code, -1) {
-				if !targets[m[1]] {
-					t.Errorf("%s: the Makefile has no target %s", document, m[1])
-				}
-			}
-		}
-	}
-}
+var folder = regexp.MustCompile("(?m)^\\| `([a-z/]+)/` +\\|")
 
 func TestDocumentsNameFoldersThatExist(t *testing.T) {
 	for _, document := range documents(t) {

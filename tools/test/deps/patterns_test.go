@@ -39,7 +39,7 @@ func TestOnlyPackagePatternCompilesThePatternsOfClients(t *testing.T) {
 		}
 		return nil
 	}
-	for _, dir := range []string{"broker", "index", "net", "replication", "segment"} {
+	for _, dir := range []string{"broker", "index", "net", "replication", "segment", "tools/client", "tools/web"} {
 		if err := filepath.WalkDir(root+dir, visit); err != nil {
 			t.Fatal(err)
 		}
