@@ -44,7 +44,7 @@ func (o *Options) commit(ctx context.Context, emit func(Result) error) error {
 			for n := next.Add(1); n <= o.Records && (!o.Cut || sending.Err() == nil); n = next.Add(1) {
 				req.Group, partitions[0].Offset = groups[n%int64(len(groups))], n
 				began := time.Now()
-				err := conn.exchange(req, resp)
+				err := conn.Do(req, resp)
 				if err == nil {
 					err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 				}

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+
+	"millrace/net/wire/rawconn"
 )
 
 // settleCheck is the resolution of the time that a group takes to settle.
@@ -19,7 +21,7 @@ const settleCheck = 20 * time.Millisecond
 
 // member is a member of a consumer group of KIP-848 that fetches nothing.
 type member struct {
-	conn *groupConn
+	conn *rawconn.Conn
 	req  *kmsg.ConsumerGroupHeartbeatRequest
 	// reported is the latest assignment that the coordinator knows the member to have.
 	reported atomic.Pointer[assignment]
@@ -125,7 +127,7 @@ func (m *member) run(stay context.Context) error {
 
 func (m *member) heartbeat() (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-	if err := m.conn.exchange(m.req, resp); err != nil {
+	if err := m.conn.Do(m.req, resp); err != nil {
 		return nil, err
 	}
 	return resp, kerr.ErrorForCode(resp.ErrorCode)

@@ -5,9 +5,7 @@ package brokertest
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
-	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -21,6 +19,9 @@ import (
 	"millrace/broker/config"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/peer"
+	"millrace/net/wire/rawconn"
 )
 
 // Node is a broker under test.
@@ -201,13 +202,7 @@ func (c *Conn) SendRaw(b []byte) {
 // ReadFrame reads one response, without its size. It returns io.EOF if the broker closed the connection.
 func (c *Conn) ReadFrame() ([]byte, error) {
 	_ = c.SetReadDeadline(time.Now().Add(timeout))
-	var size [4]byte
-	if _, err := io.ReadFull(c, size[:]); err != nil {
-		return nil, err
-	}
-	b := make([]byte, binary.BigEndian.Uint32(size[:]))
-	_, err := io.ReadFull(c, b)
-	return b, err
+	return peer.ReadFrame(c, nil, rawconn.MaxResponseBytes)
 }
 
 // Receive reads and decodes the response to req.
@@ -224,12 +219,7 @@ func (c *Conn) Receive(req kmsg.Request) kmsg.Response {
 func (c *Conn) Decode(req kmsg.Request, b []byte) kmsg.Response {
 	c.t.Helper()
 	resp := req.ResponseKind()
-	resp.SetVersion(req.GetVersion())
-	b = b[4:]
-	if resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
-		b = b[1:]
-	}
-	if err := resp.ReadFrom(b); err != nil {
+	if err := rawconn.Decode(b, req, resp); err != nil {
 		c.t.Fatalf("decode answer to %s v%d: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
 	return resp

@@ -2,14 +2,14 @@ package rig
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire/rawconn"
 )
 
 // probeEvery is how often a starting broker is polled. A regular client's backoff would add tenths of a second to the
@@ -75,23 +75,7 @@ func serves(addr, topic string, partitions int) error {
 	return nil
 }
 
-// RoundTrip sends a request and reads its response. The request version must use the non-flexible response header.
+// RoundTrip sends a request and reads its response.
 func RoundTrip(c net.Conn, req kmsg.Request, resp kmsg.Response) error {
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("crash")).AppendRequest(nil, req, 1)
-	if _, err := c.Write(frame); err != nil {
-		return err
-	}
-	var head [8]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return err
-	}
-	n := int(binary.BigEndian.Uint32(head[:])) - 4
-	if n < 0 || n > 1<<20 {
-		return fmt.Errorf("invalid response size %d", n)
-	}
-	body := make([]byte, n)
-	if _, err := io.ReadFull(c, body); err != nil {
-		return err
-	}
-	return resp.ReadFrom(body)
+	return rawconn.New(c, "crash").Do(req, resp)
 }

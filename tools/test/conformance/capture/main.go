@@ -15,6 +15,8 @@ import (
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/peer"
 )
 
 // maxFrame is the largest request forwarded, in bytes. Kafka has the same limit.
@@ -74,30 +76,15 @@ func (r *recorder) pass(client net.Conn, addr string) {
 		client.Close()
 	}()
 	for {
-		frame, err := readFrame(client)
-		if err != nil {
+		frame, err := peer.ReadFrame(client, nil, maxFrame)
+		if err != nil || len(frame) < 8 {
 			return
 		}
-		r.keep(frame[4:])
-		if _, err := broker.Write(frame); err != nil {
+		r.keep(frame)
+		if _, err := broker.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {
 			return
 		}
 	}
-}
-
-// readFrame returns the next frame with its length.
-func readFrame(from io.Reader) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(from, size[:]); err != nil {
-		return nil, err
-	}
-	n := binary.BigEndian.Uint32(size[:])
-	if n < 8 || n > maxFrame {
-		return nil, fmt.Errorf("invalid frame size %d", n)
-	}
-	frame := append(size[:], make([]byte, n)...)
-	_, err := io.ReadFull(from, frame[4:])
-	return frame, err
 }
 
 // keep saves payload if it is the first of its API and version. Write errors are only logged, so the client can

@@ -4,18 +4,16 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wire/rawconn"
 )
 
 // answerWithin is the timeout of one request.
 const answerWithin = 30 * time.Second
-
-// maxResponse is the largest accepted response size in bytes.
-const maxResponse = 16 << 20
 
 // dialFrom connects from a given address, or from any if it is empty.
 func dialFrom(source, addr string) (net.Conn, error) {
@@ -26,33 +24,12 @@ func dialFrom(source, addr string) (net.Conn, error) {
 	return d.Dial("tcp", addr)
 }
 
-// ask sends one request and reads its response. Only versions with plain headers are
-// used, or, for flexible ones, responses whose header has no tagged fields.
+// ask sends one request and reads its response.
 func ask(c net.Conn, req kmsg.Request, resp kmsg.Response) error {
 	if err := c.SetDeadline(time.Now().Add(answerWithin)); err != nil {
 		return err
 	}
-	resp.SetVersion(req.GetVersion())
-	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("conns")).AppendRequest(nil, req, 7)
-	if _, err := c.Write(frame); err != nil {
-		return err
-	}
-	var head [8]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return err
-	}
-	n := int(int32(binary.BigEndian.Uint32(head[:]))) - 4
-	if n < 0 || n > maxResponse {
-		return fmt.Errorf("invalid response size %d", n)
-	}
-	if id := binary.BigEndian.Uint32(head[4:]); id != 7 {
-		return fmt.Errorf("unexpected correlation ID %d", id)
-	}
-	body := make([]byte, n)
-	if _, err := io.ReadFull(c, body); err != nil {
-		return err
-	}
-	return resp.ReadFrom(body)
+	return rawconn.New(c, "conns").Do(req, resp)
 }
 
 // askVersions sends ApiVersions to check that a connection is alive.

@@ -127,13 +127,17 @@ func (n *node) metadata(partitions int) (took, worst time.Duration, err error) {
 	done := make(chan struct{})
 	waits := make(chan time.Duration, 1)
 	go func() { waits <- n.longestWait(done) }()
-	req := kmsg.NewPtrMetadataRequest()
+	req, resp := kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()
 	req.Version = 1 // nil topics: all
 	begin := time.Now()
-	got, err := askMetadata(c, req)
+	err = rig.RoundTrip(c, req, resp)
 	took = time.Since(begin)
 	close(done)
 	worst = <-waits
+	got := 0
+	for _, t := range resp.Topics {
+		got += len(t.Partitions)
+	}
 	if err == nil && got < partitions {
 		err = fmt.Errorf("metadata lists %d partitions, want %d", got, partitions)
 	}
