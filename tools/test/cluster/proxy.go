@@ -1,14 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"net"
 	"slices"
 	"sync"
 
-	"millrace/net/peer"
+	"millrace/net/peer/proxy"
 	"millrace/tools/test/rig"
 )
 
@@ -57,56 +55,19 @@ func (p *proxyNetwork) setRunning(node int32, running bool) error {
 }
 
 func (p *proxyNetwork) listen(node int32, public, target string) error {
-	ln, err := net.Listen("tcp", public)
-	if err != nil {
-		return err
-	}
-	p.listeners[node] = append(p.listeners[node], ln)
-	go func() {
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			go p.serve(c, node, target)
+	// Neither data nor the end of the input crosses a link that is cut.
+	admit := func(dialer int32, reply bool, _ int) bool {
+		dialed := link{dialer, node}
+		if reply {
+			return p.awaitOpen(link{node, dialer}, dialed)
 		}
-	}()
-	return nil
-}
-
-// serve forwards one connection to node to. The connection's handshake names the node that it comes from.
-func (p *proxyNetwork) serve(in net.Conn, to int32, target string) {
-	defer in.Close()
-	var hello bytes.Buffer
-	from, err := peer.ReadSender(io.TeeReader(in, &hello))
-	if err != nil {
-		return
+		return p.awaitOpen(dialed, dialed)
 	}
-	dialed := link{from.NodeID, to}
-	if !p.awaitOpen(dialed, dialed) {
-		return
+	ln, err := proxy.Proxy{Target: target, Admit: admit}.Listen(public)
+	if err == nil {
+		p.listeners[node] = append(p.listeners[node], ln)
 	}
-	out, err := net.Dial("tcp", target)
-	if err != nil {
-		return
-	}
-	go p.forward(in, out, link{to, from.NodeID}, dialed)
-	p.forward(out, io.MultiReader(&hello, in), dialed, dialed)
-}
-
-// forward copies src to dst, and then closes dst. Neither data nor the end of the input crosses a link that is cut.
-func (p *proxyNetwork) forward(dst net.Conn, src io.Reader, l, dialed link) {
-	defer dst.Close()
-	buf := make([]byte, 64<<10)
-	for {
-		n, readErr := src.Read(buf)
-		if !p.awaitOpen(l, dialed) {
-			return
-		}
-		if _, err := dst.Write(buf[:n]); err != nil || readErr != nil {
-			return
-		}
-	}
+	return err
 }
 
 // awaitOpen waits while l drops the traffic of a connection that was opened in the direction dialed. It returns false if
