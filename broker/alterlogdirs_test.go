@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
 )
 
 // alterLogDirs asks for one replica to be in a log dir.
@@ -38,11 +40,7 @@ func alterLogDirs(c *brokertest.Conn, dir, topic string, partition int32) int16 
 // await waits until a condition holds.
 func await(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !holds(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("in vain waited for: %s", what)
-		}
-	}
+	wait.Until(t, 30*time.Second, what, holds)
 }
 
 // where says which log dirs have a replica, in the order of log.dirs, "+future" where it is being moved to.

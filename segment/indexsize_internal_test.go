@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -65,11 +66,7 @@ func (l *ticking) comeToRest() {
 
 func until(t *testing.T, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("it does not come")
-		}
-	}
+	wait.Until(t, 20*time.Second, "the condition holds", done)
 }
 
 // checkFirstSegment starts the dir again, and looks at what it knows of the times in the log's first segment.

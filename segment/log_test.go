@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
 	"millrace/segment/segmenttest"
@@ -493,11 +494,7 @@ func TestAsyncBytesReachTheFileWithoutBeingAskedFor(t *testing.T) {
 // waitFor polls for something that no callback tells; it gives up after a generous time.
 func waitFor(t testing.TB, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("did not happen in time")
-		}
-	}
+	wait.Until(t, 10*time.Second, "the condition holds", done)
 }
 
 // Earlier versions stored compressed batches without validating them.

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/net/wait"
 )
 
 // topicsPerRequest bounds create and delete requests, so that thousands of topics do
@@ -118,16 +120,10 @@ func (o *Options) ping(ctx context.Context) error {
 
 // poll calls ready ten times per second until it returns true, for at most d.
 func poll(ctx context.Context, d time.Duration, what string, ready func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for !ready() {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %s: %w", what, ctx.Err())
-		case <-tick.C:
+	return wait.ForSuccess(ctx, d, 100*time.Millisecond, func(context.Context) error {
+		if ready() {
+			return nil
 		}
-	}
-	return nil
+		return fmt.Errorf("wait for %s", what)
+	})
 }

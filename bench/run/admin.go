@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/net/wait"
 )
 
 const (
@@ -21,19 +23,7 @@ const (
 
 // eventually calls f until it returns nil.
 func eventually(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for {
-		err := f(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", ctx.Err(), err)
-		case <-time.After(pollInterval):
-		}
-	}
+	return wait.ForSuccess(ctx, patience, pollInterval, f)
 }
 
 // ask sends one request to one node on a new connection.

@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/wait"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -56,16 +57,6 @@ func openAfter(t *testing.T, path string, o meta.Options, dirOpened func()) (s *
 	})
 	t.Cleanup(close)
 	return s, close, err
-}
-
-// eventually waits for a condition that no event announces.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !holds(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
 }
 
 func TestTopicsAreThereAfterARestart(t *testing.T) {
@@ -148,7 +139,7 @@ func TestALogWithoutItsBeginningNeedsTheSnapshot(t *testing.T) {
 		return filepath.Join(path, "__cluster_metadata-0", fmt.Sprintf(format, a...))
 	}
 	snapshot := file("%020d-%010d.checkpoint", end, l.Epoch)
-	eventually(t, "the snapshot is written", func() bool { _, err := os.Stat(snapshot); return err == nil })
+	wait.Until(t, 30*time.Second, "the snapshot is written", func() bool { _, err := os.Stat(snapshot); return err == nil })
 	close()
 	content, err := os.ReadFile(snapshot)
 	if err != nil {

@@ -7,10 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/broker/meta/metatest"
+	"millrace/net/wait"
 	"millrace/replication/quorum"
 	"millrace/segment/segmenttest"
 )
@@ -94,7 +96,7 @@ func (v *voters) stop(id int32) {
 // time, so it tries again unless done finds the changes in the image.
 func (v *voters) commit(done func(*meta.Image) bool, changes ...meta.Change) (leader int32) {
 	v.t.Helper()
-	eventually(v.t, "a leader commits", func() bool {
+	wait.Until(v.t, 30*time.Second, "a leader commits", func() bool {
 		for id, n := range v.nodes {
 			s := n.store.Load()
 			if s != nil && s.Commit(func(im *meta.Image) ([]meta.Change, error) {

@@ -15,6 +15,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/meta"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -129,11 +130,7 @@ func (c *testCluster) elect(leader int32, members ...int32) {
 
 func (c *testCluster) await(what string, done func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("timed out waiting for %s", what)
-		}
-	}
+	wait.Until(c.t, time.Minute, what, done)
 }
 
 func (b *testBroker) Image() *meta.Image { return b.image.Load() }

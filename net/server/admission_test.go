@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"millrace/net/certs/certstest"
+	"millrace/net/wait"
 )
 
 const keyHello = 10_000
@@ -76,7 +77,7 @@ func TestNodesHaveAReserveThatClientsCannotHold(t *testing.T) {
 			for range 3 * reserve {
 				dialFrom(t, s, 1)
 			}
-			eventually(t, "idle connections displace each other", func() bool {
+			wait.Until(t, 10*time.Second, "idle connections displace each other", func() bool {
 				st := s.Stats()
 				return st.Refused == refused+2*reserve+1 && st.Connections == int64(clients+reserve)
 			})

@@ -2,8 +2,11 @@ package server
 
 import (
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
 )
 
 // coldServer serves a file that is not in the page cache, of which the kernel reads nothing ahead by itself.
@@ -14,7 +17,7 @@ func coldServer(t *testing.T, size int) *rangeServer {
 		t.Fatal(err)
 	}
 	var p prober
-	eventually(t, "the file is on the disk only", func() bool { // the kernel keeps pages that it has just handled
+	wait.Until(t, 10*time.Second, "the file is on the disk only", func() bool { // the kernel keeps pages that it has just handled
 		chill(t, h.f)
 		return !p.has(int(h.f.Fd()), 0, 1)
 	})
@@ -37,7 +40,7 @@ func TestPipelinedColdRangesKeepTheirOrder(t *testing.T) {
 		}
 		checkPattern(t, b, int64(i)*234_567)
 	}
-	eventually(t, "references are released", h.released)
+	wait.Until(t, 10*time.Second, "references are released", h.released)
 }
 
 // What is behind a range is read while it is sent, and what is behind a response while the client is busy with it.
@@ -52,8 +55,8 @@ func TestWhatAClientAsksNextIsReadMeanwhile(t *testing.T) {
 		t.Fatalf("%d bytes, %v", len(b), err)
 	}
 	checkPattern(t, b, 0)
-	eventually(t, "the block behind the response is read", func() bool { return h.loaded.Load() >= n+aheadBlock })
-	eventually(t, "references are released", h.released)
+	wait.Until(t, 10*time.Second, "the block behind the response is read", func() bool { return h.loaded.Load() >= n+aheadBlock })
+	wait.Until(t, 10*time.Second, "references are released", h.released)
 	before := s.Stats().ColdReads
 	c.send(rangeRequest(2, n, 1<<20))
 	if _, b, err := c.receive(); err != nil || len(b) != 1<<20 {
@@ -72,12 +75,12 @@ func TestAConnectionClosedWhileItsFileIsReadLeavesNothing(t *testing.T) {
 	c.send(rangeRequest(1, 0, 4<<20))
 	<-h.enter
 	_ = c.Close()
-	eventually(t, "the connection is gone", func() bool { return s.Stats().Connections == 0 })
+	wait.Until(t, 10*time.Second, "the connection is gone", func() bool { return s.Stats().Connections == 0 })
 	if h.released() {
 		t.Error("the file was given back while it is read")
 	}
 	close(h.gate)
-	eventually(t, "references are released", h.released)
+	wait.Until(t, 10*time.Second, "references are released", h.released)
 	if n := s.Stats().InFlight; n != 0 {
 		t.Errorf("%d requests in flight", n)
 	}
@@ -93,8 +96,8 @@ func TestAFileIsToldWhatTheDiskCannotRead(t *testing.T) {
 		if _, b, err := c.receive(); err == nil {
 			t.Errorf("got %d bytes that cannot be read", len(b))
 		}
-		eventually(t, "the file is told", func() bool { return h.unreadable.Load() == 1 })
-		eventually(t, "references are released", h.released)
+		wait.Until(t, 10*time.Second, "the file is told", func() bool { return h.unreadable.Load() == 1 })
+		wait.Until(t, 10*time.Second, "references are released", h.released)
 	}
 }
 
@@ -117,7 +120,7 @@ func TestAHungDiskDoesNotDelayColdReadsFromAnother(t *testing.T) {
 	for range 2 * DefaultReaders {
 		dial(t, s).send(rangeRequest(-1, 0, 1<<20))
 	}
-	eventually(t, "all readers of the hung disk wait", func() bool { return hung.loads.Load() == DefaultReaders })
+	wait.Until(t, 10*time.Second, "all readers of the hung disk wait", func() bool { return hung.loads.Load() == DefaultReaders })
 	c := dial(t, s)
 	c.send(rangeRequest(1, 0, 1<<20))
 	_, b, err := c.receive()

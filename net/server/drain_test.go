@@ -6,6 +6,8 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // on runs f on the loop of the only connection and waits for it.
@@ -35,7 +37,7 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 		})
 		return is
 	}
-	eventually(t, "idle, and everything acknowledged", func() bool { return over(quietTime) })
+	wait.Until(t, 10*time.Second, "idle, and everything acknowledged", func() bool { return over(quietTime) })
 	if over(0) {
 		t.Error("closed at once right after an answer: the next request may be under way")
 	}
@@ -45,7 +47,7 @@ func TestOnlyAnIdleConnectionIsClosedAtOnce(t *testing.T) {
 		}
 	})
 	c.send(requestFrame(0, 2, nil))
-	eventually(t, "a request lies in the socket", func() bool { return !over(quietTime) })
+	wait.Until(t, 10*time.Second, "a request lies in the socket", func() bool { return !over(quietTime) })
 }
 
 func TestAClientThatGoesOnSendingCannotHoldUpAShutdown(t *testing.T) {
@@ -87,7 +89,7 @@ func TestAShutdownBeginsNothing(t *testing.T) {
 	}
 	c.send(append(all, requestFrame(0, 9, make([]byte, 1000))[:100]...))
 	rs := p.take(2)
-	eventually(t, "the others are held back", func() bool { return s.Stats().Paused == 1 })
+	wait.Until(t, 10*time.Second, "the others are held back", func() bool { return s.Stats().Paused == 1 })
 	down := make(chan error, 1)
 	go func() { down <- s.Shutdown(context.Background()) }()
 	draining := false
@@ -118,7 +120,7 @@ func TestAClientThatReadsNothingCannotHoldUpAShutdown(t *testing.T) {
 	c.send(requestFrame(0, 1, nil))
 	c.want(1, nil)
 	c.send(requestFrame(0, 2, []byte{0}))
-	eventually(t, "the socket is full", func() (full bool) {
+	wait.Until(t, 10*time.Second, "the socket is full", func() (full bool) {
 		on(s, func(_ *loop, c *Conn) { full = c.armed })
 		return full
 	})

@@ -16,6 +16,7 @@ import (
 	"millrace/net/certs"
 	"millrace/net/certs/certstest"
 	"millrace/net/tlsconf"
+	"millrace/net/wait"
 )
 
 // startTLS starts a server that answers each request with the principal of its client.
@@ -121,7 +122,7 @@ func TestStalledHandshakesTakeBoundedMemoryAndLockNobodyOut(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, "all are accepted", func() bool { st := s.Stats(); return st.Handshakes+st.HandshakesFailed == stalled })
+	wait.Until(t, 10*time.Second, "all are accepted", func() bool { st := s.Stats(); return st.Handshakes+st.HandshakesFailed == stalled })
 	const clientMemory = stalled << 10
 	grown := memoryInUse() - before - clientMemory
 	t.Logf("%d handshakes take %d KiB; the estimate is %d KiB", s.Stats().Handshakes, grown>>10, s.Stats().LoginBytes>>10)
@@ -141,7 +142,7 @@ func TestStalledHandshakesExpire(t *testing.T) {
 	for i := range 3 {
 		_, _ = dial(t, s).Write(hello[:i*len(hello)/2])
 	}
-	eventually(t, "all expire", func() bool {
+	wait.Until(t, 10*time.Second, "all expire", func() bool {
 		st := s.Stats()
 		return st.LoginTimeouts == 3 && st.Connections == 0 && st.LoginBytes == 0
 	})
@@ -179,6 +180,6 @@ func FuzzHandshake(f *testing.F) {
 		if _, err := io.Copy(io.Discard, c); isTimeout(err) {
 			t.Fatal(err)
 		}
-		eventually(t, "nothing is left", func() bool { st := s.Stats(); return st.Connections == 0 && st.LoginBytes == 0 })
+		wait.Until(t, 10*time.Second, "nothing is left", func() bool { st := s.Stats(); return st.Connections == 0 && st.LoginBytes == 0 })
 	})
 }

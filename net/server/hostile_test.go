@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"millrace/net/wait"
 )
 
 // TestHostileClients has many clients pipeline requests over tiny windows, read slowly,
@@ -69,7 +71,7 @@ func beHostile(t *testing.T, size int, h Handler, f *os.File, released func() bo
 	wg.Wait()
 	close(stop)
 	chilled.Wait()
-	eventually(t, "connections, requests and references are gone", func() bool {
+	wait.Until(t, 10*time.Second, "connections, requests and references are gone", func() bool {
 		st := s.Stats()
 		return st.Connections == 0 && st.InFlight == 0 && st.InputBytes == 0 && st.Paused == 0 && released()
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"millrace/net/certs/certstest"
+	"millrace/net/wait"
 )
 
 const keyLogin = 36
@@ -38,7 +39,7 @@ func TestLargeFramesNeedALogin(t *testing.T) {
 	c.send(append(requestFrame(keyLogin, 1, nil), requestFrame(0, 2, make([]byte, 1<<20))...))
 	c.want(1, nil)
 	c.want(2, nil)
-	eventually(t, "no login is pending", func() bool { return s.Stats().LoginBytes == 0 })
+	wait.Until(t, 10*time.Second, "no login is pending", func() bool { return s.Stats().LoginBytes == 0 })
 }
 
 func TestOnlyALoginEndsTheLoginDeadline(t *testing.T) {
@@ -68,7 +69,7 @@ func TestUnfinishedLoginsCannotTakeAllMemory(t *testing.T) {
 	for range attackers {
 		_, _ = dial(t, s).Write(requestFrame(keyLogin, 1, make([]byte, 500<<10))[:40<<10])
 	}
-	eventually(t, "the memory is within the budget", func() bool {
+	wait.Until(t, 10*time.Second, "the memory is within the budget", func() bool {
 		st := s.Stats()
 		return st.LoginEvictions >= attackers-4 && st.InputBytes <= budget
 	})

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // muting answers each request with its body, after it has muted the connection for d.
@@ -15,20 +17,20 @@ func muting(d time.Duration) Handler {
 }
 
 func TestAMuteSpacesPipelinedRequestsEvenAfterTheClientHasClosed(t *testing.T) {
-	const wait = 30 * time.Millisecond
+	const pause = 30 * time.Millisecond
 	began := make(chan time.Time, 3)
 	c := dial(t, startServer(t, Options{Handler: handlerFunc(func(r *Request) {
 		began <- time.Now()
-		r.Conn.Mute(wait)
+		r.Conn.Mute(pause)
 		r.Conn.Mute(time.Millisecond) // does not shorten the mute
 		r.ReplyNothing()
 	})}))
 	c.send(append(append(requestFrame(0, 1, nil), requestFrame(0, 2, nil)...), requestFrame(0, 3, nil)...))
 	_ = c.Close()
-	eventually(t, "all requests begin", func() bool { return len(began) == cap(began) })
+	wait.Until(t, 10*time.Second, "all requests begin", func() bool { return len(began) == cap(began) })
 	for last := <-began; len(began) > 0; {
 		next := <-began
-		if next.Sub(last) < wait {
+		if next.Sub(last) < pause {
 			t.Errorf("a request began %v after the one before it", next.Sub(last))
 		}
 		last = next

@@ -7,8 +7,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
+
+	"millrace/net/wait"
 )
 
 // counted is a Ref that knows how often it was released.
@@ -89,7 +92,7 @@ func TestRepliesGoOutInRequestOrder(t *testing.T) {
 				c.want(int32(i), bytes.Repeat([]byte{byte(i)}, pieces[i]))
 			}
 		}
-		eventually(t, "every reference is released", func() bool {
+		wait.Until(t, 10*time.Second, "every reference is released", func() bool {
 			for i := range refs {
 				if !silent[i] && refs[i].n.Load() != 1 {
 					return false
@@ -116,7 +119,7 @@ func TestRepliesBeforeAFailureAreSent(t *testing.T) {
 	c.want(0, []byte("zero"))
 	c.want(1, []byte("one"))
 	c.wantClosed()
-	eventually(t, "the reply behind the failure is released", func() bool { return late.n.Load() == 1 })
+	wait.Until(t, 10*time.Second, "the reply behind the failure is released", func() bool { return late.n.Load() == 1 })
 	if n := s.Stats().Failed; n != 1 {
 		t.Fatalf("%d failed connections", n)
 	}
@@ -190,7 +193,7 @@ func TestFramesInPiecesOfAnySize(t *testing.T) {
 			c.want(int32(i), body)
 		}
 	})
-	eventually(t, "no memory is charged", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 })
+	wait.Until(t, 10*time.Second, "no memory is charged", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 })
 }
 
 // A producer that did not get them would send again what is in the log.
@@ -207,12 +210,12 @@ func TestRepliesBeforeARefusedFrameAreSent(t *testing.T) {
 			c.send(requestFrame(0, 1, nil))
 			r := p.take(1)[0]
 			c.send(frame)
-			eventually(t, "it is refused", func() bool { st := s.Stats(); return st.TooLarge+st.Malformed == 1 })
+			wait.Until(t, 10*time.Second, "it is refused", func() bool { st := s.Stats(); return st.TooLarge+st.Malformed == 1 })
 			c.send(requestFrame(0, 2, nil))
 			respond(r, []byte("one"))
 			c.want(1, []byte("one"))
 			c.wantClosed()
-			eventually(t, "all is over", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
+			wait.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.InputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
 			if n := s.Stats().Requests; n != 1 {
 				t.Errorf("%d requests were begun", n)
 			}
@@ -232,11 +235,11 @@ func TestRepliesBeforeARefusedFrameSurviveItsUnreadBytes(t *testing.T) {
 		_, _ = c.Write(binary.BigEndian.AppendUint32(nil, 101<<20))
 		_, _ = c.Write(make([]byte, 64<<20))
 	}()
-	eventually(t, "it is refused", func() bool { return s.Stats().TooLarge == 1 })
+	wait.Until(t, 10*time.Second, "it is refused", func() bool { return s.Stats().TooLarge == 1 })
 	body := make([]byte, 1<<20)
 	respond(rs[0], body)
 	respond(rs[1], body)
-	eventually(t, "they are on their way", func() bool { return s.Stats().BytesOut > 1<<20 })
+	wait.Until(t, 10*time.Second, "they are on their way", func() bool { return s.Stats().BytesOut > 1<<20 })
 	c.want(1, body)
 	c.want(2, body)
 }

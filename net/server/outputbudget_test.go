@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // queueHandler answers each request with size bytes that begin with its number, on one goroutine for each connection, in
@@ -80,7 +82,7 @@ func (c *client) ask(first, n int) {
 func settled(t *testing.T, s *Server) int64 {
 	t.Helper()
 	last, since := int64(-1), time.Now()
-	eventually(t, "answers are no longer made", func() bool {
+	wait.Until(t, 10*time.Second, "answers are no longer made", func() bool {
 		if n := s.outBytes.Load(); n != last {
 			last, since = n, time.Now()
 		}
@@ -101,7 +103,7 @@ func TestAnswersAreMadeAsTheClientReads(t *testing.T) {
 	for i := range int32(n) {
 		c.want(i, numbered(i, size))
 	}
-	eventually(t, "all is over", func() bool { st := s.Stats(); return st.OutputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
+	wait.Until(t, 10*time.Second, "all is over", func() bool { st := s.Stats(); return st.OutputBytes == 0 && st.InFlight == 0 && st.Paused == 0 })
 }
 
 func TestAnOutputBudgetWaiterRunsWhenTheConnectionCloses(t *testing.T) {
@@ -110,7 +112,7 @@ func TestAnOutputBudgetWaiterRunsWhenTheConnectionCloses(t *testing.T) {
 	c.ask(0, 200)
 	settled(t, s)
 	_ = c.Close()
-	eventually(t, "all is over", func() bool {
+	wait.Until(t, 10*time.Second, "all is over", func() bool {
 		st := s.Stats()
 		return st.Connections == 0 && st.OutputBytes == 0 && st.InputBytes == 0 && st.InFlight == 0
 	})
@@ -127,7 +129,7 @@ func TestClientsThatDoNotReadMayNotTakeAllMemory(t *testing.T) {
 	good := dial(t, s)
 	peak := int64(0)
 	next := 0
-	eventually(t, "those that do not read are closed", func() bool {
+	wait.Until(t, 10*time.Second, "those that do not read are closed", func() bool {
 		good.ask(next, 20)
 		for range 20 {
 			good.want(int32(next), numbered(int32(next), size))

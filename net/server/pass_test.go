@@ -3,6 +3,8 @@ package server
 import (
 	"testing"
 	"time"
+
+	"millrace/net/wait"
 )
 
 // atOnce does something some times and checks that it does not wait for the tick, which comes to everything in the end.
@@ -64,9 +66,9 @@ func TestTheEndOfAConnectionFeedsTheOthers(t *testing.T) {
 		c.send(requestFrame(0, 1, nil))
 		r := p.take1()
 		c.send(requestFrame(0, 2, make([]byte, budget*5/4))[:budget])
-		eventually(t, "the budget is used up", func() bool { return s.inputBytes.Load() >= budget })
+		wait.Until(t, 10*time.Second, "the budget is used up", func() bool { return s.inputBytes.Load() >= budget })
 		hungry.send(requestFrame(0, 3, nil))
-		eventually(t, "somebody is held back", func() bool { return s.loops[0].numMemoryWaiters.Load() > 0 })
+		wait.Until(t, 10*time.Second, "somebody is held back", func() bool { return s.loops[0].numMemoryWaiters.Load() > 0 })
 		r.Fail("enough")
 		respond(p.take1(), nil)
 		hungry.want(3, nil)

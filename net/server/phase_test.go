@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"millrace/net/wait"
 	"millrace/net/wire"
 )
 
@@ -19,7 +20,7 @@ func TestTheTimeOfARequestIsDividedIntoItsPhases(t *testing.T) {
 	c := dial(t, s)
 	c.send(requestFrame(wire.KeyProduce, 1, nil))
 	c.want(1, nil)
-	eventually(t, "the request ends", func() bool { return s.Stats().InFlight == 0 })
+	wait.Until(t, 10*time.Second, "the request ends", func() bool { return s.Stats().InFlight == 0 })
 	got := map[Phase]time.Duration{}
 	for key, d := range s.Phases() {
 		got[key.Phase] = d.Sum.Truncate(time.Hour)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"millrace/net/wait"
 )
 
 func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
@@ -15,13 +17,13 @@ func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
 	})})
 	allAnswer := func() bool { return !slices.Contains(s.Ping(), false) }
 	s.Ping()
-	eventually(t, "idle loops answer", allAnswer)
+	wait.Until(t, 10*time.Second, "idle loops answer", allAnswer)
 
 	dial(t, s).send(requestFrame(0, 1, nil))
 	<-entered
 	s.Ping()
 	for range 3 {
-		eventually(t, "one loop answers", func() bool {
+		wait.Until(t, 10*time.Second, "one loop answers", func() bool {
 			answered := s.Ping()
 			if answered[0] && answered[1] {
 				t.Error("the blocked loop has answered")
@@ -33,6 +35,6 @@ func TestOnlyABlockedLoopFailsToAnswerPings(t *testing.T) {
 		t.Error("no loop counts as stuck")
 	}
 	close(release)
-	eventually(t, "no loop counts as stuck", func() bool { return s.StuckLoops(time.Second) == 0 })
-	eventually(t, "both loops answer again", allAnswer)
+	wait.Until(t, 10*time.Second, "no loop counts as stuck", func() bool { return s.StuckLoops(time.Second) == 0 })
+	wait.Until(t, 10*time.Second, "both loops answer again", allAnswer)
 }

@@ -6,6 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"millrace/net/wait"
 )
 
 // queuedOnPort returns the bytes in the kernel's queues of the sockets of a listener, including those that it has closed.
@@ -36,12 +39,12 @@ func TestClientsThatDoNotReadHoldLittleKernelMemory(t *testing.T) {
 				addr = c.RemoteAddr().String()
 				sent := s.Stats().BytesOut
 				c.ask(0, responses)
-				eventually(t, "the responses have begun", func() bool { st := s.Stats(); return st.Requests == (i+1)*responses && st.BytesOut > sent })
+				wait.Until(t, 10*time.Second, "the responses have begun", func() bool { st := s.Stats(); return st.Requests == (i+1)*responses && st.BytesOut > sent })
 				if halfClosed {
 					_ = c.Conn.(*net.TCPConn).CloseWrite() // the connection may have been reset
 				}
 			}
-			eventually(t, "the kernel's queues are within the limit", func() bool { return queuedOnPort(t, addr) <= limit*5/4 })
+			wait.Until(t, 10*time.Second, "the kernel's queues are within the limit", func() bool { return queuedOnPort(t, addr) <= limit*5/4 })
 
 			reader := dial(t, s)
 			reader.ask(0, responses)
@@ -59,7 +62,7 @@ func TestSlowReadersAreNotClosedForSocketMemory(t *testing.T) {
 	for range clients {
 		c, sent := dial(t, s), s.Stats().BytesOut
 		c.ask(0, 1)
-		eventually(t, "the response has begun", func() bool { return s.Stats().BytesOut > sent })
+		wait.Until(t, 10*time.Second, "the response has begun", func() bool { return s.Stats().BytesOut > sent })
 		all = append(all, c)
 	}
 	for _, c := range all {
@@ -82,5 +85,5 @@ func TestPausedClientsHoldLittleKernelMemory(t *testing.T) {
 			}
 		}()
 	}
-	eventually(t, "connections are closed", func() bool { return s.Stats().Shed > 0 && queuedOnPort(t, addr) <= limit*5/4 })
+	wait.Until(t, 10*time.Second, "connections are closed", func() bool { return s.Stats().Shed > 0 && queuedOnPort(t, addr) <= limit*5/4 })
 }

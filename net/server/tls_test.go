@@ -9,9 +9,11 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"millrace/net/certs/certstest"
 	"millrace/net/tlsconf"
+	"millrace/net/wait"
 )
 
 // overTLS reports whether startServer and dial use TLS in this test.
@@ -67,7 +69,7 @@ func TestADetachedConnectionGoesOnOverTLS(t *testing.T) {
 	c := dial(t, s)
 	c.send(requestFrame(3, 1, nil))
 	c.want(1, nil)
-	eventually(t, "the server lets go of the connection", func() bool { return s.Stats().Connections == 0 })
+	wait.Until(t, 10*time.Second, "the server lets go of the connection", func() bool { return s.Stats().Connections == 0 })
 	body := bytes.Repeat([]byte("x"), 40<<10)
 	c.send(frameOf(2, body))
 	c.want(2, body)

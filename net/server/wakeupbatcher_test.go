@@ -1,6 +1,11 @@
 package server
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"millrace/net/wait"
+)
 
 func TestWakeupBatcherWakesALoopOnceAtRelease(t *testing.T) {
 	p, batcher := newParked(), &WakeupBatcher{}
@@ -11,7 +16,7 @@ func TestWakeupBatcherWakesALoopOnceAtRelease(t *testing.T) {
 	}
 	requests := p.take(3)
 	// The loop has nothing to do until it is rung, which is not before Release.
-	eventually(t, "the loop is quiet", func() bool { return !s.loops[0].wakeupPending.Load() })
+	wait.Until(t, 10*time.Second, "the loop is quiet", func() bool { return !s.loops[0].wakeupPending.Load() })
 
 	batcher.Hold()
 	for _, r := range requests {

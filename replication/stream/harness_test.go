@@ -18,6 +18,7 @@ import (
 
 	"millrace/net/certs/certstest"
 	"millrace/net/peer"
+	"millrace/net/wait"
 	"millrace/replication/election"
 	"millrace/replication/isr"
 	"millrace/segment"
@@ -41,16 +42,6 @@ func must[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
-}
-
-// await polls, because the conditions span several goroutines of the transport.
-func await(t testing.TB, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
 }
 
 // listen calls serve with each connection to a new loopback port.
@@ -126,7 +117,7 @@ func newPair(t testing.TB, compression string) *pair {
 			t.Errorf("%d connections are open after Close", n)
 		}
 		for _, r := range p.leader.replicas.Range {
-			await(t, "all ranges are released", func() bool { return r.(*testLeader).held.Load() == 0 })
+			wait.Until(t, time.Minute, "all ranges are released", func() bool { return r.(*testLeader).held.Load() == 0 })
 		}
 	})
 	return p
@@ -155,7 +146,7 @@ func (p *pair) add(index int) (*testLeader, *testFollower) {
 // awaitCopy waits until the follower has the leader's log and has reported that.
 func (p *pair) awaitCopy(l *testLeader, f *testFollower) {
 	p.t.Helper()
-	await(p.t, "the follower has the whole log", func() bool {
+	wait.Until(p.t, time.Minute, "the follower has the whole log", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.sender != nil && l.progress == l.offsets.LogEndOffset

@@ -1,6 +1,11 @@
 package stream
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"millrace/net/wait"
+)
 
 func TestWindowsOfAllLeadersFitTheMemory(t *testing.T) {
 	var m memory
@@ -34,13 +39,13 @@ func TestAFollowerWaitsForMemoryAndReturnsAllOfIt(t *testing.T) {
 		}
 		cold.moveToFile(t)
 		coldFollower.subscribe()
-		await(t, "a frame waits for the disk", func() bool { taken, _ := received.Usage(); return taken > 0 })
+		wait.Until(t, time.Minute, "a frame waits for the disk", func() bool { taken, _ := received.Usage(); return taken > 0 })
 		tail.append(logLines(bound * 3 / 4))
-		await(t, "the next frame waits for memory", func() bool { _, waiting := received.Usage(); return waiting > 0 })
+		wait.Until(t, time.Minute, "the next frame waits for memory", func() bool { _, waiting := received.Usage(); return waiting > 0 })
 		close(disk)
 		p.awaitCopy(tail, tailFollower)
 		p.awaitCopy(cold, coldFollower)
-		await(t, "all memory is returned", func() bool {
+		wait.Until(t, time.Minute, "all memory is returned", func() bool {
 			onFollower, _ := received.Usage()
 			onLeader, _ := p.leader.memory.compressed.Usage()
 			return onFollower+onLeader == 0

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"millrace/net/wait"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -53,13 +55,13 @@ func TestOffsetsTravelWithoutBatches(t *testing.T) {
 	p := newPair(t, "none")
 	l, f := p.add(0)
 	f.subscribe()
-	await(t, "the empty first frame arrives", func() bool { return f.lastMessage().Kind == isr.Frame })
+	wait.Until(t, time.Minute, "the empty first frame arrives", func() bool { return f.lastMessage().Kind == isr.Frame })
 	l.append(noise(100))
 	p.awaitCopy(l, f)
 	l.update(func(o *Offsets) { o.HighWatermark = 1 })
-	await(t, "the high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 1 })
+	wait.Until(t, time.Minute, "the high watermark arrives", func() bool { return f.lastMessage().HighWatermark == 1 })
 	l.update(func(o *Offsets) { o.LogStartOffset = 1 })
-	await(t, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
+	wait.Until(t, time.Minute, "the log start offset arrives", func() bool { return f.lastMessage().LogStartOffset == 1 })
 }
 
 func TestRefusalsReachTheFollower(t *testing.T) {
@@ -71,8 +73,8 @@ func TestRefusalsReachTheFollower(t *testing.T) {
 	l.append(noise(100))
 	l.update(func(o *Offsets) { o.LogStartOffset = 1 })
 	behind.subscribe()
-	await(t, "Diverged arrives", func() bool { return ahead.lastMessage().Kind == isr.Diverged })
-	await(t, "OutOfRange arrives", func() bool { return behind.lastMessage().Kind == isr.OutOfRange })
+	wait.Until(t, time.Minute, "Diverged arrives", func() bool { return ahead.lastMessage().Kind == isr.Diverged })
+	wait.Until(t, time.Minute, "OutOfRange arrives", func() bool { return behind.lastMessage().Kind == isr.OutOfRange })
 }
 
 func TestMessagesForUnknownPartitionsAreDropped(t *testing.T) {
@@ -99,7 +101,7 @@ func TestHungLogDirUsesOnlyItsOwnCredit(t *testing.T) {
 	for range 64 {
 		hung.append(noise(64 << 10))
 	}
-	await(t, "the window is used up", func() bool { return p.leader.Stats().PayloadBytesSent > window-64*frameOverhead })
+	wait.Until(t, time.Minute, "the window is used up", func() bool { return p.leader.Stats().PayloadBytesSent > window-64*frameOverhead })
 
 	l, f := p.add(1)
 	f.subscribe()
@@ -117,7 +119,7 @@ func TestHungLogDirUsesOnlyItsOwnCredit(t *testing.T) {
 // awaitKeepAlives waits until the leader of an idle stream has sent n keep-alives, which takes about n ticks.
 func awaitKeepAlives(p *pair, n int64) {
 	before := p.leader.Stats().WireBytesSent
-	await(p.t, "keep-alives are sent", func() bool { return p.leader.Stats().WireBytesSent >= before+2*n })
+	wait.Until(p.t, time.Minute, "keep-alives are sent", func() bool { return p.leader.Stats().WireBytesSent >= before+2*n })
 }
 
 func TestHungReadDelaysNoOtherPartition(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"millrace/broker/coordinator"
 	"millrace/net/fair"
 	"millrace/net/server"
+	"millrace/net/wait"
 	"millrace/segment/batch"
 )
 
@@ -169,11 +170,7 @@ func (w *world) summary() (state State) {
 
 func (w *world) await(what string, done func() bool) {
 	w.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			w.t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	wait.Until(w.t, 30*time.Second, what, done)
 }
 
 func TestStateSurvivesAFailover(t *testing.T) {

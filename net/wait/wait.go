@@ -1,0 +1,40 @@
+package wait
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+)
+
+// Test is the part of testing.TB that Until needs.
+type Test interface {
+	Helper()
+	Fatalf(format string, args ...any)
+}
+
+// Until fails the test unless holds returns true within limit.
+func Until(t Test, limit time.Duration, what string, holds func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(limit); !holds(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
+}
+
+// ForSuccess calls f, with pauses of interval, until it returns nil, limit has passed or ctx ends.
+func ForSuccess(ctx context.Context, limit, interval time.Duration, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for last := error(nil); ; time.Sleep(interval) {
+		err := f(ctx)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil { // err may only say so
+			return fmt.Errorf("%w: %w", context.Cause(ctx), cmp.Or(last, err))
+		}
+		last = err
+	}
+}
