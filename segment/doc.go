@@ -15,7 +15,7 @@
 //	.reserve-emergency     disk space that is released in small steps if another program has taken the reserve
 //	.millrace_stopped      the state of all logs at the last clean shutdown, which lets a start skip recovery
 //	.millrace_join         written by package broker on a node that has joined a cluster: its ID and some addresses
-//	.millrace_members      likewise on a node that others have joined; broker/nodefiles.go and broker/logdirs/files.go list rarer files
+//	.millrace_members      likewise on a node that others have joined; see broker/cluster/membership and broker/logdirs for rarer files
 //	.millrace_starts       a start counter; a log dir restored from an old backup has a lower one than the node
 //	.millrace_clock        the node's time, to detect a jump across a restart; see package broker/cluster/clock
 //	.millrace_kerberos     recent Kerberos logins, to refuse their replay; see package broker/security/replays
