@@ -45,7 +45,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		dispatch.Sync(kmsg.DescribeACLs, 1, 3, access.DescribeACLs, b.admin.DescribeACLs).ReadOnly().Costs(cost.Filter.That(cost.Lists)),
 		dispatch.Sync(kmsg.CreateACLs, 1, 3, access.CreateACLs, b.alterACLs).Costs(cost.Entities.That(cost.Waits)),
 		dispatch.Sync(kmsg.DeleteACLs, 1, 3, access.DeleteACLs, b.alterACLs).Costs(cost.Entities.Collecting()),
-		dispatch.Async(kmsg.WriteTxnMarkers, 1, 2, access.WriteTxnMarkers, b.writeTxnMarkers).BetweenBrokers().Costs(cost.Partitions.That(cost.Defers)),
+		dispatch.Async(kmsg.WriteTxnMarkers, 1, 2, access.WriteTxnMarkers, b.markers.WriteTxnMarkers).BetweenBrokers().Costs(cost.Partitions.That(cost.Defers)),
 		dispatch.Async(kmsg.TxnOffsetCommit, 0, 6, access.TxnOffsetCommit, b.groups.TxnOffsetCommit).Costs(cost.Topics.That(cost.Defers)),
 		dispatch.Sync(kmsg.DescribeConfigs, 1, 4, access.DescribeConfigs, b.describeConfigs).ReadOnly().Costs(cost.Partitions.That(cost.Waits)),
 		b.forwardedAPI(kmsg.AlterConfigs, 0, 2, access.AlterConfigs).Costs(cost.Topics.That(cost.Waits)),

@@ -60,8 +60,7 @@ type brokerRole struct {
 	delay              *delay.Service
 	indexes            *keyindex.Service
 	lookups            *lookup.Service
-	markers            markerLimit
-	markerFilter       txn.MarkerFilter
+	markers            *markerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
 	gatewayListener    atomic.Pointer[gateway.Listener]
@@ -151,7 +150,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.telemetry = telemetry.New(b.meta)
 	b.prepareCalls(d)
 	b.prepareShareState(cfg)
-	b.router = txn.NewRouter(b.meta, b.calls, b.markerEpoch)
+	b.router = txn.NewRouter(b.meta, b.calls, markerEpochsOf(b.replicas))
 	var dataGuard data.Guard // nil without an authorizer, so that Produce and Fetch skip their checks
 	if b.guard != nil {
 		dataGuard = b.guard
@@ -198,7 +197,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		ExpiryMs:          b.dirs.ExpiryMs,
 	})
 	b.groups = group.New(group.Options{
-		Topics:   consumedTopics{b.internalTopics(), b.meta},
+		Topics:   b.internalTopics().ForGroups(),
 		Image:    b.meta.Image,
 		Config:   groupConfig(cfg, b.memory.State.Groups),
 		NodeID:   cfg.NodeID,
@@ -214,6 +213,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		MayMatch:         b.guard.MayMatch,
 		ShareState:       b.shareState,
 	})
+	b.markers = &markerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()
 	b.connections = b.newConnectionAdmin()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
@@ -378,4 +378,22 @@ func groupTicket(c server.Client) group.Ticket {
 		return nil
 	}
 	return t
+}
+
+// watchLeaderships tells the coordinators from now on when the leadership of one of their partitions changes.
+func (b *Broker) watchLeaderships() {
+	b.replicas.OnLeadershipChange(func(c replica.LeadershipChange) {
+		switch c.Partition.Topic {
+		case meta.ConsumerOffsets:
+			b.groups.LeadershipChanged()
+		case meta.TransactionState:
+			b.transactions.LeadershipChanged()
+		case meta.ShareGroupState:
+			b.shareCoordinator.LeadershipChanged()
+		}
+	})
+}
+
+func (b *Broker) internalTopics() internalTopics {
+	return newInternalTopics(b.meta, b.replicas, topicCreator{b}, b.log)
 }

@@ -22,20 +22,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// watchLeaderships tells the coordinators from now on when the leadership of one of their partitions changes.
-func (b *Broker) watchLeaderships() {
-	b.replicas.OnLeadershipChange(func(c replica.LeadershipChange) {
-		switch c.Partition.Topic {
-		case meta.ConsumerOffsets:
-			b.groups.LeadershipChanged()
-		case meta.TransactionState:
-			b.transactions.LeadershipChanged()
-		case meta.ShareGroupState:
-			b.shareCoordinator.LeadershipChanged()
-		}
-	})
-}
-
 // internalTopicCreator asks the controller to create an internal topic.
 type internalTopicCreator interface {
 	EnsureInternal(topic string, partitions int32, overrides map[string]string) (int32, error)
@@ -50,8 +36,9 @@ type internalTopics struct {
 	backlog  *appendBacklog
 }
 
-func (b *Broker) internalTopics() coordinator.Topics {
-	return internalTopics{meta: b.meta, replicas: b.replicas, creator: topicCreator{b}, log: b.log, backlog: &appendBacklog{}}
+// newInternalTopics returns the internal topics for one coordinator.
+func newInternalTopics(store *meta.Store, replicas *replica.Manager, creator internalTopicCreator, log *slog.Logger) internalTopics {
+	return internalTopics{meta: store, replicas: replicas, creator: creator, log: log, backlog: &appendBacklog{}}
 }
 
 // Partition returns this broker's current leadership of a partition, or nil.
@@ -123,10 +110,10 @@ func (t internalTopics) PartitionCount(topic string) (int32, bool) {
 }
 
 // consumedTopics is internalTopics for the group coordinator, to which a view has the partitions of its source.
-type consumedTopics struct {
-	coordinator.Topics
-	meta *meta.Store
-}
+type consumedTopics struct{ internalTopics }
+
+// ForGroups returns the topics as the group coordinator sees them.
+func (t internalTopics) ForGroups() coordinator.Topics { return consumedTopics{t} }
 
 func (t consumedTopics) PartitionCount(topic string) (int32, bool) {
 	im := t.meta.Image()

@@ -16,8 +16,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// The goroutine that writes a log dir tells coordinators of what is written, and does not wait for what they do then.
-func TestWhoWritesDoesNotWaitForCoordinators(t *testing.T) {
+func TestTheLogWriterDoesNotWaitForACoordinatorsCallback(t *testing.T) {
 	told, goOn := make(chan struct{}), make(chan struct{})
 	a := &internalAppend{done: func(int64, error) { close(told); <-goOn }, timeout: time.NewTimer(time.Hour)}
 	a.inputs.Add(1)

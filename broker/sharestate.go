@@ -14,10 +14,8 @@ func (b *Broker) prepareShareState(cfg *config.Broker) {
 	b.shareCoordinator = sharestate.New(sharestate.Options{
 		Config: stateConfig, NodeID: cfg.NodeID, Topics: topics, Logger: b.log, Now: time.Now, ClusterTime: b.clock.Now,
 		Replica: func(partition int32) sharestate.Replica {
-			if p, ok := topics.Partition(sharestate.StateTopic, partition).(coordinatedPartition); ok {
-				return p
-			}
-			return nil
+			p, _ := topics.Partition(sharestate.StateTopic, partition).(sharestate.Replica) // nil unless this broker leads it
+			return p
 		},
 	})
 	b.shareState = sharestate.NewClient(sharestate.ClientOptions{

@@ -8,13 +8,24 @@ import (
 
 	"millrace/broker/data"
 	"millrace/broker/meta"
+	"millrace/broker/replica"
 	"millrace/broker/txn"
 	"millrace/net/server"
 )
 
-// writeTxnMarkers handles the WriteTxnMarkers request (key 27, versions 1-2). It replies when every marker is committed
+// markerHandler writes the markers that coordinators send to this broker's partitions.
+type markerHandler struct {
+	Replicas     *replica.Manager
+	WriteData    markerFunc
+	WriteOffsets markerFunc // for meta.ConsumerOffsets
+
+	limit  markerLimit
+	filter txn.MarkerFilter
+}
+
+// WriteTxnMarkers handles the WriteTxnMarkers request (key 27, versions 1-2). It replies when every marker is committed
 // or has failed. The group coordinator writes the markers of its own partitions, because they change its state.
-func (b *Broker) writeTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
+func (h *markerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	var waiting atomic.Int32
 	finishOne := func() {
@@ -31,19 +42,19 @@ func (b *Broker) writeTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersReque
 		for j, t := range m.Topics {
 			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))
 			topics[j].Topic, topics[j].Partitions = t.Topic, results
-			write := b.data.WriteMarker
+			write := h.WriteData
 			if t.Topic == meta.ConsumerOffsets {
-				write = b.groups.WriteMarker
+				write = h.WriteOffsets
 			}
-			filter := b.markerFilter.Topic(m.ProducerID, &t)
+			filter := h.filter.Topic(m.ProducerID, &t)
 			for k, partition := range t.Partitions {
 				waiting.Add(1)
-				limited := func(done func(int16)) { b.markers.write(write, m, t.Topic, partition, done) }
+				limited := func(done func(int16)) { h.limit.write(write, m, t.Topic, partition, done) }
 				done := func(code int16) {
 					results[k].Partition, results[k].ErrorCode = partition, code
 					finishOne()
 				}
-				p, err := b.replicas.Lookup(t.Topic, partition)
+				p, err := h.Replicas.Lookup(t.Topic, partition)
 				if t.Topic == meta.AuditLog { // it has no transactions, so only a client asks for this
 					err = kerr.InvalidTopicException
 				}
@@ -58,12 +69,14 @@ func (b *Broker) writeTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersReque
 	finishOne()
 }
 
-// markerEpoch implements txn.MarkerEpochs.
-func (b *Broker) markerEpoch(topic string, partition int32, producerID int64) int32 {
-	if p := b.replicas.Partition(topic, partition); p != nil {
-		return p.Log().CoordinatorEpoch(producerID)
+// markerEpochsOf reads the epochs from the logs of a broker's replicas.
+func markerEpochsOf(replicas *replica.Manager) txn.MarkerEpochs {
+	return func(topic string, partition int32, producerID int64) int32 {
+		if p := replicas.Partition(topic, partition); p != nil {
+			return p.Log().CoordinatorEpoch(producerID)
+		}
+		return -1
 	}
-	return -1
 }
 
 // maxMarkersInProgress bounds the memory of markers, which are exempt from the logs' memory budget. A marker takes four
