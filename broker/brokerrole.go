@@ -10,6 +10,7 @@ import (
 	"millrace/broker/admin/connadmin"
 	"millrace/broker/cluster"
 	"millrace/broker/conform"
+	"millrace/broker/coordinator/storage"
 	"millrace/broker/data"
 	"millrace/broker/dispatch"
 	"millrace/broker/dispatch/cost"
@@ -60,7 +61,7 @@ type brokerRole struct {
 	delay              *delay.Service
 	indexes            *keyindex.Service
 	lookups            *lookup.Service
-	markers            *markerHandler
+	markers            *txn.MarkerHandler
 	cleaner            *compact.Cleaner // nil if compaction is disabled
 	server             *server.Server
 	gatewayListener    atomic.Pointer[gateway.Listener]
@@ -150,7 +151,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.telemetry = telemetry.New(b.meta)
 	b.prepareCalls(d)
 	b.prepareShareState(cfg)
-	b.router = txn.NewRouter(b.meta, b.calls, markerEpochsOf(b.replicas))
+	b.router = txn.NewRouter(b.meta, b.calls, txn.MarkerEpochsOf(b.replicas))
 	var dataGuard data.Guard // nil without an authorizer, so that Produce and Fetch skip their checks
 	if b.guard != nil {
 		dataGuard = b.guard
@@ -213,7 +214,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		MayMatch:         b.guard.MayMatch,
 		ShareState:       b.shareState,
 	})
-	b.markers = &markerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
+	b.markers = &txn.MarkerHandler{Replicas: b.replicas, WriteData: b.data.WriteMarker, WriteOffsets: b.groups.WriteMarker}
 	b.shares = b.newShareService()
 	b.connections = b.newConnectionAdmin()
 	d.Serve(b.table(d), func(r *server.Request) { b.acceptPeer(d, r) })
@@ -394,6 +395,6 @@ func (b *Broker) watchLeaderships() {
 	})
 }
 
-func (b *Broker) internalTopics() internalTopics {
-	return newInternalTopics(b.meta, b.replicas, topicCreator{b}, b.log)
+func (b *Broker) internalTopics() storage.Topics {
+	return storage.New(b.meta, b.replicas, topicCreator{b}, b.log)
 }

@@ -1,4 +1,4 @@
-package broker
+package storage
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package broker
+package txn
 
 import (
 	"sync/atomic"
@@ -9,23 +9,22 @@ import (
 	"millrace/broker/data"
 	"millrace/broker/meta"
 	"millrace/broker/replica"
-	"millrace/broker/txn"
 	"millrace/net/server"
 )
 
-// markerHandler writes the markers that coordinators send to this broker's partitions.
-type markerHandler struct {
+// MarkerHandler writes the markers that coordinators send to this broker's partitions.
+type MarkerHandler struct {
 	Replicas     *replica.Manager
-	WriteData    markerFunc
-	WriteOffsets markerFunc // for meta.ConsumerOffsets
+	WriteData    MarkerFunc
+	WriteOffsets MarkerFunc // for meta.ConsumerOffsets
 
 	limit  markerLimit
-	filter txn.MarkerFilter
+	filter MarkerFilter
 }
 
 // WriteTxnMarkers handles the WriteTxnMarkers request (key 27, versions 1-2). It replies when every marker is committed
 // or has failed. The group coordinator writes the markers of its own partitions, because they change its state.
-func (h *markerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
+func (h *MarkerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarkersRequest, reply func(*kmsg.WriteTxnMarkersResponse)) {
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	var waiting atomic.Int32
 	finishOne := func() {
@@ -62,15 +61,15 @@ func (h *markerHandler) WriteTxnMarkers(_ server.Client, req *kmsg.WriteTxnMarke
 					done(data.ErrorCode(err))
 					continue
 				}
-				filter(k, txn.Replica{TopicID: p.TopicID, LeaderEpoch: p.LeaderEpoch()}, limited, done)
+				filter(k, Replica{TopicID: p.TopicID, LeaderEpoch: p.LeaderEpoch()}, limited, done)
 			}
 		}
 	}
 	finishOne()
 }
 
-// markerEpochsOf reads the epochs from the logs of a broker's replicas.
-func markerEpochsOf(replicas *replica.Manager) txn.MarkerEpochs {
+// MarkerEpochsOf reads the epochs from the logs of a broker's replicas.
+func MarkerEpochsOf(replicas *replica.Manager) MarkerEpochs {
 	return func(topic string, partition int32, producerID int64) int32 {
 		if p := replicas.Partition(topic, partition); p != nil {
 			return p.Log().CoordinatorEpoch(producerID)
@@ -86,11 +85,11 @@ const maxMarkersInProgress = 32768
 // markerLimit counts the markers in progress.
 type markerLimit struct{ inProgress atomic.Int32 }
 
-// markerFunc writes a marker to one partition and calls done once.
-type markerFunc func(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16))
+// MarkerFunc writes a marker to one partition and calls done once.
+type MarkerFunc func(m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(errorCode int16))
 
 // write calls f, or refuses the marker if too many are in progress. The coordinator then sends it again.
-func (l *markerLimit) write(f markerFunc, m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(int16)) {
+func (l *markerLimit) write(f MarkerFunc, m *kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32, done func(int16)) {
 	finish := func(code int16) {
 		l.inProgress.Add(-1)
 		done(code)
