@@ -2,11 +2,9 @@ package broker
 
 import (
 	"encoding/json"
-	"time"
 
 	"millrace/broker/cluster/clock"
 	"millrace/broker/meta"
-	"millrace/broker/metrics/condition"
 )
 
 // heartbeatClock implements cluster.Clock.
@@ -39,17 +37,6 @@ func (c heartbeatClock) Compare(broker int32, text json.RawMessage) json.RawMess
 	}
 	answer, _ := json.Marshal(verdict) // it has only numbers and a string
 	return answer
-}
-
-// checkClock adds a warning, because the other nodes make up for a wrong clock.
-func checkClock(l *condition.List, s clock.Status) {
-	switch s.Trust {
-	case clock.Wrong:
-		l.Add(condition.New(condition.Warning, condition.ClockWrong, "the system clock is off by %v, and is not used; correct it", s.Offset.Round(time.Second)))
-	case clock.Disputed:
-		l.Add(condition.New(condition.Warning, condition.ClockWrong,
-			"the nodes' clocks differ, and no majority agrees; this one is %v from the time in use; correct the wrong ones", s.Offset.Round(time.Second)))
-	}
 }
 
 // ClockStatus says whether the node's wall clock is trusted, and how far it is from the cluster's time. It does not block.

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
 
+	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/metrics"
 	"millrace/broker/metrics/condition"
@@ -24,9 +26,9 @@ func (b *Broker) readinessConditions() (l condition.List) {
 	if !b.started.Load() {
 		return condition.List{condition.New(condition.Unready, condition.Starting, "the node is starting; its log says what it waits for")}
 	}
-	b.checkDirs(&l)
-	b.checkMetadataLog(&l)
-	b.checkMembership(&l)
+	b.dirs.CheckDirs(&l)
+	b.dirs.CheckMetadataLog(&l, b.meta.Quorum())
+	b.member.Check(&l, b.controller != nil && b.controller.Stalled())
 	b.memoryWatch.Check(&l)
 	return l
 }
@@ -38,21 +40,22 @@ func (b *Broker) conditions() condition.List {
 		return l
 	}
 	checkOpenFiles(&l)
-	checkClock(&l, b.clock.Status())
+	b.clock.Status().Check(&l)
 	b.tls.Check(&l, time.Now())
 	if b.controller != nil {
-		b.checkElections(&l)
-		b.checkMoves(&l)
-		b.checkSpareReplicas(&l)
+		b.controller.Check(&l)
 	}
 	if b.config.Cluster.IsBroker {
 		b.checkEventLoops(&l)
 		checkRefusals(&l, b.server.LastRefusal())
 		b.checkStateLimits(&l)
-		b.checkLinks(&l)
-		b.checkPartitions(&l)
-		b.checkCoordinators(&l)
-		b.checkDelayedMessages(&l)
+		b.lifecycle.CheckLinks(&l)
+		b.replicas.Check(&l, b.clock.Now().Add(-metrics.LateTransactionMargin).UnixMilli()-int64(b.config.Transactions.MaxTimeoutMs))
+		coordinator.CheckOutages(&l, "groups", b.groups.Outages())
+		coordinator.CheckOutages(&l, "transactions", b.transactions.Outages())
+		coordinator.CheckOutages(&l, "share groups", b.shareCoordinator.Outages())
+		b.transactions.CheckOverdue(&l)
+		b.delay.Check(&l)
 	}
 	return l
 }
@@ -160,5 +163,49 @@ func (b *Broker) conditionMetric() metrics.Metric {
 				emit(n, labels[:]...)
 			}
 		},
+	}
+}
+
+// loopStuckAfter is how long an event loop may leave a task waiting.
+const loopStuckAfter = time.Second
+
+// checkEventLoops finds event loops that do not run. It waits for up to loopStuckAfter.
+func (b *Broker) checkEventLoops(l *condition.List) {
+	if n := b.server.StuckLoops(loopStuckAfter); n > 0 {
+		l.Add(condition.New(condition.Problem, condition.EventLoopStuck,
+			"%d event loops serve none of their connections; take a profile with `millrace profile`, and restart the node", n).IfLasting())
+	}
+}
+
+// checkOpenFiles finds that the process can open no file, or refuses connections to keep descriptors for its logs. A new
+// descriptor has the lowest free number, which is what the listeners go by.
+func checkOpenFiles(l *condition.List) {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err == nil {
+		_ = unix.Close(fd) // nothing was written
+	}
+	limit := filesForClients()
+	if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || limit > 0 && fd >= limit {
+		l.Add(condition.New(condition.Problem, condition.OutOfFiles, "new connections are refused for lack of file descriptors; raise LimitNOFILE or ulimit -n"))
+	}
+}
+
+// checkRefusals finds that a connection limit has been reached in the last minute.
+func checkRefusals(l *condition.List, last *server.Refusal) {
+	if last != nil && time.Since(last.At) < time.Minute {
+		l.Add(condition.New(condition.Warning, condition.ConnectionsRefused,
+			"connections of %.256s are refused (%v), and %.256s has the most; see the console's Clients page or run millrace client list --summary",
+			last.User, last.Limit, last.Largest))
+	}
+}
+
+// checkStateLimits finds the limits on what the node keeps for clients that have refused a request in the last minute.
+func (b *Broker) checkStateLimits(l *condition.List) {
+	for _, last := range slices.Concat(b.groups.Refusals(), b.transactions.Refusals(), b.shares.Refusals(), b.shareCoordinator.Refusals()) {
+		if time.Since(last.At) < time.Minute {
+			l.Add(condition.New(condition.Warning, condition.LimitReached,
+				"requests of %.256s are refused, because its share of %s is used up; delete what it no longer needs, or raise that limit or the memory limit",
+				last.User, last.Limit).About(last.Limit))
+		}
 	}
 }

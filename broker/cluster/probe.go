@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"millrace/broker/metrics/condition"
 	"millrace/net/peer"
 	"millrace/replication/election"
 	"millrace/replication/isr"
@@ -200,5 +202,13 @@ func (c *Client) AnswerProbes(conn *peer.Conn) {
 			return
 		}
 		probe, answer = probe[:1], answer[:probeAnswerBytes]
+	}
+}
+
+// CheckLinks finds the active brokers that this broker cannot reach.
+func (l *Lifecycle) CheckLinks(list *condition.List) {
+	for _, id := range l.Unreachable() {
+		list.Add(condition.New(condition.Problem, condition.BrokerUnreachable,
+			"broker %d cannot be reached from here; check the network, and its inter-broker listener", id).About(fmt.Sprint(id)).IfLasting())
 	}
 }

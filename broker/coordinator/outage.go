@@ -1,6 +1,10 @@
 package coordinator
 
-import "time"
+import (
+	"time"
+
+	"millrace/broker/metrics/condition"
+)
 
 // Outage is a partition that this broker leads and whose shard serves no requests, or a topic that could not be created.
 type Outage struct {
@@ -33,4 +37,20 @@ func (r *Runtime[M]) Outages() (outages []Outage) {
 		sh.Unlock()
 	}
 	return outages
+}
+
+// CheckOutages adds a condition for each outage. clients names what the coordinator serves, in the plural.
+func CheckOutages(l *condition.List, clients string, outages []Outage) {
+	for _, o := range outages {
+		switch {
+		case o.Partition < 0:
+			l.Add(condition.New(condition.Problem, condition.CoordinatorDown, "%s have no coordinator, because %s could not be created: %v", clients, o.Topic, o.Err).About(o.Topic))
+		case o.Err != nil:
+			l.Add(condition.New(condition.Problem, condition.CoordinatorDown,
+				"some %s have no coordinator, because %s-%d failed to load (%v); the broker keeps trying", clients, o.Topic, o.Partition, o.Err).AboutPartition(o.Topic, o.Partition))
+		default:
+			l.Add(condition.New(condition.Problem, condition.CoordinatorDown,
+				"some %s wait until %s-%d is loaded, which needs its replicas to be in sync", clients, o.Topic, o.Partition).AboutPartition(o.Topic, o.Partition).IfLasting())
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"millrace/broker/coordinator"
+	"millrace/broker/metrics/condition"
 )
 
 // Outages returns the partitions of StateTopic that this broker leads and does not serve.
@@ -23,4 +24,14 @@ func (s *Service) Overdue(d time.Duration) (n int) {
 		sh.Unlock()
 	}
 	return n
+}
+
+// CheckOverdue finds the transactions that cannot end.
+func (s *Service) CheckOverdue(l *condition.List) {
+	n := s.Overdue(condition.LongWait)
+	if n > 0 {
+		l.Add(condition.New(condition.Problem, condition.TransactionNotEnded,
+			"%s cannot end, so producers and read_committed consumers wait; check the links to the partitions' leaders, and see `millrace txn list`",
+			condition.Plural(n, "transaction")).IfLasting())
+	}
 }

@@ -1,6 +1,11 @@
 package clock
 
-import "millrace/broker/metrics"
+import (
+	"time"
+
+	"millrace/broker/metrics"
+	"millrace/broker/metrics/condition"
+)
 
 // Metrics returns the metrics of the system clock.
 func (c *Clock) Metrics() []metrics.Metric {
@@ -13,5 +18,16 @@ func (c *Clock) Metrics() []metrics.Metric {
 			trust := c.Status().Trust
 			return metrics.OneIf(trust == Wrong || trust == Disputed)
 		}),
+	}
+}
+
+// Check adds a warning, because the other nodes make up for a wrong clock.
+func (s Status) Check(l *condition.List) {
+	switch s.Trust {
+	case Wrong:
+		l.Add(condition.New(condition.Warning, condition.ClockWrong, "the system clock is off by %v, and is not used; correct it", s.Offset.Round(time.Second)))
+	case Disputed:
+		l.Add(condition.New(condition.Warning, condition.ClockWrong,
+			"the nodes' clocks differ, and no majority agrees; this one is %v from the time in use; correct the wrong ones", s.Offset.Round(time.Second)))
 	}
 }

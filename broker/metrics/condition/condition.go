@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Severity says what a condition means for clients. The values are sent to other nodes, so they must not change.
@@ -156,3 +157,6 @@ func Plural[N int | int16 | int32 | int64](n N, noun string) string {
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
+
+// LongWait is how long clients must have waited for something before that is a condition. A failover takes less.
+const LongWait = 5 * time.Second

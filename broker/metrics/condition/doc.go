@@ -1,6 +1,6 @@
 // Package condition describes what is wrong with one node, as that node sees it, and carries the description to clients.
-// Package broker gathers the conditions. They decide /readyz, appear as a metric and in the console, and package health
-// collects them from every node.
+// Each component adds its conditions to a [List], and package broker calls them in turn. The conditions decide /readyz, appear
+// as a metric and in the console, and package health collects them from every node.
 //
 // A condition is a state, not an event: a node gathers its conditions anew for every request, and remembers none.
 //

@@ -3,6 +3,9 @@ package delay
 import (
 	"slices"
 	"sync/atomic"
+	"time"
+
+	"millrace/broker/metrics/condition"
 )
 
 // LatenessBoundsMs are the upper bounds of the buckets of Stats.Lateness, apart from the last bucket.
@@ -51,4 +54,17 @@ func (s *Service) Stats() Stats {
 		out.OverdueMs = max(out.OverdueMs, nowMs-p.published.dueMs.Load())
 	}
 	return out
+}
+
+// Check finds that delayed messages are not released.
+func (s *Service) Check(l *condition.List) {
+	stats := s.Stats()
+	overdue := time.Duration(stats.OverdueMs) * time.Millisecond
+	if stats.Failing > 0 { // without its index, a partition does not know what is due
+		l.Add(condition.New(condition.Problem, condition.DelayOverdue,
+			"the release of delayed messages fails in %s; the broker's log says why", condition.Plural(stats.Failing, "partition")).IfLasting())
+	} else if overdue >= condition.LongWait {
+		l.Add(condition.New(condition.Problem, condition.DelayOverdue,
+			"delayed messages have been due for %s without being released; the broker's log says why", overdue.Round(time.Second)).IfLasting())
+	}
 }
