@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"millrace/broker/data"
 	"millrace/broker/meta"
 	"millrace/segment/batch"
 )
@@ -17,8 +15,7 @@ type Topic struct {
 	Image func() *meta.Image
 	// Create creates the topic.
 	Create func() error
-	// Call sends a request to a broker, which may be this one.
-	Call func(broker int32, req kmsg.Request, done func(kmsg.Response, error))
+	Call   data.Caller
 	// NowMs returns the timestamp of new records.
 	NowMs func() int64
 }
@@ -37,22 +34,7 @@ func (d Topic) Write(ctx context.Context, events [][]byte) error {
 	if err != nil {
 		return err
 	}
-	req := &kmsg.ProduceRequest{Version: 13, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{
-		TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}},
-	}}}
-	result := make(chan error, 1)
-	d.Call(t.Partitions[0].Leader, req, func(resp kmsg.Response, err error) {
-		if err == nil {
-			err = produceError(resp.(*kmsg.ProduceResponse))
-		}
-		result <- err
-	})
-	select {
-	case err = <-result:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	if err != nil {
+	if err := data.ProduceTo(ctx, d.Call, t, 0, records); err != nil {
 		return fmt.Errorf("produce to %s: %w", t.Name, err)
 	}
 	return nil
@@ -74,11 +56,4 @@ func (d Topic) topic() (*meta.Topic, error) {
 		return nil, fmt.Errorf("%s has no leader", meta.AuditLog)
 	}
 	return t, nil
-}
-
-func produceError(resp *kmsg.ProduceResponse) error {
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return kerr.UnknownServerError
-	}
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }

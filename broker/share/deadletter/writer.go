@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/data"
 	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/broker/share/window"
@@ -36,8 +37,7 @@ var errTooLarge = errors.New("the compressed dead letter is too large")
 // Options configures a Writer. All fields are required.
 type Options struct {
 	Image func() *meta.Image
-	// Call sends a request to a broker, which may be this one, and calls done once.
-	Call func(node int32, req kmsg.Request, done func(kmsg.Response, error))
+	Call  data.Caller
 	// Forward sends a request to the controller, and returns when Image shows its effect.
 	Forward func(kmsg.Request) kmsg.Response
 	// AwaitCurrent returns nil when Image has everything that the controller had committed before the call.
@@ -266,35 +266,15 @@ func (j *job) create(name string) (*meta.Topic, error) {
 // produce returns nil when b is committed in t. It waits for the call even if the job is cancelled, because the call holds b.
 func (j *job) produce(t *meta.Topic, b batch.Batch) error {
 	index := j.source.Index % int32(len(t.Partitions))
-	leader := t.Partitions[index].Leader
-	if leader < 0 {
+	if t.Partitions[index].Leader < 0 {
 		return fmt.Errorf("produce to %s-%d: %w", t.Name, index, kerr.LeaderNotAvailable)
 	}
-	req := &kmsg.ProduceRequest{Version: 13, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{
-		TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: index, Records: b}},
-	}}}
-	result := make(chan error, 1)
-	j.opts.Call(leader, req, func(resp kmsg.Response, err error) {
-		if err == nil {
-			err = produceError(resp.(*kmsg.ProduceResponse))
-		}
-		result <- err
-	})
-	err := <-result
-	if err != nil {
-		return fmt.Errorf("produce to %s-%d: %w", t.Name, index, err)
-	}
-	return nil
-}
-
-func produceError(resp *kmsg.ProduceResponse) error {
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return kerr.UnknownServerError
-	}
-	switch err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); err {
+	err := data.ProduceTo(context.Background(), j.opts.Call, t, index, b)
+	switch err {
+	case nil:
+		return nil
 	case kerr.InvalidRecord, kerr.MessageTooLarge, kerr.RecordListTooLarge: // for example, no key in a compacted topic
-		return fmt.Errorf("%w: %w", errUnusable, err)
-	default:
-		return err
+		err = fmt.Errorf("%w: %w", errUnusable, err)
 	}
+	return fmt.Errorf("produce to %s-%d: %w", t.Name, index, err)
 }

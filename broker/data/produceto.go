@@ -1,0 +1,42 @@
+package data
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/broker/meta"
+	"millrace/segment/batch"
+)
+
+// Caller sends a request to a broker, which may be this one, and calls done once.
+type Caller = func(broker int32, req kmsg.Request, done func(kmsg.Response, error))
+
+// ProduceTo sends a batch that this broker has made to the leader of a partition, and returns nil when it is committed. An
+// error code in the response is returned as a *kerr.Error. If ctx ends first, the call may still hold b.
+func ProduceTo(ctx context.Context, call Caller, t *meta.Topic, partition int32, b batch.Batch) error {
+	req := &kmsg.ProduceRequest{Version: 13, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{
+		TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b}},
+	}}}
+	result := make(chan error, 1)
+	call(t.Partitions[partition].Leader, req, func(resp kmsg.Response, err error) {
+		if err == nil {
+			err = produceError(resp.(*kmsg.ProduceResponse))
+		}
+		result <- err
+	})
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func produceError(resp *kmsg.ProduceResponse) error {
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return kerr.UnknownServerError
+	}
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
