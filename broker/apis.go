@@ -15,17 +15,17 @@ import (
 
 // table lists every API that the broker supports. ApiVersions advertises exactly these.
 func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
-	directions := b.directions()
+	guide := b.guide()
 	deadLettersAndAudit := dispatch.Async(kmsg.Produce, 3, 13, access.InHandler, b.data.ProduceForBroker)
 	tokens := security.Tokens{Config: b.config, Image: b.meta.Image, Forward: b.forward}
 	return []*dispatch.API{
 		dispatch.Hot(kmsg.Produce, 3, 13, b.data.BeginProduce).ForBrokers(deadLettersAndAudit).Costs(cost.Records),
 		dispatch.Hot(kmsg.Fetch, 4, 18, b.data.BeginFetch).Costs(cost.Partitions),
 		dispatch.Sync(kmsg.ListOffsets, 1, 11, access.ListOffsets, b.data.ListOffsets).ReadOnly().BetweenBrokers().Costs(cost.Partitions.That(cost.Waits)),
-		directions.guard(dispatch.Sync(kmsg.Metadata, 0, 13, access.Metadata, directions.metadata).ReadOnly()).Costs(cost.Partitions),
+		guide.Guard(dispatch.Sync(kmsg.Metadata, 0, 13, access.Metadata, guide.Metadata).ReadOnly()).Costs(cost.Partitions),
 		dispatch.Async(kmsg.OffsetCommit, 2, 10, access.OffsetCommit, b.groups.OffsetCommit).Costs(cost.Topics.That(cost.Defers)),
 		dispatch.Async(kmsg.OffsetFetch, 1, 10, access.OffsetFetch, b.groups.OffsetFetch).BetweenBrokers().ReadOnly().Costs(cost.Partitions),
-		directions.guard(dispatch.Sync(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, b.findCoordinator)).Costs(cost.Entities),
+		guide.Guard(dispatch.Sync(kmsg.FindCoordinator, 0, 6, access.FindCoordinator, b.findCoordinator)).Costs(cost.Entities),
 		dispatch.Async(kmsg.JoinGroup, 0, 9, access.JoinGroup, b.groups.JoinGroup).Costs(cost.Opaque),
 		dispatch.Sync(kmsg.Heartbeat, 0, 4, access.Heartbeat, b.groups.Heartbeat).Costs(cost.Single),
 		dispatch.Async(kmsg.LeaveGroup, 0, 5, access.LeaveGroup, b.groups.LeaveGroup).Costs(cost.Entities.That(cost.Defers)),
@@ -37,7 +37,7 @@ func (b *Broker) table(d *dispatch.Dispatcher) []*dispatch.API {
 		b.forwardedAPI(kmsg.CreateTopics, 2, 7, access.CreateTopics).Costs(cost.Topics.That(cost.Waits)),
 		b.forwardedAPI(kmsg.DeleteTopics, 1, 6, access.DeleteTopics).Costs(cost.Topics.That(cost.Waits)),
 		dispatch.Sync(kmsg.DeleteRecords, 0, 2, access.DeleteRecords, b.data.DeleteRecords).Costs(cost.Partitions.That(cost.Waits)),
-		directions.guard(dispatch.Async(kmsg.InitProducerID, 0, 5, access.InitProducerID, b.transactions.InitProducerID)).Costs(cost.Single),
+		guide.Guard(dispatch.Async(kmsg.InitProducerID, 0, 5, access.InitProducerID, b.transactions.InitProducerID)).Costs(cost.Single),
 		dispatch.Sync(kmsg.OffsetForLeaderEpoch, 2, 4, access.OffsetForLeaderEpoch, b.data.OffsetForLeaderEpoch).ReadOnly().Costs(cost.Partitions),
 		dispatch.Async(kmsg.AddPartitionsToTxn, 0, 5, access.AddPartitionsToTxn, b.transactions.AddPartitionsToTxn).BetweenBrokers().Costs(cost.Partitions.That(cost.Defers)),
 		dispatch.Async(kmsg.AddOffsetsToTxn, 0, 4, access.AddOffsetsToTxn, b.transactions.AddOffsetsToTxn).Costs(cost.Single),

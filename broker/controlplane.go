@@ -97,7 +97,7 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		NodeID: b.config.NodeID, ClusterID: b.clusterID, Inquirer: b.nodes.Inquirer(), BrokerDialer: b.nodes.BrokerDialer,
 		Store: b.meta, Transport: b.transport, Handle: b.handleForwarded, Waiting: o.Starting, Logger: b.log,
 		Conditions: func() json.RawMessage { return b.conditionReport(b.conditions()).Encode() },
-		Clock:      heartbeatClock{b.clock, b.meta},
+		Clock:      b.clock,
 		MayForward: b.mayForwardUnsecured,
 
 		RecordAuthenticator: b.logins.Replays.Serve,

@@ -83,7 +83,7 @@ func (b *Broker) coordinatorOf(c server.Client, keyType int8, key string) (node 
 		return node, kerr.InvalidRequest, "Unknown coordinator type."
 	}
 	if !found {
-		node, found = b.directions().referCoordinator(c)
+		node, found = b.guide().ReferCoordinator(c)
 	}
 	if !found {
 		return node, kerr.CoordinatorNotAvailable, "The coordinator is not available."
@@ -92,4 +92,8 @@ func (b *Broker) coordinatorOf(c server.Client, keyType int8, key string) (node 
 		node.Host, node.Port = c.Listener.AdvertisedHost, c.Listener.AdvertisedPort
 	}
 	return node, nil, "NONE"
+}
+
+func (b *Broker) guide() directions {
+	return directions{Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin}
 }

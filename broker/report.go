@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"millrace/broker/cluster/clock"
 	"millrace/net/server"
 	"millrace/replication/quorum"
 	"millrace/segment"
@@ -80,3 +81,6 @@ func (b *Broker) ParkedFetches() int64 { return b.data.Stats().Parked }
 
 // Connections returns the number of open connections.
 func (b *Broker) Connections() int64 { return b.server.Stats().Connections }
+
+// ClockStatus says whether the node's wall clock is trusted, and how far it is from the cluster's time. It does not block.
+func (b *Broker) ClockStatus() clock.Status { return b.clock.Status() }

@@ -24,14 +24,10 @@ import (
 // finding all brokers down can deadlock librdkafka 2.16 and ends a kafka-python consumer. Those clients are referred to
 // the likely successors instead.
 type directions struct {
-	self     int32
-	standing func() isr.Standing
-	replicas *replica.Manager
-	admin    *admin.Admin
-}
-
-func (b *Broker) directions() directions {
-	return directions{b.config.NodeID, b.client.Standing, b.replicas, b.admin}
+	Self     int32
+	Standing func() isr.Standing
+	Replicas *replica.Manager
+	Admin    *admin.Admin
 }
 
 const (
@@ -42,12 +38,12 @@ const (
 	referralPeriod = 2 * time.Second
 )
 
-// guard makes the row of a request that any broker may answer close the connection if the client must ask elsewhere.
-func (d directions) guard(a *dispatch.API) *dispatch.API {
+// Guard makes the row of a request that any broker may answer close the connection if the client must ask elsewhere.
+func (d directions) Guard(a *dispatch.API) *dispatch.API {
 	const reason = "the broker's metadata is out of date"
 	answer := a.Control
 	a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
-		standing := d.standing()
+		standing := d.Standing()
 		established := dispatch.ConnectionAge(r) > bootstrapPeriod
 		switch {
 		case standing < isr.Isolated || !established || r.Conn.Listener().Name == config.HTTPListener:
@@ -78,10 +74,10 @@ func isDeadEnd(req kmsg.Request, resp kmsg.Response) bool {
 	return false
 }
 
-// metadata handles Metadata. A broker that is not current does not name itself as the leader of a partition that it
+// Metadata handles Metadata. A broker that is not current does not name itself as the leader of a partition that it
 // refuses to serve, and does not claim that a topic is unknown.
-func (d directions) metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-	resp, standing := d.admin.Metadata(c, req), d.standing()
+func (d directions) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+	resp, standing := d.Admin.Metadata(c, req), d.Standing()
 	if standing == isr.Current {
 		return resp
 	}
@@ -95,7 +91,7 @@ func (d directions) metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.M
 		t.Partitions = slices.Clone(t.Partitions)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if p.Leader >= 0 && (p.Leader != d.self || !d.refuses(*t.Topic, p.Partition, standing)) {
+			if p.Leader >= 0 && (p.Leader != d.Self || !d.refuses(*t.Topic, p.Partition, standing)) {
 				continue
 			}
 			p.Leader, p.ErrorCode = -1, kerr.LeaderNotAvailable.Code
@@ -109,7 +105,7 @@ func (d directions) metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.M
 
 // refers reports whether a client is to be referred to likely successors.
 func (d directions) refers(c server.Client) bool {
-	return d.standing() == isr.Isolated && (server.IsLibrdkafka(c.Software) || strings.HasPrefix(c.Software, "kafka-python"))
+	return d.Standing() == isr.Isolated && (server.IsLibrdkafka(c.Software) || strings.HasPrefix(c.Software, "kafka-python"))
 }
 
 // referPartition names another replica as the leader. That replica serves the client, or tells it the new leader and
@@ -121,18 +117,18 @@ func (d directions) referPartition(p *kmsg.MetadataResponseTopicPartition, broke
 	}
 }
 
-// referCoordinator returns the broker that a client should try if this one knows no coordinator.
-func (d directions) referCoordinator(c server.Client) (coordinator.Node, bool) {
+// ReferCoordinator returns the broker that a client should try if this one knows no coordinator.
+func (d directions) ReferCoordinator(c server.Client) (coordinator.Node, bool) {
 	if !d.refers(c) {
 		return coordinator.Node{}, false
 	}
-	b, ok := d.successor(d.admin.Metadata(c, &kmsg.MetadataRequest{Version: 1, Topics: []kmsg.MetadataRequestTopic{}}).Brokers)
+	b, ok := d.successor(d.Admin.Metadata(c, &kmsg.MetadataRequest{Version: 1, Topics: []kmsg.MetadataRequestTopic{}}).Brokers)
 	return coordinator.Node{ID: b.NodeID, Host: b.Host, Port: b.Port}, ok
 }
 
 // successor returns each of the other brokers in turn. It modifies the slice.
 func (d directions) successor(brokers []kmsg.MetadataResponseBroker) (_ kmsg.MetadataResponseBroker, ok bool) {
-	brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == d.self })
+	brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == d.Self })
 	if len(brokers) == 0 {
 		return kmsg.MetadataResponseBroker{}, false
 	}
@@ -140,7 +136,7 @@ func (d directions) successor(brokers []kmsg.MetadataResponseBroker) (_ kmsg.Met
 }
 
 func (d directions) refuses(topic string, index int32, standing isr.Standing) bool {
-	if p := d.replicas.Partition(topic, index); p != nil {
+	if p := d.Replicas.Partition(topic, index); p != nil {
 		return p.CheckLeaderEpoch(-1) != nil
 	}
 	return standing >= isr.Isolated // a view has no replica

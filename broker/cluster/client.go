@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/cluster/clock"
 	"millrace/broker/cluster/founding"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
@@ -69,7 +70,7 @@ type Options struct {
 	// Statement, if not nil, is added to the answers to inquiries until this node has a quorum.
 	Statement *founding.Statement
 	// Clock, if not nil, is compared with the clocks of the other nodes through the heartbeats.
-	Clock Clock
+	Clock *clock.Clock
 	// Waiting, if not nil, is called every few seconds while the start waits for other nodes.
 	Waiting func()
 	Logger  *slog.Logger // nil: slog.Default

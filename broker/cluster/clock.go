@@ -5,18 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"millrace/broker/cluster/clock"
 	"millrace/replication/quorum"
 )
-
-// Clock is a node's clock, whose messages the heartbeats carry. Its methods do not block.
-type Clock interface {
-	// Report returns a report to send at once, and a function that takes the answer, which is nil if there is none.
-	Report() (report json.RawMessage, answered func(json.RawMessage))
-	// Compare answers a broker's report on the active controller.
-	Compare(broker int32, report json.RawMessage) json.RawMessage
-	// Decided returns a channel that is closed once the answers have said what the time is.
-	Decided() <-chan struct{}
-}
 
 // attemptWithClock is attempt, but a heartbeat also compares this node's clock with the others. Each attempt has its own
 // report, because an old one would look like a clock that is behind.
@@ -26,21 +17,33 @@ func (c *Client) attemptWithClock(ctx context.Context, l quorum.Leadership, req 
 		return c.attempt(ctx, l, req)
 	}
 	report, answered := c.opts.Clock.Report()
-	timed := *original // an abandoned direct call may still read the previous copy
-	timed.Clock = report
+	timed := *original                    // an abandoned direct call may still read the previous copy
+	timed.Clock, _ = json.Marshal(report) // it has only numbers
 	r, err := c.attempt(ctx, l, &timed)
-	if err == nil {
-		answered(r.Clock)
+	var verdict *clock.Verdict // nil if the answer has none
+	if err == nil && (r.Clock == nil || json.Unmarshal(r.Clock, &verdict) == nil) {
+		answered(verdict)
 	}
 	return r, err
 }
 
 // compareClock answers the report in a heartbeat. It must run before anything that may wait.
-func (s *service) compareClock(broker int32, report json.RawMessage) json.RawMessage {
-	if s.clock == nil || report == nil {
+func (s *service) compareClock(broker int32, text json.RawMessage) json.RawMessage {
+	if s.clock == nil || text == nil {
 		return nil
 	}
-	return s.clock.Compare(broker, report)
+	im := s.store.Image()
+	e := clock.Electorate{Self: im.NodeID, Size: len(im.Brokers), Single: s.store.Alone(), Session: im.Config.Cluster.SessionTimeout}
+	if !im.HasBroker(im.NodeID) {
+		e.Size++
+	}
+	var report clock.Report
+	var verdict clock.Verdict
+	if im.HasBroker(broker) && json.Unmarshal(text, &report) == nil {
+		verdict = s.clock.Compare(broker, report, e)
+	}
+	answer, _ := json.Marshal(verdict) // it has only numbers and a string
+	return answer
 }
 
 // AwaitClock returns when the heartbeats have told this node the cluster's time.

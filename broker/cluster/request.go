@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
+	"millrace/broker/cluster/clock"
 	"millrace/broker/cluster/transport"
 	"millrace/broker/meta"
 	"millrace/net/server"
@@ -100,7 +101,7 @@ type reply struct {
 // service is the controller's end of the requests.
 type service struct {
 	store         *meta.Store
-	clock         Clock
+	clock         *clock.Clock
 	controller    Controller // nil: the node does not have the role
 	handle        func(server.Client, kmsg.Request) (kmsg.Response, error)
 	mayForward    func(netip.Addr) bool // may be nil
