@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"millrace/broker/cluster/directions"
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
@@ -94,6 +95,6 @@ func (b *Broker) coordinatorOf(c server.Client, keyType int8, key string) (node 
 	return node, nil, "NONE"
 }
 
-func (b *Broker) guide() directions {
-	return directions{Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin}
+func (b *Broker) guide() directions.Guide {
+	return directions.Guide{Self: b.config.NodeID, Standing: b.client.Standing, Replicas: b.replicas, Admin: b.admin}
 }

@@ -1,4 +1,4 @@
-package broker
+package directions
 
 import (
 	"slices"
@@ -17,13 +17,8 @@ import (
 	"millrace/replication/isr"
 )
 
-// directions keeps a broker that cannot confirm its metadata from misleading clients that ask where to go.
-//
-// Clients keep asking the broker that they are connected to, and no error code makes all of them ask another one. An
-// isolated or outdated broker therefore closes their connections. But an isolated one may be the last that runs, and
-// finding all brokers down can deadlock librdkafka 2.16 and ends a kafka-python consumer. Those clients are referred to
-// the likely successors instead.
-type directions struct {
+// Guide answers for the broker with the ID Self. Any goroutine may use it.
+type Guide struct {
 	Self     int32
 	Standing func() isr.Standing
 	Replicas *replica.Manager
@@ -39,7 +34,7 @@ const (
 )
 
 // Guard makes the row of a request that any broker may answer close the connection if the client must ask elsewhere.
-func (d directions) Guard(a *dispatch.API) *dispatch.API {
+func (d Guide) Guard(a *dispatch.API) *dispatch.API {
 	const reason = "the broker's metadata is out of date"
 	answer := a.Control
 	a.Control = func(r *server.Request, req kmsg.Request, reply func(kmsg.Response)) {
@@ -76,7 +71,7 @@ func isDeadEnd(req kmsg.Request, resp kmsg.Response) bool {
 
 // Metadata handles Metadata. A broker that is not current does not name itself as the leader of a partition that it
 // refuses to serve, and does not claim that a topic is unknown.
-func (d directions) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+func (d Guide) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp, standing := d.Admin.Metadata(c, req), d.Standing()
 	if standing == isr.Current {
 		return resp
@@ -104,13 +99,13 @@ func (d directions) Metadata(c server.Client, req *kmsg.MetadataRequest) *kmsg.M
 }
 
 // refers reports whether a client is to be referred to likely successors.
-func (d directions) refers(c server.Client) bool {
+func (d Guide) refers(c server.Client) bool {
 	return d.Standing() == isr.Isolated && (server.IsLibrdkafka(c.Software) || strings.HasPrefix(c.Software, "kafka-python"))
 }
 
 // referPartition names another replica as the leader. That replica serves the client, or tells it the new leader and
 // its epoch, after which the client ignores this broker's metadata of the partition.
-func (d directions) referPartition(p *kmsg.MetadataResponseTopicPartition, brokers []kmsg.MetadataResponseBroker) {
+func (d Guide) referPartition(p *kmsg.MetadataResponseTopicPartition, brokers []kmsg.MetadataResponseBroker) {
 	replicas := slices.DeleteFunc(slices.Clone(brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(p.Replicas, b.NodeID) })
 	if b, ok := d.successor(replicas); ok {
 		p.Leader, p.ErrorCode = b.NodeID, 0
@@ -118,7 +113,7 @@ func (d directions) referPartition(p *kmsg.MetadataResponseTopicPartition, broke
 }
 
 // ReferCoordinator returns the broker that a client should try if this one knows no coordinator.
-func (d directions) ReferCoordinator(c server.Client) (coordinator.Node, bool) {
+func (d Guide) ReferCoordinator(c server.Client) (coordinator.Node, bool) {
 	if !d.refers(c) {
 		return coordinator.Node{}, false
 	}
@@ -127,7 +122,7 @@ func (d directions) ReferCoordinator(c server.Client) (coordinator.Node, bool) {
 }
 
 // successor returns each of the other brokers in turn. It modifies the slice.
-func (d directions) successor(brokers []kmsg.MetadataResponseBroker) (_ kmsg.MetadataResponseBroker, ok bool) {
+func (d Guide) successor(brokers []kmsg.MetadataResponseBroker) (_ kmsg.MetadataResponseBroker, ok bool) {
 	brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == d.Self })
 	if len(brokers) == 0 {
 		return kmsg.MetadataResponseBroker{}, false
@@ -135,7 +130,7 @@ func (d directions) successor(brokers []kmsg.MetadataResponseBroker) (_ kmsg.Met
 	return brokers[uint64(time.Now().UnixNano()/int64(referralPeriod))%uint64(len(brokers))], true
 }
 
-func (d directions) refuses(topic string, index int32, standing isr.Standing) bool {
+func (d Guide) refuses(topic string, index int32, standing isr.Standing) bool {
 	if p := d.Replicas.Partition(topic, index); p != nil {
 		return p.CheckLeaderEpoch(-1) != nil
 	}
