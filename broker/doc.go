@@ -1,22 +1,38 @@
-// Package broker assembles a Millrace node from its components and routes requests to them. The semantics of each API
-// are in the subpackages. This package owns:
-//
-//   - startup and shutdown (broker.go), in three layers: the log dirs (opendirs.go), the metadata quorum and the
-//     controller (controlplane.go), and the broker role (brokerrole.go);
-//   - the division of memory and file descriptors (memory.go, capacity.go);
-//   - the table of supported APIs (apis.go), the dispatch of requests (dispatch.go, serial.go) within their cost bounds
-//     (bounds.go), their forwarding to the controller (forward.go), the connections from other nodes (peers.go), and the
-//     calls between brokers (calls.go);
-//   - the two requests that several components serve (findcoordinator.go, writetxnmarkers.go);
-//   - the metrics (metrics.go) and the log of refused requests (badrequests.go);
-//   - the conditions that the node reports about itself (conditions.go), and the checks that find them (nodechecks.go,
-//     workloadchecks.go);
-//   - the exchange of clocks, and when this node may delete by a policy (clock.go).
-//
-// Produce and Fetch start on the connection's event loop and must not block there. Every other request runs on a
-// goroutine of its connection, in arrival order. A panic while decoding a request closes that connection; any other
-// panic ends the process.
+// Package broker assembles a Millrace node from its components: it starts them, connects them, and stops them. It also
+// has the table of supported APIs (apis.go). What a request means is in the subpackages.
 //
 // The package is a library: tools/millrace runs it as a program, and tests start it in their own process. The methods
 // of Broker may be called from any goroutine.
+//
+// # Start
+//
+// [Start] takes these steps in order (broker.go). A single node is a quorum of one and takes the same steps. A node that
+// is only a controller skips steps 5 to 7, apart from the check of its identity.
+//
+//  1. startSecurity loads the certificates, logins and rules that the node needs to talk to others.
+//  2. resolveMembership finds the node's cluster. A new node may join one and get its ID there, or found one with other
+//     empty controllers (cluster/membership).
+//  3. openDirs opens the controller listener, finds the cluster ID, locks each log dir and replays its commit journal.
+//  4. joinQuorum opens the metadata log, starts the controller, and waits until the image is up to date
+//     (controlplane.go). A log dir that is an old copy is then refused.
+//  5. loadReplicas opens and recovers the partitions. They have no role yet (brokerrole.go).
+//  6. listen creates the request handlers and binds the listeners; requests wait. The node checks with the other members
+//     that it may serve. register gets a new broker epoch, the partitions take their roles, and the controller unfences
+//     the broker, which then learns the cluster's time.
+//  7. Deletion, the cleaner, the queue features and the coordinators start, and clients are served.
+//  8. The HTTP port opens.
+//
+// [Check] runs only the steps that read. [RecoverQuorum] runs steps 1 to 3, and then replaces the voters.
+//
+// # Shutdown
+//
+// [Broker.Shutdown] first hands the node's leaderships to other nodes. It then stops the components from the top down:
+// HTTP requests, the coordinators and the listeners (stopServing), the publication of images, the rest of the broker
+// role, the control plane, and last the log dirs. A start that fails takes the same path, so any component may be nil.
+//
+// # Adding a feature
+//
+//  1. Give it a folder, and a type whose options name the components that it needs. It never gets the Broker.
+//  2. Create it in listen, start it in startBrokerRole, and stop it in stopServing or brokerRole.close.
+//  3. Add its rows: its requests in apis.go, its metrics in metrics.go, and its health checks in conditions.go.
 package broker

@@ -5,6 +5,14 @@
 // Otherwise the methods for brokers return meta.ErrNotController, and the Kafka requests NOT_CONTROLLER. Both mean that
 // nothing was written. meta.ErrUncertain and REQUEST_TIMED_OUT mean that the change may still take effect.
 //
+// # The path of a change
+//
+// Any broker forwards a request that changes topics or configs to the active controller (cluster.Client.Forward), which
+// commits records to the metadata log, __cluster_metadata-0 (meta.Store.Commit). Once a majority of the voters has them
+// on disk, every node publishes a new image, and replica.Manager.Apply opens, updates or deletes replicas to match it.
+// The metadata log alone says which partitions exist and in which log dir. A directory that it does not know is renamed
+// aside, never deleted.
+//
 // # Decisions
 //
 // Each request is one commit. The request is validated and turned into records inside that commit, so the state cannot
