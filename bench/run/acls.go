@@ -9,8 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/bench/load/result"
 )
 
 const (
@@ -26,32 +24,25 @@ const (
 func (s *securitySuite) measureACLs(ctx context.Context, n *nodes) error {
 	c := n.contender
 	c.name += "-acls"
-	second, err := n.b.o.newPeer(1, c)
-	if err != nil {
-		return err
-	}
+	second := n.o.newPeer(1, c)
 	second.name = n.name // in the rows
 	second.sets = slices.Concat(c.sets, s.listeners.settings(n.name, second.port),
 		[]string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"})
-	defer (&nodes{b: n.b, peer: second}).discard()
-	if err := errors.Join(n.b.o.start(ctx, second), createACLs(ctx, second.addr, s.acls)); err != nil {
+	defer (&nodes{peer: second}).discard()
+	if err := errors.Join(n.o.start(ctx, second), createACLs(ctx, second.addr, s.acls)); err != nil {
 		return err
 	}
 	produce := phase{name: "produce", work: work{
-		mode: "produce", size: securityRecordBytes, batchBytes: aclBatchBytes, producers: 4, records: math.MaxInt64, maxTime: s.length / 3, cut: true,
+		mode: "produce", size: recordBytes, batchBytes: aclBatchBytes, producers: 4, records: math.MaxInt64, maxTime: s.length / 3, cut: true,
 	}}
 	peers, settings := []*peer{asUser(n.peer, tenant), asUser(second, tenant)}, []string{noAuthorizer, withACLs}
-	if err := s.warmUp(ctx, n.b, peers, produce); err != nil {
+	if err := s.warmUp(ctx, n.bench, peers, produce); err != nil {
 		return err
 	}
-	for round := 1; round <= 2*n.b.o.rounds; round++ {
+	for round := 1; round <= 2*n.o.rounds; round++ {
 		for i, p := range peers {
-			t := trial{scenario: "acls", setting: settings[i], phases: []phase{produce}}
-			err := n.b.measure(ctx, p, t, func(ph phase, x result.Phase) error {
-				x.CutShort = false // the phase always ends at its time limit
-				return n.b.keep(t, p, round)(ph, x)
-			})
-			if err != nil {
+			t := trial{scenario: "acls", setting: settings[i], phases: []phase{produce}, openEnded: true}
+			if err := n.measure(ctx, p, t, n.keep(t, p, round)); err != nil {
 				return err
 			}
 		}

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"math"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"runtime"
 	"slices"
@@ -22,23 +20,13 @@ import (
 	"millrace/broker/controller/balance/balancetest"
 )
 
-// limit is a line of the cluster suite's table whose target is a fixed upper bound. Kafka has no such figure.
-type limit struct {
-	name       string
-	have, most float64
-}
-
-func (l limit) verdict() verdict {
-	return verdict{target: fmt.Sprintf("at most %.2f", l.most), have: fmt.Sprintf("%.2f", l.have), met: l.have <= l.most}
-}
-
 // addBalance adds the lines for the result of a balance.
 func (s *clusterSuite) addBalance(what string, before, after *balance.Cluster, copied float64) {
 	spread := balancetest.SpreadOf(after)
 	s.limits = append(s.limits,
-		limit{what + ", bytes per broker, % from the mean", 100 * spread.Bytes, 100 * balancetest.Goal},
-		limit{what + ", leaders per broker, % from the mean", 100 * spread.Leaders, 100 * balancetest.Goal},
-		limit{what + ", bytes moved / the least possible", copied / balancetest.LeastBytes(before), 1.2})
+		limit(what+", bytes per broker, % from the mean", 100*spread.Bytes, 100*balancetest.Goal),
+		limit(what+", leaders per broker, % from the mean", 100*spread.Leaders, 100*balancetest.Goal),
+		limit(what+", bytes moved / the least possible", copied/balancetest.LeastBytes(before), 1.2))
 }
 
 // measurePlanner needs no nodes. It plans for a cluster that has grown from 80 to 100 brokers, in four racks.
@@ -65,9 +53,9 @@ func (s *clusterSuite) measurePlanner(context.Context, *nodes) error {
 	c, plan, seconds, allocatedGB := measure(partitions)
 	what := "planning " + withCommas(partitions) + " partitions"
 	s.limits = append(s.limits,
-		limit{what + ", s", seconds, 5},
-		limit{what + ", GB allocated in all", allocatedGB, 1},
-		limit{what + ", time per partition / that of " + withCommas(partitions/factor), seconds / factor / shorter, 1.5})
+		limit(what+", s", seconds, 5),
+		limit(what+", GB allocated in all", allocatedGB, 1),
+		limit(what+", time per partition / that of "+withCommas(partitions/factor), seconds/factor/shorter, 1.5))
 	s.addBalance(what, c, c.After(plan), float64(plan.Bytes()))
 	return nil
 }
@@ -76,7 +64,7 @@ func (s *clusterSuite) measurePlanner(context.Context, *nodes) error {
 // are those that the nodes have received from each other.
 func (s *clusterSuite) measureBalance(ctx context.Context, n *nodes) error {
 	const partitions = 120
-	topic := n.b.newTopic()
+	topic := n.newTopic()
 	if err := n.createOn(ctx, topic, partitions, 1, 2); err != nil {
 		return err
 	}
@@ -95,7 +83,7 @@ func (s *clusterSuite) measureBalance(ctx context.Context, n *nodes) error {
 		return err
 	}
 	s.addBalance("balance from 2 to 3 nodes", before, after, received-receivedBefore)
-	return n.b.o.remove(ctx, n.peer, work{partitions: partitions}, topic)
+	return n.o.remove(ctx, n.peer, work{partitions: partitions}, topic)
 }
 
 // fillUnevenly writes about gb to a topic. The sizes of its partitions have a log-normal distribution.
@@ -106,8 +94,8 @@ func fillUnevenly(ctx context.Context, n *nodes, topic string, partitions int32,
 		return err
 	}
 	defer cl.Close()
-	r, value := rand.New(rand.NewPCG(1, 1)), make([]byte, clusterRecordBytes)
-	median := float64(recordsOf(gb, clusterRecordBytes)) / float64(partitions) / math.Exp(0.5)
+	r, value := rand.New(rand.NewPCG(1, 1)), make([]byte, recordBytes)
+	median := float64(recordsOf(gb, recordBytes)) / float64(partitions) / math.Exp(0.5)
 	for p := range partitions {
 		records := make([]*kgo.Record, 1+int(median*math.Exp(r.NormFloat64())))
 		for i := range records {
@@ -141,7 +129,7 @@ func (n *nodes) observeBalance(ctx context.Context) (c *balance.Cluster, receive
 		if dirs[id], err = ask[*kmsg.DescribeLogDirsResponse](ctx, n.addrOf(id, 0), kmsg.NewPtrDescribeLogDirsRequest()); err != nil {
 			return nil, 0, err
 		}
-		bytes, err := n.metric(id, "millrace_replication_received_bytes_total")
+		bytes, err := n.metric(ctx, id, "millrace_replication_received_bytes_total")
 		if err != nil {
 			return nil, 0, err
 		}
@@ -152,13 +140,8 @@ func (n *nodes) observeBalance(ctx context.Context) (c *balance.Cluster, receive
 }
 
 // metric returns the value of a node's metric that has no labels.
-func (n *nodes) metric(id int32, name string) (value float64, err error) {
-	resp, err := http.Get("http://" + n.addrOf(id, launch.HTTPOffset) + "/metrics")
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
+func (n *nodes) metric(ctx context.Context, id int32, name string) (value float64, err error) {
+	text, err := get(ctx, "http://"+n.addrOf(id, launch.HTTPOffset)+"/metrics")
 	if err != nil {
 		return 0, err
 	}

@@ -52,16 +52,16 @@ func (s *clusterSuite) measureCLI(ctx context.Context, n *nodes) error {
 	if err != nil {
 		return err
 	}
-	for round := 1; round <= n.b.o.rounds; round++ {
+	for round := 1; round <= n.o.rounds; round++ {
 		for _, c := range clients {
-			topic := n.b.newTopic()
+			topic := n.newTopic()
 			if err := command(ctx, millrace, "topic", "create", topic, "-b", n.addr, "--partitions", "1", "--replicas", "1"); err != nil {
 				return err
 			}
-			if err := c.measure(ctx, n.b.rows, round, topic, input); err != nil {
+			if err := c.measure(ctx, n.rows, round, topic, input); err != nil {
 				return err
 			}
-			if err := n.b.o.remove(ctx, n.peer, work{partitions: 1}, topic); err != nil {
+			if err := n.o.remove(ctx, n.peer, work{partitions: 1}, topic); err != nil {
 				return err
 			}
 		}

@@ -29,7 +29,7 @@ func TestClusterProduceVerdict(t *testing.T) {
 			return row{Scenario: "produce", Setting: setting, Peer: peer, Phase: result.Phase{Phase: "produce", Partitions: 1, MBPerS: mbPerS, Errors: errors}}
 		}
 		var out bytes.Buffer
-		o.suite.print(&out, &rows{diskMBPerS: tc.disk, all: []row{
+		o.print(&out, &rows{diskMBPerS: tc.disk, all: []row{
 			produced(rival, "", 100, 0), produced(ours, unreplicated, 450, 0), produced(ours, "", tc.own, tc.errors),
 		}})
 		_, rest, _ := strings.Cut(out.String(), "produce, 1 partition, MB/s")
@@ -65,7 +65,7 @@ func TestClusterVerdictsBesideAnEarlierBuild(t *testing.T) {
 			p := result.Phase{Phase: "produce", Partitions: 1, MBPerS: mbPerS, LongestGapMs: gapMs}
 			return []row{{Scenario: "produce", Peer: peer, Phase: p}, {Scenario: "kill", Setting: leaderOnly, Peer: peer, Phase: p}}
 		}
-		verdicts := o.suite.judge(&rows{all: append(measured(ours, tc.mbPerS, tc.gapMs), measured(oursBefore, 100, 50)...)})
+		verdicts := judge(o.suite, &rows{all: append(measured(ours, tc.mbPerS, tc.gapMs), measured(oursBefore, 100, 50)...)})
 		if len(verdicts) != 2 || verdicts[0].met != tc.want || verdicts[1].met != tc.want {
 			t.Errorf("%g MB/s and a gap of %g ms: got %+v, want two verdicts with met=%v", tc.mbPerS, tc.gapMs, verdicts, tc.want)
 		}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,16 +19,14 @@ import (
 
 // consoleSuite measures what the console, the metrics and the HTTP API cost on one Millrace node.
 type consoleSuite struct {
-	scenarioRunner
 	topics, clients int
 	gb              float64
 	length, pause   time.Duration
-	limits          []limit
+	limits          []verdict
 }
 
 const (
-	consoleRecordBytes = 1024
-	watchedPartitions  = 16
+	watchedPartitions = 16
 	// The settings of the watched scenario.
 	unwatched, watched = "unwatched", "watched"
 	// footprintMB bounds both the idle memory and the binary.
@@ -39,16 +36,16 @@ const (
 // watchers are the requests of an open overview page and of Prometheus.
 var watchers = map[string]time.Duration{"/": 3 * time.Second, "/plots": 5 * time.Second, "/metrics": time.Second}
 
-func (s *consoleSuite) contenders() []contender { return s.scenarioRunner.contenders()[:1] }
+func (s *consoleSuite) contenders() []contender { return the(ours) }
 
 func (s *consoleSuite) flags(f *flag.FlagSet, o *options) {
 	only := []string{ours}
-	s.declare(f, []clusterScenario{
+	o.scenarios = []scenario{
 		{"footprint", emptyNode, only, s.measureFootprint},
 		{"watched", singleNode, only, s.measureWatched},
 		{"http", singleNode, only, s.measureHTTPProduce},
 		{"pages", emptyNode, only, s.measurePages},
-	})
+	}
 	f.IntVar(&o.rounds, "rounds", 4, "rounds of each scenario; the watched scenario has twice as many")
 	f.DurationVar(&s.length, "length", 6*time.Second, "time limit of a produce phase; half of it in the http scenario")
 	f.Float64Var(&s.gb, "gb", 8, "limit on the GB of record values in a produce phase")
@@ -64,15 +61,11 @@ func (s *consoleSuite) check(_ *options, quick bool) error {
 	if s.length <= 0 || s.gb <= 0 || min(s.clients, s.topics) < 1 {
 		return errors.New("--length, --gb, --clients and --topics must be positive")
 	}
-	return s.selectScenarios()
-}
-
-func (s *consoleSuite) measure(ctx context.Context, b *bench) error {
-	return s.measureAll(ctx, b, b.o.peers)
+	return nil
 }
 
 func (s *consoleSuite) measureFootprint(ctx context.Context, n *nodes) error {
-	release := n.b.o.program("millrace-release")
+	release := n.o.program("millrace-release")
 	defer os.Remove(release)
 	// tools/release/packages/dist.sh links with the same flags.
 	if err := command(ctx, "go", "build", "-trimpath", "-tags=uring", "-ldflags=-checklinkname=0 -w", "-o", release, "./tools/millrace"); err != nil {
@@ -82,16 +75,9 @@ func (s *consoleSuite) measureFootprint(ctx context.Context, n *nodes) error {
 	if err != nil {
 		return err
 	}
-	s.limits = append(s.limits, limit{"size of the release binary, MB", float64(binary.Size()) / 1e6, footprintMB})
-	idle := func(name string) error {
-		time.Sleep(s.pause)
-		usage, err := n.usage()
-		if err != nil {
-			return err
-		}
-		return n.b.rows.add(row{Scenario: "footprint", Peer: n.name, Round: 1, Time: time.Now(), Phase: result.Phase{Phase: name, BrokerRSSMiB: usage.RSSMiB}})
-	}
-	if err := idle("idle"); err != nil {
+	s.limits = append(s.limits, limit("size of the release binary, MB", float64(binary.Size())/1e6, footprintMB))
+	time.Sleep(s.pause)
+	if err := n.keepIdle("footprint", "idle", n.peer); err != nil {
 		return err
 	}
 	for path := range watchers {
@@ -99,14 +85,15 @@ func (s *consoleSuite) measureFootprint(ctx context.Context, n *nodes) error {
 			return err
 		}
 	}
-	return idle("visited")
+	time.Sleep(s.pause)
+	return n.keepIdle("footprint", "visited", n.peer)
 }
 
 // alternate calls measure for two settings in each round. The order changes between rounds, so that a drift of the
 // machine favors neither.
-func alternate(rounds int, first, second string, measure func(round int, setting string) error) error {
+func alternate[T any](rounds int, first, second T, measure func(round int, setting T) error) error {
 	for round := 1; round <= rounds; round++ {
-		for _, setting := range []string{first, second} {
+		for _, setting := range []T{first, second} {
 			if err := measure(round, setting); err != nil {
 				return err
 			}
@@ -118,22 +105,19 @@ func alternate(rounds int, first, second string, measure func(round int, setting
 
 // produceFor runs a produce phase that is meant to end at its time limit.
 func produceFor(ctx context.Context, n *nodes, scenario, setting string, round int, w work) error {
-	w.mode, w.size, w.cut = "produce", consoleRecordBytes, true
-	t := trial{scenario: scenario, setting: setting, phases: []phase{{name: "produce", work: w}}}
-	return n.b.measure(ctx, n.peer, t, func(ph phase, x result.Phase) error {
-		x.CutShort = false
-		return n.b.keep(t, n.peer, round)(ph, x)
-	})
+	w.size, w.cut = recordBytes, true
+	t := trial{scenario: scenario, setting: setting, phases: phasesOf(w, "produce"), openEnded: true}
+	return n.measure(ctx, n.peer, t, n.keep(t, n.peer, round))
 }
 
 func (s *consoleSuite) measureWatched(ctx context.Context, n *nodes) error {
-	w := work{mode: "produce", partitions: watchedPartitions, size: consoleRecordBytes, records: recordsOf(n.b.o.warmGB, consoleRecordBytes)}
-	if err := n.warmUp(ctx, w); err != nil {
+	w := work{mode: "produce", partitions: watchedPartitions, size: recordBytes, records: recordsOf(n.o.warmGB, recordBytes)}
+	if err := n.warmWith(ctx, w); err != nil {
 		return err
 	}
-	defer n.profile(ctx, s.profile, "watched")()
-	w.records, w.maxTime = recordsOf(s.gb, consoleRecordBytes), s.length
-	return alternate(2*n.b.o.rounds, unwatched, watched, func(round int, setting string) error {
+	defer n.profile(ctx, "watched")()
+	w.records, w.maxTime = recordsOf(s.gb, recordBytes), s.length
+	return alternate(2*n.o.rounds, unwatched, watched, func(round int, setting string) error {
 		watching, stop := context.WithCancel(ctx)
 		var polls errgroup.Group
 		for path, interval := range watchers {
@@ -168,8 +152,8 @@ var pageRequests = []string{"Metadata request", "topics page", "overview page"}
 
 // measurePages times each request after a pause, so that a page cannot come from the console's caches.
 func (s *consoleSuite) measurePages(ctx context.Context, n *nodes) error {
-	prefix := n.b.newTopic()
-	if err := n.b.o.load(ctx, n.peer, prefix, work{mode: "create", topics: s.topics}, nil); err != nil {
+	prefix := n.newTopic()
+	if err := n.o.load(ctx, n.peer, prefix, work{mode: "create", topics: s.topics}, nil); err != nil {
 		return err
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr))
@@ -195,7 +179,7 @@ func (s *consoleSuite) measurePages(ctx context.Context, n *nodes) error {
 		}
 	}
 	requests := []func() error{metadata, page("/topics", prefix), page("/", withCommas(s.topics))}
-	for round := range n.b.o.rounds + 1 { // round 0 opens the connections
+	for round := range n.o.rounds + 1 { // round 0 opens the connections
 		for i, request := range requests {
 			if round > 0 && i > 0 {
 				time.Sleep(s.pause)
@@ -208,7 +192,7 @@ func (s *consoleSuite) measurePages(ctx context.Context, n *nodes) error {
 			if round == 0 {
 				continue
 			}
-			if err := n.b.rows.add(row{Scenario: "pages", Peer: n.name, Round: round, Time: time.Now(), Phase: x}); err != nil {
+			if err := n.rows.add(row{Scenario: "pages", Peer: n.name, Round: round, Time: time.Now(), Phase: x}); err != nil {
 				return err
 			}
 		}
@@ -216,40 +200,29 @@ func (s *consoleSuite) measurePages(ctx context.Context, n *nodes) error {
 	return nil
 }
 
-func (s *consoleSuite) comparisons(r *rows) []comparison {
-	produce := func(scenario, setting string, partitions int) cell {
-		return cell{scenario: scenario, phase: "produce", partitions: partitions, setting: setting}
+func (s *consoleSuite) tables(r *rows) []table {
+	produce, batched := cellOf("watched", "produce", watchedPartitions), cellOf("http", "produce", 1)
+	batches, topics := fmt.Sprintf("batches of %d records", httpBatchRecords), withCommas(s.topics)+" topics, "
+	rssMB := figure{of: func(x row) float64 { return megabytes(x.BrokerRSSMiB) }, places: 1}
+	ms := figure{of: func(x row) float64 { return 1000 * x.Seconds }, places: 1}
+	page := func(name string, g goal) target {
+		return target{topics + name + ", ms", cellOf("pages", name, 0), ms, g}
 	}
-	without, with := produce("watched", unwatched, watchedPartitions), produce("watched", watched, watchedPartitions)
-	batches := fmt.Sprintf("batches of %d records", httpBatchRecords)
-	rssMB := func(x row) float64 { return x.BrokerRSSMiB * (1 << 20) / 1e6 }
-	out := []comparison{
-		{name: "produce, MB/s", cell: without, figure: mbPerS},
-		{"produce with the console open and scrapes, MB/s", with, mbPerS, 0, true, 0.97, ours, unwatched},
-		{name: "produce, CPU s/GB", cell: without, figure: cpuPerGB, places: 2},
-		{name: "produce with the console open and scrapes, CPU s/GB", cell: with, figure: cpuPerGB, places: 2},
-		{name: batches + ", Kafka protocol, MB/s", cell: produce("http", overKafka, 1), figure: mbPerS},
-		{batches + ", HTTP, MB/s", produce("http", overHTTP, 1), mbPerS, 0, true, 1.0 / 3, ours, overKafka},
-		{"idle RSS, MB", cell{scenario: "footprint", phase: "idle"}, rssMB, 1, false, footprintMB, fixedBound, ""},
-		{name: "idle RSS after a visit to the console, MB", cell: cell{scenario: "footprint", phase: "visited"}, figure: rssMB, places: 1},
-	}
-	ms := func(x row) float64 { return 1000 * x.Seconds }
-	reference, _ := r.spread(cell{scenario: "pages", phase: pageRequests[0], peer: ours}, ms)
-	for i, name := range pageRequests {
-		c := comparison{name: withCommas(s.topics) + " topics, " + name + ", ms", cell: cell{scenario: "pages", phase: name}, figure: ms, places: 1}
-		if i > 0 {
-			c.factor = 2*reference.median + 100
-		}
-		out = append(out, c)
-	}
-	return slices.DeleteFunc(out, func(c comparison) bool { return !s.has(c.cell.scenario) })
+	metadata, _ := r.spread(cellOf("pages", pageRequests[0], 0).with(ours), ms.of)
+	prompt := atMost(2*metadata.median+100, fixedBound)
+	return []table{{beside: rival, extra: s.limits, targets: []target{
+		{"produce, MB/s", produce.in(unwatched), throughput, shown},
+		{"produce with the console open and scrapes, MB/s", produce.in(watched), throughput, atLeast(0.97, ours).with(unwatched)},
+		{"produce, CPU s/GB", produce.in(unwatched), cpuCost, shown},
+		{"produce with the console open and scrapes, CPU s/GB", produce.in(watched), cpuCost, shown},
+		{batches + ", Kafka protocol, MB/s", batched.in(overKafka), throughput, shown},
+		{batches + ", HTTP, MB/s", batched.in(overHTTP), throughput, atLeast(1.0/3, ours).with(overKafka)},
+		{"idle RSS, MB", cellOf("footprint", "idle", 0), rssMB, atMost(footprintMB, fixedBound)},
+		{"idle RSS after a visit to the console, MB", cellOf("footprint", "visited", 0), rssMB, shown},
+		page(pageRequests[0], shown), page(pageRequests[1], prompt), page(pageRequests[2], prompt),
+	}}}
 }
 
 func (s *consoleSuite) print(w io.Writer, r *rows) {
 	fmt.Fprint(w, "One node, acks=all, 1 KiB records. A page may take twice as long as the Metadata request, plus 100 ms.\n\n")
-	printComparisons(w, r, s.comparisons(r), s.limits)
-}
-
-func (s *consoleSuite) judge(r *rows) []verdict {
-	return judgeComparisons(r, s.comparisons(r), s.limits)
 }

@@ -21,6 +21,7 @@ type consumeSuite struct {
 }
 
 func (s *consumeSuite) flags(f *flag.FlagSet, o *options) {
+	o.scenarios = []scenario{{measure: s.measure}}
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case")
 	f.Float64Var(&s.tailGB, "tail-gb", 2, "GB of record values per tail phase")
 	f.Float64Var(&s.catchUpGB, "catch-up-gb", 4, "GB of record values per catch-up phase")
@@ -42,14 +43,13 @@ func (s *consumeSuite) contenders() []contender { return the(rival, ours, floor)
 // consumerCounts are the numbers of consumers to measure. Each consumer has its own partition.
 var consumerCounts = []int{1, 16}
 
-func (s *consumeSuite) measure(ctx context.Context, b *bench) error {
+func (s *consumeSuite) measure(ctx context.Context, b *nodes) error {
 	for _, n := range consumerCounts {
 		produce, tail, read := s.works(n, b.o.warmGB)
-		if err := b.warmUp(ctx, b.peers, phase{work: produce}, phase{work: read}, phase{work: tail}); err != nil {
-			return err
-		}
+		t := trial{scenario: "tail", setting: consumersText(n), warm: []phase{{work: produce}, {work: read}, {work: tail}}}
 		_, tail, _ = s.works(n, s.tailGB)
-		if err := b.rounds(ctx, b.o.rounds, b.peers, trial{scenario: "tail", setting: consumersText(n), phases: []phase{{name: "tail", work: tail}}}); err != nil {
+		t.phases = []phase{{name: "tail", work: tail}}
+		if err := b.rounds(ctx, b.o.rounds, b.peers, t); err != nil {
 			return err
 		}
 		produce, _, read = s.works(n, s.catchUpGB)
@@ -65,7 +65,7 @@ func (s *consumeSuite) measure(ctx context.Context, b *bench) error {
 	}
 	for round := 1; round <= b.o.rounds; round++ {
 		for _, p := range b.peers {
-			if err := s.disturb(ctx, b, p, round); err != nil {
+			if err := s.disturb(ctx, b.bench, p, round); err != nil {
 				return err
 			}
 		}
@@ -103,9 +103,11 @@ func (s *consumeSuite) disturb(ctx context.Context, b *bench, p *peer, round int
 	cold, other, victim := b.newTopic(), b.newTopic(), b.newTopic()
 	fill, _, read := s.works(1, s.catchUpGB)
 	paced := work{mode: "produce", partitions: 1, size: s.recordBytes, rate: s.pace, records: int64(s.pace * s.before.Seconds()), maxTime: shortTime}
-	t := trial{scenario: "disturbance"}
 	keep := func(name string, together bool) func(result.Phase) error {
-		return func(x result.Phase) error { return b.keepTogether(t, p, round, name, x, together) }
+		return func(x result.Phase) error {
+			x.Phase = name
+			return b.keep(trial{scenario: "disturbance", together: together}, p, round)(x)
+		}
 	}
 	if err := b.o.load(ctx, p, cold, fill, nil); err != nil {
 		return err
@@ -119,18 +121,9 @@ func (s *consumeSuite) disturb(ctx context.Context, b *bench, p *peer, round int
 	if err := evict(p.dir); err != nil {
 		return err
 	}
-	paced.records, paced.untilTold = endless, true
-	producing, err := b.o.startLoad(ctx, p, victim, paced)
-	if err != nil {
-		return err
-	}
-	err = b.o.load(ctx, p, cold, read, keep("cold beside", true))
-	_ = producing.stop.Close()
-	waited := producing.wait(keep("produce during", true))
-	if err == nil {
-		err = waited
-	}
-	if err != nil {
+	paced.records = endless
+	catchUp := func() error { return b.o.load(ctx, p, cold, read, keep("cold beside", true)) }
+	if err := b.o.loadWhile(ctx, p, victim, paced, catchUp, keep("produce during", true)); err != nil {
 		return err
 	}
 	return b.o.remove(ctx, p, paced, cold, other, victim)
@@ -150,20 +143,23 @@ func (s *consumeSuite) print(w io.Writer, r *rows) {
 	r.printMemory(w)
 }
 
-// beforehand returns the cell of the same producer before the cold read.
-func beforehand(c cell) cell { c.phase = "produce before"; return c }
-
-var consumeTargets = func() []target {
-	out := []target{}
-	for _, x := range []struct{ scenario, phase string }{{"tail", "tail"}, {"catch-up", "cold"}} {
-		out = append(out,
-			target{scenario: x.scenario, phase: x.phase, figure: mbPerS, name: x.phase, unit: "MB/s", atLeast: true, factor: 1.2, than: rival, limitOf: floor},
-			target{scenario: x.scenario, phase: x.phase, figure: cpuPerGB, name: x.phase, unit: "broker CPU s/GB", factor: 1.15, than: floor})
+// orClientLimit accepts 97 % of the floor's figure, which shows the load client's limit unless another broker exceeded it.
+func orClientLimit(r *rows, t target, other float64) (bound float64, text string) {
+	if limit, ok := r.spread(t.cell.with(floor), t.of); ok && limit.median >= other {
+		return 0.97 * limit.median, fmt.Sprintf(" or the client's limit (%s: %.2f)", floor, limit.median)
 	}
-	return append(out, target{
-		scenario: "disturbance", phase: "produce during", figure: publishMs("p99"), name: "produce p99 during a cold catch-up", unit: "ms", factor: 2,
-		than: ours, against: beforehand,
-	})
-}()
+	return 0, ""
+}
 
-func (s *consumeSuite) judge(r *rows) []verdict { return r.judge(consumeTargets) }
+func (s *consumeSuite) tables(*rows) []table {
+	tail, cold := cellOf("tail", "tail", 0), cellOf("catch-up", "cold", 0)
+	faster, undisturbed := atLeast(1.2, rival), atMost(2, ours)
+	faster.or, undisturbed.against.phase = orClientLimit, "produce before"
+	return []table{{targets: []target{
+		{"tail", tail, throughput, faster},
+		{"tail", tail, cpuCost, atMost(1.15, floor)},
+		{"cold", cold, throughput, faster},
+		{"cold", cold, cpuCost, atMost(1.15, floor)},
+		{"produce p99 during a cold catch-up", cellOf("disturbance", "produce during", 0), publishP99, undisturbed},
+	}}}
+}

@@ -37,8 +37,6 @@ type contender struct {
 	renewed bool
 	// onRequest contenders take part only if --peers names them.
 	onRequest bool
-	// clustered contenders are started by their suite, one at a time.
-	clustered bool
 }
 
 // client is the program that drives a contender.
@@ -75,11 +73,7 @@ var known = []contender{
 
 // the returns the known contenders with the given names, in that order.
 func the(names ...string) []contender {
-	out := make([]contender, 0, len(names))
-	for _, n := range names {
-		i := slices.IndexFunc(known, func(c contender) bool { return c.name == n })
-		out = append(out, known[i])
-	}
+	out, _ := pick(known, strings.Join(names, ",")) // the names are constants
 	return out
 }
 

@@ -27,7 +27,7 @@ type coordinatorLoad struct {
 }
 
 func (l coordinatorLoad) measure(ctx context.Context, n *nodes) error {
-	for round := 1; round <= n.b.o.rounds; round++ {
+	for round := 1; round <= n.o.rounds; round++ {
 		if err := n.stop(); err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func (l coordinatorLoad) measure(ctx context.Context, n *nodes) error {
 		fmt.Fprintf(os.Stderr, "%s, round %d, %s: loaded %.2f s after the start\n", l.scenario, round, n.name, loaded.Sub(began).Seconds())
 		for phase, from := range map[string]time.Time{"restart": began, "load": answered} {
 			x := result.Phase{Phase: phase, Seconds: loaded.Sub(from).Seconds(), BrokerRSSMiB: usage.RSSMiB}
-			if err := n.b.rows.add(row{Scenario: l.scenario, Peer: n.name, Round: round, Time: loaded, Phase: x}); err != nil {
+			if err := n.rows.add(row{Scenario: l.scenario, Peer: n.name, Round: round, Time: loaded, Phase: x}); err != nil {
 				return err
 			}
 		}
@@ -83,15 +83,11 @@ func (l coordinatorLoad) awaitLoaded(ctx context.Context, addr string) (answered
 	return answered, loaded, fmt.Errorf("wait for the coordinator: %w: %w", ctx.Err(), err)
 }
 
-// loadComparisons returns the lines of a coordinatorLoad. what says how much state there is.
-func loadComparisons(scenario, what string) []comparison {
-	line := func(name, phase string, places int, figure func(row) float64) comparison {
-		return comparison{what + ", " + name, cell{scenario: scenario, phase: phase}, figure, places, false, 0.5, rival, ""}
-	}
-	seconds := func(x row) float64 { return x.Seconds }
-	return []comparison{
-		line("process start until loaded, s", "restart", 2, seconds),
-		line("first response until loaded, s", "load", 2, seconds),
-		line("RSS once loaded, MiB", "load", 0, rssMiB),
+// loadTargets returns the targets of a coordinatorLoad. what says how much state there is.
+func loadTargets(scenario, what string) []target {
+	return []target{
+		{what + ", process start until loaded, s", cellOf(scenario, "restart", 0), duration, atMost(0.5, rival)},
+		{what + ", first response until loaded, s", cellOf(scenario, "load", 0), duration, atMost(0.5, rival)},
+		{what + ", RSS once loaded, MiB", cellOf(scenario, "load", 0), memory, atMost(0.5, rival)},
 	}
 }

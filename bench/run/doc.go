@@ -3,8 +3,9 @@
 // consume, latency, cluster, transactions, groups, queues, security, console or plot. `make bench` and
 // `make bench SUITE=NAME` run it with the flags in ARGS.
 //
-// All brokers run for the whole benchmark. After a warm-up, each round measures them in turn (A B A B) with the same
-// amount of data on new topics. The topics are then deleted, and the next measurement waits until their files are gone.
+// In the overview and the suites topics, produce, consume, latency and plot, all brokers run side by side. After a
+// warm-up, each round measures them in turn (A B A B) with the same amount of data on new topics. The topics are then
+// deleted, and the next measurement waits until their files are gone.
 // On many virtual machines fresh page cache costs ten times as much as recently used page cache, so the second broker
 // would otherwise pay for the first.
 //
@@ -16,10 +17,11 @@
 // before they are on disk, whereas Millrace and the floor flush first. contender.go lists all brokers and their
 // settings.
 //
-// The cluster, transactions, groups, queues, security and console suites run one contender at a time instead (scenarios.go),
-// because the idle nodes of one would disturb the other. nodes.go starts and controls the nodes, and comparison.go prints the table.
+// The other suites run one contender at a time, because the idle nodes of one would disturb the other. nodes.go starts
+// and controls those nodes.
 //
-// Each suite is in the file of its name and declares flags, contenders, targets and trials. A trial is a sequence of
-// phases for a load client (work.go), which measure.go runs in rounds. Rows of the same case form a cell (rows.go),
-// from which spread.go, tables.go and targets.go compute medians, tables and verdicts.
+// Each suite is in the file of its name and declares flags, contenders, scenarios and targets. scenarios.go runs the
+// scenarios. Most consist of trials: a trial is a sequence of phases for a load client (work.go), which measure.go runs
+// in rounds. Rows of the same case form a cell (rows.go), from which spread.go, tables.go and targets.go compute medians,
+// tables and verdicts.
 package main

@@ -5,12 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"millrace/bench/load/launch"
 	"millrace/bench/load/result"
 )
 
@@ -21,11 +22,7 @@ func (o *options) buildClients(ctx context.Context) error {
 	}
 	for _, c := range o.peers {
 		if c.client == natsClient || c.client == rabbitClient || c.client == streamClient {
-			abs, err := filepath.Abs(o.program("mqload"))
-			if err != nil {
-				return err
-			}
-			return command(ctx, "go", "-C", "bench/mqload", "build", "-o", abs, ".")
+			return command(ctx, "go", "-C", "bench/mqload", "build", "-o", o.program("mqload"), ".")
 		}
 	}
 	return nil
@@ -35,74 +32,60 @@ func (o *options) program(name string) string { return filepath.Join(o.dir, name
 
 // load runs one phase of a load client against a broker and passes each result to each, which may be nil.
 func (o *options) load(ctx context.Context, p *peer, topic string, w work, each func(result.Phase) error) error {
-	running, err := o.startLoad(ctx, p, topic, w)
-	if err != nil {
-		return err
-	}
-	return running.wait(each)
+	return o.loadWhile(ctx, p, topic, w, nil, each)
 }
 
-// loading is a running load client.
-type loading struct {
-	cmd  *exec.Cmd
-	p    *peer
-	w    work
-	out  bytes.Buffer
-	stop io.Closer // closing it ends a phase that has untilTold set
-}
-
-func (o *options) startLoad(ctx context.Context, p *peer, topic string, w work) (*loading, error) {
-	l := &loading{p: p, w: w}
-	switch p.client {
-	case rocketClient:
-		args := append([]string{"tool", "rocketmq-load", "ns=" + p.addr, "pid=" + p.pidList()}, w.rocketArgs(topic)...)
-		l.cmd = exec.CommandContext(ctx, "bench/peers/peers", args...)
-		l.cmd.Env = append(os.Environ(), "ROCKETMQ_CLIENT_HOME="+p.dir)
-	case kafkaClient:
-		l.cmd = exec.CommandContext(ctx, o.program("loadgen"), append(o.common(p), w.loadArgs(topic)...)...)
-	default:
-		args := append([]string{"--kind", string(p.client)}, o.common(p)...)
-		l.cmd = exec.CommandContext(ctx, o.program("mqload"), append(args, w.loadArgs(topic)...)...)
+// loadWhile is load with a phase that ends when during returns, unless during is nil. If during fails, the client is killed.
+func (o *options) loadWhile(ctx context.Context, p *peer, topic string, w work, during func() error, each func(result.Phase) error) error {
+	w.untilTold = during != nil
+	cmd, out := o.loadCommand(ctx, p, topic, w), new(bytes.Buffer)
+	cmd.Stdout, cmd.Stderr = out, os.Stderr
+	in, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
 	}
-	l.cmd.Stdout, l.cmd.Stderr = &l.out, os.Stderr
-	if w.untilTold {
-		in, err := l.cmd.StdinPipe()
-		if err != nil {
-			return nil, err
+	if err == nil && during != nil {
+		if err := during(); err != nil {
+			_, _ = cmd.Process.Kill(), cmd.Wait()
+			return err
 		}
-		l.stop = in
 	}
-	if err := l.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("run load client against %s: %w", p.name, err)
+	if err == nil {
+		_ = in.Close() // Wait reports a client that has already exited
+		err = cmd.Wait()
 	}
-	return l, nil
-}
-
-func (o *options) common(p *peer) []string {
-	return append([]string{"--brokers", p.addr, "--broker-pid", p.pidList()}, p.loginFlags...)
-}
-
-// wait waits for the client to exit and passes its results to each.
-func (l *loading) wait(each func(result.Phase) error) error {
-	if err := l.cmd.Wait(); err != nil {
-		return fmt.Errorf("run load client against %s: %w", l.p.name, err)
+	if err != nil {
+		return fmt.Errorf("run load client against %s: %w", p.name, err)
 	}
 	if each == nil {
 		return nil
 	}
-	phases, err := parsePhases(l.out.Bytes())
+	phases, err := parsePhases(out.Bytes())
 	if err != nil {
-		return fmt.Errorf("parse load client output for %s: %w", l.p.name, err)
+		return fmt.Errorf("parse load client output for %s: %w", p.name, err)
 	}
 	for _, x := range phases {
 		if x.Size == 0 { // RocketLoad does not echo its parameters
-			x.Size, x.Partitions, x.Topics, x.Producers, x.Acks = l.w.size, max(l.w.partitions, 1), max(l.w.topics, 1), l.w.rocketBatches(), "all"
+			x.Size, x.Partitions, x.Topics, x.Producers, x.Acks = w.size, max(w.partitions, 1), max(w.topics, 1), w.rocketBatches(), "all"
 		}
 		if err := each(x); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (o *options) loadCommand(ctx context.Context, p *peer, topic string, w work) *exec.Cmd {
+	if p.client == rocketClient {
+		cmd := exec.CommandContext(ctx, launch.Script, append([]string{"tool", "rocketmq-load", "ns=" + p.addr, "pid=" + p.pidList()}, w.rocketArgs(topic)...)...)
+		cmd.Env = append(os.Environ(), "ROCKETMQ_CLIENT_HOME="+p.dir)
+		return cmd
+	}
+	args := slices.Concat([]string{"--brokers", p.addr, "--broker-pid", p.pidList()}, p.loginFlags, w.loadArgs(topic))
+	if p.client == kafkaClient {
+		return exec.CommandContext(ctx, o.program("loadgen"), args...)
+	}
+	return exec.CommandContext(ctx, o.program("mqload"), append([]string{"--kind", string(p.client)}, args...)...)
 }
 
 // parsePhases parses the output of a load client. It ignores lines that are not JSON, which libraries may print.

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/bench/load/result"
 )
 
 // Settings of the failover cases: the role of the partition's leader.
@@ -77,7 +75,7 @@ func (n *nodes) restartInTurn(ctx context.Context, id int32) error {
 func (s *clusterSuite) measureFault(ctx context.Context, n *nodes, f fault, roles ...string) error {
 	for _, role := range roles {
 		began := time.Now()
-		for round := 1; round <= n.b.o.rounds && time.Since(began) < faultCaseTime; round++ {
+		for round := 1; round <= n.o.rounds && time.Since(began) < faultCaseTime; round++ {
 			if err := s.faultRound(ctx, n, f, role, round); err != nil {
 				return fmt.Errorf("%s: %w", role, err)
 			}
@@ -96,36 +94,26 @@ func (s *clusterSuite) faultRound(ctx context.Context, n *nodes, f fault, role s
 	if role == leaderOnly {
 		leader = nextNode(controller)
 	}
-	topic := n.b.newTopic()
+	topic := n.newTopic()
 	if err := n.createOn(ctx, topic, 1, leader, nextNode(leader), nextNode(nextNode(leader))); err != nil {
 		return err
 	}
 	w := replicated("produce", 1, int64(pacedRate*scenarioTime.Seconds()))
-	w.rate, w.cut, w.untilTold, w.backoff, w.requestTimeout = pacedRate, true, true, clientBackoff, f.requestTimeout
+	w.rate, w.cut, w.backoff, w.requestTimeout = pacedRate, true, clientBackoff, f.requestTimeout
 	unwatched := *n.peer
 	unwatched.pids = nil // the client cannot measure processes that end
-	loadCtx, abandon := context.WithCancel(ctx)
-	defer abandon()
-	load, err := n.b.o.startLoad(loadCtx, &unwatched, topic, w)
-	if err != nil {
-		return err
+	awaitProfile := func() {}
+	defer func() { awaitProfile() }()
+	disturb := func() error {
+		if err := n.awaitRoles(ctx, topic, leader, controller); err != nil {
+			return err
+		}
+		awaitProfile = n.profile(ctx, f.scenario, role, fmt.Sprint("round", round))
+		defer time.Sleep(afterFault)
+		return f.inject(ctx, leader)
 	}
-	if err = n.awaitRoles(ctx, topic, leader, controller); err == nil {
-		defer n.profile(ctx, s.profile, f.scenario, role, fmt.Sprint("round", round))()
-		err = f.inject(ctx, leader)
-	}
-	if err != nil {
-		abandon()
-		_ = load.wait(nil) // reports only that the client was killed
-		return err
-	}
-	time.Sleep(afterFault)
-	_ = load.stop.Close() // wait reports a client that has already exited
-	err = load.wait(func(x result.Phase) error {
-		x.CutShort = false // the phase always ends on request
-		return n.b.keepTogether(trial{scenario: f.scenario, setting: role}, n.peer, round, w.mode, x, true)
-	})
-	if err != nil {
+	t := trial{scenario: f.scenario, setting: role, together: true, openEnded: true}
+	if err := n.o.loadWhile(ctx, &unwatched, topic, w, disturb, n.keep(t, n.peer, round)); err != nil {
 		return err
 	}
 	if err := f.repair(ctx, leader); err != nil {
@@ -134,7 +122,7 @@ func (s *clusterSuite) faultRound(ctx context.Context, n *nodes, f fault, role s
 	if err := n.awaitInSync(ctx); err != nil {
 		return err
 	}
-	return n.b.o.remove(ctx, n.peer, w, topic)
+	return n.o.remove(ctx, n.peer, w, topic)
 }
 
 // awaitRoles waits until the producer has written for a second, and checks that leader and controller are as planned.

@@ -12,13 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/bench/load/result"
 )
 
 // groupsSuite measures share groups and the group coordinator on one node.
 type groupsSuite struct {
-	scenarioRunner
 	messages     int64
 	members      int
 	committers   int
@@ -47,12 +44,12 @@ var quickHeartbeats = []string{
 }
 
 func (s *groupsSuite) flags(f *flag.FlagSet, o *options) {
-	s.declare(f, []clusterScenario{
+	o.scenarios = []scenario{
 		{"share", singleNode, []string{ours, rival, rivalFlushed, rabbit}, s.measureShare},
 		{"commits", singleNode, []string{ours, rival, rivalFlushed}, s.measureCommits},
 		{"settle", singleNode, []string{ours, rival}, s.measureSettle},
 		{"load", emptyNode, []string{ours, rival}, s.measureLoad},
-	})
+	}
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case")
 	f.Int64Var(&s.messages, "messages", 1_000_000, fmt.Sprintf("backlog of the share scenario; RabbitMQ gets 1/%d of it", rabbitBacklogDivisor))
 	f.IntVar(&s.members, "members", 1000, "members, and also partitions, in the settle scenario")
@@ -69,13 +66,12 @@ func (s *groupsSuite) check(_ *options, quick bool) error {
 	if s.messages < rabbitBacklogDivisor || min(s.members, s.committers, s.stored) < 1 || s.length <= 0 {
 		return fmt.Errorf("--messages must be at least %d, and --members, --committers, --groups and --length must be positive", rabbitBacklogDivisor)
 	}
-	return s.selectScenarios()
+	return nil
 }
 
 func (s *groupsSuite) contenders() []contender {
 	cs := the(ours, rival, rivalFlushed, rabbit)
 	for i := range cs {
-		cs[i].clustered = true
 		if cs[i].client == kafkaClient {
 			cs[i].sets = slices.Concat(cs[i].sets, quickHeartbeats)
 		}
@@ -83,18 +79,12 @@ func (s *groupsSuite) contenders() []contender {
 	return cs
 }
 
-func (s *groupsSuite) measure(ctx context.Context, b *bench) error {
-	return s.measureAll(ctx, b, b.o.peers)
-}
-
 // measureWarm runs the rounds of a case after its own warm-up, because each case runs different code in a JVM.
 func (s *groupsSuite) measureWarm(ctx context.Context, n *nodes, scenario string, w work) error {
-	for began := time.Now(); time.Since(began) < s.warm; {
-		if err := n.warmUp(ctx, w); err != nil {
-			return err
-		}
+	if err := repeatFor(s.warm, func() error { return n.warmWith(ctx, w) }); err != nil {
+		return err
 	}
-	return s.measureCase(ctx, n, n.b.o.rounds, scenario, "", w)
+	return n.measureCase(ctx, n.o.rounds, scenario, "", w)
 }
 
 func (s *groupsSuite) measureShare(ctx context.Context, n *nodes) error {
@@ -115,19 +105,16 @@ func (s *groupsSuite) measureCommits(ctx context.Context, n *nodes) error {
 
 // measureSettle uses one topic for all rounds, because its creation takes longer than a round and leaves work behind.
 func (s *groupsSuite) measureSettle(ctx context.Context, n *nodes) error {
-	topic, w := n.b.newTopic(), work{mode: "settle", partitions: s.members, consumers: s.members}
-	if err := n.b.o.load(ctx, n.peer, topic, work{mode: "create", partitions: w.partitions}, nil); err != nil {
+	topic, w := n.newTopic(), work{mode: "settle", partitions: s.members, consumers: s.members}
+	if err := n.o.load(ctx, n.peer, topic, work{mode: "create", partitions: w.partitions}, nil); err != nil {
 		return err
 	}
-	for began := time.Now(); time.Since(began) < s.warm; {
-		if err := n.b.o.load(ctx, n.peer, topic, w, nil); err != nil {
-			return err
-		}
+	if err := repeatFor(s.warm, func() error { return n.o.load(ctx, n.peer, topic, w, nil) }); err != nil {
+		return err
 	}
-	defer n.profile(ctx, s.profile, "settle")()
-	for round := 1; round <= n.b.o.rounds; round++ {
-		keep := n.b.keep(trial{scenario: "settle"}, n.peer, round)
-		if err := n.b.o.load(ctx, n.peer, topic, w, func(x result.Phase) error { return keep(phase{name: w.mode}, x) }); err != nil {
+	defer n.profile(ctx, "settle")()
+	for round := 1; round <= n.o.rounds; round++ {
+		if err := n.o.load(ctx, n.peer, topic, w, n.keep(trial{scenario: "settle"}, n.peer, round)); err != nil {
 			return err
 		}
 	}
@@ -136,11 +123,9 @@ func (s *groupsSuite) measureSettle(ctx context.Context, n *nodes) error {
 
 // measureLoad commits one offset for each of many groups, and measures how the node loads them.
 func (s *groupsSuite) measureLoad(ctx context.Context, n *nodes) error {
-	topic := n.b.newTopic()
+	topic := n.newTopic()
 	create := work{mode: "commit", consumers: creatingConnections, groups: s.stored, records: int64(s.stored)}
-	if err := n.b.o.load(ctx, n.peer, topic, create, func(x result.Phase) error {
-		return n.b.keep(trial{scenario: "load", setting: "fill"}, n.peer, 1)(phase{name: create.mode}, x)
-	}); err != nil {
+	if err := n.o.load(ctx, n.peer, topic, create, n.keep(trial{scenario: "load", setting: "fill"}, n.peer, 1)); err != nil {
 		return err
 	}
 	fetch := kmsg.NewPtrOffsetFetchRequest()
@@ -171,27 +156,21 @@ func (s *groupsSuite) measureLoad(ctx context.Context, n *nodes) error {
 	return coordinatorLoad{"load", probe, complete}.measure(ctx, n)
 }
 
-func (s *groupsSuite) comparisons() []comparison {
-	perS := func(x row) float64 { return x.RecordsPerS }
-	share, commits := cell{scenario: "share", phase: "share", partitions: 1}, cell{scenario: "commits", phase: "commit", partitions: 1}
-	settle := cell{scenario: "settle", phase: "settle", partitions: s.members}
+func (s *groupsSuite) tables(*rows) []table {
+	share, commits, settle := cellOf("share", "share", 1), cellOf("commits", "commit", 1), cellOf("settle", "settle", s.members)
 	shareName, commitsName := fmt.Sprintf("messages/s, %d workers", shareWorkers), "offset commits/s, "+withCommas(s.committers)+" groups"
 	settleName := "settling " + withCommas(s.members) + " members, "
-	out := append([]comparison{
-		{shareName, share, perS, 0, true, 2, rival, ""},
-		{shareName + ", if Kafka flushes", share, perS, 0, true, 2, rivalFlushed, ""},
-		{shareName + ", beside a quorum queue", share, perS, 0, true, 5, rabbit, ""},
-		{commitsName, commits, perS, 0, true, 2, rival, ""},
-		{commitsName + ", if Kafka flushes", commits, perS, 0, true, 2, rivalFlushed, ""},
-		{settleName + "broker CPU s", settle, func(x row) float64 { return x.BrokerCPUS }, 2, false, 0.5, rival, ""},
-		{name: settleName + "s", cell: settle, figure: func(x row) float64 { return x.Seconds }, places: 2},
-	}, loadComparisons("load", withCommas(s.stored)+" groups")...)
-	return slices.DeleteFunc(out, func(c comparison) bool { return !s.has(c.cell.scenario) })
+	return []table{{beside: rival, targets: append([]target{
+		{shareName, share, recordRate, atLeast(2, rival)},
+		{shareName + ", if Kafka flushes", share, recordRate, atLeast(2, rivalFlushed)},
+		{shareName + ", beside a quorum queue", share, recordRate, atLeast(5, rabbit)},
+		{commitsName, commits, recordRate, atLeast(2, rival)},
+		{commitsName + ", if Kafka flushes", commits, recordRate, atLeast(2, rivalFlushed)},
+		{settleName + "broker CPU s", settle, figure{of: cpuSeconds, places: 2}, atMost(0.5, rival)},
+		{settleName + "s", settle, duration, shown},
+	}, loadTargets("load", withCommas(s.stored)+" groups")...)}}
 }
 
 func (s *groupsSuite) print(w io.Writer, r *rows) {
 	fmt.Fprintf(w, "One node. Millrace, %s and RabbitMQ flush acknowledgements and commits. The column kafka has its defaults, and does not.\n\n", rivalFlushed)
-	printComparisons(w, r, s.comparisons(), nil)
 }
-
-func (s *groupsSuite) judge(r *rows) []verdict { return judgeComparisons(r, s.comparisons(), nil) }

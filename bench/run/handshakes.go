@@ -23,12 +23,12 @@ const openingAtOnce = 32
 // node had not closed at the end as its record count.
 var stalledCell = cell{scenario: "handshakes", phase: "stalled"}
 
-func addedMB(x row) float64 { return (x.BrokerPeakMiB - x.BrokerRSSMiB) * (1 << 20) / 1e6 }
+func addedMB(x row) float64 { return megabytes(x.BrokerPeakMiB - x.BrokerRSSMiB) }
 
 // measureHandshakes holds handshakes open beside a paced producer on the same listener.
 func (s *securitySuite) measureHandshakes(ctx context.Context, n *nodes) error {
 	secured := s.listeners.overTLS(n.peer)
-	paced, err := s.measureAlone(ctx, n.b, secured, stalledCell.scenario, s.length)
+	paced, err := s.measureAlone(ctx, n.bench, secured, stalledCell.scenario, s.length)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (s *securitySuite) measureHandshakes(ctx context.Context, n *nodes) error {
 		return err
 	}
 	fmt.Fprintf(os.Stderr, "handshakes, %s: begun in %.1f s, %d open until the end, %.0f MB more RSS\n", n.name, x.Seconds, x.Records, addedMB(row{Phase: x}))
-	return n.b.rows.add(row{Scenario: stalledCell.scenario, Peer: n.name, Round: 1, Time: time.Now(), Together: true, Phase: x})
+	return n.rows.add(row{Scenario: stalledCell.scenario, Peer: n.name, Round: 1, Time: time.Now(), Together: true, Phase: x})
 }
 
 // stallHandshakes opens connections that send a ClientHello and nothing more, so that the node does its part of the key

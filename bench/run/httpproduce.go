@@ -23,14 +23,14 @@ const (
 // measureHTTPProduce sends the same values to one partition in both protocols. In both, the requests are encoded in
 // advance, and each client waits for a response before it sends again.
 func (s *consoleSuite) measureHTTPProduce(ctx context.Context, n *nodes) error {
-	defer n.profile(ctx, s.profile, "http")()
-	w := work{raw: true, lockstep: httpBatchRecords, producers: s.clients, records: recordsOf(s.gb, consoleRecordBytes), maxTime: s.length / 2}
-	return alternate(n.b.o.rounds, overKafka, overHTTP, func(round int, setting string) error {
+	defer n.profile(ctx, "http")()
+	w := work{raw: true, lockstep: httpBatchRecords, producers: s.clients, records: recordsOf(s.gb, recordBytes), maxTime: s.length / 2}
+	return alternate(n.o.rounds, overKafka, overHTTP, func(round int, setting string) error {
 		if setting == overKafka {
 			return produceFor(ctx, n, "http", setting, round, w)
 		}
-		topic := n.b.newTopic()
-		if err := n.b.o.load(ctx, n.peer, topic, work{mode: "create"}, nil); err != nil {
+		topic := n.newTopic()
+		if err := n.o.load(ctx, n.peer, topic, work{mode: "create"}, nil); err != nil {
 			return err
 		}
 		unix.Sync()
@@ -41,15 +41,15 @@ func (s *consoleSuite) measureHTTPProduce(ctx context.Context, n *nodes) error {
 		if err := awaitRecords(ctx, []string{n.addr}, x.Records, topic); err != nil {
 			return err
 		}
-		if err := n.b.keepTogether(trial{scenario: "http", setting: setting}, n.peer, round, "produce", x, false); err != nil {
+		if err := n.keep(trial{scenario: "http", setting: setting}, n.peer, round)(x); err != nil {
 			return err
 		}
-		return n.b.o.remove(ctx, n.peer, w, topic)
+		return n.o.remove(ctx, n.peer, w, topic)
 	})
 }
 
 func postBatches(ctx context.Context, n *nodes, topic string, w work) (x result.Phase, err error) {
-	values, err := payload.Values("text", consoleRecordBytes)
+	values, err := payload.Values("text", recordBytes)
 	if err != nil {
 		return x, err
 	}
@@ -79,5 +79,5 @@ func postBatches(ctx context.Context, n *nodes, topic string, w work) (x result.
 		})
 	}
 	clients.Wait()
-	return stretch.End(result.Phase{Topics: 1, Partitions: 1, Producers: w.producers, Size: consoleRecordBytes, Acks: "all"}, 0, nil, nil)
+	return stretch.End(result.Phase{Phase: "produce", Topics: 1, Partitions: 1, Producers: w.producers, Size: recordBytes, Acks: "all"}, 0, nil, nil)
 }

@@ -17,6 +17,7 @@ type latencySuite struct {
 }
 
 func (s *latencySuite) flags(f *flag.FlagSet, o *options) {
+	o.scenarios = []scenario{{measure: s.measure}}
 	f.StringVar(&s.rateText, "rates", "1000,20000", "records per second, comma-separated")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each rate")
 	f.DurationVar(&s.length, "length", 20*time.Second, "length of one phase")
@@ -36,10 +37,10 @@ func (s *latencySuite) contenders() []contender {
 	return append(the(ours, oursAsync, rival, nats, natsAlways, rabbit), optional(the(rabbitStream, rivalFlushed, floor))...)
 }
 
-func (s *latencySuite) measure(ctx context.Context, b *bench) error {
+func (s *latencySuite) measure(ctx context.Context, b *nodes) error {
 	b.rows.lenient = true
 	for _, rate := range s.rates {
-		if err := measureLatency(ctx, b, "latency", rateText(rate), float64(rate), s.length, s.recordBytes); err != nil {
+		if err := b.rounds(ctx, b.o.rounds, b.peers, latencyTrial(rateText(rate), float64(rate), s.length, s.recordBytes)); err != nil {
 			return err
 		}
 	}
@@ -51,16 +52,12 @@ func rateText(rate int) string { return withCommas(rate) + " records/s" }
 // warmLatency is the length of the warm-up. The JVM needs that time to compile its hot code.
 const warmLatency = 5 * time.Second
 
-// measureLatency produces at a fixed rate for the given time and measures when each record is consumed.
-func measureLatency(ctx context.Context, b *bench, scenario, setting string, rate float64, length time.Duration, size int) error {
-	w := work{mode: "e2e", size: size, rate: rate, maxTime: 2*length + warmLatency, cut: true}
-	warm := w
-	warm.records = int64(rate * min(warmLatency, length).Seconds())
-	if err := b.warmUp(ctx, b.peers, phase{work: warm}); err != nil {
-		return err
+// latencyTrial produces at a fixed rate for the given time and measures when each record is consumed.
+func latencyTrial(setting string, rate float64, length time.Duration, size int) trial {
+	lasting := func(d time.Duration) []phase {
+		return phasesOf(work{size: size, rate: rate, records: int64(rate * d.Seconds()), maxTime: 2*length + warmLatency, cut: true}, "e2e")
 	}
-	w.records = int64(rate * length.Seconds())
-	return b.rounds(ctx, b.o.rounds, b.peers, trial{scenario: scenario, setting: setting, phases: []phase{{name: "e2e", work: w}}})
+	return trial{scenario: "latency", setting: setting, warm: lasting(min(warmLatency, length)), phases: lasting(length)}
 }
 
 func (s *latencySuite) print(w io.Writer, r *rows) {
@@ -69,27 +66,20 @@ func (s *latencySuite) print(w io.Writer, r *rows) {
 	r.printMemory(w)
 }
 
-// latencyTargets has absolute bounds, which assume a quiet machine, and bounds relative to other brokers.
-var latencyTargets = func() []target {
-	base := target{scenario: "latency", phase: "e2e", unit: "ms", factor: 1}
-	slow := func(c cell) bool { return c.setting == rateText(1000) }
-	var out []target
-	add := func(q string, change func(*target)) {
-		t := base
-		t.figure, t.name = endToEndMs(q), "end to end "+q
-		change(&t)
-		out = append(out, t)
+// tables has absolute bounds, which assume a quiet machine, and bounds relative to other brokers.
+func (s *latencySuite) tables(*rows) []table {
+	all := cellOf("latency", "e2e", 0)
+	slow := all.in(rateText(1000))
+	out := []target{
+		{"end to end p50", all, endToEnd("p50"), atMost(0.25, fixedBound)},
+		{"end to end p99", all, endToEnd("p99"), atMost(0.6, fixedBound)},
+		{"end to end p99.9", all, endToEnd("p99.9"), atMost(0.25, rival)},
 	}
-	add("p50", func(t *target) { t.factor = 0.25 })
-	add("p99", func(t *target) { t.factor = 0.6 })
-	add("p99.9", func(t *target) { t.factor, t.than = 0.25, rival })
 	for _, q := range []string{"p50", "p99"} {
-		add(q, func(t *target) { t.than, t.only = natsAlways, slow })
-		for _, other := range []string{nats, rabbit} {
-			add(q, func(t *target) { t.who, t.than, t.only, t.name = oursAsync, other, slow, "async, "+t.name })
-		}
+		out = append(out,
+			target{"end to end " + q, slow, endToEnd(q), atMost(1, natsAlways)},
+			target{"async, end to end " + q, slow.with(oursAsync), endToEnd(q), atMost(1, nats)},
+			target{"async, end to end " + q, slow.with(oursAsync), endToEnd(q), atMost(1, rabbit)})
 	}
-	return out
-}()
-
-func (s *latencySuite) judge(r *rows) []verdict { return r.judge(latencyTargets) }
+	return []table{{targets: out}}
+}

@@ -39,37 +39,17 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 		}
 	}()
 	rows.machine, rows.diskMBPerS = describeMachine(o.dir)
-	err = b.startAll(ctx)
-	if err == nil {
-		err = o.suite.measure(ctx, b)
-	}
+	err = b.run(ctx)
 	fmt.Fprintf(w, "\n%s; raw rows in %s\n\n", rows.machine, rows.file.Name())
-	o.suite.print(w, rows)
+	o.print(w, rows)
 	rows.printNotes(w)
 	rows.printDisturbed(w)
-	if _, ok := o.suite.(interface{ printsVerdicts() }); ok {
-		w = io.Discard
+	if !o.sideBySide() {
+		w = io.Discard // the tables have the verdicts
 	}
-	missed := printVerdicts(w, o.suite.judge(rows))
+	missed := printVerdicts(w, judge(o.suite, rows))
 	if err == nil && missed > 0 && o.strict {
 		err = fmt.Errorf("missed %d targets", missed)
 	}
 	return err
-}
-
-// startAll starts the contenders, which keep running until the benchmark ends.
-func (b *bench) startAll(ctx context.Context) error {
-	for i, c := range b.o.peers {
-		if c.clustered {
-			continue
-		}
-		p, err := b.o.startPeer(ctx, i, c)
-		if p != nil {
-			b.peers = append(b.peers, p)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -26,11 +26,11 @@ func (s *clusterSuite) measurePartitions(ctx context.Context, n *nodes) error {
 	keep := func(x result.Phase) error {
 		x.Partitions = s.partitions
 		fmt.Fprintf(os.Stderr, "partitions, %s: %s for %.2f s\n", n.name, x.Phase, x.Seconds)
-		return n.b.rows.add(row{Scenario: "partitions", Peer: n.name, Round: 1, Time: time.Now(), Phase: x})
+		return n.rows.add(row{Scenario: "partitions", Peer: n.name, Round: 1, Time: time.Now(), Phase: x})
 	}
 	w := replicated("produce", partitionsPerTopic, int64(recordsPerPartition*s.partitions))
 	w.topics, w.keys = s.partitions/partitionsPerTopic, int(w.records)
-	if err := n.b.o.load(ctx, n.peer, n.b.newTopic(), w, keep); err != nil {
+	if err := n.o.load(ctx, n.peer, n.newTopic(), w, keep); err != nil {
 		return err
 	}
 	if err := n.awaitInSync(ctx); err != nil {
@@ -52,7 +52,7 @@ func (s *clusterSuite) measurePartitions(ctx context.Context, n *nodes) error {
 
 // observe measures f and the given processes as one phase.
 func (s *clusterSuite) observe(ctx context.Context, n *nodes, name string, pids []int, keep func(result.Phase) error, f func() error) error {
-	defer n.profile(ctx, s.profile, "partitions", name)()
+	defer n.profile(ctx, "partitions", name)()
 	stretch, err := measure.Begin(pids)
 	if err != nil {
 		return err

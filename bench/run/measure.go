@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -17,13 +18,19 @@ type trial struct {
 	scenario string
 	setting  string // distinguishes cases of the scenario that have the same partition count
 	phases   []phase
-	// warm is the warm-up for contenders that restart before each measurement. It may be nil.
-	warm *work
+	// warm is the warm-up before the first round.
+	warm []phase
+	// rewarm is the warm-up for contenders that restart before each measurement. It may be nil.
+	rewarm *work
+	// together means that another load client deliberately runs at the same time.
+	together bool
+	// openEnded phases are meant to end at their time limit or on request, and so do not count as cut short.
+	openEnded bool
 }
 
 // phase is one invocation of a load client within a trial.
 type phase struct {
-	name string // in the rows
+	name string // in the rows; if empty, they keep the name that the load client gives them
 	work work
 	// before runs before the phase and is not measured. It may be nil.
 	before func(p *peer, topic string) error
@@ -33,8 +40,19 @@ type phase struct {
 	aside bool
 }
 
-// rounds measures peers in turn, n times: A B A B.
+// phasesOf returns a phase of w in each of the given modes, named after it.
+func phasesOf(w work, modes ...string) (phases []phase) {
+	for _, w.mode = range modes {
+		phases = append(phases, phase{name: w.mode, work: w})
+	}
+	return phases
+}
+
+// rounds warms the peers up and measures them in turn, n times: A B A B.
 func (b *bench) rounds(ctx context.Context, n int, peers []*peer, t trial) error {
+	if err := b.warmUp(ctx, peers, t.warm...); err != nil {
+		return err
+	}
 	for round := 1; round <= n; round++ {
 		for _, p := range peers {
 			err := b.measure(ctx, p, t, b.keep(t, p, round))
@@ -53,10 +71,10 @@ func (b *bench) rounds(ctx context.Context, n int, peers []*peer, t trial) error
 // warmUp runs the phases once on every peer and discards the results.
 func (b *bench) warmUp(ctx context.Context, peers []*peer, phases ...phase) error {
 	for _, p := range peers {
-		if p.renewed {
-			continue // the restart would undo the warm-up
+		if p.renewed || phases == nil {
+			continue // a restart would undo the warm-up
 		}
-		err := b.measure(ctx, p, trial{phases: phases}, func(phase, result.Phase) error { return nil })
+		err := b.measure(ctx, p, trial{phases: phases}, func(result.Phase) error { return nil })
 		if err != nil && ctx.Err() == nil && b.rows.mayFail(p.name) {
 			continue // the measurement will report the failure
 		}
@@ -67,27 +85,45 @@ func (b *bench) warmUp(ctx context.Context, peers []*peer, phases ...phase) erro
 	return nil
 }
 
-// keep returns a function that records the results of one round of a trial as rows.
-func (b *bench) keep(t trial, p *peer, round int) func(phase, result.Phase) error {
-	return func(ph phase, x result.Phase) error { return b.keepTogether(t, p, round, ph.name, x, false) }
+// repeatFor calls f until d has passed, so that a JVM has compiled the code that f needs.
+func repeatFor(d time.Duration, f func() error) (err error) {
+	for began := time.Now(); err == nil && time.Since(began) < d; {
+		err = f()
+	}
+	return err
 }
 
-// keepTogether adds a row. together means that another load client was deliberately running at the same time.
-func (b *bench) keepTogether(t trial, p *peer, round int, name string, x result.Phase, together bool) error {
-	x.Phase = name
-	fmt.Fprintf(os.Stderr, "%s, %s, round %d, %s: %s\n", t.scenario, caseText(x.Partitions, t.setting), round, p.name, brief(x))
-	return b.rows.add(row{Scenario: t.scenario, Setting: t.setting, Peer: p.name, Round: round, Time: time.Now(), Together: together, Phase: x})
+// keep returns a function that records the results of one round of a trial as rows.
+func (b *bench) keep(t trial, p *peer, round int) func(result.Phase) error {
+	return func(x result.Phase) error {
+		x.CutShort = x.CutShort && !t.openEnded
+		fmt.Fprintf(os.Stderr, "%s, %s, round %d, %s: %s\n", t.scenario, caseText(x.Partitions, t.setting), round, p.name, brief(x))
+		return b.rows.add(row{Scenario: t.scenario, Setting: t.setting, Peer: p.name, Round: round, Time: time.Now(), Together: t.together, Phase: x})
+	}
+}
+
+// keepIdle records the present resource usage of a broker as a phase.
+func (b *bench) keepIdle(scenario, phase string, p *peer) error {
+	u, err := p.usage()
+	if err != nil {
+		return err
+	}
+	x := result.Phase{Phase: phase, BrokerRSSMiB: u.RSSMiB}
+	if b.o.sideBySide() { // for printMemory
+		x.BrokerPeakMiB, x.BrokerCPUS = u.PeakMiB, u.CPUSeconds()
+	}
+	return b.rows.add(row{Scenario: scenario, Peer: p.name, Round: 1, Time: time.Now(), Phase: x})
 }
 
 // measure runs the phases of a trial on new topics and passes their results to each. It returns when the topics have
 // been deleted.
-func (b *bench) measure(ctx context.Context, p *peer, t trial, each func(phase, result.Phase) error) error {
+func (b *bench) measure(ctx context.Context, p *peer, t trial, each func(result.Phase) error) error {
 	if p.renewed {
 		if err := b.o.restart(ctx, p); err != nil {
 			return err
 		}
-		if t.warm != nil {
-			if err := b.o.load(ctx, p, b.newTopic(), *t.warm, nil); err != nil {
+		if t.rewarm != nil {
+			if err := b.o.load(ctx, p, b.newTopic(), *t.rewarm, nil); err != nil {
 				return err
 			}
 		}
@@ -120,7 +156,8 @@ func (b *bench) measure(ctx context.Context, p *peer, t trial, each func(phase, 
 			if ph.hidden {
 				return nil
 			}
-			return each(ph, x)
+			x.Phase = cmp.Or(ph.name, x.Phase)
+			return each(x)
 		})
 		if err != nil {
 			return err

@@ -80,7 +80,7 @@ func TestAHiddenPhaseWithErrorsEndsTheRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &peer{contender: contender{name: "a"}, dir: b.o.dir}
-	err := b.measure(t.Context(), p, trial{phases: []phase{{name: "fill", hidden: true}}}, func(phase, result.Phase) error { return nil })
+	err := b.measure(t.Context(), p, trial{phases: []phase{{name: "fill", hidden: true}}}, func(result.Phase) error { return nil })
 	if err == nil || !strings.Contains(err.Error(), "broken") {
 		t.Errorf("error is %v", err)
 	}

@@ -19,11 +19,7 @@ const (
 	duringMove = "during the move"
 )
 
-const (
-	movedPartitions = 4
-	// diskShare is the part of the disk's limit that meets the target for an unthrottled move.
-	diskShare = 0.8
-)
+const movedPartitions = 4
 
 // mover reassigns the partitions of a topic that has one replica.
 type mover struct {
@@ -39,12 +35,12 @@ func (s *clusterSuite) measureMove(ctx context.Context, n *nodes) error {
 		return err
 	}
 	defer cl.Close()
-	m := mover{kadm.NewClient(cl), n.b.newTopic()}
-	fill := work{mode: "produce", partitions: movedPartitions, records: recordsOf(s.moveGB, clusterRecordBytes), size: clusterRecordBytes, maxTime: scenarioTime}
+	m := mover{kadm.NewClient(cl), n.newTopic()}
+	fill := work{mode: "produce", partitions: movedPartitions, records: recordsOf(s.moveGB, recordBytes), size: recordBytes, maxTime: scenarioTime}
 	if err := n.createOn(ctx, m.topic, movedPartitions, 1); err != nil {
 		return err
 	}
-	if err := n.b.o.load(ctx, n.peer, m.topic, fill, nil); err != nil {
+	if err := n.o.load(ctx, n.peer, m.topic, fill, nil); err != nil {
 		return err
 	}
 	if err := awaitRecords(ctx, n.addrsWithout(0), fill.records, m.topic); err != nil {
@@ -59,7 +55,7 @@ func (s *clusterSuite) measureMove(ctx context.Context, n *nodes) error {
 	if err := awaitRecords(ctx, n.addrsWithout(0), fill.records, m.topic); err != nil {
 		return err
 	}
-	return n.b.o.remove(ctx, n.peer, fill, m.topic)
+	return n.o.remove(ctx, n.peer, fill, m.topic)
 }
 
 func (s *clusterSuite) measureUnthrottledMove(ctx context.Context, n *nodes, m mover, fill work) error {
@@ -71,9 +67,9 @@ func (s *clusterSuite) measureUnthrottledMove(ctx context.Context, n *nodes, m m
 	if err := m.moveTo(ctx, 2); err != nil {
 		return err
 	}
-	x := result.Phase{Partitions: fill.partitions, Records: fill.records, Size: fill.size, Seconds: time.Since(began).Seconds()}
+	x := result.Phase{Phase: "move", Partitions: fill.partitions, Records: fill.records, Size: fill.size, Seconds: time.Since(began).Seconds()}
 	x.MBPerS = 1000 * x.GB() / x.Seconds
-	return errors.Join(n.b.keepTogether(trial{scenario: "move"}, n.peer, 1, "move", x, false), m.alterDefaultThrottle(ctx, n, kadm.DeleteConfig))
+	return errors.Join(n.keep(trial{scenario: "move"}, n.peer, 1)(x), m.alterDefaultThrottle(ctx, n, kadm.DeleteConfig))
 }
 
 func (s *clusterSuite) measureProduceDuringMove(ctx context.Context, n *nodes, m mover) error {
@@ -90,31 +86,23 @@ func (s *clusterSuite) measureProduceDuringMove(ctx context.Context, n *nodes, m
 
 // produceWhile measures a paced producer on a new replicated partition for as long as f runs.
 func produceWhile(ctx context.Context, n *nodes, setting string, f func() error) error {
-	topic := n.b.newTopic()
+	topic := n.newTopic()
 	if err := n.createOn(ctx, topic, 1, 1, 2, 3); err != nil {
 		return err
 	}
 	w := replicated("produce", 1, int64(pacedRate*scenarioTime.Seconds()))
-	w.rate, w.cut, w.untilTold = pacedRate, true, true
-	load, err := n.b.o.startLoad(ctx, n.peer, topic, w)
-	if err != nil {
+	w.rate, w.cut = pacedRate, true
+	during := func() error {
+		if err := awaitRecords(ctx, n.addrsWithout(0), 1, topic); err != nil {
+			return err
+		}
+		return f()
+	}
+	t := trial{scenario: "move", setting: setting, together: true, openEnded: true}
+	if err := n.o.loadWhile(ctx, n.peer, topic, w, during, n.keep(t, n.peer, 1)); err != nil {
 		return err
 	}
-	if err = awaitRecords(ctx, n.addrsWithout(0), 1, topic); err == nil {
-		err = f()
-	}
-	_ = load.stop.Close() // wait reports a client that has already exited
-	if err != nil {
-		return errors.Join(err, load.wait(nil))
-	}
-	err = load.wait(func(x result.Phase) error {
-		x.CutShort = false // the phase always ends on request
-		return n.b.keepTogether(trial{scenario: "move", setting: setting}, n.peer, 1, w.mode, x, true)
-	})
-	if err != nil {
-		return err
-	}
-	return n.b.o.remove(ctx, n.peer, w, topic)
+	return n.o.remove(ctx, n.peer, w, topic)
 }
 
 // alterDefaultThrottle turns Millrace's default throttle off with kadm.SetConfig, and on again with kadm.DeleteConfig.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"millrace/bench/load/launch"
 	"millrace/bench/load/proc"
@@ -24,7 +23,7 @@ const (
 
 // nodes is a cluster whose nodes are both brokers and controllers. Node i has the process pids[i-1].
 type nodes struct {
-	b *bench
+	*bench
 	// peer is nil while no cluster runs.
 	*peer
 	setup setup
@@ -35,12 +34,9 @@ type nodes struct {
 
 // start starts an empty cluster. The caller must call discard even after an error.
 func (n *nodes) start(ctx context.Context, c contender, s setup) (err error) {
-	if n.peer, err = n.b.o.newPeer(0, c); err != nil {
-		return err
-	}
-	n.setup, n.warm = s, false
+	n.peer, n.setup, n.warm = n.o.newPeer(0, c), s, false
 	if s == singleNode || s == emptyNode {
-		return n.b.o.start(ctx, n.peer)
+		return n.o.start(ctx, n.peer)
 	}
 	n.addr = strings.Join(n.addrsWithout(0), ",")
 	flags := append([]string{"--nodes", strconv.Itoa(nodeCount)}, c.flags...)
@@ -127,15 +123,15 @@ func (n *nodes) startAgain(ctx context.Context, id int32) error {
 	return nil
 }
 
-func (n *nodes) warmUp(ctx context.Context, w work) error {
+func (n *nodes) warmWith(ctx context.Context, w work) error {
 	w.verify, n.warm = false, true
-	return n.b.warmUp(ctx, []*peer{n.peer}, phase{work: w})
+	return n.warmUp(ctx, []*peer{n.peer}, phase{work: w})
 }
 
 // resultFile returns the path of a file beside the run's raw rows. words describe its contents.
 func (n *nodes) resultFile(words ...string) string {
 	name := strings.Join(strings.Fields(strings.Join(words, " ")), "-")
-	return strings.TrimSuffix(n.b.rows.file.Name(), ".jsonl") + "-" + n.name + "-" + name
+	return strings.TrimSuffix(n.rows.file.Name(), ".jsonl") + "-" + n.name + "-" + name
 }
 
 // saveLogs copies the logs of all nodes into one file, and returns its path or the reason for its absence.
@@ -159,15 +155,19 @@ func (n *nodes) saveLogs(scenario string) string {
 	return path
 }
 
-// profile begins a CPU profile of each Millrace node, unless length is 0. It returns a function that waits until the
+// profile begins a CPU profile of each Millrace node, if --profile is set. It returns a function that waits until the
 // profiles are saved. A node that is killed meanwhile leaves no profile.
-func (n *nodes) profile(ctx context.Context, length time.Duration, words ...string) (wait func()) {
+func (n *nodes) profile(ctx context.Context, words ...string) (wait func()) {
 	var saving sync.WaitGroup
-	for id := int32(1); int(id) <= len(n.pids) && length > 0 && n.program == ours; id++ {
-		url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", n.addrOf(id, launch.HTTPOffset), max(length.Seconds(), 1))
+	for id := int32(1); int(id) <= len(n.pids) && n.o.profile > 0 && n.program == ours; id++ {
+		url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", n.addrOf(id, launch.HTTPOffset), max(n.o.profile.Seconds(), 1))
 		path := fmt.Sprintf("%s-node%d.pprof", n.resultFile(words...), id)
 		saving.Go(func() {
-			if err := download(ctx, url, path); err != nil {
+			body, err := get(ctx, url)
+			if err == nil {
+				err = os.WriteFile(path, body, 0o644)
+			}
+			if err != nil {
 				fmt.Fprintf(os.Stderr, "no profile of node %d: %v\n", id, err)
 				return
 			}
@@ -175,12 +175,4 @@ func (n *nodes) profile(ctx context.Context, length time.Duration, words ...stri
 		})
 	}
 	return saving.Wait
-}
-
-func download(ctx context.Context, url, path string) error {
-	body, err := get(ctx, url)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, body, 0o644)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,11 +16,13 @@ type options struct {
 	suite suite
 	name  string // of the suite
 
-	peers []contender
-	sets  map[string][]string // by contender
+	scenarios []scenario
+	peers     []contender
+	sets      map[string][]string // by contender
 
 	rounds   int
 	warmGB   float64
+	profile  time.Duration
 	strict   bool
 	dir      string
 	results  string
@@ -38,7 +41,7 @@ func parseOptions(args []string) (*options, error) {
 	}
 	o.suite = make()
 	all := o.suite.contenders()
-	var peers string
+	var peers, scenarios string
 	var quick bool
 	f := flag.NewFlagSet("run "+o.name, flag.ContinueOnError)
 	f.StringVar(&peers, "peers", strings.Join(namesOf(all, true), ","),
@@ -58,6 +61,18 @@ func parseOptions(args []string) (*options, error) {
 		return nil
 	})
 	o.suite.flags(f, o)
+	var names []string
+	for _, sc := range o.scenarios {
+		if sc.name != "" {
+			names = append(names, sc.name)
+		}
+	}
+	if names != nil {
+		f.StringVar(&scenarios, "scenarios", strings.Join(names, ","), "comma-separated scenarios to run")
+	}
+	if !o.sideBySide() {
+		f.DurationVar(&o.profile, "profile", 0, "save a CPU profile of this length of each Millrace node, from the start of each case, in --results")
+	}
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -79,8 +94,24 @@ func parseOptions(args []string) (*options, error) {
 	if o.rounds < 1 {
 		return nil, errors.New("--rounds must be positive")
 	}
+	selected := strings.Split(scenarios, ",")
+	for _, name := range selected {
+		if names != nil && !slices.Contains(names, name) {
+			return nil, fmt.Errorf("--scenarios: unknown scenario %q; want one of %v", name, names)
+		}
+	}
+	o.scenarios = slices.DeleteFunc(o.scenarios, func(sc scenario) bool { return sc.name != "" && !slices.Contains(selected, sc.name) })
+	if o.dir, err = filepath.Abs(o.dir); err != nil {
+		return nil, err
+	}
 	return o, o.suite.check(o, quick)
 }
+
+func (o *options) has(name string) bool {
+	return slices.ContainsFunc(o.scenarios, func(sc scenario) bool { return sc.name == name })
+}
+
+func (o *options) sideBySide() bool { return o.scenarios[0].setup == sideBySide }
 
 // parseInts reads comma-separated positive numbers.
 func parseInts(flag, text string) ([]int, error) {

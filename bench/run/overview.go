@@ -6,40 +6,34 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"millrace/bench/load/result"
 )
 
 // overview is the default suite: idle memory, short and sustained produce runs, consuming, and latency.
 type overview struct {
-	scenarioText, partitionText string
-
-	scenarios   []string
-	partitions  []int
-	sustained   int // rounds of the sustained scenario
-	shortGB     float64
-	sustainedGB float64
-	latency     time.Duration
-	latencyRate float64
-	recordBytes int
-	settle      time.Duration
+	partitionText string
+	partitions    []int
+	sustained     int // rounds of the sustained scenario
+	shortGB       float64
+	sustainedGB   float64
+	latency       time.Duration
+	latencyRate   float64
+	recordBytes   int
+	settle        time.Duration
 
 	// slabMiB is the slab budget that Millrace reports.
 	slabMiB float64
 }
 
-// overviewScenarios are in the order in which they are measured.
-var overviewScenarios = []string{"idle", "short", "latency", "sustained"}
-
 func (s *overview) flags(f *flag.FlagSet, o *options) {
-	f.StringVar(&s.scenarioText, "scenarios", strings.Join(overviewScenarios, ","), "comma-separated scenarios to run")
+	o.scenarios = []scenario{
+		{measure: s.readSlabBudget}, {name: "idle", measure: s.idle}, {name: "short", measure: s.short},
+		{name: "latency", measure: s.paced}, {name: "sustained", measure: s.long},
+	}
 	f.StringVar(&s.partitionText, "partitions", "1,16", "partition counts of the short and the sustained scenario")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of the short and the latency scenario")
 	f.IntVar(&s.sustained, "sustained-rounds", 2, "rounds of the sustained scenario")
@@ -55,100 +49,62 @@ func (s *overview) check(o *options, quick bool) (err error) {
 	if quick {
 		s.sustained, s.shortGB, s.sustainedGB, s.latency = 1, 0.5, 2, 8*time.Second
 	}
-	s.scenarios = strings.Split(s.scenarioText, ",")
-	for _, name := range s.scenarios {
-		if !slices.Contains(overviewScenarios, name) {
-			return fmt.Errorf("--scenarios: unknown scenario %q; want one of %v", name, overviewScenarios)
-		}
-	}
 	s.partitions, err = parseInts("partitions", s.partitionText)
 	return err
 }
 
 func (s *overview) contenders() []contender { return the(rival, ours, floor) }
 
-// measure runs the scenarios in their fixed order.
-func (s *overview) measure(ctx context.Context, b *bench) (err error) {
-	for _, p := range b.running(ours) {
-		if s.slabMiB, err = slabBudgetMiB(ctx, p.addr); err != nil {
-			return err
-		}
+func (s *overview) readSlabBudget(ctx context.Context, n *nodes) (err error) {
+	for _, p := range n.running(ours) {
+		s.slabMiB, err = slabBudgetMiB(ctx, p.addr)
 	}
-	for _, x := range []struct {
-		name string
-		run  func(context.Context, *bench) error
-	}{{"idle", s.idle}, {"short", s.short}, {"latency", s.paced}, {"sustained", s.long}} {
-		if !slices.Contains(s.scenarios, x.name) {
-			continue
-		}
-		if err := x.run(ctx, b); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
 // idle measures the memory of brokers that have served no load yet.
-func (s *overview) idle(ctx context.Context, b *bench) error {
+func (s *overview) idle(ctx context.Context, n *nodes) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-time.After(s.settle):
 	}
-	for _, p := range b.peers {
-		u, err := p.usage()
-		if err != nil {
-			return err
-		}
-		x := result.Phase{Phase: "idle", BrokerRSSMiB: u.RSSMiB, BrokerPeakMiB: u.PeakMiB, BrokerCPUS: u.CPUSeconds()}
-		if err := b.rows.add(row{Scenario: "idle", Peer: p.name, Round: 1, Time: time.Now(), Phase: x}); err != nil {
+	for _, p := range n.peers {
+		if err := n.keepIdle("idle", "idle", p); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// works returns the work for producing gb gigabytes and for consuming them.
-func (s *overview) works(partitions int, gb float64) (produce, consume work) {
-	produce = work{mode: "produce", partitions: partitions, size: s.recordBytes, records: recordsOf(gb, s.recordBytes), maxTime: shortTime}
-	consume = produce
-	consume.mode = "consume"
-	return produce, consume
+// phases returns a phase with gb gigabytes in each of the given modes.
+func (s *overview) phases(partitions int, gb float64, modes ...string) []phase {
+	return phasesOf(work{partitions: partitions, size: s.recordBytes, records: recordsOf(gb, s.recordBytes), maxTime: shortTime}, modes...)
 }
 
-func (s *overview) short(ctx context.Context, b *bench) error {
-	for _, n := range s.partitions {
-		produce, consume := s.works(n, b.o.warmGB)
-		if err := b.warmUp(ctx, b.peers, phase{work: produce}, phase{work: consume}); err != nil {
-			return err
-		}
-		produce, consume = s.works(n, s.shortGB)
-		err := b.rounds(ctx, b.o.rounds, b.peers, trial{scenario: "short", phases: []phase{
-			{name: "produce", work: produce}, {name: "consume", work: consume}, {name: "consume again", work: consume},
-		}})
-		if err != nil {
+func (s *overview) short(ctx context.Context, n *nodes) error {
+	for _, p := range s.partitions {
+		t := trial{scenario: "short", warm: s.phases(p, n.o.warmGB, "produce", "consume"), phases: s.phases(p, s.shortGB, "produce", "consume", "consume")}
+		t.phases[2].name = "consume again"
+		if err := n.rounds(ctx, n.o.rounds, n.peers, t); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *overview) long(ctx context.Context, b *bench) error {
-	for _, n := range s.partitions {
-		warm, _ := s.works(n, b.o.warmGB)
-		if err := b.warmUp(ctx, b.peers, phase{work: warm}); err != nil {
-			return err
-		}
-		produce, _ := s.works(n, s.sustainedGB)
-		if err := b.rounds(ctx, s.sustained, b.peers, trial{scenario: "sustained", phases: []phase{{name: "produce", work: produce}}}); err != nil {
+func (s *overview) long(ctx context.Context, n *nodes) error {
+	for _, p := range s.partitions {
+		t := trial{scenario: "sustained", warm: s.phases(p, n.o.warmGB, "produce"), phases: s.phases(p, s.sustainedGB, "produce")}
+		if err := n.rounds(ctx, s.sustained, n.peers, t); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *overview) paced(ctx context.Context, b *bench) error {
-	return measureLatency(ctx, b, "latency", "", s.latencyRate, s.latency, s.recordBytes)
+func (s *overview) paced(ctx context.Context, n *nodes) error {
+	return n.rounds(ctx, n.o.rounds, n.peers, latencyTrial("", s.latencyRate, s.latency, s.recordBytes))
 }
 
 func (s *overview) print(w io.Writer, r *rows) {
@@ -157,38 +113,32 @@ func (s *overview) print(w io.Writer, r *rows) {
 	r.printMemory(w)
 }
 
-// overviewTargets are the reference targets for a single node. They apply to each partition count.
-var overviewTargets = []target{
-	{scenario: "short", phase: "produce", figure: mbPerS, name: "produce, short and warm", unit: "MB/s", atLeast: true, factor: 1.2, than: rival},
-	{scenario: "short", phase: "produce", figure: cpuPerGB, name: "produce, short and warm", unit: "broker CPU s/GB", factor: 0.5, than: rival},
-	{scenario: "sustained", phase: "produce", figure: mbPerS, name: "produce, sustained", unit: "MB/s", atLeast: true, factor: 2.5, than: rival},
-	{scenario: "sustained", phase: "produce", figure: cpuPerGB, name: "produce, sustained", unit: "broker CPU s/GB", factor: 0.25, than: rival},
-	{scenario: "short", phase: "consume", figure: mbPerS, name: "consume", unit: "MB/s", atLeast: true, factor: 1, than: rival},
-	{scenario: "short", phase: "consume", figure: cpuPerGB, name: "consume", unit: "broker CPU s/GB", factor: 1.25, than: floor},
-	{scenario: "short", phase: "consume again", figure: mbPerS, name: "consume again", unit: "MB/s", atLeast: true, factor: 1, than: rival},
-	{scenario: "short", phase: "consume again", figure: cpuPerGB, name: "consume again", unit: "broker CPU s/GB", factor: 1.25, than: floor},
-	{scenario: "latency", phase: "e2e", figure: endToEndMs("p50"), name: "end to end p50", unit: "ms", factor: 1, than: rival},
-	{scenario: "latency", phase: "e2e", figure: endToEndMs("p99"), name: "end to end p99", unit: "ms", factor: 0.5, than: rival},
-}
+// megabytes converts from MiB, which the kernel reports, to the 10^6 bytes in which targets are stated.
+func megabytes(mib float64) float64 { return mib * (1 << 20) / 1e6 }
 
-// Memory targets are stated in MB (10^6 bytes), but the kernel reports MiB.
-const (
-	idleTargetMiB      = 60 * 1e6 / (1 << 20)
-	aboveSlabTargetMiB = 150 * 1e6 / (1 << 20)
-)
-
-func (s *overview) judge(r *rows) []verdict {
-	out := r.judge(overviewTargets)
-	if idle, ok := r.spread(cell{scenario: "idle", phase: "idle", peer: ours}, rssMiB); ok {
-		out = append(out, verdict{"idle RSS under 60 MB", fmt.Sprintf("%.1f MB", idle.median*(1<<20)/1e6), idle.median < idleTargetMiB})
+func (s *overview) tables(r *rows) []table {
+	short, sustained := cellOf("short", "produce", 0), cellOf("sustained", "produce", 0)
+	first, again, latency := cellOf("short", "consume", 0), cellOf("short", "consume again", 0), cellOf("latency", "e2e", 0)
+	idle, measured := r.spread(cellOf("idle", "idle", 0).with(ours), rssMiB)
+	under := func(target string, mib, boundMB float64, judged bool) verdict {
+		return verdict{target: target, have: fmt.Sprintf("%.1f MB", megabytes(mib)), judged: judged, met: megabytes(mib) < boundMB}
 	}
-	if most := r.peak(ours); most > 0 {
-		out = append(out, verdict{
-			fmt.Sprintf("RSS in this run under the slab budget (%.0f MB) plus 150 MB", s.slabMiB*(1<<20)/1e6),
-			fmt.Sprintf("%.1f MB", most*(1<<20)/1e6), most < s.slabMiB+aboveSlabTargetMiB,
-		})
-	}
-	return out
+	slabs, peak := megabytes(s.slabMiB), r.peak(ours)
+	return []table{{targets: []target{
+		{"produce, short and warm", short, throughput, atLeast(1.2, rival)},
+		{"produce, short and warm", short, cpuCost, atMost(0.5, rival)},
+		{"produce, sustained", sustained, throughput, atLeast(2.5, rival)},
+		{"produce, sustained", sustained, cpuCost, atMost(0.25, rival)},
+		{"consume", first, throughput, atLeast(1, rival)},
+		{"consume", first, cpuCost, atMost(1.25, floor)},
+		{"consume again", again, throughput, atLeast(1, rival)},
+		{"consume again", again, cpuCost, atMost(1.25, floor)},
+		{"end to end p50", latency, endToEnd("p50"), atMost(1, rival)},
+		{"end to end p99", latency, endToEnd("p99"), atMost(0.5, rival)},
+	}, extra: []verdict{
+		under("idle RSS under 60 MB", idle.median, 60, measured),
+		under(fmt.Sprintf("RSS in this run under the slab budget (%.0f MB) plus 150 MB", slabs), peak, slabs+150, peak > 0),
+	}}}
 }
 
 // slabBudgetMiB asks the broker for its setting.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -30,31 +31,15 @@ type peer struct {
 	loginFlags []string
 }
 
-// startPeer starts contender i with no data and waits until it responds. A peer that is returned with an error may have
-// running processes, so the caller must still stop it.
-func (o *options) startPeer(ctx context.Context, i int, c contender) (*peer, error) {
-	p, err := o.newPeer(i, c)
-	if err != nil {
-		return nil, err
-	}
-	return p, o.start(ctx, p)
-}
-
 // newPeer gives contender i its directory, port and settings.
-func (o *options) newPeer(i int, c contender) (*peer, error) {
-	if c.program == "" {
-		c.program = c.name
-	}
+func (o *options) newPeer(i int, c contender) *peer {
+	c.program = cmp.Or(c.program, c.name)
 	c.sets = append(c.sets[:len(c.sets):len(c.sets)], o.sets[c.name]...)
-	dir, err := filepath.Abs(filepath.Join(o.dir, "run", c.name))
-	if err != nil {
-		return nil, err
-	}
-	p := &peer{contender: c, dir: dir, port: o.basePort + i*portsPerPeer}
-	p.addr = fmt.Sprintf("127.0.0.1:%d", p.port)
-	return p, nil
+	port := o.basePort + i*portsPerPeer
+	return &peer{contender: c, dir: filepath.Join(o.dir, "run", c.name), port: port, addr: fmt.Sprint("127.0.0.1:", port)}
 }
 
+// start starts a broker with no data and waits until it responds. The caller must stop it even after an error.
 func (o *options) start(ctx context.Context, p *peer) error {
 	var err error
 	if p.pids, err = launch.Start(ctx, p.program, p.dir, p.port, p.sets, p.flags...); err != nil {
@@ -83,9 +68,7 @@ func (p *peer) pidList() string {
 }
 
 // stop stops the broker, even if the run was canceled.
-func (p *peer) stop() error {
-	return launch.Stop(p.program, p.dir)
-}
+func (p *peer) stop() error { return launch.Stop(p.program, p.dir) }
 
 // usage returns the broker's resource usage so far.
 func (p *peer) usage() (proc.Usage, error) { return proc.Of(p.pids...) }

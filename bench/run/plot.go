@@ -26,10 +26,7 @@ type plotSuite struct {
 	from, to string
 }
 
-const (
-	plotPartitions  = 16
-	plotRecordBytes = 1024
-)
+const plotPartitions = 16
 
 // plotSettings describes each contender in the plot.
 var plotSettings = map[string]string{
@@ -37,6 +34,7 @@ var plotSettings = map[string]string{
 }
 
 func (s *plotSuite) flags(f *flag.FlagSet, o *options) {
+	o.scenarios = []scenario{{measure: s.measure}}
 	f.IntVar(&o.rounds, "rounds", 3, "rounds after the warm-up, which is one more round")
 	f.Float64Var(&s.gb, "gb", 1, "GB of record values in a round")
 	f.DurationVar(&s.length, "length", 6*time.Second, "length of the latency phase; the first sixth is not measured")
@@ -65,11 +63,11 @@ func (s *plotSuite) contenders() []contender {
 	return append(the(ours, rivalFlushed, rival), optional(the(oursAsync))...)
 }
 
-func (s *plotSuite) measure(ctx context.Context, b *bench) (err error) {
+func (s *plotSuite) measure(ctx context.Context, b *nodes) (err error) {
 	if s.from != "" {
 		b.rows.all, err = readRows(s.from)
 	} else {
-		err = s.measureRounds(ctx, b)
+		err = s.measureRounds(ctx, b.bench)
 	}
 	if err != nil {
 		return err
@@ -88,11 +86,8 @@ func (s *plotSuite) measure(ctx context.Context, b *bench) (err error) {
 func (s *plotSuite) measureRounds(ctx context.Context, b *bench) error {
 	latency := pacedWork(pacedRate, s.length)
 	latency.mode, latency.warmUp = "e2e", s.length/6 // a new client's first records wait for its connections
-	t := trial{scenario: "plot", phases: []phase{{name: "e2e", work: latency, aside: true}}}
-	for _, mode := range []string{"produce", "consume"} {
-		w := work{mode: mode, partitions: plotPartitions, size: plotRecordBytes, records: recordsOf(s.gb, plotRecordBytes)}
-		t.phases = append(t.phases, phase{name: mode, work: w})
-	}
+	w := work{partitions: plotPartitions, size: recordBytes, records: recordsOf(s.gb, recordBytes)}
+	t := trial{scenario: "plot", phases: append([]phase{{name: "e2e", work: latency, aside: true}}, phasesOf(w, "produce", "consume")...)}
 	// Many small requests make a JVM compile its code sooner.
 	warm := slices.Clone(t.phases)
 	warm[0].work.rate, warm[0].work.records = 10*latency.rate, 10*latency.records
@@ -105,7 +100,7 @@ func (s *plotSuite) measureRounds(ctx context.Context, b *bench) error {
 			if err != nil {
 				return err
 			}
-			err = b.measure(ctx, p, t, func(_ phase, x result.Phase) error {
+			err = b.measure(ctx, p, t, func(x result.Phase) error {
 				fmt.Fprintf(os.Stderr, "round %d, %s: %s\n", round, p.name, brief(x))
 				return b.rows.add(row{Scenario: t.scenario, Peer: p.name, Round: round, Time: time.Now(), Machine: b.rows.machine, Broker: broker, Phase: x})
 			})
@@ -195,4 +190,4 @@ func (s *plotSuite) print(w io.Writer, r *rows) {
 	r.printLatency(w, func(x row) bool { return x.Rate > 0 })
 }
 
-func (s *plotSuite) judge(*rows) []verdict { return nil }
+func (s *plotSuite) tables(*rows) []table { return nil }

@@ -80,18 +80,16 @@ func (c produceCase) setting() string {
 	return strings.Join(append(parts, "acks="+c.acks), ", ")
 }
 
-func (c produceCase) work(records int64, limit time.Duration) work {
-	w := work{
-		mode: "produce", partitions: c.partitions, size: c.size, producers: c.producers, acks: c.acks,
-		records: records, maxTime: limit, cut: true,
-	}
+func (c produceCase) phases(records int64, limit time.Duration) []phase {
+	w := work{partitions: c.partitions, size: c.size, producers: c.producers, acks: c.acks, records: records, maxTime: limit, cut: true}
 	if c.keys {
 		w.keys = produceKeys
 	}
-	return w
+	return phasesOf(w, "produce")
 }
 
 func (s *produceSuite) flags(f *flag.FlagSet, o *options) {
+	o.scenarios = []scenario{{measure: s.measure}}
 	f.BoolVar(&s.full, "full", false, "run every combination of parameters; takes hours")
 	f.IntVar(&o.rounds, "rounds", 2, "rounds of each short case")
 	f.IntVar(&s.sustained, "sustained-rounds", 1, "rounds of the sustained scenario")
@@ -119,7 +117,7 @@ func (s *produceSuite) contenders() []contender {
 	return the(rival, ours, floor, rivalFlushed, oursAsync, floorAsync)
 }
 
-func (s *produceSuite) measure(ctx context.Context, b *bench) error {
+func (s *produceSuite) measure(ctx context.Context, b *nodes) error {
 	for _, c := range s.cases {
 		names := []string{rival, ours, floor}
 		if c.partitions == flushedPartitions && c.acks == "all" {
@@ -128,18 +126,14 @@ func (s *produceSuite) measure(ctx context.Context, b *bench) error {
 		if c.async {
 			names = append(names, oursAsync, floorAsync)
 		}
-		peers := b.running(names...)
-		if err := b.warmUp(ctx, peers, phase{work: c.work(recordsOf(b.o.warmGB, c.size), s.limit/2)}); err != nil {
-			return err
-		}
-		w := c.work(min(recordsOf(s.shortGB, c.size), s.mostRecords), s.limit)
-		if err := b.rounds(ctx, b.o.rounds, peers, trial{scenario: "short", setting: c.setting(), phases: []phase{{name: "produce", work: w}}}); err != nil {
+		t := trial{scenario: "short", setting: c.setting()}
+		t.warm, t.phases = c.phases(recordsOf(b.o.warmGB, c.size), s.limit/2), c.phases(min(recordsOf(s.shortGB, c.size), s.mostRecords), s.limit)
+		if err := b.rounds(ctx, b.o.rounds, b.running(names...), t); err != nil {
 			return err
 		}
 	}
 	for _, c := range s.sustainedCases() {
-		w := c.work(recordsOf(s.sustainedGB, c.size), shortTime)
-		t := trial{scenario: "sustained", setting: c.setting(), phases: []phase{{name: "produce", work: w}}}
+		t := trial{scenario: "sustained", setting: c.setting(), phases: c.phases(recordsOf(s.sustainedGB, c.size), shortTime)}
 		if err := b.rounds(ctx, s.sustained, b.running(rival, ours), t); err != nil {
 			return err
 		}
@@ -170,13 +164,14 @@ func (s *produceSuite) print(w io.Writer, r *rows) {
 	r.printMemory(w)
 }
 
-var produceTargets = []target{
-	{scenario: "short", phase: "produce", figure: mbPerS, name: "short and warm", unit: "MB/s", atLeast: true, factor: 1.4, than: rival},
-	{scenario: "short", phase: "produce", figure: cpuPerGB, name: "short and warm", unit: "broker CPU s/GB", factor: 0.5, than: rival},
-	{scenario: "sustained", phase: "produce", figure: mbPerS, name: "sustained", unit: "MB/s", atLeast: true, factor: 4, than: rival},
-	{scenario: "sustained", phase: "produce", figure: cpuPerGB, name: "sustained", unit: "broker CPU s/GB", factor: 0.2, than: rival},
-	{scenario: "short", phase: "produce", figure: mbPerS, name: "both flushed", unit: "MB/s", atLeast: true, factor: 5, than: rivalFlushed},
-	{scenario: "short", phase: "produce", figure: mbPerS, name: "async", unit: "MB/s", atLeast: true, factor: 0.8, than: floorAsync, who: oursAsync},
+func (s *produceSuite) tables(*rows) []table {
+	short, sustained := cellOf("short", "produce", 0), cellOf("sustained", "produce", 0)
+	return []table{{targets: []target{
+		{"short and warm", short, throughput, atLeast(1.4, rival)},
+		{"short and warm", short, cpuCost, atMost(0.5, rival)},
+		{"sustained", sustained, throughput, atLeast(4, rival)},
+		{"sustained", sustained, cpuCost, atMost(0.2, rival)},
+		{"both flushed", short, throughput, atLeast(5, rivalFlushed)},
+		{"async", short.with(oursAsync), throughput, atLeast(0.8, floorAsync)},
+	}}}
 }
-
-func (s *produceSuite) judge(r *rows) []verdict { return r.judge(produceTargets) }

@@ -14,7 +14,6 @@ import (
 
 // queuesSuite measures delayed delivery, priority and filters on one node, and their cost to topics without them.
 type queuesSuite struct {
-	scenarioRunner
 	messages, waiting, manyWaiting, scanned int64
 	// sending limits the sending of a round of the delay scenario. window is the measured time of the lateness scenario.
 	sending, window time.Duration
@@ -35,8 +34,7 @@ const (
 	// rocketScanDivisor shortens the topic that RocketMQ filters, because it is slow to fill.
 	rocketScanDivisor = 2
 	// jvmWarmFactor lengthens the warm-up of RocketMQ, whose JVM compiles for half a minute on a small machine.
-	jvmWarmFactor       = 4
-	ordinaryRecordBytes = 1024
+	jvmWarmFactor = 4
 )
 
 var ordinaryPartitions = []int{1, 16}
@@ -47,7 +45,7 @@ var rocketQueueSettings = []string{
 }
 
 func (s *queuesSuite) flags(f *flag.FlagSet, o *options) {
-	s.declare(f, []clusterScenario{
+	o.scenarios = []scenario{
 		{"delay", singleNode, []string{ours, rocketmq}, s.measureDelay},
 		{"filter", singleNode, []string{ours, rocketmq}, s.measureFilter},
 		{"priority", singleNode, []string{ours, rabbit}, s.measurePriority},
@@ -55,7 +53,7 @@ func (s *queuesSuite) flags(f *flag.FlagSet, o *options) {
 		{"lateness", singleNode, []string{ours, rocketmq}, s.measureLateness},
 		{"memory", emptyNode, []string{ours}, s.measureMemory},
 		{"ordinary", noCluster, []string{ours}, s.measureOrdinary},
-	})
+	}
 	s.warmRounds = 1
 	f.DurationVar(&s.limit, "limit", 4*time.Minute, "time limit of a round, including the sending of its backlog")
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of the delay, filter and priority scenarios; the ordinary scenario has twice as many")
@@ -77,20 +75,14 @@ func (s *queuesSuite) check(_ *options, quick bool) error {
 	if min(s.messages, s.scanned, s.waiting, s.manyWaiting) < 1000 || min(s.sending, s.window) < time.Second || s.gb <= 0 {
 		return errors.New("--messages, --scanned, --waiting and --many-waiting must be at least 1000, --sending and --window at least 1s, and --gb positive")
 	}
-	return s.selectScenarios()
+	return nil
 }
 
 func (s *queuesSuite) contenders() []contender {
 	cs := the(ours, rocketmq, rabbit)
 	cs[0].sets, cs[1].sets = slices.Concat(cs[0].sets, quickHeartbeats), rocketQueueSettings
-	for i := range cs {
-		cs[i].clustered, cs[i].renewed = true, false
-	}
+	cs[1].renewed = false
 	return cs
-}
-
-func (s *queuesSuite) measure(ctx context.Context, b *bench) error {
-	return s.measureAll(ctx, b, b.o.peers)
 }
 
 // work returns a load on a topic with the given queue features.
@@ -104,22 +96,22 @@ func (s *queuesSuite) work(n *nodes, mode, features string, records int64) work 
 
 // repeat runs the warm-up and the rounds of a scenario. The rows keep the names that the load client gives its phases.
 func (s *queuesSuite) repeat(ctx context.Context, n *nodes, scenario string, w work) error {
-	defer n.profile(ctx, s.profile, scenario)()
-	warm, runs, results := s.warmRounds, s.warmRounds+n.b.o.rounds, map[string]int{}
+	defer n.profile(ctx, scenario)()
+	warm, runs, results := s.warmRounds, s.warmRounds+n.o.rounds, map[string]int{}
 	if n.client == rocketClient {
 		// All rounds share a process, so that the warm-up also warms the client's JVM.
 		warm *= jvmWarmFactor
-		w.rounds, runs = warm+n.b.o.rounds, 1
+		w.rounds, runs = warm+n.o.rounds, 1
 	}
 	t := trial{scenario: scenario, phases: []phase{{work: w}}}
 	for range runs {
-		err := n.b.measure(ctx, n.peer, t, func(_ phase, x result.Phase) error {
+		err := n.measure(ctx, n.peer, t, func(x result.Phase) error {
 			results[x.Phase]++
 			round := results[x.Phase] - warm
 			if round < 1 && x.Errors == 0 {
 				return nil
 			}
-			return n.b.keep(t, n.peer, round)(phase{name: x.Phase}, x)
+			return n.keep(t, n.peer, round)(x)
 		})
 		if err != nil {
 			return err
@@ -160,27 +152,23 @@ func (s *queuesSuite) backlog(n *nodes, waiting int64, window time.Duration) wor
 }
 
 func (s *queuesSuite) measureLateness(ctx context.Context, n *nodes) error {
-	return s.measureCase(ctx, n, 1, "lateness", "", s.backlog(n, s.waiting, s.window))
+	return n.measureCase(ctx, 1, "lateness", "", s.backlog(n, s.waiting, s.window))
 }
 
 // measureMemory measures the RSS of a new node before and with the backlog, and that of another with as many ordinary
 // records. The messages that become due are a sample of the whole backlog, and so show that the node knows all of it.
 func (s *queuesSuite) measureMemory(ctx context.Context, n *nodes) error {
-	idle, err := n.usage()
-	if err != nil {
-		return err
-	}
-	if err := n.b.rows.add(row{Scenario: "memory", Peer: n.name, Round: 1, Time: time.Now(), Phase: result.Phase{Phase: "idle", BrokerRSSMiB: idle.RSSMiB}}); err != nil {
+	if err := n.keepIdle("memory", "idle", n.peer); err != nil {
 		return err
 	}
 	w := s.backlog(n, s.manyWaiting, s.window/4)
-	if err := s.measureCase(ctx, n, 1, "memory", "", w); err != nil {
+	if err := n.measureCase(ctx, 1, "memory", "", w); err != nil {
 		return err
 	}
-	if err := n.b.o.restart(ctx, n.peer); err != nil {
+	if err := n.o.restart(ctx, n.peer); err != nil {
 		return err
 	}
-	return s.measureCase(ctx, n, 1, "memory", "", s.work(n, "produce", "", w.records))
+	return n.measureCase(ctx, 1, "memory", "", s.work(n, "produce", "", w.records))
 }
 
 // measureOrdinary runs the short scenario of the overview on this build and on the earlier one, in turn.
@@ -189,29 +177,21 @@ func (s *queuesSuite) measureOrdinary(ctx context.Context, n *nodes) error {
 	if err != nil {
 		return err
 	}
-	b, peers := n.b, map[string]*peer{}
+	var peers []*peer
 	for i, c := range append(the(ours), before) {
-		p, err := b.o.startPeer(ctx, i, c)
-		if p != nil {
-			defer (&nodes{peer: p}).discard()
-		}
-		if err != nil {
+		peers = append(peers, n.o.newPeer(i, c))
+		defer (&nodes{peer: peers[i]}).discard()
+		if err := n.o.start(ctx, peers[i]); err != nil {
 			return err
 		}
-		peers[c.name] = p
 	}
 	for _, partitions := range ordinaryPartitions {
-		t := trial{scenario: "ordinary"}
-		for _, mode := range []string{"produce", "consume"} {
-			w := work{mode: mode, partitions: partitions, size: ordinaryRecordBytes, records: recordsOf(s.gb, ordinaryRecordBytes), maxTime: s.limit}
-			t.phases = append(t.phases, phase{name: mode, work: w})
-		}
-		if err := b.warmUp(ctx, []*peer{peers[ours], peers[oursBefore]}, t.phases...); err != nil {
+		w := work{partitions: partitions, size: recordBytes, records: recordsOf(s.gb, recordBytes), maxTime: s.limit}
+		t := trial{scenario: "ordinary", phases: phasesOf(w, "produce", "consume")}
+		if err := n.warmUp(ctx, peers, t.phases...); err != nil {
 			return err
 		}
-		err := alternate(2*b.o.rounds, ours, oursBefore, func(round int, name string) error {
-			return b.measure(ctx, peers[name], t, b.keep(t, peers[name], round))
-		})
+		err := alternate(2*n.o.rounds, peers[0], peers[1], func(round int, p *peer) error { return n.measure(ctx, p, t, n.keep(t, p, round)) })
 		if err != nil {
 			return err
 		}
@@ -219,74 +199,41 @@ func (s *queuesSuite) measureOrdinary(ctx context.Context, n *nodes) error {
 	return nil
 }
 
-// peerTable is the part of the report that has one contender beside Millrace.
-type peerTable struct {
-	peer        string
-	comparisons []comparison
-}
-
-func (s *queuesSuite) tables(r *rows) []peerTable {
-	of := func(scenario, phase string) cell {
-		return cell{scenario: scenario, phase: phase, partitions: queuePartitions}
+func (s *queuesSuite) tables(r *rows) []table {
+	of := func(scenario, phase string) cell { return cellOf(scenario, phase, queuePartitions) }
+	late, many, idle, stored := of("lateness", "lateness"), of("memory", "lateness"), cellOf("memory", "idle", 0), of("memory", "produce")
+	moreMB := func(mib func(row) float64, than cell) figure {
+		base, _ := r.spread(than.with(ours), rssMiB)
+		return figure{of: func(x row) float64 { return megabytes(mib(x) - base.median) }}
 	}
-	perS, early := func(x row) float64 { return x.RecordsPerS }, func(x row) float64 { return float64(x.Early) }
-	idle, stored := cell{scenario: "memory", phase: "idle", peer: ours}, of("memory", "produce").with(ours)
-	moreMB := func(mib func(row) float64, than cell) func(row) float64 {
-		base, _ := r.spread(than, rssMiB)
-		return func(x row) float64 { return (mib(x) - base.median) * (1 << 20) / 1e6 }
-	}
-	late, many := of("lateness", "lateness"), of("memory", "lateness")
 	waiting, manyWaiting := withCommas(int(s.waiting))+" waiting, ", withCommas(int(s.manyWaiting))+" waiting, "
-	filter := func(name, phase string) comparison {
-		return comparison{name: "1 % filter, " + name + ", records scanned/s", cell: of("filter", phase), figure: perS, atLeast: true, factor: 3, than: rocketmq}
-	}
-	var ordinary []comparison
+	var ordinary []target
 	for _, partitions := range ordinaryPartitions {
 		for _, verb := range []string{"produce", "consume"} {
-			c, name := cell{scenario: "ordinary", phase: verb, partitions: partitions}, "no features, "+verb+", "+caseText(partitions, "")
-			ordinary = append(ordinary,
-				comparison{name + ", MB/s", c, mbPerS, 0, true, 0.97, oursBefore, ""},
-				comparison{name: name + ", CPU s/GB", cell: c, figure: cpuPerGB, places: 2})
+			c, name := cellOf("ordinary", verb, partitions), "no features, "+verb+", "+caseText(partitions, "")
+			ordinary = append(ordinary, target{name + ", MB/s", c, throughput, atLeast(0.97, oursBefore)}, target{name + ", CPU s/GB", c, cpuCost, shown})
 		}
 	}
-	tables := []peerTable{
-		{rocketmq, []comparison{
-			{"delayed messages accepted/s", of("delay", "produce"), perS, 0, true, 3, rocketmq, ""},
-			{"delayed messages released/s", of("delay", "release"), perS, 0, true, 3, rocketmq, ""},
-			{name: waiting + "lateness p50, ms", cell: late, figure: publishMs("p50"), places: 1},
-			{waiting + "lateness p99, ms", late, publishMs("p99"), 1, false, 0.1, rocketmq, ""},
-			{name: waiting + "early deliveries", cell: late, figure: early},
-			{name: waiting + "RSS, MiB", cell: late, figure: rssMiB},
-			{manyWaiting + "more RSS than idle, MB", many, moreMB(rssMiB, idle), 0, false, 200, fixedBound, ""},
-			{name: manyWaiting + "the same at its peak", cell: many, figure: moreMB(peakMiB, idle)},
-			{manyWaiting + "more RSS than with ordinary records, MB", many, moreMB(rssMiB, stored), 0, false, 200, fixedBound, ""},
-			{name: manyWaiting + "lateness p99, ms", cell: many, figure: publishMs("p99"), places: 1},
-			{name: "as many ordinary records, more RSS than idle, MB", cell: stored, figure: moreMB(rssMiB, idle)},
-			filter("view topic", "view"),
-			filter("share group", "share"),
-		}},
-		{rabbit, []comparison{
-			{"priority queue, messages published/s", cell{scenario: "priority", phase: "produce", partitions: 1}, perS, 0, true, 5, rabbit, ""},
-			{"priority queue, messages acknowledged/s", cell{scenario: "priority", phase: "share", partitions: 1}, perS, 0, true, 5, rabbit, ""},
-		}},
-		{oursBefore, ordinary},
-	}
-	for i, t := range tables {
-		tables[i].comparisons = slices.DeleteFunc(t.comparisons, func(c comparison) bool { return !s.has(c.cell.scenario) })
-	}
-	return slices.DeleteFunc(tables, func(t peerTable) bool { return len(t.comparisons) == 0 })
+	return []table{{beside: rocketmq, targets: []target{
+		{"delayed messages accepted/s", of("delay", "produce"), recordRate, atLeast(3, rocketmq)},
+		{"delayed messages released/s", of("delay", "release"), recordRate, atLeast(3, rocketmq)},
+		{waiting + "lateness p50, ms", late, figure{of: publishMs("p50"), places: 1}, shown},
+		{waiting + "lateness p99, ms", late, publishP99.to(1), atMost(0.1, rocketmq)},
+		{waiting + "early deliveries", late, figure{of: func(x row) float64 { return float64(x.Early) }}, shown},
+		{waiting + "RSS, MiB", late, memory, shown},
+		{manyWaiting + "more RSS than idle, MB", many, moreMB(rssMiB, idle), atMost(200, fixedBound)},
+		{manyWaiting + "the same at its peak", many, moreMB(peakMiB, idle), shown},
+		{manyWaiting + "more RSS than with ordinary records, MB", many, moreMB(rssMiB, stored), atMost(200, fixedBound)},
+		{manyWaiting + "lateness p99, ms", many, publishP99.to(1), shown},
+		{"as many ordinary records, more RSS than idle, MB", stored, moreMB(rssMiB, idle), shown},
+		{"1 % filter, view topic, records scanned/s", of("filter", "view"), recordRate, atLeast(3, rocketmq)},
+		{"1 % filter, share group, records scanned/s", of("filter", "share"), recordRate, atLeast(3, rocketmq)},
+	}}, {beside: rabbit, targets: []target{
+		{"priority queue, messages published/s", cellOf("priority", "produce", 1), recordRate, atLeast(5, rabbit)},
+		{"priority queue, messages acknowledged/s", cellOf("priority", "share", 1), recordRate, atLeast(5, rabbit)},
+	}}, {beside: oursBefore, targets: ordinary}}
 }
 
 func (s *queuesSuite) print(w io.Writer, r *rows) {
 	fmt.Fprint(w, "One node, 100-byte messages (1 KiB without features). Millrace flushes, RocketMQ does not, and RabbitMQ confirms persistent messages.\n\n")
-	for _, t := range s.tables(r) {
-		printBeside(w, r, t.peer, t.comparisons, nil)
-	}
-}
-
-func (s *queuesSuite) judge(r *rows) (out []verdict) {
-	for _, t := range s.tables(r) {
-		out = append(out, judgeComparisons(r, t.comparisons, nil)...)
-	}
-	return out
 }

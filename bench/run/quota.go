@@ -28,33 +28,31 @@ func (s *securitySuite) measureQuota(ctx context.Context, n *nodes) error {
 		return err
 	}
 	defer cl.Close()
-	admin, topic := kadm.NewClient(cl), n.b.newTopic()
+	admin, topic := kadm.NewClient(cl), n.newTopic()
 	if err := setQuota(ctx, admin, false); err != nil {
 		return err
 	}
-	paced, err := s.measureAlone(ctx, n.b, asUser(n.peer, neighbour), "quota", 2*s.length)
+	paced, err := s.measureAlone(ctx, n.bench, asUser(n.peer, neighbour), "quota", 2*s.length)
 	if err != nil {
 		return err
 	}
 	if err := n.createOn(ctx, topic, 1, 1); err != nil {
 		return err
 	}
-	w := work{mode: "produce", size: securityRecordBytes, records: math.MaxInt64, cut: true, untilTold: true}
-	load, err := n.b.o.startLoad(ctx, asUser(n.peer, tenant), topic, w)
-	if err != nil {
+	w := work{mode: "produce", size: recordBytes, records: math.MaxInt64, cut: true}
+	var x result.Phase
+	err = n.o.loadWhile(ctx, asUser(n.peer, tenant), topic, w, func() (err error) {
+		time.Sleep(s.lead) // a new client may exceed its quota until the window is full
+		x, err = measureGrowth(ctx, admin, topic, func() error { return paced.measure(ctx, beside, 2*s.length) })
 		return err
-	}
-	time.Sleep(s.lead) // a new client may exceed its quota until the window is full
-	x, err := measureGrowth(ctx, admin, topic, func() error { return paced.measure(ctx, beside, 2*s.length) })
-	_ = load.stop.Close() // wait reports a client that has already exited
-	err = errors.Join(err, load.wait(func(whole result.Phase) error {
-		x.Errors, x.FirstError = whole.Errors, whole.FirstError
+	}, func(whole result.Phase) error {
+		x.Phase, x.Errors, x.FirstError = quotaCell.phase, whole.Errors, whole.FirstError
 		return nil
-	}))
+	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(n.b.keepTogether(trial{scenario: quotaCell.scenario}, n.peer, 1, quotaCell.phase, x, true), setQuota(ctx, admin, true))
+	return errors.Join(n.keep(trial{scenario: quotaCell.scenario, together: true}, n.peer, 1)(x), setQuota(ctx, admin, true))
 }
 
 // setQuota sets or removes the tenant's quota.
@@ -87,7 +85,7 @@ func measureGrowth(ctx context.Context, admin *kadm.Client, topic string, f func
 		return result.Phase{}, err
 	}
 	last, err := end()
-	x := result.Phase{Partitions: 1, Records: last - first, Size: securityRecordBytes, Seconds: time.Since(began).Seconds()}
+	x := result.Phase{Partitions: 1, Records: last - first, Size: recordBytes, Seconds: time.Since(began).Seconds()}
 	x.MBPerS = 1000 * x.GB() / x.Seconds
 	return x, err
 }

@@ -91,18 +91,27 @@ type cell struct {
 
 func (x row) cell() cell { return cell{x.Scenario, x.Phase.Phase, x.Partitions, x.Setting, x.Peer} }
 
+// cellOf returns a case without a setting or a contender.
+func cellOf(scenario, phase string, partitions int) cell {
+	return cell{scenario, phase, partitions, "", ""}
+}
+
+// in returns the same case with another setting.
+func (c cell) in(setting string) cell { c.setting = setting; return c }
+
 // with returns the same case for another contender.
 func (c cell) with(peer string) cell { c.peer = peer; return c }
 
 // of returns the rows of a cell.
 func (r *rows) of(c cell) []row {
-	var out []row
-	for _, x := range r.all {
-		if x.cell() == c {
-			out = append(out, x)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(r.all), func(x row) bool { return x.cell() != c })
+}
+
+// withoutFailedCells returns the rows of the cells in which no round had errors.
+func (r *rows) withoutFailedCells() *rows {
+	failed, rest := r.cells(func(x row) bool { return x.Errors > 0 }), *r
+	rest.all = slices.DeleteFunc(slices.Clone(r.all), func(x row) bool { return slices.Contains(failed, x.cell()) })
+	return &rest
 }
 
 // cells returns the cells that have wanted rows, in order of first appearance, with the contenders of each case

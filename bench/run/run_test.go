@@ -52,11 +52,11 @@ func TestVerdicts(t *testing.T) {
 	}{
 		"short produce on the bound":       {measured("short", "produce", result.Phase{MBPerS: 120, BrokerCPUGB: 5}), 0},
 		"short produce too slow":           {measured("short", "produce", result.Phase{MBPerS: 119, BrokerCPUGB: 5}), 1},
-		"short produce slow and dear":      {measured("short", "produce", result.Phase{MBPerS: 119, BrokerCPUGB: 5.1}), 2},
+		"short produce slow and costly":    {measured("short", "produce", result.Phase{MBPerS: 119, BrokerCPUGB: 5.1}), 2},
 		"sustained met":                    {measured("sustained", "produce", result.Phase{MBPerS: 250, BrokerCPUGB: 2.5}), 0},
 		"sustained too slow":               {measured("sustained", "produce", result.Phase{MBPerS: 249, BrokerCPUGB: 2.5}), 1},
 		"consume against Kafka and floor":  {measured("short", "consume", result.Phase{MBPerS: 100, BrokerCPUGB: 1.25}), 0},
-		"consume dearer than the floor":    {measured("short", "consume", result.Phase{MBPerS: 100, BrokerCPUGB: 1.26}), 1},
+		"consume costlier than the floor":  {measured("short", "consume", result.Phase{MBPerS: 100, BrokerCPUGB: 1.26}), 1},
 		"consume slower than Kafka":        {measured("short", "consume again", result.Phase{MBPerS: 99, BrokerCPUGB: 1}), 1},
 		"latency met":                      {measured("latency", "e2e", latency(1, 5)), 0},
 		"latency tail more than half":      {measured("latency", "e2e", latency(1, 5.1)), 1},
@@ -64,7 +64,7 @@ func TestVerdicts(t *testing.T) {
 		"nothing to compare is not missed": {measured("other", "produce", result.Phase{}), 0},
 	} {
 		var out bytes.Buffer
-		if got := printVerdicts(&out, new(overview).judge(tc.rows)); got != tc.missed {
+		if got := printVerdicts(&out, judge(new(overview), tc.rows)); got != tc.missed {
 			t.Errorf("%s: %d missed, want %d:\n%s", name, got, tc.missed, out.String())
 		}
 	}
@@ -82,7 +82,7 @@ func TestMemoryVerdicts(t *testing.T) {
 			{Scenario: "short", Peer: "millrace", Phase: result.Phase{Phase: "produce", Partitions: 1, BrokerPeakMiB: tc.peak}},
 		}}
 		var out bytes.Buffer
-		if got := printVerdicts(&out, (&overview{slabMiB: 256}).judge(r)); got != tc.missed {
+		if got := printVerdicts(&out, judge(&overview{slabMiB: 256}, r)); got != tc.missed {
 			t.Errorf("%s: %d missed, want %d:\n%s", name, got, tc.missed, out.String())
 		}
 	}
@@ -119,7 +119,7 @@ func TestOptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := o.suite.(*overview)
-	if len(s.partitions) != 1 || s.partitions[0] != 4 || !slices.Equal(o.sets["kafka"], []string{"a=b"}) || len(s.scenarios) != 1 {
+	if len(s.partitions) != 1 || s.partitions[0] != 4 || !slices.Equal(o.sets["kafka"], []string{"a=b"}) || len(o.scenarios[1:]) != 1 {
 		t.Errorf("options are %+v of %+v", s, o)
 	}
 	if n := recordsOf(2, 1024); n != 1953125 {
@@ -158,7 +158,7 @@ func TestContendersOnRequestDoNotTakePartByDefault(t *testing.T) {
 	}
 }
 
-func TestLinesThatAreNotJSONAreChatter(t *testing.T) {
+func TestLinesThatAreNotJSONAreIgnored(t *testing.T) {
 	phases, err := parsePhases([]byte("a warning\n{\"phase\":\"produce\",\"mb_per_s\":1.5}\n\n{\"phase\":\"consume\"}\n"))
 	if err != nil || len(phases) != 2 || phases[0].MBPerS != 1.5 || phases[1].Phase != "consume" {
 		t.Errorf("%+v, %v", phases, err)

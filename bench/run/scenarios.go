@@ -2,24 +2,15 @@ package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 )
 
-// scenarioRunner is the part of a suite that starts nodes for its scenarios, and measures one contender at a time.
-type scenarioRunner struct {
-	scenarioText string
-	scenarios    []clusterScenario
-	profile      time.Duration
-}
-
-// clusterScenario measures one or more lines of the table.
-type clusterScenario struct {
-	name    string
-	setup   setup
+// scenario is one step of a suite. One without a name always runs.
+type scenario struct {
+	name  string
+	setup setup
+	// peers are the contenders that take part, unless they run side by side.
 	peers   []string
 	measure func(context.Context, *nodes) error
 }
@@ -28,7 +19,8 @@ type clusterScenario struct {
 type setup int
 
 const (
-	warmCluster    setup = iota // has carried load, so that the JVM has compiled its hot code
+	sideBySide     setup = iota // all contenders run until the benchmark ends; a suite has no other setup beside this one
+	warmCluster                 // has carried load, so that the JVM has compiled its hot code
 	limitedCluster              // replicates through limited links
 	emptyCluster                // has done nothing, so that its memory use does not depend on earlier scenarios
 	singleNode
@@ -36,48 +28,41 @@ const (
 	noCluster
 )
 
-// declare sets the scenarios, and declares the flags that select and profile them.
-func (s *scenarioRunner) declare(f *flag.FlagSet, all []clusterScenario) {
-	s.scenarios = all
-	var names []string
-	for _, sc := range all {
-		names = append(names, sc.name)
-	}
-	f.StringVar(&s.scenarioText, "scenarios", strings.Join(names, ","), "comma-separated scenarios to run")
-	f.DurationVar(&s.profile, "profile", 0, "save a CPU profile of this length of each Millrace node, from the start of each case, in --results")
+// bench is the state of one run.
+type bench struct {
+	o     *options
+	peers []*peer // that run side by side, in the order of measuring
+	rows  *rows
+	// topics counts the topics created, so that each gets a new name.
+	topics int
 }
 
-// selectScenarios keeps the scenarios that --scenarios names.
-func (s *scenarioRunner) selectScenarios() error {
-	names := strings.Split(s.scenarioText, ",")
-	for _, name := range names {
-		if !s.has(name) {
-			return fmt.Errorf("--scenarios: unknown scenario %q", name)
+// running returns the peers with the given names, in measurement order.
+func (b *bench) running(names ...string) []*peer {
+	return slices.DeleteFunc(slices.Clone(b.peers), func(p *peer) bool { return !slices.Contains(names, p.name) })
+}
+
+// run measures the scenarios for all contenders at once, or for one contender at a time.
+func (b *bench) run(ctx context.Context) error {
+	if p, ok := b.o.suite.(preparer); ok {
+		if err := p.prepare(b.o); err != nil {
+			return err
 		}
 	}
-	s.scenarios = slices.DeleteFunc(s.scenarios, func(sc clusterScenario) bool { return !slices.Contains(names, sc.name) })
-	return nil
-}
-
-func (s *scenarioRunner) has(scenario string) bool {
-	return slices.ContainsFunc(s.scenarios, func(sc clusterScenario) bool { return sc.name == scenario })
-}
-
-// printsVerdicts marks the suites whose table includes the verdicts.
-func (s *scenarioRunner) printsVerdicts() {}
-
-func (s *scenarioRunner) contenders() []contender {
-	cs := the(ours, rival)
-	for i := range cs {
-		cs[i].clustered = true
+	if b.o.sideBySide() {
+		for i, c := range b.o.peers {
+			p := b.o.newPeer(i, c)
+			b.peers = append(b.peers, p)
+			if err := b.o.start(ctx, p); err != nil {
+				return err
+			}
+		}
+		return b.runScenarios(ctx, contender{})
 	}
-	return cs
-}
-
-// measureAll runs all scenarios, even if some fail.
-func (s *scenarioRunner) measureAll(ctx context.Context, b *bench, contenders []contender) error {
-	for _, c := range contenders {
-		s.measureContender(ctx, b, c)
+	for _, c := range b.o.peers {
+		if err := b.runScenarios(ctx, c); err != nil {
+			return err
+		}
 	}
 	if n := len(b.rows.notes); n > 0 {
 		return fmt.Errorf("failed scenarios: %d", n)
@@ -85,22 +70,26 @@ func (s *scenarioRunner) measureAll(ctx context.Context, b *bench, contenders []
 	return ctx.Err()
 }
 
-// measureContender runs a contender's scenarios. After a failure it continues on a new cluster.
-func (s *scenarioRunner) measureContender(ctx context.Context, b *bench, c contender) {
-	n := &nodes{b: b}
+// runScenarios ends at a failure of brokers that run side by side. Otherwise it continues on a new cluster of c.
+func (b *bench) runScenarios(ctx context.Context, c contender) error {
+	n := &nodes{bench: b}
 	defer n.discard()
-	for _, sc := range s.scenarios {
-		if !slices.Contains(sc.peers, c.name) || ctx.Err() != nil {
-			continue
-		}
-		if err := s.runScenario(ctx, n, c, sc); err != nil && ctx.Err() == nil {
-			b.rows.note("%s: failed to measure %s: %v; node logs: %s", sc.name, c.name, err, n.saveLogs(sc.name))
-			n.discard()
+	for _, sc := range b.o.scenarios {
+		if sc.setup == sideBySide {
+			if err := sc.measure(ctx, n); err != nil {
+				return err
+			}
+		} else if slices.Contains(sc.peers, c.name) && ctx.Err() == nil {
+			if err := n.runScenario(ctx, c, sc); err != nil && ctx.Err() == nil {
+				b.rows.note("%s: failed to measure %s: %v; node logs: %s", sc.name, c.name, err, n.saveLogs(sc.name))
+				n.discard()
+			}
 		}
 	}
+	return nil
 }
 
-func (s *scenarioRunner) runScenario(ctx context.Context, n *nodes, c contender, sc clusterScenario) error {
+func (n *nodes) runScenario(ctx context.Context, c contender, sc scenario) error {
 	ctx, cancel := context.WithTimeout(ctx, scenarioTime)
 	defer cancel()
 	if sc.setup == noCluster {
@@ -111,7 +100,7 @@ func (s *scenarioRunner) runScenario(ctx context.Context, n *nodes, c contender,
 			return err
 		}
 		if sc.setup == warmCluster {
-			if err := n.warmUp(ctx, replicated("produce", 16, recordsOf(2*n.b.o.warmGB, clusterRecordBytes))); err != nil {
+			if err := n.warmWith(ctx, replicated("produce", 16, recordsOf(2*n.o.warmGB, recordBytes))); err != nil {
 				return err
 			}
 		}
@@ -120,7 +109,7 @@ func (s *scenarioRunner) runScenario(ctx context.Context, n *nodes, c contender,
 }
 
 // measureCase runs the rounds of one case.
-func (s *scenarioRunner) measureCase(ctx context.Context, n *nodes, rounds int, scenario, setting string, w work) error {
-	defer n.profile(ctx, s.profile, scenario, caseText(w.partitions, ""), setting)()
-	return n.b.rounds(ctx, rounds, []*peer{n.peer}, trial{scenario: scenario, setting: setting, phases: []phase{{name: w.mode, work: w}}})
+func (n *nodes) measureCase(ctx context.Context, rounds int, scenario, setting string, w work) error {
+	defer n.profile(ctx, scenario, caseText(w.partitions, ""), setting)()
+	return n.rounds(ctx, rounds, []*peer{n.peer}, trial{scenario: scenario, setting: setting, phases: phasesOf(w, w.mode)})
 }

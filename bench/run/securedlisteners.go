@@ -25,11 +25,8 @@ const (
 // securedListeners are a TLS listener and a SASL PLAIN listener without TLS, beside a node's plaintext listener.
 type securedListeners struct{ caFile, keystore string }
 
-// newSecuredListeners writes the certificates to dir.
+// newSecuredListeners writes the certificates to dir, which is an absolute path.
 func newSecuredListeners(dir string) (l securedListeners, err error) {
-	if dir, err = filepath.Abs(dir); err != nil {
-		return l, err
-	}
 	expires := time.Now().Add(24 * time.Hour)
 	ca, err := certs.NewAuthority("bench authority", expires)
 	if err != nil {

@@ -9,13 +9,10 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"millrace/bench/load/result"
 )
 
 // securitySuite measures the cost of TLS and ACLs, and how well one node protects a client from others.
 type securitySuite struct {
-	scenarioRunner
 	listeners        securedListeners
 	gb               float64
 	acls, handshakes int
@@ -25,20 +22,19 @@ type securitySuite struct {
 }
 
 const (
-	securityRecordBytes = 1024
-	tlsPartitions       = 16
+	tlsPartitions = 16
 	// alone is the setting in which the paced producer has the node to itself, and beside the one in which it does not.
 	alone, beside = "alone", "beside"
 )
 
 func (s *securitySuite) flags(f *flag.FlagSet, o *options) {
 	both := []string{ours, rival}
-	s.declare(f, []clusterScenario{
+	o.scenarios = []scenario{
 		{"tls", singleNode, both, s.measureTLS},
 		{"quota", singleNode, both, s.measureQuota},
 		{"acls", singleNode, both, s.measureACLs},
 		{"handshakes", emptyNode, both, s.measureHandshakes},
-	})
+	}
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of the tls scenario; the acls scenario has twice as many, each a third of --length long")
 	f.Float64Var(&s.gb, "gb", 1, "GB of record values in a round of the tls scenario")
 	f.IntVar(&s.acls, "acls", 50_000, "ACLs in the acls scenario")
@@ -55,43 +51,37 @@ func (s *securitySuite) check(_ *options, quick bool) error {
 	if s.gb <= 0 || min(s.acls, s.handshakes) < 1 || s.length <= 0 {
 		return errors.New("--gb, --acls, --handshakes and --length must be positive")
 	}
-	return s.selectScenarios()
+	return nil
 }
 
-func (s *securitySuite) measure(ctx context.Context, b *bench) (err error) {
-	if s.listeners, err = newSecuredListeners(b.o.dir); err != nil {
-		return err
+func (s *securitySuite) contenders() []contender { return the(ours, rival) }
+
+func (s *securitySuite) prepare(o *options) (err error) {
+	s.listeners, err = newSecuredListeners(o.dir)
+	for i, c := range o.peers {
+		o.peers[i].sets = slices.Concat(c.sets, s.listeners.settings(c.name, o.basePort))
 	}
-	contenders := slices.Clone(b.o.peers)
-	for i, c := range contenders {
-		contenders[i].sets = slices.Concat(c.sets, s.listeners.settings(c.name, b.o.basePort))
-	}
-	return s.measureAll(ctx, b, contenders)
+	return err
 }
 
 // warmUp repeats the phases on each peer, so that a JVM has compiled the code that they need.
 func (s *securitySuite) warmUp(ctx context.Context, b *bench, peers []*peer, phases ...phase) error {
 	for _, p := range peers {
-		for began := time.Now(); time.Since(began) < s.warm; {
-			if err := b.warmUp(ctx, []*peer{p}, phases...); err != nil {
-				return err
-			}
+		if err := repeatFor(s.warm, func() error { return b.warmUp(ctx, []*peer{p}, phases...) }); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 func (s *securitySuite) measureTLS(ctx context.Context, n *nodes) error {
-	t, peers := trial{scenario: "tls"}, []*peer{s.listeners.overTLS(n.peer)}
-	for _, mode := range []string{"produce", "consume"} {
-		w := work{mode: mode, partitions: tlsPartitions, size: securityRecordBytes, records: recordsOf(s.gb, securityRecordBytes)}
-		t.phases = append(t.phases, phase{name: mode, work: w})
-	}
-	if err := s.warmUp(ctx, n.b, peers, t.phases...); err != nil {
+	w := work{partitions: tlsPartitions, size: recordBytes, records: recordsOf(s.gb, recordBytes)}
+	t, peers := trial{scenario: "tls", phases: phasesOf(w, "produce", "consume")}, []*peer{s.listeners.overTLS(n.peer)}
+	if err := s.warmUp(ctx, n.bench, peers, t.phases...); err != nil {
 		return err
 	}
-	defer n.profile(ctx, s.profile, t.scenario)()
-	return n.b.rounds(ctx, n.b.o.rounds, peers, t)
+	defer n.profile(ctx, t.scenario)()
+	return n.rounds(ctx, n.o.rounds, peers, t)
 }
 
 // pacedProducer is a healthy client, which writes to a topic that exists.
@@ -112,45 +102,38 @@ func (s *securitySuite) measureAlone(ctx context.Context, b *bench, p *peer, sce
 }
 
 func (pp pacedProducer) measure(ctx context.Context, setting string, length time.Duration) error {
-	return pp.b.o.load(ctx, pp.peer, pp.topic, pacedWork(pacedRate, length), func(x result.Phase) error {
-		return pp.b.keepTogether(trial{scenario: pp.scenario, setting: setting}, pp.peer, 1, "produce", x, setting == beside)
-	})
+	t := trial{scenario: pp.scenario, setting: setting, together: setting == beside}
+	return pp.b.o.load(ctx, pp.peer, pp.topic, pacedWork(pacedRate, length), pp.b.keep(t, pp.peer, 1))
 }
 
 func pacedWork(rate float64, length time.Duration) work {
-	return work{mode: "produce", size: securityRecordBytes, rate: rate, records: int64(math.Ceil(rate * length.Seconds()))}
+	return work{mode: "produce", size: recordBytes, rate: rate, records: int64(math.Ceil(rate * length.Seconds()))}
 }
 
-func (s *securitySuite) comparisons() (out []comparison) {
-	for _, verb := range []string{"produce", "consume"} {
-		c := cell{scenario: "tls", phase: verb, partitions: tlsPartitions}
-		out = append(out,
-			comparison{verb + " over TLS, MB/s", c, mbPerS, 0, true, 1.5, rival, ""},
-			comparison{verb + " over TLS, CPU s/GB", c, cpuPerGB, 2, false, 0.5, rival, ""})
-	}
-	produce := func(scenario, setting string) cell {
-		return cell{scenario: scenario, phase: "produce", partitions: 1, setting: setting}
-	}
-	p99, acls, stalled := publishMs("p99"), "produce with "+withCommas(s.acls)+" ACLs", withCommas(s.handshakes)+" stalled handshakes, "
-	out = append(out,
-		comparison{name: "produce without an authorizer, MB/s", cell: produce("acls", noAuthorizer), figure: mbPerS},
-		comparison{acls + ", MB/s", produce("acls", withACLs), mbPerS, 0, true, 0.97, ours, noAuthorizer},
-		comparison{name: "produce without an authorizer, CPU s/GB", cell: produce("acls", noAuthorizer), figure: cpuPerGB, places: 2},
-		comparison{name: acls + ", CPU s/GB", cell: produce("acls", withACLs), figure: cpuPerGB, places: 2},
-		comparison{name: "client with a 10 MB/s quota, MB/s", cell: quotaCell, figure: mbPerS, places: 2},
-		comparison{"client with a 10 MB/s quota, % from it", quotaCell, quotaDeviation, 1, false, 10, fixedBound, ""},
-		comparison{name: "neighbour's p99 alone, ms", cell: produce("quota", alone), figure: p99, places: 2},
-		comparison{"neighbour's p99 beside that client, ms", produce("quota", beside), p99, 2, false, 2, ours, alone},
-		comparison{stalled + "more RSS, MB", stalledCell, addedMB, 0, false, 200, fixedBound, ""},
-		comparison{name: stalled + "open until the end", cell: stalledCell, figure: func(x row) float64 { return float64(x.Records) }},
-		comparison{name: "healthy client's p99 alone, ms", cell: produce("handshakes", alone), figure: p99, places: 2},
-		comparison{"healthy client's p99 beside them, ms", produce("handshakes", beside), p99, 2, false, 2, ours, alone})
-	return slices.DeleteFunc(out, func(c comparison) bool { return !s.has(c.cell.scenario) })
+func (s *securitySuite) tables(*rows) []table {
+	produce, consume := cellOf("tls", "produce", tlsPartitions), cellOf("tls", "consume", tlsPartitions)
+	acls, neighbour, healthy := cellOf("acls", "produce", 1), cellOf("quota", "produce", 1), cellOf("handshakes", "produce", 1)
+	aclName, stalled := "produce with "+withCommas(s.acls)+" ACLs", withCommas(s.handshakes)+" stalled handshakes, "
+	return []table{{beside: rival, targets: []target{
+		{"produce over TLS, MB/s", produce, throughput, atLeast(1.5, rival)},
+		{"produce over TLS, CPU s/GB", produce, cpuCost, atMost(0.5, rival)},
+		{"consume over TLS, MB/s", consume, throughput, atLeast(1.5, rival)},
+		{"consume over TLS, CPU s/GB", consume, cpuCost, atMost(0.5, rival)},
+		{"produce without an authorizer, MB/s", acls.in(noAuthorizer), throughput, shown},
+		{aclName + ", MB/s", acls.in(withACLs), throughput, atLeast(0.97, ours).with(noAuthorizer)},
+		{"produce without an authorizer, CPU s/GB", acls.in(noAuthorizer), cpuCost, shown},
+		{aclName + ", CPU s/GB", acls.in(withACLs), cpuCost, shown},
+		{"client with a 10 MB/s quota, MB/s", quotaCell, throughput.to(2), shown},
+		{"client with a 10 MB/s quota, % from it", quotaCell, figure{of: quotaDeviation, places: 1}, atMost(10, fixedBound)},
+		{"neighbour's p99 alone, ms", neighbour.in(alone), publishP99, shown},
+		{"neighbour's p99 beside that client, ms", neighbour.in(beside), publishP99, atMost(2, ours).with(alone)},
+		{stalled + "more RSS, MB", stalledCell, figure{of: addedMB}, atMost(200, fixedBound)},
+		{stalled + "open until the end", stalledCell, figure{of: func(x row) float64 { return float64(x.Records) }}, shown},
+		{"healthy client's p99 alone, ms", healthy.in(alone), publishP99, shown},
+		{"healthy client's p99 beside them, ms", healthy.in(beside), publishP99, atMost(2, ours).with(alone)},
+	}}}
 }
 
 func (s *securitySuite) print(w io.Writer, r *rows) {
 	fmt.Fprintf(w, "One node, acks=all, 1 KiB records, TLS 1.3 with %s. Millrace flushes, and Kafka does not.\n\n", cipherSuite)
-	printComparisons(w, r, s.comparisons(), nil)
 }
-
-func (s *securitySuite) judge(r *rows) []verdict { return judgeComparisons(r, s.comparisons(), nil) }

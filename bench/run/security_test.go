@@ -13,10 +13,10 @@ import (
 )
 
 func TestAQuotaIsMissedInBothDirections(t *testing.T) {
-	s := &securitySuite{scenarioRunner: scenarioRunner{scenarios: []clusterScenario{{name: "quota"}}}}
+	s := new(securitySuite)
 	for mbPerS, want := range map[float64]bool{8.9: false, 9.1: true, 10.9: true, 11.1: false} {
 		x := result.Phase{Phase: quotaCell.phase, Partitions: 1, MBPerS: mbPerS}
-		verdicts := s.judge(&rows{all: []row{{Scenario: "quota", Peer: ours, Phase: x}}})
+		verdicts := judge(s, &rows{all: []row{{Scenario: "quota", Peer: ours, Phase: x}}})
 		if len(verdicts) != 1 || verdicts[0].met != want {
 			t.Errorf("%.1f MB/s: got the verdicts %v, want one with met=%t", mbPerS, verdicts, want)
 		}

@@ -37,7 +37,28 @@ func (r *rows) spread(c cell, figure func(row) float64) (s spread, ok bool) {
 	return spreadOf(values), len(values) > 0
 }
 
-// The figures that tables and targets are made of.
+// figure is a value of a row and its format. Tables with columns use places, and lines of text use unit.
+type figure struct {
+	of     func(row) float64
+	places int
+	unit   string
+}
+
+// The figures that several suites have targets for.
+var (
+	throughput = figure{mbPerS, 0, "MB/s"}
+	cpuCost    = figure{cpuPerGB, 2, "broker CPU s/GB"}
+	recordRate = figure{of: func(x row) float64 { return x.RecordsPerS }}
+	duration   = figure{of: func(x row) float64 { return x.Seconds }, places: 2}
+	memory     = figure{of: rssMiB}
+	publishP99 = figure{publishMs("p99"), 2, "ms"}
+)
+
+func endToEnd(q string) figure { return figure{endToEndMs(q), 2, "ms"} }
+
+// to returns the figure with another number of decimal places.
+func (f figure) to(places int) figure { f.places = places; return f }
+
 func mbPerS(x row) float64     { return x.MBPerS }
 func cpuPerGB(x row) float64   { return x.BrokerCPUGB }
 func cpuSeconds(x row) float64 { return x.BrokerCPUS }

@@ -8,7 +8,7 @@ import (
 	"millrace/bench/load/result"
 )
 
-func TestAMachineThatWasNotQuietIsWarnedOf(t *testing.T) {
+func TestDisturbedPhasesCauseAWarning(t *testing.T) {
 	const seconds = 10
 	machine := float64(seconds * runtime.NumCPU())
 	for name, tc := range map[string]struct {

@@ -1,118 +1,201 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
+	"text/tabwriter"
 )
 
-// verdict is a target and the figure measured for it.
+// table is a list of targets.
+type table struct {
+	// beside is the contender whose figures are printed beside Millrace's. Without one, each target applies to every case
+	// of its phase, or to those with its setting, and gets a line of text for each.
+	beside  string
+	targets []target
+	// extra are the verdicts on figures that are not the median of a cell.
+	extra []verdict
+}
+
+// target is a figure of one case, and the goal for its median. A cell without a contender means Millrace.
+type target struct {
+	name string
+	cell cell
+	figure
+	goal
+}
+
+// goal is a bound of factor times the median of the contender than. The zero goal means that the figure is only shown.
+type goal struct {
+	atLeast bool
+	factor  float64
+	than    string
+	// against has the phase or setting of the case to compare with, if that is not the target's own.
+	against cell
+	// or returns a second bound that also meets the goal, and its description if it applies. other is the median of than.
+	or func(r *rows, t target, other float64) (bound float64, text string)
+}
+
+// fixedBound is the value of than in a goal whose factor is the bound itself.
+const fixedBound = ""
+
+var shown goal
+
+func atLeast(factor float64, than string) goal {
+	return goal{atLeast: true, factor: factor, than: than}
+}
+func atMost(factor float64, than string) goal { return goal{factor: factor, than: than} }
+
+// with compares with the case that has the given setting.
+func (g goal) with(setting string) goal { g.against.setting = setting; return g }
+
+func (g goal) String() string {
+	if g.atLeast {
+		return fmt.Sprintf("at least %.2f", g.factor)
+	}
+	return fmt.Sprintf("at most %.2f", g.factor)
+}
+
+func (g goal) met(have, bound float64) bool {
+	return g.atLeast && have >= bound || !g.atLeast && have <= bound
+}
+
+// verdict is the printed result of a target. Only tables with columns use name, own and other.
 type verdict struct {
-	target string
-	have   string
-	met    bool
+	name, own, other string
+	target, have     string
+	// judged is false if there is no goal, or if a figure is missing.
+	judged, met bool
+}
+
+// limit returns the verdict on a figure with a fixed upper bound, which no other contender has.
+func limit(name string, have, most float64) verdict {
+	return verdict{name, fmt.Sprintf("%.2f", have), "-", atMost(most, fixedBound).String(), "-", true, have <= most}
 }
 
 func (v verdict) word() string {
-	if v.met {
+	switch {
+	case !v.judged:
+		return "-"
+	case v.met:
 		return "met"
 	}
 	return "MISSED"
 }
 
-// target compares a contender's median with a multiple of another median, or with a fixed bound. It applies to every
-// case of one phase of a scenario.
-type target struct {
-	scenario, phase string
-	figure          func(row) float64
-	name, unit      string
-	atLeast         bool
-	factor          float64
-	// than is the contender to compare with. If it is empty, factor is an absolute bound.
-	than string
-	// who is the contender that the target applies to. Empty means Millrace with its defaults.
-	who string
-	// only selects cases. Nil selects all.
-	only func(cell) bool
-	// against maps a case to the case to compare with, such as the one with a single topic. It may be nil.
-	against func(cell) cell
-	// limitOf optionally names a contender that shows the load client's limit. Reaching clientShare of its figure also
-	// meets the target.
-	limitOf string
+// reference returns the cell that a target compares with.
+func (t target) reference() cell {
+	c := t.cell.with(t.than)
+	c.phase, c.setting = cmp.Or(t.against.phase, c.phase), cmp.Or(t.against.setting, c.setting)
+	return c
 }
 
-// clientShare is the fraction of the load client's limit that counts as reaching it.
-const clientShare = 0.97
-
-// judge evaluates every target in every case that this run has figures for.
-func (r *rows) judge(targets []target) []verdict {
-	var out []verdict
-	for _, t := range targets {
-		if t.who == "" {
-			t.who = ours
-		}
-		cells := r.cells(func(x row) bool { return x.Scenario == t.scenario && x.Phase.Phase == t.phase && x.Peer == t.who })
-		for _, c := range cells {
-			if t.only != nil && !t.only(c) {
-				continue
-			}
-			if v, ok := r.compare(t, c); ok {
-				out = append(out, v)
-			}
+// judge returns the medians that a target compares, and a verdict whose target describes the second bound, if any.
+func (t target) judge(r *rows) (v verdict, own, other spread) {
+	own, haveOwn := r.spread(t.cell, t.of)
+	if t.than == fixedBound {
+		return verdict{judged: haveOwn && t.factor != 0, met: t.met(own.median, t.factor)}, own, other
+	}
+	other, haveOther := r.spread(t.reference(), t.of)
+	v = verdict{judged: haveOwn && haveOther, met: t.met(own.median, t.factor*other.median)}
+	if t.or != nil {
+		if bound, text := t.or(r, t, other.median); text != "" {
+			v.target, v.met = text, v.met || t.met(own.median, bound)
 		}
 	}
-	return out
+	return v, own, other
 }
 
-// compare evaluates one target in one case; ok is false if either side was not measured.
-func (r *rows) compare(t target, c cell) (v verdict, ok bool) {
-	have, ok := r.spread(c, t.figure)
-	if !ok {
-		return verdict{}, false
+// inColumns returns the verdict for a table with columns. Its field have is the ratio.
+func (t target) inColumns(r *rows, beside string) verdict {
+	text := func(peer string) string {
+		if s, ok := r.spread(t.cell.with(peer), t.of); ok {
+			return s.format(t.places)
+		}
+		return "-"
 	}
-	word := "at most"
-	if t.atLeast {
-		word = "at least"
+	v, own, other := t.judge(r)
+	second := v.target
+	v.name, v.own, v.other, v.have, v.target = t.name, text(ours), text(beside), "-", t.goal.String()
+	switch {
+	case t.factor == 0:
+		v.target = "-"
+	case v.judged && t.than != fixedBound:
+		if t.than != rival {
+			v.target += fmt.Sprintf(" of %s (%s)", cmp.Or(t.against.setting, t.than), other.format(t.places))
+		}
+		v.have, v.target = fmt.Sprintf("%.2f", own.median/max(other.median, 1e-9)), v.target+second
 	}
-	name := fmt.Sprintf("%s, %s", t.name, caseText(c.partitions, c.setting))
-	if t.than == "" {
-		return verdict{
-			target: fmt.Sprintf("%s: %s %.2f %s", name, word, t.factor, t.unit),
-			have:   fmt.Sprintf("%.2f", have.median), met: t.met(have.median, t.factor),
-		}, true
-	}
-	reference := c.with(t.than)
-	if t.against != nil {
-		reference = t.against(reference)
-	}
-	other, ok := r.spread(reference, t.figure)
-	if !ok || reference == c {
-		return verdict{}, false
+	return v
+}
+
+// inWords returns the verdict for a line of text.
+func (t target) inWords(r *rows) verdict {
+	v, own, other := t.judge(r)
+	text := fmt.Sprintf("%s, %s: %s", t.name, caseText(t.cell.partitions, t.cell.setting), t.goal)
+	v.have = fmt.Sprintf("%.2f", own.median)
+	if t.than == fixedBound {
+		v.target = text + " " + t.unit
+		return v
 	}
 	than := t.than + "'s"
-	if t.against != nil {
-		than = fmt.Sprintf("%s's of %s, %s", t.than, caseText(reference.partitions, reference.setting), reference.phase)
+	if c := t.reference(); t.against != (cell{}) {
+		than += fmt.Sprintf(" of %s, %s", caseText(c.partitions, c.setting), c.phase)
 	}
-	v = verdict{
-		target: fmt.Sprintf("%s: %s %.2f x %s %s (%.2f)", name, word, t.factor, than, t.unit, other.median),
-		have:   fmt.Sprintf("%.2f, %.2f x", have.median, have.median/max(other.median, 1e-9)),
-		met:    t.met(have.median, t.factor*other.median),
-	}
-	// The figure is not the client's limit if another broker exceeded it.
-	if limit, ok := r.spread(c.with(t.limitOf), t.figure); ok && t.limitOf != "" && limit.median >= other.median {
-		v.target += fmt.Sprintf(" or the client's limit (%s: %.2f)", t.limitOf, limit.median)
-		v.met = v.met || t.met(have.median, clientShare*limit.median)
-	}
-	return v, true
+	v.target = fmt.Sprintf("%s x %s %s (%.2f)%s", text, than, t.unit, other.median, v.target)
+	v.have += fmt.Sprintf(", %.2f x", own.median/max(other.median, 1e-9))
+	return v
 }
 
-func (t target) met(have, bound float64) bool {
-	if t.atLeast {
-		return have >= bound
+// verdicts judges all targets of a table.
+func (tb table) verdicts(r *rows) (out []verdict) {
+	if tb.beside != "" {
+		r = r.withoutFailedCells()
 	}
-	return have <= bound
+	for _, t := range tb.targets {
+		t.cell.peer = cmp.Or(t.cell.peer, ours)
+		if tb.beside != "" {
+			out = append(out, t.inColumns(r, tb.beside))
+			continue
+		}
+		want := t.cell
+		for _, t.cell = range r.cells(func(x row) bool {
+			return x.Scenario == want.scenario && x.Phase.Phase == want.phase && x.Peer == want.peer && x.Setting == cmp.Or(want.setting, x.Setting)
+		}) {
+			out = append(out, t.inWords(r))
+		}
+	}
+	return append(out, tb.extra...)
 }
 
-// printVerdicts writes a line for each target and returns how many are missed.
+// judge returns the verdicts on those targets of a suite that have figures.
+func judge(s suite, r *rows) (out []verdict) {
+	for _, tb := range s.tables(r) {
+		out = append(out, tb.verdicts(r)...)
+	}
+	return slices.DeleteFunc(out, func(v verdict) bool { return !v.judged })
+}
+
+// print writes the suite's own text, and its tables with columns for the selected scenarios.
+func (o *options) print(w io.Writer, r *rows) {
+	o.suite.print(w, r)
+	for _, tb := range o.suite.tables(r) {
+		tb.targets = slices.DeleteFunc(tb.targets, func(t target) bool { return !o.has(t.cell.scenario) })
+		if tb.beside == "" || len(tb.targets)+len(tb.extra) == 0 {
+			continue
+		}
+		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+		fmt.Fprintf(t, "figure\tmillrace\t%s\tratio\ttarget\tverdict\n", tb.beside)
+		for _, v := range tb.verdicts(r) {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", v.name, v.own, v.other, v.have, v.target, v.word())
+		}
+		t.Flush()
+		fmt.Fprintln(w)
+	}
+}
+
+// printVerdicts writes a line for each verdict and returns how many are missed.
 func printVerdicts(w io.Writer, verdicts []verdict) (missed int) {
 	for _, v := range verdicts {
 		if !v.met {

@@ -45,7 +45,7 @@ func TestTopicsAreComparedWithOneTopicByMedians(t *testing.T) {
 		r.all = append(r.all, rowsOf("topics", "warm", "1 topic", ours, 99, 100, 101)...)
 		r.all = append(r.all, rowsOf("topics", "warm", "1,024 topics", ours, tc.many...)...)
 		r.all = append(r.all, rowsOf("topics", "warm", "1,024 topics", rival, tc.kafka)...)
-		verdicts := new(topicsSuite).judge(r)
+		verdicts := judge(new(topicsSuite), r)
 		if len(verdicts) != 2 {
 			t.Errorf("%s: verdicts are %+v", name, verdicts)
 		}
@@ -70,7 +70,7 @@ func TestReachingTheClientsLimitIsEnough(t *testing.T) {
 		for peer, mb := range map[string]float64{rival: 100, ours: tc.ours, floor: tc.floor} {
 			r.all = append(r.all, rowsOf("catch-up", "cold", "1 consumer", peer, mb)...)
 		}
-		if got := missedTargets(t, new(consumeSuite).judge(r)); (got != "") != tc.missed {
+		if got := missedTargets(t, judge(new(consumeSuite), r)); (got != "") != tc.missed {
 			t.Errorf("%s: missed %q", name, got)
 		}
 	}
@@ -82,7 +82,7 @@ func TestADisturbedProducerIsComparedWithItselfBefore(t *testing.T) {
 			{Scenario: "disturbance", Peer: ours, Phase: result.Phase{Phase: "produce before", Partitions: 1, LatencyMs: map[string]float64{"p99": 1}}},
 			{Scenario: "disturbance", Peer: ours, Together: true, Phase: result.Phase{Phase: "produce during", Partitions: 1, LatencyMs: map[string]float64{"p99": during}}},
 		}}
-		if got := missedTargets(t, new(consumeSuite).judge(r)); (got != "") != missed {
+		if got := missedTargets(t, judge(new(consumeSuite), r)); (got != "") != missed {
 			t.Errorf("p99 %v times as before: missed %q", during, got)
 		}
 	}
@@ -100,7 +100,7 @@ func TestLatencyTargets(t *testing.T) {
 		ms(oursAsync, slow, 0.1, 0.3, 1), ms(nats, slow, 0.15, 0.4, 1), ms(rabbit, slow, 0.2, 0.4, 1),
 		ms(ours, fast, 0.3, 0.5, 3), ms(rival, fast, 0.6, 5, 10), ms(natsAlways, fast, 0.01, 0.01, 0.01),
 	}}
-	verdicts := new(latencySuite).judge(r)
+	verdicts := judge(new(latencySuite), r)
 	if len(verdicts) != 6+2+4 {
 		t.Errorf("%d verdicts: %+v", len(verdicts), verdicts)
 	}
@@ -119,7 +119,7 @@ func TestProduceTargets(t *testing.T) {
 			r.all = append(r.all, x)
 		}
 	}
-	got := missedTargets(t, new(produceSuite).judge(r))
+	got := missedTargets(t, judge(new(produceSuite), r))
 	for _, want := range []string{"broker CPU s/GB", "kafka-flushed's MB/s", "floor-async's MB/s"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not among the missed:\n%s", want, got)
@@ -144,7 +144,7 @@ func TestCasesHaveDifferentNames(t *testing.T) {
 	}
 }
 
-func TestRivalsMayFailWhereThatIsAResult(t *testing.T) {
+func TestLenientSuitesAllowErrorsOfOtherBrokers(t *testing.T) {
 	r, err := newRows(t.TempDir(), "topics")
 	if err != nil {
 		t.Fatal(err)

@@ -28,6 +28,7 @@ const (
 )
 
 func (s *topicsSuite) flags(f *flag.FlagSet, o *options) {
+	o.scenarios = []scenario{{measure: s.measure}}
 	f.StringVar(&s.countText, "counts", "1,64,256,1024,4096,10000", "numbers of topics, comma-separated")
 	f.IntVar(&o.rounds, "rounds", 2, "rounds of each number of topics")
 	f.Float64Var(&s.gb, "gb", 1.5, "GB of record values per phase")
@@ -47,7 +48,7 @@ func (s *topicsSuite) check(o *options, quick bool) (err error) {
 
 func (s *topicsSuite) contenders() []contender { return the(clientLimit, rival, ours, rocketmq) }
 
-func (s *topicsSuite) measure(ctx context.Context, b *bench) error {
+func (s *topicsSuite) measure(ctx context.Context, b *nodes) error {
 	b.rows.lenient = true
 	warm := s.work(warmTopics)
 	warm.records = recordsOf(b.o.warmGB, s.recordBytes)
@@ -59,7 +60,7 @@ func (s *topicsSuite) measure(ctx context.Context, b *bench) error {
 	gone := map[string]bool{} // contenders that failed with fewer topics
 	for _, n := range s.counts {
 		t := trial{
-			scenario: "topics", setting: topicsText(n), warm: &one,
+			scenario: "topics", setting: topicsText(n), rewarm: &one,
 			phases: []phase{{name: "first", work: s.work(n)}, {name: "warm", work: s.work(n)}},
 		}
 		for round := 1; round <= b.o.rounds; round++ {
@@ -97,9 +98,6 @@ func topicsText(n int) string {
 	return withCommas(n) + " topics"
 }
 
-// oneTopic returns the corresponding case with a single topic.
-func oneTopic(c cell) cell { c.setting = topicsText(1); return c }
-
 func (s *topicsSuite) print(w io.Writer, r *rows) {
 	fmt.Fprintf(w, "%d connections with five requests of %.1f MB in flight each, acks=all, records of %d bytes; a request to many topics has a batch of at least %d records for each of up to %d topics.\n",
 		topicsProducers, float64(rawBytes)/1e6, s.recordBytes, rawRecords, max(rawBytes/s.recordBytes/rawRecords, 1))
@@ -109,29 +107,23 @@ func (s *topicsSuite) print(w io.Writer, r *rows) {
 	for _, c := range r.cells(inScenarios("topics")) {
 		get := func(f func(row) float64) spread { s, _ := r.spread(c, f); return s }
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%.2f\t%.2f\t%s\t%s\t%.1f\t%.0f\n", strings.TrimSuffix(strings.TrimSuffix(c.setting, "s"), " topic"), c.phase, c.peer,
-			get(mbPerS).format(0), r.share(c, oneTopic(c), mbPerS), get(cpuPerGB).format(2), get(userPerGB).median, get(sysPerGB).median,
+			get(mbPerS).format(0), r.share(c, c.in(topicsText(1)), mbPerS), get(cpuPerGB).format(2), get(userPerGB).median, get(sysPerGB).median,
 			millis(get(publishMs("p50"))), millis(get(publishMs("p99"))), get(func(x row) float64 { return x.ClientCPUS }).median, get(rssMiB).median)
 	}
 	t.Flush()
 	fmt.Fprintln(w)
 }
 
-// topicsTargets apply to both new and warm topics.
-var topicsTargets = func() []target {
+// tables has the same targets for new and warm topics.
+func (s *topicsSuite) tables(*rows) []table {
 	var out []target
 	for _, phase := range []string{"first", "warm"} {
-		for _, loss := range []struct {
-			topics int
-			keep   float64
-		}{{1024, 0.95}, {4096, 0.90}, {10000, 0.80}} {
-			out = append(out, target{
-				scenario: "topics", phase: phase, figure: mbPerS, name: phase + " run", unit: "MB/s", atLeast: true, factor: loss.keep, than: ours,
-				only: func(c cell) bool { return c.setting == topicsText(loss.topics) }, against: oneTopic,
-			})
-		}
-		out = append(out, target{scenario: "topics", phase: phase, figure: mbPerS, name: phase + " run", unit: "MB/s", atLeast: true, factor: 1, than: rival})
+		name, c, one := phase+" run", cellOf("topics", phase, 0), topicsText(1)
+		out = append(out,
+			target{name, c.in(topicsText(1024)), throughput, atLeast(0.95, ours).with(one)},
+			target{name, c.in(topicsText(4096)), throughput, atLeast(0.90, ours).with(one)},
+			target{name, c.in(topicsText(10000)), throughput, atLeast(0.80, ours).with(one)},
+			target{name, c, throughput, atLeast(1, rival)})
 	}
-	return out
-}()
-
-func (s *topicsSuite) judge(r *rows) []verdict { return r.judge(topicsTargets) }
+	return []table{{targets: out}}
+}
