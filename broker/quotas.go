@@ -32,3 +32,21 @@ func (b *Broker) chargeDecompression(c server.Client, before, after time.Duratio
 func (b *Broker) describeClientQuotas(_ server.Client, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
 	return quota.Describe(b.meta.Image().Quotas(), req)
 }
+
+// chargeSearch charges the bytes that a look-up has examined to the client's consumer_byte_rate, and returns the wait.
+func (b *Broker) chargeSearch(c server.Client, n int64) time.Duration {
+	if !b.quotas.Enabled() {
+		return 0
+	}
+	return b.quotas.Account(nil, c.Principal.User(), c.ID).Searched(time.Now(), n)
+}
+
+// chargeRepeats charges n bytes of a topic's schedules to producer_byte_rate, and returns the wait. The log does not tell
+// who has produced a schedule, so each topic counts as a user and client ID of its own.
+func (b *Broker) chargeRepeats(topic string, n int) time.Duration {
+	if !b.quotas.Enabled() {
+		return 0
+	}
+	name := "schedules:" + topic
+	return b.quotas.Account(nil, name, name).Produced(time.Now(), n)
+}

@@ -5,33 +5,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"millrace/broker/admin/connadmin"
 	"millrace/broker/metrics/status"
 	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/segment"
 )
-
-// describeConfigs also answers the request of package status, which has the form of DescribeConfigs.
-func (b *Broker) describeConfigs(c server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
-	if asksForWaiting(req) {
-		return b.answerWaiting(c, req)
-	}
-	if asksForLookup(req) {
-		return b.answerLookup(c, req)
-	}
-	if connadmin.Asked(req) {
-		return b.connections.Answer(c, req)
-	}
-	if !status.Asked(req) {
-		return b.admin.DescribeConfigs(c, req)
-	}
-	return b.status.Answer(req, func(of kmsg.ACLResourceType, name string) bool {
-		return b.authorizer.Permits(c, kmsg.ACLOperationDescribe, of, name)
-	})
-}
 
 // startStatus begins to record the history of a broker. It follows the start of the HTTP server, whose address it reports.
 func (b *Broker) startStatus() {

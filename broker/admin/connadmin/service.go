@@ -50,18 +50,12 @@ func New(o Options) *Service {
 	return &Service{opts: o, run: strings.ToLower(rand.Text()[:8]), listings: fair.NewSemaphore(maxListings, 1)}
 }
 
-// Asked reports whether a request is one of package connections.
-func Asked(req *kmsg.DescribeConfigsRequest) bool {
-	return len(req.Resources) == 1 &&
-		(req.Resources[0].ResourceType == extension.ListConnectionsResourceType || req.Resources[0].ResourceType == extension.CloseConnectionResourceType)
-}
-
 var (
 	errNotOpen       = errors.New("the connection is not open")
 	errOwnConnection = errors.New("the connection is the one that carries this request")
 )
 
-// Answer handles a request for which Asked is true.
+// Answer handles the requests of package connections.
 func (s *Service) Answer(caller server.Client, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	ctx, cancel := context.WithTimeout(caller.Context(), timeout)
 	defer cancel()
@@ -121,7 +115,7 @@ func (s *Service) close(ctx context.Context, caller server.Client, text string) 
 }
 
 func (s *Service) reportClosed(caller server.Client, c connections.Connection) {
-	s.opts.Audit.Changed(caller, "CloseConnection", []audit.Resource{{
+	s.opts.Audit.Changed(caller, extension.Kinds[extension.CloseConnectionResourceType].AuditedAs, []audit.Resource{{
 		Type: "CONNECTION", Name: c.ID, Outcome: audit.Success,
 		Detail: fmt.Sprintf("user=%q address=%s listener=%s client_id=%q", c.User, c.Address(), c.Listener, c.ClientID),
 	}})

@@ -77,12 +77,7 @@ func (r *Recorder) sample() {
 	}
 }
 
-// Asked reports whether a request is one for the status.
-func Asked(req *kmsg.DescribeConfigsRequest) bool {
-	return len(req.Resources) == 1 && req.Resources[0].ResourceType == extension.StatusResourceType
-}
-
-// Answer responds to a request for which Asked is true. visible reports whether the client may describe a topic or a group.
+// Answer responds to a request for the status. visible reports whether the client may describe a topic or a group.
 func (r *Recorder) Answer(req *kmsg.DescribeConfigsRequest, visible func(kmsg.ACLResourceType, string) bool) *kmsg.DescribeConfigsResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 	resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: extension.StatusResourceType, ResourceName: req.Resources[0].ResourceName}}

@@ -28,24 +28,16 @@ func configResource(t kmsg.ConfigResourceType, name string) meta.Resource {
 	return meta.Resource{Type: meta.ResourceType(t), Name: name}
 }
 
-// DescribeConfigs needs DescribeConfigs on each topic or group, and on the cluster for any other resource. A broker's status
-// needs Describe on the cluster. Finding and tracing the records of a topic, and listing its delayed messages, need Read.
-// Cancelling delayed messages needs Delete. Describe on a topic is enough to ask for its queue.features alone.
-// Listing connections needs Describe on the cluster, and closing one needs Alter.
+// DescribeConfigs needs DescribeConfigs on each topic or group, and on the cluster for any other resource. Describe on a
+// topic is enough to ask for its queue.features alone. Millrace's own requests need what extension.Kinds says.
 var DescribeConfigs = rule(func(c caller, req *kmsg.DescribeConfigsRequest) decision {
 	return eachItem(&req.Resources, func(r kmsg.DescribeConfigsRequestResource) *kerr.Error {
-		if r.ResourceType == extension.StatusResourceType {
-			return c.need(describe, cluster)
-		}
-		switch name, _, _ := strings.Cut(r.ResourceName, "/"); r.ResourceType {
-		case extension.ListWaitingResourceType, extension.FindResourceType, extension.TraceResourceType:
-			return c.need(read, topic(name))
-		case extension.ListConnectionsResourceType:
-			return c.need(describe, cluster)
-		case extension.CloseConnectionResourceType:
-			return c.need(alter, cluster)
-		case extension.CancelWaitingResourceType:
-			return c.need(del, topic(name))
+		switch kind := extension.Kinds[r.ResourceType]; kind.On {
+		case kmsg.ACLResourceTypeCluster:
+			return c.need(kind.Needs, cluster)
+		case kmsg.ACLResourceTypeTopic:
+			name, _, _ := strings.Cut(r.ResourceName, "/")
+			return c.need(kind.Needs, topic(name))
 		}
 		// A producer must be able to learn whether its delay would be ignored.
 		if r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.Equal(r.ConfigNames, []string{config.FeaturesConfig}) &&

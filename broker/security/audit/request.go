@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/extension"
 	"millrace/net/server"
 )
 
@@ -62,7 +63,7 @@ func (l *Log) Answered(c server.Client, req kmsg.Request, resp kmsg.Response) {
 	}
 	report := l.newReport(c, kmsg.NameForKey(req.Key()))
 	if req.Key() == kmsg.DescribeConfigs.Int16() {
-		report.request = "CancelDelayedMessages"
+		report.request = extension.Kinds[extension.CancelWaitingResourceType].AuditedAs
 	}
 	describers[kmsg.Key(req.Key())](req, resp, report.add)
 	report.flush()

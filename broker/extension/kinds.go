@@ -1,0 +1,34 @@
+package extension
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The types of resource under which DescribeConfigs carries the requests. Kafka's types are powers of two.
+const (
+	StatusResourceType          = 101 // package status
+	FindResourceType            = 104 // package trace
+	TraceResourceType           = 105
+	ListWaitingResourceType     = 110 // package waiting
+	CancelWaitingResourceType   = 111
+	ListConnectionsResourceType = 120 // package connections
+	CloseConnectionResourceType = 121
+)
+
+// Kind declares who may send a request, and how it is audited.
+type Kind struct {
+	// Needs is the operation that the client must be allowed On the cluster, or on the topic that the request names.
+	Needs kmsg.ACLOperation
+	On    kmsg.ACLResourceType
+	// AuditedAs is the operation in the audit log. It is empty if the request changes nothing.
+	AuditedAs string
+}
+
+// Kinds has a row for each request. A broker does not start unless it has a handler for each row.
+var Kinds = map[kmsg.ConfigResourceType]Kind{
+	StatusResourceType:          {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""},
+	FindResourceType:            {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
+	TraceResourceType:           {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
+	ListWaitingResourceType:     {kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, ""},
+	CancelWaitingResourceType:   {kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, "CancelDelayedMessages"},
+	ListConnectionsResourceType: {kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, ""},
+	CloseConnectionResourceType: {kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, "CloseConnection"},
+}
