@@ -23,6 +23,9 @@ const (
 
 // forwardedAPI returns the API table entry for a request that this broker forwards to the active controller.
 func (b *Broker) forwardedAPI(key kmsg.Key, min, max int16, rule access.Rule) *dispatch.API {
+	if !cluster.Forwardable(key.Int16()) {
+		panic(key.Name() + " lacks its case in cluster.ErrorResponse")
+	}
 	return dispatch.Sync(key, min, max, rule, b.forward)
 }
 

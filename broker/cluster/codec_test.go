@@ -121,7 +121,7 @@ func errorCodes(v reflect.Value) (codes []int16) {
 
 func TestEveryForwardableRequestHasAnErrorResponse(t *testing.T) {
 	for key := range int16(wire.MaxAPIKey + 1) {
-		if !forwardable(key) {
+		if !Forwardable(key) {
 			continue
 		}
 		req := kmsg.RequestForKey(key)

@@ -133,6 +133,12 @@ func ErrorResponse(req kmsg.Request, err error) kmsg.Response {
 	return response
 }
 
+// Forwardable reports whether requests with an API key can be forwarded, which are those that ErrorResponse knows.
+func Forwardable(key int16) bool {
+	req := kmsg.RequestForKey(key)
+	return req != nil && ErrorResponse(req, ErrNoAuthorizer) != nil
+}
+
 func errorCode(err error) *kerr.Error {
 	switch {
 	case errors.Is(err, ErrQuorumStopped):

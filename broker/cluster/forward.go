@@ -16,7 +16,7 @@ import (
 // node have seen the request's changes, unless this broker is outdated. After an error the request may or may not take effect; answer the client with
 // ErrorResponse. The controller may read req even after Forward has returned.
 func (c *Client) Forward(ctx context.Context, client server.Client, req kmsg.Request) (kmsg.Response, error) {
-	if !forwardable(req.Key()) {
+	if !Forwardable(req.Key()) {
 		return nil, fmt.Errorf("%s requests cannot be forwarded", kmsg.NameForKey(req.Key()))
 	}
 	ctx, cancel := endWith(ctx, c.ctx)
@@ -49,19 +49,6 @@ func (c *Client) acquireSlot(ctx context.Context, f *forwardRequest) (release fu
 }
 
 var errClientGone = errors.New("the client has gone")
-
-func forwardable(key int16) bool {
-	switch kmsg.Key(key) {
-	case kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
-		kmsg.CreateACLs, kmsg.DeleteACLs,
-		kmsg.ElectLeaders, kmsg.AlterPartitionAssignments, kmsg.ListPartitionReassignments, kmsg.UnregisterBroker,
-		kmsg.AlterUserSCRAMCredentials, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken,
-		kmsg.UpdateFeatures, kmsg.DescribeQuorum, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter, kmsg.UnregisterController,
-		kmsg.AlterClientQuotas:
-		return true
-	}
-	return false
-}
 
 func readOnly(req kmsg.Request) bool {
 	key := kmsg.Key(req.Key())
@@ -99,7 +86,7 @@ func (q *forwardRequest) serve(ctx context.Context, s *service, r *reply) (err e
 
 // decodeBody sets the unexported fields from the exported ones and the Kafka request.
 func (q *forwardRequest) decodeBody(body []byte) error {
-	if !forwardable(q.Key) {
+	if !Forwardable(q.Key) {
 		return fmt.Errorf("%w: API key %d cannot be forwarded", errMalformed, q.Key)
 	}
 	q.client = server.Client{ID: q.ClientID, Host: q.Host, Listener: &server.Listener{Name: q.Listener}, Principal: server.Principal(q.Principal)}

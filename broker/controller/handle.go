@@ -2,13 +2,49 @@ package controller
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/meta"
 	"millrace/net/server"
+	"millrace/net/wire"
 )
+
+type handler func(*Controller, server.Client, kmsg.Request) kmsg.Response
+
+func handlerOf[Req kmsg.Request, Resp kmsg.Response](f func(*Controller, server.Client, Req) Resp) handler {
+	return func(c *Controller, client server.Client, req kmsg.Request) kmsg.Response {
+		return f(c, client, req.(Req))
+	}
+}
+
+var handlers = map[kmsg.Key]handler{
+	kmsg.CreateTopics:               handlerOf((*Controller).CreateTopics),
+	kmsg.DeleteTopics:               handlerOf((*Controller).DeleteTopics),
+	kmsg.CreatePartitions:           handlerOf((*Controller).CreatePartitions),
+	kmsg.AlterConfigs:               handlerOf((*Controller).AlterConfigs),
+	kmsg.IncrementalAlterConfigs:    handlerOf((*Controller).IncrementalAlterConfigs),
+	kmsg.AlterClientQuotas:          handlerOf((*Controller).AlterClientQuotas),
+	kmsg.ElectLeaders:               handlerOf((*Controller).ElectLeaders),
+	kmsg.AlterPartitionAssignments:  handlerOf((*Controller).AlterPartitionAssignments),
+	kmsg.ListPartitionReassignments: handlerOf((*Controller).ListPartitionReassignments),
+	kmsg.UnregisterBroker:           handlerOf((*Controller).UnregisterBroker),
+	kmsg.AddRaftVoter:               handlerOf((*Controller).AddRaftVoter),
+	kmsg.RemoveRaftVoter:            handlerOf((*Controller).RemoveRaftVoter),
+	kmsg.UnregisterController:       handlerOf((*Controller).UnregisterController),
+	kmsg.CreateACLs:                 handlerOf((*Controller).CreateACLs),
+	kmsg.DeleteACLs:                 handlerOf((*Controller).DeleteACLs),
+	kmsg.AlterUserSCRAMCredentials:  handlerOf((*Controller).AlterUserScramCredentials),
+	kmsg.CreateDelegationToken:      handlerOf((*Controller).CreateDelegationToken),
+	kmsg.RenewDelegationToken:       handlerOf((*Controller).RenewDelegationToken),
+	kmsg.ExpireDelegationToken:      handlerOf((*Controller).ExpireDelegationToken),
+	kmsg.UpdateFeatures:             handlerOf((*Controller).UpdateFeatures),
+}
+
+// Serves reports whether Handle serves the requests with an API key.
+func Serves(key int16) bool { return handlers[kmsg.Key(key)] != nil }
 
 // Handle serves any of this package's Kafka requests. It returns meta.ErrNotController, and no response, if nothing was
 // written because this node is not the active controller. The request can then be sent to another node.
@@ -16,90 +52,22 @@ func (c *Controller) Handle(client server.Client, req kmsg.Request) (kmsg.Respon
 	if !c.active() {
 		return nil, meta.ErrNotController
 	}
-	resp, codes := c.dispatch(client, req)
-	if resp == nil {
+	if !Serves(req.Key()) {
 		return nil, fmt.Errorf("the controller does not serve %s requests", kmsg.NameForKey(req.Key()))
 	}
-	// A request is one commit, so one NOT_CONTROLLER holds for all of it.
-	for _, code := range codes {
-		if code == kerr.NotController.Code {
-			return nil, meta.ErrNotController
-		}
+	resp := handlers[kmsg.Key(req.Key())](c, client, req)
+	if saysNotController(resp) {
+		return nil, meta.ErrNotController
 	}
 	return resp, nil
 }
 
-// dispatch returns the response to req, or nil, and the error codes in which a failed commit would show.
-func (c *Controller) dispatch(client server.Client, req kmsg.Request) (kmsg.Response, []int16) {
-	switch req := req.(type) {
-	case *kmsg.CreateTopicsRequest:
-		resp := c.CreateTopics(client, req)
-		return resp, errorCodes(resp.Topics, func(r kmsg.CreateTopicsResponseTopic) int16 { return r.ErrorCode })
-	case *kmsg.DeleteTopicsRequest:
-		resp := c.DeleteTopics(client, req)
-		return resp, errorCodes(resp.Topics, func(r kmsg.DeleteTopicsResponseTopic) int16 { return r.ErrorCode })
-	case *kmsg.CreatePartitionsRequest:
-		resp := c.CreatePartitions(client, req)
-		return resp, errorCodes(resp.Topics, func(r kmsg.CreatePartitionsResponseTopic) int16 { return r.ErrorCode })
-	case *kmsg.AlterConfigsRequest:
-		resp := c.AlterConfigs(client, req)
-		return resp, errorCodes(resp.Resources, func(r kmsg.AlterConfigsResponseResource) int16 { return r.ErrorCode })
-	case *kmsg.IncrementalAlterConfigsRequest:
-		resp := c.IncrementalAlterConfigs(client, req)
-		return resp, errorCodes(resp.Resources, func(r kmsg.IncrementalAlterConfigsResponseResource) int16 { return r.ErrorCode })
-	case *kmsg.AlterClientQuotasRequest:
-		resp := c.AlterClientQuotas(client, req)
-		return resp, errorCodes(resp.Entries, func(r kmsg.AlterClientQuotasResponseEntry) int16 { return r.ErrorCode })
-	case *kmsg.ElectLeadersRequest:
-		resp := c.ElectLeaders(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.AlterPartitionAssignmentsRequest:
-		resp := c.AlterPartitionAssignments(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.ListPartitionReassignmentsRequest:
-		resp := c.ListPartitionReassignments(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.UnregisterBrokerRequest:
-		resp := c.UnregisterBroker(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.AddRaftVoterRequest:
-		resp := c.AddRaftVoter(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.RemoveRaftVoterRequest:
-		resp := c.RemoveRaftVoter(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.UnregisterControllerRequest:
-		resp := c.UnregisterController(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.CreateACLsRequest:
-		resp := c.CreateACLs(client, req)
-		return resp, errorCodes(resp.Results, func(r kmsg.CreateACLsResponseResult) int16 { return r.ErrorCode })
-	case *kmsg.DeleteACLsRequest:
-		resp := c.DeleteACLs(client, req)
-		return resp, errorCodes(resp.Results, func(r kmsg.DeleteACLsResponseResult) int16 { return r.ErrorCode })
-	case *kmsg.AlterUserSCRAMCredentialsRequest:
-		resp := c.AlterUserScramCredentials(client, req)
-		return resp, errorCodes(resp.Results, func(r kmsg.AlterUserSCRAMCredentialsResponseResult) int16 { return r.ErrorCode })
-	case *kmsg.CreateDelegationTokenRequest:
-		resp := c.CreateDelegationToken(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.RenewDelegationTokenRequest:
-		resp := c.RenewDelegationToken(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.ExpireDelegationTokenRequest:
-		resp := c.ExpireDelegationToken(client, req)
-		return resp, []int16{resp.ErrorCode}
-	case *kmsg.UpdateFeaturesRequest:
-		resp := c.UpdateFeatures(client, req)
-		return resp, []int16{resp.ErrorCode}
+// saysNotController reports whether the commit of a request has failed with NOT_CONTROLLER. A request is one commit, so
+// one such code holds for all of it. It shows in the response's own error code if there is one, and otherwise in the items.
+func saysNotController(resp kmsg.Response) (found bool) {
+	if own := reflect.ValueOf(resp).Elem().FieldByName("ErrorCode"); own.IsValid() {
+		return own.Int() == int64(kerr.NotController.Code)
 	}
-	return nil, nil
-}
-
-func errorCodes[T any](results []T, code func(T) int16) []int16 {
-	codes := make([]int16, len(results))
-	for i, r := range results {
-		codes[i] = code(r)
-	}
-	return codes
+	wire.EachErrorCode(resp, func(code int16) { found = found || code == kerr.NotController.Code })
+	return found
 }
