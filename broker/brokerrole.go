@@ -9,7 +9,6 @@ import (
 
 	"millrace/broker/admin/connadmin"
 	"millrace/broker/cluster"
-	"millrace/broker/conform"
 	"millrace/broker/coordinator/storage"
 	"millrace/broker/data"
 	"millrace/broker/dispatch"
@@ -157,7 +156,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 		dataGuard = b.guard
 	}
 	b.delay = b.newDelayService()
-	checker := &conform.Checker{
+	checker := &data.BatchChecker{
 		Slots: b.decompressionSlots, MaxDecompressedBytes: b.memory.Decompressed,
 		AdmitDelayed: b.delay.Admit, Now: b.clock.Now, Doubt: b.clock.Doubt,
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"millrace/broker/config"
-	"millrace/broker/conform"
 	"millrace/broker/meta"
 	"millrace/broker/queue/visible"
 	"millrace/broker/replica"
@@ -89,7 +88,7 @@ func openFixture(t testing.TB, im *meta.Image, disk segment.Disk) *fixture {
 	if err := replicas.Load(im, nil); err != nil {
 		t.Fatal(err)
 	}
-	checker := &conform.Checker{Now: time.Now}
+	checker := &BatchChecker{Now: time.Now}
 	f.Service = New(Options{
 		NewChecker: func() Checker { return checker.NewSession() }, NewSlot: func(server.Client) batch.Slot { return batch.Unlimited{} },
 		Visible: new(visible.Reader), Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now,

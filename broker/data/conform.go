@@ -1,4 +1,4 @@
-package conform
+package data
 
 import (
 	"cmp"
@@ -20,8 +20,8 @@ import (
 // zstdSince is the first version of Produce that may carry zstd (KIP-110).
 const zstdSince = 7
 
-// Checker is the configuration that the Sessions of a node share.
-type Checker struct {
+// BatchChecker is the configuration that the checkSessions of a node share.
+type BatchChecker struct {
 	// Slots bound the batches that are being decompressed. nil means no limit.
 	Slots *decompress.Slots
 	// MaxDecompressedBytes, if not 0, lowers the limit on the decompressed size of a batch to what the node's memory allows.
@@ -34,7 +34,7 @@ type Checker struct {
 	Doubt func() (behindMs, aheadMs int64)
 }
 
-func (c *Checker) fromClient(cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot) (batch.Batch, []batch.RecordError, error) {
+func (c *BatchChecker) fromClient(cfg *config.Topic, records []byte, r *server.Request, slot *decompress.Slot) (batch.Batch, []batch.RecordError, error) {
 	// Queue headers can be slow to check, because of cron expressions and their time zones.
 	checksHeaders := cfg.Features.Has(header.CheckedFeatures)
 	if slot == nil && (checksHeaders || needsCodec(cfg, records)) {
@@ -59,7 +59,7 @@ func (c *Checker) fromClient(cfg *config.Topic, records []byte, r *server.Reques
 	return c.conform(slot, cfg, b, nil)
 }
 
-func (c *Checker) doubt() (behindMs, aheadMs int64) {
+func (c *BatchChecker) doubt() (behindMs, aheadMs int64) {
 	if c.Doubt == nil {
 		return 0, 0
 	}
@@ -71,7 +71,7 @@ func maxBytes(cfg *config.Topic) int { return max(int(cfg.MaxMessageBytes), 1) }
 
 // conform validates the records of a well-formed batch, and gives it the timestamp type and codec of the topic. If
 // headers is not nil, conform also checks the queue headers and marks a batch that has delayed records.
-func (c *Checker) conform(
+func (c *BatchChecker) conform(
 	slot *decompress.Slot, cfg *config.Topic, b batch.Batch, headers *header.Checker,
 ) (out batch.Batch, errs []batch.RecordError, err error) {
 	if !needsCodec(cfg, b) {
@@ -91,7 +91,7 @@ func (c *Checker) conform(
 const maxUncountedBytes = 1 << 20
 
 // conformWithin is conform for a batch that may decompress to limit bytes.
-func (c *Checker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, headers *header.Checker) (batch.Batch, []batch.RecordError, error) {
+func (c *BatchChecker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, headers *header.Checker) (batch.Batch, []batch.RecordError, error) {
 	nowMs := c.Now().UnixMilli()
 	options := deepOptions(cfg, limit, nowMs)
 	behindMs, aheadMs := c.doubt()
@@ -130,7 +130,7 @@ func (c *Checker) conformWithin(limit int, cfg *config.Topic, b batch.Batch, hea
 const maxCompressionRatio = 100
 
 // maxDecompressed returns the limit on the decompressed size of a batch of size bytes.
-func (c *Checker) maxDecompressed(size int) int {
+func (c *BatchChecker) maxDecompressed(size int) int {
 	return min(max(batch.UsualDecompressedBytes, maxCompressionRatio*size), cmp.Or(c.MaxDecompressedBytes, batch.MaxDecompressedBytes))
 }
 

@@ -1,4 +1,4 @@
-package conform
+package data
 
 import (
 	"math"
@@ -25,7 +25,7 @@ func checkOf(t testing.TB, features config.Features) func() {
 		t.Fatal(err)
 	}
 	cfg := &config.Topic{Features: features, MaxMessageBytes: 1 << 20, TimestampBeforeMaxMs: math.MaxInt64, TimestampAfterMaxMs: math.MaxInt64}
-	c, r := &Checker{Now: time.Now}, &server.Request{Header: wire.RequestHeader{APIVersion: 9}}
+	c, r := &BatchChecker{Now: time.Now}, &server.Request{Header: wire.RequestHeader{APIVersion: 9}}
 	var slot *decompress.Slot
 	if features != 0 {
 		slot = new(decompress.Slot)

@@ -1,4 +1,4 @@
-package conform
+package data
 
 import (
 	"context"
@@ -10,23 +10,23 @@ import (
 	"millrace/segment/batch"
 )
 
-// Session checks the batches of one request at a time, and holds that request's decompression slot. It implements
+// checkSession checks the batches of one request at a time, and holds that request's decompression slot. It implements
 // data.Checker. It belongs to one goroutine at a time.
-type Session struct {
-	checker *Checker
+type checkSession struct {
+	checker *BatchChecker
 	slot    decompress.Slot
 }
 
-// NewSession returns a Session that is charged to no client.
-func (c *Checker) NewSession() *Session { return &Session{checker: c} }
+// NewSession returns a checkSession that is charged to no client.
+func (c *BatchChecker) NewSession() *checkSession { return &checkSession{checker: c} }
 
 // ChargeTo makes the following checks use the slots of a client, and fail once ctx has ended.
-func (s *Session) ChargeTo(ctx context.Context, c server.Client) {
+func (s *checkSession) ChargeTo(ctx context.Context, c server.Client) {
 	s.slot = s.checker.Slots.For(ctx, c)
 }
 
 // FromClient returns the producer's batch with the timestamp type and codec that the topic requires.
-func (s *Session) FromClient(t *replica.Topic, records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
+func (s *checkSession) FromClient(t *replica.Topic, records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
 	var slot *decompress.Slot
 	if mayBlock {
 		slot = &s.slot
@@ -40,7 +40,7 @@ func (s *Session) FromClient(t *replica.Topic, records []byte, r *server.Request
 
 // FromBroker is like FromClient, but ignores queue headers: a dead letter must not be refused or delayed for the headers
 // of its original. It uses the node's own slots, and holds none when it returns.
-func (s *Session) FromBroker(t *replica.Topic, records []byte) (batch.Batch, error) {
+func (s *checkSession) FromBroker(t *replica.Topic, records []byte) (batch.Batch, error) {
 	cfg := t.Config()
 	if err := batch.Validate(records, batch.Limits{MaxBytes: maxBytes(cfg)}); err != nil {
 		return nil, err
@@ -52,10 +52,10 @@ func (s *Session) FromBroker(t *replica.Topic, records []byte) (batch.Batch, err
 }
 
 // Busy returns the time for which the request has held slots.
-func (s *Session) Busy() time.Duration { return s.slot.Busy() }
+func (s *checkSession) Busy() time.Duration { return s.slot.Busy() }
 
 // Release releases the slot that a large result of FromClient has kept.
-func (s *Session) Release() { s.slot.Release() }
+func (s *checkSession) Release() { s.slot.Release() }
 
 // Reset forgets the client, so that s can serve another request.
-func (s *Session) Reset() { s.slot = decompress.Slot{} }
+func (s *checkSession) Reset() { s.slot = decompress.Slot{} }
