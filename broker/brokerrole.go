@@ -163,7 +163,7 @@ func (b *Broker) listen(image *meta.Image, cores int) (d *dispatch.Dispatcher, e
 	b.data = data.New(data.Options{
 		Replicas:         b.replicas,
 		Guard:            dataGuard,
-		NewChecker:       func() data.Checker { return checker.NewSession() },
+		Checker:          checker,
 		Transactions:     b.router,
 		RaiseHold:        b.delay.RaiseHold,
 		Traffic:          &b.status.Traffic,

@@ -6,28 +6,9 @@ import (
 	"time"
 
 	"millrace/broker/replica"
-	"millrace/net/server"
 	"millrace/net/wire"
 	"millrace/segment/batch"
 )
-
-// Checker validates the records for one partition, and returns the batch to append. It may modify the records. A Checker
-// serves one request at a time.
-type Checker interface {
-	// ChargeTo names the client whose share of the node the following checks use. They fail once ctx has ended.
-	ChargeTo(ctx context.Context, c server.Client)
-	// FromClient checks records of the request r. Unless mayBlock is set, it returns segment.ErrWouldBlock, without
-	// having changed the records, for work that an event loop must not do. The caller must call Release when it has
-	// appended the batch.
-	FromClient(t *replica.Topic, records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error)
-	Release()
-	// FromBroker checks records that a broker has built. It may block.
-	FromBroker(t *replica.Topic, records []byte) (batch.Batch, error)
-	// Busy returns how long the request has decompressed.
-	Busy() time.Duration
-	// Reset ends the request.
-	Reset()
-}
 
 // maxExplained bounds the per-record errors in one response. A batch of a few bytes can have a hundred of them, and a
 // request can have a hundred thousand such batches.

@@ -10,22 +10,23 @@ import (
 	"millrace/segment/batch"
 )
 
-// checkSession checks the batches of one request at a time, and holds that request's decompression slot. It implements
-// data.Checker. It belongs to one goroutine at a time.
+// checkSession checks the batches of one request at a time, and holds that request's decompression slot.
+// It belongs to one goroutine at a time.
 type checkSession struct {
 	checker *BatchChecker
 	slot    decompress.Slot
 }
 
-// NewSession returns a checkSession that is charged to no client.
-func (c *BatchChecker) NewSession() *checkSession { return &checkSession{checker: c} }
+func (s *Service) newChecker() *checkSession { return &checkSession{checker: s.checker} }
 
 // ChargeTo makes the following checks use the slots of a client, and fail once ctx has ended.
 func (s *checkSession) ChargeTo(ctx context.Context, c server.Client) {
 	s.slot = s.checker.Slots.For(ctx, c)
 }
 
-// FromClient returns the producer's batch with the timestamp type and codec that the topic requires.
+// FromClient returns the producer's batch with the timestamp type and codec that the topic requires. It may modify the
+// records. Unless mayBlock is set, it returns segment.ErrWouldBlock, without having changed them, for work that an event
+// loop must not do. The caller must call Release when it has appended the batch.
 func (s *checkSession) FromClient(t *replica.Topic, records []byte, r *server.Request, mayBlock bool) (batch.Batch, []batch.RecordError, error) {
 	var slot *decompress.Slot
 	if mayBlock {

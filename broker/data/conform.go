@@ -20,7 +20,8 @@ import (
 // zstdSince is the first version of Produce that may carry zstd (KIP-110).
 const zstdSince = 7
 
-// BatchChecker is the configuration that the checkSessions of a node share.
+// BatchChecker validates a batch against the config of its topic, and turns it into the batch that the log stores: it
+// sets the timestamp type, converts the codec and marks delayed records. It is safe for concurrent use.
 type BatchChecker struct {
 	// Slots bound the batches that are being decompressed. nil means no limit.
 	Slots *decompress.Slots

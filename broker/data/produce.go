@@ -31,7 +31,7 @@ type produceOp struct {
 	results   []produceResult // one for each partition of the request, in request order
 	appended  int             // the number of results whose batch has been appended or refused
 	explained int             // the number of per-record errors in results
-	checker   Checker         // stays with the op in the pool
+	checker   *checkSession   // stays with the op in the pool
 	checked   checkedBatch
 	names     []byte // backs the topic names after the frame has been freed
 

@@ -21,7 +21,7 @@ type Service struct {
 	replicas     *replica.Manager
 	metadata     Metadata
 	guard        Guard
-	newChecker   func() Checker
+	checker      *BatchChecker
 	transactions Transactions
 	raiseHold    func(context.Context, *replication.Partition, int64) error
 	traffic      Traffic
@@ -76,7 +76,7 @@ type Options struct {
 	Replicas     *replica.Manager
 	Metadata     Metadata
 	Guard        Guard // nil allows everything
-	NewChecker   func() Checker
+	Checker      *BatchChecker
 	Transactions Transactions
 	Traffic      Traffic
 	LogDirs      int   // number of log dirs, which share the process's file descriptors
@@ -109,7 +109,7 @@ func New(o Options) *Service {
 		replicas:      o.Replicas,
 		metadata:      o.Metadata,
 		guard:         o.Guard,
-		newChecker:    o.NewChecker,
+		checker:       o.Checker,
 		transactions:  o.Transactions,
 		raiseHold:     o.RaiseHold,
 		traffic:       o.Traffic,

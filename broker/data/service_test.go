@@ -90,7 +90,7 @@ func openFixture(t testing.TB, im *meta.Image, disk segment.Disk) *fixture {
 	}
 	checker := &BatchChecker{Now: time.Now}
 	f.Service = New(Options{
-		NewChecker: func() Checker { return checker.NewSession() }, NewSlot: func(server.Client) batch.Slot { return batch.Unlimited{} },
+		Checker: checker, NewSlot: func(server.Client) batch.Slot { return batch.Unlimited{} },
 		Visible: new(visible.Reader), Replicas: replicas, Metadata: f, BadRequests: f, Traffic: noTraffic{}, LogDirs: 1, Now: time.Now,
 	})
 	t.Cleanup(f.Close)
