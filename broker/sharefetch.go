@@ -8,7 +8,6 @@ import (
 	"millrace/broker/security/access"
 	"millrace/broker/share"
 	"millrace/broker/share/deadletter"
-	"millrace/broker/share/inspect"
 	"millrace/net/server"
 	"millrace/segment"
 )
@@ -37,8 +36,8 @@ func (b *Broker) newShareService() *share.Service {
 			Now:          b.clock.Now,
 			Logger:       b.log,
 		}),
-		NewDecoder: func(c server.Client) inspect.Decoder {
-			return inspect.NewDecoder(b.decompressionSlots.For(c.Context(), c))
+		NewDecoder: func(c server.Client) share.Decoder {
+			return share.NewDecoder(b.decompressionSlots.For(c.Context(), c))
 		},
 		ErrorCode:     data.ErrorCode,
 		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs.Opened)),

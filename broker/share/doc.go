@@ -11,9 +11,12 @@
 //
 // # Queue features
 //
-// If a delay, a TTL, a filter or priorities apply, a fetch decodes the records with package inspect (scan.go), and sends
+// If a delay, a TTL, a filter or priorities apply, a fetch decodes the records (scan.go, scanner.go), and sends
 // a copy of those that it acquires, within the CopyBudget. Otherwise it reads only the headers of the batches (read.go),
 // and sends them from the log without a copy.
+//
+// A scanner holds one read, one chunk and the response. A chunk ends after chunkBytes of records, or within a batch after
+// maxChunkRecords. It waits for decompression slots and for the disk, so an event loop must not use it.
 //
 // # Durability
 //

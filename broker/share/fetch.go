@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/share/inspect"
 	"millrace/broker/share/window"
 	"millrace/net/server"
 )
@@ -38,7 +37,7 @@ type fetch struct {
 	rotation *rotation    // of the sorted entries; nil unless the request fetches
 	deadline time.Time
 	waiter   waiter
-	decoder  inspect.Decoder
+	decoder  Decoder
 
 	want               window.Request
 	minBytes, maxBytes int

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"millrace/broker/share/inspect"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 )
@@ -36,7 +35,7 @@ func (p *partition) restore(state sharestate.State) {
 	if state.StartOffset >= 0 {
 		im := p.s.opts.Image()
 		t := im.TopicByID(p.id.topic)
-		stored = storedWindows(state, t != nil && inspect.HasPriority(t.Config), im.GroupConfig(p.key.Group).Share.DeliveryCountLimit)
+		stored = storedWindows(state, t != nil && hasPriority(t.Config), im.GroupConfig(p.key.Group).Share.DeliveryCountLimit)
 		w = window.RestoreSet(stored)
 	} else if start, err := p.initialOffset(); err == nil {
 		w = window.NewSet(start)

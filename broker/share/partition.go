@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
-	"millrace/broker/share/inspect"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
@@ -58,7 +57,7 @@ type partition struct {
 // readPlan is how the log is read. What was read under an earlier plan is discarded.
 type readPlan struct {
 	isolation replication.Isolation
-	rules     inspect.Rules
+	rules     recordRules
 }
 
 // waiter is a fetch that waits for records.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"millrace/broker/share/inspect"
 	"millrace/broker/share/window"
 	"millrace/replication"
 	"millrace/segment"
@@ -24,7 +23,7 @@ const (
 type reader struct {
 	turn        chan struct{} // a semaphore that guards the other fields
 	recordBytes int64         // the average size of a record in the last read, or 0
-	batches     []inspect.Header
+	batches     []batchHeader
 }
 
 // records is what a fetch has acquired in one partition.
@@ -118,7 +117,7 @@ func (p *partition) read(offset int64, maxBytes int, isolation replication.Isola
 	r := &p.reader
 	r.batches = r.batches[:0]
 	if err == nil {
-		r.batches, err = inspect.Headers(r.batches, ranges, aborted, block)
+		r.batches, err = readHeaders(r.batches, ranges, aborted, block)
 	}
 	if err != nil || len(r.batches) == 0 {
 		segment.Trim(ranges, 0, 0)
@@ -150,7 +149,7 @@ func (p *partition) readRanges(offset int64, maxBytes int, isolation replication
 
 // offer passes the batches that were read at offset to the window. It returns what f has acquired, and the position and
 // size of the batches that hold it.
-func offer(w *window.Window, f *fetch, offset int64, batches []inspect.Header) (deliveries []window.Delivery, from, bytes int) {
+func offer(w *window.Window, f *fetch, offset int64, batches []batchHeader) (deliveries []window.Delivery, from, bytes int) {
 	now, pos, unwanted := time.Now(), 0, 0
 	for _, b := range batches {
 		next, ok := w.Next(offset)

@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"time"
 
-	"millrace/broker/share/inspect"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
 	"millrace/net/server"
@@ -44,7 +43,7 @@ func (f *fetch) awaitScanSlot() bool {
 
 // scan is one turn of a fetch in a partition whose records must be decoded.
 type scan struct {
-	*inspect.Scanner
+	*scanner
 	p         *partition
 	f         *fetch
 	plan      readPlan
@@ -63,7 +62,7 @@ func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err err
 		return records{}, nil
 	}
 	defer p.s.scans.Release(f.client.User(), 1)
-	s := scan{Scanner: f.decoder.NewScanner(), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
+	s := scan{scanner: f.decoder.newScanner(), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
 	p.mu.Lock()
 	s.round = p.windows.Begin(p.bound())
 	p.mu.Unlock()

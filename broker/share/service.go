@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"millrace/broker/meta"
-	"millrace/broker/share/inspect"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
 	"millrace/net/fair"
@@ -66,7 +65,7 @@ type Options struct {
 	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
 	ErrorCode func(error) int16
 	// NewDecoder returns the Decoder for one fetch of a client.
-	NewDecoder func(server.Client) inspect.Decoder
+	NewDecoder func(server.Client) Decoder
 	// FilesPerFetch is the number of open files after which a fetch reads no further partitions.
 	FilesPerFetch int
 	// MaxBytes bounds the memory of the sessions and the share partitions.

@@ -1,4 +1,4 @@
-package inspect
+package share
 
 import "millrace/broker/decompress"
 
@@ -9,5 +9,5 @@ type Decoder struct{ slot decompress.Slot }
 // NewDecoder returns a Decoder that decompresses within slot.
 func NewDecoder(slot decompress.Slot) Decoder { return Decoder{slot} }
 
-// NewScanner returns a Scanner for one partition.
-func (d *Decoder) NewScanner() *Scanner { return NewScanner(&d.slot) }
+// newScanner returns a scanner for one partition.
+func (d *Decoder) newScanner() *scanner { return newScanner(&d.slot) }

@@ -1,4 +1,4 @@
-package inspect
+package share
 
 import (
 	"millrace/broker/config"
@@ -8,8 +8,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// Rules hold the configs that decide what a record is to a group. They are comparable.
-type Rules struct {
+// recordRules hold the configs that decide what a record is to a group. They are comparable.
+type recordRules struct {
 	// Priority means that the topic has that feature.
 	Priority bool
 	// Levels means that the priority of each record is needed. The caller sets it.
@@ -21,8 +21,8 @@ type Rules struct {
 }
 
 // Configure applies the configs of the topic, and the group's share.filter. It fails if this release cannot parse that.
-func (r *Rules) Configure(topic *config.Topic, filter string) (err error) {
-	r.topic, r.Priority = visible.Of(topic), HasPriority(topic)
+func (r *recordRules) Configure(topic *config.Topic, filter string) (err error) {
+	r.topic, r.Priority = visible.Of(topic), hasPriority(topic)
 	if filter == r.filterText {
 		return nil
 	}
@@ -36,14 +36,16 @@ func (r *Rules) Configure(topic *config.Topic, filter string) (err error) {
 	return nil
 }
 
-// HasPriority reports whether share groups consume the topic by priority.
-func HasPriority(topic *config.Topic) bool { return topic.Features.Has(config.FeaturePriority) }
+// hasPriority reports whether share groups consume the topic by priority.
+func hasPriority(topic *config.Topic) bool { return topic.Features.Has(config.FeaturePriority) }
 
-// HeadersSuffice reports whether all records are alike to the group, so that no Scanner is needed.
-func (r *Rules) HeadersSuffice() bool { return !r.Levels && r.filter == nil && r.topic.HidesNothing() }
+// HeadersSuffice reports whether all records are alike to the group, so that no scanner is needed.
+func (r *recordRules) HeadersSuffice() bool {
+	return !r.Levels && r.filter == nil && r.topic.HidesNothing()
+}
 
 // kind returns what a record is to the group, or false if it is hidden for good. work is as in visible.Rules.Record.
-func (r *Rules) kind(b batch.Batch, rec *batch.Record, nowMs int64) (_ window.Kind, shown bool, work int) {
+func (r *recordRules) kind(b batch.Batch, rec *batch.Record, nowMs int64) (_ window.Kind, shown bool, work int) {
 	v, work := r.topic.WithFilter(r.filter).Record(b, rec, nowMs)
 	switch v {
 	case visible.Filtered: // it may be a retry, unless it has expired

@@ -1,4 +1,4 @@
-package inspect
+package share
 
 import (
 	"fmt"
@@ -23,8 +23,8 @@ const (
 	chunkBufferBytes = 4 << 20
 )
 
-// Scanner decodes records for one fetch in one partition, and builds its response.
-type Scanner struct {
+// scanner decodes records for one fetch in one partition, and builds its response.
+type scanner struct {
 	// Work is the number of bytes read and decoded so far, and Decoded the number of records.
 	Work, Decoded int64
 
@@ -57,23 +57,23 @@ type record struct {
 	raw    []byte
 }
 
-var scanners = sync.Pool{New: func() any { return new(Scanner) }}
+var scanners = sync.Pool{New: func() any { return new(scanner) }}
 
-// NewScanner returns a Scanner, on which the caller must call Finish.
-func NewScanner(slot *decompress.Slot) *Scanner {
-	s := scanners.Get().(*Scanner)
+// newScanner returns a scanner, on which the caller must call Finish.
+func newScanner(slot *decompress.Slot) *scanner {
+	s := scanners.Get().(*scanner)
 	s.slot = slot
 	return s
 }
 
 // Has reports whether the last read covers offset.
-func (s *Scanner) Has(offset int64) bool {
+func (s *scanner) Has(offset int64) bool {
 	return len(s.batches) > 0 && s.readOffset <= offset && offset <= s.batches[len(s.batches)-1].LastOffset()
 }
 
 // Load copies the result of a read at offset, and checks its batches. If block is false, it fails with
 // segment.ErrWouldBlock instead of reading a file.
-func (s *Scanner) Load(offset int64, ranges []segment.Range, aborted []segment.AbortedTxn, block bool) (err error) {
+func (s *scanner) Load(offset int64, ranges []segment.Range, aborted []segment.AbortedTxn, block bool) (err error) {
 	s.readOffset, s.batches, s.aborted = offset, s.batches[:0], aborted
 	if !block && slices.ContainsFunc(ranges, func(r segment.Range) bool { return r.Mem == nil }) {
 		return segment.ErrWouldBlock
@@ -99,23 +99,23 @@ func (s *Scanner) Load(offset int64, ranges []segment.Range, aborted []segment.A
 }
 
 // endRead frees the memory of a large read, and its slot.
-func (s *Scanner) endRead() {
+func (s *scanner) endRead() {
 	if cap(s.buf) > decompress.SmallBytes {
 		s.buf, s.batches = nil, nil
 	}
 	s.slot.Release()
 }
 
-func (s *Scanner) search(offset int64) int {
+func (s *scanner) search(offset int64) int {
 	return sort.Search(len(s.batches), func(i int) bool { return s.batches[i].LastOffset() >= offset })
 }
 
 // BatchBytes returns the size of the first batch that Decode would take, which is the most that it adds to a response.
-func (s *Scanner) BatchBytes(offset int64) int { return len(s.batches[s.search(offset)]) }
+func (s *scanner) BatchBytes(offset int64) int { return len(s.batches[s.search(offset)]) }
 
 // Decode describes the next chunk, which begins at offset. The last read must cover offset. The chunk has one batch, and
 // further ones within maxBytes. The caller must call Take, even after an error, which invalidates the result.
-func (s *Scanner) Decode(offset int64, rules *Rules, nowMs int64, maxBytes int) (window.Range, error) {
+func (s *scanner) Decode(offset int64, rules *recordRules, nowMs int64, maxBytes int) (window.Range, error) {
 	c := &s.chunk
 	c.Range = window.Range{First: offset, Records: c.Records[:0]}
 	full := s.Work + chunkBytes
@@ -148,7 +148,7 @@ func (s *Scanner) Decode(offset int64, rules *Rules, nowMs int64, maxBytes int) 
 }
 
 // decodeBatch is decodeRecords within a slot, which is kept until Take.
-func (s *Scanner) decodeBatch(b batch.Batch, rules *Rules, nowMs int64) error {
+func (s *scanner) decodeBatch(b batch.Batch, rules *recordRules, nowMs int64) error {
 	return s.slot.Do(b, func(limit int) error {
 		s.slot.Keep()
 		if err := s.decodeRecords(b, limit, rules, nowMs); err != nil {
@@ -159,7 +159,7 @@ func (s *Scanner) decodeBatch(b batch.Batch, rules *Rules, nowMs int64) error {
 }
 
 // decodeRecords adds the records of b to the chunk. It lowers the chunk's last offset if they are too many.
-func (s *Scanner) decodeRecords(b batch.Batch, limit int, rules *Rules, nowMs int64) error {
+func (s *scanner) decodeRecords(b batch.Batch, limit int, rules *recordRules, nowMs int64) error {
 	it, err := batch.Records(b, limit)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (c *chunk) add(r window.Records) {
 }
 
 // Take adds the acquired records of the chunk, which must be sorted, to the response, and ends the chunk.
-func (s *Scanner) Take(acquired []window.Delivery) {
+func (s *scanner) Take(acquired []window.Delivery) {
 	c := &s.chunk
 	records := c.records
 	for _, b := range c.batches {
@@ -231,11 +231,11 @@ func (s *Scanner) Take(acquired []window.Delivery) {
 }
 
 // Bytes returns the size of the response so far, which Finish may lower.
-func (s *Scanner) Bytes() int { return s.response.size() }
+func (s *scanner) Bytes() int { return s.response.size() }
 
 // Finish returns the batches of the response, and ends the use of s. If there are any, the caller must call free when it
 // no longer needs them.
-func (s *Scanner) Finish() (batches []byte, free func()) {
+func (s *scanner) Finish() (batches []byte, free func()) {
 	batches, free = s.response.finish()
 	s.endRead()
 	s.Work, s.Decoded, s.batches, s.aborted, s.slot = 0, 0, s.batches[:0], nil, nil

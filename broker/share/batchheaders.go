@@ -1,12 +1,12 @@
-package inspect
+package share
 
 import (
 	"millrace/segment"
 	"millrace/segment/batch"
 )
 
-// Header describes one batch of a read.
-type Header struct {
+// batchHeader describes one batch of a read.
+type batchHeader struct {
 	First, Last int64
 	Bytes       int
 	Records     int32
@@ -16,10 +16,10 @@ type Header struct {
 // maxHeaders bounds the time for which the caller holds its lock to offer the batches.
 const maxHeaders = 2048
 
-// Headers appends the first whole batches of ranges to dst. block is as for segment.EachHeader.
-func Headers(dst []Header, ranges []segment.Range, aborted []segment.AbortedTxn, block bool) ([]Header, error) {
+// readHeaders appends the first whole batches of ranges to dst. block is as for segment.EachHeader.
+func readHeaders(dst []batchHeader, ranges []segment.Range, aborted []segment.AbortedTxn, block bool) ([]batchHeader, error) {
 	err := segment.EachHeader(ranges, block, func(h batch.Batch) bool {
-		dst = append(dst, Header{h.BaseOffset(), h.LastOffset(), h.Size(), h.Count(), deliverable(h, aborted)})
+		dst = append(dst, batchHeader{h.BaseOffset(), h.LastOffset(), h.Size(), h.Count(), deliverable(h, aborted)})
 		return len(dst) < maxHeaders
 	})
 	return dst, err
