@@ -36,9 +36,7 @@ func (b *Broker) newShareService() *share.Service {
 			Now:          b.clock.Now,
 			Logger:       b.log,
 		}),
-		NewDecoder: func(c server.Client) share.Decoder {
-			return share.NewDecoder(b.decompressionSlots.For(c.Context(), c))
-		},
+		Slots:         b.decompressionSlots,
 		ErrorCode:     data.ErrorCode,
 		FilesPerFetch: segment.MaxFilesPerReader(len(b.dirs.Opened)),
 		Now:           b.clock.Now,

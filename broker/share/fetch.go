@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"millrace/broker/decompress"
 	"millrace/broker/share/window"
 	"millrace/net/server"
 )
@@ -37,7 +38,7 @@ type fetch struct {
 	rotation *rotation    // of the sorted entries; nil unless the request fetches
 	deadline time.Time
 	waiter   waiter
-	decoder  Decoder
+	slot     decompress.Slot // shared by the scanners, one at a time, so that the client is charged for their sum
 
 	want               window.Request
 	minBytes, maxBytes int
@@ -66,7 +67,7 @@ func (s *Service) ShareFetch(r *server.Request, req *kmsg.ShareFetchRequest) {
 			MaxRecords: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, RangeRecords: int64(req.BatchSize),
 		},
 	}
-	f.decoder = s.opts.NewDecoder(f.client)
+	f.slot = s.opts.Slots.For(f.client.Context(), f.client)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.waiter = waiter{wake: make(chan struct{}, 1), selective: f.minBytes > 1}
 	refusal := f.begin(req)

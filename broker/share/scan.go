@@ -62,7 +62,7 @@ func (p *partition) acquireByScan(f *fetch, plan readPlan) (got records, err err
 		return records{}, nil
 	}
 	defer p.s.scans.Release(f.client.User(), 1)
-	s := scan{scanner: f.decoder.newScanner(), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
+	s := scan{scanner: newScanner(&f.slot), p: p, f: f, plan: plan, readBytes: minScanReadBytes}
 	p.mu.Lock()
 	s.round = p.windows.Begin(p.bound())
 	p.mu.Unlock()

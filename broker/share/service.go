@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"millrace/broker/decompress"
 	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
 	"millrace/broker/share/window"
@@ -64,8 +65,8 @@ type Options struct {
 	Consumed func(topic string, bytes int)
 	// ErrorCode returns the protocol error code for an error of Leaders or of a partition.
 	ErrorCode func(error) int16
-	// NewDecoder returns the Decoder for one fetch of a client.
-	NewDecoder func(server.Client) Decoder
+	// Slots bound the batches that are being decompressed.
+	Slots *decompress.Slots
 	// FilesPerFetch is the number of open files after which a fetch reads no further partitions.
 	FilesPerFetch int
 	// MaxBytes bounds the memory of the sessions and the share partitions.
