@@ -15,13 +15,10 @@
 //	any state      -> NotLeader       the leadership ends
 //	any state      -> AwaitingCommit  a leadership begins
 //	AwaitingCommit -> Loading         the high watermark has reached the log end offset
-//	Loading        -> Loaded          all records are replayed
-//	Loaded         -> Active          the machine calls Activate
+//	Loading        -> Active          all records are replayed
 //	Active         -> AwaitingCommit  the outcome of a write is unknown
-//	Loading        -> Failed          the partition cannot be read; also from AwaitingCommit and Suspended
+//	Loading        -> Failed          the partition cannot be read; also from AwaitingCommit
 //	Failed         -> AwaitingCommit  the backoff has passed
-//	Loaded, Active -> Suspended       the machine calls Suspend
-//	Suspended      -> AwaitingCommit  the machine calls Resume
 //
 // Clients get NOT_COORDINATOR in NotLeader and Failed, and COORDINATOR_LOAD_IN_PROGRESS in the other inactive states.
 //

@@ -18,8 +18,8 @@ func TestKeysAreHashedAsJavaDoes(t *testing.T) {
 		"😀":                  1772899,
 		"polygenelubricants": -2147483648,
 	} {
-		if got := HashCode(s); got != want {
-			t.Errorf("HashCode(%q) = %d, want %d", s, got, want)
+		if got := hashCode(s); got != want {
+			t.Errorf("hashCode(%q) = %d, want %d", s, got, want)
 		}
 	}
 	for group, want := range map[string]int32{"s1": 14, "": 0, "j1": 35, "c8": 25, "v3": 9, "c1": 18, "polygenelubricants": 0} {

@@ -10,18 +10,6 @@ import (
 	"millrace/segment/batch"
 )
 
-// Load calls apply with the records of part in the order in which they took effect. A plain record takes effect at its
-// offset. The records of a transaction take effect at its commit marker, except those whose key has received a newer
-// value or a tombstone by then. Compaction, which keeps the last record of a key, therefore does not change the result.
-// key and value are valid only until apply returns.
-//
-// Load blocks. If the log is corrupt, Load may start over, and apply then sees records a second time. It holds one
-// batch in memory at a time, plus the last record of each key in each open transaction.
-func Load(part Partition, apply func(key, value []byte) error) error {
-	_, err := load(part, apply)
-	return err
-}
-
 // OpenRecord is a record of a transaction that has no marker yet. Records that a tombstone has deleted are left out.
 type OpenRecord struct {
 	Record
@@ -32,8 +20,15 @@ type OpenRecord struct {
 	offset int64
 }
 
-// load is Load, and also returns the records of the transactions that are still open, in log order.
-func load(part Partition, apply func(key, value []byte) error) ([]OpenRecord, error) {
+// Load calls apply with the records of part in the order in which they took effect. A plain record takes effect at its
+// offset. The records of a transaction take effect at its commit marker, except those whose key has received a newer
+// value or a tombstone by then. Compaction, which keeps the last record of a key, therefore does not change the result.
+// key and value are valid only until apply returns. Load returns the records of the transactions that are still open,
+// in log order.
+//
+// Load blocks. If the log is corrupt, Load may start over, and apply then sees records a second time. It holds one
+// batch in memory at a time, plus the last record of each key in each open transaction.
+func Load(part Partition, apply func(key, value []byte) error) ([]OpenRecord, error) {
 	l := loader{apply: apply, byProducer: map[int64]map[*OpenRecord]struct{}{}, byKey: map[string][]*OpenRecord{}}
 	if err := part.ReadAll(l.batch); err != nil {
 		return nil, err

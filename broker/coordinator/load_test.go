@@ -56,7 +56,7 @@ func TestLoadGivesWhatIsInEffectInOrder(t *testing.T) {
 	l.add(t, transaction(9), "a", "9")
 	l.add(t, func(w *batch.Builder) { w.Codec = batch.Zstd }, "c", "z")
 	var got []string
-	err := Load(l, func(key, value []byte) error {
+	_, err := Load(l, func(key, value []byte) error {
 		if value == nil {
 			value = []byte("-")
 		}
@@ -79,7 +79,7 @@ func TestATransactionLeftOpenByAnEarlierReadingIsForgotten(t *testing.T) {
 	l.add(t, transaction(7), "a", "2") // and its marker is damaged
 	l.batches = append(l.batches, l.batches...)
 	var got []string
-	if err := Load(l, func(key, value []byte) error {
+	if _, err := Load(l, func(key, value []byte) error {
 		got = append(got, string(key)+"="+string(value))
 		return nil
 	}); err != nil {
@@ -102,7 +102,7 @@ func FuzzLoad(f *testing.F) {
 		if len(b) < batch.HeaderSize || batch.Batch(b).Size() != len(b) {
 			return // the log hands out whole batches
 		}
-		_ = Load(&log{batches: []batch.Batch{b}}, func(key, value []byte) error { return nil })
+		_, _ = Load(&log{batches: []batch.Batch{b}}, func(key, value []byte) error { return nil })
 	})
 }
 
@@ -111,7 +111,7 @@ func TestALoadKeepsOneRecordForEachKeyOfAnOpenTransaction(t *testing.T) {
 	for _, value := range []string{"1", "2", "3"} {
 		part.add(t, transaction(7), "k", value)
 	}
-	open, err := load(part, func(_, _ []byte) error { return nil })
+	open, err := Load(part, func(_, _ []byte) error { return nil })
 	if err != nil || len(open) != 1 || string(open[0].Value) != "3" {
 		t.Fatalf("got %v, %v", open, err)
 	}

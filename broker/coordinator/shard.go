@@ -15,8 +15,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock, LockFor
-// and Activate require the lock.
+// Shard is the life cycle, the lock and the writer of one partition's StateMachine. All methods except Lock and LockFor
+// require the lock.
 type Shard struct {
 	Index      int32 // the partition
 	Partitions int32 // of the topic
@@ -105,13 +105,10 @@ func (sh *Shard) Refresh() {
 	if part == sh.part {
 		return
 	}
-	abandoned := sh.state.InProgress()
 	sh.unload(NotLeader, kerr.NotCoordinator)
 	sh.part, sh.writer, sh.retries, sh.loadErr = part, nil, 0, nil
 	if part != nil {
 		sh.load(kerr.NotCoordinator)
-	} else if abandoned {
-		sh.env.jobs.push(sh.machine.LoadEnded)
 	}
 }
 
@@ -179,7 +176,7 @@ func (sh *Shard) read(incarnation int, part Partition, err error) {
 	}
 	var open []OpenRecord
 	if err == nil {
-		open, err = load(part, func(key, value []byte) error {
+		open, err = Load(part, func(key, value []byte) error {
 			return sh.ifCurrent(incarnation, func() error { return sh.machine.Replay(key, value) })
 		})
 	}
@@ -190,16 +187,16 @@ func (sh *Shard) read(incarnation int, part Partition, err error) {
 	case err != nil:
 		sh.failLoad(err)
 	default:
-		sh.state = Loaded
 		if m, ok := sh.machine.(TransactionalMachine); ok {
 			m.ReplayOpen(open)
 		}
-		sh.machine.Loaded()
 		sh.env.opts.Logger.Debug("loaded a partition of "+sh.env.opts.Topic, "partition", sh.Index,
 			"leader_epoch", part.LeaderEpoch(), "took", sh.env.timers.Now()-start)
+		sh.state, sh.retries, sh.loadErr = Active, 0, nil
+		sh.writer = NewWriter(sh.part, sh.env.opts.ClusterTime)
+		sh.machine.Activated()
 	}
 	sh.Unlock()
-	sh.machine.LoadEnded()
 }
 
 // failLoad discards what was loaded and schedules a retry with exponential backoff.
@@ -211,18 +208,6 @@ func (sh *Shard) failLoad(err error) {
 	sh.env.opts.Logger.Error("failed to load a partition of "+sh.env.opts.Topic+"; its coordinator is unavailable",
 		"partition", sh.Index, "err", err, "retry_in", wait)
 	sh.Arm(&sh.retry, wait)
-}
-
-// Activate starts to serve a Loaded shard, and does nothing in any other state. It takes the lock.
-func (sh *Shard) Activate() {
-	sh.Lock()
-	defer sh.Unlock()
-	if sh.state != Loaded {
-		return
-	}
-	sh.state, sh.retries, sh.loadErr = Active, 0, nil
-	sh.writer = NewWriter(sh.part, sh.env.opts.ClusterTime)
-	sh.machine.Activated()
 }
 
 // Append writes records in order. done runs later, under the lock, with nil once the records are committed, or with the

@@ -10,29 +10,20 @@ const (
 	NotLeader      State = iota // another broker leads the partition, or none
 	AwaitingCommit              // waiting for the high watermark to reach the log end offset
 	Loading                     // the partition is being read
-	Loaded                      // read, but the StateMachine has not called Activate yet
 	Active                      // serving requests
-	Suspended                   // unloaded while the holder of a Suspension rewrites the partition
 	Failed                      // the load failed and will be retried
 )
 
 // InProgress reports whether the shard is on its way to Active.
-func (s State) InProgress() bool {
-	return s == AwaitingCommit || s == Loading || s == Loaded || s == Suspended
-}
+func (s State) InProgress() bool { return s == AwaitingCommit || s == Loading }
 
-// StateMachine is what a coordinator holds in memory for one partition. Its Shard calls all methods except LoadEnded
-// with the lock held.
+// StateMachine is what a coordinator holds in memory for one partition. Its Shard calls all methods with the lock held.
 type StateMachine interface {
 	// Replay applies one committed record during a load. key and value are valid only during the call. An error fails
 	// the load.
 	Replay(key, value []byte) error
-	// Loaded is called after the last Replay of a load.
-	Loaded()
-	// LoadEnded is called on a loader goroutine after a load has succeeded, failed or been abandoned. The shard serves
-	// no requests until the machine calls Shard.Activate, here or later.
-	LoadEnded()
-	// Activated is called when the shard begins to serve requests. The machine may arm timers and append from now on.
+	// Activated is called after the last Replay of a load, when the shard begins to serve requests. The machine may arm
+	// timers and append from now on.
 	Activated()
 	// Unload discards everything that was replayed or written, disarms all timers, and answers the waiting requests.
 	// cause is the error for requests that wait for a write.
@@ -42,7 +33,7 @@ type StateMachine interface {
 // TransactionalMachine is a StateMachine that uses Shard.AppendTransactional.
 type TransactionalMachine interface {
 	StateMachine
-	// ReplayOpen is called between the last Replay and Loaded with the records of the transactions that are still open,
+	// ReplayOpen is called between the last Replay and Activated with the records of the transactions that are still open,
 	// in log order.
 	ReplayOpen(records []OpenRecord)
 }

@@ -21,8 +21,6 @@ type Partition interface {
 	// ReadAll calls f with each batch from the log start offset to the high watermark, in order. It skips corrupt
 	// batches, and may start over from the log start offset to do so. It blocks.
 	ReadAll(f func(b batch.Batch) error) error
-	// Sync blocks until every acknowledged batch is on disk, whatever the topic's durability.
-	Sync() error
 	// LeaderEpoch returns the epoch of the leadership.
 	LeaderEpoch() int32
 	// CheckLeader returns an error if the broker knows or suspects that the leadership has ended.

@@ -22,8 +22,6 @@ type log struct {
 
 func (l *log) LeaderEpoch() int32 { return 4 }
 
-func (l *log) Sync() error { return nil }
-
 func (l *log) CheckLeader() error { return nil }
 
 func (l *log) AwaitCommitted(done func(error)) { done(nil) }
@@ -159,7 +157,7 @@ func TestLargeRecordsAndAppends(t *testing.T) {
 		t.Fatalf("order %v", order)
 	}
 	n := 0
-	if err := Load(l, func(key, value []byte) error { n++; return nil }); err != nil || n != 3003 {
+	if _, err := Load(l, func(key, value []byte) error { n++; return nil }); err != nil || n != 3003 {
 		t.Fatalf("loaded %d records, error %v", n, err)
 	}
 }

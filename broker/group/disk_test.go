@@ -116,7 +116,6 @@ type memPartition struct {
 	readErr  error
 	endless  bool // it is read until whoever reads has enough
 	next     int64
-	synced   int // number of batches that Sync has made durable
 }
 
 type memAppend struct {
@@ -183,13 +182,6 @@ func (p *memPartition) commit(b batch.Batch) {
 	b.SetBaseOffset(p.next)
 	p.next = b.NextOffset()
 	p.batches = append(p.batches, b)
-}
-
-func (p *memPartition) Sync() error {
-	p.disk.mu.Lock()
-	defer p.disk.mu.Unlock()
-	p.synced = len(p.batches)
-	return nil
 }
 
 func (p *memPartition) Append(b batch.Batch, done func(int64, error)) {

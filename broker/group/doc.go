@@ -8,7 +8,7 @@
 // that partition is the group's coordinator. A shard holds the groups of one partition under one mutex. Package
 // coordinator loads and unloads it as the leadership moves, and writes its records. Nothing blocks under that mutex:
 // replies are sent after it is released, and the callbacks of writes take it again. The lock order is
-// Service.migrationMu, then one shard, then the writer, timers or parked.
+// one shard, then the writer, timers or parked.
 //
 // A group is an ID, its offsets and a membership, which is the part that depends on the protocol:
 //
@@ -47,8 +47,6 @@
 // the first of these. It has a null leader, which marks a rebalance in progress, and loading it restarts the rebalance.
 // Every generation that a member has seen is therefore on disk, and a restart cannot give one generation number to two
 // sets of members.
-//
-// Early versions of Millrace stored some groups in the wrong partition. Loading finds and moves them (migration.go).
 //
 // # Share groups
 //
@@ -90,7 +88,7 @@
 //   - A member of a consumer group gets a partition only after its previous owner has given it up or been removed.
 //   - A classic group sends a member ID to a client, or accepts it from one, only while it is that of a member or a
 //     pending member. Pending members are limited in number and last for one session timeout.
-//   - A group is served only from its own partition, and only after its misplaced records have been moved there.
+//   - A group is served only from its own partition.
 //   - Every request gets exactly one reply.
 //
 // # Goroutines

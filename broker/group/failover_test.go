@@ -207,11 +207,3 @@ func TestLateNewsOfADeletionKeepsTheOffsetsOfTheNewTopic(t *testing.T) {
 	b.settle()
 	b.wantFetch("g", 7, 0)
 }
-
-func TestGroupDoesNotWaitForALegacyPartitionThatIsReplicated(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.OffsetsTopicPartitions = 50 })
-	b.disk.replicated = true
-	b.disk.opening = map[int32]bool{wrongPartition: true} // led elsewhere
-	b.restart()
-	b.wantFetch(movedGroup, -1, 0)
-}

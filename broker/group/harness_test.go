@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"millrace/broker/config"
+	"millrace/broker/coordinator"
 	"millrace/broker/meta"
 	"millrace/net/server"
 
@@ -392,4 +393,42 @@ func instanceMember(id, instance string) kmsg.LeaveGroupRequestMember {
 	m := named(id)
 	m.InstanceID = &instance
 	return m
+}
+
+func (b *bench) deleteOffset(group string, partition int32) {
+	b.t.Helper()
+	r := kmsg.NewPtrOffsetDeleteRequest()
+	r.Group = group
+	r.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: "t1", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: partition}}}}
+	f := &future[*kmsg.OffsetDeleteResponse]{t: b.t, what: "OffsetDelete"}
+	b.s.OffsetDelete(b.client(), r, f.set)
+	b.settle()
+	wantCode(b.t, "OffsetDelete", f.get().ErrorCode, 0)
+}
+
+// listed returns "name:state" for each group in the answer to ListGroups.
+func (b *bench) listed() (groups []string) {
+	b.t.Helper()
+	resp := b.s.ListGroups(b.client(), kmsg.NewPtrListGroupsRequest())
+	wantCode(b.t, "ListGroups", resp.ErrorCode, 0)
+	for _, g := range resp.Groups {
+		groups = append(groups, g.Group+":"+g.GroupState)
+	}
+	return groups
+}
+
+// liveKeys returns the number of keys in a partition whose last record is not a tombstone.
+func (b *bench) liveKeys(partition int32) int {
+	live := map[string]bool{}
+	_, err := coordinator.Load(b.disk.Partition(OffsetsTopic, partition), func(key, value []byte) error {
+		live[string(key)] = true
+		if value == nil {
+			delete(live, string(key))
+		}
+		return nil
+	})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return len(live)
 }

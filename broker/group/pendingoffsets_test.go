@@ -172,16 +172,17 @@ func TestPendingOffsetsDoNotExpire(t *testing.T) {
 	}
 }
 
-func TestMigrationMovesOnlyCommittedTransactions(t *testing.T) {
+// Kafka can add partitions to the offsets topic, and then no longer finds the groups that have moved.
+func TestRecordsInAnotherPartitionThanTheGroupsAreIgnored(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.OffsetsTopicPartitions = 1 })
 	b.txnCommit(1, 0, 7)
 	b.txnCommit(2, 1, 7)
-	b.txnCommit(3, 2, 7)
 	b.endTxn(1, true)
-	b.endTxn(2, false)
 	b.cfg.OffsetsTopicPartitions = 2 // g moves to partition 1
 	b.restart()
-	b.wantOffsets(0, 7, 7)
-	b.wantOffsets(1, -1, -1)
-	b.wantOffsets(2, -1, -1) // its marker goes to the old partition, so it must not be pending in the new one
+	b.wantOffsets(0, -1, -1)
+	b.wantOffsets(1, -1, -1) // its marker goes to the old partition, so it must not be pending in the new one
+	if groups := b.listed(); len(groups) > 0 {
+		t.Errorf("groups %v", groups)
+	}
 }

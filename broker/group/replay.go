@@ -39,16 +39,16 @@ func (sh *shard) replay(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	switch owner := coordinator.PartitionFor(k.group, sh.Partitions); {
-	case k.kind == otherKind, k.kind == heartbeatKind && owner != sh.Index: // only offsets and classic groups are moved
+	switch {
+	case k.kind == otherKind:
 		return nil
 	case k.kind == ownerKind:
 		sh.replayOwner(k.group, value)
 		return nil
+	case coordinator.PartitionFor(k.group, sh.Partitions) != sh.Index:
+		return nil // no request for the group comes here; Kafka leaves such records when partitions are added
 	case k.kind == heartbeatKind:
 		return sh.replayHeartbeat(k, value)
-	case owner != sh.Index:
-		return sh.misplaced.add(owner, k, value)
 	case k.kind == groupKind:
 		return sh.replayClassic(k.group, value)
 	}

@@ -27,8 +27,6 @@ type Service struct {
 	groups, bytes fair.Ledger // the number and the memory of the groups of all shards
 	queued        fair.Ledger // see maxQueuedBytes
 
-	migrationMu sync.Mutex // serializes shard.LoadEnded; taken before any shard's lock
-
 	deletions   atomic.Uint64 // counts topic deletions; see commit.deletions
 	creations   atomic.Uint64 // counts the calls of TopicsCreated
 	assignments atomic.Int64  // counts computed target assignments
@@ -113,11 +111,7 @@ func (s *Service) lockShardFor(u fair.User, group string) (*shard, *kerr.Error) 
 	}
 	sh := all[coordinator.PartitionFor(group, int32(len(all)))]
 	sh.LockFor(u)
-	err := sh.Ready()
-	if err == nil && sh.groups[group] == nil && mayBeMisplaced(all, group) {
-		err = kerr.CoordinatorNotAvailable
-	}
-	if err != nil {
+	if err := sh.Ready(); err != nil {
 		sh.Unlock()
 		return nil, err
 	}

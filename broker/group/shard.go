@@ -2,7 +2,6 @@ package group
 
 import (
 	"container/list"
-	"sync/atomic"
 
 	"millrace/broker/coordinator"
 	"millrace/net/fair"
@@ -16,15 +15,9 @@ type shard struct {
 	*coordinator.Shard
 	svc *Service
 
-	// legacyChecked is set once the partition is known to hold no groups of its legacyPartner.
-	legacyChecked atomic.Bool
-
 	groups     map[string]*group
 	offsets    int // number of committed offsets of all groups
 	unreadable int // number of records that the load could not decode
-
-	// misplaced is the groups found in this partition that belong in another. It changes only during a load.
-	misplaced misplacedGroups
 
 	// pendingByAge holds each user's pending members, oldest first.
 	pendingByAge map[fair.User]*list.List
@@ -65,7 +58,6 @@ func (sh *shard) reset() {
 	sh.groups = map[string]*group{}
 	sh.offsets, sh.unreadable = 0, 0
 	sh.transactions, sh.verifying = map[int64]map[groupPartition]struct{}{}, map[int64][]*verification{}
-	sh.misplaced = misplacedGroups{}
 	sh.pendingByAge = map[fair.User]*list.List{}
 	sh.loadedOwners, sh.resized = map[string]fair.User{}, map[*group]struct{}{}
 }

@@ -72,18 +72,11 @@ func (sh *shard) Replay(key, value []byte) error {
 	return nil
 }
 
-// Loaded reports the records that were skipped.
-func (sh *shard) Loaded() {
+// Activated takes over the open transactions: it sends the markers of the prepared ones, and times the ongoing ones.
+func (sh *shard) Activated() {
 	if sh.unreadable > 0 {
 		sh.svc.log.Warn("skipped unreadable records of "+StateTopic, "partition", sh.Index, "records", sh.unreadable, "err", sh.unreadableErr)
 	}
-}
-
-// LoadEnded activates the shard if the load has succeeded.
-func (sh *shard) LoadEnded() { sh.Activate() }
-
-// Activated takes over the open transactions: it sends the markers of the prepared ones, and times the ongoing ones.
-func (sh *shard) Activated() {
 	for id, m := range sh.ids {
 		if m.open() {
 			sh.transaction(id).advance()

@@ -80,18 +80,13 @@ func (sh *shard) Replay(key, data []byte) error {
 	return nil
 }
 
-// Loaded reports the records that were skipped.
-func (sh *shard) Loaded() {
+// Activated reports the records that were skipped, and schedules the pruning.
+func (sh *shard) Activated() {
 	if sh.unreadable > 0 {
 		sh.svc.opts.Logger.Warn("skipped unreadable records of "+StateTopic, "partition", sh.Index, "records", sh.unreadable, "err", sh.unreadableErr)
 	}
+	sh.Arm(&sh.pruner.timer, sh.svc.opts.Config.PruneInterval)
 }
-
-// LoadEnded activates the shard if the load has succeeded.
-func (sh *shard) LoadEnded() { sh.Activate() }
-
-// Activated schedules the pruning.
-func (sh *shard) Activated() { sh.Arm(&sh.pruner.timer, sh.svc.opts.Config.PruneInterval) }
 
 // Unload discards the shard's share partitions. Requests wait only for writes, which the Shard fails.
 func (sh *shard) Unload(*kerr.Error) {
