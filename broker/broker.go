@@ -22,6 +22,7 @@ import (
 	"millrace/broker/logdirs"
 	"millrace/broker/memory"
 	"millrace/broker/meta"
+	"millrace/broker/meta/oldlevel"
 	"millrace/broker/metrics/status"
 	"millrace/broker/security"
 	"millrace/broker/security/audit"
@@ -178,6 +179,9 @@ func (b *Broker) start(ctx context.Context, o Options) error {
 	go b.memoryWatch.Run(b.running, o.Memory > 0, b.log)
 	if !b.config.Cluster.Standalone() {
 		o.InCluster()
+	}
+	if err := oldlevel.CheckDirs(b.config.LogDirs); err != nil {
+		return err
 	}
 	if err := b.member.CheckFiles(false); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/logdirs"
+	"millrace/broker/meta/oldlevel"
 	"millrace/broker/preflight"
 )
 
@@ -21,6 +22,7 @@ func Check(ctx context.Context, cfg *config.Broker, r *preflight.Report) {
 	b := newBroker(&Options{Config: cfg, Logger: r.Logger()})
 	b.checkOnly = true
 	defer b.stop()
+	r.MustChange(oldlevel.CheckDirs(cfg.LogDirs))
 	r.MustChange(b.member.CheckFiles(true))
 	r.MustChange(b.startSecurity(ctx))
 	if cfg.HTTPAddr != "" {

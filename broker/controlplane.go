@@ -19,6 +19,7 @@ import (
 	"millrace/broker/controller"
 	"millrace/broker/logdirs"
 	"millrace/broker/meta"
+	"millrace/broker/meta/oldlevel"
 	"millrace/broker/security/access"
 	"millrace/broker/security/nodeauth"
 	"millrace/net/server"
@@ -120,6 +121,9 @@ func (b *Broker) joinQuorum(ctx context.Context, o Options) (err error) {
 		b.controller.StartBalancer(b.client.AskBroker)
 	}
 	if err := b.client.CatchUp(ctx); err != nil {
+		return fmt.Errorf("join the cluster: %w", err)
+	}
+	if err := oldlevel.CheckCluster(b.meta.Image()); err != nil {
 		return fmt.Errorf("join the cluster: %w", err)
 	}
 	b.logins.Replays.Join(b.meta.Image, b.client.RecordAuthenticator)

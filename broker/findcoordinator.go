@@ -3,7 +3,6 @@ package broker
 import (
 	"millrace/broker/cluster/directions"
 	"millrace/broker/coordinator"
-	"millrace/broker/meta"
 	"millrace/broker/share/sharestate"
 	"millrace/net/server"
 
@@ -65,11 +64,6 @@ func (b *Broker) coordinatorOf(c server.Client, keyType int8, key string) (node 
 	case keyGroup:
 		node, found = b.groups.Find(key, c.Listener.Name)
 	case keyTxn:
-		if reason := b.meta.Image().LevelRefusal(meta.LevelTransactions, "Using transactions"); reason != "" {
-			b.badRequests.TransactionalProducer(c, key, reason)
-			// This is the only error that makes every client fail at once instead of retrying.
-			return node, kerr.TransactionalIDAuthorizationFailed, reason
-		}
 		node, found = b.transactions.Find(key, c.Listener.Name)
 	case keyShare:
 		k, ok := sharestate.ParseKey(key)

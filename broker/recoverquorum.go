@@ -7,6 +7,7 @@ import (
 
 	"millrace/broker/cluster/membership"
 	"millrace/broker/meta"
+	"millrace/broker/meta/oldlevel"
 )
 
 // RecoverQuorum makes a stopped node the only voter of its cluster, after a majority of the voters has been lost for good.
@@ -17,6 +18,9 @@ func RecoverQuorum(ctx context.Context, o Options, commit bool) (s membership.Su
 	}
 	if !slices.ContainsFunc(o.Config.LogDirs, meta.HasLog) {
 		return s, errors.New("the log dirs hold no metadata log; use the same configuration as for millrace serve")
+	}
+	if err := oldlevel.CheckDirs(o.Config.LogDirs); err != nil {
+		return s, err
 	}
 	b := newBroker(&o)
 	defer func() { err = errors.Join(err, b.close(ctx)) }()

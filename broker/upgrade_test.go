@@ -3,6 +3,8 @@ package broker_test
 import (
 	"archive/zip"
 	"context"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,12 +13,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/brokertest"
-	"millrace/segment/batch"
 )
 
 // unzip extracts an archive into a temporary directory.
@@ -34,93 +34,36 @@ func unzip(t *testing.T, path string) (dir string) {
 	return dir
 }
 
-// upgradeProducer is the ID that the producer in the archive was given.
-const upgradeProducer = 0
-
-// lastingBatch returns a batch of upgradeProducer with a timestamp in 2100, so that neither it nor its producer expires.
-func lastingBatch(t *testing.T, sequence int32) []byte {
-	b := batch.NewBuilder()
-	b.Add(4102444800000, nil, []byte("v"))
-	b.ProducerID, b.ProducerEpoch, b.BaseSequence = upgradeProducer, 0, sequence
-	return built(t, b)
-}
-
-// configValue returns the value that DescribeConfigs reports.
-func configValue(c *brokertest.Conn, kind kmsg.ConfigResourceType, resource, key string) string {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Version = 4
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: resource, ConfigNames: []string{key}}}
-	if configs := c.Do(req).(*kmsg.DescribeConfigsResponse).Resources[0].Configs; len(configs) == 1 && configs[0].Value != nil {
-		return *configs[0].Value
-	}
-	return ""
-}
-
-// The archive has two log dirs of the last version without a metadata quorum: one after a clean stop, and one after
-// kill -9 with records and metadata in the journal. Each got the same requests: create t with two partitions and
-// segment.ms=123456789, create and delete the topic deleted, set the broker's log.retention.bytes to 987654321, get a
-// producer ID, produce sequences 0 to 2 to t-0, and commit offset 2 for the group g.
-func TestLogDirOfAVersionWithoutAQuorumKeepsEverything(t *testing.T) {
-	for _, ending := range []string{"stopped", "killed"} {
-		t.Run(ending, func(t *testing.T) {
-			dir := filepath.Join(unzip(t, "testdata/before-quorum.zip"), ending)
-			n := brokertest.New(t, []string{dir}, map[string]string{"auto.create.topics.enable": "false"})
-			for next := int32(3); next < 5; next++ { // the second start reads the adopted metadata
-				n.Restart(t)
-				c := n.Dial(t)
-				expectUpgradedMetadata(t, c)
-				expectUpgradedProducer(t, c, next)
-				findCoordinator(t, c, "g")
-				if offset, _ := committedOffset(c, "g"); offset != 2 {
-					t.Errorf("committed offset %d, want 2", offset)
-				}
-			}
-			if lines := n.LogLines(); len(lines) > len(linesWith(n, "OUT_OF_ORDER_SEQUENCE_NUMBER")) {
-				t.Errorf("warnings about more than the gaps in the sequence: %q", lines)
-			}
-		})
-	}
-}
-
-func expectUpgradedMetadata(t *testing.T, c *brokertest.Conn) {
-	t.Helper()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Version = 9
-	partitions := map[string]int{}
-	for _, topic := range c.Do(req).(*kmsg.MetadataResponse).Topics {
-		for _, p := range topic.Partitions {
-			if p.ErrorCode == 0 && p.Leader == 1 {
-				partitions[*topic.Topic]++
-			}
+// contents returns the files and directories below dir.
+func contents(t *testing.T, dir string) map[string]string {
+	all := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		var data []byte
+		if err == nil && !e.IsDir() {
+			data, err = os.ReadFile(path)
 		}
+		all[path] = string(data)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if len(partitions) != 2 || partitions["t"] != 2 || partitions["__consumer_offsets"] != 4 {
-		t.Errorf("partitions with a leader: %v", partitions)
-	}
-	if v := configValue(c, kmsg.ConfigResourceTypeTopic, "t", "segment.ms"); v != "123456789" {
-		t.Errorf("segment.ms is %q", v)
-	}
-	if v := configValue(c, kmsg.ConfigResourceTypeBroker, "1", "log.retention.bytes"); v != "987654321" {
-		t.Errorf("log.retention.bytes is %q", v)
-	}
+	return all
 }
 
-// expectUpgradedProducer checks that t-0 has the producer's sequences below next, and appends that one.
-func expectUpgradedProducer(t *testing.T, c *brokertest.Conn, next int32) {
-	t.Helper()
-	if p := produce(c, "t", lastingBatch(t, next+1)); p.ErrorCode != kerr.OutOfOrderSequenceNumber.Code {
-		t.Errorf("a gap in the sequence: error %d, want OUT_OF_ORDER_SEQUENCE_NUMBER", p.ErrorCode)
-	}
-	for _, sequence := range []int32{next - 1, next} { // a retry and a new batch
-		if p := produce(c, "t", lastingBatch(t, sequence)); p.ErrorCode != 0 || p.BaseOffset != int64(sequence) {
-			t.Errorf("sequence %d: error %d, offset %d", sequence, p.ErrorCode, p.BaseOffset)
+// The archives have log dirs of a single node at feature level 1: one after a clean stop, one after kill -9, and one whose
+// groups are in other partitions than this version looks in.
+func TestLogDirOfALowerLevelIsRefusedUnchanged(t *testing.T) {
+	both := unzip(t, "testdata/level-1.zip")
+	for _, dir := range []string{filepath.Join(both, "stopped"), filepath.Join(both, "killed"), unzip(t, "testdata/level-1-groups.zip")} {
+		before := contents(t, dir)
+		err := brokertest.New(t, []string{dir}, nil).TryStart(t)
+		if err == nil || !strings.Contains(err.Error(), "is at feature level 1") || !strings.Contains(err.Error(), "millrace cluster upgrade") {
+			t.Errorf("%s: the start returned %v", dir, err)
 		}
-	}
-	if offsets, _ := fetchAll(t, c, "t", 1<<20); !slices.Equal(offsets, []int64{0, 1, 2, 3, 4}[:next+1]) {
-		t.Errorf("offsets %v, want 0 to %d", offsets, next)
-	}
-	if r := c.Do(kmsg.NewPtrInitProducerIDRequest()).(*kmsg.InitProducerIDResponse); r.ErrorCode != 0 || r.ProducerID <= upgradeProducer {
-		t.Errorf("a new producer: error %d, ID %d", r.ErrorCode, r.ProducerID)
+		if !maps.Equal(contents(t, dir), before) {
+			t.Errorf("%s: the log dir has changed", dir)
+		}
 	}
 }
 

@@ -60,8 +60,8 @@ func (p *Partition) prepareDiscard(ctx context.Context, kind isr.ActionKind, lea
 		offset = min(offset, log.LogStartOffset())
 	}
 	if end := log.LogEndOffset(); offset < end {
-		// What lies beyond the leader's log was never committed. An old leader cannot be asked.
-		if _, err := p.readReplica(ctx, leader, offset, end, nil); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		// What lies beyond the leader's log was never committed.
+		if _, err := p.readReplica(ctx, leader, offset, end, nil); err != nil {
 			return 0, fmt.Errorf("broker %d: %w", leader, err)
 		}
 	}

@@ -30,7 +30,7 @@ type NodeOptions struct {
 	Cluster isr.Cluster
 	// Propose sends a request for an ISR change to the controller. It must not block, and may lose the request.
 	Propose func(election.Proposal)
-	// Dial connects to another broker. The error matches errors.ErrUnsupported if that is too old for the purpose.
+	// Dial connects to another broker.
 	Dial func(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error)
 	// OnLeadership, if set, is called when a partition has begun or ceased to lead in an epoch. The calls for one
 	// partition come in order. They usually come from within Update, Stop or Close, and must not block.

@@ -22,7 +22,7 @@ func TestOnlySupportedFeaturesAreAdvertised(t *testing.T) {
 	got := check(t, req, resp)
 	const name, level = meta.MetadataVersion, meta.MetadataLevel
 	supported := []kmsg.ApiVersionsResponseSupportedFeature{
-		{Name: name, MinVersion: level, MaxVersion: level}, {Name: meta.LevelFeature, MinVersion: 1, MaxVersion: meta.HighestLevel},
+		{Name: name, MinVersion: level, MaxVersion: level}, {Name: meta.LevelFeature, MinVersion: meta.OldestLevel, MaxVersion: meta.HighestLevel},
 		{Name: "transaction.version", MaxVersion: 2}, {Name: "group.version", MaxVersion: 1}, {Name: "share.version", MaxVersion: 2},
 		{Name: "streams.version", MaxVersion: 1},
 	}

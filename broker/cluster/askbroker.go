@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -21,7 +20,7 @@ const maxAnswerBytes = 256 << 20
 // have a flexible version that the broker supports.
 func (c *Client) AskBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	var resp kmsg.Response
-	conn, err := c.dialToAsk(ctx, broker)
+	conn, err := c.DialBroker(ctx, broker, peer.Ask)
 	if err == nil {
 		resp, err = exchange(ctx, conn, req)
 	}
@@ -29,19 +28,6 @@ func (c *Client) AskBroker(ctx context.Context, broker int32, req kmsg.Request) 
 		return nil, fmt.Errorf("send %s to broker %d: %w", kmsg.NameForKey(req.Key()), broker, err)
 	}
 	return resp, nil
-}
-
-// dialToAsk connects as a node, or as a client to a broker whose version has no authentication.
-func (c *Client) dialToAsk(ctx context.Context, broker int32) (net.Conn, error) {
-	conn, err := c.DialBroker(ctx, broker, peer.Ask)
-	if !errors.Is(err, errors.ErrUnsupported) {
-		return conn, err
-	}
-	address, _, err := c.brokerAddress(c.opts.Store.Image(), broker)
-	if err != nil {
-		return nil, err
-	}
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // exchange sends req, reads the response and closes conn.

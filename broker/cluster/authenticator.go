@@ -24,8 +24,7 @@ func (q *authenticatorRequest) serve(ctx context.Context, s *service, r *reply) 
 	return nil
 }
 
-// RecordAuthenticator returns the result of another voter's Options.RecordAuthenticator. A voter of an older version counts
-// as having agreed, so that clients can log in during an upgrade.
+// RecordAuthenticator returns the result of another voter's Options.RecordAuthenticator.
 func (c *Client) RecordAuthenticator(ctx context.Context, voter int32, login json.RawMessage) error {
 	req := &authenticatorRequest{login}
 	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))
@@ -33,9 +32,6 @@ func (c *Client) RecordAuthenticator(ctx context.Context, voter int32, login jso
 		return err
 	}
 	r, err := decodeReply(req, data)
-	if _, unknownRequest := errors.AsType[*remoteError](err); unknownRequest {
-		return nil
-	}
 	if r.Refusal != "" {
 		return errors.New(r.Refusal)
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 
 	"millrace/broker/meta"
 )
@@ -26,8 +25,5 @@ func (c *Client) AskLevel(ctx context.Context, voter int32) (int16, error) {
 		return 0, err
 	}
 	r, err := decodeReply(req, data)
-	if _, refused := errors.AsType[*remoteError](err); refused { // it does not know the request
-		return meta.LevelReplication, nil
-	}
 	return r.HighestLevel, err
 }

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -124,8 +123,6 @@ func (l *Lifecycle) probe(ctx context.Context, broker int32, p *probedBroker, in
 		cancel()
 		if err == nil {
 			l.probeOn(ctx, conn, p, isr.MissesToCut*interval)
-		} else if errors.Is(err, errors.ErrUnsupported) {
-			p.answered.Store(true) // nothing is known against a broker of an older version
 		}
 		select {
 		case <-p.due:

@@ -159,7 +159,7 @@ func (s *service) serveRemote(ctx context.Context, from int32, data []byte) []by
 
 // catchUpRequest is the first request of every node, with or without the broker role.
 type catchUpRequest struct {
-	HighestLevel int16 `json:"HighestLevel"` // 0 from the versions that know no feature levels
+	HighestLevel int16 `json:"HighestLevel"`
 }
 
 func (*catchUpRequest) operation() operation   { return opCatchUp }
@@ -168,7 +168,7 @@ func (*catchUpRequest) mayComeFrom(int32) bool { return true }
 // serve commits a record, because a controller that was cut off or paused may not know yet that it has a successor. The
 // only voter can have none.
 func (q *catchUpRequest) serve(ctx context.Context, s *service, _ *reply) error {
-	if err := meta.CheckLevel(max(q.HighestLevel, meta.LevelReplication), s.store.Image().Features[meta.LevelFeature]); err != nil {
+	if err := meta.CheckLevel(q.HighestLevel, s.store.Image().Level()); err != nil {
 		return err
 	}
 	if status := s.store.Quorum().Status(); status.Active && len(status.Voters) == 1 {
@@ -298,7 +298,7 @@ func (q *internalTopicRequest) serve(_ context.Context, s *service, r *reply) (e
 
 type autoCreateRequest struct {
 	Names  list[string] `json:"Names"`
-	Origin *int32       `json:"origin,omitempty"` // the broker; nil from an older version
+	Origin *int32       `json:"origin,omitempty"` // the broker
 }
 
 func (*autoCreateRequest) operation() operation   { return opAutoCreate }

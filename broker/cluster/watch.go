@@ -17,18 +17,9 @@ import (
 	"millrace/replication/isr"
 )
 
-// purposeLevels holds the feature level that introduced a purpose, for those that the first level lacks.
-var purposeLevels = map[peer.Purpose]int16{
-	peer.Repair: meta.LevelGrowth, peer.Call: meta.LevelTransactions, peer.Ask: meta.LevelSecurity, peer.Probe: meta.LevelSelfChecks,
-}
-
 // DialBroker connects to the inter-broker listener that a broker has registered. ctx bounds only the dial.
 func (c *Client) DialBroker(ctx context.Context, broker int32, purpose peer.Purpose) (*peer.Conn, error) {
-	im := c.opts.Store.Image()
-	if info, ok := im.BrokerInfo(broker); ok && info.HighestLevel() < purposeLevels[purpose] {
-		return nil, fmt.Errorf("its version is too old: %w", errors.ErrUnsupported)
-	}
-	return c.dialBroker(ctx, im, broker, purpose)
+	return c.dialBroker(ctx, c.opts.Store.Image(), broker, purpose)
 }
 
 func (c *Client) dialBroker(ctx context.Context, im *meta.Image, broker int32, purpose peer.Purpose) (*peer.Conn, error) {

@@ -32,13 +32,9 @@ func featuresOf(names []string) (f Features) {
 	return f
 }
 
-// QueueFeatureConfigs are the topic configs of the queue features, and QueueFeatureGroupConfigs are their group configs.
-var (
-	QueueFeatureConfigs = []string{"queue.features", "message.ttl.ms", "queue.delay.max.ms", DelayUsedConfig,
-		"queue.index.header", "view.source", "view.filter"}
-	QueueFeatureGroupConfigs = []string{"exclusive", "share.filter", "share.retry.backoff.ms", "share.retry.backoff.multiplier",
-		"share.retry.backoff.max.ms", "errors.deadletterqueue.expired.enable"}
-)
+// QueueFeatureConfigs are the topic configs of the queue features.
+var QueueFeatureConfigs = []string{"queue.features", "message.ttl.ms", "queue.delay.max.ms", DelayUsedConfig,
+	"queue.index.header", "view.source", "view.filter"}
 
 // The topic configs of a view.
 const (

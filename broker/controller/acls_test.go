@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/meta"
 	"millrace/net/server"
 )
 
@@ -119,17 +118,5 @@ func TestARequestBeyondTheLimitChangesNoACL(t *testing.T) {
 	b.createACLs(acls[1:]...)
 	if r := b.deleteACLs(anyACL())[0]; r.ErrorCode != kerr.InvalidRequest.Code || b.image().ACLs().Len() != len(acls) {
 		t.Fatalf("deletion: error %d, %d ACLs are left", r.ErrorCode, b.image().ACLs().Len())
-	}
-}
-
-func TestACLsNeedTheirFeatureLevel(t *testing.T) {
-	b := open(t, nil)
-	if err := b.store.Commit(func(*meta.Image) ([]meta.Change, error) {
-		return []meta.Change{&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: meta.LevelGroups}}, nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if r := b.createACLs(readACL(literal, "t", "User:a"))[0]; r.ErrorCode != kerr.PolicyViolation.Code || b.image().ACLs().Len() != 0 {
-		t.Errorf("got %+v", r)
 	}
 }

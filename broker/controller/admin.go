@@ -50,14 +50,14 @@ func (c *Controller) decideFor(client server.Client, what string, build func(d *
 	return err
 }
 
-// commitACLs is commitFor for changes that depend only on the ACLs and the feature level. It builds them before it takes
-// the lock, and again under the lock only if those have changed, which takes a failover.
+// commitACLs is commitFor for changes that depend only on the ACLs. It builds them before it takes the lock, and
+// again under the lock only if those have changed, which takes a failover.
 func (c *Controller) commitACLs(client server.Client, what string, build func(im *meta.Image) []meta.Change) *apiError {
 	return c.inTurn(client.Context(), client.User(), func() *apiError {
 		prepared := c.store.Image()
 		changes := build(prepared)
 		return c.commit(what, func(im *meta.Image) []meta.Change {
-			if im.ACLs() != prepared.ACLs() || im.Level() != prepared.Level() {
+			if im.ACLs() != prepared.ACLs() {
 				return build(im)
 			}
 			return changes
@@ -68,7 +68,7 @@ func (c *Controller) commitACLs(client server.Client, what string, build func(im
 // validatesAlike reports whether configs of a resource that were validated against one image need not be validated
 // against the other.
 func validatesAlike(a, b *meta.Image, r meta.Resource) bool {
-	if a.Config != b.Config || a.Level() != b.Level() || len(a.Brokers) != len(b.Brokers) {
+	if a.Config != b.Config || len(a.Brokers) != len(b.Brokers) {
 		return false
 	}
 	if r.Type == meta.TopicResource && (a.Topic(r.Name) == nil) != (b.Topic(r.Name) == nil) {

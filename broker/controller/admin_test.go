@@ -130,7 +130,7 @@ func TestUpdateFeatures(t *testing.T) {
 	c.updateFeature(name, level, 2, false, "Can't downgrade to a newer version.")
 	c.updateFeature("y", 1, 1, false, "Local controller 1 does not support this feature.")
 	c.updateFeature("x", 0, 1, false, "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
-	_, err := c.RegisterBroker(c.registration(2), meta.BrokerInfo{Features: []meta.BrokerFeature{{Name: name, Min: 7, Max: 9}}})
+	_, err := c.RegisterBroker(c.registration(2), meta.BrokerInfo{Features: append(ofLevel(meta.HighestLevel).Features, meta.BrokerFeature{Name: name, Min: 7, Max: 9})})
 	c.must(err)
 	c.updateFeature(name, level, 1, false, "Broker 2 only supports versions 7-9")
 	c.start(2)

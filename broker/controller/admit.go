@@ -19,9 +19,6 @@ const highestNodeIDKey = "highest"
 func (c *Controller) AdmitNode(wanted int32) (int32, error) {
 	id, status := wanted, c.store.Quorum().Status()
 	err := c.decide("admit a node", func(d *draft) error {
-		if r := requireLevel(d.im, meta.LevelGrowth, "Joining"); r != nil {
-			return errors.New(*r.message)
-		}
 		d.recordLevel()
 		highest := highestNodeID(d.im)
 		for _, r := range slices.Concat(status.Voters, status.Learners) {

@@ -17,14 +17,13 @@ const maxQuotasPerRequest = 40_000
 // AlterClientQuotas handles the AlterClientQuotas request (key 49, versions 0-1).
 func (c *Controller) AlterClientQuotas(client server.Client, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
 	var results []quota.Alteration
-	var refused *apiError
 	items := 0
 	for _, entry := range req.Entries {
 		items += max(len(entry.Ops), 1)
 	}
 	build := func(im *meta.Image) (changes []meta.Change) {
 		results = quota.Alter(im.Quotas(), req.Entries)
-		if refused = requireLevel(im, meta.LevelSecurity, "Setting quotas"); refused != nil || req.ValidateOnly {
+		if req.ValidateOnly {
 			return nil
 		}
 		for _, a := range results {
@@ -41,7 +40,7 @@ func (c *Controller) AlterClientQuotas(client server.Client, req *kmsg.AlterClie
 	}
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	for _, a := range results {
-		r := cmp.Or(failed, refused)
+		r := failed
 		if a.Err != nil {
 			r = errorf(kerr.InvalidRequest, "%v", a.Err)
 		}

@@ -18,9 +18,6 @@ func (c *Controller) CreateACLs(client server.Client, req *kmsg.CreateACLsReques
 	errs := make([]*apiError, len(req.Creations))
 	var refused *apiError
 	failed := c.commitACLs(client, "create ACLs", func(im *meta.Image) (changes []meta.Change) {
-		if refused = requireLevel(im, meta.LevelSecurity, "Creating ACLs"); refused != nil {
-			return nil
-		}
 		refused = c.checkItems(client.User(), len(req.Creations), maxItemsPerRequest, "ACLs")
 		if refused != nil {
 			return nil

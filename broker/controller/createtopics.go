@@ -232,7 +232,7 @@ func (p *topicPlan) addStored(t *newTopic) *apiError {
 	if r := t.assign(p.partitionPlan); r != nil {
 		return r
 	}
-	setReserved(p.im, t.overrides, true)
+	setReserved(t.overrides, true)
 	id := meta.NewID()
 	records, r := p.create(t.name, id, 0, t.replicas)
 	if r != nil {

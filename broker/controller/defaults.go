@@ -114,8 +114,6 @@ func defaultMinISR(im *meta.Image) (value string, mark *meta.Resource) {
 		return strconv.Itoa(onBrokers), &provisionalDefaults
 	case !replicatesByDefault(im) && !im.HasChosenMinISR():
 		return "1", &provisionalDefaults
-	case im.Level() < meta.LevelChosenDefaults:
-		return replicatedMinISR, nil
 	}
 	return replicatedMinISR, &meta.ChosenDefaults
 }

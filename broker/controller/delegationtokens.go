@@ -65,8 +65,6 @@ func (c *Controller) CreateDelegationToken(client server.Client, req *kmsg.Creat
 			return nil, kerr.InvalidPrincipalType
 		case cfg.SecretKey == "":
 			return nil, kerr.DelegationTokenAuthDisabled
-		case requireLevel(im, meta.LevelSecurity, "Creating delegation tokens") != nil:
-			return nil, kerr.UnsupportedVersion
 		case !hasRoom:
 			return nil, kerr.PolicyViolation
 		}

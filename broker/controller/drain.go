@@ -39,13 +39,6 @@ func (c *Controller) checkGoals(im *meta.Image, r meta.Resource, next map[string
 		}
 		return nil
 	}
-	for _, key := range append(slices.Clip(goalConfigs), config.BalanceAuto) {
-		if next[key] != "" { // an older controller would ignore it
-			if r := requireLevel(im, meta.LevelGrowth, "Setting "+key); r != nil {
-				return r
-			}
-		}
-	}
 	maintenance, draining := config.BrokerIDs(next[config.MaintenanceBrokers]), config.BrokerIDs(next[config.DrainingBrokers])
 	for _, id := range maintenance {
 		if !im.HasBroker(id) && !slices.Contains(im.Config.Balance.Maintenance, id) {

@@ -84,10 +84,6 @@ func reasonAgainst(im *meta.Image, u kmsg.UpdateFeaturesRequestFeatureUpdate, by
 		if reason := reasonAgainstLevel(im, level, byVoters); reason != "" || level == current {
 			return reason
 		}
-	case level > 0:
-		if reason := im.LevelRefusal(meta.LevelOf(u.Feature), "This feature"); reason != "" {
-			return reason
-		}
 	}
 	if reason := unsupported(meta.LocalBrokerInfo(im.Config), u.Feature, level); reason != "" {
 		return fmt.Sprintf("Local controller %d %s", im.NodeID, reason)

@@ -3,13 +3,10 @@ package controller
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"millrace/broker/config"
 	"millrace/broker/meta"
 )
 
@@ -22,14 +19,6 @@ type AskLevel func(ctx context.Context, voter int32) (int16, error)
 // SetAskLevel tells the controller how to ask the voters, which have no registration to state their levels in.
 func (c *Controller) SetAskLevel(ask AskLevel) { c.askLevel.Store(&ask) }
 
-// requireLevel refuses an action, such as "Reassigning partitions", that some node of the cluster may not understand.
-func requireLevel(im *meta.Image, level int16, action string) *apiError {
-	if reason := im.LevelRefusal(level, action); reason != "" {
-		return errorf(kerr.PolicyViolation, "%s", reason)
-	}
-	return nil
-}
-
 // recordLevel writes down the level of a single node that another node is about to join.
 func (d *draft) recordLevel() {
 	if _, recorded := d.im.Features[meta.LevelFeature]; !recorded && d.im.IsSingleNode() {
@@ -37,48 +26,13 @@ func (d *draft) recordLevel() {
 	}
 }
 
-// admitLevel refuses a broker that is too old. A single node goes back to the level of an old second broker, unless its
-// metadata needs a higher one.
+// admitLevel refuses another node's broker if its version is too old for the cluster.
 func (d *draft) admitLevel(broker int32, info meta.BrokerInfo) error {
-	level, recorded := d.im.Features[meta.LevelFeature]
-	if recorded || broker == d.im.NodeID || !d.im.IsSingleNode() {
-		return meta.CheckLevel(info.HighestLevel(), level)
+	if broker == d.im.NodeID {
+		return nil
 	}
-	if err := meta.CheckLevel(info.HighestLevel(), levelInUse(d.im)); err != nil {
-		return err
-	}
-	if level = min(info.HighestLevel(), meta.HighestLevel); level > meta.LevelReplication {
-		d.add(&meta.FeatureLevelRecord{Name: meta.LevelFeature, Level: level})
-	}
-	return nil
-}
-
-// levelInUse returns the lowest feature level that allows the metadata of a single node.
-func levelInUse(im *meta.Image) int16 {
-	if usesQueueFeatures(im) {
-		return meta.LevelQueueFeatures
-	}
-	if im.HasSecurityRecords() || im.Topic(meta.AuditLog) != nil {
-		return meta.LevelSecurity
-	}
-	for _, t := range im.Topics() {
-		if t.Name == meta.ShareGroupState || firstSet(config.QueueConfigs, t.Overrides) != "" {
-			return meta.LevelGroups
-		}
-	}
-	if im.Topic(meta.TransactionState) != nil {
-		return meta.LevelTransactions
-	}
-	return meta.LevelReplication
-}
-
-// usesQueueFeatures reports whether a topic or a group has a config of the queue features.
-func usesQueueFeatures(im *meta.Image) bool {
-	return slices.ContainsFunc(im.Topics(), func(t *meta.Topic) bool {
-		return firstSet(config.QueueFeatureConfigs, t.Overrides) != ""
-	}) || slices.ContainsFunc(im.Resources(meta.GroupResource), func(group string) bool {
-		return firstSet(config.QueueFeatureGroupConfigs, im.Overrides(meta.Resource{Type: meta.GroupResource, Name: group})) != ""
-	})
+	d.recordLevel()
+	return meta.CheckLevel(info.HighestLevel(), d.im.Level())
 }
 
 // checkVoterLevels returns why the voters keep req from raising the feature level, or "". It waits for the network.

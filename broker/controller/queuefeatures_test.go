@@ -85,29 +85,3 @@ func TestATopicRemembersThatItHadTheDelayFeature(t *testing.T) {
 	code, message := b.alter(meta.TopicResource, "a", "cleanup.policy", "compact")
 	wantRefusal(t, "compaction", code, message, kerr.InvalidConfig, "waiting records")
 }
-
-func TestQueueFeaturesWaitForTheirLevel(t *testing.T) {
-	for _, r := range []kmsg.IncrementalAlterConfigsRequestResource{
-		incrementalResource(meta.TopicResource, "a", setting("queue.features", "ttl")...),
-		incrementalResource(meta.GroupResource, "g", setting("exclusive", "true")...),
-	} {
-		start := func() *cluster {
-			c := openCluster(t, 1, nil)
-			c.CreateTopics(server.Client{}, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic("a", 1, 1)}})
-			return c
-		}
-		req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
-
-		c := start()
-		_, err := c.RegisterBroker(c.registration(2), ofLevel(meta.LevelSecurity))
-		c.must(err)
-		got := c.IncrementalAlterConfigs(server.Client{}, req).Resources[0]
-		wantRefusal(t, r.ResourceName, got.ErrorCode, got.ErrorMessage, kerr.PolicyViolation, "needs feature level 6")
-
-		c = start()
-		c.must(kerr.ErrorForCode(c.IncrementalAlterConfigs(server.Client{}, req).Resources[0].ErrorCode))
-		if _, err := c.RegisterBroker(c.registration(2), ofLevel(meta.LevelSecurity)); err == nil || !strings.Contains(err.Error(), tooOld) {
-			t.Errorf("an old broker joins a single node that has configured %s: %v", r.ResourceName, err)
-		}
-	}
-}

@@ -79,9 +79,6 @@ func (d *draft) alterAssignment(p topicPartition, target []int32, mayResize bool
 // reassign starts to move an existing partition to the target replicas, in place of any reassignment in progress. A nil
 // target cancels the reassignment. A second change to the same partition in one draft must call advance first.
 func (d *draft) reassign(t *meta.Topic, index int32, target []int32) *apiError {
-	if r := requireLevel(d.im, meta.LevelGrowth, "Reassigning partitions"); r != nil {
-		return r
-	}
 	id := election.PartitionID{Topic: t.ID, Index: index}
 	var decision election.Decision
 	var err error

@@ -43,33 +43,17 @@ func (a *alteration) applyTopic(im *meta.Image) (map[string]string, *apiError) {
 	return next, nil
 }
 
-// validateTopicConfigs checks a topic's overrides, and that every node of the cluster knows them.
+// validateTopicConfigs checks a topic's overrides.
 func validateTopicConfigs(im *meta.Image, topic string, overrides map[string]string) *apiError {
-	if name := firstSet(config.QueueFeatureConfigs, overrides); name != "" {
-		if meta.IsInternal(topic) {
+	for _, name := range config.QueueFeatureConfigs {
+		if _, set := overrides[name]; set && meta.IsInternal(topic) {
 			return errorf(kerr.InvalidConfig, "%s cannot be set on the internal topic %s.", name, topic)
-		}
-		if r := requireLevel(im, meta.LevelQueueFeatures, "The config "+name); r != nil {
-			return r
 		}
 	}
 	if err := config.ValidateTopic(im.Config, overrides); err != nil {
 		return errorf(kerr.InvalidConfig, "%v", err)
 	}
-	if name := firstSet(config.QueueConfigs, overrides); name != "" {
-		return requireLevel(im, meta.LevelGroups, "The config "+name)
-	}
 	return nil
-}
-
-// firstSet returns the first of the names that has an override, or "".
-func firstSet(names []string, overrides map[string]string) string {
-	for _, name := range names {
-		if _, set := overrides[name]; set {
-			return name
-		}
-	}
-	return ""
 }
 
 func listDefault(o *config.Option) (string, bool) {
@@ -164,11 +148,6 @@ func (a *alteration) applyGroup(im *meta.Image) (map[string]string, *apiError) {
 	}
 	if err := im.Config.ValidateGroup(next); err != nil {
 		return nil, errorf(kerr.InvalidConfig, "%v", err)
-	}
-	if name := firstSet(config.QueueFeatureGroupConfigs, next); name != "" {
-		if r := requireLevel(im, meta.LevelQueueFeatures, "The config "+name); r != nil {
-			return nil, r
-		}
 	}
 	return next, nil
 }

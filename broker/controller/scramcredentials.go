@@ -99,14 +99,12 @@ func upsertionRecord(u kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (meta.Cha
 // checkUserChanges refuses the changes that the metadata does not allow.
 func checkUserChanges(im *meta.Image, changes []*userChange) {
 	var deletions []*userChange
-	upserts, tooOld := false, requireLevel(im, meta.LevelSecurity, "Changing SCRAM credentials")
+	upserts := false
 	for _, u := range changes {
 		switch r, deletes := u.record.(*meta.RemoveUserScramCredentialRecord); {
 		case deletes && im.ScramCredential(r.Name, r.Mechanism) == nil:
 			u.refusal = errorf(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 		case u.refusal != nil:
-		case tooOld != nil:
-			u.refusal = tooOld
 		case !deletes:
 			upserts = true
 		default:
@@ -125,7 +123,7 @@ func checkUserChanges(im *meta.Image, changes []*userChange) {
 // addFormattedUsers adds the users of Kafka's format step to the first records of a cluster. Those of
 // sasl.scram.initial.credentials follow, because storeInitialUsers leaves a cluster with credentials alone.
 func (c *Controller) addFormattedUsers(d *draft) {
-	if len(c.formattedUsers) == 0 || c.foundingLevel < meta.LevelSecurity {
+	if len(c.formattedUsers) == 0 {
 		return
 	}
 	for _, r := range c.formattedUsers {
@@ -139,7 +137,7 @@ func (c *Controller) addFormattedUsers(d *draft) {
 // storeInitialUsers gives a cluster without SCRAM credentials those of sasl.scram.initial.credentials.
 func (c *Controller) storeInitialUsers(t *term) error {
 	im := c.store.Image()
-	if t.checkedInitialUsers || requireLevel(im, meta.LevelSecurity, "Storing users") != nil {
+	if t.checkedInitialUsers {
 		return nil
 	}
 	t.checkedInitialUsers = true

@@ -105,9 +105,9 @@ func isReserved(t *meta.Topic) bool {
 
 // setReserved gives the overrides of a topic that is not a view an empty view.source if the topic is reserved, and none
 // otherwise. empty says that the topic cannot have stored a record so far.
-func setReserved(im *meta.Image, overrides map[string]string, empty bool) {
+func setReserved(overrides map[string]string, empty bool) {
 	delete(overrides, config.ViewSource)
-	if empty && strings.TrimSpace(overrides["max.message.bytes"]) == "0" && requireLevel(im, meta.LevelQueueFeatures, "") == nil {
+	if empty && strings.TrimSpace(overrides["max.message.bytes"]) == "0" {
 		overrides[config.ViewSource] = ""
 	}
 }
@@ -118,7 +118,7 @@ func (a *alteration) settleView(p *viewPlan, t *meta.Topic, next map[string]stri
 	case source == "" && t.IsView():
 		return errorf(kerr.InvalidConfig, "view.source cannot be removed. Delete the view %s instead.", t.Name)
 	case source == "":
-		setReserved(p.im, next, isReserved(t))
+		setReserved(next, isReserved(t))
 	case !t.IsView() && !isReserved(t):
 		return errorf(kerr.InvalidConfig, "%s cannot become a view, because it may hold records. Set view.source when you create "+
 			"the view, or create it with max.message.bytes=0 and then set view.source.", t.Name)

@@ -83,9 +83,6 @@ func (c *Controller) checkVoterKey(clusterID *string, node int32, directory meta
 
 // changeQuorum makes a change, and repeats it while an earlier one is pending or the node is catching up.
 func (c *Controller) changeQuorum(done string, node int32, timeout time.Duration, change func(context.Context, quorum.NodeID) error) *apiError {
-	if r := requireLevel(c.store.Image(), meta.LevelGrowth, "Changing the voters"); r != nil {
-		return r
-	}
 	if !c.store.Members().Alone {
 		if err := c.decide("record the feature level", func(d *draft) error { d.recordLevel(); return nil }); err != nil {
 			return commitError(err)

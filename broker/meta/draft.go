@@ -271,7 +271,7 @@ func (r *FeatureLevelRecord) apply(d *draft) error {
 			d.features = make(map[string]int16)
 		}
 	}
-	if r.Level == 0 && LevelOf(r.Name) == 0 { // for a protocol feature, no level means the highest
+	if r.Level == 0 && protocolFeatures[r.Name] == 0 { // for a protocol feature, no level means the highest
 		delete(d.features, r.Name)
 		return nil
 	}

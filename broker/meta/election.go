@@ -35,23 +35,11 @@ func (t *Topic) PartitionState(i int32) isr.PartitionState {
 	return s
 }
 
-// AtLevel adapts a partition's state to the feature level of the cluster. Below LevelSelfChecks a controller may not
-// record its unclean elections, so every election may have been one.
-func AtLevel(s isr.PartitionState, level int16) isr.PartitionState {
-	if level < LevelSelfChecks {
-		s.UncleanEpoch = s.LeaderEpoch
-	}
-	return s
-}
-
 // ElectionState returns the image as the input of an election.Controller. Brokers are in the order of their IDs, and
 // partitions in the order of their topics' names.
-func (im *Image) ElectionState() election.State { return electionState{im, im.Level()} }
+func (im *Image) ElectionState() election.State { return electionState{im} }
 
-type electionState struct {
-	im    *Image
-	level int16
-}
+type electionState struct{ im *Image }
 
 func (s electionState) NextOffset() int64 { return s.im.Version + 1 }
 
@@ -108,7 +96,7 @@ func (s electionState) broker(n *Node) election.Broker {
 func (s electionState) partition(t *Topic, i int32, dirs []election.UUID) election.Partition {
 	return election.Partition{
 		ID:             election.PartitionID{Topic: t.ID, Index: i},
-		PartitionState: AtLevel(t.PartitionState(i), s.level),
+		PartitionState: t.PartitionState(i),
 		Unverified:     t.Partitions[i].Unverified,
 		Removing:       t.Partitions[i].Removing,
 		Directories:    dirs,

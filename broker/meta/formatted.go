@@ -38,7 +38,7 @@ func FormattedUsers(dir string) (users []*UserScramCredentialRecord, err error) 
 			return nil, err
 		}
 		for at := 0; at < len(data); at += batch.Batch(data[at:]).Size() {
-			if err := eachRecord(data[at:], collect); err != nil {
+			if err := EachRecord(data[at:], collect); err != nil {
 				return nil, fmt.Errorf("read %s at %d: %w", path, at, err)
 			}
 		}

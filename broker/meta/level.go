@@ -11,30 +11,12 @@ import (
 // Nodes of different versions can form a cluster as long as each supports its level.
 const LevelFeature = "millrace.version"
 
-// The feature levels. A change that an older node would misread, or ignore with harm, needs a new one.
-const (
-	// LevelReplication is that of the first versions with clusters, which do not know the feature.
-	LevelReplication int16 = 1
-	// LevelGrowth adds reassignments, joining nodes, changes of the voters and the goals of the balancer.
-	LevelGrowth int16 = 2
-	// LevelTransactions adds transactions, and the calls between brokers that they need.
-	LevelTransactions int16 = 3
-	// LevelGroups adds consumer, share and streams groups, and the topic configs of queues.
-	LevelGroups int16 = 4
-	// LevelSecurity adds ACLs, roles, SCRAM credentials, delegation tokens and client quotas, which older nodes ignore.
-	LevelSecurity int16 = 5
-	// LevelQueueFeatures adds delay, TTL, priority, filters, views, look-up and exclusive groups. An older node would deliver
-	// the records that they hide.
-	LevelQueueFeatures int16 = 6
-	// LevelSelfChecks adds probes between brokers, and the record of each partition's latest unclean election, without
-	// which a follower cannot refuse to give up committed records.
-	LevelSelfChecks int16 = 7
-	// LevelChosenDefaults adds ChosenDefaults. An older controller would take a replica for an eligible leader although the
-	// partition's leader commits records without it.
-	LevelChosenDefaults int16 = 8
+// OldestLevel is the lowest feature level that this version can run; see package oldlevel.
+const OldestLevel int16 = 8
 
-	HighestLevel = LevelChosenDefaults
-)
+// HighestLevel is the highest feature level that this version supports. A change that a node of the level before would
+// misread, or ignore with harm, needs a new level and waits for it; see Image.LevelRefusal. Only tests assign to it.
+var HighestLevel = OldestLevel
 
 // Kafka's features that select protocols.
 const (
@@ -49,18 +31,8 @@ const (
 	StreamsFeature = "streams.version"
 )
 
-// protocolFeatures holds the highest level of each of those features, and the level of LevelFeature that it needs. A
-// feature is at its highest level unless a record says otherwise, so a cluster gets it together with the level that it
-// needs, and a single node with a new program.
-var protocolFeatures = map[string]struct{ highest, needs int16 }{
-	TransactionFeature: {2, LevelTransactions},
-	GroupFeature:       {1, LevelGroups},
-	ShareFeature:       {2, LevelGroups},
-	StreamsFeature:     {1, LevelGroups},
-}
-
-// LevelOf returns the level of LevelFeature that another feature needs, or 0.
-func LevelOf(feature string) int16 { return protocolFeatures[feature].needs }
+// protocolFeatures holds the highest level of each of those features, which is in effect unless a record says otherwise.
+var protocolFeatures = map[string]int16{TransactionFeature: 2, GroupFeature: 1, ShareFeature: 2, StreamsFeature: 1}
 
 // TransactionVersion returns the finalized level of TransactionFeature.
 func (im *Image) TransactionVersion() int16 { return im.Finalized(TransactionFeature) }
@@ -79,14 +51,10 @@ func (im *Image) Finalized(feature string) int16 {
 	if feature == LevelFeature {
 		return im.Level()
 	}
-	f, isProtocol := protocolFeatures[feature]
-	if isProtocol && im.Level() < f.needs {
-		return 0
-	}
 	if level, recorded := im.Features[feature]; recorded {
 		return level
 	}
-	return f.highest
+	return protocolFeatures[feature]
 }
 
 // Level returns the cluster's feature level. A single node has the highest one without a record, because Apache Kafka
@@ -98,7 +66,7 @@ func (im *Image) Level() int16 {
 	if im.IsSingleNode() {
 		return HighestLevel
 	}
-	return LevelReplication
+	return OldestLevel
 }
 
 // LevelRefusal returns the message that refuses an action, such as "Reassigning partitions", which needs a higher level
@@ -118,14 +86,14 @@ func (im *Image) IsSingleNode() bool {
 		!slices.ContainsFunc(im.Brokers, func(n Node) bool { return n.ID != im.NodeID })
 }
 
-// HighestLevel returns the highest feature level that the broker supports.
+// HighestLevel returns the highest feature level that the broker supports, or 0 if it names none.
 func (info BrokerInfo) HighestLevel() int16 {
 	for _, f := range info.Features {
 		if f.Name == LevelFeature {
 			return f.Max
 		}
 	}
-	return LevelReplication
+	return 0
 }
 
 // CheckLevel returns an error if a node that supports the levels up to highest is too old for a cluster.

@@ -178,7 +178,7 @@ func TestBatchesAreReadAsTheyWereWritten(t *testing.T) {
 		}
 		batches := buildBatches(changes, 1234, rapid.IntRange(1, 2000).Draw(t, "max bytes"))
 		for _, b := range batches {
-			err := eachRecord(b, func(value []byte) error {
+			err := EachRecord(b, func(value []byte) error {
 				c, err := DecodeRecord(value)
 				got = append(got, c)
 				return err

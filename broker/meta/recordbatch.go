@@ -83,9 +83,9 @@ func buildBatch(values [][]byte, nowMs int64) batch.Batch {
 	return b
 }
 
-// eachRecord validates a batch of the metadata log and calls f with each record value, which aliases b. It skips
+// EachRecord validates a batch of the metadata log and calls f with each record value, which aliases b. It skips
 // control batches. Any other batch that buildBatch could not have built is an error.
-func eachRecord(b batch.Batch, f func(value []byte) error) error {
+func EachRecord(b batch.Batch, f func(value []byte) error) error {
 	b, err := firstBatch(b)
 	if err != nil {
 		return err

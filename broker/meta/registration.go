@@ -141,10 +141,10 @@ func (e BrokerEndPoint) Protocol() config.SecurityProtocol {
 // chosen at bind time is 0, and the caller must fill it in.
 func LocalBrokerInfo(cfg *config.Broker) BrokerInfo {
 	info := BrokerInfo{Rack: cfg.Rack, Features: []BrokerFeature{
-		{MetadataVersion, MetadataLevel, MetadataLevel}, {LevelFeature, LevelReplication, HighestLevel},
+		{MetadataVersion, MetadataLevel, MetadataLevel}, {LevelFeature, OldestLevel, HighestLevel},
 	}}
 	for _, name := range []string{TransactionFeature, GroupFeature, ShareFeature, StreamsFeature} {
-		info.Features = append(info.Features, BrokerFeature{name, 0, protocolFeatures[name].highest})
+		info.Features = append(info.Features, BrokerFeature{name, 0, protocolFeatures[name]})
 	}
 	for _, l := range cfg.Listeners {
 		info.EndPoints = append(info.EndPoints, BrokerEndPoint{

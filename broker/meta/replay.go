@@ -39,7 +39,7 @@ func (r *replayer) batch(b batch.Batch) error {
 	if len(b) >= batch.HeaderSize && b.BaseOffset() != r.next {
 		return fmt.Errorf("batch has base offset %d, expected %d", b.BaseOffset(), r.next)
 	}
-	if err := eachRecord(b, r.record); err != nil {
+	if err := EachRecord(b, r.record); err != nil {
 		return err
 	}
 	if b.IsControl() {

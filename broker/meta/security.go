@@ -54,11 +54,6 @@ func IsSecretConfig(of ResourceType, key string) bool {
 	return of == BrokerResource && (o == nil || o.Sensitive())
 }
 
-// HasSecurityRecords reports whether the image has an ACL, a SCRAM credential, a delegation token or a client quota.
-func (im *Image) HasSecurityRecords() bool {
-	return im.ACLs().Len()+im.Quotas().Len()+im.security.scram.size+im.security.tokens.size > 0
-}
-
 func (im *Image) eachSecurityRecord(f func(Change)) {
 	byID := func(a, b *AccessControlEntryRecord) int { return bytes.Compare(a.ID[:], b.ID[:]) }
 	for _, r := range im.ACLs().byID.sortedValues(byID) {

@@ -91,7 +91,6 @@ func Open(o Options) (*Store, error) {
 	s := &Store{current: &current{leadership: quorum.Leadership{Leader: quorum.NoNode}}}
 	s.current.setImage(empty, false)
 	qo.StateMachine = newMachine(empty, s.current, o.Logger)
-	qo.OldPeers = func() bool { return s.Image().Level() < LevelGrowth }
 	var err error
 	if s.quorum, err = quorum.Open(qo); err != nil {
 		return nil, err

@@ -156,5 +156,5 @@ func (m *Manager) update(r *localReplica) {
 	if epoch == m.epoch && p.Err() == nil && r.metadata().Directory(im.NodeID) != m.placement.ids[p.Log().Dir()] {
 		m.mover.recordDir(p)
 	}
-	p.Update(meta.AtLevel(r.topic.metadata.PartitionState(r.index), im.Level()))
+	p.Update(r.topic.metadata.PartitionState(r.index))
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"millrace/broker/meta"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -169,7 +170,9 @@ func TestAMoveBeginsAgainWhenAFollowerHasTruncatedItsLog(t *testing.T) {
 	to := first.beginMove()
 	<-reached // the copy is complete
 
-	second.restartAsLeader()
+	c.elect(-1)
+	second.start()
+	c.commit(&meta.PartitionChangeRecord{TopicID: topicT, Leader: 2, ISR: []int32{2}, LeaderRecoveryState: -1, Unclean: true})
 	second.produce(isr.AcksAll, "b", "c")
 	first.awaitValues("a", "b", "c")
 	resume()

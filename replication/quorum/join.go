@@ -27,9 +27,6 @@ func (c *Core) sayHello() {
 }
 
 func (c *Core) hello() helloBody {
-	if c.cfg.OldPeers != nil && len(c.cfg.Voters) > 0 && !c.members.recorded() && c.cfg.OldPeers() {
-		return helloBody{voters: c.cfg.Voters}
-	}
 	h := helloBody{address: c.address, directory: c.cfg.Directory}
 	if !c.members.recorded() {
 		h.voters = c.cfg.Voters

@@ -79,9 +79,6 @@ type Config struct {
 	Addresses map[NodeID]string
 	// Directory is the directory.id of the log dir with the metadata log. It is only passed on.
 	Directory [16]byte
-	// OldPeers, if set, reports whether other nodes may be too old to decode the address and directory in a hello. It
-	// must not block.
-	OldPeers func() bool
 	// SnapshotBytes is how many bytes of batches are applied between two snapshots. 0 means 20 MiB, the default of
 	// Kafka's metadata.log.max.record.bytes.between.snapshots.
 	SnapshotBytes int64

@@ -17,7 +17,7 @@
 //	entry  length[4] nameLength[2] check[2] topicID[16] segment[8] position[8] end[8], name, then length bytes
 //
 // In a group, crc32c covers the rest of the header, sum is the CRC-32C of the entries and the trailer, and length
-// excludes the padding. The trailer is the CRC-32 (IEEE) of the entries; groups of earlier releases lack it.
+// excludes the padding. The trailer is the CRC-32 (IEEE) of the entries.
 // All groups of a file have the same generation, which rises each time a file is put into use. They also have the same
 // random salt, so that a record crafted to look like a group is not mistaken for one. The sequence rises by one with
 // each group, across files.

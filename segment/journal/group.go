@@ -13,12 +13,11 @@ const (
 	// Block is the alignment of groups in a file and in memory, in bytes.
 	Block = 4096
 
-	magic         = "MILLJRN4"
-	previousMagic = "MILLJRN3" // never had two groups in flight
-	magicFamily   = "MILLJRN"
-	groupHeader   = 48
-	entryHeader   = 48
-	trailerBytes  = 4
+	magic        = "MILLJRN4"
+	magicFamily  = "MILLJRN"
+	groupHeader  = 48
+	entryHeader  = 48
+	trailerBytes = 4
 	// concurrentFlag is set in a group's entry count if the previous group was in flight when it was placed.
 	concurrentFlag = 1 << 31
 	// maxName is the maximum length of a partition directory name, in bytes.
@@ -173,7 +172,7 @@ func incarnationOf(b []byte) (u incarnation, ok bool) {
 		return u, false
 	}
 	u = incarnation{binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[40:])}
-	return u, string(b[:8]) == magic || string(b[:8]) == previousMagic
+	return u, string(b[:8]) == magic
 }
 
 // validHeader reports whether b begins with an intact group header. It does not check the entries.

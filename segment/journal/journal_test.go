@@ -501,26 +501,18 @@ func TestScanOfNothing(t *testing.T) {
 	}
 }
 
-// What a node had committed is there after it was killed and started again as a newer version.
-func TestFilesOfThePreviousVersion(t *testing.T) {
+func TestAFileOfAnotherVersionIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	x := newTester(t, dir, 64<<10)
 	if err := x.j.Prepare(anySize, noRest); err != nil {
 		t.Fatal(err)
 	}
-	want := []journal.Entry{x.add("topic-0", 100), x.add("topic-1", 5000)}
+	x.add("topic-0", 100)
 	x.write(t)
 	path := filepath.Join(dir, "00000001")
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
-	}
-	copy(b, "MILLJRN3")
-	if err := os.WriteFile(path, b, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if s := x.scan(t); !equal(s.Entries, want) || s.Missing != 0 {
-		t.Errorf("%d entries, want %d", len(s.Entries), len(want))
 	}
 	copy(b, "MILLJRN9")
 	if err := os.WriteFile(path, b, 0o644); err != nil {

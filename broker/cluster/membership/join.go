@@ -222,17 +222,13 @@ func (n *Node) wantedNodeID(d cluster.Description, member string) int32 {
 	if n.config.HasNodeID() {
 		return n.config.NodeID
 	}
-	members := d.Members
-	for _, v := range d.Voters { // an older version names only these
-		members = append(members, cluster.Member{ID: int32(v.ID), Address: v.Address})
-	}
 	addresses := nodeAddresses(n.config)
 	joined, err := newAdmission(d, member).complete(n.config) // it may advertise another host
 	if err == nil {
 		addresses = append(addresses, nodeAddresses(joined)...)
 	}
 	for _, address := range addresses {
-		id, found := cluster.NodeAt(members, address)
+		id, found := cluster.NodeAt(d.Members, address)
 		if found {
 			return id
 		}

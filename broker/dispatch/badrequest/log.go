@@ -145,15 +145,6 @@ func (l *Log) BatchRejected(r *server.Request, topic string, partition int32, co
 		"topic", topic, "partition", partition, "code", err.Message, "reason", reason, "user", c.Principal.Name)
 }
 
-// TransactionalProducer logs a producer that was not told its transaction coordinator.
-func (l *Log) TransactionalProducer(c server.Client, transactionalID, reason string) {
-	transactionalID = truncateName(transactionalID)
-	if l.Admit("transactional producer", c, transactionalID) {
-		l.log.Warn("refused a transactional producer", "client", c.ID, "host", c.Host,
-			"transactional_id", transactionalID, "reason", reason)
-	}
-}
-
 // NotForwarded logs a request that the active controller has not answered.
 func (l *Log) NotForwarded(c server.Client, key int16, err error) {
 	name := kmsg.NameForKey(key)

@@ -114,6 +114,9 @@ func Config(t testing.TB, props map[string]string) *config.Broker {
 	return b
 }
 
+// Dir returns the path of the log dir.
+func (l *Log) Dir() string { return l.path }
+
 // EndOffset returns the offset after the last record in the log.
 func (l *Log) EndOffset() int64 { return l.store.Quorum().Status().LogEndOffset }
 
@@ -138,4 +141,12 @@ func (l *Log) close(t testing.TB) {
 		}
 	}
 	l.store, l.dir = nil, nil
+}
+
+// SupportLevel makes this program support the feature levels up to highest until the test ends. The test must not be
+// parallel.
+func SupportLevel(t testing.TB, highest int16) {
+	before := meta.HighestLevel
+	meta.HighestLevel = highest
+	t.Cleanup(func() { meta.HighestLevel = before })
 }

@@ -2,7 +2,6 @@ package audit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"millrace/broker/data"
@@ -42,10 +41,6 @@ func (d Topic) Write(ctx context.Context, events [][]byte) error {
 
 // topic returns the topic if its first partition has a leader.
 func (d Topic) topic() (*meta.Topic, error) {
-	// An older broker would let clients write to the topic.
-	if reason := d.Image().LevelRefusal(meta.LevelSecurity, "The audit topic"); reason != "" {
-		return nil, errors.New(reason)
-	}
 	if d.Image().Topic(meta.AuditLog) == nil {
 		if err := d.Create(); err != nil {
 			return nil, err

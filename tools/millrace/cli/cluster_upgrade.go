@@ -58,7 +58,7 @@ func upgradeCluster(s *session, dryRun bool) error {
 	})
 }
 
-// featureLevel returns the level that one broker knows. Versions of the first level do not state it, nor does Kafka.
+// featureLevel returns the level that one broker knows, or 0 if the broker is not Millrace.
 func (s *session) featureLevel() (int16, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "millrace", "1"
@@ -74,7 +74,7 @@ func (s *session) featureLevel() (int16, error) {
 			return f.MaxVersionLevel, nil
 		}
 	}
-	return meta.LevelReplication, nil
+	return 0, nil
 }
 
 func (s *session) setFeatureLevel(level int16, validateOnly bool) error {

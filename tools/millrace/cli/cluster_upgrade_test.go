@@ -4,15 +4,14 @@ import (
 	"testing"
 
 	"millrace/broker/meta"
+	"millrace/broker/meta/metatest"
 	"millrace/tools/test/clustertest"
 )
 
 func TestClusterUpgrade(t *testing.T) {
-	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Controllers: 3, FeatureLevel: meta.LevelReplication})
+	metatest.SupportLevel(t, 9)
+	c := clustertest.Start(t, clustertest.Options{Controllers: 3, FeatureLevel: meta.OldestLevel})
 	tr := newTranscript(t, c.Node(1).Addr)
-	tr.run("cluster voter remove 6")
-	tr.run("cluster maintenance 2 on")
 	tr.run("cluster upgrade --dry-run")
 	tr.run("cluster upgrade")
 

@@ -1,0 +1,136 @@
+package oldlevel
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"millrace/broker/meta"
+	"millrace/segment/batch"
+	"millrace/segment/journal"
+)
+
+const (
+	logName = meta.ClusterMetadata + "-0"
+	// maxBatchBytes is above the size of any batch of metadata.
+	maxBatchBytes = 16 << 20
+)
+
+// CheckDirs returns an error if the metadata in the log dirs is of too low a level. Call it before anything is written to
+// them, so that the version that wrote them can still open them.
+func CheckDirs(dirs []string) error {
+	for _, dir := range dirs {
+		if !meta.HasLog(dir) {
+			continue
+		}
+		var e evidence
+		e.readFiles(filepath.Join(dir, logName))
+		if e.level() < meta.OldestLevel { // after a crash, the latest records may be only in the journal
+			e.readJournal(filepath.Join(dir, ".journal"))
+		}
+		if err := refusal("log dir "+dir, e.level()); err != nil {
+			return fmt.Errorf("%w; nothing in the log dir was changed", err)
+		}
+	}
+	return nil
+}
+
+// CheckCluster returns an error if the cluster is at too low a level. The image must be up to date.
+func CheckCluster(im *meta.Image) error {
+	err := refusal("the cluster", im.Level())
+	for i := 0; err == nil && i < len(im.Brokers); i++ {
+		info, _ := im.BrokerInfo(im.Brokers[i].ID)
+		err = refusal(fmt.Sprint("broker ", im.Brokers[i].ID), levelOf(info.Features))
+	}
+	return err
+}
+
+func refusal(subject string, level int16) error {
+	if level == 0 || level >= meta.OldestLevel {
+		return nil
+	}
+	return fmt.Errorf("%s is at feature level %d, but this version of Millrace needs at least level %d; first start every node with a "+
+		"previous version that supports both levels, and run millrace cluster upgrade --yes", subject, level, meta.OldestLevel)
+}
+
+// levelOf returns the highest level that a registration supports, or 0 if Apache Kafka has made it.
+func levelOf(features []meta.BrokerFeature) int16 {
+	if len(features) == 1 && features[0].Name == meta.MetadataVersion && features[0].Min == features[0].Max {
+		return 1 // that level has no meta.LevelFeature. Kafka supports a range of metadata versions.
+	}
+	return meta.BrokerInfo{Features: features}.HighestLevel()
+}
+
+// evidence collects what records of the metadata say about the level. Their order does not matter.
+type evidence struct {
+	recorded int16
+	latest   meta.RegisterBrokerRecord
+}
+
+func (e *evidence) level() int16 {
+	if e.recorded > 0 {
+		return e.recorded
+	}
+	return levelOf(e.latest.Features)
+}
+
+// readFiles reads the segments and snapshots of the metadata log.
+func (e *evidence) readFiles(dir string) {
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if !strings.HasSuffix(entry.Name(), ".log") && !strings.HasSuffix(entry.Name(), ".checkpoint") {
+			continue
+		}
+		if f, err := os.Open(filepath.Join(dir, entry.Name())); err == nil {
+			e.readBatches(bufio.NewReader(f))
+			f.Close()
+		}
+	}
+}
+
+func (e *evidence) readJournal(dir string) {
+	scanned, err := journal.Scan(dir)
+	if err != nil {
+		return
+	}
+	defer scanned.Close()
+	for _, entry := range scanned.Entries {
+		if entry.Name == logName {
+			e.readBatches(bytes.NewReader(entry.Data))
+		}
+	}
+}
+
+// readBatches reads until the batches end, or a record of a sufficient level has decided the matter.
+func (e *evidence) readBatches(r io.Reader) {
+	for e.recorded < meta.OldestLevel {
+		b := make(batch.Batch, batch.HeaderSize)
+		if _, err := io.ReadFull(r, b); err != nil || b.Size() < batch.HeaderSize || b.Size() > maxBatchBytes {
+			return
+		}
+		b = append(b, make([]byte, b.Size()-len(b))...)
+		if _, err := io.ReadFull(r, b[batch.HeaderSize:]); err != nil {
+			return
+		}
+		_ = meta.EachRecord(b, e.add)
+	}
+}
+
+func (e *evidence) add(value []byte) error {
+	c, err := meta.DecodeRecord(value)
+	switch r := c.(type) {
+	case *meta.FeatureLevelRecord:
+		if r.Name == meta.LevelFeature {
+			e.recorded = max(e.recorded, r.Level)
+		}
+	case *meta.RegisterBrokerRecord:
+		if r.BrokerEpoch >= e.latest.BrokerEpoch {
+			e.latest = *r
+		}
+	}
+	return err
+}
