@@ -497,7 +497,7 @@ func waitFor(t testing.TB, done func() bool) {
 	wait.Until(t, 10*time.Second, "the condition holds", done)
 }
 
-// Earlier versions stored compressed batches without validating them.
+// A log may hold compressed batches that were never validated.
 func TestALookupByTimeFailsOnABatchThatCannotBeDecompressed(t *testing.T) {
 	h := onOne(t)
 	l := h.log(h.open(), "t")

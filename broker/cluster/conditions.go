@@ -18,7 +18,7 @@ func (*conditionsRequest) serve(_ context.Context, s *service, r *reply) error {
 	return nil
 }
 
-// AskConditions returns the result of another voter's Options.Conditions. An older voter refuses the request.
+// AskConditions returns the result of another voter's Options.Conditions.
 func (c *Client) AskConditions(ctx context.Context, voter int32) (json.RawMessage, error) {
 	req := &conditionsRequest{}
 	data, err := c.opts.Transport.Call(ctx, voter, req.operation().lane(), encodeRequest(req))

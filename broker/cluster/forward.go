@@ -61,7 +61,7 @@ type forwardRequest struct {
 	ClientID  string    `json:"ClientID"`
 	Host      string    `json:"Host"`
 	Listener  string    `json:"Listener"`
-	Principal principal `json:"Principal"` // empty from a version without authentication
+	Principal principal `json:"Principal"` // empty: anonymous
 
 	client  server.Client
 	request kmsg.Request

@@ -26,8 +26,7 @@ func (q *settingsRequest) serve(_ context.Context, s *service, _ *reply) error {
 }
 
 // PublishSettings keeps this node's settings in the metadata until Close, and returns after the first attempt. A broker's
-// registration is not enough: a controller has none, a single node stores no settings until a second one joins, and an
-// active controller of an older version drops those of other controllers.
+// registration is not enough: a controller has none, and a single node stores no settings until a second one joins.
 func (c *Client) PublishSettings(ctx context.Context, settings map[string]string) {
 	req := &settingsRequest{c.opts.NodeID, settings}
 	pause := c.storeSettings(ctx, req)

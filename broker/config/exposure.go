@@ -101,7 +101,7 @@ var isSecurityKey = regexp.MustCompile(`^(listener\.name\..*\.)?(ssl|sasl|securi
 var isStraySecurityKey = regexp.MustCompile(`^(` + strings.Join([]string{
 	// Configs of clients.
 	`security\.protocol`, `(listener\.name\..*\.)?sasl\.(mechanisms?|username|password)`,
-	// Configs of older versions and of other distributions.
+	// Configs of older Kafka versions and of other distributions.
 	`delegation\.token\.master\.key`, `principal\.to\.local\.class`,
 	// Keys that no version has, but that widely copied examples set.
 	`ssl\.enabled\.mechanisms`, `sasl\.oauthbearer\.expected\.scope`, `listener\.name\..*\.sasl\.jaas\.config\.context\.name`,

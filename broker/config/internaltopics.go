@@ -76,8 +76,8 @@ func (r requirement) allows(v any) bool {
 	return true
 }
 
-// Check returns an error if a change of the overrides from was to next sets a value that is not allowed. A value that an
-// earlier version has stored does not prevent other changes.
+// Check returns an error if a change of the overrides from was to next sets a value that is not allowed. A value that
+// Apache Kafka has stored does not prevent other changes.
 func (rs Requirements) Check(was, next map[string]string) error {
 	for _, r := range rs {
 		text, set := next[r.name]

@@ -43,7 +43,7 @@ func (c *Controller) EnsureInternal(topic string, partitions int32, overrides ma
 }
 
 // withRequirements refuses overrides with which an internal topic could lose records, and adds those that it needs. Each
-// node applies the requirements too, but nodes of earlier versions and Apache Kafka see only what is stored.
+// node applies the requirements too, but Apache Kafka sees only what is stored.
 func withRequirements(im *meta.Image, topic string, overrides map[string]string) (map[string]string, *apiError) {
 	required := meta.Requirements(im.Config, topic)
 	if err := required.Check(im.Overrides(topicResource(topic)), overrides); err != nil {

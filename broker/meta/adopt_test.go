@@ -77,7 +77,7 @@ func TestAdoptionForgetsTheOtherNodes(t *testing.T) {
 	}
 }
 
-// An earlier version left its node active and without log dirs. Apache Kafka's last broker leaves its partitions without
+// A log may leave its node active and without log dirs. Apache Kafka's last broker leaves its partitions without
 // a leader when it stops, and with eligible leader replicas (KIP-966) out of the ISR too.
 func TestAnAdoptedNodeRegistersAndLeadsWithoutWaiting(t *testing.T) {
 	changes := append(topicChanges("t", 3), &meta.RegisterBrokerRecord{BrokerID: 1, IncarnationID: meta.NewID()})

@@ -16,7 +16,7 @@ var brokerSettings = Resource{Name: "broker-settings"}
 func settingKey(broker int32, key string) string { return strconv.Itoa(int(broker)) + "/" + key }
 
 // BrokerSetting returns a config from the file of a registered broker or a voter; see config.Broker.SettingsForController.
-// A single node has none, and neither may a node of an older version.
+// A single node has none.
 func (im *Image) BrokerSetting(broker int32, key string) (value string, set bool) {
 	value, set = im.Overrides(brokerSettings)[settingKey(broker, key)]
 	return value, set

@@ -32,7 +32,7 @@
 // use, unchanged and in order; and a transaction that has not ended. It leaves out a partition's leader recovery
 // state, which Millrace does not use.
 //
-// A log that Apache Kafka or an earlier version has written is adopted as the first snapshot of a quorum of one. In that
+// A log that Apache Kafka has written is adopted as the first snapshot of a quorum of one. In that
 // snapshot the other nodes are unregistered and this node is fenced. A log with replicas on other nodes is refused.
 //
 // # Commits

@@ -78,7 +78,7 @@ func (m *machine) Restore(endOffset int64, data []byte) error {
 // LeaderChanged implements quorum.StateMachine.
 func (m *machine) LeaderChanged(l quorum.Leadership) { m.out.setLeadership(l) }
 
-// Adopt implements quorum.StateMachine. It takes over the log of a single Apache Kafka node or of an earlier version.
+// Adopt implements quorum.StateMachine. It takes over the log of a single Apache Kafka node.
 func (m *machine) Adopt() error {
 	d := m.replayer.draft
 	im := d.base

@@ -101,7 +101,7 @@ func (l *locator) find(assigned *segment.Dir, id meta.ID, tp topicPartition) (*s
 	switch len(in) {
 	case 0:
 		return nil, nil
-	case 1: // also if it was written by an older version, or moved by hand while the broker was down
+	case 1: // also if it was moved by hand while the broker was down
 		if assigned != nil && !moving {
 			l.log.Warn("found partition in a different log dir than the metadata names; updating the metadata",
 				"partition", name, "dir", in[0].Path(), "previous_dir", assigned.Path())

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Tagged fields of Millrace's own in the requests between brokers. Kafka and earlier versions ignore them.
+// Tagged fields of Millrace's own in the requests between brokers. Kafka ignores them.
 const (
 	// topicIDTag, on a topic of AddPartitionsToTxn or WriteTxnMarkers, is the ID that the sender's metadata has for it.
 	topicIDTag = 10000

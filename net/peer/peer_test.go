@@ -99,7 +99,7 @@ var (
 	testLogin    = Credentials{Login: scram.Auth{User: "node", Pass: "secret"}.AsSha256Mechanism(), User: "node"}
 )
 
-// A node of the previous version sends and expects exactly these bytes.
+// A node of any version sends and expects exactly these bytes.
 func TestThePlaintextHandshakeIsUnchanged(t *testing.T) {
 	const wantHello, wantReply = "\x00\x00\x00\x1a\x27\x10\x00\x00\x00\x00\x00\x00\xff\xff\x02\x00\x00\x00\x01\x00\x00\x00\x02cluster", "\x00\x00\x00\x0d\x00\x00\x00\x00\x00\x01cluster"
 	dialed := &scripted{Reader: strings.NewReader(wantReply)}

@@ -19,7 +19,7 @@ type endedLeadership struct {
 	committed Position // no record from here on was committed in that epoch or an earlier one
 }
 
-// Summary is what an election without an ISR needs to know of a log. Older versions send only the first two fields.
+// Summary is what an election without an ISR needs to know of a log.
 type Summary struct {
 	LastEpoch LeaderEpoch // of the last record, or NoLeaderEpoch
 	EndOffset int64

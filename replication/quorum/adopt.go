@@ -7,7 +7,7 @@ import (
 	"millrace/segment/batch"
 )
 
-// adopt turns a log without quorum state, written by Apache Kafka or an earlier version, into the first snapshot of a
+// adopt turns a log without quorum state, written by Apache Kafka, into the first snapshot of a
 // quorum of one. The old records stay on disk until the next snapshot. After a crash the adoption is repeated.
 func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	if len(cfg.Voters) == 0 {
@@ -36,7 +36,7 @@ func (s *storage) adopt(cfg Config, sm StateMachine) (Stored, error) {
 	if err := s.commitSnapshot(st, data); err != nil {
 		return Stored{}, err
 	}
-	cfg.Logger.Info("adopted the metadata log that Apache Kafka or an earlier version has written", "offset", end.offset, "epoch", end.term)
+	cfg.Logger.Info("adopted the metadata log that Apache Kafka has written", "offset", end.offset, "epoch", end.term)
 	return Stored{state: st, data: data}, nil
 }
 

@@ -50,8 +50,7 @@ func decodeChange(b []byte) (change, error) {
 	return c, d.finish()
 }
 
-// appendMembership marks a recorded list of voters with an empty list of IDs before it. Without one, the encoding is
-// that of the versions that had no such list.
+// appendMembership marks a recorded list of voters with an empty list of IDs before it.
 func appendMembership(b []byte, m membership) []byte {
 	if m.recorded() {
 		b = appendVoters(appendIDs(b, nil), m.listed)

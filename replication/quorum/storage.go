@@ -24,7 +24,7 @@ const (
 	logName  = logTopic + "-0"
 	// stateFileName differs from Kafka's quorum-state, which has another format and which Kafka may need again.
 	stateFileName = "millrace-quorum-state"
-	// marksFileName is a file of its own, because older versions reject a state file with more fields.
+	// marksFileName holds what a voter has seen of the other voters' progress.
 	marksFileName = "millrace-quorum-marks"
 	// retryInterval is the pause before a write is repeated that lacked disk space, memory or file descriptors.
 	retryInterval = 100 * time.Millisecond

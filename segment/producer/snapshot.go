@@ -28,7 +28,7 @@ const (
 	sectionProducer  = 9
 	sectionBatch     = 24
 	sectionEnded     = 16
-	sectionAbortsEnd = 8 // less than sectionEnded, so older versions ignore it
+	sectionAbortsEnd = 8 // less than sectionEnded, so the length of the section tells whether it is there
 
 	maxSnapshotBytes = snapshotHeader + sectionHeader +
 		maxProducers*(snapshotProducer+sectionProducer+(Window-1)*sectionBatch) + maxEnded*sectionEnded + sectionAbortsEnd

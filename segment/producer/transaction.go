@@ -75,7 +75,7 @@ func (s *State) IdleTxnSinceMs() (int64, bool) {
 const abortsUnknown = math.MaxInt64
 
 // AbortsEnd returns an offset above the markers of all aborted transactions, or 0 if there are none. It is the lowest such
-// offset, unless the state comes from a snapshot of Kafka or an older version. Such a snapshot is taken to follow
+// offset, unless the state comes from a snapshot that lacks it, as those of Kafka do. Such a snapshot is taken to follow
 // aborted transactions if any of its producers uses transactions.
 func (s *State) AbortsEnd() int64 { return s.abortsEnd }
 

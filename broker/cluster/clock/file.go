@@ -80,8 +80,8 @@ func load(dirs []string, bootID string, r reading) state {
 	return afterBoot(last, r)
 }
 
-// lastModified says when a node last ran in a dir without a valid file. Earlier versions kept the time in the file's
-// modification time, and Apache Kafka writes only the checkpoint.
+// lastModified says when a node last ran in a dir without a valid file. A damaged file still has its modification
+// time, and Apache Kafka writes only the checkpoint.
 func lastModified(dir string) lastRun {
 	for _, name := range []string{fileName, "recovery-point-offset-checkpoint"} {
 		info, err := os.Stat(filepath.Join(dir, name))

@@ -91,7 +91,7 @@ func (s *State) nextFinished(offset int64) (first, last int64, ok bool) {
 	return 0, 0, false
 }
 
-// levelsVersion begins the tagged field. Earlier releases accept a field that begins with 0, and ignore the rest.
+// levelsVersion begins the tagged field.
 const levelsVersion = 0
 
 // encodeLevels returns the value of levelsTag, or nil if there are no levels.

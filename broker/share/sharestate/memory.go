@@ -17,7 +17,7 @@ const (
 	smallBatches = 16
 )
 
-// unknownOwner holds the state that an earlier release or Kafka has created. As fair.Node it could use up the limit.
+// unknownOwner holds the state that Kafka has created. As fair.Node it could use up the limit.
 var unknownOwner = fair.User{Name: "an unknown user", Authenticated: true}
 
 func overLimit(err error) *refusal {

@@ -36,7 +36,7 @@ func ListConnections(ctx context.Context, client *kgo.Client, q connections.Quer
 		asking.Go(func() { errs[i] = askBroker(ctx, client, b, extension.ListConnectionsResourceType, q, &answers[i]) })
 	}
 	asking.Wait()
-	// An older broker takes the request for one about configs, and may deny it although the others answer.
+	// A broker that does not know the request takes it for one about configs, and may deny it although the others answer.
 	if !slices.Contains(errs, nil) && errors.Is(errors.Join(errs...), kerr.ClusterAuthorizationFailed) {
 		return connections.Listing{}, kerr.ClusterAuthorizationFailed
 	}
@@ -51,9 +51,6 @@ func ListConnections(ctx context.Context, client *kgo.Client, q connections.Quer
 		all.Connections = connections.Busiest(append(all.Connections, a.Connections...), q.Limit)
 		for _, c := range a.Summary {
 			summary.Merge(c)
-		}
-		if a.Users == nil { // an older broker
-			a.Users = a.Summary
 		}
 		users.MergeUsers(a.Users)
 	}

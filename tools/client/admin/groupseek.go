@@ -48,7 +48,7 @@ func (g *Group) Seek(ctx context.Context, client *kgo.Client, moves []OffsetMove
 func SetStartOffsets(ctx context.Context, client *kgo.Client, group string, starts kadm.Offsets) error {
 	responses, err := kadm.NewClient(client).AlterShareGroupOffsets(ctx, group, starts)
 	if errors.Is(err, kerr.UnsupportedVersion) || errors.Is(responses.Error(), kerr.UnsupportedVersion) {
-		return errors.New("the cluster has share groups turned off; after an upgrade of Millrace, run `millrace cluster upgrade`")
+		return errors.New("the cluster has share groups turned off")
 	}
 	return cmp.Or(err, responses.Error())
 }

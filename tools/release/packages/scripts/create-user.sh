@@ -2,7 +2,7 @@
 # Creates the user of the service, as millrace.sysusers describes it. A package needs the group before it is unpacked.
 set -e
 
-# While a unit with DynamicUser=yes runs, as earlier versions had, systemd provides a temporary user of this name. At
+# While a unit with DynamicUser=yes runs, systemd provides a temporary user of this name. At
 # the next start, systemd moves that user's data from /var/lib/private/millrace and gives it to the permanent user.
 export SYSTEMD_NSS_DYNAMIC_BYPASS=1
 
