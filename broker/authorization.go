@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/broker/cluster"
+	"millrace/broker/data"
 	"millrace/broker/meta"
 	"millrace/broker/security/audit"
 	"millrace/broker/security/auth"
 	"millrace/net/server"
+	"millrace/segment/batch"
 )
 
 // auditCloseTimeout bounds the wait for the last audit events at shutdown.
@@ -60,7 +62,10 @@ func (b *Broker) startAuditTopic() {
 	if !b.config.Audit.Topic {
 		return
 	}
-	b.audit.Start(audit.Topic{Image: b.meta.Image, Call: b.calls.Call, NowMs: b.clock.NowMs, Create: func() error {
+	produce := func(ctx context.Context, t *meta.Topic, events batch.Batch) error {
+		return data.ProduceTo(ctx, b.calls.Call, t, 0, events)
+	}
+	b.audit.Start(audit.Topic{Image: b.meta.Image, Produce: produce, NowMs: b.clock.NowMs, Create: func() error {
 		_, err := topicCreator{b}.EnsureInternal(meta.AuditLog, 1, b.config.Audit.TopicOverrides())
 		return err
 	}})

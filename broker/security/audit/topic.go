@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"millrace/broker/data"
 	"millrace/broker/meta"
 	"millrace/segment/batch"
 )
@@ -14,7 +13,8 @@ type Topic struct {
 	Image func() *meta.Image
 	// Create creates the topic.
 	Create func() error
-	Call   data.Caller
+	// Produce writes a batch to the first partition of the topic, and returns nil when it is committed.
+	Produce func(context.Context, *meta.Topic, batch.Batch) error
 	// NowMs returns the timestamp of new records.
 	NowMs func() int64
 }
@@ -33,7 +33,7 @@ func (d Topic) Write(ctx context.Context, events [][]byte) error {
 	if err != nil {
 		return err
 	}
-	if err := data.ProduceTo(ctx, d.Call, t, 0, records); err != nil {
+	if err := d.Produce(ctx, t, records); err != nil {
 		return fmt.Errorf("produce to %s: %w", t.Name, err)
 	}
 	return nil
