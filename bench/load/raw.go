@@ -16,6 +16,7 @@ import (
 	"millrace/bench/load/histogram"
 	"millrace/bench/load/measure"
 	"millrace/bench/load/payload"
+	"millrace/segment/batch"
 )
 
 // rawVersion is the newest Produce version without tagged fields that all measured brokers support. Its response is as
@@ -51,7 +52,7 @@ func (o *Options) newRawLoad() (*rawLoad, error) {
 	total := o.RequestBytes / o.Size
 	l.spread = min(o.Topics, max(total/o.BatchRecords, 1))
 	// A record has up to 14 bytes of overhead, and a batch has its header.
-	n := max(min(total/l.spread, (o.BatchBytes-batchHeader)/(o.Size+14)), 1)
+	n := max(min(total/l.spread, (o.BatchBytes-batch.HeaderSize)/(o.Size+14)), 1)
 	l.records, l.size = int64(n), int64(n*l.spread)
 	l.plan = newRawPlan((o.Records+l.size-1)/l.size, l.spread, o.Topics)
 	now := time.Now()
@@ -236,4 +237,15 @@ func (l *rawLoad) count(body []byte, r rawRequest) (refused []int, err error) {
 		}
 	}
 	return refused, nil
+}
+
+// encodeBatch returns an uncompressed record batch of n values, starting at index first. n must be positive.
+func encodeBatch(values [][]byte, first, n int, at time.Time) []byte {
+	w := batch.NewBuilder()
+	w.LeaderEpoch = 0
+	for i := range n {
+		w.Add(at.UnixMilli(), nil, values[(first+i)%len(values)])
+	}
+	b, _ := w.Build(nil) // fails only above 2 GiB, which no broker accepts
+	return b
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"millrace/segment/batch"
 )
 
 const (
@@ -183,20 +185,12 @@ func (r *rawReader) partition(topic string, p int32) *kmsg.FetchRequestTopicPart
 
 // countRecords returns the number of records at or after offset, and the offset that follows them. It ignores a
 // truncated last batch.
-func countRecords(batches []byte, offset int64) (records, next int64) {
-	be := binary.BigEndian
-	next = offset
-	for len(batches) >= batchHeader {
-		size := int(be.Uint32(batches[8:])) + batchOverhead
-		if size < batchHeader || size > len(batches) {
-			break
-		}
-		end := int64(be.Uint64(batches)) + int64(be.Uint32(batches[23:])) + 1
-		if end > next {
-			records += end - max(int64(be.Uint64(batches)), next)
+func countRecords(b batch.Batch, offset int64) (records, next int64) {
+	for next = offset; len(b) >= batch.HeaderSize && b.Size() >= batch.HeaderSize && b.Size() <= len(b); b = b[b.Size():] {
+		if end := b.BaseOffset() + int64(b.LastOffsetDelta()) + 1; end > next {
+			records += end - max(b.BaseOffset(), next)
 			next = end
 		}
-		batches = batches[size:]
 	}
 	return records, next
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"reflect"
 	"strings"
@@ -245,7 +244,7 @@ func FuzzReplayBatch(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= batch.HeaderSize {
 			// A right checksum lets the fuzzer past it.
-			binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[crcStart:], castagnoli))
+			binary.BigEndian.PutUint32(b[17:], batch.UpdateCRC(0, b[batch.CRCStart:]))
 		}
 		r := replayer{draft: newDraft(&Image{Version: -1})}
 		if err := r.batch(batch.Batch(b)); err == nil && r.next <= 0 {

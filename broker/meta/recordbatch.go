@@ -1,9 +1,7 @@
 package meta
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -13,11 +11,6 @@ import (
 // maxBatchBytes bounds the records of one batch. A larger commit is written as several batches in a transaction. No
 // single record comes close to this size.
 const maxBatchBytes = 1 << 20
-
-// crcStart is the position in a batch of the first byte that the CRC covers.
-const crcStart = 21
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // buildBatches encodes changes as one batch. If their records exceed maxBytes, it returns several batches enclosed in
 // transaction records. The base offsets are 0, and the log assigns the real ones.
@@ -51,35 +44,15 @@ func encodeAll(changes []Change) (values [][]byte, size int) {
 
 // buildBatch builds a batch of records with the given values, no keys and no headers.
 func buildBatch(values [][]byte, nowMs int64) batch.Batch {
-	size := batch.HeaderSize
+	w := batch.NewBuilder()
+	w.LeaderEpoch = 0
 	for _, v := range values {
-		size += len(v) + 20
+		w.Add(nowMs, nil, v)
 	}
-	b := make([]byte, batch.HeaderSize, size)
-	for i, v := range values {
-		body := 1 + 1 + kbin.VarintLen(int32(i)) + 1 + kbin.VarintLen(int32(len(v))) + len(v) + 1
-		b = kbin.AppendVarint(b, int32(body))
-		b = append(b, 0, 0) // attributes, timestamp delta
-		b = kbin.AppendVarint(b, int32(i))
-		b = kbin.AppendVarint(b, -1) // no key
-		b = kbin.AppendVarint(b, int32(len(v)))
-		b = append(b, v...)
-		b = append(b, 0) // no headers
+	b, err := w.Build(make([]byte, 0, w.Size()))
+	if err != nil {
+		panic(err) // an empty commit is never proposed, and maxBatchBytes bounds the size
 	}
-	h := kbin.AppendInt64(b[:0], 0)
-	h = kbin.AppendInt32(h, int32(len(b)-batch.LogOverhead))
-	h = kbin.AppendInt32(h, 0) // leader epoch
-	h = kbin.AppendInt8(h, 2)  // magic
-	h = kbin.AppendInt32(h, 0) // CRC, below
-	h = kbin.AppendInt16(h, 0) // attributes
-	h = kbin.AppendInt32(h, int32(len(values)-1))
-	h = kbin.AppendInt64(h, nowMs)
-	h = kbin.AppendInt64(h, nowMs)
-	h = kbin.AppendInt64(h, batch.NoProducerID)
-	h = kbin.AppendInt16(h, batch.NoProducerEpoch)
-	h = kbin.AppendInt32(h, batch.NoSequence)
-	kbin.AppendInt32(h, int32(len(values)))
-	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[crcStart:], castagnoli))
 	return b
 }
 
@@ -124,7 +97,7 @@ func firstBatch(b batch.Batch) (batch.Batch, error) {
 	if b.Magic() != 2 {
 		return nil, fmt.Errorf("batch has magic %d, expected 2", b.Magic())
 	}
-	if got := crc32.Checksum(b[crcStart:], castagnoli); got != b.CRC() {
+	if got := b.ComputeCRC(); got != b.CRC() {
 		return nil, fmt.Errorf("batch has CRC %#08x, computed %#08x", b.CRC(), got)
 	}
 	return b, nil

@@ -2,9 +2,7 @@ package meta
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -265,7 +263,7 @@ func FuzzRestore(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		// Right checksums let the fuzzer past them.
 		for b := batch.Batch(data); len(b) >= batch.HeaderSize && b.Size() >= batch.HeaderSize && b.Size() <= len(b); b = b[b.Size():] {
-			binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[crcStart:b.Size()], castagnoli))
+			b.FixCRC()
 		}
 		m := emptyMachine()
 		if m.Restore(1<<40, data) != nil {

@@ -1,15 +1,14 @@
 package main
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"millrace/net/wire/rawconn"
+	"millrace/segment/batch"
 )
 
 // answerWithin is the timeout of one request.
@@ -46,19 +45,8 @@ func askVersions(c net.Conn) error {
 
 // oneRecord returns a batch with a single record that has the given value.
 func oneRecord(value []byte) []byte {
-	rec := kmsg.NewRecord()
-	rec.Value = value
-	body := rec.AppendTo(nil) // the length is a varint in front, one byte as it is 0
-	rec.Length = int32(len(body) - 1)
-	now := time.Now().UnixMilli()
-	b := kmsg.NewRecordBatch()
-	b.PartitionLeaderEpoch, b.Magic = -1, 2
-	b.FirstTimestamp, b.MaxTimestamp = now, now
-	b.ProducerID, b.ProducerEpoch, b.FirstSequence = -1, -1, -1
-	b.NumRecords, b.Records = 1, rec.AppendTo(nil)
-	raw := b.AppendTo(nil)
-	const afterLength, crcAt, afterCRC = 12, 17, 21
-	binary.BigEndian.PutUint32(raw[8:], uint32(len(raw)-afterLength))
-	binary.BigEndian.PutUint32(raw[crcAt:], crc32.Checksum(raw[afterCRC:], crc32.MakeTable(crc32.Castagnoli)))
-	return raw
+	w := batch.NewBuilder()
+	w.Add(time.Now().UnixMilli(), nil, value)
+	b, _ := w.Build(nil) // fails only above 2 GiB
+	return b
 }
