@@ -5,9 +5,8 @@
 //
 // In the overview and the suites topics, produce, consume, latency and plot, all brokers run side by side. After a
 // warm-up, each round measures them in turn (A B A B) with the same amount of data on new topics. The topics are then
-// deleted, and the next measurement waits until their files are gone.
-// On many virtual machines fresh page cache costs ten times as much as recently used page cache, so the second broker
-// would otherwise pay for the first.
+// deleted, and the next measurement waits until their files are gone. On many virtual machines fresh page cache costs
+// ten times as much as recently used page cache, so the second broker would otherwise pay for the first.
 //
 // Every result of a load client is saved as a row of JSON. Tables show medians with the minimum and maximum. They also
 // show the broker's own CPU time per 10^9 bytes of record values, because MB/s alone says little when client and broker

@@ -1,4 +1,3 @@
-// Package payload generates the record values that load clients send.
 package payload
 
 import (

@@ -1,4 +1,3 @@
-// Package result defines the JSON line that a load client prints for each phase and that the runner reads.
 package result
 
 // Phase is the result of one measured phase. MB and GB are 10^6 and 10^9 bytes of record values. Memory is in MiB.

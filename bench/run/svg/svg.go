@@ -1,6 +1,3 @@
-// Package svg draws panels of horizontal bars as an SVG image.
-//
-// The image has its own background, because a page's theme need not match the color scheme that an image sees.
 package svg
 
 import (

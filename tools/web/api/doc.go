@@ -6,6 +6,6 @@
 // routes lists the operations, and a test compares it with openapi.yaml. A handler returns a value, which is sent as JSON,
 // or an error, which errors.go turns into a status.
 //
-// Package limits bounds the number and the time of requests. This package bounds the bodies of all requests together
+// Package broker/http/limits bounds the number and the time of requests. This package bounds the bodies of all requests together
 // (body.go) and the size of each page.
 package api

@@ -1,4 +1,3 @@
-// Package clients has the console's page for the connections of clients.
 package clients
 
 import (

@@ -1,5 +1,3 @@
-// Package consoletest requests the console's pages from a broker inside a test's process, without HTTP or a browser.
-// Its own tests are those of the pages, which need a broker and so cannot be in a layer below it.
 package consoletest
 
 import (

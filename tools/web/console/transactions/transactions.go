@@ -1,4 +1,3 @@
-// Package transactions has the console's pages for open and hanging transactions.
 package transactions
 
 import (

@@ -1,0 +1,2 @@
+// Package payload generates the record values that load clients send.
+package payload

@@ -1,0 +1,2 @@
+// Package clients has the console's page for the connections of clients.
+package clients

@@ -1,0 +1,2 @@
+// Package transactions has the console's pages for open and hanging transactions.
+package transactions
