@@ -140,7 +140,8 @@ func (t target) inWords(r *rows) verdict {
 		return v
 	}
 	than := t.than + "'s"
-	if c := t.reference(); t.against != (cell{}) {
+	if t.against != (cell{}) {
+		c := t.reference()
 		than += fmt.Sprintf(" of %s, %s", caseText(c.partitions, c.setting), c.phase)
 	}
 	v.target = fmt.Sprintf("%s x %s %s (%.2f)%s", text, than, t.unit, other.median, v.target)
