@@ -162,7 +162,7 @@ func (c *Cleaned) install(ctx context.Context) error {
 	}
 	l.dir.files.Put(&seg.handle, read)
 	seg.timesKnown = true
-	l.markRecoveredSealed(seg)
+	seg.markRecoveredSealed()
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
 	for _, s := range c.group {
@@ -249,12 +249,13 @@ func (l *Log) renameSwapped(path string, try func(func() error) error) error {
 
 // recoverSwaps finishes or undoes the swaps that a crash interrupted. It runs before the segments are listed, and can
 // itself be interrupted safely.
-func (l *Log) recoverSwaps(names []string) error {
+func (r *logRecovery) recoverSwaps(names []string) error {
+	l := r.log
 	have := map[string]bool{}
 	for _, n := range names {
 		have[n] = true
 	}
-	changed, disk := false, l.dir.disk
+	changed, disk := false, r.dir.disk
 	for _, name := range names {
 		stem, suffix := splitName(name)
 		base, err := strconv.ParseInt(stem, 10, 64)
@@ -264,7 +265,7 @@ func (l *Log) recoverSwaps(names []string) error {
 		path := filepath.Join(l.path, stem)
 		switch kind := strings.TrimSuffix(suffix, swapSuffix); {
 		case kind == logSuffix:
-			if err := l.redoSwap(path, base, names); err != nil {
+			if err := r.redoSwap(path, base, names); err != nil {
 				return fmt.Errorf("finish replacing %s: %w", path, err)
 			}
 		case have[stem+logSuffix+swapSuffix]: // redoSwap handles it with its .log file
@@ -288,18 +289,18 @@ func (l *Log) recoverSwaps(names []string) error {
 }
 
 // redoSwap performs steps 2 and 3 for the .log.swap file of the segment at path.
-func (l *Log) redoSwap(path string, base int64, names []string) error {
-	next, err := l.nextOffsetOfFile(path+logSuffix+swapSuffix, base)
+func (r *logRecovery) redoSwap(path string, base int64, names []string) error {
+	next, err := r.nextOffsetOfFile(path+logSuffix+swapSuffix, base)
 	if err != nil {
 		return err
 	}
-	l.dir.log.Info("finishing a compaction that was interrupted", "file", path+logSuffix, "base", base, "next", next)
-	disk := l.dir.disk
+	r.dir.log.Info("finishing a compaction that was interrupted", "file", path+logSuffix, "base", base, "next", next)
+	disk := r.dir.disk
 	for _, name := range names {
 		stem, suffix := splitName(name)
 		at, err := strconv.ParseInt(stem, 10, 64)
 		if err == nil && suffix == logSuffix && at > base && at < next {
-			if err := removeSegmentFiles(disk, filepath.Join(l.path, stem)); err != nil {
+			if err := removeSegmentFiles(disk, filepath.Join(r.log.path, stem)); err != nil {
 				return err
 			}
 		}
@@ -309,15 +310,15 @@ func (l *Log) redoSwap(path string, base int64, names []string) error {
 			return err
 		}
 	}
-	if err := vfs.SyncDir(disk, l.path); err != nil {
+	if err := vfs.SyncDir(disk, r.log.path); err != nil {
 		return err
 	}
-	return l.renameSwapped(path, l.dir.space.RetryWithReserve)
+	return r.log.renameSwapped(path, r.dir.space.RetryWithReserve)
 }
 
 // nextOffsetOfFile returns the offset after the last batch in a segment file.
-func (l *Log) nextOffsetOfFile(path string, base int64) (int64, error) {
-	fd, err := vfs.Open(path, unix.O_RDONLY|l.dir.directFlag)
+func (r *logRecovery) nextOffsetOfFile(path string, base int64) (int64, error) {
+	fd, err := vfs.Open(path, unix.O_RDONLY|r.dir.directFlag)
 	if err != nil {
 		return 0, err
 	}

@@ -283,7 +283,7 @@ func (d *Dir) openLog(tp topicPartition, create func() *Log) (*Log, error) {
 	var l *Log
 	err := d.space.RetryWithReserve(func() error {
 		l = create()
-		return l.open()
+		return (&logRecovery{dir: d, log: l}).open()
 	})
 	if vfs.IsNoSpace(err) {
 		d.noteFull()

@@ -118,10 +118,10 @@ func (l *Log) noteDurableEnd() {
 
 // acknowledgedEnd returns an offset that the log had reached on disk before the crash, and that it must not assign again.
 // Internal topics have none. Their owners must read every offset, and no client remembers one.
-func (l *Log) acknowledgedEnd() int64 {
-	if l.cfg.SpacePriority != space.Data {
+func (r *logRecovery) acknowledgedEnd() int64 {
+	if r.log.cfg.SpacePriority != space.Data {
 		return 0
 	}
-	end, _ := l.dir.ends.Get(l.topic, l.partition)
+	end, _ := r.dir.ends.Get(r.log.topic, r.log.partition)
 	return end
 }

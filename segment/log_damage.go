@@ -147,27 +147,28 @@ func (d *Dir) loadDamage() (err error) {
 }
 
 // loadDamage restores the damage that an earlier run has recorded.
-func (l *Log) loadDamage() {
-	if offset, ok := l.dir.damage.Get(l.topic, l.partition); ok {
-		l.damagedAt.Store(offset)
+func (r *logRecovery) loadDamage() {
+	if offset, ok := r.dir.damage.Get(r.log.topic, r.log.partition); ok {
+		r.log.damagedAt.Store(offset)
 	}
 }
 
 // checkRecoveredEnd looks for damage that only the log as a whole shows, when it has been opened.
-func (l *Log) checkRecoveredEnd() {
+func (r *logRecovery) checkRecoveredEnd() {
+	l := r.log
 	end := l.end.Load()
-	if stored, _ := l.dir.highWatermarks.Get(l.topic, l.partition); end < stored && l.cfg.Durability == Flush {
-		l.dir.log.Error("log ends below its checkpointed high watermark; committed records are missing",
+	if stored, _ := r.dir.highWatermarks.Get(l.topic, l.partition); end < stored && l.cfg.Durability == Flush {
+		r.dir.log.Error("log ends below its checkpointed high watermark; committed records are missing",
 			"dir", l.path, "end_offset", end, "high_watermark", stored)
 		l.noteDamage(end)
 	}
-	if stored, _ := l.dir.ends.Get(l.topic, l.partition); end < stored {
-		l.dir.log.Error("log ends below the offset that it had on disk; the journal or its last segment has lost records",
+	if stored, _ := r.dir.ends.Get(l.topic, l.partition); end < stored {
+		r.dir.log.Error("log ends below the offset that it had on disk; the journal or its last segment has lost records",
 			"dir", l.path, "end_offset", end, "previous_end_offset", stored)
 		l.noteDamage(end)
 	}
 	l.lowerHighWatermark(end)
-	if l.dir.replayed.mayHaveHeld(l, end) && len(l.segments) > 0 {
+	if r.dir.replayed.mayHaveHeld(l, end) && len(l.segments) > 0 {
 		l.noteDamage(end)
 	}
 	l.mayBeCorrupt.Store(l.firstCorruptOffset() != notDamaged)

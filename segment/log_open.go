@@ -12,50 +12,49 @@ import (
 
 // open recovers the log from its directory. No other goroutine knows the log yet. A log without a directory gets one
 // with its first segment, so partitions that were never written cost nothing on disk.
-func (l *Log) open() error {
+func (r *logRecovery) open() error {
+	l := r.log
 	defer l.setLifecycle(logOpen)
 	if _, err := os.Lstat(l.path); errors.Is(err, os.ErrNotExist) {
-		return l.openWithoutDirectory()
+		return r.openWithoutDirectory()
 	} else if err != nil {
 		return err
 	}
 	l.directory.set(directoryCreated)
-	if s := l.dir.manifest.take(l); s != nil && l.openFromManifest(s) {
+	if s := r.dir.manifest.take(l); s != nil && r.openFromManifest(s) {
 		l.directory.set(directoryDurable)
-		l.loadDamage()
-		l.checkRecoveredEnd()
+		r.loadDamage()
+		r.checkRecoveredEnd()
 		return nil
 	}
-	if l.dir.manifest.loaded() { // so OpenDir has not looked, and the files may have been changed since the shutdown
-		if err := l.dir.checkMessageFormat(l.path); err != nil {
+	if r.dir.manifest.loaded() { // so OpenDir has not looked, and the files may have been changed since the shutdown
+		if err := r.dir.checkMessageFormat(l.path); err != nil {
 			return err
 		}
 	}
 	if err := l.checkPartitionMeta(); err != nil {
 		return err
 	}
-	if err := l.recoverRestart(); err != nil {
+	if err := r.recoverRestart(); err != nil {
 		return err
 	}
-	l.loadDamage()
-	if start, ok := l.dir.startOffsets.Get(l.topic, l.partition); ok {
+	r.loadDamage()
+	if start, ok := r.dir.startOffsets.Get(l.topic, l.partition); ok {
 		l.start.Store(start)
 	}
-	l.recovery.replayedTo = max(l.dir.replayed.end(l.name()), l.acknowledgedEnd())
-	err := l.recover()
-	l.recovery.replayedTo = 0
-	if err != nil {
+	r.replayedTo = max(r.dir.replayed.end(l.name()), r.acknowledgedEnd())
+	if err := r.recover(); err != nil {
 		return err
 	}
-	l.checkRecoveredEnd()
-	if err := l.dropEmptyFirstSegment(); err != nil {
+	r.checkRecoveredEnd()
+	if err := r.dropEmptyFirstSegment(); err != nil {
 		return err
 	}
 	if len(l.segments) > 0 {
 		l.directory.set(directoryDurable)
-	} else if !l.dir.clean { // a failed flush of this file may be why there is no segment
+	} else if !r.dir.clean { // a failed flush of this file may be why there is no segment
 		meta := filepath.Join(l.path, dirmeta.PartitionFile)
-		if err := l.dir.rewriteFile(meta); err != nil {
+		if err := r.dir.rewriteFile(meta); err != nil {
 			return err
 		}
 		l.directory.metadataMtimeNs = mtimeNs(meta)
@@ -66,7 +65,8 @@ func (l *Log) open() error {
 // dropEmptyFirstSegment removes the log's only segment if that is empty and begins at offset 0. In that case the
 // directory and partition.metadata may never have been synced. The next append creates the segment again, which syncs
 // them.
-func (l *Log) dropEmptyFirstSegment() error {
+func (r *logRecovery) dropEmptyFirstSegment() error {
+	l := r.log
 	if len(l.segments) != 1 || l.segments[0].baseOffset != 0 || l.segments[0].size != 0 {
 		return nil
 	}
@@ -74,31 +74,32 @@ func (l *Log) dropEmptyFirstSegment() error {
 	s.handle.Close()
 	s.forgetIndexes()
 	l.segments = nil
-	return removeSegmentFiles(l.dir.disk, s.path)
+	return removeSegmentFiles(r.dir.disk, s.path)
 }
 
 // openWithoutDirectory opens a log that has no directory. Usually the log is new. If the checkpoint files know offsets
 // of it, the directory was removed from outside, and the log continues after those offsets: consumers must never see
 // two different records at one offset.
-func (l *Log) openWithoutDirectory() error {
-	recoveryPoint, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
-	durableEnd, _ := l.dir.ends.Get(l.topic, l.partition)
+func (r *logRecovery) openWithoutDirectory() error {
+	l := r.log
+	recoveryPoint, _ := r.dir.recoveryPoints.Get(l.topic, l.partition)
+	durableEnd, _ := r.dir.ends.Get(l.topic, l.partition)
 	recoveryPoint = max(recoveryPoint, durableEnd)
-	start, _ := l.dir.startOffsets.Get(l.topic, l.partition)
+	start, _ := r.dir.startOffsets.Get(l.topic, l.partition)
 	if recoveryPoint > 0 {
-		l.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",
+		r.dir.log.Error("partition directory is missing and its records are lost; offsets continue after them",
 			"dir", l.path, "offset", max(recoveryPoint, start))
-		l.dir.stats.corruptRanges.Add(1)
+		r.dir.stats.corruptRanges.Add(1)
 		l.beginAt(max(recoveryPoint, start))
 		l.advanceRecoveryPoint(recoveryPoint)
-		l.loadDamage()
+		r.loadDamage()
 		l.noteDamage(start)
-		l.checkRecoveredEnd()
-		return l.dir.compaction.forget(l)
+		r.checkRecoveredEnd()
+		return r.dir.compaction.forget(l)
 	}
 	// The files on disk may still describe a deleted log of the same name. They are rewritten now, because the new
 	// directory can reach the disk at any time, and a start after a crash would apply the old entries to it.
-	for _, c := range []offsetFile{l.dir.highWatermarks.File, &l.dir.ends, l.dir.recoveryPoints, l.dir.startOffsets} {
+	for _, c := range []offsetFile{r.dir.highWatermarks.File, &r.dir.ends, r.dir.recoveryPoints, r.dir.startOffsets} {
 		if offset, ok := c.Get(l.topic, l.partition); ok && offset == 0 {
 			continue // harmless, and Kafka writes such an entry for every partition
 		}
@@ -106,7 +107,7 @@ func (l *Log) openWithoutDirectory() error {
 			return err
 		}
 	}
-	return errors.Join(l.dir.damage.Forget(l.topic, l.partition), l.dir.compaction.forget(l))
+	return errors.Join(r.dir.damage.Forget(l.topic, l.partition), r.dir.compaction.forget(l))
 }
 
 // createDirectory creates the partition directory if there is none. The directory is synced together with the first

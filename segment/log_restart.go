@@ -174,12 +174,13 @@ func (l *Log) removeLogFiles() error {
 }
 
 // recoverRestart completes the Restart that a crash has interrupted, if there is one.
-func (l *Log) recoverRestart() error {
+func (r *logRecovery) recoverRestart() error {
+	l := r.log
 	offsets, err := listOffsets(l.path, restartSuffix)
 	if err != nil || len(offsets) == 0 {
 		return err
 	}
-	l.dir.log.Info("completing an interrupted restart of a log", "dir", l.path, "offset", offsets[0])
-	l.dir.replayed.forget(l.name())
+	r.dir.log.Info("completing an interrupted restart of a log", "dir", l.path, "offset", offsets[0])
+	r.dir.replayed.forget(l.name())
 	return l.completeRestart(offsets[0])
 }

@@ -266,7 +266,7 @@ func (t *truncation) apply() error {
 	l.dir.truncationSlots <- struct{}{}
 	defer func() { <-l.dir.truncationSlots }()
 	t.detach()
-	var recovered *Log
+	var recovered *logRecovery
 	err := l.dir.retryOnEMFILE(func() error {
 		return l.dir.space.RetryWithReserve(func() (err error) {
 			if err = t.changeFiles(); err == nil {
@@ -378,7 +378,7 @@ func (t *truncation) changeFiles() error {
 // recover recovers the last segment and the producer state from the files, as a restart would. It works on a private
 // copy of the log, so that it reads and flushes without Log.mu. The copy shares the earlier segments, which do not
 // change during a truncation.
-func (t *truncation) recover() (*Log, error) {
+func (t *truncation) recover() (*logRecovery, error) {
 	l := t.log
 	l.mu.Lock()
 	options := l.opts
@@ -392,19 +392,21 @@ func (t *truncation) recover() (*Log, error) {
 	i := len(c.segments) - 1
 	last := newSegment(c.path, t.last.baseOffset)
 	c.segments[i] = last
-	err := c.recoverSegment(i, t.next)
+	r := &logRecovery{dir: c.dir, log: c}
+	err := r.recoverSegment(i, t.next)
 	if err == nil {
-		err = c.recoverProducers(max(last.nextOffset, c.start.Load()))
+		err = r.recoverProducers(max(last.nextOffset, c.start.Load()))
 	}
 	if err != nil {
 		last.closeIndexes()
 	}
-	return c, err
+	return r, err
 }
 
 // install gives the log the state that recover has found.
-func (t *truncation) install(recovered *Log) {
-	l, last := t.log, recovered.segments[len(recovered.segments)-1]
+func (t *truncation) install(r *logRecovery) {
+	l, recovered := t.log, r.log
+	last := recovered.segments[len(recovered.segments)-1]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.segments[len(l.segments)-1] = last
@@ -416,9 +418,9 @@ func (t *truncation) install(recovered *Log) {
 	l.epochs.TruncateFromEnd(end)
 	l.setProducers(recovered.producers)
 	l.producers.SetExpiration(l.cfg.ProducerExpirationMs)
-	l.checkTxnsRecovered(&recovered.recovery)
-	if recovered.recovery.unread { // the scrub makes the log corrupt, which tells its owner
-		l.dir.scrubber.suspect(l, l.segments[l.segmentIndex(recovered.recovery.unreadFrom)])
+	r.checkTxns(l)
+	if r.unread { // the scrub makes the log corrupt, which tells its owner
+		l.dir.scrubber.suspect(l, l.segments[l.segmentIndex(r.unreadFrom)])
 	}
 	for _, b := range last.bad {
 		l.noteUnrecovered(b)

@@ -17,12 +17,12 @@ import (
 	"millrace/segment/vfs"
 )
 
-// recoveryState is what recovery knows about a log until its findings are on disk. Guarded by Log.mu.
-type recoveryState struct {
-	needsSync   bool  // what recovery found may not be on disk yet
-	modified    bool  // recovery found new batches or truncated a file
-	recoveredTo int64 // becomes the recovery point after the sync
-	replayedTo  int64 // the log had records on disk up to this offset; 0 once the log is open
+// logRecovery builds the state of a log from its files, when the log is opened or has been truncated. No other goroutine
+// knows that log, so it takes no lock. What outlives it is in the log's recoveryState.
+type logRecovery struct {
+	dir        *Dir
+	log        *Log
+	replayedTo int64 // before the crash, the log had records on disk up to this offset
 
 	abortsMissing bool // the transaction indexes may lack the abort markers from offset abortsFrom on
 	abortsFrom    int64
@@ -35,26 +35,27 @@ type recoveryState struct {
 // recover opens the log from the files in its directory. It trusts the segments that are wholly below the recovery
 // point. In the others it accepts a batch only if its length and CRC are valid, its offsets rise and its leader epoch
 // does not fall. It is idempotent, so a crash during recovery does no harm.
-func (l *Log) recover() error {
+func (r *logRecovery) recover() error {
+	l := r.log
 	var err error
 	if l.epochs, err = epoch.ReadFile(filepath.Join(l.path, epochFileName)); err != nil {
-		l.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
+		r.dir.log.Warn("failed to read leader-epoch-checkpoint; using the epochs of the recovered batches", "err", err)
 	}
-	bases, err := l.cleanDirectory()
+	bases, err := r.cleanDirectory()
 	if err != nil {
 		return err
 	}
 	onDisk := l.epochs.Format()
-	rp, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
+	rp, _ := r.dir.recoveryPoints.Get(l.topic, l.partition)
 	l.checkpoint.recoveryPoint = rp
 	for _, base := range bases {
 		l.segments = append(l.segments, newSegment(l.path, base))
 	}
 	if n := len(bases); n > 0 {
-		l.compaction.gapsBelow = l.dir.compaction.gapsBelow(l, bases[n-1])
+		l.compaction.gapsBelow = r.dir.compaction.gapsBelow(l, bases[n-1])
 	}
 	for i := 0; i < len(l.segments); i++ {
-		if err := l.recoverSegment(i, rp); err != nil {
+		if err := r.recoverSegment(i, rp); err != nil {
 			return err
 		}
 	}
@@ -62,8 +63,8 @@ func (l *Log) recover() error {
 	if n := len(l.segments); n > 0 {
 		end = l.segments[n-1].nextOffset
 		l.start.Store(max(l.start.Load(), l.segments[0].baseOffset))
-	} else if reached := max(rp, l.recovery.replayedTo); reached > end {
-		l.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", l.path, "offset", reached)
+	} else if reached := max(rp, r.replayedTo); reached > end {
+		r.dir.log.Error("all segments of the partition are missing; offsets continue after them", "dir", l.path, "offset", reached)
 		l.noteDamage(end)
 		end = reached
 		l.start.Store(end)
@@ -72,7 +73,7 @@ func (l *Log) recover() error {
 	l.end.Store(end)
 	l.durable.Store(end)
 	l.epochs.TruncateFromEnd(end + 1) // an epoch that starts at the end has no batch yet
-	if err := l.checkEpochs(); err != nil {
+	if err := r.checkEpochs(); err != nil {
 		return err
 	}
 	l.epochFile.newest = l.epochs.Last() // saveRecoveredEpochs makes it so
@@ -81,10 +82,10 @@ func (l *Log) recover() error {
 			l.noteUnrecovered(b)
 		}
 	}
-	if err := l.recoverProducers(l.segmentsEndOffset()); err != nil {
+	if err := r.recoverProducers(l.segmentsEndOffset()); err != nil {
 		return err
 	}
-	l.checkTxnsRecovered(&l.recovery)
+	r.checkTxns(l)
 	if l.segmentsEndOffset() < end {
 		// Records below the log start offset were lost, so the sequence numbers are unknown. Treat every producer as
 		// new.
@@ -92,13 +93,13 @@ func (l *Log) recover() error {
 	}
 	l.recovery.needsSync, l.recovery.recoveredTo = end > rp || len(l.unsyncedRecoveredFiles()) > 0, rp
 	// The recovery point may advance only once the state derived from the batches is durable (see syncDerivedState).
-	if err := l.saveRecoveredEpochs(onDisk, rp); err != nil {
+	if err := r.saveRecoveredEpochs(onDisk, rp); err != nil {
 		l.epochFile.set(epochsWriteFailed)
-		l.dir.log.Warn("failed to write leader-epoch-checkpoint", "dir", l.path, "err", err)
+		r.dir.log.Warn("failed to write leader-epoch-checkpoint", "dir", l.path, "err", err)
 		return nil
 	}
 	if err := l.writeTxnIndexes(); err != nil {
-		l.dir.log.Warn("failed to write a rebuilt transaction index; retrying at the next checkpoint", "dir", l.path, "err", err)
+		r.dir.log.Warn("failed to write a rebuilt transaction index; retrying at the next checkpoint", "dir", l.path, "err", err)
 		return nil
 	}
 	if !l.recovery.needsSync {
@@ -110,7 +111,7 @@ func (l *Log) recover() error {
 	}
 	path := filepath.Join(l.path, baseName(end)+snapshotSuffix)
 	if err := l.replaceSnapshot(path, l.producers.AppendSnapshot(nil)); err != nil {
-		l.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
+		r.dir.log.Warn("failed to write producer snapshot", "file", path, "err", err)
 	} else {
 		l.checkpoint.snapshotPath, l.checkpoint.bytesSinceSnapshot = path, 0
 	}
@@ -119,17 +120,17 @@ func (l *Log) recover() error {
 
 // saveRecoveredEpochs writes leader-epoch-checkpoint durably if recovery has changed the epochs. onDisk is the content
 // that recovery began with.
-func (l *Log) saveRecoveredEpochs(onDisk []byte, rp int64) error {
-	content := l.epochs.Format()
-	path := filepath.Join(l.path, epochFileName)
+func (r *logRecovery) saveRecoveredEpochs(onDisk []byte, rp int64) error {
+	content := r.log.epochs.Format()
+	path := filepath.Join(r.log.path, epochFileName)
 	if !bytes.Equal(content, onDisk) {
-		return vfs.WriteAtomic(l.dir.disk, path, content)
+		return vfs.WriteAtomic(r.dir.disk, path, content)
 	}
-	if l.dir.clean || rp > 0 {
+	if r.dir.clean || rp > 0 {
 		return nil
 	}
-	l.epochFile.markUnsynced() // the first checkpoint flushes a new log's file, and there has been none
-	return l.dir.rewriteFile(path)
+	r.log.epochFile.markUnsynced() // the first checkpoint flushes a new log's file, and there has been none
+	return r.dir.rewriteFile(path)
 }
 
 // segmentsEndOffset returns the offset after the last one in the segments. It is below the log end offset only if
@@ -142,7 +143,8 @@ func (l *Log) segmentsEndOffset() int64 {
 }
 
 // cleanDirectory removes the temporary and orphaned files that a crash left, and returns the segments' base offsets.
-func (l *Log) cleanDirectory() (bases []int64, err error) {
+func (r *logRecovery) cleanDirectory() (bases []int64, err error) {
+	l := r.log
 	entries, err := os.ReadDir(l.path)
 	if err != nil {
 		return nil, err
@@ -151,26 +153,26 @@ func (l *Log) cleanDirectory() (bases []int64, err error) {
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
-	if err := l.recoverSwaps(names); err != nil {
+	if err := r.recoverSwaps(names); err != nil {
 		return nil, err
 	}
 	if entries, err = os.ReadDir(l.path); err != nil {
 		return nil, err
 	}
-	if err := l.noteLostSegments(entries); err != nil {
+	if err := r.noteLostSegments(entries); err != nil {
 		return nil, err
 	}
-	if err := l.noteLostStart(entries); err != nil {
+	if err := r.noteLostStart(entries); err != nil {
 		return nil, err
 	}
-	if err := l.removeOrphanedIndexes(entries); err != nil {
+	if err := r.removeOrphanedIndexes(entries); err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
 		name := e.Name()
 		if strings.HasSuffix(name, deletedSuffix) || strings.HasSuffix(name, ".tmp") || strings.HasSuffix(name, cleanedSuffix) ||
 			l.cfg.UnusedSideFiles != "" && strings.HasSuffix(name, l.cfg.UnusedSideFiles) {
-			_ = l.dir.disk.Remove(filepath.Join(l.path, name))
+			_ = r.dir.disk.Remove(filepath.Join(l.path, name))
 		}
 	}
 	return offsetsIn(entries, logSuffix), nil
@@ -178,12 +180,12 @@ func (l *Log) cleanDirectory() (bases []int64, err error) {
 
 // removeOrphanedIndexes removes the indexes and corruption markers whose segment is gone. That is durable before the deleted
 // .log files are removed, or a crash could make those look lost.
-func (l *Log) removeOrphanedIndexes(entries []os.DirEntry) error {
+func (r *logRecovery) removeOrphanedIndexes(entries []os.DirEntry) error {
 	bases, removed := offsetsIn(entries, logSuffix), false
 	for _, suffix := range []string{offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix, corruptMarkerSuffix} {
 		for _, base := range offsetsIn(entries, suffix) {
 			if _, found := slices.BinarySearch(bases, base); !found {
-				_ = l.dir.disk.Remove(filepath.Join(l.path, baseName(base)+suffix))
+				_ = r.dir.disk.Remove(filepath.Join(r.log.path, baseName(base)+suffix))
 				removed = true
 			}
 		}
@@ -191,7 +193,7 @@ func (l *Log) removeOrphanedIndexes(entries []os.DirEntry) error {
 	if !removed {
 		return nil
 	}
-	return vfs.SyncDir(l.dir.disk, l.path)
+	return vfs.SyncDir(r.dir.disk, r.log.path)
 }
 
 func splitName(name string) (stem, suffix string) {
@@ -202,7 +204,8 @@ func splitName(name string) (stem, suffix string) {
 }
 
 // recoverSegment recovers segment i, given recovery point rp. It may remove later segments that hold no valid batch.
-func (l *Log) recoverSegment(i int, rp int64) error {
+func (r *logRecovery) recoverSegment(i int, rp int64) error {
+	l := r.log
 	seg := l.segments[i]
 	fi, err := os.Stat(seg.path + logSuffix)
 	if err != nil {
@@ -215,53 +218,53 @@ func (l *Log) recoverSegment(i int, rp int64) error {
 	seg.scrubRequested.Store(false) // Truncate calls this function too
 	if !last && l.segments[i+1].baseOffset < rp {
 		if i > 0 && fi.Size() == 0 {
-			return l.dropEmptySegment(i, rp)
+			return r.dropEmptySegment(i, rp)
 		}
 		seg.size = fi.Size()
 		seg.nextOffset = l.segments[i+1].baseOffset
 		seg.endUnverified = true
-		l.markRecoveredSealed(seg)
+		seg.markRecoveredSealed()
 		return nil
 	}
 	// A later segment is written only after all of this one. If one has batches, invalid data at the end of this
 	// segment is corruption and not a torn write.
 	next, begun := int64(-1), false
 	for j := i + 1; j < len(l.segments) && !begun; j++ {
-		if begun, err = l.beginsWithBatch(l.segments[j]); err != nil {
+		if begun, err = r.beginsWithBatch(l.segments[j]); err != nil {
 			return err
 		}
 	}
-	if begun || !last && l.recovery.replayedTo > l.segments[i+1].baseOffset { // even if its first batch is corrupt
+	if begun || !last && r.replayedTo > l.segments[i+1].baseOffset { // even if its first batch is corrupt
 		next = l.segments[i+1].baseOffset
 	}
-	r := &segmentRecovery{log: l, seg: seg, recoveryPoint: rp, next: next, async: l.cfg.Durability == Async}
-	if err := r.run(fi.Size()); err != nil {
+	sr := &segmentRecovery{logRecovery: r, seg: seg, recoveryPoint: rp, next: next, async: l.cfg.Durability == Async}
+	if err := sr.run(fi.Size()); err != nil {
 		return fmt.Errorf("recover %s: %w", seg.path+logSuffix, err)
 	}
-	l.dir.stats.recoveredBytes.Add(r.read)
-	if len(seg.bad) == 0 && l.epochs.DropContradicted(r.epoch, seg.nextOffset, seg.baseOffset) {
-		l.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", l.path, "epoch", r.epoch)
+	r.dir.stats.recoveredBytes.Add(sr.read)
+	if len(seg.bad) == 0 && l.epochs.DropContradicted(sr.epoch, seg.nextOffset, seg.baseOffset) {
+		r.dir.log.Warn("leader-epoch-checkpoint contradicts the batches; dropping its newer epochs", "dir", l.path, "epoch", sr.epoch)
 	}
 	if next >= 0 && seg.nextOffset > next && !begun {
-		if blank, err := l.allUnwritten(l.segments[i+1:]); err != nil {
+		if blank, err := r.allUnwritten(l.segments[i+1:]); err != nil {
 			return err
 		} else if blank {
 			next = -1 // the next file was created, but the log continued without it
 		}
 	}
-	if next >= 0 && !r.hasSuccessor() {
-		l.dir.log.Warn("segment was not completely flushed before the crash; removing the later segments",
+	if next >= 0 && !sr.hasSuccessor() {
+		r.dir.log.Warn("segment was not completely flushed before the crash; removing the later segments",
 			"file", seg.path+logSuffix, "end_offset", seg.nextOffset, "next_base_offset", next)
 		next = -1
 	}
 	if next < 0 {
-		if err := l.dropSegmentsAfter(i); err != nil {
+		if err := r.dropSegmentsAfter(i); err != nil {
 			return err
 		}
 	} else if seg.nextOffset > next {
 		return fmt.Errorf("recover %s: %w: offsets up to %d overlap the next segment", seg.path+logSuffix, ErrCorrupt, seg.nextOffset)
 	}
-	l.markRecoveredSealed(seg)
+	seg.markRecoveredSealed()
 	if i == len(l.segments)-1 && !seg.endsBad() {
 		seg.setState(segmentIdle) // the next append continues it
 	}
@@ -271,29 +274,32 @@ func (l *Log) recoverSegment(i int, rp int64) error {
 // dropEmptySegment removes segment i, an empty file in the middle of the log, and recovers the segment that takes its
 // place. Either Kafka's cleaner emptied the file, or it does not belong to the log, or its content is lost. In the last
 // case reads report that the previous segment ends too early.
-func (l *Log) dropEmptySegment(i int, rp int64) error {
+func (r *logRecovery) dropEmptySegment(i int, rp int64) error {
+	l := r.log
 	seg := l.segments[i]
 	if l.segments[i+1].baseOffset > l.compaction.gapsBelow {
-		l.dir.log.Error("removing an empty segment in the middle of the log; reads of its offsets will fail", "file", seg.path+logSuffix)
+		r.dir.log.Error("removing an empty segment in the middle of the log; reads of its offsets will fail", "file", seg.path+logSuffix)
 		l.noteUnrecovered(badRange{FromOffset: seg.baseOffset, ToOffset: l.segments[i+1].baseOffset})
 	}
-	if err := removeSegmentFiles(l.dir.disk, seg.path); err != nil {
+	if err := removeSegmentFiles(r.dir.disk, seg.path); err != nil {
 		return err
 	}
 	l.segments = append(l.segments[:i], l.segments[i+1:]...)
 	l.segments[i-1].nextOffset = l.segments[i].baseOffset
-	return l.recoverSegment(i, rp)
+	return r.recoverSegment(i, rp)
 }
 
-func (l *Log) markRecoveredSealed(seg *segment) {
-	seg.state, seg.named = segmentSealed, true
-	seg.durablePos, seg.written, seg.flushed, seg.allocated = seg.size, seg.size, seg.size, seg.size
-	seg.durableOffset, seg.writtenOffset = seg.nextOffset, seg.nextOffset
+// markRecoveredSealed gives a segment that is not in use yet the state of a sealed one of its size.
+func (s *segment) markRecoveredSealed() {
+	s.state, s.named = segmentSealed, true
+	s.durablePos, s.written, s.flushed, s.allocated = s.size, s.size, s.size, s.size
+	s.durableOffset, s.writtenOffset = s.nextOffset, s.nextOffset
 }
 
 // dropSegmentsAfter removes the segments after i, which hold no batch that counts. It keeps one that begins exactly
 // where segment i ends.
-func (l *Log) dropSegmentsAfter(i int) error {
+func (r *logRecovery) dropSegmentsAfter(i int) error {
+	l := r.log
 	keep := i + 1
 	for j := i + 1; j < len(l.segments); j++ {
 		s := l.segments[j]
@@ -301,8 +307,8 @@ func (l *Log) dropSegmentsAfter(i int) error {
 			keep = j + 1
 			continue
 		}
-		l.dir.log.Info("removing a segment beyond the log end offset", "file", s.path+logSuffix)
-		if err := removeSegmentFiles(l.dir.disk, s.path); err != nil {
+		r.dir.log.Info("removing a segment beyond the log end offset", "file", s.path+logSuffix)
+		if err := removeSegmentFiles(r.dir.disk, s.path); err != nil {
 			return err
 		}
 	}
@@ -310,7 +316,7 @@ func (l *Log) dropSegmentsAfter(i int) error {
 		return nil
 	}
 	l.segments = l.segments[:keep]
-	return vfs.SyncDir(l.dir.disk, l.path)
+	return vfs.SyncDir(r.dir.disk, l.path)
 }
 
 // removeSegmentFiles unlinks a segment's files.
@@ -324,8 +330,8 @@ func removeSegmentFiles(disk Disk, path string) error {
 }
 
 // beginsWithBatch reports whether a segment begins with a valid batch.
-func (l *Log) beginsWithBatch(seg *segment) (bool, error) {
-	s, f, err := l.scanFile(seg)
+func (r *logRecovery) beginsWithBatch(seg *segment) (bool, error) {
+	s, f, err := r.log.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
@@ -339,9 +345,9 @@ func (l *Log) beginsWithBatch(seg *segment) (bool, error) {
 }
 
 // allUnwritten reports whether each of the segments is empty or begins with zeros.
-func (l *Log) allUnwritten(segments []*segment) (bool, error) {
+func (r *logRecovery) allUnwritten(segments []*segment) (bool, error) {
 	for _, seg := range segments {
-		s, f, err := l.scanFile(seg)
+		s, f, err := r.log.scanFile(seg)
 		if err != nil {
 			return false, err
 		}

@@ -13,7 +13,8 @@ import (
 // counts for nothing: elections use the epoch of the last record, and both a leader and a follower replace it.
 
 // checkEpochs rebuilds the leader epochs from the log if a batch contradicts them.
-func (l *Log) checkEpochs() error {
+func (r *logRecovery) checkEpochs() error {
+	l := r.log
 	start, end := l.start.Load(), l.segmentsEndOffset()
 	if start >= end {
 		return nil
@@ -28,12 +29,12 @@ func (l *Log) checkEpochs() error {
 		seg := l.segments[l.segmentIndex(offsets[0])]
 		n, _ := slices.BinarySearch(offsets, seg.nextOffset)
 		n = max(n, 1)
-		match, err := l.epochsMatch(seg, offsets[:n])
+		match, err := r.epochsMatch(seg, offsets[:n])
 		if err != nil {
 			return err
 		}
 		if !match {
-			return l.rebuildEpochs()
+			return r.rebuildEpochs()
 		}
 		offsets = offsets[n:]
 	}
@@ -41,8 +42,8 @@ func (l *Log) checkEpochs() error {
 }
 
 // epochsMatch reports whether the batches at some offsets of a segment have the log's epochs, as far as they can be read.
-func (l *Log) epochsMatch(seg *segment, offsets []int64) (bool, error) {
-	s, file, err := l.scanFile(seg)
+func (r *logRecovery) epochsMatch(seg *segment, offsets []int64) (bool, error) {
+	s, file, err := r.log.scanFile(seg)
 	if err != nil {
 		return false, err
 	}
@@ -67,7 +68,7 @@ func (l *Log) epochsMatch(seg *segment, offsets []int64) (bool, error) {
 				pos, least = pos+int64(b.Size()), b.NextOffset()
 				continue
 			}
-			if showsEpoch(b) && l.epochs.At(b.LastOffset()) != b.LeaderEpoch() {
+			if showsEpoch(b) && r.log.epochs.At(b.LastOffset()) != b.LeaderEpoch() {
 				return false, nil
 			}
 			break
@@ -81,10 +82,10 @@ func showsEpoch(b batch.Batch) bool { return b.LeaderEpoch() >= 0 && b.Count() >
 
 // rebuildEpochs reads the leader epochs from all batches. No CRC covers a batch's epoch, so one that its neighbors contradict
 // is left out.
-func (l *Log) rebuildEpochs() error {
+func (r *logRecovery) rebuildEpochs() error {
 	var entries []epoch.Entry
-	batches, start := 0, l.start.Load() // batches counts those of the last entry
-	err := l.replayBatches(start, batchReplay{skipped: func(skippedRange) {}, batch: func(b batch.Batch) {
+	batches, start := 0, r.log.start.Load() // batches counts those of the last entry
+	err := r.replayBatches(start, batchReplay{skipped: func(skippedRange) {}, batch: func(b batch.Batch) {
 		if !showsEpoch(b) {
 			return
 		}
@@ -103,7 +104,7 @@ func (l *Log) rebuildEpochs() error {
 	if err != nil {
 		return err
 	}
-	l.dir.log.Warn("leader-epoch-checkpoint does not match the batches; rebuilt it from the log", "dir", l.path)
-	l.epochs = epoch.NewCache(entries)
+	r.dir.log.Warn("leader-epoch-checkpoint does not match the batches; rebuilt it from the log", "dir", r.log.path)
+	r.log.epochs = epoch.NewCache(entries)
 	return nil
 }

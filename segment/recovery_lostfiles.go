@@ -27,12 +27,13 @@ func lostSegments(entries []os.DirEntry) (bases []int64) {
 
 // noteLostSegments durably records what the lost segments before the last one mean, before their indexes are removed. The
 // recovery point shows a lost last segment.
-func (l *Log) noteLostSegments(entries []os.DirEntry) error {
+func (r *logRecovery) noteLostSegments(entries []os.DirEntry) error {
+	l := r.log
 	bases := offsetsIn(entries, logSuffix)
-	recoveryPoint, _ := l.dir.recoveryPoints.Get(l.topic, l.partition)
+	recoveryPoint, _ := r.dir.recoveryPoints.Get(l.topic, l.partition)
 	for _, lost := range lostSegments(entries) {
 		i, _ := slices.BinarySearch(bases, lost)
-		if i == len(bases) || bases[i] <= max(l.start.Load(), l.dir.compaction.gapsBelow(l, bases[len(bases)-1])) {
+		if i == len(bases) || bases[i] <= max(l.start.Load(), r.dir.compaction.gapsBelow(l, bases[len(bases)-1])) {
 			continue
 		}
 		if i > 0 && bases[i] >= recoveryPoint {
@@ -40,7 +41,7 @@ func (l *Log) noteLostSegments(entries []os.DirEntry) error {
 		}
 		if i > 0 {
 			previous := newSegment(l.path, bases[i-1])
-			end, err := l.nextOffsetOfFile(previous.path+logSuffix, previous.baseOffset)
+			end, err := r.nextOffsetOfFile(previous.path+logSuffix, previous.baseOffset)
 			if err != nil {
 				return err
 			}
@@ -48,13 +49,13 @@ func (l *Log) noteLostSegments(entries []os.DirEntry) error {
 				continue // compaction has merged the two
 			}
 			// Transactions of the previous segment may have been aborted in the lost one. An empty checksum has its index rebuilt.
-			if err := vfs.WriteAtomic(l.dir.disk, previous.path+txnChecksumSuffix, nil); err != nil {
+			if err := vfs.WriteAtomic(r.dir.disk, previous.path+txnChecksumSuffix, nil); err != nil {
 				return err
 			}
 		}
-		l.dir.log.Error("a segment file is missing, and its records are lost", "dir", l.path, "from_offset", lost, "to_offset", bases[i])
+		r.dir.log.Error("a segment file is missing, and its records are lost", "dir", l.path, "from_offset", lost, "to_offset", bases[i])
 		l.noteDamage(max(lost, l.start.Load()))
-		l.dir.saveDamage()
+		r.dir.saveDamage()
 	}
 	return nil
 }
@@ -62,7 +63,8 @@ func (l *Log) noteLostSegments(entries []os.DirEntry) error {
 // noteLostStart durably records the loss of the oldest segments. It must not be taken for retention, or followers would
 // adopt the new log start offset and delete their copies. The leader epochs show where the log began. If they are older
 // than a deletion, its renamed files still exist; see dropSegments.
-func (l *Log) noteLostStart(entries []os.DirEntry) error {
+func (r *logRecovery) noteLostStart(entries []os.DirEntry) error {
+	l := r.log
 	bases, epochs := offsetsIn(entries, logSuffix), l.epochs.Entries()
 	// The metadata log is checked against its snapshot.
 	if len(bases) == 0 || len(epochs) == 0 || l.cfg.SpacePriority == space.Metadata {
@@ -73,14 +75,14 @@ func (l *Log) noteLostStart(entries []os.DirEntry) error {
 		return nil
 	}
 	if deleted := offsetsIn(entries, logSuffix+deletedSuffix); len(deleted) == 0 || deleted[0] >= bases[0] {
-		l.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", l.path, "from_offset", began, "to_offset", bases[0])
+		r.dir.log.Error("the oldest segments are missing, and their records are lost", "dir", l.path, "from_offset", began, "to_offset", bases[0])
 		l.noteDamage(began)
-		l.dir.saveDamage()
+		r.dir.saveDamage()
 	}
 	l.storeStartOffset(bases[0])
-	err := l.dir.RetryWithReserve(func() error { return l.dir.saveOffsets(false) })
+	err := r.dir.RetryWithReserve(func() error { return r.dir.saveOffsets(false) })
 	if IsTransient(err) { // removing the renamed files may be what frees space
-		l.dir.log.Warn("failed to write the log start offsets; retrying", "dir", l.path, "err", err)
+		r.dir.log.Warn("failed to write the log start offsets; retrying", "dir", l.path, "err", err)
 		return nil
 	}
 	return err

@@ -109,9 +109,10 @@ func (s *manifestCache) topicID(topic string, partition int32, path string) (id 
 }
 
 // openFromManifest restores the log from its entry. If the files no longer match, it changes nothing and returns false.
-func (l *Log) openFromManifest(s *manifest.Entry) bool {
-	rp, known := l.dir.recoveryPoints.Get(l.topic, l.partition)
-	start, _ := l.dir.startOffsets.Get(l.topic, l.partition)
+func (r *logRecovery) openFromManifest(s *manifest.Entry) bool {
+	l := r.log
+	rp, known := r.dir.recoveryPoints.Get(l.topic, l.partition)
+	start, _ := r.dir.startOffsets.Get(l.topic, l.partition)
 	start = max(start, s.Segments[0].BaseOffset)
 	end := max(s.NextOffset, start)
 	if s.TopicID != l.opts.TopicID || known && rp != end || mtimeNs(l.path) != s.DirMtimeNs ||
@@ -128,7 +129,7 @@ func (l *Log) openFromManifest(s *manifest.Entry) bool {
 		if i < len(segments)-1 {
 			seg.nextOffset, seg.endUnverified = s.Segments[i+1].BaseOffset, true
 		}
-		l.markRecoveredSealed(seg)
+		seg.markRecoveredSealed()
 		segments[i] = seg
 	}
 	if len(s.Producers) > 0 && l.producers.DecodeSnapshot(s.Producers) != nil {
@@ -137,7 +138,7 @@ func (l *Log) openFromManifest(s *manifest.Entry) bool {
 	l.publishUnstable(l.knownHighWatermark())
 	last := segments[len(segments)-1]
 	last.setState(segmentIdle)
-	last.timesKnown, last.createdMs, last.baseEpoch = true, l.dir.nowMs(), s.BaseEpoch
+	last.timesKnown, last.createdMs, last.baseEpoch = true, r.dir.nowMs(), s.BaseEpoch
 	last.firstTimestamp, last.maxTimestamp, last.maxTimestampAt = s.FirstTimestamp, s.MaxTimestamp, s.MaxTimestampAt
 	l.segments, l.epochs = segments, epoch.NewCache(s.Epochs)
 	last.lastEpoch = l.epochs.Latest()
@@ -146,10 +147,10 @@ func (l *Log) openFromManifest(s *manifest.Entry) bool {
 	l.end.Store(end)
 	l.durable.Store(end)
 	if !known { // the file of recovery points was corrupt
-		l.dir.recoveryPoints.Set(l.topic, l.partition, end)
+		r.dir.recoveryPoints.Set(l.topic, l.partition, end)
 	}
 	l.checkpoint.recoveryPoint, l.directory.metadataMtimeNs = end, s.MetadataMtimeNs
-	l.compaction.gapsBelow = l.dir.compaction.gapsBelow(l, last.baseOffset)
+	l.compaction.gapsBelow = r.dir.compaction.gapsBelow(l, last.baseOffset)
 	l.checkpoint.snapshotPath = filepath.Join(l.path, baseName(end)+snapshotSuffix)
 	return true
 }

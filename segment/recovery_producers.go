@@ -12,12 +12,13 @@ import (
 
 // recoverProducers loads the newest usable producer snapshot, replays the batches after it, and removes the snapshots
 // that are of no use. A snapshot above offset end is one of those.
-func (l *Log) recoverProducers(end int64) error {
+func (r *logRecovery) recoverProducers(end int64) error {
+	l := r.log
 	snapshots, err := l.snapshotOffsets()
 	if err != nil {
 		return err
 	}
-	if err := l.rebuildAborts(snapshots); err != nil { // first, because it may need a snapshot that is removed below
+	if err := r.rebuildAborts(snapshots); err != nil { // first, because it may need a snapshot that is removed below
 		return err
 	}
 	from := l.start.Load()
@@ -30,8 +31,8 @@ func (l *Log) recoverProducers(end int64) error {
 		// A snapshot from before the first segment misses the batches that retention has deleted, so their producers
 		// would be told that their next batch is out of order. Forgetting them is better: an unknown producer may begin
 		// with any sequence number.
-		if at > end || at < first || loaded && !l.isSegmentBase(at) {
-			_ = l.dir.disk.Remove(path) // it describes truncated batches, or is obsolete
+		if at > end || at < first || loaded && !r.isSegmentBase(at) {
+			_ = r.dir.disk.Remove(path) // it describes truncated batches, or is obsolete
 			beyond = beyond || at > end
 			continue
 		}
@@ -39,8 +40,8 @@ func (l *Log) recoverProducers(end int64) error {
 			continue
 		}
 		if err := l.producers.ReadSnapshot(path); err != nil {
-			l.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
-			_ = l.dir.disk.Remove(path)
+			r.dir.log.Warn("failed to read producer snapshot; removing it", "file", path, "err", err)
+			_ = r.dir.disk.Remove(path)
 			continue
 		}
 		l.checkpoint.snapshotPath = path
@@ -50,14 +51,14 @@ func (l *Log) recoverProducers(end int64) error {
 	if beyond {
 		// Otherwise another crash could bring the snapshot back after new batches have taken those offsets, and it
 		// would be trusted.
-		if err := vfs.SyncDir(l.dir.disk, l.path); err != nil {
+		if err := vfs.SyncDir(r.dir.disk, l.path); err != nil {
 			return err
 		}
 	}
-	now, highWatermark := l.dir.nowMs(), l.knownHighWatermark()
+	now, highWatermark := r.dir.nowMs(), l.knownHighWatermark()
 	l.publishUnstable(highWatermark)
 	l.checkpoint.bytesSinceSnapshot = 0
-	err = l.replayBatches(from, batchReplay{
+	err = r.replayBatches(from, batchReplay{
 		batch: func(b batch.Batch) {
 			l.checkpoint.bytesSinceSnapshot += int64(b.Size())
 			if b.HasProducer() {
@@ -67,18 +68,18 @@ func (l *Log) recoverProducers(end int64) error {
 				l.publishUnstable(highWatermark)
 			}
 		},
-		skipped: func(r skippedRange) { l.recovery.noteUnread(r.offset) },
+		skipped: func(s skippedRange) { r.noteUnread(s.offset) },
 	})
 	if err != nil {
 		return err
 	}
-	return l.rebuildLostAborts(snapshots)
+	return r.rebuildLostAborts(snapshots)
 }
 
 // isSegmentBase reports whether a segment begins at offset.
-func (l *Log) isSegmentBase(offset int64) bool {
-	i := l.segmentIndex(offset)
-	return i < len(l.segments) && l.segments[i].baseOffset == offset
+func (r *logRecovery) isSegmentBase(offset int64) bool {
+	i := r.log.segmentIndex(offset)
+	return i < len(r.log.segments) && r.log.segments[i].baseOffset == offset
 }
 
 // snapshotOffsets returns the offsets of the producer snapshots, newest first.

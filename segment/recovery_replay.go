@@ -25,12 +25,12 @@ type skippedRange struct {
 var markerBytes = len(batch.Marker{}.Batch(0))
 
 // replayBatches replays the log from offset from on. Nothing else may use the log.
-func (l *Log) replayBatches(from int64, r batchReplay) error {
-	for _, seg := range l.segments {
+func (r *logRecovery) replayBatches(from int64, replay batchReplay) error {
+	for _, seg := range r.log.segments {
 		if seg.nextOffset <= from || seg.size == 0 {
 			continue
 		}
-		if err := l.replayBatchesOf(seg, from, r); err != nil {
+		if err := r.log.replayBatchesOf(seg, from, replay); err != nil {
 			return fmt.Errorf("replay %s: %w", seg.path+logSuffix, err)
 		}
 	}

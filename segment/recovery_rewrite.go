@@ -20,7 +20,7 @@ import (
 
 // mustRewrite reports whether this is a startup after an unclean shutdown.
 func (r *segmentRecovery) mustRewrite() bool {
-	return r.log.lifecycle == logRecovering && !r.log.dir.clean
+	return r.log.lifecycle == logRecovering && !r.dir.clean
 }
 
 // markForRewrite adds the positions of the next batch above the recovery point. This applies whatever the log's
@@ -34,7 +34,7 @@ func (r *segmentRecovery) markForRewrite(from, to int64) {
 
 // rewrite writes the marked batches again. If size is set, it also sets the file to its current size again.
 func (r *segmentRecovery) rewrite(size bool) error {
-	d, path := r.log.dir, r.seg.path+logSuffix
+	d, path := r.dir, r.seg.path+logSuffix
 	before, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (r *segmentRecovery) rewriteBatches() error {
 		if err != nil {
 			return err
 		}
-		if err := r.log.dir.disk.WriteAt(r.file.Fd, b, pos); err != nil {
+		if err := r.dir.disk.WriteAt(r.file.Fd, b, pos); err != nil {
 			return err
 		}
 	}

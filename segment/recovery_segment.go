@@ -19,7 +19,7 @@ const largeRecoveryBytes = 1 << 20
 // segmentRecovery finds the end of one segment and rebuilds the missing part of its indexes. In its methods, least is
 // the lowest offset that the next batch may have.
 type segmentRecovery struct {
-	log           *Log
+	*logRecovery
 	seg           *segment
 	recoveryPoint int64 // everything below it was on disk, so missing or invalid data there is corruption
 	next          int64 // base offset of the next segment if any later segment has batches; otherwise -1
@@ -51,8 +51,8 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	}
 	begin := pos
 	if fileSize-pos > largeRecoveryBytes {
-		r.log.dir.recoverySlots <- struct{}{}
-		defer func() { <-r.log.dir.recoverySlots }()
+		r.dir.recoverySlots <- struct{}{}
+		defer func() { <-r.dir.recoverySlots }()
 	}
 	pos, least, err = r.walk(pos, least, fileSize)
 	if err != nil {
@@ -62,7 +62,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	seg := r.seg
 	seg.size, seg.nextOffset, seg.lastEpoch = pos, least, r.epoch
 	seg.timesKnown = true
-	seg.createdMs = r.log.dir.nowMs()
+	seg.createdMs = r.dir.nowMs()
 	if err := r.loadAborts(); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *segmentRecovery) run(fileSize int64) (err error) {
 	// The last segment needs this entry too, because nothing may be appended before the next clean shutdown.
 	if seg.maxTimestamp >= 0 {
 		if err := r.x.times.Append(seg.maxTimestamp, seg.maxTimestampAt); err != nil {
-			r.log.dir.log.Warn("failed to write the last time index entry", "file", seg.path, "err", err)
+			r.dir.log.Warn("failed to write the last time index entry", "file", seg.path, "err", err)
 		}
 	}
 	if err := r.log.sealIndexes(seg, r.x); err != nil {
@@ -106,7 +106,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		return nil
 	}
 	if end < fileSize {
-		if err := r.log.dir.disk.Truncate(r.file.Fd, end); err != nil {
+		if err := r.dir.disk.Truncate(r.file.Fd, end); err != nil {
 			return fmt.Errorf("truncate to %d: %w", end, err)
 		}
 	}
@@ -115,7 +115,7 @@ func (r *segmentRecovery) truncateFile(fileSize int64) error {
 		r.log.recovery.modified = r.log.recovery.modified || changed
 		return nil
 	}
-	if err := r.log.dir.disk.Fsync(r.file.Fd); err != nil {
+	if err := r.dir.disk.Fsync(r.file.Fd); err != nil {
 		return fmt.Errorf("fsync: %w", err)
 	}
 	return nil
@@ -145,14 +145,14 @@ func (r *segmentRecovery) openIndexes(fileSize int64) (pos, least int64, err err
 		x.offsets.Release()
 		x.times.Release()
 	}
-	if r.log.dir.canRebuildIndexes(bytes) {
+	if r.dir.canRebuildIndexes(bytes) {
 		r.x, err = createIndexes(seg.path, "", seg.baseOffset, bytes)
-	} else if err = removeIndexes(r.log.dir.disk, seg.path); err == nil {
+	} else if err = removeIndexes(r.dir.disk, seg.path); err == nil {
 		err = unix.ENOSPC
 	}
 	if errors.Is(err, unix.ENOSPC) {
 		// A full disk must not keep the log from opening: operators start the broker to read and delete data.
-		r.log.dir.log.Warn("no disk space for an index; reads scan the segment until it is rebuilt", "file", seg.path, "err", err)
+		r.dir.log.Warn("no disk space for an index; reads scan the segment until it is rebuilt", "file", seg.path, "err", err)
 	} else if err != nil {
 		return 0, 0, err
 	}
@@ -245,24 +245,24 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 	}
 	if r.endsEarly(least) && !(r.next >= 0 && r.next <= r.log.compaction.gapsBelow) {
 		// Every batch in the file is valid, but the file is too short.
-		r.log.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
+		r.dir.log.Error("segment has lost records at its end; reads of these offsets will fail",
 			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
 		r.seg.bad = append(r.seg.bad, badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
-		r.log.recovery.replayAbortsFrom(least)
+		r.replayAbortsFrom(least)
 		r.log.writeCorruptMarker(r.seg)
-		r.log.dir.stats.corruptRanges.Add(1)
+		r.dir.stats.corruptRanges.Add(1)
 		return pos + 1, r.requiredEnd(), nil
 	}
 	return pos, least, nil
 }
 
 func (r *segmentRecovery) recordCorrupt(b badRange) {
-	r.log.dir.log.Error("segment has a corrupt range; reads of these offsets will fail", "file", r.seg.path+logSuffix,
+	r.dir.log.Error("segment has a corrupt range; reads of these offsets will fail", "file", r.seg.path+logSuffix,
 		"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	r.seg.bad = append(r.seg.bad, b)
-	r.log.recovery.replayAbortsFrom(b.FromOffset)
+	r.replayAbortsFrom(b.FromOffset)
 	r.log.writeCorruptMarker(r.seg)
-	r.log.dir.stats.corruptRanges.Add(1)
+	r.dir.stats.corruptRanges.Add(1)
 }
 
 // hasGap reports whether a batch skips offsets or begins a new leader epoch. The CRC covers neither field.
@@ -322,7 +322,7 @@ func (r *segmentRecovery) requiredEnd() int64 {
 	case r.next >= 0:
 		return r.next
 	}
-	return max(r.recoveryPoint, r.log.recovery.replayedTo)
+	return max(r.recoveryPoint, r.replayedTo)
 }
 
 // endsEarly reports whether a segment that ends at offset least has lost records. Deleted records do not count, because
@@ -391,12 +391,12 @@ func (r *segmentRecovery) wasComplete(pos, least int64) (next int64, complete bo
 	case cause == scan.FlippedBit && next > least:
 		return next, true, nil
 	case cause == scan.Changed && !r.async:
-		r.log.dir.log.Error("truncating a corrupt batch at the end of the log; its records and later ones may have been acknowledged",
+		r.dir.log.Error("truncating a corrupt batch at the end of the log; its records and later ones may have been acknowledged",
 			"file", r.seg.path+logSuffix, "position", pos, "offset", least)
 		r.log.noteDamage(max(least, r.log.start.Load()))
-		r.log.dir.saveDamage() // the truncation removes the evidence
+		r.dir.saveDamage() // the truncation removes the evidence
 	default:
-		r.log.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
+		r.dir.log.Warn("truncating an incomplete write at the end of the log", "file", r.seg.path+logSuffix, "position", pos, "offset", least)
 	}
 	return 0, false, nil
 }
@@ -409,7 +409,7 @@ func (r *segmentRecovery) accept(b batch.Batch, pos int64) (next, least int64) {
 	if last >= r.recoveryPoint {
 		r.markForRewrite(pos, pos+int64(b.Size()))
 		if b.IsControl() {
-			r.log.recovery.replayAbortsFrom(b.BaseOffset())
+			r.replayAbortsFrom(b.BaseOffset())
 		}
 	}
 	if seg.countTimestamp(b) {

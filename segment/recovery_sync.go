@@ -15,6 +15,13 @@ import (
 // disk yet. All logs of a startup share the flushes for that; otherwise a thousand logs would need several thousand.
 // Until then a log's recovery point does not move, and a log that is appended to flushes its own files first.
 
+// recoveryState is what a log knows about its recovery until the result is on disk. Guarded by Log.mu.
+type recoveryState struct {
+	needsSync   bool  // what recovery found may not be on disk yet
+	modified    bool  // recovery found new batches or truncated a file
+	recoveredTo int64 // becomes the recovery point after the sync
+}
+
 // unsyncedLogs collects the recovered logs that wait for SyncRecovered.
 type unsyncedLogs struct {
 	mu      sync.Mutex

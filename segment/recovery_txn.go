@@ -9,24 +9,24 @@ import (
 )
 
 // replayAbortsFrom notes that the transaction indexes may lack abort markers from offset on.
-func (r *recoveryState) replayAbortsFrom(offset int64) {
+func (r *logRecovery) replayAbortsFrom(offset int64) {
 	if !r.abortsMissing || offset < r.abortsFrom {
 		r.abortsMissing, r.abortsFrom = true, offset
 	}
 }
 
 // noteUnread notes that a replay has skipped the corrupt batch at offset.
-func (r *recoveryState) noteUnread(offset int64) {
+func (r *logRecovery) noteUnread(offset int64) {
 	if !r.unread || offset < r.unreadFrom {
 		r.unread, r.unreadFrom = true, offset
 	}
 }
 
-// checkTxnsRecovered makes a log with transactions damaged if the replay of its producers has skipped a batch. That batch may
+// checkTxns makes l damaged if it has transactions and the replay of its producers has skipped a batch. That batch may
 // have begun or ended a transaction, and a patch would restore its bytes but not its effect.
-func (l *Log) checkTxnsRecovered(replay *recoveryState) {
-	if replay.unread && l.producers.UsesTxns() {
-		l.noteDamage(max(replay.unreadFrom, l.start.Load()))
+func (r *logRecovery) checkTxns(l *Log) {
+	if r.unread && l.producers.UsesTxns() {
+		l.noteDamage(max(r.unreadFrom, l.start.Load()))
 	}
 }
 
@@ -36,55 +36,56 @@ func (r *segmentRecovery) loadAborts() error {
 	seg := r.seg
 	txns, err := index.ReadCheckedTxns(seg.path+txnSuffix, seg.baseOffset)
 	if errors.Is(err, index.ErrCorrupt) {
-		r.log.dir.log.Warn("transaction index does not match its checksum; rebuilding it from the log", "file", seg.path+txnSuffix, "cause", err)
+		r.dir.log.Warn("transaction index does not match its checksum; rebuilding it from the log", "file", seg.path+txnSuffix, "cause", err)
 	}
 	if errors.Is(err, index.ErrCorrupt) || errors.Is(err, index.ErrNoChecksum) {
 		seg.aborts.dirty = true
-		r.log.recovery.replayAbortsFrom(seg.baseOffset)
+		r.replayAbortsFrom(seg.baseOffset)
 		return nil
 	}
 	trusted := txns.Below(min(r.recoveryPoint, seg.nextOffset))
 	seg.aborts = segmentAborts{txns: trusted, dirty: len(trusted) < len(txns)}
 	if len(txns) == 0 && seg.baseOffset < r.recoveryPoint {
-		r.log.recovery.unindexed = append(r.log.recovery.unindexed, seg)
+		r.unindexed = append(r.unindexed, seg)
 	}
 	return err
 }
 
 // rebuildLostAborts derives the aborted transactions of the recovered segments without an index, if the recovered
 // producer state shows that they may have had one.
-func (l *Log) rebuildLostAborts(snapshots []int64) error {
-	lost := slices.DeleteFunc(l.recovery.unindexed, func(s *segment) bool { return s.baseOffset >= l.producers.AbortsEnd() })
-	l.recovery.unindexed = nil
+func (r *logRecovery) rebuildLostAborts(snapshots []int64) error {
+	lost := slices.DeleteFunc(r.unindexed, func(s *segment) bool { return s.baseOffset >= r.log.producers.AbortsEnd() })
+	r.unindexed = nil
 	if len(lost) == 0 {
 		return nil
 	}
 	for _, s := range lost {
 		s.aborts.txns = nil // rebuildAborts adds entries only at the end
-		l.recovery.replayAbortsFrom(s.baseOffset)
+		r.replayAbortsFrom(s.baseOffset)
 	}
-	return l.rebuildAborts(snapshots)
+	return r.rebuildAborts(snapshots)
 }
 
 // rebuildAborts adds the aborted transactions that the recovered segments lack. It replays a producer state of its own,
 // because the newest snapshot may be above the markers in question. A log without such markers costs nothing.
-func (l *Log) rebuildAborts(snapshots []int64) error {
-	if !l.recovery.abortsMissing {
+func (r *logRecovery) rebuildAborts(snapshots []int64) error {
+	l := r.log
+	if !r.abortsMissing {
 		return nil
 	}
-	producers, from := l.producersAt(snapshots, l.segments[0].baseOffset, l.recovery.abortsFrom)
+	producers, from := l.producersAt(snapshots, l.segments[0].baseOffset, r.abortsFrom)
 	abortsAt := func(offset int64) *segmentAborts { return &l.segments[l.segmentIndex(offset)].aborts }
-	return l.replayBatches(from, batchReplay{
+	return r.replayBatches(from, batchReplay{
 		batch: func(b batch.Batch) {
 			t, ended := producers.Update(b, b.BaseOffset(), 0)
-			if ended && t.Aborted && t.LastOffset >= max(l.recovery.abortsFrom, abortsAt(t.LastOffset).txns.EndOffset()) {
+			if ended && t.Aborted && t.LastOffset >= max(r.abortsFrom, abortsAt(t.LastOffset).txns.EndOffset()) {
 				abortsAt(t.LastOffset).add(t, producers)
 			}
 		},
-		skipped: func(r skippedRange) {
-			l.recovery.noteUnread(r.offset)
-			if r.offset >= l.recovery.abortsFrom {
-				abortsAt(r.offset).addUndecided(r, producers)
+		skipped: func(s skippedRange) {
+			r.noteUnread(s.offset)
+			if s.offset >= r.abortsFrom {
+				abortsAt(s.offset).addUndecided(s, producers)
 			}
 		},
 	})
