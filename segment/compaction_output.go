@@ -26,10 +26,8 @@ const cleanedStep = 16 << 20
 // Cleaned is a compacted segment that is being written to replace a group of segments. One goroutine uses it, and ends
 // with Replace or Discard.
 type Cleaned struct {
-	log   *Log
-	group []Sealed
-	seg   *segment
-	cfg   LogConfig
+	swap
+	cfg LogConfig
 
 	fd         int
 	buf        []byte // aligned for direct I/O; holds bytes [written, written+fill) of the file
@@ -38,10 +36,9 @@ type Cleaned struct {
 	allocated  int64
 	groupBytes int64 // total size of the group
 
-	x         *indexes
-	txns      index.Txns
-	epoch     int32
-	committed bool // the files have the suffix .swap
+	x     *indexes
+	txns  index.Txns
+	epoch int32
 }
 
 // NewCleaned begins a segment that will replace a group of adjacent segments. It writes bufferBytes at a time, rounded
@@ -50,7 +47,7 @@ func (l *Log) NewCleaned(group []Sealed, bufferBytes int) (*Cleaned, error) {
 	if len(group) == 0 {
 		return nil, fmt.Errorf("compact %s: no segments", l.path)
 	}
-	c := &Cleaned{log: l, group: group, seg: newSegment(l.path, group[0].BaseOffset), cfg: l.Config(), fd: -1, epoch: -1}
+	c := &Cleaned{swap: swap{log: l, group: group, seg: newSegment(l.path, group[0].BaseOffset)}, cfg: l.Config(), fd: -1, epoch: -1}
 	if err := c.open(bufferBytes); err != nil {
 		c.Discard()
 		return nil, c.wrapError(err)

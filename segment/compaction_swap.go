@@ -32,6 +32,14 @@ import (
 // commitOrder is the order of the renames in step 1. The .log file comes last, because its rename commits the swap.
 var commitOrder = []string{txnSuffix, txnChecksumSuffix, timeSuffix, offsetSuffix, logSuffix}
 
+// swap is the replacement of one group of segments. One goroutine uses it.
+type swap struct {
+	log       *Log
+	group     []Sealed
+	seg       *segment // takes the place of the group
+	committed bool     // its files have the suffix .swap
+}
+
 // Replace durably replaces the group with the new segment. It returns ErrSegmentGone if the group has changed or the
 // log is no longer compacted. After that error and after ErrNoSpace the log is unchanged. Other errors may take the log
 // dir offline. If the disk fills up after the commit point, Replace waits for space until ctx is done.
@@ -42,11 +50,11 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 	}
 	c.close()
 	l := c.log
-	l.awaitUnjournaled(c.group)
+	c.awaitUnjournaled()
 	if err := l.dir.SyncRecoveryPoints(); err != nil {
 		return c.wrapError(err)
 	}
-	if !l.beginSwap(c.group) {
+	if !c.begin() {
 		return fmt.Errorf("replace %s: %w", c.seg.path, ErrSegmentGone)
 	}
 	defer l.endSwap()
@@ -65,28 +73,29 @@ func (c *Cleaned) Replace(ctx context.Context) error {
 
 // awaitUnjournaled waits until the journal holds no data of the group. Recovery could otherwise replay that data over
 // the new segment.
-func (l *Log) awaitUnjournaled(group []Sealed) {
-	for l.isJournaled(group) && !l.isClosing() && l.dir.offline() == nil {
+func (w *swap) awaitUnjournaled() {
+	for l := w.log; w.isJournaled() && !l.isClosing() && l.dir.offline() == nil; {
 		l.dir.checkpointer.recycle()
 	}
 }
 
-func (l *Log) isJournaled(group []Sealed) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	live := l.dir.journal.Live()
-	return slices.ContainsFunc(group, func(s Sealed) bool { return s.seg.journaled >= live })
+func (w *swap) isJournaled() bool {
+	w.log.mu.Lock()
+	defer w.log.mu.Unlock()
+	live := w.log.dir.journal.Live()
+	return slices.ContainsFunc(w.group, func(s Sealed) bool { return s.seg.journaled >= live })
 }
 
-// beginSwap gives the caller the exclusive right to replace segments, until endSwap. It returns false if the group is
+// begin gives the caller the exclusive right to replace segments, until endSwap. It returns false if the group is
 // no longer in the log, or the log may not be compacted now.
-func (l *Log) beginSwap(group []Sealed) bool {
+func (w *swap) begin() bool {
+	l, group := w.log, w.group
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.compaction.swapping { // retention is removing segments, probably other ones
 		l.changed.Wait()
 	}
-	if !l.canMaintain() || l.compaction.pauses > 0 || !l.cfg.Compact || l.groupAt(group) < 0 {
+	if !l.canMaintain() || l.compaction.pauses > 0 || !l.cfg.Compact || w.position() < 0 {
 		return false
 	}
 	if group[0].truncations != l.truncations.Load() {
@@ -106,14 +115,15 @@ func (l *Log) endSwap() {
 	l.changed.Broadcast()
 }
 
-// groupAt returns the index in l.segments at which the group begins, or -1 if any of its segments is gone. Log.mu must
+// position returns the index in Log.segments at which the group begins, or -1 if any of its segments is gone. Log.mu must
 // be held.
-func (l *Log) groupAt(group []Sealed) int {
-	i := l.segmentIndex(group[0].BaseOffset)
-	if i+len(group) > len(l.segments) {
+func (w *swap) position() int {
+	l := w.log
+	i := l.segmentIndex(w.group[0].BaseOffset)
+	if i+len(w.group) > len(l.segments) {
 		return -1
 	}
-	for j, s := range group {
+	for j, s := range w.group {
 		if l.segments[i+j] != s.seg {
 			return -1
 		}
@@ -122,8 +132,8 @@ func (l *Log) groupAt(group []Sealed) int {
 }
 
 // commit performs step 1. After an error the log is unchanged.
-func (c *Cleaned) commit() error {
-	disk, path := c.log.dir.disk, c.seg.path
+func (w *swap) commit() error {
+	disk, path := w.log.dir.disk, w.seg.path
 	var done []string
 	err := func() error {
 		for _, suffix := range commitOrder {
@@ -136,10 +146,10 @@ func (c *Cleaned) commit() error {
 			}
 			done = append(done, suffix)
 		}
-		return vfs.SyncDir(disk, c.log.path)
+		return vfs.SyncDir(disk, w.log.path)
 	}()
 	if err == nil {
-		c.committed = true
+		w.committed = true
 		return nil
 	}
 	for i := len(done) - 1; i >= 0; i-- {
@@ -150,8 +160,8 @@ func (c *Cleaned) commit() error {
 
 // install updates the log in memory and performs steps 2 and 3. The swap cannot be undone, so an error takes the log
 // dir offline. A lack of descriptors or disk space is therefore retried.
-func (c *Cleaned) install(ctx context.Context) error {
-	l, seg := c.log, c.seg
+func (w *swap) install(ctx context.Context) error {
+	l, seg := w.log, w.seg
 	var read *filecache.File
 	err := l.dir.retryOnEMFILE(func() (err error) {
 		read, err = l.dir.files.Open(seg.path + logSuffix + swapSuffix)
@@ -165,43 +175,44 @@ func (c *Cleaned) install(ctx context.Context) error {
 	seg.markRecoveredSealed()
 	seg.openMu.Lock()
 	defer seg.openMu.Unlock()
-	for _, s := range c.group {
+	for _, s := range w.group {
 		s.seg.openMu.Lock()
 	}
 	l.mu.Lock()
-	i := l.groupAt(c.group)
+	i := w.position()
 	segments := append([]*segment(nil), l.segments[:i]...)
 	segments = append(segments, seg)
-	l.segments = append(segments, l.segments[i+len(c.group):]...)
+	l.segments = append(segments, l.segments[i+len(w.group):]...)
 	l.aborts.replacements.Add(1)
-	for _, s := range c.group {
+	for _, s := range w.group {
 		s.seg.replaced.Store(true)
 		s.seg.dropped = true
 	}
 	keep := l.checkpoint.snapshotPath
 	delay := l.cfg.deleteDelay()
 	l.mu.Unlock()
-	for _, s := range c.group {
+	for _, s := range w.group {
 		s.seg.openMu.Unlock()
 	}
-	for _, s := range c.group {
+	for _, s := range w.group {
 		if x := s.seg.indexes.Swap(nil); x != nil {
 			x.offsets.Release()
 			x.times.Release()
 		}
 		s.seg.handle.Close()
 	}
-	first, rest, err := l.finishSwap(seg.path, c.group[1:], keep, func(f func() error) error { return l.retryUntilSpace(ctx, f) })
+	first, rest, err := w.renameFiles(ctx, keep)
 	l.dir.deleter.Schedule(0, first...)
 	l.dir.deleter.Schedule(delay, rest...)
 	return err
 }
 
-// finishSwap performs steps 2 and 3, and returns the files to delete. first are those of the old segment at path, whose
+// renameFiles performs steps 2 and 3, and returns the files to delete. first are those of the first old segment, whose
 // names the next compaction needs again, and rest are those of the others.
-func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try func(func() error) error) (first, rest []string, err error) {
-	disk := l.dir.disk
-	for _, s := range others {
+func (w *swap) renameFiles(ctx context.Context, keepSnapshot string) (first, rest []string, err error) {
+	l, disk, path := w.log, w.log.dir.disk, w.seg.path
+	try := func(f func() error) error { return w.retryUntilSpace(ctx, f) }
+	for _, s := range w.group[1:] {
 		renamed, err := l.dir.renameDeleted(s.seg.path, try)
 		rest = append(rest, renamed...)
 		if err != nil {
@@ -217,13 +228,13 @@ func (l *Log) finishSwap(path string, others []Sealed, keepSnapshot string, try 
 	if err := try(func() error { return vfs.SyncDir(disk, l.path) }); err != nil {
 		return first, rest, err
 	}
-	return first, rest, l.renameSwapped(path, try)
+	return first, rest, renameSwapped(disk, path, try)
 }
 
 // retryUntilSpace retries f, a step of a committed swap, while it lacks disk space or descriptors. It gives up when the
 // log is closing or ctx is done, and the next start then finishes the swap.
-func (l *Log) retryUntilSpace(ctx context.Context, f func() error) error {
-	for {
+func (w *swap) retryUntilSpace(ctx context.Context, f func() error) error {
+	for l := w.log; ; {
 		err := l.dir.retryOnEMFILE(func() error { return l.dir.space.RetryWithReserve(f) })
 		if !vfs.IsNoSpace(err) || l.dir.offline() != nil || l.isClosing() {
 			return err
@@ -235,16 +246,15 @@ func (l *Log) retryUntilSpace(ctx context.Context, f func() error) error {
 	}
 }
 
-// renameSwapped performs step 3.
-func (l *Log) renameSwapped(path string, try func(func() error) error) error {
-	disk := l.dir.disk
+// renameSwapped performs step 3 for the segment at path.
+func renameSwapped(disk Disk, path string, try func(func() error) error) error {
 	for _, suffix := range []string{logSuffix, offsetSuffix, timeSuffix, txnSuffix, txnChecksumSuffix} {
 		err := try(func() error { return disk.Rename(path+suffix+swapSuffix, path+suffix) })
 		if err != nil && !(suffix != logSuffix && errors.Is(err, fs.ErrNotExist)) {
 			return err
 		}
 	}
-	return try(func() error { return vfs.SyncDir(disk, l.path) })
+	return try(func() error { return vfs.SyncDir(disk, filepath.Dir(path)) })
 }
 
 // recoverSwaps finishes or undoes the swaps that a crash interrupted. It runs before the segments are listed, and can
@@ -313,7 +323,7 @@ func (r *logRecovery) redoSwap(path string, base int64, names []string) error {
 	if err := vfs.SyncDir(disk, r.log.path); err != nil {
 		return err
 	}
-	return r.log.renameSwapped(path, r.dir.space.RetryWithReserve)
+	return renameSwapped(disk, path, r.dir.space.RetryWithReserve)
 }
 
 // nextOffsetOfFile returns the offset after the last batch in a segment file.

@@ -145,7 +145,7 @@ func (l *Log) checkPatch(r CorruptRange, batches []byte) error {
 	return nil
 }
 
-// beginPatch returns the segment that has the range. Like beginSwap, it keeps truncation, retention and compaction away
+// beginPatch returns the segment that has the range. Like a swap, it keeps truncation, retention and compaction away
 // until endSwap.
 func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
 	l.mu.Lock()
