@@ -97,26 +97,35 @@ func (l *Log) noteCorruption() {
 //
 // Only corrupt bytes change, so a crash meanwhile loses nothing. Patch waits for the disk.
 func (l *Log) Patch(r CorruptRange, batches []byte) error {
-	if err := l.checkPatch(r, batches); err != nil {
+	p := &patch{log: l, target: r, batches: batches}
+	if err := p.check(); err != nil {
 		return err
 	}
-	err := l.patch(r, batches)
+	err := p.apply()
 	l.checkFilesAfter(err)
 	return err
 }
 
-func (l *Log) patch(r CorruptRange, batches []byte) error {
-	seg, err := l.beginPatch(r)
-	if err != nil {
+// patch is one call of Patch.
+type patch struct {
+	log     *Log
+	target  CorruptRange
+	batches []byte
+	seg     *segment // has the range; set by begin
+}
+
+func (p *patch) apply() error {
+	if err := p.begin(); err != nil {
 		return err
 	}
+	l, seg, r := p.log, p.seg, p.target
 	defer l.endSwap()
 	seg.openMu.Lock() // keeps checkFile from changing the ranges
 	defer seg.openMu.Unlock()
 	if !slices.Contains(seg.badRanges(), r) {
 		return ErrSegmentGone
 	}
-	if err := l.overwrite(seg, r.From, batches); err != nil {
+	if err := p.overwrite(); err != nil {
 		return fmt.Errorf("patch %s at %d: %w", seg.path+logSuffix, r.From, err)
 	}
 	l.mu.Lock()
@@ -125,12 +134,13 @@ func (l *Log) patch(r CorruptRange, batches []byte) error {
 	l.forgetCachedAborts()
 	l.mu.Unlock()
 	if len(rest) == 0 && !seg.suspect.Load() {
-		l.removeCorruptMarker(seg)
+		seg.removeCorruptMarker(l.dir.disk)
 	}
 	return nil
 }
 
-func (l *Log) checkPatch(r CorruptRange, batches []byte) error {
+func (p *patch) check() error {
+	l, r, batches := p.log, p.target, p.batches
 	if int64(len(batches)) != r.To-r.From || len(batches) == 0 {
 		return fmt.Errorf("%w: %d bytes instead of %d", ErrPatchMismatch, len(batches), r.To-r.From)
 	}
@@ -145,46 +155,48 @@ func (l *Log) checkPatch(r CorruptRange, batches []byte) error {
 	return nil
 }
 
-// beginPatch returns the segment that has the range. Like a swap, it keeps truncation, retention and compaction away
+// begin finds the segment that has the range. Like a swap, it keeps truncation, retention and compaction away
 // until endSwap.
-func (l *Log) beginPatch(r CorruptRange) (*segment, error) {
+func (p *patch) begin() error {
+	l, r := p.log, p.target
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.compaction.swapping {
 		l.changed.Wait()
 	}
 	if len(l.segments) == 0 || !l.canMaintain() {
-		return nil, ErrSegmentGone
+		return ErrSegmentGone
 	}
 	seg := l.segments[l.segmentIndex(r.FromOffset)]
 	if !slices.Contains(seg.badRanges(), r) {
-		return nil, ErrSegmentGone
+		return ErrSegmentGone
 	}
 	if !seg.sealed() { // the writer may rewrite its last block
 		l.dir.scrubber.suspect(l, seg)
-		return nil, fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
+		return fmt.Errorf("%w: the segment is not sealed yet", ErrWouldBlock)
 	}
-	l.compaction.swapping = true
-	return seg, nil
+	p.seg, l.compaction.swapping = seg, true
+	return nil
 }
 
-// overwrite durably writes b at pos of the segment's file. seg.openMu must be held.
-func (l *Log) overwrite(seg *segment, pos int64, b []byte) error {
+// overwrite durably writes the batches to the segment's file. Its openMu must be held.
+func (p *patch) overwrite() error {
+	seg, disk := p.seg, p.log.dir.disk
 	if err := seg.checkPathValid(); err != nil { // the path may belong to a re-created partition by now
 		return err
 	}
 	if seg.openFailure.Load() != nil {
-		return l.restoreFile(seg, b)
+		return seg.restoreFile(disk, p.batches)
 	}
-	fd, err := l.dir.disk.Open(seg.path+logSuffix, unix.O_RDWR)
+	fd, err := disk.Open(seg.path+logSuffix, unix.O_RDWR)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
-	if err := l.dir.disk.WriteAt(fd, b, pos); err != nil {
+	if err := disk.WriteAt(fd, p.batches, p.target.From); err != nil {
 		return err
 	}
-	return l.dir.disk.Fsync(fd)
+	return disk.Fsync(fd)
 }
 
 // MarkDamaged makes the log damaged from offset on, so that DiscardDamaged removes a corrupt range that cannot be patched.

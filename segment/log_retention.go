@@ -400,7 +400,7 @@ func (l *Log) renameDropped(segments []*segment) (paths []string, n int, err err
 			return paths, i, failed
 		}
 		if len(s.badRanges()) > 0 {
-			l.removeCorruptMarker(s)
+			s.removeCorruptMarker(l.dir.disk)
 		}
 		if failed := l.dir.disk.Remove(s.path + snapshotSuffix); failed != nil && !errors.Is(failed, fs.ErrNotExist) {
 			err = failed // the next start removes it

@@ -354,7 +354,7 @@ func (t *truncation) changeFiles() error {
 		}
 	}
 	if t.repairs {
-		t.log.removeCorruptMarker(t.last)
+		t.last.removeCorruptMarker(disk)
 	}
 	// An empty segment cannot roll away from its readers, so it gets a new file.
 	if t.beingRead && t.pos == 0 || t.last.openFailure.Load() != nil {

@@ -249,7 +249,7 @@ func (r *segmentRecovery) walk(pos, least, fileSize int64) (end, next int64, err
 			"file", r.seg.path+logSuffix, "position", pos, "from_offset", least, "to_offset", r.requiredEnd())
 		r.seg.bad = append(r.seg.bad, badRange{From: pos, To: pos + 1, FromOffset: least, ToOffset: r.requiredEnd()})
 		r.replayAbortsFrom(least)
-		r.log.writeCorruptMarker(r.seg)
+		r.seg.writeCorruptMarker(r.dir.disk)
 		r.dir.stats.corruptRanges.Add(1)
 		return pos + 1, r.requiredEnd(), nil
 	}
@@ -261,7 +261,7 @@ func (r *segmentRecovery) recordCorrupt(b badRange) {
 		"from", b.From, "to", b.To, "from_offset", b.FromOffset, "to_offset", b.ToOffset)
 	r.seg.bad = append(r.seg.bad, b)
 	r.replayAbortsFrom(b.FromOffset)
-	r.log.writeCorruptMarker(r.seg)
+	r.seg.writeCorruptMarker(r.dir.disk)
 	r.dir.stats.corruptRanges.Add(1)
 }
 

@@ -154,7 +154,7 @@ func (s *scrubber) scrubSuspects() {
 // segment, because on a quiet log a client could otherwise never read past the corruption.
 func (s *scrubber) awaitSealed(x suspect) bool {
 	for range sealWaitTries {
-		if x.log.endSuspect(x.seg) {
+		if x.rollIfActive() {
 			return true
 		}
 		if !pause(s.ctx.Done(), sealWaitInterval) {
@@ -183,13 +183,14 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		seg.allowScrubRetry()
 		return s.ctx.Err() == nil
 	}
-	pass, err := l.openScrub(seg, s.pace)
+	pass := &segmentScrub{log: l, seg: seg}
+	opened, err := pass.open(s.pace)
 	if err != nil {
 		s.dir.log.Error("failed to open segment for scrubbing", "file", seg.path+logSuffix, "err", err)
 		seg.allowScrubRetry()
 		return true
 	}
-	if pass == nil { // the segment is gone, or could not be rolled on a full disk
+	if !opened { // the segment is gone, or could not be rolled on a full disk
 		seg.allowScrubRetry()
 		return s.ctx.Err() == nil
 	}
@@ -199,7 +200,7 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 	if pass.Stopped {
 		return false
 	}
-	if err != nil && l.stillSealed(seg, pass.Size) {
+	if err != nil && pass.stillSealed() {
 		s.dir.log.Error("failed to read segment to its end while scrubbing", "file", seg.path+logSuffix, "err", err)
 	}
 	if len(pass.Found) > 0 && !s.dir.diskReadable() {
@@ -207,14 +208,14 @@ func (s *scrubber) scrub(l *Log, seg *segment) bool {
 		return true // the whole disk is unreadable, which the next write reports
 	}
 	if len(pass.Found) > 0 {
-		l.writeCorruptMarker(seg)
+		seg.writeCorruptMarker(l.dir.disk)
 	}
 	if seg.suspect.Load() { // the corruption may be in the page cache only, which a direct read bypasses
 		_ = unix.Fadvise(pass.file.Fd, 0, 0, unix.FADV_DONTNEED)
 	}
-	published := l.publishCorruptRanges(seg, pass.Size, pass.Found)
+	published := pass.publish()
 	if err == nil && published && seg.suspect.Swap(false) && len(seg.badRanges()) == 0 {
-		l.removeCorruptMarker(seg)
+		seg.removeCorruptMarker(l.dir.disk)
 	}
 	return true
 }

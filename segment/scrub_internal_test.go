@@ -24,8 +24,8 @@ func scrubWith(t *testing.T, segmentBytes int32, b batch.Batch, pread func(fd in
 	for len(l.sealedSegments()) == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	pass, err := l.openScrub(l.sealedSegments()[0], func(int64) bool { return true })
-	if err != nil || pass == nil {
+	pass := &segmentScrub{log: l, seg: l.sealedSegments()[0]}
+	if opened, err := pass.open(func(int64) bool { return true }); err != nil || !opened {
 		t.Fatal(pass, err)
 	}
 	defer pass.close()

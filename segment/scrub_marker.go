@@ -42,8 +42,8 @@ func (l *Log) verifyBatch(p batchLocation, block bool) error {
 }
 
 // writeCorruptMarker creates the marker file. It ignores errors, since the disk may be full.
-func (l *Log) writeCorruptMarker(seg *segment) {
-	if fd, err := l.dir.disk.Open(seg.path+corruptMarkerSuffix, unix.O_WRONLY|unix.O_CREAT); err == nil {
+func (s *segment) writeCorruptMarker(disk Disk) {
+	if fd, err := disk.Open(s.path+corruptMarkerSuffix, unix.O_WRONLY|unix.O_CREAT); err == nil {
 		unix.Close(fd)
 	}
 }
@@ -54,6 +54,6 @@ func (s *segment) hasCorruptMarker() bool {
 }
 
 // removeCorruptMarker removes the marker file of a segment that was deleted or is readable again.
-func (l *Log) removeCorruptMarker(seg *segment) {
-	_ = l.dir.disk.Remove(seg.path + corruptMarkerSuffix)
+func (s *segment) removeCorruptMarker(disk Disk) {
+	_ = disk.Remove(s.path + corruptMarkerSuffix)
 }

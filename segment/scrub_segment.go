@@ -13,18 +13,24 @@ import (
 
 // segmentScrub is one verification of one segment.
 type segmentScrub struct {
+	log  *Log
+	seg  *segment
+	size int64 // of seg when the scrub began
+
 	*scan.Verifier
 	file *filecache.File
 }
 
-// openScrub opens a sealed segment for reading with direct I/O, if the log dir has it. It returns nil if the segment is
-// not sealed or no longer in the log.
-func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, error) {
+// open opens the segment for reading with direct I/O, if the log dir has it. It returns false if the segment is not
+// sealed or no longer in the log.
+func (p *segmentScrub) open(wait func(int64) bool) (bool, error) {
+	l, seg := p.log, p.seg
 	l.mu.Lock()
-	path, size, next := seg.path+logSuffix, seg.size, seg.nextOffset
+	path, next := seg.path+logSuffix, seg.nextOffset
+	p.size = seg.size
 	l.mu.Unlock()
-	if !l.stillSealed(seg, size) {
-		return nil, nil
+	if !p.stillSealed() {
+		return false, nil
 	}
 	seg.openMu.Lock() // during a compaction swap the path still names the old file
 	fd, err := -1, seg.checkPathValid()
@@ -33,32 +39,32 @@ func (l *Log) openScrub(seg *segment, wait func(int64) bool) (*segmentScrub, err
 	}
 	seg.openMu.Unlock()
 	if err != nil {
-		if !l.stillSealed(seg, size) {
-			return nil, nil
+		if !p.stillSealed() {
+			return false, nil
 		}
-		return nil, err
+		return false, err
 	}
-	f := l.dir.files.Adopt(fd)
+	p.file = l.dir.files.Adopt(fd)
 	// If the path belongs to a newer segment by now, this one was removed from the log before that.
-	if !l.stillSealed(seg, size) {
-		f.Release()
-		return nil, nil
+	if !p.stillSealed() {
+		p.file.Release()
+		return false, nil
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
-		f.Release()
-		return nil, fmt.Errorf("stat: %w", err)
+		p.file.Release()
+		return false, fmt.Errorf("stat: %w", err)
 	}
-	sc, err := newScanner(fd, min(st.Size, size))
+	sc, err := newScanner(fd, min(st.Size, p.size))
 	if err != nil {
-		f.Release()
-		return nil, err
+		p.file.Release()
+		return false, err
 	}
-	v := &scan.Verifier{Scanner: sc, Size: size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait}
+	p.Verifier = &scan.Verifier{Scanner: sc, Size: p.size, BaseOffset: seg.baseOffset, NextOffset: next, Known: seg.badRanges(), Pace: wait}
 	if l.replicated.Load() { // the only copy of a batch is better than none, even with a wrong epoch
-		v.Accept = l.hasOwnEpoch
+		p.Accept = l.hasOwnEpoch
 	}
-	return &segmentScrub{file: f, Verifier: v}, nil
+	return true, nil
 }
 
 func (p *segmentScrub) close() {
@@ -66,9 +72,10 @@ func (p *segmentScrub) close() {
 	p.file.Release()
 }
 
-// endSuspect rolls seg if it is the active segment. It reports whether there is nothing more to wait for: the segment
-// is sealed, is gone, or cannot be rolled.
-func (l *Log) endSuspect(seg *segment) bool {
+// rollIfActive rolls the segment if it is the active one. It reports whether there is nothing more to wait for: the
+// segment is sealed, is gone, or cannot be rolled.
+func (x suspect) rollIfActive() bool {
+	l, seg := x.log, x.seg
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.awaitFileOp()
@@ -81,26 +88,27 @@ func (l *Log) endSuspect(seg *segment) bool {
 	return seg.size == 0 || l.rollExpired(seg, l.dir.nowMs()) != nil
 }
 
-// stillSealed reports whether seg is still a sealed segment of the log, with the given size.
-func (l *Log) stillSealed(seg *segment, size int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.stillSealedLocked(seg, size)
+// stillSealed reports whether the segment is still a sealed one of the log, with the same size.
+func (p *segmentScrub) stillSealed() bool {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	return p.stillSealedLocked()
 }
 
-func (l *Log) stillSealedLocked(seg *segment, size int64) bool {
-	return l.canModify() && !seg.dropped && seg.sealed() && seg.size == size && slices.Contains(l.segments, seg)
+func (p *segmentScrub) stillSealedLocked() bool {
+	return p.log.canModify() && !p.seg.dropped && p.seg.sealed() && p.seg.size == p.size && slices.Contains(p.log.segments, p.seg)
 }
 
-// publishCorruptRanges makes the ranges known to readers. It returns false, and discards them, if the segment was
-// truncated, deleted or lost during the scrub.
-func (l *Log) publishCorruptRanges(seg *segment, size int64, found []badRange) bool {
+// publish makes the corrupt ranges that were found known to readers. It returns false, and discards them, if the segment
+// was truncated, deleted or lost during the scrub.
+func (p *segmentScrub) publish() bool {
+	l, seg, found := p.log, p.seg, p.Found
 	if len(found) == 0 {
 		return true
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.stillSealedLocked(seg, size) || seg.openFailure.Load() != nil {
+	if !p.stillSealedLocked() || seg.openFailure.Load() != nil {
 		return false
 	}
 	seg.addBadRanges(found...)

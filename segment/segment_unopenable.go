@@ -121,20 +121,20 @@ func (l *Log) reopenLater(seg *segment) {
 	})
 }
 
-// restoreFile durably gives a segment that cannot be opened a new file with all of its batches. seg.openMu must be held.
-func (l *Log) restoreFile(seg *segment, batches []byte) error {
+// restoreFile durably gives a segment that cannot be opened a new file with all of its batches. openMu must be held.
+func (s *segment) restoreFile(disk Disk, batches []byte) error {
 	// The transaction index may be lost too, which would pass for no aborted transactions. An empty checksum has it rebuilt.
-	if _, err := os.Lstat(seg.path + txnChecksumSuffix); err != nil {
-		if err := vfs.WriteAtomic(l.dir.disk, seg.path+txnChecksumSuffix, nil); err != nil {
+	if _, err := os.Lstat(s.path + txnChecksumSuffix); err != nil {
+		if err := vfs.WriteAtomic(disk, s.path+txnChecksumSuffix, nil); err != nil {
 			return err
 		}
 	}
-	removeDirectory(l.dir.disk, seg.path+logSuffix)
-	if err := vfs.WriteAtomic(l.dir.disk, seg.path+logSuffix, batches); err != nil {
+	removeDirectory(disk, s.path+logSuffix)
+	if err := vfs.WriteAtomic(disk, s.path+logSuffix, batches); err != nil {
 		return err
 	}
-	seg.handle.Close()
-	seg.openFailure.Store(nil)
+	s.handle.Close()
+	s.openFailure.Store(nil)
 	return nil
 }
 
