@@ -149,7 +149,7 @@ func contents(t testing.TB, p *Partition) (all []byte) {
 // readableBytes returns how many bytes a consumer gets from offset on.
 func readableBytes(t testing.TB, p *Partition, offset int64) (n int) {
 	t.Helper()
-	ranges, err := p.Read(nil, offset, 1<<20, ReadUncommitted, true, true)
+	ranges, _, err := p.Read(nil, ReadUncommitted, segment.ReadOptions{Offset: offset, MaxBytes: 1 << 20, MinOne: true, Block: true})
 	must(t, err)
 	for _, r := range ranges {
 		n += int(r.Len)

@@ -61,9 +61,9 @@ func (r streamReplica) Step(m isr.Message, batches []byte) {
 func (r streamReplica) Read(dst []segment.Range, offset int64, maxBytes int, block bool) ([]segment.Range, int64, error) {
 	for {
 		log := r.p.Log()
-		out, end, err := log.ReadForReplica(dst, offset, maxBytes, block)
+		out, info, err := log.Read(dst, segment.ReadOptions{Offset: offset, MaxBytes: maxBytes, Block: block, Mode: segment.ForReplica})
 		if !errors.Is(err, segment.ErrClosed) || log == r.p.Log() { // otherwise a Swap has replaced the log
-			return out, end, err
+			return out, info.NextOffset, err
 		}
 	}
 }

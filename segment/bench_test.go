@@ -78,7 +78,7 @@ func benchRead(b *testing.B, open func(d *segment.Dir, h *harness) *segment.Log,
 	b.ReportAllocs()
 	for i := int64(0); b.Loop(); i++ {
 		var err error
-		ranges, err = l.Read(ranges[:0], i*7919%end, 64<<10, end, true, true)
+		ranges, _, err = l.Read(ranges[:0], segment.ReadOptions{Offset: i * 7919 % end, UpTo: end, MaxBytes: 64 << 10, MinOne: true, Block: true})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -128,7 +128,7 @@ func BenchmarkVerifiedRead(b *testing.B) {
 	b.ReportAllocs()
 	began := processCPU()
 	for i := int64(0); b.Loop(); i++ {
-		if ranges, err = l.ReadForConsumer(ranges[:0], i%8*1000, 1<<20, l.LogEndOffset(), true, true); err != nil {
+		if ranges, _, err = l.Read(ranges[:0], segment.ReadOptions{Offset: i % 8 * 1000, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true, Mode: segment.ForConsumer}); err != nil {
 			b.Fatal(err)
 		}
 		for _, r := range ranges {

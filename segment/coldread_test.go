@@ -38,7 +38,7 @@ func TestColdRangesAreReadWhileTheLogIsWritten(t *testing.T) {
 		chillFile(t, path)
 		files := 0
 		for offset := int64(0); offset < 40; offset += 3 {
-			ranges, err := l.Read(nil, offset, 1<<20, l.LogEndOffset(), true, true)
+			ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -67,7 +67,7 @@ func TestColdRangesFollowATruncation(t *testing.T) {
 		d := h.open()
 		l := h.log(d, "t")
 		read := func(at int64) (out []byte) {
-			ranges, err := l.Read(nil, at, 1<<20, at+1, true, true)
+			ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: at, UpTo: at + 1, MaxBytes: 1 << 20, MinOne: true, Block: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -29,10 +29,10 @@ func TestBatchesAfterACorruptHeaderStayIndexed(t *testing.T) {
 	l := openTicking(t, openDir(t, DirOptions{}), ticks)
 	first := l.roll()
 	damageHeader(t, l, first, 1000)
-	if _, err := l.Read(nil, 1000, 100, l.LogEndOffset(), true, true); !errors.Is(err, ErrCorrupt) {
+	if _, _, err := l.Read(nil, ReadOptions{Offset: 1000, UpTo: l.LogEndOffset(), MaxBytes: 100, MinOne: true, Block: true}); !errors.Is(err, ErrCorrupt) {
 		t.Fatalf("read of the damaged batch: %v", err)
 	}
-	ranges, err := l.Read(nil, 1001, 100, l.LogEndOffset(), true, true)
+	ranges, _, err := l.Read(nil, ReadOptions{Offset: 1001, UpTo: l.LogEndOffset(), MaxBytes: 100, MinOne: true, Block: true})
 	if err != nil {
 		t.Errorf("read of the next one: %v", err)
 	}

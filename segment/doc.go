@@ -64,7 +64,7 @@
 //
 // # Replication
 //
-// A leader reads whole batches with ReadForReplica, and a follower stores them unchanged with AppendAsFollower. Replicas
+// A leader reads whole batches in the mode ForReplica, and a follower stores them unchanged with AppendAsFollower. Replicas
 // therefore have the same batches, but their own segment boundaries, and each compacts by itself (see log_padding.go).
 //
 // AssignLeaderEpoch changes only memory. leader-epoch-checkpoint is written when a checkpoint or a seal is about to move
@@ -80,7 +80,7 @@
 // # Transactions
 //
 // The log tracks the first offset that is not stable yet (log_stable.go), and the aborted transactions (log_txn.go).
-// ReadCommitted returns those that overlap its batches. A marker may use the disk space reserve and exceed the memory
+// A Read with Committed returns those that overlap its batches. A marker may use the disk space reserve and exceed the memory
 // budget.
 //
 // # Recovery
@@ -95,7 +95,7 @@
 // # Goroutines and locks
 //
 // Any goroutine may call Log and Dir. The broker's network event loops each serve many connections, so they may call
-// only methods that do not block: TryAppend, TryAppendAsFollower, reads with block set to false, AssignLeaderEpoch,
+// only methods that do not block: TryAppend, TryAppendAsFollower, Read without Block, AssignLeaderEpoch,
 // SetHighWatermark, AdvanceStartOffsetAsFollower and the getters. Those take Log.mu, so no goroutine calls the file
 // system while it holds Log.mu of a log that is in use (see log_fileop.go).
 //

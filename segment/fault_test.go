@@ -38,7 +38,7 @@ func TestFailedWriteTakesTheDirOffline(t *testing.T) {
 			if l.durableSeen() != 1 || l.DurableOffset() != 1 {
 				t.Errorf("acknowledged up to %d", l.durableSeen())
 			}
-			ranges, err := l.Read(nil, 0, 100, 1, true, true)
+			ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: 1, MaxBytes: 100, MinOne: true, Block: true})
 			if err != nil {
 				t.Errorf("read while offline: %v", err)
 			}

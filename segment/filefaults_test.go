@@ -93,7 +93,7 @@ func (m *writtenLog) check(l *watched) (unreadable int, err error) {
 
 func (m *writtenLog) checkOffset(l *watched, offset int64) error {
 	want := m.batches[offset]
-	ranges, aborted, err := l.ReadCommitted(nil, nil, offset, 1, l.LogEndOffset(), true, true)
+	ranges, info, err := l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: l.LogEndOffset(), MaxBytes: 1, MinOne: true, Block: true, Mode: segment.ForConsumer, Committed: true})
 	if err != nil {
 		return err
 	}
@@ -105,8 +105,8 @@ func (m *writtenLog) checkOffset(l *watched, offset int64) error {
 		return errors.New("another batch is served")
 	case offset >= l.FirstUnstableOffset() && !l.Damaged() && !l.Corrupt() && l.LogEndOffset() == int64(len(m.batches)):
 		return errors.New("its transaction has ended, but counts as open")
-	case offset < l.FirstUnstableOffset() && !want.IsControl() && segment.IsAborted(want, aborted) != m.aborted[offset]:
-		return fmt.Errorf("aborted: %v, but the list is %+v", m.aborted[offset], aborted)
+	case offset < l.FirstUnstableOffset() && !want.IsControl() && segment.IsAborted(want, info.Aborted) != m.aborted[offset]:
+		return fmt.Errorf("aborted: %v, but the list is %+v", m.aborted[offset], info.Aborted)
 	case l.EpochForOffset(offset) != batch.Batch(got).LeaderEpoch():
 		return fmt.Errorf("leader epoch %d, but the log says %d", want.LeaderEpoch(), l.EpochForOffset(offset))
 	}

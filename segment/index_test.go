@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"millrace/segment"
 	"millrace/segment/batch"
 )
 
@@ -91,7 +92,7 @@ func TestCorruptIndexesAreRebuilt(t *testing.T) {
 					t.Fatalf("%d batches", n)
 				}
 				for o := range l.LogEndOffset() {
-					ranges, err := l.Read(nil, o, 61, l.LogEndOffset(), true, true)
+					ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: o, UpTo: l.LogEndOffset(), MaxBytes: 61, MinOne: true, Block: true})
 					if err != nil {
 						t.Fatalf("offset %d: %v", o, err)
 					}

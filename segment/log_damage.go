@@ -189,7 +189,7 @@ func (l *Log) EndOfCorruptRange(offset int64) (int64, bool) {
 }
 
 // ScrubAt has the scrubber verify the segment that contains offset. Call it when a follower has received a corrupt
-// batch: ReadForReplica does not check CRCs, so the log would otherwise go on sending it. ScrubAt does not block.
+// batch: the mode ForReplica does not check CRCs, so the log would otherwise go on sending it. ScrubAt does not block.
 func (l *Log) ScrubAt(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

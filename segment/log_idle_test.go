@@ -66,7 +66,7 @@ func TestClosingAnIdleLogBlocksNoEventLoop(t *testing.T) {
 	<-disk.reached
 	errs := make(chan error, 2)
 	go func() {
-		_, err := l.Read(nil, 0, 1000, 1, true, false)
+		_, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: 1, MaxBytes: 1000, MinOne: true})
 		errs <- err
 		_, err = l.TryAppend(build(t, 1, 100, h.nowMs()), 0)
 		errs <- err

@@ -14,12 +14,6 @@ import (
 // several in a row, and neither it nor kafkajs gets past a response that holds nothing else. So consumers are not sent
 // padding, except as the last batch below the read bound, where it moves their position to the end of the log.
 
-// ReadForConsumer is like Read, but omits padding that is followed by another batch below upTo. It skips padding at
-// offset and stops before any later padding, so it may return fewer than maxBytes although more is available.
-func (l *Log) ReadForConsumer(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
-	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, forConsumer)
-}
-
 // IsOnlyPadding reports whether b, a batch of this log, is padding that holds no state of an active producer. A copy of
 // the log has its own segment boundaries, and must leave such a batch out unless it is the last one.
 func (l *Log) IsOnlyPadding(b batch.Batch) bool {

@@ -8,49 +8,81 @@ import (
 	"millrace/segment/filecache"
 )
 
-// readMode says who a read is for.
-type readMode uint8
+// ReadMode says who a read is for.
+type ReadMode uint8
 
 const (
-	forBroker   readMode = iota // gets padding, and checks the CRCs itself
-	forConsumer                 // gets no padding
-	forVerifier                 // a consumer that gets from memory only what no segment file has yet
+	// ForBroker returns padding (log_padding.go), and leaves the check of CRCs to the caller.
+	ForBroker ReadMode = iota
+	// ForConsumer omits padding that is followed by another batch below UpTo. It skips padding at Offset and stops before
+	// any later padding, so it may return fewer than MaxBytes although more is available.
+	ForConsumer
+	// ForVerifier is like ForConsumer, but prefers the segment files to memory, where an intact copy would hide a corrupt file.
+	ForVerifier
+	// ForReplica returns only whole batches, at least one, up to the log end offset. It ignores UpTo, MinOne and Committed.
+	// The batches end with their segment or before a corrupt range, so more is available whenever NextOffset is below the
+	// log end offset. Padding is left out as IsOnlyPadding demands.
+	ForReplica
 )
 
-// Read appends to dst the ranges that hold the batches from the one containing offset up to the batch boundary upTo.
-// upTo may exceed DurableOffset. The caller must release each range.
-//
-// The ranges hold at most maxBytes, so the last batch may be partial. The first batch is always whole: if it exceeds
-// maxBytes, it is returned alone if minOne is set, and otherwise nothing is. Reading at upTo returns nothing.
-//
-// If block is false, Read returns ErrWouldBlock instead of waiting for the disk. If too many files are open for
-// reading, it returns a transient error (see IsTransient) and does not wait, because the caller may be holding them.
-func (l *Log) Read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
-	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, forBroker)
+// ReadOptions selects what Read returns.
+type ReadOptions struct {
+	Offset   int64 // the read begins with the batch that contains it
+	UpTo     int64 // a batch boundary, which may exceed DurableOffset; a read at UpTo returns nothing
+	MaxBytes int   // the last batch may be partial, but the first one is always whole
+	MinOne   bool  // a first batch that exceeds MaxBytes is returned alone; otherwise nothing is
+	Block    bool  // wait for the disk, instead of returning ErrWouldBlock
+	Mode     ReadMode
+
+	// Committed is set for a read_committed consumer, whose UpTo is at most the last stable offset.
+	Committed bool
+	Aborted   []AbortedTxn // ReadInfo.Aborted is appended to it
 }
 
-func (l *Log) readRanges(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, mode readMode) ([]Range, error) {
+// ReadInfo describes the batches that Read has returned.
+type ReadInfo struct {
+	Aborted    []AbortedTxn // with Committed: the aborted transactions that overlap them
+	NextOffset int64        // with ForReplica: the offset after them, or Offset if there are none
+}
+
+// Read appends to dst the ranges that hold the batches that o selects. The caller must release each range.
+//
+// If too many files are open for reading, Read returns a transient error (see IsTransient) and does not wait, because the
+// caller may be holding them.
+func (l *Log) Read(dst []Range, o ReadOptions) (ranges []Range, info ReadInfo, err error) {
+	switch {
+	case o.Mode == ForReplica:
+		ranges, info.NextOffset, err = l.readForReplica(dst, o.Offset, o.MaxBytes, o.Block)
+	case o.Committed:
+		ranges, info.Aborted, err = l.readCommitted(dst, o)
+	default:
+		ranges, err = l.readRanges(dst, o)
+	}
+	return ranges, info, err
+}
+
+func (l *Log) readRanges(dst []Range, o ReadOptions) ([]Range, error) {
 	truncations, end := l.truncations.Load(), l.end.Load()
-	if offset < l.start.Load() || offset > end {
+	if o.Offset < l.start.Load() || o.Offset > end {
 		return dst, ErrOffsetOutOfRange
 	}
-	upTo = min(upTo, end)
-	if offset >= upTo {
+	o.UpTo = min(o.UpTo, end)
+	if o.Offset >= o.UpTo {
 		return dst, nil
 	}
 	found := len(dst)
 	for {
-		dst, err := l.read(dst, offset, maxBytes, upTo, minOne, block, mode)
+		dst, err := l.read(dst, &o)
 		truncated := l.truncations.Load() != truncations
 		if !truncated && !errors.Is(err, errReplaced) {
 			return dst, err
 		}
 		dst = releaseFrom(dst, found)
-		if !block {
+		if !o.Block {
 			return dst, ErrWouldBlock // the new segment's files are not open
 		}
 		if truncated {
-			return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, mode)
+			return l.readRanges(dst, o)
 		}
 	}
 }
@@ -63,9 +95,11 @@ func releaseFrom(ranges []Range, n int) []Range {
 	return ranges[:n]
 }
 
-func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool, mode readMode) ([]Range, error) {
+// read is one attempt of readRanges.
+func (l *Log) read(dst []Range, o *ReadOptions) ([]Range, error) {
+	offset, upTo, block, mode := o.Offset, o.UpTo, o.Block, o.Mode
 	at, err := l.locate(offset, block)
-	if err == nil && mode != forBroker {
+	if err == nil && mode != ForBroker {
 		at, err = l.skipPadding(at, upTo, block)
 	}
 	if err != nil {
@@ -78,9 +112,9 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	if err != nil {
 		return dst, l.outOfRangeIfDeleted(offset, err)
 	}
-	budget := int64(maxBytes)
+	budget := int64(o.MaxBytes)
 	if budget < at.size {
-		if !minOne {
+		if !o.MinOne {
 			return dst, nil
 		}
 		budget = at.size
@@ -90,7 +124,7 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 			return dst, l.outOfRangeIfDeleted(offset, err)
 		}
 	}
-	if mode != forBroker {
+	if mode != ForBroker {
 		if limit, err = l.limitBeforePadding(at, limit, budget, block); err != nil {
 			return dst, err
 		}
@@ -100,7 +134,7 @@ func (l *Log) read(dst []Range, offset int64, maxBytes int, upTo int64, minOne, 
 	if err != nil && bytesIn(dst[found:]) >= at.size && (outOfFiles(err) || isPersistent(err) || errors.Is(err, ErrCorrupt)) {
 		err = nil // a later file cannot be opened, so return what was found so far
 	}
-	if err == nil && mode != forBroker { // other callers check the CRCs themselves
+	if err == nil && mode != ForBroker { // other callers check the CRCs themselves
 		err = l.verifyRanges(dst[found:], offset, at, verifyCRCs, block)
 	}
 	if err != nil {
@@ -153,7 +187,7 @@ func (l *Log) boundary(upTo int64, block bool) (mark, error) {
 }
 
 // collect appends the ranges between at and limit, up to budget bytes. It takes them from the tail slabs where it can.
-func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, block bool, mode readMode) ([]Range, error) {
+func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, block bool, mode ReadMode) ([]Range, error) {
 	seg, pos := at.seg, at.pos
 	for budget > 0 {
 		l.mu.Lock()
@@ -192,7 +226,7 @@ func (l *Log) collect(dst []Range, at batchLocation, limit mark, budget int64, b
 		i, until, ok := 0, seg.written, false
 		if pos < seg.reopenedAt && l.replicated.Load() {
 			until = seg.reopenedAt // only file ranges are verified
-		} else if pos >= seg.written || mode != forVerifier && !l.tail.pool.HeldByReaders() {
+		} else if pos >= seg.written || mode != ForVerifier && !l.tail.pool.HeldByReaders() {
 			i, until, ok = l.tail.find(seg, pos)
 		}
 		if ok {
@@ -349,7 +383,7 @@ type BatchReader struct {
 // the offset after the last batch for which f has succeeded, or offset if there is none.
 func (r *BatchReader) Read(l *Log, offset int64, maxBytes int, upTo int64, f func(batch.Batch) error) (next int64, err error) {
 	err = l.dir.retryOnEMFILE(func() (err error) {
-		r.ranges, err = l.Read(r.ranges[:0], offset, maxBytes, upTo, true, true)
+		r.ranges, _, err = l.Read(r.ranges[:0], ReadOptions{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, MinOne: true, Block: true})
 		return err
 	})
 	if err != nil || len(r.ranges) == 0 {

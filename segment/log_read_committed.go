@@ -8,42 +8,25 @@ import (
 	"millrace/segment/batch"
 )
 
-// ReadCommitted is ReadForConsumer for a read_committed consumer, with upTo at most the last stable offset. It also
-// appends to aborted the aborted transactions that overlap the returned batches.
-func (l *Log) ReadCommitted(
-	dst []Range, aborted []AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
-) ([]Range, []AbortedTxn, error) {
-	return l.readCommitted(l.ReadForConsumer, dst, aborted, offset, maxBytes, upTo, minOne, block)
-}
-
-// ReadCommittedForVerifier is to ReadCommitted what ReadForVerifier is to ReadForConsumer.
-func (l *Log) ReadCommittedForVerifier(
-	dst []Range, aborted []AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
-) ([]Range, []AbortedTxn, error) {
-	return l.readCommitted(l.ReadForVerifier, dst, aborted, offset, maxBytes, upTo, minOne, block)
-}
-
-func (l *Log) readCommitted(
-	read func([]Range, int64, int, int64, bool, bool) ([]Range, error),
-	dst []Range, aborted []AbortedTxn, offset int64, maxBytes int, upTo int64, minOne, block bool,
-) ([]Range, []AbortedTxn, error) {
+// readCommitted is readRanges, and also lists the aborted transactions that overlap the returned batches.
+func (l *Log) readCommitted(dst []Range, o ReadOptions) ([]Range, []AbortedTxn, error) {
 	for found := len(dst); ; {
 		replacements, truncations := l.aborts.replacements.Load(), l.truncations.Load()
 		var err error
-		if dst, err = read(dst, offset, maxBytes, upTo, minOne, block); err != nil || len(dst) == found {
-			return dst, aborted, err
+		if dst, err = l.readRanges(dst, o); err != nil || len(dst) == found {
+			return dst, o.Aborted, err
 		}
-		all, err := l.abortedInRead(aborted, offset, bytesIn(dst[found:]), upTo, block)
+		all, err := l.abortedInRead(o.Aborted, o.Offset, bytesIn(dst[found:]), o.UpTo, o.Block)
 		// Segments that have left the log since the read have taken their aborted transactions along.
 		changed := l.aborts.replacements.Load() != replacements || l.truncations.Load() != truncations
-		if err = l.outOfRangeIfDeleted(offset, err); err == nil && !changed {
+		if err = l.outOfRangeIfDeleted(o.Offset, err); err == nil && !changed {
 			return dst, all, nil
 		}
 		dst = releaseFrom(dst, found)
-		if e, ok := errors.AsType[*undecidedError](err); ok && offset < e.txn.FirstOffset && e.txn.FirstOffset < upTo {
-			upTo = e.txn.FirstOffset
+		if e, ok := errors.AsType[*undecidedError](err); ok && o.Offset < e.txn.FirstOffset && e.txn.FirstOffset < o.UpTo {
+			o.UpTo = e.txn.FirstOffset
 		} else if !changed {
-			return dst, aborted, err
+			return dst, o.Aborted, err
 		}
 	}
 }

@@ -7,14 +7,8 @@ import (
 	"millrace/segment/batch"
 )
 
-// ReadForReplica appends to dst the ranges that hold whole batches from the one containing offset on, up to the log end
-// offset, whether they are on disk yet or not. next is the offset after the last of them, or offset if there are none
-// because offset is the log end offset. The caller must release each range.
-//
-// The ranges hold at most maxBytes, but at least one batch. They end with their segment or before a corrupt range, so
-// more is available whenever next is below the log end offset. Padding is left out as IsOnlyPadding demands. The errors
-// and the meaning of block are those of Read.
-func (l *Log) ReadForReplica(dst []Range, offset int64, maxBytes int, block bool) (ranges []Range, next int64, err error) {
+// readForReplica is Read in the mode ForReplica.
+func (l *Log) readForReplica(dst []Range, offset int64, maxBytes int, block bool) (ranges []Range, next int64, err error) {
 	for found := len(dst); ; {
 		truncations, end := l.truncations.Load(), l.end.Load()
 		if offset < l.start.Load() || offset > end {
@@ -40,7 +34,7 @@ func (l *Log) ReadForReplica(dst []Range, offset int64, maxBytes int, block bool
 	}
 }
 
-// readWholeBatches is one attempt of ReadForReplica. It may return ranges together with an error.
+// readWholeBatches is one attempt of readForReplica. It may return ranges together with an error.
 func (l *Log) readWholeBatches(dst []Range, offset, maxBytes int64, block bool) (_ []Range, next int64, err error) {
 	at, err := l.locate(offset, block)
 	for err == nil && at.size == headerSize && at.last+1 < l.end.Load() {
@@ -66,7 +60,7 @@ func (l *Log) readWholeBatches(dst []Range, offset, maxBytes int64, block bool) 
 		return dst, 0, err
 	}
 	found := len(dst)
-	dst, err = l.collect(dst, at, limit, limit.pos-at.pos, block, forBroker)
+	dst, err = l.collect(dst, at, limit, limit.pos-at.pos, block, ForBroker)
 	if err == nil && bytesIn(dst[found:]) < limit.pos-at.pos {
 		err = errReplaced // the scrubber has just found a corrupt range, which the next attempt will see
 	}

@@ -49,7 +49,7 @@ func TestAReplicatedLogServesNoFlippedBitAndIsPatched(t *testing.T) {
 			var err error
 			for offset := int64(0); offset <= 2 && err == nil; offset++ {
 				var ranges []segment.Range
-				ranges, err = l.ReadForConsumer(nil, offset, len(intact)/2, 6, true, true)
+				ranges, _, err = l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: 6, MaxBytes: len(intact) / 2, MinOne: true, Block: true, Mode: segment.ForConsumer})
 				_, _ = bytesOf(ranges)
 			}
 			if !errors.Is(err, segment.ErrCorrupt) || !l.Corrupt() {
@@ -106,7 +106,7 @@ func TestAFollowerIsNotSentACorruptLeaderEpoch(t *testing.T) {
 	flipBit(t, h.logFile("t", 2, ".log"), stoppedLog(t, h)+15, 0)
 	l := h.log(h.open(), "t")
 	l.SetReplicated(true)
-	if _, _, err := l.ReadForReplica(nil, 2, 1<<20, true); !errors.Is(err, segment.ErrCorrupt) {
+	if _, _, err := l.Read(nil, segment.ReadOptions{Offset: 2, MaxBytes: 1 << 20, Block: true, Mode: segment.ForReplica}); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("the read returned %v", err)
 	}
 }

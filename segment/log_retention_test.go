@@ -262,7 +262,7 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 		t.Errorf("backwards: %v, start %d", err, l.LogStartOffset())
 	}
 	waitFor(t, func() bool { _, err := os.Stat(h.logFile("t", 10, ".log")); return err != nil })
-	if _, err := l.Read(nil, 24, 10, 50, true, true); !errors.Is(err, segment.ErrOffsetOutOfRange) {
+	if _, _, err := l.Read(nil, segment.ReadOptions{Offset: 24, UpTo: 50, MaxBytes: 10, MinOne: true, Block: true}); !errors.Is(err, segment.ErrOffsetOutOfRange) {
 		t.Errorf("read of a deleted record: %v", err)
 	}
 	h.crash()
@@ -720,7 +720,7 @@ func TestALogIsServedWhileSegmentsAreBeingDeleted(t *testing.T) {
 	served := make(chan int64)
 	go func() {
 		info := l.append(build(t, 1, 10, h.nowMs()))
-		if ranges, err := l.Read(nil, 45, 100, l.LogEndOffset(), true, true); err != nil {
+		if ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 45, UpTo: l.LogEndOffset(), MaxBytes: 100, MinOne: true, Block: true}); err != nil {
 			t.Error(err)
 		} else if _, err := bytesOf(ranges); err != nil {
 			t.Error(err)

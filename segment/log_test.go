@@ -75,7 +75,7 @@ func TestEachOffsetIsFoundInMemoryAndInFiles(t *testing.T) {
 		check := func(l *watched) {
 			t.Helper()
 			for o := int64(0); o < l.LogEndOffset(); o++ {
-				ranges, err := l.Read(nil, o, 61, l.LogEndOffset(), true, true)
+				ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: o, UpTo: l.LogEndOffset(), MaxBytes: 61, MinOne: true, Block: true})
 				if err != nil {
 					t.Fatalf("offset %d: %v", o, err)
 				}
@@ -122,7 +122,7 @@ func TestABatchLargerThanTheLimitComesWholeOrNotAtAll(t *testing.T) {
 				{0, false, 0}, {1, false, 0}, {len(b) - 1, false, 0}, {len(b), false, len(b)}, {len(b) + 1, false, len(b) + 1},
 				{0, true, len(b)}, {1, true, len(b)}, {len(b) - 1, true, len(b)}, {len(b) + 1, true, len(b) + 1},
 			} {
-				ranges, err := l.Read(nil, 0, c.maxBytes, l.LogEndOffset(), c.minOne, true)
+				ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: l.LogEndOffset(), MaxBytes: c.maxBytes, MinOne: c.minOne, Block: true})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -149,7 +149,7 @@ func TestReadEndsBeforeUpTo(t *testing.T) {
 	}
 	l.settle()
 	for _, upTo := range ends {
-		ranges, err := l.Read(nil, 0, 1<<20, upTo, true, true)
+		ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: upTo, MaxBytes: 1 << 20, MinOne: true, Block: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -177,7 +177,7 @@ func TestReadEndsBeforeUpTo(t *testing.T) {
 		{l.LogEndOffset() + 1, l.LogEndOffset() + 5, segment.ErrOffsetOutOfRange},
 		{-1, 5, segment.ErrOffsetOutOfRange},
 	} {
-		ranges, err := l.Read(nil, c.offset, 100, c.upTo, true, false)
+		ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: c.offset, UpTo: c.upTo, MaxBytes: 100, MinOne: true})
 		if len(ranges) > 0 || !errors.Is(err, c.err) {
 			t.Errorf("read %d to %d: %d ranges, %v", c.offset, c.upTo, len(ranges), err)
 		}
@@ -193,7 +193,7 @@ func TestRangesOutliveEvictionTruncationAndDeletion(t *testing.T) {
 		first := build(t, 1, 100_000, h.nowMs())
 		l.append(first)
 		l.settle()
-		memory, err := l.Read(nil, 0, 1, 1, true, true)
+		memory, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: 1, MaxBytes: 1, MinOne: true, Block: true})
 		if err != nil || len(memory) == 0 || memory[0].Mem == nil {
 			t.Fatalf("%d ranges, %v", len(memory), err)
 		}
@@ -215,7 +215,7 @@ func TestRangesOutliveEvictionTruncationAndDeletion(t *testing.T) {
 		if e := d.Stats().Slabs.Evictions; e == 0 {
 			t.Error("nothing was evicted")
 		}
-		second, err := l.Read(nil, 2, 1, 31, true, true)
+		second, _, err := l.Read(nil, segment.ReadOptions{Offset: 2, UpTo: 31, MaxBytes: 1, MinOne: true, Block: true})
 		if err != nil || len(second) == 0 || second[0].Mem != nil {
 			t.Fatalf("expected a file range: %v", err)
 		}
@@ -235,7 +235,7 @@ func TestRangesOutliveEvictionTruncationAndDeletion(t *testing.T) {
 		if _, err := l.Append(filler, 0); !errors.Is(err, segment.ErrClosed) {
 			t.Errorf("append to deleted log: %v", err)
 		}
-		if _, err := l.Read(nil, 0, 1, 1, true, false); !errors.Is(err, segment.ErrClosed) && !errors.Is(err, segment.ErrOffsetOutOfRange) {
+		if _, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: 1, MaxBytes: 1, MinOne: true}); !errors.Is(err, segment.ErrClosed) && !errors.Is(err, segment.ErrOffsetOutOfRange) {
 			t.Errorf("read of deleted log: %v", err)
 		}
 	})
@@ -362,17 +362,17 @@ func TestReadThatWouldWaitSaysSo(t *testing.T) {
 	d = h.open()
 	l = h.log(d, "t")
 	// The file is closed and its index not mapped.
-	if _, err := l.Read(nil, 3, 1000, l.LogEndOffset(), true, false); !errors.Is(err, segment.ErrWouldBlock) {
+	if _, _, err := l.Read(nil, segment.ReadOptions{Offset: 3, UpTo: l.LogEndOffset(), MaxBytes: 1000, MinOne: true}); !errors.Is(err, segment.ErrWouldBlock) {
 		t.Errorf("cold read: %v", err)
 	}
-	ranges, err := l.Read(nil, 3, 1000, l.LogEndOffset(), true, true)
+	ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 3, UpTo: l.LogEndOffset(), MaxBytes: 1000, MinOne: true, Block: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := bytesOf(ranges); err != nil {
 		t.Fatal(err)
 	}
-	ranges, err = l.Read(nil, 3, 1000, l.LogEndOffset(), true, false)
+	ranges, _, err = l.Read(nil, segment.ReadOptions{Offset: 3, UpTo: l.LogEndOffset(), MaxBytes: 1000, MinOne: true})
 	if err != nil {
 		t.Errorf("warm read: %v", err)
 	}

@@ -224,9 +224,9 @@ func TestACommittedReadListsOnlyItsOwnAbortsAndReadsTheIndexOnce(t *testing.T) {
 	}
 	_, l = h.restart(d)
 	read := func(block bool) ([]segment.AbortedTxn, error) {
-		ranges, aborted, err := l.ReadCommitted(nil, nil, 20, 2000, l.LogEndOffset(), true, block)
+		ranges, info, err := l.Read(nil, segment.ReadOptions{Offset: 20, UpTo: l.LogEndOffset(), MaxBytes: 2000, MinOne: true, Block: block, Mode: segment.ForConsumer, Committed: true})
 		_, _ = bytesOf(ranges)
-		return aborted, err
+		return info.Aborted, err
 	}
 	want := []segment.AbortedTxn{abortedTxn(7, 20, 21, 22), abortedTxn(7, 22, 23, 24)}
 	if got, err := read(true); err != nil || !slices.Equal(got, want) {
@@ -275,13 +275,13 @@ func BenchmarkCommittedRead(b *testing.B) {
 	for _, isolation := range []string{"read_uncommitted", "read_committed"} {
 		b.Run(isolation, func(b *testing.B) {
 			var ranges []segment.Range
-			var aborted []segment.AbortedTxn
+			var info segment.ReadInfo
 			var err error
 			for offset, end := int64(0), l.LogEndOffset(); b.Loop(); offset = (offset + 202) % end {
 				if isolation == "read_committed" {
-					ranges, aborted, err = l.ReadCommitted(ranges[:0], aborted[:0], offset, 1<<20, end, true, true)
+					ranges, info, err = l.Read(ranges[:0], segment.ReadOptions{Offset: offset, UpTo: end, MaxBytes: 1 << 20, MinOne: true, Block: true, Mode: segment.ForConsumer, Committed: true, Aborted: info.Aborted[:0]})
 				} else {
-					ranges, err = l.ReadForConsumer(ranges[:0], offset, 1<<20, end, true, true)
+					ranges, _, err = l.Read(ranges[:0], segment.ReadOptions{Offset: offset, UpTo: end, MaxBytes: 1 << 20, MinOne: true, Block: true, Mode: segment.ForConsumer})
 				}
 				if err != nil {
 					b.Fatal(err)

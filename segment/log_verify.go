@@ -26,15 +26,9 @@ const (
 	verifyCRCs                 // the headers too
 )
 
-// SetReplicated tells the log whether it has other replicas. If so, ReadForConsumer and ReadForReplica verify what they
-// read from files, which they do only with block set. SetReplicated takes no lock.
+// SetReplicated tells the log whether it has other replicas. If so, Read verifies what it takes from files, in every
+// mode but ForBroker, which it does only with Block set. SetReplicated takes no lock.
 func (l *Log) SetReplicated(replicated bool) { l.replicated.Store(replicated) }
-
-// ReadForVerifier is like ReadForConsumer, but prefers the segment files to memory. An intact copy in memory would hide
-// a corrupt file.
-func (l *Log) ReadForVerifier(dst []Range, offset int64, maxBytes int, upTo int64, minOne, block bool) ([]Range, error) {
-	return l.readRanges(dst, offset, maxBytes, upTo, minOne, block, forVerifier)
-}
 
 // verifyRanges checks the result of a read at offset, which begins with the batch at.
 func (l *Log) verifyRanges(ranges []Range, offset int64, at batchLocation, v verification, block bool) error {

@@ -48,7 +48,7 @@ func sealedSegments(t *testing.T, h *harness) (bases []int64, end int64) {
 func (w *watched) readOn(next int64) (int64, error) {
 	w.t.Helper()
 	for next < w.LogEndOffset() {
-		ranges, err := w.Read(nil, next, 1<<20, w.LogEndOffset(), true, true)
+		ranges, _, err := w.Read(nil, segment.ReadOptions{Offset: next, UpTo: w.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true})
 		if err != nil {
 			return next, err
 		}

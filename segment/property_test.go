@@ -135,7 +135,7 @@ func (s *listTest) read(rt *rapid.T) {
 	offset := rapid.Int64Range(s.l.LogStartOffset(), s.m.end-1).Draw(rt, "offset")
 	upTo := s.m.batches[rapid.IntRange(s.m.at(offset), len(s.m.batches)-1).Draw(rt, "up to")].NextOffset()
 	limit := rapid.IntRange(1, 5000).Draw(rt, "limit")
-	ranges, err := s.l.Read(nil, offset, limit, upTo, true, true)
+	ranges, _, err := s.l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: upTo, MaxBytes: limit, MinOne: true, Block: true})
 	if err != nil {
 		rt.Fatalf("read %d: %v", offset, err)
 	}

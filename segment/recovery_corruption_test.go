@@ -131,7 +131,7 @@ func TestATransactionWhoseMarkerIsLostIsNotServed(t *testing.T) {
 		l = h.log(d, "t")
 		for offset, readable := range []bool{true, false, false, true} {
 			waitFor(t, func() bool {
-				ranges, _, err := l.ReadCommitted(nil, nil, int64(offset), 1<<20, 5, true, true)
+				ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: int64(offset), UpTo: 5, MaxBytes: 1 << 20, MinOne: true, Block: true, Mode: segment.ForConsumer, Committed: true})
 				b, _ := bytesOf(ranges)
 				if offset == 0 && len(b) != int(markerPos)-len(build(t, 1, 100, 0)) {
 					t.Fatalf("a read before the transaction returns %d bytes, %v", len(b), err)

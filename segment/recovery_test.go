@@ -155,7 +155,7 @@ func TestCorruptionBelowTheRecoveryPointIsReported(t *testing.T) {
 				t.Errorf("from the start: %d batches, %v", n, err)
 			}
 			for _, o := range []int64{20, 21} {
-				if _, err := l.Read(nil, o, 100, 50, true, true); !errors.Is(err, segment.ErrCorrupt) || !strings.Contains(err.Error(), ".log") {
+				if _, _, err := l.Read(nil, segment.ReadOptions{Offset: o, UpTo: 50, MaxBytes: 100, MinOne: true, Block: true}); !errors.Is(err, segment.ErrCorrupt) || !strings.Contains(err.Error(), ".log") {
 					t.Errorf("damaged offset %d: %v", o, err)
 				}
 			}
@@ -190,7 +190,7 @@ func TestFileShorterThanTheRecoveryPointIsReported(t *testing.T) {
 		if l.LogEndOffset() != 10 {
 			t.Fatalf("end offset %d", l.LogEndOffset())
 		}
-		if _, err := l.Read(nil, 7, 100, 10, true, true); !errors.Is(err, segment.ErrCorrupt) {
+		if _, _, err := l.Read(nil, segment.ReadOptions{Offset: 7, UpTo: 10, MaxBytes: 100, MinOne: true, Block: true}); !errors.Is(err, segment.ErrCorrupt) {
 			t.Errorf("lost offset: %v", err)
 		}
 		if err := d.Close(); err != nil {

@@ -52,9 +52,9 @@ func (w *watched) wantOffsets(start, end int64) {
 func replicate(t *testing.T, leader, follower *watched, maxBytes int) {
 	t.Helper()
 	for follower.LogEndOffset() < leader.LogEndOffset() {
-		ranges, next, err := leader.ReadForReplica(nil, follower.LogEndOffset(), maxBytes, false)
+		ranges, info, err := leader.Read(nil, segment.ReadOptions{Offset: follower.LogEndOffset(), MaxBytes: maxBytes, Mode: segment.ForReplica})
 		if errors.Is(err, segment.ErrWouldBlock) {
-			ranges, next, err = leader.ReadForReplica(nil, follower.LogEndOffset(), maxBytes, true)
+			ranges, info, err = leader.Read(nil, segment.ReadOptions{Offset: follower.LogEndOffset(), MaxBytes: maxBytes, Block: true, Mode: segment.ForReplica})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -67,8 +67,8 @@ func replicate(t *testing.T, leader, follower *watched, maxBytes int) {
 			t.Fatalf("read %d bytes, at most %d were wanted", len(b), maxBytes)
 		}
 		follower.appendRange(b)
-		if follower.LogEndOffset() != next {
-			t.Fatalf("the batches end at %d, the read said %d", follower.LogEndOffset(), next)
+		if follower.LogEndOffset() != info.NextOffset {
+			t.Fatalf("the batches end at %d, the read said %d", follower.LogEndOffset(), info.NextOffset)
 		}
 	}
 }
@@ -188,9 +188,9 @@ func TestFollowingAllocatesNothing(t *testing.T) {
 		if _, err := l.TryAppendAsFollower(b); err != nil {
 			t.Fatal(err)
 		}
-		got, next, err := l.ReadForReplica(ranges, end, 1<<20, false) // not yet on disk
-		if err != nil || next != end+1 {
-			t.Fatal(next, err)
+		got, info, err := l.Read(ranges, segment.ReadOptions{Offset: end, MaxBytes: 1 << 20, Mode: segment.ForReplica}) // not yet on disk
+		if err != nil || info.NextOffset != end+1 {
+			t.Fatal(info.NextOffset, err)
 		}
 		for _, r := range got {
 			r.Ref.Release()
@@ -261,7 +261,7 @@ func TestARangeNeverShowsRecordsThatReplacedItsOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		l := h.log(h.open(), "t")
-		ranges, _, err := l.ReadForReplica(nil, 1, 1<<20, true)
+		ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 1, MaxBytes: 1 << 20, Block: true, Mode: segment.ForReplica})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -61,7 +61,7 @@ func passed(t *testing.T, d *segment.Dir) {
 // readAt is what a reader is given at an offset.
 func readAt(t *testing.T, l *watched, offset int64) ([]byte, error) {
 	t.Helper()
-	ranges, err := l.Read(nil, offset, 1<<20, l.LogEndOffset(), true, true)
+	ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true})
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,7 @@ func TestCorruptionFoundWhileSendingIsScrubbedSoon(t *testing.T) {
 func consumeUntil(t *testing.T, l *watched, good int) (failed int) {
 	t.Helper()
 	waitFor(t, func() bool {
-		ranges, err := l.Read(nil, 0, 1<<20, l.LogEndOffset(), true, true)
+		ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true})
 		if err != nil {
 			t.Fatal(err)
 		}

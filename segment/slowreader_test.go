@@ -24,7 +24,7 @@ func TestSlowReadersDoNotTakeTheWritersMemory(t *testing.T) {
 				t.Fatalf("append %d while readers hold %d ranges: %v", n, len(held), err)
 			}
 			l.settle()
-			ranges, err := l.Read(nil, n, 1<<20, n+1, true, true)
+			ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: n, UpTo: n + 1, MaxBytes: 1 << 20, MinOne: true, Block: true})
 			if err != nil {
 				t.Fatal(err)
 			}

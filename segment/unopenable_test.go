@@ -44,8 +44,14 @@ func ignoreBatch(batch.Batch) error { return nil }
 
 func TestEveryReaderReportsASegmentThatIsLostWhileRunning(t *testing.T) {
 	readers := map[string]func(l *watched) error{
-		"consumer": func(l *watched) error { _, err := l.ReadForConsumer(nil, 2, 1<<20, 6, true, true); return err },
-		"follower": func(l *watched) error { _, _, err := l.ReadForReplica(nil, 2, 1<<20, true); return err },
+		"consumer": func(l *watched) error {
+			_, _, err := l.Read(nil, segment.ReadOptions{Offset: 2, UpTo: 6, MaxBytes: 1 << 20, MinOne: true, Block: true, Mode: segment.ForConsumer})
+			return err
+		},
+		"follower": func(l *watched) error {
+			_, _, err := l.Read(nil, segment.ReadOptions{Offset: 2, MaxBytes: 1 << 20, Block: true, Mode: segment.ForReplica})
+			return err
+		},
 		"broker":   func(l *watched) error { return l.ReadBatches(0, 6, ignoreBatch) },
 		"scrubber": func(l *watched) error { l.ScrubAt(2); return segment.ErrCorrupt },
 	}

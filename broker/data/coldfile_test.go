@@ -42,7 +42,7 @@ func TestRangesOfALogAreFilesToTheServer(t *testing.T) {
 	}
 	d, l = open(path) // now it is in the file only
 	defer d.Close()
-	ranges, err := l.Read(nil, 0, 1<<20, 1, true, true)
+	ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: 0, UpTo: 1, MaxBytes: 1 << 20, MinOne: true, Block: true})
 	if err != nil || len(ranges) != 1 {
 		t.Fatalf("%d ranges, %v", len(ranges), err)
 	}

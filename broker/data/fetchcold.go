@@ -108,16 +108,14 @@ func (op *fetchOp) readLog(e *fetchEntry, limit int, minOne, block bool) error {
 }
 
 func (op *fetchOp) readRanges(e *fetchEntry, limit int, minOne, block bool) (err error) {
-	switch isolation := replication.Isolation(op.req.Isolation); {
-	case e.hides:
+	if e.hides {
 		return op.readVisible(e, limit, minOne, block)
-	case op.req.ReplicaID == debuggingReplica:
-		op.ranges, e.aborted, err = e.partition.ReadForVerifier(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
-	case isolation == replication.ReadCommitted:
-		op.ranges, e.aborted, err = e.partition.ReadCommitted(op.ranges, e.fetch.fetchOffset, limit, minOne, block)
-	default:
-		op.ranges, err = e.partition.Read(op.ranges, e.fetch.fetchOffset, limit, isolation, minOne, block)
 	}
+	o := segment.ReadOptions{Offset: e.fetch.fetchOffset, MaxBytes: limit, MinOne: minOne, Block: block}
+	if op.req.ReplicaID == debuggingReplica {
+		o.Mode = segment.ForVerifier
+	}
+	op.ranges, e.aborted, err = e.partition.Read(op.ranges, replication.Isolation(op.req.Isolation), o)
 	// A follower can get delayed records before it learns that their topic has the feature. The test follows the read, so
 	// that it covers every batch that was read.
 	if err == nil && e.partition.Log().TookHidden() && op.req.ReplicaID != debuggingReplica {

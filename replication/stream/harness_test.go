@@ -248,7 +248,8 @@ func (l *testLeader) Step(m isr.Message, _ []byte) {
 
 func (l *testLeader) Read(dst []segment.Range, offset int64, maxBytes int, block bool) ([]segment.Range, int64, error) {
 	if l.log != nil {
-		return l.log.ReadForReplica(dst, offset, maxBytes, block)
+		ranges, info, err := l.log.Read(dst, segment.ReadOptions{Offset: offset, MaxBytes: maxBytes, Block: block, Mode: segment.ForReplica})
+		return ranges, info.NextOffset, err
 	}
 	if l.beforeRead != nil {
 		if err := l.beforeRead(offset, block); err != nil {

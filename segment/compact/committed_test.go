@@ -180,7 +180,7 @@ func (m *committedModel) check(rt *rapid.T) {
 
 // fetch reads once and filters as clients do. It appends the visible offsets to seen, and returns the next offset.
 func (m *committedModel) fetch(rt *rapid.T, seen []int64, offset int64, maxBytes int, stable int64) (_ []int64, next int64) {
-	ranges, aborted, err := m.h.log.ReadCommitted(nil, nil, offset, maxBytes, stable, true, true)
+	ranges, info, err := m.h.log.Read(nil, segment.ReadOptions{Offset: offset, UpTo: stable, MaxBytes: maxBytes, MinOne: true, Block: true, Mode: segment.ForConsumer, Committed: true})
 	if err != nil {
 		rt.Fatal(err)
 	}
@@ -198,6 +198,7 @@ func (m *committedModel) fetch(rt *rapid.T, seen []int64, offset int64, maxBytes
 		data = append(data, r.Mem...)
 		r.Ref.Release()
 	}
+	aborted := info.Aborted
 	slices.SortFunc(aborted, func(a, b segment.AbortedTxn) int { return int(a.FirstOffset - b.FirstOffset) })
 	skipping := map[int64]bool{}
 	for b, _, err := batch.Next(data); err == nil; b, _, err = batch.Next(data) {

@@ -35,7 +35,7 @@
 //
 // Unlike Kafka, a pass also keeps at least the header of the last batch of each group. There are then gaps between
 // batches but never between segments, so recovery detects a lost segment in a compacted log too. Consumers are not sent
-// these empty batches; see segment.Log.ReadForConsumer.
+// these empty batches; see segment.ForConsumer.
 //
 // # Highly compressed logs
 //

@@ -13,7 +13,7 @@ import (
 // consume returns the base offsets of the batches in one consumer read.
 func (h *harness) consume(offset int64, maxBytes int, upTo int64) (offsets []int64) {
 	h.t.Helper()
-	ranges, err := h.log.ReadForConsumer(nil, offset, maxBytes, upTo, true, true)
+	ranges, _, err := h.log.Read(nil, segment.ReadOptions{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, MinOne: true, Block: true, Mode: segment.ForConsumer})
 	if err != nil {
 		h.t.Fatal(err)
 	}

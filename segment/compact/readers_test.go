@@ -78,9 +78,9 @@ func readThrough(l *segment.Log, newest []int, patient bool) error {
 	got := make([]string, len(newest))
 	offset, end := l.LogStartOffset(), l.LogEndOffset()
 	for offset < end {
-		ranges, err := l.Read(nil, offset, 700, end, true, patient)
+		ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: end, MaxBytes: 700, MinOne: true, Block: patient})
 		if err == segment.ErrWouldBlock {
-			ranges, err = l.Read(nil, offset, 700, end, true, true)
+			ranges, _, err = l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: end, MaxBytes: 700, MinOne: true, Block: true})
 		}
 		if err != nil {
 			return fmt.Errorf("read %d: %w", offset, err)

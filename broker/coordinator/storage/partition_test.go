@@ -131,7 +131,7 @@ func TestAppendsThatWaitForTheLogKeepTheirOrder(t *testing.T) {
 // a process can be read as a file, and where there is none it answers so.
 func loseFile(t *testing.T, l *segment.Log, offset int64) {
 	t.Helper()
-	ranges, err := l.Read(nil, offset, 1<<20, offset+1, true, true)
+	ranges, _, err := l.Read(nil, segment.ReadOptions{Offset: offset, UpTo: offset + 1, MaxBytes: 1 << 20, MinOne: true, Block: true})
 	if err != nil || len(ranges) != 1 || ranges[0].Mem != nil {
 		t.Fatalf("%d ranges, %v", len(ranges), err)
 	}

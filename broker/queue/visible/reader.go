@@ -141,11 +141,7 @@ func (s *scan) free() {
 // readChunk examines the batches in the next size bytes of the log, or one larger batch.
 func (s *scan) readChunk(dst []segment.Range, size int) (_ []segment.Range, err error) {
 	var aborted []segment.AbortedTxn
-	if s.Isolation == replication.ReadCommitted {
-		s.ranges, aborted, err = s.Partition.ReadCommitted(s.ranges[:0], s.next, size, true, true)
-	} else {
-		s.ranges, err = s.Partition.Read(s.ranges[:0], s.next, size, s.Isolation, true, true)
-	}
+	s.ranges, aborted, err = s.Partition.Read(s.ranges[:0], s.Isolation, segment.ReadOptions{Offset: s.next, MaxBytes: size, MinOne: true, Block: true})
 	s.unchanged, s.changed, s.out = 0, false, s.out[:0]
 	defer s.slot.Release()
 	if err == nil {
