@@ -9,7 +9,7 @@ import (
 
 	"millrace/broker/coordinator"
 	"millrace/broker/meta"
-	"millrace/replication"
+	"millrace/broker/replica"
 	"millrace/replication/isr"
 	"millrace/segment"
 )
@@ -19,9 +19,8 @@ const checkInterval = 500 * time.Millisecond
 
 // Options configures a Service.
 type Options struct {
-	Image func() *meta.Image
-	// Partition returns this broker's replica of a partition, or nil.
-	Partition func(topic string, index int32) *replication.Partition
+	Image     func() *meta.Image
+	Partition replica.Lookup
 	// MayDelete reports whether Image is known to be current.
 	MayDelete func() bool
 	Caller    Caller
@@ -46,8 +45,7 @@ type Service struct {
 	stats struct{ partitions, held, deletedRecords, failedQueries atomic.Int64 }
 
 	// Owned by the service's goroutine.
-	image      *meta.Image
-	topics     map[meta.ID]*meta.Topic // the topics of image that name groups
+	followed   *replica.Followed // the topics that name groups
 	partitions map[partitionID]*partition
 	asking     map[string]bool // groups with a query in flight
 	failing    map[string]bool // groups whose last query failed
@@ -57,7 +55,7 @@ type Service struct {
 func Start(o Options) *Service {
 	s := &Service{
 		opts: o, results: make(chan func()), stop: make(chan struct{}),
-		topics: map[meta.ID]*meta.Topic{}, asking: map[string]bool{}, failing: map[string]bool{},
+		followed: replica.Follow(namesGroups), asking: map[string]bool{}, failing: map[string]bool{},
 	}
 	s.running.Go(s.run)
 	return s
@@ -99,7 +97,7 @@ func (s *Service) report(result func()) {
 
 // check sends a query for each named group that has none in flight.
 func (s *Service) check() {
-	s.refreshTopics()
+	s.followed.Update(s.opts.Image())
 	s.refreshPartitions()
 	byGroup, held := map[string][]*partition{}, 0
 	for id, p := range s.partitions {
@@ -120,21 +118,10 @@ func (s *Service) check() {
 	}
 }
 
-func (s *Service) refreshTopics() {
-	prev := s.image
-	s.image = s.opts.Image()
-	s.image.EachChanged(prev, func(old, now *meta.Topic) {
-		if old != nil {
-			delete(s.topics, old.ID)
-		}
-		if now != nil && !now.Internal && len(now.Config.ConsumedGroups) > 0 {
-			s.topics[now.ID] = now
-		}
-	})
-}
+func namesGroups(t *meta.Topic) bool { return !t.Internal && len(t.Config.ConsumedGroups) > 0 }
 
 func (s *Service) groupsOf(topic meta.ID) []string {
-	if t := s.topics[topic]; t != nil {
+	if t := s.followed.Topics[topic]; t != nil {
 		return t.Config.ConsumedGroups
 	}
 	return nil
@@ -143,27 +130,24 @@ func (s *Service) groupsOf(topic meta.ID) []string {
 // refreshPartitions keeps the state of a partition as long as the same replica leads in the same epoch.
 func (s *Service) refreshPartitions() {
 	led := make(map[partitionID]*partition, len(s.partitions))
-	for _, t := range s.topics {
-		for i := range t.Partitions {
-			replica := s.opts.Partition(t.Name, int32(i))
-			if replica == nil || replica.TopicID != t.ID || replica.Role() != isr.Leader {
-				continue
-			}
-			p, epoch := s.partitions[partitionID{t.ID, int32(i)}], replica.LeaderEpoch()
-			if p == nil || p.Partition != replica || p.epoch != epoch {
-				p = &partition{Partition: replica, epoch: epoch, cursors: map[string]*cursor{}}
-			}
-			p.keepCursorsOf(t.Config.ConsumedGroups)
-			led[p.id()] = p
+	for t, r := range s.followed.Replicas(s.opts.Partition) {
+		if r.Role() != isr.Leader {
+			continue
 		}
+		p, epoch := s.partitions[partitionID{t.ID, r.Index}], r.LeaderEpoch()
+		if p == nil || p.Partition != r || p.epoch != epoch {
+			p = &partition{Partition: r, epoch: epoch, cursors: map[string]*cursor{}}
+		}
+		p.keepCursorsOf(t.Config.ConsumedGroups)
+		led[p.id()] = p
 	}
 	s.partitions = led
 }
 
 func (s *Service) ask(group string, partitions []*partition) {
-	q := &query{caller: s.opts.Caller, image: s.image, group: group, topics: map[*meta.Topic][]int32{}}
+	q := &query{caller: s.opts.Caller, image: s.followed.Image, group: group, topics: map[*meta.Topic][]int32{}}
 	for _, p := range partitions {
-		t := s.topics[p.TopicID]
+		t := s.followed.Topics[p.TopicID]
 		q.topics[t] = append(q.topics[t], p.Index)
 	}
 	s.asking[group] = true
@@ -184,7 +168,7 @@ func (s *Service) answered(group string, partitions []*partition, found position
 		return
 	}
 	delete(s.failing, group)
-	s.refreshTopics() // a group may have been added to a list
+	s.followed.Update(s.opts.Image()) // a group may have been added to a list
 	for _, p := range partitions {
 		at, ok := found[p.id()]
 		if !ok {

@@ -9,6 +9,7 @@ import (
 
 	"millrace/broker/decompress"
 	"millrace/broker/meta"
+	"millrace/broker/replica"
 	"millrace/net/fair"
 	"millrace/replication"
 	"millrace/segment"
@@ -63,14 +64,13 @@ type Service struct {
 	partitions map[*replication.Partition]*partition // replaced, never modified
 	dirs       map[*segment.Dir]*dirLimits
 
-	// Owned by the service's goroutine.
-	image  *meta.Image
-	topics map[meta.ID]*meta.Topic // the topics of image that have had the feature
+	followed *replica.Followed // the topics that have had the feature; owned by the service's goroutine
 }
 
 // New returns a Service that does nothing until Start.
 func New(o Options) *Service {
-	s := &Service{opts: o, topics: map[meta.ID]*meta.Topic{}, dirs: map[*segment.Dir]*dirLimits{}}
+	s := &Service{opts: o, dirs: map[*segment.Dir]*dirLimits{}}
+	s.followed = replica.Follow(func(t *meta.Topic) bool { return t.Config.DelayUsed })
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -90,7 +90,7 @@ func (s *Service) run() {
 	changed := s.refresh()
 	for {
 		var tick <-chan time.Time
-		if len(s.topics) > 0 {
+		if len(s.followed.Topics) > 0 {
 			tick = ticker.C
 		}
 		select {
@@ -111,24 +111,12 @@ func (s *Service) run() {
 
 // refresh starts and stops partitions to match the broker's replicas. It returns a channel that is closed when those change.
 func (s *Service) refresh() <-chan struct{} {
-	changed, prev := s.opts.Replicas.Changed(), s.image
-	s.image = s.opts.Image()
-	s.image.EachChanged(prev, func(old, now *meta.Topic) {
-		if old != nil {
-			delete(s.topics, old.ID)
-		}
-		if now != nil && now.Config.DelayUsed {
-			s.topics[now.ID] = now
-		}
-	})
+	changed := s.opts.Replicas.Changed()
+	s.followed.Update(s.opts.Image())
 	old, next := s.current(), map[*replication.Partition]*partition{}
-	for _, t := range s.topics {
-		for i := range t.Partitions {
-			if replica := s.opts.Replicas.Partition(t.Name, int32(i)); replica != nil && replica.TopicID == t.ID {
-				if next[replica] = old[replica]; next[replica] == nil {
-					next[replica] = startPartition(s, replica)
-				}
-			}
+	for _, r := range s.followed.Replicas(s.opts.Replicas.Partition) {
+		if next[r] = old[r]; next[r] == nil {
+			next[r] = startPartition(s, r)
 		}
 	}
 	s.replace(next)

@@ -11,6 +11,7 @@ import (
 	"millrace/broker/config"
 	"millrace/broker/decompress"
 	"millrace/broker/meta"
+	"millrace/broker/replica"
 	"millrace/replication"
 	"millrace/segment"
 )
@@ -22,9 +23,8 @@ const (
 
 // Options configures a Service.
 type Options struct {
-	Image func() *meta.Image
-	// Partition returns this broker's replica of a partition, or nil.
-	Partition func(topic string, index int32) *replication.Partition
+	Image     func() *meta.Image
+	Partition replica.Lookup
 	Slots     *decompress.Slots
 	Logger    *slog.Logger
 }
@@ -48,8 +48,7 @@ type Service struct {
 	invalid map[Index]span // for each index, a file that a reader has refused
 
 	// Owned by the service's goroutine.
-	image    *meta.Image
-	topics   map[meta.ID]*meta.Topic // those with the feature
+	followed *replica.Followed
 	replicas map[*replication.Partition]*indexer
 }
 
@@ -63,12 +62,14 @@ type indexer struct {
 
 // Of returns the index of a replica of t. ok is false if t does not have the feature.
 func Of(t *meta.Topic, p *replication.Partition) (x Index, ok bool) {
-	return Index{p.Log(), t.ID, t.Config.IndexHeader}, t.Config.Features.Has(config.FeatureIndex)
+	return Index{p.Log(), t.ID, t.Config.IndexHeader}, isIndexed(t)
 }
+
+func isIndexed(t *meta.Topic) bool { return t.Config.Features.Has(config.FeatureIndex) }
 
 // Start starts a Service.
 func Start(o Options) *Service {
-	s := &Service{opts: o, invalid: map[Index]span{}, topics: map[meta.ID]*meta.Topic{}}
+	s := &Service{opts: o, invalid: map[Index]span{}, followed: replica.Follow(isIndexed)}
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.running.Go(func() {
@@ -143,43 +144,28 @@ func (s *Service) noteResult(p *replication.Partition, r *indexer, err error) {
 
 // refresh follows the metadata and the reports of readers.
 func (s *Service) refresh() {
-	prev := s.image
-	s.image = s.opts.Image()
-	s.image.EachChanged(prev, func(old, now *meta.Topic) {
-		if old != nil {
-			delete(s.topics, old.ID)
-		}
-		if now != nil && now.Config.Features.Has(config.FeatureIndex) {
-			s.topics[now.ID] = now
-		}
-	})
+	s.followed.Update(s.opts.Image())
 	s.mu.Lock()
 	invalid := s.invalid
 	s.invalid = map[Index]span{}
 	s.mu.Unlock()
 
 	indexed := make(map[*replication.Partition]*indexer, len(s.replicas))
-	for _, t := range s.topics {
-		for i := range t.Partitions {
-			p := s.opts.Partition(t.Name, int32(i))
-			if p == nil || p.TopicID != t.ID {
-				continue
-			}
-			x, _ := Of(t, p)
-			r := s.replicas[p]
-			if r == nil || r.Index != x {
-				r = &indexer{builder: builder{Index: x, slots: s.opts.Slots}}
-			} else if file, ok := invalid[x]; ok && !x.Log.Dir().Stalled() {
-				s.opts.Logger.Warn("rebuilding an invalid look-up file", "partition", p.String(), "file", file.fileName())
-				s.stats.invalid.Add(1)
-				s.noteResult(p, r, x.remove(file))
-				r.loaded = false
-			}
-			indexed[p] = r
+	for t, p := range s.followed.Replicas(s.opts.Partition) {
+		x, _ := Of(t, p)
+		r := s.replicas[p]
+		if r == nil || r.Index != x {
+			r = &indexer{builder: builder{Index: x, slots: s.opts.Slots}}
+		} else if file, ok := invalid[x]; ok && !x.Log.Dir().Stalled() {
+			s.opts.Logger.Warn("rebuilding an invalid look-up file", "partition", p.String(), "file", file.fileName())
+			s.stats.invalid.Add(1)
+			s.noteResult(p, r, x.remove(file))
+			r.loaded = false
 		}
+		indexed[p] = r
 	}
 	for p, r := range s.replicas {
-		if indexed[p] == nil && s.topics[p.TopicID] == nil && !r.Log.Dir().Stalled() {
+		if indexed[p] == nil && s.followed.Topics[p.TopicID] == nil && !r.Log.Dir().Stalled() {
 			// The files that remain after a failure are removed when the log is next opened.
 			spans, overlapping, _ := listSpans(r.Log)
 			_ = r.remove(append(spans, overlapping...)...)
