@@ -17,7 +17,6 @@ import (
 	"millrace/segment/checkpointfile"
 	"millrace/segment/deleter"
 	"millrace/segment/dirmeta"
-	"millrace/segment/dirname"
 	"millrace/segment/filecache"
 	"millrace/segment/journal"
 	"millrace/segment/pagecache"
@@ -206,7 +205,7 @@ func (d *Dir) open() (err error) {
 	}
 	d.housekeeping = newHousekeeping(d)
 	d.deleter = deleter.Start(deleter.Options{FS: d.disk, Logger: d.log,
-		OwnsFile: dirname.IsPartitionFile, OnExpedited: d.housekeeping.wakeUp})
+		OwnsFile: d.ownsFile, OnExpedited: d.housekeeping.wakeUp})
 	d.stalls.start(d)
 	d.fileWorker = workqueue.Start(func(job func()) {
 		defer d.stalls.track()()

@@ -84,8 +84,10 @@ func TestDeletingALinkedPartitionRemovesItsFiles(t *testing.T) {
 // The target may be the root of a disk, or be shared with other data.
 func TestDeletingALinkedPartitionSparesOtherFiles(t *testing.T) {
 	h := onOne(t)
+	h.opts.SideFilePrefixes = []string{"side."}
 	_, target := linkedPartition(t, h)
 	err := errors.Join(os.Mkdir(filepath.Join(target, "lost+found"), 0o755),
+		os.WriteFile(filepath.Join(target, "side.state"), []byte("deleted with the log"), 0o644),
 		os.WriteFile(filepath.Join(target, "server.log"), []byte("not a segment"), 0o644),
 		h.log(h.open(), "t").Delete())
 	if err != nil {

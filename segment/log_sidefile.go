@@ -2,7 +2,10 @@ package segment
 
 import (
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"millrace/segment/dirname"
 	"millrace/segment/vfs"
 )
 
@@ -19,4 +22,9 @@ func (l *Log) SideFiles() vfs.Dir {
 		}
 		return filepath.Join(l.path, name), l.dir.offline()
 	}}
+}
+
+// ownsFile reports whether a file in a partition directory belongs to the log, or is one of its side files.
+func (d *Dir) ownsFile(name string) bool {
+	return dirname.IsPartitionFile(name) || slices.ContainsFunc(d.opts.SideFilePrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }

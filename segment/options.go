@@ -36,6 +36,9 @@ type DirOptions struct {
 	CheckpointBytes int64
 
 	EmergencyReserve bool // see package space
+	// SideFilePrefixes begin the names of the side files that do not begin with an offset. If a partition directory is a
+	// symbolic link, only files with known names are deleted with the log.
+	SideFilePrefixes []string
 
 	Dirs            int // number of log dirs that share the process's limit of open files (1)
 	MaxOpenLogs     int // logs whose active segment may be open at once (derived from that limit)

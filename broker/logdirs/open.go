@@ -13,6 +13,7 @@ import (
 
 	"millrace/broker/config"
 	"millrace/broker/meta"
+	"millrace/broker/queue/delay/due"
 	"millrace/segment"
 	"millrace/segment/batch"
 )
@@ -55,6 +56,7 @@ func (s *Dirs) Open(paths []string, cfg *config.Broker, clusterID string) error 
 			Disk:                            s.opts.Files.injectedDisk(path),
 			Dirs:                            len(paths),
 			EmergencyReserve:                true,
+			SideFilePrefixes:                []string{due.FilePrefix},
 			OnOffline:                       s.onOffline,
 			Burst:                           s.opts.Wakeups,
 			NewSlot:                         func() batch.Slot { return new(s.opts.Slots.ForNode(context.Background())) },

@@ -19,7 +19,7 @@ const (
 
 var (
 	future        = regexp.MustCompile(`^.+-(\d+)\.[0-9a-f]{32}` + futureSuffix + `$`)
-	partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|delay\.|leader-epoch-checkpoint|partition\.metadata)`)
+	partitionFile = regexp.MustCompile(`^(\d{20}\.|prepared\.\d+\.|leader-epoch-checkpoint|partition\.metadata)`)
 )
 
 // ParsePartition splits the name of a partition's directory. ok is false for any other name.
@@ -35,7 +35,7 @@ func ParsePartition(name string) (topic string, partition int32, ok bool) {
 	return name[:i], int32(p), true
 }
 
-// IsPartitionFile reports whether name is that of a file that Millrace or Kafka keep in a partition's directory.
+// IsPartitionFile reports whether name is that of one of a log's own files, or of another that begins with an offset.
 func IsPartitionFile(name string) bool { return partitionFile.MatchString(name) }
 
 // Future returns a new, unique name for a future log of a partition.

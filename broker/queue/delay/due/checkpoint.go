@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	checkpointName    = filePrefix + "checkpoint"
+	checkpointName    = FilePrefix + "checkpoint"
 	checkpointVersion = 1
 )
 

@@ -16,8 +16,10 @@ import (
 // ErrCorrupt means that a file of the index is unusable. The index must be rebuilt.
 var ErrCorrupt = errors.New("corrupt index of delayed messages")
 
+// FilePrefix begins the names of all files of an index.
+const FilePrefix = "delay."
+
 const (
-	filePrefix    = "delay."
 	entryBytes    = 28
 	checksumBytes = 4
 	blockEntries  = 256
@@ -35,7 +37,7 @@ type runFile struct {
 	id int64
 }
 
-func runName(id int64) string { return fmt.Sprintf("%s%016x.run", filePrefix, id) }
+func runName(id int64) string { return fmt.Sprintf("%s%016x.run", FilePrefix, id) }
 
 // checksum depends on the block's place, so that a block of another file or position does not pass.
 func (f *runFile) checksum(number int64, entries []byte) uint32 {

@@ -77,7 +77,7 @@ func (s *Save) Write(ctx context.Context, dir vfs.Dir, topicID [16]byte) (err er
 
 // removeOtherFiles leaves the files that it cannot remove to the next Save.
 func (s *Save) removeOtherFiles(dir vfs.Dir) {
-	names, _ := dir.List(filePrefix + "*.run")
+	names, _ := dir.List(FilePrefix + "*.run")
 	for _, name := range names {
 		if !slices.ContainsFunc(s.files, func(r run) bool { return runName(r.file.id) == name }) {
 			_ = dir.Remove(name)
