@@ -3,6 +3,19 @@
 //
 // A [Dir] is one log dir, usually one disk. A [Log] is one partition in it, and consists of segments.
 //
+// # Reading order
+//
+// Five files explain the write path:
+//
+//  1. log.go: the offsets of a log, and the state that its lock guards.
+//  2. log_append.go: how a batch gets its offsets and is copied to memory.
+//  3. writer_commit.go: the positions of a segment, and the choice between a direct write and the journal.
+//  4. writer_journal.go: group commit, in which many logs share one write.
+//  5. checkpoint.go: flushing a log, so that its recovery point advances and the journal can be reused.
+//
+// Longer operations are types that hold their own state: logRecovery (recovery.go), truncation (log_truncate.go),
+// segmentScrub (scrub_segment.go), patch (log_repair.go) and swap (compaction_swap.go).
+//
 // # Files
 //
 // Each partition has a directory TOPIC-N with Apache Kafka's files in Kafka's formats: segments (BASE.log), their
@@ -51,9 +64,14 @@
 //
 // # The read path
 //
-// Read returns references instead of copies. Recent data is returned as slab memory. Older data is returned as ranges
+// [Log.Read] returns references instead of copies. Recent data is returned as slab memory. Older data is returned as ranges
 // of segment files, which the caller sends with sendfile. A log that has other replicas verifies those first
-// (log_verify.go).
+// (log_verify.go). [ReadOptions] says who a read is for. A [BatchReader] copies the ranges and checks each batch.
+//
+// # Hooks
+//
+// The log does not know the features that are built on it. They use a hold on retention ([Log.RaiseHold]), files of their
+// own in the partition directory ([Log.SideFiles]), an [AppendLimit], and hidden batches ([Log.TookHidden]).
 //
 // # Durability
 //
