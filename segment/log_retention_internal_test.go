@@ -103,7 +103,7 @@ func TestARecordThatRetentionHasJustTakenIsNotSkipped(t *testing.T) {
 	l.segments = l.segments[1:]
 	l.write.points = pointRing{}
 	l.mu.Unlock()
-	if ranges, err := l.read(nil, &ReadOptions{Offset: 0, UpTo: l.LogEndOffset(), MaxBytes: 1<<20, MinOne: true, Block: true}); !errors.Is(err, ErrOffsetOutOfRange) {
+	if ranges, err := l.read(nil, &ReadOptions{Offset: 0, UpTo: l.LogEndOffset(), MaxBytes: 1 << 20, MinOne: true, Block: true}); !errors.Is(err, ErrOffsetOutOfRange) {
 		t.Errorf("%d ranges, %v", len(ranges), err)
 	}
 }

@@ -199,7 +199,7 @@ func TestWhatIsLeftOfTheReserveIsNotForIndexesAndSnapshots(t *testing.T) {
 
 // A transaction that cannot end blocks all read_committed consumers of the partition.
 // Otherwise a waiting message would keep the records that fill the disk, and could not be cancelled.
-func TestAFewDelayedMessagesCanBeCancelledOrCarriedOnAFullDisk(t *testing.T) {
+func TestSmallHiddenBatchesOfTheBrokerFitOnAFullDisk(t *testing.T) {
 	h := onOne(t)
 	disk := reserveDisk{segmenttest.NewDisk()}
 	h.opts.Disk, h.cfg.SegmentBytes = disk, 1100
