@@ -101,38 +101,38 @@ endef
 # The crash image tests use the same engine in both builds.
 test.no-uring = $(NO_URING) go test $$(go list ./segment/... | grep -v /crashimages) ./broker ./tools/millrace
 ##   crash: kill -9 the broker under load 100 times; check for lost, duplicate or reordered records
-test.crash = go run ./tools/test/crash $(ARGS)
+test.crash = go run ./tools/test crash $(ARGS)
 ##   crash-images: simulate 100,000 power failures and the failure of every flush (fewer: ARGS="-images 1000 -seed 2")
 test.crash-images = go test ./segment/crashimages -count=1 -v -timeout 3h -run 'TestCrashImages$$|TestAFlushThatFailsOnce' -images 100000 -seed 1 -flush-stride 1 $(ARGS)
 ##   diskfull: fill and free a 64 MB disk 20 times, with restarts in between
-test.diskfull = go run ./tools/test/diskfull $(ARGS)
+test.diskfull = go run ./tools/test diskfull $(ARGS)
 ##   simulate: run the replication protocol through 10,000 fault schedules (trace one: ARGS="-seed 42 -seeds 1")
 test.simulate = $(GO_TEST) ./replication/replicationtest -v -timeout 3h -run 'TestSimulation$$' -seeds 10000 -seed 1 $(ARGS)
 ##   cluster: run clusters under load through 20 random schedules of faults, a minute each (replay one: ARGS="--seed N")
-test.cluster = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test/cluster $(ARGS)
+test.cluster = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test cluster $(ARGS)
 ##   upgrade: upgrade three nodes under load from FROM=COMMIT (default: the latest tag) or OLD_BIN=PATH, and roll back
 define test.upgrade
 $(if $(OLD_BIN),,$(if $(FROM),$(build-from),$(error there is no tag to upgrade from; set FROM=COMMIT or OLD_BIN=PATH)))
-go run ./tools/test/cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
+go run ./tools/test cluster --bin bin/millrace --upgrade-from $(or $(OLD_BIN),bin/millrace-old) $(ARGS)
 endef
 ##   grow: grow and shrink a cluster under load with the README's commands; then again with kills during the moves
-test.grow = go run ./tools/test/grow $(ARGS)
+test.grow = go run ./tools/test grow $(ARGS)
 ##   hostile: send the costliest requests of every API to three nodes of 1 GiB, beside a quiet user (some: ARGS="--only Fetch")
-test.hostile = go run ./tools/test/hostile $(ARGS)
+test.hostile = go run ./tools/test hostile $(ARGS)
 ##   soak: run a mixed workload with restarts for an hour; check for data loss and leaks (shorter: ARGS="--minutes 2")
-test.soak = go run ./tools/test/soak $(ARGS)
+test.soak = go run ./tools/test soak $(ARGS)
 ##   clients: check that kcat and the Java, Python, Node and Go clients can read each other's records
 define test.clients
 $(client-matrix)
 $(client-matrix) --security tls,mtls,scram,oauth,kerberos --only confluent-kafka --phases write,read,access
 endef
-client-matrix = tools/test/deps/install && tools/test/clients/install.sh && tools/test/clients/run.sh
+client-matrix = tools/test/deps/install && tools/test/clients/install.sh && go run ./tools/test clients
 ##   clients-cluster: the clients against three nodes, and Apache Kafka's admin tools through each node
 test.clients-cluster = $(client-matrix) --nodes 3 $(ARGS)
 ##   clients-secure: the clients over TLS, mutual TLS, SCRAM and OAUTHBEARER with ACLs, and Apache Kafka's security tools
 test.clients-secure = $(client-matrix) --security tls,mtls,scram,oauth $(ARGS)
 ##   ecosystem: run Kafka Streams, Connect, Flink and other applications against three nodes (one: ARGS="--only flink")
-test.ecosystem = go run ./tools/test/ecosystem $(ARGS)
+test.ecosystem = go run ./tools/test ecosystem $(ARGS)
 ##   authorization: compare the authorization of every API with Apache Kafka's recorded answers (ARGS=-record renews them)
 test.authorization = $(GO_TEST) ./tools/test/authorization -run TestEveryAPIIsAuthorizedAsInKafka $(ARGS)
 ##   console: use the web console in headless Chromium against three nodes (installs Debian's chromium)
@@ -140,7 +140,7 @@ test.console = tools/test/deps/install chromium && go run ./tools/test/browser $
 ##   http-api: test the HTTP API against its OpenAPI description with schemathesis (longer: ARGS="--max-examples 500")
 test.http-api = tools/test/httpapi/run.sh $(ARGS)
 ##   monitoring: check the alerts and the dashboard with a real Prometheus that scrapes three nodes (ARGS=--hold keeps them)
-test.monitoring = dir=$$(tools/test/monitoring/install.sh) && PATH=$$PATH:$$dir go run ./tools/test/monitoring $(ARGS)
+test.monitoring = dir=$$(tools/test/monitoring/install.sh) && PATH=$$PATH:$$dir go run ./tools/test monitoring $(ARGS)
 ##   bench: run a light millrace bench against Millrace and Apache Kafka, and open its report in Chromium
 test.bench = tools/test/bench/run.sh
 ##   packages: install the packages under a real systemd and run compose.yaml, in a sandbox; needs root
@@ -164,7 +164,7 @@ fuzz:
 
 ## conformance: run the franz-go test suite and compare responses with Apache Kafka's
 conformance: build
-	go run ./tools/test/conformance $(call suite,$(ARGS))
+	go run ./tools/test conformance $(call suite,$(ARGS))
 
 ##   cluster: the franz-go test suite against three nodes with replication factor 3
 conformance.cluster = --nodes 3 $(ARGS) kgo
@@ -202,11 +202,11 @@ bench.console = $(bench-run)
 ##   plot: measure Millrace and Kafka, with and without flushes, and draw docs/images/benchmark.svg; needs an idle machine
 bench.plot = $(bench-run)
 ##   conns: open 10,000 idle and 200 busy connections; check that none is refused and memory stays within its limit
-bench.conns = go run ./tools/test/scale/conns $(ARGS)
+bench.conns = go run ./tools/test conns $(ARGS)
 ##   partitions: measure startup time, memory and open files with 100,000 mostly empty and with 4,096 written partitions
-bench.partitions = go run ./tools/test/scale/partitions $(ARGS)
+bench.partitions = go run ./tools/test partitions $(ARGS)
 ##   compaction: compact 50 million records (5 GB) in 1 GB of memory and verify them (ARGS="--records N --gb X")
-bench.compaction = go run ./tools/test/scale/compaction $(ARGS)
+bench.compaction = go run ./tools/test compaction $(ARGS)
 
 ## lint: run gofmt, the rules for imports, style and documents, go vet, staticcheck, and golangci-lint if it is installed
 lint:

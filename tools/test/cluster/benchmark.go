@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -49,14 +49,10 @@ func (b *benchmarkOptions) declare(f *flag.FlagSet) {
 }
 
 // runBenchmark measures each fault with each product, on a new cluster every time, and prints a table.
-func runBenchmark(ctx context.Context, o options) error {
-	dir, err := os.MkdirTemp("", "millrace-benchmark-")
-	if err != nil {
-		return err
-	}
+func runBenchmark(ctx context.Context, o options, dir string) error {
 	clusterID, err := prepareBenchmark(ctx, o, dir)
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(dir))
+		return err
 	}
 	measured := map[benchmarkFault]map[string]gaps{}
 	for i, fault := range benchmarkFaults {
@@ -67,7 +63,7 @@ func runBenchmark(ctx context.Context, o options) error {
 			}
 			fmt.Printf("measuring %s: %s\n", product, fault)
 			m := &measurement{Product: product, Fault: fault, KafkaClusterID: clusterID}
-			j := job{Dir: filepath.Join(dir, fmt.Sprint(product, i+1)), Binary: o.binary, Namespaces: true, Disks: true, Measurement: m}
+			j := job{Dir: filepath.Join(dir, fmt.Sprint(product, i+1)), Binary: o.Binary, Namespaces: true, Disks: true, Measurement: m}
 			r := j.run(ctx)
 			if r.Failure != "" {
 				err = errors.Join(err, fmt.Errorf("%s, %s: %s", product, fault, firstLines(r.Failure)))
@@ -77,18 +73,14 @@ func runBenchmark(ctx context.Context, o options) error {
 		}
 	}
 	printGaps(measured)
-	if err != nil || o.keep {
-		fmt.Println("the timelines and logs are in", dir)
-		return err
-	}
-	return errors.Join(context.Cause(ctx), os.RemoveAll(dir))
+	return errors.Join(err, context.Cause(ctx))
 }
 
 // prepareBenchmark checks the machine, and returns an ID for Kafka's clusters. The script installs Kafka if necessary,
 // which it cannot do in a job's network namespace.
 func prepareBenchmark(ctx context.Context, o options, dir string) (kafkaClusterID string, err error) {
 	switch {
-	case o.binary == "":
+	case o.Binary == "":
 		return "", errors.New("--benchmark needs --bin, because the tester's own build has expensive assertions")
 	case !namespacesWork() || !disksWork(dir):
 		return "", errors.New("--benchmark needs root, nftables and loop devices")

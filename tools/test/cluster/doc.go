@@ -1,4 +1,4 @@
-// Command cluster runs Millrace processes through random schedules of faults, and checks that nothing is lost, that the
+// Package cluster runs Millrace processes through random schedules of faults, and checks that nothing is lost, that the
 // clients go on, and that the status tells the truth. `make test SUITE=cluster` runs it.
 //
 // # Schedules
@@ -65,4 +65,4 @@
 //
 // With --benchmark, three Millrace nodes and three Kafka nodes get the same single faults, and the program prints how long
 // librdkafka's clients stand still (benchmark.go). That needs root. bench/README.md has the method and the results.
-package main
+package cluster

@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -24,13 +24,8 @@ type driver struct {
 	anomalies       int
 }
 
-func drive(ctx context.Context, o options) error {
-	dir, err := os.MkdirTemp("", "millrace-cluster-")
-	if err != nil {
-		return err
-	}
+func drive(ctx context.Context, o options, dir string) error {
 	d := &driver{options: o}
-	defer d.removeUnlessNeeded(dir)
 	if err := d.prepare(ctx, dir); err != nil {
 		return err
 	}
@@ -55,7 +50,7 @@ func drive(ctx context.Context, o options) error {
 // prepare finds out what the machine allows, and builds the program.
 func (d *driver) prepare(ctx context.Context, dir string) (err error) {
 	o, j := d.options, &d.template
-	j.Dir, j.Binary = dir, o.binary
+	j.Dir, j.Binary = dir, o.Binary
 	j.Namespaces = o.network == "namespaces" || o.network == "auto" && namespacesWork()
 	j.Disks = j.Namespaces && disksWork(dir)
 	if j.Binary == "" && !o.dryRun {
@@ -63,7 +58,7 @@ func (d *driver) prepare(ctx context.Context, dir string) (err error) {
 			return err
 		}
 	}
-	j.Clock = o.binary == "" || hasClockTag(o.binary)
+	j.Clock = o.Binary == "" || hasClockTag(o.Binary)
 	c, leftOut := j.choices(o)
 	if len(leftOut) > 0 && o.oldBinary == "" {
 		fmt.Printf("left out: %s\nDisk faults need root and loop devices, a wrong clock needs the build tag %s, and a grown cluster needs root and no --secure.\n",
@@ -91,7 +86,7 @@ func (d *driver) next(ctx context.Context) (job, bool) {
 		return job{}, false
 	}
 	j := d.template
-	j.Seed = o.seed + uint64(d.started)
+	j.Seed = o.Seed + uint64(d.started)
 	j.Dir = filepath.Join(j.Dir, fmt.Sprint(j.Seed))
 	d.started++
 	return j, true
@@ -118,7 +113,7 @@ func (d *driver) run(ctx context.Context, j job) {
 		fmt.Printf("FAIL %d (%s, %v): %s\n  timeline, logs and data: %s\n  replay: %s\n", j.Seed, s.topology.name, took, firstLines(r.Failure), j.Dir, d.replayCommand(j))
 		return
 	}
-	if !d.options.keep {
+	if !d.options.Keep {
 		_ = os.RemoveAll(j.Dir) // it only takes space
 	}
 }
@@ -155,12 +150,4 @@ func (d *driver) verdict() error {
 		return fmt.Errorf("the schedules with the seeds %v have failed", d.failed)
 	}
 	return nil
-}
-
-func (d *driver) removeUnlessNeeded(dir string) {
-	if d.options.keep {
-		fmt.Println("the nodes' data and output are in", dir)
-	} else if len(d.failed) == 0 {
-		_ = os.RemoveAll(dir) // it only takes space
-	}
 }

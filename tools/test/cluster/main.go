@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"context"
@@ -13,18 +13,16 @@ import (
 	"strings"
 	"time"
 
-	"millrace/bench/program"
+	"millrace/tools/test/rig"
 )
 
 type options struct {
-	binary    string
+	rig.Run   // without a Binary, the suite builds the program
 	oldBinary string
-	seed      uint64
 	schedules int
 	limit     time.Duration
 	parallel  int
 	keepGoing bool
-	keep      bool
 	dryRun    bool
 
 	network      string
@@ -43,22 +41,21 @@ type options struct {
 	replayFlags []string
 }
 
-func main() { program.Main("cluster", parseOptions, run) }
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
 
 func parseOptions(args []string) (o options, err error) {
 	var kinds, workloads string
-	f := flag.NewFlagSet("cluster", flag.ContinueOnError)
-	f.Uint64Var(&o.seed, "seed", rand.Uint64N(1e9), "seed of the first schedule; the next one has the next seed")
-	f.IntVar(&o.schedules, "schedules", 20, "number of schedules; by default 1 with --seed, and unlimited with --limit")
+	o.Run = rig.Run{Name: "cluster", Seed: 1 + rand.Uint64N(1e9)}
+	f := o.Flags()
+	f.IntVar(&o.schedules, "schedules", 20, "number of schedules, with consecutive seeds; by default 1 with --seed, and unlimited with --limit")
 	f.DurationVar(&o.limit, "limit", 0, "start no further schedule after this time")
 	f.IntVar(&o.parallel, "parallel", 1, "number of schedules that run at the same time")
 	f.BoolVar(&o.keepGoing, "keep-going", false, "continue after a schedule has failed")
-	f.BoolVar(&o.keep, "keep", false, "keep the nodes' data and output after a success too")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print the schedules")
 	var driverFlags []string
 	f.VisitAll(func(f *flag.Flag) { driverFlags = append(driverFlags, f.Name) })
 
-	f.StringVar(&o.binary, "bin", "", "the program under test; by default it is built from the working directory")
 	f.StringVar(&o.network, "network", "auto", "how links are cut: namespaces, proxy or auto")
 	f.StringVar(&o.topology, "topology", "", "draw only this topology: "+strings.Join(topologyNames(), ", "))
 	f.StringVar(&kinds, "faults", "", "draw only these kinds of fault, separated by commas: "+strings.Join(kindNames(), ", "))
@@ -77,7 +74,7 @@ func parseOptions(args []string) (o options, err error) {
 	given := map[string]bool{}
 	f.Visit(func(f *flag.Flag) {
 		given[f.Name] = true
-		if !slices.Contains(driverFlags, f.Name) {
+		if f.Name == "bin" || !slices.Contains(driverFlags, f.Name) {
 			o.replayFlags = append(o.replayFlags, fmt.Sprintf("--%s=%v", f.Name, f.Value))
 		}
 	})
@@ -113,7 +110,7 @@ func (o options) validate() error {
 		return errors.New("--upgrade-from cannot be combined with --secure or --busy")
 	case o.plant != "" && !isBug:
 		return errors.New("--plant names no bug; see --help")
-	case o.plant != "" && o.binary != "":
+	case o.plant != "" && o.Binary != "":
 		return errors.New("--plant cannot be combined with --bin")
 	}
 	return nil
@@ -137,8 +134,10 @@ func run(ctx context.Context, o options) error {
 	if encoded := os.Getenv(jobVariable); encoded != "" {
 		return runJob(ctx, o, encoded)
 	}
-	if o.benchmark.enabled {
-		return runBenchmark(ctx, o)
-	}
-	return drive(ctx, o)
+	return o.InDir(func(dir string) error {
+		if o.benchmark.enabled {
+			return runBenchmark(ctx, o, dir)
+		}
+		return drive(ctx, o, dir)
+	})
 }

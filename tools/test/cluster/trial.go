@@ -1,4 +1,4 @@
-package main
+package cluster
 
 import (
 	"cmp"
@@ -47,7 +47,7 @@ func runTrial(ctx context.Context, o options, j job) (summary string, err error)
 	if err != nil && !errors.Is(err, rig.ErrAnomaly) {
 		err = errors.Join(err, forEach(t.cluster.nodes, (*node).checkLog)) // it may be the cause
 	}
-	t.cluster.close(o.keep || err != nil && ctx.Err() == nil)
+	t.cluster.close(o.Keep || err != nil && ctx.Err() == nil)
 	if err != nil {
 		t.timeline.Print("failed: ", err)
 		return "", err

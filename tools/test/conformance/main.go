@@ -1,23 +1,22 @@
-package main
+package conformance
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"millrace/tools/test/conformance/kgosuite"
 	"millrace/tools/test/conformance/oracle"
 	"millrace/tools/test/rig/logins"
+
+	"millrace/tools/test/rig"
 )
 
 // options are the flags.
@@ -31,39 +30,44 @@ type options struct {
 	nodes           int    // of Millrace
 	verbose         bool
 	secure          bool
+	parts           []string // oracle or kgo; empty for both
 	// security is set once a secured Millrace has been prepared.
 	security *kgosuite.Security
 }
 
-func main() {
-	var o options
-	flag.StringVar(&o.kafka, "kafka", "", "HOST:PORT of a running Kafka 4.4 (default: start one)")
-	flag.StringVar(&o.millrace, "millrace", "", "HOST:PORT of a running Millrace (default: start one)")
-	flag.StringVar(&o.peers, "peers", "bench/peers/peers", "script that starts Kafka")
-	flag.StringVar(&o.program, "program", "bin/millrace", "path of the Millrace binary")
-	flag.StringVar(&o.dir, "dir", "tools/test/conformance", "directory containing differences.txt and kgo-allow.txt")
-	flag.StringVar(&o.run, "run", "", "run only probes or tests whose name matches this regular expression")
-	flag.IntVar(&o.parallel, "parallel", 6, "number of probes to run concurrently")
-	flag.IntVar(&o.records, "records", 20000, "records per test of the kgo suite (its own default of 500000 makes it a load test)")
-	flag.IntVar(&o.nodes, "nodes", 1, "number of Millrace nodes, which is also the replication factor of the kgo suite")
-	flag.BoolVar(&o.secure, "secure", false, "run the kgo suite with TLS, SCRAM and an authorizer")
-	flag.BoolVar(&o.verbose, "v", false, "print every field of Kafka's answers, and the output of failed tests")
-	flag.Parse()
-	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer cancel()
-	ok, err := conform(ctx, o, flag.Args())
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "conformance:", err)
-		os.Exit(2)
-	}
-	if !ok {
-		os.Exit(1)
-	}
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
+
+func parseOptions(args []string) (o options, err error) {
+	f := flag.NewFlagSet("conformance", flag.ContinueOnError)
+	f.StringVar(&o.kafka, "kafka", "", "HOST:PORT of a running Kafka 4.4 (default: start one)")
+	f.StringVar(&o.millrace, "millrace", "", "HOST:PORT of a running Millrace (default: start one)")
+	f.StringVar(&o.peers, "peers", "bench/peers/peers", "script that starts Kafka")
+	f.StringVar(&o.program, "bin", rig.BuiltBinary, "the program under test")
+	f.StringVar(&o.program, "program", rig.BuiltBinary, "the same as --bin")
+	f.StringVar(&o.dir, "dir", "tools/test/conformance", "directory containing differences.txt and kgo-allow.txt")
+	f.StringVar(&o.run, "run", "", "run only probes or tests whose name matches this regular expression")
+	f.IntVar(&o.parallel, "parallel", 6, "number of probes to run concurrently")
+	f.IntVar(&o.records, "records", 20000, "records per test of the kgo suite (its own default of 500000 makes it a load test)")
+	f.IntVar(&o.nodes, "nodes", 1, "number of Millrace nodes, which is also the replication factor of the kgo suite")
+	f.BoolVar(&o.secure, "secure", false, "run the kgo suite with TLS, SCRAM and an authorizer")
+	f.BoolVar(&o.verbose, "v", false, "print every field of Kafka's answers, and the output of failed tests")
+	err = f.Parse(args)
+	o.parts = f.Args()
+	return o, err
 }
 
-// conform runs the parts named in args, or both, and reports whether all passed.
-func conform(ctx context.Context, o options, args []string) (ok bool, err error) {
-	wants := func(part string) bool { return len(args) == 0 || slices.Contains(args, part) }
+func run(ctx context.Context, o options) error {
+	ok, err := conform(ctx, o)
+	if err == nil && !ok {
+		return errors.New("some checks have failed")
+	}
+	return err
+}
+
+// conform runs the selected parts, and reports whether all passed.
+func conform(ctx context.Context, o options) (ok bool, err error) {
+	wants := func(part string) bool { return len(o.parts) == 0 || slices.Contains(o.parts, part) }
 	if o.nodes > 1 && wants("oracle") {
 		return false, errors.New("the oracle comparison needs a single node: with --nodes, run only kgo")
 	}

@@ -1,10 +1,9 @@
-package main
+package crash
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"maps"
 	"sync"
@@ -26,13 +25,13 @@ const (
 
 // bigLog writes o.bigGB to the given number of partitions, kills the broker under load and returns the time until the
 // restarted broker served requests. It fails if any acknowledged record is missing.
-func bigLog(ctx context.Context, o *options, dir string, partitions int, out io.Writer) (time.Duration, error) {
+func bigLog(ctx context.Context, o *options, dir string, partitions int) (time.Duration, error) {
 	b := o.broker(dir)
 	defer b.Kill()
 	if _, err := b.StartServing(ctx, "", 0); err != nil {
 		return 0, err
 	}
-	if err := rig.CreateTopic(ctx, o.listen, bigTopic, partitions, nil); err != nil {
+	if err := rig.CreateTopic(ctx, o.Listen, bigTopic, partitions, nil); err != nil {
 		return 0, b.Explain(err)
 	}
 	acked, err := fill(ctx, o, b)
@@ -43,8 +42,8 @@ func bigLog(ctx context.Context, o *options, dir string, partitions int, out io.
 	if err != nil {
 		return 0, err
 	}
-	fmt.Fprintf(out, "%.1f GB in %d partitions: serving %v after kill -9\n", o.bigGB, partitions, took.Round(time.Millisecond))
-	err = rig.WithAdmin(o.listen, func(adm *kadm.Client) error {
+	fmt.Printf("%.1f GB in %d partitions: serving %v after kill -9\n", o.bigGB, partitions, took.Round(time.Millisecond))
+	err = rig.WithAdmin(o.Listen, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, bigTopic)
 		if err != nil {
 			return err
@@ -52,7 +51,7 @@ func bigLog(ctx context.Context, o *options, dir string, partitions int, out io.
 		if err := reach(ends, acked); err != nil {
 			return err
 		}
-		return readBig(ctx, o.listen, ends, out)
+		return readBig(ctx, o.Listen, ends)
 	})
 	return took, b.Explain(err)
 }
@@ -68,7 +67,7 @@ func reach(ends, acked map[int32]int64) (failed error) {
 }
 
 // readBig reads each partition in full; the client verifies every batch's CRC. It fails after bigReadLimit.
-func readBig(ctx context.Context, addr string, ends map[int32]int64, out io.Writer) error {
+func readBig(ctx context.Context, addr string, ends map[int32]int64) error {
 	ctx, cancel := context.WithTimeout(ctx, bigReadLimit)
 	defer cancel()
 	begin, total := time.Now(), int64(0)
@@ -80,7 +79,7 @@ func readBig(ctx context.Context, addr string, ends map[int32]int64, out io.Writ
 		}
 		total += end
 	}
-	fmt.Fprintf(out, "%d records read back in %v\n", total, time.Since(begin).Round(time.Millisecond))
+	fmt.Printf("%d records read back in %v\n", total, time.Since(begin).Round(time.Millisecond))
 	return nil
 }
 
@@ -105,7 +104,7 @@ func consecutive(records iter.Seq[*kgo.Record], end int64) error {
 // fill produces until o.bigGB have been acknowledged, then kills the broker while the
 // producer is running. It returns one past the highest acknowledged offset of each partition.
 func fill(ctx context.Context, o *options, b *rig.Broker) (map[int32]int64, error) {
-	cl, err := kgo.NewClient(append(rig.ClientOptions(o.listen), kgo.DefaultProduceTopic(bigTopic),
+	cl, err := kgo.NewClient(append(rig.ClientOptions(o.Listen), kgo.DefaultProduceTopic(bigTopic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))...) // so that the log is as large as the values
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// Command crash repeatedly kills a broker under load and checks that no acknowledged data is lost.
+// Package crash repeatedly kills a broker under load and checks that no acknowledged data is lost.
 //
 // Four idempotent producers, each with a different codec, write stamped records to all partitions of one topic. A
 // consumer group reads them and commits its offsets. In each round the broker is killed with SIGKILL at a random time,
@@ -16,4 +16,4 @@
 // to run.
 //
 // --command runs the same rounds against any other Kafka-compatible broker.
-package main
+package crash

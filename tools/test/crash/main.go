@@ -1,42 +1,29 @@
-package main
+package crash
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"millrace/bench/program"
 	"os"
 	"path/filepath"
 	"time"
+
+	"millrace/tools/test/rig"
 )
 
-func main() {
-	program.Main("crash", parseOptions, func(ctx context.Context, o *options) error { return run(ctx, o, os.Stdout) })
-}
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
 
 // run performs the selected checks. It fails if acknowledged data was lost or a restart took too long. The data of a
 // failed run is kept for inspection.
-func run(ctx context.Context, o *options, out io.Writer) error {
-	dir, temporary := o.dir, o.dir == ""
-	if temporary {
-		var err error
-		if dir, err = os.MkdirTemp("", "millrace-crash-"); err != nil {
-			return err
-		}
-	}
-	fmt.Fprintf(out, "seed %d, data in %s\n", o.seed, dir)
-	err := errors.Join(runKills(ctx, o, filepath.Join(dir, "rounds"), out), runBigLogs(ctx, o, dir, out))
-	if err != nil {
-		return fmt.Errorf("seed %d, data in %s: %w", o.seed, dir, err)
-	}
-	if temporary {
-		return os.RemoveAll(dir)
-	}
-	return nil
+func run(ctx context.Context, o *options) error {
+	return o.InDir(func(dir string) error {
+		fmt.Printf("seed %d, data in %s\n", o.Seed, dir)
+		return errors.Join(runKills(ctx, o, filepath.Join(dir, "rounds")), runBigLogs(ctx, o, dir))
+	})
 }
 
-func runKills(ctx context.Context, o *options, dir string, out io.Writer) error {
+func runKills(ctx context.Context, o *options, dir string) error {
 	if o.rounds == 0 {
 		return nil
 	}
@@ -44,13 +31,13 @@ func runKills(ctx context.Context, o *options, dir string, out io.Writer) error 
 		return err
 	}
 	begin := time.Now()
-	r, err := runRounds(ctx, o, dir, out)
+	r, err := runRounds(ctx, o, dir)
 	sent, acked, _ := r.history.Counts()
 	consumed := int64(0)
 	if r.consumer != nil {
 		consumed = r.consumer.Records()
 	}
-	fmt.Fprintf(out, "%d kills in %v: %d records sent, %d acknowledged, %d consumed; restart to serving median %v, max %v\n",
+	fmt.Printf("%d kills in %v: %d records sent, %d acknowledged, %d consumed; restart to serving median %v, max %v\n",
 		len(r.restarts), time.Since(begin).Round(time.Second), sent, acked, consumed,
 		r.restarts.Median().Round(time.Millisecond), r.restarts.Max().Round(time.Millisecond))
 	violations := r.found.List()
@@ -58,14 +45,14 @@ func runKills(ctx context.Context, o *options, dir string, out io.Writer) error 
 		err = errors.Join(err, errors.New(v.String()))
 	}
 	if err == nil {
-		fmt.Fprintln(out, "ok: no lost, duplicate or reordered records, no offset gaps, no lost commits")
+		fmt.Println("ok: no lost, duplicate or reordered records, no offset gaps, no lost commits")
 	}
 	return err
 }
 
 // runBigLogs measures the restart time with one large single-segment partition, and with the same data in 16
 // partitions.
-func runBigLogs(ctx context.Context, o *options, dir string, out io.Writer) error {
+func runBigLogs(ctx context.Context, o *options, dir string) error {
 	if o.bigGB == 0 {
 		return nil
 	}
@@ -75,7 +62,7 @@ func runBigLogs(ctx context.Context, o *options, dir string, out io.Writer) erro
 		if err := os.MkdirAll(d, 0o755); err != nil {
 			return err
 		}
-		took, err := bigLog(ctx, o, d, partitions, out)
+		took, err := bigLog(ctx, o, d, partitions)
 		if err == nil && took > o.bigLimit {
 			err = fmt.Errorf("restart with %.1f GB in %d partitions took %v, the limit is %v", o.bigGB, partitions, took, o.bigLimit)
 		}

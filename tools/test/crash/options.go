@@ -1,8 +1,7 @@
-package main
+package crash
 
 import (
 	"errors"
-	"flag"
 	"math/rand/v2"
 	"path/filepath"
 	"time"
@@ -12,15 +11,10 @@ import (
 
 // options holds the command-line flags.
 type options struct {
-	binary  string
+	rig.BrokerRun
 	command string
-	listen  string
-	http    string
-	dir     string
-	sets    []string
 
 	rounds     int
-	seed       uint64
 	producers  int
 	partitions int
 	minAlive   time.Duration
@@ -31,15 +25,10 @@ type options struct {
 }
 
 func parseOptions(args []string) (*options, error) {
-	var o options
-	f := flag.NewFlagSet("crash", flag.ContinueOnError)
-	f.StringVar(&o.binary, "bin", "bin/millrace", "path of the broker binary")
+	o := options{BrokerRun: rig.BrokerRun{Run: rig.Run{Name: "crash", Binary: rig.BuiltBinary, Seed: rand.Uint64()}}}
+	f := o.Flags()
 	f.StringVar(&o.command, "command", "", "command line of another broker, split at spaces, instead of --bin")
-	f.StringVar(&o.listen, "listen", "", "the broker's address (default: a free port on 127.0.0.1)")
-	f.StringVar(&o.dir, "dir", "", "directory for data and output, created if missing (default: a temporary one, removed after success)")
-	f.Func("set", "broker setting KEY=VALUE; may be repeated", func(s string) error { o.sets = append(o.sets, s); return nil })
 	f.IntVar(&o.rounds, "rounds", 100, "number of times to kill the broker")
-	f.Uint64Var(&o.seed, "seed", 0, "random seed (default: a random one, printed)")
 	f.IntVar(&o.producers, "producers", 4, "idempotent producers")
 	f.IntVar(&o.partitions, "partitions", 4, "partitions of the topic")
 	f.DurationVar(&o.minAlive, "min-alive", 100*time.Millisecond, "shortest time between serving and the next kill")
@@ -52,20 +41,16 @@ func parseOptions(args []string) (*options, error) {
 	if o.rounds < 0 || o.producers < 1 || o.partitions < 1 || o.minAlive < 0 || o.maxAlive < o.minAlive {
 		return nil, errors.New("need --rounds >= 0, --producers >= 1, --partitions >= 1 and 0 <= --min-alive <= --max-alive")
 	}
-	if o.command != "" && o.listen == "" {
+	if o.command != "" && o.Listen == "" {
 		return nil, errors.New("--command needs --listen")
 	}
-	if o.seed == 0 {
-		o.seed = rand.Uint64()
-	}
-	return &o, rig.FindPorts(&o.listen, &o.http)
+	return &o, rig.FindPorts(&o.Listen, &o.HTTP)
 }
 
 // broker returns the process under test, with its data and its output in dir.
 func (o *options) broker(dir string) *rig.Broker {
-	log := filepath.Join(dir, "server.log")
 	if o.command != "" {
-		return rig.NewCommand(o.command, log, o.listen)
+		return rig.NewCommand(o.command, filepath.Join(dir, "server.log"), o.Listen)
 	}
-	return rig.NewBroker(o.binary, filepath.Join(dir, "data"), log, o.listen, o.http, o.sets)
+	return o.NewBroker(filepath.Join(dir, "data"), dir)
 }

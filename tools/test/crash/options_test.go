@@ -1,4 +1,4 @@
-package main
+package crash
 
 import "testing"
 
@@ -18,10 +18,10 @@ func TestASeedAndPortsAreChosenUnlessGiven(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.seed == 0 || o.listen == "" || o.http == "" || o.listen == o.http {
-		t.Errorf("seed %d, listen %q, http %q", o.seed, o.listen, o.http)
+	if o.Seed == 0 || o.Listen == "" || o.HTTP == "" || o.Listen == o.HTTP {
+		t.Errorf("seed %d, listen %q, http %q", o.Seed, o.Listen, o.HTTP)
 	}
-	if o, _ = parseOptions([]string{"--seed", "7", "--listen", "127.0.0.1:9"}); o.seed != 7 || o.listen != "127.0.0.1:9" {
-		t.Errorf("seed %d, listen %q", o.seed, o.listen)
+	if o, _ = parseOptions([]string{"--seed", "7", "--listen", "127.0.0.1:9"}); o.Seed != 7 || o.Listen != "127.0.0.1:9" {
+		t.Errorf("seed %d, listen %q", o.Seed, o.Listen)
 	}
 }

@@ -1,10 +1,9 @@
-package main
+package crash
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -33,7 +32,6 @@ const (
 // rounds is the state of one run of kills.
 type rounds struct {
 	o         *options
-	out       io.Writer
 	broker    *rig.Broker
 	rng       *rand.Rand
 	history   *history.History
@@ -44,16 +42,16 @@ type rounds struct {
 }
 
 // runRounds kills the broker o.rounds times. Violations are collected in the result; an error means that a step failed.
-func runRounds(ctx context.Context, o *options, dir string, out io.Writer) (*rounds, error) {
+func runRounds(ctx context.Context, o *options, dir string) (*rounds, error) {
 	r := &rounds{
-		o: o, out: out, broker: o.broker(dir), rng: rand.New(rand.NewPCG(o.seed, 0)),
+		o: o, broker: o.broker(dir), rng: rand.New(rand.NewPCG(o.Seed, 0)),
 		history: history.New(), found: &rig.Findings{},
 	}
 	defer r.broker.Kill()
 	if _, err := r.broker.StartServing(ctx, "", 0); err != nil {
 		return r, err
 	}
-	if err := rig.CreateTopic(ctx, o.listen, topic, o.partitions, map[string]*string{"segment.bytes": kadm.StringPtr(segmentBytes)}); err != nil {
+	if err := rig.CreateTopic(ctx, o.Listen, topic, o.partitions, map[string]*string{"segment.bytes": kadm.StringPtr(segmentBytes)}); err != nil {
 		return r, r.broker.Explain(err)
 	}
 	stop, err := r.startClients(ctx)
@@ -84,7 +82,7 @@ func (r *rounds) startClients(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	for id := range r.o.producers {
-		p, err := rig.NewProducer(r.o.listen, topic, int32(id), r.o.seed, r.history)
+		p, err := rig.NewProducer(r.o.Listen, topic, int32(id), r.o.Seed, r.history)
 		if err != nil {
 			cancel()
 			return nil, err
@@ -92,7 +90,7 @@ func (r *rounds) startClients(ctx context.Context) (stop func(), err error) {
 		r.producers = append(r.producers, p)
 		running.Go(func() { p.Run(ctx, r.o.partitions) })
 	}
-	if r.consumer, err = rig.NewConsumer(r.o.listen, topic, groupID, r.history, r.found); err != nil {
+	if r.consumer, err = rig.NewConsumer(r.o.Listen, topic, groupID, r.history, r.found); err != nil {
 		cancel()
 		return nil, err
 	}
@@ -125,7 +123,7 @@ func (r *rounds) round(ctx context.Context, n int) error {
 		return err
 	}
 	r.restarts = append(r.restarts, took)
-	fmt.Fprintf(r.out, "round %d: killed after %v%s, serving again after %v\n", n, alive.Round(time.Millisecond), again, took.Round(time.Millisecond))
+	fmt.Printf("round %d: killed after %v%s, serving again after %v\n", n, alive.Round(time.Millisecond), again, took.Round(time.Millisecond))
 	return r.checkAfterRestart(ctx, acked)
 }
 
@@ -143,7 +141,7 @@ func (r *rounds) killWhileStarting(ctx context.Context, after time.Duration) err
 func (r *rounds) checkAfterRestart(ctx context.Context, acked []int64) error {
 	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
-	err := rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
+	err := rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, topic)
 		if err != nil {
 			return err
@@ -186,14 +184,14 @@ func (r *rounds) finish(ctx context.Context, stop func()) error {
 	}
 	r.restarts = append(r.restarts, took)
 	defer r.consumer.Close()
-	return rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, topic)
 		if err != nil {
 			return err
 		}
 		for p, end := range ends {
 			var failed error
-			r.found.Add(r.history.Check(p, 0, rig.ReadBack(ctx, r.o.listen, topic, p, 0, end, &failed))...)
+			r.found.Add(r.history.Check(p, 0, rig.ReadBack(ctx, r.o.Listen, topic, p, 0, end, &failed))...)
 			if failed != nil {
 				return r.broker.Explain(failed)
 			}

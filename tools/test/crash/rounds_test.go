@@ -1,7 +1,6 @@
-package main
+package crash
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,10 +27,7 @@ func TestNothingAcknowledgedIsLostWhenTheBrokerIsKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out bytes.Buffer
-	err = run(t.Context(), o, &out)
-	t.Log(out.String())
-	if err != nil {
+	if err := run(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -1,4 +1,4 @@
-// Command diskfull repeatedly fills a broker's disk and checks that the broker keeps working and loses no data.
+// Package diskfull repeatedly fills a broker's disk and checks that the broker keeps working and loses no data.
 //
 // The log dir is a 64 MB tmpfs in a private mount namespace, so the mount never outlives the program. Without
 // permission to mount, the program also creates a user namespace. If the system allows neither, the program fails: it
@@ -16,4 +16,4 @@
 //
 // Throughout the run, an idempotent producer and a consumer group use a separate topic. At the end, package history
 // checks that topic's contents.
-package main
+package diskfull

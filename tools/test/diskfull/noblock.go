@@ -1,4 +1,4 @@
-package main
+package diskfull
 
 import (
 	"context"
@@ -23,7 +23,7 @@ func (r *rounds) runWithoutABlock(ctx context.Context, free way, reserves bool) 
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*settle, errors.New("timed out without a free block"))
 	defer cancel()
 	r.oneSegment = true
-	r.filler, err = newFiller(ctx, r.o.listen, fmt.Sprintf("no-block-%d", len(r.restarts)), fillerPartitions, nil)
+	r.filler, err = newFiller(ctx, r.o.Listen, fmt.Sprintf("no-block-%d", len(r.restarts)), fillerPartitions, nil)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (r *rounds) runWithoutABlock(ctx context.Context, free way, reserves bool) 
 	if err != nil {
 		return fmt.Errorf("freed by %s: %w", free.name, err)
 	}
-	fmt.Fprintf(r.out, "%d starts without a free block (reserves: %v); writable %v after %s\n", startsWithoutABlock, reserves, took.Round(time.Millisecond), free.name)
+	fmt.Printf("%d starts without a free block (reserves: %v); writable %v after %s\n", startsWithoutABlock, reserves, took.Round(time.Millisecond), free.name)
 	return r.clear(ctx)
 }
 
@@ -74,7 +74,7 @@ func (r *rounds) removeReserves(context.Context) (err error) {
 
 // readInGroup joins a new group, reads a record and commits its offset.
 func (r *rounds) readInGroup(ctx context.Context) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.o.listen), kgo.ConsumeTopics(r.filler.topic),
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.o.Listen), kgo.ConsumeTopics(r.filler.topic),
 		kgo.ConsumerGroup(fmt.Sprintf("no-block-%d", len(r.restarts))), kgo.DisableAutoCommit())
 	if err != nil {
 		return err

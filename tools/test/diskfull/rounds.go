@@ -1,10 +1,9 @@
-package main
+package diskfull
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"sync"
 	"time"
@@ -48,7 +47,6 @@ var settings = []string{
 // rounds is the state of a run.
 type rounds struct {
 	o       *options
-	out     io.Writer
 	disk    string
 	broker  *rig.Broker
 	ballast *ballast
@@ -71,19 +69,18 @@ type rounds struct {
 	filled    int64
 }
 
-func newRounds(o *options, dir, disk string, out io.Writer) (*rounds, error) {
+func newRounds(o *options, dir, disk string) (*rounds, error) {
 	r := &rounds{
-		o: o, out: out, disk: disk, history: history.New(), found: &rig.Findings{}, commits: map[string]int64{},
+		o: o, disk: disk, history: history.New(), found: &rig.Findings{}, commits: map[string]int64{},
 		ballast: &ballast{filepath.Join(disk, "ballast")},
-		broker: rig.NewBroker(o.binary, filepath.Join(disk, "data"), filepath.Join(dir, "server.log"), o.listen, o.http,
-			append(append([]string{}, settings...), o.sets...)),
+		broker:  o.NewBroker(filepath.Join(disk, "data"), dir, settings...),
 	}
 	var err error
-	if r.producer, err = rig.NewProducer(o.listen, keptTopic, 1, o.seed, r.history); err != nil {
+	if r.producer, err = rig.NewProducer(o.Listen, keptTopic, 1, o.Seed, r.history); err != nil {
 		return nil, err
 	}
 	r.producer.Pace = keptPace
-	r.consumer, err = rig.NewConsumer(o.listen, keptTopic, keptGroup, r.history, r.found)
+	r.consumer, err = rig.NewConsumer(o.Listen, keptTopic, keptGroup, r.history, r.found)
 	return r, err
 }
 
@@ -93,7 +90,7 @@ func (r *rounds) run(ctx context.Context) error {
 	if _, err := r.broker.StartServing(ctx, "", 0); err != nil {
 		return err
 	}
-	if err := rig.CreateTopic(ctx, r.o.listen, keptTopic, keptPartitions, map[string]*string{"segment.bytes": kadm.StringPtr("1048576")}); err != nil {
+	if err := rig.CreateTopic(ctx, r.o.Listen, keptTopic, keptPartitions, map[string]*string{"segment.bytes": kadm.StringPtr("1048576")}); err != nil {
 		return r.broker.Explain(err)
 	}
 	producing, stop := context.WithCancel(ctx)
@@ -134,7 +131,7 @@ func (r *rounds) round(ctx context.Context, n int) error {
 		segment = oneSegment
 	}
 	config := map[string]*string{"segment.bytes": kadm.StringPtr(segment)}
-	if r.filler, err = newFiller(ctx, r.o.listen, fmt.Sprintf("filler-%d", n), fillerPartitions, config); err != nil {
+	if r.filler, err = newFiller(ctx, r.o.Listen, fmt.Sprintf("filler-%d", n), fillerPartitions, config); err != nil {
 		return err
 	}
 	if others {
@@ -178,7 +175,7 @@ func (r *rounds) round(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	fmt.Fprintf(r.out, "round %d: %d KB produced before rejection, %d KB left free; %s; writable %v after %s\n",
+	fmt.Printf("round %d: %d KB produced before rejection, %d KB left free; %s; writable %v after %s\n",
 		n+1, bytes>>10, left>>10, restart.name, took.Round(time.Millisecond), free.name)
 	return r.clear(ctx)
 }
@@ -218,7 +215,7 @@ func (r *rounds) refusesToFill(ctx context.Context) error {
 
 // commit commits an offset for a new group and reads it back.
 func (r *rounds) commit(ctx context.Context, group string, at int64) error {
-	return rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		err := eventually(ctx, func() error {
 			var offsets kadm.Offsets
 			offsets.AddOffset(keptTopic, 0, at, -1)
@@ -246,7 +243,7 @@ func (r *rounds) committed(ctx context.Context, adm *kadm.Client, group string) 
 }
 
 func (r *rounds) createLate(ctx context.Context, topic string) (err error) {
-	r.late, err = newFiller(ctx, r.o.listen, topic, 1, nil)
+	r.late, err = newFiller(ctx, r.o.Listen, topic, 1, nil)
 	return err
 }
 
@@ -254,7 +251,7 @@ func (r *rounds) deleteLate(ctx context.Context) error {
 	r.late.close()
 	topic := r.late.topic
 	r.late = nil
-	return deleteTopic(ctx, r.o.listen, topic)
+	return deleteTopic(ctx, r.o.Listen, topic)
 }
 
 // withoutABlock creates a topic while the ballast file takes every free block, including the broker's released reserve.
@@ -268,7 +265,7 @@ func (r *rounds) withoutABlock(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	f, err := newFiller(ctx, r.o.listen, fmt.Sprintf("greedy-%d", n), 3, nil)
+	f, err := newFiller(ctx, r.o.Listen, fmt.Sprintf("greedy-%d", n), 3, nil)
 	if err == nil {
 		r.greedy = f
 		r.created++
@@ -333,7 +330,7 @@ func (r *rounds) clear(ctx context.Context) error {
 			continue
 		}
 		f.close()
-		if err := deleteTopic(ctx, r.o.listen, f.topic); err != nil {
+		if err := deleteTopic(ctx, r.o.Listen, f.topic); err != nil {
 			return err
 		}
 	}
@@ -343,7 +340,7 @@ func (r *rounds) clear(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, settle)
 	defer cancel()
-	return rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		_, err := r.consumer.Observe(ctx, adm, keptPartitions)
 		return err
 	})
@@ -366,14 +363,14 @@ func (r *rounds) finish(ctx context.Context) error {
 	}
 	r.restarts = append(r.restarts, took)
 	defer r.consumer.Close()
-	return r.broker.Explain(rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
+	return r.broker.Explain(rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, keptTopic)
 		if err != nil {
 			return err
 		}
 		for p, end := range ends {
 			var failed error
-			r.found.Add(r.history.Check(p, 0, rig.ReadBack(ctx, r.o.listen, keptTopic, p, 0, end, &failed))...)
+			r.found.Add(r.history.Check(p, 0, rig.ReadBack(ctx, r.o.Listen, keptTopic, p, 0, end, &failed))...)
 			if failed != nil {
 				return failed
 			}
@@ -390,10 +387,10 @@ func (r *rounds) finish(ctx context.Context) error {
 // report prints what was done.
 func (r *rounds) report() {
 	sent, acked, _ := r.history.Counts()
-	fmt.Fprintf(r.out, "%d rounds, %d MB produced to full disks, %d commits on full disks, %d topics created with no free block; idempotent producer: %d records sent, %d acknowledged, %d consumed\n",
+	fmt.Printf("%d rounds, %d MB produced to full disks, %d commits on full disks, %d topics created with no free block; idempotent producer: %d records sent, %d acknowledged, %d consumed\n",
 		r.o.rounds, r.filled>>20, len(r.commits), r.created, sent, acked, r.consumer.Records())
-	fmt.Fprintf(r.out, "writable after space was freed: median %v, max %v; restart to serving: median %v, max %v\n",
+	fmt.Printf("writable after space was freed: median %v, max %v; restart to serving: median %v, max %v\n",
 		r.recovered.Median().Round(time.Millisecond), r.recovered.Max().Round(time.Millisecond),
 		r.restarts.Median().Round(time.Millisecond), r.restarts.Max().Round(time.Millisecond))
-	fmt.Fprintln(r.out, "ok: no lost or reordered records, no rejected records in the log, no lost commits")
+	fmt.Println("ok: no lost or reordered records, no rejected records in the log, no lost commits")
 }

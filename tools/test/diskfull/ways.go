@@ -1,4 +1,4 @@
-package main
+package diskfull
 
 import (
 	"context"
@@ -77,7 +77,7 @@ func (r *rounds) freeByRetention(ctx context.Context) error {
 	if r.oneSegment {
 		limit = kadm.AlterConfig{Name: "retention.ms", Value: kadm.StringPtr("1000")}
 	}
-	return rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		res, err := adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{limit}, r.filler.topic)
 		if err == nil && len(res) > 0 {
 			err = res[0].Err
@@ -88,11 +88,11 @@ func (r *rounds) freeByRetention(ctx context.Context) error {
 
 func (r *rounds) freeByDeletion(ctx context.Context) error {
 	defer func() { r.filler.close(); r.filler = nil }()
-	return deleteTopic(ctx, r.o.listen, r.filler.topic)
+	return deleteTopic(ctx, r.o.Listen, r.filler.topic)
 }
 
 func (r *rounds) freeByDeleteRecords(ctx context.Context) error {
-	return rig.WithAdmin(r.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(r.o.Listen, func(adm *kadm.Client) error {
 		var offsets kadm.Offsets
 		for p := range r.filler.partitions {
 			offsets.AddOffset(r.filler.topic, p, -1, -1)

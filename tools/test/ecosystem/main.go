@@ -1,9 +1,8 @@
-package main
+package ecosystem
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"millrace/bench/program"
+	"millrace/tools/test/rig"
 )
 
 // An application is one test. install.sh knows it by the same name.
@@ -36,23 +35,22 @@ var applications = []application{
 }
 
 type options struct {
-	binary   string
+	rig.Run
 	source   string // the directory of this program's source
 	selected []application
-	keep     bool
 }
 
-func main() { program.Main("ecosystem", parseOptions, run) }
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
 
 func parseOptions(args []string) (o options, err error) {
 	var names []string
 	for _, a := range applications {
 		names = append(names, a.name)
 	}
-	f := flag.NewFlagSet("ecosystem", flag.ContinueOnError)
-	f.StringVar(&o.binary, "bin", "bin/millrace", "the program under test")
+	o.Run = rig.Run{Name: "ecosystem", Binary: rig.BuiltBinary}
+	f := o.Flags()
 	only := f.String("only", strings.Join(names, ","), "the applications to run, separated by commas")
-	f.BoolVar(&o.keep, "keep", false, "keep the data and logs after a successful run too")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -63,7 +61,7 @@ func parseOptions(args []string) (o options, err error) {
 		}
 		o.selected = append(o.selected, applications[i])
 	}
-	if o.binary, err = filepath.Abs(o.binary); err != nil {
+	if o.Binary, err = filepath.Abs(o.Binary); err != nil {
 		return o, err
 	}
 	o.source, err = filepath.Abs("tools/test/ecosystem")
@@ -99,20 +97,11 @@ func (a application) test(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("install: %w", err)
 	}
-	dir, err := os.MkdirTemp("", "millrace-"+a.name+"-")
-	if err != nil {
-		return err
-	}
-	e := &environment{binary: o.binary, source: o.source, installed: strings.TrimSpace(string(installed)), dir: dir, begin: time.Now()}
-	if e.cluster, err = e.startCluster(ctx, "cluster", 3); err == nil {
-		err = a.run(ctx, e)
-	}
-	if err = errors.Join(err, e.close()); err != nil {
-		return fmt.Errorf("%w\nthe data and logs are in %s", err, dir)
-	}
-	if o.keep {
-		e.logf("the data and logs are in %s", dir)
-		return nil
-	}
-	return os.RemoveAll(dir)
+	return o.Part(a.name).InDir(func(dir string) (err error) {
+		e := &environment{binary: o.Binary, source: o.source, installed: strings.TrimSpace(string(installed)), dir: dir, begin: time.Now()}
+		if e.cluster, err = e.startCluster(ctx, "cluster", 3); err == nil {
+			err = a.run(ctx, e)
+		}
+		return errors.Join(err, e.close())
+	})
 }

@@ -1,4 +1,4 @@
-// Command grow runs the section "Grow it" of the README with real processes under load. `make test SUITE=grow` runs it from the
+// Package grow runs the section "Grow it" of the README with real processes under load. `make test SUITE=grow` runs it from the
 // root of the repository.
 //
 // It starts the node of `make run` and a rig.Workload, and then executes the README's commands one by one. Only the ports
@@ -13,4 +13,4 @@
 //
 // A second run also kills and restarts nodes during each command that moves replicas; see kills.go. The partitions that a
 // killed node led may be without a leader until the failover or, if it was their only replica in sync, until its restart.
-package main
+package grow

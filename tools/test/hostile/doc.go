@@ -1,4 +1,4 @@
-// Hostile checks that no client can stop a node or starve another user.
+// Package hostile checks that no client can stop a node or starve another user.
 //
 // It starts three nodes with a memory limit of 1 GiB each. Two users then send the costliest well-formed requests that
 // the test can build: a tenant with all rights on one prefix, and a user without any ACL. A third, quiet user produces,
@@ -18,4 +18,4 @@
 // leader that is killed is not replaced in time, or if the nodes do not restart within their limit at the end.
 //
 // The full run gives each attack a round of its own on all connections. With --short, all attacks share one round.
-package main
+package hostile

@@ -1,46 +1,41 @@
-package main
+package hostile
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
 	"time"
 
-	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 
 type options struct {
-	binary, dir string
+	rig.Run
 	only        string
 	short       time.Duration
 	round       time.Duration
 	patience    time.Duration
 	connections int
-	seed        uint64
-	keep        bool
 }
 
-func main() { program.Main("hostile", parseOptions, run) }
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
 
-func parseOptions(args []string) (options, error) {
-	var o options
-	f := flag.NewFlagSet("hostile", flag.ContinueOnError)
-	f.StringVar(&o.binary, "binary", "bin/millrace", "path of the broker binary")
-	f.StringVar(&o.dir, "dir", ".cache/hostile", "directory for the nodes' data and logs; not a tmpfs, which would count as their memory")
+func parseOptions(args []string) (o options, err error) {
+	// The directory must not be on a tmpfs, which would count as the nodes' memory.
+	o.Run = rig.Run{Name: "hostile", Binary: rig.BuiltBinary, Dir: ".cache/hostile", Seed: 1}
+	f := o.Flags()
+	f.StringVar(&o.Binary, "binary", o.Binary, "the same as --bin")
 	f.StringVar(&o.only, "only", "", "run only the attacks whose names match this regular expression")
 	f.DurationVar(&o.short, "short", 0, "run a random mix of the attacks for this long, instead of each in turn")
 	f.DurationVar(&o.round, "round", 500*time.Millisecond, "duration of each attack")
 	f.DurationVar(&o.patience, "patience", 2*time.Second, "longest time for an operation of the quiet user, and for a failover")
 	f.IntVar(&o.connections, "connections", 72, "connections of the hostile users")
-	f.Uint64Var(&o.seed, "seed", 1, "seed of the mix")
-	f.BoolVar(&o.keep, "keep", false, "keep the data and logs after a success")
-	return o, f.Parse(args)
+	err = f.Parse(args)
+	return o, err
 }
 
 // trial is one run of the test.
@@ -51,18 +46,17 @@ type trial struct {
 	failures []error // of rounds after which the test could go on
 }
 
-func run(ctx context.Context, o options) (err error) {
+func run(ctx context.Context, o options) error {
+	return o.InDir(func(dir string) error { return runTrial(ctx, o, dir) })
+}
+
+func runTrial(ctx context.Context, o options, dir string) (err error) {
 	t := &trial{options: o}
-	t.cluster, err = startCluster(ctx, o.binary, o.dir, o.short == 0 || o.only != "")
+	t.cluster, err = startCluster(ctx, o.Binary, dir, o.short == 0 || o.only != "")
 	if err != nil {
 		return err
 	}
-	defer func() {
-		err = errors.Join(err, t.cluster.close())
-		if err == nil && !o.keep {
-			err = os.RemoveAll(o.dir)
-		}
-	}()
+	defer func() { err = errors.Join(err, t.cluster.close()) }()
 	t.quiet, err = startQuietUser(ctx, t.cluster)
 	if err != nil {
 		return err
@@ -94,7 +88,7 @@ func (t *trial) run(ctx context.Context) error {
 			}
 		}
 	}
-	mix := mixOf(attacks, t.seed)
+	mix := mixOf(attacks, t.Seed)
 	err = t.observe(ctx, "all attacks together", func() error { return t.attack(ctx, max(t.short, 20*t.round), mix) })
 	if err != nil {
 		return err

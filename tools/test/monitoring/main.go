@@ -1,14 +1,11 @@
-package main
+package monitoring
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 
-	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 
@@ -16,17 +13,19 @@ import (
 const filesDir = "tools/release/monitoring"
 
 type options struct {
-	binary string
-	hold   bool
+	rig.Run
+	hold bool
 }
 
-func main() { program.Main("monitoring", parseOptions, run) }
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
 
 func parseOptions(args []string) (o options, err error) {
-	f := flag.NewFlagSet("monitoring", flag.ContinueOnError)
-	f.StringVar(&o.binary, "bin", "bin/millrace", "the program under test")
+	o.Run = rig.Run{Name: "monitoring", Binary: rig.BuiltBinary}
+	f := o.Flags()
 	f.BoolVar(&o.hold, "hold", false, "keep the healthy cluster and Prometheus running until Ctrl-C, to work on the dashboard")
-	return o, f.Parse(args)
+	err = f.Parse(args)
+	return o, err
 }
 
 func run(ctx context.Context, o options) error {
@@ -36,14 +35,7 @@ func run(ctx context.Context, o options) error {
 		}
 		fmt.Println("ok  promtool", args[0], args[1], args[2])
 	}
-	dir, err := os.MkdirTemp("", "millrace-monitoring-")
-	if err != nil {
-		return err
-	}
-	if err := monitorCluster(ctx, o, dir); err != nil {
-		return fmt.Errorf("%w\nthe data and output of the nodes and of Prometheus are in %s", err, dir)
-	}
-	return os.RemoveAll(dir)
+	return o.InDir(func(dir string) error { return monitorCluster(ctx, o, dir) })
 }
 
 // nodes implements rig.Nodes.
@@ -61,7 +53,7 @@ func (all nodes) CheckRunning() error {
 }
 
 func monitorCluster(ctx context.Context, o options, dir string) error {
-	cluster, err := rig.NewCluster(o.binary, dir, 3, []string{
+	cluster, err := rig.NewCluster(o.Binary, dir, 3, []string{
 		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3",
 	})
 	if err != nil {

@@ -1,4 +1,4 @@
-// Command soak runs a broker under a mixed workload, for an hour by default, and checks for data loss and resource
+// Package soak runs a broker under a mixed workload, for an hour by default, and checks for data loss and resource
 // leaks.
 //
 // Idempotent producers write to a topic with small segments and short retention. A group reads that topic and commits,
@@ -23,4 +23,4 @@
 // the last long life. Data dir entries are compared over the whole run.
 //
 // The samples are written to samples.tsv in the run's directory.
-package main
+package soak

@@ -1,4 +1,4 @@
-package main
+package soak
 
 import (
 	"bufio"
@@ -56,7 +56,6 @@ var settings = []string{
 // soak is the state of a run.
 type soak struct {
 	o     *options
-	out   io.Writer
 	data  string
 	rng   *rand.Rand
 	found *rig.Findings
@@ -79,18 +78,18 @@ type soak struct {
 	trimmer   *trimmer
 }
 
-func newSoak(o *options, dir string, out io.Writer) (*soak, error) {
+func newSoak(o *options, dir string) (*soak, error) {
 	data := filepath.Join(dir, "data")
 	s := &soak{
-		o: o, out: out, data: data, rng: rand.New(rand.NewPCG(o.seed, 0)), found: &rig.Findings{}, begin: time.Now(),
-		broker:  rig.NewBroker(o.binary, data, filepath.Join(dir, "server.log"), o.listen, o.http, append(append([]string{}, settings...), o.sets...)),
+		o: o, data: data, rng: rand.New(rand.NewPCG(o.Seed, 0)), found: &rig.Findings{}, begin: time.Now(),
+		broker:  o.NewBroker(data, dir, settings...),
 		history: history.New(),
-		churn:   &churn{addr: o.listen, deleted: map[string]bool{}},
-		trimmer: newTrimmer(o.listen),
+		churn:   &churn{addr: o.Listen, deleted: map[string]bool{}},
+		trimmer: newTrimmer(o.Listen),
 	}
 	s.lives = plan(time.Duration(o.minutes*float64(time.Minute)), s.rng)
 	for id := range producers {
-		p, err := rig.NewProducer(o.listen, eventsTopic, int32(id), o.seed, s.history)
+		p, err := rig.NewProducer(o.Listen, eventsTopic, int32(id), o.Seed, s.history)
 		if err != nil {
 			return nil, err
 		}
@@ -98,10 +97,10 @@ func newSoak(o *options, dir string, out io.Writer) (*soak, error) {
 		s.producers = append(s.producers, p)
 	}
 	var err error
-	if s.consumer, err = rig.NewConsumer(o.listen, eventsTopic, eventsGroup, s.history, s.found); err != nil {
+	if s.consumer, err = rig.NewConsumer(o.Listen, eventsTopic, eventsGroup, s.history, s.found); err != nil {
 		return nil, err
 	}
-	if s.keyed, err = newKeyed(o.listen); err != nil {
+	if s.keyed, err = newKeyed(o.Listen); err != nil {
 		return nil, err
 	}
 	if s.tsv, err = os.Create(filepath.Join(dir, "samples.tsv")); err != nil {
@@ -118,8 +117,8 @@ func (s *soak) run(ctx context.Context) error {
 	if _, err := s.broker.StartServing(ctx, "", 0); err != nil {
 		return err
 	}
-	err := errors.Join(rig.CreateTopic(ctx, s.o.listen, eventsTopic, eventsPartitions, eventsConfig),
-		rig.CreateTopic(ctx, s.o.listen, keyedTopic, keyedPartitions, keyedConfig))
+	err := errors.Join(rig.CreateTopic(ctx, s.o.Listen, eventsTopic, eventsPartitions, eventsConfig),
+		rig.CreateTopic(ctx, s.o.Listen, keyedTopic, keyedPartitions, keyedConfig))
 	if err != nil {
 		return s.broker.Explain(err)
 	}
@@ -148,7 +147,7 @@ func (s *soak) run(ctx context.Context) error {
 
 // catchUp waits until the group has read, and so checked, every record.
 func (s *soak) catchUp(ctx context.Context) error {
-	return rig.WithAdmin(s.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(s.o.Listen, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, eventsTopic)
 		if err != nil {
 			return err
@@ -177,7 +176,7 @@ func (s *soak) live(ctx context.Context, i int, l life) error {
 		return err
 	}
 	if l.long {
-		fmt.Fprintf(s.out, "%v: life %d of %d is over, %d records in the compacted topic\n",
+		fmt.Printf("%v: life %d of %d is over, %d records in the compacted topic\n",
 			time.Since(s.begin).Round(time.Second), i+1, len(s.lives), s.records)
 	}
 	if err := s.checkAfterRestart(ctx); err != nil {
@@ -212,7 +211,7 @@ func (s *soak) watch(ctx context.Context, i int, d time.Duration) error {
 		if err := s.broker.StayAlive(ctx, min(s.sampleEvery(), time.Until(until))); err != nil {
 			return err
 		}
-		x, err := take(ctx, s.broker.PID(), s.o.http, s.data)
+		x, err := take(ctx, s.broker.PID(), s.o.HTTP, s.data)
 		if err != nil {
 			return fmt.Errorf("take a sample: %w", err)
 		}
@@ -260,7 +259,7 @@ func (s *soak) checkAfterRestart(ctx context.Context) error {
 		return failed
 	}
 	deleted := s.trimmer.answered()
-	return rig.WithAdmin(s.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(s.o.Listen, func(adm *kadm.Client) error {
 		starts, err := rig.StartOffsets(ctx, adm, eventsTopic)
 		if err != nil {
 			return err
@@ -297,13 +296,13 @@ func (s *soak) check(ctx context.Context) error {
 		}
 	}
 	var err error
-	s.records, err = s.keyed.check(ctx, s.o.listen, s.found)
+	s.records, err = s.keyed.check(ctx, s.o.Listen, s.found)
 	return err
 }
 
 // checkPartition reads one partition of events. Retention may move its start meanwhile; then it is read again.
 func (s *soak) checkPartition(ctx context.Context, p int32) error {
-	return rig.WithAdmin(s.o.listen, func(adm *kadm.Client) error {
+	return rig.WithAdmin(s.o.Listen, func(adm *kadm.Client) error {
 		ends, err := rig.EndOffsets(ctx, adm, eventsTopic)
 		if err != nil {
 			return err
@@ -315,7 +314,7 @@ func (s *soak) checkPartition(ctx context.Context, p int32) error {
 			}
 			var failed error
 			var read batchBytes
-			vs := s.history.Check(p, before[p], rig.ReadBack(ctx, s.o.listen, eventsTopic, p, before[p], ends[p], &failed, kgo.WithHooks(&read)))
+			vs := s.history.Check(p, before[p], rig.ReadBack(ctx, s.o.Listen, eventsTopic, p, before[p], ends[p], &failed, kgo.WithHooks(&read)))
 			if failed != nil {
 				return failed
 			}
@@ -352,10 +351,10 @@ func (s *soak) flat(out io.Writer) error {
 // report prints what was done.
 func (s *soak) report(took time.Duration) {
 	sent, acked, _ := s.history.Counts()
-	fmt.Fprintf(s.out, "%v: %d kills, %d clean shutdowns, start to serving median %v, max %v; %d full checks, median %v, max %v\n",
+	fmt.Printf("%v: %d kills, %d clean shutdowns, start to serving median %v, max %v; %d full checks, median %v, max %v\n",
 		took.Round(time.Second), s.stops.kills, s.stops.shutdowns,
 		s.starts.Median().Round(time.Millisecond), s.starts.Max().Round(time.Millisecond),
 		len(s.checks), s.checks.Median().Round(time.Millisecond), s.checks.Max().Round(time.Millisecond))
-	fmt.Fprintf(s.out, "%d records sent, %d acknowledged, %d consumed; %d topics created and deleted; records deleted %d times\n",
+	fmt.Printf("%d records sent, %d acknowledged, %d consumed; %d topics created and deleted; records deleted %d times\n",
 		sent, acked, s.consumer.Records(), s.churn.count(), s.trimmer.count())
 }

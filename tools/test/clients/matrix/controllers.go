@@ -1,4 +1,4 @@
-package main
+package matrix
 
 import (
 	"context"
@@ -62,7 +62,7 @@ func (m *matrix) controllerTools(ctx context.Context) error {
 	defer tools.stop()
 	for _, s := range controllerSecurities {
 		c := &controllerCluster{controllerSecurity: s, dir: filepath.Join(m.dir, "controllers-"+s.name)}
-		err := c.start(ctx, m.bin)
+		err := c.start(ctx, m.Binary)
 		if err == nil {
 			c.check(tools, &m.report)
 		}

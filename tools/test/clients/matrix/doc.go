@@ -1,4 +1,4 @@
-// Command matrix tests that Kafka clients interoperate through one broker, or with --nodes 3 through a cluster.
+// Package matrix tests that Kafka clients interoperate through one broker, or with --nodes 3 through a cluster.
 //
 // Every client in clients.go writes the records of dataset.go with each codec it supports, one topic per codec. Every
 // client then reads every topic, and each record's key, value, headers, timestamp and order are compared. Two members
@@ -9,4 +9,4 @@
 //
 // The programs that drive the clients are in the sibling directories and use the protocol in ../README.md. kcat and the
 // Java command-line tools are run directly. The output has one line per check and ends with "N passed, N failed".
-package main
+package matrix

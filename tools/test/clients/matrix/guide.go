@@ -1,4 +1,4 @@
-package main
+package matrix
 
 import (
 	"context"
@@ -70,7 +70,7 @@ func (m *matrix) runGuide(ctx context.Context, c client, l guideLanguage, exampl
 			return err
 		}
 	}
-	binary, err := filepath.Abs(m.bin)
+	binary, err := filepath.Abs(m.Binary)
 	if err != nil {
 		return err
 	}

@@ -1,16 +1,14 @@
-package main
+package matrix
 
 import (
+	"cmp"
 	"context"
-	"flag"
+	"errors"
 	"fmt"
-	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"millrace/tools/test/rig"
@@ -19,15 +17,14 @@ import (
 
 // options are the flags.
 type options struct {
-	bin     string
+	rig.Run
 	clients string
 	brokers string
 	only    string
 	phases  string
-	keep    bool
 	workers int
 	nodes   int
-	// security is a key of methods, or empty for plaintext.
+	// security is a key of methods, or empty for plaintext. The flag can list several, and each gets a run.
 	security string
 }
 
@@ -59,68 +56,56 @@ type matrix struct {
 	startedWorkers atomic.Int32
 }
 
-func main() {
-	var o options
-	flag.StringVar(&o.bin, "bin", "bin/millrace", "path of the broker binary")
-	flag.StringVar(&o.clients, "clients", "tools/test/clients", "directory of the client programs")
-	flag.StringVar(&o.brokers, "brokers", "", "test this running broker (host:port) instead; it is not restarted and its segments are not read")
-	flag.StringVar(&o.only, "only", "", "comma-separated clients to run (default: all)")
-	flag.StringVar(&o.phases, "phases", "", "comma-separated phases to run (default: all); most need the write phase")
-	flag.BoolVar(&o.keep, "keep", false, "keep data and output")
-	flag.IntVar(&o.workers, "workers", 3, "number of client programs to run concurrently")
-	flag.IntVar(&o.nodes, "nodes", 1, "number of nodes, 1 or 3; every topic has a replica on each")
-	security := flag.String("security", "", "run once for each of these comma-separated methods, with an authorizer: tls, mtls, scram, oauth, kerberos")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	ok := true
-	for o.security = range strings.SplitSeq(*security, ",") {
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
+
+func parseOptions(args []string) (o options, err error) {
+	o.Run = rig.Run{Name: "clients", Binary: rig.BuiltBinary}
+	f := o.Flags()
+	f.StringVar(&o.clients, "clients", "tools/test/clients", "directory of the client programs")
+	f.StringVar(&o.brokers, "brokers", "", "test this running broker (host:port) instead; it is not restarted and its segments are not read")
+	f.StringVar(&o.only, "only", "", "comma-separated clients to run (default: all)")
+	f.StringVar(&o.phases, "phases", "", "comma-separated phases to run (default: all); most need the write phase")
+	f.IntVar(&o.workers, "workers", 3, "number of client programs to run concurrently")
+	f.IntVar(&o.nodes, "nodes", 1, "number of nodes, 1 or 3; every topic has a replica on each")
+	f.StringVar(&o.security, "security", "", "run once for each of these comma-separated methods, with an authorizer: tls, mtls, scram, oauth, kerberos")
+	if err := f.Parse(args); err != nil {
+		return o, err
+	}
+	o.clients, err = filepath.Abs(o.clients)
+	return o, err
+}
+
+func run(ctx context.Context, o options) (err error) {
+	for _, o.security = range strings.Split(o.security, ",") {
 		if o.security != "" {
 			fmt.Println("====", o.security)
 		}
-		failed, err := run(ctx, o)
-		if err != nil {
-			fmt.Fprintln(os.Stderr, "matrix:", err)
-		}
-		ok = ok && err == nil && failed == 0
+		err = errors.Join(err, o.Part(cmp.Or(o.security, "plaintext")).InDir(func(dir string) error { return runMatrix(ctx, o, dir) }))
 	}
-	if !ok {
-		os.Exit(1)
-	}
+	return err
 }
 
-func run(ctx context.Context, o options) (failed int, err error) {
-	dir, err := os.MkdirTemp("", "millrace-clients-")
-	if err != nil {
-		return 0, err
-	}
+func runMatrix(ctx context.Context, o options, dir string) (err error) {
 	m := &matrix{options: o, dir: dir, topics: map[string]*topic{}, records: dataSet(time.Now().Add(-time.Hour).Truncate(time.Hour))}
 	if m.clients, err = table(o.clients, o.only); err != nil {
-		return 0, err
+		return err
 	}
 	if o.brokers == "" {
-		if m.cluster, err = rig.NewCluster(o.bin, dir, o.nodes, settings); err != nil {
-			return 0, err
+		if m.cluster, err = rig.NewCluster(o.Binary, dir, o.nodes, settings); err != nil {
+			return err
 		}
 		m.brokers = m.cluster.Bootstrap()
 		defer m.cluster.Kill()
 	}
-	defer func() {
-		failed = m.report.failures()
-		if o.keep || failed > 0 || err != nil {
-			fmt.Println("kept:", dir)
-		} else {
-			os.RemoveAll(dir)
-		}
-		m.report.close(m.clients)
-	}()
+	defer func() { err = errors.Join(err, m.report.close(m.clients)) }()
 	if o.security != "" {
 		err := m.secure(ctx)
 		if m.setup != nil {
 			defer m.setup.Close()
 		}
 		if err != nil {
-			return 0, err
+			return err
 		}
 	}
 	began := time.Now()
@@ -140,15 +125,15 @@ func run(ctx context.Context, o options) (failed int, err error) {
 		}
 		if m.cluster != nil { // no node is running before the first phase, or after the segments phase
 			if err := m.cluster.Start(ctx); err != nil {
-				return 0, fmt.Errorf("%s: %w", phase.name, err)
+				return fmt.Errorf("%s: %w", phase.name, err)
 			}
 		}
 		if err := phase.run(ctx); err != nil {
-			return 0, fmt.Errorf("%s: %w", phase.name, err)
+			return fmt.Errorf("%s: %w", phase.name, err)
 		}
 		fmt.Printf("---- %s: done after %.0f s\n", phase.name, time.Since(began).Seconds())
 	}
-	return 0, nil
+	return nil
 }
 
 // runs reports whether a phase is part of the run. To keep a run with one node short, it has some phases only on request.

@@ -1,4 +1,4 @@
-package main
+package matrix
 
 import (
 	"fmt"
@@ -27,14 +27,10 @@ func (r *report) cell(name, detail string, err error) {
 	fmt.Printf("FAIL  %-46s %s\n      %s\n", name, detail, strings.ReplaceAll(err.Error(), "\n", "\n      "))
 }
 
-func (r *report) failures() int {
+// close prints the clients' limitations and the totals. It returns an error if a check has failed.
+func (r *report) close(clients []client) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.failed
-}
-
-// close prints the clients' limitations and the totals.
-func (r *report) close(clients []client) {
 	for _, c := range clients {
 		for _, limit := range c.limits {
 			fmt.Printf("limit %s: %s\n", c.name, limit.reason)
@@ -44,4 +40,8 @@ func (r *report) close(clients []client) {
 		fmt.Println("unsupported", text)
 	}
 	fmt.Printf("%d passed, %d failed\n", r.passed, r.failed)
+	if r.failed > 0 {
+		return fmt.Errorf("%d checks have failed", r.failed)
+	}
+	return nil
 }

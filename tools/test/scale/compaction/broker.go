@@ -1,4 +1,4 @@
-package main
+package compaction
 
 import (
 	"bufio"
@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"millrace/tools/test/rig"
 )
 
 const (
@@ -48,7 +50,7 @@ func (o *options) compact(ctx context.Context, c *kgo.Client) error {
 		if idle == 0 {
 			pause = time.Second // a scrape takes milliseconds, so five per second would affect the p99
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := rig.Sleep(ctx, pause); err != nil {
 			return err
 		}
 		s, err := metrics(ctx, fmt.Sprintf("http://127.0.0.1:%d/metrics", o.port+1))

@@ -1,4 +1,4 @@
-package main
+package compaction
 
 import (
 	"context"
@@ -12,7 +12,8 @@ import (
 
 	"millrace/bench/load/launch"
 	"millrace/bench/load/proc"
-	"millrace/bench/program"
+
+	"millrace/tools/test/rig"
 )
 
 // options holds the command-line flags.
@@ -55,8 +56,9 @@ func parseOptions(args []string) (*options, error) {
 	return &o, nil
 }
 
-func main() {
-	program.Main("compaction", parseOptions, func(ctx context.Context, o *options) error { return o.run(ctx, os.Stdout) })
+// Main runs the suite.
+func Main() {
+	rig.Main(parseOptions, func(ctx context.Context, o *options) error { return o.run(ctx, os.Stdout) })
 }
 
 func (o *options) addr() string { return fmt.Sprintf("127.0.0.1:%d", o.port) }
@@ -90,7 +92,7 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 	}
 	fmt.Fprintf(w, "produced %d records with %d keys, %.2f GB, in %v\n", o.records, o.keys, float64(before)/1e9, time.Since(begin).Round(time.Second))
 
-	quiet, err := o.measure(ctx, func(ctx context.Context) error { return sleep(ctx, o.before) })
+	quiet, err := o.measure(ctx, func(ctx context.Context) error { return rig.Sleep(ctx, o.before) })
 	if err != nil {
 		return err
 	}
@@ -125,13 +127,4 @@ func (o *options) run(ctx context.Context, w io.Writer) (err error) {
 		err = errors.Join(err, fmt.Errorf("the broker used %.2f GB of memory; the limit is %.2f", peak, o.memory))
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

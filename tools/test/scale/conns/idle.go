@@ -1,4 +1,4 @@
-package main
+package conns
 
 import (
 	"bufio"
@@ -56,7 +56,7 @@ func (o *options) startWorker(addr string, first, n int) (*worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(self, "--worker", "--addr", addr, "--first", strconv.Itoa(first), "--idle", strconv.Itoa(n), "--sources", strconv.Itoa(o.sources))
+	cmd := exec.Command(self, os.Args[1], "--worker", "--addr", addr, "--first", strconv.Itoa(first), "--idle", strconv.Itoa(n), "--sources", strconv.Itoa(o.sources))
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {

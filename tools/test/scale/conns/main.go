@@ -1,4 +1,4 @@
-package main
+package conns
 
 import (
 	"context"
@@ -11,11 +11,13 @@ import (
 
 	"millrace/bench/load/launch"
 	"millrace/bench/load/proc"
-	"millrace/bench/program"
+
+	"millrace/tools/test/rig"
 )
 
-func main() {
-	program.Main("conns", parseOptions, func(ctx context.Context, o *options) error {
+// Main runs the suite, or one of its workers.
+func Main() {
+	rig.Main(parseOptions, func(ctx context.Context, o *options) error {
 		if o.worker {
 			return o.hold(os.Stdin, os.Stdout)
 		}

@@ -1,40 +1,36 @@
-package main
+package partitions
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
-	"millrace/bench/program"
 	"millrace/tools/test/rig"
 )
 
 // options are the flags.
 type options struct {
-	binary, dir           string
+	rig.Run
 	port                  int
 	topics, per           int // partitions of the first scenario
 	write                 int // number of those partitions to write to
 	all                   int // partitions of the second scenario
-	strict, keep          bool
+	strict                bool
 	cleanLimit, killLimit time.Duration
 	allLimit              time.Duration
 	createLimit           time.Duration
 }
 
-func main() {
-	program.Main("partitions", parseOptions, func(ctx context.Context, o *options) error { return o.run(ctx) })
-}
+// Main runs the suite.
+func Main() { rig.Main(parseOptions, run) }
 
 func parseOptions(args []string) (*options, error) {
-	var o options
-	f := flag.NewFlagSet("partitions", flag.ContinueOnError)
-	f.StringVar(&o.binary, "binary", "bin/millrace", "path of the broker binary")
-	f.StringVar(&o.dir, "dir", ".cache/partitions", "parent directory of the temporary log dirs")
+	o := options{Run: rig.Run{Name: "partitions", Binary: rig.BuiltBinary, Dir: ".cache/partitions"}}
+	f := o.Flags()
+	f.StringVar(&o.Binary, "binary", o.Binary, "the same as --bin")
 	f.IntVar(&o.port, "port", 21650, "broker port; HTTP uses the next port")
 	f.IntVar(&o.topics, "topics", 1000, "number of topics in the first scenario")
 	f.IntVar(&o.per, "per-topic", 100, "partitions per topic in the first scenario")
@@ -45,11 +41,10 @@ func parseOptions(args []string) (*options, error) {
 	f.DurationVar(&o.allLimit, "all-limit", time.Second, "target time for a clean start in the second scenario")
 	f.DurationVar(&o.createLimit, "create-limit", time.Minute, "target time for creating all partitions")
 	f.BoolVar(&o.strict, "strict", false, "fail if a target is missed")
-	f.BoolVar(&o.keep, "keep", false, "keep the data")
 	return &o, f.Parse(args)
 }
 
-func (o *options) run(ctx context.Context) error {
+func run(ctx context.Context, o *options) error {
 	r := &report{}
 	err := errors.Join(o.idle(ctx, r), o.written(ctx, r))
 	if err == nil && r.missed > 0 {
@@ -63,7 +58,7 @@ func (o *options) run(ctx context.Context) error {
 
 // broker prepares a broker with an empty log dir.
 func (o *options) broker(name string) (*node, error) {
-	dir := filepath.Join(o.dir, name)
+	dir := filepath.Join(o.Dir, name)
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, err
 	}
@@ -71,14 +66,14 @@ func (o *options) broker(name string) (*node, error) {
 		return nil, err
 	}
 	addr := fmt.Sprintf("127.0.0.1:%d", o.port)
-	b := rig.NewBroker(o.binary, filepath.Join(dir, "data"), filepath.Join(dir, "broker.log"), addr, fmt.Sprintf("127.0.0.1:%d", o.port+1), nil)
+	b := rig.NewBroker(o.Binary, filepath.Join(dir, "data"), filepath.Join(dir, "broker.log"), addr, fmt.Sprintf("127.0.0.1:%d", o.port+1), nil)
 	return &node{Broker: b, dir: dir}, nil
 }
 
 // close ends the broker and removes its data.
 func (o *options) close(n *node) error {
 	err := n.Kill()
-	if !o.keep {
+	if !o.Keep {
 		err = errors.Join(err, os.RemoveAll(n.dir))
 	}
 	return err
